@@ -86,7 +86,7 @@ func TestLongArgumentsHoweverTheyArrive(t *testing.T) {
 		[]string{"GET", a, "too many"},
 		[]string{"NOSUCH", strings.Repeat("n", store.LongString)},
 	)
-	for seed := range uint64(suite.Rounds(2, 20)) {
+	for seed := range uint64(suite.Generated(2, 20)) {
 		srv := start(t, "--maxmemory", "4gb")
 		c, r := dial(t, srv), rand.New(rand.NewPCG(seed, 0))
 		for rest := pipeline; len(rest) > 0; {

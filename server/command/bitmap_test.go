@@ -133,7 +133,7 @@ func (g generator) bitRange() []string {
 
 func TestBitmapsAgreeWithRedis(t *testing.T) {
 	first := true
-	agreesWithRedis(t, suite.Rounds(1_500, 30_000), func(g generator) []string {
+	agreesWithRedis(t, suite.Generated(1_500, 30_000), func(g generator) []string {
 		if first {
 			first = false
 			return []string{"MSET", "a", "a", "b", "b", "c", "c", "d", "d"}

@@ -72,7 +72,7 @@ func (g generator) geoCall() []string {
 }
 
 func TestPositionsAgreeWithRedis(t *testing.T) {
-	agreesWithRedis(t, suite.Rounds(800, 6_000), func(g generator) []string {
+	agreesWithRedis(t, suite.Generated(800, 6_000), func(g generator) []string {
 		words := g.geoCall()
 		if slices.Contains(words, "ANY") { // which are found first, 7.2 changed
 			words = words[:2]

@@ -218,7 +218,7 @@ func TestJSONDocumentsAreWhatAModelSays(t *testing.T) {
 	seed := suite.Seed(t)
 	r := newRig(t)
 	chunked := 0
-	for round := range uint64(suite.Rounds(6, 200)) {
+	for round := range uint64(suite.Generated(6, 200)) {
 		m := jsonModel{rand.New(rand.NewPCG(seed, round)), nil}
 		m.root = m.value(4)
 		if round%4 != 0 {

@@ -46,7 +46,7 @@ func loaded(t *testing.T, file []byte) string {
 // A snapshot gives the document as it was at its mark, whatever has changed since.
 func TestSnapshotsHoldJSONAsItWas(t *testing.T) {
 	seed := suite.Seed(t)
-	for round := range uint64(suite.Rounds(12, 200)) {
+	for round := range uint64(suite.Generated(12, 200)) {
 		r := newRig(t)
 		m := jsonModel{rand.New(rand.NewPCG(seed, round)), nil}
 		m.root = m.large()

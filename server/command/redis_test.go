@@ -172,7 +172,7 @@ func canonical(r protocol.Reply) string {
 // TestRepliesAgreeWithRedis runs the same random commands here and there and
 // compares replies and keyspace events.
 func TestRepliesAgreeWithRedis(t *testing.T) {
-	steps := suite.Rounds(1_200, 10_000)
+	steps := suite.Generated(1_200, 10_000)
 	for _, proto := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", proto), func(t *testing.T) { repliesAgree(t, proto, steps) })
 	}

@@ -194,7 +194,7 @@ func (f *undoFuzzer) transact(between func()) {
 
 func TestRollbackRestoresEveryTypeWhileASnapshotIsRead(t *testing.T) {
 	seed := suite.Seed(t)
-	for round := range uint64(suite.Rounds(3, 30)) {
+	for round := range uint64(suite.Generated(3, 30)) {
 		f := undoFuzzer{
 			rig:  newRigWith(t, store.Options{Partitions: 1, Databases: 2, Seed: seed + round}),
 			Rand: rand.New(rand.NewPCG(seed, round)),

@@ -161,7 +161,7 @@ func TestStreamsAgreeWithRedis(t *testing.T) {
 		n++
 		return strconv.Itoa(n/20+1) + "-" + strconv.Itoa(n%20+3)
 	}
-	agreesWithRedis(t, suite.Rounds(1_500, 20_000), func(g generator) []string {
+	agreesWithRedis(t, suite.Generated(1_500, 20_000), func(g generator) []string {
 		if n > 1100 { // start anew
 			n = 0
 			return []string{"FLUSHALL"}
@@ -187,7 +187,7 @@ func TestNewerStreamCommandsAgreeWithRedis(t *testing.T) {
 	t.Parallel()
 	for release, bin := range suite.NewerServers(t) {
 		if strings.HasPrefix(release, "Redis") {
-			t.Run(release, func(t *testing.T) { newerStreamsAgree(t, startProgram(t, bin), suite.Rounds(4_000, 20_000)) })
+			t.Run(release, func(t *testing.T) { newerStreamsAgree(t, startProgram(t, bin), suite.Generated(4_000, 20_000)) })
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestStreamCallsAreKeptExactly(t *testing.T) {
 		n++
 		return strconv.Itoa(n/20+1) + "-" + strconv.Itoa(n%20+3)
 	}
-	for range suite.Rounds(1_500, 20_000) {
+	for range suite.Generated(1_500, 20_000) {
 		words := g.streamCall(next)
 		if g.IntN(4) == 0 {
 			words = g.newerStreamCall(next)

@@ -343,7 +343,7 @@ func fill(r *rand.Rand, template string) string {
 // compares replies, events and what keys hold: also on a third node, which gets what a log keeps.
 func TestCommandsInPartsDoWhatTheyDoOnOneKeyspace(t *testing.T) {
 	t.Parallel()
-	for seed := range suite.Rounds(2, 100) {
+	for seed := range suite.Generated(2, 100) {
 		compareRuns(t, uint64(seed), seed%2 == 1)
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)

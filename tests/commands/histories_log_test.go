@@ -32,7 +32,7 @@ func TestRandomHistoriesComeBackFromTheLog(t *testing.T) {
 		}
 		shapes := f.known(t, known)
 		var ran []string
-		for range suite.Rounds(15, 60) {
+		for range suite.Generated(15, 60) {
 			h := history(rng, shapes, 40)
 			for _, args := range h {
 				if slices.Contains([]string{"HELLO", "QUIT", "RESET", "SHUTDOWN", "DEBUG", "CONFIG", "CLIENT", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"}, strings.ToUpper(args[0])) {

@@ -71,7 +71,7 @@ func TestRandomHistoriesAgreeWithRedis(t *testing.T) {
 			shapes := f.known(t, known)
 			w := &twins{t: t, readBack: readBack(known), addrs: map[string]string{"redis": theirs, "cached": ours}, redis: dialWorld(t, "redis", theirs), ours: dialWorld(t, "server", ours)}
 			r := rand.New(rand.NewPCG(seed, 0))
-			count := cmp.Or(*historyCount, suite.Rounds(20, 300))
+			count := cmp.Or(*historyCount, suite.Generated(20, 300))
 			for range count {
 				w.proto = pick(r, "2", "3")
 				if !w.agree(history(r, shapes, 1+r.IntN(*historyLength))) {

@@ -159,7 +159,7 @@ func TestTestsSayThemselvesThatTheyAreLonger(t *testing.T) {
 				continue
 			}
 			ast.Inspect(fn, func(n ast.Node) bool {
-				if sel, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Rounds", "Long", "Extended"}, sel.Sel.Name) {
+				if sel, ok := n.(*ast.SelectorExpr); ok && slices.Contains([]string{"Rounds", "Generated", "Long", "Extended"}, sel.Sel.Name) {
 					if pkg, ok := sel.X.(*ast.Ident); ok && pkg.Name == "suite" {
 						t.Errorf("%s: %s calls suite.%s; call it in the test, and pass the outcome", fset.Position(sel.Pos()), fn.Name.Name, sel.Sel.Name)
 					}

@@ -49,11 +49,11 @@ func TestAgainstRedis(t *testing.T) {
 		start  func(*testing.T, *conn) *target
 		rounds int
 	}{
-		{"standalone", startStandalone, suite.Rounds(3, 5)},
-		{"replica", startReplica, suite.Rounds(1, 3)},
+		{"standalone", startStandalone, suite.Generated(3, 5)},
+		{"replica", startReplica, suite.Generated(1, 3)},
 		{"1-partition", startOnePartition, suite.Rounds(0, 2)},
 		{"16-partitions", startSixteenPartitions, suite.Rounds(0, 1)},
-		{"compressed", startCompressed, suite.Rounds(1, 2)},
+		{"compressed", startCompressed, suite.Generated(1, 2)},
 		{"compressed-cluster", startCompressedCluster, 0},
 	}
 	deadline := time.Now().Add(duration(t))

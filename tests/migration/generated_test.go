@@ -26,7 +26,8 @@ import (
 // fault into each migration. Either the migration succeeds, the target equals the current primary
 // and all source servers are fenced; or it fails and the source is as it was.
 //
-// Without DURATION, one round injects every fault and visits every phase. With DURATION, each round
+// Without DURATION, one round has three random scenarios, or at night covers every fault and every phase.
+// With DURATION, each round
 // injects every fault into every phase. The seed determines the commands and the point of each
 // fault, but not how the workload interleaves with the migration.
 func TestGeneratedMigrations(t *testing.T) {
@@ -100,6 +101,9 @@ func scenarios(r *rand.Rand, exhaustive bool) []scenario {
 		}
 	}
 	r.Shuffle(len(random), func(i, j int) { random[i], random[j] = random[j], random[i] })
+	if !exhaustive {
+		random = random[:suite.Nightly(3, len(random))]
+	}
 	return append(certain, random...)
 }
 

@@ -42,7 +42,7 @@ func TestMirrorModel(t *testing.T) {
 			t.Parallel()
 			m := newMirrorModel(t, mode, rand.New(rand.NewPCG(seed, uint64(i))))
 			end := time.Now().Add(duration)
-			for round := 0; (round < suite.Rounds(1, 3) || time.Now().Before(end)) && !t.Failed(); round++ {
+			for round := 0; (round < suite.Rounds(1, suite.Nightly(2, 3)) || time.Now().Before(end)) && !t.Failed(); round++ {
 				m.round(round == 1 && len(m.from.Nodes) > 1)
 			}
 			if got := m.home.Do(t, "NODE VERIFY"); strings.Contains(got, "differ") {

@@ -160,6 +160,7 @@ func checkLowerBulkLimit(t *testing.T, n *testcluster.Node, writes int) {
 
 func TestStuckShutdownExitsAtTheDeadline(t *testing.T) {
 	suite.Long(t)
+	t.Parallel()
 	n := startNode(t, "drain-timeout 1h\n")
 	expect(t, n, "OK", "CONFIG", "SET", "drain-timeout", "1")
 

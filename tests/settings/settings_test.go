@@ -114,6 +114,7 @@ func liveFirst(settings []config.Setting) (live int) {
 
 func TestEverySetting(t *testing.T) {
 	suite.Long(t)
+	t.Parallel()
 	var duration time.Duration
 	if text := os.Getenv("DURATION"); text != "" {
 		var err error
@@ -121,7 +122,7 @@ func TestEverySetting(t *testing.T) {
 		noError(t, err)
 	}
 	random := duration > 0
-	passes := suite.Rounds(1, 2)
+	passes := suite.Nightly(1, 2)
 	if random {
 		passes = 4
 	}

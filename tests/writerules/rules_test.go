@@ -23,7 +23,7 @@ const allPaths = 20
 
 func TestEveryWritePathObeysEveryRule(t *testing.T) {
 	suite.Long(t)
-	paths, deadline := suite.Rounds(1, 6), time.Now()
+	paths, deadline := suite.Nightly(2, 6), time.Now()
 	duration := os.Getenv("DURATION")
 	if duration != "" {
 		d, err := time.ParseDuration(duration)

@@ -7,7 +7,7 @@
 //	TESTS=clients  clients' own tests in further worlds (make clients)
 //	TESTS=soak   long ones, with new seeds, and with judgement of times (make soak)
 //
-// `go run ./tests/internal/run long` finds the tests that call Long, Extended or Rounds, and runs only them:
+// `go run ./tests/internal/run long` finds the tests that call Long, Extended, Rounds or Generated, and runs only them:
 // call these functions in the test itself, not in a helper. A process that has this
 // package ends when the go command that started it does, however that ended.
 package suite
@@ -76,6 +76,18 @@ func Rounds(few, many int) int {
 		return many
 	}
 	return few
+}
+
+// Generated returns how many random cases a test runs: few in the fast tests, a quarter of full in the
+// long tests, and full at night.
+func Generated(few, full int) int { return Rounds(few, Nightly(max(few, full/4), full)) }
+
+// Nightly returns full if the variable NIGHTLY is set or `make soak` runs, and otherwise brief.
+func Nightly(brief, full int) int {
+	if os.Getenv("NIGHTLY") != "" || IsSoak() {
+		return full
+	}
+	return brief
 }
 
 // IsLong reports whether long tests are asked for.

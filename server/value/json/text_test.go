@@ -103,7 +103,7 @@ func (w *writer) damage(text []byte) []byte {
 // out of range and texts that nest too deep, which are refused.
 func TestTextsMeanWhatTheySay(t *testing.T) {
 	seed := suite.Seed(t)
-	for round := range uint64(suite.Rounds(300, 100_000)) {
+	for round := range uint64(suite.Generated(300, 100_000)) {
 		w := writer{Rand: rand.New(rand.NewPCG(seed, round)), spaced: round%2 == 0}
 		w.value(5)
 		text := w.Bytes()

@@ -13,7 +13,7 @@ import (
 
 // suites are the functions of package suite that make a test one of a suite.
 var suites = map[string][]string{
-	"long":         {"Long", "Extended", "Rounds"},
+	"long":         {"Long", "Extended", "Rounds", "Generated"},
 	"root":         {"Root"},
 	"applications": {"Applications"},
 	"clients":      {"Clients"},

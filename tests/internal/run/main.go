@@ -1,6 +1,6 @@
 // Run runs some of the tests, and fails when there were none:
 //
-//	go run ./tests/internal/run long                                # those that call suite.Long, Extended or Rounds
+//	go run ./tests/internal/run long                                # those that call suite.Long, Extended, Rounds or Generated
 //	go run ./tests/internal/run long ./client ./server              # the same, in these directories only
 //	go run ./tests/internal/run root                                # those that call suite.Root
 //	go run ./tests/internal/run applications                        # those that call suite.Applications
