@@ -13,6 +13,18 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
+func TestLeasesInACluster(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
+	c := testcluster.RunInProcess(t, "--maxclients", "20000")
+	c.Run("AnotherLoadsWhenTheLoaderIsDead", anotherLoadsWhenTheLoaderIsDead)
+	c.Run("OneOfThousandsLoads", oneOfThousandsLoads)
+	c.Run("ATagIsInvalidatedInAllPartitions", aTagIsInvalidatedInAllPartitions) // last, because it closes a node
+}
+
 // leased is an answer of LEASE: its state and its token.
 func leasedAnswer(text string) (state, token string) {
 	lines := strings.Split(text, "\n")
@@ -49,15 +61,9 @@ func readThrough(t testing.TB, w *harness.Wire, key string, lasts int, loads *at
 	}
 }
 
-// TestOneOfThousandsLoads has 500 callers at a time miss a key through three nodes, 10,000
+// oneOfThousandsLoads has 500 callers at a time miss a key through three nodes, 10,000
 // calls in all.
-func TestOneOfThousandsLoads(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t, "--maxclients", "20000")
+func oneOfThousandsLoads(t *testing.T, c *testcluster.InProcess) {
 	const clients, each = 500, 20 // callers: each of the clients asks for a key in turn
 	var wg sync.WaitGroup
 	var loads [each]atomic.Int64
@@ -138,14 +144,8 @@ func TestOneTokenIsGoodThoughTheLeaderDies(t *testing.T) {
 	}
 }
 
-// TestAnotherLoadsWhenTheLoaderIsDead has a loader never answer.
-func TestAnotherLoadsWhenTheLoaderIsDead(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+// anotherLoadsWhenTheLoaderIsDead has a loader never answer.
+func anotherLoadsWhenTheLoaderIsDead(t *testing.T, c *testcluster.InProcess) {
 	dead, w := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
 	for k := range 5 {
 		key := fmt.Sprint("dead", k)
@@ -161,13 +161,7 @@ func TestAnotherLoadsWhenTheLoaderIsDead(t *testing.T) {
 	}
 }
 
-func TestATagIsInvalidatedInAllPartitions(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func aTagIsInvalidatedInAllPartitions(t *testing.T, c *testcluster.InProcess) {
 	w, other := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
 	const keys = 60
 	fill := func() {

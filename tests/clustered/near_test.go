@@ -12,6 +12,20 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
+func TestNearCaches(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
+	c := testcluster.RunInProcess(t)
+	c.Run("NearCachesHearOfChangesOnOtherNodes", nearCachesHearOfChangesOnOtherNodes)
+	c.Run("NearCachesByPrefixHearOfChangesOnOtherNodes", nearCachesByPrefixHearOfChangesOnOtherNodes)
+	c.Run("NoLoopHoldsOnEveryNode", noLoopHoldsOnEveryNode)
+	c.Run("EventsOfKeysAreToldOnceOnEveryNode", eventsOfKeysAreToldOnceOnEveryNode)
+	c.Run("NearCachesForgetALostLeadersKeys", nearCachesForgetALostLeadersKeys) // last, because it closes a node
+}
+
 // caching is a client that caches what it reads, as CLIENT TRACKING lets it.
 type caching struct {
 	*harness.Wire
@@ -68,13 +82,7 @@ func (w *caching) settle() {
 	}
 }
 
-func TestNearCachesHearOfChangesOnOtherNodes(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func nearCachesHearOfChangesOnOtherNodes(t *testing.T, c *testcluster.InProcess) {
 	for i := range c.Nodes {
 		near, far := dialCaching(c, i), harness.DialWire(t, c.Nodes[(i+1)%3].Addr())
 		for k := range 30 {
@@ -103,13 +111,7 @@ func TestNearCachesHearOfChangesOnOtherNodes(t *testing.T) {
 	}
 }
 
-func TestNearCachesByPrefixHearOfChangesOnOtherNodes(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func nearCachesByPrefixHearOfChangesOnOtherNodes(t *testing.T, c *testcluster.InProcess) {
 	near, far := dialCaching(c, 0, "BCAST", "PREFIX", "b:"), harness.DialWire(t, c.Nodes[1].Addr())
 	for k := range 20 {
 		key := fmt.Sprint("b:", k)
@@ -119,17 +121,11 @@ func TestNearCachesByPrefixHearOfChangesOnOtherNodes(t *testing.T) {
 	}
 }
 
-// TestNoLoopHoldsOnEveryNode has a client with NOLOOP write what it caches, in all the ways
+// noLoopHoldsOnEveryNode has a client with NOLOOP write what it caches, in all the ways
 // that a write may take, to partitions that all nodes lead: others are told, and itself is
 // not. The mark is news of the same partition that come later. A cache may be in doubt at
 // any time, where the machine is slow, so each write has several chances.
-func TestNoLoopHoldsOnEveryNode(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func noLoopHoldsOnEveryNode(t *testing.T, c *testcluster.InProcess) {
 	near, other, far := dialCaching(c, 0, "NOLOOP"), dialCaching(c, 1), harness.DialWire(t, c.Nodes[2].Addr())
 	ways := map[string]struct{ before, own []string }{
 		"SET":   {own: []string{"SET %s x"}},
@@ -179,15 +175,9 @@ func TestNoLoopHoldsOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestNearCachesForgetALostLeadersKeys kills the node that leads what a client of
+// nearCachesForgetALostLeadersKeys kills the node that leads what a client of
 // another one caches, while others write.
-func TestNearCachesForgetALostLeadersKeys(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func nearCachesForgetALostLeadersKeys(t *testing.T, c *testcluster.InProcess) {
 	near, far := dialCaching(c, 1), harness.DialWire(t, c.Nodes[2].Addr())
 	const keys = 60
 	for k := range keys {
@@ -236,15 +226,10 @@ func TestNearCachesForgetALostLeadersKeys(t *testing.T) {
 	}
 }
 
-func TestEventsOfKeysAreToldOnceOnEveryNode(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+func eventsOfKeysAreToldOnceOnEveryNode(t *testing.T, c *testcluster.InProcess) {
 	w := harness.DialWire(t, c.Nodes[0].Addr())
 	w.Do(t, "CONFIG SET notify-keyspace-events KEA")
+	defer w.Do(t, `CONFIG SET notify-keyspace-events ""`)
 	var ears []*harness.Wire
 	for _, n := range c.Nodes {
 		ear := harness.DialWire(t, n.Addr())
@@ -257,12 +242,10 @@ func TestEventsOfKeysAreToldOnceOnEveryNode(t *testing.T) {
 	w.Do(t, "SET last 1 PX 300")
 	for i, ear := range ears {
 		seen := map[string]int{}
-		for {
+		for expired := false; !expired || len(seen) < 23; { // the events of different partitions arrive in any order
 			m := ear.Reply(t)
 			seen[m]++
-			if strings.Contains(m, "expired") {
-				break
-			}
+			expired = expired || strings.Contains(m, "expired")
 		}
 		for m, n := range seen {
 			if n != 1 {

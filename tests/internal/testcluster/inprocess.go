@@ -38,6 +38,16 @@ func RunInProcess(t testing.TB, args ...string) *InProcess {
 	return c
 }
 
+// Run runs a subtest on the cluster, so that several tests can share it.
+func (c *InProcess) Run(name string, test func(*testing.T, *InProcess)) {
+	parent := c.T.(*testing.T)
+	parent.Run(name, func(t *testing.T) {
+		c.T = t
+		test(t, c)
+	})
+	c.T = parent
+}
+
 // Start creates a cluster and waits until every node has a replica of every partition.
 func (c *InProcess) Start(nodes int, args ...string) {
 	c.T.Helper()
