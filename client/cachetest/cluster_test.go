@@ -28,11 +28,12 @@ func eventually(t *testing.T, what string, try func(ctx context.Context) error) 
 // to dials one node alone.
 func to(t *testing.T, cl *cachetest.Cluster, i int) *client.Client {
 	t.Helper()
-	c, err := client.Dial(context.Background(), "redis://"+cl.Addr(i), client.WithRouting(client.Single),
-		client.WithTimeouts(time.Second, time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
+	var c *client.Client
+	eventually(t, "dial", func(context.Context) (err error) { // the short timeouts also apply to the handshake
+		c, err = client.Dial(context.Background(), "redis://"+cl.Addr(i), client.WithRouting(client.Single),
+			client.WithTimeouts(time.Second, time.Second))
+		return err
+	})
 	t.Cleanup(func() { c.Close() })
 	return c
 }

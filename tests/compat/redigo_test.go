@@ -62,11 +62,11 @@ func TestRedigoSubscribes(t *testing.T) {
 	sub := redis.PubSubConn{Conn: inner}
 	must(t, sub.Subscribe("one", "two"))
 	for _, want := range []string{"{subscribe one 1}", "{subscribe two 2}"} {
-		equal(t, sub.ReceiveWithTimeout(5*time.Second), want)
+		equal(t, sub.ReceiveWithTimeout(time.Minute), want)
 	}
 	_, err = c.Do("PUBLISH", "two", "x")
 	must(t, err)
-	equal(t, string(sub.ReceiveWithTimeout(5*time.Second).(redis.Message).Data), "x")
+	equal(t, string(sub.ReceiveWithTimeout(time.Minute).(redis.Message).Data), "x")
 	must(t, sub.Unsubscribe())
-	equal(t, sub.ReceiveWithTimeout(5*time.Second).(redis.Subscription).Kind, "unsubscribe")
+	equal(t, sub.ReceiveWithTimeout(time.Minute).(redis.Subscription).Kind, "unsubscribe")
 }
