@@ -40,10 +40,9 @@ func (p feedPartition) holds(key string) bool {
 	return p.firstSlot <= slot && slot <= p.lastSlot
 }
 
-func feedPartitionOf(t *testing.T, c *peer.Client, key string) feedPartition {
+func feedPartitionOf(t *testing.T, c *peer.Client, key string) int {
 	t.Helper()
-	all := feedPartitions(t, c)
-	return all[int(protocol.Slot([]byte(key)))*len(all)/protocol.Slots]
+	return int(protocol.Slot([]byte(key))) * len(feedPartitions(t, c)) / protocol.Slots
 }
 
 func dialAddr(t *testing.T, addr string) *peer.Client {
@@ -66,38 +65,60 @@ type feedClient struct {
 	control  *peer.Client // a second connection to the leader
 
 	applied atomic.Int64 // offset
-	failed  chan error   // the result of replay
 }
 
-// openFeed starts a feed and reads its snapshot.
-func openFeed(t *testing.T, p feedPartition) *feedClient {
+// openFeed starts a feed at the partition's current leader and reads its snapshot. It waits for an election to end.
+func openFeed(t *testing.T, c *peer.Client, partition int) *feedClient {
 	t.Helper()
+	for deadline := time.Now().Add(testcluster.Timeout); ; time.Sleep(20 * time.Millisecond) {
+		f, err := syncFeed(t, feedPartitions(t, c)[partition])
+		if err == nil {
+			return f
+		}
+		if !isTryAgain(err) && !isDeposed(err) || time.Now().After(deadline) {
+			t.Fatalf("FEED SYNC %d: %v", partition, err)
+		}
+	}
+}
+
+func isTryAgain(err error) bool { return err != nil && strings.Contains(err.Error(), "TRYAGAIN") }
+func isDeposed(err error) bool  { return err != nil && strings.Contains(err.Error(), "no longer leads") }
+
+func syncFeed(t *testing.T, p feedPartition) (*feedClient, error) {
+	t.Helper()
+	if strings.HasPrefix(p.leader, ":") {
+		return nil, errors.New("TRYAGAIN the partition has no leader")
+	}
 	c := dialAddr(t, p.leader)
 	c.Queue("FEED", "SYNC", strconv.Itoa(p.number))
 	if err := c.Flush(); err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	f := &feedClient{feedPartition: p, conn: c.Conn(), control: dialAddr(t, p.leader), failed: make(chan error, 1)}
+	f := &feedClient{feedPartition: p, conn: c.Conn(), control: dialAddr(t, p.leader)}
 	in := bufio.NewReader(f.conn)
 	var mark string
 	for _, line := range []struct {
 		format string
 		value  *string
 	}{{"+FULLRESYNC %s 0", &f.id}, {"$EOF:%s", &mark}} {
-		text, _ := in.ReadString('\n')
+		text, err := in.ReadString('\n')
+		if err == io.EOF {
+			return nil, errors.New("TRYAGAIN the feed ended before it had an ID")
+		}
 		if _, err := fmt.Sscanf(text, line.format, line.value); err != nil {
-			t.Fatalf("FEED SYNC %d: got %q, want %s", p.number, text, line.format)
+			return nil, fmt.Errorf("got %q, want %s", text, line.format)
 		}
 	}
 	for !bytes.HasSuffix(f.snapshot, []byte(mark)) {
 		b, err := in.ReadByte()
 		if err != nil {
-			t.Fatalf("the snapshot of partition %d: %v", p.number, err)
+			_, reason := f.offset()
+			return nil, errors.Join(err, reason)
 		}
 		f.snapshot = append(f.snapshot, b)
 	}
 	f.commands = protocol.NewDecoder(in)
-	return f
+	return f, nil
 }
 
 // next returns the next command and its length in bytes. The error that ends a feed is a peer.ErrReply.
@@ -138,72 +159,6 @@ func (f *feedClient) read(t *testing.T) (commands []string) {
 		t.Fatal(err)
 	}
 	return commands
-}
-
-// feedCopy keeps a standalone server equal to a cluster.
-type feedCopy []*feedClient
-
-func startFeedCopy(t *testing.T, from *peer.Client, to string) (feeds feedCopy) {
-	t.Helper()
-	for _, p := range feedPartitions(t, from) {
-		f, target := openFeed(t, p), dialAddr(t, to)
-		feeds = append(feeds, f)
-		go func() { f.failed <- f.replay(target) }()
-	}
-	return feeds
-}
-
-// resyncAfterElections copies a partition again if its leader has changed, as the protocol requires. A busy
-// machine can delay heartbeats long enough for an election. Most feeds must survive, or they would not be tested.
-func (feeds feedCopy) resyncAfterElections(t *testing.T, from *peer.Client, to string) {
-	t.Helper()
-	const deposed = "no longer leads the partition"
-	ended := 0
-	for i, old := range feeds {
-		select {
-		case err := <-old.failed:
-			if ended++; !strings.Contains(err.Error(), deposed) || 2*ended > len(feeds) {
-				t.Fatalf("partition %d: %v", i, err)
-			}
-			t.Log(err)
-		default:
-			continue
-		}
-		f, target := openFeed(t, feedPartitions(t, from)[i]), dialAddr(t, to)
-		if err := errors.Join(f.apply(target, "0", []string{"FLUSHALL"}), f.restore(target)); err != nil {
-			t.Fatal(err)
-		}
-		feeds[i] = f
-		go func() { f.failed <- f.follow(target) }()
-	}
-}
-
-// catchUp waits until the target has every write that the cluster has acknowledged.
-func (feeds feedCopy) catchUp(t *testing.T) {
-	t.Helper()
-	timeout := time.After(testcluster.Timeout)
-	for _, f := range feeds {
-		end, err := f.offset()
-		for err == nil && f.applied.Load() < end {
-			select {
-			case err = <-f.failed:
-			case <-timeout:
-				err = fmt.Errorf("applied %d of %d bytes", f.applied.Load(), end)
-			case <-time.After(time.Millisecond):
-			}
-		}
-		if err != nil {
-			t.Fatalf("partition %d: %v", f.number, err)
-		}
-	}
-}
-
-// replay applies the snapshot and the commands to a target, until either side fails.
-func (f *feedClient) replay(target *peer.Client) error {
-	if err := f.restore(target); err != nil {
-		return err
-	}
-	return f.follow(target)
 }
 
 // follow applies the commands after the snapshot.

@@ -49,25 +49,29 @@ func runFeedModel(t *testing.T, seed uint64, spec peer.Spec, groups []string) {
 	for i, n := range c.Nodes() {
 		writers = append(writers, newFeedWriter(n.Client(t), rand.New(rand.NewPCG(seed, uint64(i))), groups))
 	}
-	var feeds feedCopy
-	for round := 0; round < 2 && !t.Failed(); round++ {
+	var feeds *feedCopy
+	for round, streamed := 0, 0; streamed < 2 && !t.Failed(); round++ { // every round is checked, but not all count
+		if round == 8 {
+			t.Fatalf("most feeds survived in only %d of %d rounds", streamed, round)
+		}
 		setMaxMemory(t, c, feedMemory)
 		fillUntilEviction(t, source, round)
 		var wg sync.WaitGroup
 		for _, w := range writers {
-			wg.Go(func() { w.run(t, 400, round == 1) })
+			wg.Go(func() { w.run(t, 400, streamed == 1) })
 		}
 		if round == 0 {
-			feeds = startFeedCopy(t, source, server.Addr)
+			feeds = startFeedCopy(t, c, server.Addr)
 		}
-		for _, p := range feedPartitions(t, source) { // a snapshot rolls back the speculative runs in flight
-			openFeed(t, p).conn.Close()
+		for p := range feedPartitions(t, source) { // a snapshot rolls back the speculative runs in flight
+			openFeed(t, source, p).conn.Close()
 		}
 		wg.Wait()
 		setMaxMemory(t, c, "1gb")
 		want := describeAfterEvictions(t, source)
-		feeds.resyncAfterElections(t, source, server.Addr)
-		feeds.catchUp(t)
+		if feeds.catchUp() {
+			streamed++
+		}
 		expectData(t, target, want)
 	}
 }

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -37,7 +38,7 @@ func TestFeedSendsCommittedChanges(t *testing.T) {
 	c := node.Client(t)
 	do := func(args ...string) any { return harness.Must(t, c, args...) }
 	do("SET", "{a}before", "1")
-	f := openFeed(t, feedPartitionOf(t, c, "a"))
+	f := openFeed(t, c, feedPartitionOf(t, c, "a"))
 	if !strings.Contains(string(f.snapshot), "{a}before") {
 		t.Errorf("the snapshot lacks a key: %q", f.snapshot)
 	}
@@ -72,7 +73,7 @@ func TestFeedSendsCommittedChanges(t *testing.T) {
 	expectFeed(t, f, "RESTORE {a}m 0 "+payload+" ABSTTL REPLACE")
 
 	t.Log("partition 0 has the function libraries")
-	first := openFeed(t, feedPartitions(t, c)[0])
+	first := openFeed(t, c, 0)
 	do("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
 	expectFeed(t, first, "FUNCTION RESTORE "+harness.Text(do("FUNCTION", "DUMP"))+" FLUSH")
 	expectFeed(t, f)
@@ -89,7 +90,7 @@ func TestFeedOfASlowReaderEnds(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	c := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{"--replicas", "1", "--maxmemory", "64mb"}}).Node(0).Client(t)
-	f := openFeed(t, feedPartitionOf(t, c, "a"))
+	f := openFeed(t, c, feedPartitionOf(t, c, "a"))
 	var err error
 	written := 0
 	for ; err == nil && written < 4000; written++ { // 80 MB, far more than sockets hold
@@ -164,21 +165,64 @@ func (w *counters) expectSum(t *testing.T, where string, c *peer.Client) {
 	}
 }
 
-func TestFeedFenceMakesOffsetsFinal(t *testing.T) {
+func TestFeedsOfThreeNodes(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	c := settledCluster(t)
+	if t.Run("FeedEndsWithItsLeader", func(t *testing.T) { feedEndsWithItsLeader(t, c) }) {
+		t.Run("FenceMakesOffsetsFinal", func(t *testing.T) { fenceMakesOffsetsFinal(t, c) })
+	}
+}
+
+// fence runs FEED FENCE, which replies TRYAGAIN during an election.
+func fence(t *testing.T, c *peer.Client) {
+	t.Helper()
+	for deadline := time.Now().Add(testcluster.Timeout); ; time.Sleep(20 * time.Millisecond) {
+		_, err := c.Do("FEED", "FENCE")
+		if err == nil {
+			return
+		}
+		if !isTryAgain(err) || time.Now().After(deadline) {
+			t.Fatalf("FEED FENCE: %v", err)
+		}
+	}
+}
+
+// forceElection freezes the leader of a key until other nodes lead all partitions.
+func forceElection(t *testing.T, c *testcluster.Cluster, key string) {
+	t.Helper()
+	leader, err := c.Leader(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pauseErr := leader.Pause()
+	_, err = c.Leaders()
+	if err := errors.Join(pauseErr, err, leader.Resume()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fenceMakesOffsetsFinal(t *testing.T, c *testcluster.Cluster) {
 	source := c.Node(1).Client(t)
+	harness.Must(t, source, "FLUSHALL")
 	server, target := harness.StartCached(t)
-	feeds := startFeedCopy(t, source, server.Addr)
+	feeds := startFeedCopy(t, c, server.Addr)
 	var w counters
-	for round := range 6 {
+	for round, streamed := 0, 0; streamed < 6; round++ { // every round is checked, but not all count
+		if round == 15 {
+			t.Fatalf("most feeds survived in only %d of %d rounds", streamed, round)
+		}
 		w.start(t, c, "READONLY")
+		if round == 3 {
+			forceElection(t, c, "a")
+		}
 		if round == 0 {
 			harness.Must(t, source, "CLIENT", "PAUSE", "60000", "WRITE")
 		}
-		harness.Must(t, source, "FEED", "FENCE")
-		feeds.catchUp(t)
+		fence(t, source)
+		if feeds.catchUp() {
+			streamed++
+		}
 		atCutover := harness.Texts(harness.Must(t, target, "MGET", "a", "b", "c"))
 		harness.Must(t, source, "CLIENT", "UNPAUSE")
 		w.wg.Wait()
@@ -190,18 +234,13 @@ func TestFeedFenceMakesOffsetsFinal(t *testing.T) {
 	}
 }
 
-func TestFeedEndsWithItsLeader(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	c := settledCluster(t)
-	leader, err := c.Leader("a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := c.Nodes()[(slices.Index(c.Nodes(), leader)+1)%3]
-	source := other.Client(t)
+func feedEndsWithItsLeader(t *testing.T, c *testcluster.Cluster) {
+	source := c.Node(0).Client(t)
 	p := feedPartitionOf(t, source, "a")
-	expectRefusal(t, source, "TRYAGAIN", "FEED", "SYNC", strconv.Itoa(p.number))
+	open := func() (*feedClient, *testcluster.Node) {
+		f := openFeed(t, source, p)
+		return f, c.Node(slices.IndexFunc(c.Nodes(), func(n *testcluster.Node) bool { return n.Addr() == f.leader }))
+	}
 	endOf := func(f *feedClient) (err error) {
 		for i := 0; err == nil && i < 60; i++ { // a PING arrives every second
 			_, _, err = f.next()
@@ -209,21 +248,22 @@ func TestFeedEndsWithItsLeader(t *testing.T) {
 		return err
 	}
 
-	f := openFeed(t, p)
-	if err := c.MoveLeaders(leader); err != nil {
+	f, leader := open()
+	if err := c.Drain(leader); err != nil {
 		t.Fatal(err)
 	}
-	if err := endOf(f); err == nil || !strings.Contains(err.Error(), "no longer leads") {
+	if err := endOf(f); !isDeposed(err) {
 		t.Errorf("after a leadership transfer, the feed ends with %v", err)
+	}
+	expectRefusal(t, leader.Client(t), "TRYAGAIN", "FEED", "SYNC", strconv.Itoa(p))
+	if err := c.Undrain(leader); err != nil {
+		t.Fatal(err)
 	}
 
 	t.Log("after a kill, a new copy is complete and the fence is still in place")
 	harness.Must(t, source, "SET", "a", "1")
-	harness.Must(t, source, "FEED", "FENCE")
-	if leader, err = c.Leader("a"); err != nil {
-		t.Fatal(err)
-	}
-	f = openFeed(t, feedPartitionOf(t, source, "a"))
+	fence(t, source)
+	f, leader = open()
 	leader.Kill()
 	if endOf(f) == nil {
 		t.Error("the feed of a killed leader continues")
@@ -237,9 +277,9 @@ func TestFeedEndsWithItsLeader(t *testing.T) {
 	source = leader.Client(t)
 	expectRefusal(t, source, "READONLY", "INCR", "a")
 	server, target := harness.StartCached(t)
-	feeds := startFeedCopy(t, source, server.Addr)
+	feeds := startFeedCopy(t, c, server.Addr)
 	harness.Must(t, source, "FEED", "UNFENCE")
 	harness.Must(t, source, "INCR", "a")
-	feeds.catchUp(t)
+	feeds.catchUp()
 	expectData(t, target, describeData(t, source))
 }
