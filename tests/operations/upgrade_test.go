@@ -14,10 +14,10 @@ import (
 )
 
 // lastRelease is the version that users upgrade from.
-const lastRelease = "0.3.0"
+const lastRelease = "0.4.0"
 
 // releaseCommits maps each released version to its commit.
-var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5"}
+var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184"}
 
 // earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
 // If the git history lacks the release, the test is skipped, or fails if CI is set.
@@ -45,7 +45,8 @@ func earlier(t *testing.T, version string) string {
 }
 
 // TestAnUpgradeUnderLoad upgrades a cluster of an earlier release node by node, with one rollback, while
-// clients write and memory is full. No acknowledged write to a protected prefix may be lost, the
+// clients write, run scripts and transactions, and process jobs, and while memory is full.
+// No acknowledged write to a protected prefix may be lost, the
 // replicas of both versions must evict the same keys, and the status must name the nodes that are behind.
 func TestAnUpgradeUnderLoad(t *testing.T) {
 	suite.Long(t)
@@ -57,9 +58,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	}
 	direct := []step{{node: 0}, {node: 1}, {node: 2}}
 	withRollback := []step{{node: 0}, {node: 1}, {node: 0, rollback: true}, {node: 0}, {node: 2}}
-	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
-	released := map[string]string{lastRelease: earlier(t, lastRelease), "0.2.0": earlier(t, "0.2.0")}
-	for _, tc := range []struct {
+	cases := []struct {
 		name  string
 		from  string
 		args  []string
@@ -69,15 +68,25 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 		{"full memory", lastRelease, evicting, true, withRollback},
 		{"appendonly", lastRelease, durable, false, withRollback},
 		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), true, direct},
+		{"skipping a release", "0.3.0", slices.Concat(durable, evicting), true, direct},
 		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
-		{"skipping a release", "0.2.0", slices.Concat(durable, evicting), true, direct},
-	} {
+		{"skipping two releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
+	}
+	cases = cases[:suite.Nightly(2, len(cases))]
+	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
+	released := map[string]string{}
+	for _, tc := range cases {
+		if released[tc.from] == "" {
+			released[tc.from] = earlier(t, tc.from)
+		}
+	}
+	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			o := options(3, tc.args...)
 			o.Binary = released[tc.from]
 			c := testcluster.Run(t, o)
-			for _, prefix := range []string{"set:", "count:"} { // the keys that the load checks
+			for _, prefix := range []string{"set:", "count:", "app:"} { // the keys that the load checks
 				must(t, c.Node(0).Client(t), "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
 			}
 			next := 0
@@ -85,14 +94,21 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				next = fillUntilEviction(t, c.Node(0), next)
 			}
 			l := startLoad(t, c, 6, false)
+			app := &application{t: t, cluster: c}
+			if tc.from == lastRelease {
+				app.start()
+			}
 			l.wrote(1000)
+			app.awaitProgress()
 			for i, step := range tc.steps {
 				n := c.Node(step.node)
 				n.Binary = peer.Binary(t)
 				if step.rollback {
 					n.Binary = released[tc.from]
 				}
+				app.avoid(n)
 				noError(t, n.Restart())
+				app.avoid(nil)
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
 					if tc.from != "0.2.0" || i == len(tc.steps)-1 { // a leader of 0.2.0 does not evict for a large write
@@ -100,6 +116,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 					}
 				}
 				l.wrote(1000)
+				app.awaitProgress()
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
 				if !step.rollback && os.Getenv("RELEASE") == "" {
 					checkNodesBehind(t, c, n, tc.from)
@@ -107,6 +124,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			}
 			l.end()
 			l.check(c.Node(0))
+			app.check()
 		})
 	}
 }
