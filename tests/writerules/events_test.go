@@ -1,17 +1,12 @@
 package writerules
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // A script that reaches an undeclared key in another partition is rolled back and run again.
-func TestRolledBackWritesPublishNoEvents(t *testing.T) {
-	suite.Long(t)
-	d := deploy(t, 3, rand.New(rand.NewPCG(1, 1)))
+func (d *deployment) checkRolledBackEvents(t *testing.T) {
 	d.admin().must("CONFIG", "SET", "notify-keyspace-events", "KA")
 	subscriber := dial(t, d.Node(0))
 	subscriber.must("HELLO", "2") // so that messages arrive as replies

@@ -8,11 +8,16 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// A rule must also reach the cluster's metadata, because a new leader restores the rules from there.
-func TestPipelinedPrefixRulesSurviveARestart(t *testing.T) {
+func TestRollbackAndRestartOfACluster(t *testing.T) {
 	suite.Long(t)
-	const rules = 10
 	d := deploy(t, 3, rand.New(rand.NewPCG(1, 1)))
+	t.Run("RolledBackWritesPublishNoEvents", d.checkRolledBackEvents)
+	t.Run("PipelinedPrefixRulesSurviveARestart", d.checkPipelinedPrefixRules)
+}
+
+// A rule must also reach the cluster's metadata, because a new leader restores the rules from there.
+func (d *deployment) checkPipelinedPrefixRules(t *testing.T) {
+	const rules = 10
 	for i := range rules {
 		prefix := strconv.Itoa(i) + ":"
 		d.admin().must("PREFIX", "DEL", prefix)
