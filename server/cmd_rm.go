@@ -31,7 +31,7 @@ func rmCommands() []local {
 			"COUNT is the number of keys to examine, at most 4096. In Dragonfly, it is the number of keys to delete.",
 			"With `DRYRUN`, which Dragonfly lacks, RM deletes nothing and returns the names instead of their number.",
 			"The user also needs permission to run SCAN, and to run UNLINK on every matching key.",
-			"RM covers the whole cluster on every port. It is not atomic, and is refused in transactions and scripts.",
+			"RM covers the whole cluster on the client port and the cluster port. It is not atomic, and is refused in transactions and scripts.",
 		},
 		Flags:      command.Write | command.AllKeys | command.Everywhere | command.Unbounded | command.NoScript | command.NoMulti,
 		Categories: command.CatDangerous, Tips: []string{admin.TipVaries},
