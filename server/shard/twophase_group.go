@@ -43,8 +43,8 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 	shared := home - home%homeEvery
 	contended := l.contendedTill.Load() > nowMs()
 	if common, ok := l.commonHome(list); ok && (t.Queue == nil || common <= shared) {
-		// Scripts with undeclared keys lock out of order, so they would abort each other with different homes.
-		if contended && len(list) > 1 || l.findsKeys(t) {
+		// Groups, and scripts with undeclared keys, lock out of order. A transaction with another home could abort them.
+		if (contended || !t.MayRunLong && t.Needs <= maxTogetherBytes) && len(list) > 1 || l.findsKeys(t) {
 			home = common
 		}
 	} else if contended && (t.Queue != nil || t.LockLazily) && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
