@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -31,6 +33,8 @@ type leaderTable struct {
 	mu    sync.Mutex
 	known map[int]leadership // guarded by mu
 	over  map[int]leadership // guarded by mu; the last that its leader gave up: in that term nobody leads again
+
+	electedAt atomic.Pointer[time.Time] // when this node last became a leader, or nil
 
 	greeted map[NodeID]uint64 // the reconcile loop's own; incarnations that were told what is led here
 	passed  int               // the report loop's own; how often the table was passed on
@@ -114,6 +118,8 @@ func (n *Node) announce(p int, epoch, term uint64) {
 	if n.leaders.set(p, l) {
 		n.reconcileSoon()
 	}
+	now := time.Now()
+	n.leaders.electedAt.Store(&now)
 	n.reportNow()
 	message := appendLeadership(nil, p, l)
 	for _, peer := range n.peers() {

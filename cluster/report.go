@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
@@ -151,10 +152,17 @@ func (n *Node) report() (r *report, changing bool) {
 		g := rep.report()
 		r.Groups, led = append(r.Groups, g), append(led, rep.p)
 		changing = changing || rep.p < len(state.Partitions) && unsettled(&g, state.Partitions[rep.p])
-		changing = changing || cmp.Or(state.Anchor(rep.p), n.me.Node) != n.me.Node
+		changing = changing || cmp.Or(state.Anchor(rep.p), n.me.Node) != n.me.Node || n.awaitsFirstContact(&g)
 	})
 	r.Room = n.reportRoom(led)
 	return r, changing
+}
+
+// awaitsFirstContact reports whether a follower may not have replied to its new leader yet. Until the
+// next report, the controller cannot choose that follower as an anchor.
+func (n *Node) awaitsFirstContact(g *groupReport) bool {
+	at := n.leaders.electedAt.Load()
+	return at != nil && time.Since(*at) < n.reportEvery() && slices.ContainsFunc(g.Servers, func(s serverReport) bool { return !s.Contact })
 }
 
 func (r *replica) reportLeaderless() leaderlessReport {

@@ -38,7 +38,7 @@ func TestFewBlockingPopsGatherLeadersThroughFailovers(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		v := startSpread(t)
 		defer v.close()
-		for i := range 5 {
+		for i := range 4 {
 			v.clients[i%3].expect("RPUSH b job", "(integer) 1")
 			v.clients[i%3].do("BRPOP a b 1")
 			time.Sleep(350 * time.Millisecond)
@@ -87,7 +87,11 @@ func TestScriptWithManyRoundTripsGathersLeadersOrIsReported(t *testing.T) {
 			t.Fatal("the leaders have gathered despite the setting")
 		}
 		c.expect("CONFIG SET leaders-follow-traffic yes", "OK")
-		time.Sleep(3 * time.Second)
+		time.Sleep(time.Until(time.Now().Truncate(2 * time.Second).Add(2500 * time.Millisecond))) // between two reports
+		for _, srv := range v.servers {                                                           // the first request to gather is refused
+			clusterOf(srv).shards.SetFollowsTraffic(false)
+			time.AfterFunc(120*time.Millisecond, func() { clusterOf(srv).shards.SetFollowsTraffic(true) })
+		}
 		began := time.Now()
 		c.expect("EVALSHA "+sha+" 0 3000", "(integer) 3200")
 		if took := time.Since(began); took > time.Second/2 || v.soleLeader(0) < 0 { // virtual time counts only round trips

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// Leaders gather after GatherCount transactions within gatherWithin. The transactions must span
-	// GatherSpan, so that one short burst, such as the retries of a single transaction, moves nothing.
+	// GatherCount is how many transactions within gatherWithin make leaders gather.
 	GatherCount  = 4
-	GatherSpan   = 250 * time.Millisecond
 	gatherWithin = 2500 * time.Millisecond
+	// GatherSpan is the time that they must span, so that one short burst of retries moves nothing.
+	GatherSpan = 250 * time.Millisecond
 
 	// contactGrace is how long an anchor may be out of contact, because a new leader reports before its followers reply.
 	contactGrace = 300 * time.Millisecond

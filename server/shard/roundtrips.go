@@ -3,13 +3,13 @@ package shard
 import "errors"
 
 // maxRoundTrips is how many round trips a transaction may make while it holds locks, in addition to one
-// per partition, before it asks for its leaders to be gathered.
+// per partition, before it asks for its leaders to be gathered. The limit doubles after each refusal.
 const maxRoundTrips = 64
 
 // roundTrips is a coordinator's account of its messages to other partitions.
 type roundTrips struct {
 	count     int
-	asked     bool // the cluster was asked to gather the leaders
+	asked     int  // how often the cluster was asked to gather the leaders
 	gathering bool // it has agreed, and the attempt was aborted
 }
 
@@ -17,10 +17,10 @@ type roundTrips struct {
 // its leaders. A transaction with guards continues, because a leader change would break them.
 func (co *coordinator) limitRoundTrips() {
 	trips := &co.trips
-	if trips.count <= maxRoundTrips+len(co.held) || trips.asked || co.guarded || co.failed() {
+	if trips.count <= maxRoundTrips<<trips.asked+len(co.held) || co.guarded || co.failed() {
 		return
 	}
-	trips.asked = true
+	trips.asked++
 	placer, ok := co.log.cluster.(leaderPlacer)
 	if !ok {
 		return
