@@ -18,7 +18,7 @@ import (
 // runBlocking makes the first attempt of such a command. If the command must wait, it gets a ticket instead of a reply.
 func (s clusterSession) runBlocking(c *engine.Call) {
 	err := multikey.LastIDs(&c.Call, func(calls [][][]byte) []byte {
-		replies, _ := s.readKeys(c, calls...)
+		replies, _, _ := s.readKeys(c, calls...)
 		return replies
 	})
 	if err != nil {
@@ -96,19 +96,21 @@ func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, 
 		return multikey.Found{MustRun: true}, nil
 	}
 	tracked := s.noteQueued([]queued{{c.Cmd, c.Args}})
-	reply, local := s.readKeys(c, w.Poll)
+	reply, local, torn := s.readKeys(c, w.Poll)
 	s.srv.notifier.Check(tracked)
 	found, err := w.Interpret(reply)
+	found.MustRun = found.MustRun || torn && len(found.Ready) == 0 // a transaction may have moved an element
 	// strict-order promises that lists are seen at one instant, and several leaders cannot do that without locks.
 	found.MustRun = found.MustRun || s.strictOrder && !local && !w.Streams()
 	return found, err
 }
 
 // readKeys runs reads of package multikey concurrently and linearizably, in the database of c. It returns
-// their concatenated replies, and reports whether this node has served all of them.
-func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, local bool) {
+// their concatenated replies, and reports whether this node has served all of them, and whether one may have seen
+// part of a transaction.
+func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, local, torn bool) {
 	var out protocol.Writer
-	f := s.srv.log.NewInflight()
+	f, mayBeTorn := s.cluster.shards.NewPoll()
 	read := engine.Call{Call: command.Call{DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
 	read.Keys, read.Inflight, read.Chosen = c.Keys, f, true // the consistency level of a key's prefix does not apply
 	for _, args := range calls {
@@ -124,8 +126,9 @@ func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []b
 		s.cluster.shards.Flush()
 		<-answered
 	}
+	torn = mayBeTorn()
 	f.Complete(&out, func(int, *protocol.Writer, int) {})
-	return out.Drain(), local
+	return out.Drain(), local, torn
 }
 
 // foundNothing reports whether the reply that begins at mark is a null.

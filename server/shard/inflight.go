@@ -27,6 +27,7 @@ type inflight struct {
 	answerBytes atomic.Int64 // see limitAnswer
 
 	hasSplitRead bool     // see splitread.go
+	lockFree     bool     // see NewPoll
 	readSlots    *slotSet // hash slots of the split reads, if there are any
 }
 
@@ -216,7 +217,7 @@ func (f *inflight) clear() {
 		b.free()
 	}
 	f.answerBytes.Store(0)
-	f.hasSplitRead = false
+	f.hasSplitRead, f.lockFree = false, false
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

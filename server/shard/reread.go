@@ -19,7 +19,7 @@ func (f *inflight) reread() {
 	started := l.background.begin(func() {
 		defer f.completed()
 		for range mostTurns {
-			if l.readUnlocked(list); !f.mayBeTorn() || l.readLocked(list) {
+			if l.readUnlocked(list); !f.mayBeTorn() || f.lockFree || l.readLocked(list) {
 				return
 			}
 		}
@@ -29,6 +29,14 @@ func (f *inflight) reread() {
 		refuseAll(list, errDown)
 		f.completed()
 	}
+}
+
+// NewPoll is NewInflight for reads that must never lock partitions. Once they are answered, and until Complete,
+// torn reports whether they may have seen part of a transaction.
+func (l *Log) NewPoll() (reads engine.Inflight, torn func() bool) {
+	f := l.inflights.Get().(*inflight)
+	f.lockFree = true
+	return f, f.mayBeTorn
 }
 
 func refuseAll(list []*batch, err protocol.Error) {
