@@ -69,7 +69,8 @@ func (pt *partition) claimPlain(s *speculation) *proposal {
 		if pr.early == nil || pr.speculation != nil || pr.applying {
 			continue
 		}
-		pr.speculation = s
+		pr.speculation, s.failed = s, s.failed || !pr.plain
+		pt.speculated.Store(s) // so that a loss of leadership fails it
 		s.countEvictions(pr.batches)
 		for _, b := range pr.batches {
 			pr.early.batches = append(pr.early.batches, earlyBatch{batchID: batchID{b.Origin, b.Seq}, client: b.client})

@@ -252,6 +252,9 @@ func (pt *partition) stepDown() (left []*batch) {
 	if s := pt.speculated.Load(); s != nil {
 		s.failed = true
 	}
+	for _, pr := range pt.inflight {
+		pr.plain = false // it may be lost, so no run of a later term may build on it
+	}
 	left = append(pt.dequeue(len(pt.queued)), pt.waitingReads...)
 	pt.waitingReads = nil
 	return left

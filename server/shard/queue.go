@@ -363,7 +363,7 @@ type proposal struct {
 	entry        []byte
 	batches      []*batch
 	effects      bool      // our keyspace has it already
-	plain        bool      // it has ordinary batches or an eviction, which all replicas apply
+	plain        bool      // guarded by the partition's mu; it has ordinary batches or an eviction of the current term
 	alone        bool      // it is a run of a transaction over several partitions
 	prepares     bool      // its entry is a transaction's prepare
 	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
