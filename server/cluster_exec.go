@@ -4,7 +4,38 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
+
+// proposeExec submits a transaction as a write is submitted, if all replicas can run it
+// (server/shard/atomic.go). False: the command is no EXEC, or needs a worker.
+func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
+	srv := s.srv
+	if !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
+		return false
+	}
+	if l.measures || l.evictFirst || srv.monitors.Active() || s.tracker.Load() != nil { // they look at each call where it runs
+		return false
+	}
+	tx := s.tx.Load()
+	if tx.failed || len(tx.guards) > 0 || tx.long != nil || tx.flags&command.Unbounded != 0 {
+		return false
+	}
+	calls := s.plainCalls(tx.queue)
+	c := l.load(cmd, args)
+	if c.Tracked = false; calls == nil || !m.shards.ProposeAtomic(c, calls) {
+		return false
+	}
+	s.begin(l, cmd)
+	muted := l.begun.calls[0].muted
+	for _, q := range tx.queue {
+		s.audit(q.cmd, q.args)
+		l.begun.add(inflightCall{cmd: q.cmd, muted: muted}, q.args)
+	}
+	srv.dropTransaction(s.tx.Swap(nil))
+	s.conn.Park() // what follows waits, as behind any EXEC
+	return true
+}
 
 // abortsExec reports whether err refuses a whole transaction because of memory or a busy script.
 func abortsExec(err error) bool {

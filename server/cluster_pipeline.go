@@ -52,6 +52,15 @@ func runsScript(cmd *command.Command) bool {
 	return cmd.Group == "scripting" && cmd.Is(command.NoMandatoryKeys)
 }
 
+func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
+	if l.pipeline == nil && !m.beginPipeline(s, l, cmd, args) {
+		return m.proposeExec(s, l, cmd, args)
+	}
+	l.pipeline.add(l, cmd, args)
+	return true
+}
+
+// beginPipeline starts a batch if the command is a script or an EXEC, and more of them follow.
 func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	if len(l.following) == 0 || !m.session(s).mayPipeline(l) || !s.mayWrite(cmd, args) {
 		return false
@@ -63,7 +72,6 @@ func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Com
 	l.times.End()
 	p.early.SetProto(l.out.Proto())
 	l.pipeline, l.out, l.call.Out = p, &p.early, &p.early
-	p.add(l, cmd, args)
 	return true
 }
 

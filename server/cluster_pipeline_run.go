@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -85,11 +86,31 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 		st.reply, replies = replies[:size], replies[size:]
 		if !isErrorReply(st.reply) {
 			st.failure = ""
+			p.countQueue(st)
 		} else if b.Elsewhere {
 			st.failure = codeOf(st.reply)
 		}
 	}
 	return n
+}
+
+// countQueue counts the commands of an EXEC that has run in a batch.
+func (p *pipeline) countQueue(st *pipelineStep) {
+	if st.tx == nil {
+		return
+	}
+	var replies [][]byte
+	if bytes.Contains(st.reply, []byte("\n-")) {
+		replies = protocol.Elements(st.reply)
+	}
+	counters := p.session.srv.stats
+	for i, q := range st.tx.queue {
+		failed := i < len(replies) && isErrorReply(replies[i])
+		if failed {
+			counters.Errors.Add(codeOf(replies[i]))
+		}
+		counters.Shared().Record(figureOf(q.cmd), 0, outcomeOf(failed))
+	}
 }
 
 // transactSteps runs a prefix of steps as one transaction, and writes the result to c.Out.
@@ -109,6 +130,9 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 		b.Keys, b.All, b.Undeclared = q.cmd.KeysOf(q.args, b.Keys), b.All || !traits.declared, b.Undeclared || traits.undeclared
 		b.MayRunLong = b.MayRunLong || !traits.brief
 		b.Want(q.args)
+		if traits.undeclared || b.Command == nil {
+			b.Command, b.Script = q.cmd, traits.name
+		}
 	}
 	s.identify(b)
 	b.Writes = s.quotaWrites(calls...)
@@ -128,7 +152,7 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 // runSteps is the body of transactSteps.
 func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
 	c, out := x.call, x.call.Out
-	x.tx, x.session.execTx = tx, tx
+	x.tx, x.session.execTx, x.uncounted = tx, tx, true
 	defer func() { x.session.execTx = nil }()
 	lengths, began := make([]byte, 0, (len(steps)+1)*lengthSize), stats.Nanotime()
 	out.Raw([]byte{'+'})
@@ -138,10 +162,8 @@ func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
 		if st.tx != nil {
 			out.Array(len(st.tx.queue))
 			x.runQueue(st.tx, out)
-		} else if err := check[inExec](x.session, checkState{exec: x}, st.cmd, st.args); err != nil {
-			out.Error(err)
 		} else {
-			x.runCall(st.queued)
+			x.runQueued(st.queued)
 		}
 		if out.Errors() != failures {
 			st.failure = out.LastErrorCode()

@@ -20,7 +20,7 @@ type unservedClient struct{}
 
 func (unservedClient) Idle() bool { return true }
 
-func (unservedClient) Wake() <-chan struct{} {
+func (unservedClient) Wake(bool) <-chan struct{} {
 	done := make(chan struct{})
 	close(done)
 	return done

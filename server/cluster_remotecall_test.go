@@ -21,7 +21,7 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 	}
 	s := srv.newSession(network.Detached(0))
 	s.identity.Store(&identity{user: srv.auth.Users().Lookup("default")})
-	body := m.session(s).pack([]engine.Guard{g}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, true)
+	body := m.session(s).pack(&engine.Batch{Guards: []engine.Guard{g}}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, remoteExec)
 	for i, want := range []string{"+OK", "*-1"} { // the second finds the key modified by the first
 		reply, err := m.serveRemoteCall(body, 0, 1, uint64(i+1))
 		if err != nil || !strings.Contains(string(reply), want) {

@@ -75,9 +75,10 @@ func (s *session) unpackScripts(u *pack.Reader, byHash bool) error {
 
 // scriptTraits is what a node knows about a script before it runs.
 type scriptTraits struct {
-	brief      bool // it has no long loops, or its last run was short
-	declared   bool // its source shows that it uses only its KEYS
-	undeclared bool // it has used other keys
+	name       string // its hash, or the name of the function
+	brief      bool   // it has no long loops, or its last run was short
+	declared   bool   // its source shows that it uses only its KEYS
+	undeclared bool   // it has used other keys
 }
 
 // traitsOf returns the traits of the script or function that a call runs, and whether the node has it.
@@ -90,13 +91,13 @@ func (s *session) traitsOf(q queued) (traits scriptTraits, known bool) {
 		sc = s.findScript(q.args[1])
 	default:
 		if f := s.srv.scripts.Function(q.args[1]); f != nil {
-			return scriptTraits{brief: f.WasBrief.Load() || !s.mayRunLong(q.cmd, q.args), undeclared: f.Undeclared.Load()}, true
+			return scriptTraits{name: f.Name, brief: f.WasBrief.Load() || !s.mayRunLong(q.cmd, q.args), undeclared: f.Undeclared.Load()}, true
 		}
 	}
 	if sc == nil {
 		return traits, false
 	}
-	return scriptTraits{sc.WasBrief.Load() || sc.Shape.Brief(len(q.args)), sc.Shape.Declared, sc.Undeclared.Load()}, true
+	return scriptTraits{sc.SHA, sc.WasBrief.Load() || sc.Shape.Brief(len(q.args)), sc.Shape.Declared, sc.Undeclared.Load()}, true
 }
 
 // findScript returns the script with the given hash, or nil.

@@ -309,8 +309,9 @@ type execution struct {
 	partial  func()          // tells the log that the reply is not whole
 	deferred []*deferredCall // what cannot run under the stripes' locks
 
-	consumes bool  // commands are freed once they have run
-	consumed int64 // bytes of such commands that are still charged
+	uncounted bool  // the client's node counts the commands
+	consumes  bool  // commands are freed once they have run
+	consumed  int64 // bytes of such commands that are still charged
 }
 
 // deferredCall is a command of the server's own that looks at the keyspace by itself, as
@@ -486,13 +487,6 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	failures := c.Out.Errors()
-	x.runCall(q)
-	x.account(q, c.Out, c.Out.Errors() != failures)
-}
-
-// runCall runs a command that has passed its checks within the transaction.
-func (x *execution) runCall(q queued) {
-	c, s, own := x.call, x.session, x.session.srv.locals[q.cmd.ID()].run
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = command.NewRand(c.Rand.Uint64())
 	if own != nil && publishes(q.cmd) && x.tx.Attempt().Speculative() {
@@ -507,6 +501,9 @@ func (x *execution) runCall(q queued) {
 		if q.cmd.Is(command.Write) {
 			s.srv.borrowed.Add(int64(c.Changes))
 		}
+	}
+	if !x.uncounted {
+		x.account(q, c.Out, c.Out.Errors() != failures)
 	}
 }
 

@@ -25,9 +25,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	case errQueued:
 		s.queueInMulti(l, cmd, args)
 	case errWorker:
-		if l.pipeline != nil {
-			l.pipeline.add(l, cmd, args)
-		} else if !s.srv.mode.beginPipeline(s, l, cmd, args) {
+		if !s.srv.mode.collect(s, l, cmd, args) {
 			s.runOnWorker(l, cmd, args)
 		}
 	default:

@@ -203,6 +203,9 @@ func (f *inflight) reply(c *network.Conn) {
 func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	t := &f.calls[i]
 	served := f.wait == nil || f.wait.settle(out, mark)
+	if f.session.srv.locals[t.cmd.ID()].exec {
+		wrapInExecAbort(out, mark)
+	}
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'
 	if failed {

@@ -91,9 +91,9 @@ type modeMemory interface {
 
 // modeBatches runs transactions, scripts and blocking commands.
 type modeBatches interface {
-	// beginPipeline starts a batch with a script or EXEC if more of them follow. It returns false if the command
-	// must run by itself.
-	beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
+	// collect adds a command to the batch that the session submits next. It returns false if the command needs a
+	// worker of its own.
+	collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
 	// hasOneLeader reports whether one node runs all commands on the keys.
 	hasOneLeader(keys [][]byte) bool
 	// prepareExec lets the log run a transaction's batch on other nodes. rewind undoes a discarded run.

@@ -132,7 +132,7 @@ func (*standaloneMode) largestWrite(free, evictable int64) int64 { return free +
 
 func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
 
-func (*standaloneMode) beginPipeline(*session, *execContext, *command.Command, [][]byte) bool {
+func (*standaloneMode) collect(*session, *execContext, *command.Command, [][]byte) bool {
 	return false
 }
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"bytes"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -10,8 +11,9 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Releases up to 0.4.0 log a simple transaction as an atomic batch, which each replica runs under one hold of the
-// partition's stripes. This release creates none, but finds them in stored logs and receives them during an upgrade.
+// Most transactions are a few plain commands on one slot, without WATCH. Nothing of them depends on who runs
+// them, so they need not be run ahead: they are an atomic batch, which travels as any other, and which each
+// replica runs under one hold of the partition's stripes. Many are in flight, and no read waits for them.
 //
 // Such a batch begins with a command of one empty word, which no client can send. Its reply is the head of
 // EXEC's array, or the error that the whole batch was refused with.
@@ -20,6 +22,63 @@ import (
 const beginAtomic = "\x01\x00"
 
 func (b *batch) isAtomic() bool { return bytes.HasPrefix(b.Body, []byte(beginAtomic)) }
+
+// ProposeAtomic is Propose of calls that happen at one instant; c says whose they are. Their Inflight must be empty. It
+// gets a reply for the head of the array and, unless that is an error, one for each call. False: it takes
+// Transact to run them, and nothing was done.
+func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
+	p, flags, ok := l.planAtomic(calls)
+	if !ok {
+		return false
+	}
+	l.countIn(p, c.Home)
+	f, _ := c.Inflight.(*inflight)
+	if f == nil {
+		f = l.inflights.Get().(*inflight)
+		defer l.awaitInflight(f, c.Out)
+	}
+	b, head := f.put(c, p, [][]byte{{}}, false)
+	b.Flags |= flags
+	f.addSlot(replySlot{b: b, i: head, elements: len(calls)})
+	for _, args := range calls {
+		b.Add(args)
+		f.addSlot(replySlot{b: b, i: b.Count - 1})
+	}
+	return true
+}
+
+// planAtomic returns the partition and the flags of an atomic batch of these calls, if they can be one. It
+// has lockedFor commands at most, since whoever reads the stripe waits for all.
+func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
+	if len(calls) > lockedFor || !l.up.Load() || l.cluster.Feature() < meta.FeatureRelease5 {
+		return 0, 0, false
+	}
+	var keys [][]byte
+	var size int64
+	for _, args := range calls {
+		cmd, err := l.o.Table.Resolve(args)
+		if err != nil || !isPlainCall(cmd, args) {
+			return 0, 0, false
+		}
+		if cmd.Is(command.Write) {
+			flags |= wire.FlagWrites
+		}
+		if cmd.Is(command.DenyOOM) {
+			flags |= wire.FlagMemory
+		}
+		keys, size = cmd.KeysOf(args, keys), size+length(args)
+	}
+	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !l.together(keys) || size > maxEntry || l.fits(size) != nil {
+		return 0, 0, false
+	}
+	return l.partOf(keys[0]), flags, true
+}
+
+// isPlainCall tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
+func isPlainCall(cmd *command.Command, args [][]byte) bool {
+	const others = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking
+	return cmd.Run != nil && cmd.HasKeys() && cmd.Flags&others == 0 && cmd.Apart == nil && !speculates(cmd, args)
+}
 
 // replayAtomic is runBatch of an atomic batch.
 func (pt *partition) replayAtomic(e *wire.Entry, b *batch, answer []byte) []byte {

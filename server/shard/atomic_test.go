@@ -14,24 +14,42 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// atomically proposes commands as an atomic batch, as release 0.4.0 does, and returns the reply.
+const notAtomic = "it takes Transact"
+
+// atomically proposes commands as an atomic batch, and returns the reply.
 func (c *client) atomically(lines ...string) string {
 	var calls [][][]byte
 	for _, line := range lines {
 		calls = append(calls, bytes.Fields([]byte(line)))
 	}
-	c.n.log.ProposeAtomic(&c.call, calls)
+	if !c.n.log.ProposeAtomic(&c.call, calls) {
+		return notAtomic
+	}
 	c.n.fake.settle()
 	return strings.TrimSpace(strings.ReplaceAll(string(c.out.Drain()), "\r\n", " "))
 }
 
-func TestAtomicBatchesOfEarlierReleasesAreApplied(t *testing.T) {
+func TestOnlyTransactionsThatEveryReplicaCanRunAreAtomicBatches(t *testing.T) {
 	f := newFake(t, 3, 0)
-	for node := range f.nodes {
-		got := f.client(node).atomically("SET {a}1 x", "INCR {a}1", "APPEND {a}1 y", "GET {a}1")
-		if want := "*4 +OK -ERR value is not an integer or out of range :2 $2 xy"; got != want {
-			t.Errorf("node %d: %s, want %s", node, got, want)
+	for _, x := range []struct{ commands, want string }{
+		{"SET {a}1 x;INCR {a}1;APPEND {a}1 y;GET {a}1", "*4 +OK -ERR value is not an integer or out of range :2 $2 xy"},
+		{"GET {a}1", notAtomic},
+		{"SET {a}1 x;SET {b}1 x", notAtomic},
+		{"SPOP {a}set", notAtomic},
+		{"SET {a}1 x;BLPOP {a}list 0", notAtomic},
+		{"SET {a}1 x;FLUSHALL", notAtomic},
+		{"SET {a}1 x;SORT {a}list BY w*", notAtomic},
+		{strings.Repeat("INCR {a}n;", 64) + "INCR {a}n", notAtomic},
+	} {
+		for node := range f.nodes {
+			if got := f.client(node).atomically(strings.Split(x.commands, ";")...); got != x.want {
+				t.Errorf("%.40s at node %d: %s, want %s", x.commands, node, got, x.want)
+			}
 		}
+	}
+	f.old.Store(true)
+	if got := f.client(0).atomically("SET {a}1 x"); got != notAtomic {
+		t.Errorf("beside nodes of an older release: %s", got)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -103,15 +102,4 @@ func (l *Log) Transfer(words ...string) protocol.Reply {
 	}
 	reply, _, _ := protocol.DecodeReply((*transferHost)(l).Do(0, args...))
 	return reply
-}
-
-// ProposeAtomic submits writes of one partition as an atomic batch, and waits for the replies.
-func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) {
-	f := newInflight(l)
-	for _, args := range append([][][]byte{{{}}}, calls...) {
-		b, i := f.put(c, l.partOf(calls[0][1]), args, false)
-		b.Flags |= wire.FlagWrites | wire.FlagMemory
-		f.addSlot(replySlot{b: b, i: i})
-	}
-	l.awaitInflight(f, c.Out)
 }

@@ -38,6 +38,8 @@ type replySlot struct {
 	gather *gather          // instead: many commands that are one call
 	behind *protocol.Writer // replies of calls that were done at once; nil: none
 
+	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
+
 	// repeatable marks a split read, or a later read of its hash slots, which must not return older data.
 	repeatable bool
 }
@@ -158,11 +160,15 @@ func (f *inflight) Abandon() {
 // Complete writes the replies in order.
 func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
 	out.Grow(f.replyBytes())
-	for i := range f.slots {
+	for i := 0; i < len(f.slots); i++ {
 		s := &f.slots[i]
 		mark := out.Mark()
-		s.write(out)
+		refused := s.write(out)
 		each(i, out, mark)
+		if refused {
+			i += s.elements
+			s = &f.slots[i]
+		}
 		if s.behind != nil {
 			s.behind.MoveTo(out)
 			f.spare = append(f.spare, s.behind)
@@ -189,13 +195,15 @@ func (f *inflight) replyBytes() int {
 	return n
 }
 
-// write writes the reply of a slot.
-func (s *replySlot) write(out *protocol.Writer) {
+// write writes the reply of a slot, and tells whether a batch has answered with an error.
+func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 	if s.gather != nil {
 		s.gather.write(out)
-		return
+		return false
 	}
-	s.b.writeReply(out, s.b.reply(s.i))
+	reply := s.b.reply(s.i)
+	s.b.writeReply(out, reply)
+	return len(reply) > 0 && reply[0] == '-'
 }
 
 // donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.

@@ -70,6 +70,9 @@ func (n *simulated) transact(b *engine.Batch, t *transaction) {
 	b.DB, b.Now, b.Guards, b.Encode = n.ks.View(), n.clock.Millis(), t.guards, t.pack
 	b.DB.Select(t.db)
 	b.Queue, b.Caller = t.calls, &engine.Call{Call: command.Call{DB: b.DB, Out: b.Out}}
+	if b.Seq == 0 && len(t.guards) == 0 && n.world.tamper == nil && t.seed%4 != 0 && n.log.ProposeAtomic(b.Caller, t.calls) {
+		return
+	}
 	for _, args := range t.calls {
 		if string(args[0]) == "SPEND" { // as a script, which names its keys or does not
 			if b.All, b.Queue = t.seed%2 == 0, nil; !b.All {
