@@ -2,6 +2,7 @@ package shard_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -161,5 +162,49 @@ func TestReadLocalSeesOnlyCommittedData(t *testing.T) {
 		check("after the commit", ":1\r\n")
 		defer f.overtake(1, 2)()
 		check("on a deposed leader", "")
+	})
+}
+
+func TestABrokenGuardFailsOnlyItsOwnTransactionOfAGroup(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const keysWatched = 12
+		f, keys := newOneLeader(t)
+		n, entries, batches := f.nodes[0], countEntries(f), make([]engine.Batch, 2*keysWatched)
+		for i := range batches { // two transactions watch and change each key
+			g, err := n.log.Watch(n.ks.View(), 0, fmt.Appendf(nil, "{%s}%d", keys[i/2%3], i/2))
+			if err != nil {
+				t.Fatal(err)
+			}
+			batches[i].Guards, batches[i].Out = []engine.Guard{g}, new(protocol.Writer)
+		}
+		var all sync.WaitGroup
+		for i := range batches {
+			all.Go(func() { n.exec(&batches[i], []string{"INCR " + string(batches[i].Guards[0].Key), "INCR " + keys[3]}) })
+		}
+		all.Wait()
+		for pair := range slices.Chunk(batches, 2) {
+			if pair[0].Broken == pair[1].Broken {
+				t.Errorf("two transactions on one key replied %q and %q", pair[0].Out.Drain(), pair[1].Out.Drain())
+			}
+		}
+		if got := f.client(0).do("GET", keys[3]); got != fmt.Sprint("$2 ", keysWatched) || entries.Load() > 2*keysWatched {
+			t.Errorf("the counter is %s after %d entries", got, entries.Load())
+		}
+		checkReplicasEqual(t, f)
+	})
+}
+
+func TestALazyTransactionDoesNotWaitForPartitionsThatItDoesNotReach(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, keys := newOneLeader(t)
+		n, began := f.nodes[0], time.Now()
+		if !n.log.TryLock(1, 2, 0) {
+			t.Fatal("cannot lock the partition")
+		}
+		b := &engine.Batch{DB: n.ks.View(), Out: new(protocol.Writer), Keys: [][]byte{[]byte(keys[1]), []byte(keys[2])}, LockLazily: true}
+		b.Body = func(tx *engine.Tx) { tx.Run(callOn(b, "INCR "+keys[1])) }
+		if n.log.Transact(b); b.Err != nil || time.Since(began) > 10*time.Millisecond {
+			t.Errorf("error %v after %s", b.Err, time.Since(began))
+		}
 	})
 }

@@ -28,6 +28,7 @@ func TestThreeNodes(t *testing.T) {
 		{"RepliesOfAPipelineComeInOrder", repliesOfAPipelineComeInOrder},
 		{"TransactionsAndScriptsRunWhereTheirKeysAre", transactionsAndScriptsRunWhereTheirKeysAre},
 		{"ATransactionOfPlainCommandsAnswersAndCountsAsAnyOther", aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther},
+		{"PipelinesReplyAsOnOneNode", pipelinesReplyAsOnOneNode},
 		{"TransactionsUseTheWholeKeyspace", transactionsUseTheWholeKeyspace},
 		{"KeyspaceWritesReachOtherClients", keyspaceWritesReachOtherClients},
 		{"MultiKeyReadsSeeWholeScripts", multiKeyReadsSeeWholeScripts},

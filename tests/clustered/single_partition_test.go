@@ -29,6 +29,7 @@ func TestOnePartition(t *testing.T) {
 		{"EndsScriptsOfAnyNode", endsScriptsOfAnyNode},
 		{"PausesTheClientsOfAllNodes", pausesTheClientsOfAllNodes},
 		{"CountsErrorsOfScripts", countsErrorsOfScripts},
+		{"SharesCommits", sharesCommits},
 		{"SurvivesItsLeader", survivesItsLeader}, // last: one of the nodes ends
 	} {
 		t.Run(part.name, func(t *testing.T) {
