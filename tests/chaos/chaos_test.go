@@ -27,6 +27,7 @@ type plan struct {
 	lazy   bool // appendfsync everysec
 	one    bool // partition: transactions may combine any keys
 
+	spread      bool // leaders do not follow the traffic, so transactions span nodes
 	fullMemory  bool
 	readMostly  bool
 	twoReplicas bool
@@ -73,6 +74,7 @@ func planOf(seed uint64, rounds int) plan {
 	}
 	replicas := number("CHAOS_REPLICAS", []int{3, 3, 3, 2, 3, 1, 3}[seed%7])
 	p.twoReplicas, p.oneReplica = replicas == 2, replicas == 1
+	p.spread = rnd.IntN(2) == 0
 	p.readMostly = !p.oneReplica && useReadMostly(seed%3 != 0)
 	if seed%4 == 1 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
 		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
@@ -103,6 +105,9 @@ func play(t *testing.T, p plan) {
 		}
 	})
 	p.args = append(p.args, "--replicas", fmt.Sprint(p.setup().replicas))
+	if p.spread {
+		p.args = append(p.args, "--leaders-follow-traffic", "no")
+	}
 	f, wires := startBinary(t, settableClockBinary(t), dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()
 	d, combining := &diary{notes: notes, apart: !p.one}, 0
@@ -173,7 +178,11 @@ func struck(n *notes) (names []string) {
 
 // verdict looks at everything when the cluster is whole again.
 func verdict(f *testcluster.Cluster, n *notes, l *ledger, d *diary) (trouble []string) {
-	d.finish(newWorker(1, 0, f, n, l)) // at the port for any key
+	reader := newWorker(1, 0, f, n, l) // at the port for any key
+	d.finish(reader)
+	if err := n.checkPipelines(reader, !d.apart); err != nil {
+		trouble = append(trouble, err.Error())
+	}
 	keys := map[string]bool{}
 	for _, c := range n.calls {
 		keys[c.Key] = true
@@ -203,7 +212,7 @@ func TestHistories(t *testing.T) {
 	rounds := [][]string{{"kill", "pause", "isolate"}, {"roll", "oneWay", "link"}}
 	for i, names := range rounds {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			p := plan{seed: uint64(number("CHAOS_SEED", 1) + i), nodes: 3, args: []string{"--partitions", "16"}, readMostly: useReadMostly(true)}
+			p := plan{seed: uint64(number("CHAOS_SEED", 1) + i), nodes: 3, args: []string{"--partitions", "16"}, readMostly: useReadMostly(true), spread: i == 0}
 			for _, name := range names {
 				p.faults = append(p.faults, name)
 			}
@@ -217,7 +226,7 @@ func TestHistories(t *testing.T) {
 func TestHistoriesWithMachineFaults(t *testing.T) {
 	suite.Root(t)
 	t.Parallel()
-	p := plan{seed: uint64(number("CHAOS_SEED", 1)), nodes: 3, disk: true, lazy: true, longFaults: []string{"hungDisk"},
+	p := plan{seed: uint64(number("CHAOS_SEED", 1)), nodes: 3, disk: true, lazy: true, spread: true, longFaults: []string{"hungDisk"},
 		args: []string{"--partitions", "16", "--appendonly", "yes", "--appendfsync", "everysec"}}
 	for _, f := range machineFaults {
 		p.faults = append(p.faults, f.name)

@@ -29,6 +29,8 @@ type client struct {
 	conn  net.Conn
 	in    *protocol.Decoder
 	waits time.Duration // for a reply
+
+	hasScript bool // appendScript has run on this connection
 }
 
 func dial(addr string) (*client, error) {
@@ -36,7 +38,7 @@ func dial(addr string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{conn, protocol.NewDecoder(conn), patience}, nil
+	return &client{conn: conn, in: protocol.NewDecoder(conn), waits: patience}, nil
 }
 
 func (c *client) close() { c.conn.Close() }

@@ -52,7 +52,7 @@ type counter struct {
 // countUp is a client. Most of its calls are scripts; few are plain writes, which end a series of runs.
 func (w *world) countUp(counters []counter, id int, stop chan struct{}) {
 	rnd := rand.New(rand.NewPCG(w.seed, uint64(id)+300))
-	for {
+	for seq := 0; ; seq++ {
 		select {
 		case <-stop:
 			return
@@ -61,6 +61,9 @@ func (w *world) countUp(counters []counter, id int, stop chan struct{}) {
 		w.mu.Lock()
 		node := rnd.IntN(len(w.nodes))
 		w.mu.Unlock()
+		if w.maybePipeline(node, rnd, id, seq) {
+			continue
+		}
 		i, kind := rnd.IntN(len(counters)), rnd.IntN(40)
 		c, words := &counters[i], []string{"INCR", counterKey(i)}
 		if kind%4 == 1 { // a read, or a script that only reads

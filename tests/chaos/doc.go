@@ -19,6 +19,15 @@
 //	LPUSH, BRPOP, RPOP      popped at most once, none lost
 //	transfers by MULTI/EXEC and by EVAL, sums by MGET and HVALS   the sum is zero in every read
 //
+// The clients of the any-key ports also use keys of several partitions together:
+//
+//	LPUSH in MULTI, BRPOP of several queues      popped at most once, none lost
+//	pipelines of APPEND, STRLEN, EVAL, EVALSHA   applied once, linearizable across keys, and in the
+//	and MULTI/EXEC, with WATCH or without        documented order of their connection
+//
+// Such traffic gathers the leaders on one node. Half of the runs and a third of the simulations
+// therefore turn leaders-follow-traffic off.
+//
 // A third of the runs have one partition. There half of the clients combine keys of any slots, in
 // two databases, and all that they did must have one order, not that of each key alone:
 //

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,6 +19,8 @@ type ledger struct {
 	popped map[string][]string           // queue -> elements, in no order
 	lost   map[string]int                // queue -> pops whose outcome is unknown
 	faults []string
+
+	jobsInDoubt int // pops of jobQueues whose outcome is unknown; each excuses one missing job
 }
 
 func newLedger() *ledger {
@@ -112,6 +115,30 @@ func (l *ledger) queue(w *worker) {
 		} else if o == unknown {
 			l.miss(key)
 		}
+	}
+}
+
+// jobQueues have no hash tags. The first two share a partition.
+var jobQueues = []string{"queue:job0", "queue:job4", "queue:job1", "queue:job2"}
+
+// job pushes jobs in a transaction, or pops a job from any of several queues.
+func (l *ledger) job(w *worker) {
+	keys := pick(w.rnd, jobQueues, 2+w.rnd.IntN(len(jobQueues)-1))
+	if w.rnd.IntN(3) == 0 {
+		first, second := fmt.Sprint(w.id, ".", w.seq), fmt.Sprint(w.id, ".", w.seq+1)
+		w.seq += 2
+		r, o := w.pipeline([][]string{{"MULTI"}, {"SADD", "queue:names", keys[0]}, {"LPUSH", keys[0], first, second}, {"EXEC"}})
+		l.note(keys[0], first, o[3], r[3])
+		l.note(keys[0], second, o[3], r[3])
+		return
+	}
+	r, o := w.here(slices.Concat([]string{"BRPOP"}, keys, []string{"0.05"})...)
+	if o == done && len(r.Elems) == 2 {
+		l.pop(string(r.Elems[0].Str), string(r.Elems[1].Str))
+	} else if o == unknown {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.jobsInDoubt++
 	}
 }
 
@@ -231,7 +258,9 @@ func (l *ledger) compare(key string, put map[string]outcome, found []string) {
 	lost := 0
 	for e, o := range put {
 		if seen[e] == 0 && o == done {
-			if lost++; lost > l.lost[key] {
+			if l.jobsInDoubt > 0 && slices.Contains(jobQueues, key) {
+				l.jobsInDoubt--
+			} else if lost++; lost > l.lost[key] {
 				l.fault("%s: %s was acknowledged and is lost", key, e)
 			}
 		}

@@ -178,11 +178,7 @@ func (n *simulated) pipeline(out *protocol.Writer, commands [][][]byte) {
 			n.log.Read(c)
 		}
 	}
-	answered := make(chan struct{})
-	calls.Submit(func() { close(answered) })
-	n.log.Flush()
-	<-answered
-	calls.Complete(out, func(int, *protocol.Writer, int) {})
+	n.complete(calls, out)
 }
 
 func (la *lookAside) askSingle(keys []string) (hits int) {

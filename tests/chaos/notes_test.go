@@ -19,6 +19,8 @@ type notes struct {
 	faults []fault
 	odd    []string // answers that there must not be
 	counts map[outcome]int
+
+	pipelines [][]*request
 }
 
 // call is one operation on one key as its client saw it.
@@ -93,5 +95,8 @@ func (n *notes) save(dir string) {
 	}
 	for _, x := range n.calls {
 		e.Encode(x) //nolint:errcheck // as above
+	}
+	for _, pipeline := range n.pipelines {
+		e.Encode(fmt.Sprint(pipeline)) //nolint:errcheck // as above
 	}
 }

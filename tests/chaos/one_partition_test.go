@@ -175,7 +175,7 @@ func (w *world) combine(d *diary, id int, stop chan struct{}) {
 		w.mu.Lock()
 		i := rnd.IntN(len(w.nodes))
 		w.mu.Unlock()
-		if !d.play(&visit{w: w, node: i, rnd: rnd}, id, rnd, seq) {
+		if !w.maybePipeline(i, rnd, id, seq) && !d.play(&visit{w: w, node: i, rnd: rnd}, id, rnd, seq) {
 			return
 		}
 	}

@@ -59,6 +59,8 @@ type world struct {
 
 	readMostly *readMostly // nil unless the seed runs in read-mostly mode
 
+	pipelining bool // set during a storm; see maybePipeline
+
 	leaderMode leaderMode
 	shifting   atomic.Bool // see shiftingTraffic
 
@@ -608,9 +610,14 @@ func (w *world) resetConnections() {
 
 // storm has clients at work, each with a number from 1 on, during so many faults.
 func (w *world) storm(rounds, clients int, work func(id int, stop chan struct{})) {
+	w.pipelining = true
 	w.audited(func() {
 		w.underPressure(func() { w.withClients(clients, work, func() { w.injectFaults(rounds) }) })
 	})
+	w.pipelining = false
+	if err := w.notes.checkPipelines(&visit{w: w, rnd: w.rnd, node: w.running()[0]}, w.parts == 1); err != nil {
+		w.t.Error(err)
+	}
 }
 
 // startClients runs clients, numbered from 1, until the returned function is called.
@@ -736,7 +743,7 @@ func (w *world) conclude(history any) {
 	}
 	w.t.Logf("seed %d: %d nodes, %s of virtual time, %d calls answered, %d in doubt, %d refused, print %x%s", w.seed, len(w.nodes),
 		w.notes.now().Round(time.Second), w.notes.counts[done], w.notes.counts[unknown], w.notes.counts[nothing],
-		xxhash.Sum64String(fmt.Sprint(w.notes.faults, history)), mode)
+		xxhash.Sum64String(fmt.Sprint(w.notes.faults, w.notes.pipelines, history)), mode)
 }
 
 // keep makes a directory for what tells of a failure.

@@ -49,11 +49,10 @@ const (
 	followShiftingTraffic
 )
 
-// chooseLeaderMode keeps the leaders of every third seed moving during faults. It must be called before start.
+// chooseLeaderMode lets leaders follow the clients, keeps them moving during faults, or keeps them
+// spread, each for a third of the seeds. It must be called before start.
 func (w *world) chooseLeaderMode() {
-	if w.leaderMode = followRealTraffic; w.seed%3 == 1 {
-		w.leaderMode = followShiftingTraffic
-	}
+	w.leaderMode = []leaderMode{followRealTraffic, followShiftingTraffic, ignoreTraffic}[w.seed%3]
 }
 
 func (w *world) configureTraffic(o *cluster.Options, node int, log *shard.Log) {

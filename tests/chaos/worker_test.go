@@ -135,7 +135,9 @@ func (w *worker) pipeline(commands [][]string) ([]protocol.Reply, []outcome) {
 			outcomes[i] = unknown
 			continue
 		}
-		if outcomes[i] = w.judge(replies[i]); outcomes[i] == wrong {
+		if commands[i][0] == "EVALSHA" && isNoScript(replies[i]) {
+			outcomes[i] = nothing
+		} else if outcomes[i] = w.judge(replies[i]); outcomes[i] == wrong {
 			w.notes.strange("node %d: %.80q: %s", w.node, commands[i], replies[i].Str)
 		}
 	}
@@ -168,6 +170,11 @@ func (w *worker) run(stop chan struct{}) {
 			continue
 		}
 		switch n := w.rnd.IntN(10); {
+		case !w.slots && w.rnd.IntN(4) == 0:
+			w.seq++
+			w.notes.playPipeline(w, w.rnd, w.id, w.seq)
+		case !w.slots && w.rnd.IntN(6) == 0:
+			w.ledger.job(w)
 		case n < 5:
 			w.register()
 		case n < 8:
