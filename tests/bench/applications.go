@@ -1,29 +1,16 @@
 package main
 
-import (
-	"context"
-	_ "embed"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
-	"strings"
-	"time"
-)
+import "time"
 
 const (
 	bullMQRow     = "BullMQ jobs without hash tags"
 	bulkDeleteRow = "script that deletes 20,000 keys"
 )
 
-//go:embed testdata/bullmq.cjs
-var bullMQSource string
-
 func (b *bench) compareBullMQ(servers lineup) error {
 	jobs := max(int(b.timed.runTime(oneAddressChapter)/(200*time.Microsecond)), 20)
 	sides, err := b.interleave(oneAddressChapter, servers, func(p *endpoint) (outcome, error) {
-		return p.measure(jobs, func() (outcome, error) { return runBullMQ(p.addrs[0], jobs) })
+		return p.measure(jobs, func() (outcome, error) { return bullMQ.run(p.addrs[0], jobs, 20) })
 	})
 	if err != nil {
 		return err
@@ -34,24 +21,6 @@ func (b *bench) compareBullMQ(servers lineup) error {
 	b.report.add(rate)
 	b.report.add(cpu)
 	return nil
-}
-
-func runBullMQ(addr string, jobs int) (o outcome, err error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return o, err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, "node", "-e", bullMQSource, addr, strconv.Itoa(jobs))
-	cmd.Env, cmd.Stderr = append(os.Environ(), "NODE_PATH="+filepath.Join(cache, "cached-peers", "npm", "node_modules")), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return o, fmt.Errorf("run BullMQ, which `make peers` installs: %w\n%s", err, &stderr)
-	}
-	o.rps, err = strconv.ParseFloat(string(out), 64)
-	return o, err
 }
 
 // compareBulkDelete measures a script that deletes the keys named in a set, and its effect on another client.

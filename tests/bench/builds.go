@@ -38,7 +38,7 @@ func buildTableNames() string {
 	for _, t := range buildTables {
 		names = append(names, t.name)
 	}
-	return strings.Join(append(names, spreadChapter, "ordering"), ",")
+	return strings.Join(append(names, webTierChapter, spreadChapter, "ordering"), ",")
 }
 
 // anotherBuild is the name of the peer where builds are compared.
@@ -57,6 +57,12 @@ func (b *bench) compareBuilds(beside, only string) error {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 	}
+	if chosen(only, webTierChapter) {
+		fmt.Println("==", webTierChapter)
+		if err := b.compareWebTiers(other); err != nil {
+			return err
+		}
+	}
 	if chosen(only, spreadChapter) {
 		fmt.Println("==", spreadChapter)
 		if err := b.compareLayouts(nil, other); err != nil {
@@ -66,6 +72,23 @@ func (b *bench) compareBuilds(beside, only string) error {
 	if chosen(only, "ordering") {
 		fmt.Println("== ordering")
 		return b.compareOrdering(orderingLoads, other, anotherBuild)
+	}
+	return nil
+}
+
+func (b *bench) compareWebTiers(other *bench) error {
+	var servers lineup
+	defer servers.close()
+	for _, build := range []*bench{b, other} {
+		started, err := build.startWebTier(ampleMemory, nil)
+		if err != nil {
+			return err
+		}
+		servers = append(servers, started...)
+	}
+	servers[1].name = anotherBuild
+	for _, l := range mixedLoads() {
+		b.measureRow(webTierChapter, l.name(), func() error { return b.compareWebLoad(ampleMemory, l, servers) })
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/tests/bench/delaynet"
 )
 
 type chapter struct {
@@ -35,6 +37,8 @@ func chapters() []chapter {
 		{spreadChapter, (*bench).spread, allRivals},
 		{webTierChapter, (*bench).webTier, allProducts},
 		{patternsChapter, (*bench).patterns, allProducts},
+		{librariesChapter, (*bench).libraries, allProducts},
+		{jobsChapter, (*bench).jobs, allProducts},
 		{earlierChapter, (*bench).besideEarlier, ownBaseline},
 		{"steady", (*bench).steady, ownBaseline},
 		{"failover", (*bench).failover, ownBaseline},
@@ -138,7 +142,7 @@ func (b *bench) conditions(c chapter) (text string) {
 
 func (b *bench) runChapter(c chapter) error {
 	if c.name == "distance" || c.name == "transactions" {
-		if err := checkNamespaces(); err != nil {
+		if err := delaynet.Check(); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/bench/delaynet"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
@@ -141,9 +142,9 @@ func (b *bench) fullMemory() error {
 }
 
 // openNetwork makes a network if there is a delay; else n is nil. It sets t.close, which ends servers and network.
-func (t *target) openNetwork(delay time.Duration) (n *network, err error) {
+func (t *target) openNetwork(servers int, delay time.Duration) (n *delaynet.Network, err error) {
 	if delay > 0 {
-		if n, err = newNetwork(delay); err != nil {
+		if n, err = delaynet.New(servers, delay); err != nil {
 			return nil, err
 		}
 	}
@@ -151,7 +152,7 @@ func (t *target) openNetwork(delay time.Duration) (n *network, err error) {
 		for _, p := range t.nodes {
 			p.Kill()
 		}
-		if err := n.close(); err != nil {
+		if err := n.Close(); err != nil {
 			say("the network was faulty, so that the figures above may be too low: %v", err)
 		}
 	}
@@ -183,12 +184,12 @@ func (b *bench) threeNodes(delay time.Duration, settings ...string) (target, err
 
 // startCluster starts a cluster with a delay between its nodes and waits until the leaders have settled.
 func (b *bench) startCluster(nodes int, delay time.Duration, settings ...string) (t target, err error) {
-	network, err := t.openNetwork(delay)
+	network, err := t.openNetwork(nodes, delay)
 	if err != nil {
 		return t, err
 	}
 	t.cluster, err = testcluster.New(testcluster.Options{Nodes: nodes, Binary: b.cached, DefaultWriteTimeout: true,
-		Args: append([]string{"--loglevel", "warning"}, settings...), Setup: network.placeNode})
+		Args: append([]string{"--loglevel", "warning"}, settings...), Setup: network.PlaceNode})
 	if err != nil {
 		t.close()
 		return t, err
@@ -215,13 +216,13 @@ func (b *bench) primary(delay time.Duration, settings ...string) (target, error)
 
 // replicated starts a primary and its replicas.
 func (r rival) replicated(replicas int, delay time.Duration, settings ...string) (t target, err error) {
-	network, err := t.openNetwork(delay)
+	network, err := t.openNetwork(1+replicas, delay)
 	if err != nil {
 		return t, err
 	}
 	more := []string{"--repl-diskless-sync-delay", "0"}
 	for i := range 1 + replicas {
-		p, err := peer.Start(network.place(i, r.spec(slices.Concat(settings, more)...)))
+		p, err := peer.Start(network.Place(i, r.spec(slices.Concat(settings, more)...)))
 		if err != nil {
 			t.close()
 			return t, err

@@ -9,8 +9,8 @@
 //	go run ./tests/bench -beside OLD -only spread   compare the clusters of two builds
 //	go run ./tests/bench -render                    regenerate the pages from the .json file
 //
-// Delays between servers need root, for network namespaces: the chapters distance, transactions and
-// webtier, and some tables of -beside.
+// Delays between servers need root, for network namespaces: the chapters distance, transactions,
+// libraries, jobs and webtier, and some tables of -beside.
 //
 // The capacity chapter runs only with -corpus, and the chapter earlier only with -earlier.
 //

@@ -144,6 +144,8 @@ func (r *report) summary(chapter string) string {
 		return commandSummary(r.rowsOf(chapter))
 	case webTierChapter:
 		return webTierTable(r.rowsOf(chapter))
+	case librariesChapter, jobsChapter:
+		return shapesTable(r.rowsOf(chapter))
 	case earlierChapter:
 		return goalRatios(r.rowsOf(chapter))
 	case "steady":

@@ -20,7 +20,7 @@ func threeRelays(delay time.Duration) (t target, err error) {
 	if err != nil {
 		return t, err
 	}
-	network, err := t.openNetwork(delay)
+	network, err := t.openNetwork(3, delay)
 	if err != nil {
 		return t, err
 	}
@@ -30,7 +30,7 @@ func threeRelays(delay time.Duration) (t target, err error) {
 		if i == 2 {
 			s.Args = append(s.Args, "--followers", strings.Join(followers, " "))
 		}
-		p, err := peer.Start(network.place(i, s))
+		p, err := peer.Start(network.Place(i, s))
 		if err != nil {
 			t.close()
 			return t, err

@@ -40,6 +40,7 @@ make peers                            # install Redis, Valkey and memcached
 make bench                            # all chapters: several hours, as root
 go run ./tests/bench -headline        # the README's rows and the main goals: under 10 minutes, as root
 go run ./tests/bench -only spread     # one chapter; the others keep their results
+go run ./tests/bench -only libraries,jobs -pairs 3   # application patterns and job queues, as root
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only capacity -corpus packages:/usr/share/doc -ram 1536
 go run ./tests/bench -render          # regenerate this page from performance.json
@@ -84,6 +85,28 @@ var sections = []section{
 			"Sustained script traffic moves the leaders of a three-node cluster to one node, so the benchmark warms up the script on three addresses for 15 seconds. " +
 			"In the BullMQ workload, the Node.js client competes with the servers for CPU time. " +
 			"All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+	},
+	{
+		title: "Application patterns",
+		method: "These workloads are the [command sequences of common libraries](../../tests/bench/WORKLOADS.md#libraries), without hash tags. " +
+			"Packets between servers are delayed by 0.5 ms in each direction, and 48 connections are spread over all nodes. " +
+			"The first two clusters have three nodes, and the six-node cluster has 16 partitions. " +
+			"Each baseline is a primary with two replicas, whose clients send `WAIT 1` with their writes. " +
+			"The parentheses have the ratio to each baseline, and a goal applies to the lower ratio.",
+		excerpts: []excerpt{{chapter: librariesChapter}},
+		notes: "On six nodes, no node has a replica of every partition, so transactions and scripts need extra round trips between leaders. " +
+			"All servers share the same cores, so the rates do not show how a cluster scales over several machines.",
+		optional: true,
+	},
+	{
+		title: "Job queues",
+		method: "One BullMQ or Sidekiq process adds and completes empty jobs, with a concurrency of 50 and without hash tags. " +
+			"It connects to one node of a three-node cluster, whose packets between nodes are delayed by 0.5 ms in each direction. " +
+			"Each baseline is a standalone server. One job counts as one operation.",
+		excerpts: []excerpt{{chapter: jobsChapter}},
+		notes: "The cluster replicates each step of a job before it replies, whereas the baselines have no replicas. " +
+			"The Node.js or Ruby process competes with the servers for CPU time, and can be the bottleneck.",
+		optional: true,
 	},
 	{
 		title: "Idle workers and big values",

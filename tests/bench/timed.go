@@ -29,7 +29,7 @@ func (o *timedOptions) registerFlags() {
 	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 250ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "webtier: `duration` of a run")
-	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run")
+	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
 	flag.DurationVar(&o.adapt, "adapt", 15*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
 }
 

@@ -171,7 +171,7 @@ func webRows(what string, servers lineup, results [][]webResult) (rows []row) {
 		w := pairedRow(webTierChapter, what, unit, [2][]float64{values[0], values[best]})
 		w.Best, w.Caveat = servers[best].name, caveat
 		for _, g := range webGoals {
-			if g.what == what && g.unit == unit {
+			if g.what == what && g.unit == unit && w.Best != anotherBuild {
 				w.Target, w.Met = limit(w.Ratio, g.most, g.firstStep)
 			}
 		}

@@ -1,11 +1,11 @@
 // Adds jobs to a queue without hash tags while a worker completes them, and prints the jobs per second.
-// Arguments: host:port and the number of jobs.
+// Environment: REDIS (host:port), JOBS and CONCURRENCY.
 const { Queue, Worker } = require('bullmq');
 
-const [host, port] = process.argv[1].split(':');
-const jobs = Number(process.argv[2]);
+const [host, port] = process.env.REDIS.split(':');
+const jobs = Number(process.env.JOBS);
 const connection = { host, port: Number(port) };
-const concurrency = 20;
+const concurrency = Number(process.env.CONCURRENCY);
 
 function fail(error) {
   console.error(error);

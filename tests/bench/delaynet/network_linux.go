@@ -1,4 +1,4 @@
-package main
+package delaynet
 
 import (
 	"errors"
@@ -13,13 +13,13 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// network is three network namespaces, one for each server. Each has a link to this process without
-// a delay, and one to a fourth namespace, where a delayingSwitch joins them.
+// Network has a network namespace for each server. Each has a link to this process without
+// a delay, and one to a further namespace, where a delayingSwitch joins them.
 //
 // The namespaces have no names. They and their links end with the last process that holds them.
-type network struct {
+type Network struct {
 	prefix  string // of its addresses, from the range for benchmarks (RFC 2544)
-	servers [3]*namespace
+	servers []*namespace
 	between *namespace
 	links   []string // this process's ends
 	sw      *delayingSwitch
@@ -27,8 +27,8 @@ type network struct {
 
 var networks atomic.Int32
 
-// checkNamespaces returns an error if this process lacks the rights or the programs to make a network.
-func checkNamespaces() error {
+// Check returns an error if this process lacks the rights or the programs to make a network.
+func Check() error {
 	for _, program := range []string{"ip", "nsenter"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("%s is not installed (apt-get install iproute2 util-linux)", program)
@@ -41,16 +41,16 @@ func checkNamespaces() error {
 	return ns.file.Close()
 }
 
-// newNetwork makes a network in which each packet between two servers takes a delay.
-func newNetwork(delay time.Duration) (_ *network, err error) {
-	if err := checkNamespaces(); err != nil {
+// New makes a network in which each packet between two servers takes a delay.
+func New(servers int, delay time.Duration) (_ *Network, err error) {
+	if err := Check(); err != nil {
 		return nil, err
 	}
 	number := networks.Add(1)
-	n := &network{prefix: fmt.Sprintf("198.%d.%d.", 18+number%2, (os.Getpid()+int(number)/2)%256)}
+	n := &Network{servers: make([]*namespace, servers), prefix: fmt.Sprintf("198.%d.%d.", 18+number%2, (os.Getpid()+int(number)/2)%256)}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, n.close())
+			err = errors.Join(err, n.Close())
 		}
 	}()
 	if n.between, err = newNamespace(); err != nil {
@@ -76,7 +76,7 @@ func newNetwork(delay time.Duration) (_ *network, err error) {
 }
 
 // addServer makes the namespace of server i. link names this process's end of the link to it.
-func (n *network) addServer(i int, link string) (err error) {
+func (n *Network) addServer(i int, link string) (err error) {
 	if n.servers[i], err = newNamespace(); err != nil {
 		return err
 	}
@@ -102,18 +102,18 @@ func (n *network) addServer(i int, link string) (err error) {
 	)
 }
 
-func (n *network) host(i int) string { return fmt.Sprint(n.prefix, i+1) }
+func (n *Network) host(i int) string { return fmt.Sprint(n.prefix, i+1) }
 
-// place has a server run as number i. Without a network it stays on loopback.
-func (n *network) place(i int, s peer.Spec) peer.Spec {
+// Place has a server run as number i. Without a network it stays on loopback.
+func (n *Network) Place(i int, s peer.Spec) peer.Spec {
 	if n == nil {
 		return s
 	}
 	return s.InNamespace(n.servers[i].path(), n.host(i))
 }
 
-// placeNode is place for a cluster node.
-func (n *network) placeNode(node *testcluster.Node) error {
+// PlaceNode is Place for a cluster node.
+func (n *Network) PlaceNode(node *testcluster.Node) error {
 	if n == nil {
 		return nil
 	}
@@ -127,8 +127,8 @@ func (n *network) placeNode(node *testcluster.Node) error {
 	return nil
 }
 
-// close ends the network. It returns an error if packets were lost in it.
-func (n *network) close() (err error) {
+// Close ends the network. It returns an error if packets were lost in it.
+func (n *Network) Close() (err error) {
 	if n == nil {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (n *network) close() (err error) {
 	for _, link := range n.links { // a socket that is being closed holds its namespace for a while
 		err = errors.Join(err, ip("link del "+link))
 	}
-	for _, ns := range append(n.servers[:], n.between) {
+	for _, ns := range append(n.servers, n.between) {
 		if ns != nil {
 			ns.file.Close()
 		}

@@ -1,4 +1,4 @@
-package main
+package delaynet
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 )
 
 // echoOn has server i of a network send back whatever it gets, and returns its address.
-func echoOn(t *testing.T, n *network, i int) string {
+func echoOn(t *testing.T, n *Network, i int) string {
 	t.Helper()
 	var l net.Listener
 	if err := n.servers[i].enter(func() (err error) {
@@ -50,7 +50,7 @@ func echoed(t *testing.T, c net.Conn, size int) time.Duration {
 func TestPacketsBetweenServersAreDelayed(t *testing.T) {
 	suite.Root(t)
 	const delay = 10 * time.Millisecond
-	n, err := newNetwork(delay)
+	n, err := New(3, delay)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,18 +70,18 @@ func TestPacketsBetweenServersAreDelayed(t *testing.T) {
 		}
 		c.Close()
 	}
-	if err := n.close(); err != nil {
+	if err := n.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestAClientReachesServersWithoutTheSwitch(t *testing.T) {
 	suite.Root(t)
-	n, err := newNetwork(time.Millisecond)
+	n, err := New(3, time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer n.close() //nolint:errcheck // its switch is gone
+	defer n.Close() //nolint:errcheck // its switch is gone
 	if err := n.sw.close(); err != nil {
 		t.Fatal(err)
 	}
