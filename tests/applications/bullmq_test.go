@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -15,4 +16,19 @@ func TestBullMQ(t *testing.T) {
 	env := []string{nodePath(t)}
 	d := newDeployment(t, "--port-mode", "standalone", "--maxmemory-policy", "volatile-lru")
 	d.run(folder(t, "deployment.cjs", "bullmq_app.cjs"), env, "node", "bullmq_app.cjs")
+}
+
+// TestBullMQKeepsAcknowledgedJobs kills a leader while producers and workers use a queue without hash tags.
+func TestBullMQKeepsAcknowledgedJobs(t *testing.T) {
+	suite.Applications(t)
+	t.Parallel()
+	path := nodePath(t)
+	onEachWithDelay(t, func(t *testing.T, s *scenario, cut bool) {
+		env := []string{path, "REDIS=" + s.addr, fmt.Sprint("CUT=", cut)}
+		app := run(t, folder(t, "deployment.cjs", "bullmq_jobs.cjs"), env, "node", "bullmq_jobs.cjs")
+		app.awaitRounds(2)
+		s.killLeader()
+		app.awaitRounds(2)
+		app.stop()
+	})
 }

@@ -29,8 +29,9 @@ func newDeployment(t *testing.T, flags ...string) *deployment {
 	if nodes < 3 {
 		t.Skip("the test needs at least three nodes")
 	}
-	defaults := []string{"--maxmemory", "32mb", "--maxmemory-policy", "allkeys-adaptive"}
-	d := &deployment{scenario: newScenario(t, 16, true, slices.Concat(defaults, flags)...)}
+	defaults := []string{"--maxmemory", "32mb", "--maxmemory-policy", "allkeys-adaptive",
+		"--leaders-follow-traffic", "no"} // the first instance's node must lead partitions when it is killed
+	d := &deployment{scenario: newScenario(t, 0, 16, true, slices.Concat(defaults, flags)...)}
 	for i := 1; i < nodes; i++ {
 		d.survivors = append(d.survivors, forward(t, d.nodes[i:i+1]))
 	}
@@ -78,15 +79,21 @@ func (d *deployment) run(dir string, env []string, name string, args ...string) 
 		t.Fatal(err)
 	}
 	app.awaitRounds(5)
-	if err := os.WriteFile(filepath.Join(dir, "stop"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	t.Log(app.wait())
+	app.stop()
 	for _, f := range d.survivors {
 		if n := f.cut.Load(); n > 0 {
 			t.Errorf("a surviving node closed %d connections", n)
 		}
 	}
+}
+
+// stop asks the program to make its final checks, and waits until they have passed.
+func (p *program) stop() {
+	p.t.Helper()
+	if err := os.WriteFile(filepath.Join(p.cmd.Dir, "stop"), nil, 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Log(p.wait())
 }
 
 // awaitRounds waits until the program has completed n more rounds.

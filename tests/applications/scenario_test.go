@@ -49,6 +49,10 @@ type scenario struct {
 // second only that commands take longer. With several partitions all nodes lead some, and what
 // combines keys of several is committed in each.
 func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
+	onEachNetwork(t, 0, run)
+}
+
+func onEachNetwork(t *testing.T, delay time.Duration, run func(t *testing.T, s *scenario, cut bool)) {
 	for _, x := range []struct {
 		name  string
 		parts int
@@ -68,7 +72,7 @@ func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
 			if !x.cut { // otherwise the application's node becomes the leader, and no other leader is left to kill
 				flags = []string{"--leaders-follow-traffic", "no"}
 			}
-			s := newScenario(t, x.parts, x.cut, flags...)
+			s := newScenario(t, delay, x.parts, x.cut, flags...)
 			run(t, s, x.cut)
 			if n := s.cut.Load(); !x.cut && n > 0 {
 				t.Errorf("%d connections were cut", n)
@@ -79,7 +83,7 @@ func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
 
 // newScenario starts a cluster and a forwarder. The victim leads the first partition. The forwarder
 // prefers the victim if viaVictim is set, and otherwise another node. The flags override the defaults.
-func newScenario(t *testing.T, partitions int, viaVictim bool, flags ...string) *scenario {
+func newScenario(t *testing.T, delay time.Duration, partitions int, viaVictim bool, flags ...string) *scenario {
 	t.Helper()
 	o := testcluster.Options{Nodes: nodes, Args: []string{"--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}}
 	if nodes == 1 {
@@ -88,6 +92,7 @@ func newScenario(t *testing.T, partitions int, viaVictim bool, flags ...string) 
 		o.Args = append(o.Args, "--partitions", strconv.Itoa(partitions))
 	}
 	o.Args = append(o.Args, flags...)
+	o.Setup = newNetwork(t, delay).PlaceNode
 	c := testcluster.Run(t, o)
 	if err := c.AwaitSettled(patience); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ func TestSidekiq(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	needs(t, "ruby-sidekiq", "sidekiq")
-	onEach(t, func(t *testing.T, s *scenario, cut bool) {
+	onEachWithDelay(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "sidekiq_jobs.rb", "sidekiq_client.rb")
 		work := jobs(dir)
 		env := []string{"REDIS=" + s.url()}
