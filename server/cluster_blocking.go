@@ -78,6 +78,9 @@ func (w *spanningWait) Idle() bool {
 	return w.phase == waitIdle
 }
 
+// Takes implements wakeup.Client.
+func (w *spanningWait) Takes() int { return w.wait.Takes }
+
 // Wake implements wakeup.Client.
 func (w *spanningWait) Wake(several bool) <-chan struct{} {
 	w.mu.Lock()

@@ -77,7 +77,7 @@ func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Com
 
 // mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
 func (s clusterSession) mayPipeline(l *execContext) bool {
-	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.tracker.Load().Said() &&
+	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.caches() && !s.tracker.Load().Said() &&
 		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
 }
 
@@ -160,13 +160,14 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 }
 
 // isBrief reports whether a call is a data command on named keys, or a cached script, that is expected to end soon.
+// A write that can store more than its arguments does not qualify, because its admission needs a forecast.
 func (s clusterSession) isBrief(q queued) bool {
 	if runsScript(q.cmd) {
 		traits, known := s.traitsOf(q)
 		return known && traits.brief
 	}
-	const excluded = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking | command.Agreed
-	return s.srv.locals[q.cmd.ID()].run == nil && q.cmd.Flags&excluded == 0 && q.cmd.HasKeys()
+	const excluded = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking | command.Agreed | command.NoMulti
+	return s.srv.locals[q.cmd.ID()].run == nil && q.cmd.Flags&excluded == 0 && q.cmd.HasKeys() && q.cmd.Growth == nil
 }
 
 // add appends a command that has passed all checks.

@@ -116,37 +116,44 @@ func (p *pipeline) countQueue(st *pipelineStep) {
 // transactSteps runs a prefix of steps as one transaction, and writes the result to c.Out.
 func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *engine.Batch {
 	b := &engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Attempt: s.newAttempt(c)}
-	calls := make([]queued, 0, len(steps))
+	brief := 1
 	for i := range steps {
-		calls = append(calls, steps[i].calls()...)
-	}
-	for _, q := range calls {
-		if !runsScript(q.cmd) {
-			b.Add(q.cmd, q.args)
-			b.HasWrites = b.HasWrites || q.cmd.Is(command.Write)
-			continue
+		calls := steps[i].calls()
+		b.Writes = append(b.Writes, s.quotaWrites(calls...)...)
+		for _, q := range calls {
+			s.addCall(b, q)
 		}
-		traits, _ := s.traitsOf(q)
-		b.Keys, b.All, b.Undeclared = q.cmd.KeysOf(q.args, b.Keys), b.All || !traits.declared, b.Undeclared || traits.undeclared
-		b.MayRunLong = b.MayRunLong || !traits.brief
-		b.Want(q.args)
-		if traits.undeclared || b.Command == nil {
-			b.Command, b.Script = q.cmd, traits.name
+		if !b.MayRunLong { // the client's node may not have known that a script is slow
+			brief = i + 1
 		}
 	}
 	s.identify(b)
-	b.Writes = s.quotaWrites(calls...)
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
 	b.Encode = func() []byte { return s.pack(b, s.srv.flattenSteps(steps), remotePipeline) }
 	b.Body = func(tx *engine.Tx) {
 		c.Now = b.Now // the log's time
-		s.newExecution(c).runSteps(tx, steps)
+		s.newExecution(c).runSteps(tx, steps[:brief])
 	}
-	reads := s.noteQueued(calls)
 	s.srv.log.Transact(b)
-	s.srv.notifier.Check(reads)
-	c.Tracked = false
 	return b
+}
+
+// addCall adds the keys and the needs of a call to a batch.
+func (s clusterSession) addCall(b *engine.Batch, q queued) {
+	if !runsScript(q.cmd) {
+		b.Add(q.cmd, q.args)
+		b.HasWrites = b.HasWrites || q.cmd.Is(command.Write)
+		return
+	}
+	traits, _ := s.traitsOf(q)
+	b.Keys = q.cmd.KeysOf(q.args, b.Keys)
+	b.Want(q.args)
+	b.All = b.All || !traits.declared
+	b.Undeclared = b.Undeclared || traits.undeclared
+	b.MayRunLong = b.MayRunLong || !traits.brief
+	if traits.undeclared || b.Command == nil {
+		b.Command, b.Script = q.cmd, traits.name
+	}
 }
 
 // runSteps is the body of transactSteps.

@@ -71,3 +71,5 @@ func TestBlockingPopOutlastsALockTimeout(t *testing.T) {
 	eventually(t, "the partition is locked", locked.Load)
 	c.expect("BLMOVE b a LEFT LEFT 1", "job", "LLEN a", "(integer) 1")
 }
+
+func (unservedClient) Takes() int { return 1 }

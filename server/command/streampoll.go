@@ -39,6 +39,7 @@ func PollStreams(c *Call) {
 type StreamWait struct {
 	Keys, IDs [][]byte
 	Group     []byte
+	Count     int      // the value of the COUNT option; 0 without it
 	Till      int64    // as in Wait
 	MinIdle   int64    // the value of the CLAIM option; -1 without it
 	Poll      [][]byte // the arguments of PollStreams
@@ -51,7 +52,7 @@ func StreamWaitOf(c *Call) (w StreamWait, waits bool) {
 	if !r.options() || !r.block {
 		return w, false
 	}
-	w = StreamWait{Keys: r.keys, IDs: c.Args[r.first:], Group: r.name, Till: r.till, MinIdle: -1}
+	w = StreamWait{Keys: r.keys, IDs: c.Args[r.first:], Group: r.name, Count: int(r.count), Till: r.till, MinIdle: -1}
 	mode := "read"
 	if r.claims {
 		w.MinIdle = r.minIdle

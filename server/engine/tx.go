@@ -189,14 +189,15 @@ func (tx *Tx) ServeWaiters() {
 	}
 }
 
-// maxStepsMemory is the memory for effects and undo records from which a batch takes no further step.
+// maxStepsMemory is the memory for new data, effects and undo records from which a batch takes no further step.
 const maxStepsMemory = 512 << 10
 
 // NextStep separates two commands that only share a commit: blocked clients are served between them, and quotas
 // are checked again. It returns false if the batch should end instead.
 func (tx *Tx) NextStep() bool {
 	b := tx.batch
-	if b.Cut || b.TooLong > 0 || b.Attempt.Unwound() || tx.Memory()+b.RemoteMemory > maxStepsMemory {
+	used := tx.Memory() + b.RemoteMemory + max(tx.engine.ks.Dataset()-b.DatasetBefore, 0)
+	if b.Cut || b.TooLong > 0 || b.Attempt.Unwound() || used > maxStepsMemory {
 		return false
 	}
 	if b.Remote != nil && !b.NextRemoteStep() {

@@ -2,6 +2,7 @@ package multikey
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -26,6 +27,7 @@ type Wait struct {
 	Poll    [][]byte      // a read whose reply Interpret takes
 	Signals [][][]byte    // one call per key, which takes nothing and blocks until the key has data
 	Shared  bool          // the call only reads the data, so it does not compete with other calls
+	Takes   int           // the largest number of elements that the call takes from one key
 
 	kind store.Kind
 }
@@ -42,7 +44,16 @@ func (r *Runner) WaitOf(c *command.Call) (w Wait, waits bool) {
 	}
 	keys, kind := own.Wait.Keys, own.Wait.Kind
 	poll := append([][]byte{[]byte(kindsName)}, keys...)
-	return Wait{Till: own.Wait.Till, Poll: poll, Signals: signals(awaitCall(kind, nil), keys), kind: kind}, true
+	return Wait{Till: own.Wait.Till, Poll: poll, Signals: signals(awaitCall(kind, nil), keys), Takes: popCount(c), kind: kind}, true
+}
+
+// popCount returns the COUNT of a valid BLMPOP or BZMPOP, whose last argument is otherwise no number. It returns 1 for
+// other pops.
+func popCount(c *command.Call) int {
+	if n, ok := protocol.ParseInt(c.Args[len(c.Args)-1]); ok && c.Cmd.Keys[0].Counted {
+		return int(min(n, math.MaxInt32))
+	}
+	return 1
 }
 
 // minClaimInterval, in ms, limits how often a call looks for pending entries.
@@ -54,6 +65,7 @@ func streamWait(c *command.Call) (w Wait, waits bool) {
 		return w, false
 	}
 	w = Wait{Till: s.Till, Poll: append([][]byte{[]byte(pollName)}, s.Poll...), Shared: c.Cmd.Is(command.Read), kind: store.Stream}
+	w.Takes = cmp.Or(s.Count, math.MaxInt32)
 	if s.MinIdle >= 0 {
 		w.Again = time.Duration(min(max(s.MinIdle, minClaimInterval), math.MaxInt32)) * time.Millisecond
 	}

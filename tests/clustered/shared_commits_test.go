@@ -53,6 +53,7 @@ func sharesCommits(_ *testing.T, c *testcluster.InProcess) {
 	c.Run("RepliesAsOnOneNode", pipelinesReplyAsOnOneNode)
 	c.Run("FewEntries", pipelinedScriptsShareEntries)
 	c.Run("Refusal", aRefusedStepFailsAlone)
+	c.Run("Quota", quotasApplyBetweenScripts)
 	c.Run("BlockedClient", blockedClientsAreServedBetweenSteps)
 }
 
@@ -123,6 +124,16 @@ func aRefusedStepFailsAlone(t *testing.T, c *testcluster.InProcess) {
 		if !strings.Contains(got[1], "cluster-max-write") || got[0]+got[2]+got[3] != "(integer) 1(integer) 2(integer) 0" {
 			t.Errorf("node %d: %q", node, got)
 		}
+	}
+}
+
+func quotasApplyBetweenScripts(t *testing.T, c *testcluster.InProcess) {
+	const count = "EVAL " + incrScript + " 1 {q}n;"
+	w := harness.DialWire(t, c.Nodes[c.Leader("q")].Addr())
+	w.Run(t, count+"PREFIX SET limited: POLICY noeviction QUOTA 1mb")
+	defer w.Run(t, "PREFIX DEL limited:")
+	if got := pipelined(t, w, count+"SETRANGE limited:{q} 20000000 x;"+count); !strings.Contains(got[1], "OOM") {
+		t.Errorf("a write far beyond its quota: %q", got)
 	}
 }
 

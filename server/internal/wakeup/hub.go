@@ -40,6 +40,8 @@ type Signal = [][]byte
 type Client interface {
 	// Idle reports whether Wake would start an attempt.
 	Idle() bool
+	// Takes returns the largest number of elements that the command takes from one key.
+	Takes() int
 	// Wake retries the command, and returns a channel that is closed after the attempt. It returns nil
 	// unless the client is idle. A client that has its reply calls Hub.Remove before it closes the channel.
 	// several is set if the key had more than one element, so that the attempt is likely to succeed.
@@ -89,7 +91,6 @@ type Ticket struct {
 	arrival int64   // µs since the epoch
 	places  []place // guarded by Hub.mu; nil after Remove
 	wokenBy *queue  // guarded by Hub.mu; nil unless that queue is waiting for its attempt
-	direct  bool    // guarded by Hub.mu; that attempt is one of several, and takes its element without delay
 }
 
 type place struct {
@@ -195,15 +196,10 @@ func (h *Hub) drop(q *queue) {
 func (h *Hub) Ahead(db int, s Signal) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	q := h.find(db, s)
-	if q == nil || q.shared || q.elements >= Backlog {
-		return 0
+	if q := h.find(db, s); q != nil && !q.shared && q.elements < Backlog {
+		return q.tickets.Len()
 	}
-	n := q.tickets.Len()
-	for e := q.tickets.Front(); e != nil && e.Value.(*Ticket).direct; e = e.Next() {
-		n--
-	}
-	return n
+	return 0
 }
 
 // Close cancels all signals. No client is woken afterwards.
@@ -268,13 +264,14 @@ func (h *Hub) wake(q *queue, elements int, rivals []int64) (served bool) {
 	var woken []*Ticket
 	var attempts []<-chan struct{}
 	h.mu.Lock()
+	left := elements
 	for e := q.tickets.Front(); e != nil && !h.closed; e = e.Next() {
 		t := e.Value.(*Ticket)
-		if ahead, _ := slices.BinarySearch(rivals, t.arrival); len(woken) > 0 && len(woken)+ahead >= elements && !q.shared {
+		if ahead, _ := slices.BinarySearch(rivals, t.arrival); len(woken) > 0 && t.client.Takes() > left-ahead && !q.shared {
 			break
 		}
 		if done := t.client.Wake(elements > 1); done != nil {
-			t.wokenBy, t.direct = q, elements > 1
+			t.wokenBy, left = q, max(left-t.client.Takes(), 0)
 			woken, attempts = append(woken, t), append(attempts, done)
 		}
 	}
@@ -284,7 +281,7 @@ func (h *Hub) wake(q *queue, elements int, rivals []int64) (served bool) {
 	defer h.mu.Unlock()
 	for _, t := range woken {
 		if served = served || t.places == nil; t.wokenBy == q {
-			t.wokenBy, t.direct = nil, false
+			t.wokenBy = nil
 		}
 	}
 	return served

@@ -129,6 +129,7 @@ type client struct {
 	id    int
 	keys  []string
 	reads bool
+	count int           // the elements that it claims to take; 0 means one
 	takes time.Duration // per attempt
 
 	mu     sync.Mutex
@@ -155,6 +156,8 @@ func (c *client) block() *client {
 func (w *world) pop(id, node int, keys ...string) *client {
 	return (&client{node: w.nodes[node], id: id, keys: keys, takes: popTime}).block()
 }
+
+func (c *client) Takes() int { return max(c.count, 1) }
 
 func (c *client) Idle() bool {
 	c.mu.Lock()
@@ -392,4 +395,17 @@ func TestClientsTakeSeveralElementsTogether(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAClientWithACountIsNotOvertaken(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		for id := range 2 {
+			(&client{node: w.nodes[0], id: id, keys: []string{"a"}, count: 10, takes: popTime >> id}).block()
+		}
+		w.push("a", 5)
+		time.Sleep(time.Second)
+		if got := w.takers(); got[0] != 0 {
+			t.Errorf("clients %v took the elements", got)
+		}
+	})
 }
