@@ -85,9 +85,9 @@ func (pt *partition) replayAtomic(e *wire.Entry, b *batch, answer []byte) []byte
 	pt.prefetch.skip(b.Count)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
-	tap := pt.tap.Load()
-	tap.hold()
-	defer tap.release()
+	if tap := pt.tap.Load(); tap.hold() {
+		defer tap.release()
+	}
 	return pt.runAtomic(e, b, answer, func(c *engine.Call) {
 		pt.log.engine.Replay(c)
 		pt.markCall(e, c, true)

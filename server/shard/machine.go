@@ -405,9 +405,9 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 	c := &pt.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
-	tap := pt.tap.Load()
-	tap.hold()
-	defer tap.release()
+	if tap := pt.tap.Load(); tap.hold() {
+		defer tap.release()
+	}
 	var was protocol.Entry
 	held := 0 // effects since the stripes were locked
 	for d.More() {

@@ -31,6 +31,7 @@ type exclusiveRun struct {
 
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
+	eager   bool // of a cross-partition transaction; see twophase_unlock.go
 
 	messages  *heldMessages // nil unless it has published
 	transfers *transfer.Set // shared by the attempts of a transaction; see twophase_transfer.go

@@ -166,15 +166,20 @@ func (l *Log) observe(p int, change []byte) {
 	}
 }
 
-// hold collects the following changes into one record.
-func (t *tap) hold() {
+// hold collects the following changes into one record. It returns false if a hold is already in effect, which the
+// caller must then not release.
+func (t *tap) hold() (began bool) {
 	if t == nil {
-		return
+		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.holding {
+		return false
+	}
 	t.holding = true
 	t.holds++
+	return true
 }
 
 // currentHold identifies the hold that is in effect, or returns 0 if there is none.

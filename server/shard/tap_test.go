@@ -116,3 +116,20 @@ func TestAFencedLeaderRefusesForwardedWrites(t *testing.T) {
 		}
 	})
 }
+
+func TestASubscriberSeesNoTransactionThatWasAppliedEarlyBeforeItCommits(t *testing.T) {
+	afar(t, func(t *testing.T, f *fake, leader *node) {
+		s := subscribe(t, leader)
+		first := started(func() string { return f.client(0).atomically("APPEND s a") })
+		second := started(func() string { return leader.shortScript("APPEND s b") })
+		if got, _ := s.received(); len(got) > 0 || leader.has("s") != "$2 ab" {
+			t.Errorf("before the commit, the subscriber has %q and the leader %s", got, leader.has("s"))
+		}
+		f.checkSnapshot(t, leader) // rolls both back
+		<-first
+		<-second
+		if got, _ := s.received(); !slices.Equal(got, []string{"APPEND s a", "APPEND s b"}) {
+			t.Errorf("the subscriber received %q", got)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -61,8 +62,9 @@ type heldPartition struct {
 // coordinate returns a coordinator for a transaction whose home this node leads. The guards of keys in
 // other partitions are checked by their leaders.
 func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
-	t := x.batch
-	co := &coordinator{log: l, id: l.parts[home].beginTx(), batch: t, turn: x, others: others, missing: -1,
+	t, local := x.batch, l.leadsAll(others)
+	x.eager = local && (t.HasWrites || t.Needs > 0) && l.cluster.Feature() >= meta.FeatureRelease7
+	co := &coordinator{log: l, id: l.parts[home].beginTx(x.eager), batch: t, turn: x, others: others, missing: -1,
 		guards: make([][]engine.Guard, len(others)), guarded: len(t.Guards) > 0}
 	var mine []engine.Guard
 	for _, g := range t.Guards {
@@ -73,7 +75,7 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 		}
 	}
 	t.Guards, t.Remote, t.NextRemoteStep = mine, co.run, co.serveWaiters
-	if co.local = l.leadsAll(others); !co.local {
+	if co.local = local; !local {
 		co.plan()
 	}
 	if t.LockLazily {
@@ -250,9 +252,10 @@ func (l *Log) sendTx(p int, body []byte) <-chan []byte {
 // collectPrepares asks all open participants to prepare, and returns the answers that arrive in time.
 func (co *coordinator) collectPrepares() [][]byte {
 	answers, pending := make([][]byte, len(co.held)), make([]<-chan []byte, len(co.held))
+	dependent := co.dependsOnUncommitted()
 	for i, h := range co.held {
 		if !h.ended {
-			pending[i] = co.log.sendTx(h.p, co.prepareMessage(h))
+			pending[i] = co.log.sendTx(h.p, co.prepareMessage(h, dependent))
 		}
 	}
 	late := time.NewTimer(co.log.timeout())

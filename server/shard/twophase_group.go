@@ -164,7 +164,7 @@ func (co *coordinator) giveBack() {
 		co.log.castTx(h.p, wire.TxHead(wire.TxAbort, co.id, h.p))
 	}
 	pt.decidedTx(co.id)
-	co.id, co.held = pt.beginTx(), nil
+	co.id, co.held = pt.beginTx(false), nil
 }
 
 // first and last report whether a batch is the first or the last that the coordinator runs.

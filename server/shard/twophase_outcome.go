@@ -88,14 +88,14 @@ func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
 }
 
 // beginTx assigns the ID of a transaction whose home this node leads, and records it as in progress.
-func (pt *partition) beginTx() wire.TxID {
+func (pt *partition) beginTx(eager bool) wire.TxID {
 	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.origin + pt.log.long.Add(1)}
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	if pt.underway == nil || id.Term > pt.underwayTerm { // outcomes may be unknown when a leadership ends
-		pt.underway, pt.underwayTerm = map[wire.TxID]struct{}{}, id.Term
+		pt.underway, pt.underwayTerm = map[wire.TxID]bool{}, id.Term
 	}
-	pt.underway[id] = struct{}{}
+	pt.underway[id] = eager
 	return id
 }
 

@@ -180,7 +180,7 @@ func (x *participant) drop() {
 
 // run runs the transaction's part, and answers the last message.
 func (x *participant) run() {
-	x.turn = &exclusiveRun{batch: &x.batch, participant: x}
+	x.turn = &exclusiveRun{batch: &x.batch, participant: x, eager: x.log.parts[x.id.Home].isEager(x.id)}
 	err := x.log.takeTurn(x.p, x.turn)
 	status := wire.TxDone
 	switch {

@@ -27,8 +27,8 @@ type txState struct {
 	leaderVersion atomic.Uint64 // of the remote leader's history, as last reported
 
 	txMu      sync.Mutex
-	committed map[int]wire.TxID      // guarded by txMu; replicated; the last transaction that this home committed with each partition
-	underway  map[wire.TxID]struct{} // guarded by txMu; the undecided transactions that this leader coordinates
+	committed map[int]wire.TxID  // guarded by txMu; replicated; the last transaction that this home committed with each partition
+	underway  map[wire.TxID]bool // guarded by txMu; the undecided transactions that this leader coordinates, and whether each is eager
 
 	underwayTerm uint64 // guarded by txMu; the highest term in underway
 }

@@ -14,6 +14,9 @@ import (
 //
 // If such a follower may exist, the partition logs an empty prepare and stays locked until the outcome.
 // A lock without an entry would not be enough, because it is lost when the leader changes.
+//
+// The same applies to the uncommitted writes of others that the transaction has read. Only an eager transaction runs on
+// top of such writes. It is in-process, so that its coordinator can see them, and it expects to log entries anyway.
 
 // stayLockedCall asks a participant to prepare even if it has no changes.
 var stayLockedCall = wire.TxCall{Flags: wire.CallStayLocked, Args: [][]byte{nil}}
@@ -59,9 +62,28 @@ func (co *coordinator) mustStayLocked(p int) bool {
 	})
 }
 
+// isEager reports whether this home coordinates an eager transaction with the given ID.
+func (pt *partition) isEager(id wire.TxID) bool {
+	pt.txMu.Lock()
+	defer pt.txMu.Unlock()
+	return pt.underway[id]
+}
+
+// dependsOnUncommitted reports whether one of the transaction's runs builds on an entry that is still in flight.
+func (co *coordinator) dependsOnUncommitted() bool {
+	depends := func(x *exclusiveRun) bool {
+		pr := x.open
+		pr.part.mu.Lock()
+		defer pr.part.mu.Unlock()
+		return len(pr.speculation.runs) > 0
+	}
+	return co.turn.eager && (depends(co.turn) ||
+		slices.ContainsFunc(co.held, func(h *heldPartition) bool { return h.local != nil && depends(h.local.turn) }))
+}
+
 // prepareMessage returns the message that ends the run of a participant.
-func (co *coordinator) prepareMessage(h *heldPartition) []byte {
-	if co.mustStayLocked(h.p) {
+func (co *coordinator) prepareMessage(h *heldPartition, dependent bool) []byte {
+	if dependent || co.mustStayLocked(h.p) {
 		return stayLockedCall.Append(co.message(wire.TxPrepare|wire.TxCalls, h))
 	}
 	return co.message(wire.TxPrepare, h)

@@ -125,3 +125,21 @@ func TestResyncDoesNotRevealValuesFromBeforeATransaction(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+func TestPartitionThatWasOnlyReadStaysLockedWhileAnotherReadIsUncommitted(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newFakeWithLeases(t, 0, true, false)
+		began := time.Now()
+		f.holdLog(0, time.Second)
+		write := started(func() string { return f.client(0).look("SET", k[0], "new") })
+		transaction := started(func() string { return f.exec(0, "GET "+k[0], "GET "+k[2], "SET "+k[1]+" v") })
+		time.Sleep(100 * time.Millisecond)
+		if got := f.client(1).look("INCR", k[2]); time.Since(began) < time.Second {
+			t.Errorf("INCR replied %q while a follower could still serve the old value of the first key", got)
+		}
+		if got := <-write + <-transaction; got != "+OK*3 $3 new $-1 +OK" {
+			t.Errorf("replies: %s", got)
+		}
+		time.Sleep(time.Second)
+	})
+}
