@@ -109,6 +109,9 @@ func (d *Disk) behind(id string) string {
 	old, _ := dirlist.Match(dir, name+originals, "")                  //nolint:errcheck // FileKeys reports it
 	standalone, _ := dirlist.Match(dir, name+standaloneOriginals, "") //nolint:errcheck // likewise
 	for _, path := range append(append(old, standalone...), d.SnapshotPath()) {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			continue
+		}
 		if had, err := atrest.KeyOf(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || had != id) {
 			return path
 		}
