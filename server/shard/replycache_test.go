@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -55,15 +56,15 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 
 func TestTransactionsAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
-	first := n.await(time.Now(), nil)
+	first := n.await(0, never, nil)
 	for range replyCacheSize - 1 {
-		n.await(time.Now(), nil)
+		n.await(0, never, nil)
 	}
-	if n.await(time.Now(), nil) != 0 {
+	if n.await(0, never, nil) != 0 {
 		t.Error("one too many")
 	}
 	n.pass(first)
-	if got := n.await(time.Now(), nil); got != replyCacheSize+1 {
+	if got := n.await(0, never, nil); got != replyCacheSize+1 {
 		t.Errorf("%x", got)
 	}
 }
@@ -83,3 +84,26 @@ func TestLargePopRepliesAreLimitedAndWaitForTheEntryVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestATransactionKeepsWaitingForANumberBeyondTheTimeout(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const waiters = 5
+		var n sequencer
+		for range replyCacheSize {
+			n.await(0, never, nil)
+		}
+		numbers := make(chan uint64, waiters)
+		for range waiters {
+			go func() { numbers <- n.await(time.Second, func() bool { return true }, nil) }()
+		}
+		for i := uint64(1); i <= waiters; i++ {
+			time.Sleep(700 * time.Millisecond)
+			n.pass(i)
+			if got := <-numbers; got != replyCacheSize+i {
+				t.Errorf("waiter %d got number %d", i, got)
+			}
+		}
+	})
+}
+
+func never() bool { return false }

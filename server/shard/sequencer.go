@@ -37,9 +37,9 @@ func (n *sequencer) number(b *batch) bool {
 	return true
 }
 
-// await returns the next number of a transaction, in order of arrival. It returns 0 at the deadline or when quit
-// is closed. The caller must return any other number with pass.
-func (n *sequencer) await(deadline time.Time, quit <-chan struct{}) uint64 {
+// await returns the next number of a transaction, in order of arrival. After each timeout, it returns 0
+// unless keepWaiting is true. It also returns 0 when quit is closed. The caller must return any other number with pass.
+func (n *sequencer) await(timeout time.Duration, keepWaiting func() bool, quit <-chan struct{}) uint64 {
 	var b batch
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -50,10 +50,14 @@ func (n *sequencer) await(deadline time.Time, quit <-chan struct{}) uint64 {
 	waiter := &batch{done: func(*batch, error) { close(numbered) }}
 	n.waiting = append(n.waiting, waiter)
 	n.mu.Unlock()
-	select {
-	case <-numbered:
-	case <-quit:
-	case <-time.After(time.Until(deadline)):
+	for again := true; again; {
+		again = false
+		select {
+		case <-numbered:
+		case <-quit:
+		case <-time.After(timeout):
+			again = keepWaiting()
+		}
 	}
 	if n.mu.Lock(); waiter.Seq == 0 {
 		n.waiting = slices.DeleteFunc(n.waiting, func(other *batch) bool { return other == waiter })

@@ -163,9 +163,14 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 	}
 	mark, maybe := t.Out.Mark(), false
 	end, numbers := time.Now().Add(l.timeout()), &l.parts[p].transactions
-	if seq := numbers.await(end, l.quit); seq != 0 {
+	// While the partition has a leader, the wait for a number is only a queue, and the timeout starts after it.
+	available := func() bool { return l.hasLeader(p) && !l.retries.abandoned.Load() }
+	if seq := numbers.await(l.timeout(), available, l.quit); seq != 0 {
 		t.Origin, t.Seq = l.origin, seq|l.transactionBits()
 		defer numbers.pass(seq)
+	}
+	if available() {
+		end = time.Now().Add(l.timeout())
 	}
 	defer func() { t.Uncertain = maybe }()
 	for tries := 0; t.Seq != 0; time.Sleep(retryEvery) {
