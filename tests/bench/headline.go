@@ -75,6 +75,7 @@ type weakestRate struct{ chapter, setting string }
 var weakestRates = []weakestRate{
 	{oneAddressChapter, "With three nodes and one address"},
 	{spreadChapter, "With several addresses or six nodes"},
+	{"libraries", "Among the application patterns"},
 	{"distance", "With network delay, which each write must wait for"},
 }
 
