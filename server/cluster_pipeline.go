@@ -1,13 +1,15 @@
 package server
 
 import (
+	"iter"
+
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 )
 
-// A session collects the scripts and transactions that arrive together, and the data commands between them, in one
+// A session collects the scripts and transactions that arrive together, and the data commands among them, in one
 // batch. The leader runs them in order, and they share a commit. Because they commit or roll back together, no step
 // can take effect before an earlier one, even if they use different partitions.
 //
@@ -60,12 +62,14 @@ func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, 
 	return true
 }
 
-// beginPipeline starts a batch if the command is a script or an EXEC, and more of them follow.
+// beginPipeline starts a batch if the command may write, and a script or a transaction follows.
 func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
-	if len(l.following) == 0 || !m.session(s).mayPipeline(l) || !s.mayWrite(cmd, args) {
+	session, plain := m.session(s), !s.inMulti() && !runsScript(cmd)
+	s.sendsBatches = s.sendsBatches || !plain
+	if len(l.following) == 0 || !session.mayPipeline(l) || !s.mayWrite(cmd, args) || plain && !session.leadsToBatch(l, cmd, args) {
 		return false
 	}
-	p := &pipeline{session: m.session(s)}
+	p := &pipeline{session: session}
 	if !p.continues(l) || !p.fits(cmd, args) {
 		return false
 	}
@@ -75,19 +79,64 @@ func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Com
 	return true
 }
 
+// mayLeadBatch reports whether it is worth looking for a script or transaction behind a plain command.
+func (s *session) mayLeadBatch(l *execContext, cmd *command.Command) bool {
+	return s.sendsBatches && l.begun == nil && l.pipeline == nil && cmd.Is(command.Write)
+}
+
+// leadsToBatch reports whether a plain write fits into one log entry with all commands up to the next script or
+// EXEC. Across partitions, joining them would save nothing, because a two-phase commit takes two commits too.
+func (s clusterSession) leadsToBatch(l *execContext, cmd *command.Command, args [][]byte) bool {
+	keys, inMulti := cmd.KeysOf(args, nil), false
+	for cmd, args := range s.upcoming(l) {
+		if cmd.Name == "MULTI" {
+			inMulti = true
+			continue
+		}
+		if cmd.Name != "EXEC" && !s.isBrief(queued{cmd, args}) {
+			return false
+		}
+		if keys = cmd.KeysOf(args, keys); len(keys) == 0 || !s.cluster.shards.SharesCommit(keys[0], keys, true) {
+			return false
+		}
+		if keys = keys[:1]; cmd.Name == "EXEC" || runsScript(cmd) && !inMulti {
+			return true
+		}
+	}
+	return false
+}
+
+// upcoming yields the commands behind the current one, up to the first that is incomplete or invalid.
+func (s clusterSession) upcoming(l *execContext) iter.Seq2[*command.Command, [][]byte] {
+	return func(yield func(*command.Command, [][]byte) bool) {
+		var parser protocol.Parser
+		room := make([][]byte, 0, 32)
+		for in, n := l.following, 0; len(in) > 0 && n < pipelineLookahead; n++ {
+			size, args, err := parser.Next(in, room, s.limits())
+			if err != nil || size == 0 || len(args) == 0 {
+				return
+			}
+			if cmd, err := s.srv.table.Resolve(args); err != nil || !yield(cmd, args) {
+				return
+			}
+			in = in[size:]
+		}
+	}
+}
+
 // mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
 func (s clusterSession) mayPipeline(l *execContext) bool {
 	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.caches() && !s.tracker.Load().Said() &&
 		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
 }
 
-// mayWrite reports whether a command is a script or an EXEC that may need a commit.
+// mayWrite reports whether a command may need a commit.
 func (s *session) mayWrite(cmd *command.Command, args [][]byte) bool {
 	const writes = command.Write | command.MayReplicate
 	if s.inMulti() {
 		return s.tx.Load().flags&writes != 0
 	}
-	return runsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
+	return cmd.Is(command.Write) || runsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
 }
 
 // continues reports whether a script or transaction soon follows the current command. The data commands after the
@@ -97,18 +146,13 @@ func (p *pipeline) continues(l *execContext) bool {
 		p.ahead--
 		return true
 	}
-	var parser protocol.Parser
-	room := make([][]byte, 0, 32)
-	for in, n := l.following, 0; len(in) > 0 && n < pipelineLookahead; n++ {
-		size, args, err := parser.Next(in, room, p.session.limits())
-		if err != nil || size == 0 || len(args) == 0 {
-			break
-		}
-		if cmd := p.session.srv.table.Lookup(args[0]); cmd != nil && (runsScript(cmd) || cmd.Name == "MULTI") {
+	n := 0
+	for cmd := range p.session.upcoming(l) {
+		if runsScript(cmd) || cmd.Name == "MULTI" {
 			p.ahead = n
 			return true
 		}
-		in = in[size:]
+		n++
 	}
 	return false
 }

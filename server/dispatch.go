@@ -19,7 +19,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	}
 	switch err {
 	case nil:
-		s.execute(l, cmd, args)
+		if !s.mayLeadBatch(l, cmd) || !s.srv.mode.collect(s, l, cmd, args) {
+			s.execute(l, cmd, args)
+		}
 	case errWait:
 		return false
 	case errQueued:

@@ -91,8 +91,8 @@ type modeMemory interface {
 
 // modeBatches runs transactions, scripts and blocking commands.
 type modeBatches interface {
-	// collect adds a command to the batch that the session submits next. It returns false if the command needs a
-	// worker of its own.
+	// collect adds a command to the batch that the session submits next. It returns false if the command must
+	// run by itself.
 	collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
 	// hasOneLeader reports whether one node runs all commands on the keys.
 	hasOneLeader(keys [][]byte) bool

@@ -47,9 +47,10 @@ type session struct {
 	window   readWindow
 	clusterPortState
 	consistency
-	viaSentinel sentinelClient
-	published   bool  // its messages may still be in flight to other nodes
-	drains      uint8 // see minDrains
+	viaSentinel  sentinelClient
+	published    bool  // its messages may still be in flight to other nodes
+	drains       uint8 // see minDrains
+	sendsBatches bool  // it has sent a script or a transaction to a cluster
 }
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.

@@ -52,6 +52,7 @@ func TestGatheredLeadersShareCommits(t *testing.T) {
 func sharesCommits(_ *testing.T, c *testcluster.InProcess) {
 	c.Run("RepliesAsOnOneNode", pipelinesReplyAsOnOneNode)
 	c.Run("FewEntries", pipelinedScriptsShareEntries)
+	c.Run("LeadingWrites", leadingWritesShareTheEntryOfAScript)
 	c.Run("Refusal", aRefusedStepFailsAlone)
 	c.Run("Quota", quotasApplyBetweenScripts)
 	c.Run("BlockedClient", blockedClientsAreServedBetweenSteps)
@@ -107,6 +108,24 @@ func pipelinedScriptsShareEntries(t *testing.T, c *testcluster.InProcess) {
 		}
 		if n := logEntries(c) - before; n > rounds {
 			t.Errorf("node %d: %d scripts and transactions logged %d entries", node, 2*rounds, n)
+		}
+	}
+}
+
+func leadingWritesShareTheEntryOfAScript(t *testing.T, c *testcluster.InProcess) {
+	const rounds, script = 40, "EVAL " + incrScript + " 1 {lead}n"
+	for node, srv := range c.Nodes {
+		w := harness.DialWire(t, srv.Addr())
+		w.Run(t, script)
+		before := logEntries(c)
+		for i := range rounds {
+			got := pipelined(t, w, "SET {lead}n 5;INCR {lead}n;"+[]string{script, "MULTI;INCR {lead}n;EXEC"}[i%2])
+			if got[1] != "(integer) 6" || !strings.Contains(got[len(got)-1], "(integer) 7") {
+				t.Fatalf("node %d: %q", node, got)
+			}
+		}
+		if n := logEntries(c) - before; n >= 2*rounds {
+			t.Errorf("node %d: %d pipelines logged %d entries", node, rounds, n)
 		}
 	}
 }
