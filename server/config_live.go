@@ -31,7 +31,8 @@ func (srv *Server) followConfig() {
 		"set-max-intset-entries", "set-max-listpack-entries", "set-max-listpack-value",
 		"list-max-listpack-size", "hll-sparse-max-bytes", "stream-node-max-entries", "stream-node-max-bytes",
 	}, srv.adoptSettings)
-	on([]string{"maxclients", "timeout", "tcp-keepalive", "client-query-buffer-limit", "client-output-buffer-limit", "maxmemory", "io-coalescing"}, func() error {
+	on([]string{"maxclients", "timeout", "tcp-keepalive", "client-query-buffer-limit", "client-output-buffer-limit", "maxmemory", "io-coalescing",
+		"max-new-connections-per-cycle", "max-new-tls-connections-per-cycle"}, func() error {
 		srv.net.SetLimits(srv.networkLimits())
 		return nil
 	})
@@ -120,6 +121,9 @@ func (srv *Server) networkLimits() network.Limits {
 		Idle:        time.Duration(cfg.Int("timeout")) * time.Second,
 		KeepAlive:   time.Duration(cfg.Int("tcp-keepalive")) * time.Second,
 		QueryBuffer: int(cfg.Int("client-query-buffer-limit")),
+
+		AcceptsPerCycle:    int(cfg.Int("max-new-connections-per-cycle")),
+		HandshakesPerCycle: int(cfg.Int("max-new-tls-connections-per-cycle")),
 	}
 	if bound := cfg.Int("maxmemory"); bound > 0 {
 		l.PartialTotal = int(reserve.PartialRequests.Of(bound))

@@ -7,10 +7,9 @@ import (
 	"github.com/cachedserver/cached/server/network"
 )
 
-// guardHandshakes counts, logs and delays failed TLS handshakes.
+// guardHandshakes counts and logs failed TLS handshakes.
 func (srv *Server) guardHandshakes(o *network.Options) {
 	l := &srv.handshakes
-	o.HandshakeDelay = func(from netip.Addr) time.Duration { return l.Delay(from, time.Now()) }
 	o.HandshakeFailed = func(from netip.Addr, err error) {
 		if n := l.Failed(from, time.Now()); n > 0 {
 			srv.logger.Warn("TLS handshake with a client failed (logged at most once per minute per address)",

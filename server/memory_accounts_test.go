@@ -2,6 +2,7 @@ package server
 
 import (
 	"crypto/tls"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,13 +37,13 @@ func TestInfoReportsTLSMemory(t *testing.T) {
 		clients[conn] = newClient(t, conn)
 		clients[conn].expect("PING", "PONG")
 	}
-	if got := admin.memoryAccount(reserve.TLS); got < conns*8<<10 || got > heap/2 {
+	if got := admin.memoryAccount(reserve.TLS); got < conns*4<<10 || got > conns*10<<10 {
 		t.Errorf("%d bytes for %d idle connections", got, conns)
 	}
 	for _, c := range clients {
 		c.expect("SET k "+strings.Repeat("x", 20000), "OK")
 	}
-	if got := admin.memoryAccount(reserve.TLS); got < conns*40<<10 {
+	if got := admin.memoryAccount(reserve.TLS); got < conns*20<<10 || runtime.GOOS == "linux" && got > conns*30<<10 {
 		t.Errorf("%d bytes for %d connections with large requests", got, conns)
 	}
 	if m := srv.usage().Store; m.Accounts.Total() != m.External {

@@ -111,6 +111,13 @@ func (s *handshakes) end(h *handshake) {
 	s.known, s.strangers = slices.DeleteFunc(s.known, is), slices.DeleteFunc(s.strangers, is)
 }
 
+// knows reports whether the host of addr has been greeted.
+func (s *handshakes) knows(addr string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.greeted[hostOf(addr)]
+}
+
 // know takes note of a host that was greeted.
 func (s *handshakes) know(addr string) {
 	host := hostOf(addr)

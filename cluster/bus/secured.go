@@ -17,6 +17,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/internal/errtext"
+	turns "github.com/cachedserver/cached/internal/handshake"
 )
 
 // A cluster that has a secret speaks TLS 1.3 with certificates that each process makes for
@@ -144,7 +145,7 @@ func keyingMaterial(nc *tls.Conn) ([]byte, error) {
 // returned goes on behind it: the given one, or TLS over it.
 func (b *Bus) opened(nc net.Conn) (net.Conn, []byte, error) {
 	if b.opts.TLS != nil {
-		return greetedOver(tls.Server(underTLS(nc), b.opts.TLS))
+		return b.greetedOver(underTLS(nc), b.opts.TLS)
 	}
 	var head [6]byte // a greeting's, and less than any record of TLS
 	if _, err := io.ReadFull(nc, head[:]); err != nil {
@@ -160,11 +161,24 @@ func (b *Bus) opened(nc net.Conn) (net.Conn, []byte, error) {
 	}
 	begun := underTLS(nc)
 	begun.in = io.MultiReader(bytes.NewReader(head[:]), begun.in)
-	return greetedOver(tls.Server(begun, conf))
+	return b.greetedOver(begun, conf)
 }
 
-func greetedOver(nc *tls.Conn) (net.Conn, []byte, error) {
-	if err := nc.Handshake(); err != nil {
+// serveTLS runs the listener's side of a handshake. Known hosts do not wait for a turn, because replication
+// comes before all other work.
+func (b *Bus) serveTLS(raw *recordConn, conf *tls.Config) (*tls.Conn, error) {
+	if b.handshakes.knows(raw.RemoteAddr().String()) {
+		nc := tls.Server(raw, conf)
+		return nc, nc.Handshake() //nolint:wrapcheck // the caller wraps it
+	}
+	queued := &turns.Conn{Conn: raw, Queue: turns.Bus}
+	nc := tls.Server(queued, conf)
+	return nc, queued.Run(nc, b.opts.DialTimeout)
+}
+
+func (b *Bus) greetedOver(raw *recordConn, conf *tls.Config) (net.Conn, []byte, error) {
+	nc, err := b.serveTLS(raw, conf)
+	if err != nil {
 		return nc, nil, fmt.Errorf("%w: %w", errTLS, err)
 	}
 	body, err := readGreeting(nc)

@@ -58,11 +58,9 @@ func networkSettings() []Setting {
 			Doc:      "Firewall mark (SO_MARK) to set on the listening sockets.",
 			NoEffect: "sockets are not marked; write firewall rules that match the port instead"},
 		{Name: "max-new-connections-per-cycle", Kind: Int(1, 1000), Default: "10",
-			Doc:      "Maximum connections accepted per event loop iteration.",
-			NoEffect: "each event loop controls its own accept rate"},
+			Doc: "Maximum connections that a client port accepts in a row before connected clients are served again."},
 		{Name: "max-new-tls-connections-per-cycle", Kind: Int(1, 1000), Default: "1",
-			Doc:      "Maximum TLS connections accepted per event loop iteration.",
-			NoEffect: "TLS handshakes run outside the event loops"},
+			Doc: "Maximum TLS handshakes with clients that compute in a row before other work runs. A higher value lets a busy node accept clients faster, but delays its replies and heartbeats."},
 	}
 }
 

@@ -61,6 +61,9 @@ type slotConn struct {
 	once  sync.Once
 }
 
+// NetConn returns the underlying socket.
+func (c *slotConn) NetConn() net.Conn { return c.Conn }
+
 func (c *slotConn) Close() error {
 	err := c.Conn.Close()
 	c.once.Do(func() { <-c.slots })

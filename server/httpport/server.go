@@ -26,6 +26,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/server/stats"
@@ -92,7 +93,7 @@ func Open(o Options) (*Server, error) {
 	}
 	serving := limit(l, maxConns, o.Admits)
 	if o.TLS != nil {
-		serving = tls.NewListener(serving, o.TLS)
+		serving = handshake.NewListener(serving, o.TLS, handshake.HTTP, headerWait)
 	}
 	d := &Server{listener: l, done: make(chan struct{}), server: &http.Server{
 		Handler:           guard(o.MayLook, handler(o)),

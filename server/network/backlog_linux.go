@@ -11,12 +11,12 @@ func (l *loop) beginBacklog(c *Conn) {
 // readBacklog moves what the socket holds to the backlog, an iteration's share at a time.
 func (l *loop) readBacklog(c *Conn) {
 	for range readsPerIteration {
-		n, errno := receive(c.fd, l.scratch)
+		n, more, errno := l.readSocket(c, l.scratch)
 		switch {
 		case errno != 0 && errno != syscall.EAGAIN:
 			l.close(c, reasonOf(errno))
 			return
-		case n == 0: // the end of the input is read again behind the backlog
+		case n == 0 && !more: // the end of the input is read again behind the backlog
 			return
 		case !c.addBacklog(l.scratch[:n]):
 			l.close(c, ErrInputLimit)
@@ -37,6 +37,5 @@ func (l *loop) receive(c *Conn, buf []byte) (n int, more bool, errno syscall.Err
 	if n := c.takeBacklog(buf); n > 0 {
 		return n, true, 0
 	}
-	n, errno = l.ahead.receive(c, buf)
-	return n, false, errno
+	return l.receiveAhead(c, buf)
 }

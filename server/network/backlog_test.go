@@ -3,7 +3,6 @@ package network
 import (
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -73,7 +72,7 @@ func TestAPipelineThatIsWrittenWholeBeforeAnythingIsReadIsAnswered(t *testing.T)
 		w.eventually("the backlog is freed", func() bool { return w.held.Load() < 1<<20 })
 
 		c.send("%s", pipeline)
-		w.must(c.Conn.(*net.TCPConn).CloseWrite())
+		w.must(c.halfClose())
 		c.wantEchoes(0, longPipeline)
 		if rest := c.wantClosed(); rest != "" {
 			t.Errorf("%.40q follows the last reply", rest)

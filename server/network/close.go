@@ -18,6 +18,9 @@ func (s *Server) Close(ctx context.Context) error {
 	}
 	s.closing = true
 	doors := s.endpoints
+	for sock := range s.handshaking {
+		_ = sock.Close()
+	}
 	if len(s.conns) == 0 {
 		close(s.empty)
 	}

@@ -22,6 +22,7 @@ type Conn struct {
 	srv      *Server
 	endpoint *endpoint
 	thread   thread
+	tls      *tlsSocket // nil for a plain connection
 	id       uint64
 	opened   int64 // ms since the epoch
 
@@ -101,7 +102,6 @@ type thread interface {
 	index() int
 	now() int64
 	cut(c *Conn, reason error) // closes c soon, even in a blocked write
-	encryption(c *Conn) *tls.ConnectionState
 	local(c *Conn) string
 }
 
@@ -253,7 +253,16 @@ func (c *Conn) LocalAddr() string {
 func (c *Conn) Unix() bool { return c.endpoint.path != "" }
 
 // TLS returns the state of an encrypted connection, nil for a plain one.
-func (c *Conn) TLS() *tls.ConnectionState { return c.thread.encryption(c) }
+func (c *Conn) TLS() *tls.ConnectionState {
+	if c.tls == nil {
+		return nil
+	}
+	state := c.tls.session.ConnectionState()
+	return &state
+}
+
+// Encrypted reports whether the client uses TLS. Any goroutine may ask.
+func (c *Conn) Encrypted() bool { return c.tls != nil }
 
 // FD is the socket's descriptor, -1 where there is none to name.
 func (c *Conn) FD() int { return int(c.fd) }

@@ -25,7 +25,7 @@ func (l *loop) adopt(c *Conn) {
 		return
 	case refusal != nil:
 		if len(refusal) > 0 {
-			transmit(c.fd, refusal)
+			_, _ = l.writeSocket(c, refusal)
 		}
 		l.close(c, ErrDone)
 		return
@@ -52,6 +52,7 @@ func (l *loop) close(c *Conn, reason error) {
 }
 
 func (l *loop) freeSlot(c *Conn) {
+	c.tls.notifyClose(c.fd)
 	unix.Close(int(c.fd))
 	l.conns[c.slot.index] = nil
 	l.free = append(l.free, slot{c.slot.index, c.slot.use + 1})

@@ -1,7 +1,5 @@
 package network
 
-import "crypto/tls"
-
 // Detached returns a connection that nobody is at the other end of, for a session that
 // runs what came by another way: what is sent to it is dropped.
 func Detached(id uint64) *Conn {
@@ -13,9 +11,8 @@ func Detached(id uint64) *Conn {
 // detachedThread is the thread of a detached connection.
 type detachedThread struct{}
 
-func (detachedThread) post(message)                          {}
-func (detachedThread) index() int                            { return 0 }
-func (detachedThread) now() int64                            { return 0 }
-func (detachedThread) cut(*Conn, error)                      {}
-func (detachedThread) encryption(*Conn) *tls.ConnectionState { return nil }
-func (detachedThread) local(c *Conn) string                  { return c.endpoint.path }
+func (detachedThread) post(message)         {}
+func (detachedThread) index() int           { return 0 }
+func (detachedThread) now() int64           { return 0 }
+func (detachedThread) cut(*Conn, error)     {}
+func (detachedThread) local(c *Conn) string { return c.endpoint.path }

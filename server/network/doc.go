@@ -8,8 +8,8 @@
 // Conn.Park, and whoever has the answer calls Conn.Wake: the thread is free
 // meanwhile.
 //
-// On Linux plain TCP and Unix sockets are served by epoll loops, in which an
-// idle connection owns no buffer. TLS, and every other system, get a goroutine
+// On Linux all connections are served by epoll loops, in which an idle plain
+// connection owns no buffer. Every other system gets a goroutine
 // per connection behind the same Conn. It is drawn below.
 //
 // What bytes mean is left to package protocol and the handler, and what a
@@ -69,7 +69,7 @@
 //
 // A client that writes a whole pipeline before it reads anything works with Redis, which buffers replies without
 // bound. Here its commands are buffered instead, once it has stalled (backlog.go). Price: a pipeline with more
-// replies than Unread and the kernel hold, or under TLS than the kernel holds, waits up to 1.5 s once.
+// replies than Unread and the kernel hold waits up to 1.5 s once.
 //
 // # Decisions and their price
 //
@@ -109,7 +109,9 @@
 //   - Loops = GOMAXPROCS / 2, at least one. On two cores shared with clients two loops cost 1.15-1.2x the
 //     CPU per request of one, for up to 1.3x the throughput.
 //   - The goroutine path blocks in Write and has a lock for a thread, held by the reader or by a short-lived
-//     goroutine that delivers mail. It costs 1.2-2x of Redis and 10 KB an idle connection; TLS costs more
-//     than that, so it is not worth a second state machine.
+//     goroutine that delivers mail. It costs 1.2-2x of Redis and 10 KB an idle connection.
+//   - TLS uses the unmodified crypto/tls. The handshake runs on a goroutine (package handshake), and the
+//     connection then moves to a loop behind an in-memory socket (tlsSocket). Price: each connection keeps a
+//     buffer as large as the largest record that it has received, and all bytes are copied once more.
 //   - The first loop accepts and deals out one after the other; SO_REUSEPORT's hashing leaves loops unequal.
 package network

@@ -1,6 +1,8 @@
 package network
 
 import (
+	"net/netip"
+	"os"
 	"strings"
 	"testing"
 )
@@ -29,5 +31,17 @@ func TestClientsThatWereCutGiveBackBeforeOthersTake(t *testing.T) {
 	})
 	if most := w.most.Load(); most > 5<<20 {
 		t.Errorf("%d bytes were held", most)
+	}
+}
+
+func TestAFailedBindLeavesOtherDescriptorsOpen(t *testing.T) {
+	w := start(t, Options{})
+	before, err := os.Readlink("/proc/self/fd/0")
+	w.must(err)
+	if _, err := w.srv.Listen(Endpoint{Bind: []string{"127.0.0.1"}, Port: int(netip.MustParseAddrPort(w.addr).Port())}); err == nil {
+		t.Fatal("a port was bound twice")
+	}
+	if after, err := os.Readlink("/proc/self/fd/0"); after != before {
+		t.Errorf("descriptor 0 was %s, and is now %q: %v", before, after, err)
 	}
 }

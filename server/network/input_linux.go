@@ -64,7 +64,9 @@ func (l *loop) read(c *Conn) bool {
 	n, more, errno := l.receive(c, buf)
 	switch {
 	case errno == syscall.EAGAIN:
-		c.state &^= readable
+		if !more {
+			c.state &^= readable
+		}
 		return true
 	case errno != 0:
 		l.close(c, reasonOf(errno))

@@ -22,10 +22,6 @@ type epollListener struct {
 	closed   atomic.Bool
 }
 
-// acceptsPerIteration bounds a burst of connections, so that others are served
-// meanwhile.
-const acceptsPerIteration = 64
-
 // listenLoops binds an address whose connections are served by loops.
 func (s *Server) listenLoops(d *endpoint, spec Endpoint, a address) (listener, error) {
 	fd, name, err := s.bind(spec, a)
@@ -39,9 +35,9 @@ func (s *Server) listenLoops(d *endpoint, spec Endpoint, a address) (listener, e
 
 // bind makes a listening socket. What is set on it holds for the sockets that
 // it accepts.
-func (s *Server) bind(spec Endpoint, a address) (fd int, name string, err error) {
+func (s *Server) bind(spec Endpoint, a address) (_ int, name string, err error) {
 	family, sa := socketAddress(spec, a)
-	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, "", os.NewSyscallError("socket", err)
 	}
@@ -166,7 +162,7 @@ func (ln *epollListener) watch() error {
 
 // accept takes new connections and deals them out.
 func (ln *epollListener) accept() {
-	for range acceptsPerIteration {
+	for range ln.loop.srv.limits.Load().AcceptsPerCycle {
 		if ln.closed.Load() {
 			return
 		}

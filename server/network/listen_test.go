@@ -149,8 +149,8 @@ func certificate(t *testing.T) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 }
 
-func TestTLSBesidePlainLoops(t *testing.T) {
-	w := start(t, Options{Limits: DefaultLimits()})
+func TestTLSOnGoroutines(t *testing.T) {
+	w := start(t, Options{Goroutines: true, Limits: DefaultLimits()})
 	w.addr = w.listen(Endpoint{Bind: []string{"127.0.0.1"}, TLS: certificate(t)})[0]
 	sock, err := tls.Dial("tcp", w.addr, &tls.Config{InsecureSkipVerify: true})
 	w.must(err)

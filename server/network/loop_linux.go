@@ -1,7 +1,6 @@
 package network
 
 import (
-	"crypto/tls"
 	"fmt"
 	"os"
 	"runtime"
@@ -38,10 +37,11 @@ type loop struct {
 	conns []*Conn // by slot; nil: free
 	free  []slot  // slots to be used again
 
-	scratch []byte // where bytes are read to
-	ahead   readAhead
-	writers writerPool
-	iovecs  iovecs
+	scratch    []byte // where bytes are read to
+	ciphertext []byte // of one TLS read or write
+	ahead      readAhead
+	writers    writerPool
+	iovecs     iovecs
 
 	sharedReplies
 
@@ -154,9 +154,10 @@ func newLoop(s *Server, id int) (*loop, error) {
 	}
 	l := &loop{
 		srv: s, id: id, epoll: epoll, wakeFD: bell,
-		events:  make([]unix.EpollEvent, eventsPerIteration),
-		scratch: make([]byte, scratchSize),
-		ahead:   readAhead{buf: make([]byte, 2*scratchSize)},
+		events:     make([]unix.EpollEvent, eventsPerIteration),
+		scratch:    make([]byte, scratchSize),
+		ciphertext: make([]byte, scratchSize+tlsWriteSize),
+		ahead:      readAhead{buf: make([]byte, 2*scratchSize)},
 
 		sharedReplies:  sharedReplies{shared: new(protocol.Writer)},
 		processorYield: processorYield{yield: yieldThread},
@@ -367,8 +368,6 @@ func (l *loop) serveYielded() {
 func (l *loop) index() int                { return l.id }
 func (l *loop) now() int64                { return l.nowMs }
 func (l *loop) cut(c *Conn, reason error) { l.post(message{conn: c, kind: cut, err: reason}) }
-
-func (l *loop) encryption(*Conn) *tls.ConnectionState { return nil }
 
 func (l *loop) local(c *Conn) string {
 	sa, err := unix.Getsockname(int(c.fd))

@@ -2,7 +2,11 @@
 
 package network
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/cachedserver/cached/internal/handshake"
+)
 
 // loop exists on Linux only; elsewhere every connection has a goroutine.
 type loop struct{ traffic traffic }
@@ -14,6 +18,8 @@ func (s *Server) startLoops(int) error { return nil }
 func (s *Server) listenLoops(*endpoint, Endpoint, address) (listener, error) {
 	return nil, errors.ErrUnsupported
 }
+
+func (s *Server) moveToLoop(*Conn, *handshake.Conn, func() bool) bool { return false }
 
 func (l *loop) do(func()) {}
 func (l *loop) sweep()    {}

@@ -65,7 +65,9 @@ func (l *loop) handle(m *message) {
 	case cut:
 		l.close(c, m.err)
 	case adopt:
-		l.adopt(c)
+		if l.adopt(c); len(m.bytes) > 0 && c.state&closed == 0 {
+			l.serveEarlyInput(c, m.bytes)
+		}
 	}
 }
 

@@ -18,7 +18,7 @@ const (
 	call              // fn
 	send              // bytes
 	cut               // err
-	adopt             // conn is new
+	adopt             // conn is new, and bytes have been read from it
 	chore             // fn, conn is nil
 )
 

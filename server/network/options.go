@@ -14,7 +14,7 @@ type Options struct {
 	// without loops ignore it.
 	Loops int
 	// Goroutines serves every connection by a goroutine of its own, as is
-	// done for TLS and where there are no loops.
+	// done where there are no loops.
 	Goroutines bool
 	// Listen, if set, is called instead of binding an address. It implies Goroutines.
 	Listen func() net.Listener
@@ -34,10 +34,7 @@ type Options struct {
 	// Commit is called on a connection's thread before replies are sent, for what
 	// they tell may have to be on disk first: it may wait. nil: nothing must.
 	Commit func()
-	// HandshakeDelay is how long a TLS client of an address has to wait before its handshake;
-	// nil: not at all. HandshakeFailed is told of those that were refused, or that refused this
-	// server, but not of who hung up.
-	HandshakeDelay  func(from netip.Addr) time.Duration
+	// HandshakeFailed is called for each TLS handshake that fails, unless the client has only hung up.
 	HandshakeFailed func(from netip.Addr, err error)
 	// Log gets what an operator should know; nil: slog.Default().
 	Log *slog.Logger
@@ -74,6 +71,9 @@ type Limits struct {
 	PartialTotal int
 	// Handshake bounds the time of a TLS handshake; 0: 10 s.
 	Handshake time.Duration
+	// AcceptsPerCycle is the number of sockets that a listener accepts in a row before other work runs; 0: 10.
+	// HandshakesPerCycle is the same for TLS handshakes; 0: 1.
+	AcceptsPerCycle, HandshakesPerCycle int
 	// Coalesce lets a loop that many clients keep busy pause for some 60 us between short
 	// iterations, so that each finds more requests ("io-coalescing").
 	Coalesce bool
@@ -125,9 +125,6 @@ func (o Options) withDefaults() Options {
 	if o.Charge == nil {
 		o.Charge = func(int64) {}
 	}
-	if o.HandshakeDelay == nil {
-		o.HandshakeDelay = func(netip.Addr) time.Duration { return 0 }
-	}
 	if o.HandshakeFailed == nil {
 		o.HandshakeFailed = func(netip.Addr, error) {}
 	}
@@ -143,6 +140,7 @@ func (l Limits) withDefaults() Limits {
 	orDefault(&l.Unread, 8<<20)
 	orDefault(&l.UnreadTotal, 64<<20)
 	orDefault(&l.PartialTotal, 1<<30)
+	orDefault(&l.AcceptsPerCycle, 10)
 	orDefault(&l.Handshake, 10*time.Second)
 	return l
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -122,7 +121,7 @@ func TestAHungUpClientMayStillGetItsAnswer(t *testing.T) {
 		for _, script := range []string{"KEEP\r\n", "PING\r\nKEEP\r\nPING\r\n"} {
 			c := w.dial()
 			c.send("%s", script)
-			c.Conn.(*net.TCPConn).CloseWrite()
+			w.must(c.halfClose())
 			hung := w.toy.hung.Load
 			w.eventually("the handler is asked", func() bool { return hung() > 0 && w.toy.waiting() == 1 })
 			w.toy.release("late")
@@ -142,7 +141,7 @@ func TestAPipelineThatEndsInAHangUpIsAnswered(t *testing.T) {
 	eachPath(t, func(w *world) {
 		c := w.dial()
 		c.send("PING\r\nFILL 3000000\r\nPING\r\n")
-		c.Conn.(*net.TCPConn).CloseWrite()
+		w.must(c.halfClose())
 		if got, want := len(c.wantClosed()), 7+10+3000002+7; got != want {
 			t.Errorf("got %d bytes, want %d", got, want)
 		}

@@ -13,10 +13,16 @@ import (
 // Bytes that were read ahead must be served before anything else can happen to their connection. So only idle
 // connections take part, and the loop reads no mail until all of them were served.
 type readAhead struct {
-	buf    []byte  // holds inputs
-	conns  []*Conn // nil: it has taken its input
-	inputs [][]byte
-	errnos []syscall.Errno
+	buf     []byte  // holds inputs
+	conns   []*Conn // nil: it has taken its input
+	inputs  [][]byte
+	results []readResult
+}
+
+// readResult holds the results of loop.readSocket besides the bytes.
+type readResult struct {
+	more  bool
+	errno syscall.Errno
 }
 
 // maxReadAhead is how many connections are read together.
@@ -40,7 +46,7 @@ func (l *loop) serveEvents(events []unix.EpollEvent) {
 // readTogether reads the connections of the first events, as far as they are idle, and returns how many.
 func (l *loop) readTogether(events []unix.EpollEvent) int {
 	a := &l.ahead
-	a.conns, a.inputs, a.errnos = a.conns[:0], a.inputs[:0], a.errnos[:0]
+	a.conns, a.inputs, a.results = a.conns[:0], a.inputs[:0], a.results[:0]
 	if l.srv.prefetch == nil || len(events) < 2 {
 		return 0
 	}
@@ -50,9 +56,9 @@ func (l *loop) readTogether(events []unix.EpollEvent) int {
 		if c == nil || len(free) < scratchSize {
 			break
 		}
-		n, errno := receive(c.fd, free[:scratchSize])
+		n, more, errno := l.readSocket(c, free[:scratchSize])
 		a.conns = append(a.conns, c)
-		a.inputs, a.errnos, free = append(a.inputs, free[:n]), append(a.errnos, errno), free[n:]
+		a.inputs, a.results, free = append(a.inputs, free[:n]), append(a.results, readResult{more, errno}), free[n:]
 	}
 	if len(a.inputs) > 1 {
 		l.srv.prefetch(l.id, a.inputs)
@@ -72,12 +78,13 @@ func (l *loop) idleConn(e *unix.EpollEvent) *Conn {
 	return c
 }
 
-// receive is receive from a connection's socket, or from what was read ahead of it.
-func (a *readAhead) receive(c *Conn, buf []byte) (n int, errno syscall.Errno) {
+// receiveAhead is readSocket, but first returns what was read ahead.
+func (l *loop) receiveAhead(c *Conn, buf []byte) (n int, more bool, errno syscall.Errno) {
+	a := &l.ahead
 	i := slices.Index(a.conns, c)
 	if i < 0 {
-		return receive(c.fd, buf)
+		return l.readSocket(c, buf)
 	}
 	a.conns[i] = nil
-	return copy(buf, a.inputs[i]), a.errnos[i]
+	return copy(buf, a.inputs[i]), a.results[i].more, a.results[i].errno
 }

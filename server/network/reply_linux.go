@@ -86,10 +86,13 @@ func (c *Conn) discardsReplies(errno syscall.Errno) bool {
 // transmit writes once.
 func (l *loop) transmit(c *Conn) (n int, errno syscall.Errno) {
 	if b, ok := c.out.Bytes(); ok {
-		return transmit(c.fd, b[:min(len(b), writePerIteration)])
+		return l.writeSocket(c, b[:min(len(b), writePerIteration)])
 	}
 	l.iovecs.chunks = c.out.Buffers(l.iovecs.chunks[:0])
 	defer l.iovecs.clear()
+	if c.tls != nil {
+		return l.writeTLS(c, l.iovecs.chunks)
+	}
 	return l.iovecs.transmitAll(c.fd, writePerIteration)
 }
 
@@ -219,7 +222,7 @@ func (l *loop) flushShared() {
 // sendReply sends b, which is not empty, to its client.
 func (l *loop) sendReply(c *Conn, b []byte) {
 	if c.out == nil {
-		n, errno := transmit(c.fd, b)
+		n, errno := l.writeSocket(c, b)
 		if n > 0 {
 			l.traffic.sent(n)
 		}

@@ -81,7 +81,7 @@ func TestALightlyLoadedLoopLeavesNoWorkBehind(t *testing.T) {
 	var clients []*client
 	for len(clients) <= eventsPerIteration {
 		whileHeld(func() {
-			for range acceptsPerIteration + 1 {
+			for range w.srv.Limits().AcceptsPerCycle + 1 {
 				clients = append(clients, w.dial())
 			}
 		})

@@ -119,6 +119,7 @@ func (c *Conn) finish(reason error) {
 	c.in, c.into = nil, nil
 	c.SetHeld(0)
 	c.dropBacklog()
+	c.tls.release()
 	if c.out != nil {
 		c.out.Reset(nil)
 		c.out = nil

@@ -29,7 +29,6 @@ type Server struct {
 	millis     func(time.Time) int64
 	listen     func() net.Listener // nil: addresses are bound
 
-	handshakeDelay  func(netip.Addr) time.Duration
 	handshakeFailed func(netip.Addr, error)
 
 	limits atomic.Pointer[Limits]
@@ -41,16 +40,19 @@ type Server struct {
 
 	counts  counts
 	nextID  atomic.Uint64
-	unsent  atomic.Int64 // bytes of replies that clients have not taken
-	partial atomic.Int64 // memory of incomplete commands
+	moved   atomic.Uint64 // connections that moveToLoop has distributed
+	unsent  atomic.Int64  // bytes of replies that clients have not taken
+	partial atomic.Int64  // memory of incomplete commands
 
 	largestInput, largestOutput recentPeak
 
-	mu        sync.Mutex // guards what follows
-	conns     map[uint64]*Conn
-	endpoints []*endpoint
-	closing   bool
-	empty     chan struct{} // closed when closing and the last of conns is gone
+	mu          sync.Mutex // guards what follows
+	conns       map[uint64]*Conn
+	handshaking map[net.Conn]bool // admitted sockets that are not yet in conns
+	refusals    int               // handshakes with clients that were not admitted
+	endpoints   []*endpoint
+	closing     bool
+	empty       chan struct{} // closed when closing and the last of conns is gone
 
 	sweeping sync.Mutex     // one at a time
 	running  sync.WaitGroup // loops, accepting goroutines, connections' goroutines, the sweeper
@@ -83,15 +85,18 @@ type Endpoint struct {
 
 	// TLS encrypts what comes by this endpoint.
 	TLS *tls.Config
+	// AllowPlain makes TLS optional. The first byte of each connection shows whether the client uses it.
+	AllowPlain bool
 }
 
 // endpoint is an Endpoint in use.
 type endpoint struct {
-	handler   Handler
-	path      string
-	encrypted bool
-	refusal   func(netip.Addr) []byte // never nil
-	listeners []listener
+	handler    Handler
+	path       string
+	tls        *tls.Config
+	allowPlain bool
+	refusal    func(netip.Addr) []byte // never nil
+	listeners  []listener
 }
 
 // listener is one bound address.
@@ -108,10 +113,11 @@ func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
 		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
-		handshakeDelay: o.HandshakeDelay, handshakeFailed: o.HandshakeFailed, listen: o.Listen,
-		conns:    make(map[uint64]*Conn),
-		empty:    make(chan struct{}),
-		stopping: make(chan struct{}),
+		handshakeFailed: o.HandshakeFailed, listen: o.Listen,
+		conns:       make(map[uint64]*Conn),
+		handshaking: make(map[net.Conn]bool),
+		empty:       make(chan struct{}),
+		stopping:    make(chan struct{}),
 	}
 	s.limits.Store(&o.Limits)
 	if !o.Goroutines && o.Listen == nil {
@@ -128,7 +134,7 @@ func (s *Server) SetProcessors(n int) { s.processors.Store(int32(n)) }
 
 // Listen opens an endpoint and returns the addresses it is bound to.
 func (s *Server) Listen(d Endpoint) ([]string, error) {
-	opened := &endpoint{handler: d.Handler, path: d.Path, encrypted: d.TLS != nil, refusal: d.Refusal}
+	opened := &endpoint{handler: d.Handler, path: d.Path, tls: d.TLS, allowPlain: d.AllowPlain || d.TLS == nil, refusal: d.Refusal}
 	if d.Refusal == nil {
 		opened.refusal = func(netip.Addr) []byte { return nil }
 	}
@@ -281,15 +287,28 @@ func (s *Server) newConn(d *endpoint, th thread, peer netip.AddrPort, fd int) *C
 func (s *Server) admit(c *Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if limit := s.limits.Load().MaxClients; s.closing || (limit > 0 && len(s.conns) >= limit) {
+	admitted := s.countArrival()
+	if admitted {
+		s.register(c)
+	}
+	return admitted
+}
+
+// countArrival reports whether there is room for a new socket, and counts the result. The caller holds mu.
+func (s *Server) countArrival() bool {
+	if limit := s.limits.Load().MaxClients; s.closing || (limit > 0 && len(s.conns)+len(s.handshaking) >= limit) {
 		s.counts.rejected.Add(1)
 		return false
 	}
-	s.conns[c.id] = c
 	s.counts.accepted.Add(1)
+	return true
+}
+
+// register adds an admitted connection. The caller holds mu.
+func (s *Server) register(c *Conn) {
+	s.conns[c.id] = c
 	s.counts.connected.Store(int64(len(s.conns)))
 	s.charge(connSize)
-	return true
 }
 
 // forget is the end of what admit began.

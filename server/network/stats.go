@@ -21,7 +21,7 @@ type counts struct {
 	connected             atomic.Int64
 	accepted, rejected    atomic.Uint64
 	inputCuts, outputCuts atomic.Uint64
-	tlsConns, tlsBuffers  atomic.Int64 // see tlsSocket
+	tlsMemory             atomic.Int64 // see tlsSocket
 	traffic                            // of goroutine connections
 }
 

@@ -1,19 +1,15 @@
 package network
 
 import (
-	"crypto/tls"
-	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 )
 
-// stream serves one connection without a loop: under TLS, and on systems that
+// stream serves one connection without a loop, on systems that
 // have no loops. One goroutine blocks in Read; whoever holds mu is the
 // connection's thread, the reader when bytes came, else a goroutine that lives
 // while there are messages. Writes block, which slows a pipeline down; stream_backlog.go
@@ -49,22 +45,20 @@ var busyReads = sync.Pool{New: func() any { return new([busyRead]byte) }}
 
 // startStream serves sock until it closes.
 func (s *Server) startStream(d *endpoint, sock net.Conn) {
-	peer := peerOf(sock)
-	if no := d.refusal(peer.Addr()); no != nil {
-		if !d.encrypted {
-			sock.Write(no)
-		}
-		sock.Close()
-		return
-	}
-	st := &stream{srv: s, sock: sock}
-	st.room.L, st.reader.changed.L = &st.mu, &st.reader.mu
-	st.c = s.newConn(d, st, peer, -1)
+	st := s.newStream(s.newConn(d, nil, peerOf(sock), -1), sock)
 	if !s.admit(st.c) {
-		s.refuse(sock)
+		refuse(sock, maxClientsReply)
 		return
 	}
 	st.run()
+}
+
+// newStream creates the thread of c.
+func (s *Server) newStream(c *Conn, sock net.Conn) *stream {
+	st := &stream{srv: s, c: c, sock: sock}
+	st.room.L, st.reader.changed.L = &st.mu, &st.reader.mu
+	c.thread = st
+	return st
 }
 
 func peerOf(sock net.Conn) netip.AddrPort {
@@ -75,11 +69,11 @@ func peerOf(sock net.Conn) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// refuse tells one client too many that it is.
-func (s *Server) refuse(sock net.Conn) {
-	sock.SetDeadline(time.Now().Add(time.Second))
-	sock.Write(maxClientsReply)
-	sock.Close()
+// refuse sends a reply if it can, and closes the socket.
+func refuse(sock net.Conn, reply []byte) {
+	_ = sock.SetDeadline(time.Now().Add(refusalTimeout))
+	_, _ = sock.Write(reply)
+	_ = sock.Close()
 }
 
 var maxClientsReply = func() []byte {
@@ -91,9 +85,7 @@ var maxClientsReply = func() []byte {
 
 // run is the reading goroutine.
 func (st *stream) run() {
-	if err := st.handshake(); err != nil {
-		st.end(err)
-	} else if st.open() {
+	if st.open() {
 		st.read()
 	}
 	st.endBacklog()
@@ -121,25 +113,6 @@ func (st *stream) open() bool {
 	return !st.c.gone.Load()
 }
 
-func (st *stream) handshake() error {
-	t, ok := st.sock.(*tls.Conn)
-	if !ok {
-		return nil
-	}
-	from := st.c.peer.Addr()
-	if d := st.srv.handshakeDelay(from); d > 0 {
-		time.Sleep(d) // short, and no loop's thread
-	}
-	t.SetDeadline(time.Now().Add(st.srv.limits.Load().Handshake))
-	if err := t.Handshake(); err != nil {
-		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, net.ErrClosed) {
-			st.srv.handshakeFailed(from, err)
-		}
-		return err
-	}
-	return t.SetDeadline(time.Time{})
-}
-
 // read takes bytes until the connection ends.
 func (st *stream) read() {
 	idle := make([]byte, idleRead)
@@ -155,9 +128,9 @@ func (st *stream) read() {
 func (st *stream) readBusy() bool {
 	buf := busyReads.Get().(*[busyRead]byte)
 	defer busyReads.Put(buf)
-	if _, encrypted := st.sock.(*tls.Conn); encrypted {
-		st.srv.counts.tlsBuffers.Add(busyRead)
-		defer st.srv.counts.tlsBuffers.Add(-busyRead)
+	if st.c.tls != nil {
+		st.srv.counts.tlsMemory.Add(busyRead)
+		defer st.srv.counts.tlsMemory.Add(-busyRead)
 	}
 	for {
 		n, err := st.receive(buf[:])
@@ -383,12 +356,3 @@ func (st *stream) index() int                { return len(st.srv.loops) + int(st
 func (st *stream) now() int64                { return st.nowMs }
 func (st *stream) cut(_ *Conn, reason error) { st.end(reason) }
 func (st *stream) local(*Conn) string        { return st.sock.LocalAddr().String() }
-
-func (st *stream) encryption(*Conn) *tls.ConnectionState {
-	t, ok := st.sock.(*tls.Conn)
-	if !ok {
-		return nil
-	}
-	state := t.ConnectionState()
-	return &state
-}

@@ -2,10 +2,10 @@ package network
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -13,13 +13,13 @@ import (
 // netListener accepts for goroutine connections.
 type netListener struct{ net.Listener }
 
-// listenGoroutines binds an address whose connections get goroutines.
+// listenGoroutines binds an address whose connections start on goroutines.
 func (s *Server) listenGoroutines(d *endpoint, spec Endpoint, a address) (listener, error) {
 	ln, err := s.bindNet(spec, a)
 	if err != nil {
 		return nil, err
 	}
-	s.running.Go(func() { s.accept(d, ln, spec.TLS) })
+	s.running.Go(func() { s.accept(d, ln) })
 	return &netListener{Listener: ln}, nil
 }
 
@@ -50,27 +50,37 @@ func bindUnix(spec Endpoint) (net.Listener, error) {
 	return ln, err
 }
 
-// accept runs until ln is closed. If conf is not nil, the connections use TLS.
-func (s *Server) accept(d *endpoint, ln net.Listener, conf *tls.Config) {
-	for {
+// accept runs until ln is closed.
+func (s *Server) accept(d *endpoint, ln net.Listener) {
+	for n := 1; ; n++ {
 		sock, err := ln.Accept()
 		switch {
 		case err == nil:
-			s.keepAlive(sock)
-			s.running.Go(func() {
-				if conf != nil {
-					counted := newTLSSocket(sock, &s.counts)
-					defer counted.release()
-					sock = tls.Server(counted, conf)
-				}
-				s.startStream(d, sock)
-			})
+			s.start(d, sock)
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
 			s.acceptFailed(ln.Addr().String(), err)
 			time.Sleep(acceptPause)
 		}
+		if n%s.limits.Load().AcceptsPerCycle == 0 {
+			runtime.Gosched()
+		}
+	}
+}
+
+// start passes an accepted socket to a goroutine.
+func (s *Server) start(d *endpoint, sock net.Conn) {
+	s.keepAlive(sock)
+	switch no := d.refusal(peerOf(sock).Addr()); {
+	case no != nil && d.allowPlain:
+		s.running.Go(func() { refuse(sock, no) })
+	case no != nil:
+		_ = sock.Close()
+	case d.tls != nil:
+		s.acceptTLS(d, sock)
+	default:
+		s.running.Go(func() { s.startStream(d, sock) })
 	}
 }
 

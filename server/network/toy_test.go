@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -175,13 +176,14 @@ func (p *toyPin) Release()      { p.t.pins.Add(-1) }
 // world is a server under test.
 type world struct {
 	*testing.T
-	toy  *toy
-	srv  *Server
-	addr string
-	log  *logBuffer
-	held atomic.Int64 // bytes charged
-	most atomic.Int64 // the most that were ever held
-	late atomic.Int64 // how far the server's clock is ahead, as a time.Duration
+	toy     *toy
+	srv     *Server
+	addr    string
+	tlsAddr string // dial uses TLS while this equals addr
+	log     *logBuffer
+	held    atomic.Int64 // bytes charged
+	most    atomic.Int64 // the most that were ever held
+	late    atomic.Int64 // how far the server's clock is ahead, as a time.Duration
 }
 
 // logBuffer is a log that tests may read while it is written.
@@ -202,13 +204,17 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// eachPath runs a test on loops and on goroutines.
+// eachPath runs a test on loops, on loops with TLS, and on goroutines.
 func eachPath(t *testing.T, test func(w *world)) { eachPathWith(t, DefaultLimits(), test) }
 
 func eachPathWith(t *testing.T, l Limits, test func(w *world)) {
-	for _, path := range []string{"loops", "goroutines"} {
+	for _, path := range []string{"loops", "tls", "goroutines"} {
 		t.Run(path, func(t *testing.T) {
-			test(start(t, Options{Goroutines: path == "goroutines", Loops: 2, Limits: l}))
+			w := start(t, Options{Goroutines: path == "goroutines", Loops: 2, Limits: l})
+			if path == "tls" {
+				w.useTLS()
+			}
+			test(w)
 		})
 	}
 }
@@ -247,7 +253,7 @@ func (w *world) stop() {
 	if o, c := w.toy.opened.Load(), w.toy.closed.Load(); o != c {
 		w.Errorf("%d connections opened, %d closed", o, c)
 	}
-	if n := w.held.Load(); n != 0 {
+	if n := w.held.Load() + w.srv.TLSMemory(); n != 0 {
 		w.Errorf("%d bytes are still charged", n)
 	}
 	if n := w.toy.pins.Load(); n != 0 {
@@ -288,6 +294,9 @@ func (w *world) dial() *client {
 	w.Helper()
 	c, err := net.Dial("tcp", w.addr)
 	w.must(err)
+	if w.addr == w.tlsAddr {
+		return w.handshake(c, &tls.Config{})
+	}
 	return w.wrap(c)
 }
 
@@ -347,4 +356,13 @@ func (c *client) ping() {
 	c.Helper()
 	c.send("PING\r\n")
 	c.want("+PONG")
+}
+
+// halfClose closes the sending side of the socket.
+func (c *client) halfClose() error {
+	sock := c.Conn
+	if encrypted, ok := sock.(*tls.Conn); ok {
+		sock = encrypted.NetConn()
+	}
+	return sock.(*net.TCPConn).CloseWrite()
 }

@@ -50,20 +50,6 @@ type failures struct {
 // Total is how many attempts have failed since the start.
 func (l *Limiter) Total() uint64 { return l.total.Load() }
 
-// Delay is how long an attempt from an address has to wait now.
-func (l *Limiter) Delay(from netip.Addr, now time.Time) time.Duration {
-	if l.total.Load() < free {
-		return 0
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f := l.from[network(from)]
-	if f == nil {
-		return 0
-	}
-	return f.delay(now)
-}
-
 // Failed notes an attempt that has failed. tell is how many failures the caller is to log a line
 // about; 0: none is due.
 func (l *Limiter) Failed(from netip.Addr, now time.Time) (tell int) {

@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"crypto/rand"
 	"encoding/binary"
 	"net/netip"
 	"testing"
@@ -9,23 +10,26 @@ import (
 
 var one, other = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 
+// guess returns an attempt with a new password.
+func guess(from netip.Addr) Attempt { return Attempt{From: from, Password: []byte(rand.Text())} }
+
 func TestFailuresSlowDownTheirAddressAloneAndAreForgiven(t *testing.T) {
-	var l Limiter
+	var l Logins
 	now := time.Unix(1000, 0)
 	var waits []time.Duration
 	for range 30 {
-		waits = append(waits, l.Delay(one, now))
-		l.Failed(one, now)
+		waits = append(waits, l.Delay(guess(one), now))
+		l.Failed(guess(one), now)
 	}
 	for i, want := range map[int]time.Duration{0: 0, 9: 0, 10: 16 * time.Millisecond, 13: 128 * time.Millisecond, 16: time.Second, 29: time.Second} {
 		if waits[i] != want {
 			t.Errorf("after %d failures: %v, want %v", i, waits[i], want)
 		}
 	}
-	if d := l.Delay(other, now); d != 0 {
+	if d := l.Delay(guess(other), now); d != 0 {
 		t.Errorf("another address waits %v", d)
 	}
-	if d := l.Delay(one, now.Add(8*time.Second)); d != 0 {
+	if d := l.Delay(guess(one), now.Add(8*time.Second)); d != 0 {
 		t.Errorf("8 s later it waits %v", d)
 	}
 	if l.Total() != 30 {
@@ -34,12 +38,12 @@ func TestFailuresSlowDownTheirAddressAloneAndAreForgiven(t *testing.T) {
 }
 
 func TestAHostOfIPv6IsItsNetwork(t *testing.T) {
-	var l Limiter
+	var l Logins
 	now := time.Unix(1000, 0)
 	for range 20 {
-		l.Failed(netip.MustParseAddr("2001:db8:0:1::").Next(), now)
+		l.Failed(guess(netip.MustParseAddr("2001:db8:0:1::").Next()), now)
 	}
-	if l.Delay(netip.MustParseAddr("2001:db8:0:1:ffff::9"), now) == 0 || l.Delay(netip.MustParseAddr("2001:db8:0:2::1"), now) != 0 {
+	if l.Delay(guess(netip.MustParseAddr("2001:db8:0:1:ffff::9")), now) == 0 || l.Delay(guess(netip.MustParseAddr("2001:db8:0:2::1")), now) != 0 {
 		t.Error("not by networks of 64 bits")
 	}
 }

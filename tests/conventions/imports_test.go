@@ -26,6 +26,7 @@ import (
 const floors = `
 internal/textfile:
 internal/errtext:
+internal/handshake:
 internal/dirlist:
 internal/loadgen: internal/errtext
 internal/prefetch:
@@ -57,7 +58,7 @@ server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
 cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
-cluster:         internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
+cluster:         internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
@@ -66,9 +67,9 @@ server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
-server/network:  internal/errtext protocol
+server/network:  internal/errtext internal/handshake protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
-server/httpport: server/advice server/activity server/stats
+server/httpport: internal/handshake server/advice server/activity server/stats
 server/ratelimit:
 server/backup:
 server/internal/argv:

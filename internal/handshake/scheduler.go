@@ -1,0 +1,192 @@
+// Package handshake runs the server side of TLS handshakes at a lower priority than all other work of the process.
+//
+// Go has no goroutine priorities, so a thousand runnable handshakes would delay every heartbeat by a second. A
+// handshake therefore needs a turn to compute. It asks for one when a complete record has arrived, and returns it
+// before it touches the socket again, so a silent peer holds none. There is one turn per two processors. After each
+// cycle of a few handshakes, the turn stays unused until other goroutines and ready sockets have been served.
+//
+// Handshakes that have started go first. New ones wait in one queue per listener, and the queues alternate.
+package handshake
+
+import (
+	"container/list"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// Queue identifies the handshakes that wait in line with each other.
+type Queue int
+
+// The queues of a node.
+const (
+	Clients Queue = iota
+	Refused       // clients that will only be told that there are too many
+	HTTP
+	Bus
+	started // handshakes of any listener in which the server has already replied
+)
+
+const (
+	// standingBacklog is the wait after which a queue serves its newest handshake first. In arrival order, every
+	// client of a long queue would time out just before or after its turn.
+	standingBacklog = 100 * time.Millisecond
+	// hangUpCheck is how often a waiting handshake checks that its peer is still there.
+	hangUpCheck = 500 * time.Millisecond
+	// cheapStep is shorter than any key exchange or signature. Shorter turns do not count towards a cycle.
+	cheapStep = 50 * time.Microsecond
+)
+
+// Stats describes the handshakes of the process. All fields except Waiting are totals since its start.
+type Stats struct {
+	Waiting   int // for a turn
+	Completed int64
+	Failed    int64
+	Abandoned int64         // by peers that hung up
+	Busy      time.Duration // in turns
+	Waited    time.Duration // for turns
+}
+
+// ReadStats returns the current statistics.
+func ReadStats() Stats { return process.readStats() }
+
+// process is shared by all listeners and embedded servers, because they share the processors.
+var process = &scheduler{turns: func() int { return max(1, runtime.GOMAXPROCS(0)/2) }, yield: awaitIdle}
+
+type scheduler struct {
+	turns func() int
+	yield func() // returns when other work has run
+
+	mu     sync.Mutex // guards the following fields
+	queues [started + 1]list.List
+	last   Queue // the queue of new handshakes that was served last
+	taken  int   // turns
+	steps  int   // in this cycle
+	stats  Stats
+}
+
+type waiter struct {
+	since   time.Time
+	granted chan struct{}
+}
+
+func (s *scheduler) readStats() Stats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stats := s.stats
+	for i := range s.queues {
+		stats.Waiting += s.queues[i].Len()
+	}
+	return stats
+}
+
+// acquire waits for a turn. It returns false, and no turn, if gone reports that the peer has left.
+func (s *scheduler) acquire(q Queue, gone func() bool) bool {
+	w := &waiter{since: time.Now(), granted: make(chan struct{}, 1)}
+	s.mu.Lock()
+	place := s.queues[q].PushBack(w)
+	s.grant()
+	s.mu.Unlock()
+	check := time.NewTicker(hangUpCheck)
+	defer check.Stop()
+	for {
+		select {
+		case <-w.granted:
+			if gone() {
+				s.free()
+				return false
+			}
+			return true
+		case <-check.C:
+			if gone() && s.leave(q, place) {
+				return false
+			}
+		}
+	}
+}
+
+// leave removes a waiter from its queue, unless it has just been granted a turn.
+func (s *scheduler) leave(q Queue, place *list.Element) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(place.Value.(*waiter).granted) > 0 {
+		return false
+	}
+	s.remove(&s.queues[q], place)
+	return true
+}
+
+func (s *scheduler) remove(queue *list.List, place *list.Element) *waiter {
+	w := queue.Remove(place).(*waiter)
+	s.stats.Waited += time.Since(w.since)
+	return w
+}
+
+// release returns a turn that was used for the given time. A cycle has perCycle costly turns.
+func (s *scheduler) release(used time.Duration, perCycle int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stats.Busy += used; used >= cheapStep {
+		s.steps++
+	}
+	if s.steps < max(perCycle, 1) {
+		s.taken--
+		s.grant()
+		return
+	}
+	s.steps = 0
+	go func() {
+		s.yield()
+		s.free()
+	}()
+}
+
+func (s *scheduler) free() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.taken--
+	s.grant()
+}
+
+// grant gives the free turns to waiters. The caller holds mu.
+func (s *scheduler) grant() {
+	for turns := s.turns(); s.taken < turns; s.taken++ {
+		w := s.next()
+		if w == nil {
+			return
+		}
+		w.granted <- struct{}{}
+	}
+}
+
+// next removes and returns the waiter whose turn it is, or nil. The caller holds mu.
+func (s *scheduler) next() *waiter {
+	if queue := &s.queues[started]; queue.Len() > 0 {
+		return s.remove(queue, queue.Front())
+	}
+	for range started {
+		s.last = (s.last + 1) % started
+		queue := &s.queues[s.last]
+		if place := queue.Front(); place != nil {
+			if time.Since(place.Value.(*waiter).since) > standingBacklog {
+				place = queue.Back()
+			}
+			return s.remove(queue, place)
+		}
+	}
+	return nil
+}
+
+// count records the result of a handshake.
+func (s *scheduler) count(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err == nil:
+		s.stats.Completed++
+	case IsHangUp(err):
+		s.stats.Abandoned++
+	default:
+		s.stats.Failed++
+	}
+}
