@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -13,15 +14,40 @@ import (
 
 const savedRemedy = "to use the saved keys, which may have old values, run cached recover --saved keep. To restart these partitions empty, run cached recover --saved discard"
 
+// rejoinPoll is how often RecoverSaved checks whether the restarted nodes have rejoined.
+const rejoinPoll = 20 * time.Millisecond
+
 // RecoverSaved recreates the partitions of which only saved replicas survive. With keep, each
 // starts from its most complete saved replica. Otherwise it starts empty.
+//
+// Status reports such a partition as soon as the restarted nodes respond, but the metadata group accepts
+// its recovery only after they have rejoined. RecoverSaved waits for that until ctx ends.
 func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 	asking, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
-	s := n.Meta()
-	accounts, _ := n.accounts(asking, s)
+	accounts, _ := n.accounts(asking, n.StoredMeta())
+	for {
+		waiting := len(savedRecoveries(afterRejoins(n.StoredMeta(), accounts), accounts, keep))
+		if waiting == 0 {
+			return errors.New("no partition is waiting to be recovered from saved data")
+		}
+		if batch := savedRecoveries(n.Meta(), accounts, keep); len(batch) >= waiting {
+			if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
+				return fmt.Errorf("recover --saved failed: %w", err)
+			}
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("nothing was recovered, because a restarted node has not rejoined the cluster yet. Check cached status, then run the command again")
+		case <-time.After(rejoinPoll):
+		}
+	}
+}
+
+// savedRecoveries returns a command for each partition of which only saved replicas survive.
+func savedRecoveries(s *meta.State, accounts map[NodeID]nodeAccount, keep bool) (batch []meta.Command) {
 	desired := meta.Desired(s)
-	var batch []meta.Command
 	for p, part := range s.Partitions {
 		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: logEnds(accounts, p, part.Epoch)}
 		switch best := s.SavedCopy(part, c.LogEnds); {
@@ -36,13 +62,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		}
 		batch = append(batch, c)
 	}
-	if len(batch) == 0 {
-		return errors.New("no partition is waiting to be recovered from saved data")
-	}
-	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
-		return fmt.Errorf("recover --saved failed: %w", err)
-	}
-	return nil
+	return batch
 }
 
 // logEnds collects the reports of the leaderless replicas of one partition.

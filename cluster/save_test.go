@@ -242,3 +242,25 @@ func TestSaveIsRetriedAndEncrypted(t *testing.T) {
 		wantCounter(t, all, 1)
 	})
 }
+
+func TestRecoverSavedWorksAsSoonAsStatusAdvisesIt(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := savingTrio(t, Options{})
+		time.Sleep(time.Second) // every follower receives the write
+		saveAndStop(t, all[0])
+		stopWithoutSaving(all[1:]...)
+		restartAll(t, all)
+		last := all[2] // reaches the others before it has rejoined
+		advised := func(p Problem) bool { return p.Remedy == savedRemedy }
+		for begun := time.Now(); !slices.ContainsFunc(last.Status(t.Context()).Problems, advised); time.Sleep(time.Millisecond) {
+			if time.Since(begun) > 5*time.Second {
+				t.Fatal(describeStatus(last.Status(t.Context())))
+			}
+		}
+		if err := last.RecoverSaved(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, time.Minute, "all replicas are back", formed(3, all...))
+		wantCounter(t, all, 1)
+	})
+}

@@ -33,11 +33,9 @@ func (n *Node) Status(ctx context.Context) *Status {
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	s := n.StoredMeta()
-	g := &statusBuilder{node: n, state: s, led: map[int]ledBy{}}
+	g := &statusBuilder{node: n, led: map[int]ledBy{}}
 	g.accounts, g.rejected = n.accounts(ctx, s)
-	for _, id := range s.NodeIDs() {
-		g.state = withLineage(g.state, id, g.accounts[id].Lineage)
-	}
+	g.state = afterRejoins(s, g.accounts)
 	g.out = &Status{
 		Cluster: s.ClusterID, Name: s.Name, Asked: n.me.Node, Feature: s.Feature, Copies: s.Replicas,
 		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.Partitions),

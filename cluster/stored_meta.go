@@ -33,6 +33,14 @@ func (n *Node) StoredMeta() *meta.State {
 	return withLineage(s, n.me.Node, n.lineage)
 }
 
+// afterRejoins returns s with the lineages that the members have reported.
+func afterRejoins(s *meta.State, accounts map[NodeID]nodeAccount) *meta.State {
+	for _, id := range s.NodeIDs() {
+		s = withLineage(s, id, accounts[id].Lineage)
+	}
+	return s
+}
+
 // withLineage returns s with the lineage that a restarted node will register when it rejoins,
 // so that the replicas it has lost count as dead. A lineage of 0 is unknown.
 func withLineage(s *meta.State, id NodeID, lineage uint64) *meta.State {
