@@ -117,8 +117,7 @@ func (m *clusterMode) followConfig() {
 }
 
 func (m *clusterMode) adoptMaxMemory() {
-	m.srv.ks.SetMaxMemory(m.srv.config.Int("maxmemory"))
-	m.shards.BoundChanged()
+	m.shards.SetMaxMemory(m.srv.config.Int("maxmemory"))
 	if node := m.srv.Node(); node != nil {
 		node.SetLogBytes(clustersetup.LogBytes(m.srv.config))
 	}

@@ -36,7 +36,7 @@ func (e *Engine) evictStep(now int64) EvictStatus {
 		if status, paced := e.pace(); paced {
 			return status
 		}
-		if !e.ks.Evict(now) {
+		if !e.ks.EvictIf(now, func() bool { return e.ks.Over() > 0 }) {
 			return EvictFailed
 		}
 		if e.ks.Over() <= 0 {
@@ -62,12 +62,16 @@ func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (
 }
 
 func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, string) {
+	needed := func() bool {
+		fit, _ := e.ks.Fit(key, need)
+		return fit != store.Fits
+	}
 	for range victims {
 		fit, prefix := e.ks.Fit(key, need)
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""
-		case fit == store.Full, !e.ks.EvictPrefix(prefix, now):
+		case fit == store.Full, !e.ks.EvictPrefixIf(prefix, now, needed):
 			return EvictFailed, prefix
 		}
 	}

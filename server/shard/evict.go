@@ -56,7 +56,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 	db := pt.log.ks.View()
 	db.RestrictTo(pt.p)
 	db.LockAll()
-	freed := db.ChooseVictims(pt.p, x.Prefix, x.Bytes, evictKeys, func(n int, key []byte) bool {
+	freed := db.ChooseVictims(pt.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) bool {
 		if named[string(key)] {
 			return false
 		}
@@ -109,7 +109,7 @@ func (pt *partition) keysInFlight(last *proposal) (keys map[string]bool, known b
 func (pt *partition) runEvict(x *memory.Eviction, kept *[]byte) {
 	db := pt.call.DB
 	db.Begin(pt.call.Now, true)
-	freed := db.EvictIn(pt.p, x.Prefix, x.Bytes, evictKeys, func(n int, key []byte) {
+	freed := db.EvictIn(pt.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) {
 		*kept = appendEvicted(*kept, db.Version(), n, key)
 	})
 	x.Chosen(freed)

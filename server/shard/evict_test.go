@@ -114,3 +114,14 @@ func TestAllReplicasEvictWhatCommandsDoNotSee(t *testing.T) {
 		f.lacks(t, p, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)
 	})
 }
+
+func TestPolicyChangeCancelsAPlannedEviction(t *testing.T) {
+	evicting(t, "volatile-lru", func(t *testing.T, f *fake, leader *node, p int) {
+		<-leader.log.EvictAfter(p, 1, func() {
+			if err := leader.ks.SetPolicy("allkeys-lru"); err != nil {
+				t.Error(err)
+			}
+		})
+		f.lacks(t, p)
+	})
+}

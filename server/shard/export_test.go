@@ -51,10 +51,14 @@ func TxEntry(entry []byte) string {
 }
 
 // Evict queues an eviction of the node's policy. What it returns is closed when that has ended.
-func (l *Log) Evict(p int, bytes int64) <-chan struct{} {
+func (l *Log) Evict(p int, bytes int64) <-chan struct{} { return l.EvictAfter(p, bytes, func() {}) }
+
+// EvictAfter is like Evict, but calls meanwhile between planning the eviction and queuing it.
+func (l *Log) EvictAfter(p int, bytes int64, meanwhile func()) <-chan struct{} {
 	ended := make(chan struct{})
 	pt := &l.parts[p]
 	b := pt.newEviction(pt.memory.BeginEviction(bytes, ""))
+	meanwhile()
 	done := b.done
 	b.done = func(b *batch, err error) {
 		done(b, err)

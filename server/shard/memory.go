@@ -24,6 +24,9 @@ func (l *Log) newMemoryController() *memory.Controller {
 // leaders. The leaders already count these bytes against the node's memory.
 func (l *Log) Backlog() int64 { return l.memory.Backlog() }
 
+// SetMaxMemory changes the keyspace's maxmemory and reports it to the other nodes.
+func (l *Log) SetMaxMemory(bytes int64) { l.memory.SetMaxMemory(bytes) }
+
 // BoundChanged reports a new maxmemory to the other nodes immediately, so that it applies to
 // every write that this node forwards from now on.
 func (l *Log) BoundChanged() { l.memory.Broadcast() }

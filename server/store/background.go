@@ -12,8 +12,16 @@ const coldnessUnknown = ^uint64(0)
 // stripe is asked anew at each call, for policies that may go the other way.
 //
 // Where prefixes have policies of their own, the pool is drawn first: see group.
-func (ks *Keyspace) Evict(now int64) bool {
-	return ks.expireSome(now) || ks.tryPools(ks.evictFrom)
+func (ks *Keyspace) Evict(now int64) bool { return ks.EvictIf(now, always) }
+
+func always() bool { return true }
+
+// EvictIf is like Evict, but keeps the victim and returns true if needed returns false.
+//
+// needed must take no lock, because it runs with the victim's stripe locked. The stripe's policy cannot
+// change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
+func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
+	return ks.expireSome(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
 }
 
 // tryPools draws a pool and calls evict for it, and for the following pools until evict succeeds.
@@ -54,14 +62,14 @@ func (ks *Keyspace) askPolicyAgain(p pool) {
 	}
 }
 
-// evictFrom removes the coldest victim of a pool.
-func (ks *Keyspace) evictFrom(p pool) bool {
+// evictFrom removes the coldest victim of a pool. See EvictIf for needed.
+func (ks *Keyspace) evictFrom(p pool, needed func() bool) bool {
 	for {
 		s, g, next := ks.coldest(p, nil)
 		if s == nil {
-			return false
+			return !needed()
 		}
-		if s.evict(g, next) {
+		if s.evict(g, next, needed) {
 			return true
 		}
 	}
@@ -86,10 +94,10 @@ func (ks *Keyspace) coldest(p pool, skipped map[*stripe]bool) (best *stripe, of 
 }
 
 // evict removes the stripe's victim for a group, unless it turns out warmer than next.
-func (s *stripe) evict(g *prefixGroup, next uint64) bool {
+func (s *stripe) evict(g *prefixGroup, next uint64, needed func() bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.evictLocked(g, next)
+	return !needed() || s.evictLocked(g, next)
 }
 
 func (s *stripe) evictLocked(g *prefixGroup, next uint64) bool {

@@ -156,3 +156,31 @@ func TestRandomIsFair(t *testing.T) {
 		}
 	}
 }
+
+func TestEvictIfChecksTheNeedWithTheStripeLocked(t *testing.T) {
+	ks, db, gone := opened(t, Options{Stripes: 1, Policy: "allkeys-lru"})
+	db.SetString([]byte("k"), []byte("v"), 0)
+	ok := ks.EvictIf(1000, func() bool {
+		unlocked := ks.stripes[0].mu.TryLock()
+		if unlocked {
+			ks.stripes[0].mu.Unlock()
+		}
+		return unlocked // the shortage ends just before the evictor gets the lock
+	})
+	if !ok || len(*gone) > 0 {
+		t.Errorf("EvictIf = %v and evicted %q, want true and no keys", ok, *gone)
+	}
+}
+
+func TestRemovingMaxMemoryEvictsNothing(t *testing.T) {
+	ks, db, gone := opened(t, Options{Stripes: 1, Policy: "allkeys-lru", MaxMemory: 64 << 20})
+	db.SetString([]byte("k"), make([]byte, 2*maxBatch), 0)
+	ks.maxMemory.Store(0) // the first step of SetMaxMemory
+	if over := ks.Over(); over > 0 {
+		t.Errorf("Over = %d while the limit is being removed", over)
+	}
+	ks.SetMaxMemory(0)
+	if ks.EvictUnlocked(1<<20, 1<<20); len(*gone) > 0 {
+		t.Errorf("evicted %q for a reservation without a limit", *gone)
+	}
+}

@@ -183,12 +183,12 @@ func UsableMemory(maxMemory int64) int64 {
 // Over is by how many bytes the bound is passed; at most 0 while there is room.
 // It may be late by a batch a stripe: a thousandth of maxmemory in all.
 func (ks *Keyspace) Over() int64 {
-	limit := ks.limit.Load()
-	if limit <= 0 {
+	limit, maxMemory := ks.limit.Load(), ks.maxMemory.Load()
+	if limit <= 0 || maxMemory <= 0 { // SetMaxMemory may have stored only one of them
 		return -1
 	}
 	ext := ks.external.Total()
-	return max(ks.used.Load()+ext-limit, ks.dataset.Load()+ext-ks.maxMemory.Load())
+	return max(ks.used.Load()+ext-limit, ks.dataset.Load()+ext-maxMemory)
 }
 
 // Dataset is the bytes of keys and values after compression, late as Over is.

@@ -142,16 +142,21 @@ func (ks *Keyspace) Refused(name string) {
 
 // EvictPrefix is Evict for the keys of a prefix alone.
 func (ks *Keyspace) EvictPrefix(name string, now int64) bool {
-	g := ks.groups.now.Load().find(name)
-	return g != nil && ks.evictOf(g, now)
+	return ks.EvictPrefixIf(name, now, always)
 }
 
-func (ks *Keyspace) evictOf(g *prefixGroup, now int64) bool {
+// EvictPrefixIf is EvictIf for the keys of one prefix.
+func (ks *Keyspace) EvictPrefixIf(name string, now int64, needed func() bool) bool {
+	g := ks.groups.now.Load().find(name)
+	return g != nil && ks.evictOf(g, now, needed)
+}
+
+func (ks *Keyspace) evictOf(g *prefixGroup, now int64, needed func() bool) bool {
 	if ks.expireSome(now) {
 		return true
 	}
 	ks.askPolicyAgain(g.pool)
-	return ks.evictFrom(g.pool)
+	return ks.evictFrom(g.pool, needed)
 }
 
 // EvictCrowded removes one entry of a prefix that is over its quota. false: there is
@@ -162,7 +167,11 @@ func (ks *Keyspace) EvictCrowded(now int64) bool {
 		return false
 	}
 	for _, g := range gs.all {
-		if limit := ks.quotaOf(g); limit > 0 && g.bytes.Load() > limit && ks.schemeOf(g).kind != "" && ks.evictOf(g, now) {
+		crowded := func() bool {
+			limit := ks.quotaOf(g)
+			return limit > 0 && g.bytes.Load() > limit
+		}
+		if crowded() && ks.schemeOf(g).kind != "" && ks.evictOf(g, now, crowded) {
 			return true
 		}
 	}

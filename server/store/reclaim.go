@@ -27,6 +27,7 @@ func (ks *Keyspace) Evictable() int64 {
 // maxmemory. It stops if most stripes are locked, because the rest would lose their hot keys.
 func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 	locked := map[*stripe]bool{}
+	needed := func() bool { return ks.Over()+coming > 0 && ks.MaxMemory() > 0 }
 	evict := func(p pool) bool {
 		for 2*len(locked) <= len(ks.stripes) {
 			s, g, next := ks.coldest(p, locked)
@@ -38,16 +39,16 @@ func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 				continue
 			}
 			before := s.dataset - s.saved
-			evicted := s.evictLocked(g, next)
+			done := !needed() || s.evictLocked(g, next) // see EvictIf
 			freed += before - (s.dataset - s.saved)
 			s.mu.Unlock()
-			if evicted {
+			if done {
 				return true
 			}
 		}
 		return false
 	}
-	for freed < limit && ks.Over()+coming > 0 && ks.tryPools(evict) {
+	for freed < limit && needed() && ks.tryPools(evict) {
 	}
 	return freed
 }

@@ -23,6 +23,7 @@ var recentSettings = []struct {
 
 // set changes the node's own settings directly, and the cluster-wide ones through the metadata group.
 // A lower maxmemory comes last, because the previous eviction policy would otherwise evict keys for it.
+// A higher maxmemory reaches the other nodes first, because their leaders evict for this node too.
 func (r *Replicated) set(pairs []string, local bool) error {
 	cfg := r.o.Config
 	if err := cfg.Check(pairs, local); err != nil {
@@ -40,6 +41,9 @@ func (r *Replicated) set(pairs []string, local bool) error {
 		if err := cfg.Set(own, local); err != nil {
 			return err
 		}
+	}
+	if len(own) > 0 && shared["maxmemory-policy"] != "" && r.cluster.Shards.Up() {
+		awaitPeers(r.cluster.Member.Node(), 0) // the calls follow the memory report on the same connections
 	}
 	if err := r.setShared(shared); err != nil || lowered == nil {
 		return err

@@ -108,6 +108,15 @@ func (c *Controller) Close() {
 	}
 }
 
+// SetMaxMemory changes the keyspace's maxmemory and broadcasts it. The change waits for a running
+// measurement, which would otherwise combine the old settings with the new ones.
+func (c *Controller) SetMaxMemory(bytes int64) {
+	c.mu.Lock()
+	c.ks.SetMaxMemory(bytes)
+	c.mu.Unlock()
+	c.Broadcast()
+}
+
 // Account returns the account of partition p.
 func (c *Controller) Account(p int) *Account { return &c.accounts[p] }
 
@@ -146,16 +155,17 @@ func (c *Controller) balance() (unfinished bool) {
 	if evict && expiring {
 		x, evict = c.planner.NextQuotaEviction() // the expired data may have other prefixes
 	}
-	if evict = evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()); evict {
+	var begun *Eviction
+	if evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()) {
 		c.planner.Evicted()
+		begun = c.accounts[x.Partition].BeginEviction(x.Bytes, x.Prefix) // before maxmemory can change
 	}
 	unfinished = len(c.waiting) > 0 || c.planner.Short()
 	c.mu.Unlock()
 
 	c.send(c.o.ReportKind, reports)
-	if evict {
-		a := &c.accounts[x.Partition]
-		a.part.Evict(a.BeginEviction(x.Bytes, x.Prefix))
+	if begun != nil {
+		begun.account.part.Evict(begun)
 	}
 	for _, w := range released {
 		w.write.Resume(w.verdict)

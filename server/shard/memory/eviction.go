@@ -16,17 +16,27 @@ type Eviction struct {
 	Prefix string // of the group; "" for the node's policy
 
 	account *Account
+	policy  string // the node's policy when the eviction began
 	freed   atomic.Int64
 }
 
 // BeginEviction returns a new eviction, which counts as in progress until its End method is called.
 func (a *Account) BeginEviction(bytes int64, prefix string) *Eviction {
-	x := &Eviction{Bytes: bytes, Prefix: prefix, account: a}
+	x := &Eviction{Bytes: bytes, Prefix: prefix, account: a, policy: a.c.ks.Policy()}
 	a.choosing.Store(x)
 	if a.evictions.Add(1) == 1 {
 		a.progressAt.Store(nowMs())
 	}
 	return x
+}
+
+// Due returns the bytes to evict. It returns 0 if the policy has changed while the eviction was queued,
+// because maxmemory may have risen with it. The partition's stripes must be locked.
+func (x *Eviction) Due() int64 {
+	if x.policy != x.account.c.ks.Policy() {
+		return 0
+	}
+	return x.Bytes
 }
 
 // Chosen records the size of the victims, which counts as free from now on.
