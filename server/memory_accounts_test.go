@@ -43,7 +43,7 @@ func TestInfoReportsTLSMemory(t *testing.T) {
 	for _, c := range clients {
 		c.expect("SET k "+strings.Repeat("x", 20000), "OK")
 	}
-	if got := admin.memoryAccount(reserve.TLS); got < conns*20<<10 || runtime.GOOS == "linux" && got > conns*30<<10 {
+	if got := admin.memoryAccount(reserve.TLS); runtime.GOOS == "linux" && got > conns*10<<10 {
 		t.Errorf("%d bytes for %d connections with large requests", got, conns)
 	}
 	if m := srv.usage().Store; m.Accounts.Total() != m.External {

@@ -87,3 +87,37 @@ func TestACertificateLogsItsUserIn(t *testing.T) {
 	admin.expect("CONFIG SET tls-auth-clients-user off", "OK")
 	i.dial(srv, "alice").expect("ACL WHOAMI", none)
 }
+
+func TestAResumedSessionKeepsItsUserUntilItsAuthorityIsRemoved(t *testing.T) {
+	dir, other := t.TempDir(), t.TempDir()
+	pool, own := peer.Authority(t, dir)
+	peer.Authority(t, other)
+	srv := start(t, "--tls-port", "1", "--tls-cert-file", dir+"/cert.pem", "--tls-key-file", dir+"/key.pem", "--tls-ca-cert-file", dir+"/cert.pem",
+		"--tls-auth-clients-user", "CN")
+	admin := dial(t, srv)
+	admin.expect("ACL SETUSER test on +@all", "OK")
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		config := &tls.Config{RootCAs: pool, ServerName: "localhost", Certificates: []tls.Certificate{own},
+			MaxVersion: version, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+		for _, step := range []struct {
+			setting string
+			resumes bool
+		}{{"tls-session-caching no", false}, {"tls-session-caching yes", false}, {"tls-key-file " + dir + "/./key.pem", true}} {
+			admin.expect("CONFIG SET tls-ca-cert-file "+dir+"/cert.pem "+step.setting, "OK")
+			conn, err := tls.Dial("tcp", srv.AddrTLS(), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if newClient(t, conn).expect("ACL WHOAMI", "test"); conn.ConnectionState().DidResume != step.resumes {
+				t.Errorf("%s after %s: resumed is not %v", tls.VersionName(version), step.setting, step.resumes)
+			}
+		}
+		admin.expect("CONFIG SET tls-ca-cert-file "+other+"/cert.pem", "OK")
+		if conn, err := tls.Dial("tcp", srv.AddrTLS(), config); err == nil {
+			if conn.ConnectionState().DidResume {
+				t.Errorf("%s resumed the session of a certificate that is not trusted", tls.VersionName(version))
+			}
+			_ = conn.Close()
+		}
+	}
+}

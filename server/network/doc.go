@@ -8,7 +8,7 @@
 // Conn.Park, and whoever has the answer calls Conn.Wake: the thread is free
 // meanwhile.
 //
-// On Linux all connections are served by epoll loops, in which an idle plain
+// On Linux all connections are served by epoll loops, in which an idle
 // connection owns no buffer. Every other system gets a goroutine
 // per connection behind the same Conn. It is drawn below.
 //
@@ -111,7 +111,7 @@
 //   - The goroutine path blocks in Write and has a lock for a thread, held by the reader or by a short-lived
 //     goroutine that delivers mail. It costs 1.2-2x of Redis and 10 KB an idle connection.
 //   - TLS uses the unmodified crypto/tls. The handshake runs on a goroutine (package handshake), and the
-//     connection then moves to a loop behind an in-memory socket (tlsSocket). Price: each connection keeps a
-//     buffer as large as the largest record that it has received, and all bytes are copied once more.
+//     connection then moves to a loop behind an in-memory socket (tlsSocket). Price: all bytes are copied
+//     once more, and pooling the record buffers depends on two unexported fields (recordBuffer).
 //   - The first loop accepts and deals out one after the other; SO_REUSEPORT's hashing leaves loops unequal.
 package network

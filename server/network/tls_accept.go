@@ -63,7 +63,6 @@ func (s *Server) negotiate(d *endpoint, h *handshake.Conn, timeout time.Duration
 	}
 	t := &tlsSocket{Conn: h, srv: s}
 	t.session = tls.Server(t, d.tls)
-	t.count(tlsState)
 	err := h.Run(t.session, timeout)
 	if err != nil && !handshake.IsHangUp(err) {
 		s.handshakeFailed(peerOf(h).Addr(), err)

@@ -28,7 +28,8 @@ func (s *Server) moveToLoop(c *Conn, h *handshake.Conn, register func() bool) bo
 	}
 	_ = h.Close()
 	if c.tls != nil {
-		c.tls.Conn = nil
+		c.tls.Conn, c.tls.pooled = nil, recordBufferOf(c.tls.session)
+		c.tls.trim()
 	}
 	l.post(message{conn: c, kind: adopt, bytes: h.Unread()})
 	return true
@@ -89,6 +90,7 @@ func (l *loop) readSocket(c *Conn, buf []byte) (n int, more bool, errno syscall.
 // decrypt fills buf from t.in, and keeps a copy of the remaining ciphertext.
 func (t *tlsSocket) decrypt(buf []byte) (n int) {
 	for n < len(buf) && t.readErr == nil && (t.buffered || len(t.in) > 0) {
+		t.pooled.lend()
 		read, err := t.session.Read(buf[n:])
 		n += read
 		t.buffered = n == len(buf)
@@ -96,9 +98,18 @@ func (t *tlsSocket) decrypt(buf []byte) (n int) {
 			t.readErr = err
 		}
 	}
+	t.trim()
+	return n
+}
+
+// trim returns the shared buffers, and counts the memory that the connection keeps.
+func (t *tlsSocket) trim() {
+	if t.pooled.reclaim() {
+		t.buffer = 0
+	}
+	t.count(tlsState + t.buffer)
 	t.in = append([]byte(nil), t.in...)
 	t.charge()
-	return n
 }
 
 // writeSocket sends as much of the plaintext b as the socket takes.

@@ -35,6 +35,7 @@ type tlsSocket struct {
 	in, out  []byte // ciphertext that is not yet decrypted, and not yet sent
 	charged  int    // memory of in and out
 	records  handshake.Records
+	pooled   recordBuffer
 	readErr  error // what has ended the input
 	buffered bool  // crypto/tls may hold plaintext
 	withheld bool  // out holds a byte of plaintext that has not been reported as sent
@@ -48,14 +49,12 @@ func (t *tlsSocket) over(sock net.Conn) net.Conn {
 	return t.session
 }
 
-// Read implements net.Conn. The record buffer of crypto/tls never shrinks, and doubles if a record starts in its
-// middle, so a loop passes one record at a time. The largest read reveals the buffer's size.
+// Read implements net.Conn. The record buffer of crypto/tls doubles if a record starts in its middle,
+// so a loop passes one record at a time. The largest read reveals the buffer's size.
 func (t *tlsSocket) Read(p []byte) (int, error) {
-	if len(p) > t.buffer {
-		t.count(len(p) - t.buffer)
-		t.buffer = len(p)
-	}
+	t.buffer = max(t.buffer, len(p))
 	if t.Conn != nil {
+		t.count(tlsState + t.buffer)
 		return t.Conn.Read(p)
 	}
 	if len(t.in) == 0 {
@@ -87,9 +86,12 @@ func (t *tlsSocket) SetWriteDeadline(at time.Time) error {
 	return t.Conn.SetWriteDeadline(at)
 }
 
-func (t *tlsSocket) count(delta int) {
-	t.counted += delta
-	t.srv.counts.tlsMemory.Add(int64(delta))
+// count sets the connection's share of Server.TLSMemory.
+func (t *tlsSocket) count(bytes int) {
+	if bytes != t.counted {
+		t.srv.counts.tlsMemory.Add(int64(bytes - t.counted))
+		t.counted = bytes
+	}
 }
 
 // charge reports the ciphertext that t keeps between iterations.
@@ -103,7 +105,7 @@ func (t *tlsSocket) charge() {
 // release must be called after the last Read. t may be nil.
 func (t *tlsSocket) release() {
 	if t != nil {
-		t.count(-t.counted)
+		t.count(0)
 		t.in, t.out = nil, nil
 		t.charge()
 	}

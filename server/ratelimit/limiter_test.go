@@ -32,8 +32,8 @@ func TestFailuresSlowDownTheirAddressAloneAndAreForgiven(t *testing.T) {
 	if d := l.Delay(guess(one), now.Add(8*time.Second)); d != 0 {
 		t.Errorf("8 s later it waits %v", d)
 	}
-	if l.Total() != 30 {
-		t.Errorf("total %d", l.Total())
+	if l.addresses.Total() != 30 {
+		t.Errorf("total %d", l.addresses.Total())
 	}
 }
 

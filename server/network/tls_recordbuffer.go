@@ -1,0 +1,68 @@
+package network
+
+import (
+	"bytes"
+	"crypto/tls"
+	"reflect"
+	"sync"
+)
+
+// A tls.Conn keeps a buffer as large as the largest record that it has received, and has no method to free it. For
+// 3,000 pooled connections that is 55 MB, which the cache would pay for with keys. A loop therefore lends the buffer
+// from a pool, by assigning to two unexported fields while both are empty.
+//
+// If a Go release renames the fields or changes their types, connections keep their buffers and still work, and
+// TestIdleTLSConnectionsHoldNoRecordBuffer fails.
+
+// maxRecord is the largest record that crypto/tls accepts, plus the spare room that it asks for.
+const maxRecord = 5 + 16384 + 2048 + bytes.MinRead
+
+var recordBuffers = sync.Pool{New: func() any { return new([maxRecord]byte) }}
+
+// recordBuffer controls the record buffer of one tls.Conn. Its zero value does nothing.
+type recordBuffer struct {
+	raw   *bytes.Buffer // an incomplete record
+	plain *bytes.Reader // unread plaintext, in the memory of raw
+	lent  *[maxRecord]byte
+}
+
+func recordBufferOf(c *tls.Conn) recordBuffer {
+	raw, plain := fieldOf[bytes.Buffer](c, "rawInput"), fieldOf[bytes.Reader](c, "input")
+	if raw == nil || plain == nil {
+		return recordBuffer{}
+	}
+	return recordBuffer{raw: raw, plain: plain}
+}
+
+// fieldOf returns the address of a field, or nil if c has none with that name and type.
+func fieldOf[T any](c *tls.Conn, name string) *T {
+	field := reflect.ValueOf(c).Elem().FieldByName(name)
+	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
+		return nil
+	}
+	return (*T)(field.Addr().UnsafePointer())
+}
+
+func (b *recordBuffer) empty() bool { return b.raw != nil && b.raw.Len() == 0 && b.plain.Len() == 0 }
+
+// lend provides a buffer for the next reads.
+func (b *recordBuffer) lend() {
+	if b.lent == nil && b.empty() {
+		b.lent = recordBuffers.Get().(*[maxRecord]byte)
+		*b.raw = *bytes.NewBuffer(b.lent[:0])
+	}
+}
+
+// reclaim takes the buffer away if it is empty, and reports whether it was.
+func (b *recordBuffer) reclaim() bool {
+	if !b.empty() {
+		return false
+	}
+	*b.raw = bytes.Buffer{}
+	b.plain.Reset(nil)
+	if b.lent != nil {
+		recordBuffers.Put(b.lent)
+		b.lent = nil
+	}
+	return true
+}
