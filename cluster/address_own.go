@@ -81,7 +81,8 @@ func (n *Node) atCurrentAddress(m *meta.Node) *meta.Node {
 		}
 		moved, now := *m, n.record()
 		moved.Host, moved.Port, moved.ClusterPort, moved.BusPort, moved.HTTPPort = n.ownHost(), now.Port, now.ClusterPort, now.BusPort, now.HTTPPort
-		if moved.ReplicaPort != 0 { // see announcesReplicaPort
+		moved.TLSPort = now.TLSPort
+		if moved.ReplicaPort != 0 { // see announcesPorts
 			moved.ReplicaPort = now.ReplicaPort
 		}
 		return &moved

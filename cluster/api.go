@@ -93,6 +93,16 @@ type NodeInfo struct {
 	State       string // alive, suspected, dead, draining, removed
 	Alive       bool   // by gossip; a hint, never a proof
 	Release     string // of the program
+	TLSPort     int    // 0 if it has none; equal to Port if it accepts only TLS
+}
+
+// ClientPort returns the member's port for a client that does or does not use TLS. If the member
+// has only one port, it returns that port.
+func (n *NodeInfo) ClientPort(encrypted bool) int {
+	if encrypted && n.TLSPort != 0 {
+		return n.TLSPort
+	}
+	return n.Port
 }
 
 // Node finds a member by its ID.

@@ -50,6 +50,8 @@ type joinResponse struct {
 const (
 	joinRetryEvery = 300 * time.Millisecond
 	joinTimeout    = 2 * time.Second
+	joinWarnAfter  = 10 * time.Second // the other nodes may still be starting until then
+	joinWarnEvery  = time.Minute
 )
 
 // createCluster makes this node the first of a new cluster.
@@ -71,6 +73,7 @@ func (n *Node) createCluster() error {
 // says that it is none any more.
 func (n *Node) joinLoop() {
 	told := "" // what was logged last: each obstacle is told once
+	warnAt := time.Now().Add(joinWarnAfter)
 	for n.ctx.Err() == nil {
 		if n.isMember() {
 			told = ""
@@ -84,7 +87,7 @@ func (n *Node) joinLoop() {
 			if s := n.Meta(); s.Partitions[0].Epoch == 0 && len(s.Nodes) < s.Expect {
 				n.helloAll() // Ready must notice if an expected node stops before it has joined
 			}
-			if n.tellsSecret() && n.announcesReplicaPort() {
+			if n.tellsSecret() && n.announcesPorts() {
 				continue
 			}
 		}
@@ -92,6 +95,10 @@ func (n *Node) joinLoop() {
 			if err.Error() != told && !n.awaitsOwnElection(err) {
 				told = err.Error()
 				n.log.Log(n.ctx, joinFailureLevel(err), "cannot join the cluster yet; retrying", "why", told)
+			}
+			if errors.Is(err, errJoinUnanswered) && time.Now().After(warnAt) {
+				warnAt = time.Now().Add(joinWarnEvery)
+				n.log.Warn("no address in --join responds; this node cannot serve keys until it has joined", "why", err.Error())
 			}
 			n.sleepOrStop(joinRetryEvery)
 		}
@@ -121,6 +128,7 @@ func (n *Node) isMember() bool {
 var (
 	errNoMetaLeader   = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
 	errMalformedReply = errors.New("malformed reply")
+	errJoinUnanswered = errors.New("no address in --join responds")
 	errNoPeers        = errors.New("this node does not know the address of any other node; specify running nodes with --join")
 )
 
@@ -207,7 +215,8 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	if errors.Is(silent, bus.ErrRefused) || errors.Is(silent, bus.ErrHandshake) || errors.Is(silent, errMalformedReply) {
 		return silent // a node was reached, so advice about ports would mislead
 	}
-	return fmt.Errorf("%w. Check that --join lists the bus ports of running nodes (by default, the client port + 10000)", silent)
+	return errtext.Reword(errors.Join(errJoinUnanswered, silent),
+		"%v. Check that --join lists the bus ports of running nodes (by default, the client port + 10000)", silent)
 }
 
 // requestJoin asks for membership at an address.
@@ -293,17 +302,18 @@ func (n *Node) record() meta.Node {
 	busPort, _ := strconv.Atoi(port)              //nolint:errcheck // the same
 	return meta.Node{
 		ID: n.me.Node, Incarnation: n.me.Incarnation, Lineage: n.lineage, Disk: n.me.Disk,
-		Host: n.reachedAt(), Port: n.options.Port, ClusterPort: n.options.ClusterPort, BusPort: busPort,
+		Host: n.reachedAt(), Port: n.options.Port, TLSPort: n.options.TLSPort, ClusterPort: n.options.ClusterPort, BusPort: busPort,
 		HTTPPort: n.options.HTTPPort, Zone: n.options.Zone, Version: n.options.Protocol, Release: n.options.Release,
 		Secret: n.secretID(), TakesSecret: n.passwords() != nil, Memory: n.usableMemory(), ReplicaPort: n.options.ReplicaPort,
 	}
 }
 
-// announcesReplicaPort reports whether the metadata has this node's replica port, or cannot store it yet.
-func (n *Node) announcesReplicaPort() bool {
+// announcesPorts reports whether the metadata has this node's replica port and TLS port, as far as it can store them.
+func (n *Node) announcesPorts() bool {
 	s := n.Meta()
 	self := s.Nodes[n.me.Node]
-	return s.Feature < meta.FeatureRelease7 || self == nil || self.ReplicaPort == n.options.ReplicaPort
+	return self == nil || (s.Feature < meta.FeatureRelease7 || self.ReplicaPort == n.options.ReplicaPort) &&
+		(s.Feature < meta.FeatureRelease8 || self.TLSPort == n.options.TLSPort)
 }
 
 // reachedAt is the host that others reach this node at: as told, as bound, or "" to

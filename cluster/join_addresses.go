@@ -19,7 +19,7 @@ const DefaultBusPort = 16379
 func (n *Node) joinAddresses() []string {
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
-	addrs, err := lookUp(ctx, net.DefaultResolver, n.options.Join)
+	addrs, err := lookUp(ctx, net.DefaultResolver, n.options.Join, n.options.JoinPort)
 	n.logUnreadJoins(err)
 	return addrs
 }
@@ -42,11 +42,11 @@ type resolver interface {
 }
 
 // lookUp turns a join list into addresses; err tells of what could not be read or found.
-func lookUp(ctx context.Context, dns resolver, join []string) (addrs []string, err error) {
+func lookUp(ctx context.Context, dns resolver, join []string, joinPort int) (addrs []string, err error) {
 	for _, entry := range join {
 		path, isFile := strings.CutPrefix(entry, "file:")
 		if !isFile {
-			more, fault := resolve(ctx, dns, entry)
+			more, fault := resolve(ctx, dns, entry, joinPort)
 			addrs, err = append(addrs, more...), errtext.Join(err, fault)
 			continue
 		}
@@ -55,7 +55,7 @@ func lookUp(ctx context.Context, dns resolver, join []string) (addrs []string, e
 		for line := range strings.Lines(string(b)) {
 			line, _, _ = strings.Cut(line, "#")
 			if line = strings.TrimSpace(line); line != "" {
-				more, fault := resolve(ctx, dns, line)
+				more, fault := resolve(ctx, dns, line, joinPort)
 				addrs, err = append(addrs, more...), errtext.Join(err, fault)
 			}
 		}
@@ -65,25 +65,31 @@ func lookUp(ctx context.Context, dns resolver, join []string) (addrs []string, e
 
 // resolve looks up one entry. A name that is not found stays as it is: perhaps the
 // network resolves it by itself.
-func resolve(ctx context.Context, dns resolver, entry string) ([]string, error) {
+func resolve(ctx context.Context, dns resolver, entry string, joinPort int) ([]string, error) {
 	if strings.HasPrefix(entry, "_") {
 		return resolveService(ctx, dns, entry)
 	}
 	host, port, err := net.SplitHostPort(entry)
+	ports := []string{port}
 	if err != nil {
-		host, port = strings.Trim(entry, "[]"), strconv.Itoa(DefaultBusPort)
+		host, ports = strings.Trim(entry, "[]"), []string{strconv.Itoa(DefaultBusPort)}
+		if joinPort != 0 && joinPort != DefaultBusPort {
+			ports = append(ports, strconv.Itoa(joinPort))
+		}
 	}
-	if net.ParseIP(host) != nil {
-		return []string{net.JoinHostPort(host, port)}, nil
+	hosts := []string{host}
+	if net.ParseIP(host) == nil {
+		if ips, err := dns.LookupHost(ctx, host); err == nil { // otherwise dialling reports the error
+			hosts = ips
+		}
 	}
-	ips, err := dns.LookupHost(ctx, host)
-	if err != nil {
-		return []string{net.JoinHostPort(host, port)}, nil // who dials it tells why
+	var addrs []string
+	for _, port := range ports {
+		for _, host := range hosts {
+			addrs = append(addrs, net.JoinHostPort(host, port))
+		}
 	}
-	for i, ip := range ips {
-		ips[i] = net.JoinHostPort(ip, port)
-	}
-	return ips, nil
+	return addrs, nil
 }
 
 func resolveService(ctx context.Context, dns resolver, name string) (addrs []string, err error) {

@@ -23,19 +23,19 @@ func TestAJoinListIsLookedUp(t *testing.T) {
 	if err := os.WriteFile(file, []byte("10.0.0.1 # the first\n\n[::1]:7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got, err := lookUp(t.Context(), net.DefaultResolver, []string{"10.0.0.9:5", "::1", "file:" + file, "localhost:3"})
+	got, err := lookUp(t.Context(), net.DefaultResolver, []string{"10.0.0.9:5", "::1", "file:" + file, "localhost:3"}, 16380)
 	if err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{"10.0.0.9:5", "[::1]:16379", "10.0.0.1:16379", "[::1]:7"} {
+	for _, want := range []string{"10.0.0.9:5", "[::1]:16379", "10.0.0.1:16379", "10.0.0.1:16380", "[::1]:7"} {
 		if !slices.Contains(got, want) {
 			t.Errorf("no %s in %v", want, got)
 		}
 	}
-	if len(got) < 5 || !strings.HasSuffix(got[len(got)-1], ":3") || net.ParseIP(strings.TrimSuffix(got[4], ":3")) == nil {
+	if len(got) < 7 || !strings.HasSuffix(got[len(got)-1], ":3") || net.ParseIP(strings.TrimSuffix(got[6], ":3")) == nil {
 		t.Errorf("localhost: %v", got)
 	}
-	if _, err := lookUp(t.Context(), net.DefaultResolver, []string{"file:" + file + "x"}); !errors.Is(err, os.ErrNotExist) {
+	if _, err := lookUp(t.Context(), net.DefaultResolver, []string{"file:" + file + "x"}, 0); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file that is not there: %v", err)
 	}
 }
@@ -61,13 +61,13 @@ func (b *phoneBook) LookupSRV(_ context.Context, service, proto, name string) (s
 func TestJoinAddressesAreResolvedEachTime(t *testing.T) {
 	dns := &phoneBook{}
 	for _, dns.host = range []string{"10.0.0.1", "10.0.0.2"} {
-		got, err := lookUp(t.Context(), dns, []string{"_bus._tcp.cached.local", "cached.local:5", "cached.local", "elsewhere"})
+		got, err := lookUp(t.Context(), dns, []string{"_bus._tcp.cached.local", "cached.local:5", "cached.local", "elsewhere"}, DefaultBusPort)
 		want := []string{"a.cached.local:7001", "b.cached.local:7002", dns.host + ":5", dns.host + ":16379", "elsewhere:16379"}
 		if !slices.Equal(got, want) || err != nil {
 			t.Errorf("%q, %v; want %q", got, err, want)
 		}
 	}
-	if got, err := lookUp(t.Context(), dns, []string{"_other._tcp.cached.local"}); len(got) > 0 || err == nil {
+	if got, err := lookUp(t.Context(), dns, []string{"_other._tcp.cached.local"}, 0); len(got) > 0 || err == nil {
 		t.Errorf("a service that is not there: %q, %v", got, err)
 	}
 }
@@ -101,6 +101,19 @@ func TestJoinErrorsNameTheCause(t *testing.T) {
 	if _, err := New(Options{Machine: newToy(), Dir: dir, NodeID: "b"}); err == nil || !strings.Contains(err.Error(), "its own --dir") {
 		t.Errorf("another node's dir: %v", err)
 	}
+}
+
+func TestUnansweredJoinIsAWarning(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		var out bytes.Buffer
+		logger := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		n := start(t, Options{Logger: logger, Join: []string{"127.0.0.1"}, JoinPort: 16380})
+		time.Sleep(joinWarnAfter + joinWarnEvery*3/2)
+		n.Close()
+		if log := out.String(); strings.Count(log, "no address in --join responds") != 2 || !strings.Contains(log, "127.0.0.1:16380") {
+			t.Errorf("want two warnings with the addresses, got %s", log)
+		}
+	})
 }
 
 // TestNewControllerKnowsHowLongANodeIsSilent: the meta group's leader may change more often

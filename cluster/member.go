@@ -15,6 +15,7 @@ type Member struct {
 	Import  ImportState
 	Saved   bool // its last stop saved its in-memory replicas
 	HasWAL  bool // the node last ran with Options.Durable
+	TLSPort int  // Options.TLSPort of its last start; 0 if it had none, or ran a release before 0.5.0
 }
 
 // MemberIn tells whether a node that belongs to a cluster keeps itself in a folder
@@ -26,7 +27,7 @@ func MemberIn(dir string) (m Member, lives bool) {
 	metadata := datadir.HasMeta(dir)
 	if me := datadir.PeekIdentity(dir); me != nil && me.Node != "" {
 		m.Node, m.Name, lives = me.Node, me.Name, me.Cluster != ""
-		m.Import, m.HasWAL = readImportState(dir), me.Lineage != 0
+		m.Import, m.HasWAL, m.TLSPort = readImportState(dir), me.Lineage != 0, me.TLSPort
 		_, err := os.Stat(filepath.Join(dir, savedDir, manifestFile))
 		m.Saved = err == nil
 	} else {

@@ -129,6 +129,12 @@ func New(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if me.TLSPort != o.TLSPort {
+		me.TLSPort = o.TLSPort
+		if err := me.Save(); err != nil {
+			return nil, err
+		}
+	}
 	n := &Node{
 		options: o, log: o.Logger.With("node", me.Node), me: me, lineage: me.Incarnation,
 		budget: group.NewBudget(o.LogBytes), leaders: newLeaderTable(),

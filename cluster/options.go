@@ -38,8 +38,10 @@ type Options struct {
 
 	// What is told to clients of the cluster.
 	Port, ClusterPort, ReplicaPort, HTTPPort int
+	TLSPort                                  int // 0 if there is none; equal to Port if the node accepts only TLS
 
 	Join            []string // host[:busport], SRV name, or file:PATH; empty: begin a cluster, or come back to Dir's
+	JoinPort        int      // tried in addition to DefaultBusPort for hosts in Join that have no port; 0 for none
 	BootstrapExpect int      // N nodes with the same Join list form one cluster with no first node
 	HasData         bool     // a cluster that this node bootstraps waits for Node.Import
 

@@ -39,7 +39,7 @@ func PartitionsOf(o Options) (n int, known bool) {
 	defer b.Close() //nolint:errcheck // it has said what it had to
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
-	addrs, _ := lookUp(ctx, net.DefaultResolver, o.Join) // who joins tells of faults
+	addrs, _ := lookUp(ctx, net.DefaultResolver, o.Join, o.JoinPort) // who joins tells of faults
 	return askPartitions(ctx, b, addrs)
 }
 

@@ -72,6 +72,7 @@ type NodeStatus struct {
 	Why         string `json:"why,omitempty"` // it is not ready
 	Host        string `json:"host"`
 	Port        int    `json:"port"`
+	TLSPort     int    `json:"tls_port,omitempty"`
 	ClusterPort int    `json:"cluster_port"`
 	ReplicaPort int    `json:"cluster_replica_port,omitempty"`
 	BusPort     int    `json:"bus_port"`

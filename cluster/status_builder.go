@@ -187,7 +187,7 @@ func (g *statusBuilder) nodes() {
 		info := g.node.describe(g.state.Nodes[id])
 		st := NodeStatus{
 			ID: id, State: info.State, Host: info.Host, Port: info.Port, ClusterPort: info.ClusterPort, ReplicaPort: info.ReplicaPort, BusPort: info.BusPort,
-			HTTPPort: info.HTTPPort, Zone: info.Zone, Release: info.Release, Protocol: g.state.Nodes[id].Version,
+			TLSPort: info.TLSPort, HTTPPort: info.HTTPPort, Zone: info.Zone, Release: info.Release, Protocol: g.state.Nodes[id].Version,
 			Replicas: g.state.Carries(id), Wanted: wanted[id], Meta: g.metaRole(id),
 		}
 		if a, answers := g.accounts[id]; answers {

@@ -84,7 +84,7 @@ func (n *Node) describe(m *meta.Node) NodeInfo {
 	m = n.atCurrentAddress(m)
 	info := NodeInfo{
 		ID: m.ID, Incarnation: m.Incarnation, Host: m.Host, Port: m.Port, ClusterPort: m.ClusterPort, ReplicaPort: m.ReplicaPort,
-		BusPort: m.BusPort, HTTPPort: m.HTTPPort, Zone: m.Zone, Release: releaseOf(m),
+		TLSPort: m.TLSPort, BusPort: m.BusPort, HTTPPort: m.HTTPPort, Zone: m.Zone, Release: releaseOf(m),
 		Alive: m.ID == n.me.Node || n.book.alive(m.ID),
 	}
 	switch {

@@ -51,14 +51,24 @@ func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 }
 
 func TestReplicaPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
+	checkPortAfterUpgrade(t, meta.FeatureRelease7, func(o *Options, port int) { o.ReplicaPort = port }, func(n NodeInfo) int { return n.ReplicaPort })
+}
+
+func TestTLSPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
+	checkPortAfterUpgrade(t, meta.FeatureRelease8, func(o *Options, port int) { o.TLSPort = port }, func(n NodeInfo) int { return n.TLSPort })
+}
+
+// checkPortAfterUpgrade checks that members list a port only once all of them support the protocol version.
+func checkPortAfterUpgrade(t *testing.T, version uint32, set func(*Options, int), get func(NodeInfo) int) {
+	t.Helper()
 	virtual(t, func(t *testing.T) {
-		all := trio(t, fast(Options{DeadAfter: time.Minute, Protocol: meta.FeatureRelease6}))
+		all := trio(t, fast(Options{DeadAfter: time.Minute, Protocol: version - 1}))
 		ports := func(want int) func() string {
 			return func() string {
 				for _, n := range all {
 					for _, member := range n.Topology().Nodes {
-						if member.ReplicaPort != want {
-							return fmt.Sprintf("%s lists the replica port %d for %s", n.ID(), member.ReplicaPort, member.ID)
+						if get(member) != want {
+							return fmt.Sprintf("%s lists the port %d for %s", n.ID(), get(member), member.ID)
 						}
 					}
 				}
@@ -70,10 +80,11 @@ func TestReplicaPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
 				t.Fatalf("before node %d is upgraded: %s", i, why)
 			}
 			all[i].Close()
-			all[i].opts.Protocol, all[i].opts.ReplicaPort = meta.FeatureRelease7, 8379
+			all[i].opts.Protocol = version
+			set(&all[i].opts, 8379)
 			all[i] = again(t, all[i], all[(i+1)%3])
 			eventually(t, 20*time.Second, all[i].ID()+" is back", formed(3, all...))
 		}
-		eventually(t, 20*time.Second, "the replica ports", ports(8379))
+		eventually(t, 20*time.Second, "the ports", ports(8379))
 	})
 }

@@ -124,7 +124,7 @@ func (s clusterSession) redirect(slot int, need command.Flags) error {
 	if !known {
 		return nil
 	}
-	return errMoved(slot, n.Host, slots.Port(n))
+	return errMoved(slot, n.Host, slots.Viewer{Encrypted: s.encrypted()}.Port(n))
 }
 
 // slotOf is the slot of a command's keys, or of those that EXEC's commands have; -1:

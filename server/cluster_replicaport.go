@@ -28,7 +28,7 @@ func (m *clusterMode) checkClusterPort(s *session, cmd *command.Command, args []
 	case slot < 0 && writes:
 		return protocol.ErrReadOnly
 	case slot >= 0 && (writes || s.age == command.Newest && !cmd.Is(command.PubSub)):
-		return m.redirectToMaster(slot)
+		return m.redirectToMaster(s, slot)
 	case !s.inMulti():
 		return s.checkOneSlot(cmd, args)
 	}
@@ -37,7 +37,7 @@ func (m *clusterMode) checkClusterPort(s *session, cmd *command.Command, args []
 
 // redirectToMaster names the leader of a slot. During an election it names this node's own cluster port,
 // which holds the command until there is a leader.
-func (m *clusterMode) redirectToMaster(slot int) error {
+func (m *clusterMode) redirectToMaster(s *session, slot int) error {
 	if !m.shards.Up() || len(m.srv.Node().Topology().Partitions) == 0 {
 		return errClusterDown
 	}
@@ -50,7 +50,7 @@ func (m *clusterMode) redirectToMaster(slot int) error {
 	if !known {
 		return errClusterDown
 	}
-	return errMoved(slot, n.Host, slots.Port(n))
+	return errMoved(slot, n.Host, slots.Viewer{Encrypted: s.encrypted()}.Port(n))
 }
 
 // master returns the member whose slots the session's port serves. The cluster node must have started.

@@ -27,7 +27,7 @@ func (m *clusterMode) slotView(viewer slots.Viewer) *slots.View {
 
 // slotView returns the cluster as the session's client sees it.
 func (s *session) slotView() *slots.View {
-	return s.srv.mode.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go"})
+	return s.srv.mode.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go", Encrypted: s.encrypted()})
 }
 
 // followers are the nodes that have copies of what this one leads.
@@ -89,7 +89,7 @@ func (s *session) clusterPlace() (at clusterPlace) {
 	if !s.onClusterPort {
 		return clusterPlace{leader: s.sentinelMaster()}
 	}
-	view := s.srv.mode.slotView(slots.Viewer{})
+	view := s.srv.mode.slotView(slots.Viewer{Encrypted: s.encrypted()})
 	switch {
 	case s.onReplicaPort && view.Me < 0:
 		at.leader = &slots.Node{Host: "?"} // the node has not joined yet

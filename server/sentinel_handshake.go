@@ -106,6 +106,6 @@ func (s *session) sentinelMaster() *slots.Node {
 	if s.viaSentinel.phase != toldReplica {
 		return nil
 	}
-	host, port, known := s.srv.sentinel.Master()
+	host, port, known := s.srv.sentinel.Master(s.encrypted())
 	return &slots.Node{Host: host, Port: port, Up: known}
 }

@@ -159,6 +159,7 @@ func New(cfg *config.Config, o Options) (*Server, error) {
 
 // build makes the parts, each upon those before it.
 func (srv *Server) build() (err error) {
+	clustersetup.KeepBasePort(srv.config)
 	srv.certs = certs.New(srv.config, srv.logger)
 	if srv.encryption, err = encryption.Open(srv.config, srv.logger, srv.fileLayout()); err != nil {
 		return err

@@ -86,3 +86,6 @@ func (s *session) lastName() string {
 	}
 	return "NULL"
 }
+
+// encrypted reports whether the client is connected to this node with TLS.
+func (s *session) encrypted() bool { return s.conn != nil && s.conn.Encrypted() }

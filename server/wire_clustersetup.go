@@ -4,8 +4,13 @@ import (
 	"cmp"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 )
+
+// ResolvePorts makes cfg report the ports that a node with these settings uses. They depend on the data
+// directory if a cluster member has closed its unencrypted port. New does this by itself.
+func ResolvePorts(cfg *config.Config) { clustersetup.KeepBasePort(cfg) }
 
 func (srv *Server) clusterSetup() *clustersetup.Setup {
 	var test *clustersetup.TestNode
@@ -22,6 +27,7 @@ func (m *clusterMode) clusterOptions() (cluster.Options, error) {
 	if err != nil {
 		return o, err
 	}
+	o.TLSPort = portOf(srv.AddrTLS())
 	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Partitions(), Version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
 	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead

@@ -16,7 +16,7 @@ func (srv *Server) openBackups() {
 
 func backupCommands() []local {
 	return adminRows(backupsource.Commands(), func(s *session) backupsource.Handler {
-		return backupsource.Handler{Source: s.srv.backups}
+		return backupsource.Handler{Source: s.srv.backups, Encrypted: s.encrypted()}
 	})
 }
 

@@ -30,8 +30,12 @@ func (n sentinelNode) Ready() error                   { return n.srv.Ready() }
 func (n sentinelNode) Leaving() bool                  { return n.srv.shutdown.Leaving() }
 func (n sentinelNode) CutOff() bool                   { return n.srv.outages.CutOff() }
 
-func (n sentinelNode) Ports() (data, sentinel int) {
-	return portOf(cmp.Or(n.srv.Addr(), n.srv.AddrTLS())), portOf(n.srv.AddrSentinel())
+func (n sentinelNode) Ports(encrypted bool) (data, sentinel int) {
+	addr := cmp.Or(n.srv.Addr(), n.srv.AddrTLS())
+	if encrypted {
+		addr = cmp.Or(n.srv.AddrTLS(), addr)
+	}
+	return portOf(addr), portOf(n.srv.AddrSentinel())
 }
 
 func (n sentinelNode) CloseClients(how sentinel.Closing) {

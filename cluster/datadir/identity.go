@@ -35,6 +35,7 @@ type Identity struct {
 	Aside       uint64      `json:"aside"`                // lineage of a damaged WAL that was moved aside; 0 if there is none
 	Secret      string      `json:"secret,omitempty"`     // ID of the secret that cluster connections must prove; "" if there is none
 	OwnSecret   string      `json:"own_secret,omitempty"` // text of the secret that the cluster generated; "" if there is none
+	TLSPort     int         `json:"tls_port,omitempty"`   // of the latest start; it identifies the directory once the unencrypted port is closed
 
 	dir   string
 	keys  *atrest.Ring

@@ -215,6 +215,9 @@ func (s *State) join(n *Node) error {
 	if n.Version < FeatureRelease7 || s.Feature < FeatureRelease7 && len(s.Nodes) > 0 {
 		next.ReplicaPort = 0 // older members would not store it; the node joins again after the upgrade
 	}
+	if n.Version < FeatureRelease8 || s.Feature < FeatureRelease8 && len(s.Nodes) > 0 {
+		next.TLSPort = 0 // likewise
+	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort

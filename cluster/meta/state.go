@@ -98,6 +98,7 @@ type Node struct {
 	Number      int       `json:"number,omitempty"`       // unique among the members, new for each incarnation; 0 before FeatureRelease6
 
 	ReplicaPort  int `json:"replica_port,omitempty"`  // 0 before FeatureRelease7
+	TLSPort      int `json:"tls_port,omitempty"`      // 0 before FeatureRelease8
 	SentinelPort int `json:"sentinel_port,omitempty"` // set while this incarnation is ready for Sentinel clients
 
 	Memory int64 `json:"memory,omitempty"` // usable bytes, which weight the placement; 0 before FeatureRelease6

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -39,6 +40,8 @@ type Config struct {
 	env   env
 	refs  []*Ref          // in the order of the chapters
 	index map[string]*Ref // lower-case names and aliases
+
+	formerPort atomic.Int64 // see KeepBasePort
 
 	// changing serializes Set and Rewrite, and is taken before mu. Callbacks never run
 	// under mu and readers never take changing, so a callback can read anything.

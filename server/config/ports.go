@@ -9,12 +9,15 @@ const (
 	httpOffset = 2742
 )
 
-// basePort is the port that others are derived from: that for plain clients, or, where
-// there is none, the encrypted one.
-func (v view) basePort() int64 { return cmp.Or(v.int("port"), v.int("tls-port")) }
+func (v view) basePort() int64 {
+	return cmp.Or(v.int("port"), v.c.formerPort.Load(), v.int("tls-port"))
+}
 
-// BasePort is the port that others are derived from, 0 for none: that for plain clients,
-// or, where there is none, the encrypted one.
+// KeepBasePort sets the result of BasePort for a cluster member that has closed its unencrypted port.
+func (c *Config) KeepBasePort(port int) { c.formerPort.Store(int64(port)) }
+
+// BasePort returns the port from which the default ports and the name of the cluster directory are derived.
+// It is the first of port, the argument of KeepBasePort and tls-port that is not 0.
 func (c *Config) BasePort() int { return int(c.view().basePort()) }
 
 // BusPort is where nodes of a cluster talk to each other.

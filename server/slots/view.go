@@ -55,6 +55,7 @@ type Viewer struct {
 	// AllCopies lists every member that stores a range as its replica, under the member's cluster port.
 	// No Redis Cluster has that topology, but the Go SDK needs it to find the nearest copy.
 	AllCopies bool
+	Encrypted bool // the client uses TLS
 }
 
 // ID returns the ID of a member's master.
@@ -73,11 +74,14 @@ func sum(text string) string {
 
 // Port is where cluster clients reach a node: at its cluster port, or if it has none
 // at the port that serves any key.
-func Port(n *cluster.NodeInfo) int {
+func Port(n *cluster.NodeInfo) int { return Viewer{}.Port(n) }
+
+// Port returns the port at which this client reaches a node. The cluster port serves clients with and without TLS.
+func (v Viewer) Port(n *cluster.NodeInfo) int {
 	if n.ClusterPort != 0 {
 		return n.ClusterPort
 	}
-	return n.Port
+	return n.ClientPort(v.Encrypted)
 }
 
 // Of returns the view of a topology. up reports whether a member responds.
@@ -86,7 +90,7 @@ func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *Vi
 	v := &View{Members: len(t.Nodes), Me: index.find(t.Self)}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: Port(n), BusPort: n.BusPort, Up: up(n), Master: -1})
+		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: viewer.Port(n), BusPort: n.BusPort, Up: up(n), Master: -1})
 	}
 	if len(t.Partitions) > 0 {
 		v.Slots = cluster.Slots

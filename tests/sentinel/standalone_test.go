@@ -135,11 +135,13 @@ func TestPortFollowsBindAndTLS(t *testing.T) {
 	const ask = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
 	harness.Expect(t, harness.DialWire(t, addr), ask, addrReply("127.0.0.2:"+port.Of(data)))
 
-	admin.Run(t, "CONFIG SET port 0")
 	secure := func(certs ...tls.Certificate) *harness.Wire {
 		c := tls.Client(harness.DialWire(t, addr).Conn, &tls.Config{RootCAs: roots, ServerName: "localhost", Certificates: certs})
 		return &harness.Wire{Conn: c, In: protocol.NewDecoder(c)}
 	}
+	harness.Expect(t, secure(cert), ask, addrReply("127.0.0.2:"+tlsPort))
+
+	admin.Run(t, "CONFIG SET port 0")
 	harness.Expect(t, secure(cert), ask, addrReply("127.0.0.2:"+tlsPort))
 	for name, w := range map[string]*harness.Wire{"without a certificate": secure(), "without TLS": harness.DialWire(t, addr)} {
 		w.Send("PING")

@@ -237,7 +237,7 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 	var names []string
 	for i := range nodes {
 		n := &nodes[i]
-		if n.ID == name || name != "" && address(n) == name {
+		if n.ID == name || name != "" && (address(n) == name || tlsAddress(n) == name) {
 			return n, nil
 		}
 		if strings.HasPrefix(n.ID, name) && name != "" {
@@ -256,4 +256,17 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 
 func address(n *cluster.NodeStatus) string {
 	return net.JoinHostPort(n.Host, fmt.Sprint(n.Port))
+}
+
+// tlsAddress is like address, but prefers the node's TLS port.
+func tlsAddress(n *cluster.NodeStatus) string {
+	return net.JoinHostPort(n.Host, fmt.Sprint(cmp.Or(n.TLSPort, n.Port)))
+}
+
+// addressOf returns the address at which to connect to another node of the target's cluster.
+func (t *target) addressOf(n *cluster.NodeStatus) string {
+	if t.usesTLS() {
+		return tlsAddress(n)
+	}
+	return address(n)
 }

@@ -128,6 +128,7 @@ func (b *bundle) gather() error {
 	}
 	defer a.close()
 	addrs := map[string]string{"node": b.target.addr}
+	httpPorts := map[string]int{}
 	var s cluster.Status
 	var partitions []cluster.PartitionStatus
 	err = a.view(&s, "NODE", "STATUS")
@@ -139,13 +140,14 @@ func (b *bundle) gather() error {
 		b.addJSON("partitions.json", partitions)
 		clear(addrs)
 		for i := range s.Nodes {
-			addrs[string(s.Nodes[i].ID)] = address(&s.Nodes[i])
+			addrs[string(s.Nodes[i].ID)] = b.target.addressOf(&s.Nodes[i])
+			httpPorts[s.Nodes[i].ID] = s.Nodes[i].HTTPPort
 		}
 	case !isStandalone(err):
 		b.lack("status.json", err)
 	}
 	for name, addr := range addrs { // order: each has a folder
-		b.lack(name, b.node(name, addr))
+		b.lack(name, b.node(name, addr, httpPorts[name]))
 	}
 	d := examine(b.target)
 	for i := range d.Findings { // a warning may show a value
@@ -156,8 +158,8 @@ func (b *bundle) gather() error {
 	return nil
 }
 
-// node adds what one node tells.
-func (b *bundle) node(name, addr string) error {
+// node adds what one node tells. httpPort is 0 unless the node has announced it to a cluster.
+func (b *bundle) node(name, addr string, httpPort int) error {
 	t := *b.target
 	t.addr = addr
 	a, err := t.dial()
@@ -184,7 +186,7 @@ func (b *bundle) node(name, addr string) error {
 	slow, err := a.ask("SLOWLOG", "GET", "128")
 	b.lack(name+"/slowlog.json", err)
 	b.addJSON(name+"/slowlog.json", slowTimes(slow))
-	b.web(name, &t, &now, settings)
+	b.web(name, &t, &now, settings, httpPort)
 	b.here(name, info, settings)
 	return nil
 }
@@ -209,7 +211,7 @@ func slowTimes(reply protocol.Reply) []slowTime {
 const webPatience = 10 * time.Second
 
 // web adds what the http port tells, if it is reached.
-func (b *bundle) web(name string, t *target, now *activity.Now, settings origins) {
+func (b *bundle) web(name string, t *target, now *activity.Now, settings origins, announced int) {
 	value := func(setting string) string {
 		for _, o := range settings {
 			if o.Name == setting {
@@ -219,7 +221,9 @@ func (b *bundle) web(name string, t *target, now *activity.Now, settings origins
 		return ""
 	}
 	port := value("http-port")
-	if port == "auto" {
+	if announced != 0 {
+		port = fmt.Sprint(announced)
+	} else if port == "auto" {
 		c := config.New()
 		b.lack("http-port", c.Load([]string{"--port", fmt.Sprint(now.Port)}, nil, nil))
 		derived, _ := c.HTTPPort()

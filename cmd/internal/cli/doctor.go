@@ -270,10 +270,14 @@ func (d *diagnosis) ports(s *cluster.Status, reached func(addr string) error) {
 	var tries []try
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
+		plain := n.Port
+		if plain == n.TLSPort {
+			plain = 0
+		}
 		for _, p := range []struct {
 			name string
 			port int
-		}{{"port", n.Port}, {"cluster-port", n.ClusterPort}, {"cluster-replica-port", n.ReplicaPort}, {"bus-port", n.BusPort}} {
+		}{{"port", plain}, {"tls-port", n.TLSPort}, {"cluster-port", n.ClusterPort}, {"cluster-replica-port", n.ReplicaPort}, {"bus-port", n.BusPort}} {
 			if n.Answers && p.port > 0 {
 				tries = append(tries, try{fmt.Sprintf("%s of %s", p.name, n.ID), net.JoinHostPort(n.Host, fmt.Sprint(p.port))})
 			}

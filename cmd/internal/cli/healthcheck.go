@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -40,6 +41,7 @@ and environment as for cached serve, or --running. The exit code is 1 if the che
 			if err != nil {
 				return err
 			}
+			server.ResolvePorts(cfg)
 			if url := healthOf(cfg); url != "" {
 				return lives(url)
 			}

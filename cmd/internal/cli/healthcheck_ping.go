@@ -15,7 +15,7 @@ import (
 // pingNode checks a node that has no HTTP port. It sends no password, because an error reply
 // also shows that the node is alive.
 func pingNode(cfg *config.Config) error {
-	socket, port := cfg.String("unixsocket"), cfg.BasePort()
+	socket, port := cfg.String("unixsocket"), int(cmp.Or(cfg.Int("port"), cfg.Int("tls-port")))
 	if socket != "" && cfg.Int("port") == 0 {
 		return pingAt("unix", socket, nil)
 	}

@@ -50,7 +50,7 @@ func (s *keySource) dial() (*asked, error) {
 		return nil, err
 	}
 	t := s.target
-	t.addr = address(n)
+	t.addr = t.addressOf(n)
 	return t.dial()
 }
 

@@ -91,7 +91,7 @@ func (c *change) recover(names []string) error {
 	to := a
 	if best.ID != s.Asked {
 		there := c.target
-		there.addr = address(best)
+		there.addr = there.addressOf(best)
 		if to, err = there.dial(); err != nil {
 			return fmt.Errorf("the recovery needs node %s, which has the newest cluster metadata.\n  problem: %w", best.ID, err)
 		}

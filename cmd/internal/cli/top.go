@@ -167,7 +167,7 @@ func (s *topSource) list() (nodes []cluster.NodeStatus, err error) {
 		s.others = s.others[:0]
 		for j := range nodes {
 			if nodes[j].Answers {
-				s.others = append(s.others, address(&nodes[j]))
+				s.others = append(s.others, s.target.addressOf(&nodes[j]))
 			}
 		}
 		return nodes, nil
@@ -181,7 +181,7 @@ func (s *topSource) lookAtAll(v *topView, nodes []cluster.NodeStatus) error {
 	var all sync.WaitGroup
 	for i := range nodes {
 		if nodes[i].Answers {
-			all.Go(func() { faults[i] = s.ask(address(&nodes[i]), &told[i], "NODE", "ACTIVITY") })
+			all.Go(func() { faults[i] = s.ask(s.target.addressOf(&nodes[i]), &told[i], "NODE", "ACTIVITY") })
 		}
 	}
 	all.Wait()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -134,16 +135,16 @@ func (t *tracer) discover() (addrs []string, err error) {
 	}
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.State != "removed" && n.State != "dead" {
-			addrs = append(addrs, address(n))
+			addrs = append(addrs, t.target.addressOf(n))
 		}
 	}
-	if t.target.usesTLS() {
+	if t.target.usesTLS() && !slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.TLSPort != 0 }) {
 		return withTLSPort(addrs, a.addr), nil
 	}
 	return addrs, nil
 }
 
-// withTLSPort gives every node the port of entry, because a node that has both ports announces the
+// withTLSPort gives every node the port of entry, because before 0.5.0 a node with both ports announces only the
 // unencrypted one. It changes nothing if that port is announced, or if nodes share a host.
 func withTLSPort(announced []string, entry string) (addrs []string) {
 	_, tlsPort, _ := net.SplitHostPort(entry)

@@ -17,12 +17,14 @@ type members struct {
 	Nodes   []struct {
 		ID, Host, State string
 		Port            int
+		TLSPort         int `json:"tls_port"`
 	}
 	Asked string // ID of the node that replied
 
 	Partitions int
 
-	tlsOffset int // added to the announced ports
+	encrypted bool // connections use TLS
+	tlsOffset int  // added to the port of a node that announces no TLS port
 }
 
 func (n *node) members(info fields) (m members, err error) {
@@ -38,12 +40,12 @@ func (n *node) members(info fields) (m members, err error) {
 	if err := json.Unmarshal(r.Str, &m); err != nil {
 		return m, err
 	}
-	m.tlsOffset = n.tlsOffset(m)
+	m.encrypted, m.tlsOffset = n.encrypted, n.tlsOffset(m)
 	return m, nil
 }
 
 // tlsOffset is the distance from the node's announced port to its tls-port, if n is connected to the
-// tls-port. Nodes announce only one port, so the others are assumed to have the same distance.
+// tls-port. Before 0.5.0, nodes announce only one port, so the others are assumed to have the same distance.
 func (n *node) tlsOffset(m members) int {
 	_, port, _ := net.SplitHostPort(n.addr)
 	r, err := n.do("CONFIG", "GET", "tls-port")
@@ -61,6 +63,11 @@ func (n *node) tlsOffset(m members) int {
 
 // addr returns the address at which to connect to a node that announces the given port.
 func (m members) addr(host string, port int) string {
+	for _, n := range m.Nodes {
+		if m.encrypted && n.TLSPort != 0 && n.Host == host && n.Port == port {
+			return net.JoinHostPort(host, strconv.Itoa(n.TLSPort))
+		}
+	}
 	return net.JoinHostPort(host, strconv.Itoa(port+m.tlsOffset))
 }
 

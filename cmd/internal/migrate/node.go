@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,8 @@ type node struct {
 	dial load.Dial
 	conn *respconn.Conn // nil: not connected
 	db   int            // selected on conn
+
+	encrypted bool // the latest connection used TLS
 
 	noTouch bool          // reads must not count as accesses for eviction
 	timeout time.Duration // 0: stallTimeout
@@ -55,6 +58,7 @@ func (n *node) connect() error {
 	if err != nil {
 		return err
 	}
+	_, n.encrypted = conn.(*tls.Conn)
 	n.conn, n.db = respconn.NewWithStallTimeout(conn, cmp.Or(n.timeout, stallTimeout)), 0
 	if n.noTouch {
 		if _, err := n.do("CLIENT", "NO-TOUCH", "ON"); !isReply(err) { // the preflight warns of a refusal

@@ -209,7 +209,7 @@ func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
 }
 
 // describe adds the cluster metadata and the addresses of the members.
-func (c clusterCopier) describe(b *backup.Shared) {
+func (c clusterCopier) describe(b *backup.Shared, encrypted bool) {
 	node := c.member.Node()
 	if node == nil {
 		return
@@ -229,7 +229,7 @@ func (c clusterCopier) describe(b *backup.Shared) {
 	slices.SortFunc(b.Prefixes, func(x, y backup.Prefix) int { return cmp.Compare(x.Name, y.Name) })
 	for _, n := range node.Topology().Nodes {
 		if n.Port != 0 {
-			b.Members = append(b.Members, net.JoinHostPort(n.Host, strconv.Itoa(n.Port)))
+			b.Members = append(b.Members, net.JoinHostPort(n.Host, strconv.Itoa(n.ClientPort(encrypted))))
 		}
 	}
 }

@@ -11,7 +11,10 @@ import (
 )
 
 // Handler runs the BACKUP commands.
-type Handler struct{ Source *Source }
+type Handler struct {
+	Source    *Source
+	Encrypted bool // the client uses TLS
+}
 
 // Commands returns BACKUP.
 func Commands() []admin.Command[Handler] {
@@ -100,7 +103,7 @@ func (h Handler) read(c *engine.Call) {
 	}
 }
 
-func (h Handler) shared(c *engine.Call) { replyJSON(c.Out, h.Source.shared()) }
+func (h Handler) shared(c *engine.Call) { replyJSON(c.Out, h.Source.shared(h.Encrypted)) }
 
 func replyJSON(out *protocol.Writer, v any) {
 	b, err := json.Marshal(v)

@@ -51,7 +51,7 @@ type copier interface {
 	beginAll() ([]backup.Stream, error)
 	read(node string, number uint64) (chunk []byte, err error) // nil after the last chunk
 	end(node string, number uint64)
-	describe(b *backup.Shared) // adds the settings and prefix rules
+	describe(b *backup.Shared, encrypted bool) // adds the settings and prefix rules
 }
 
 // markTimeout is how long a new snapshot waits for another snapshot of the same keys to be read.
@@ -88,7 +88,7 @@ func (s *Source) Close() { s.copies.Close() }
 
 // shared returns everything in a backup except the keys. It omits secret settings, and users' rules
 // contain only the hashes of passwords.
-func (s *Source) shared() backup.Shared {
+func (s *Source) shared(encrypted bool) backup.Shared {
 	b := backup.Shared{Release: s.o.Release, Partitions: s.copier.partitions()}
 	for _, text := range s.o.Scripts.Loaded() {
 		b.Scripts = append(b.Scripts, backup.Text(text))
@@ -99,7 +99,7 @@ func (s *Source) shared() backup.Shared {
 	for _, lib := range s.o.Scripts.Libraries() {
 		b.Functions = append(b.Functions, backup.Text(lib.Code))
 	}
-	s.copier.describe(&b)
+	s.copier.describe(&b, encrypted)
 	return b
 }
 

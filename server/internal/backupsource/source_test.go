@@ -52,7 +52,7 @@ func newHandler(t *testing.T, settings ...string) Handler {
 	})
 	s := New(Options{Config: cfg, Keyspace: ks, Disk: disk, Scripts: script.New(table, "test", 1), Users: acl.New(table), Now: time.Now})
 	t.Cleanup(s.Close)
-	return Handler{s}
+	return Handler{Source: s}
 }
 
 // run returns the reply to a command, without the length of a bulk string.

@@ -51,7 +51,7 @@ func (c standaloneCopier) read(_ string, number uint64) ([]byte, error) {
 
 func (c standaloneCopier) end(_ string, number uint64) { c.copies.End(number) }
 
-func (c standaloneCopier) describe(b *backup.Shared) {
+func (c standaloneCopier) describe(b *backup.Shared, _ bool) {
 	b.Settings = map[string]string{}
 	for _, pair := range c.o.Config.Changed() {
 		if c.o.Config.Shared(pair.Name) != "" && !c.o.Config.Secret(pair.Name) {

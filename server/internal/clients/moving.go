@@ -156,10 +156,20 @@ func (r *Registry) moveTo(s *Settings, d *Description, n *cluster.NodeInfo) stri
 	}
 	topo := r.o.Member.Node().Topology()
 	self, known := topo.Node(topo.Self)
-	if !s.has(kind) || !known || portOf(d.LocalAddr) != self.Port {
+	if !s.has(kind) || !known {
 		return ""
 	}
-	addr := net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
+	port := 0
+	switch local := portOf(d.LocalAddr); {
+	case local == self.TLSPort && local != 0:
+		port = n.TLSPort
+	case local == self.Port && n.Port != n.TLSPort:
+		port = n.Port
+	}
+	if port == 0 {
+		return ""
+	}
+	addr := net.JoinHostPort(n.Host, strconv.Itoa(port))
 	if !surelyReaches(d.RemoteAddr, addr, s.has(movesExternal)) && !r.o.Config.Bool("moving-address") {
 		return ""
 	}

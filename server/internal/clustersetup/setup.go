@@ -108,9 +108,13 @@ func (s *Setup) contactOptions() (cluster.Options, error) {
 	if err != nil {
 		return cluster.Options{}, err
 	}
+	joinPort := 0
+	if s.cfg.Int("port") == 0 && s.cfg.Int("tls-port") != 0 { // nodes with the same settings derive their bus port from tls-port
+		joinPort = s.cfg.BusPort()
+	}
 	return cluster.Options{
 		Logger: s.logger, Name: s.cfg.String("cluster-name"), Bind: []string{busHost(s.cfg.Words("bind"))},
-		Join: s.cfg.Join(), Dir: Dir(s.cfg), TLS: secure, Secrets: Secrets(s.cfg), Passwords: s.passwords(),
+		Join: s.cfg.Join(), JoinPort: joinPort, Dir: Dir(s.cfg), TLS: secure, Secrets: Secrets(s.cfg), Passwords: s.passwords(),
 	}, nil
 }
 

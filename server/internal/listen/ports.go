@@ -108,14 +108,19 @@ func (p *Ports) openTLS() error {
 	return p.move(&p.secure, e)
 }
 
-// openSentinel uses TLS if the port that Sentinel clients are directed to does.
+// followClientPorts makes e accept TLS if tls-port is open, and unencrypted connections if port is open.
+func (p *Ports) followClientPorts(e *network.Endpoint) {
+	plain := p.o.Config.Int("port") != 0
+	if !plain || p.o.Config.Int("tls-port") != 0 {
+		e.TLS, e.AllowPlain = p.o.Certs.ForClients(), plain
+	}
+}
+
 func (p *Ports) openSentinel() error {
 	e := p.clientEndpoint("sentinel-port")
 	if e != nil {
 		e.Handler = p.o.SentinelHandler
-		if p.o.Config.Int("port") == 0 {
-			e.TLS = p.o.Certs.ForClients()
-		}
+		p.followClientPorts(e)
 	}
 	return p.move(&p.sentinel, e)
 }
@@ -161,9 +166,7 @@ func (p *Ports) openDerived(setting string, offset int, handler network.Handler,
 		return nil, nil
 	}
 	e := p.endpoint(setting, port, handler)
-	if p.o.Config.Int("port") == 0 {
-		e.TLS = p.o.Certs.ForClients()
-	}
+	p.followClientPorts(e)
 	addrs, err := p.o.Network.Listen(*e)
 	if !explicit && errors.Is(err, syscall.EADDRINUSE) {
 		p.o.Logger.Warn("the default "+setting+" is already in use; "+consequence, "port", port)
@@ -218,7 +221,7 @@ func (p *Ports) endpoint(setting string, port int, handler network.Handler) *net
 func (p *Ports) move(l *listener, to *network.Endpoint) error {
 	from := l.endpoint
 	if from == nil && to == nil || from != nil && to != nil && from.Port == to.Port && slices.Equal(from.Bind, to.Bind) &&
-		(from.TLS == nil) == (to.TLS == nil) {
+		(from.TLS == nil) == (to.TLS == nil) && from.AllowPlain == to.AllowPlain {
 		return nil
 	}
 	addrs, err := p.o.Network.Move(l.addrs, from, to)

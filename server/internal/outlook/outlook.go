@@ -5,6 +5,7 @@
 package outlook
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -31,6 +32,7 @@ func inspectDir(cfg *config.Config) (*dataDir, error) {
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it names the file
 	}
+	clustersetup.KeepBasePort(cfg)
 	d := &dataDir{cfg: cfg, clusterDir: filepath.Join(cfg.String("dir"), config.ClusterFolder+strconv.Itoa(cfg.BasePort()))}
 	d.keys.Use(keys)
 	d.files = persist.FindFiles(cfg, &d.keys)
@@ -187,7 +189,7 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 
 // ImportAdvice explains how to import the standalone data at path into a running cluster.
 func ImportAdvice(cfg *config.Config, path string) string {
-	command := fmt.Sprintf("cached import-rdb %q --addr HOST:%d", path, cfg.BasePort())
+	command := fmt.Sprintf("cached import-rdb %q --addr HOST:%d", path, cmp.Or(cfg.Int("port"), cfg.Int("tls-port")))
 	if keys := cfg.String("encryption-key-file"); keys != "" {
 		command += fmt.Sprintf(" --encryption-key-file %q", keys)
 	}

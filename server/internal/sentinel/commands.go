@@ -186,7 +186,7 @@ func (c *conn) info(r request) {
 	}
 	var sections []string
 	if wants("SERVER") {
-		_, port := c.o.Node.Ports()
+		_, port := c.o.Node.Ports(false)
 		sections = append(sections, fmt.Sprintf("# Server\r\nredis_version:%s\r\nredis_mode:sentinel\r\nrun_id:%s\r\ntcp_port:%d\r\n",
 			c.o.RedisVersion, c.o.RunID, port))
 	}

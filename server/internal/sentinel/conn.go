@@ -43,7 +43,11 @@ func (s *Service) Opened(socket *network.Conn) (session any, refusal []byte) {
 	s.conns[socket] = struct{}{}
 	c := &conn{Service: s, socket: socket, loggedIn: s.password() == ""}
 	c.proto.Store(2)
-	c.subscriber = s.hub.NewSubscriber(c)
+	hub := s.hub
+	if socket.Encrypted() {
+		hub = s.tlsHub
+	}
+	c.subscriber = hub.NewSubscriber(c)
 	return c, nil
 }
 

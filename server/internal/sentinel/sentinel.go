@@ -26,8 +26,8 @@ import (
 
 // Node is the node that a Service runs on. Any goroutine may call its methods.
 type Node interface {
-	// Ports returns the port for data and the Sentinel port.
-	Ports() (data, sentinel int)
+	// Ports returns the data port for clients with or without TLS, and the Sentinel port.
+	Ports(encrypted bool) (data, sentinel int)
 	// Refusal returns the reply for a connection that protected mode rejects, or nil.
 	Refusal(*network.Conn) []byte
 	// Ready returns nil if the node can serve clients, and otherwise the reason.
@@ -68,12 +68,12 @@ type Options struct {
 
 // Service is the Sentinel port of a node. It implements network.Handler.
 type Service struct {
-	o       Options
-	enabled bool
-	name    string // of the master
-	hub     *pubsub.Hub
-	logins  ratelimit.Logins
-	view    atomic.Pointer[view] // nil while a cluster node cannot answer
+	o           Options
+	enabled     bool
+	name        string      // of the master
+	hub, tlsHub *pubsub.Hub // events name different ports for clients with TLS
+	logins      ratelimit.Logins
+	view        atomic.Pointer[view] // nil while a cluster node cannot answer
 
 	portMode *config.Ref
 	promoted atomic.Bool // see IsMaster
@@ -92,6 +92,15 @@ type view struct {
 	others    int        // the number of other members
 	sentinels []instance // the other nodes that answer Sentinel clients
 	replicas  []instance // the data ports that StackExchange.Redis sees as replicas
+	tls       *view      // the same with the TLS ports
+}
+
+// forClient returns the variant of v, which may be nil, for a client with or without TLS.
+func (v *view) forClient(encrypted bool) *view {
+	if v != nil && encrypted {
+		return v.tls
+	}
+	return v
 }
 
 // instance is a master or a Sentinel.
@@ -112,7 +121,7 @@ func New(o Options) *Service {
 	return &Service{
 		o: o, name: o.Config.String("sentinel-master-name"), hub: pubsub.NewHub(pubsub.Options{Charge: o.Charge}),
 		enabled: o.Config.Int("sentinel-port") != 0, conns: map[*network.Conn]struct{}{}, stop: make(chan struct{}),
-		portMode: o.Config.Ref("port-mode"),
+		portMode: o.Config.Ref("port-mode"), tlsHub: pubsub.NewHub(pubsub.Options{Charge: o.Charge}),
 	}
 }
 
@@ -129,12 +138,12 @@ func (s *Service) Close() {
 // names itself, by default under the address at which the client reached it.
 func (s *Service) viewFor(c *network.Conn) *view {
 	if s.o.Member != nil {
-		return s.view.Load()
+		return s.view.Load().forClient(c.Encrypted())
 	}
 	host := clustersetup.Advertised(s.o.Config)
 	if host == "" {
 		host, _, _ = net.SplitHostPort(c.LocalAddr()) // the address of a TCP socket is well-formed
 	}
-	port, _ := s.o.Node.Ports()
+	port, _ := s.o.Node.Ports(c.Encrypted())
 	return &view{master: instance{id: s.o.RunID, host: host, port: port}}
 }

@@ -76,8 +76,8 @@ func ReadHandshake(in []byte) Handshake {
 func (s *Service) IsMaster() bool { return s.promoted.Load() }
 
 // Master returns the address of the designated node. known is false while this node cannot answer.
-func (s *Service) Master() (host string, port int, known bool) {
-	if v := s.view.Load(); v != nil {
+func (s *Service) Master(encrypted bool) (host string, port int, known bool) {
+	if v := s.view.Load().forClient(encrypted); v != nil {
 		return v.master.host, v.master.port, true
 	}
 	return "?", 0, false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -157,7 +158,7 @@ func (w *watcher) demote(leaving bool) {
 func (w *watcher) announce(state *meta.State, ready bool) {
 	port := 0
 	if ready {
-		_, port = w.o.Node.Ports()
+		_, port = w.o.Node.Ports(false)
 	}
 	if self := state.Nodes[w.node.ID()]; self != nil && self.Incarnation == w.node.Incarnation() && self.SentinelPort != port {
 		w.propose(meta.Command{Kind: meta.SetSentinelPort, ID: self.ID, Generation: self.Incarnation, Port: port})
@@ -189,8 +190,14 @@ func (w *watcher) buildView(state *meta.State) *view {
 	if !ok || state.Nodes[master.ID] == nil {
 		return nil
 	}
+	v := w.viewOf(state, topology, master, false)
+	v.tls = w.viewOf(state, topology, master, true)
+	return v
+}
+
+func (w *watcher) viewOf(state *meta.State, topology *cluster.Topology, master *cluster.NodeInfo, encrypted bool) *view {
 	v := &view{
-		master: instance{id: slots.ID(master.ID), host: master.Host, port: master.Port},
+		master: instance{id: slots.ID(master.ID), host: master.Host, port: master.ClientPort(encrypted)},
 		epoch:  state.Designated.Epoch, others: len(state.Nodes) - 1,
 	}
 	for _, info := range topology.Nodes {
@@ -202,7 +209,7 @@ func (w *watcher) buildView(state *meta.State) *view {
 			v.sentinels = append(v.sentinels, instance{id: slots.ID(n.ID), host: info.Host, port: n.SentinelPort, down: !info.Alive})
 		}
 		if n.ID != master.ID && state.Feature >= meta.FeatureRelease7 { // older nodes report the role of a master
-			v.replicas = append(v.replicas, instance{id: slots.ID(n.ID), host: info.Host, port: n.Port, down: !info.Alive})
+			v.replicas = append(v.replicas, instance{id: slots.ID(n.ID), host: info.Host, port: info.ClientPort(encrypted), down: !info.Alive})
 		}
 	}
 	return v
@@ -220,14 +227,20 @@ func (s *Service) show(v *view) {
 	}
 	if old.master.addr() != v.master.addr() {
 		s.o.Logger.Info("announcing a new master to Sentinel clients", "from", old.master.addr(), "to", v.master.addr())
-		s.publish("+switch-master", s.name+" "+old.master.words()+" "+v.master.words())
-		s.publish("+sdown", "master "+s.name+" "+old.master.words()) // node-redis does not subscribe to +switch-master
+	}
+	s.publishChanges(s.hub, old, v)
+	s.publishChanges(s.tlsHub, old.tls, v.tls)
+}
+
+func (s *Service) publishChanges(hub *pubsub.Hub, old, v *view) {
+	publish := func(channel, payload string) { hub.Announce([]byte(channel), []byte(payload)) }
+	if old.master.addr() != v.master.addr() {
+		publish("+switch-master", s.name+" "+old.master.words()+" "+v.master.words())
+		publish("+sdown", "master "+s.name+" "+old.master.words()) // node-redis does not subscribe to +switch-master
 	}
 	for _, peer := range v.sentinels {
 		if !slices.ContainsFunc(old.sentinels, func(known instance) bool { return known.addr() == peer.addr() }) {
-			s.publish("+sentinel", "sentinel "+peer.id+" "+peer.words()+" @ "+s.name+" "+v.master.words())
+			publish("+sentinel", "sentinel "+peer.id+" "+peer.words()+" @ "+s.name+" "+v.master.words())
 		}
 	}
 }
-
-func (s *Service) publish(channel, payload string) { s.hub.Announce([]byte(channel), []byte(payload)) }
