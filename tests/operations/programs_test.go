@@ -61,12 +61,18 @@ func clusterClient(t *testing.T, r *testcluster.Cluster) library {
 	for _, b := range r.Nodes() {
 		o.InitAddress = append(o.InitAddress, b.ClusterAddr())
 	}
+	return rueidisClient(t, "rueidis", o)
+}
+
+// rueidisClient connects with the given options. The name is the prefix of its keys.
+func rueidisClient(t *testing.T, name string, o rueidis.ClientOption) library {
+	t.Helper()
 	c, err := rueidis.NewClient(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return library{
-		name: "rueidis",
+		name: name,
 		get: func(ctx context.Context, key string) (string, error) {
 			return c.Do(ctx, c.B().Get().Key(key).Build()).ToString()
 		},
