@@ -87,6 +87,9 @@ func (s *session) mayLeadBatch(l *execContext, cmd *command.Command) bool {
 // leadsToBatch reports whether a plain write fits into one log entry with all commands up to the next script or
 // EXEC. Across partitions, joining them would save nothing, because a two-phase commit takes two commits too.
 func (s clusterSession) leadsToBatch(l *execContext, cmd *command.Command, args [][]byte) bool {
+	if l.evictFirst {
+		return false
+	}
 	keys, inMulti := cmd.KeysOf(args, nil), false
 	for cmd, args := range s.upcoming(l) {
 		if cmd.Name == "MULTI" {

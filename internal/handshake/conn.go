@@ -12,6 +12,10 @@ import (
 // readSize holds a ClientHello with a post-quantum key share.
 const readSize = 2 << 10
 
+// maxPriorityTurns exceeds the records of a normal handshake. Without it, a peer that sends one byte per record
+// could keep all new handshakes waiting.
+const maxPriorityTurns = 16
+
 // Conn is the socket below a tls.Conn. During Run, its reads and writes take and return turns.
 type Conn struct {
 	net.Conn
@@ -23,6 +27,8 @@ type Conn struct {
 	scheduler *scheduler // set during Run
 	deadline  time.Time
 	turn      time.Time // when the current turn began; zero without a turn
+	turns     int       // taken so far
+	replied   bool
 	unread    []byte
 	records   Records
 }
@@ -99,7 +105,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	if c.scheduler != nil {
 		c.endTurn()
-		c.Queue = started
+		c.replied = true
 	}
 	return c.Conn.Write(p) //nolint:wrapcheck // it is the socket's error
 }
@@ -107,8 +113,11 @@ func (c *Conn) Write(p []byte) (int, error) {
 // beginTurn returns false if the peer has left before the server's first reply. A peer that closes later may have
 // sent the rest of its handshake, and requests that must still run.
 func (c *Conn) beginTurn() bool {
-	asked := time.Now()
-	if !c.scheduler.acquire(c.Queue, func() bool { return c.Queue != started && hungUp(rawConn(c.Conn)) }) {
+	asked, queue := time.Now(), c.Queue
+	if c.turns++; c.replied && c.turns <= maxPriorityTurns {
+		queue = started
+	}
+	if !c.scheduler.acquire(queue, func() bool { return queue != started && hungUp(rawConn(c.Conn)) }) {
 		return false
 	}
 	c.turn = time.Now()

@@ -33,8 +33,8 @@ const (
 	standingBacklog = 100 * time.Millisecond
 	// hangUpCheck is how often a waiting handshake checks that its peer is still there.
 	hangUpCheck = 500 * time.Millisecond
-	// cheapStep is shorter than any key exchange or signature. Shorter turns do not count towards a cycle.
-	cheapStep = 50 * time.Microsecond
+	// fullTurn is about the time of the fastest key exchange and signature. A shorter turn counts as a fraction.
+	fullTurn = 150 * time.Microsecond
 )
 
 // Stats describes the handshakes of the process. All fields except Waiting are totals since its start.
@@ -57,12 +57,13 @@ type scheduler struct {
 	turns func() int
 	yield func() // returns when other work has run
 
-	mu     sync.Mutex // guards the following fields
-	queues [started + 1]list.List
-	last   Queue // the queue of new handshakes that was served last
-	taken  int   // turns
-	steps  int   // in this cycle
-	stats  Stats
+	mu      sync.Mutex // guards the following fields
+	queues  [started + 1]list.List
+	last    Queue         // the queue of new handshakes that was served last
+	taken   int           // turns
+	resting int           // taken turns that wait for yield
+	spent   time.Duration // in this cycle, at most fullTurn per turn
+	stats   Stats
 }
 
 type waiter struct {
@@ -122,31 +123,33 @@ func (s *scheduler) remove(queue *list.List, place *list.Element) *waiter {
 	return w
 }
 
-// release returns a turn that was used for the given time. A cycle has perCycle costly turns.
+// release returns a turn that was used for the given time. A cycle has perCycle full turns.
 func (s *scheduler) release(used time.Duration, perCycle int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stats.Busy += used; used >= cheapStep {
-		s.steps++
-	}
-	if s.steps < max(perCycle, 1) {
+	s.stats.Busy += used
+	if s.spent += min(used, fullTurn); s.spent < time.Duration(max(perCycle, 1))*fullTurn {
 		s.taken--
 		s.grant()
 		return
 	}
-	s.steps = 0
-	go func() {
-		s.yield()
-		s.free()
-	}()
+	s.spent = 0
+	if s.resting++; s.resting == 1 {
+		go s.rest()
+	}
 }
 
-func (s *scheduler) free() {
+// rest frees all resting turns after other work has run.
+func (s *scheduler) rest() {
+	s.yield()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.taken--
+	s.taken, s.resting = s.taken-s.resting, 0
 	s.grant()
 }
+
+// free returns a turn that was not used.
+func (s *scheduler) free() { s.release(0, 1) }
 
 // grant gives the free turns to waiters. The caller holds mu.
 func (s *scheduler) grant() {

@@ -35,6 +35,9 @@ func (l *loop) input(c *Conn) {
 			return
 		}
 	}
+	if c.tls != nil && c.state&(parked|hungUp) == parked {
+		l.checkCloseNotify(c)
+	}
 	if c.state&parked != 0 && c.state&hungUp != 0 && !c.keepHungUp() {
 		l.close(c, io.EOF)
 		return

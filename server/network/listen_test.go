@@ -177,7 +177,7 @@ func TestAHandshakeThatIsNotMadeTimesOut(t *testing.T) {
 	w.addr = w.listen(Endpoint{Bind: []string{"127.0.0.1"}, TLS: certificate(t)})[0]
 	w.dial().wantClosed()
 	w.dial().send("PING\r\n") // no TLS
-	w.eventually("both are gone", func() bool { return w.srv.Len() == 0 && w.srv.Stats().Accepted == 2 })
+	w.eventually("both are gone", func() bool { return w.srv.Stats().Accepted == 2 && w.srv.Len() == 0 && w.srv.TLSMemory() == 0 })
 	if n := w.toy.opened.Load(); n != 0 {
 		t.Errorf("the handler saw %d connections", n)
 	}

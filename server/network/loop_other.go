@@ -19,7 +19,7 @@ func (s *Server) listenLoops(*endpoint, Endpoint, address) (listener, error) {
 	return nil, errors.ErrUnsupported
 }
 
-func (s *Server) moveToLoop(*Conn, *handshake.Conn, func() bool) bool { return false }
+func (s *Server) moveToLoop(*Conn, *handshake.Conn) bool { return false }
 
 func (l *loop) do(func()) {}
 func (l *loop) sweep()    {}

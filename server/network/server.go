@@ -40,9 +40,8 @@ type Server struct {
 
 	counts  counts
 	nextID  atomic.Uint64
-	moved   atomic.Uint64 // connections that moveToLoop has distributed
-	unsent  atomic.Int64  // bytes of replies that clients have not taken
-	partial atomic.Int64  // memory of incomplete commands
+	unsent  atomic.Int64 // bytes of replies that clients have not taken
+	partial atomic.Int64 // memory of incomplete commands
 
 	largestInput, largestOutput recentPeak
 
@@ -50,6 +49,7 @@ type Server struct {
 	conns       map[uint64]*Conn
 	handshaking map[net.Conn]bool // admitted sockets that are not yet in conns
 	refusals    int               // handshakes with clients that were not admitted
+	moved       int               // connections that moveToLoop has distributed
 	endpoints   []*endpoint
 	closing     bool
 	empty       chan struct{} // closed when closing and the last of conns is gone

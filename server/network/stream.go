@@ -71,7 +71,7 @@ func peerOf(sock net.Conn) netip.AddrPort {
 
 // refuse sends a reply if it can, and closes the socket.
 func refuse(sock net.Conn, reply []byte) {
-	_ = sock.SetDeadline(time.Now().Add(refusalTimeout))
+	_ = sock.SetDeadline(time.Now().Add(time.Second))
 	_, _ = sock.Write(reply)
 	_ = sock.Close()
 }

@@ -12,17 +12,14 @@ import (
 
 // crypto/tls cannot resume a handshake, so each one runs on a goroutine. The socket becomes a Conn afterwards.
 
-const (
-	// A client above MaxClients needs a handshake to learn why it is refused. If maxRefusals of those are in progress,
-	// it is closed without a reply.
-	maxRefusals    = 64
-	refusalTimeout = time.Second
-)
+// A client above MaxClients needs a handshake to learn why it is refused. If maxRefusals of those are in progress,
+// it is closed without a reply.
+const maxRefusals = 64
 
 // acceptTLS starts the handshake of a socket, which counts towards MaxClients from now on.
 func (s *Server) acceptTLS(d *endpoint, sock net.Conn) {
 	limits := s.limits.Load()
-	h, timeout := &handshake.Conn{Conn: sock, PerCycle: limits.HandshakesPerCycle}, limits.Handshake
+	h := &handshake.Conn{Conn: sock, PerCycle: limits.HandshakesPerCycle}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	admitted := s.countArrival()
@@ -33,16 +30,15 @@ func (s *Server) acceptTLS(d *endpoint, sock net.Conn) {
 		_ = sock.Close()
 		return
 	default:
-		h.Queue, timeout = handshake.Refused, refusalTimeout
+		h.Queue = handshake.Refused
 		s.refusals++
 	}
 	s.running.Go(func() {
-		t, err := s.negotiate(d, h, timeout)
-		if err == nil && admitted {
-			s.establish(d, h, t)
+		t, err := s.negotiate(d, h, limits.Handshake)
+		if err == nil && admitted && s.establish(d, h, t) {
 			return
 		}
-		if err == nil {
+		if err == nil && !admitted {
 			refuse(t.over(h), maxClientsReply)
 		}
 		s.dropHandshake(sock, t)
@@ -70,27 +66,21 @@ func (s *Server) negotiate(d *endpoint, h *handshake.Conn, timeout time.Duration
 	return t, err
 }
 
-// establish serves a socket after negotiate, on a loop if there is one.
-func (s *Server) establish(d *endpoint, h *handshake.Conn, t *tlsSocket) {
+// establish serves a socket after negotiate, on a loop if there is one. It returns false if the server is closing.
+func (s *Server) establish(d *endpoint, h *handshake.Conn, t *tlsSocket) bool {
 	c := s.newConn(d, nil, peerOf(h), -1)
 	c.tls = t
-	register := func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if !s.closing {
-			delete(s.handshaking, h.Conn)
-			s.register(c)
-		}
-		return !s.closing
+	s.mu.Lock() // nobody may find and kill the connection before its thread has it
+	defer s.mu.Unlock()
+	if s.closing {
+		return false
 	}
-	if s.moveToLoop(c, h, register) {
-		return
+	delete(s.handshaking, h.Conn)
+	s.register(c)
+	if !s.moveToLoop(c, h) {
+		s.running.Go(s.newStream(c, t.over(h)).run)
 	}
-	if st := s.newStream(c, t.over(h)); register() {
-		st.run()
-	} else {
-		s.dropHandshake(h.Conn, t)
-	}
+	return true
 }
 
 // dropHandshake closes a socket of acceptTLS that has not become a Conn.

@@ -12,8 +12,8 @@ import (
 )
 
 // moveToLoop passes a socket from the runtime's poller to a loop. It returns false, and leaves the socket usable, if
-// there is no loop or free descriptor, or if register fails.
-func (s *Server) moveToLoop(c *Conn, h *handshake.Conn, register func() bool) bool {
+// there is no loop or free descriptor. The caller holds mu.
+func (s *Server) moveToLoop(c *Conn, h *handshake.Conn) bool {
 	if len(s.loops) == 0 {
 		return false
 	}
@@ -21,11 +21,9 @@ func (s *Server) moveToLoop(c *Conn, h *handshake.Conn, register func() bool) bo
 	if fd < 0 {
 		return false
 	}
-	l := s.loops[s.moved.Add(1)%uint64(len(s.loops))]
-	if c.thread, c.fd = l, int32(fd); !register() {
-		_ = unix.Close(fd)
-		return false
-	}
+	s.moved++
+	l := s.loops[s.moved%len(s.loops)]
+	c.thread, c.fd = l, int32(fd)
 	_ = h.Close()
 	if c.tls != nil {
 		c.tls.Conn, c.tls.pooled = nil, recordBufferOf(c.tls.session)
@@ -54,6 +52,27 @@ func (l *loop) serveEarlyInput(c *Conn, b []byte) {
 		c.setInput(b)
 	}
 	l.yield(c)
+}
+
+// checkCloseNotify reads a little ahead of a parked connection, to find out whether its client has left. A client may
+// send close_notify and keep the socket open until it gets ours, so epoll reports no hang-up.
+func (l *loop) checkCloseNotify(c *Conn) {
+	const lookahead = 1 << 10
+	if backlog, _ := c.backlogSize(); c.state&readable != 0 && backlog == 0 && len(c.in) < lookahead {
+		n, more, errno := l.readSocket(c, l.scratch[:lookahead])
+		if n > 0 {
+			l.traffic.received(n)
+			c.active.Store(l.nowMs)
+			c.in = append(c.in, l.scratch[:n]...)
+			c.publishInput()
+		}
+		if !more && (errno == syscall.EAGAIN || 0 < n && n < lookahead) {
+			c.state &^= readable
+		}
+	}
+	if c.tls.readErr != nil {
+		c.state |= hungUp
+	}
 }
 
 // readSocket reads plaintext with at most one system call. If more is true, the caller must read again without

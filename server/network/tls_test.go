@@ -126,3 +126,18 @@ func TestHandshakesCountTowardsMaxClients(t *testing.T) {
 	w.must(w.srv.Close(t.Context()))
 	silent.wantClosed()
 }
+
+func TestCloseNotifyEndsABlockedClient(t *testing.T) {
+	w := start(t, Options{})
+	w.useTLS()
+	later := w.dial()
+	later.send("WAIT\r\n")
+	w.eventually("it parks", func() bool { return w.toy.waiting() == 1 })
+	later.send("PING\r\n")
+	together, _ := w.dialHeld(&tls.Config{})
+	together.send("WAIT\r\n")
+	for _, c := range []*client{later, together} {
+		w.must(c.Conn.(*tls.Conn).CloseWrite())
+		c.wantClosed()
+	}
+}
