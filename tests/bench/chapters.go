@@ -33,6 +33,7 @@ func (c chapter) interleaved() bool { return c.baselines == allRivals || c.basel
 func chapters() []chapter {
 	return []chapter{
 		{throughputChapter, (*bench).throughput, allRivals},
+		{tlsChapter, (*bench).tlsClients, allProducts},
 		{oneAddressChapter, (*bench).oneAddress, allRivals},
 		{spreadChapter, (*bench).spread, allRivals},
 		{webTierChapter, (*bench).webTier, allProducts},

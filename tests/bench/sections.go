@@ -59,6 +59,15 @@ var sections = []section{
 			"The benchmark client can be the bottleneck, so compare the servers by CPU time per request rather than by throughput.",
 	},
 	{
+		title: "TLS",
+		method: "Clients connect to a standalone node with TLS 1.3, and each connection has one request in flight. Handshakes are not measured. " +
+			"The memory of a connection is its share of the growth in the server's RSS.",
+		excerpts: []excerpt{{chapter: tlsChapter, goals: true}},
+		notes: "The client also encrypts and can be the bottleneck, so compare the servers by CPU time per request. " +
+			"The goals for an idle connection are 10 KB, and 30 KB after a large request. RSS does not include the kernel's socket memory.",
+		optional: true,
+	},
+	{
 		title: "Web tier",
 		method: "This workload resembles application servers behind a load balancer. Requests arrive at random times at a fixed mean rate, without pipelining, " +
 			"on 60 connections that are spread over a default three-node cluster. The values have 200 bytes, and the requests that are not SETs are GETs. " +

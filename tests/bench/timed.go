@@ -19,6 +19,7 @@ type timedOptions struct {
 	webRun   time.Duration
 	warmUp   time.Duration
 	adapt    time.Duration
+	tlsConns int
 }
 
 func (o *timedOptions) registerFlags() {
@@ -30,6 +31,7 @@ func (o *timedOptions) registerFlags() {
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "webtier: `duration` of a run")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
+	flag.IntVar(&o.tlsConns, "tls-conns", 10_000, "tls: the larger `number` of connections, which also scales the runs")
 	flag.DurationVar(&o.adapt, "adapt", 15*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
 }
 
@@ -116,6 +118,9 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 func (b *bench) rounds(chapter string) int {
 	if chapter == earlierChapter {
 		return max(b.pairs, earlierRounds)
+	}
+	if chapter == tlsChapter {
+		return min(b.pairs, tlsMaxRounds)
 	}
 	return b.pairs
 }
