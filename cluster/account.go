@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 // nodeAccount is what a node says of itself when it is asked how it stands. Whoever
@@ -47,6 +48,9 @@ type nodeAccount struct {
 
 	Clock  clock.Condition       `json:"clock,omitempty"`
 	Future map[int]time.Duration `json:"future,omitempty"` // by partition, how far its time is ahead
+
+	Unanswered bool            `json:"unanswered,omitempty"` // see Node.lacksReplies
+	Overload   overload.Source `json:"overload,omitempty"`
 }
 
 // groupAccount is what a leader says of its partition.
@@ -105,6 +109,7 @@ func (n *Node) account() nodeAccount {
 	if n.Feature() >= meta.FeatureRelease8 {
 		a.Costly = n.costs.costly(time.Now())
 	}
+	a.Unanswered, a.Overload = n.lacksReplies(clockStatus), n.cpuOverload()
 	if n.metadata.leads() {
 		a.Voters, a.Learners = n.metaMembers()
 		a.Preferred = n.controller.preferredLeaders()

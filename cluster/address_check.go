@@ -108,7 +108,7 @@ func (g *statusBuilder) judgeAddresses() {
 		m := g.state.Nodes[id]
 		for _, witness := range ids {
 			if f, failed := g.accounts[witness].Misannounced[id]; failed && f.Incarnation == m.Incarnation && m.State != meta.Removed {
-				g.problem(false, "restart node "+id+" with the advertise setting set to an address at which nodes and clients can reach it",
+				g.problem(false, "restart node "+id+" with the advertise setting set to an address at which nodes and clients can reach it. "+restartCaution,
 					"node %s announces the address %s, but node %s cannot reach it there and sees it at %s. Cluster and Sentinel clients are sent to the announced host",
 					id, net.JoinHostPort(m.Host, strconv.Itoa(m.BusPort)), witness, f.Seen)
 				break
@@ -117,6 +117,6 @@ func (g *statusBuilder) judgeAddresses() {
 	}
 	// A single node has no witness, and cannot tell a wrong address from a forwarded one.
 	if ip, err := netip.ParseAddr(g.node.options.Advertise); err == nil && len(ids) == 1 && ip.IsGlobalUnicast() && !slices.Contains(machineAddresses(), ip) {
-		g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node", g.node.me.Node, ip)
+		g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node. "+restartCaution, g.node.me.Node, ip)
 	}
 }

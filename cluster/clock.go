@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 // This file exchanges clock readings with the other members. Package clock decides on the time.
@@ -37,6 +38,12 @@ type clockState struct {
 func (n *Node) clockIsOff() bool { return barsLeading(n.options.Clock.Status().Condition()) }
 
 func barsLeading(c clock.Condition) bool { return c == clock.Unchecked || c == clock.Off }
+
+// lacksReplies reports whether the clock is unchecked only because the other nodes have stopped replying.
+// Nothing then suggests that a clock is wrong.
+func (n *Node) lacksReplies(s clock.Status) bool {
+	return s.Condition() == clock.Unchecked && !n.options.Clock.Read().Time.IsZero()
+}
 
 // A request with a body asks for the wall clock and, once it is checked, the node's time.
 // Earlier releases send no body, and ignore one. They expect and return a single reading.
@@ -182,15 +189,27 @@ func (n *Node) logClock(last clock.Condition, s clock.Status) clock.Condition {
 	case now == last, now == clock.Unchecked && (time.Since(n.started) < clockGrace || !n.Meta().Born()):
 		return last
 	case now == clock.Unchecked:
-		n.log.Warn("cannot check this node's clock, because no other node replies or the clocks disagree; this node will not act as a leader until the check succeeds")
+		n.logUnchecked(s)
 	case now == clock.Off:
 		n.log.Error("clock skew is too large; this node leads only as a last resort until its clock is synchronized with the other nodes", "behind", behind)
 	case now == clock.Disputed:
 		n.log.Error("this node's clock disagrees with another node's, and no majority decides which is right; synchronize the clocks with NTP", "behind", behind)
 	case last == clock.Unchecked:
-		n.log.Info("this node's clock is checked")
+		n.log.Info("another node has replied and confirmed the time; this node can be a leader")
 	default:
 		n.log.Info("clock skew is back within the limit")
 	}
 	return now
+}
+
+// logUnchecked logs why the clock is unchecked.
+func (n *Node) logUnchecked(s clock.Status) {
+	switch {
+	case n.lacksReplies(s) && n.cpuShortage() != overload.None:
+		n.log.Warn("this node is short of CPU and has processed no reply from another node for several seconds; it will not act as a leader until it does", "source", n.cpuShortage())
+	case n.lacksReplies(s):
+		n.log.Warn("no other node has replied for several seconds; this node will not act as a leader until one does. Check that the nodes are running, and check the network and the CPU load")
+	default:
+		n.log.Warn("cannot check this node's clock, because no other node replies or the clocks disagree; this node will not act as a leader until the check succeeds")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 // This file measures a node's health and acts on it. See the Health section of DESIGN.md.
@@ -26,6 +27,7 @@ type healthState struct {
 	monitor   health.Monitor
 	exchange  healthExchange
 	diskWatch diskWatch
+	overloads peerOverloads
 }
 
 // Health returns this node's assessment of itself, or the latest one that another member has reported.
@@ -67,7 +69,13 @@ func (n *Node) healthLoop() {
 }
 
 func (n *Node) logHealth(was, is health.State) {
+	shortage, cause := n.cpuShortage(), string(is.Cause)
+	if shortage != overload.None && is.Cause != health.DiskError {
+		cause = "short of CPU (" + string(shortage) + ")"
+	}
 	switch {
+	case is.Cause == health.DiskHung && is.Cause != was.Cause && shortage != overload.None:
+		n.log.Error("this node is short of CPU and its writes are overdue; other nodes take over from this node where they can", "source", shortage, "remedy", shortage.Remedy())
 	case is.Cause.DiskFailed() && is.Cause != was.Cause:
 		n.log.Error("cannot write to disk; other nodes take over from this node where they can. Check the disk for errors and free space", "err", n.diskFault())
 	case was.Cause.DiskFailed() && !is.Cause.DiskFailed():
@@ -75,7 +83,7 @@ func (n *Node) logHealth(was, is health.State) {
 	}
 	switch {
 	case is.Demoted && !was.Demoted:
-		n.log.Warn("this node is unhealthy and is giving up its leaderships", "cause", is.Cause, "delay", is.Delay.Round(time.Millisecond), "probation", is.Probation)
+		n.log.Warn("this node is unhealthy and is giving up its leaderships", "cause", cause, "delay", is.Delay.Round(time.Millisecond), "probation", is.Probation)
 	case was.Demoted && !is.Demoted:
 		n.log.Info("this node is no longer demoted and can be a leader again")
 	}

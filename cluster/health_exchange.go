@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 // A node probes only its neighbors in ID order, so the cost per node does not grow with the cluster.
@@ -57,7 +58,7 @@ func (n *Node) exchangeHealth(changed bool) {
 	if now := n.Now(); changed || now-x.announcedAt >= announceEvery {
 		x.announcedAt = now
 		n.monitor.Retain(func(id string) bool { return s.Nodes[id] != nil })
-		if changed || !n.monitor.State().Normal() {
+		if changed || !n.monitor.State().Normal() || n.cpuOverload() != overload.None {
 			n.announceHealth(slices.DeleteFunc(ring, func(id NodeID) bool { return id == n.me.Node || slices.Contains(neighbors, id) }))
 		}
 	}
@@ -83,7 +84,7 @@ func (n *Node) probeHealth(id NodeID) {
 		}
 		now := n.Now()
 		n.monitor.Answered(now, id, m.Report, now-sent)
-		n.noteHealth(now, m)
+		n.noteHealth(now, id, m)
 	})
 }
 
@@ -109,13 +110,14 @@ func (n *Node) serveHealth(r bus.Request) {
 	}
 	now := n.Now()
 	n.monitor.Heard(now, r.From, m.Report)
-	n.noteHealth(now, m)
+	n.noteHealth(now, r.From, m)
 	if r.Respondable() {
 		r.Reply(n.healthMessageFor(r.From))
 	}
 }
 
-func (n *Node) noteHealth(now time.Duration, m healthMessage) {
+func (n *Node) noteHealth(now time.Duration, from NodeID, m healthMessage) {
+	n.overloads.note(now, from, m.Overload)
 	if m.DiskSuspect { // the cause may be shared, and the peer must know before it relies on this node
 		n.diskWatch.probeSoon()
 	}
@@ -137,6 +139,9 @@ func (n *Node) healthMessageFor(id NodeID) []byte {
 	}
 	if !m.DiskSuspect {
 		m.Meta = n.metadata.raftLeader()
+	}
+	if n.Feature() >= meta.FeatureRelease8 {
+		m.Overload = n.cpuOverload()
 	}
 	return m.encode()
 }

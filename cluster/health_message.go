@@ -5,14 +5,16 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/health"
+	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
 // healthMessage is a probe, its reply, or an announcement. It is binary, because a node handles
-// dozens per second. A later release may append fields.
+// dozens per second. A later release may append fields, and must then always encode Overload.
 type healthMessage struct {
 	health.Report
-	Meta metaHint
+	Meta     metaHint
+	Overload overload.Source // since FeatureRelease8
 }
 
 // metaHint names the leader of the metadata group. A node whose disk hangs cannot learn it from Raft.
@@ -30,6 +32,9 @@ func (m *healthMessage) encode() []byte {
 	if b = pack.AppendFlag(b, m.View != nil); m.View != nil {
 		b = binary.AppendVarint(binary.AppendVarint(b, int64(m.View.Total)), int64(m.View.Span))
 	}
+	if m.Overload != overload.None {
+		b = pack.AppendBytes(b, string(m.Overload))
+	}
 	return b
 }
 
@@ -42,5 +47,7 @@ func decodeHealthMessage(b []byte) (m healthMessage, ok bool) {
 	if d.Byte() != 0 {
 		m.View = &health.Score{Total: time.Duration(d.Varint()), Span: time.Duration(d.Varint())}
 	}
-	return m, !d.Bad
+	ok = !d.Bad
+	m.Overload = overload.Source(d.Text()) // optional
+	return m, ok
 }

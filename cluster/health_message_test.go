@@ -12,7 +12,7 @@ func TestHealthMessageRoundTrip(t *testing.T) {
 	type state health.State
 	type score health.Score
 	type report health.Report
-	full := healthMessage{health.Report(report{health.State(state{health.Stalls, 1, true, true, 2}), 3, new(health.Score(score{4, 5}))}), metaHint{"a", 6}}
+	full := healthMessage{health.Report(report{health.State(state{health.Stalls, 1, true, true, 2}), 3, new(health.Score(score{4, 5}))}), metaHint{"a", 6}, ""}
 	for _, want := range []healthMessage{{}, full} {
 		b := want.encode()
 		for _, extra := range []string{"", "a field of a later release"} {

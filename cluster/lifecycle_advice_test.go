@@ -88,8 +88,7 @@ func (w *lifecycleWorld) parseAdvice(p Problem, st *Status) (actions []func()) {
 			}
 		}
 	}
-	on(`^restart (?:it|the node\. If it stays)`, func(string) { w.start(nodesIn(p.What)[0]) })
-	on(`^restart (n\d[^;]*)`, func(list string) {
+	on(`^start (n\d[^;]*) not running`, func(list string) {
 		for _, id := range nodesIn(list) {
 			w.start(id)
 		}

@@ -79,6 +79,8 @@ type Options struct {
 	TrafficWindow time.Duration
 	// CPU returns the CPU time that the process has used, and the number of cores that it may use. It may be nil.
 	CPU func() (used time.Duration, cores float64)
+	// CPUWatcher lets Status and the log report CPU overload. It may be nil.
+	CPUWatcher CPUWatcher
 
 	// Clock is the node's time, which the node keeps in step with the cluster. The default is a new one.
 	Clock *clock.Clock

@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 // Status is how the cluster stands, for people and their tools: what one node
@@ -99,6 +100,8 @@ type NodeStatus struct {
 	Health HealthStatus `json:"health"`
 
 	Clock clock.Condition `json:"clock,omitempty"` // ok, unchecked, off or disputed
+
+	Overload overload.Source `json:"cpu_overload,omitempty"`
 }
 
 // Vitals are figures of a node that its owner knows (Options.Vitals).

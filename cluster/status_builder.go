@@ -196,11 +196,12 @@ func (g *statusBuilder) nodes() {
 			}
 			st.Answers, st.Ready, st.Why, st.Vitals, st.Uptime = true, a.Ready, a.Why, a.Vitals, a.Uptime
 			st.Clock, st.ClockOff = a.clockCondition(), time.Duration(a.ClockOff).Seconds()
-			st.DiskFault, st.Health = a.Fault, a.Health
+			st.DiskFault, st.Health, st.Overload = a.Fault, a.Health, a.Overload
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex
 		} else {
 			st.Health = healthStatus(g.node.Health(id)) // it may be too slow to answer in time
+			st.Overload = g.node.overloads.of(g.node.Now(), id)
 			if st.State == "alive" {
 				st.State = "suspected"
 			}

@@ -55,7 +55,11 @@ func (g *statusBuilder) judgeClocks() {
 		case clock.Disputed:
 			g.problem(false, clockMajorityRemedy, "the clock of node %s differs from another node by %s, and no majority decides which is right, so keys may expire early or late", id, off)
 		case clock.Unchecked:
-			if len(g.accounts) > 1 { // otherwise the unreachable nodes are the problem
+			switch {
+			case len(g.accounts) == 1: // the unreachable nodes are the problem
+			case a.Unanswered:
+				g.problem(false, g.unlessOverloaded(unansweredRemedy, id), "node %s has had no reply from another node for several seconds, so it cannot be a leader", id)
+			default:
 				g.problem(false, clockMajorityRemedy, "the clock of node %s has not been confirmed by another node, so the node cannot be a leader", id)
 			}
 		}
@@ -63,7 +67,9 @@ func (g *statusBuilder) judgeClocks() {
 	g.judgeFuture(future)
 }
 
-const clockMajorityRemedy = "synchronize the clocks of all nodes with NTP, and restart any unreachable nodes"
+const clockMajorityRemedy = "synchronize the clocks of all nodes with NTP, and start any node that is not running"
+
+const unansweredRemedy = "check the network between the nodes, and their CPU load"
 
 func (g *statusBuilder) judgeFuture(future map[int]time.Duration) {
 	if len(future) == 0 {
@@ -86,6 +92,8 @@ func (g *statusBuilder) clockRemedy() string {
 		case n.Replicas == 0:
 		case n.Clock == clock.Off:
 			return "synchronize the clock of node " + n.ID + " with NTP"
+		case g.accounts[n.ID].Unanswered:
+			return g.unlessOverloaded(unansweredRemedy, n.ID)
 		case n.Clock == clock.Unchecked && time.Duration(n.Uptime)*time.Second >= clockGrace:
 			return clockMajorityRemedy
 		}

@@ -36,7 +36,7 @@ func (g *statusBuilder) judgeHealth() {
 		case n.DiskFault != "":
 			g.judgeDisk(n)
 		case isSlow:
-			g.problem(false, slow.remedy, "node %s is slow: %s %.0f%% of the time. %s", n.ID, slow.what, 100*n.Health.DelayShare, demotionOutcome(n))
+			g.problem(false, g.unlessOverloaded(slow.remedy, n.ID), "node %s is slow: %s %.0f%% of the time. %s", n.ID, slow.what, 100*n.Health.DelayShare, demotionOutcome(n))
 		case n.Health.Demoted && n.Answers:
 			g.note("node %s has recovered, and gets its leaderships back in %s if it stays healthy", n.ID, time.Duration(n.Health.Probation+1)*time.Second)
 		}
@@ -54,9 +54,9 @@ func demotionOutcome(n NodeStatus) string {
 }
 
 func (g *statusBuilder) judgeDisk(n NodeStatus) {
-	remedy := "free up disk space on the node; restart the node if it does not resume automatically"
+	remedy := "free up disk space on the node; the node resumes automatically when it can write again"
 	if n.Health.Cause == health.DiskHung {
-		remedy = "check the node's disk or volume; the node resumes automatically when the disk responds"
+		remedy = g.unlessOverloaded("check the node's disk or volume; the node resumes automatically when the disk responds", n.ID)
 	}
 	switch {
 	case !n.Durable:

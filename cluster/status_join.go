@@ -43,17 +43,17 @@ func (g *statusBuilder) judgeHandshake(id NodeID, err error) {
 	if errors.Is(err, bus.ErrUnproven) { // its text assumes that this node is the one to correct
 		cause = "authentication failed"
 	}
-	g.problem(false, "check that all nodes have the same cluster-secret and tls-cluster settings, and restart the node that differs",
+	g.problem(false, "check that all nodes have the same cluster-secret and tls-cluster settings, and correct the node that differs. "+restartCaution,
 		"node %s is unreachable: %s", id, cause)
 }
 
-// unlessRejected returns the remedy for unreachable nodes, unless one of them is probably running.
+// unlessRunning returns the remedy for unreachable nodes, unless one of them is probably running.
 // Restarting or recovering such a node would lose data without fixing the cause.
-func (g *statusBuilder) unlessRejected(unreachable []NodeID, remedy string) string {
+func (g *statusBuilder) unlessRunning(unreachable []NodeID, remedy string) string {
 	for _, id := range unreachable {
 		if g.rejected[id] != nil {
 			return "first fix the failed handshake with " + id + ", which is probably still running. Only if it is not running, see docs/recover/quorum-loss.md"
 		}
 	}
-	return remedy
+	return g.unlessOverloaded(remedy+". "+keepRunning, append([]NodeID{g.out.Asked}, unreachable...)...)
 }

@@ -25,6 +25,7 @@ func (g *statusBuilder) judge() {
 			"this node was removed from the cluster, so its view of the cluster may be outdated")
 		return
 	}
+	g.judgeOverload()
 	g.judgeMeta()
 	g.judgeImport()
 	g.judgeAwaitedCopies()
@@ -68,14 +69,14 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.judgeJoin()
 	case m.Alive < m.Needed:
-		remedy := fmt.Sprintf("restart at least %d of these nodes: %s. As a last resort, if they are permanently lost, run cached recover --lost %s", m.Needed-m.Alive, strings.Join(missing, ", "), strings.Join(missing, ","))
-		g.problem(false, g.unlessRejected(missing, remedy),
+		remedy := fmt.Sprintf("%s; the cluster needs %d more. As a last resort, if they are permanently lost, run cached recover --lost %s", startStopped(missing...), m.Needed-m.Alive, strings.Join(missing, ","))
+		g.problem(false, g.unlessRunning(missing, remedy),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Alive-len(g.votersWithoutDisk()) < m.Needed:
 		diskless := strings.Join(g.votersWithoutDisk(), ", ")
 		remedy := "repair the disks of these nodes, or free up space on them: " + diskless
 		if len(missing) > 0 {
-			remedy += "; or restart " + strings.Join(missing, ", ")
+			remedy += "; or " + startStopped(missing...)
 		}
 		g.problem(false, remedy, "the metadata group has no majority of voters with a working disk. Changes to membership, settings and users are blocked")
 	case m.Leader == "":
@@ -125,7 +126,7 @@ func (g *statusBuilder) judgeLeaders() {
 		if m := g.out.Meta; m.Alive < m.Needed {
 			last = "cached recover"
 		}
-		remedy = g.unlessRejected(ids, "restart "+strings.Join(ids, ", ")+"; if "+subject+" permanently lost, run "+last+" (docs/recover/quorum-loss.md)")
+		remedy = g.unlessRunning(ids, startStopped(ids...)+"; if "+subject+" permanently lost, run "+last+" (docs/recover/quorum-loss.md)")
 	}
 	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys fail with CLUSTERDOWN",
 		len(leaderless), g.out.Count, ranges(leaderless))
@@ -159,16 +160,17 @@ func ranges(list []int) string {
 
 func (g *statusBuilder) judgeNodes() {
 	for _, n := range g.out.Nodes {
+		startOrRemove := g.unlessOverloaded(startStopped(n.ID)+", or run cached remove "+n.ID+" if it is permanently lost", n.ID)
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case g.rejected[n.ID] != nil:
 			g.judgeHandshake(n.ID, g.rejected[n.ID])
 		case !n.Answers && n.State == "dead":
-			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. %s", n.ID, g.rebuildOutlook(n.ID))
+			g.problem(false, startOrRemove, "node %s has been unreachable for longer than the \"dead-after\" setting allows. %s", n.ID, g.rebuildOutlook(n.ID))
 		case !n.Answers && !g.isReplaceable(n.ID):
-			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
+			g.problem(false, startOrRemove, "node %s is unreachable", n.ID)
 		case !n.Answers:
-			g.problem(false, g.replacementRemedy(n.ID), "node %s is unreachable", n.ID)
+			g.problem(false, g.unlessOverloaded(g.replacementRemedy(n.ID), n.ID), "node %s is unreachable", n.ID)
 		}
 	}
 }
@@ -287,7 +289,7 @@ func (g *statusBuilder) noteSecret() {
 		slices.Sort(groups)
 		g.note("%s: nodes were started with different cluster-secrets (%s)", open, strings.Join(groups, "; "))
 	case len(known) == 1 && len(without) > 0:
-		g.note("%s. These nodes have no cluster-secret: %s. Restart them with the same cluster-secret as the other nodes", open, strings.Join(without, ", "))
+		g.note("%s. These nodes have no cluster-secret: %s. Restart them one at a time with the same cluster-secret as the other nodes. "+restartCaution, open, strings.Join(without, ", "))
 	case len(known) == 0 && far:
 		g.note("%s: start all nodes with a password, or with the same cluster-secret (generate one with cached secret --new)", open)
 	}
@@ -308,6 +310,6 @@ func (g *statusBuilder) noteSecretChange() {
 	}
 	if changes && len(former) > 0 {
 		g.note("secret rotation is waiting for these nodes to receive the new secret: %s. "+
-			"Restart any node that is down. If a node is permanently lost, run cached remove NODE --dead", strings.Join(former, ", "))
+			"Start any node that is not running. If a node is permanently lost, run cached remove NODE --dead", strings.Join(former, ", "))
 	}
 }

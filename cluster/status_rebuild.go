@@ -37,7 +37,7 @@ func (g *statusBuilder) roomRemedy() string {
 	}
 	remedy := "raise maxmemory, delete keys, set maxmemory-policy to an allkeys policy, or add a node with cached --join HOST:BUSPORT. The rebuild resumes when there is room"
 	if down := g.silent(g.state.NodeIDs()); len(down) > 0 {
-		return "restart " + strings.Join(down, ", ") + "; otherwise " + remedy
+		return startStopped(down...) + "; otherwise " + remedy
 	}
 	return remedy
 }
@@ -62,9 +62,9 @@ func (g *statusBuilder) replacementRemedy(id NodeID) string {
 	deadAfter := g.node.options.DeadAfter
 	after := g.state.ReplaceAfter(id, deadAfter)
 	if after == deadAfter {
-		return fmt.Sprintf("restart the node. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", after)
+		return fmt.Sprintf("%s. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", startStopped(id), after)
 	}
-	return fmt.Sprintf("restart the node. If it stays unreachable for %s, the cluster rebuilds its replicas on other nodes", after)
+	return fmt.Sprintf("%s. If it stays unreachable for %s, the cluster rebuilds its replicas on other nodes", startStopped(id), after)
 }
 
 // awaitsCopy reports whether a partition has lost its majority for good, and members may have its data on disk.
@@ -110,9 +110,9 @@ func (g *statusBuilder) awaitedCopyRemedy() string {
 	case len(down) == 0:
 		return g.waitUnlessBlocked("wait for " + nameNodes(nodes) + " to rejoin the cluster")
 	case g.out.Meta.Alive < g.out.Meta.Needed:
-		return "restart " + strings.Join(down, ", ")
+		return startStopped(down...)
 	default:
-		return g.unlessRejected(down, "restart "+strings.Join(down, ", ")+"; to continue without the data of a node that is permanently lost, run cached remove NODE --dead")
+		return g.unlessRunning(down, startStopped(down...)+"; to continue without the data of a node that is permanently lost, run cached remove NODE --dead")
 	}
 }
 

@@ -10,6 +10,20 @@ import (
 
 // A remedy advises waiting only if the cluster can make progress without an operator.
 
+// No remedy advises restarting an unreachable node, because it may only be slow or cut off.
+const keepRunning = "Do not restart a running node, because its memory may hold the last copy of some keys"
+
+// restartCaution follows the advice to change a setting that needs a restart.
+const restartCaution = "Without persistence, restart a node only while other nodes have all its keys, or after cached backup"
+
+// startStopped advises starting those unreachable nodes whose process has exited.
+func startStopped(ids ...NodeID) string {
+	if len(ids) == 1 {
+		return "start " + ids[0] + " if it is not running"
+	}
+	return "start " + strings.Join(ids, ", ") + " if they are not running"
+}
+
 // activeNodes returns the members that placement may give replicas to.
 func (g *statusBuilder) activeNodes() []NodeID {
 	return slices.DeleteFunc(g.state.NodeIDs(), func(id NodeID) bool {
@@ -88,14 +102,14 @@ func (g *statusBuilder) resyncRemedy() string {
 // waitUnlessBlocked returns the advice to wait, unless a problem prevents automatic repairs.
 func (g *statusBuilder) waitUnlessBlocked(advice string) string {
 	if m := g.out.Meta; m.Alive < m.Needed {
-		return "restart " + strings.Join(g.silent(m.Voters), " or ") + "; the cluster cannot repair itself until a majority of the metadata group is running"
+		return startStopped(g.silent(m.Voters)...) + "; the cluster cannot repair itself until a majority of the metadata group is running"
 	}
 	for _, n := range g.out.Nodes {
 		if n.DiskFault != "" && n.Replicas > 0 {
 			return "repair the disk of node " + n.ID + " or free up space on it, or run cached drain " + n.ID
 		}
 		if slow, isSlow := slowness[n.Health.Cause]; isSlow && n.Replicas > 0 {
-			return "node " + n.ID + " is slow; " + slow.remedy
+			return "node " + n.ID + " is slow; " + g.unlessOverloaded(slow.remedy, n.ID)
 		}
 	}
 	return advice

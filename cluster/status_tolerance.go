@@ -76,6 +76,8 @@ func (g *statusBuilder) replicaFault(r ReplicaStatus) string {
 		return "is shutting down"
 	case a.Fault != "" && a.Durable:
 		return "cannot write its WAL"
+	case a.Unanswered:
+		return "gets no replies from the other nodes"
 	case a.Clock == clock.Unchecked:
 		return "cannot lead until its clock has been checked"
 	case r.Dead || !r.CaughtUp:

@@ -54,7 +54,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 		log.Info("resumed adding replicas after waiting for unreachable nodes")
 	default:
 		log.Warn(fmt.Sprintf("cannot finish adding %d replicas while some nodes are unreachable", copies),
-			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
+			"copies", copies, "who", text, "remedy", "start the nodes that are not running, or run cached remove NODE --dead")
 	}
 	t.text = text
 }
@@ -87,7 +87,7 @@ func (g *statusBuilder) judgeVotes() {
 	}
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
-		g.problem(false, fmt.Sprintf("restart %s; if a node is permanently lost, run cached remove NODE --dead", who),
+		g.problem(false, startStopped(sortedIDs(missing)...)+"; if a node is permanently lost, run cached remove NODE --dead",
 			"%d partitions cannot finish adding a replica while these nodes are unreachable: %s", held, who)
 	}
 }

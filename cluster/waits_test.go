@@ -79,7 +79,7 @@ func TestStatusNamesWaitingLearners(t *testing.T) {
 		{Leader: "a", Replicas: []ReplicaStatus{replica("a", meta.Voter, true), replica("b", meta.Voter, true), replica("c", meta.Voter, false), replica("d", meta.Learner, false)}},
 	}}}
 	g.judgeVotes()
-	if len(g.out.Problems) != 1 || g.out.Problems[0].What != "1 partitions cannot finish adding a replica while these nodes are unreachable: c" || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
+	if len(g.out.Problems) != 1 || g.out.Problems[0].What != "1 partitions cannot finish adding a replica while these nodes are unreachable: c" || !strings.Contains(g.out.Problems[0].Remedy, "start c if it is not running;") {
 		t.Errorf("%+v", g.out.Problems)
 	}
 }

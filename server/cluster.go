@@ -78,7 +78,7 @@ func (m *clusterMode) join() error {
 		return err
 	}
 	files := persist.FindFiles(srv.config, srv.encryption.Ring())
-	options.Traffic, options.CPU = m.shards, process.CPU
+	options.Traffic, options.CPU, options.CPUWatcher = m.shards, process.CPU, &srv.cpu
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {

@@ -60,6 +60,8 @@ func (c *cron) period() time.Duration {
 func (c *cron) run() {
 	defer close(c.done)
 	defer c.srv.heap.StopPacing()
+	c.srv.cpu.Start(c.srv.cpuWork, c.srv.logger)
+	defer c.srv.cpu.Stop()
 	wait := alarm.UntilNext(c.period())
 	for {
 		select {

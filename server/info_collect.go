@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
@@ -24,7 +25,7 @@ func (srv *Server) usage() *info.Usage {
 	u := &info.Usage{
 		Time: time.Now(), Started: srv.started,
 		Keyspace: srv.ks.Stats(), Store: srv.ks.Memory(), Network: srv.net.Stats(),
-		GoHeap: process.HeapBytes(),
+		GoHeap: process.HeapBytes(), Overload: srv.cpu.Overload(),
 	}
 	u.Store.Accounts.Attribute(reserve.Heap, srv.heapOwners())
 	u.Process = srv.samples.processUsage(u.Time)
@@ -53,6 +54,7 @@ var infoCollectors = []struct {
 	{info.SectionMemory, collectMemory},
 	{info.SectionPersistence, collectPersistence},
 	{info.SectionStats, collectStats},
+	{info.SectionCPU, collectCPU},
 	{info.SectionReplication, collectReplication},
 	{info.SectionStats | info.SectionCommandstats, func(srv *Server, s *info.Snapshot) { s.Commands = srv.stats.Commands() }},
 	{info.SectionErrorstats, func(srv *Server, s *info.Snapshot) { s.Errors = srv.stats.Errors.Counts() }},
@@ -127,6 +129,10 @@ func collectStats(srv *Server, s *info.Snapshot) {
 		Certificate: denied(acl.ByCertificate),
 		Handshakes:  int64(srv.handshakes.Total()), Addresses: int64(srv.allowed.Refused()),
 	}
+}
+
+func collectCPU(srv *Server, s *info.Snapshot) {
+	s.Handshakes, s.ScriptTime = handshake.ReadStats(), srv.scripts.RunTime()
 }
 
 func collectReplication(srv *Server, s *info.Snapshot) {

@@ -221,9 +221,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 		h.running.MarkStarted()
 		defer h.running.MarkFinished()
 	}
-	if tx.Speculative() {
-		defer func(began int64) { h.wasBrief().Store(stats.Nanotime()-began < int64(briefRun)) }(stats.Nanotime())
-	}
+	defer h.recordRun(stats.Nanotime(), tx.Speculative())
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
 		h.call.Budget.BeginTransaction(tx.Attempt())
@@ -248,6 +246,15 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	if h.run.Aborted() {
 		tx.Cut()
 		h.session.srv.mode.scriptAborted()
+	}
+}
+
+// recordRun records the duration of the run that has just ended.
+func (h *scriptHost) recordRun(began int64, speculative bool) {
+	took := stats.Nanotime() - began
+	h.session.srv.scripts.RecordRun(time.Duration(took))
+	if speculative {
+		h.wasBrief().Store(took < int64(briefRun))
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/cpuwatch"
 	"github.com/cachedserver/cached/server/internal/dataimport"
 	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/internal/goheap"
@@ -131,6 +132,7 @@ type Server struct {
 	hotKeys  *hotkeys.Tracker
 	keyStats *keystats.Reporter
 	recorder *recorder.Recorder
+	cpu      cpuwatch.Watcher
 	advisor  *advisor.Advisor
 
 	// Other servers.

@@ -12,7 +12,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} partitions have no leader according to {{ $labels.instance }}; their keys are unavailable"
-          remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
+          remedy: "Run `cached status` to find the missing nodes, and start the stopped ones with their data directories. Do not restart a running node, because its memory may hold the last copy of some keys."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
       - alert: CachedMetaWithoutLeader
@@ -22,7 +22,7 @@ groups:
           severity: critical
         annotations:
           summary: "The metadata group has no leader according to {{ $labels.instance }}; nodes cannot join or be replaced, and shared settings cannot be changed"
-          remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
+          remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and start the stopped ones with their data directories. Do not restart a running node, because its memory may hold the last copy of some keys."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
       - alert: CachedCopiesMissing
@@ -32,7 +32,7 @@ groups:
           severity: warning
         annotations:
           summary: "A partition has only {{ $value }} replicas according to {{ $labels.instance }}; fault tolerance is reduced"
-          remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
+          remedy: "Start the stopped nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
       - alert: CachedPartitionsAwaitingCopy
@@ -42,7 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} partitions are waiting for a node whose disk may hold their data, according to {{ $labels.instance }}"
-          remedy: "Run `cached status` to find the node, and restart it with its data directory."
+          remedy: "Run `cached status` to find the node. If it is not running, start it with its data directory."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-partition-waits-for-a-copy
 
       - alert: CachedReplicaDoesNotFit
@@ -52,7 +52,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} partitions cannot get a new replica for lack of memory, according to {{ $labels.instance }}; fault tolerance is reduced"
-          remedy: "Restart the failed node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
+          remedy: "Start the stopped node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-new-replica-does-not-fit
 
       - alert: CachedNodeSilent
@@ -62,7 +62,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} can reach only {{ $value }} nodes of its cluster"
-          remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
+          remedy: "Run `cached nodes` to find the unreachable nodes. Start those that are not running, or remove them with `cached remove NODE`."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
       - alert: CachedNodeNotReady
@@ -113,6 +113,16 @@ groups:
           remedy: "Run `cached status` to see the error. Free up space or repair the disk. The node resumes automatically."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
 
+      - alert: CachedCPUOverloaded
+        expr: cached_cpu_overloaded > 0
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is short of CPU, which delays its clients; the source is {{ $labels.source }}"
+          remedy: "Run `cached status` for the fix that suits the source. Do not restart the node, because that can lose keys and makes all its clients reconnect."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-node-is-overloaded
+
       - alert: CachedNodeSlow
         expr: cached_cluster_health_stalls + cached_cluster_health_disk_slow + cached_cluster_health_network + cached_cluster_health_lost_leadership > 0
         for: 1m
@@ -150,7 +160,7 @@ groups:
           severity: warning
         annotations:
           summary: "No other node has confirmed the clock of {{ $labels.instance }}, so it cannot be a leader"
-          remedy: "Check that the node can reach the other nodes, and that their clocks agree."
+          remedy: "Check that the node can reach the other nodes, that it is not short of CPU, and that the clocks agree."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       - alert: CachedPartitionTimeInFuture

@@ -20,7 +20,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "3 partitions have no leader according to bad; their keys are unavailable"
-              remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
+              remedy: "Run `cached status` to find the missing nodes, and start the stopped ones with their data directories. Do not restart a running node, because its memory may hold the last copy of some keys."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
   - interval: 10s
@@ -40,7 +40,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "The metadata group has no leader according to bad; nodes cannot join or be replaced, and shared settings cannot be changed"
-              remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
+              remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and start the stopped ones with their data directories. Do not restart a running node, because its memory may hold the last copy of some keys."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
   - interval: 10s
@@ -64,7 +64,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "A partition has only 2 replicas according to bad; fault tolerance is reduced"
-              remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
+              remedy: "Start the stopped nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
   - interval: 10s
@@ -84,7 +84,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "5 partitions are waiting for a node whose disk may hold their data, according to bad"
-              remedy: "Run `cached status` to find the node, and restart it with its data directory."
+              remedy: "Run `cached status` to find the node. If it is not running, start it with its data directory."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-partition-waits-for-a-copy
 
   - interval: 10s
@@ -104,7 +104,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "5 partitions cannot get a new replica for lack of memory, according to bad; fault tolerance is reduced"
-              remedy: "Restart the failed node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
+              remedy: "Start the stopped node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-new-replica-does-not-fit
 
   - interval: 10s
@@ -128,7 +128,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "bad can reach only 2 nodes of its cluster"
-              remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
+              remedy: "Run `cached nodes` to find the unreachable nodes. Start those that are not running, or remove them with `cached remove NODE`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
   - interval: 1m
@@ -248,7 +248,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "No other node has confirmed the clock of bad, so it cannot be a leader"
-              remedy: "Check that the node can reach the other nodes, and that their clocks agree."
+              remedy: "Check that the node can reach the other nodes, that it is not short of CPU, and that the clocks agree."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s
@@ -410,3 +410,24 @@ tests:
               summary: "bad has been demoted for a long time, so the other nodes carry its load"
               remedy: "The node is unhealthy or keeps relapsing. Its log names the cause. Repair the machine, or replace it with `cached drain`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
+  - interval: 10s
+    input_series:
+      - series: cached_cpu_overloaded{instance="bad",source="tls-handshakes"}
+        values: "1x12"
+      - series: cached_cpu_overloaded{instance="good",source="none"}
+        values: "0x12"
+    alert_rule_test:
+      - alertname: CachedCPUOverloaded
+        eval_time: 20s
+      - alertname: CachedCPUOverloaded
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+              source: tls-handshakes
+            exp_annotations:
+              summary: "bad is short of CPU, which delays its clients; the source is tls-handshakes"
+              remedy: "Run `cached status` for the fix that suits the source. Do not restart the node, because that can lose keys and makes all its clients reconnect."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-node-is-overloaded

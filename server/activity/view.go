@@ -16,6 +16,8 @@ type Now struct {
 	Figures map[string]float32 `json:"figures"` // of the last second, named as in History
 	Memory  Memory             `json:"memory"`
 
+	Problems []Problem `json:"problems"` // of this node; in a cluster, the status has them too
+
 	CommandsOver float64   `json:"commands_seconds"` // so long are the figures of Commands for
 	Commands     []Command `json:"commands"`         // called in that time; those that took the most of it first
 	Events       []Event   `json:"events"`           // newest first
@@ -27,6 +29,12 @@ type Now struct {
 	Slow     []SlowCommand `json:"slow_commands"` // SLOWLOG GET; newest first
 	Clients  []Client      `json:"clients"`       // CLIENT LIST; those that hold the most memory, first the most
 	Withheld []string      `json:"withheld"`
+}
+
+// Problem is a condition that needs an operator's attention.
+type Problem struct {
+	What   string `json:"what"`
+	Remedy string `json:"remedy"`
 }
 
 // History is what it did: the answer of NODE HISTORY and /api/v1/history.

@@ -106,6 +106,15 @@ var ownHelp = map[string]string{
 	"cached_mirror_keys_refused":         "Estimated number of keys that the mirror's target cluster has refused and that the mirror will retry.",
 	"cached_mirror_clock_off_seconds":    "Clock offset between this cluster and the mirror's target cluster. The value is positive if the target's clock is ahead.",
 
+	"cached_cpu_overloaded":                   "1 if a lack of CPU has delayed clients for several seconds. The source is tls-handshakes, commands, scripts, other-processes, cpu-quota or none.",
+	"cached_script_seconds_total":             "Time for which scripts and functions have run on this node.",
+	"cached_tls_handshakes_waiting":           "TLS handshakes that are queued for CPU time.",
+	"cached_tls_handshakes_completed_total":   "TLS handshakes that succeeded.",
+	"cached_tls_handshakes_failed_total":      "TLS handshakes that failed.",
+	"cached_tls_handshakes_abandoned_total":   "TLS handshakes that were skipped because the client had given up.",
+	"cached_tls_handshake_busy_seconds_total": "Time that TLS handshakes have spent computing.",
+	"cached_tls_handshake_wait_seconds_total": "Time that TLS handshakes have spent in the queue.",
+
 	"cached_event_loops":             "Event loops that serve clients.",
 	"cached_longest_loop_usec":       "CPU time of the longest event loop iteration since the last CONFIG RESETSTAT, in microseconds.",
 	"cached_last_load_keys_left_out": "Number of keys that were skipped when this server last loaded a data file.",

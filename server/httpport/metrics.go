@@ -115,6 +115,9 @@ func (s *scrape) plain(f stats.Field) {
 	switch f.Name {
 	case "uptime_in_seconds":
 		s.gauge("start_time_seconds", float64(time.Now().Unix())-v)
+	case "cached_cpu_overloaded": // INFO lists the source first
+		s.out <- metric(f.Name, prometheus.GaugeValue, v, []string{"source"}, s.values["cached_cpu_overload_source"])
+		return
 	case "latest_fork_usec":
 		s.gauge("latest_fork_seconds", v/1e6)
 	case "maxclients", "maxmemory":

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 )
@@ -71,6 +72,8 @@ func (t *target) handshakeAdvice(err error) string {
 		return ". Pass " + t.flagName("cert") + " and " + t.flagName("key") + " with a client certificate that is signed by the CA in the server's tls-ca-cert-file"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return ". Pass the server's CA certificate with " + t.flagName("cacert")
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return ". The server may be short of CPU; check its log. Also check that this port is its tls-port"
 	case errors.As(err, new(x509.HostnameError)):
 		return ". Connect with a host name that the certificate lists"
 	case errors.As(err, new(*tls.CertificateVerificationError)), isTLSAlert(err):

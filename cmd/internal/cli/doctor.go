@@ -116,7 +116,7 @@ func examine(t *target) *diagnosis {
 	a, err := t.dial()
 	if err != nil {
 		d.machine(nil)
-		d.problem("configuration", "start the node, or select another with --addr; to check a configuration file, run cached check-config", "%v", err)
+		d.problem("configuration", "start the node if it is not running, or select another with --addr; to check a configuration file, run cached check-config", "%v", err)
 		return d
 	}
 	defer a.close()
@@ -152,6 +152,9 @@ func examine(t *target) *diagnosis {
 
 func (d *diagnosis) standalone(info map[string]string) {
 	d.ok("cluster", "standalone node")
+	if p, overloaded := overloadProblem(info); overloaded {
+		d.warn("cluster", p.Remedy, "%s", p.What)
+	}
 	if p, down := linkProblem(info); down {
 		d.warn("cluster", p.Remedy, "%s", p.What)
 	}
@@ -247,7 +250,7 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1:
-		d.warn("cluster", "add --zone NAME to each node that has no zone, and restart it", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
+		d.warn("cluster", "add --zone NAME to each node that has no zone. Restart one node at a time, and only while cached status reports that the cluster tolerates a node failure", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
 		d.warn("cluster", "set --zone on each node, and use at least as many zones as there are replicas per partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:

@@ -119,7 +119,7 @@ func (l *losses) tell(w io.Writer) {
 			names = append(names, id)
 		}
 		slices.Sort(names)
-		fmt.Fprintf(w, "The only remaining replicas of some partitions are on %s. Restart each listed node to make these partitions available.\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "The only remaining replicas of some partitions are on %s. To make these partitions available, start each listed node that is not running.\n", strings.Join(names, ", "))
 	}
 	if len(l.Empty) > 0 {
 		fmt.Fprintf(w, "%d of %d partitions have no surviving replica and will restart EMPTY: all their keys will be lost.\n", len(l.Empty), l.Count)

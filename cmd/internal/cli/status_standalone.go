@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 const modeStandalone = "standalone"
@@ -76,10 +77,19 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 	if info["rdb_last_bgsave_status"] == "err" {
 		s.add(cluster.Problem{What: "the last snapshot failed, so the node may refuse writes (see stop-writes-on-bgsave-error)", Remedy: checkDisk})
 	}
+	if p, overloaded := overloadProblem(info); overloaded {
+		s.add(p)
+	}
 	if p, down := linkProblem(info); down {
 		s.add(p)
 	}
 	return s
+}
+
+// overloadProblem reports whether the node is short of CPU.
+func overloadProblem(info map[string]string) (p cluster.Problem, overloaded bool) {
+	source := overload.Source(info["cached_cpu_overload_source"])
+	return cluster.Problem{What: source.Describe("the node"), Remedy: source.Remedy()}, info["cached_cpu_overloaded"] == "1"
 }
 
 // linkProblem reports whether the node is a replica that is disconnected from its master.

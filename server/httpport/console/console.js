@@ -85,7 +85,7 @@ function unservedOf(now, s, notReady) {
 }
 
 function drawProblems(now, s, notReady) {
-  const all = (s?.problems ?? []).filter((p) => !p.down || unservedOf(now, s, notReady) > 0);
+  const all = (s?.problems ?? now.problems).filter((p) => !p.down || unservedOf(now, s, notReady) > 0);
   if (notReady) all.unshift({ what: `this node is ${notReady}`, remedy: '' });
   $('problems').hidden = all.length === 0;
   $('problems').lastElementChild.replaceChildren(...all.map((p) => make('li', {}, make('b', { textContent: p.what }), make('span', { textContent: p.remedy }))));
@@ -98,7 +98,7 @@ function drawHead(now, s, notReady) {
   document.title = `${now.node || `port ${now.port}`}: cached`;
   const unserved = unservedOf(now, s, notReady);
   const [text, grade] = unserved > 0 ? [`${unserved} of ${s.partitions} partitions unavailable`, 'bad']
-    : notReady ? ['not ready', 'warn'] : s && s.state !== 'ok' ? ['degraded', 'warn'] : ['ok', 'good'];
+    : notReady ? ['not ready', 'warn'] : (s && s.state !== 'ok') || now.problems.length > 0 ? ['degraded', 'warn'] : ['ok', 'good'];
   $('state').textContent = text;
   $('state').className = `state ${grade}`;
 }

@@ -43,7 +43,7 @@ func ErrCluster(err error) error {
 		return protocol.Errorf("ERR %s. List the nodes with NODE LIST or `cached nodes`", err)
 	case errors.Is(err, cluster.ErrNotLeader):
 		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
-			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
+			"Run `cached status` to list the voting nodes, and start any that are not running. If those nodes are permanently lost, run `cached recover`")
 	case errors.Is(err, cluster.ErrUnknown):
 		return protocol.Errorf("UNKNOWNOUTCOME %s. Check `cached status` before you retry", err)
 	case errors.Is(err, cluster.ErrUnsent):

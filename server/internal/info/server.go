@@ -1,6 +1,7 @@
 package info
 
 import (
+	"cmp"
 	"os"
 	"runtime"
 	"strconv"
@@ -66,4 +67,12 @@ func (s *Snapshot) writeCPU(f *fields) {
 	f.float("used_cpu_user", 6, s.Process.User.Seconds())
 	f.text("used_cpu_sys_children", "0.000000")
 	f.text("used_cpu_user_children", "0.000000")
+	f.text("cached_cpu_overload_source", cmp.Or(string(s.Overload), "none"))
+	f.ints("cached_cpu_overloaded", flag(s.Overload != ""))
+	f.float("cached_script_seconds_total", 6, s.ScriptTime.Seconds())
+	h := &s.Handshakes
+	f.ints("cached_tls_handshakes_waiting", h.Waiting, "cached_tls_handshakes_completed_total", h.Completed,
+		"cached_tls_handshakes_failed_total", h.Failed, "cached_tls_handshakes_abandoned_total", h.Abandoned)
+	f.float("cached_tls_handshake_busy_seconds_total", 6, h.Busy.Seconds())
+	f.float("cached_tls_handshake_wait_seconds_total", 6, h.Waited.Seconds())
 }

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/network"
@@ -33,6 +35,9 @@ type Snapshot struct {
 	Replication Replication
 	Cluster     Cluster
 
+	Handshakes handshake.Stats // for the CPU section, like ScriptTime
+	ScriptTime time.Duration
+
 	Commands    []stats.Command // for the Stats and Commandstats sections
 	Errors      []stats.ErrorCount
 	Percentiles []string // latency-tracking-info-percentiles
@@ -49,6 +54,7 @@ type Usage struct {
 	Store         store.Memory
 	Network       network.Stats
 	Process       process.Usage
+	Overload      overload.Source
 
 	GoHeap        int64 // bytes of Go objects that are live or not yet swept
 	PeakMemory    int64 // highest Store.Used so far

@@ -21,6 +21,15 @@ func CPU() (used time.Duration, cores float64) {
 	return u.User + u.System, min(cpuQuota(), float64(runtime.GOMAXPROCS(0)))
 }
 
+// Quota reads the current CPU quota in cores. It returns 0 if the process may use all of its CPUs.
+func Quota() float64 {
+	all := float64(runtime.NumCPU())
+	if quota := limitCores(os.DirFS("/"), all); quota < all {
+		return quota
+	}
+	return 0
+}
+
 // limitCores lowers cores to the CPU quotas of the process's cgroup and its ancestors.
 func limitCores(root fs.FS, cores float64) float64 {
 	read := func(name ...string) string {

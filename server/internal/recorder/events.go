@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -55,6 +56,7 @@ func (r *Recorder) noteEvents(now *counters) {
 	} else if ended {
 		r.events.Add(now.at, "accepting connections again; %d connections were rejected", n)
 	}
+	r.noteOverload(now.at, now.usage.Overload)
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
 		noteTopology(&r.events, now.at, r.topology, topology)
@@ -64,6 +66,18 @@ func (r *Recorder) noteEvents(now *counters) {
 	if r.o.Shards == nil || r.topology != nil && len(r.topology.Partitions) > 0 { // otherwise the node is still joining
 		r.noteReadiness(now.at, r.o.Node.TakesClients())
 	}
+}
+
+// noteOverload records when a CPU overload begins, changes its source or ends.
+func (r *Recorder) noteOverload(at time.Time, source overload.Source) {
+	switch source {
+	case r.overload:
+	case overload.None:
+		r.events.Add(at, "this node is no longer overloaded")
+	default:
+		r.events.AddProblem(at, "%s", source.Describe("this node"))
+	}
+	r.overload = source
 }
 
 // noteReadiness records when the node stops or starts being ready for clients.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -66,6 +67,7 @@ type Recorder struct {
 	topology    *cluster.Topology         // at the last call
 	partitions  []store.PartitionCounters // at the last call that found new removals
 	ready       bool
+	overload    overload.Source
 	unserved    int // partitions without a leader at the last call
 	evicting    episode
 	full        episode // of writes refused for lack of memory

@@ -3,6 +3,7 @@ package recorder
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/reserve"
@@ -19,7 +20,10 @@ func (r *Recorder) Activity(port int, may func(command string) bool) *activity.N
 		Port: port, Version: r.o.Version, Uptime: v.Uptime(), Time: v.Time.UnixMilli(),
 		Figures: last.Named(), Memory: r.memoryParts(v), Events: r.events.List(),
 		HotKeys: []activity.HotKey{}, Prefixes: []activity.Prefix{}, Slow: []activity.SlowCommand{}, Clients: []activity.Client{},
-		Withheld: []string{},
+		Withheld: []string{}, Problems: []activity.Problem{},
+	}
+	if v.Overload != overload.None {
+		now.Problems = append(now.Problems, activity.Problem{What: v.Overload.Describe("this node"), Remedy: v.Overload.Remedy()})
 	}
 	if r.o.Member.Node() != nil {
 		now.Node = string(r.o.Member.Node().ID())

@@ -80,6 +80,7 @@ func (s *Scheduler) wakeLocked() {
 	for c := range s.suspended {
 		c.Wake()
 	}
+	s.mostWoken = max(s.mostWoken, len(s.suspended))
 	s.suspended = nil
 	s.queued.Store(0)
 }

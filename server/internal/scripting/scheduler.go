@@ -65,8 +65,11 @@ type Scheduler struct {
 	mu           sync.Mutex // guards the fields below
 	running      map[*Execution]struct{}
 	suspended    map[Client]bool // true if the client is counted in queued
+	mostWoken    int             // the peak size of suspended since the last SampleLoad
 	closed       bool            // scripts that still begin, for other nodes, are stopped immediately
 	spareWriters bool            // after Close, scripts that may have written continue
+
+	totals runTotals
 }
 
 // Execution is one run of a script on a worker.

@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/health"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
+)
+
+func TestUnreachableNodesAreNotAdvisedToRestart(t *testing.T) {
+	for source, want := range map[overload.Source]string{overload.None: "start b if it is not running", overload.Handshakes: "relieve the CPU overload of node b"} {
+		g := &statusBuilder{state: &meta.State{}, out: &Status{
+			Nodes:      []NodeStatus{{ID: "b", Overload: source}},
+			Partitions: []PartitionStatus{{Epoch: 1, Replicas: []ReplicaStatus{{Node: "b"}}}},
+		}}
+		g.judgeLeaders()
+		g.judgeNodes()
+		if p := g.out.Problems; len(p) != 2 || !strings.Contains(p[0].Remedy, keepRunning) || !strings.Contains(p[0].Remedy, want) || !strings.Contains(p[1].Remedy, want) {
+			t.Errorf("overload %q: got %+v, want the advice %q", source, p, want)
+		}
+	}
+}
+
+func TestPeerOverloadIsRememberedForAWindow(t *testing.T) {
+	m, _ := decodeHealthMessage((&healthMessage{Overload: overload.Scripts}).encode())
+	var n Node
+	n.noteHealth(0, "b", m)
+	if fresh, old := n.overloads.of(health.Window, "b"), n.overloads.of(health.Window+1, "b"); fresh != overload.Scripts || old != overload.None {
+		t.Errorf("got %q and then %q", fresh, old)
+	}
+}
+
+type fixedOverload overload.Source
+
+func (f fixedOverload) Overload() overload.Source { return overload.Source(f) }
+func (f fixedOverload) Shortage() overload.Source { return overload.Source(f) }
+
+func TestLogDoesNotBlameDiskOrClockForCPUShortage(t *testing.T) {
+	var log bytes.Buffer
+	var n Node
+	n.log = slog.New(slog.NewTextHandler(&log, nil))
+	n.options.CPUWatcher, n.options.Clock = fixedOverload(overload.Handshakes), clock.New(nil)
+	n.options.Clock.Update(clock.Alone)
+	n.logHealth(health.State{}, health.State{Cause: health.DiskHung, Demoted: true})
+	n.logUnchecked(clock.Status{})
+	if text := log.String(); strings.Count(text, "tls-handshakes") != 3 || strings.Contains(text, "disk") || strings.Contains(text, "clock") {
+		t.Errorf("the log is:\n%s", text)
+	}
+}
