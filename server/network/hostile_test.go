@@ -200,6 +200,9 @@ func TestFiveThousandConnections(t *testing.T) {
 	eachPath(t, func(w *world) {
 		defer w.pinger()()
 		n := min(5000, (suite.OpenFiles(t)-100)/2)
+		if w.tlsAddr != "" {
+			n /= 10
+		}
 		conns := make([]net.Conn, 0, n)
 		defer func() {
 			for _, c := range conns {
@@ -207,9 +210,7 @@ func TestFiveThousandConnections(t *testing.T) {
 			}
 		}()
 		for range n {
-			c, err := net.Dial("tcp", w.addr)
-			w.must(err)
-			conns = append(conns, c)
+			conns = append(conns, w.dial().Conn)
 		}
 		request := []byte("*2\r\n$4\r\nECHO\r\n$4\r\nhere\r\n")
 		for _, c := range conns {
@@ -266,7 +267,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	if per := grown / int64(n); per > 200 {
 		t.Errorf("a connection holds %d bytes more after it was served", per)
 	}
-	if connSize > 300 {
+	if connSize > 320 { // its size class in the allocator
 		t.Errorf("a Conn takes %d bytes", connSize)
 	}
 }

@@ -210,6 +210,9 @@ func eachPath(t *testing.T, test func(w *world)) { eachPathWith(t, DefaultLimits
 func eachPathWith(t *testing.T, l Limits, test func(w *world)) {
 	for _, path := range []string{"loops", "tls", "goroutines"} {
 		t.Run(path, func(t *testing.T) {
+			if path == "tls" && testing.Short() {
+				t.Skip("bulk encryption is slow under the race detector; tls_test.go covers the hand-over to a loop")
+			}
 			w := start(t, Options{Goroutines: path == "goroutines", Loops: 2, Limits: l})
 			if path == "tls" {
 				w.useTLS()
