@@ -38,6 +38,9 @@ func (n *Node) Health(id NodeID) health.State {
 	return n.monitor.Peer(id)
 }
 
+// NoteOverload records that clients send more work than this node has CPU time for. The resulting delays do not demote it.
+func (n *Node) NoteOverload() { n.monitor.Overloaded(n.Now()) }
+
 func (n *Node) noteDeposed() { n.monitor.Deposed(n.Now()) }
 
 // healthLoop never waits for a disk or for a peer.

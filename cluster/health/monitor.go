@@ -15,9 +15,10 @@ type Monitor struct {
 	state                 State
 	assessedAt            time.Duration
 
-	busyUntil    time.Duration // see Busy
-	probation    time.Duration // of the latest demotion; 0 before the first
-	demotedUntil time.Duration
+	busyUntil       time.Duration // see Busy
+	overloadedUntil time.Duration // see Overloaded
+	probation       time.Duration // of the latest demotion; 0 before the first
+	demotedUntil    time.Duration
 }
 
 // peer is what this node knows of one incarnation of another node.
@@ -77,6 +78,18 @@ func (m *Monitor) Busy(now time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.busyUntil = now + Window
+}
+
+// Overloaded records that the node's own clients cause its delays. A demotion would only pass their load on.
+func (m *Monitor) Overloaded(now time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.overloadedUntil = now + Window + freshFor // the peers' views arrive later
+}
+
+// loadExplains reports whether overload accounts for a symptom. Overload costs no leaderships.
+func (m *Monitor) loadExplains(now time.Duration, cause Cause) bool {
+	return now < m.overloadedUntil && (cause == Stalls || cause == Network) && m.deposed.score(now).Total <= lostLeadershipDelay
 }
 
 // Heard records a report that a peer has sent by itself.
@@ -182,7 +195,8 @@ func (m *Monitor) Assess(now time.Duration, disk Disk) State {
 	peers := m.comparablePeers(now)
 	next := State{DiskSuspect: disk.Suspect}
 	next.Cause, next.Delay = m.delay(now, peers)
-	outlier := next.Cause != None && next.Delay >= m.demotionLimit(now) && most(peers, func(r Report) bool { return outlierRatio*r.Delay < next.Delay })
+	outlier := next.Cause != None && next.Delay >= m.demotionLimit(now) && !m.loadExplains(now, next.Cause) &&
+		most(peers, func(r Report) bool { return outlierRatio*r.Delay < next.Delay })
 	if disk.Fault != None {
 		next.Cause = disk.Fault
 		outlier = outlier || disk.HoldsData && most(peers, func(r Report) bool { return !r.DiskSuspect })

@@ -108,6 +108,17 @@ func TestOnlyAnOutlierIsDemoted(t *testing.T) {
 			return c.stall(0)
 		}, [3]Cause{Stalls}, true},
 		{"one node has a bad network", func(c *model) func() { c.slowLinks(touches0); return nil }, [3]Cause{Network}, true},
+		{"an overloaded node replies late", func(c *model) func() {
+			c.slowLinks(touches0)
+			return func() { c.nodes[0].Overloaded(c.now) }
+		}, [3]Cause{Network}, false},
+		{"an overloaded node keeps freezing", func(c *model) func() {
+			return func() {
+				c.stall(0)()
+				c.nodes[0].Overloaded(c.now)
+				c.nodes[0].Deposed(c.now)
+			}
+		}, [3]Cause{Stalls}, true},
 		{"one link is bad", func(c *model) func() {
 			c.slowLinks(func(from, to int) bool { return from+to == 1 })
 			return nil
