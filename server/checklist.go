@@ -70,6 +70,7 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	case scripted && stops(&err, s.forbidScript(h.call, cmd, args)):
 
 	// The cluster.
+	case client && srv.throttle.Full() && stops(&err, s.checkTurn(l, cmd)):
 	case start && h.flags&script.NoCluster != 0 && srv.mode.sharded(s):
 		return errScriptNoCluster
 	case (exec || scripted) && stops(&err, s.checkOneSlot(cmd, args)):

@@ -242,6 +242,7 @@ func (p *pipeline) submit(l *execContext) {
 	s.holdPushes(true)
 	s.conn.Park()
 	w.start(s.srv.scripts.OrderedWorkers())
+	w.cost += len(p.steps) * workerCost / 4 // the steps share a goroutine and a commit
 }
 
 // reply writes all replies in order, and counts the steps, which took ns together.

@@ -168,7 +168,7 @@ func (s *session) submit(l *execContext) {
 	f, calls := l.begun, l.collects
 	f.answers = calls
 	l.begun, l.collects, l.call.Inflight = nil, nil, nil
-	f.began = stats.Nanotime()
+	f.began, f.cost = stats.Nanotime(), len(f.calls)*commandCost+f.reads*int(min(s.window.meanReply, maxTurnCost))
 	s.suspend(&f.pending)
 	calls.Submit(f.completed)
 }

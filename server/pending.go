@@ -17,6 +17,7 @@ type pending struct {
 	session *session
 	work    pendingWork
 	wait    *wait // of a blocking command; nil: nobody ends it early
+	cost    int   // in the throttle; 0 if the call only waits
 }
 
 // pendingWork is where the call runs.
@@ -47,6 +48,9 @@ func (p *pending) finish(c *network.Conn) {
 	p.work.reply(c)
 	if s.srv.sentinel.Enabled() {
 		s.closeIfIsolated(mark)
+	}
+	if !s.turn.active || s.pending.Load() != nil { // otherwise Serve continues the turn
+		s.releaseTurn()
 	}
 	if s.pending.Load() == nil {
 		c.Unpark()

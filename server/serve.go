@@ -17,7 +17,7 @@ func (d connHandler) Opened(c *network.Conn) (any, []byte) {
 // Serve runs the commands that arrived.
 func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
-	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() {
+	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() || s.turn.queuedAt != 0 && !s.beginTurn() {
 		c.Park() // woken for something else: its call is not over
 		return 0
 	}
@@ -30,6 +30,9 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	l.openInflight(d.srv.log)
 	used = s.serve(l, in)
 	s.submit(l)
+	if !d.srv.runsInline {
+		s.chargeTurn(used, len(in))
+	}
 	if c.Loop() >= len(d.srv.loops) {
 		d.srv.mode.flush() // a thread of its own has no iterations
 	}
@@ -43,6 +46,9 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 // something for nobody.
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
+	if s.turn.hungUp = true; s.turn.queuedAt != 0 {
+		return !s.abandonedTurn()
+	}
 	p := s.pending.Load()
 	return p != nil && !p.blocks() || p == nil && s.reservation.Held() || s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }
@@ -83,7 +89,7 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
-		if c.size == 0 && !s.mayReceive(l, in[used:]) {
+		if c.size == 0 && (s.awaitsTurnToRead(l, used) || !s.mayReceive(l, in[used:])) {
 			break
 		}
 		if c.size == 0 && s.awaitsLong(in[used:]) {
@@ -155,6 +161,7 @@ func (s *session) close(error) {
 	}
 	s.srv.pauses.Remove(pausedSession{s})
 	s.srv.admission.remove(s)
+	s.releaseTurn()
 	s.srv.scripts.Forget(scriptClient{s})
 	s.detach()
 	if !s.onWorker() { // otherwise the worker still uses the memory

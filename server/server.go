@@ -44,6 +44,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
+	"github.com/cachedserver/cached/server/internal/throttle"
 	"github.com/cachedserver/cached/server/internal/tracing"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
@@ -113,10 +114,11 @@ type Server struct {
 	workers     *engine.Workers // run slow commands
 	readers     *engine.Workers // run commands that mostly wait
 	scripts     *scripting.Scheduler
-	scriptHosts sync.Pool    // of *scriptHost
-	blocked     blockedCount // sessions in blocking commands
-	pauses      pause.Gate   // sessions suspended by CLIENT PAUSE
-	admission   admission    // sessions that wait until the node has joined its cluster
+	scriptHosts sync.Pool     // of *scriptHost
+	blocked     blockedCount  // sessions in blocking commands
+	pauses      pause.Gate    // sessions suspended by CLIENT PAUSE
+	admission   admission     // sessions that wait until the node has joined its cluster
+	throttle    throttle.Gate // sessions that wait because too much work is in flight
 
 	// Messages to clients.
 	pubsub   *pubsub.Hub
@@ -195,6 +197,7 @@ func (srv *Server) build() (err error) {
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()
 	srv.heap = srv.mode.newHeapAccount()
+	srv.openThrottle()
 	srv.openScripting()
 	srv.openDisk()
 	srv.mode.openSharedConfig()
@@ -247,13 +250,14 @@ func (srv *Server) hubOptions() pubsub.Options {
 
 func (srv *Server) networkOptions() network.Options {
 	o := network.Options{
-		Limits:   srv.networkLimits(),
-		Prefetch: srv.prefetch,
-		Charge:   srv.charge,
-		Commit:   srv.disk.Commit,
-		Log:      srv.logger,
-		Millis:   srv.clock.MillisAt,
-		Listen:   srv.o.listen,
+		Limits:    srv.networkLimits(),
+		Prefetch:  srv.prefetch,
+		Throttled: srv.throttle.Full,
+		Charge:    srv.charge,
+		Commit:    srv.disk.Commit,
+		Log:       srv.logger,
+		Millis:    srv.clock.MillisAt,
+		Listen:    srv.o.listen,
 	}
 	srv.guardHandshakes(&o)
 	srv.mode.configure(&o)

@@ -37,6 +37,7 @@ type session struct {
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
 	reservation reserve.Reservation               // the temporary memory of its current request
+	turn        turn
 
 	identity atomic.Pointer[identity]        // never nil
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration

@@ -78,6 +78,9 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 // start queues the call for one of the workers.
 func (w *workerCall) start(workers *engine.Workers) {
 	w.exec.call.Budget.Own.Scheduler = workers
+	if workers != w.session.srv.readers {
+		w.cost = workerCost
+	}
 	workers.Go(w.run)
 }
 

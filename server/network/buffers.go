@@ -22,6 +22,11 @@ const (
 	connSize = int64(unsafe.Sizeof(Conn{}))
 )
 
+// ThrottledRead is the size of the first read of a request while Options.Throttled is true.
+const ThrottledRead = 512
+
+func (s *Server) isThrottled() bool { return s.throttled != nil && s.throttled() }
+
 // setInput makes rest, which does not lie in c.in, the input that waits.
 func (c *Conn) setInput(rest []byte) {
 	if len(rest) == 0 {

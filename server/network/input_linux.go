@@ -2,6 +2,7 @@ package network
 
 import (
 	"io"
+	"slices"
 	"syscall"
 )
 
@@ -62,6 +63,8 @@ func (l *loop) read(c *Conn) bool {
 		in = c.in[:cap(c.in)]
 	case have == 0 && len(c.into) > 0:
 		in = c.into
+	case have == 0 && c.held == 0 && l.srv.isThrottled() && !slices.Contains(l.ahead.conns, c):
+		in = in[:ThrottledRead]
 	}
 	buf := in[have:]
 	n, more, errno := l.receive(c, buf)

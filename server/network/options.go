@@ -26,6 +26,9 @@ type Options struct {
 	// Prefetch is called by a loop with the bytes that several of its connections have sent, right before they
 	// are served. It must not change them, or wait. nil: connections are read one by one.
 	Prefetch func(loop int, inputs [][]byte)
+	// Throttled reports whether the handler is likely to park a connection instead of serving it. Loops then read
+	// only ThrottledRead bytes of a new request at first, so that the rest stays in the socket. It may be nil.
+	Throttled func() bool
 	// Limits are those at the start; [Server.SetLimits] changes them.
 	Limits Limits
 	// Charge is told of every change in bytes of buffers that connections

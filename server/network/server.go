@@ -25,6 +25,7 @@ type Server struct {
 	commit     func()                          // before replies are sent
 	handedOver func() uint64                   // nil: nobody is told
 	prefetch   func(loop int, inputs [][]byte) // nil: nobody is
+	throttled  func() bool
 	clock      func() time.Time
 	millis     func(time.Time) int64
 	listen     func() net.Listener // nil: addresses are bound
@@ -113,7 +114,7 @@ func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
 		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
-		handshakeFailed: o.HandshakeFailed, listen: o.Listen,
+		handshakeFailed: o.HandshakeFailed, listen: o.Listen, throttled: o.Throttled,
 		conns:       make(map[uint64]*Conn),
 		handshaking: make(map[net.Conn]bool),
 		empty:       make(chan struct{}),

@@ -47,6 +47,8 @@ var (
 	PartialRequests = Share{divisor: 2, min: 8 * mib}
 	// PipelineReplies limits the replies to the reads of one pipeline in a cluster.
 	PipelineReplies = Share{divisor: 3}
+	// InFlight limits the requests that a cluster node has started and not yet answered.
+	InFlight = Share{divisor: 128, min: mib}
 	// ReadBatch is the target size of the replies to one batch of forwarded reads.
 	ReadBatch = Share{divisor: 1024, min: 128 * kib}
 )

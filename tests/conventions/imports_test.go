@@ -94,6 +94,7 @@ server/internal/keystats: server/internal/membership cluster server/activity ser
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol
+server/internal/throttle:
 server/internal/pause: cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/tracing: server/internal/admin server/internal/argv server/command server/engine server/reserve server/store protocol

@@ -1,0 +1,137 @@
+// Package throttle limits the client work that a cluster node has in flight.
+//
+// Go's scheduler has no priorities. Heartbeats and replication stay timely only if the work that competes
+// with them is limited, so the excess has to wait in the clients' sockets.
+package throttle
+
+import (
+	"container/list"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// checkEvery is how often a full gate looks for work that is stuck.
+	checkEvery = 50 * time.Millisecond
+	// generationSpan is the length of a generation. Work stops counting after two of them, because it then
+	// waits for something other than CPU time, such as a lock.
+	generationSpan = 500 * time.Millisecond
+	// standingAfter is the wait from which every second turn goes to the newest client. In arrival order,
+	// every client would be served just before its timeout, and the retries would sustain the overload.
+	standingAfter = 250 * time.Millisecond
+	// longRunQueue is the wait for a processor which shows that the work in flight is computing.
+	longRunQueue = 10 * time.Millisecond
+)
+
+// Gate counts the cost of the work in flight, and queues clients while it exceeds a limit.
+// Its methods may be called concurrently.
+type Gate struct {
+	// Limit returns the cost at which the gate is full.
+	Limit func() int
+	// Outage reports whether work may be waiting for a failover. Such work must not delay other clients.
+	Outage func() bool
+	// Overloaded is called repeatedly while the gate is full for lack of CPU time.
+	Overloaded func()
+
+	full atomic.Bool
+
+	mu         sync.Mutex // guards the fields below, and all Turns
+	cost       [2]int     // of the current and the previous generation
+	generation uint32
+	checks     int
+	checking   bool
+	queue      list.List // of *waiter, oldest first
+	tookNewest bool
+}
+
+// Turn is one client's share of a Gate. The zero value holds nothing.
+type Turn struct {
+	queued     *list.Element
+	cost       int32
+	generation uint32
+}
+
+type waiter struct {
+	turn  *Turn
+	cost  int
+	since time.Time
+	wake  func()
+}
+
+// Full reports whether new work has to wait.
+func (g *Gate) Full() bool { return g.full.Load() }
+
+// Wait queues a client. When its turn comes, t holds cost and wake is called, which must not block.
+func (g *Gate) Wait(t *Turn, cost int, wake func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.set(t, 0)
+	t.queued = g.queue.PushBack(&waiter{t, cost, time.Now(), wake})
+	g.admit()
+}
+
+// Waiting reports whether t is queued.
+func (g *Gate) Waiting(t *Turn) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return t.queued != nil
+}
+
+// Hold replaces the cost of t without waiting, and removes t from the queue. A cost of 0 ends the turn.
+func (g *Gate) Hold(t *Turn, cost int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.set(t, cost)
+	g.admit()
+}
+
+func (g *Gate) set(t *Turn, cost int) {
+	if t.queued != nil {
+		g.queue.Remove(t.queued)
+	}
+	if age := g.generation - t.generation; age < uint32(len(g.cost)) {
+		g.cost[age] -= int(t.cost)
+	}
+	*t = Turn{cost: int32(cost), generation: g.generation}
+	g.cost[0] += cost
+}
+
+// admit wakes clients until the gate is full.
+func (g *Gate) admit() {
+	limit := g.Limit()
+	for g.queue.Len() > 0 && g.cost[0]+g.cost[1] < limit {
+		w := g.queue.Front().Value.(*waiter)
+		if g.tookNewest = !g.tookNewest && time.Since(w.since) >= standingAfter; g.tookNewest {
+			w = g.queue.Back().Value.(*waiter)
+		}
+		g.set(w.turn, w.cost)
+		w.wake()
+	}
+	full := g.cost[0]+g.cost[1] >= limit
+	if full != g.full.Load() {
+		g.full.Store(full)
+	}
+	if full && !g.checking {
+		g.checking = true
+		time.AfterFunc(checkEvery, g.check)
+	}
+}
+
+// check reports overload, and stops counting work that is stuck.
+func (g *Gate) check() {
+	began := time.Now()
+	if runtime.Gosched(); time.Since(began) >= longRunQueue {
+		g.Overloaded()
+	}
+	outage := g.Outage()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.checks++; outage || g.checks >= int(generationSpan/checkEvery) {
+		g.generation++
+		g.checks, g.cost = 0, [2]int{0, g.cost[0]}
+	}
+	g.checking = false
+	g.admit()
+}

@@ -1,0 +1,59 @@
+package throttle
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fullGate returns a gate that the returned turn fills.
+func fullGate(outage bool) (*Gate, *Turn) {
+	g, t := &Gate{Limit: func() int { return 10 }, Outage: func() bool { return outage }, Overloaded: func() {}}, new(Turn)
+	g.Hold(t, 10)
+	return g, t
+}
+
+func TestOrderOfTurns(t *testing.T) {
+	for wait, want := range map[time.Duration][]int{0: {0, 1, 3, 4}, standingAfter: {4, 0, 3, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			g, holder := fullGate(false)
+			var turns [5]Turn
+			var got []int
+			for i := range turns {
+				g.Wait(&turns[i], 10, func() { got = append(got, i) })
+			}
+			g.Hold(&turns[2], 0) // it disconnects
+			time.Sleep(wait)
+			for i := range want {
+				if g.Hold(holder, 0); !slices.Equal(got, want[:i+1]) {
+					t.Fatalf("after %s, the turns went to %v, want %v", wait, got, want[:i+1])
+				}
+				holder = &turns[got[i]]
+			}
+			if g.Hold(holder, 0); g.Full() {
+				t.Error("the gate is full without any work")
+			}
+		})
+	}
+}
+
+func TestStuckWorkStopsCounting(t *testing.T) {
+	for outage, limit := range map[bool]time.Duration{false: 2 * generationSpan, true: 2 * checkEvery} {
+		synctest.Test(t, func(t *testing.T) {
+			g, stuck := fullGate(outage)
+			var woken atomic.Bool
+			g.Wait(new(Turn), 10, func() { woken.Store(true) })
+			if time.Sleep(limit - 1); woken.Load() {
+				t.Errorf("a client was admitted before %s", limit)
+			}
+			if time.Sleep(2); !woken.Load() {
+				t.Errorf("a client still waits after %s", limit)
+			}
+			if g.Hold(stuck, 0); !g.Full() {
+				t.Error("the stuck work was deducted twice")
+			}
+		})
+	}
+}

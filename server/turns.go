@@ -1,0 +1,158 @@
+package server
+
+import (
+	"io"
+	"runtime"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/throttle"
+	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// A cluster session needs a turn to start work while the node's throttle is full. A turn covers one read from
+// the socket, and lasts until those commands are answered. See the Overload section of DESIGN.md.
+
+// Costs are in bytes of input.
+const (
+	commandCost = 256     // a command in the log or at another node
+	workerCost  = 4 << 10 // a call that occupies a goroutine
+	unreadCost  = 64 << 10
+	maxTurnCost = 128 << 10 // larger requests wait for a memory reservation
+	costPerCPU  = 1 << 20
+
+	// abandonAfterMs is the wait after which a client that has hung up is assumed to have timed out.
+	// Before that, it may only have closed its sending side.
+	abandonAfterMs = 500
+)
+
+// turn is a session's state in the throttle. The session's thread owns it.
+type turn struct {
+	share       throttle.Turn
+	queuedAt    int64 // ms; 0 if the session does not wait
+	used        int32 // bytes of input since the turn began
+	active      bool  // the next commands need not wait
+	holds       bool  // share may have a cost
+	wasInFlight bool  // the previous request was not answered immediately
+	hungUp      bool
+}
+
+func (srv *Server) openThrottle() {
+	most := runtime.GOMAXPROCS(0) * costPerCPU
+	srv.throttle.Limit = func() int {
+		if limit := srv.ks.MaxMemory(); limit > 0 {
+			return int(min(reserve.InFlight.Of(limit), int64(most)))
+		}
+		return most
+	}
+	srv.throttle.Outage = srv.awaitsFailover
+	srv.throttle.Overloaded = func() {
+		if node := srv.Node(); node != nil {
+			node.NoteOverload()
+		}
+	}
+}
+
+// awaitsFailover reports whether a partition has no leader that responds.
+func (srv *Server) awaitsFailover() bool {
+	node := srv.Node()
+	if node == nil || node.Topology() == nil {
+		return false
+	}
+	linked := node.Linked()
+	return slices.ContainsFunc(node.Topology().Partitions, func(p cluster.Partition) bool {
+		return p.Leader != node.ID() && !linked[p.Leader]
+	})
+}
+
+// checkTurn makes a command wait if it is likely to add work in flight. Commands without keys, such as PING,
+// INFO and SCRIPT KILL, never wait. Reads do not wait while the node answers them from its own memory.
+func (s *session) checkTurn(l *execContext, cmd *command.Command) error {
+	addsWork := runsScript(cmd) || s.srv.locals[cmd.ID()].exec || cmd.HasKeys() && (cmd.Is(command.Write) || s.turn.wasInFlight)
+	if addsWork && s.awaitsTurn(l) {
+		return errWait
+	}
+	return nil
+}
+
+// awaitsTurnToRead reports whether the rest of an incomplete command has to stay in the socket.
+// used is the input that the current call of Serve has consumed.
+func (s *session) awaitsTurnToRead(l *execContext, used int) bool {
+	if int(s.turn.used)+used > network.ThrottledRead {
+		s.turn.active = false
+	}
+	return s.srv.throttle.Full() && s.conn.Unread() && s.awaitsTurn(l)
+}
+
+// awaitsTurn parks the session in the throttle's queue, unless it continues work that it has begun.
+func (s *session) awaitsTurn(l *execContext) bool {
+	t := &s.turn
+	if t.active || l.begun != nil || l.pipeline != nil || s.reservation.Held() || s.long.Load() != nil {
+		return false
+	}
+	cost := workerCost
+	if s.conn.Unread() {
+		cost = unreadCost
+	}
+	t.queuedAt, t.holds = s.conn.Now(), true
+	s.conn.Park()
+	s.srv.throttle.Wait(&t.share, cost, s.conn.Wake)
+	return true
+}
+
+// beginTurn reports whether a queued session may continue.
+func (s *session) beginTurn() bool {
+	t := &s.turn
+	if s.abandonedTurn() {
+		s.conn.Kill(io.EOF)
+		return false
+	}
+	if s.srv.throttle.Waiting(&t.share) {
+		return false
+	}
+	t.queuedAt, t.used, t.active = 0, 0, true
+	return true
+}
+
+func (s *session) abandonedTurn() bool {
+	return s.turn.hungUp && s.conn.Now()-s.turn.queuedAt >= abandonAfterMs
+}
+
+// chargeTurn counts the work that Serve has left in flight, after it has used a part of size bytes.
+func (s *session) chargeTurn(used, size int) {
+	t, cost := &s.turn, 0
+	if t.queuedAt != 0 {
+		return
+	}
+	if p := s.pending.Load(); p != nil && !p.blocks() {
+		cost = p.cost
+	}
+	if !t.active {
+		t.used = 0
+	}
+	t.used = int32(min(int(t.used)+used, maxTurnCost))
+	if used > 0 {
+		t.wasInFlight = cost > 0
+	}
+	peeked := t.used <= network.ThrottledRead && s.conn.Unread()
+	admitted := t.active || cost > 0 && !s.srv.throttle.Full()
+	t.active = admitted && (peeked || used < size && t.used < maxTurnCost)
+	if cost == 0 {
+		s.releaseTurn()
+		return
+	}
+	if t.active && peeked && size == network.ThrottledRead {
+		size = unreadCost
+	}
+	t.holds = true
+	s.srv.throttle.Hold(&t.share, min(cost+size, maxTurnCost))
+}
+
+func (s *session) releaseTurn() {
+	if s.turn.holds {
+		s.turn.holds = false
+		s.srv.throttle.Hold(&s.turn.share, 0)
+	}
+}
