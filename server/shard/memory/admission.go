@@ -3,6 +3,7 @@ package memory
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
 )
 
@@ -144,7 +145,7 @@ func (c *Controller) settle(w *waiter) bool {
 	case c.announced == w && c.planner.AdmitAnnounced(), c.planner.Admit(w.need):
 		w.verdict.Admitted = w.need
 		return true
-	case !c.planner.Feasible(w.need), nowMs()-w.since > c.o.MaxWait.Milliseconds():
+	case !c.planner.Feasible(w.need), c.overdue(w):
 		w.verdict.Refused = true
 		return true
 	case c.announced == nil:
@@ -152,6 +153,20 @@ func (c *Controller) settle(w *waiter) bool {
 		c.planner.Announce(w.need, w.since)
 	}
 	return false
+}
+
+// slowEvictionFactor multiplies MaxWait for a small write that only waits for evictions.
+const slowEvictionFactor = 8
+
+// overdue reports whether a write has waited too long. Evictions are slow on an overloaded node, where OOM would
+// wrongly tell the client that nothing is evictable.
+func (c *Controller) overdue(w *waiter) bool {
+	now, limit := nowMs(), c.o.MaxWait.Milliseconds()
+	if now-w.since <= limit {
+		return false
+	}
+	awaitsEvictions := w.need.Bytes <= reserve.InFlight.Min() && c.ks.Evicts() && c.planner.Repayable(w.need) && !c.o.Host.EvictionPaused(now)
+	return !awaitsEvictions || now-w.since > slowEvictionFactor*limit
 }
 
 // withdraw cancels the announcement of a write, if it has one.

@@ -48,7 +48,7 @@ type Options struct {
 	Keyspace *store.Keyspace
 	Host     Host
 	Origin   uint64        // must differ between restarts of the node
-	MaxWait  time.Duration // a write is refused after waiting this long
+	MaxWait  time.Duration // a write is refused after waiting this long; see overdue
 
 	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
 	Joining func() bool

@@ -229,6 +229,19 @@ func TestWriteIsRefusedAfterMaxWait(t *testing.T) {
 	})
 }
 
+func TestSmallWriteOutwaitsSlowEvictions(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		n.setPending(maxMemory, 0)
+		n.c.Broadcast()
+		w := n.hold(t, reserve.InFlight.Min())
+		time.Sleep(2 * maxWait)
+		n.setPending(0, 0)
+		if v := <-w.resumed; v.Refused {
+			t.Error("the write was refused although keys were evictable")
+		}
+	})
+}
+
 func TestExpiryDelaysAnEvictionForAQuarterOfMaxWait(t *testing.T) {
 	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
 		n.expires.Store(true)
