@@ -28,6 +28,7 @@ type plan struct {
 	one    bool // partition: transactions may combine any keys
 
 	spread      bool // leaders do not follow the traffic, so transactions span nodes
+	tls         bool // on the bus, and for the workers that use the client port
 	fullMemory  bool
 	readMostly  bool
 	twoReplicas bool
@@ -79,6 +80,8 @@ func planOf(seed uint64, rounds int) plan {
 	if seed%4 == 1 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
 		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
 	}
+	p.tls = number("CHAOS_TLS", int(seed/4%2)) == 1
+	p.faults[rounds-1] = []string{"reconnects", "overload", "", ""}[seed%4]
 	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
 		return p.withFullMemory()
 	}
@@ -107,6 +110,9 @@ func play(t *testing.T, p plan) {
 	p.args = append(p.args, "--replicas", fmt.Sprint(p.setup().replicas))
 	if p.spread {
 		p.args = append(p.args, "--leaders-follow-traffic", "no")
+	}
+	if p.tls {
+		p.args = append(p.args, tlsArgs(t, dir)...)
 	}
 	f, wires := startBinary(t, settableClockBinary(t), dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()

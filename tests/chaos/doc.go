@@ -44,6 +44,9 @@
 // A seventh of the runs have two replicas and another seventh have one. CHAOS_REPLICAS selects the
 // number for every seed.
 //
+// Half of the runs use TLS on the bus and for the workers on the client port. CHAOS_TLS=1 selects it for every
+// seed, and 0 for none. A quarter of the runs end with the fault overload, and another quarter with reconnects.
+//
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
 //
@@ -74,6 +77,7 @@
 //	slow                    what a node sends waits for room, and some of it is dropped
 //	lostFile, cutFile       a node starts without one of its files, or without the end of one
 //	oldFiles                a node starts with the files of an earlier life
+//	overload, reconnects    450 impatient clients send deep pipelines, or connect for each request
 //	powerLoss               all at once (appendonly yes)
 //	reboot, rebootOne       each finds its machine restarted (appendfsync everysec)
 //

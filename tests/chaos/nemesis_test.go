@@ -63,6 +63,8 @@ var faults = map[string]func(*nemesis) error{
 	"lostFile":   (*nemesis).lostFile,
 	"cutFile":    (*nemesis).cutFile,
 	"oldFiles":   (*nemesis).oldFiles,
+	"overload":   (*nemesis).overload,
+	"reconnects": (*nemesis).reconnects,
 }
 
 // always, onWires and onDisk are the faults that may be chosen.

@@ -3,6 +3,7 @@ package chaos
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +61,11 @@ func startBinary(t testing.TB, binary, dir string, nodes int, args ...string) (*
 		DefaultWriteTimeout: true, // it is part of the outages that these tests measure
 		Setup: func(n *testcluster.Node) error {
 			n.ID = string(name(n.Index))
+			if slices.Contains(args, "--tls-cluster") {
+				if err := addTLSPort(n, w != nil); err != nil {
+					return err
+				}
+			}
 			if err := writeClockOffset(n, 0); err != nil || w == nil {
 				return err
 			}

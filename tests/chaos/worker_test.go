@@ -50,12 +50,19 @@ func (w *worker) connect() bool {
 // visit has the worker talk to another node.
 func (w *worker) visit(node int) bool {
 	w.drop()
-	c, err := dial(clientAddr(w.cluster.Node(node), w.slots))
+	c, err := w.dial(w.cluster.Node(node))
 	if err != nil {
 		return false
 	}
 	w.conn, w.node, w.db = c, node, 0
 	return true
+}
+
+func (w *worker) dial(n *testcluster.Node) (*client, error) {
+	if w.slots {
+		return dial(n.ClusterAddr())
+	}
+	return dialClientPort(n, patience)
 }
 
 // moved goes where an answer of the cluster port says; false: none says so, or nobody is there.
