@@ -123,8 +123,8 @@ func (t *tlsSocket) decrypt(buf []byte) (n int) {
 
 // trim returns the shared buffers, and counts the memory that the connection keeps.
 func (t *tlsSocket) trim() {
-	if t.pooled.reclaim() {
-		t.buffer = 0
+	if kept, ok := t.pooled.reclaim(); ok {
+		t.buffer = kept
 	}
 	t.count(tlsState + t.buffer)
 	t.in = append([]byte(nil), t.in...)

@@ -9,7 +9,7 @@ import (
 
 // A tls.Conn keeps a buffer as large as the largest record that it has received, and has no method to free it. For
 // 3,000 pooled connections that is 55 MB, which the cache would pay for with keys. A loop therefore lends the buffer
-// from a pool, by assigning to two unexported fields while both are empty.
+// from a pool, by assigning to two unexported fields between records.
 //
 // If a Go release renames the fields or changes their types, connections keep their buffers and still work, and
 // TestIdleTLSConnectionsHoldNoRecordBuffer fails.
@@ -22,7 +22,7 @@ var recordBuffers = sync.Pool{New: func() any { return new([maxRecord]byte) }}
 // recordBuffer controls the record buffer of one tls.Conn. Its zero value does nothing.
 type recordBuffer struct {
 	raw   *bytes.Buffer // an incomplete record
-	plain *bytes.Reader // unread plaintext, in the memory of raw
+	plain *bytes.Reader // unread plaintext, which crypto/tls leaves in the memory of raw
 	lent  *[maxRecord]byte
 }
 
@@ -43,26 +43,27 @@ func fieldOf[T any](c *tls.Conn, name string) *T {
 	return (*T)(field.Addr().UnsafePointer())
 }
 
-func (b *recordBuffer) empty() bool { return b.raw != nil && b.raw.Len() == 0 && b.plain.Len() == 0 }
-
 // lend provides a buffer for the next reads.
 func (b *recordBuffer) lend() {
-	if b.lent == nil && b.empty() {
+	if b.lent == nil && b.raw != nil && b.raw.Len() == 0 {
 		b.lent = recordBuffers.Get().(*[maxRecord]byte)
 		*b.raw = *bytes.NewBuffer(b.lent[:0])
 	}
 }
 
-// reclaim takes the buffer away if it is empty, and reports whether it was.
-func (b *recordBuffer) reclaim() bool {
-	if !b.empty() {
-		return false
+// reclaim takes the buffer away, unless it holds an incomplete record or much plaintext. A little plaintext moves to
+// a buffer of its own size, because thousands of throttled clients may be waiting with some.
+func (b *recordBuffer) reclaim() (kept int, ok bool) {
+	if b.raw == nil || b.raw.Len() > 0 || b.plain.Len() > maxRecord/2 {
+		return 0, false
 	}
+	unread := make([]byte, b.plain.Len())
+	_, _ = b.plain.Read(unread) // it fails only if nothing is unread
+	b.plain.Reset(unread)
 	*b.raw = bytes.Buffer{}
-	b.plain.Reset(nil)
 	if b.lent != nil {
 		recordBuffers.Put(b.lent)
 		b.lent = nil
 	}
-	return true
+	return len(unread), true
 }

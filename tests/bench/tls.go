@@ -204,9 +204,9 @@ func (s *tlsServer) idleKB(conns int) (kb [2]float64, err error) {
 		return kb, err
 	}
 	large := strings.Repeat("x", tlsLargeValue)
-	for _, c := range s.conns {
+	for i, c := range s.conns {
 		if err := errors.Join(checkedRequest(c, "SET", tlsKeys, large), checkedRequest(c, "GET", tlsKeys, large)); err != nil {
-			return kb, err
+			return kb, fmt.Errorf("large request on connection %d: %w", i, err)
 		}
 	}
 	kb[1], err = growth()
