@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -141,6 +142,10 @@ func startTLSServer(spec peer.Spec, dir string, config *tls.Config, conns int) (
 	}
 	s := &tlsServer{target: t, name: spec.Name, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(p)), config: config}
 	err = s.connect(1)
+	for i := 0; i < 100 && errors.Is(err, syscall.ECONNREFUSED); i++ { // the plain port may open first
+		time.Sleep(50 * time.Millisecond)
+		err = s.connect(1)
+	}
 	for i := 0; i < tlsKeys && err == nil; i++ {
 		err = checkedRequest(s.conns[0], "SET", i, hundredBytes)
 	}
@@ -174,8 +179,8 @@ func (s *tlsServer) connect(n int) error {
 		wg.Go(func() {
 			for i := len(s.conns) + w; i < n && errs[w] == nil; i += len(opened) {
 				var c net.Conn
-				if c, errs[w] = tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.addr, s.config); errs[w] == nil {
-					opened[w], errs[w] = append(opened[w], c), checkedRequest(c, "SET", 0, hundredBytes)
+				if c, errs[w] = s.dial(); errs[w] == nil {
+					opened[w] = append(opened[w], c)
 				}
 			}
 		})
@@ -183,6 +188,23 @@ func (s *tlsServer) connect(n int) error {
 	wg.Wait()
 	s.conns = append(s.conns, slices.Concat(opened[:]...)...)
 	return cmp.Or(errs[:]...)
+}
+
+// dial returns a connection that has served a request. Redis 8.8 never reads from about one in 5,000 new TLS
+// connections on loopback, so a silent connection is replaced.
+func (s *tlsServer) dial() (c net.Conn, err error) {
+	for range 3 {
+		if c, err = tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", s.addr, s.config); err != nil {
+			return nil, err
+		}
+		sock := c
+		silent := time.AfterFunc(time.Second, func() { _ = sock.Close() })
+		if err = checkedRequest(c, "SET", 0, hundredBytes); silent.Stop() {
+			return c, err
+		}
+		say("%s did not reply on a new connection", s.name)
+	}
+	return nil, cmp.Or(err, os.ErrDeadlineExceeded)
 }
 
 // idleKB returns the growth of RSS per connection, before and after a large request and reply.
