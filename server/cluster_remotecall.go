@@ -19,7 +19,7 @@ import (
 // A transaction or script runs on the node that leads the partition of its keys. What
 // a session there needs to know to run it for one here:
 //
-//	flags u8 | protocol u8 | database | user | client | guards, guard* | commands, (arguments, (length, bytes)*)* | (length, script)*
+//	flags u8 | protocol u8 | database | user | client | [allowance] | guards, guard* | commands, (arguments, (length, bytes)*)* | (length, script)*
 //
 // with the numbers that have no width as varints. Nodes before meta.FeatureRelease6 ignore the scripts.
 
@@ -30,6 +30,7 @@ const (
 	remoteOneSlot                       // it is at the cluster port, where keys have one slot
 	remotePipeline                      // the commands are the steps of a pipeline; since meta.FeatureRelease8
 	remoteHashes                        // the scripts are listed by hash instead of by source; since meta.FeatureRelease8
+	remoteAllowance                     // the reply has an allowance; since meta.FeatureRelease8
 )
 
 // remoteCall is by what a batch is known that came from another node.
@@ -40,7 +41,8 @@ type remoteCall struct {
 	oneSlot     bool   // it is at the cluster port
 	err         error  // the batch was not run to its end
 
-	scripts map[string]*script.Script // sent with the batch, by hash
+	allowance int64                     // see command.Attempt.Allowance
+	scripts   map[string]*script.Script // sent with the batch, by hash
 }
 
 // identify gives a batch that came from elsewhere its number.
@@ -79,10 +81,16 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	if s.oneSlot() {
 		flags |= remoteOneSlot
 	}
+	if t.Attempt.Allowance > 0 {
+		flags |= remoteAllowance
+	}
 	b := []byte{flags, byte(s.proto.Load())}
 	b = binary.AppendUvarint(b, uint64(s.db.Load()))
 	b = pack.AppendBytes(b, s.user().Name())
 	b = binary.AppendUvarint(b, s.conn.ID())
+	if flags&remoteAllowance != 0 {
+		b = binary.AppendUvarint(b, uint64(t.Attempt.Allowance))
+	}
 	b = binary.AppendUvarint(b, uint64(len(t.Guards)))
 	for i := range t.Guards {
 		b = t.Guards[i].Append(b)
@@ -137,6 +145,9 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	}
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()
+	if flags&remoteAllowance != 0 {
+		s.remote.allowance = int64(u.Uvarint())
+	}
 	calls, guards, ok := srv.unpackCalls(&u)
 	if !ok {
 		return nil, errRemoteCall

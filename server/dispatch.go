@@ -83,6 +83,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	}
 	c := l.load(cmd, args)
 	c.Tracked = s.tracks(cmd)
+	s.limitReply(&c.Budget.Own)
 	if own := s.srv.locals[cmd.ID()].run; own != nil {
 		s.runOwn(own, c)
 		return true

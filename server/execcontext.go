@@ -118,7 +118,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.DB.Select(int(s.db.Load()))
 	c.Settings = s.srv.settings.Load()
 	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
-	c.Budget.Own.Reservation, c.Budget.Own.Scheduler = &s.reservation, nil
+	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = &s.reservation, nil, nil
 	c.Origin, c.Node = s.origin()
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}

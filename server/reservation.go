@@ -166,7 +166,13 @@ func (s *session) newAttempt(c *engine.Call) command.Attempt {
 	if s.srv.isReplica() {
 		return command.Attempt{}
 	}
-	return command.Attempt{Reservation: &s.reservation, Scheduler: c.Budget.Own.Scheduler}
+	a := command.Attempt{Reservation: &s.reservation, Scheduler: c.Budget.Own.Scheduler}
+	if s.remote != nil {
+		a.Allowance = s.remote.allowance
+	} else if c.Cmd.Flags&(command.Write|command.Blocking) == 0 {
+		a.Recipient = c.Budget.Own.Recipient
+	}
+	return a
 }
 
 // retryWithMemory continues a command that has unwound on a standalone node. A loop leaves that to a worker.
@@ -180,8 +186,12 @@ func (s *session) retryWithMemory(c *engine.Call) {
 		defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	}
 	for a := &c.Budget.Own; a.Unwound(); run(c) {
-		bytes, _ := a.Needed()
-		a.Acquire(reserve.Deadline(bytes))
+		if bytes, _ := a.Needed(); a.Deferred() == 0 {
+			a.Acquire(reserve.Deadline(bytes))
+			s.limitReply(a)
+		} else if c.Budget.Held = 0; !a.AwaitReplyTurn(a.Deferred()) {
+			return
+		}
 	}
 }
 

@@ -215,6 +215,9 @@ func (srv *Server) scriptLimits(b *command.Budget) script.Limits {
 
 // body is the run itself, with stripes held.
 func (h *scriptHost) body(tx *engine.Tx) {
+	if h.postponed() {
+		return
+	}
 	h.tx = tx
 	h.restart()
 	if h.running != nil {
@@ -236,7 +239,9 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	} else {
 		sc.Exec(h.script, h.keys, h.argv, &h.run, out)
 	}
-	budget.Held += int64(out.Mark() - mark)
+	if size := int64(out.Mark() - mark); out.Errors() != failures || !budget.DeferReply(size) {
+		budget.Held += size
+	}
 	if out.Errors() != failures && !tx.Attempt().Unwound() {
 		h.settle(out)
 		if tx.Speculative() && h.changes != 0 && h.ranOutOfMemory(out) {

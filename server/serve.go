@@ -17,7 +17,8 @@ func (d connHandler) Opened(c *network.Conn) (any, []byte) {
 // Serve runs the commands that arrived.
 func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
-	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() || s.turn.queuedAt != 0 && !s.beginTurn() {
+	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() || s.turn.queuedAt != 0 && !s.beginTurn() ||
+		s.reply.parked && s.awaitsReplyTurn() {
 		c.Park() // woken for something else: its call is not over
 		return 0
 	}
@@ -28,8 +29,11 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	defer d.srv.leave(c, l)
 	l.begin(s, c.Out(), c.Now())
 	l.openInflight(d.srv.log)
+	l.call.Budget.Own.Recipient = recipient{s}
+	mark := c.Out().Mark()
 	used = s.serve(l, in)
 	s.submit(l)
+	s.handOverReplies(c.Out(), mark)
 	if !d.srv.runsInline {
 		s.chargeTurn(used, len(in))
 	}
@@ -50,7 +54,8 @@ func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 		return !s.abandonedTurn()
 	}
 	p := s.pending.Load()
-	return p != nil && !p.blocks() || p == nil && s.reservation.Held() || s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
+	return p != nil && !p.blocks() || p == nil && (s.reservation.Held() || s.reply.parked) ||
+		s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }
 
 // AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.
@@ -162,6 +167,8 @@ func (s *session) close(error) {
 	s.srv.pauses.Remove(pausedSession{s})
 	s.srv.admission.remove(s)
 	s.releaseTurn()
+	s.reply.closed.Store(true)
+	s.reply.turn.Load().Release()
 	s.srv.scripts.Forget(scriptClient{s})
 	s.detach()
 	if !s.onWorker() { // otherwise the worker still uses the memory

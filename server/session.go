@@ -38,6 +38,7 @@ type session struct {
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
 	reservation reserve.Reservation               // the temporary memory of its current request
 	turn        turn
+	reply       replyState
 
 	identity atomic.Pointer[identity]        // never nil
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration

@@ -25,6 +25,7 @@ type workerCall struct {
 	script *scriptCall  // what more it needs to run scripts; nil: it runs none
 
 	pipeline *pipeline // instead of one command
+	deferred int64     // size of the reply for which it needs a turn before it runs
 
 	// end is set once by the worker (finished) and once by the session when
 	// the connection closes (abandoned); whoever comes second cleans up.
@@ -61,6 +62,9 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byte) {
 	w := s.moveCall(cmd, args, l.call.Now)
 	w.exec.evictFirst, w.reread = l.evictFirst, l.call.Later && l.call.Budget.Own.Unwound() && cmd.Is(command.Read)
+	if w.reread {
+		w.deferred = l.call.Budget.Own.Deferred()
+	}
 	s.holdPushes(s.runsBatch(cmd, args))
 	l.call.Cmd = cmd // for publish
 	s.last.Store(cmd)
@@ -77,7 +81,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 
 // start queues the call for one of the workers.
 func (w *workerCall) start(workers *engine.Workers) {
-	w.exec.call.Budget.Own.Scheduler = workers
+	w.exec.call.Budget.Own.Scheduler, w.exec.call.Budget.Own.Recipient = workers, recipient{w.session}
 	if workers != w.session.srv.readers {
 		w.cost = workerCost
 	}
@@ -149,7 +153,7 @@ func copyArgs(args [][]byte) [][]byte {
 // run is the worker's part.
 func (w *workerCall) run() {
 	w.exec.times.Start()
-	w.perform()
+	w.performInTurn()
 	w.ns = w.exec.times.Lap()
 	w.worked = w.ns
 	if w.script != nil && w.end.CompareAndSwap(0, finished) {

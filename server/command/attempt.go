@@ -45,6 +45,8 @@ type Attempt struct {
 	Reservation *reserve.Reservation
 	Scheduler   Scheduler // may be nil
 	OnShortage  Shortage
+	Recipient   Recipient // nil unless the client is on this node
+	Allowance   int64     // bytes of copied replies that need no turn; 0 is unlimited
 
 	speculative bool
 	resource    Resource // nil unless it is locked
@@ -71,6 +73,7 @@ type progress struct {
 
 	Moved int64 // bytes of large values moved between partitions, which stay in memory until the attempt ends
 
+	deferred int64 // see Deferred
 	needed   int64 // bytes beyond base that the next attempt needs; 0 unless this one has unwound
 	isResult bool  // needed is the size of a value that will be stored
 	isCopy   bool  // needed includes a copy between partitions
@@ -80,7 +83,7 @@ type progress struct {
 func (a *Attempt) Begin(arguments int64) { a.progress = progress{arguments: arguments} }
 
 // Unwound reports whether the attempt has stopped for lack of memory. Its reply must be discarded.
-func (a *Attempt) Unwound() bool { return a.needed > 0 }
+func (a *Attempt) Unwound() bool { return a.needed > 0 || a.deferred > 0 }
 
 // Retried reports whether an earlier attempt has unwound.
 func (a *Attempt) Retried() bool { return a.acquired > 0 }

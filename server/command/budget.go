@@ -164,7 +164,7 @@ func (b *Budget) ResumeBatch(dataset int64) { b.batch, b.dataset = true, dataset
 
 // BeginCall starts a call that has a budget of its own.
 func (b *Budget) BeginCall() {
-	if b.Held, b.batch, b.transaction, b.shared = 0, false, false, nil; b.Own.begun {
+	if b.Held, b.batch, b.transaction, b.shared = 0, false, false, nil; b.Own.begun || b.Own.deferred > 0 {
 		b.Own.history, b.Own.progress = history{}, progress{}
 	}
 }
@@ -189,7 +189,11 @@ func (c *Call) Execute() {
 		return
 	}
 	rand := c.Rand
-	c.Out.SetMeter((*replyMeter)(c), int(max(unmetered-b.Held, shortReply)))
+	free := int64(unmetered)
+	if allowance := b.Attempt().Allowance; allowance > 0 && b.readOnly {
+		free = min(free, allowance)
+	}
+	c.Out.SetMeter((*replyMeter)(c), int(max(free-b.Held, shortReply)))
 	c.Cmd.Run(c)
 	if b.omitted > 0 {
 		c.Rand = rand
@@ -208,6 +212,9 @@ func (c *Call) replaceReply() {
 		b.pinned = 0
 		c.Out.Error(errReplyDropped(b.limit))
 		return
+	}
+	if b.DeferReply(int64(size) + b.pinned) {
+		panic(overBudget{})
 	}
 	b.coverCall(b.temporary+int64(size), int64(size))
 	c.Out.Grow(size + shortReply)
@@ -297,7 +304,7 @@ func (c *Call) countString(n int, pinned bool) bool {
 	switch {
 	case over && b.readOnly:
 		panic(overBudget{ErrReplyMemory(b.limit)})
-	case over:
+	case over, b.readOnly && !b.measured && b.exceedsAllowance(size+b.largest):
 	case pinned:
 		b.pinned += int64(n)
 		return true
@@ -321,11 +328,17 @@ func (c *Call) CountReply(mark int) {
 		c.Out.Truncate(mark)
 		c.Out.Error(ErrReplyMemory(limit))
 	}
-	b.Held += int64(c.Out.SizeSince(mark))
+	if size := int64(c.Out.SizeSince(mark)); size <= shortReply || !c.Cmd.Is(Read) || !b.DeferReply(size) {
+		b.Held += size
+	}
 }
 
-// checkHeld aborts a read before it builds a string, if earlier replies have used up the budget.
-func (c *Call) checkHeld() {
+// checkHeld aborts a read before it builds a string of about size bytes, if earlier replies have used up the
+// budget or the string needs a turn.
+func (c *Call) checkHeld(size int64) {
+	if b := &c.Budget; b.running && b.readOnly && size > shortReply && b.DeferReply(size) {
+		panic(overBudget{})
+	}
 	if b := &c.Budget; b.Held > reserve.Slack && b.Held > b.ReplyLimit() {
 		panic(overBudget{ErrReplyMemory(b.ReplyLimit())})
 	}
@@ -336,5 +349,5 @@ func (c *Call) bulkOwned(b []byte) {
 	if c.Budget.limited() && !c.Budget.Copied { // the meter takes pinned strings for stored values
 		c.countString(len(b), true)
 	}
-	c.Out.BulkPinned(made(b))
+	c.Out.BulkPinned(protocol.Private(b))
 }

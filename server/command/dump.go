@@ -44,7 +44,7 @@ func dump(c *Call) {
 		c.Out.Null()
 		return
 	}
-	c.checkHeld()
+	c.checkHeld(v.Size())
 	if v.Kind() != store.String {
 		it, _, _ := c.DB.ReadItem(c.Args[1])
 		if c.Brief && rdb.SizeOf(v.Kind(), it) > dumpElements {
@@ -97,12 +97,6 @@ func (c *Call) payload(b []byte) {
 	}
 	c.bulkOwned(b)
 }
-
-// made is a reply of its own memory.
-type made []byte
-
-func (m made) Bytes() []byte { return m }
-func (made) Release()        {}
 
 func restore(c *Call) {
 	r, ok := readRestoreOptions(c)

@@ -65,7 +65,7 @@ func (g *jsonOutput) room(c *Call, d *json.Document) []byte {
 	if size < store.PinMin/2 {
 		return c.scratch[:0]
 	}
-	c.checkHeld()
+	c.checkHeld(int64(size))
 	return make([]byte, 0, size+2)
 }
 

@@ -58,6 +58,8 @@ type Pool struct {
 	collect  bool     // a wait for eviction has begun since the last Reclaimer.Collect
 	waits    int64
 	timeouts int64
+
+	replies replyQueue
 }
 
 // NewPool returns a pool that reserves only free memory until SetReclaimer is called.

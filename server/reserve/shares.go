@@ -41,6 +41,8 @@ var (
 	AllReservations = Share{divisor: 2}
 	// Window is the memory that small requests may reserve together on a full node.
 	Window = Share{divisor: 128}
+	// ReplyLane is the size of the unsent replies in one lane from which further large replies wait.
+	ReplyLane = Share{divisor: 64, min: 512 * kib}
 	// Duplicate is the largest value that is copied without a forecast.
 	Duplicate = Share{divisor: 3}
 	// PartialRequests limits the incomplete requests of all clients. The other half holds the values that they store.

@@ -44,6 +44,7 @@ const (
 	endBusy               // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
 	endHeld               // the log is full; sent as endMoved followed by a mark that earlier releases ignore
 	endNeedsScripts       // see ErrNeedsScripts; since meta.FeatureRelease8
+	endDeferred           // the answer is the size of the reply; since meta.FeatureRelease8
 )
 
 // heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.
@@ -113,14 +114,14 @@ var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]b
 
 // encodeBatches returns the body of a callBatches message, in scratch if it fits:
 //
-//	how many | (partition, batch)* | the client of each | optional read checks (see checkSize)
+//	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
 func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
 	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
-		return b.Enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
+		return b.Enclose(binary.AppendUvarint([]byte{1}, b.address()), binary.AppendUvarint(nil, b.client))
 	}
 	body := binary.AppendUvarint(slices.Grow(scratch[:0], 8+sizeOf(list)+(8+checkSize)*len(list)), uint64(len(list)))
 	for _, b := range list {
-		body = b.Append(binary.AppendUvarint(body, uint64(b.p)))
+		body = b.Append(binary.AppendUvarint(body, b.address()))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.client)
@@ -172,6 +173,9 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 					l.readCheckResult(b, answer, len(list)-i)
 				}
 				b.done(b, nil)
+			case endDeferred:
+				size, _ := binary.Uvarint(reply)
+				b.done(b, deferredError(size))
 			case endMoved:
 				b.done(b, whyNotLogged(heldMarks(answer, len(list)), i))
 			default:
@@ -203,7 +207,10 @@ const heldPastDeadline = 500
 // answered is how a batch of this node's own comes back.
 func (b *batch) answered(err error) {
 	l := b.inflight.log
-	switch {
+	switch b.deferred = deferredBytes(err); {
+	case isDeferred(b):
+		b.finish()
+		return
 	case err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.refusedBusy():
 		l.retries.add(b) // an earlier attempt still waits there, or was served: its reply is to be had when the partition is free
 		return
@@ -389,7 +396,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		marksHeld: l.cluster.Feature() >= meta.FeatureRelease6}
 	for range n {
 		b := newBatch()
-		b.p = int(d.Uvarint())
+		b.setAddress(d.Uvarint())
 		kept := b.Body
 		b.Decode(&d)
 		if !owned {
@@ -439,6 +446,8 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
+	case deferredBytes(err) > 0:
+		s.ends[i], s.list[i].answer = endDeferred, binary.AppendUvarint(nil, uint64(deferredBytes(err)))
 	case errors.Is(err, errHeld) && s.marksHeld:
 		s.ends[i] = endHeld
 	case errors.Is(err, errNotLogged), errors.Is(err, cluster.ErrNotLeader):
@@ -467,7 +476,7 @@ func (s *forwardedBatches) end(i int, err error) {
 		if out = append(out, s.ends[i]); s.ends[i] == endHeld {
 			out[len(out)-1] = endMoved
 		}
-		if s.ends[i] != endDone {
+		if s.ends[i] != endDone && s.ends[i] != endDeferred {
 			b.answer = b.answer[:0]
 		}
 		if i == host {

@@ -1,10 +1,12 @@
 package shard
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -23,6 +25,7 @@ type inflight struct {
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
+	recipient command.Recipient // may be nil
 
 	answerBytes atomic.Int64 // see limitAnswer
 
@@ -102,6 +105,7 @@ func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
 func (f *inflight) Submit(completed func()) {
 	l := f.log
 	f.completed = completed
+	f.shareAllowance()
 	l.groupCommit.noteSubmitted()
 	f.left.Store(int32(len(f.batches)) + 1)
 	now := nowMs()
@@ -141,6 +145,8 @@ func (pt *partition) number(b *batch) bool {
 func (f *inflight) batchDone() {
 	switch {
 	case f.left.Add(-1) != 0:
+	case slices.ContainsFunc(f.batches, isDeferred):
+		f.resubmit()
 	case f.mayBeTorn():
 		f.reread()
 	default:
@@ -225,7 +231,7 @@ func (f *inflight) clear() {
 		b.free()
 	}
 	f.answerBytes.Store(0)
-	f.hasSplitRead, f.lockFree = false, false
+	f.hasSplitRead, f.lockFree, f.recipient = false, false, nil
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

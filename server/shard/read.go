@@ -64,6 +64,8 @@ func (pt *partition) read(b *batch) {
 // finishRead answers a batch that has run, unless it stopped for lack of memory.
 func (pt *partition) finishRead(b *batch) {
 	switch {
+	case isDeferred(b):
+		b.done(b, deferredError(b.deferred))
 	case b.unwound():
 		pt.retryRead(b)
 	case b.after != nil:
@@ -88,7 +90,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 	r.call.DB.WatchDeadlines(0)
 	stable = pt.gate.Load() == gate && !sawExpiry
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
-	r.call.DB.EndLookups(valid && !b.unwound() && b.check.mode != checkRepeat)
+	r.call.DB.EndLookups(valid && !b.unwound() && !isDeferred(b) && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
 	if !stable {
 		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
@@ -141,7 +143,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 		attempt.Begin(0)
 		c.Budget.Join(attempt)
 	}
-	b.answer = b.answer[:0]
+	b.answer, attempt.Allowance = b.answer[:0], b.allowance
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		r.args = wire.ReadArgs(&d, r.args)
@@ -155,6 +157,10 @@ func (pt *partition) readNow(r *reader, b *batch) {
 			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
 			l.engine.Read(c)
 		}
+		if attempt.Deferred() > 0 { // the remaining replies are only measured
+			r.out.Truncate(0)
+			continue
+		}
 		pinned := int64(r.out.Pinned()) // flatten copies these strings
 		if c.Budget.Cover(command.Replies, int64(len(b.answer))+pinned, pinned); attempt.Unwound() {
 			r.out.Reset(nil)
@@ -165,6 +171,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 		}
 		b.answer = pt.flatten(&r.out, b.answer)
 	}
+	b.deferred = attempt.Deferred()
 	if c.Args = nil; r.reservation.Held() {
 		pt.keepReservation(r, b)
 	}

@@ -141,6 +141,7 @@ func endLocalRead(c *engine.Call) (finished bool) {
 	}
 	a.Reservation.Release()
 	a.Begin(0)
+	c.Budget.Held = 0
 	return false
 }
 

@@ -152,9 +152,9 @@ func (l *Log) partitionsOf(keys [][]byte) (list []int) {
 	return slices.Compact(list)
 }
 
-// transact tries until the batch was run, or it is too late. All attempts have one
+// transactNumbered tries until the batch was run, or it is too late. All attempts have one
 // number, so that it counts once. others are partitions above p that it needs, too.
-func (l *Log) transact(t *engine.Batch, p int, others []int) {
+func (l *Log) transactNumbered(t *engine.Batch, p int, others []int) {
 	if t.Seq != 0 { // of another node, which tries again by itself
 		if err := l.transactHere(t, p, others); err != nil { // else what it was refused with stays
 			t.Err = err
@@ -176,6 +176,9 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 	for tries := 0; t.Seq != 0; time.Sleep(retryEvery) {
 		t.Out.Truncate(mark)
 		t.Broken, t.Elsewhere, t.Cut = false, false, false
+		if maybe { // a deferred batch gets a new number, so it could run twice
+			t.Attempt.Allowance = 0
+		}
 		var err error
 		begun := time.Now()
 		if l.leads(p) {
@@ -191,7 +194,7 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 			}
 			return
 		}
-		if t.TooLong > 0 {
+		if t.TooLong > 0 || deferredBytes(err) > 0 {
 			t.Out.Truncate(mark)
 			t.Err = err
 			return
@@ -262,6 +265,9 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		if t.Attempt.Unwound() {
 			t.Out.Truncate(mark)
 			t.Out.Excuse(failures)
+			if bytes := t.Attempt.Deferred(); bytes > 0 {
+				return deferredError(bytes)
+			}
 			l.acquireForTransaction(t, &peers, p, nil)
 		}
 	}
@@ -296,6 +302,9 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		if unwound {
 			t.Out.Truncate(mark)
 			t.Out.Excuse(failures)
+			if bytes := t.Attempt.Deferred(); bytes > 0 {
+				return deferredError(bytes)
+			}
 			l.acquireForTransaction(t, &peers, p, co.held)
 		}
 		if transfers.EndAttempt() && errors.Is(err, errNotLogged) {
@@ -414,6 +423,9 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 		return cluster.ErrUnknown
 	case answer[0] == endMoved:
 		return whyNotLogged(answer[1:], 0)
+	case answer[0] == endDeferred:
+		size, _ := binary.Uvarint(answer[1:])
+		return deferredError(size)
 	case answer[0] == endNeedsScripts:
 		t.SendScripts = true
 		return l.transactThere(t, p, till)
@@ -464,6 +476,8 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		switch {
 		case err == nil:
 			reply(slices.Insert(answer, 0, endDone))
+		case deferredBytes(err) > 0:
+			reply(binary.AppendUvarint([]byte{endDeferred}, uint64(deferredBytes(err))))
 		case errors.Is(err, ErrNeedsScripts):
 			reply([]byte{endNeedsScripts})
 		case errors.Is(err, errHeld) && l.cluster.Feature() >= meta.FeatureRelease6:

@@ -1,0 +1,152 @@
+package reserve
+
+import (
+	"container/list"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A reply outlives the reservation of its request, so it has a turn of its own, which lasts until the reply
+// has been sent. Such a turn charges nothing, because the buffer's owner does.
+
+const (
+	// ShortReply is the size up to which a reply needs no turn.
+	ShortReply = 32 * kib
+	// replyTurn is how long a client that does not read can hold up others. stalledTurn replaces it while
+	// expired turns exceed the capacity of a lane, because each expiry lets another reply displace keys.
+	replyTurn   = time.Second
+	stalledTurn = 3 * time.Second
+	// burstClients is the number of replies without a turn that must fit into the spare memory.
+	burstClients = 1024
+)
+
+// replyQueue has a small and a large lane. Each admits replies in arrival order until it is full.
+type replyQueue struct {
+	full atomic.Bool // a lane is full
+
+	mu      sync.Mutex // guards the fields below, and all turns
+	lanes   [largeLane + 1]replyLane
+	expired int64 // bytes of unsent replies whose turn has ended
+}
+
+type replyLane struct {
+	bytes   int64
+	waiting list.List // of *ReplyTurn
+}
+
+// ReplyTurn is the right to keep a copied reply in memory.
+type ReplyTurn struct {
+	pool    *Pool
+	lane    *replyLane
+	bytes   int64
+	counter *int64        // where bytes are counted; nil before and after the turn
+	queued  *list.Element // nil unless it waits
+	wake    func(granted bool)
+	expiry  *time.Timer
+}
+
+// RepliesFull reports whether a reply above ShortReply may have to wait for a turn.
+func (p *Pool) RepliesFull() bool { return p.replies.full.Load() }
+
+// ReplyAllowance returns the size up to which a reply may be requested from another node without a turn.
+func (p *Pool) ReplyAllowance() int64 { return max(ShortReply, p.spare()/burstClients) }
+
+func (p *Pool) replyCapacity() int64 {
+	return max(ReplyLane.Of(p.limit.MaxMemory()), p.spare()/spareDivisor)
+}
+
+// NewReplyTurn returns a turn for a reply of the given size. Call one of Take, TryTake and Request on it.
+func (p *Pool) NewReplyTurn(bytes int64) *ReplyTurn {
+	i := smallLane
+	if bytes > ReplyLane.Of(p.limit.MaxMemory())/4 {
+		i = largeLane
+	}
+	return &ReplyTurn{pool: p, lane: &p.replies.lanes[i], bytes: bytes}
+}
+
+// Take starts the turn even if its lane is full, because the reply exists already.
+func (t *ReplyTurn) Take() { t.update(t.start) }
+
+// TryTake starts the turn unless it would have to wait.
+func (t *ReplyTurn) TryTake() (ok bool) {
+	t.update(func(capacity int64) {
+		if ok = t.lane.bytes < capacity && t.lane.waiting.Len() == 0; ok {
+			t.start(capacity)
+		}
+	})
+	return ok
+}
+
+// Request queues the turn. It calls wake once, when the turn starts or is released. wake must not block or
+// use a turn.
+func (t *ReplyTurn) Request(wake func(granted bool)) {
+	t.update(func(int64) { t.wake, t.queued = wake, t.lane.waiting.PushBack(t) })
+}
+
+// Waiting reports whether the turn is queued. t may be nil.
+func (t *ReplyTurn) Waiting() (waiting bool) {
+	t.update(func(int64) { waiting = t.queued != nil })
+	return waiting
+}
+
+// Release ends the turn or its wait. t may be nil or released already.
+func (t *ReplyTurn) Release() {
+	t.update(func(int64) {
+		if t.queued != nil {
+			t.dequeue(false)
+		} else if t.counter != nil {
+			t.expiry.Stop()
+			*t.counter -= t.bytes
+			t.counter = nil
+		}
+	})
+}
+
+func (t *ReplyTurn) dequeue(granted bool) {
+	t.lane.waiting.Remove(t.queued)
+	t.queued = nil
+	t.wake(granted)
+}
+
+func (t *ReplyTurn) start(capacity int64) {
+	length := replyTurn
+	if t.pool.replies.expired > capacity {
+		length = stalledTurn
+	}
+	t.lane.bytes += t.bytes
+	t.counter, t.expiry = &t.lane.bytes, time.AfterFunc(length, t.expire)
+}
+
+func (t *ReplyTurn) expire() {
+	t.update(func(int64) {
+		if t.counter != nil {
+			t.lane.bytes -= t.bytes
+			t.counter = &t.pool.replies.expired
+			*t.counter += t.bytes
+		}
+	})
+}
+
+// update calls change with the queue locked, and then starts the waiting turns that fit.
+func (t *ReplyTurn) update(change func(capacity int64)) {
+	if t == nil {
+		return
+	}
+	q, capacity, full := &t.pool.replies, t.pool.replyCapacity(), false
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change(capacity)
+	for i := range q.lanes {
+		l := &q.lanes[i]
+		for l.bytes < capacity && l.waiting.Len() > 0 {
+			next := l.waiting.Front().Value.(*ReplyTurn)
+			next.start(capacity)
+			next.dequeue(true)
+		}
+		full = full || l.bytes >= capacity
+	}
+	if full != q.full.Load() { // every command reads it
+		q.full.Store(full)
+	}
+}

@@ -1,0 +1,113 @@
+package shard
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A leader answers a request whose reply exceeds its allowance with only the size (endDeferred). The client's
+// node waits for a reply turn and sends the request again, so a waiting request costs the leader nothing.
+
+const (
+	// A forwarded batch carries its allowance, in units of allowanceUnit, above the bits of its partition.
+	partitionBits = 16
+	allowanceUnit = 4 << 10
+	// minAllowance is the least allowance of one batch among many.
+	minAllowance = reserve.ShortReply / 4
+)
+
+// deferredError is the result of a request that has had no effect, and needs a turn for that many bytes.
+type deferredError int64
+
+func (deferredError) Error() string { return "the reply is waiting for memory" }
+
+// deferredBytes returns the size in a deferredError, or 0 for any other error.
+func deferredBytes(err error) int64 {
+	if err == nil {
+		return 0
+	}
+	var size deferredError
+	errors.As(err, &size)
+	return int64(size)
+}
+
+func (b *batch) address() uint64 {
+	return uint64(b.p) | uint64(b.allowance/allowanceUnit)<<partitionBits
+}
+
+func (b *batch) setAddress(n uint64) {
+	b.p, b.allowance = int(n%(1<<partitionBits)), int64(n>>partitionBits)*allowanceUnit
+}
+
+func (l *Log) defersReplies() bool {
+	return l.ks.MaxMemory() > 0 && l.cluster.Feature() >= meta.FeatureRelease8
+}
+
+func onlyReads(b *batch) bool { return !b.Has(wire.FlagWrites) }
+
+// shareAllowance divides the client's allowance among the read-only batches, with a margin for uneven sizes.
+func (f *inflight) shareAllowance() {
+	if f.recipient == nil || !slices.ContainsFunc(f.batches, onlyReads) || !f.log.defersReplies() {
+		return
+	}
+	total := f.recipient.ExpectReply()
+	for _, b := range f.batches {
+		if onlyReads(b) {
+			b.allowance = min(total, max(2*total/int64(len(f.batches)), minAllowance))
+		}
+	}
+}
+
+func isDeferred(b *batch) bool { return b.deferred > 0 }
+
+// resubmit sends the deferred batches again when the client has one turn for all replies. With a turn for each
+// batch, incomplete replies could take all turns.
+func (f *inflight) resubmit() {
+	var list []*batch
+	var bytes int64
+	for _, b := range f.batches {
+		if bytes += max(b.deferred, int64(len(b.answer))); isDeferred(b) {
+			b.allowance, b.deferred, b.answer = 0, 0, nil
+			list = append(list, b)
+		}
+	}
+	l := f.log
+	send := func() {
+		f.left.Store(int32(len(list)))
+		for _, b := range list {
+			b.deadline = nowMs() + l.timeout().Milliseconds()
+			l.route(b)
+		}
+	}
+	f.recipient.RequestReplyTurn(bytes, func(granted bool) {
+		if !granted || !l.background.begin(send) {
+			refuseAll(list, errDown)
+			f.completed()
+		}
+	})
+}
+
+// transact runs a batch in partition p and the others that it needs, with a reply turn if necessary.
+// A batch with guards is never deferred, because only its leader could renew them.
+func (l *Log) transact(t *engine.Batch, p int, others []int) {
+	a := &t.Attempt
+	if a.Recipient != nil && len(t.Guards) == 0 && l.defersReplies() {
+		a.Allowance = a.Recipient.ExpectReply()
+	}
+	l.transactNumbered(t, p, others)
+	bytes := deferredBytes(t.Err)
+	if bytes == 0 || a.Recipient == nil {
+		return
+	}
+	// The batch has stopped at its first large read, and its other keys may be as large.
+	if t.Err, t.Seq = nil, 0; !a.AwaitReplyTurn(bytes * int64(max(len(t.Keys), 1))) {
+		t.Err = errDown
+		return
+	}
+	l.transactNumbered(t, p, others)
+}
