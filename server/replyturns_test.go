@@ -1,0 +1,78 @@
+package server
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// fillReplyLane keeps the lane of small replies full for over a minute, or until release is called.
+func fillReplyLane(srv *Server) (release func()) {
+	var turns []*reserve.ReplyTurn
+	for range 1000 {
+		turn := srv.ks.Reservations().NewReplyTurn(reserve.ReplyLane.Min() / 4)
+		turn.Request(func(bool) {})
+		turns = append(turns, turn)
+	}
+	return func() {
+		for _, turn := range turns {
+			turn.Release()
+		}
+	}
+}
+
+func TestCopiedReplyWaitsForATurn(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "16mb")
+	c, other, long := dial(t, srv), dial(t, srv), strings.Repeat("x", 60_000)
+	c.do("HSET hash short v f " + long)
+	c.do("SET string " + long)
+	c.do(`JSON.SET doc $ '["` + long + `"]'`)
+	for _, lines := range [][]string{
+		{"HGET hash f"}, {"DUMP hash"}, {"JSON.GET doc $"}, {"MULTI", "HGET hash f", "EXEC"},
+		{`EVAL "return redis.call('GET', KEYS[1])" 1 string`},
+		{`EVAL "while true do return redis.call('GET', KEYS[1]) end" 1 string`},
+	} {
+		var want []protocol.Reply
+		for _, line := range lines {
+			want = append(want, c.do(line))
+		}
+		release := fillReplyLane(srv)
+		c.send(lines...)
+		eventually(t, lines[0]+" waits", func() bool {
+			return slices.ContainsFunc(srv.sessions(), func(s *session) bool { return s.reply.turn.Load().Waiting() })
+		})
+		if string(other.do("HGET hash short").Str) != "v" || string(other.do("GET string").Str) != long {
+			t.Error("a short or shared reply is wrong while the lane is full")
+		}
+		release()
+		for i, line := range lines {
+			if got := c.reply(); !reflect.DeepEqual(got, want[i]) {
+				t.Errorf("%s: the reply has changed to %.60q", line, got.Str)
+			}
+		}
+	}
+}
+
+func TestReplyTurnLastsUntilTheReplyIsSent(t *testing.T) {
+	var out protocol.Writer
+	out.BulkPinned(make(protocol.Private, 100))
+	if got := out.CopiedSince(0); got != out.Len() {
+		t.Errorf("CopiedSince = %d, want %d", got, out.Len())
+	}
+	sent := false
+	out.OnSent(func() { sent = true })
+	if got := out.CopiedSince(0); got != 0 {
+		t.Errorf("%d bytes would get a second turn", got)
+	}
+	out.Truncate(out.Mark())
+	if out.Advance(100); sent {
+		t.Error("the turn ended before the reply was sent")
+	}
+	if out.Advance(out.Len()); !sent {
+		t.Error("the turn did not end")
+	}
+}
