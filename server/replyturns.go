@@ -19,8 +19,8 @@ type replyState struct {
 	expected atomic.Int64                      // size of its recent large replies
 	closed   atomic.Bool
 
-	parked       bool // a standalone batch waits in the input buffer
-	guessed      bool // the turn is for the size of a standalone batch's keys
+	parked       bool // a batch waits in the input buffer
+	guessed      bool // the turn is for the size of a batch's keys
 	guessedWrong bool // such a batch has had a short reply, and no large reply has followed
 }
 
@@ -39,6 +39,9 @@ type recipient struct{ *session }
 
 // ExpectReply takes a turn in advance for a client whose replies have been large, which saves a round trip.
 func (s recipient) ExpectReply() (allowance int64) {
+	if s.reply.guessed { // it has its turn
+		return 0
+	}
 	pool, expected := s.srv.ks.Reservations(), s.reply.expected.Load()
 	if allowance = pool.ReplyAllowance(); 2*expected <= allowance {
 		return allowance
@@ -105,45 +108,57 @@ func (s *session) handOverReplies(out *protocol.Writer, mark int) {
 			out.OnSent(sending.Release)
 		}
 	}
-	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked {
+	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked && s.turn.queuedAt == 0 {
 		r.guessed, r.guessedWrong = false, sending == nil && (r.guessed || r.guessedWrong)
 		r.setTurn(nil)
 	}
 }
 
-// guessReply estimates the reply of a standalone batch, which cannot be deferred once it has started, from the
-// size of its keys. It returns 0 if the batch need not wait. The keys must be locked.
-func (s *session) guessReply(db *store.DB, keys [][]byte) (bytes int64) {
+// storedSize returns the size of this node's values of the keys, which must be locked.
+func storedSize(db *store.DB, keys [][]byte) (bytes int64) {
 	for _, key := range keys {
 		if v, found := db.Peek(key); found {
 			bytes += v.Size()
 		}
 	}
-	if bytes <= reserve.ShortReply || s.reply.guessedWrong {
+	return bytes
+}
+
+// guessReply returns the turn that a batch needs in advance if its keys have the given size, or 0.
+func (s *session) guessReply(bytes int64) int64 {
+	if bytes <= s.srv.ks.Reservations().ReplyAllowance() || s.reply.guessedWrong {
 		return 0
 	}
 	s.reply.guessed = true
 	return bytes
 }
 
-// checkReplyTurn parks a standalone transaction or script that reads large keys until it has a turn.
+// checkReplyTurn parks a batch that reads large keys until it has a turn, because it may be impossible to defer
+// once it has started. A cluster starts many batches before the first one replies, so it checks even if no lane is full.
 func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]byte) error {
-	if !s.needsReplyTurn() {
+	standalone := s.srv.runsInline
+	if standalone && !s.needsReplyTurn() || s.reply.turn.Load() != nil || l.pipeline != nil || s.srv.ks.MaxMemory() == 0 {
 		return nil
 	}
 	var keys [][]byte
 	for _, q := range s.callsOf(cmd, args) {
-		if q.cmd.Is(command.Read) || runsScript(q.cmd) {
+		if len(keys) < mostInspected && (q.cmd.Is(command.Read) || runsScript(q.cmd)) {
 			keys = q.cmd.KeysOf(q.args, keys)
 		}
 	}
-	db := l.call.DB
-	if len(keys) == 0 || !db.TryLockKeys(keys) {
-		return nil
+	var bytes int64
+	for i := range min(len(keys), mostInspected) {
+		db, key := l.call.DB, keys[i:i+1]
+		if !standalone {
+			db.LockKeys(key)
+		} else if !db.TryLockKeys(key) { // a script may hold the stripe for long
+			continue
+		}
+		db.Begin(l.call.Now, false)
+		bytes += storedSize(db, key)
+		db.Unlock()
 	}
-	db.Begin(l.call.Now, false)
-	bytes := s.guessReply(db, keys)
-	if db.Unlock(); bytes == 0 {
+	if s.guessReply(bytes) == 0 {
 		return nil
 	}
 	s.reply.parked = true
@@ -167,7 +182,7 @@ func (h *scriptHost) postponed() bool {
 	}
 	w := s.pending.Load().work.(*workerCall)
 	if w.script != nil {
-		w.deferred = s.guessReply(h.call.DB, h.keys)
+		w.deferred = s.guessReply(storedSize(h.call.DB, h.keys))
 	}
 	return w.deferred > 0
 }
