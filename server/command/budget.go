@@ -178,6 +178,9 @@ func (c *Call) Execute() {
 	if keys := c.Cmd.Keys; len(keys) > 0 && keys[0].Flags&(RW|Access|VariableFlags) == RW|Access {
 		c.DB.Consume()
 	}
+	if c.Cmd.Is(Write) {
+		c.DB.ReclaimGarbage()
+	}
 	b := &c.Budget
 	if !b.limited() {
 		c.Cmd.Run(c)

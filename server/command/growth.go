@@ -124,7 +124,11 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 
 // canFree reports whether evictions can make the given number of bytes available.
 func (c *Call) canFree(bytes int64) bool {
-	ks, free := c.Budget.Node, c.Budget.Free()
+	ks := c.Budget.Node
+	if bytes > c.Budget.Free() {
+		ks.ExpireUnlocked(c.Now, bytes+maxOvershoot)
+	}
+	free := c.Budget.Free()
 	if bytes <= free {
 		return true
 	}

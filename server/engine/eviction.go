@@ -71,6 +71,7 @@ func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, s
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""
+		case e.ks.FreeGarbage(): // flushed keys count against their quota until they are freed
 		case fit == store.Full, !e.ks.EvictPrefixIf(prefix, now, needed):
 			return EvictFailed, prefix
 		}

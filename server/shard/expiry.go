@@ -20,6 +20,7 @@ const (
 type expirer struct {
 	wake         chan struct{}
 	freeingUntil atomic.Int64 // ms; see expiryFreesMemory
+	fruitless    atomic.Bool  // the last round has left work and freed nothing
 }
 
 // expireAll deletes expired data in rounds until none is left, and then sleeps until it is woken.
@@ -40,9 +41,13 @@ func (l *Log) expireAll() {
 
 // expireRound deletes some expired data of every partition, and reports whether more is left.
 func (l *Log) expireRound() (more bool) {
+	freed := false
 	for p := range l.parts {
 		pt := &l.parts[p]
 		if !pt.hasExpired() {
+			if pt.expiryLags() {
+				pt.proposeTick()
+			}
 			continue
 		}
 		before, slices := l.ks.PartitionSize(p), 0
@@ -53,19 +58,29 @@ func (l *Log) expireRound() (more bool) {
 		more = more || slices == expireSlices || pt.gate.Load()&1 != 0 && pt.hasExpired()
 		if slices == expireSlices && l.ks.PartitionSize(p) < before {
 			l.expirer.freeingUntil.Store(nowMs() + expireGrace)
+			freed = true
 		}
 	}
+	l.expirer.fruitless.Store(more && !freed)
 	return more
 }
 
 // expiryFreesMemory reports whether a backlog of expired data is being deleted, so that no live
 // key need be evicted yet. In that case it starts the next round without a rest.
 func (l *Log) expiryFreesMemory(now int64) bool {
-	if now >= l.expirer.freeingUntil.Load() {
-		return false
+	backlog := now < l.expirer.freeingUntil.Load()
+	for p := 0; p < len(l.parts) && !backlog && !l.expirer.fruitless.Load(); p++ {
+		backlog = l.parts[p].expiryLags()
 	}
-	signal(l.expirer.wake)
-	return true
+	if backlog {
+		signal(l.expirer.wake)
+	}
+	return backlog
+}
+
+// expiryLags reports whether data may have expired more than expireGrace ago, and this node can have it deleted now.
+func (pt *partition) expiryLags() bool {
+	return pt.log.ks.DueIn(pt.p) < pt.now()-expireGrace && pt.gate.Load()&1 == 0 && (pt.leads.Load() || pt.hasExpired())
 }
 
 // checkExpiry starts the deletion of what has expired. If something is due by the node's time

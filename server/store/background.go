@@ -3,7 +3,7 @@ package store
 // coldnessUnknown is the coldness of a stripe that was not asked yet.
 const coldnessUnknown = ^uint64(0)
 
-// Evict removes one entry: a due one if there is any, otherwise the coldest
+// Evict frees some garbage or due entries if there are any, and otherwise removes the coldest
 // victim of all stripes. false means that nothing may go.
 //
 // A stripe's coldness is remembered when it is looked at. Accesses make a
@@ -21,7 +21,7 @@ func always() bool { return true }
 // needed must take no lock, because it runs with the victim's stripe locked. The stripe's policy cannot
 // change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
 func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
-	return ks.expireSome(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
+	return ks.FreeGarbage() || ks.expireSome(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
 }
 
 // tryPools draws a pool and calls evict for it, and for the following pools until evict succeeds.
@@ -41,12 +41,13 @@ func (ks *Keyspace) tryPools(evict func(pool) bool) bool {
 	return false
 }
 
-// expireSome removes some due entries; false: there are none.
+// expireSome removes some due entries, or moves the entries that precede them in a wheel. It returns false
+// if none are due.
 func (ks *Keyspace) expireSome(now int64) bool {
 	cutoff := ExpiryCutoff(ks.Version(), now)
 	for i := range ks.stripes {
 		if s := &ks.stripes[i]; s.due.Load() <= cutoff {
-			if done, _ := s.expire(cutoff, stepEntries); done > 0 {
+			if done, handled := s.expire(cutoff, stepEntries); done > 0 || handled >= stepEntries {
 				return true
 			}
 		}
@@ -97,7 +98,7 @@ func (ks *Keyspace) coldest(p pool, skipped map[*stripe]bool) (best *stripe, of 
 func (s *stripe) evict(g *prefixGroup, next uint64, needed func() bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !needed() || s.evictLocked(g, next)
+	return !needed() || s.evictFlushed() || s.evictLocked(g, next)
 }
 
 func (s *stripe) evictLocked(g *prefixGroup, next uint64) bool {
@@ -160,6 +161,10 @@ func expireStep(stripes []stripe, cutoff int64, max int) (done int, more bool) {
 func (s *stripe) expire(now int64, budget int) (done, handled int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.expireLocked(now, budget)
+}
+
+func (s *stripe) expireLocked(now int64, budget int) (done, handled int) {
 	now = s.ks.Current(now)
 	left := budget
 	for {
@@ -267,8 +272,8 @@ func (s *stripe) maintain() (more bool) {
 
 func (s *stripe) maintainLocked(tight bool) (more bool) {
 	s.releaseUnusedDictionaries()
-	more = s.dismantle()
-	more = s.freeDeleted() || more
+	more = s.freeGarbage()
+	more = s.dismantle() || more
 	more = s.advance() || more
 	spare := s.heap.Live() / idleShare
 	if tight {

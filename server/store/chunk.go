@@ -128,9 +128,6 @@ func (s *stripe) freeCollection(payload []byte) {
 	s.deleted = append(s.deleted, t)
 }
 
-// deletedBytes is how many bytes the chunks of deleted collections take, no more than there are.
-func (s *stripe) deletedBytes() int64 { return min(s.deletedSize, s.heap.Live()+s.large) }
-
 // freeDeleted frees some chunks of deleted collections.
 func (s *stripe) freeDeleted() (more bool) {
 	last := len(s.deleted) - 1

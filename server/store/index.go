@@ -36,6 +36,7 @@ type index struct {
 	dataset  int64 // sum of the charges of its entries
 	saved    int64 // the part of dataset that compression saves
 	volatile int64 // the part of dataset that is in entries with a TTL
+	garbage  int64 // bytes of a flushed index that count as free
 }
 
 const (

@@ -108,6 +108,7 @@ type memoryBound struct {
 	maxMemory atomic.Int64
 	limit     atomic.Int64 // of used; see UsableMemory
 	tight     atomic.Bool  // resident is at maxMemory: compact before taking pages
+	garbage   atomic.Int64 // sum of the stripes' toldGarbage; every write reads it
 }
 
 // policies say what is evicted.
@@ -125,6 +126,8 @@ type maintenance struct {
 	turn  atomic.Uint32 // stripes that are asked for victims again, or compacted for writers in others
 	turns atomic.Uint32 // of Maintain
 	calm  atomic.Uint32 // how many of them in a row had nothing to do
+
+	garbageTurn atomic.Uint32 // the stripe at which freeGarbage starts
 }
 
 // sums are those of the stripes, each a batch late.

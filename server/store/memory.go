@@ -77,7 +77,7 @@ type Memory struct {
 	Used     int64 // what is needed of it
 
 	Pages    int64 // pages of blocks: entries and index segments
-	Free     int64 // part of Pages that is in holes or in chunks of deleted collections
+	Free     int64 // part of Pages that is in holes or is garbage
 	Large    int64 // runs of values
 	Handles  int64 // handle tables
 	Index    int64 // index directories
@@ -133,7 +133,7 @@ func (m *Memory) add(s *stripe) {
 	m.Dataset += s.dataset
 	m.Compression.add(s)
 	m.Pages += s.heap.PageBytes()
-	m.Free += s.heap.PageBytes() - s.heap.Live() + s.deletedBytes()
+	m.Free += s.heap.PageBytes() - s.heap.Live() + s.garbageBytes()
 	m.Large += s.large
 	m.Handles += s.heap.TableBytes()
 	m.Policy += s.policyBytes()

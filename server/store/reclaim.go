@@ -23,9 +23,28 @@ func (ks *Keyspace) Evictable() int64 {
 	return max(stored-int64(float64(protected)*float64(stored)/float64(max(uncompressed, 1))), 0)
 }
 
+// ExpireUnlocked deletes the expired data of unlocked stripes until coming more bytes fit into maxmemory. It does
+// nothing in a cluster, where each partition has its own time.
+func (ks *Keyspace) ExpireUnlocked(now, coming int64) {
+	cutoff := ExpiryCutoff(ks.Version(), now)
+	for more := ks.o.Partitions == 0; more; {
+		more = false
+		for i := 0; i < len(ks.stripes) && ks.Over()+coming > 0; i++ {
+			if s := &ks.stripes[i]; s.due.Load() <= cutoff && s.mu.TryLock() {
+				_, handled := s.expireLocked(cutoff, stepEntries)
+				s.mu.Unlock()
+				more = more || handled >= stepEntries
+			}
+		}
+	}
+}
+
 // EvictUnlocked evicts from unlocked stripes until it has freed limit bytes, or coming more bytes fit into
 // maxmemory. It stops if most stripes are locked, because the rest would lose their hot keys.
 func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
+	if ks.o.Clock != nil {
+		ks.ExpireUnlocked(ks.o.Clock(), coming)
+	}
 	locked := map[*stripe]bool{}
 	needed := func() bool { return ks.Over()+coming > 0 && ks.MaxMemory() > 0 }
 	evict := func(p pool) bool {

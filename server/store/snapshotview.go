@@ -71,6 +71,12 @@ func (p *snapshotView) end() {
 	p.freeRetained(len(p.retained))
 	if i := slices.Index(p.s.snapshots, p); i >= 0 {
 		p.s.snapshots, p.heap.Marks = slices.Delete(p.s.snapshots, i, i+1), slices.Delete(p.heap.Marks, i, i+1)
+		for _, d := range p.dbs {
+			if d.ix.db < 0 {
+				p.s.creditFlushed(d.ix)
+				p.s.tell()
+			}
+		}
 	}
 	if d := p.detached; d != nil {
 		if d.views--; d.views == 0 {

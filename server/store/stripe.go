@@ -32,6 +32,7 @@ type stripe struct {
 	chunks      chunks              // the stripe as the memory of collections
 	deleted     []deletedCollection // collections whose chunks are being freed in steps
 	deletedSize int64               // bytes of those chunks, by their charge
+	flushedSize int64               // sum of the garbage of the dying indexes
 
 	number int // of the stripe
 	prefixState
@@ -104,6 +105,8 @@ type stripeSize struct {
 	writes   uint32
 
 	toldUsed, toldDataset, toldSaved int64 // what the node's sums have of this stripe
+
+	toldGarbage atomic.Int64 // likewise; read without the lock
 }
 
 func (s *stripe) open(ks *Keyspace) {
@@ -121,7 +124,7 @@ func (s *stripe) renew() {
 	clear(s.dbs)
 	s.ids, s.dying, s.deleted, s.deletedSize = nil, nil, nil, 0
 	s.reminders, s.victims = nil, nil
-	s.large, s.dataset = 0, 0
+	s.large, s.dataset, s.flushedSize = 0, 0, 0
 	s.resetCompression()
 	s.due.Store(never)
 	s.setPolicy(s.ks.scheme.Load())
@@ -283,6 +286,8 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	}
 	if ix.db >= 0 {
 		s.dataset -= c
+	} else if ix.garbage > 0 {
+		s.setGarbage(ix, ix.dataset-ix.saved)
 	}
 	if at := e.expireAt(); at != 0 {
 		ix.expires--
@@ -453,14 +458,14 @@ func (s *stripe) updateSums() {
 func (s *stripe) tellIfChanged() {
 	batch := s.ks.batch.Load()
 	u, d := s.used()-s.toldUsed, s.dataset-s.toldDataset
-	if u > batch || u < -batch || d > batch || d < -batch {
+	if u > batch || u < -batch || d > batch || d < -batch || s.garbageBytes() != s.toldGarbage.Load() {
 		s.tell()
 	}
 }
 
 // used is what the stripe needs, without the holes in its pages that compaction can close.
 func (s *stripe) used() int64 {
-	return s.heap.Live() + s.heap.TableBytes() + s.large + s.metadata - s.deletedBytes() +
+	return s.heap.Live() + s.heap.TableBytes() + s.large + s.metadata - s.garbageBytes() +
 		max(s.heap.Stranded()-s.heap.Live()/holeShare, 0)
 }
 
@@ -474,6 +479,9 @@ func (s *stripe) tell() {
 	if saved != 0 {
 		s.ks.saved.Add(saved)
 		s.ks.partitionSaved[p].Add(saved)
+	}
+	if n := s.garbageBytes(); n != s.toldGarbage.Load() {
+		s.ks.garbage.Add(n - s.toldGarbage.Swap(n))
 	}
 	s.toldUsed, s.toldDataset, s.toldSaved = u, s.dataset, s.saved
 	s.ks.updateTight()

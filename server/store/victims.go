@@ -62,6 +62,12 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 		if s == nil {
 			break
 		}
+		if g != nil && s.flushedSize > 0 { // flushed keys count against their quota until they are freed
+			before := ks.bytesIn(g, p)
+			s.freeGarbage()
+			sum += before - ks.bytesIn(g, p)
+			continue
+		}
 		handle, _ := s.victimOf(g)
 		if handle == 0 {
 			continue // another stripe's, then

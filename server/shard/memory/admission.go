@@ -133,6 +133,10 @@ func (c *Controller) settle(w *waiter) bool {
 	}
 	if !c.planner.Feasible(w.need) {
 		c.withdraw(w)
+		if c.awaitsDeletion(w) {
+			w.round = 0
+			return false
+		}
 		if w.round == 0 {
 			w.round = c.planner.Ask()
 		}
@@ -153,6 +157,13 @@ func (c *Controller) settle(w *waiter) bool {
 		c.planner.Announce(w.need, w.since)
 	}
 	return false
+}
+
+// awaitsDeletion reports whether a write that does not fit should wait for the deletion of expired keys, or of
+// flushed keys that still count against a quota.
+func (c *Controller) awaitsDeletion(w *waiter) bool {
+	now := nowMs()
+	return now-w.since < c.o.MaxWait.Milliseconds() && (c.o.Host.ExpiryFreesMemory(now) || len(w.need.Prefixes) > 0 && c.ks.HasGarbage())
 }
 
 // slowEvictionFactor multiplies MaxWait for a small write that only waits for evictions.
@@ -196,5 +207,5 @@ func (c *Controller) AnyFull() bool {
 		return false
 	}
 	c.updatePlanner() // keys may have been deleted since the last update
-	return full()
+	return full() && !c.o.Host.ExpiryFreesMemory(nowMs())
 }

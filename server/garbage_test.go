@@ -1,0 +1,30 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+)
+
+// Cron does not run in this test, so only the writer can free the garbage.
+func TestRefillUsesGarbageBeforeLiveKeys(t *testing.T) {
+	const fill = `EVAL "local s = string.rep('x', 1000) for i = 1, 6000 do redis.call(%s, i, s) end return 1" 0`
+	for _, policy := range []string{"allkeys-lru", "volatile-ttl", "noeviction"} {
+		for remove, write := range map[string]string{"FLUSHDB": "'SET'", "UNLINK hash": "'HSET', 'hash'"} {
+			t.Run(policy+"/"+remove, func(t *testing.T) {
+				srv := startIsolated(t, "--maxmemory", "10mb", "--maxmemory-policy", policy)
+				c := dial(t, srv)
+				c.do("SELECT 1")
+				c.expect(`EVAL "for i = 1, 2000 do redis.call('SETEX', i, 3600, i) end return 1" 0`, "(integer) 1",
+					"SELECT 0", "OK", fmt.Sprintf(fill, write), "(integer) 1")
+				c.do(remove)
+				for i := range 70 {
+					c.expect(fmt.Sprintf("SETRANGE page%d 99999 x", i), "(integer) 100000")
+				}
+				c.expect("DBSIZE", "(integer) 70", "SELECT 1", "OK", "DBSIZE", "(integer) 2000")
+				if n := srv.ks.Resident(); n > 12<<20 {
+					t.Errorf("%d bytes are resident", n)
+				}
+			})
+		}
+	}
+}

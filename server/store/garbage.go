@@ -1,0 +1,98 @@
+package store
+
+import "slices"
+
+// Garbage is the entries of flushed databases and the chunks of deleted collections. It counts as free memory
+// immediately, so it causes no eviction and no OOM error. In return, a writer that uses this memory before
+// Maintain has freed the garbage frees it itself.
+
+// maxGarbageSteps limits the garbage that one write frees.
+const maxGarbageSteps = 1024
+
+// garbageBytes estimates the memory of the stripe's garbage from its charges.
+func (s *stripe) garbageBytes() int64 {
+	return min(s.deletedSize+s.flushedSize, s.heap.Live()+s.large)
+}
+
+// creditFlushed makes a retired index garbage, unless a snapshot may still read it.
+func (s *stripe) creditFlushed(ix *index) {
+	for _, p := range s.snapshots {
+		if slices.ContainsFunc(p.dbs, func(d snapshotIndex) bool { return d.ix == ix }) {
+			return
+		}
+	}
+	s.setGarbage(ix, ix.dataset-ix.saved)
+}
+
+func (s *stripe) setGarbage(ix *index, bytes int64) {
+	s.flushedSize += bytes - ix.garbage
+	ix.garbage = bytes
+}
+
+// freeGarbage frees some garbage, and returns false if the stripe has none.
+func (s *stripe) freeGarbage() bool {
+	if len(s.deleted) > 0 {
+		s.freeDeleted()
+	} else if i := slices.IndexFunc(s.dying, func(ix *index) bool { return ix.garbage > 0 }); i >= 0 {
+		s.freeEntries(s.dying[i])
+	} else {
+		return false
+	}
+	s.tell()
+	return true
+}
+
+// freeGarbage frees some garbage of the next stripe that has any, and reports whether it did. v is the view
+// that holds the caller's locks. If it is nil, the caller holds none and waits for locked stripes.
+func (ks *Keyspace) freeGarbage(v *view) (freed bool) {
+	if !ks.HasGarbage() {
+		return false
+	}
+	n := uint32(len(ks.stripes))
+	for i, first := uint32(0), ks.garbageTurn.Add(1); i < n && !freed; i++ {
+		s := &ks.stripes[(first+i)%n]
+		switch {
+		case s.toldGarbage.Load() == 0:
+			continue
+		case v == nil:
+			s.mu.Lock()
+		case v.holds(s, s.number):
+			freed = s.freeGarbage()
+			continue
+		case !s.mu.TryLock():
+			continue
+		}
+		freed = s.freeGarbage()
+		s.mu.Unlock()
+	}
+	return freed
+}
+
+// evictFlushed drops some flushed entries even if a snapshot must copy them, and reports whether there were any.
+// A node that cannot evict keeps them, because nothing would limit the copies.
+func (s *stripe) evictFlushed() bool {
+	i := slices.IndexFunc(s.dying, func(ix *index) bool { return ix.keys > 0 })
+	if i < 0 || s.policy == nil {
+		return false
+	}
+	s.freeEntries(s.dying[i])
+	s.tell()
+	return true
+}
+
+// HasGarbage reports whether flushed keys or deleted collections wait to be freed.
+func (ks *Keyspace) HasGarbage() bool { return ks.garbage.Load() > 0 }
+
+// FreeGarbage frees some garbage, and reports whether there was any. The caller must hold no stripe.
+func (ks *Keyspace) FreeGarbage() bool { return ks.freeGarbage(nil) }
+
+// ReclaimGarbage frees garbage until the rest of it fits into maxmemory. It waits for no stripe. Like a write,
+// it invalidates the values that the view has returned.
+func (db *DB) ReclaimGarbage() {
+	ks := db.v.ks
+	for range maxGarbageSteps {
+		if n := ks.garbage.Load(); n == 0 || ks.MaxMemory() == 0 || ks.Over()+n <= 0 || !ks.freeGarbage(db.v) {
+			return
+		}
+	}
+}
