@@ -232,6 +232,9 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 	if s.remote.err != nil {
 		return nil, s.remote.err
 	}
+	if reply, whole := out.Bytes(); whole && len(reply) < cap(reply) {
+		return reply, nil
+	}
 	return out.AppendTo(make([]byte, 0, out.Len()+1)), nil // the log inserts a status byte
 }
 

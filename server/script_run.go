@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -179,7 +180,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		undeclared := h.undeclared()
 		h.batch.Undeclared = undeclared.Load()
 		reads, mark := s.noteQueued([]queued{{c.Cmd, c.Args}}), c.Out.Mark()
-		s.srv.log.Transact(&h.batch)
+		h.transact()
 		s.srv.notifier.Check(reads)
 		if h.batch.Undeclared {
 			undeclared.Store(true)
@@ -198,6 +199,25 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	s.restoreDB(c, db) // a script's SELECT ends with it
 	if h.changes != 0 {
 		s.srv.borrowed.Add(h.changes)
+	}
+}
+
+// transact runs the script's batch. A standalone node cannot evict while a script locks all stripes. If such a
+// script has only read so far and lacks the memory for a reply, it unwinds and runs again.
+func (h *scriptHost) transact() {
+	s, out, a := h.session, h.call.Out, &h.batch.Attempt
+	repeatable := !h.declared && !s.srv.mode.hasCluster() && s.onWorker() && (h.function == nil || !h.function.Stateful())
+	for mark, failures := out.Mark(), out.Errors(); ; {
+		h.repeatable = repeatable
+		if s.srv.log.Transact(&h.batch); !repeatable || !a.Unwound() {
+			return
+		}
+		out.Truncate(mark)
+		out.Excuse(failures)
+		bytes, _ := a.Needed()
+		a.Acquire(reserve.Deadline(bytes))
+		h.call.Now = max(h.call.Now, s.srv.clock.Millis())
+		h.batch.Now = h.call.Now
 	}
 }
 
@@ -347,6 +367,7 @@ type scriptHost struct {
 	anySlot    bool // the script's commands may be about one slot each
 	slot       int  // else the one that all of them are about; -1: there was none yet
 	noRoom     bool // no memory can be had for commands that need some
+	repeatable bool // see transact
 	changes    int64
 	db         int32  // that was selected before
 	counted    string // the last error that a command gave the script
@@ -461,7 +482,8 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		c.NoTouch, c.Origin, c.Node = outer.NoTouch, outer.Origin, outer.Node
 		c.Budget = outer.Budget
 	}
-	c.Budget.Held, c.Budget.Copied = 0, true // the reply becomes Lua values
+	c.Budget.Held, c.Budget.Copied, c.Budget.ToScript = 0, true, true
+	h.repeatable = h.repeatable && cmd.Is(command.Read)
 	c.Cmd, c.Args, c.Out, c.Scripted = cmd, args, out, true
 	failures := out.Errors()
 	var began int64
@@ -478,7 +500,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		if h.changes != 0 {
 			outer.Budget.CoverWritten()
 		}
-		if h.tx.Run(c); h.tx.Attempt().Unwound() {
+		if h.runCommand(c); h.tx.Attempt().Unwound() {
 			return
 		}
 		if cmd.Is(command.Write) {
@@ -496,6 +518,15 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if s.srv.monitors.Active() {
 		monitorConn{s}.showCalled(cmd, args)
 	}
+}
+
+// runCommand runs a data command of the script.
+func (h *scriptHost) runCommand(c *engine.Call) {
+	if a := h.tx.Attempt(); h.repeatable {
+		a.OnShortage = command.Unwind
+		defer func() { a.OnShortage = command.Overdraw }()
+	}
+	h.tx.Run(c)
 }
 
 // count enters an error that the script gets in the figures.

@@ -106,3 +106,15 @@ func TestJSONEditsCountAsWorkingMemory(t *testing.T) {
 	}
 	c.expect("JSON.DEL doc $[:10000]", "(integer) 10000", "JSON.ARRLEN doc", "(integer) 90000")
 }
+
+func TestScriptThatLocksAllStripesGetsMemoryForReply(t *testing.T) {
+	srv, c := startFullWithHeap(t, &modelHeap{})
+	const read = `local list = redis.call('HRANDFIELD', 'hash', -80, 'WITHVALUES') for i = 1, 1 do end `
+	c.expect(`EVAL "`+read+`return #list[160] + redis.call('INCR', 'runs')" 0`, "(integer) 100001")
+	if mb := srv.ks.Stats().Evicted / 10; mb < 6 || mb > 10 {
+		t.Errorf("%d MB evicted for a reply of 8 MB", mb)
+	}
+	c.do("SETRANGE refill 8000000 x")
+	c.do(`EVAL "redis.call('INCR', 'runs') ` + read + `" 0`)
+	c.expect("GET runs", "2") // a script that has written never runs again
+}

@@ -191,6 +191,9 @@ func (b *Budget) CoverAllocated(size int64) {
 	}
 }
 
+// CoverComing covers memory that a call is about to allocate. The caller must then check whether the attempt has unwound.
+func (b *Budget) CoverComing(size int64) { b.cover(size, size, b.Attempt().OnShortage) }
+
 // coverCall covers a handler whose memory is about to reach size by growing coming bytes. It does not return
 // if the call must unwind, or if it can be refused and other requests have overdrawn the node.
 func (b *Budget) coverCall(size, coming int64) {

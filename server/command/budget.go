@@ -23,6 +23,7 @@ type Budget struct {
 	Node      *store.Keyspace // the keyspace whose maxmemory applies; nil means no limit
 	Held      int64           // bytes of earlier replies that stay in memory until this one is sent
 	Copied    bool            // the reply will be copied, so its pinned values count too
+	ToScript  bool            // the reply becomes Lua values, which share its buffer if it is long
 	Committed bool            // the call comes from the log, and its write cannot be refused
 
 	Own    Attempt  // of a call that runs by itself
@@ -137,7 +138,7 @@ func (b *Budget) ReplyLimit() int64 {
 	if b.Copied {
 		copies = 3
 	}
-	if b.transaction {
+	if b.transaction && !b.ToScript {
 		return b.TransactionLimit(copies)
 	}
 	return b.Limit(copies)

@@ -40,6 +40,12 @@ func (c *call) runOnCopiesIn(to int) {
 	if err == nil && c.Cmd.Beyond != nil {
 		err = c.copyPatternKeys(home, &left)
 	}
+	if isTooLong(err) && c.scansSets() {
+		c.clear()
+		if err = c.scanSets(home); err == nil {
+			return
+		}
+	}
 	if isTooLong(err) && limit < c.limit {
 		c.Out.Error(command.ErrWorkingMemory(limit))
 		return

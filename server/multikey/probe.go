@@ -118,7 +118,7 @@ func (c *call) copyLarge(db int, keys [][]byte, pending map[string]bool, left *i
 		return err
 	}
 	driver := operands[0]
-	slices.SortStableFunc(operands, func(a, b operand) int { return cmp.Compare(a.members, b.members) })
+	slices.SortStableFunc(operands, byMembers)
 	if intersects(c.Cmd) {
 		driver = operands[0]
 	}
@@ -179,6 +179,8 @@ func (c *call) operands(db int, keys [][]byte) (all []operand, err []byte) {
 	}
 	return all, nil
 }
+
+func byMembers(a, b operand) int { return cmp.Compare(a.members, b.members) }
 
 func (o *operand) sorted() bool { return o.kind == store.ZSet.String() }
 

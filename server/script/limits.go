@@ -102,6 +102,17 @@ func (b *budget) Bytes(spent int64) (more int64, err error) {
 	return heapBytes, b.weigh(spent)
 }
 
+// shares reports whether the strings of a reply of n bytes should share its buffer. Shorter replies are
+// copied, because a single string would keep the whole buffer alive.
+func (b *budget) shares(n int) bool { return int64(n) > max(b.run.Limits.Memory/4, maxScratch) }
+
+// adopt counts a buffer of n bytes that is on the heap already.
+func (b *budget) adopt(n int64) error {
+	uncounted := max(n-b.growth(), 0)
+	b.base -= uncounted
+	return b.weigh(1) // weigh reserves only if something is coming
+}
+
 // weigh checks the growth of the heap, including coming bytes, and reserves it.
 func (b *budget) weigh(coming int64) error {
 	r := b.run

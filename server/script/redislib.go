@@ -177,8 +177,12 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 		b = vm.out.Drain()
 	}
 	vm.out.Reset(nil) // the script may be stopped while it reads b
-	l.Make(len(b))
-	r := replyReader{vm: vm, b: b}
+	r := replyReader{vm: vm, b: b, shared: vm.budget.shares(len(b))}
+	if !r.shared {
+		l.Make(len(b))
+	} else if err := vm.budget.adopt(int64(len(b))); err != nil {
+		l.Stop(err)
+	}
 	v = r.value(0)
 	failed = len(b) > 0 && b[0] == '-'
 	if cap(b) > maxScratch {

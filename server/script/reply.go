@@ -13,8 +13,9 @@ import (
 // replyReader turns a command's reply into Lua values. What it reads is our own
 // writer's, so it is well formed.
 type replyReader struct {
-	vm *VM
-	b  []byte
+	vm     *VM
+	b      []byte
+	shared bool // strings refer to b instead of copying it
 }
 
 func (r *replyReader) line() []byte {
@@ -88,9 +89,11 @@ func (r *replyReader) bulk() lua.Value {
 	if n < 0 {
 		return lua.False
 	}
-	s := r.vm.text(r.b[:n])
-	r.b = r.b[n+2:]
-	return s
+	s := r.b[:n]
+	if r.b = r.b[n+2:]; r.shared {
+		return lua.Borrow(s)
+	}
+	return r.vm.text(s)
 }
 
 func (r *replyReader) array(depth int) lua.Value {

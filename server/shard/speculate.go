@@ -374,7 +374,11 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 	pt.mustRollBack = pt.mustRollBack || t.Cut || t.TooLong > 0
 	pt.memory.NoteSize()
 	b.answer = b.answer[:0]
-	if reply, whole := t.Out.Since(mark); whole && !t.Partial {
+	switch reply, whole := t.Out.Since(mark); {
+	case !whole || t.Partial:
+	case len(reply) > maxEntry: // only a retry reads the answer, and the reply cache would not keep this one
+		b.answer = refuse(1, errUnknown)
+	default:
 		b.answer = pack.AppendBytes(b.answer, reply)
 	}
 }

@@ -431,6 +431,7 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 		return l.transactThere(t, p, till)
 	}
 	t.Elsewhere = true
+	adoptBuffer(t.Out, answer[1:])
 	t.Out.Raw(answer[1:])
 	if answer[0] == endBusy {
 		return protocol.ErrBusy

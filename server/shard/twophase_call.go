@@ -89,6 +89,10 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 		}
 		run(c)
 	}
+	if reply, whole := out.Bytes(); whole && len(reply) > max(maxEntry, len(answer)) { // take over the buffer
+		answer = binary.AppendUvarint(answer, uint64(c.Changes))
+		return slices.Insert(reply, 0, binary.AppendUvarint(answer, uint64(len(reply)))...)
+	}
 	if n := out.Len(); n > len(answer) { // leave room for the numbers and the status byte
 		answer = slices.Grow(answer, n+2*binary.MaxVarintLen64+1)
 	}

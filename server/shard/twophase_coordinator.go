@@ -321,6 +321,7 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	changes, reply := 0, co.readPrefetched(p, c)
 	if reply == nil {
 		changes, reply = co.call(p, l.callOf(c, c.Args))
+		adoptBuffer(c.Out, reply)
 	}
 	c.Changes = changes
 	relayReply(c.Out, reply)
@@ -328,6 +329,13 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 }
 
 func isError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
+
+// adoptBuffer gives an empty writer the memory of a long reply, so that writing the reply next needs no second buffer.
+func adoptBuffer(out *protocol.Writer, reply []byte) {
+	if len(reply) > maxEntry && out.Mark() == 0 && out.Empty() {
+		out.Reset(slices.Clip(reply))
+	}
+}
 
 // relayReply writes a partition's reply so that out counts it if it is an error.
 func relayReply(out *protocol.Writer, reply []byte) {
