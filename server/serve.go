@@ -50,8 +50,8 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 // something for nobody.
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
-	if s.turn.hungUp = true; s.turn.queuedAt != 0 {
-		return !s.abandonedTurn()
+	if s.turn.queuedAt != 0 {
+		return s.deferTurn()
 	}
 	p := s.pending.Load()
 	return p != nil && !p.blocks() || p == nil && (s.reservation.Held() || s.reply.parked) ||

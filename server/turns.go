@@ -1,7 +1,6 @@
 package server
 
 import (
-	"io"
 	"runtime"
 	"slices"
 
@@ -23,9 +22,11 @@ const (
 	maxTurnCost = 128 << 10 // larger requests wait for a memory reservation
 	costPerCPU  = 1 << 20
 
-	// abandonAfterMs is the wait after which a client that has hung up is assumed to have timed out.
-	// Before that, it may only have closed its sending side.
-	abandonAfterMs = 500
+	// deferAfterMs is the wait after which a client that has hung up has probably timed out. Its requests must
+	// still run, because it may instead have closed only its sending side, or expect no replies.
+	deferAfterMs = 500
+	// deferredDivisor limits such clients to a share of maxclients, so that they cannot lock others out.
+	deferredDivisor = 10
 )
 
 // turn is a session's state in the throttle. The session's thread owns it.
@@ -36,7 +37,6 @@ type turn struct {
 	active      bool  // the next commands need not wait
 	holds       bool  // share may have a cost
 	wasInFlight bool  // the previous request was not answered immediately
-	hungUp      bool
 }
 
 func (srv *Server) openThrottle() {
@@ -105,10 +105,6 @@ func (s *session) awaitsTurn(l *execContext) bool {
 // beginTurn reports whether a queued session may continue.
 func (s *session) beginTurn() bool {
 	t := &s.turn
-	if s.abandonedTurn() {
-		s.conn.Kill(io.EOF)
-		return false
-	}
 	if s.srv.throttle.Waiting(&t.share) {
 		return false
 	}
@@ -116,8 +112,11 @@ func (s *session) beginTurn() bool {
 	return true
 }
 
-func (s *session) abandonedTurn() bool {
-	return s.turn.hungUp && s.conn.Now()-s.turn.queuedAt >= abandonAfterMs
+// deferTurn lets connected clients overtake a queued session whose client has hung up.
+// It returns false if too many such sessions wait.
+func (s *session) deferTurn() bool {
+	return s.conn.Now()-s.turn.queuedAt < deferAfterMs ||
+		s.srv.throttle.Defer(&s.turn.share, int(s.srv.config.Int("maxclients"))/deferredDivisor+1)
 }
 
 // chargeTurn counts the work that Serve has left in flight, after it has used a part of size bytes.

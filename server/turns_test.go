@@ -13,7 +13,7 @@ import (
 )
 
 func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
-	srv := build(t, "--cluster-enabled", "yes", "--partitions", "1", "--replicas", "1", "--cluster-write-timeout", "3600")
+	srv := build(t, "--cluster-enabled", "yes", "--partitions", "1", "--replicas", "1", "--cluster-write-timeout", "3600", "--maxclients", "9")
 	var limit atomic.Int64
 	var filled atomic.Bool
 	srv.throttle.Limit = func() int {
@@ -44,16 +44,21 @@ func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
 		clients = append(clients, dial(t, srv))
 		clients[i].send(commands...)
 	}
-	leaver := dial(t, srv)
-	leaver.send("INCR n")
+	leavers := []*client{dial(t, srv), dial(t, srv)} // maxclients leaves room to defer one
+	for _, leaver := range leavers {
+		leaver.send("INCR n")
+	}
 	eventually(t, "the writers wait", func() bool {
 		waiting := slices.DeleteFunc(srv.sessions(), func(s *session) bool { return !srv.throttle.Waiting(&s.turn.share) })
-		return len(waiting) == len(requests)+1
+		return len(waiting) == len(requests)+len(leavers)
 	})
-	time.Sleep(abandonAfterMs*time.Millisecond + 50*time.Millisecond)
-	if err := leaver.conn.(*net.TCPConn).CloseWrite(); err != nil || !leaver.gone() {
-		t.Errorf("a client that has timed out is still queued: %v", err)
+	time.Sleep(deferAfterMs*time.Millisecond + 50*time.Millisecond)
+	for _, leaver := range leavers {
+		if err := leaver.conn.(*net.TCPConn).CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
 	}
+	eventually(t, "one client that has hung up is dropped", func() bool { return len(srv.sessions()) == len(requests)+2 })
 	for _, s := range srv.sessions() {
 		if n := s.conn.InputSize(); n > network.ThrottledRead && s.conn.FD() >= 0 {
 			t.Errorf("the node has read %d bytes from a waiting client", n)
@@ -69,7 +74,8 @@ func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
 			clients[i].reply()
 		}
 	}
-	if n := c.do("GET n"); string(n.Str) != "504" {
-		t.Errorf("the counter is %q, want 504", n.Str)
+	eventually(t, "the deferred client is served", func() bool { return len(srv.sessions()) == len(requests)+1 })
+	if n := c.do("GET n"); string(n.Str) != "505" {
+		t.Errorf("the counter is %q, want 505", n.Str)
 	}
 }

@@ -43,6 +43,7 @@ type Gate struct {
 	checks     int
 	checking   bool
 	queue      list.List // of *waiter, oldest first
+	deferred   list.List // of *waiter; served only while queue is empty
 	tookNewest bool
 }
 
@@ -58,6 +59,7 @@ type waiter struct {
 	cost  int
 	since time.Time
 	wake  func()
+	in    *list.List
 }
 
 // Full reports whether new work has to wait.
@@ -68,8 +70,24 @@ func (g *Gate) Wait(t *Turn, cost int, wake func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.set(t, 0)
-	t.queued = g.queue.PushBack(&waiter{t, cost, time.Now(), wake})
+	t.queued = g.queue.PushBack(&waiter{t, cost, time.Now(), wake, &g.queue})
 	g.admit()
+}
+
+// Defer moves a client behind all clients that are not deferred, including later ones. It returns false if
+// limit clients are already deferred. It does nothing if t is deferred or has its turn.
+func (g *Gate) Defer(t *Turn, limit int) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if t.queued == nil || t.queued.Value.(*waiter).in == &g.deferred {
+		return true
+	}
+	if g.deferred.Len() >= limit {
+		return false
+	}
+	w := g.queue.Remove(t.queued).(*waiter)
+	w.in, t.queued = &g.deferred, g.deferred.PushBack(w)
+	return true
 }
 
 // Waiting reports whether t is queued.
@@ -89,7 +107,7 @@ func (g *Gate) Hold(t *Turn, cost int) {
 
 func (g *Gate) set(t *Turn, cost int) {
 	if t.queued != nil {
-		g.queue.Remove(t.queued)
+		t.queued.Value.(*waiter).in.Remove(t.queued)
 	}
 	if age := g.generation - t.generation; age < uint32(len(g.cost)) {
 		g.cost[age] -= int(t.cost)
@@ -98,14 +116,23 @@ func (g *Gate) set(t *Turn, cost int) {
 	g.cost[0] += cost
 }
 
+// next chooses the client that gets the next turn. At least one client must be waiting.
+func (g *Gate) next() *waiter {
+	if g.queue.Len() == 0 {
+		return g.deferred.Front().Value.(*waiter)
+	}
+	oldest := g.queue.Front().Value.(*waiter)
+	if g.tookNewest = !g.tookNewest && time.Since(oldest.since) >= standingAfter; g.tookNewest {
+		return g.queue.Back().Value.(*waiter)
+	}
+	return oldest
+}
+
 // admit wakes clients until the gate is full.
 func (g *Gate) admit() {
 	limit := g.Limit()
-	for g.queue.Len() > 0 && g.cost[0]+g.cost[1] < limit {
-		w := g.queue.Front().Value.(*waiter)
-		if g.tookNewest = !g.tookNewest && time.Since(w.since) >= standingAfter; g.tookNewest {
-			w = g.queue.Back().Value.(*waiter)
-		}
+	for g.queue.Len()+g.deferred.Len() > 0 && g.cost[0]+g.cost[1] < limit {
+		w := g.next()
 		g.set(w.turn, w.cost)
 		w.wake()
 	}

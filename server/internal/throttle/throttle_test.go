@@ -57,3 +57,24 @@ func TestStuckWorkStopsCounting(t *testing.T) {
 		})
 	}
 }
+
+func TestDeferredClientsComeLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, holder := fullGate(false)
+		var turns [5]Turn
+		var got []int
+		for i := range turns {
+			g.Wait(&turns[i], 1, func() { got = append(got, i) })
+		}
+		for _, i := range []int{0, 1, 2, 0, 3} {
+			if ok := g.Defer(&turns[i], 3); ok != (i < 3) {
+				t.Errorf("Defer returned %v for client %d", ok, i)
+			}
+		}
+		g.Hold(&turns[1], 0) // it is killed
+		g.Hold(holder, 0)
+		if want := []int{3, 4, 0, 2}; !slices.Equal(got, want) {
+			t.Errorf("the turns went to %v, want %v", got, want)
+		}
+	})
+}
