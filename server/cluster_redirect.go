@@ -98,6 +98,18 @@ func (s clusterSession) routeSlot(slot int, need command.Flags) error {
 	return err
 }
 
+// followsRefusal reports whether a refusal still applies to the pipeline. The session must then not wait for a turn,
+// because the refusal could expire meanwhile, and later commands would overtake the refused one.
+func (s *session) followsRefusal() bool {
+	for slot, r := range s.refused {
+		if s.srv.clock.Millis()-r.at < refusalLifetime {
+			return true
+		}
+		delete(s.refused, slot)
+	}
+	return false
+}
+
 // endPipeline is called when every command that the client has sent so far has been read.
 func (s *session) endPipeline() {
 	s.refused = nil

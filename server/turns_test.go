@@ -33,6 +33,7 @@ func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
 		t.Error("a script in flight does not count")
 	}
 	c.do("PING")
+	first := srv.sessions()[0]
 
 	limit.Store(0)
 	srv.throttle.Hold(new(throttle.Turn), 0)
@@ -66,6 +67,20 @@ func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
 	}
 	if pong, n := c.do("PING"), c.do("GET n"); string(pong.Str) != "PONG" || string(n.Str) != "1" {
 		t.Errorf("PING and GET return %q and %q while writers wait", pong.Str, n.Str)
+	}
+
+	refused := make(chan bool)
+	refuse := func(at int64) {
+		first.conn.Post(func(*network.Conn) {
+			first.refused = refusedSlots{0: {at: at}}
+			refused <- first.followsRefusal()
+		})
+	}
+	if refuse(srv.clock.Millis() - 2*refusalLifetime); <-refused {
+		t.Error("an expired refusal exempts a session from the throttle")
+	}
+	if refuse(srv.clock.Millis() + time.Hour.Milliseconds()); !<-refused || string(c.do("SET other v").Str) != "OK" {
+		t.Error("a command that follows a refusal did not run")
 	}
 
 	limit.Store(1)
