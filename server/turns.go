@@ -3,9 +3,11 @@ package server
 import (
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/internal/throttle"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
@@ -48,10 +50,26 @@ func (srv *Server) openThrottle() {
 		return most
 	}
 	srv.throttle.Outage = srv.awaitsFailover
+	srv.throttle.Idle = newIdleCheck()
 	srv.throttle.Overloaded = func() {
 		if node := srv.Node(); node != nil {
 			node.NoteOverload()
 		}
+	}
+}
+
+// newIdleCheck returns a function that reports whether the process has used or waited for less than a third of its CPUs
+// since the previous call. It returns false if that call is too old to describe the current load.
+func newIdleCheck() func() bool {
+	const maxAge = 200 * time.Millisecond
+	var lastAt time.Time
+	var last time.Duration
+	return func() bool {
+		used, cores := process.CPU()
+		total := used + process.RunQueueWait()
+		demand, age := total-last, time.Since(lastAt)
+		last, lastAt = total, time.Now()
+		return age < maxAge && demand >= 0 && demand.Seconds() < age.Seconds()*cores/3
 	}
 }
 

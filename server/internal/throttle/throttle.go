@@ -23,6 +23,8 @@ const (
 	standingAfter = 250 * time.Millisecond
 	// longRunQueue is the wait for a processor which shows that the work in flight is computing.
 	longRunQueue = 10 * time.Millisecond
+	// maxDoublings limits the growth of the limit on an idle node, because work in flight also needs memory.
+	maxDoublings = 3
 )
 
 // Gate counts the cost of the work in flight, and queues clients while it exceeds a limit.
@@ -34,6 +36,9 @@ type Gate struct {
 	Outage func() bool
 	// Overloaded is called repeatedly while the gate is full for lack of CPU time.
 	Overloaded func()
+	// Idle reports whether the CPUs were mostly idle since its last call. The work in flight then waits for a disk,
+	// a peer or a lock, so the gate raises its limit. Calls do not overlap.
+	Idle func() bool
 
 	full atomic.Bool
 
@@ -41,6 +46,7 @@ type Gate struct {
 	cost       [2]int     // of the current and the previous generation
 	generation uint32
 	checks     int
+	doublings  int // of Limit
 	checking   bool
 	queue      list.List // of *waiter, oldest first
 	deferred   list.List // of *waiter; served only while queue is empty
@@ -130,7 +136,7 @@ func (g *Gate) next() *waiter {
 
 // admit wakes clients until the gate is full.
 func (g *Gate) admit() {
-	limit := g.Limit()
+	limit := g.Limit() << g.doublings
 	for g.queue.Len()+g.deferred.Len() > 0 && g.cost[0]+g.cost[1] < limit {
 		w := g.next()
 		g.set(w.turn, w.cost)
@@ -140,21 +146,26 @@ func (g *Gate) admit() {
 	if full != g.full.Load() {
 		g.full.Store(full)
 	}
-	if full && !g.checking {
+	if (full || g.doublings > 0) && !g.checking {
 		g.checking = true
 		time.AfterFunc(checkEvery, g.check)
 	}
 }
 
-// check reports overload, and stops counting work that is stuck.
+// check reports overload, adjusts the limit, and stops counting work that is stuck.
 func (g *Gate) check() {
 	began := time.Now()
 	if runtime.Gosched(); time.Since(began) >= longRunQueue {
 		g.Overloaded()
 	}
-	outage := g.Outage()
+	outage, idle := g.Outage(), g.Idle()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if idle && g.Full() {
+		g.doublings = min(g.doublings+1, maxDoublings)
+	} else if !idle || g.cost[0]+g.cost[1] < g.Limit() {
+		g.doublings = max(g.doublings-1, 0)
+	}
 	if g.checks++; outage || g.checks >= int(generationSpan/checkEvery) {
 		g.generation++
 		g.checks, g.cost = 0, [2]int{0, g.cost[0]}

@@ -11,6 +11,7 @@ import (
 // fullGate returns a gate that the returned turn fills.
 func fullGate(outage bool) (*Gate, *Turn) {
 	g, t := &Gate{Limit: func() int { return 10 }, Outage: func() bool { return outage }, Overloaded: func() {}}, new(Turn)
+	g.Idle = func() bool { return false }
 	g.Hold(t, 10)
 	return g, t
 }
@@ -75,6 +76,30 @@ func TestDeferredClientsComeLast(t *testing.T) {
 		g.Hold(holder, 0)
 		if want := []int{3, 4, 0, 2}; !slices.Equal(got, want) {
 			t.Errorf("the turns went to %v, want %v", got, want)
+		}
+	})
+}
+
+func TestLimitGrowsOnlyWhileTheCPUsAreIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var idle atomic.Bool
+		var woken atomic.Int32
+		idle.Store(true)
+		g := &Gate{Limit: func() int { return 10 }, Outage: func() bool { return false }, Overloaded: func() {}, Idle: idle.Load}
+		var turns [20]Turn
+		for i := range turns {
+			g.Wait(&turns[i], 10, func() { woken.Add(1) })
+		}
+		if time.Sleep(4*checkEvery + 1); woken.Load() != 8 {
+			t.Errorf("an idle node admitted %d clients, want 8", woken.Load())
+		}
+		idle.Store(false)
+		time.Sleep(3 * checkEvery)
+		for i := range 8 {
+			g.Hold(&turns[i], 0)
+		}
+		if n := woken.Load() - 8; n != 1 {
+			t.Errorf("a busy node admitted %d clients, want 1", n)
 		}
 	})
 }
