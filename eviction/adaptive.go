@@ -62,10 +62,12 @@ type Adaptive struct {
 	arrivals uint64   // additions to small that did not replace a deleted entry; the clock of laps
 	laps     turnover // dates the pushes to main
 
-	share   float64 // of the entries that small should hold
-	victim  uint32  // as named, or none
-	now     uint64  // the latest tick
-	returns float64 // moving average of the share of additions that a ghost knew
+	share  float64 // of the entries that small should hold
+	victim uint32  // as named, or none
+
+	clock    clock
+	lapTicks turnover // like laps, in ticks
+	demand   demand
 }
 
 // mark is what adaptive knows of an entry beside its place.
@@ -100,12 +102,13 @@ func newAdaptive(instances int) *Adaptive {
 func (p *Adaptive) Add(slot uint32, e Entry) {
 	p.links.reach(slot)
 	p.marks.reach(slot)
-	p.now = max(p.now, e.Tick)
+	p.clock.access(e.Tick)
+	p.reconsider()
 	p.reach.added(e.Size, p.Len())
 	replaces := p.turnover.vacant > 0
-	p.turnover.add(p.now, p.Len())
+	p.turnover.add(p.clock.accessed, p.Len())
 	returned := p.returned(e.Hash)
-	p.noteReturn(returned)
+	p.demand.added(returned, p.Len())
 	if e.Restored && p.arrivals == 0 {
 		p.share = smallest // the initial share would be taken from main
 	}
@@ -125,6 +128,7 @@ func (p *Adaptive) Add(slot uint32, e Entry) {
 func (p *Adaptive) pushMain(slot uint32, m mark) {
 	*p.marks.at(slot) = m
 	p.laps.renew(p.arrivals+1, p.main.len) // a tick of 0 would mean that there is no clock
+	p.lapTicks.renew(p.clock.accessed, p.main.len)
 	p.main.push(&p.links, slot)
 }
 
@@ -150,7 +154,7 @@ func (p *Adaptive) returned(hash uint64) bool {
 
 // Hit counts, and learns if the entry was on trial.
 func (p *Adaptive) Hit(slot uint32, _, tick uint64) {
-	p.now = max(p.now, tick)
+	p.clock.access(tick)
 	at := p.marks.at(slot)
 	m := *at
 	if m&(gambled|idle) != 0 {
@@ -288,39 +292,51 @@ func (p *Adaptive) Evict(slot uint32, hash uint64) {
 	p.late.put(hash, int(lateShare*float64(n)))
 }
 
-// Coldness grows with the time that it took to add as many entries as there
-// are: instances come to renew themselves equally fast.
-//
-// That alone would evict from an instance whose keys are all popular, such as
-// the partition of a hot hash tag, because it has few additions. So two signs
-// of popularity count as further additions: see noteKept and noteReturn. Both
-// have a threshold, because their noise costs hits when instances are alike.
-func (p *Adaptive) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
+// Coldness grows with the time that the victim is expected to stay unused. The forecast follows from
+// how often earlier victims returned. For a victim that was used, it is limited by the victim's own
+// idle time, so an instance that is only read keeps its entries.
+// Without ticks it is the number of entries, which keeps instances equally full.
+func (p *Adaptive) Coldness() uint64 {
+	if p.Len() == 0 || p.clock.accessed == 0 {
+		return uint64(p.Len())
+	}
+	slot, _ := p.Victim()
+	wait := p.demand.wait(p.clock.age(&p.turnover, p.Len()))
+	switch m := *p.marks.at(slot); {
+	case m&hitOnLap != 0: // the search ran out of patience
+		wait = min(wait, idleFactor*p.clock.since(p.clock.accessed))
+	case m&(inMain|gambled) == inMain:
+		wait = min(wait, idleFactor*p.clock.age(&p.lapTicks, p.main.len))
+	}
+	return p.clock.coldness(wait)
+}
+
+// Advance implements [Forecaster].
+func (p *Adaptive) Advance(tick uint64) {
+	p.clock.advanced = tick
+	p.reconsider()
+}
+
+// Turnover implements [Forecaster].
+func (p *Adaptive) Turnover() uint64 { return p.turnover.coldness(p.Len()) }
+
+// reconsider withdraws a victim in main if the search can continue, because a warm victim would shield colder entries.
+func (p *Adaptive) reconsider() {
+	if p.victim != none && p.victim == p.main.oldest && (p.Frequency(p.victim) > 0 || p.smallIsNext()) {
+		p.victim = none
+	}
+}
 
 const (
-	usualSearch  = 32   // entries that are moved to find a victim
-	usualReturns = 0.5  // share of additions that a ghost knows
-	returnWeight = 48   // additions per unit of that share above usualReturns
-	returnWindow = 1024 // additions that the share is averaged over
+	usualSearch = 32 // entries that are moved to find a victim
+	idleFactor  = 4  // the time that a victim in main is expected to stay idle, in laps
 )
 
 // noteKept counts an entry that stays because it was hit, once the search for
 // a victim has moved unusually many or small has no victim to offer.
 func (p *Adaptive) noteKept(moved int) {
 	if moved >= usualSearch || p.small.len <= 1 {
-		p.turnover.renew(p.now, p.Len())
-	}
-}
-
-// noteReturn gives an addition more weight while most additions are of keys
-// that were just evicted.
-func (p *Adaptive) noteReturn(returned bool) {
-	p.returns -= p.returns / returnWindow
-	if returned {
-		p.returns += 1.0 / returnWindow
-	}
-	for range int(returnWeight * (p.returns - usualReturns)) {
-		p.turnover.renew(p.now, p.Len())
+		p.turnover.renew(p.clock.accessed, p.Len())
 	}
 }
 
@@ -342,5 +358,6 @@ func (p *Adaptive) Len() int { return p.small.len + p.main.len }
 
 // Bytes is the memory held for metadata and ghosts.
 func (p *Adaptive) Bytes() int {
-	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + p.turnover.bytes() + p.laps.bytes()
+	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + p.turnover.bytes() +
+		p.laps.bytes() + p.lapTicks.bytes()
 }

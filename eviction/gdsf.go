@@ -34,6 +34,9 @@ type GDSF struct {
 	aged   uint64 // the floor without wrapping around
 
 	turnover turnover
+	clock    clock
+	// The tick and the value of aged at each of the latest changes of a worth.
+	valuedAt, valuedOn turnover
 }
 
 type card struct {
@@ -44,8 +47,9 @@ type card struct {
 const (
 	usedSince  = 0x80
 	mostUses   = 0x7f
-	worthShift = 22 // an entry of 1 byte gains 1<<22 a use, one of 4 MiB or more 1
-	mostSinks  = 64 // in one Victim
+	worthShift = 22                     // an entry of 1 byte gains 1<<22 a use, one of 4 MiB or more 1
+	usualGain  = 1 << (worthShift - 10) // of one use of 1 KiB
+	mostSinks  = 64                     // in one Victim
 )
 
 // NewGDSF returns an empty GDSF.
@@ -57,7 +61,12 @@ func (p *GDSF) lower(a, b uint32) bool {
 
 // Add puts a new entry, used once, into the heap.
 func (p *GDSF) Add(slot uint32, e Entry) {
+	replaces := p.turnover.vacant > 0
 	p.turnover.add(e.Tick, p.Len())
+	p.clock.access(e.Tick)
+	if !replaces {
+		p.noteValued()
+	}
 	p.worths.reach(slot)
 	p.cards.reach(slot)
 	c := card{uses: 1, size: logSize(e.Size)}
@@ -81,7 +90,8 @@ func logSize(size uint32) uint8 {
 }
 
 // Hit counts.
-func (p *GDSF) Hit(slot uint32, _, _ uint64) {
+func (p *GDSF) Hit(slot uint32, _, tick uint64) {
+	p.clock.access(tick)
 	c := p.cards.at(slot)
 	c.uses |= usedSince
 	if c.uses != usedSince|mostUses {
@@ -93,6 +103,9 @@ func (p *GDSF) Hit(slot uint32, _, _ uint64) {
 func (p *GDSF) Update(slot uint32, e Entry) {
 	p.Hit(slot, e.Hash, e.Tick)
 	p.cards.at(slot).size = logSize(e.Size)
+	if slot == p.heap.min() {
+		p.noteValued()
+	}
 	p.settle(slot)
 }
 
@@ -102,6 +115,11 @@ func (p *GDSF) settle(slot uint32) {
 	c.uses &^= usedSince
 	*p.worths.at(slot) = p.floor + c.gain()
 	p.heap.fix(slot, p.lower)
+}
+
+func (p *GDSF) noteValued() {
+	p.valuedAt.renew(p.clock.accessed, p.Len())
+	p.valuedOn.renew(p.aged, p.Len())
 }
 
 // Remove takes the entry out of the heap.
@@ -120,6 +138,7 @@ func (p *GDSF) Victim() (slot uint32, ok bool) {
 			break
 		}
 		p.settle(slot)
+		p.noteValued()
 	}
 	return p.heap.min(), true
 }
@@ -134,19 +153,31 @@ func (p *GDSF) Evict(slot uint32, _ uint64) {
 	}
 }
 
-// Coldness grows with the time that it took to add as many entries as there are.
+// Coldness grows with the time that the floor takes to reach the victim's worth, per unit of
+// worth, so that the floors of all instances rise equally fast.
 // Without ticks it compares the victims' worths, which is only meaningful for
 // instances that were created together.
 func (p *GDSF) Coldness() uint64 {
-	if p.turnover.newest != 0 {
-		return p.turnover.coldness(p.Len())
-	}
 	slot, ok := p.Victim()
 	if !ok {
 		return 0
 	}
-	return ^(p.aged + uint64(*p.worths.at(slot)-p.floor))
+	worth := p.aged + uint64(*p.worths.at(slot)-p.floor)
+	if p.clock.accessed == 0 {
+		return ^worth
+	}
+	rise := max(worth-p.valuedOn.tickOf(p.Len()), 1)
+	if c := p.cards.at(slot); c.uses&usedSince != 0 { // Victim has not settled it yet
+		return p.clock.coldness(p.clock.since(p.clock.accessed) * usualGain / float64(c.gain()))
+	}
+	return p.clock.coldness(p.clock.age(&p.valuedAt, p.Len()) * usualGain / float64(rise))
 }
+
+// Advance implements [Forecaster].
+func (p *GDSF) Advance(tick uint64) { p.clock.advanced = tick }
+
+// Turnover implements [Forecaster].
+func (p *GDSF) Turnover() uint64 { return p.turnover.coldness(p.Len()) }
 
 // NeedsTick is false.
 func (p *GDSF) NeedsTick() bool { return false }
@@ -163,5 +194,5 @@ func (p *GDSF) Len() int { return int(p.heap.len) }
 
 // Bytes is the memory held for metadata.
 func (p *GDSF) Bytes() int {
-	return p.heap.bytes() + p.worths.bytes() + p.cards.bytes() + p.turnover.bytes()
+	return p.heap.bytes() + p.worths.bytes() + p.cards.bytes() + p.turnover.bytes() + p.valuedAt.bytes() + p.valuedOn.bytes()
 }

@@ -66,6 +66,9 @@ func (p *LFU) push(slot uint32, level uint8) {
 func (p *LFU) Hit(slot uint32, _, tick uint64) {
 	p.now = max(p.now, tick)
 	above := p.Frequency(slot)
+	if above > 1 && p.queues[uint8(p.floor)+above].oldest == slot && above == p.lowest() {
+		p.raisedAt = p.now // even the victim is in use, however long ago the floor rose
+	}
 	if above == 255 {
 		return
 	}

@@ -58,6 +58,7 @@ type Policy interface {
 	// Coldness says how cold the present victim is, larger is colder, so
 	// that several instances of one policy can share a budget: ask them all,
 	// take the victim of the coldest. Zero if there is no victim.
+	// Like Victim, it may rearrange queues.
 	Coldness() uint64
 
 	// NeedsTick says whether Coldness is drawn from the callers' ticks.
@@ -106,7 +107,7 @@ var policies = []struct {
 	{"fifo", func(Options) Policy { return NewFIFO() }},
 	{"random", func(o Options) Policy { return NewRandom(o.Seed) }},
 	{"ttl", func(Options) Policy { return NewTTL() }},
-	{"wtinylfu", func(o Options) Policy { return NewWTinyLFU(o.Seed) }},
+	{"wtinylfu", func(o Options) Policy { return newWTinyLFU(o) }},
 	{"gdsf", func(Options) Policy { return NewGDSF() }},
 }
 

@@ -70,6 +70,11 @@ func (t *turnover) coldness(n int) uint64 {
 	if t.newest == 0 {
 		return uint64(n)
 	}
+	return ^t.tickOf(n)
+}
+
+// tickOf returns the tick of the n-th last addition.
+func (t *turnover) tickOf(n int) uint64 {
 	back := t.adds - min(uint64(n), t.adds)
 	i := back >> t.shift
 	from, to, span := t.ticks[i%uint64(len(t.ticks))], t.newest, t.adds-1-i<<t.shift
@@ -79,7 +84,7 @@ func (t *turnover) coldness(n int) uint64 {
 	if span > 0 {
 		from = interpolate(from, to, back-i<<t.shift, span)
 	}
-	return ^from
+	return from
 }
 
 // interpolate returns the tick that lies part/whole of the way between two ticks.

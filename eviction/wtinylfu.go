@@ -23,13 +23,14 @@ package eviction
 //
 // Hits are seen as they are told, and each Add is taken for a miss. Every call
 // is O(1). 15 to 19 bytes a slot: links 6, list 1, hash 4, sketch 4 to 8.
+// With ticks, a ghost adds half a byte.
 //
 // [1] G. Einziger, R. Friedman, B. Manes, TinyLFU: a highly efficient cache
 // admission policy, ACM Transactions on Storage 13(4), 2017.
 // [2] G. Einziger et al., Adaptive software cache management, Middleware 2018.
 type WTinyLFU struct {
 	links  links
-	lists  column[uint8]  // by slot: the list it is in
+	lists  column[uint8]  // by slot: the list it is in, and wasHit
 	hashes column[uint32] // by slot
 	queues [3]queue
 	sketch sketch
@@ -38,7 +39,13 @@ type WTinyLFU struct {
 	draws  uint64
 	victim uint32 // as named, or none
 
-	turnover turnover
+	// The fields below let instances share a budget.
+	shared    bool
+	turnover  turnover
+	demotions turnover // dates the moves to probation
+	clock     clock
+	evicted   ghost
+	demand    demand
 }
 
 const (
@@ -47,11 +54,17 @@ const (
 	protected
 )
 
-const protectedShare = 0.8
+const (
+	protectedShare = 0.8
+	wasHit         = 0x80
+	highDemand     = 0.5
+)
 
 // NewWTinyLFU returns an empty WTinyLFU.
-func NewWTinyLFU(seed uint64) *WTinyLFU {
-	p := &WTinyLFU{share: 0.01, hill: newClimber(), draws: seed, victim: none}
+func NewWTinyLFU(seed uint64) *WTinyLFU { return newWTinyLFU(Options{Seed: seed}) }
+
+func newWTinyLFU(o Options) *WTinyLFU {
+	p := &WTinyLFU{shared: o.Instances > 1, share: 0.01, hill: newClimber(), draws: o.Seed, victim: none}
 	for i := range p.queues {
 		p.queues[i] = newQueue()
 	}
@@ -61,6 +74,8 @@ func NewWTinyLFU(seed uint64) *WTinyLFU {
 // Add puts a new entry into the window.
 func (p *WTinyLFU) Add(slot uint32, e Entry) {
 	p.turnover.add(e.Tick, p.Len())
+	p.clock.access(e.Tick)
+	p.noteReturn(p.evicted.take(e.Hash))
 	p.links.reach(slot)
 	p.lists.reach(slot)
 	p.hashes.reach(slot)
@@ -71,6 +86,15 @@ func (p *WTinyLFU) Add(slot uint32, e Entry) {
 	p.count(slot, false)
 	p.victim = none
 	p.spill()
+}
+
+// noteReturn records whether an addition was evicted recently, and widens a shared instance's window while
+// most were. The climber is too slow there, because the instance would take memory from the others meanwhile.
+func (p *WTinyLFU) noteReturn(returned bool) {
+	p.demand.added(returned, p.Len())
+	if returned && p.shared && p.demand > highDemand {
+		p.share = min(p.share+1/float64(p.Len()+1), mostOfWindow)
+	}
 }
 
 // fold keeps 32 bits of a hash that callers may have used half of.
@@ -92,16 +116,21 @@ func (p *WTinyLFU) spill() {
 
 func (p *WTinyLFU) move(slot uint32, list uint8) {
 	at := p.lists.at(slot)
-	p.queues[*at].remove(&p.links, slot)
-	*at = list
+	p.queues[*at&^wasHit].remove(&p.links, slot)
+	*at = *at&wasHit | list
+	if list == probation {
+		p.demotions.renew(p.clock.accessed, p.Len())
+	}
 	p.queues[list].push(&p.links, slot)
 }
 
 // Hit moves the entry to its list's newest end, or from probation to protected.
-func (p *WTinyLFU) Hit(slot uint32, _, _ uint64) {
+func (p *WTinyLFU) Hit(slot uint32, _, tick uint64) {
+	p.clock.access(tick)
+	*p.lists.at(slot) |= wasHit
 	p.count(slot, true)
 	p.victim = none
-	if *p.lists.at(slot) == window {
+	if *p.lists.at(slot) == window|wasHit {
 		p.move(slot, window)
 		return
 	}
@@ -122,7 +151,7 @@ func (p *WTinyLFU) Remove(slot uint32) {
 }
 
 func (p *WTinyLFU) unlink(slot uint32) {
-	p.queues[*p.lists.at(slot)].remove(&p.links, slot)
+	p.queues[*p.lists.at(slot)&^wasHit].remove(&p.links, slot)
 	if slot == p.victim {
 		p.victim = none
 	}
@@ -167,11 +196,31 @@ func (p *WTinyLFU) admitted(newcomer, tail uint32) bool {
 }
 
 // Evict takes the entry out; the sketch remembers it.
-func (p *WTinyLFU) Evict(slot uint32, _ uint64) { p.unlink(slot) }
+func (p *WTinyLFU) Evict(slot uint32, hash uint64) {
+	p.unlink(slot)
+	if p.clock.accessed != 0 {
+		p.evicted.put(hash, p.Len()/4)
+	}
+}
 
-// Coldness grows with the time that it took to add as many entries as there are.
+// Coldness grows with the time that the victim is expected to stay unused: see [Adaptive.Coldness].
 // Without ticks it is the number of entries, which keeps instances equally full.
-func (p *WTinyLFU) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
+func (p *WTinyLFU) Coldness() uint64 {
+	if p.Len() == 0 || p.clock.accessed == 0 {
+		return uint64(p.Len())
+	}
+	wait := p.demand.wait(p.clock.age(&p.turnover, p.Len()))
+	if slot, _ := p.Victim(); *p.lists.at(slot)&wasHit != 0 {
+		wait = min(wait, p.clock.age(&p.demotions, p.Len()))
+	}
+	return p.clock.coldness(wait)
+}
+
+// Advance implements [Forecaster].
+func (p *WTinyLFU) Advance(tick uint64) { p.clock.advanced = tick }
+
+// Turnover implements [Forecaster].
+func (p *WTinyLFU) Turnover() uint64 { return p.turnover.coldness(p.Len()) }
 
 // NeedsTick is false.
 func (p *WTinyLFU) NeedsTick() bool { return false }
@@ -197,5 +246,6 @@ func (p *WTinyLFU) Len() int {
 
 // Bytes is the memory held for metadata and the sketch.
 func (p *WTinyLFU) Bytes() int {
-	return p.links.bytes() + p.lists.bytes() + p.hashes.bytes() + p.sketch.bytes() + p.turnover.bytes()
+	return p.links.bytes() + p.lists.bytes() + p.hashes.bytes() + p.sketch.bytes() + p.turnover.bytes() +
+		p.demotions.bytes() + p.evicted.bytes()
 }

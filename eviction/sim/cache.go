@@ -72,6 +72,9 @@ func Play(t *Trace, s Setup) (Result, error) {
 	return c.finish(), nil
 }
 
+// firstTick leaves room for forecasts before it, as the wall clock of a server does.
+const firstTick = 1 << 36
+
 // cache is a look-aside cache of one trace's keys: a read that misses stores
 // the value. What expired is gone at once, before any victim.
 type cache struct {
@@ -84,6 +87,8 @@ type cache struct {
 	second    int64
 	now       int64 // ms
 	result    Result
+	tick      uint64
+	route     func(key uint32) uint64 // returns the hash that selects the instance
 }
 
 // place is where a key lies. The zero place is nowhere.
@@ -104,7 +109,7 @@ func newCache(t *Trace, s Setup) (*cache, error) {
 	if s.Rate <= 0 {
 		s.Rate = DefaultRate
 	}
-	c := &cache{t: t, s: s, where: make([]place, t.Distinct)}
+	c := &cache{t: t, s: s, where: make([]place, t.Distinct), route: hashOf}
 	for i := range s.Instances {
 		p, err := eviction.New(s.Policy, eviction.Options{Seed: s.Seed + uint64(i), Instances: max(s.Instances, 1)})
 		if err != nil {
@@ -121,6 +126,7 @@ func newCache(t *Trace, s Setup) (*cache, error) {
 func (c *cache) request(i int) {
 	key, size := c.t.Keys[i], c.size(i)
 	hash := hashOf(key)
+	c.tick = firstTick + uint64(i)
 	if c.t.TTLs != nil {
 		c.clock(i)
 	}
@@ -137,7 +143,7 @@ func (c *cache) request(i int) {
 	}
 	c.result.Hits++
 	c.result.HitBytes += int64(c.t.Sizes[i])
-	c.instance(hash).policy.Hit(at.slot-1, hash, uint64(i))
+	c.instance(key).policy.Hit(at.slot-1, hash, c.tick)
 }
 
 func (c *cache) size(i int) uint32 {
@@ -147,17 +153,17 @@ func (c *cache) size(i int) uint32 {
 	return c.t.Sizes[i] + uint32(c.s.Overhead)
 }
 
-func (c *cache) instance(hash uint64) *instance {
-	return &c.instances[(hash>>32)*uint64(len(c.instances))>>32]
+func (c *cache) instance(key uint32) *instance {
+	return &c.instances[(c.route(key)>>32)*uint64(len(c.instances))>>32]
 }
 
 // store puts the value in; one that is larger than the cache leaves at once.
 func (c *cache) store(i int, key uint32, hash uint64, size uint32) {
-	in, at := c.instance(hash), &c.where[key]
-	e := eviction.Entry{Hash: hash, Size: size, Expire: c.expiry(i, key), Tick: uint64(i)}
+	in, at := c.instance(key), &c.where[key]
+	e := eviction.Entry{Hash: hash, Size: size, Expire: c.expiry(i, key), Tick: c.tick}
 	if int64(size) > c.s.Capacity {
 		if at.slot != 0 {
-			c.remove(key, hash)
+			c.remove(key)
 		}
 		return
 	}
@@ -207,6 +213,9 @@ func (c *cache) coldest() *instance {
 	}
 	var coldness uint64
 	for i := range c.instances {
+		if f, ok := c.instances[i].policy.(eviction.Forecaster); ok {
+			f.Advance(c.tick)
+		}
 		if d := c.instances[i].policy.Coldness(); d > coldness {
 			best, coldness = &c.instances[i], d
 		}
@@ -214,8 +223,8 @@ func (c *cache) coldest() *instance {
 	return best
 }
 
-func (c *cache) remove(key uint32, hash uint64) {
-	in := c.instance(hash)
+func (c *cache) remove(key uint32) {
+	in := c.instance(key)
 	in.policy.Remove(c.where[key].slot - 1)
 	c.leave(in, key)
 }
@@ -257,7 +266,7 @@ func (c *cache) clock(i int) {
 }
 
 func (c *cache) expire(key uint32) {
-	c.remove(key, hashOf(key))
+	c.remove(key)
 	c.result.Expired++
 }
 

@@ -132,7 +132,7 @@ func flushFrom(first uint32) func(*cache) {
 	return func(c *cache) {
 		for key := first; int(key) < len(c.where); key++ {
 			if c.where[key].slot != 0 {
-				c.remove(key, hashOf(key))
+				c.remove(key)
 			}
 		}
 	}

@@ -34,11 +34,12 @@ type replayer struct {
 func (r *replayer) apply(i int) {
 	key, op := r.t.Keys[i], r.t.op(i)
 	at, hash := &r.where[key], hashOf(key)
+	r.tick = firstTick + uint64(i)
 	switch found := at.slot != 0; {
 	case r.t.isWrite(i):
 		r.store(i, key, hash, r.size(i))
 	case op == OpDelete && found:
-		r.remove(key, hash)
+		r.remove(key)
 	case op == OpExpire && found:
 		r.setExpiry(i)
 	case r.t.isRead(i):
@@ -49,7 +50,7 @@ func (r *replayer) apply(i int) {
 			r.result.HitBytes += int64(r.t.Sizes[i])
 		}
 		if found && op != OpPeek {
-			r.instance(hash).policy.Hit(at.slot-1, hash, uint64(i))
+			r.instance(key).policy.Hit(at.slot-1, hash, r.tick)
 		} else if op == OpDefault {
 			r.store(i, key, hash, r.size(i))
 		}
