@@ -17,7 +17,7 @@ const longTransaction = 20
 
 func (l *Log) newMemoryController() *memory.Controller {
 	return memory.New(memory.Options{Keyspace: l.ks, Host: memoryHost{l}, Origin: l.origin, MaxWait: l.o.Timeout / 2,
-		Joining: l.o.Joining, ReportKind: castUsage, LegacyReportKind: castMemory})
+		Clock: l.o.Clock.Millis, Joining: l.o.Joining, ReportKind: castUsage, LegacyReportKind: castMemory})
 }
 
 // Backlog returns the bytes by which this node's replicas will grow when they catch up with their

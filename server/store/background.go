@@ -21,6 +21,7 @@ func always() bool { return true }
 // needed must take no lock, because it runs with the victim's stripe locked. The stripe's policy cannot
 // change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
 func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
+	ks.RankAt(now)
 	return ks.FreeGarbage() || ks.expireSome(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
 }
 
@@ -114,23 +115,14 @@ func (s *stripe) evictLocked(g *prefixGroup, next uint64) bool {
 
 // victim asks the policy and remembers how cold its victim is.
 func (s *stripe) victim() (handle uint32, cold uint64) {
-	ok := false
-	p := s.policy // during a change, what has moved to it is colder than the rest
-	if p != nil {
-		handle, ok = p.Victim()
-	}
-	if !ok && s.change != nil {
+	handle, cold = s.ks.rank(s.policy) // during a change, what has moved to it is colder than the rest
+	if cold == 0 && s.change != nil {
 		s.advance()
-		if handle, ok = p.Victim(); !ok && s.change != nil {
+		if handle, cold = s.ks.rank(s.policy); cold == 0 && s.change != nil {
 			s.cold.Store(coldnessUnknown) // to be asked again, with the lock free in between
 			return 0, 0
 		}
 	}
-	if !ok {
-		s.cold.Store(0)
-		return 0, 0
-	}
-	cold = min(max(p.Coldness(), 1), coldnessUnknown-1)
 	s.cold.Store(cold)
 	return handle, cold
 }

@@ -208,16 +208,9 @@ func (s *stripe) victimOf(g *prefixGroup) (handle uint32, cold uint64) {
 	if g == nil {
 		return s.victim()
 	}
-	ok := false
-	h := s.prefixes.ofGroup(g)
-	if h != nil && h.policy != nil {
-		handle, ok = h.policy.Victim()
+	if h := s.prefixes.ofGroup(g); h != nil && h.policy != nil {
+		handle, cold = s.ks.rank(h.policy)
 	}
-	if !ok {
-		g.parts[s.number].cold.Store(0)
-		return 0, 0
-	}
-	cold = min(max(h.policy.Coldness(), 1), coldnessUnknown-1)
 	g.parts[s.number].cold.Store(cold)
 	return handle, cold
 }

@@ -22,7 +22,7 @@ func (ks *Keyspace) KeyAges(p int) KeyAges {
 	ks.eachOf(p, func(s *stripe) {
 		bytes, clock = bytes+s.dataset, max(clock, s.clock)
 		if s.policy != nil {
-			coldness = max(coldness, s.policy.Coldness())
+			coldness = max(coldness, turnoverOf(s.policy))
 		}
 	})
 	return ks.EstimateKeyAges(bytes, coldness, int64(clock/ticksPerMs))

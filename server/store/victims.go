@@ -18,6 +18,7 @@ type VictimFunc func(db int, key []byte) bool
 
 // ChooseVictims names the coldest keys of a partition until they have so many bytes of dataset, at most max
 // keys: those of the node's policy, or of a prefix that has one of its own. Its stripes must be locked by db.
+// It stops early at a key that is much warmer than the first: see stepLimit.
 func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take VictimFunc) (chosen int64) {
 	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
 		ix := s.ids[e.index()]
@@ -57,6 +58,7 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 		part[i].endCopies()
 		part[i].victimOf(g)
 	}
+	var limit uint64
 	for ; max > 0 && sum < bytes; max-- {
 		s := ks.coldestIn(part, g)
 		if s == nil {
@@ -68,9 +70,14 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 			sum += before - ks.bytesIn(g, p)
 			continue
 		}
-		handle, _ := s.victimOf(g)
+		handle, cold := s.victimOf(g)
 		if handle == 0 {
 			continue // another stripe's, then
+		}
+		if sum == 0 {
+			limit = ks.stepLimit(g, cold)
+		} else if cold < limit {
+			break
 		}
 		e := entry(s.heap.Bytes(handle))
 		if s.isCaptured(e) {

@@ -50,6 +50,9 @@ type Options struct {
 	Origin   uint64        // must differ between restarts of the node
 	MaxWait  time.Duration // a write is refused after waiting this long; see overdue
 
+	// Clock, if set, returns the time that dates accesses, in ms.
+	Clock func() int64
+
 	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
 	Joining func() bool
 

@@ -57,6 +57,10 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	if c.cluster.Feature() >= meta.FeatureRelease7 {
 		local.Reserving = c.ks.Reservations().Pending()
 	}
+	c.ks.RankByTurnover(c.cluster.Feature() < meta.FeatureRelease8)
+	if c.o.Clock != nil {
+		c.ks.RankAt(c.o.Clock())
+	}
 	for p, part := range local.Topology.Partitions {
 		switch a := &c.accounts[p]; {
 		case a.part.Leads():
