@@ -3,6 +3,7 @@ package bus
 import (
 	"errors"
 	"math"
+	"math/bits"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -34,7 +35,6 @@ type conn struct {
 	ended      atomic.Bool        // err is set: the reader handles nothing more
 	heard      atomic.Int64       // when bytes came last, on the bus's elapsed clock
 	readEnded  chan struct{}      // closed when the reader of an accepted one is through
-	reply      uint64             // lane of the next long answer; replies count down from the top
 	gone       func(*conn, error) // told once when the connection ends
 
 	sendQueue
@@ -52,6 +52,7 @@ type sendQueue struct {
 	posted  uint64    // frames put into out, ever
 	sent    uint64    // of which so many were given to the system (or are being given)
 	queued  int       // bytes: out, what is being written, and transfers not yet taken
+	shared  int       // the part of queued that takes no memory; see transfer.shared
 	lanes   map[uint64]*lane
 	active  []*lane // those of lanes, in turn
 	turn    int
@@ -72,7 +73,7 @@ type pending struct {
 const unsentFrame = math.MaxUint64
 
 func (b *Bus) newConn(to string, gone func(*conn, error)) *conn {
-	c := &conn{bus: b, to: to, since: time.Now(), gone: gone, reply: math.MaxUint64, readEnded: make(chan struct{})}
+	c := &conn{bus: b, to: to, since: time.Now(), gone: gone, readEnded: make(chan struct{})}
 	c.pending = map[uint64]pending{}
 	c.wake.L = &c.mu
 	return c
@@ -100,7 +101,7 @@ func (c *conn) post(m *message) error {
 	if c.err != nil {
 		return errGone
 	}
-	if c.queued > c.bus.opts.MaxQueued && m.op != opReply {
+	if c.queued-c.shared > c.bus.opts.MaxQueued && m.op != opReply {
 		return ErrBusy
 	}
 	c.register(m)
@@ -216,6 +217,9 @@ func (c *conn) postLong(m *message) {
 		c.lanes[m.lane] = l
 		c.active = append(c.active, l)
 	}
+	if m.op == opReply && len(m.body) > wholeLimit {
+		c.shared += l.passOn(m.body)
+	}
 	l.queue = append(l.queue, t)
 }
 
@@ -231,7 +235,8 @@ func (c *conn) signal() {
 func (c *conn) answer(m *message) {
 	m.op, m.class = opReply, CallReply
 	if m.lane == 0 {
-		m.lane = atomic.AddUint64(&c.reply, ^uint64(0))
+		// Answers of similar size share a lane, because the receiver needs memory for all that are interleaved.
+		m.lane = ^uint64(bits.Len(uint(len(m.body))))
 	}
 	err := c.post(m)
 	if err == ErrTooLarge {
@@ -246,7 +251,7 @@ func (c *conn) answer(m *message) {
 func (c *conn) backlog() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.queued
+	return c.queued - c.shared
 }
 
 // reason tells why the connection ended.
@@ -323,7 +328,7 @@ func (c *conn) failIf(ends func() bool, why error) bool {
 	c.err = why
 	c.ended.Store(true)
 	c.bus.stats.queued.Add(-int64(c.queued))
-	c.out, c.queued, c.lanes, c.active = nil, 0, nil, nil
+	c.out, c.queued, c.shared, c.lanes, c.active = nil, 0, 0, nil, nil
 	if c.nc != nil {
 		c.nc.Close()
 	}

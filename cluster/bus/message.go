@@ -137,6 +137,7 @@ type transfer struct {
 	segments [][]byte
 	total    int
 	taken    int // bytes given to the writer
+	shared   int // bytes of its body if a later transfer has the same one
 }
 
 // appendRange copies the bytes from..from+n of the message.
@@ -161,6 +162,19 @@ type lane struct {
 	key   uint64
 	id    uint32 // on the wire
 	queue []*transfer
+}
+
+// passOn marks the latest transfer of the same body as shared, and returns the body's size if there is one. Thousands
+// of woken clients can get one answer, which counts once against MaxQueued.
+func (l *lane) passOn(body []byte) int {
+	const lookBack = 8
+	for _, t := range l.queue[max(len(l.queue)-lookBack, 0):] {
+		if last := t.segments[len(t.segments)-1]; t.shared == 0 && len(last) == len(body) && &last[0] == &body[0] {
+			t.shared = len(body)
+			return t.shared
+		}
+	}
+	return 0
 }
 
 // piece is one frame that the writer is to make of a transfer.

@@ -93,6 +93,7 @@ func (c *conn) nextPiece() piece {
 	if t.id != 0 {
 		c.stamp(t.id, 0)
 	}
+	c.shared -= t.shared
 	l.queue[0] = nil
 	if l.queue = l.queue[1:]; len(l.queue) == 0 {
 		delete(c.lanes, l.key)
