@@ -288,6 +288,14 @@ func (w *Writer) Verbatim(format, s string) {
 // Raw writes what is already encoded, in the protocol that is in use.
 func (w *Writer) Raw(b []byte) { w.buf = append(w.buf, b...) }
 
+// RawPinned is Raw for p's bytes followed by last. It does not copy p, and releases it when it is sent or dropped.
+// The separate last byte puts the next mark behind p.
+func (w *Writer) RawPinned(p Pinned, last byte) {
+	w.pins = append(w.pins, pin{at: len(w.buf), p: p})
+	w.pinned += len(p.Bytes())
+	w.buf = append(w.buf, last)
+}
+
 // LongDouble writes a number with the digits that a value has of it; for RESP2 a string.
 func (w *Writer) LongDouble(x LongDouble) {
 	if !w.resp3 {

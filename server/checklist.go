@@ -122,6 +122,7 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	case client && inMulti && stops(&err, s.checkQueued(cmd)):
 	case client && (inMulti || cmd.Is(command.NoMandatoryKeys) && srv.runsInline) && stops(&err, s.checkReplyTurn(l, cmd, args)):
 	case client && (inMulti || cmd.Is(command.NoMandatoryKeys)) && !srv.log.MayBlock() && stops(&err, s.checkBatchMemory(l, cmd, args)):
+	case client && flags&command.PubSub != 0 && stops(&err, s.checkCongestion(l, cmd)):
 	case client && stops(&err, s.checkWorker(l, cmd, args)):
 	}
 	return err

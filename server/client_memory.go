@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -31,7 +32,7 @@ func (s *session) memory() int64 {
 }
 
 // clientBytes returns the memory of all sessions, without visiting them. It omits the arguments of blocked
-// commands and the messages that have not reached a connection's buffer yet.
+// commands.
 func (srv *Server) clientBytes() int64 {
 	return srv.clientMemory.held.Load() + int64(srv.net.Len())*sessionSize
 }
@@ -51,6 +52,18 @@ func (srv *Server) charge(delta int64) {
 	if bound > 0 && held > bound && delta > 0 {
 		srv.cron.wakeNow()
 	}
+}
+
+// chargeQueue is charge for the queue of a transaction.
+func (srv *Server) chargeQueue(delta int64) {
+	srv.charge(delta)
+	srv.net.CountQueuedInput(delta)
+}
+
+// mayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
+func (srv *Server) mayCloseStalled(c *network.Conn) bool {
+	s, ok := c.Session.(*session)
+	return ok && !s.settings.NoEvict() && srv.config.Int("maxmemory-clients") == 0
 }
 
 // evictClients closes the sessions that hold most memory until all together

@@ -108,7 +108,7 @@ func (srv *Server) dropTransaction(tx *transaction) {
 		for _, long := range tx.long {
 			long.release()
 		}
-		srv.charge(-tx.bytes.Load())
+		srv.chargeQueue(-tx.bytes.Load())
 	}
 }
 
@@ -141,7 +141,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 	}
 	tx.n.Store(int32(len(tx.queue)))
 	tx.bytes.Add(size)
-	s.srv.charge(size)
+	s.srv.chargeQueue(size)
 	if s.killIfOverQueueLimit(tx) {
 		return
 	}
@@ -208,7 +208,7 @@ func (s *session) watch(c *engine.Call) {
 			}
 			tx.guard(g)
 			tx.bytes.Add(size)
-			s.srv.charge(size)
+			s.srv.chargeQueue(size)
 		}
 	}
 	if s.killIfOverQueueLimit(tx) {

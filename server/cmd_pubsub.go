@@ -1,6 +1,9 @@
 package server
 
 import (
+	"slices"
+	"time"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -196,6 +199,17 @@ func (s *session) publishTo(c *engine.Call, sharded bool) {
 	c.Out.Int(int64(s.sendMessage(m, c.Args)))
 }
 
+// checkCongestion makes a publisher wait while unsent messages displace keys.
+func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
+	const retry = 10 * time.Millisecond
+	if s.congested = s.srv.net.Congested() && publishes(cmd) && l.begun == nil && l.pipeline == nil; !s.congested {
+		return nil
+	}
+	s.conn.Park()
+	time.AfterFunc(retry, s.conn.Wake)
+	return errWait
+}
+
 // sendMessage publishes the message of a call, and returns the number of its receivers.
 func (s *session) sendMessage(m pubsub.Message, args [][]byte) int {
 	n := s.subscribers().Publish(m)
@@ -278,6 +292,15 @@ func (s *session) Send(b []byte) {
 	if h := s.held.Load(); h == nil || !h.messages || !h.add(b) {
 		s.conn.Send(b)
 	}
+}
+
+// SendParts is Send for a message whose body other messages share.
+func (s *session) SendParts(head, body []byte) {
+	if h := s.held.Load(); h != nil && h.messages {
+		s.Send(slices.Concat(head, body))
+		return
+	}
+	s.conn.SendParts(head, body)
 }
 
 // Proto is the version of the protocol that the client speaks.

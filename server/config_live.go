@@ -128,6 +128,9 @@ func (srv *Server) networkLimits() network.Limits {
 	if bound := cfg.Int("maxmemory"); bound > 0 {
 		l.PartialTotal = int(reserve.PartialRequests.Of(bound))
 		l.UnreadTotal = int(reserve.UnreadReplies.Of(bound))
+		l.BufferTotal = int(reserve.BuffersWhenFull.Of(bound))
+		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
+		l.MayClose = srv.mayCloseStalled
 	}
 	out := cfg.OutputLimits()
 	for class, from := range map[network.Class]config.OutputLimit{

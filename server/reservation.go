@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -18,6 +19,8 @@ const (
 	largeRequest = 64 << 10
 	// reserveAhead limits a reservation to a multiple of the bytes received, because announcing a length is free.
 	reserveAhead = 16
+	// uploadWait replaces the usual deadline while many requests wait in their sockets, because all would continue together.
+	uploadWait = 30 * time.Second
 	// queueStep is how far the queue of a transaction may grow ahead of eviction.
 	queueStep = 256 << 10
 )
@@ -39,15 +42,22 @@ func (s *session) request(need reserve.Need) (granted bool) {
 // mayReceive reports whether the session may read the rest of the incomplete request in text.
 func (s *session) mayReceive(l *execContext, text []byte) bool {
 	limit := s.srv.ks.MaxMemory()
-	if s.parser.Need() <= largeRequest || limit == 0 || !s.is(authenticated) {
+	size, received := int64(s.parser.Need()), int64(len(text))
+	pressed := s.conn.Unread() && s.srv.net.InputPressed()
+	if received > largeRequest || pressed {
+		size = max(size, s.projectedSize(text))
+	}
+	if pressed && s.inMulti() { // the size of a transaction is unknown until it ends
+		size = max(size, 2*largeRequest)
+	}
+	if size <= largeRequest || limit == 0 || !s.is(authenticated) {
 		return true
 	}
 	if l.begun != nil {
 		return false // submit parks the session until the earlier commands are answered
 	}
-	size, received := int64(s.parser.Need()), int64(len(text))
-	if len(text) > largeRequest {
-		size = max(size, s.projectedSize(text))
+	if pressed && !s.reservation.Held() {
+		return s.request(reserve.Need{Peak: size, Deadline: time.Now().Add(uploadWait)})
 	}
 	route := reserve.Appended
 	if received >= reserve.Slack && !s.srv.log.MayBlock() && !s.inMulti() && s.beginsWrite(text) {
@@ -143,7 +153,7 @@ func (x *execution) consumeQueued(tx *transaction, q *queued) {
 	q.args = nil
 	if x.consumed += int64(size); x.consumed >= reserve.GCHeadroom.Of(srv.ks.MaxMemory()) {
 		tx.bytes.Add(-x.consumed)
-		srv.charge(-x.consumed)
+		srv.chargeQueue(-x.consumed)
 		srv.ks.Reservations().Overdraw(x.consumed)
 		x.consumed = 0
 	}

@@ -53,6 +53,9 @@ func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	if s.turn.queuedAt != 0 {
 		return s.deferTurn()
 	}
+	if s.congested {
+		return true
+	}
 	p := s.pending.Load()
 	return p != nil && !p.blocks() || p == nil && (s.reservation.Held() || s.reply.parked) ||
 		s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld

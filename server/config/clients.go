@@ -9,7 +9,7 @@ func clientSettings() []Setting {
 		{Name: "client-query-buffer-limit", Kind: Memory(1<<20, maxInt64), Default: "1gb",
 			Doc: "Maximum size of the buffer that holds a client's partly received commands."},
 		{Name: "maxmemory-clients", Kind: MaxmemoryShare(), Default: "0", Local: true,
-			Doc: "Maximum total size of all client buffers, in bytes or as a percentage of maxmemory. When the total exceeds this limit, the node disconnects clients, starting with the one that has the largest buffers. 0 means no limit."},
+			Doc: "Maximum total size of all client buffers, in bytes or as a percentage of maxmemory. When the total exceeds this limit, the node disconnects clients, starting with the one that has the largest buffers. 0 means half of maxmemory, and also lets a full node disconnect stalled clients earlier. If maxmemory is 0 too, there is no limit."},
 		{Name: "proto-max-bulk-len", Kind: Memory(1<<20, maxInt64), Default: "512mb",
 			Doc: "Maximum size of a single command argument."},
 		{Name: "tracking-table-max-keys", Kind: Int(0, maxInt64), Default: "1000000",

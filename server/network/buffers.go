@@ -22,10 +22,10 @@ const (
 	connSize = int64(unsafe.Sizeof(Conn{}))
 )
 
-// ThrottledRead is the size of the first read of a request while Options.Throttled is true.
+// ThrottledRead is the size of the first read of a request while Options.Throttled or Server.InputPressed is true.
 const ThrottledRead = 512
 
-func (s *Server) isThrottled() bool { return s.throttled != nil && s.throttled() }
+func (s *Server) isThrottled() bool { return s.throttled != nil && s.throttled() || s.InputPressed() }
 
 // setInput makes rest, which does not lie in c.in, the input that waits.
 func (c *Conn) setInput(rest []byte) {
@@ -114,7 +114,7 @@ func (c *Conn) publishOutput() {
 		c.srv.largestOutput.observe(size)
 	}
 	if was := c.outHeld.Swap(held); was != held {
-		c.srv.charge(held - was)
+		c.srv.chargeOutput(held - was)
 	}
 }
 

@@ -47,6 +47,8 @@ type Conn struct {
 	stop      stopReason
 	resp3     bool // what Out was last set to
 
+	delivery *delivery // takes further Sends; guarded by the mailbox's lock
+
 	// Atomics: read or set by any goroutine.
 	waking  atomic.Bool // a Wake is in the mailbox
 	gone    atomic.Bool // closed, or about to be
@@ -68,6 +70,7 @@ type bufferSizes struct {
 	outSize atomic.Int64 // unsent bytes
 	outHeld atomic.Int64 // memory of out, as charged
 	queued  atomic.Int64 // bytes of Sends in the mailbox
+	pinned  atomic.Int64 // bytes of shared messages in out
 }
 
 // state holds what a connection's own thread knows of it.
@@ -99,6 +102,7 @@ const (
 // thread runs a connection: a loop, or a goroutine of its own.
 type thread interface {
 	post(m message)
+	postSend(c *Conn, head, body []byte)
 	index() int
 	now() int64
 	cut(c *Conn, reason error) // closes c soon, even in a blocked write
@@ -179,18 +183,24 @@ func (c *Conn) Post(fn func(*Conn)) {
 
 // Send writes b, encoded already, between two replies. Any goroutine may call
 // it. b is not copied and must not change any more; many connections may be
-// sent the same bytes.
-func (c *Conn) Send(b []byte) {
+// sent the same bytes, and then share their memory.
+func (c *Conn) Send(b []byte) { c.SendParts(nil, b) }
+
+// SendParts is Send for a message in two parts, so that different messages can share a body.
+func (c *Conn) SendParts(head, body []byte) {
 	if c.gone.Load() {
 		return
 	}
-	queued := c.queued.Add(int64(len(b)))
+	queued := c.queued.Add(int64(len(head) + len(body)))
 	if hard := c.srv.limits.Load().Output[c.class.Load()].Hard; hard > 0 && queued > int64(hard) {
 		c.Kill(ErrOutputLimit)
 		return
 	}
 	c.sends.Add(1)
-	c.thread.post(message{conn: c, kind: send, bytes: b})
+	c.thread.postSend(c, head, body)
+	if c.srv.outputOverBudget() {
+		c.srv.limitMessages()
+	}
 }
 
 // CloseAfterFlush ends the connection when the replies written so far are
@@ -300,7 +310,7 @@ func (c *Conn) OutputSize() int { return int(c.outSize.Load() + c.queued.Load())
 
 // MemoryUse is what the connection's buffers hold.
 func (c *Conn) MemoryUse() int {
-	return int(connSize + c.inputHeld() + c.outHeld.Load() + c.queued.Load())
+	return int(connSize + c.inputHeld() + c.outHeld.Load() + c.messageShare() + c.queued.Load())
 }
 
 // String names the connection in logs.

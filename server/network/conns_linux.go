@@ -65,6 +65,8 @@ func (l *loop) sweep() {
 		case c == nil:
 		case c.state&awaitsWritable != 0 && c.overOutputLimit(l.nowMs):
 			l.close(c, ErrOutputLimit)
+		case c.abandonedRequest(l.nowMs):
+			l.close(c, ErrInputTotal)
 		case c.overIdleTimeout(l.nowMs):
 			l.close(c, ErrIdle)
 		case c.state&(outputLimited|backlogging) == outputLimited && c.stalled(l.nowMs):

@@ -11,8 +11,9 @@ func Detached(id uint64) *Conn {
 // detachedThread is the thread of a detached connection.
 type detachedThread struct{}
 
-func (detachedThread) post(message)         {}
-func (detachedThread) index() int           { return 0 }
-func (detachedThread) now() int64           { return 0 }
-func (detachedThread) cut(*Conn, error)     {}
-func (detachedThread) local(c *Conn) string { return c.endpoint.path }
+func (detachedThread) post(message)                   {}
+func (detachedThread) postSend(*Conn, []byte, []byte) {}
+func (detachedThread) index() int                     { return 0 }
+func (detachedThread) now() int64                     { return 0 }
+func (detachedThread) cut(*Conn, error)               {}
+func (detachedThread) local(c *Conn) string           { return c.endpoint.path }

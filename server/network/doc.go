@@ -54,11 +54,12 @@
 //   - The peer's hang-up arrives as EPOLLRDHUP though nothing is read. The handler's HungUp says whether to
 //     keep the connection until the answer is out (a write on its way: printf 'SET a b\r\n' | nc gets its
 //     reply) or to close (BLPOP).
-//   - Send and Post come between two replies, never inside one; Sends of one batch of mail are flushed once
-//     per connection.
+//   - Send and Post come between two replies, never inside one; consecutive Sends to a connection are
+//     flushed together, and connections share their memory (messages.go).
 //
 // # What a client may take
 //
+//   - BufferTotal, all buffers while memory is full: see pressure.go
 //   - QueryBuffer, one incomplete command, or one backlog: closed, logged
 //   - PartialTotal, incomplete commands and backlogs of all: the client with the largest is closed
 //   - a promised 512 MB argument: at most 1 MiB (or 1/64 of PartialTotal) at once, then with what arrived

@@ -46,7 +46,6 @@ type loop struct {
 	sharedReplies
 
 	yielded []*Conn // yielded: to be served in the next iteration
-	dirty   []*Conn // got Sends that are not flushed
 
 	listeners []*epollListener // by their number
 	draining  bool

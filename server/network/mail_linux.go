@@ -1,7 +1,6 @@
 package network
 
-// readMail handles messages. Connections that were sent something are flushed
-// once.
+// readMail handles messages.
 func (l *loop) readMail() {
 	l.inbox = l.mail.take(l.inbox)
 	for i := range l.inbox {
@@ -12,24 +11,12 @@ func (l *loop) readMail() {
 			l.handle(m)
 			l.endLongIteration()
 		}
+		m.delivery.discard(m.conn)
 	}
 	if cap(l.inbox) > inboxKeep {
 		l.inbox = nil
 	}
 	clear(l.inbox)
-	l.flushDirty()
-}
-
-// flushDirty sends what Sends brought. A connection that was served meanwhile
-// has nothing left.
-func (l *loop) flushDirty() {
-	for _, c := range l.dirty {
-		if c.out != nil && l.flush(c) {
-			l.returnWriter(c)
-		}
-	}
-	clear(l.dirty)
-	l.dirty = l.dirty[:0]
 }
 
 func (l *loop) handle(m *message) {
@@ -59,9 +46,7 @@ func (l *loop) handle(m *message) {
 			l.yield(c) // its reply goes out first, with those of others
 		}
 	case send:
-		c.queued.Add(-int64(len(m.bytes)))
-		c.sends.Add(-1)
-		l.push(c, m.bytes)
+		l.push(c, m.delivery)
 	case cut:
 		l.close(c, m.err)
 	case adopt:
@@ -71,8 +56,8 @@ func (l *loop) handle(m *message) {
 	}
 }
 
-// push appends an encoded message to what c is to be sent.
-func (l *loop) push(c *Conn, b []byte) {
+// push sends messages to c.
+func (l *loop) push(c *Conn, d *delivery) {
 	if c.state&replyPending != 0 {
 		l.flushShared() // first things first
 	}
@@ -83,10 +68,12 @@ func (l *loop) push(c *Conn, b []byte) {
 		c.out = l.writers.get()
 		c.out.SetProto(c.version())
 	}
-	l.dirty = append(l.dirty, c)
-	c.out.Raw(b)
+	d.write(c)
 	if c.state&awaitsWritable != 0 {
 		c.out.Spill()
+	}
+	if l.flush(c) {
+		l.returnWriter(c)
 	}
 }
 
@@ -97,6 +84,12 @@ func (l *loop) do(fn func()) {
 
 func (l *loop) post(m message) {
 	if l.mail.put(m) {
+		l.wake()
+	}
+}
+
+func (l *loop) postSend(c *Conn, head, body []byte) {
+	if l.mail.putSend(c, head, body) {
 		l.wake()
 	}
 }

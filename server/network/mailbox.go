@@ -4,11 +4,12 @@ import "sync"
 
 // message asks a thread to do something for a connection.
 type message struct {
-	conn  *Conn
-	kind  messageKind
-	fn    func(*Conn)
-	bytes []byte
-	err   error
+	conn     *Conn
+	kind     messageKind
+	fn       func(*Conn)
+	bytes    []byte
+	err      error
+	delivery *delivery
 }
 
 type messageKind uint8
@@ -16,7 +17,7 @@ type messageKind uint8
 const (
 	wake  messageKind = iota
 	call              // fn
-	send              // bytes
+	send              // delivery
 	cut               // err
 	adopt             // conn is new, and bytes have been read from it
 	chore             // fn, conn is nil
@@ -30,6 +31,7 @@ const (
 type mailbox struct {
 	mu     sync.Mutex
 	list   []message
+	recent *recentMessages // nil until the first Send
 	asleep bool
 	shut   bool // nobody will look again
 }
@@ -41,7 +43,35 @@ func (b *mailbox) put(m message) (wake bool) {
 	if b.shut {
 		return false
 	}
+	if m.conn != nil {
+		m.conn.delivery = nil // later Sends must follow m
+	}
 	b.list = append(b.list, m)
+	wake, b.asleep = b.asleep, false
+	return wake
+}
+
+// putSend is put for the bytes of a Send.
+func (b *mailbox) putSend(c *Conn, head, body []byte) (wake bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.shut {
+		return false
+	}
+	if b.recent == nil {
+		b.recent = new(recentMessages)
+	}
+	if c.delivery == nil {
+		c.delivery = new(delivery)
+		c.delivery.spans = c.delivery.first[:0]
+		b.list = append(b.list, message{conn: c, kind: send, delivery: c.delivery})
+	}
+	c.delivery.sends++
+	for _, part := range [...][]byte{head, body} {
+		if len(part) > 0 {
+			b.recent.add(c.srv, c.delivery, part)
+		}
+	}
 	wake, b.asleep = b.asleep, false
 	return wake
 }
@@ -52,6 +82,14 @@ func (b *mailbox) take(spare []message) []message {
 	defer b.mu.Unlock()
 	list := b.list
 	b.list = spare[:0]
+	if b.recent != nil && len(list) > 0 {
+		*b.recent = recentMessages{}
+		for i := range list {
+			if list[i].kind == send {
+				list[i].conn.delivery = nil
+			}
+		}
+	}
 	return list
 }
 
@@ -73,6 +111,9 @@ func (b *mailbox) wakeUp() {
 // close drops all messages, now and later.
 func (b *mailbox) close() {
 	b.mu.Lock()
-	b.list, b.shut = nil, true
+	for _, m := range b.list {
+		m.delivery.discard(m.conn)
+	}
+	b.list, b.recent, b.shut = nil, nil, true
 	b.mu.Unlock()
 }

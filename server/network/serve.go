@@ -81,20 +81,28 @@ func (c *Conn) overOutputLimit(now int64) bool {
 	if !soft && (limit.Hard <= 0 || pending <= limit.Hard) && !c.stalledOverBudget(now, pending) {
 		return false
 	}
-	c.srv.counts.outputCuts.Add(1)
-	c.srv.log.Warn("closing a client that reads too slowly and reached the output buffer limit",
-		"client", c.RemoteAddr(), "id", c.id, "bytes", pending, "soft", soft)
+	c.noteOutputLimit(pending, soft)
 	return true
 }
 
-// stalledOverBudget reports whether c receives messages, has stopped reading, and has pending bytes that the
-// server cannot afford. Other clients are slowed down instead, because their own commands cause their output.
+func (c *Conn) noteOutputLimit(pending int, soft bool) {
+	c.srv.counts.outputCuts.Add(1)
+	c.srv.log.Warn("closing a client that reads too slowly and reached the output buffer limit",
+		"client", c.RemoteAddr(), "id", c.id, "bytes", pending, "soft", soft)
+}
+
+// stalledOverBudget reports whether c has stopped reading, and has pending bytes that the server cannot afford.
+// A client that receives no messages has more time, because its output does not grow meanwhile.
 func (c *Conn) stalledOverBudget(now int64, pending int) bool {
 	limits, since := c.srv.limits.Load(), c.blockedSince.Load()
-	if Class(c.class.Load()) != PubSub && !c.pushes.Load() || since == 0 || now-since < stallTime.Milliseconds() {
+	if since == 0 || now-since < stallTime.Milliseconds() {
 		return false
 	}
-	return (pending >= limits.UnreadTotal || c.srv.unreadExceeded()) && limits.CloseStalled != nil && limits.CloseStalled()
+	if !c.receivesMessages() {
+		return c.abandoned(now)
+	}
+	exceeded := max(int64(pending), c.srv.output.Load()) >= int64(limits.UnreadTotal) || c.srv.outputOverBudget()
+	return exceeded && limits.CloseStalled != nil && limits.CloseStalled()
 }
 
 // overIdleTimeout tells whether the idle timeout is over.

@@ -44,6 +44,9 @@ type Server struct {
 	unsent  atomic.Int64 // bytes of replies that clients have not taken
 	partial atomic.Int64 // memory of incomplete commands
 
+	messages messageMemory
+	pressure
+
 	largestInput, largestOutput recentPeak
 
 	mu          sync.Mutex // guards what follows
@@ -117,6 +120,7 @@ func New(o Options) (*Server, error) {
 		handshakeFailed: o.HandshakeFailed, listen: o.Listen, throttled: o.Throttled,
 		conns:       make(map[uint64]*Conn),
 		handshaking: make(map[net.Conn]bool),
+		messages:    messageMemory{large: make(map[messageID]int)},
 		empty:       make(chan struct{}),
 		stopping:    make(chan struct{}),
 	}
@@ -342,7 +346,9 @@ func (s *Server) unreadLimit() int {
 }
 
 // unreadExceeded tells whether clients together leave too much unread.
-func (s *Server) unreadExceeded() bool { return s.unsent.Load() >= int64(s.limits.Load().UnreadTotal) }
+func (s *Server) unreadExceeded() bool {
+	return s.unsent.Load() >= int64(s.limits.Load().UnreadTotal) || s.outputOverBudget()
+}
 
 // partialExceeded tells whether incomplete commands take more than they may.
 func (s *Server) partialExceeded() bool {
@@ -396,12 +402,17 @@ func untilFullSecond() time.Duration { return time.Second - time.Duration(time.N
 func (s *Server) sweep() {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
+	all, largest := s.all(), int64(0)
+	for _, c := range all {
+		largest = max(largest, int64(c.MemoryUse()))
+	}
+	s.largestClient.Store(largest)
 	for _, l := range s.loops {
 		l.do(l.sweep)
 	}
 	s.largestInput.rotate()
 	s.largestOutput.rotate()
-	for _, c := range s.all() {
+	for _, c := range all {
 		s.largestInput.observe(int64(c.InputSize()))
 		s.largestOutput.observe(int64(c.OutputSize()))
 		if st, ok := c.thread.(*stream); ok {

@@ -293,6 +293,12 @@ func (st *stream) post(m message) {
 	}
 }
 
+func (st *stream) postSend(c *Conn, head, body []byte) {
+	if st.mail.putSend(c, head, body) {
+		go st.deliver()
+	}
+}
+
 // deliver handles messages while there are any.
 func (st *stream) deliver() {
 	st.mu.Lock()
@@ -303,6 +309,7 @@ func (st *stream) deliver() {
 			if !st.c.gone.Load() {
 				st.handle(m)
 			}
+			m.delivery.discard(st.c)
 		}
 		if !st.c.gone.Load() {
 			st.returnWriter()
@@ -327,9 +334,7 @@ func (st *stream) handle(m message) {
 			st.resume()
 		}
 	case send:
-		st.c.queued.Add(-int64(len(m.bytes)))
-		st.c.sends.Add(-1)
-		st.writer.Raw(m.bytes)
+		m.delivery.write(st.c)
 	}
 }
 
@@ -349,6 +354,8 @@ func (st *stream) sweep() {
 	defer st.mu.Unlock()
 	if st.c.overIdleTimeout(now) {
 		st.end(ErrIdle)
+	} else if st.c.abandonedRequest(now) {
+		st.end(ErrInputTotal)
 	}
 }
 

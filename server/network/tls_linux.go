@@ -153,10 +153,14 @@ func (l *loop) writeTLS(c *Conn, chunks [][]byte) (n int, errno syscall.Errno) {
 		t.withheld = false
 		return 1, 0
 	}
+	size := tlsWriteSize
+	if l.srv.overBudget(4 * l.srv.ciphertext.Load()) {
+		size = tlsWriteSizePressed
+	}
 	for len(chunks) > 0 && n < writePerIteration && errno == 0 {
 		t.out = l.ciphertext[:0]
-		for len(chunks) > 0 && len(t.out) < tlsWriteSize {
-			written, err := t.session.Write(chunks[0][:min(len(chunks[0]), tlsWriteSize)])
+		for len(chunks) > 0 && len(t.out) < size {
+			written, err := t.session.Write(chunks[0][:min(len(chunks[0]), size)])
 			if err != nil {
 				t.out = nil
 				return 0, syscall.EPROTO

@@ -17,6 +17,8 @@ const (
 	handshakeState = 16 << 10
 	// tlsWriteSize is the plaintext of one system call. It limits the ciphertext kept for a slow reader.
 	tlsWriteSize = 32 << 10
+	// tlsWriteSizePressed replaces tlsWriteSize while that ciphertext displaces keys.
+	tlsWriteSizePressed = 2 << 10
 )
 
 // errNoInput ends a read that would block. It is a temporary net.Error, after which crypto/tls keeps an incomplete
@@ -98,6 +100,7 @@ func (t *tlsSocket) count(bytes int) {
 func (t *tlsSocket) charge() {
 	if held := cap(t.in) + cap(t.out); held != t.charged {
 		t.srv.charge(int64(held - t.charged))
+		t.srv.ciphertext.Add(int64(held - t.charged))
 		t.charged = held
 	}
 }

@@ -118,13 +118,14 @@ func (h *Hub) deliver(m Message) int {
 	p := h.channels.part(m.Channel)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := 0
-	if set := p.subs[string(m.Channel)]; set != nil {
-		form := newForms(wordMessage, m.Channel, m.Payload)
-		n += form.send(&m, set)
+	set := p.subs[string(m.Channel)]
+	if len(set) == 0 && len(matched) == 0 {
+		return 0
 	}
+	form := newForms(sharedBody(m.Payload), wordMessage, m.Channel, m.Payload)
+	n := form.send(&m, set)
 	if len(matched) > 0 {
-		n += h.patterns.send(matched, m)
+		n += h.patterns.send(matched, m, form.body)
 	}
 	return n
 }
@@ -136,8 +137,12 @@ func (h *Hub) deliverShard(m Message) int {
 	p := h.shards.part(m.Channel)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	form := newForms(wordSMessage, m.Channel, m.Payload)
-	return form.send(&m, p.subs[string(m.Channel)])
+	set := p.subs[string(m.Channel)]
+	if len(set) == 0 {
+		return 0
+	}
+	form := newForms(sharedBody(m.Payload), wordSMessage, m.Channel, m.Payload)
+	return form.send(&m, set)
 }
 
 // Floods tells whether to publish in a channel takes too long for an event loop.

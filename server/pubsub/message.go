@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"slices"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -53,10 +55,11 @@ type forms struct {
 	words   [4][]byte
 	n       int
 	encoded [2][]byte
+	body    []byte // if set, the encoded last word, which encoded then omits
 }
 
-func newForms(words ...[]byte) forms {
-	f := forms{n: len(words)}
+func newForms(body []byte, words ...[]byte) forms {
+	f := forms{n: len(words), body: body}
 	copy(f.words[:], words)
 	return f
 }
@@ -67,7 +70,11 @@ func (f *forms) in(proto int) []byte {
 		var w protocol.Writer
 		w.SetProto(proto)
 		w.Push(f.n)
-		for _, word := range f.words[:f.n] {
+		words := f.words[:f.n]
+		if f.body != nil {
+			words = words[:f.n-1]
+		}
+		for _, word := range words {
 			w.Bulk(word)
 		}
 		*b, _ = w.Bytes()
@@ -79,11 +86,35 @@ func (f *forms) in(proto int) []byte {
 func (f *forms) send(m *Message, to map[*Subscriber]struct{}) (n int) {
 	for s := range to { // order: each gets one message
 		if !m.keyEvent || s.AcceptsEvent == nil || s.AcceptsEvent(m.origin) {
-			s.to.Send(f.in(s.to.Proto()))
+			f.sendTo(s.to)
 			n++
 		}
 	}
 	return n
+}
+
+func (f *forms) sendTo(c Client) {
+	b := f.in(c.Proto())
+	if f.body == nil {
+		c.Send(b)
+	} else if parts, ok := c.(interface{ SendParts(head, body []byte) }); ok {
+		parts.SendParts(b, f.body)
+	} else {
+		c.Send(slices.Concat(b, f.body))
+	}
+}
+
+// sharedBody encodes a large payload once for all patterns and protocol versions. It returns nil for a small one.
+func sharedBody(payload []byte) []byte {
+	const minSize, framing = 4 << 10, 32
+	if len(payload) < minSize {
+		return nil
+	}
+	var w protocol.Writer
+	w.Grow(len(payload) + framing)
+	w.Bulk(payload)
+	b, _ := w.Bytes()
+	return b
 }
 
 var (

@@ -9,6 +9,8 @@ import (
 
 // patterns are the subscribers of patterns.
 type patterns struct {
+	sending sync.Mutex // gives all subscribers the same order of messages, so that they can share them
+
 	n     atomic.Int64
 	bytes atomic.Int64 // lengths of all
 	mu    sync.RWMutex
@@ -111,12 +113,14 @@ func (p *patterns) receivers(channel []byte) (n int) {
 const mostMatching = 1 << 20
 
 // send gives a message to those who listen to patterns that matched.
-func (p *patterns) send(matched []string, m Message) (n int) {
+func (p *patterns) send(matched []string, m Message, body []byte) (n int) {
+	p.sending.Lock()
+	defer p.sending.Unlock()
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	for _, pattern := range matched {
 		if set := p.subs[pattern]; set != nil {
-			form := newForms(wordPMessage, []byte(pattern), m.Channel, m.Payload)
+			form := newForms(body, wordPMessage, []byte(pattern), m.Channel, m.Payload)
 			n += form.send(&m, set)
 		}
 	}

@@ -324,11 +324,11 @@ func (r *Replica) put(b []byte) error { return r.Send(r.ctx, b) }
 // Send sends b, which must not change any more, when there is room. It gives up when ctx ends.
 func (r *Replica) Send(ctx context.Context, b []byte) error {
 	conn := r.conn
-	for looks := 0; conn.OutputSize() > sendWindow; looks++ {
+	for looks := 0; conn.OutputSize() > sendWindow || conn.OutputSize() > 0 && conn.OutputPressed(); looks++ {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if looks%1000 == 0 {
+		if looks%4 == 0 {
 			if err := r.lags(); err != nil {
 				return err
 			}

@@ -26,6 +26,8 @@ type Options struct {
 
 // Table is which clients may hold which keys.
 type Table struct {
+	broadcasting sync.Mutex // gives BCAST clients the same order of messages, so that they can share them
+
 	o                 Options
 	parts             [locks]part
 	keys              atomic.Int64 // in all parts

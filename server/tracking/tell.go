@@ -37,9 +37,15 @@ func (tab *Table) tellPrefixes(key []byte, by uint64) {
 	defer tab.mu.RUnlock()
 	for n := range tab.lengths { // order: each gets one message
 		if n <= len(key) {
-			for t := range tab.prefixes[string(key[:n])] {
+			trackers := tab.prefixes[string(key[:n])]
+			if len(trackers) == 0 {
+				continue
+			}
+			tab.broadcasting.Lock()
+			for t := range trackers { // order: each gets one message
 				m.send(t, by)
 			}
+			tab.broadcasting.Unlock()
 		}
 	}
 }

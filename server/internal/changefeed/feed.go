@@ -35,8 +35,9 @@ type feed struct {
 	commands  *replicate.Feed
 	reader    *replicate.Reader
 
-	open context.Context // canceled, with the reason, when the feed accepts no more changes
-	end  context.CancelCauseFunc
+	open  context.Context // canceled, with the reason, when the feed accepts no more changes
+	end   context.CancelCauseFunc
+	abort func() // drops the buffered commands of an ended feed
 
 	largest   atomic.Int64                   // bytes of the largest record so far
 	unchecked atomic.Int64                   // bytes appended since the last check of the limit
@@ -45,7 +46,9 @@ type feed struct {
 
 // serve sends a feed to a client until the feed or ctx ends. It returns nil if the client was told why.
 func (s *Source) serve(ctx context.Context, partition int, client Client) error {
-	f := s.newFeed(ctx, partition)
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	f := s.newFeed(ctx, abort, partition)
 	defer f.close()
 	marking, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -62,8 +65,8 @@ func (s *Source) serve(ctx context.Context, partition int, client Client) error 
 	return err
 }
 
-func (s *Source) newFeed(ctx context.Context, partition int) *feed {
-	f := &feed{source: s, partition: partition}
+func (s *Source) newFeed(ctx context.Context, abort func(), partition int) *feed {
+	f := &feed{source: s, partition: partition, abort: abort}
 	f.open, f.end = context.WithCancelCause(ctx)
 	f.commands = replicate.NewFeed(replicate.FeedOptions{
 		Plain:  s.plain,

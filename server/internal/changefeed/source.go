@@ -27,6 +27,8 @@ import (
 const (
 	// waitTimeout limits how long a command waits for a busy partition.
 	waitTimeout = 10 * time.Second
+	// defaultLimit is the default hard limit of client-output-buffer-limit for replicas.
+	defaultLimit = 256 << 20
 	// keptEndings is how many ended feeds FEED OFFSET can explain.
 	keptEndings = 64
 )
@@ -120,18 +122,22 @@ func (s *Source) find(partition int, id string) (*feed, error) {
 	return nil, errNoFeed(partition)
 }
 
-// memoryLimit returns how many bytes the feeds may hold together, or 0 if there is no limit.
-func (s *Source) memoryLimit() int64 {
+// memoryLimit returns how many bytes the feeds may hold together, or 0 if there is no limit. full reports
+// that the limit is lower because the feeds displace keys.
+func (s *Source) memoryLimit() (limit int64, full bool) {
 	limit, share := s.o.Config.OutputLimits().Replica.Hard, reserve.FeedBacklog.Of(s.o.Keyspace.MaxMemory())
-	if limit == 0 || share == 0 {
-		return max(limit, share)
+	if ks := s.o.Keyspace; share > 0 && limit == defaultLimit && ks.Evicts() && -ks.Over() < reserve.NearlyFull.Of(ks.MaxMemory()) {
+		share, full = reserve.FeedBacklogWhenFull.Of(ks.MaxMemory()), true
 	}
-	return min(limit, share)
+	if limit == 0 || share == 0 {
+		return max(limit, share), full
+	}
+	return min(limit, share), full
 }
 
 // enforceLimit ends the feed that is furthest behind if the open feeds exceed the memory limit.
 func (s *Source) enforceLimit() {
-	limit := s.memoryLimit()
+	limit, full := s.memoryLimit()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var slowest *feed
@@ -143,6 +149,8 @@ func (s *Source) enforceLimit() {
 		}
 	}
 	if limit > 0 && total > limit {
-		slowest.End(errSlowReader(limit))
+		if slowest.End(errSlowReader(limit)); full {
+			slowest.abort()
+		}
 	}
 }

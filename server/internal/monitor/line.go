@@ -9,7 +9,12 @@ import (
 //
 //	+1339518083.107412 [0 127.0.0.1:60866] "keys" "*"
 func formatLine(now time.Time, db int, source string, args [][]byte) []byte {
-	b := strconv.AppendInt([]byte{'+'}, now.Unix(), 10)
+	const timeAndDB, quotes = 32, 3
+	size := timeAndDB + len(source)
+	for _, a := range args {
+		size += len(a) + quotes
+	}
+	b := strconv.AppendInt(append(make([]byte, 0, size), '+'), now.Unix(), 10)
 	us := strconv.Itoa(1_000_000 + now.Nanosecond()/1000)
 	b = append(append(b, '.'), us[1:]...)
 	b = strconv.AppendInt(append(b, " ["...), int64(db), 10)

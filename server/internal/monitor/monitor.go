@@ -21,8 +21,8 @@ type Watcher interface {
 // Feed is the set of a node's monitors. The zero value is empty.
 type Feed struct {
 	n        atomic.Int32 // len(watchers)
-	mu       sync.RWMutex
-	watchers []Watcher // guarded by mu
+	mu       sync.Mutex   // also gives all monitors the same order of lines, so that they can share them
+	watchers []Watcher    // guarded by mu
 }
 
 // Active reports whether there are monitors. It is called for every command and must stay inlinable.
@@ -49,8 +49,8 @@ func Shows(cmd *command.Command) bool { return !cmd.Is(command.SkipMonitor) && !
 // Send sends a command to all monitors. The caller must have redacted its secrets.
 func (f *Feed) Send(db int, source string, args [][]byte) {
 	line := formatLine(time.Now(), db, source, args)
-	f.mu.RLock()
-	defer f.mu.RUnlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, w := range f.watchers {
 		w.Send(line)
 	}
