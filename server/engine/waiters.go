@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/dedup"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -145,7 +146,8 @@ const waitShards = 64
 
 // waiters are the queues of all keys that somebody waits for.
 type waiters struct {
-	shards [waitShards]waitShard
+	shards  [waitShards]waitShard
+	replies dedup.Recent
 }
 
 type waitShard struct {
@@ -299,6 +301,7 @@ type readyKey struct {
 // readyKeys are those that a call has changed, in order.
 type readyKeys struct {
 	list  []readyKey
+	spare []byte  // a buffer for the next reply; see shareReply
 	batch *[]byte // what the journal keeps of a batch; nil: no batch
 }
 
@@ -404,6 +407,8 @@ func (e *Engine) serveOne(db *store.DB, now int64, w *Waiter, key []byte, ready 
 	}
 	c := &w.call
 	c.DB, c.Now = db, now
+	w.out.Reset(ready.spare)
+	ready.spare = nil
 	e.within(c, ready)
 	c.DB = nil
 	if c.Wait != nil {
@@ -417,10 +422,27 @@ func (e *Engine) serveOne(db *store.DB, now int64, w *Waiter, key []byte, ready 
 		w.out.Reset(nil)
 		return
 	}
+	ready.spare = w.shareReply()
 	w.finish()
 	if w.done != nil {
 		w.done()
 	}
+}
+
+// shareReply makes equal replies use the same memory, and returns a buffer that this has freed. It skips pops,
+// whose replies differ.
+func (w *Waiter) shareReply() (spare []byte) {
+	const minSize = 1 << 10
+	reply, plain := w.out.Bytes()
+	if !plain || len(reply) < minSize || w.wait.Kind == store.List || w.wait.Kind == store.ZSet {
+		return nil
+	}
+	shared, found := w.engine.waiters.replies.Share(reply)
+	w.out.Reset(nil)
+	if dedup.Write(&w.out, shared); !found {
+		return nil
+	}
+	return reply
 }
 
 // RunAgain runs a waiting call again, since what it waits for ends by now. True: it

@@ -20,6 +20,7 @@ type batch struct {
 	wire.Batch
 
 	answer []byte
+	shared []byte // see shareAnswer
 	rest   []byte // of the answer, behind the replies that were read
 	read   int    // replies read
 	last   []byte // of a gather: the reply at hand

@@ -217,6 +217,7 @@ func (b *batch) answered(err error) {
 	case err == nil:
 		l.checkRead(b)
 		b.inflight.limitAnswer(b)
+		l.shareAnswer(b)
 		b.finish()
 		return
 	case !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader):
@@ -392,7 +393,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		return
 	}
 	owned := n == 1 && len(body) > cluster.BorrowLimit
-	s := &forwardedBatches{reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
+	s := &forwardedBatches{log: l, reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
 		marksHeld: l.cluster.Feature() >= meta.FeatureRelease6}
 	for range n {
 		b := newBatch()
@@ -455,12 +456,15 @@ func (s *forwardedBatches) end(i int, err error) {
 	default:
 		s.ends[i] = endUnknown
 	}
+	if err != nil {
+		s.list[i].shared = nil
+	}
 	if s.left.Add(-1) != 0 {
 		return
 	}
 	size := 0
 	for _, b := range s.list {
-		size += len(b.answer) + 7 + checkSize
+		size += len(b.result()) + 7 + checkSize
 	}
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
@@ -469,7 +473,10 @@ func (s *forwardedBatches) end(i int, err error) {
 		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.Has(wire.FlagWrites)
 	})
 	out := scratch[:0]
-	if host < 0 {
+	shared := len(s.list) == 1 && s.list[0].isShared()
+	if shared {
+		out = bufpool.Grow(nil, size)
+	} else if host < 0 {
 		out = slices.Grow(out, size)
 	}
 	for i, b := range s.list {
@@ -482,7 +489,7 @@ func (s *forwardedBatches) end(i int, err error) {
 		if i == host {
 			out = slices.Insert(b.answer, 0, binary.AppendUvarint(out, uint64(len(b.answer)))...)
 		} else {
-			out = pack.AppendBytes(out, b.answer)
+			out = pack.AppendBytes(out, b.result())
 		}
 	}
 	checked := slices.ContainsFunc(s.list, wantsCheck)
@@ -494,6 +501,9 @@ func (s *forwardedBatches) end(i int, err error) {
 			out = b.check.appendResult(out)
 		}
 		b.free()
+	}
+	if shared {
+		out = s.log.share(out)
 	}
 	s.reply(out)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/dedup"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -219,9 +220,12 @@ func (b *batch) donatesAnswer() bool {
 
 // writeReply writes a part of the batch's answer.
 func (b *batch) writeReply(out *protocol.Writer, reply []byte) {
-	if b.donatesAnswer() {
+	switch {
+	case b.isShared():
+		dedup.Write(out, reply)
+	case b.donatesAnswer():
 		out.RawOwned(reply)
-	} else {
+	default:
 		out.Raw(reply)
 	}
 }
@@ -244,7 +248,7 @@ func (f *inflight) clear() {
 // reply returns that of command i; they are asked for in order.
 func (b *batch) reply(i int) (reply []byte) {
 	if b.read == 0 {
-		b.rest = b.answer
+		b.rest = b.result()
 	}
 	d := pack.Reader{Rest: b.rest}
 	for b.read <= i {

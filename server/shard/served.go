@@ -14,6 +14,7 @@ import (
 
 // forwardedBatches is batches that another node has sent.
 type forwardedBatches struct {
+	log   *Log
 	reply func([]byte)
 	list  []*batch
 	ends  []uint8

@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/dedup"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
@@ -97,6 +98,8 @@ type Options struct {
 
 // Log is the engine.Log of a node in a cluster and its cluster.Machine.
 type Log struct {
+	recentAnswers dedup.Recent // see shareAnswer
+
 	o       Options
 	engine  *engine.Engine
 	ks      *store.Keyspace

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -290,7 +291,7 @@ func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
 	}
 	if b.Has(wire.FlagBlocks) {
 		if i := slices.IndexFunc(pt.servedBlocked, b.same); i >= 0 {
-			b.answer = append(b.answer[:0], pt.servedBlocked[i].answer...)
+			b.answer = append(b.answer[:0], pt.servedBlocked[i].result()...)
 			return true
 		}
 		if x := pt.log.parkedAs(b); x != nil && x.waiter.Cancel() {
@@ -301,7 +302,7 @@ func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
 	}
 	i := slices.IndexFunc(before, b.same)
 	if i >= 0 {
-		b.answer = append(b.answer[:0], before[i].answer...)
+		b.answer = append(b.answer[:0], before[i].result()...)
 	}
 	return i >= 0
 }
@@ -427,6 +428,7 @@ func (pt *partition) runBatchHere(e *wire.Entry, b *batch, kept *[]byte) bool {
 		}
 		b.answer = pt.flatten(&pt.out, b.answer)
 	}
+	pt.log.shareAnswer(b)
 	return true
 }
 
@@ -435,7 +437,11 @@ func (pt *partition) park(b *batch, w *engine.Waiter) {
 	x := &blockedCall{batch: b, id: blockedID{b.Origin, b.Seq}, waiter: w, part: pt}
 	w.Attach(func() { // within a later speculate
 		pt.log.unpark(x)
+		if n := w.Out().Len(); n < maxEntry {
+			b.answer = bufpool.Grow(b.answer[:0], binary.MaxVarintLen32+n)
+		}
 		b.answer = pt.flatten(w.Out(), b.answer[:0])
+		pt.log.shareAnswer(b)
 		pt.servedBlocked = append(pt.servedBlocked, b)
 	})
 	w.OnAgain(func(again int64) { pt.log.arm(x, again) })

@@ -50,7 +50,8 @@ server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
-server/engine:   server/command +server/command
+server/internal/dedup: protocol
+server/engine:   server/internal/dedup server/command +server/command
 server/persist:  internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
 server/tracking: protocol
