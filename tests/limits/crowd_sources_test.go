@@ -1,0 +1,117 @@
+package limits
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// payloadByte occurs only in payloads, so a client can count it instead of parsing replies.
+const payloadByte = '='
+
+// crowdKey holds the data of a source.
+const crowdKey = keptPrefix + "crowd"
+
+// source is a cause of temporary memory that many clients can multiply.
+type source struct {
+	name    string
+	prepare [][]string // one client runs these first
+	join    [][]string // every client runs these before the burst
+	block   []string   // every client then waits in this command
+	request [][]string // every client sends these at the same time
+	trigger [][]string // one client sends these at that time
+	want    int        // payload bytes that every client must receive; with 0, the clients do not read
+	fewer   int        // if set, it divides the number of clients
+}
+
+func payload(n int) string { return strings.Repeat(string(payloadByte), n) }
+
+func call(words ...string) [][]string { return [][]string{words} }
+
+// numbered repeats words n times, and replaces each "#" with the number of the repetition.
+func numbered(n int, words ...string) (calls [][]string) {
+	for i := range n {
+		c := slices.Clone(words)
+		for k := range c {
+			c[k] = strings.ReplaceAll(c[k], "#", fmt.Sprint(i))
+		}
+		calls = append(calls, c)
+	}
+	return calls
+}
+
+// variadic returns one command that consists of head and n numbered repetitions of words.
+func variadic(head string, n int, words ...string) [][]string {
+	return call(append(strings.Fields(head), slices.Concat(numbered(n, words...)...)...)...)
+}
+
+// crowdSources returns sources that move about size bytes per client. Floods amount to a quarter of maxMemory.
+func crowdSources(size, clients, maxMemory int, cluster bool) []source {
+	const k, itemSize = crowdKey, 200
+	n := size / itemSize
+	size = n * itemSize
+	whole, item, flood := payload(size), payload(itemSize), maxMemory/4/size
+
+	reply := func(name string, prepare [][]string, request ...string) source {
+		return source{name: "reply-" + name, prepare: prepare, request: call(request...), want: size}
+	}
+	message := func(name string, join, trigger [][]string) source {
+		return source{name: name, join: join, trigger: trigger, want: size}
+	}
+	upload := func(name string, request ...[][]string) source {
+		return source{name: "upload-" + name, request: append(slices.Concat(request...), []string{"ECHO", payload(1)}), want: 1}
+	}
+	list, subscribe := variadic("RPUSH "+k, n, item), call("SUBSCRIBE", "news")
+	longKeys, resp3 := variadic("MSET", n, k+"#"+item, "v"), []string{"HELLO", "3"}
+	// A Redis replica is limited only by its setting.
+	feed, limitFeed := call("SYNC"), call("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("replica ", maxMemory/32, " 0 0"))
+	if cluster {
+		feed, limitFeed = call("FEED", "SYNC", "0"), nil
+	}
+	return []source{
+		reply("string", call("SET", k, whole), "GET", k),
+		reply("strings", variadic("MSET", 4, k+"#", payload(size/4)), variadic("MGET", 4, k+"#")[0]...),
+		reply("field", call("HSET", k, "f", whole), "HGET", k, "f"),
+		reply("hash", variadic("HSET "+k, n, "#", item), "HGETALL", k),
+		reply("list", list, "LRANGE", k, "0", "-1"),
+		reply("set", variadic("SADD "+k, n, "#"+item), "SMEMBERS", k),
+		reply("zset", variadic("ZADD "+k, n, "#", "#"+item), "ZRANGE", k, "0", "-1"),
+		reply("stream", numbered(n, "XADD", k, "*", "f", item), "XRANGE", k, "-", "+"),
+		reply("json", call("JSON.SET", k, "$", `["`+whole+`"]`), "JSON.GET", k),
+		reply("script", call("SET", k, whole), "EVAL", "return redis.call('GET', KEYS[1])", "1", k),
+		{name: "reply-exec", prepare: list, request: [][]string{{"MULTI"}, {"LRANGE", k, "0", "-1"}, {"EXEC"}}, want: size},
+		{name: "reply-unread", prepare: list, request: numbered(50, "LRANGE", k, "0", "-1"), fewer: 20},
+
+		message("message-large", subscribe, call("PUBLISH", "news", whole)),
+		message("message-small", subscribe, numbered(n, "PUBLISH", "news", item)),
+		message("message-sharded", call("SSUBSCRIBE", "news"), call("SPUBLISH", "news", whole)),
+		message("message-patterns", call("PSUBSCRIBE", "new[s#]"), call("PUBLISH", "news", whole)),
+		{name: "message-unread", join: subscribe, trigger: numbered(flood, "PUBLISH", "news", whole), fewer: 20},
+		{
+			name: "keyspace-events", prepare: call("CONFIG", "SET", "notify-keyspace-events", "K$"),
+			join: call("PSUBSCRIBE", "__keyspace@0__:"+k+"*"), trigger: longKeys, want: size,
+		},
+		message("invalidation-prefix", [][]string{resp3, {"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", k}}, longKeys),
+		{
+			name: "invalidation-keys", join: [][]string{resp3, {"CLIENT", "TRACKING", "ON"}, {"GET", k + payload(size/8)}},
+			trigger: call("SET", k+payload(size/8), "v"), want: size / 8,
+		},
+		message("monitor", call("MONITOR"), call("SET", k, whole)),
+		{name: "monitor-unread", join: call("MONITOR"), trigger: numbered(flood, "ECHO", whole), fewer: 20},
+		{name: "feed-unread", prepare: limitFeed, request: feed, trigger: numbered(flood, "SET", k+"{06S}", whole), fewer: 20}, // slot 0
+
+		{name: "woken-readers", block: []string{"XREAD", "BLOCK", "0", "STREAMS", k, "0"}, trigger: call("XADD", k, "*", "f", whole), want: size},
+		{name: "woken-workers", block: []string{"BLPOP", k, "0"}, trigger: slices.Repeat(call("RPUSH", k, whole), clients), want: size},
+		{
+			name: "woken-leases", prepare: call("LEASE", k, "FOR", "600000"), block: []string{"LEASE", k, "WAIT", "0"},
+			trigger: call("LEASEFILL", k, "", "VALUE", whole, "EX", "600"), want: size,
+		},
+
+		upload("string", call("SET", k, whole)),
+		upload("fields", variadic("HSET "+k, n, "#", item)),
+		upload("pipeline", numbered(10, "SET", k, payload(size/10))),
+		upload("exec", call("MULTI"), numbered(10, "SET", k, payload(size/10)), call("EXEC")),
+		upload("script", call("EVAL", "return 1", "1", k, whole)),
+		upload("message", call("PUBLISH", "news", whole)),
+	}
+}
