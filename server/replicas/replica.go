@@ -283,7 +283,7 @@ func (r *Replica) file(sn *persist.Snapshot, at *replicate.Position) error {
 	defer f.Close()
 	keys := r.set.o.Keys
 	out := keys.NewWriter(f)
-	done, err := sn.Stream(r.ctx, r.set.o.Keyspace, func() (io.Writer, error) { return out, nil })
+	done, err := sn.Stream(r.ctx, r.set.o.Keyspace, func() (io.Writer, error) { return lagLimited{r, out}, nil })
 	if err == nil {
 		err = out.Close()
 	}
@@ -304,6 +304,19 @@ func (r *Replica) file(sn *persist.Snapshot, at *replicate.Position) error {
 		_, err = io.CopyBuffer(struct{ io.Writer }{r}, struct{ io.Reader }{text}, make([]byte, sendChunk))
 	}
 	return err
+}
+
+// lagLimited is a writer that fails once the replica's backlog exceeds its limit.
+type lagLimited struct {
+	replica *Replica
+	io.Writer
+}
+
+func (w lagLimited) Write(b []byte) (int, error) {
+	if err := w.replica.lags(); err != nil {
+		return 0, err
+	}
+	return w.Writer.Write(b)
 }
 
 // Write sends a copy of b.

@@ -71,7 +71,7 @@ var (
 	// FeedBacklog limits all change feeds together.
 	FeedBacklog = Share{divisor: 4}
 	// FeedBacklogWhenFull replaces FeedBacklog once the feeds displace keys.
-	FeedBacklogWhenFull = Share{divisor: 16}
+	FeedBacklogWhenFull = Share{divisor: 24}
 	// MirrorQueues limits the queues of one mirror.
 	MirrorQueues = Share{divisor: 32}
 	// Tombstones limits the records of deleted keys that mirrors need.

@@ -64,7 +64,8 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 	list, subscribe := variadic("RPUSH "+k, n, item), call("SUBSCRIBE", "news")
 	longKeys, resp3 := variadic("MSET", n, k+"#"+item, "v"), []string{"HELLO", "3"}
 	// A Redis replica is limited only by its setting.
-	feed, limitFeed := call("SYNC"), call("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("replica ", maxMemory/32, " 0 0"))
+	feed, limitFeed := [][]string{{"REPLCONF", "capa", "eof"}, {"SYNC"}},
+		call("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("replica ", maxMemory/32, " 0 0"))
 	if cluster {
 		feed, limitFeed = call("FEED", "SYNC", "0"), nil
 	}
