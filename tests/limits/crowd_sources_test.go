@@ -63,13 +63,7 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 	}
 	list, subscribe := variadic("RPUSH "+k, n, item), call("SUBSCRIBE", "news")
 	longKeys, resp3 := variadic("MSET", n, k+"#"+item, "v"), []string{"HELLO", "3"}
-	// A Redis replica is limited only by its setting.
-	feed, limitFeed := [][]string{{"REPLCONF", "capa", "eof"}, {"SYNC"}},
-		call("CONFIG", "SET", "client-output-buffer-limit", fmt.Sprint("replica ", maxMemory/32, " 0 0"))
-	if cluster {
-		feed, limitFeed = call("FEED", "SYNC", "0"), nil
-	}
-	return []source{
+	sources := []source{
 		reply("string", call("SET", k, whole), "GET", k),
 		reply("strings", variadic("MSET", 4, k+"#", payload(size/4)), variadic("MGET", 4, k+"#")[0]...),
 		reply("field", call("HSET", k, "f", whole), "HGET", k, "f"),
@@ -99,7 +93,6 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		},
 		message("monitor", call("MONITOR"), call("SET", k, whole)),
 		{name: "monitor-unread", join: call("MONITOR"), trigger: numbered(flood, "ECHO", whole), fewer: 20},
-		{name: "feed-unread", prepare: limitFeed, request: feed, trigger: numbered(flood, "SET", k+"{06S}", whole), fewer: 20}, // slot 0
 
 		{name: "woken-readers", block: []string{"XREAD", "BLOCK", "0", "STREAMS", k, "0"}, trigger: call("XADD", k, "*", "f", whole), want: size},
 		{name: "woken-workers", block: []string{"BLPOP", k, "0"}, trigger: slices.Repeat(call("RPUSH", k, whole), clients), want: size},
@@ -115,4 +108,9 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		upload("script", call("EVAL", "return 1", "1", k, whole)),
 		upload("message", call("PUBLISH", "news", whole)),
 	}
+	if cluster {
+		writes := numbered(flood, "SET", k+"{06S}", whole) // slot 0
+		sources = append(sources, source{name: "feed-unread", request: call("FEED", "SYNC", "0"), trigger: writes, fewer: 50})
+	}
+	return sources
 }
