@@ -32,6 +32,7 @@ func (s *session) reserve(bytes, size int64) bool {
 }
 
 func (s *session) request(need reserve.Need) (granted bool) {
+	need.Patient = true
 	if !s.reservation.Waiting() && s.reservation.Request(need, s.conn.Wake) {
 		return true
 	}
@@ -120,6 +121,7 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 // acquireForBatch waits for the memory of a batch in a cluster. The caller must be a worker that holds no lock.
 func (s *session) acquireForBatch(c *engine.Call) {
 	if need := s.batchNeed(c.Cmd, c.Args, 0); need.Bytes > 0 {
+		need.Patient = s.remote == nil
 		c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
 	}
 }
@@ -196,12 +198,13 @@ func (s *session) retryWithMemory(c *engine.Call) {
 		defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	}
 	for a := &c.Budget.Own; a.Unwound(); run(c) {
-		if bytes, _ := a.Needed(); a.Deferred() == 0 {
-			a.Acquire(reserve.Deadline(bytes))
+		if a.Deferred() == 0 {
+			a.AcquirePatiently()
 			s.limitReply(a)
 		} else if c.Budget.Held = 0; !a.AwaitReplyTurn(a.Deferred()) {
 			return
 		}
+		c.Now = s.srv.clock.Millis()
 	}
 }
 

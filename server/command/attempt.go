@@ -94,8 +94,15 @@ func (a *Attempt) Needed() (bytes int64, replicated bool) {
 }
 
 // Acquire waits for the memory that made the attempt unwind. The caller must hold no lock.
-func (a *Attempt) Acquire(deadline time.Time) {
-	need := reserve.Need{Bytes: a.base + a.needed, Deadline: deadline, Exact: a.isResult, Expedited: a.isResult}
+func (a *Attempt) Acquire(deadline time.Time) { a.acquire(reserve.Need{Deadline: deadline}) }
+
+// AcquirePatiently is Acquire for a request that has no timeout. See reserve.Need.Patient.
+func (a *Attempt) AcquirePatiently() {
+	a.acquire(reserve.Need{Deadline: reserve.Deadline(a.needed), Patient: true})
+}
+
+func (a *Attempt) acquire(need reserve.Need) {
+	need.Bytes, need.Exact, need.Expedited = a.base+a.needed, a.isResult, a.isResult
 	a.Blocked(func() { a.Reservation.Acquire(need) })
 	a.acquired, a.needed, a.covered, a.isResult = a.needed, 0, 0, false
 }
@@ -269,7 +276,7 @@ func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 	case ok:
 	case onShortage == Block:
 		a.needed = min(size, limit)
-		a.Acquire(reserve.Deadline(a.needed))
+		a.AcquirePatiently()
 		return b.cover(extra, coming, Overdraw)
 	default: // geometric growth bounds the number of attempts
 		a.needed, a.missing = min(max(size, 2*(size-coming), a.acquired*3/2), limit), 0

@@ -215,3 +215,52 @@ func TestRandomRequestsFinishWithoutTimeouts(t *testing.T) {
 		})
 	}
 }
+
+func TestPatientRequestsDoNotOverdrawWhileTheQueueMoves(t *testing.T) {
+	withFullNode(t, func(t *testing.T, n *fakeNode) {
+		var queue []*Reservation
+		for range 20 {
+			queue = append(queue, n.request(t, Need{Bytes: 6 * mib, Patient: true}))
+		}
+		for _, r := range queue {
+			for range 10 { // each request outlasts its turn
+				n.evict(max(n.Over(), 0))
+				time.Sleep(maxTurn / 4)
+			}
+			r.Release()
+		}
+		if lost := testMemory - n.data.Load(); lost > testMemory/8 || n.Stats().Timeouts > 0 {
+			t.Errorf("%d MiB were evicted: %+v", lost/mib, n.Stats())
+		}
+	})
+}
+
+func TestStalledReservationDelaysAnotherOnlyUntilItsDeadline(t *testing.T) {
+	withFullNode(t, func(t *testing.T, n *fakeNode) {
+		n.request(t, Need{Bytes: 20 * mib, Patient: true})
+		n.evict(20 * mib)
+		next := n.request(t, Need{Bytes: 20 * mib, Patient: true})
+		if time.Sleep(2 * time.Second); n.Over() != 0 {
+			t.Errorf("%d bytes are evicted for a second oversized request", n.Over())
+		}
+		time.Sleep(2 * time.Second)
+		if n.evict(n.Over()); next.Waiting() || next.Charged() != 20*mib {
+			t.Errorf("after the deadline: %+v", n.Stats())
+		}
+	})
+}
+
+func TestStalledRepliesDoNotDelayMuchSmallerOnes(t *testing.T) {
+	withFullNode(t, func(t *testing.T, n *fakeNode) {
+		for range 10 {
+			stalled := n.NewReplyTurn(400 * kib)
+			stalled.Take()
+			t.Cleanup(stalled.Release)
+		}
+		small := n.NewReplyTurn(40 * kib)
+		defer small.Release()
+		if n.NewReplyTurn(400*kib).TryTake() || !small.TryTake() {
+			t.Error("only the small reply should get a turn")
+		}
+	})
+}

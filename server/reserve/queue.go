@@ -23,6 +23,8 @@ const (
 const (
 	// maxTurn is how long a request can hold up others. A slow client then loses its turn, but keeps its memory.
 	maxTurn = 500 * time.Millisecond
+	// maxPatience is the wait after which progress no longer extends a deadline.
+	maxPatience = 30 * time.Second
 	// While memory is plentiful, the window is 1/spareDivisor of the spare memory.
 	spareDivisor = 8
 )
@@ -46,8 +48,10 @@ type claim struct {
 type wait struct {
 	Need
 	wake     func()
-	pending  int64     // bytes that eviction must free; 0 while it waits for its turn
-	evicting time.Time // when pending was charged
+	began    time.Time
+	timeout  time.Duration // from began to the first deadline
+	pending  int64         // bytes that eviction must free; 0 while it waits for its turn
+	evicting time.Time     // when pending was charged
 }
 
 func (c *claim) uncharged() int64 { return c.size - c.spent - c.charged }
@@ -121,6 +125,41 @@ func (p *Pool) admits(c *claim, weight int64, now time.Time) bool {
 	return l.admits(c, weight)
 }
 
+// exceedsCap reports whether c has to wait until others release their memory. A claim that has had a turn never
+// does, because two such claims could wait for each other.
+func (p *Pool) exceedsCap(c *claim, n Need) bool {
+	if !n.Patient || c.expedited || c.weight > 0 || n.weight() <= max(Slack, Window.Of(p.limit.MaxMemory()), p.spare()) {
+		return false
+	}
+	limit := Temporary.Of(p.limit.MaxMemory())
+	sum, largest := p.charged.Load()-c.charged+n.weight(), n.weight()
+	for _, other := range p.claims {
+		largest = max(largest, other.charged)
+	}
+	if largest > limit {
+		sum -= largest
+	}
+	return sum > limit+max(p.spare(), 0)
+}
+
+// noteProgress is called when a claim has been released.
+func (p *Pool) noteProgress(c *claim, now time.Time) {
+	if c.weight > 0 {
+		p.extendDeadlines(c, c.weight, now)
+	}
+}
+
+// extendDeadlines restarts the deadlines of the patient claims that wait for a turn in the lane of c.
+func (p *Pool) extendDeadlines(c *claim, weight int64, now time.Time) {
+	l := p.lanes(now, nil)
+	for _, other := range p.claims {
+		w := other.wait
+		if other.awaitsTurn() && w.Patient && now.Sub(w.began) < maxPatience && l.of(other, w.weight()) == l.of(c, weight) {
+			w.Deadline = now.Add(w.timeout)
+		}
+	}
+}
+
 // fund resizes a claim that has its turn. It returns the bytes that it has charged if they must be evicted first.
 func (p *Pool) fund(c *claim, n Need) (pending int64) {
 	p.resize(c, n.Bytes, 0)
@@ -165,7 +204,7 @@ func (p *Pool) endWait(c *claim, now time.Time) {
 func (p *Pool) assignTurns(now time.Time) {
 	l := p.lanes(now, nil)
 	for _, c := range p.claims {
-		if c.awaitsTurn() && l.admits(c, c.wait.weight()) {
+		if c.awaitsTurn() && l.admits(c, c.wait.weight()) && !p.exceedsCap(c, c.wait.Need) {
 			c.takeTurn(c.wait.weight(), true, now)
 			l.free[l.of(c, c.weight)] -= c.weight
 			if pending := p.fund(c, c.wait.Need); pending > 0 {
@@ -252,7 +291,13 @@ func (p *Pool) advance(ready bool) (next time.Time) {
 			c.secured = c.charged
 			p.settle(c)
 		} else if c.wait != nil && !now.Before(c.wait.Deadline) {
-			p.expire(c, now)
+			if c.awaitsTurn() && c.wait.Patient && p.admits(c, c.wait.weight(), now) {
+				// Only slow clients are in its way. An overdraft would displace as many keys, and raise RSS too.
+				p.extendDeadlines(c, c.wait.weight(), now)
+				c.wait.Patient = false
+			} else {
+				p.expire(c, now)
+			}
 		}
 	}
 	p.assignTurns(now)

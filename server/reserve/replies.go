@@ -21,12 +21,14 @@ const (
 	burstClients = 1024
 )
 
-// replyQueue has a small and a large lane. Each admits replies in arrival order until it is full.
+// replyQueue has three lanes by size, so that a stalled reply does not delay much smaller ones.
+// Each admits replies in arrival order until it is full.
 type replyQueue struct {
-	full atomic.Bool // a lane is full
+	full   atomic.Bool               // a lane is full
+	latest atomic.Pointer[ReplyTurn] // see LatestReply
 
 	mu      sync.Mutex // guards the fields below, and all turns
-	lanes   [largeLane + 1]replyLane
+	lanes   [3]replyLane
 	expired int64 // bytes of unsent replies whose turn has ended
 }
 
@@ -52,21 +54,38 @@ func (p *Pool) RepliesFull() bool { return p.replies.full.Load() }
 // ReplyAllowance returns the size up to which a reply may be requested from another node without a turn.
 func (p *Pool) ReplyAllowance() int64 { return max(ShortReply, p.spare()/burstClients) }
 
+// NearlyFull reports whether a burst of replies is likely to displace keys.
+func (p *Pool) NearlyFull() bool { return p.spare() < Temporary.Of(p.limit.MaxMemory()) }
+
+// LatestReply returns the size of the latest large reply that was built, or 0 if its turn has ended.
+func (p *Pool) LatestReply() int64 {
+	if t := p.replies.latest.Load(); t != nil {
+		return t.bytes
+	}
+	return 0
+}
+
 func (p *Pool) replyCapacity() int64 {
 	return max(ReplyLane.Of(p.limit.MaxMemory()), p.spare()/spareDivisor)
 }
 
 // NewReplyTurn returns a turn for a reply of the given size. Call one of Take, TryTake and Request on it.
 func (p *Pool) NewReplyTurn(bytes int64) *ReplyTurn {
-	i := smallLane
-	if bytes > ReplyLane.Of(p.limit.MaxMemory())/4 {
-		i = largeLane
+	var i int
+	switch capacity := ReplyLane.Of(p.limit.MaxMemory()); {
+	case bytes > capacity/4:
+		i = 2
+	case bytes > max(capacity/32, 2*ShortReply):
+		i = 1
 	}
 	return &ReplyTurn{pool: p, lane: &p.replies.lanes[i], bytes: bytes}
 }
 
 // Take starts the turn even if its lane is full, because the reply exists already.
-func (t *ReplyTurn) Take() { t.update(t.start) }
+func (t *ReplyTurn) Take() {
+	t.pool.replies.latest.Store(t)
+	t.update(t.start)
+}
 
 // TryTake starts the turn unless it would have to wait.
 func (t *ReplyTurn) TryTake() (ok bool) {
@@ -97,6 +116,7 @@ func (t *ReplyTurn) Release() {
 			t.dequeue(false)
 		} else if t.counter != nil {
 			t.expiry.Stop()
+			t.pool.replies.latest.CompareAndSwap(t, nil)
 			*t.counter -= t.bytes
 			t.counter = nil
 		}
@@ -121,6 +141,7 @@ func (t *ReplyTurn) start(capacity int64) {
 func (t *ReplyTurn) expire() {
 	t.update(func(int64) {
 		if t.counter != nil {
+			t.pool.replies.latest.CompareAndSwap(t, nil)
 			t.lane.bytes -= t.bytes
 			t.counter = &t.pool.replies.expired
 			*t.counter += t.bytes

@@ -30,6 +30,9 @@ type Need struct {
 	// Expedited requests do not wait behind ordinary ones. A request that has a turn on another node must be
 	// expedited, or two nodes could wait for each other. The reservation keeps this property.
 	Expedited bool
+	// Patient is for a request that no other node waits for. It gets no turn while that would exceed Temporary,
+	// and its deadline restarts whenever a request of its lane finishes, for up to maxPatience.
+	Patient bool
 	// Exact evicts for the bytes even if they are within Slack, because they will be stored.
 	Exact bool
 }
@@ -74,14 +77,14 @@ func (r *Reservation) Request(n Need, wake func()) (granted bool) {
 	now := time.Now()
 	c.expedited = c.expedited || n.Expedited
 	var pending int64
-	if c.starved || n.weight() <= c.weight || p.admits(c, n.weight(), now) {
+	if c.starved || n.weight() <= c.weight || p.admits(c, n.weight(), now) && !p.exceedsCap(c, n) {
 		c.takeTurn(n.weight(), false, now)
 		if pending = p.fund(c, n); pending == 0 {
 			return true
 		}
 	}
 	p.waits++
-	if c.wait = (&wait{Need: n, wake: wake}); pending > 0 {
+	if c.wait = (&wait{Need: n, wake: wake, began: now, timeout: n.Deadline.Sub(now)}); pending > 0 {
 		p.awaitEviction(c, pending, now)
 	}
 	if p.signal(); !p.serving {
@@ -144,6 +147,7 @@ func (r *Reservation) Release() {
 			p.endWait(c, time.Now())
 		}
 		if p.serving {
+			p.noteProgress(c, time.Now())
 			p.assignTurns(time.Now())
 			p.signal()
 		}

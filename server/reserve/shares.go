@@ -37,6 +37,8 @@ var (
 	Working = Share{divisor: 8, plus: mib, min: 8 * mib}
 	// Eviction is the most that is evicted in advance for a replicated write, or for the temporary memory of a request.
 	Eviction = Share{divisor: 4, min: 4 * mib}
+	// Temporary is the memory that reservations may displace together, apart from one that is larger by itself.
+	Temporary = Share{divisor: 8}
 	// AllReservations is the sum of reservations above which nothing is evicted for another one.
 	AllReservations = Share{divisor: 2}
 	// Window is the memory that small requests may reserve together on a full node.
