@@ -149,7 +149,7 @@ func hgetAll(c *Call) {
 	c.Out.Map(h.live())
 	for f := range h.fields {
 		c.Out.Bulk(f.Name)
-		c.Out.Bulk(f.Value)
+		c.bulkField(f.Value)
 	}
 }
 
@@ -293,7 +293,7 @@ func (c *Call) replyField(f value.Field, value bool) int {
 	if !value {
 		return 1
 	}
-	c.Out.Bulk(f.Value)
+	c.bulkField(f.Value)
 	return 2
 }
 
@@ -331,7 +331,7 @@ func hvals(c *Call) {
 	}
 	c.Out.Array(h.live())
 	for f := range h.fields {
-		c.Out.Bulk(f.Value)
+		c.bulkField(f.Value)
 	}
 }
 

@@ -108,7 +108,7 @@ func (h *openHash) get(field []byte) (value.Field, bool) {
 // reply replies the value of a field, or null.
 func (h *openHash) reply(field []byte) {
 	if f, ok := h.get(field); ok {
-		h.c.Out.Bulk(f.Value)
+		h.c.bulkField(f.Value)
 		return
 	}
 	h.c.Out.Null()

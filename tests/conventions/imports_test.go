@@ -47,7 +47,7 @@ server/reserve:
 server/advice:
 server/store:    server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
-server/command:  server/rdb +server/rdb
+server/command:  server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
