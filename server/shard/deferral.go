@@ -84,12 +84,14 @@ func (f *inflight) resubmit() {
 			l.route(b)
 		}
 	}
+	read := &deferredRead{calls: f, key: f.readKey()}
 	f.recipient.RequestReplyTurn(bytes, func(granted bool) {
-		if !granted || !l.background.begin(send) {
+		if l.deferredReads.take(read, granted) && (!granted || !l.background.begin(send)) {
 			refuseAll(list, errDown)
-			f.completed()
+			f.completeWithSharers()
 		}
 	})
+	l.deferredReads.add(read) // not earlier, or the client could be answered before it has requested its turn
 }
 
 // transact runs a batch in partition p and the others that it needs, with a reply turn if necessary.

@@ -3,6 +3,7 @@ package shard_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -38,6 +39,63 @@ func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 		}
 		if len(turns) != 1 || turns[0]/1000 != 200 {
 			t.Errorf("the turns are %v, want one of 200 kB", turns)
+		}
+	})
+}
+
+// turnQueue is a command.Recipient whose turns the test grants.
+type turnQueue chan func(granted bool)
+
+func (turnQueue) ExpectReply() int64 { return reserve.ShortReply }
+
+func (q turnQueue) RequestReplyTurn(_ int64, wake func(bool)) { q <- wake }
+
+func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newSingleLeaderFake(t)
+		f.feature.Store(meta.FeatureRelease8)
+		for _, n := range f.nodes {
+			n.ks.SetMaxMemory(64 << 20)
+		}
+		turns, replies := make(turnQueue), make(chan string, 8)
+		read := func(words ...string) (wake func(bool)) {
+			c := f.client(1)
+			c.call.Budget.Own.Recipient = turns
+			go func() { replies <- c.look(words...) }()
+			defer synctest.Wait()
+			select {
+			case wake = <-turns:
+			case got := <-replies:
+				t.Fatalf("%s was not deferred: %.40s", words[0], got)
+			}
+			return wake
+		}
+		expect := func(suffix string) {
+			t.Helper()
+			if got := <-replies; !strings.HasSuffix(got, suffix) {
+				t.Errorf("got %.40s, want %.40s", got, suffix)
+			}
+		}
+		old, latest := strings.Repeat("x", 100_000), strings.Repeat("y", 100_000)
+		f.client(0).do("SET", k[0], old)
+		f.client(0).do("DEL", k[1])
+		f.client(0).do("SADD", k[1], old)
+		gone, first := read("GET", k[0]), read("GET", k[0])
+		f.client(0).do("SET", k[0], latest)
+		second := read("GET", k[0])
+		random := []func(bool){read("SRANDMEMBER", k[1]), read("SRANDMEMBER", k[1])}
+		gone(false)
+		<-replies
+		first(true)
+		expect(latest)
+		expect(latest)
+		second(false)
+		for _, wake := range random {
+			if synctest.Wait(); len(replies) > 0 {
+				t.Fatal("a random read was answered without its turn")
+			}
+			wake(true)
+			expect(old)
 		}
 	})
 }

@@ -492,8 +492,7 @@ func (c *client) look(words ...string) string {
 	} else {
 		c.n.log.Read(&c.call)
 	}
-	b, _ := c.out.Bytes()
-	got := string(b)
+	got := string(c.out.Drain())
 	c.out.Reset(nil)
 	return strings.TrimSpace(strings.ReplaceAll(got, "\r\n", " "))
 }

@@ -27,6 +27,7 @@ type inflight struct {
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
 	recipient command.Recipient // may be nil
+	sharers   []*inflight       // see sharedread.go
 
 	answerBytes atomic.Int64 // see limitAnswer
 
@@ -151,7 +152,7 @@ func (f *inflight) batchDone() {
 	case f.mayBeTorn():
 		f.reread()
 	default:
-		f.completed()
+		f.completeWithSharers()
 	}
 }
 
@@ -221,7 +222,7 @@ func (b *batch) donatesAnswer() bool {
 // writeReply writes a part of the batch's answer.
 func (b *batch) writeReply(out *protocol.Writer, reply []byte) {
 	switch {
-	case b.isShared():
+	case b.isShared() && reply[0] != '-': // errors are inspected in the buffer
 		dedup.Write(out, reply)
 	case b.donatesAnswer():
 		out.RawOwned(reply)

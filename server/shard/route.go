@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -69,6 +72,12 @@ func (l *Log) partitionOfOneKey(c *engine.Call) (p int, one bool) {
 }
 
 func (l *Log) partOf(key []byte) int { return store.PartitionOf(key, len(l.parts)) }
+
+// Stores reports whether this node has a replica of the key's partition.
+func (l *Log) Stores(key []byte) bool {
+	return l.up.Load() && slices.ContainsFunc(l.cluster.Topology().Partitions[l.partOf(key)].Replicas,
+		func(r cluster.Replica) bool { return r.Node == l.cluster.ID() })
+}
 
 // readHere runs a read of a partition on the spot. False: it was not to be, and has
 // left no trace.

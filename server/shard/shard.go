@@ -99,6 +99,7 @@ type Options struct {
 // Log is the engine.Log of a node in a cluster and its cluster.Machine.
 type Log struct {
 	recentAnswers dedup.Recent // see shareAnswer
+	deferredReads deferredReads
 
 	o       Options
 	engine  *engine.Engine
