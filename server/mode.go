@@ -96,6 +96,8 @@ type modeBatches interface {
 	collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
 	// hasOneLeader reports whether one node runs all commands on the keys.
 	hasOneLeader(keys [][]byte) bool
+	// stores reports whether this node has a replica of the key's partition.
+	stores(key []byte) bool
 	// prepareExec lets the log run a transaction's batch on other nodes. rewind undoes a discarded run.
 	prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func())
 	// prepareScript lets the log run a script's batch on other nodes.

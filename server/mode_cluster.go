@@ -194,6 +194,8 @@ func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) boo
 	return !s.oneSlot() && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
 }
 
+func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
+
 func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
 	n := m.shards.Partitions()
 	leader := m.shards.Leader(store.PartitionOf(keys[0], n))

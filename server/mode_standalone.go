@@ -130,6 +130,7 @@ func (m *standaloneMode) callsStatefulFunction(q queued) bool {
 
 func (*standaloneMode) largestWrite(free, evictable int64) int64 { return free + evictable }
 
+func (*standaloneMode) stores([]byte) bool         { return true }
 func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
 
 func (*standaloneMode) collect(*session, *execContext, *command.Command, [][]byte) bool {

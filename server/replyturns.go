@@ -7,7 +7,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // A large copied reply holds a turn until it has been sent. See the Replies section of MEMORY.md.
@@ -19,9 +18,10 @@ type replyState struct {
 	expected atomic.Int64                      // size of its recent large replies
 	closed   atomic.Bool
 
-	parked       bool // a batch waits in the input buffer
-	guessed      bool // the turn is for the size of a batch's keys
-	guessedWrong bool // such a batch has had a short reply, and no large reply has followed
+	guess        int64 // size of the turn if it was taken for a guess, or 0
+	guessedWrong bool  // a guess was followed by a short reply, and by no large reply since
+	parked       bool  // a request waits in the input buffer
+	splits       uint8 // see probeSplits
 }
 
 // expectedDecay is the share by which each request lowers replyState.expected.
@@ -39,24 +39,35 @@ type recipient struct{ *session }
 
 // ExpectReply takes a turn in advance for a client whose replies have been large, which saves a round trip.
 func (s recipient) ExpectReply() (allowance int64) {
-	if s.reply.guessed { // it has its turn
-		return 0
+	if s.reply.guess > 0 { // it has its turn
+		return 2 * s.reply.guess
 	}
 	pool, expected := s.srv.ks.Reservations(), s.reply.expected.Load()
 	if allowance = pool.ReplyAllowance(); 2*expected <= allowance {
 		return allowance
 	}
 	s.reply.expected.Store(expected - expected/expectedDecay)
-	if t := pool.NewReplyTurn(expected); t.TryTake() {
-		s.reply.setTurn(t)
+	if s.tryReplyTurn(expected) {
 		return 2 * expected
 	}
 	return allowance
 }
 
 func (s recipient) RequestReplyTurn(bytes int64, wake func(granted bool)) {
-	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
 	s.reply.expected.Store(bytes)
+	s.requestReplyTurn(bytes, wake)
+}
+
+func (s *session) tryReplyTurn(bytes int64) (ok bool) {
+	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
+	if ok = t.TryTake(); ok {
+		s.reply.setTurn(t)
+	}
+	return ok
+}
+
+func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) {
+	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
 	s.reply.setTurn(t)
 	if t.Request(wake); s.reply.closed.Load() {
 		t.Release()
@@ -109,82 +120,9 @@ func (s *session) handOverReplies(out *protocol.Writer, mark int) {
 		}
 	}
 	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked && s.turn.queuedAt == 0 {
-		r.guessed, r.guessedWrong = false, sending == nil && (r.guessed || r.guessedWrong)
+		r.guess, r.guessedWrong = 0, out.SizeSince(mark) <= reserve.ShortReply && (r.guess > 0 || r.guessedWrong)
 		r.setTurn(nil)
 	}
-}
-
-// storedSize returns the size of this node's values of the keys, which must be locked.
-func storedSize(db *store.DB, keys [][]byte) (bytes int64) {
-	for _, key := range keys {
-		if v, found := db.Peek(key); found {
-			bytes += v.Size()
-		}
-	}
-	return bytes
-}
-
-// guessReply returns the turn that a batch needs in advance if its keys have the given size, or 0.
-func (s *session) guessReply(bytes int64) int64 {
-	if bytes <= s.srv.ks.Reservations().ReplyAllowance() || s.reply.guessedWrong {
-		return 0
-	}
-	s.reply.guessed = true
-	return bytes
-}
-
-// checkReplyTurn parks a batch that reads large keys until it has a turn, because it may be impossible to defer
-// once it has started. A cluster starts many batches before the first one replies, so it checks even if no lane is full.
-func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]byte) error {
-	standalone := s.srv.runsInline
-	if standalone && !s.needsReplyTurn() || s.reply.turn.Load() != nil || l.pipeline != nil || s.srv.ks.MaxMemory() == 0 {
-		return nil
-	}
-	var keys [][]byte
-	for _, q := range s.callsOf(cmd, args) {
-		if len(keys) < mostInspected && (q.cmd.Is(command.Read) || runsScript(q.cmd)) {
-			keys = q.cmd.KeysOf(q.args, keys)
-		}
-	}
-	var bytes int64
-	for i := range min(len(keys), mostInspected) {
-		db, key := l.call.DB, keys[i:i+1]
-		if !standalone {
-			db.LockKeys(key)
-		} else if !db.TryLockKeys(key) { // a script may hold the stripe for long
-			continue
-		}
-		db.Begin(l.call.Now, false)
-		bytes += storedSize(db, key)
-		db.Unlock()
-	}
-	if s.guessReply(bytes) == 0 {
-		return nil
-	}
-	s.reply.parked = true
-	s.conn.Park()
-	recipient{s}.RequestReplyTurn(bytes, func(bool) { s.conn.Wake() })
-	return errWait
-}
-
-// awaitsReplyTurn reports whether a session that checkReplyTurn has parked must stay parked.
-func (s *session) awaitsReplyTurn() bool {
-	s.reply.parked = s.reply.turn.Load().Waiting()
-	return s.reply.parked
-}
-
-// postponed is checkReplyTurn for a standalone script on a worker, which may have waited for its stripes behind
-// many others. If it returns true, the script must not start.
-func (h *scriptHost) postponed() bool {
-	s := h.session
-	if !s.needsReplyTurn() || s.execTx != nil || !s.onWorker() {
-		return false
-	}
-	w := s.pending.Load().work.(*workerCall)
-	if w.script != nil {
-		w.deferred = s.guessReply(storedSize(h.call.DB, h.keys))
-	}
-	return w.deferred > 0
 }
 
 // performInTurn is perform for a command that may have to wait for a reply turn.

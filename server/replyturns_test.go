@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
-// fillReplyLane keeps the lane of small replies full for over a minute, or until release is called.
+// fillReplyLane keeps all lanes full for over a minute, or until release is called.
 func fillReplyLane(srv *Server) (release func()) {
 	var turns []*reserve.ReplyTurn
-	for range 1000 {
-		turn := srv.ks.Reservations().NewReplyTurn(reserve.ReplyLane.Min() / 4)
+	for i := range 3000 {
+		turn := srv.ks.Reservations().NewReplyTurn(reserve.ReplyLane.Min() / 2 >> (i % 3))
 		turn.Request(func(bool) {})
 		turns = append(turns, turn)
 	}
@@ -35,6 +36,7 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 		{"HGET hash f"}, {"DUMP hash"}, {"JSON.GET doc $"}, {"MULTI", "HGET hash f", "EXEC"},
 		{`EVAL "return redis.call('GET', KEYS[1])" 1 string`},
 		{`EVAL "while true do return redis.call('GET', KEYS[1]) end" 1 string`},
+		{`EVAL "return redis.call('GET', 'string')" 0`}, {"HGETEX hash FIELDS 1 f"},
 	} {
 		var want []protocol.Reply
 		for _, line := range lines {
@@ -53,6 +55,27 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 			if got := c.reply(); !reflect.DeepEqual(got, want[i]) {
 				t.Errorf("%s: the reply has changed to %.60q", line, got.Str)
 			}
+		}
+	}
+}
+
+func TestReadersShareALargeField(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "16mb")
+	c, get := dial(t, srv), [][]byte{[]byte("HGET"), []byte("hash"), []byte("f")}
+	var unsent [4]protocol.Writer
+	for i := range unsent { // two readers of each value
+		c.do(`EVAL "redis.call('HSET', KEYS[1], 'f', ARGV[1]:rep(300000))" 1 hash ` + "ab"[i/2:][:1])
+		var call engine.Call
+		call.DB, call.Out, call.Settings, call.Budget.Node = srv.ks.View(), &unsent[i], srv.settings.Load(), srv.ks
+		call.Cmd, call.Args, call.Now = srv.table.Lookup(get[0]), get, srv.clock.Millis()
+		srv.engine.Read(&call)
+	}
+	for i := range unsent {
+		if copied := unsent[i].CopiedSince(0); i%2 == 1 && copied > 100 {
+			t.Errorf("reader %d has copied %d bytes", i, copied)
+		}
+		if got := string(unsent[i].Drain()); got != "$300000\r\n"+strings.Repeat("ab"[i/2:][:1], 300_000)+"\r\n" {
+			t.Errorf("reader %d got %.20q", i, got)
 		}
 	}
 }

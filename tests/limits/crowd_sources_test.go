@@ -75,6 +75,12 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		reply("json", call("JSON.SET", k, "$", `["`+whole+`"]`), "JSON.GET", k),
 		reply("script", call("SET", k, whole), "EVAL", "return redis.call('GET', KEYS[1])", "1", k),
 		{name: "reply-exec", prepare: list, request: [][]string{{"MULTI"}, {"LRANGE", k, "0", "-1"}, {"EXEC"}}, want: size},
+		reply("undeclared", call("SET", k, whole), "EVAL", "return redis.call('GET', ARGV[1])", "0", k),
+		reply("getex", call("SET", k, whole), "GETEX", k, "EX", "600"),
+		reply("hgetex", call("HSET", k, "f", whole), "HGETEX", k, "EX", "600", "FIELDS", "1", "f"),
+		reply("old-value", call("SET", k, whole), "SET", k, "v", "NX", "GET"),
+		{name: "reply-mixed", prepare: list, request: [][]string{{"EXPIRE", k, "600"}, {"LRANGE", k, "0", "-1"}, {"PERSIST", k}}, want: size},
+		{name: "reply-watch", prepare: list, join: call("WATCH", k), request: [][]string{{"MULTI"}, {"LRANGE", k, "0", "-1"}, {"EXEC"}}, want: size},
 		{name: "reply-unread", prepare: list, request: numbered(50, "LRANGE", k, "0", "-1"), fewer: 20},
 
 		message("message-large", subscribe, call("PUBLISH", "news", whole)),

@@ -30,7 +30,7 @@ const (
 )
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
-var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|message-large|keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
+var briefInCluster = regexp.MustCompile(`reply-(getex|mixed|strings|field|list|script)|message-large|keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
 
 // TestCrowdsDisplaceAtMostAnEighth multiplies each source of temporary memory by many clients of one full node.
 // tests/METHODS.md describes the variables that scale it.
@@ -85,7 +85,7 @@ func startCrowd(t *testing.T, nodes, maxMemory int) *crowd {
 	}}
 	if nodes > 1 {
 		o.Mode, o.SpreadLeaders = testcluster.Bootstrap, true
-		o.Args = append(o.Args, "--partitions", fmt.Sprint(envInt(t, "CROWD_PARTITIONS", 16)))
+		o.Args = append(o.Args, "--partitions", fmt.Sprint(envInt(t, "CROWD_PARTITIONS", 16)), "--replicas", fmt.Sprint(envInt(t, "CROWD_REPLICAS", 3)))
 	}
 	o.Setup = func(n *testcluster.Node) error {
 		c.tlsAddrs = append(c.tlsAddrs, port.Addr(t))
