@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -26,5 +27,21 @@ func TestRefillUsesGarbageBeforeLiveKeys(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestQuotaReusesFlushedKeysBeforeLiveKeys(t *testing.T) {
+	for _, policy := range []string{"allkeys-lru", "noeviction"} {
+		c := dial(t, startIsolated(t))
+		c.expect("PREFIX SET page: QUOTA 3000000 POLICY "+policy, "OK", "SELECT 1", "OK",
+			`EVAL "for i = 1, 2000 do redis.call('SET', 'page:' .. i, i) end return 1" 0`, "(integer) 1", "SELECT 0", "OK")
+		grow, write := "SETRANGE page:%d 99999 x", "APPEND page:%d "+strings.Repeat("x", 100_000)
+		for _, line := range []string{write, write, grow, callArguments + write} {
+			for i := range 25 {
+				c.expect(fmt.Sprintf(line, i), "(integer) 100000")
+			}
+			c.expect("DBSIZE", "(integer) 25", "FLUSHDB ASYNC", "OK")
+		}
+		c.expect("SELECT 1", "OK", "DBSIZE", "(integer) 2000")
 	}
 }

@@ -278,6 +278,9 @@ func (w *workerCall) release() {
 	w.session.srv.giveBack(w.exec)
 }
 
+// flushedPoll is how often a write checks whether a snapshot has released flushed keys.
+const flushedPoll = 5 * time.Millisecond
+
 // evictToLimit evicts until the node is within maxmemory, step by step. False: the policy lets
 // nothing more be evicted.
 func (srv *Server) evictToLimit(now int64) bool {
@@ -289,7 +292,9 @@ func (srv *Server) evictToLimit(now int64) bool {
 		case engine.EvictFailed:
 			return false
 		}
-		if srv.engine.EvictionPaused() {
+		if srv.engine.AwaitsFlushed() {
+			time.Sleep(flushedPoll)
+		} else if srv.engine.EvictionPaused() {
 			srv.ks.Pacer().Wait()
 		}
 	}

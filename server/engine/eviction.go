@@ -22,6 +22,9 @@ const (
 // 0.3 us, so a step stays well under the loop's millisecond.
 const victims = 512
 
+// garbageCost is how many victims a step of freeing garbage counts as.
+const garbageCost = 32
+
 // PerformEvictions evicts until the node is within maxmemory, at most one step's worth.
 // Called with no stripe locked, since a victim may live in any.
 func (e *Engine) PerformEvictions(now int64) EvictStatus {
@@ -32,11 +35,14 @@ func (e *Engine) PerformEvictions(now int64) EvictStatus {
 }
 
 func (e *Engine) evictStep(now int64) EvictStatus {
-	for range victims {
+	for left := victims; left > 0; left-- {
+		if e.ks.HasGarbage() {
+			left -= garbageCost
+		}
 		if status, paced := e.pace(); paced {
 			return status
 		}
-		if !e.ks.EvictIf(now, func() bool { return e.ks.Over() > 0 }) {
+		if !e.ks.EvictIf(now, func() bool { return e.ks.Over() > 0 }) && e.ks.Over() > 0 {
 			return EvictFailed
 		}
 		if e.ks.Over() <= 0 {
@@ -66,12 +72,13 @@ func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, s
 		fit, _ := e.ks.Fit(key, need)
 		return fit != store.Fits
 	}
-	for range victims {
+	for left := victims; left > 0; left-- {
 		fit, prefix := e.ks.Fit(key, need)
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""
-		case e.ks.FreeGarbage(): // flushed keys count against their quota until they are freed
+		case e.ks.FreeGarbage(now): // it counts against its quota until it is freed
+			left -= garbageCost
 		case fit == store.Full, !e.ks.EvictPrefixIf(prefix, now, needed):
 			return EvictFailed, prefix
 		}

@@ -22,7 +22,7 @@ func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
 }
 
 // EvictionPaused reports whether PerformEvictions returns EvictRunning without evicting, because
-// a snapshot must release its copies first.
+// a snapshot must release its copies or flushed keys first.
 func (e *Engine) EvictionPaused() bool {
 	status, paced := e.pace()
 	return paced && status == EvictRunning
@@ -30,6 +30,9 @@ func (e *Engine) EvictionPaused() bool {
 
 // pace reports whether a snapshot ends the current step of eviction, and with which status.
 func (e *Engine) pace() (status EvictStatus, paced bool) {
+	if e.AwaitsFlushed() {
+		return EvictRunning, true
+	}
 	if !e.ks.Pacer().Active() || !e.ks.Evicts() {
 		return EvictOK, false
 	}
@@ -38,4 +41,14 @@ func (e *Engine) pace() (status EvictStatus, paced bool) {
 		return EvictOK, true
 	}
 	return EvictRunning, paused
+}
+
+// AwaitsFlushed reports whether a node that cannot evict will have room once a snapshot has read the flushed keys.
+func (e *Engine) AwaitsFlushed() bool {
+	held := e.ks.FlushedInSnapshots()
+	if held == 0 || e.ks.Evicts() {
+		return false
+	}
+	over := e.ks.Over()
+	return over > 0 && over <= held && !e.ks.Pacer().Stalled(held, snapshotStall)
 }

@@ -86,7 +86,7 @@ func (s Solo) Read(c *Call) bool {
 // Transact runs the batch, unless a quota refuses it.
 func (s Solo) Transact(b *Batch) {
 	s.PlanQuotas(b, 0)
-	if b.Err = s.checkQuotas(b.Quotas...); b.Err == nil {
+	if b.Err = s.checkQuotas(b.DB, b.Quotas...); b.Err == nil {
 		s.Engine.Transact(b)
 	}
 }

@@ -76,8 +76,9 @@ func indexOfPrefix(needs []QuotaNeed, prefix string) int {
 }
 
 // checkQuotas returns an error if no eviction can make room for one of the needs.
-func (e *Engine) checkQuotas(needs ...QuotaNeed) error {
+func (e *Engine) checkQuotas(db *store.DB, needs ...QuotaNeed) error {
 	for _, n := range needs {
+		db.ReclaimQuota(n.key, n.Bytes)
 		if e.ks.FitPrefix(n.Prefix, n.key, n.Bytes) == store.Full {
 			e.ks.Refused(n.Prefix)
 			return protocol.PrefixFull(n.Prefix)
@@ -93,7 +94,7 @@ func (tx *Tx) AdmitQuotas(cmd *command.Command, args [][]byte) error {
 		if indexOfPrefix(tx.batch.Quotas, n.Prefix) >= 0 || slices.Contains(tx.admitted, n.Prefix) {
 			continue
 		}
-		if err := tx.engine.checkQuotas(n); err != nil {
+		if err := tx.engine.checkQuotas(tx.batch.DB, n); err != nil {
 			return err
 		}
 		tx.admitted = append(tx.admitted, n.Prefix)

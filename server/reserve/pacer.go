@@ -24,6 +24,9 @@ type Pacer struct {
 	mu      sync.Mutex // a leaf lock
 	readers []*Reader
 	resumed chan struct{} // closed when the pause ends
+
+	held      int64 // see Stalled
+	heldSince time.Time
 }
 
 // Reader describes the reader of a snapshot. Its functions must not block or take locks.
@@ -102,6 +105,16 @@ func (p *Pacer) Wait() {
 		case <-time.After(recheckInterval):
 		}
 	}
+}
+
+// Stalled records the bytes of flushed keys that snapshots hold, and reports whether they have not changed for timeout.
+func (p *Pacer) Stalled(held int64, timeout time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if held != p.held {
+		p.held, p.heldSince = held, time.Now()
+	}
+	return time.Since(p.heldSince) > timeout
 }
 
 // Released must be called after the copies of a reader have shrunk.

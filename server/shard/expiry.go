@@ -14,6 +14,8 @@ const (
 	expireSlices = 8                    // in a partition and a round: one or two milliseconds of work
 	expireRest   = 3 * time.Millisecond // between rounds, as on a standalone node
 	expireGrace  = 10                   // ms for which evictions wait after a full round has freed memory
+	massExpiry   = 1024                 // due keys on a node that are a backlog before they are overdue
+	massWindow   = 100                  // ms for which they are, because only their leader can let time pass
 )
 
 // expirer is the state of the goroutine that deletes expired keys and hash fields.
@@ -21,6 +23,7 @@ type expirer struct {
 	wake         chan struct{}
 	freeingUntil atomic.Int64 // ms; see expiryFreesMemory
 	fruitless    atomic.Bool  // the last round has left work and freed nothing
+	urgent       atomic.Bool  // a mass expiry waits for the partitions' time
 }
 
 // expireAll deletes expired data in rounds until none is left, and then sleeps until it is woken.
@@ -41,12 +44,12 @@ func (l *Log) expireAll() {
 
 // expireRound deletes some expired data of every partition, and reports whether more is left.
 func (l *Log) expireRound() (more bool) {
-	freed := false
+	freed, urgent := false, l.expirer.urgent.Swap(false)
 	for p := range l.parts {
 		pt := &l.parts[p]
 		if !pt.hasExpired() {
-			if pt.expiryLags() {
-				pt.proposeTick()
+			if urgent || pt.expiryLags() {
+				pt.checkExpiry()
 			}
 			continue
 		}
@@ -72,10 +75,26 @@ func (l *Log) expiryFreesMemory(now int64) bool {
 	for p := 0; p < len(l.parts) && !backlog && !l.expirer.fruitless.Load(); p++ {
 		backlog = l.parts[p].expiryLags()
 	}
+	if !backlog && !l.expirer.fruitless.Load() && l.massExpiryBegins() {
+		backlog = true
+		l.expirer.urgent.Store(true)
+	}
 	if backlog {
 		signal(l.expirer.wake)
 	}
 	return backlog
+}
+
+// massExpiryBegins reports whether many keys have just become due. Evictions cannot wait for every due key,
+// because a busy cache always has some.
+func (l *Log) massExpiryBegins() bool {
+	left := int64(massExpiry)
+	for p := 0; p < len(l.parts) && left > 0; p++ {
+		if now := l.parts[p].now(); l.ks.DueIn(p) >= now-massWindow && l.parts[p].gate.Load()&1 == 0 {
+			left -= l.ks.CountDue(p, now-1, left)
+		}
+	}
+	return left <= 0
 }
 
 // expiryLags reports whether data may have expired more than expireGrace ago, and this node can have it deleted now.

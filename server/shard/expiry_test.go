@@ -80,3 +80,33 @@ func TestExpiredFieldsMakeRoomBeforeLiveKeysAreEvicted(t *testing.T) {
 		}
 	})
 }
+
+func TestWritesWaitForMassExpiryFromItsStart(t *testing.T) {
+	for _, policy := range []string{"allkeys-lru", "noeviction"} {
+		suite.Virtual(t, func(t *testing.T) {
+			f := newFake(t, 3, 10*time.Microsecond)
+			for _, n := range f.nodes {
+				if err := n.ks.SetPolicy(policy); err != nil {
+					t.Fatal(err)
+				}
+				n.ks.SetMaxMemory(16 << 20)
+			}
+			time.Sleep(time.Second)
+			f.write("live", 1<<20)
+			// The keys expire at the start of a slot of the timing wheel, so nothing is overdue before.
+			c, at := f.client(0), (time.Now().UnixMilli()/4096+2)*4096
+			for i := range 110 {
+				c.do("SET", fmt.Sprint("brief", i), strings.Repeat("v", 100_000), "PXAT", strconv.FormatInt(at, 10))
+			}
+			time.Sleep(time.Until(time.UnixMilli(at + 1)))
+			for i := range 60 {
+				if got := c.do("SET", fmt.Sprint("new", i), strings.Repeat("v", 100_000)); got != "+OK" {
+					t.Fatalf("%s: SET %d: %s", policy, i, got)
+				}
+			}
+			if n := f.nodes[0].ks.Stats().Evicted; n != 0 {
+				t.Errorf("%s: %d keys were evicted", policy, n)
+			}
+		})
+	}
+}

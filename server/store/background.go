@@ -22,7 +22,7 @@ func always() bool { return true }
 // change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
 func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
 	ks.RankAt(now)
-	return ks.FreeGarbage() || ks.expireSome(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
+	return ks.freeGarbage(nil, true) || ks.expireSome(now) || ks.evictFlushed() || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
 }
 
 // tryPools draws a pool and calls evict for it, and for the following pools until evict succeeds.
@@ -264,8 +264,7 @@ func (s *stripe) maintain() (more bool) {
 
 func (s *stripe) maintainLocked(tight bool) (more bool) {
 	s.releaseUnusedDictionaries()
-	more = s.freeGarbage()
-	more = s.dismantle() || more
+	more = s.freeGarbage() || s.dismantle()
 	more = s.advance() || more
 	spare := s.heap.Live() / idleShare
 	if tight {

@@ -136,13 +136,14 @@ func (s *stripe) retire(ix *index) {
 	s.tell()
 }
 
-// dismantle frees some segments of a retired index whose entries freeGarbage has freed.
+// dismantle frees some entries, or segments, of a retired index.
 func (s *stripe) dismantle() (more bool) {
 	if len(s.dying) == 0 || len(s.snapshots) > 0 { // a snapshot may still read them
 		return false
 	}
 	ix := s.dying[0]
 	if ix.keys > 0 {
+		s.freeEntries(ix)
 		return true
 	}
 	for range stepEntries {

@@ -14,6 +14,34 @@ func (s *stripe) garbageBytes() int64 {
 	return min(s.deletedSize+s.flushedSize, s.heap.Live()+s.large)
 }
 
+// tellGarbage updates the keyspace's sums of garbage, and of flushed data that is not garbage yet.
+func (s *stripe) tellGarbage() {
+	if n := s.garbageBytes(); n != s.toldGarbage.Load() {
+		s.ks.garbage.Add(n - s.toldGarbage.Swap(n))
+	}
+	var held int64
+	for _, p := range s.snapshots {
+		held = max(held, p.flushedBytes())
+	}
+	if held != s.toldHeld {
+		s.ks.flushedHeld.Add(held - s.toldHeld)
+		s.toldHeld = held
+	}
+}
+
+// flushedBytes returns the size of the view's databases that have been flushed since its mark.
+func (p *snapshotView) flushedBytes() (bytes int64) {
+	for _, d := range p.dbs {
+		if d.ix.db < 0 {
+			bytes += d.ix.dataset - d.ix.saved
+		}
+	}
+	return bytes
+}
+
+// FlushedInSnapshots returns the bytes of flushed keys that become garbage once the snapshots have read them.
+func (ks *Keyspace) FlushedInSnapshots() int64 { return ks.flushedHeld.Load() }
+
 // creditFlushed makes a retired index garbage, unless a snapshot may still read it.
 func (s *stripe) creditFlushed(ix *index) {
 	for _, p := range s.snapshots {
@@ -43,8 +71,8 @@ func (s *stripe) freeGarbage() bool {
 }
 
 // freeGarbage frees some garbage of the next stripe that has any, and reports whether it did. v is the view
-// that holds the caller's locks. If it is nil, the caller holds none and waits for locked stripes.
-func (ks *Keyspace) freeGarbage(v *view) (freed bool) {
+// that holds the caller's locks, or nil. Only a caller without locks may wait for locked stripes.
+func (ks *Keyspace) freeGarbage(v *view, wait bool) (freed bool) {
 	if !ks.HasGarbage() {
 		return false
 	}
@@ -54,9 +82,9 @@ func (ks *Keyspace) freeGarbage(v *view) (freed bool) {
 		switch {
 		case s.toldGarbage.Load() == 0:
 			continue
-		case v == nil:
+		case wait:
 			s.mu.Lock()
-		case v.holds(s, s.number):
+		case v != nil && v.holds(s, s.number):
 			freed = s.freeGarbage()
 			continue
 		case !s.mu.TryLock():
@@ -80,18 +108,41 @@ func (s *stripe) evictFlushed() bool {
 	return true
 }
 
+// evictFlushed calls evictFlushed of the first stripe that has flushed entries. A policy might not name them.
+func (ks *Keyspace) evictFlushed() (evicted bool) {
+	for i := 0; i < len(ks.stripes) && !evicted && ks.FlushedInSnapshots() > 0 && ks.Evicts(); i++ {
+		if s := &ks.stripes[i]; s.mu.TryLock() {
+			evicted = s.evictFlushed()
+			s.mu.Unlock()
+		}
+	}
+	return evicted
+}
+
 // HasGarbage reports whether flushed keys or deleted collections wait to be freed.
 func (ks *Keyspace) HasGarbage() bool { return ks.garbage.Load() > 0 }
 
-// FreeGarbage frees some garbage, and reports whether there was any. The caller must hold no stripe.
-func (ks *Keyspace) FreeGarbage() bool { return ks.freeGarbage(nil) }
+// FreeGarbage frees some garbage or expired data, and reports whether there was any. It skips locked stripes,
+// because an event loop must not wait for a script.
+func (ks *Keyspace) FreeGarbage(now int64) bool {
+	return ks.freeGarbage(nil, false) || ks.tryExpire(now)
+}
 
 // ReclaimGarbage frees garbage until the rest of it fits into maxmemory. It waits for no stripe. Like a write,
 // it invalidates the values that the view has returned.
 func (db *DB) ReclaimGarbage() {
 	ks := db.v.ks
 	for range maxGarbageSteps {
-		if n := ks.garbage.Load(); n == 0 || ks.MaxMemory() == 0 || ks.Over()+n <= 0 || !ks.freeGarbage(db.v) {
+		if n := ks.garbage.Load(); n == 0 || ks.MaxMemory() == 0 || ks.Over()+n <= 0 || !ks.freeGarbage(db.v, false) {
+			return
+		}
+	}
+}
+
+// ReclaimQuota is ReclaimGarbage for a key's quota, which must have room for growth more bytes.
+func (db *DB) ReclaimQuota(key []byte, growth int64) {
+	for range maxGarbageSteps {
+		if fit, _ := db.v.ks.Fit(key, growth); fit == Fits || !db.v.ks.freeGarbage(db.v, false) {
 			return
 		}
 	}

@@ -130,6 +130,7 @@ type maintenance struct {
 	turns atomic.Uint32 // of Maintain
 	calm  atomic.Uint32 // how many of them in a row had nothing to do
 
+	flushedHeld atomic.Int64  // sum of the stripes' toldHeld
 	garbageTurn atomic.Uint32 // the stripe at which freeGarbage starts
 }
 

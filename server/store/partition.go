@@ -165,6 +165,30 @@ func (ks *Keyspace) DueIn(p int) int64 {
 	return first
 }
 
+// dueUnit is the size for which CountDue counts a key once more.
+const dueUnit = 4 << 10
+
+// CountDue counts the keys of a partition that may have expired by cutoff, and stops at limit. Large keys count
+// several times. It skips locked stripes.
+func (ks *Keyspace) CountDue(p int, cutoff, limit int64) (n int64) {
+	part := ks.of(p)
+	for i := 0; i < len(part) && n < limit; i++ {
+		s := &part[i]
+		if s.due.Load() > cutoff || !s.mu.TryLock() {
+			continue
+		}
+		s.wheel.eachReached(cutoff, func(handle uint32) bool {
+			if e := entry(s.heap.Bytes(handle)); !isReminder(e) {
+				n += s.charge(e) / dueUnit
+			}
+			n++
+			return n < limit
+		})
+		s.mu.Unlock()
+	}
+	return n
+}
+
 // ExpireIn is ExpireStep for one partition, of what expires until cutoff.
 func (ks *Keyspace) ExpireIn(p int, cutoff int64, max int) (more bool) {
 	_, more = expireStep(ks.of(p), cutoff, max)

@@ -152,7 +152,7 @@ func (ks *Keyspace) EvictPrefixIf(name string, now int64, needed func() bool) bo
 }
 
 func (ks *Keyspace) evictOf(g *prefixGroup, now int64, needed func() bool) bool {
-	if ks.FreeGarbage() || ks.expireSome(now) {
+	if ks.freeGarbage(nil, true) || ks.expireSome(now) {
 		return true
 	}
 	ks.askPolicyAgain(g.pool)

@@ -23,20 +23,26 @@ func (ks *Keyspace) Evictable() int64 {
 	return max(stored-int64(float64(protected)*float64(stored)/float64(max(uncompressed, 1))), 0)
 }
 
-// ExpireUnlocked deletes the expired data of unlocked stripes until coming more bytes fit into maxmemory. It does
-// nothing in a cluster, where each partition has its own time.
+// ExpireUnlocked deletes the expired data of unlocked stripes until coming more bytes fit into maxmemory.
 func (ks *Keyspace) ExpireUnlocked(now, coming int64) {
-	cutoff := ExpiryCutoff(ks.Version(), now)
-	for more := ks.o.Partitions == 0; more; {
-		more = false
-		for i := 0; i < len(ks.stripes) && ks.Over()+coming > 0; i++ {
-			if s := &ks.stripes[i]; s.due.Load() <= cutoff && s.mu.TryLock() {
-				_, handled := s.expireLocked(cutoff, stepEntries)
-				s.mu.Unlock()
-				more = more || handled >= stepEntries
-			}
+	for ks.Over()+coming > 0 {
+		if !ks.tryExpire(now) {
+			return
 		}
 	}
+}
+
+// tryExpire is expireSome for unlocked stripes. It does nothing in a cluster, where each partition has its own time.
+func (ks *Keyspace) tryExpire(now int64) (progressed bool) {
+	cutoff := ExpiryCutoff(ks.Version(), now)
+	for i := 0; i < len(ks.stripes) && ks.o.Partitions == 0 && !progressed; i++ {
+		if s := &ks.stripes[i]; s.due.Load() <= cutoff && s.mu.TryLock() {
+			done, handled := s.expireLocked(cutoff, stepEntries)
+			s.mu.Unlock()
+			progressed = done > 0 || handled >= stepEntries
+		}
+	}
+	return progressed
 }
 
 // EvictUnlocked evicts from unlocked stripes until it has freed limit bytes, or coming more bytes fit into

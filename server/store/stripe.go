@@ -106,6 +106,7 @@ type stripeSize struct {
 
 	toldUsed, toldDataset, toldSaved int64 // what the node's sums have of this stripe
 
+	toldHeld    int64        // likewise; see FlushedInSnapshots
 	toldGarbage atomic.Int64 // likewise; read without the lock
 }
 
@@ -480,9 +481,7 @@ func (s *stripe) tell() {
 		s.ks.saved.Add(saved)
 		s.ks.partitionSaved[p].Add(saved)
 	}
-	if n := s.garbageBytes(); n != s.toldGarbage.Load() {
-		s.ks.garbage.Add(n - s.toldGarbage.Swap(n))
-	}
+	s.tellGarbage()
 	s.toldUsed, s.toldDataset, s.toldSaved = u, s.dataset, s.saved
 	s.ks.updateTight()
 }

@@ -109,8 +109,7 @@ func (w *wheel) event() (slot int, at int64) {
 	for level := range levels {
 		if w.used[level] != 0 {
 			d := bits.TrailingZeros64(w.used[level])
-			at := w.now>>((level+1)*digit)<<((level+1)*digit) | int64(d)<<(level*digit)
-			return level*64 + d, at
+			return level*64 + d, w.startOf(level, d)
 		}
 	}
 	return 0, never
@@ -140,4 +139,26 @@ func (w *wheel) due(now int64, budget *int) (handle uint32) {
 		w.add(handle)
 	}
 	return 0
+}
+
+// eachReached visits the entries of all slots that start at or before now, until visit returns false.
+func (w *wheel) eachReached(now int64, visit func(handle uint32) bool) {
+	for level, used := range w.used {
+		for ; used != 0; used &= used - 1 {
+			d := bits.TrailingZeros64(used)
+			if level < levels && w.startOf(level, d) > now {
+				break
+			}
+			for handle := w.slots[level*64+d]; handle != 0; handle = linkNext(w.timer(handle)) {
+				if !visit(handle) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// startOf returns the time at which slot d of a level starts.
+func (w *wheel) startOf(level, d int) int64 {
+	return w.now>>((level+1)*digit)<<((level+1)*digit) | int64(d)<<(level*digit)
 }

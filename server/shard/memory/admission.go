@@ -160,10 +160,11 @@ func (c *Controller) settle(w *waiter) bool {
 }
 
 // awaitsDeletion reports whether a write that does not fit should wait for the deletion of expired keys, or of
-// flushed keys that still count against a quota.
+// flushed keys that a snapshot holds or that still count against a quota.
 func (c *Controller) awaitsDeletion(w *waiter) bool {
 	now := nowMs()
-	return now-w.since < c.o.MaxWait.Milliseconds() && (c.o.Host.ExpiryFreesMemory(now) || len(w.need.Prefixes) > 0 && c.ks.HasGarbage())
+	flushed := c.ks.FlushedInSnapshots() > w.need.Bytes || len(w.need.Prefixes) > 0 && c.ks.HasGarbage()
+	return now-w.since < c.o.MaxWait.Milliseconds() && (flushed || c.o.Host.ExpiryFreesMemory(now))
 }
 
 // slowEvictionFactor multiplies MaxWait for a small write that only waits for evictions.
