@@ -456,7 +456,10 @@ func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 	start := out.Mark()
 	x.times.Start()
 	for i, q := range tx.queue {
-		if x.call.Budget.Held > spillReplies {
+		if n := int64(out.Mark() - start); n > 4*spillReplies { // spilling copies a long reply
+			x.call.Budget.Cover(command.Replies, x.call.Budget.Held+n, n)
+		}
+		if x.call.Budget.Held > spillReplies && !x.tx.Attempt().Unwound() {
 			out.SpillAfter(start)
 			x.call.Budget.CoverReplies()
 		}

@@ -251,6 +251,9 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
+	if h.session.execTx == nil { // the result may be as long as a reply to the script
+		h.run.Limits.Reply = max(h.run.Limits.Reply, reserve.Working.Of(h.session.srv.ks.MaxMemory()))
+	}
 	h.run.Budget, h.run.StableArgs = budget, tx.Speculative() // a cluster has its own copy of them
 	sc, out := h.session.srv.scripts, h.call.Out
 	failures := out.Errors()
@@ -483,7 +486,9 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		c.Budget = outer.Budget
 	}
 	c.Budget.Held, c.Budget.Copied, c.Budget.ToScript = 0, true, true
-	h.repeatable = h.repeatable && cmd.Is(command.Read)
+	if h.repeatable && !cmd.Is(command.Read) {
+		h.repeatable, h.tx.Attempt().OnShortage = false, command.Overdraw
+	}
 	c.Cmd, c.Args, c.Out, c.Scripted = cmd, args, out, true
 	failures := out.Errors()
 	var began int64
@@ -520,13 +525,18 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	}
 }
 
-// runCommand runs a data command of the script.
+// runCommand runs a data command of the script. After a long reply, a repeatable script may also unwind for its
+// Lua values and its result.
 func (h *scriptHost) runCommand(c *engine.Call) {
-	if a := h.tx.Attempt(); h.repeatable {
-		a.OnShortage = command.Unwind
-		defer func() { a.OnShortage = command.Overdraw }()
+	a := h.tx.Attempt()
+	if !h.repeatable || a.OnShortage == command.Unwind {
+		h.tx.Run(c)
+		return
 	}
-	h.tx.Run(c)
+	a.OnShortage = command.Unwind
+	if h.tx.Run(c); c.Out.Len() < reserve.Slack {
+		a.OnShortage = command.Overdraw
+	}
 }
 
 // count enters an error that the script gets in the figures.

@@ -118,3 +118,18 @@ func TestScriptThatLocksAllStripesGetsMemoryForReply(t *testing.T) {
 	c.do(`EVAL "redis.call('INCR', 'runs') ` + read + `" 0`)
 	c.expect("GET runs", "2") // a script that has written never runs again
 }
+
+func TestScriptThatHasPublishedNeverRunsAgain(t *testing.T) {
+	_, c := startFullWithHeap(t, &modelHeap{})
+	c.do(`EVAL "for i = 1, 2 do redis.call('HRANDFIELD', 'hash', -30 * i, 'WITHVALUES') redis.call('PUBLISH', 'c', i) end" 0`)
+	if got := string(c.do("INFO commandstats").Str); !strings.Contains(got, "cmdstat_publish:calls=2,") {
+		t.Errorf("want 2 calls of PUBLISH:\n%s", got)
+	}
+}
+
+func TestResultOfScriptMayUseAllWorkingMemory(t *testing.T) {
+	_, c := startFullWithHeap(t, &modelHeap{})
+	if r := c.do(callArguments + "HRANDFIELD hash -92 WITHVALUES"); len(r.Elems) != 2*92 { // the limit is 9 MiB
+		t.Errorf("%d elements: %s", len(r.Elems), r.Str)
+	}
+}

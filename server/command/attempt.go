@@ -75,6 +75,7 @@ type progress struct {
 
 	deferred int64 // see Deferred
 	needed   int64 // bytes beyond base that the next attempt needs; 0 unless this one has unwound
+	reply    int64 // the part of needed that may be sent to the client
 	isResult bool  // needed is the size of a value that will be stored
 	isCopy   bool  // needed includes a copy between partitions
 }
@@ -92,6 +93,9 @@ func (a *Attempt) Retried() bool { return a.acquired > 0 }
 func (a *Attempt) Needed() (bytes int64, replicated bool) {
 	return a.needed, a.isCopy || a.uses[Effects]+a.uses[Written] >= coverStep
 }
+
+// NeededForReply returns the bytes that the client's node needs to receive the reply of the next attempt.
+func (a *Attempt) NeededForReply() int64 { return min(a.reply, a.needed) }
 
 // Acquire waits for the memory that made the attempt unwind. The caller must hold no lock.
 func (a *Attempt) Acquire(deadline time.Time) { a.acquire(reserve.Need{Deadline: deadline}) }
@@ -280,6 +284,9 @@ func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 		return b.cover(extra, coming, Overdraw)
 	default: // geometric growth bounds the number of attempts
 		a.needed, a.missing = min(max(size, 2*(size-coming), a.acquired*3/2), limit), 0
+		if a.reply = a.uses[Replies]; !b.ToScript {
+			a.reply += extra
+		}
 	}
 	return true
 }

@@ -54,6 +54,7 @@ func (c *call) scanSets(db int) (err []byte) {
 	if len(scanned) > 1 {
 		result.slots = min(members, limit/memberFraming)*5/4 + 1
 	}
+	c.Budget.DeferReply(result.room)
 	if c.Budget.CoverComing(c.copied + result.memory()); c.Budget.Attempt().Unwound() {
 		return errorReply(protocol.ErrOOM)
 	}

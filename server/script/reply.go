@@ -167,7 +167,7 @@ func (vm *VM) reply(out *protocol.Writer, v lua.Value) {
 				return
 			}
 		}
-		out.Grow(int(size))
+		out.Grow(int(size) + shortReply) // a forwarded result gets a header in place
 		w = resultWriter{vm: vm, out: out}
 		w.value(v, 0)
 	}

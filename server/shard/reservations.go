@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -94,7 +95,38 @@ func (l *Log) acquireForTransaction(t *engine.Batch, held *peerReservations, hom
 			partitions = append(partitions, h.p)
 		}
 	}
-	l.acquire(&t.Attempt, held, l.peersOf(partitions...), bytes/reserve.Replicated.Copies())
+	replicas, reply, deadline := l.peersOf(partitions...), t.Attempt.NeededForReply(), time.Now().Add(l.memoryWait())
+	l.acquire(&t.Attempt, held, replicas, bytes/reserve.Replicated.Copies())
+	if from := l.senders.nodeOf(t.Origin); from != "" && reply >= reserve.Slack && !slices.Contains(replicas, from) {
+		t.Attempt.Blocked(func() { l.acquireOnPeers(held, []cluster.NodeID{from}, reply, 0, deadline) })
+	}
+}
+
+// senders records the origin of each node that has forwarded a transaction.
+type senders struct {
+	mu      sync.Mutex
+	origins map[cluster.NodeID]uint64
+}
+
+func (s *senders) note(node cluster.NodeID, origin uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.origins == nil {
+		s.origins = map[cluster.NodeID]uint64{}
+	}
+	s.origins[node] = origin
+}
+
+// nodeOf returns the node with the given origin, or "" if that is this node.
+func (s *senders) nodeOf(origin uint64) cluster.NodeID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for node, o := range s.origins {
+		if o == origin {
+			return node
+		}
+	}
+	return ""
 }
 
 // acquireBeyondHome reserves memory for large arguments on the nodes that the home's admission does not cover.

@@ -150,6 +150,8 @@ type Log struct {
 
 	seed  atomic.Uint64 // of the next entry
 	lives atomic.Uint64 // see beginLeaseEpoch
+
+	senders senders
 }
 
 // lifecycle is how far the start or the end of a Log has come, and what runs in the background.

@@ -463,7 +463,7 @@ func (l *Log) ask(node cluster.NodeID, p int, kind uint8, body []byte, till time
 }
 
 // serveTransact runs a batch for another node.
-func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
+func (l *Log) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)) {
 	l.traffic.taken.Add(1)
 	d := pack.Reader{Rest: body}
 	p, origin, seq := int(d.Uvarint()), d.U64(), d.Uvarint()
@@ -471,6 +471,7 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		reply([]byte{endMoved})
 		return
 	}
+	l.senders.note(from, origin)
 	what := retain(d.Rest)
 	l.background.begin(func() {
 		answer, err := l.o.Run(what, p, origin, seq)
