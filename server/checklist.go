@@ -119,6 +119,7 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	case client && s.subs.Load() != nil && stops(&err, s.checkSubscriber(cmd)):
 	case client && srv.pauses.On() && stops(&err, s.checkPause(l, cmd, args)):
 	case client && l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):
+	case client && inMulti && stops(&err, s.checkQueueMemory(l, cmd, args)):
 	case client && inMulti && stops(&err, s.checkQueued(cmd)):
 	case client && (inMulti || cmd.Is(command.NoMandatoryKeys) && srv.runsInline || returnsStored(cmd, args)) &&
 		stops(&err, s.checkReplyTurn(l, cmd, args)):

@@ -3,8 +3,10 @@ package server
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -60,10 +62,30 @@ func (srv *Server) chargeQueue(delta int64) {
 	srv.net.CountQueuedInput(delta)
 }
 
+// QueuedInput implements network.QueueingSession.
+func (s *session) QueuedInput() int64 { return s.queueBytes() }
+
+// checkQueueMemory makes a transaction wait before it queues a command while client buffers overflow.
+func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args [][]byte) error {
+	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil || s.conn.MayKeep(int64(requestSize(args))) {
+		return nil
+	}
+	s.awaitBuffers()
+	return errWait
+}
+
+// awaitBuffers parks the session briefly, so that the buffers of other clients can shrink.
+func (s *session) awaitBuffers() {
+	const retry = 10 * time.Millisecond
+	s.congested = true
+	s.conn.Park()
+	time.AfterFunc(retry, s.conn.Wake)
+}
+
 // mayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
 func (srv *Server) mayCloseStalled(c *network.Conn) bool {
 	s, ok := c.Session.(*session)
-	return ok && !s.settings.NoEvict() && srv.config.Int("maxmemory-clients") == 0
+	return ok && srv.ks.Evicts() && !s.settings.NoEvict() && srv.config.Int("maxmemory-clients") == 0
 }
 
 // evictClients closes the sessions that hold most memory until all together

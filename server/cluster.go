@@ -38,7 +38,7 @@ func (m *clusterMode) openLog() {
 	})
 	srv.mirrors.Attach(m.shards)
 	m.openMultiKey()
-	m.relay = pubsubrelay.New(srv.pubsub, &srv.member)
+	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, func() bool { return srv.net.Congested() })
 	m.broker = broadcast.New(broadcast.Options{
 		Partitions: m.shards.Partitions(), Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: m.notifyWhenCommitted,

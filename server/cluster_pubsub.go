@@ -19,6 +19,8 @@ func (s clusterSession) awaitPublished() {
 	s.published = false
 }
 
+func (m *clusterMode) peerCongested() bool { return m.relay.PeerCongested() }
+
 // mayPublish reports whether a call can publish a message.
 func mayPublish(q queued) bool { return q.cmd.Group == "scripting" || publishes(q.cmd) }
 

@@ -2,7 +2,6 @@ package server
 
 import (
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -201,12 +200,10 @@ func (s *session) publishTo(c *engine.Call, sharded bool) {
 
 // checkCongestion makes a publisher wait while unsent messages displace keys.
 func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
-	const retry = 10 * time.Millisecond
-	if s.congested = s.srv.net.Congested() && publishes(cmd) && l.begun == nil && l.pipeline == nil; !s.congested {
+	if !s.srv.net.Congested() && !s.srv.mode.peerCongested() || !publishes(cmd) || l.begun != nil || l.pipeline != nil {
 		return nil
 	}
-	s.conn.Park()
-	time.AfterFunc(retry, s.conn.Wake)
+	s.awaitBuffers()
 	return errWait
 }
 

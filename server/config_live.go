@@ -129,6 +129,7 @@ func (srv *Server) networkLimits() network.Limits {
 		l.PartialTotal = int(reserve.PartialRequests.Of(bound))
 		l.UnreadTotal = int(reserve.UnreadReplies.Of(bound))
 		l.BufferTotal = int(reserve.BuffersWhenFull.Of(bound))
+		l.OverflowTotal = int(reserve.Lagging.Of(bound))
 		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
 		l.MayClose = srv.mayCloseStalled
 	}

@@ -70,6 +70,8 @@ type modeChecks interface {
 
 // modeMemory decides who makes room for a write.
 type modeMemory interface {
+	// peerCongested reports whether publishers should wait for the subscribers of another node.
+	peerCongested() bool
 	// newHeapAccount is called after openLog.
 	newHeapAccount() *goheap.Account
 	// fullFor reports whether memory is full for a command that no partition leader admits.

@@ -73,6 +73,7 @@ func (*standaloneMode) waitsForOrder(*session, *execContext, *command.Command, [
 func (*standaloneMode) keyEventFilter(*session) func(cluster.NodeID) bool { return nil }
 
 func (*standaloneMode) checkQueueable(*command.Command) error           { return nil }
+func (*standaloneMode) peerCongested() bool                             { return false }
 func (*standaloneMode) hasCluster() bool                                { return false }
 func (*standaloneMode) sharded(*session) bool                           { return false }
 func (*standaloneMode) spans(*session, *command.Command, [][]byte) bool { return false }

@@ -88,6 +88,7 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 
 // serveShort is serve until a command has a long argument that is still to come.
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
+	s.congested = false
 	for used < len(in) && s.conn.More() {
 		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
 		if l.pipeline != nil && (err != nil || c.size == 0) { // it is read again after the batch

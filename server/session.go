@@ -50,7 +50,7 @@ type session struct {
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
-	congested    bool  // see checkCongestion
+	congested    bool  // see awaitBuffers
 	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
 	sendsBatches bool  // it has sent a script or a transaction to a cluster

@@ -198,7 +198,7 @@ func (c *Conn) SendParts(head, body []byte) {
 	}
 	c.sends.Add(1)
 	c.thread.postSend(c, head, body)
-	if c.srv.outputOverBudget() {
+	if c.srv.overBudget(2 * c.srv.output.Load()) {
 		c.srv.limitMessages()
 	}
 }

@@ -59,7 +59,7 @@
 //
 // # What a client may take
 //
-//   - BufferTotal, all buffers while memory is full: see pressure.go
+//   - BufferTotal and OverflowTotal, all buffers while memory is full: see pressure.go
 //   - QueryBuffer, one incomplete command, or one backlog: closed, logged
 //   - PartialTotal, incomplete commands and backlogs of all: the client with the largest is closed
 //   - a promised 512 MB argument: at most 1 MiB (or 1/64 of PartialTotal) at once, then with what arrived

@@ -121,6 +121,23 @@ func TestFullServerClosesStalledClients(t *testing.T) {
 	}
 }
 
+func TestStalledClientsStayBelowTheOverflowLimit(t *testing.T) {
+	limits := fullLimits()
+	limits.OverflowTotal = 1 << 20
+	eachPathWith(t, limits, func(w *world) {
+		for range 3 {
+			w.dial().send("*2\r\n$4\r\nECHO\r\n$200000\r\n%s", strings.Repeat("x", 100_000))
+		}
+		w.eventually("the requests are buffered", func() bool { return w.srv.partial.Load() >= 300_000 })
+		w.srv.sweep()
+		for _, c := range w.srv.all() {
+			if c.abandoned(w.srv.nowMs() + time.Hour.Milliseconds()) {
+				t.Error("a stalled client would be closed")
+			}
+		}
+	})
+}
+
 func TestCongestionEndsWhenTheSubscriberLeaves(t *testing.T) {
 	eachPathWith(t, fullLimits(), func(w *world) {
 		w.dial().ping()

@@ -67,14 +67,14 @@ type Limits struct {
 	// client that has unread replies is served. Neither closes a connection.
 	Unread, UnreadTotal int
 	// CloseStalled reports whether memory is too short to buffer more for stalled subscribers. They are then
-	// closed once all clients together exceed UnreadTotal or BufferTotal. nil: only Output closes them.
+	// closed once all clients together exceed UnreadTotal or OverflowTotal. nil: only Output closes them.
 	CloseStalled func() bool
 	// BufferTotal limits the memory of all buffers while MemoryFull, which may be nil, returns true. Above it,
-	// clients with unread replies are not served, and stalled clients are closed. At twice as much, subscribers
-	// that lag are closed even if they still read.
-	BufferTotal int
-	MemoryFull  func() bool
-	// MayClose reports whether BufferTotal may close a stalled client of class Normal. If it is nil, none is closed.
+	// publishers and clients with unread replies wait. Above OverflowTotal, incomplete requests wait too, and
+	// stalled clients and lagging subscribers are closed.
+	BufferTotal, OverflowTotal int
+	MemoryFull                 func() bool
+	// MayClose reports whether OverflowTotal may close a stalled client of class Normal. If it is nil, none is closed.
 	MayClose func(*Conn) bool
 	// PartialTotal bounds the buffers of incomplete commands and backlogs of all clients
 	// together; over it, the client with the largest is cut. 0: 1 GiB.

@@ -6,15 +6,17 @@ import (
 	"time"
 )
 
-// This file applies Limits.BufferTotal, which keeps the buffers of many clients from displacing a full cache.
+// This file applies Limits.BufferTotal and OverflowTotal, which keep the buffers of many clients from displacing a full cache.
 
 const (
-	// maxCongestion is how long publishers wait for subscribers. It includes a sweep after stallTime.
-	maxCongestion = stallTime + time.Second
+	// maxCongestion is how long publishers wait for subscribers.
+	maxCongestion = 1500 * time.Millisecond
 	// abandonTime is how long a client may neither send nor read while it holds memory that the server needs.
-	abandonTime = 2 * time.Second
-	// minAbandoned is the memory below which closing a client is not worthwhile.
-	minAbandoned = 16 << 10
+	abandonTime = 5 * time.Second
+	// minHeld is the memory below which closing or delaying a client is not worthwhile.
+	minHeld = 4 << 10
+	// overflowTurn is how long one incomplete request may hold up the others during an overflow.
+	overflowTurn = 500 * time.Millisecond
 	// shedInterval is the minimum time between two searches for lagging receivers.
 	shedInterval = 5 * time.Millisecond
 )
@@ -27,6 +29,14 @@ type pressure struct {
 	largestClient  atomic.Int64 // its buffers at the last sweep
 	congestedSince atomic.Int64 // ms; 0 if subscribers keep up
 	shedAt         atomic.Int64 // ms
+	overflowed     atomic.Bool  // at the last sweep
+	inputTurn      atomic.Pointer[inputTurn]
+}
+
+// inputTurn names the connection whose request may grow during an overflow.
+type inputTurn struct {
+	conn  *Conn
+	since int64 // ms
 }
 
 func (s *Server) chargeOutput(delta int64) {
@@ -42,6 +52,47 @@ func (s *Server) overBudget(bytes int64) bool {
 	return l.MemoryFull != nil && bytes > int64(l.BufferTotal) && l.MemoryFull()
 }
 
+// overflows reports whether memory is full and all buffers, without exempt bytes, exceed Limits.OverflowTotal.
+// The largest client is left out, because a single request may exceed the limit.
+func (s *Server) overflows(exempt int64) bool {
+	total := s.output.Load() + s.partial.Load() + s.queuedInput.Load() - max(exempt, s.largestClient.Load())
+	return total > int64(s.limits.Load().OverflowTotal) && s.overBudget(total)
+}
+
+// measureOverflow decides whether a sweep closes stalled clients. It closes all or none, because waiting
+// requests would immediately take the memory of a few.
+func (s *Server) measureOverflow(all []*Conn) {
+	var largest int64
+	for _, c := range all {
+		if !c.receivesMessages() {
+			largest = max(largest, c.requestMemory()+c.outHeld.Load())
+		}
+	}
+	s.largestClient.Store(largest)
+	s.overflowed.Store(s.overflows(s.messages.largest()))
+}
+
+func (c *Conn) requestMemory() int64 { return c.inputHeld() + c.queuedInput() }
+
+// MayBuffer is MayKeep for an incomplete command of the given size, which may already have its buffer.
+func (c *Conn) MayBuffer(size int64) bool { return size <= c.inputHeld() || c.MayKeep(size) }
+
+// MayKeep reports whether the handler may keep more bytes of input. If not, it should park and retry. During an
+// overflow one request grows at a time, so that it can finish and free its memory.
+func (c *Conn) MayKeep(bytes int64) bool {
+	s := c.srv
+	if backlog, _ := c.backlogSize(); backlog > 0 || c.queuedInput()+bytes < minHeld || !s.overflows(0) || !c.closable() {
+		return true
+	}
+	now, turn := s.nowMs(), s.inputTurn.Load()
+	c.active.Store(now) // waiting is not a stall
+	if turn != nil && turn.conn == c {
+		return true
+	}
+	free := turn == nil || turn.conn.gone.Load() || turn.conn.requestMemory() == 0 || now-turn.since >= overflowTurn.Milliseconds()
+	return free && s.inputTurn.CompareAndSwap(turn, &inputTurn{c, now})
+}
+
 // InputPressed reports whether incomplete requests hold so much memory that further ones should wait in their sockets.
 func (s *Server) InputPressed() bool {
 	return s.overBudget(4 * (s.partial.Load() + s.queuedInput.Load()))
@@ -49,6 +100,22 @@ func (s *Server) InputPressed() bool {
 
 // CountQueuedInput adds to the bytes of complete commands that a handler keeps for later. InputPressed includes them.
 func (s *Server) CountQueuedInput(delta int64) { s.queuedInput.Add(delta) }
+
+// QueueingSession is a Conn.Session that keeps complete commands for later.
+type QueueingSession interface {
+	// QueuedInput returns the session's part of Server.CountQueuedInput. Any goroutine may call it.
+	QueuedInput() int64
+}
+
+func (c *Conn) queuedInput() int64 {
+	if !c.greeted.Load() {
+		return 0
+	}
+	if q, ok := c.Session.(QueueingSession); ok {
+		return q.QueuedInput()
+	}
+	return 0
+}
 
 // OutputPressed reports whether a sender that can wait should buffer as little as possible. Any goroutine may ask.
 func (c *Conn) OutputPressed() bool { return c.srv.overBudget(4 * c.srv.output.Load()) }
@@ -81,10 +148,14 @@ func (s *Server) limitMessages() {
 		furthest = max(furthest, c.OutputSize())
 	}
 	limits, held := s.limits.Load(), own+min(shared, s.messages.held.Load())
-	if held > int64(limits.BufferTotal) {
+	budget, largest := int64(limits.BufferTotal), s.messages.largest()
+	overflows := s.overflows(largest)
+	if held <= budget/2 { // chargeOutput misses this while other clients have unread replies
+		s.congestedSince.Store(0)
+	} else if held > budget || overflows {
 		s.congestedSince.CompareAndSwap(0, now)
 	}
-	if held-s.messages.largest() <= 2*int64(limits.BufferTotal) || limits.CloseStalled == nil || !limits.CloseStalled() {
+	if held-largest <= budget || !overflows || limits.CloseStalled == nil || !limits.CloseStalled() {
 		return
 	}
 	for _, c := range receivers {
@@ -96,15 +167,16 @@ func (s *Server) limitMessages() {
 }
 
 // abandoned reports whether a client has stopped in the middle of a request or reply, and holds memory that the
-// server needs. The largest client is left out of the total, because a single request may exceed it.
+// server needs.
 func (c *Conn) abandoned(now int64) bool {
-	s := c.srv
-	if c.inputHeld()+c.outHeld.Load() < minAbandoned || now-max(c.active.Load(), c.blockedSince.Load()) < abandonTime.Milliseconds() {
-		return false
-	}
-	mayClose := s.limits.Load().MayClose
-	return Class(c.class.Load()) == Normal && s.overBudget(s.output.Load()+s.partial.Load()-s.largestClient.Load()) &&
-		mayClose != nil && mayClose(c)
+	return c.srv.overflowed.Load() && c.requestMemory()+c.outHeld.Load() >= minHeld &&
+		now-max(c.active.Load(), c.blockedSince.Load()) >= abandonTime.Milliseconds() && c.closable()
+}
+
+// closable reports whether Limits.OverflowTotal applies to the requests and replies of c.
+func (c *Conn) closable() bool {
+	mayClose := c.srv.limits.Load().MayClose
+	return Class(c.class.Load()) == Normal && mayClose != nil && mayClose(c)
 }
 
 // abandonedRequest reports whether c is to be closed because the rest of its request does not arrive.
@@ -113,7 +185,7 @@ func (c *Conn) abandonedRequest(now int64) bool {
 		return false
 	}
 	c.srv.counts.inputCuts.Add(1)
-	c.srv.log.Warn("memory is full; closing a client that stopped sending in the middle of a command",
-		"client", c.RemoteAddr(), "id", c.id, "bytes", c.inputHeld())
+	c.srv.log.Warn("memory is full; closing a client that stopped sending in the middle of a command or transaction",
+		"client", c.RemoteAddr(), "id", c.id, "bytes", c.requestMemory())
 	return true
 }

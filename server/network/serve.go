@@ -101,7 +101,7 @@ func (c *Conn) stalledOverBudget(now int64, pending int) bool {
 	if !c.receivesMessages() {
 		return c.abandoned(now)
 	}
-	exceeded := max(int64(pending), c.srv.output.Load()) >= int64(limits.UnreadTotal) || c.srv.outputOverBudget()
+	exceeded := max(int64(pending), c.srv.output.Load()) >= int64(limits.UnreadTotal)
 	return exceeded && limits.CloseStalled != nil && limits.CloseStalled()
 }
 

@@ -402,11 +402,8 @@ func untilFullSecond() time.Duration { return time.Second - time.Duration(time.N
 func (s *Server) sweep() {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
-	all, largest := s.all(), int64(0)
-	for _, c := range all {
-		largest = max(largest, int64(c.MemoryUse()))
-	}
-	s.largestClient.Store(largest)
+	all := s.all()
+	s.measureOverflow(all)
 	for _, l := range s.loops {
 		l.do(l.sweep)
 	}

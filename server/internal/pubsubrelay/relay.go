@@ -18,34 +18,43 @@ type Relay struct {
 	hub    *pubsub.Hub
 	member *membership.Membership
 
-	reports sync.WaitGroup // one goroutine per other member
+	congestion
+
+	reports sync.WaitGroup // one goroutine per other member, and one during a congestion
 
 	mu     sync.Mutex
 	stops  map[cluster.NodeID]context.CancelFunc // guarded by mu
 	closed bool                                  // guarded by mu
 }
 
-// New returns a relay for hub. It sends nothing until member is attached.
-func New(hub *pubsub.Hub, member *membership.Membership) *Relay {
-	return &Relay{hub: hub, member: member, stops: map[cluster.NodeID]context.CancelFunc{}}
+// New returns a relay for hub. It sends nothing until member is attached. congested reports whether
+// publishers should wait for the subscribers of this node.
+func New(hub *pubsub.Hub, member *membership.Membership, congested func() bool) *Relay {
+	return &Relay{hub: hub, member: member, congestion: congestion{congested: congested}, stops: map[cluster.NodeID]context.CancelFunc{}}
 }
 
 // Register installs the handlers for the messages of other nodes. The node must not have started.
 func (r *Relay) Register(node *cluster.Node) {
-	node.Handle(membership.CastMessage, func(from cluster.NodeID, body []byte, _ func([]byte)) { r.hub.Receive(from, body) })
+	node.Handle(membership.CastMessage, func(from cluster.NodeID, body []byte, _ func([]byte)) {
+		r.hub.Receive(from, body)
+		r.reportCongestion()
+	})
+	node.Handle(membership.CastCongested, r.serveCongested)
 	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })
 	node.Handle(membership.CallSubscribers, r.serveSubscribers)
 }
 
 // Spread sends an encoded message to the other nodes.
-func (r *Relay) Spread(encoded []byte) {
+func (r *Relay) Spread(encoded []byte) { r.castToPeers(membership.CastMessage, encoded) }
+
+func (r *Relay) castToPeers(kind uint8, body []byte) {
 	node := r.member.Node()
 	if node == nil {
 		return
 	}
 	for i, nodes := 0, node.Topology().Nodes; i < len(nodes); i++ {
 		if n := &nodes[i]; n.ID != node.ID() {
-			node.Cast(n.ID, membership.CastMessage, encoded)
+			node.Cast(n.ID, kind, body)
 		}
 	}
 }
