@@ -10,7 +10,8 @@ import (
 const (
 	// copySlack is how far a snapshot's copies may take the node over maxmemory.
 	copySlack = 1 << 20
-	// snapshotStall is how long a write waits for a snapshot. A stalled snapshot continues without pacing.
+	// snapshotStall is how long a write waits for a snapshot. A stalled snapshot continues without pacing,
+	// but that of a resync only up to reserve.Lagging.
 	snapshotStall = 5 * time.Second
 )
 
@@ -18,7 +19,13 @@ const (
 // Call it before reading the snapshot.
 func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
 	sn.DrainAt = copySlack / 2
-	return e.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall})
+	r := reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall}
+	if sn.IsResync() {
+		buffers := func() int64 { return e.ks.ChargedTo(reserve.Feeds) + e.ks.ChargedTo(reserve.Clients) }
+		before := buffers()
+		r.LastLimit = func() int64 { return max(reserve.Lagging.Of(e.ks.MaxMemory())-max(buffers()-before, 0), copySlack) }
+	}
+	return e.ks.Pacer().Add(r)
 }
 
 // EvictionPaused reports whether PerformEvictions returns EvictRunning without evicting, because

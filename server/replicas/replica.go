@@ -32,16 +32,17 @@ type Replica struct {
 	set  *Set
 	conn *network.Conn
 
-	taken    atomic.Bool // Start was called
-	psync    bool        // by PSYNC: it acknowledges, and hears of offsets
-	ctx      context.Context
-	stop     context.CancelFunc
-	reader   *replicate.Reader
-	phase    atomic.Int32 // one of the phases below
-	online   atomic.Bool  // what changes is sent
-	answered chan struct{}
-	acked    atomic.Int64 // offset
-	heard    atomic.Int64 // s
+	taken     atomic.Bool // Start was called
+	psync     bool        // by PSYNC: it acknowledges, and hears of offsets
+	streaming bool        // the sending goroutine has a snapshot open
+	ctx       context.Context
+	stop      context.CancelFunc
+	reader    *replicate.Reader
+	phase     atomic.Int32 // one of the phases below
+	online    atomic.Bool  // what changes is sent
+	answered  chan struct{}
+	acked     atomic.Int64 // offset
+	heard     atomic.Int64 // s
 }
 
 // NewReplica returns a connection's replica, which is sent nothing yet.
@@ -64,6 +65,7 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 var (
 	errFollowing = errors.New("this node is no longer a master")
 	errSilent    = errors.New("the replica did not respond within repl-timeout")
+	errDisplaces = errors.New("memory is full, and the replica has stopped reading its snapshot")
 	errLags      = errors.New("the replica is too far behind and has exceeded client-output-buffer-limit")
 )
 
@@ -245,12 +247,14 @@ func (r *Replica) greet(at *replicate.Position) error {
 // stream sends the snapshot as it is made, with a mark at its end.
 func (r *Replica) stream(sn *persist.Snapshot, at *replicate.Position) error {
 	mark := replicate.NewID()
+	r.streaming = true
 	_, err := sn.Stream(r.ctx, r.set.o.Keyspace, func() (io.Writer, error) {
 		if err := r.greet(at); err != nil {
 			return nil, err
 		}
 		return r, r.put([]byte("$EOF:" + mark + "\r\n"))
 	})
+	r.streaming = false
 	if err != nil {
 		return err
 	}
@@ -332,11 +336,14 @@ const (
 	sendLook   = 500 * time.Microsecond
 )
 
+// sendStall is how long a Send waits before the replica counts as stalled.
+const sendStall = 2 * time.Second
+
 func (r *Replica) put(b []byte) error { return r.Send(r.ctx, b) }
 
 // Send sends b, which must not change any more, when there is room. It gives up when ctx ends.
 func (r *Replica) Send(ctx context.Context, b []byte) error {
-	conn := r.conn
+	conn, began := r.conn, time.Now()
 	for looks := 0; conn.OutputSize() > sendWindow || conn.OutputSize() > 0 && conn.OutputPressed(); looks++ {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -345,6 +352,9 @@ func (r *Replica) Send(ctx context.Context, b []byte) error {
 			if err := r.lags(); err != nil {
 				return err
 			}
+		}
+		if r.streaming && time.Since(began) > sendStall && r.set.o.Keyspace.Pacer().Exhausted() {
+			return errDisplaces
 		}
 		time.Sleep(sendLook)
 	}

@@ -36,6 +36,10 @@ type Reader struct {
 	Timeout time.Duration // the longest delay
 	Abort   func()        // called after the timeout; may be nil
 
+	// LastLimit, if set, replaces Limit after the first timeout. Only a second timeout then drops the reader.
+	LastLimit func() int64
+
+	extended              bool      // LastLimit applies; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
 }
 
@@ -70,6 +74,13 @@ func (p *Pacer) State() (copies int64, paused bool) {
 	return copies, p.update()
 }
 
+// Exhausted reports whether a reader pauses eviction at its LastLimit. Its owner should close the snapshot.
+func (p *Pacer) Exhausted() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.readers, func(r *Reader) bool { return r.extended && r.behind() })
+}
+
 // Delay reports whether an eviction that is needed now must wait. The time between consecutive
 // delays counts towards the timeouts of the readers that cause them.
 func (p *Pacer) Delay(now time.Time) bool {
@@ -82,6 +93,10 @@ func (p *Pacer) Delay(now time.Time) bool {
 		}
 		r.lastDelay = now
 		timedOut := now.Sub(r.firstDelay) > r.Timeout
+		if timedOut && r.LastLimit != nil && !r.extended {
+			r.Limit, r.extended, r.firstDelay = r.LastLimit, true, now
+			return false
+		}
 		if timedOut && r.Abort != nil {
 			r.Abort()
 		}
