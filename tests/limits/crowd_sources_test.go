@@ -22,6 +22,10 @@ type source struct {
 	trigger [][]string // one client sends these at that time
 	want    int        // payload bytes that every client must receive; with 0, the clients do not read
 	fewer   int        // if set, it divides the number of clients
+	times   int        // if set, it multiplies the number of clients
+	late    int        // the last bytes of the request, which follow after a pause
+	remote  bool       // the trigger goes to another node
+	with    []source   // further clients, which share the preparation and the trigger
 }
 
 func payload(n int) string { return strings.Repeat(string(payloadByte), n) }
@@ -114,9 +118,24 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		upload("script", call("EVAL", "return 1", "1", k, whole)),
 		upload("message", call("PUBLISH", "news", whole)),
 	}
+	const small, lateBytes = 50_000, 100
+	slow := upload("slow", call("SET", k+"slow", payload(small)))
+	slow.late, slow.times = lateBytes, 2
+	open := upload("open-exec", call("MULTI"), numbered(5, "SET", k+"open", payload(small/5)), call("EXEC"))
+	open.late, open.times = lateBytes, 2
+	writes := numbered(flood, "SET", k+"{06S}", whole) // slot 0
+	sources = append(sources, slow, open, source{
+		name: "combined", prepare: list, join: subscribe, trigger: call("PUBLISH", "news", whole), want: size,
+		with: []source{reply("list", nil, "LRANGE", k, "0", "-1"), upload("string", call("SET", k+"upload", whole))},
+	})
 	if cluster {
-		writes := numbered(flood, "SET", k+"{06S}", whole) // slot 0
-		sources = append(sources, source{name: "feed-unread", request: call("FEED", "SYNC", "0"), trigger: writes, fewer: 50})
+		return append(sources,
+			source{name: "feed-unread", request: call("FEED", "SYNC", "0"), trigger: writes, fewer: 50},
+			source{name: "message-remote", join: subscribe, trigger: numbered(flood, "PUBLISH", "news", whole), remote: true, fewer: 20})
 	}
-	return sources
+	// Each stalled replica delays writes for 5 s. A compressed snapshot could fit into the socket.
+	return append(sources, source{
+		name: "replica-unread", prepare: call("CONFIG", "SET", "rdbcompression", "no"),
+		join: [][]string{{"REPLCONF", "capa", "eof"}, {"PSYNC", "?", "-1"}}, trigger: writes, fewer: 200,
+	})
 }

@@ -26,11 +26,13 @@ import (
 
 const (
 	crowdHotKeys = 100
+	crowdPause   = 300 * time.Millisecond // see source.late
 	crowdTimeout = 5 * time.Minute
 )
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
-var briefInCluster = regexp.MustCompile(`reply-(getex|mixed|strings|field|list|script)|message-large|keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
+var briefInCluster = regexp.MustCompile(`reply-(getex|mixed|strings|field|list|script)|message-(large|remote)|combined|` +
+	`keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
 
 // TestCrowdsDisplaceAtMostAnEighth multiplies each source of temporary memory by many clients of one full node.
 // tests/METHODS.md describes the variables that scale it.
@@ -46,13 +48,13 @@ func TestCrowdsDisplaceAtMostAnEighth(t *testing.T) {
 			size := envInt(t, "CROWD_KB", 200) * (900 + random.IntN(200))
 			c, sources := startCrowd(t, nodes, maxMemory), crowdSources(size, clients, maxMemory, nodes > 1)
 			for _, i := range random.Perm(len(sources)) {
-				s, encrypted := sources[i], random.IntN(3) == 0
+				s, encrypted := sources[i], random.IntN(suite.Nightly(6, 3)) == 0
 				if nodes > 1 && suite.Nightly(0, 1) == 0 && !briefInCluster.MatchString(s.name) {
 					continue
 				}
 				t.Run(s.name, func(t *testing.T) {
 					c.t = t
-					c.check(s, max(clients/max(s.fewer, 1), 1), encrypted)
+					c.check(s, max(clients*max(s.times, 1)/max(s.fewer, 1), 1), encrypted)
 				})
 			}
 		})
@@ -128,6 +130,9 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 	defer c.deleteMatching(keptPrefix + "*")
 	defer c.expect("OK", "CONFIG", "SET", "notify-keyspace-events", "")
 	control := harness.DialWire(t, c.nodes[entry].Addr)
+	if s.remote {
+		control = harness.DialWire(t, c.nodes[(entry+1)%len(c.nodes)].Addr)
+	}
 	if replies := mustRun(t, control, s.prepare); len(replies) > 0 && s.prepare[0][0] == "LEASE" {
 		token := replies[0].Elems[2]
 		s.trigger[0][2] = cmp.Or(string(token.Str), fmt.Sprint(token.Int))
@@ -144,7 +149,12 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 		}
 	}
 	began := time.Now()
-	c.burst(s, control, c.connect(s, entry, clients, encrypted))
+	parts := append([]source{s}, s.with...)
+	conns := make([][]net.Conn, len(parts))
+	for i, part := range parts {
+		conns[i] = c.connect(part, entry, clients/len(parts), encrypted)
+	}
+	c.burst(parts, control, conns)
 	took := time.Since(began)
 	c.deleteMatching(keptPrefix + "*")
 	lost := 1 - float64(c.sizeAfter(120*time.Millisecond)-crowdHotKeys)/float64(before-crowdHotKeys)
@@ -202,20 +212,25 @@ func (c *crowd) connect(s source, entry, clients int, encrypted bool) (conns []n
 	return conns
 }
 
-func (c *crowd) burst(s source, control *harness.Wire, conns []net.Conn) {
-	blocked, deadline := fmt.Sprintf("blocked_clients:%d\r", len(conns)), time.Now().Add(crowdTimeout)
+// burst runs each part on its connections, and the trigger of the first part.
+func (c *crowd) burst(parts []source, control *harness.Wire, conns [][]net.Conn) {
+	s := parts[0]
+	blocked, deadline := fmt.Sprintf("blocked_clients:%d\r", len(conns[0])), time.Now().Add(crowdTimeout)
 	for s.block != nil && !strings.Contains(string(control.Call(c.t, "INFO", "clients").Str), blocked) {
 		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
 			c.t.Fatal("the clients do not block")
 		}
 	}
-	var out protocol.Writer
-	for _, words := range s.request {
-		out.Command(words...)
-	}
-	request, results := out.Drain(), make(chan error, len(conns))
-	for _, conn := range conns {
-		go func() { results <- exchange(conn, request, s.want) }()
+	results := make(chan error, len(parts)*len(conns[0]))
+	for i, part := range parts {
+		var out protocol.Writer
+		for _, words := range part.request {
+			out.Command(words...)
+		}
+		request := out.Drain()
+		for _, conn := range conns[i] {
+			go func() { results <- exchange(conn, request, part.late, part.want) }()
+		}
 	}
 	if s.want > 0 {
 		mustRun(c.t, control, s.trigger)
@@ -225,7 +240,7 @@ func (c *crowd) burst(s source, control *harness.Wire, conns []net.Conn) {
 		}
 	}
 	var failures []error
-	for range conns {
+	for range cap(results) {
 		if err := <-results; err != nil {
 			failures = append(failures, err)
 		}
@@ -236,7 +251,14 @@ func (c *crowd) burst(s source, control *harness.Wire, conns []net.Conn) {
 }
 
 // exchange sends a request, and reads until want payload bytes have arrived.
-func exchange(conn net.Conn, request []byte, want int) error {
+func exchange(conn net.Conn, request []byte, late, want int) error {
+	if late > 0 {
+		if _, err := conn.Write(request[:len(request)-late]); err != nil {
+			return err
+		}
+		request = request[len(request)-late:]
+		time.Sleep(crowdPause)
+	}
 	if _, err := conn.Write(request); err != nil {
 		return err
 	}
