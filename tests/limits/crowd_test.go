@@ -49,6 +49,7 @@ func TestCrowdsDisplaceAtMostAnEighth(t *testing.T) {
 			c, sources := startCrowd(t, nodes, maxMemory), crowdSources(size, clients, maxMemory, nodes > 1)
 			for _, i := range random.Perm(len(sources)) {
 				s, encrypted := sources[i], random.IntN(suite.Nightly(6, 3)) == 0
+				encrypted = encrypted && s.late == 0 // each waiting TLS client holds a record; see server/MEMORY.md
 				if nodes > 1 && suite.Nightly(0, 1) == 0 && !briefInCluster.MatchString(s.name) {
 					continue
 				}

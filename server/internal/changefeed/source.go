@@ -144,6 +144,9 @@ func (s *Source) enforceLimit() {
 	var total, most int64
 	for _, f := range s.feeds {
 		n := f.backlog()
+		if sn := f.snapshot.Load(); full && sn != nil && n > 0 {
+			n += sn.Copies() // they count twice, because evicting for them makes further copies
+		}
 		if total += n; n > most {
 			slowest, most = f, n
 		}

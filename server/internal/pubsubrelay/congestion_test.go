@@ -2,12 +2,13 @@ package pubsubrelay
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestPublishersWaitUntilANoticeEndsOrExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		var c congestion
 		for _, end := range []func(){func() { c.serveCongested("a", nil, nil) }, func() { time.Sleep(noticeLifetime) }} {
 			if c.serveCongested("a", []byte{1}, nil); !c.PeerCongested() {
