@@ -130,6 +130,9 @@ func (srv *Server) networkLimits() network.Limits {
 		l.UnreadTotal = int(reserve.UnreadReplies.Of(bound))
 		l.BufferTotal = int(reserve.BuffersWhenFull.Of(bound))
 		l.OverflowTotal = int(reserve.Lagging.Of(bound))
+		if srv.mode.hasCluster() {
+			l.OverflowTotal = int(reserve.LaggingInCluster.Of(bound))
+		}
 		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
 		l.MayClose = srv.mayCloseStalled
 	}

@@ -127,7 +127,7 @@ func (s *Source) find(partition int, id string) (*feed, error) {
 func (s *Source) memoryLimit() (limit int64, full bool) {
 	limit, share := s.o.Config.OutputLimits().Replica.Hard, reserve.FeedBacklog.Of(s.o.Keyspace.MaxMemory())
 	if ks := s.o.Keyspace; share > 0 && limit == defaultLimit && ks.Evicts() && -ks.Over() < reserve.NearlyFull.Of(ks.MaxMemory()) {
-		share, full = min(share, reserve.Lagging.Of(ks.MaxMemory())), true
+		share, full = reserve.FeedBacklogWhenFull.Of(ks.MaxMemory()), true
 	}
 	if limit == 0 || share == 0 {
 		return max(limit, share), full
