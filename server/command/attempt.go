@@ -153,6 +153,9 @@ func (b *Budget) Cover(use Use, size, coming int64) (missing int64) {
 	return a.missing
 }
 
+// Covered returns the size that Cover has last recorded for a use.
+func (b *Budget) Covered(use Use) int64 { return b.Attempt().uses[use] }
+
 // Overdrawn reports whether the attempt lacks memory, and uses more than it may without that memory.
 func (b *Budget) Overdrawn() (limit int64, overdrawn bool) {
 	a := b.Attempt()

@@ -231,8 +231,13 @@ func typeOfKey(c *Call) {
 func unlink(c *Call) { c.remove(true) }
 
 // remove deletes all the keys of the arguments.
+//
+// A script logs only the keys that existed. Most names in an old tag set are missing, and would otherwise use up the
+// script's limit for writes.
 func (c *Call) remove(lazy bool) {
 	n := int64(0)
+	var existed [][]byte
+	shortens := c.Kept && c.Scripted && len(c.Args) > 2
 	for key := range c.eachKey(1) {
 		gone := false
 		if lazy {
@@ -242,10 +247,15 @@ func (c *Call) remove(lazy bool) {
 		}
 		if gone {
 			c.Notify(NotifyGeneric, "del", key)
-			n++
+			if n++; shortens {
+				existed = append(existed, key)
+			}
 		} else { // another cluster may have the key
 			c.listChange(Change{DB: c.DB.Index(), Key: key})
 		}
+	}
+	if len(existed) > 0 && !c.DB.RemovedHidden() {
+		c.Instead = append(c.Args[:1:1], existed...)
 	}
 	c.Out.Int(n)
 }

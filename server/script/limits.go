@@ -116,12 +116,15 @@ func (b *budget) adopt(n int64) error {
 // weigh checks the growth of the heap, including coming bytes, and reserves it.
 func (b *budget) weigh(coming int64) error {
 	r := b.run
-	size := b.growth() + coming
-	if size > r.Limits.Memory && r.Collect != nil {
+	size, limit := b.growth()+coming, r.Limits.Memory
+	if r.Budget != nil { // the script's writes are on the same heap, but have their own limit and reservation
+		limit += r.Budget.Covered(command.Effects)
+	}
+	if size > limit && r.Collect != nil {
 		r.Collect()
 		size = b.growth() + coming
 	}
-	if size > r.Limits.Memory {
+	if size > limit {
 		return r.memoryLimit(r.Limits.Memory)
 	}
 	if r.Budget == nil || r.Budget.Node == nil || coming == 0 || size < reserve.Slack {
