@@ -94,7 +94,10 @@ func TestLeaderTransfersReturnNoErrors(t *testing.T) {
 					clients.Go(func() { w.combine(d, id+1, stop) })
 				}
 				w.shifting.Store(true)
-				time.Sleep(4 * shiftEvery)
+				// The traffic shifts as often as the nodes report it, so not every shift moves a leader.
+				for shifts := 0; shifts < 4 || shifts < 20 && w.sumOfTerms()-before < 3; shifts++ {
+					time.Sleep(shiftEvery)
+				}
 				w.shifting.Store(false)
 				close(stop)
 				clients.Wait()
