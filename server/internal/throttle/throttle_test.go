@@ -50,7 +50,7 @@ func TestStuckWorkStopsCounting(t *testing.T) {
 			if time.Sleep(limit - 1); woken.Load() {
 				t.Errorf("a client was admitted before %s", limit)
 			}
-			if time.Sleep(2); !woken.Load() {
+			if time.Sleep(2 * time.Nanosecond); !woken.Load() {
 				t.Errorf("a client still waits after %s", limit)
 			}
 			if g.Hold(stuck, 0); !g.Full() {
