@@ -26,8 +26,9 @@ type Conn struct {
 
 	scheduler *scheduler // set during Run
 	deadline  time.Time
-	turn      time.Time // when the current turn began; zero without a turn
-	turns     int       // taken so far
+	turn      time.Time     // when the current turn began; zero without a turn
+	turns     int           // taken so far
+	used      time.Duration // in those turns
 	replied   bool
 	unread    []byte
 	records   Records
@@ -60,7 +61,7 @@ func (c *Conn) run(s *scheduler, t *tls.Conn, timeout time.Duration) error {
 	err := t.Handshake()
 	c.endTurn()
 	c.scheduler = nil
-	s.count(err)
+	s.count(err, c.used)
 	return err //nolint:wrapcheck // callers inspect the errors of crypto/tls
 }
 
@@ -127,8 +128,9 @@ func (c *Conn) beginTurn() bool {
 
 func (c *Conn) endTurn() {
 	if !c.turn.IsZero() {
-		c.scheduler.release(time.Since(c.turn), c.PerCycle)
-		c.turn = time.Time{}
+		used := time.Since(c.turn)
+		c.scheduler.release(used, c.PerCycle)
+		c.turn, c.used = time.Time{}, c.used+used
 	}
 }
 

@@ -75,6 +75,23 @@ func TestAPeerThatHasLeftDoesNotStayInTheQueue(t *testing.T) {
 	})
 }
 
+func TestOnlyWastedWorkSlowsABacklogDown(t *testing.T) {
+	for result, want := range map[error]time.Duration{nil: 0, io.EOF: backOff * time.Millisecond} {
+		suite.Virtual(t, func(t *testing.T) {
+			s, start := oneTurn(), time.Now()
+			s.acquire(Clients, present)
+			time.AfterFunc(2*standingBacklog, func() {
+				s.count(result, time.Millisecond)
+				s.release(time.Millisecond, 1)
+			})
+			s.acquire(Clients, present)
+			if got := time.Since(start) - 2*standingBacklog; got != want {
+				t.Errorf("after the result %v, the pause was %v, want %v", result, got, want)
+			}
+		})
+	}
+}
+
 var errComputed = errors.New("the server has processed the ClientHello")
 
 // serve returns a client's socket, and a function that runs the server's handshake.

@@ -33,6 +33,11 @@ const (
 	standingBacklog = 100 * time.Millisecond
 	// hangUpCheck is how often a waiting handshake checks that its peer is still there.
 	hangUpCheck = 500 * time.Millisecond
+	// Peers that leave after the server's reply are short of CPU themselves, and more replies only add to their work.
+	// Under a standing backlog, the scheduler pauses for backOff times the time that they have wasted.
+	backOff  = 4
+	maxDebt  = 200 * time.Millisecond
+	maxPause = 20 * time.Millisecond
 	// fullTurn is about the time of the fastest key exchange and signature. A shorter turn counts as a fraction.
 	fullTurn = 150 * time.Microsecond
 )
@@ -63,6 +68,7 @@ type scheduler struct {
 	taken   int           // turns
 	resting int           // taken turns that wait for yield
 	spent   time.Duration // in this cycle, at most fullTurn per turn
+	debt    time.Duration // see backOff
 	stats   Stats
 }
 
@@ -135,12 +141,27 @@ func (s *scheduler) release(used time.Duration, perCycle int) {
 	}
 	s.spent = 0
 	if s.resting++; s.resting == 1 {
-		go s.rest()
+		go s.rest(s.takePause(used))
 	}
 }
 
+// takePause returns how long to back off after a turn. The caller holds mu.
+func (s *scheduler) takePause(used time.Duration) time.Duration {
+	if !hasBacklog(&s.queues[Clients]) {
+		s.debt = 0
+	}
+	pause := min(s.debt, backOff*used, maxPause)
+	s.debt -= pause
+	return pause
+}
+
+func hasBacklog(queue *list.List) bool {
+	return queue.Len() > 0 && time.Since(queue.Front().Value.(*waiter).since) > standingBacklog
+}
+
 // rest frees all resting turns after other work has run.
-func (s *scheduler) rest() {
+func (s *scheduler) rest(pause time.Duration) {
+	time.Sleep(pause)
 	s.yield()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +192,7 @@ func (s *scheduler) next() *waiter {
 		s.last = (s.last + 1) % started
 		queue := &s.queues[s.last]
 		if place := queue.Front(); place != nil {
-			if time.Since(place.Value.(*waiter).since) > standingBacklog {
+			if hasBacklog(queue) {
 				place = queue.Back()
 			}
 			return s.remove(queue, place)
@@ -180,8 +201,8 @@ func (s *scheduler) next() *waiter {
 	return nil
 }
 
-// count records the result of a handshake.
-func (s *scheduler) count(err error) {
+// count records the result of a handshake whose turns took the given time.
+func (s *scheduler) count(err error, used time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -189,6 +210,7 @@ func (s *scheduler) count(err error) {
 		s.stats.Completed++
 	case IsHangUp(err):
 		s.stats.Abandoned++
+		s.debt = min(s.debt+backOff*used, maxDebt)
 	default:
 		s.stats.Failed++
 	}
