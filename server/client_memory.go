@@ -62,8 +62,13 @@ func (srv *Server) chargeQueue(delta int64) {
 	srv.net.CountQueuedInput(delta)
 }
 
-// QueuedInput implements network.QueueingSession.
-func (s *session) QueuedInput() int64 { return s.queueBytes() }
+// QueuedInput implements network.QueueingSession. A client that only watches keys has no unfinished request.
+func (s *session) QueuedInput() int64 {
+	if tx := s.tx.Load(); tx != nil && tx.n.Load() > 0 {
+		return tx.bytes.Load()
+	}
+	return 0
+}
 
 // checkQueueMemory makes a transaction wait before it queues a command while client buffers overflow.
 func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args [][]byte) error {

@@ -71,6 +71,8 @@ func (l *loop) sweep() {
 			l.close(c, ErrIdle)
 		case c.state&(outputLimited|backlogging) == outputLimited && c.stalled(l.nowMs):
 			l.beginBacklog(c)
+		case c.state&awaitsWritable != 0 && l.srv.overflowed.Load(): // it may have stalled before memory was full
+			c.blockedSince.CompareAndSwap(0, l.nowMs)
 		}
 	}
 }

@@ -152,3 +152,18 @@ func TestCongestionEndsWhenTheSubscriberLeaves(t *testing.T) {
 		w.eventually("the messages are freed", func() bool { return w.srv.output.Load() == 0 && !w.srv.Congested() })
 	})
 }
+
+func TestAReceiverMayReadOneLargeReply(t *testing.T) {
+	limits := fullLimits()
+	limits.CloseStalled = func() bool { return true }
+	frozen := time.Now() // so that the client never counts as stalled
+	w := start(t, Options{Limits: limits, Now: func() time.Time { return frozen }})
+	c := w.dial()
+	c.ping()
+	receiver := w.only()
+	receiver.SetReceivesPushes(true)
+	c.send("FILL 16000000\r\n")
+	w.eventually("the reply is buffered", func() bool { return w.srv.output.Load() > 0 })
+	receiver.Send([]byte("+pushed\r\n"))
+	c.want("$16000000", strings.Repeat("x", 16000000), "+pushed")
+}

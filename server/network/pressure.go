@@ -141,14 +141,16 @@ func (s *Server) limitMessages() {
 	// Connections that are being closed still count, so that no others are closed in their place.
 	receivers := slices.DeleteFunc(s.all(), func(c *Conn) bool { return !c.receivesMessages() })
 	var own, shared int64
+	largest := s.messages.largest() // or the largest reply to a receiver's own command
 	var furthest int
 	for _, c := range receivers {
 		own += c.outHeld.Load()
+		largest = max(largest, c.outHeld.Load())
 		shared += c.pinned.Load() + c.queued.Load()
 		furthest = max(furthest, c.OutputSize())
 	}
 	limits, held := s.limits.Load(), own+min(shared, s.messages.held.Load())
-	budget, largest := int64(limits.BufferTotal), s.messages.largest()
+	budget := int64(limits.BufferTotal)
 	overflows := s.overflows(largest)
 	if held <= budget/2 { // chargeOutput misses this while other clients have unread replies
 		s.congestedSince.Store(0)
