@@ -74,8 +74,10 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	b.Writes = s.quotaWrites(call)
 	s.identify(&b)
 	b.Attempt = s.newAttempt(c)
+	held := c.Budget.Held
 	b.Body = func(t *engine.Tx) {
-		c.Now = b.Now // the log's time
+		c.Now = b.Now        // the log's time
+		c.Budget.Held = held // a discarded attempt has counted its reply
 		c.Budget.Join(t.Attempt())
 		t.Run(c)
 	}

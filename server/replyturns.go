@@ -119,7 +119,7 @@ func (s *session) handOverReplies(out *protocol.Writer, mark int) {
 			out.OnSent(sending.Release)
 		}
 	}
-	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked && s.turn.queuedAt == 0 {
+	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked && s.turn.queuedAt == 0 && !s.reservation.Waiting() {
 		r.guess, r.guessedWrong = 0, out.SizeSince(mark) <= reserve.ShortReply && (r.guess > 0 || r.guessedWrong)
 		r.setTurn(nil)
 	}

@@ -107,7 +107,8 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		return
 	}
 	// The batch has stopped at its first large read, and its other keys may be as large.
-	if t.Err, t.Seq = nil, 0; !a.AwaitReplyTurn(bytes * int64(max(len(t.Keys), 1))) {
+	bytes = max(bytes, min(bytes*int64(len(t.Keys)), reserve.Working.Of(l.ks.MaxMemory())))
+	if t.Err, t.Seq = nil, 0; !a.AwaitReplyTurn(bytes) {
 		t.Err = errDown
 		return
 	}
