@@ -167,3 +167,10 @@ func TestAReceiverMayReadOneLargeReply(t *testing.T) {
 	receiver.Send([]byte("+pushed\r\n"))
 	c.want("$16000000", strings.Repeat("x", 16000000), "+pushed")
 }
+
+func TestADetachedConnectionHoldsNoBuffers(t *testing.T) {
+	c := Detached(1)
+	if c.Send([]byte("dropped")); c.MemoryUse() != int(connSize) || c.OutputPressed() || !c.MayKeep(1<<20) {
+		t.Errorf("it uses %d bytes, or has to wait", c.MemoryUse())
+	}
+}
