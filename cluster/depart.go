@@ -188,9 +188,10 @@ func (n *Node) serveLeave(r bus.Request) {
 }
 
 // leave decides to go if the others suffice; else it says what is in the way.
-func (n *Node) leave(ctx context.Context, s *meta.State) string {
+func (n *Node) leave(ctx context.Context) string {
 	round := n.departure.enter()
 	there := n.present(ctx)
+	s := n.Meta() // replicas may have moved while present waited for a node that is down
 	if why := short(s, n.me.Node, there); why != "" {
 		return why
 	}
@@ -262,7 +263,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 	copies := copiesWanted(s)
 	for p, part := range s.Partitions {
 		mine := part.Find(without)
-		if mine == nil || mine.Role == meta.Learner || s.Dead(mine) {
+		if mine == nil || mine.Role == meta.Learner && !replacesRetired(s, part, without) || s.Dead(mine) {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
@@ -270,6 +271,12 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 		}
 	}
 	return ""
+}
+
+// replacesRetired reports whether a node's learner is due to take over the vote of a retired node.
+// Such a learner must count itself as a voter, because it can still be promoted just after it exits.
+func replacesRetired(s *meta.State, part *meta.Partition, learner NodeID) bool {
+	return !s.IsRetired(learner) && slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool { return s.IsRetired(r.Node) })
 }
 
 // tally counts who votes in a partition, and who of them is there without a node. Unsure
@@ -280,7 +287,7 @@ func tally(s *meta.State, part *meta.Partition, without NodeID, there map[NodeID
 		r := &part.Replicas[i]
 		lineage, answers := there[r.Node]
 		switch stays := r.Node != without && answers && lineage == r.Lineage && !s.Dead(r); {
-		case r.Role == meta.Learner:
+		case r.Role == meta.Learner && r.Node != without:
 		case !stays:
 			voters++
 		case r.Role == meta.Promoting || r.Role == meta.Expelling:

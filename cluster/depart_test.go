@@ -50,6 +50,35 @@ func TestLeavingWaitsForAMajorityOfTheOthers(t *testing.T) {
 	}
 }
 
+// The learner on a replaces the voter on d. If both exited and a was then promoted, only two of four voters would be running.
+func TestLearnerThatReplacesARetiredNodeCountsAsAVoter(t *testing.T) {
+	for name, x := range map[string]struct {
+		retired, running []NodeID
+		mayGo            bool
+	}{
+		"the retired node has exited": {[]NodeID{"d"}, []NodeID{"b", "c"}, false},
+		"the retired node is running": {[]NodeID{"d"}, []NodeID{"b", "c", "d"}, true},
+		"the learner is also retired": {[]NodeID{"a", "d"}, []NodeID{"b", "c"}, true},
+	} {
+		part := &meta.Partition{Epoch: 1}
+		s := &meta.State{Replicas: 3, Nodes: map[NodeID]*meta.Node{}, Partitions: []*meta.Partition{part}}
+		for id, role := range map[NodeID]meta.Role{"a": meta.Learner, "b": meta.Voter, "c": meta.Voter, "d": meta.Leaving} {
+			s.Nodes[id] = &meta.Node{ID: id, Lineage: 1, State: meta.Active}
+			part.Replicas = append(part.Replicas, meta.Replica{Node: id, Lineage: 1, Role: role})
+		}
+		for _, id := range x.retired {
+			s.Nodes[id].State, s.Nodes[id].Retired = meta.Draining, true
+		}
+		there := map[NodeID]uint64{}
+		for _, id := range x.running {
+			there[id] = 1
+		}
+		if why := short(s, "a", there); (why == "") != x.mayGo {
+			t.Errorf("%s: got %q, want mayGo = %v", name, why, x.mayGo)
+		}
+	}
+}
+
 func TestLeavingWaitsForTheMetaGroup(t *testing.T) {
 	there := map[NodeID]uint64{"b": 1, "c": 1}
 	for _, x := range []struct {

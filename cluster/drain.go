@@ -88,7 +88,7 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 		why = n.handMetaOver(ctx)
 	}
 	if why = cmp.Or(moving, why); why == "" {
-		why = n.leave(ctx, n.Meta())
+		why = n.leave(ctx)
 	}
 	if why == "" {
 		why = n.elected()
