@@ -67,6 +67,9 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 		}
 		cache.expect("[1 1]", "MGET", a, second)
 		harness.Must(t, cache.client, "PUBLISH", second, "last")
+		if err := subscriber.Flush(); err != nil { // restarts its read timeout, which has run since SUBSCRIBE
+			t.Fatal(err)
+		}
 		for _, want := range []string{"once", "last"} {
 			if got, err := subscriber.Read(); fmt.Sprint(got) != fmt.Sprintf("[message %s %s]", second, want) {
 				t.Errorf("the subscriber received %v, %v; want %s", got, err, want)

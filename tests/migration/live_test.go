@@ -28,8 +28,8 @@ func migrateUnderLoad(t *testing.T, from, to string) {
 	w.expectExact(target)
 	expectSamples(source, target, "copied")
 	expectSamples(source, target, "replayed")
-	if strings.Contains(m.printed(), "Copying again") {
-		t.Error("the data was copied more than once")
+	if strings.Count(m.printed(), "Copying again") > strings.Count(m.printed(), leaderMoved) {
+		t.Error("the data was copied again although no leader had moved")
 	}
 	m.undo()
 	source.expect("SET writable again", "OK")

@@ -191,9 +191,23 @@ func (m *migration) exits(code int, text string) {
 // patient keeps a busy test machine from aborting a cutover.
 const patient = "--max-pause=10s"
 
+// leaderMoved is the reason for a new copy after a source node has been demoted, which a busy machine can cause.
+const leaderMoved = "this node no longer leads the partition"
+
+// cutOver cuts over. If a change of leader aborts that, it follows the printed advice.
 func (m *migration) cutOver() {
 	m.t.Helper()
-	m.request("cutover")
+	for range 4 {
+		m.request("cutover")
+		await(m.t, "the end of the cutover", func() bool {
+			return m.exited() || strings.Contains(m.printed()[m.read:], "The cutover was aborted")
+		})
+		if m.exited() || !strings.Contains(m.printed()[m.read:], leaderMoved) {
+			break
+		}
+		m.await("The cutover was aborted")
+		m.await("caught up")
+	}
 	m.exits(0, "Cutover complete")
 }
 
