@@ -27,6 +27,8 @@ func (w *world) fillMemory() {
 	w.maxMemory, w.policy, w.logBytes = simulatedMaxMemory, evictionPolicy(w.seed), cmp.Or(w.logBytes, simulatedMaxMemory/8)
 	if !w.brief { // a long history uses more databases, whose indexes count against maxmemory
 		w.maxMemory *= 3
+	} else { // a leader's handles, policy tables and partly used pages can take 2.3 MiB without any keys
+		w.maxMemory += simulatedMaxMemory / 2
 	}
 	for _, prefix := range protectedPrefixes {
 		w.rules = append(w.rules, shard.Rule{Prefix: prefix, Said: "SET POLICY noeviction"})
