@@ -41,10 +41,10 @@ func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
 func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
 	if s.redirecting == redirectSoon && s.pending.Load() == nil {
-		s.endRedirectPause(len(in) <= onePiece && !c.Unread())
+		s.endRedirectPause(len(in) <= onePiece && !c.ProbeUnread())
 	}
 	used = d.connHandler.Serve(c, in)
-	if (s.refused != nil || s.redirecting == redirectNow) && used == len(in) && !c.Unread() {
+	if (s.refused != nil || s.redirecting == redirectNow) && used == len(in) && !c.ProbeUnread() {
 		s.endPipeline()
 	}
 	return used

@@ -157,6 +157,10 @@ func (c *Conn) Unread() bool {
 	return c.state&readable != 0 || c.fd < 0 && len(c.in) >= parkedInput || backlog > 0
 }
 
+// ProbeUnread is like Unread, but also asks the kernel. A loop may handle a Wake before it sees the event
+// for input that arrived earlier.
+func (c *Conn) ProbeUnread() bool { return c.Unread() || c.fd >= 0 && hasInput(c.fd) }
+
 // Park stops Serve until Wake; input waits in the socket. A Wake that comes
 // before Park, but within the same Serve, ends the parking just the same.
 func (c *Conn) Park() { c.state |= parked }

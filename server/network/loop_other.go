@@ -25,3 +25,5 @@ func (l *loop) do(func()) {}
 func (l *loop) sweep()    {}
 func (l *loop) drain()    {}
 func (l *loop) end()      {}
+
+func hasInput(int32) bool { return false }

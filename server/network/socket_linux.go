@@ -111,3 +111,9 @@ func (c *threadClock) threadTime() (used time.Duration, same bool) {
 	syscall.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_THREAD_CPUTIME_ID, uintptr(unsafe.Pointer(&c.ts)), 0)
 	return time.Duration(c.ts.Nano()), same
 }
+
+// hasInput reports whether the socket has received bytes that have not been read.
+func hasInput(fd int32) bool {
+	n, err := unix.IoctlGetInt(int(fd), unix.SIOCINQ)
+	return err == nil && n > 0
+}
