@@ -109,6 +109,7 @@ func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]b
 		!s.separatesReads(l.begun, cmd) {
 		return nil
 	}
+	s.sendsBatches = s.sendsBatches || isBlockingPop(cmd)
 	s.conn.Park()
 	return errWait
 }

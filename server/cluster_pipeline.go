@@ -13,12 +13,15 @@ import (
 // batch. The leader runs them in order, and they share a commit. Because they commit or roll back together, no step
 // can take effect before an earlier one, even if they use different partitions.
 //
+// A blocking pop can be the last step. It runs without blocking, and stays in the session's input. If it finds
+// nothing, the session reads it again after the batch, and it blocks as usual.
+//
 // This file collects the steps and writes their replies. cluster_pipeline_run.go runs them.
 
 const (
 	maxPipelineSteps = 256
 	maxPipelineBytes = 128 << 10 // of arguments
-	// pipelineLookahead is the number of commands within which the next script or transaction must begin.
+	// pipelineLookahead is the number of commands within which the next script, transaction or pop must begin.
 	pipelineLookahead = 32
 )
 
@@ -28,6 +31,7 @@ type pipeline struct {
 	steps   []pipelineStep
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
+	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
 	early   protocol.Writer // the replies that were known immediately, such as QUEUED
 }
 
@@ -54,6 +58,18 @@ func runsScript(cmd *command.Command) bool {
 	return cmd.Group == "scripting" && cmd.Is(command.NoMandatoryKeys)
 }
 
+func isBlockingPop(cmd *command.Command) bool {
+	return cmd.Is(command.Blocking) && (cmd.Group == "list" || cmd.Group == "sorted-set")
+}
+
+// endsBatch reports whether a call is a blocking pop in one partition. One that spans partitions polls first, so
+// that idle workers take no locks.
+func (s clusterSession) endsBatch(cmd *command.Command, args [][]byte) bool {
+	return isBlockingPop(cmd) && !s.spans(cmd, args)
+}
+
+func (p *pipeline) endsWithPop() bool { return isBlockingPop(p.steps[len(p.steps)-1].cmd) }
+
 func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	if l.pipeline == nil && !m.beginPipeline(s, l, cmd, args) {
 		return m.proposeExec(s, l, cmd, args)
@@ -62,7 +78,7 @@ func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, 
 	return true
 }
 
-// beginPipeline starts a batch if the command may write, and a script or a transaction follows.
+// beginPipeline starts a batch if the command may write, and a script, a transaction or a pop follows.
 func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	session, plain := m.session(s), !s.inMulti() && !runsScript(cmd)
 	s.sendsBatches = s.sendsBatches || !plain
@@ -84,10 +100,10 @@ func (s *session) mayLeadBatch(l *execContext, cmd *command.Command) bool {
 	return s.sendsBatches && l.begun == nil && l.pipeline == nil && cmd.Is(command.Write)
 }
 
-// leadsToBatch reports whether a plain write fits into one log entry with all commands up to the next script or
+// leadsToBatch reports whether a plain write fits into one log entry with all commands up to the next script, pop or
 // EXEC. Across partitions, joining them would save nothing, because a two-phase commit takes two commits too.
 func (s clusterSession) leadsToBatch(l *execContext, cmd *command.Command, args [][]byte) bool {
-	if l.evictFirst {
+	if l.evictFirst || cmd.Is(command.Blocking) {
 		return false
 	}
 	keys, inMulti := cmd.KeysOf(args, nil), false
@@ -96,13 +112,14 @@ func (s clusterSession) leadsToBatch(l *execContext, cmd *command.Command, args 
 			inMulti = true
 			continue
 		}
-		if cmd.Name != "EXEC" && !s.isBrief(queued{cmd, args}) {
+		last := cmd.Name == "EXEC" || !inMulti && s.endsBatch(cmd, args)
+		if !last && !s.isBrief(queued{cmd, args}) {
 			return false
 		}
 		if keys = cmd.KeysOf(args, keys); len(keys) == 0 || !s.cluster.shards.SharesCommit(keys[0], keys, true) {
 			return false
 		}
-		if keys = keys[:1]; cmd.Name == "EXEC" || runsScript(cmd) && !inMulti {
+		if keys = keys[:1]; last || runsScript(cmd) && !inMulti {
 			return true
 		}
 	}
@@ -142,7 +159,7 @@ func (s *session) mayWrite(cmd *command.Command, args [][]byte) bool {
 	return cmd.Is(command.Write) || runsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
 }
 
-// continues reports whether a script or transaction soon follows the current command. The data commands after the
+// continues reports whether a script, transaction or pop soon follows the current command. The data commands after the
 // last one stay out of the batch, because they are cheaper as plain commands.
 func (p *pipeline) continues(l *execContext) bool {
 	if p.ahead > 0 {
@@ -150,8 +167,8 @@ func (p *pipeline) continues(l *execContext) bool {
 		return true
 	}
 	n := 0
-	for cmd := range p.session.upcoming(l) {
-		if runsScript(cmd) || cmd.Name == "MULTI" {
+	for cmd, args := range p.session.upcoming(l) {
+		if runsScript(cmd) || cmd.Name == "MULTI" || p.session.endsBatch(cmd, args) {
 			p.ahead = n
 			return true
 		}
@@ -169,7 +186,7 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 		joins = true
 	case s.inMulti() && !own.exec: // a larger queue reserves memory, but the batch owns the session's reservation
 		joins = !own.atOnce && int(s.tx.Load().bytes.Load())+requestSize(args) < maxPipelineBytes && len(args) <= mostInspected
-	case own.run == nil:
+	case own.run == nil && !isBlockingPop(cmd):
 		stale := s.age != command.Newest && s.age != command.ByLease
 		joins = !stale && p.continues(l) && p.fits(cmd, args)
 	default:
@@ -191,7 +208,7 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	var keys [][]byte
 	size := p.bytes
 	for _, q := range s.callsOf(cmd, args) {
-		if size += requestSize(q.args); size > maxPipelineBytes || !s.isBrief(q) {
+		if size += requestSize(q.args); size > maxPipelineBytes || !s.isBrief(q) && !s.endsBatch(cmd, args) {
 			return false
 		}
 		keys = q.cmd.KeysOf(q.args, keys)
@@ -251,6 +268,12 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 	early, written := p.early.Drain(), 0
 	ns /= int64(len(p.steps))
 	for _, st := range p.steps {
+		if isBlockingPop(st.cmd) {
+			if st.reply == nil || isNullReply(st.reply) {
+				break
+			}
+			s.answered = int32(p.popSize)
+		}
 		out.Raw(early[written:st.earlyEnd])
 		out.RawOwned(st.reply)
 		written = st.earlyEnd

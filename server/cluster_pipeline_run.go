@@ -51,6 +51,9 @@ func (p *pipeline) run(l *execContext) {
 }
 
 func (p *pipeline) runAlone(l *execContext, st *pipelineStep) {
+	if isBlockingPop(st.cmd) {
+		return // the session reads it again
+	}
 	s, failures := p.session.session, l.out.Errors()
 	if st.tx != nil {
 		s.newExecution(l.load(st.cmd, st.args)).run(st.tx)

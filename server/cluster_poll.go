@@ -134,5 +134,9 @@ func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []b
 // foundNothing reports whether the reply that begins at mark is a null.
 func foundNothing(out *protocol.Writer, mark int) bool {
 	reply, ok := out.Since(mark)
-	return ok && len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
+	return ok && isNullReply(reply)
+}
+
+func isNullReply(reply []byte) bool {
+	return len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
 }

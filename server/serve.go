@@ -72,6 +72,8 @@ func (d connHandler) Closed(c *network.Conn, err error) { c.Session.(*session).c
 // serve takes whole commands from in until it is used up, or the session has to
 // wait, or others' turn has come.
 func (s *session) serve(l *execContext, in []byte) (used int) {
+	used = min(int(s.answered), len(in))
+	s.answered -= int32(used)
 	for {
 		if long := s.long.Load(); long != nil {
 			if used += s.serveLong(l, long, in[used:]); s.long.Load() != nil {
@@ -116,6 +118,11 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		}
 		l.following = in[used+c.size:]
 		if s.viaSentinel.inspects() && s.awaitsHandshake(c.args, l.following) || len(c.args) > 0 && !s.dispatch(l, c.args) {
+			s.parser.Reset()
+			break
+		}
+		if l.pipeline != nil && l.pipeline.endsWithPop() {
+			l.pipeline.popSize = c.size
 			s.parser.Reset()
 			break
 		}

@@ -53,7 +53,8 @@ type session struct {
 	congested    bool  // see awaitBuffers
 	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
-	sendsBatches bool  // it has sent a script or a transaction to a cluster
+	sendsBatches bool  // it has sent a script, a transaction or a pipelined pop to a cluster
+	answered     int32 // bytes at the start of the input that a batch has already answered
 }
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.

@@ -53,6 +53,7 @@ func sharesCommits(_ *testing.T, c *testcluster.InProcess) {
 	c.Run("RepliesAsOnOneNode", pipelinesReplyAsOnOneNode)
 	c.Run("FewEntries", pipelinedScriptsShareEntries)
 	c.Run("LeadingWrites", leadingWritesShareTheEntryOfAScript)
+	c.Run("Pops", aPopSharesTheEntryOfTheWritesBeforeIt)
 	c.Run("Refusal", aRefusedStepFailsAlone)
 	c.Run("Quota", quotasApplyBetweenScripts)
 	c.Run("BlockedClient", blockedClientsAreServedBetweenSteps)
@@ -71,6 +72,7 @@ func pipelinesReplyAsOnOneNode(t *testing.T, c *testcluster.InProcess) {
 		"MULTI;INCR $a;LPOP $a;GET $b;EXEC", "MULTI;EVAL " + incrScript + " 1 $a;INCR $b;EXEC",
 		"MULTI;INCR $a;GET;EXEC", "MULTI;INCR $a;MULTI;DISCARD", "MULTI;EXEC", "EXEC",
 		"WATCH $a;EVAL " + incrScript + " 1 $a;MULTI;INCR $b;EXEC",
+		"RPUSH $a x", "BLPOP $a 0.001", "BRPOP $a $b 0.001", "BLMOVE $a $a LEFT RIGHT 0.001", "BZPOPMIN $a -1", "MULTI;BLPOP $a 0;EXEC",
 		"GET $a", "INCR $a", "SET $a 7", "MGET $a $b", "DEL $a $b", "RENAME $a $b", "HGETALL $a", "PING", "NOSUCH $a",
 	}
 	for node, srv := range c.Nodes {
@@ -126,6 +128,34 @@ func leadingWritesShareTheEntryOfAScript(t *testing.T, c *testcluster.InProcess)
 		}
 		if n := logEntries(c) - before; n >= 2*rounds {
 			t.Errorf("node %d: %d pipelines logged %d entries", node, rounds, n)
+		}
+	}
+}
+
+func aPopSharesTheEntryOfTheWritesBeforeIt(t *testing.T, c *testcluster.InProcess) {
+	const rounds, script = 40, "EVAL " + incrScript + " 1 {pop}n"
+	for node, srv := range c.Nodes {
+		w := harness.DialWire(t, srv.Addr())
+		w.Each(t, rounds, "RPUSH {pop}jobs job%d")
+		before := logEntries(c)
+		for i := range rounds {
+			got := pipelined(t, w, []string{"INCR {pop}n", script}[i%2]+";BLPOP {pop}jobs 0;PING")
+			if !strings.Contains(got[1], fmt.Sprintf(`"job%d"`, i)) || got[2] != "PONG" {
+				t.Fatalf("node %d, round %d: %q", node, i, got)
+			}
+		}
+		if n := logEntries(c) - before; n >= 2*rounds {
+			t.Errorf("node %d: %d pipelines logged %d entries", node, rounds, n)
+		}
+
+		// A pop that blocks must not hold back the replies before it.
+		if _, err := fmt.Fprint(w.Conn, "INCR {pop}n\r\nBLPOP {pop}jobs 0\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		w.BlockedReply(t, "INCR")
+		harness.DialWire(t, srv.Addr()).Run(t, "RPUSH {pop}jobs late")
+		if got := w.BlockedReply(t, "BLPOP"); !strings.Contains(got, "late") {
+			t.Errorf("node %d: the blocked pop returned %s", node, got)
 		}
 	}
 }
