@@ -98,6 +98,10 @@ var (
 	Fragmentation = Share{divisor: 40}
 	// GCHeadroom is the garbage that a full node allows between two collections.
 	GCHeadroom = Share{divisor: 80, min: 2 * mib}
+	// SmallestDataset is the room for keys that the Go heap of a cluster node cannot take.
+	SmallestDataset = Share{divisor: 16, max: 2 * mib}
+	// WaivedHeap limits the Go heap that is left uncharged to keep that room.
+	WaivedHeap = Share{divisor: 4, max: 8 * mib}
 	// Burst is kept free on a cluster node after a large write, because more may arrive faster than it evicts.
 	Burst = Share{divisor: 32, max: 4 * mib}
 	// EvictAhead is kept free in a cluster, so that writes rarely wait for evictions. It also applies to quotas.

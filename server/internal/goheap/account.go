@@ -105,6 +105,7 @@ func (a *Account) Reset(runtime Runtime) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.ks.Charge(reserve.Heap, -a.pacer.charged.Swap(0))
+	a.pacer.waived = 0
 	if runtime != nil {
 		a.pacer.runtime = runtime
 	}
@@ -155,14 +156,29 @@ func (a *Account) postpone(bytes int64) {
 // measure paces the collector, and returns the charge that is due. It must be called with a.mu held.
 func (a *Account) measure(free, nowMs int64) int64 {
 	p := &a.pacer
-	if p.excess = 0; !a.ks.Evicts() {
+	if p.excess = p.waived; !a.ks.Evicts() {
 		p.excess = max(a.ks.Over(), 0)
 	}
 	p.reserved = a.ks.Reservations().Granted()
-	return p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
+	due := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return a.policy + max(0, a.ks.Charged()-a.ks.ChargedTo(reserve.Requests)-p.charged.Load()-a.pinned-a.offHeap.Load())
 	})
+	p.waived = a.waiver(due)
+	return due - p.waived
+}
+
+// waiver returns the part of a charge that would take the last room for keys. The heap of a small cluster node that
+// leads every partition can fill maxmemory by itself. Refusing writes would not shrink it, so the whole cluster would
+// return OOM indefinitely. Reservations get no waiver, because they end by themselves.
+func (a *Account) waiver(due int64) int64 {
+	limit := a.ks.MaxMemory()
+	if a.log == nil || limit == 0 || !a.ks.Evicts() {
+		return 0
+	}
+	capacity := a.ks.Capacity() + a.ks.ChargedTo(reserve.Requests) + a.Charged() - due
+	missing := reserve.SmallestDataset.Of(limit) + reserve.BufferGrowth.Of(limit) - capacity
+	return min(max(missing, 0), due, reserve.WaivedHeap.Of(limit))
 }
 
 func (a *Account) setCharge(charge int64) {

@@ -37,6 +37,7 @@ type pacer struct {
 	excess              int64 // bytes above maxmemory that no eviction will free
 	reserved            int64 // bytes that requests have reserved
 	prepaid             int64 // the part of the heap that those reservations pay for
+	waived              int64 // the part of the heap that is not charged; see Account.waiver
 	runtime             Runtime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from Allowance
@@ -49,7 +50,7 @@ type pacer struct {
 
 // update returns the new charge. buffers returns the bytes of the heap that their owners have charged already.
 func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64 {
-	stats, charged := p.runtime.Read(), p.charged.Load()+min(p.prepaid, p.reserved)
+	stats, charged := p.runtime.Read(), p.charged.Load()+p.waived+min(p.prepaid, p.reserved)
 	if stats.Cycles != p.cycles || p.idleWait == 0 {
 		p.cycles, p.idleSince, p.idleWait = stats.Cycles, nowMs, minIdleWait
 	}
@@ -80,7 +81,7 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
 	due = max(0, due, min(charged-headroom/64, due+headroom))
 	// Reservations pay only for growth, because their owners may not have allocated yet.
-	p.prepaid = min(max(due-p.charged.Load(), 0), p.reserved)
+	p.prepaid = min(max(due-p.charged.Load()-p.waived, 0), p.reserved)
 	return due - p.prepaid
 }
 

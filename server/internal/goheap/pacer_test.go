@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -120,5 +122,44 @@ func TestSuddenGrowthIsChargedOnlyIfItLasts(t *testing.T) {
 		if a.Update(store.Memory{}, int64(100*i)); a.Charged() != want {
 			t.Errorf("update %d charged %d bytes, want %d", i, a.Charged(), want)
 		}
+	}
+}
+
+type idleLog struct{}
+
+func (idleLog) Backlog() int64 { return 0 }
+func (idleLog) BoundChanged()  {}
+
+func TestClusterHeapLeavesRoomForKeys(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name, policy   string
+		heap, reserved int64 // MiB
+		waives, room   bool
+	}{
+		{"small heap", "allkeys-lru", 20, 0, false, true},
+		{"heap fills maxmemory", "allkeys-lru", 32, 0, true, true},
+		{"heap far above maxmemory", "allkeys-lru", 60, 0, true, false},
+		{"reservation", "allkeys-lru", 20, 12, false, false},
+		{"no eviction", "noeviction", 32, 0, false, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 32 * mib, Policy: c.policy})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer ks.Close()
+			ks.Charge(reserve.Requests, c.reserved*mib)
+			heap := &modelHeap{live: Allowance - clusterSurcharge + c.heap*mib}
+			a := NewClustered(ks, idleLog{}, time.Now())
+			a.Reset(heap)
+			for now := int64(0); now < minIdleWait; now += 100 {
+				a.Update(store.Memory{}, now)
+			}
+			room := ks.Capacity() - budget.Margin(ks.MaxMemory(), ks.Charged(), ks.Evicts())
+			if (room >= 2*mib) != c.room || (a.Charged() < c.heap*mib) != c.waives || heap.releases > 1 {
+				t.Errorf("%d bytes charged, room for %d bytes of keys, %d forced collections", a.Charged(), room, heap.releases)
+			}
+		})
 	}
 }
