@@ -15,6 +15,8 @@ func TestSourceNeedsSaturationAndDelay(t *testing.T) {
 			"idle":              {cores: 2, clients: 5000},
 			"benchmark":         {cores: 1, used: 1, inLoops: 1, clients: 50, reads: 1e5, commands: 1e5, median: time.Millisecond},
 			"slow disk":         {cores: 2, used: 0.1, inLoops: 1, clients: 50, reads: 100, commands: 100, median: slow},
+			"slow peer":         {cores: 2, used: 0.3, turns: 500, queuedForTurns: 400},
+			"prompt turns":      {cores: 2, used: 1.9, turns: 5000, queuedForTurns: 40},
 			"paused process":    {cores: 2, timerDelay: time.Second},
 			"one large request": {cores: 1, used: 1, inLoops: 1, clients: 2, reads: 3, commands: 3, median: slow},
 			"shared machine":    {cores: 2, used: 0.2, denied: 2, timerDelay: 20 * time.Millisecond},
@@ -24,6 +26,7 @@ func TestSourceNeedsSaturationAndDelay(t *testing.T) {
 		overload.Handshakes: {"queue": {cores: 8, used: 1, inHandshakes: 0.9, handshakes: 500, queuedHandshakes: 900}},
 		overload.Commands: {
 			"unread sockets": {cores: 4, loops: 2, used: 2, inLoops: 2, clients: 60, reads: 200},
+			"waiting turns":  {cores: 2, used: 0.6, denied: 0.8, turns: 1000, queuedForTurns: 400},
 			"slow replies":   {cores: 2, used: 1.9, commands: 1e5, median: slow},
 		},
 		overload.Scripts: {"one key": {cores: 8, used: 1, inScripts: 1, scripts: 100, queuedForScripts: 50}},

@@ -33,6 +33,9 @@ type load struct {
 	commands float64 // per second
 	median   time.Duration
 
+	turns          float64 // per second
+	queuedForTurns float64
+
 	scripts          float64 // per second
 	queuedForScripts float64
 
@@ -47,7 +50,7 @@ func (l *load) source() overload.Source {
 	switch {
 	case l.handshakesWait():
 		return overload.Handshakes
-	case !atQuota && !l.goroutinesWait() && !l.socketsWait() && !l.scriptsWait():
+	case !atQuota && !l.goroutinesWait() && !l.socketsWait() && !l.sessionsWait() && !l.scriptsWait():
 		return overload.None
 	case !atQuota && l.starved():
 		return overload.OtherProcesses
@@ -66,7 +69,7 @@ func (l *load) demand() float64 { return l.used + l.denied }
 
 // mayWait reports whether there is a delay or a queue that the field denied could explain.
 func (l *load) mayWait() bool {
-	return max(l.timerDelay, l.median) >= harmfulDelay/4 || l.queuedForScripts >= minQueue || l.inLoops >= 0.1 && longQueue(l.clients, l.reads/2)
+	return max(l.timerDelay, l.median) >= harmfulDelay/4 || max(l.queuedForScripts, l.queuedForTurns) >= minQueue || l.inLoops >= 0.1 && longQueue(l.clients, l.reads/2)
 }
 
 // starved reports whether the kernel gave the process only a small part of the CPU time that it asked for.
@@ -97,6 +100,12 @@ func (l *load) socketsWait() bool {
 		busy *= 3
 	}
 	return min(busy, l.demand()) >= saturated*max(1, min(l.loops, l.cores)) && longQueue(l.clients, l.reads)
+}
+
+// sessionsWait reports whether a cluster node throttles its clients for lack of CPU time. The throttle keeps the other
+// queues short, and leaves the CPUs partly idle while the admitted writes are replicated.
+func (l *load) sessionsWait() bool {
+	return l.demand() >= l.cores/2 && longQueue(l.queuedForTurns, l.turns)
 }
 
 // scriptsWait needs only most of one core, because scripts with common keys run one at a time, with gaps.

@@ -33,6 +33,9 @@ type Work struct {
 	Loops   int
 	Scripts scripting.Load
 
+	QueuedForTurns int   // sessions that the throttle holds back
+	Turns          int64 // total granted to such sessions
+
 	// These fields cover the last second.
 	Commands float64
 	P50      time.Duration
@@ -143,6 +146,7 @@ func (r *reading) since(old *reading, timerDelay time.Duration) *load {
 		inLoops: share(time.Duration(r.Network.BusyNs - old.Network.BusyNs)), inScripts: share(r.Scripts.Time - old.Scripts.Time), inHandshakes: share(h.Busy - oldH.Busy),
 		loops: float64(r.Loops), clients: float64(r.Network.Connected), reads: float64(r.Network.Reads-old.Network.Reads) / seconds,
 		commands: r.Commands, median: r.P50,
+		turns: float64(r.Turns-old.Turns) / seconds, queuedForTurns: float64(r.QueuedForTurns+old.QueuedForTurns) / 2,
 		scripts: float64(r.Scripts.Runs-old.Scripts.Runs) / seconds, queuedForScripts: float64(r.Scripts.Waiting),
 		handshakes:       float64(h.Completed+h.Failed-oldH.Completed-oldH.Failed) / seconds,
 		queuedHandshakes: max(float64(min(h.Waiting, oldH.Waiting)), share(h.Waited-oldH.Waited)),

@@ -51,6 +51,20 @@ type Gate struct {
 	queue      list.List // of *waiter, oldest first
 	deferred   list.List // of *waiter; served only while queue is empty
 	tookNewest bool
+	granted    int64
+}
+
+// Stats describes the queue of a Gate.
+type Stats struct {
+	Waiting int   // clients that are queued and not deferred
+	Granted int64 // total of turns that went to queued clients
+}
+
+// Stats returns the current statistics.
+func (g *Gate) Stats() Stats {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return Stats{Waiting: g.queue.Len(), Granted: g.granted}
 }
 
 // Turn is one client's share of a Gate. The zero value holds nothing.
@@ -140,6 +154,7 @@ func (g *Gate) admit() {
 	for g.queue.Len()+g.deferred.Len() > 0 && g.cost[0]+g.cost[1] < limit {
 		w := g.next()
 		g.set(w.turn, w.cost)
+		g.granted++
 		w.wake()
 	}
 	full := g.cost[0]+g.cost[1] >= limit

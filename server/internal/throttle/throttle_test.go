@@ -32,6 +32,9 @@ func TestOrderOfTurns(t *testing.T) {
 				if g.Hold(holder, 0); !slices.Equal(got, want[:i+1]) {
 					t.Fatalf("after %s, the turns went to %v, want %v", wait, got, want[:i+1])
 				}
+				if stats := g.Stats(); stats != (Stats{Waiting: len(want) - len(got), Granted: int64(len(got))}) {
+					t.Errorf("got %+v after %d turns", stats, len(got))
+				}
 				holder = &turns[got[i]]
 			}
 			if g.Hold(holder, 0); g.Full() {
