@@ -81,9 +81,7 @@ func planOf(seed uint64, rounds int) plan {
 		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
 	}
 	p.tls = number("CHAOS_TLS", int(seed/4%2)) == 1
-	if !useFullMemory(seed%5 == 1) || number("CHAOS_OVERLOAD", 0) == 1 { // see the known failure in doc.go
-		p.faults[rounds-1] = []string{"reconnects", "overload", "", ""}[seed%4]
-	}
+	p.faults[rounds-1] = []string{"reconnects", "overload", "", ""}[seed%4]
 	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
 		return p.withFullMemory()
 	}

@@ -46,8 +46,6 @@
 //
 // Half of the runs use TLS on the bus and for the workers on the client port. CHAOS_TLS=1 selects it for every
 // seed, and 0 for none. A quarter of the runs end with the fault overload, and another quarter with reconnects.
-// Runs with full memory do so only with CHAOS_OVERLOAD=1, because of a known failure: after the overload of
-// seed 1061, a 32 MB cluster can keep refusing writes with OOM.
 //
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
