@@ -124,6 +124,9 @@ func play(t *testing.T, p plan) {
 	n.setup, n.longFaults, n.auditor = p.setup(), p.longFaults, newAuditor(n, notes, shares, processStall)
 	var trouble []string
 	violations := p.underPressure(t, f, notes, func() {
+		if slices.Contains(p.faults, "overload") {
+			n.checkOverload(t)
+		}
 		stop := crew(8, combining, p.seed, f, notes, books, d)
 		defer stop()
 		defer n.auditor.watch()()

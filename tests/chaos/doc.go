@@ -46,6 +46,8 @@
 //
 // Half of the runs use TLS on the bus and for the workers on the client port. CHAOS_TLS=1 selects it for every
 // seed, and 0 for none. A quarter of the runs end with the fault overload, and another quarter with reconnects.
+// A run with overload also starts with it, and requires that the healthy cluster holds no election, demotes no node
+// and returns no OOM. That check only logs its result if other processes took over a quarter of the CPU time.
 //
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
