@@ -47,7 +47,7 @@ func networkSettings() []Setting {
 		{Name: "unixsocketperm", Kind: Octal(), Default: "0", Fixed: true,
 			Doc: "Permissions of the Unix socket, in octal. With 0, the process's umask determines the permissions."},
 		{Name: "tcp-backlog", Kind: Int(0, maxInt), Default: "511", Fixed: true,
-			Doc: "Length of the TCP accept queue, capped by the kernel's somaxconn."},
+			Doc: "Length of the TCP accept queue, capped by the kernel's somaxconn. Ports that accept TLS always use somaxconn."},
 		{Name: "tcp-keepalive", Kind: Int(0, maxInt), Default: "300", Unit: "seconds",
 			Doc: "Interval between TCP keepalive probes on idle connections. 0 disables them."},
 		{Name: "timeout", Kind: Int(0, maxInt), Default: "0", Unit: "seconds", Common: true,
