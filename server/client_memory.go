@@ -81,11 +81,23 @@ func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args []
 
 // awaitBuffers parks the session briefly, so that the buffers of other clients can shrink.
 func (s *session) awaitBuffers() {
-	const retry = 10 * time.Millisecond
 	s.congested = true
 	s.conn.Park()
-	time.AfterFunc(retry, s.conn.Wake)
+	time.AfterFunc(s.conn.RetryDelay(), s.conn.Wake)
 }
+
+// backlogs implements network.Limits.Backlogs.
+func (srv *Server) backlogs() (bytes int64, expected bool) {
+	return srv.feedBacklogs() + srv.ks.ChargedTo(reserve.Snapshots), srv.replicas.Retained() > 0 || srv.ks.ChargedTo(reserve.Feeds) > 0
+}
+
+// feedBacklogs returns the memory that is kept only because replicas or change feeds are behind.
+func (srv *Server) feedBacklogs() int64 {
+	return max(srv.ks.ChargedTo(reserve.Feeds)-srv.replicas.Retained(), 0)
+}
+
+// snapshotRoom implements persist.Options.Room.
+func (srv *Server) snapshotRoom() int64 { return srv.net.BacklogRoom(srv.feedBacklogs()) }
 
 // mayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
 func (srv *Server) mayCloseStalled(c *network.Conn) bool {

@@ -134,6 +134,7 @@ func (srv *Server) networkLimits() network.Limits {
 			l.OverflowTotal = int(reserve.LaggingInCluster.Of(bound))
 		}
 		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
+		l.Backlogs = srv.backlogs
 		l.MayClose = srv.mayCloseStalled
 	}
 	out := cfg.OutputLimits()

@@ -51,7 +51,7 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	if pressed && s.inMulti() { // the size of a transaction is unknown until it ends
 		size = max(size, 2*largeRequest)
 	}
-	if l.begun == nil && (s.inMulti() || !s.reservation.Held()) && !s.conn.MayBuffer(size) {
+	if l.begun == nil && (s.inMulti() || !s.reservation.Held()) && !s.conn.MayBuffer(size, received) {
 		s.awaitBuffers()
 		return false
 	}

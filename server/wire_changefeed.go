@@ -9,6 +9,7 @@ func (srv *Server) openFeeds() {
 	o := changefeed.Options{
 		Config: srv.config, Keyspace: srv.ks, Disk: srv.disk, Table: srv.table, Logger: srv.logger,
 		Libraries: func() ([]byte, error) { return scripting.DumpLibraries(srv.scripts.Libraries()) },
+		Room:      func() int64 { return srv.net.BacklogRoom(0) },
 		Member:    &srv.member,
 	}
 	srv.mode.configure(&o)

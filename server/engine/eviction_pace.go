@@ -10,20 +10,23 @@ import (
 const (
 	// copySlack is how far a snapshot's copies may take the node over maxmemory.
 	copySlack = 1 << 20
-	// snapshotStall is how long a write waits for a snapshot. A stalled snapshot continues without pacing,
-	// but that of a resync only up to reserve.Lagging.
+	// snapshotStall is how long a write waits for a snapshot.
 	snapshotStall = 5 * time.Second
 )
 
 // PaceEvictions makes eviction keep pace with a snapshot until stop is called; see reserve.Pacer.
 // Call it before reading the snapshot.
 func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
+	return e.PaceEvictionsWithin(sn, nil, nil)
+}
+
+// PaceEvictionsWithin is PaceEvictions, but calls abort if a stalled snapshot needs more memory than room returns.
+// If room is nil, a stalled snapshot continues without pacing. Neither function may block.
+func (e *Engine) PaceEvictionsWithin(sn *store.Snapshot, room func() int64, abort func()) (stop func()) {
 	sn.DrainAt = copySlack / 2
 	r := reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall}
-	if sn.IsResync() {
-		buffers := func() int64 { return e.ks.ChargedTo(reserve.Feeds) + e.ks.ChargedTo(reserve.Clients) }
-		before := buffers()
-		r.LastLimit = func() int64 { return max(reserve.Lagging.Of(e.ks.MaxMemory())-max(buffers()-before, 0), copySlack) }
+	if room != nil {
+		r.LastLimit, r.Abort = room, abort
 	}
 	return e.ks.Pacer().Add(r)
 }

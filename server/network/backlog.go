@@ -72,6 +72,11 @@ func (c *Conn) dropBacklog() {
 	}
 }
 
+func (c *Conn) hasBacklog() bool {
+	size, _ := c.backlogSize()
+	return size > 0
+}
+
 // backlogSize returns how many bytes wait in the backlog, and how much memory it holds.
 func (c *Conn) backlogSize() (size, held int64) {
 	if b := c.backlog.Load(); b != nil {

@@ -11,6 +11,14 @@ func (l *loop) beginBacklog(c *Conn) {
 // readBacklog moves what the socket holds to the backlog, an iteration's share at a time.
 func (l *loop) readBacklog(c *Conn) {
 	for range readsPerIteration {
+		needsTurn := c.backlogNeedsTurn()
+		if c.state&awaitsTurn != 0 || needsTurn && c.inSocket() == 0 {
+			return
+		}
+		if needsTurn && !c.takeBacklogTurn() {
+			l.retryInput(c, l.srv.backlogTurns.retryDelay(c))
+			return
+		}
 		n, more, errno := l.readSocket(c, l.scratch)
 		switch {
 		case errno != 0 && errno != syscall.EAGAIN:
@@ -25,6 +33,11 @@ func (l *loop) readBacklog(c *Conn) {
 		l.spent += n >> 10
 		c.active.Store(l.nowMs)
 	}
+	l.serveAgain(c)
+}
+
+// serveAgain is yield for a connection that may be halted.
+func (l *loop) serveAgain(c *Conn) {
 	if c.state&yielded == 0 {
 		c.state |= yielded
 		l.yielded = append(l.yielded, c)

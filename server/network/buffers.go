@@ -34,7 +34,11 @@ func (c *Conn) setInput(rest []byte) {
 		return
 	}
 	if len(rest) > cap(c.in) {
-		c.in = make([]byte, 0, c.inputCapacity(len(rest)))
+		size := c.inputCapacity(len(rest))
+		if c.srv.crowded() {
+			size = min(size, max(len(rest), c.need))
+		}
+		c.in = make([]byte, 0, size)
 	}
 	c.in = append(c.in[:0], rest...)
 	c.publishInput()

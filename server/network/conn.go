@@ -86,6 +86,7 @@ const (
 	outputLimited                    // too much output unread; no Serve until it drains
 	backlogging                      // it has stalled while outputLimited: its input goes to the backlog
 	replyPending                     // the loop's shared writer has replies for it
+	awaitsTurn                       // its input stays in the socket; see retryInput
 	closed
 )
 

@@ -89,7 +89,9 @@ func (l *loop) drain() {
 
 // drained tells whether nothing of what arrived waits to be served. Half a
 // command is nothing: its client may never send the rest.
-func (c *Conn) drained() bool { return c.state&(parked|yielded|outputLimited|replyPending) == 0 }
+func (c *Conn) drained() bool {
+	return c.state&(parked|yielded|outputLimited|replyPending|awaitsTurn) == 0
+}
 
 // end stops the loop, which has no connections any more.
 func (l *loop) end() { l.ended = true }

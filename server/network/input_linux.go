@@ -27,7 +27,7 @@ func (l *loop) input(c *Conn) {
 	if !l.borrowWriter(c) {
 		return
 	}
-	for reads := 0; c.state&(halted|readable) == readable; reads++ {
+	for reads := 0; c.state&(halted|awaitsTurn|readable) == readable; reads++ {
 		if reads == readsPerIteration {
 			l.yield(c)
 			break
@@ -63,8 +63,12 @@ func (l *loop) read(c *Conn) bool {
 		in = c.in[:cap(c.in)]
 	case have == 0 && len(c.into) > 0:
 		in = c.into
-	case have == 0 && c.held == 0 && l.srv.isThrottled() && !slices.Contains(l.ahead.conns, c):
-		in = in[:ThrottledRead]
+	case c.held > 0 || slices.Contains(l.ahead.conns, c): // the input has its memory already
+	case have == 0 && c.recordNeedsTurn() && !c.MayKeep(maxRecord):
+		l.retryInput(c, c.RetryDelay())
+		return true
+	default:
+		in = in[:c.readLimit()]
 	}
 	buf := in[have:]
 	n, more, errno := l.receive(c, buf)
@@ -96,6 +100,20 @@ func (l *loop) read(c *Conn) bool {
 		c.setInput(in[used : have+n])
 	}
 	return ok && l.bounded(c)
+}
+
+// readLimit returns how much of the scratch the next read may fill. It is small while memory is short, because a
+// connection that has to wait keeps the commands that were read.
+func (c *Conn) readLimit() int {
+	switch have := len(c.in); {
+	case have == 0 && c.srv.isThrottled():
+		return ThrottledRead
+	case c.srv.overflows(0):
+		return max(c.need, have+ThrottledRead)
+	case c.srv.crowded():
+		return max(c.need, have+2*smallRequest)
+	}
+	return scratchSize
 }
 
 // endOfInput closes, after what was asked before is answered. false: closed.

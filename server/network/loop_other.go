@@ -27,3 +27,6 @@ func (l *loop) drain()    {}
 func (l *loop) end()      {}
 
 func hasInput(int32) bool { return false }
+
+// arrived is unknown without loops. A parked stream reads ahead instead.
+func (*Conn) arrived() int64 { return 0 }

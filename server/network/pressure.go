@@ -14,9 +14,9 @@ const (
 	// abandonTime is how long a client may neither send nor read while it holds memory that the server needs.
 	abandonTime = 5 * time.Second
 	// minHeld is the memory below which closing or delaying a client is not worthwhile.
-	minHeld = 4 << 10
-	// overflowTurn is how long one incomplete request may hold up the others during an overflow.
-	overflowTurn = 500 * time.Millisecond
+	minHeld = 1 << 10
+	// leastPart divides Limits.OverflowTotal into the part that buffers and Limits.Backlogs cannot take from each other.
+	leastPart = 4
 	// shedInterval is the minimum time between two searches for lagging receivers.
 	shedInterval = 5 * time.Millisecond
 )
@@ -26,17 +26,14 @@ type pressure struct {
 	output         atomic.Int64 // memory of unsent output; a shared message counts once
 	ciphertext     atomic.Int64 // memory that TLS connections keep between iterations
 	queuedInput    atomic.Int64 // see CountQueuedInput
-	largestClient  atomic.Int64 // its buffers at the last sweep
+	records        atomic.Int64 // memory of the TLS records that are being read
 	congestedSince atomic.Int64 // ms; 0 if subscribers keep up
 	shedAt         atomic.Int64 // ms
 	overflowed     atomic.Bool  // at the last sweep
-	inputTurn      atomic.Pointer[inputTurn]
-}
 
-// inputTurn names the connection whose request may grow during an overflow.
-type inputTurn struct {
-	conn  *Conn
-	since int64 // ms
+	largestClient atomic.Pointer[Conn] // at the last sweep
+
+	requestTurns, backlogTurns turnQueue
 }
 
 func (s *Server) chargeOutput(delta int64) {
@@ -52,45 +49,80 @@ func (s *Server) overBudget(bytes int64) bool {
 	return l.MemoryFull != nil && bytes > int64(l.BufferTotal) && l.MemoryFull()
 }
 
-// overflows reports whether memory is full and all buffers, without exempt bytes, exceed Limits.OverflowTotal.
-// The largest client is left out, because a single request may exceed the limit.
+// buffers returns the temporary memory of all connections.
+func (s *Server) buffers() int64 {
+	return s.output.Load() + s.partial.Load() + s.queuedInput.Load() + s.ciphertext.Load() + s.records.Load()
+}
+
+// exempt returns the memory of the largest client, because a single request may exceed the limits.
+func (s *Server) exempt() int64 {
+	return max(s.largestClient.Load().buffers(), s.backlogTurns.holder.Load().buffers())
+}
+
+// overflows reports whether memory is full, and buffers and backlogs together exceed Limits.OverflowTotal.
+// It leaves out the largest client, or exempt bytes if they are more.
 func (s *Server) overflows(exempt int64) bool {
-	total := s.output.Load() + s.partial.Load() + s.queuedInput.Load() - max(exempt, s.largestClient.Load())
-	return total > int64(s.limits.Load().OverflowTotal) && s.overBudget(total)
+	l, total := s.limits.Load(), s.buffers()
+	room := int64(max(l.OverflowTotal, l.BufferTotal))
+	if l.MemoryFull == nil || total <= room/leastPart {
+		return false
+	}
+	if l.Backlogs != nil {
+		backlogs, expected := l.Backlogs()
+		if expected {
+			backlogs = max(backlogs, room/leastPart)
+		}
+		room = max(room-backlogs, room/leastPart)
+	}
+	return total > room && total-max(exempt, s.exempt()) > room && l.MemoryFull()
+}
+
+// crowded reports whether memory is full and the buffers, without the largest client, exceed Limits.BufferTotal.
+func (s *Server) crowded() bool {
+	total := s.buffers()
+	return s.overBudget(total) && s.overBudget(total-s.exempt())
+}
+
+// BacklogRoom returns the part of Limits.OverflowTotal that is left for one owner of Limits.Backlogs, if the other
+// owners hold the given bytes. It takes no lock.
+func (s *Server) BacklogRoom(others int64) int64 {
+	limit := int64(s.limits.Load().OverflowTotal)
+	return max(limit-others-max(s.buffers()-s.exempt(), 0), limit/leastPart)
+}
+
+// BacklogRoom is Server.BacklogRoom. The result applies only if full is true. Any goroutine may call it.
+func (c *Conn) BacklogRoom(others int64) (room int64, full bool) {
+	isFull := c.srv.limits.Load().MemoryFull
+	return c.srv.BacklogRoom(others), isFull != nil && isFull()
 }
 
 // measureOverflow decides whether a sweep closes stalled clients. It closes all or none, because waiting
 // requests would immediately take the memory of a few.
 func (s *Server) measureOverflow(all []*Conn) {
-	var largest int64
+	var largest *Conn
 	for _, c := range all {
-		if !c.receivesMessages() {
-			largest = max(largest, c.requestMemory()+c.outHeld.Load())
+		if !c.receivesMessages() && c.buffers() > largest.buffers() {
+			largest = c
 		}
 	}
 	s.largestClient.Store(largest)
 	s.overflowed.Store(s.overflows(s.messages.largest()))
 }
 
-func (c *Conn) requestMemory() int64 { return c.inputHeld() + c.queuedInput() }
-
-// MayBuffer is MayKeep for an incomplete command of the given size, which may already have its buffer.
-func (c *Conn) MayBuffer(size int64) bool { return size <= c.inputHeld() || c.MayKeep(size) }
-
-// MayKeep reports whether the handler may keep more bytes of input. If not, it should park and retry. During an
-// overflow one request grows at a time, so that it can finish and free its memory.
-func (c *Conn) MayKeep(bytes int64) bool {
-	s := c.srv
-	if backlog, _ := c.backlogSize(); backlog > 0 || c.queuedInput()+bytes < minHeld || !s.overflows(0) || !c.closable() {
-		return true
+func (c *Conn) requestMemory() int64 {
+	n := c.inputHeld() + c.queuedInput()
+	if c.tls != nil {
+		n += c.tls.record.Load()
 	}
-	now, turn := s.nowMs(), s.inputTurn.Load()
-	c.active.Store(now) // waiting is not a stall
-	if turn != nil && turn.conn == c {
-		return true
+	return n
+}
+
+// buffers returns the memory of the requests and replies of c, which may be nil.
+func (c *Conn) buffers() int64 {
+	if c == nil {
+		return 0
 	}
-	free := turn == nil || turn.conn.gone.Load() || turn.conn.requestMemory() == 0 || now-turn.since >= overflowTurn.Milliseconds()
-	return free && s.inputTurn.CompareAndSwap(turn, &inputTurn{c, now})
+	return c.requestMemory() + c.outHeld.Load()
 }
 
 // InputPressed reports whether incomplete requests hold so much memory that further ones should wait in their sockets.
@@ -117,8 +149,12 @@ func (c *Conn) queuedInput() int64 {
 	return 0
 }
 
-// OutputPressed reports whether a sender that can wait should buffer as little as possible. Any goroutine may ask.
-func (c *Conn) OutputPressed() bool { return c.srv.overBudget(4 * c.srv.output.Load()) }
+// OutputPressed reports whether a sender that can wait should do so, because memory is short and more output would
+// not reach the client sooner. Any goroutine may ask.
+func (c *Conn) OutputPressed() bool {
+	output := c.srv.output.Load()
+	return c.outSize.Load() > 0 && c.srv.overBudget(4*output) || c.queued.Load() >= flushAt && c.srv.overBudget(output)
+}
 
 func (s *Server) outputOverBudget() bool { return s.overBudget(s.output.Load()) }
 
@@ -171,7 +207,7 @@ func (s *Server) limitMessages() {
 // abandoned reports whether a client has stopped in the middle of a request or reply, and holds memory that the
 // server needs.
 func (c *Conn) abandoned(now int64) bool {
-	return c.srv.overflowed.Load() && c.requestMemory()+c.outHeld.Load() >= minHeld &&
+	return c.srv.overflowed.Load() && c.buffers() >= minHeld &&
 		now-max(c.active.Load(), c.blockedSince.Load()) >= abandonTime.Milliseconds() && c.closable()
 }
 

@@ -47,7 +47,7 @@ func (l *loop) serveEvents(events []unix.EpollEvent) {
 func (l *loop) readTogether(events []unix.EpollEvent) int {
 	a := &l.ahead
 	a.conns, a.inputs, a.results = a.conns[:0], a.inputs[:0], a.results[:0]
-	if l.srv.prefetch == nil || len(events) < 2 || l.srv.isThrottled() {
+	if l.srv.prefetch == nil || len(events) < 2 || l.srv.isThrottled() || l.srv.overflows(0) {
 		return 0
 	}
 	free := a.buf

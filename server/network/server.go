@@ -404,6 +404,8 @@ func (s *Server) sweep() {
 	defer s.sweeping.Unlock()
 	all := s.all()
 	s.measureOverflow(all)
+	s.requestTurns.sweep(s.nowMs())
+	s.backlogTurns.sweep(s.nowMs())
 	for _, l := range s.loops {
 		l.do(l.sweep)
 	}

@@ -3,6 +3,7 @@ package network
 import (
 	"net"
 	"sync"
+	"time"
 )
 
 // streamReader lets two goroutines read a stream's socket in turn: its own, and one that fills the
@@ -54,11 +55,10 @@ func (st *stream) beginBacklog() {
 func (st *stream) readBacklog(since int64) {
 	r, buf := &st.reader, make([]byte, busyRead)
 	for more := true; more; {
-		n, err := st.sock.Read(buf)
+		n, err := st.readInTurn(buf)
 		if !st.c.addBacklog(buf[:n]) {
 			st.end(ErrInputLimit)
 		}
-		st.c.active.Store(st.srv.nowMs())
 		more = err == nil && since != 0 && st.c.blockedSince.Load() == since && !st.c.gone.Load()
 		r.mu.Lock()
 		if r.reading = more; r.err == nil {
@@ -67,6 +67,17 @@ func (st *stream) readBacklog(since int64) {
 		r.changed.Broadcast()
 		r.mu.Unlock()
 	}
+}
+
+// readInTurn reads for the backlog, or pauses and returns 0 if the backlog may not grow.
+func (st *stream) readInTurn(buf []byte) (int, error) {
+	if st.c.backlogNeedsTurn() && !st.c.takeBacklogTurn() {
+		time.Sleep(st.srv.backlogTurns.retryDelay(st.c))
+		return 0, nil
+	}
+	n, err := st.sock.Read(buf)
+	st.c.active.Store(st.srv.nowMs())
+	return n, err
 }
 
 // endBacklog waits until nobody reads the socket, which is closed.

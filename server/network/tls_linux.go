@@ -58,7 +58,7 @@ func (l *loop) serveEarlyInput(c *Conn, b []byte) {
 // send close_notify and keep the socket open until it gets ours, so epoll reports no hang-up.
 func (l *loop) checkCloseNotify(c *Conn) {
 	const lookahead = 1 << 10
-	if backlog, _ := c.backlogSize(); c.state&readable != 0 && backlog == 0 && len(c.in) < lookahead {
+	if c.state&readable != 0 && !c.hasBacklog() && len(c.in) < lookahead && !c.recordNeedsTurn() {
 		n, more, errno := l.readSocket(c, l.scratch[:lookahead])
 		if n > 0 {
 			l.traffic.received(n)
@@ -95,6 +95,11 @@ func (l *loop) readSocket(c *Conn, buf []byte) (n int, more bool, errno syscall.
 	// The connection would have to keep the ciphertext of whatever does not fit into buf.
 	const minRead = 1 << 10
 	raw := l.ciphertext[:min(max(len(buf)-t.records.Partial(), minRead), len(l.ciphertext))]
+	if l.srv.overflows(0) {
+		if size := c.nextRecord(); size > 0 { // the start of a further record would need a buffer
+			raw = l.ciphertext[:size]
+		}
+	}
 	received, errno := receive(c.fd, raw)
 	if received == 0 {
 		return 0, false, errno
@@ -127,6 +132,9 @@ func (t *tlsSocket) trim() {
 		t.buffer = kept
 	}
 	t.count(tlsState + t.buffer)
+	if t.pooled.raw != nil { // otherwise the buffer is permanent
+		t.countRecord(int64(t.buffer))
+	}
 	t.in = append([]byte(nil), t.in...)
 	t.charge()
 }

@@ -3,6 +3,7 @@ package network
 import (
 	"crypto/tls"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -31,8 +32,9 @@ type tlsSocket struct {
 	net.Conn // nil on a loop
 	session  *tls.Conn
 	srv      *Server
-	buffer   int // size of the record buffer in crypto/tls
-	counted  int // in counts.tlsMemory
+	buffer   int          // size of the record buffer in crypto/tls
+	counted  int          // in counts.tlsMemory
+	record   atomic.Int64 // in pressure.records
 
 	in, out  []byte // ciphertext that is not yet decrypted, and not yet sent
 	charged  int    // memory of in and out
@@ -96,6 +98,13 @@ func (t *tlsSocket) count(bytes int) {
 	}
 }
 
+// countRecord sets the memory of the record that is being read.
+func (t *tlsSocket) countRecord(bytes int64) {
+	if bytes != t.record.Load() {
+		t.srv.records.Add(bytes - t.record.Swap(bytes))
+	}
+}
+
 // charge reports the ciphertext that t keeps between iterations.
 func (t *tlsSocket) charge() {
 	if held := cap(t.in) + cap(t.out); held != t.charged {
@@ -109,6 +118,7 @@ func (t *tlsSocket) charge() {
 func (t *tlsSocket) release() {
 	if t != nil {
 		t.count(0)
+		t.countRecord(0)
 		t.in, t.out = nil, nil
 		t.charge()
 	}

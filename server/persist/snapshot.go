@@ -43,10 +43,13 @@ type Snapshot struct {
 	// change; it must be quick. nil: nobody wants to know.
 	AtMark func()
 
+	// OnAbort, if set, is called when a full node gives up a stalled snapshot. It should unblock the writer.
+	OnAbort func(error)
+
 	origin Origin // of the state that is written
 
-	pace     func(*store.Snapshot) (stop func()) // see engine.Engine.PaceEvictions; may be nil
-	progress *atomic.Int64                       // counts writes to the file; may be nil
+	pace     func(sn *store.Snapshot, stalled func() bool, abort func()) (stop func()) // see Disk.pace; may be nil
+	progress *atomic.Int64                                                             // counts writes to the file; may be nil
 
 	// Original is set when the snapshot took the place of one that keepOriginal preserves: where that is now.
 	Original string
@@ -70,14 +73,17 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	if err != nil {
 		return Written{}, err
 	}
-	defer s.track(sn)()
-	defer sn.Close()
-	f, err := createTemp(s.Path)
-	if err != nil {
+	var f *os.File
+	var out io.WriteCloser
+	bytes, err := s.send(ctx, sn, func() (_ io.Writer, err error) {
+		if f, err = createTemp(s.Path); err == nil {
+			out = s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily, progress: s.progress})
+		}
+		return out, err
+	})
+	if out == nil {
 		return Written{}, err
 	}
-	out := s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily, progress: s.progress})
-	bytes, err := s.put(ctx, out, sn)
 	if err == nil {
 		err = out.Close()
 	}
@@ -98,22 +104,14 @@ func (s *Snapshot) Stream(ctx context.Context, ks *store.Keyspace, out func() (i
 	if err != nil {
 		return Written{}, err
 	}
-	defer s.track(sn)()
-	defer sn.Close()
-	w, err := out()
-	if err != nil {
-		return Written{}, err
-	}
-	bytes, err := s.put(ctx, w, sn)
+	bytes, err := s.send(ctx, sn, out)
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, err
 }
 
 // StreamMarked writes keys that were marked before to out, and ends the mark.
 func (s *Snapshot) StreamMarked(ctx context.Context, sn *store.Snapshot, out io.Writer) (Written, error) {
 	began := time.Now()
-	defer s.track(sn)()
-	defer sn.Close()
-	bytes, err := s.put(ctx, out, sn)
+	bytes, err := s.send(ctx, sn, func() (io.Writer, error) { return out, nil })
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, err
 }
 
@@ -124,17 +122,6 @@ func (s *Snapshot) mark(ks *store.Keyspace) (sn *store.Snapshot, err error) {
 	}
 	s.origin = s.Origin(func() { sn, err = ks.SnapshotAt(s.AtMark) })
 	return sn, err
-}
-
-// track names the owner of the copies of sn, and makes eviction keep pace with sn until stop is called.
-func (s *Snapshot) track(sn *store.Snapshot) (stop func()) {
-	if s.Resync {
-		sn.ForResync()
-	}
-	if s.pace == nil {
-		return func() {}
-	}
-	return s.pace(sn)
 }
 
 // put writes a snapshot's file.

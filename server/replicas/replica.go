@@ -32,17 +32,18 @@ type Replica struct {
 	set  *Set
 	conn *network.Conn
 
-	taken     atomic.Bool // Start was called
-	psync     bool        // by PSYNC: it acknowledges, and hears of offsets
-	streaming bool        // the sending goroutine has a snapshot open
-	ctx       context.Context
-	stop      context.CancelFunc
-	reader    *replicate.Reader
-	phase     atomic.Int32 // one of the phases below
-	online    atomic.Bool  // what changes is sent
-	answered  chan struct{}
-	acked     atomic.Int64 // offset
-	heard     atomic.Int64 // s
+	taken    atomic.Bool // Start was called
+	psync    bool        // by PSYNC: it acknowledges, and hears of offsets
+	ctx      context.Context
+	stop     context.CancelFunc
+	reader   *replicate.Reader
+	phase    atomic.Int32 // one of the phases below
+	online   atomic.Bool  // what changes is sent
+	answered chan struct{}
+	acked    atomic.Int64 // offset
+	heard    atomic.Int64 // s
+
+	backlogState
 }
 
 // NewReplica returns a connection's replica, which is sent nothing yet.
@@ -65,7 +66,6 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 var (
 	errFollowing = errors.New("this node is no longer a master")
 	errSilent    = errors.New("the replica did not respond within repl-timeout")
-	errDisplaces = errors.New("memory is full, and the replica has stopped reading its snapshot")
 	errLags      = errors.New("the replica is too far behind and has exceeded client-output-buffer-limit")
 )
 
@@ -147,16 +147,21 @@ func (r *Replica) serve(from replicate.Position) {
 	}
 	if r.reader != nil {
 		r.reader.Detach()
+		r.resumeEviction()
 	}
 	switch {
 	case r.ctx.Err() != nil:
 		r.set.o.Logger.Info("replica disconnected", "replica", r.name())
 	case err != nil:
-		r.set.o.Logger.Warn("disconnecting a replica", "replica", r.name(), "err", err)
-		r.conn.Kill(err)
+		r.disconnect(err)
 	default: // it wanted the snapshot alone
 		r.conn.Post(func(c *network.Conn) { c.CloseAfterFlush() })
 	}
+}
+
+func (r *Replica) disconnect(err error) {
+	r.set.o.Logger.Warn("disconnecting a replica", "replica", r.name(), "err", err)
+	r.conn.Kill(err)
 }
 
 // begin goes on where the replica stopped, or sends it all.
@@ -191,6 +196,8 @@ func (r *Replica) sendAll() error {
 	}
 	r.set.o.Logger.Info(msg, "replica", r.name(), "snapshot_alone", r.RDBOnly)
 	var at replicate.Position
+	r.resyncing = true
+	sn.OnAbort = r.disconnect
 	sn.Resync = !r.RDBOnly
 	sn.Plain = !r.Own && !r.RDBOnly
 	sn.AtMark = func() {
@@ -217,14 +224,14 @@ func (r *Replica) hear() error {
 	if !r.psync || !r.EOF || r.RDBOnly {
 		return nil
 	}
-	for {
+	for began := time.Now(); ; {
 		select {
 		case <-r.answered:
 			return nil
 		case <-r.ctx.Done():
 			return r.ctx.Err()
-		case <-time.After(time.Second):
-			if err := r.lags(); err != nil {
+		case <-time.After(resyncStall):
+			if err := r.checkBacklog(time.Since(began) > r.set.o.Config.Duration("repl-timeout", time.Second)); err != nil {
 				return err
 			}
 		}
@@ -247,14 +254,12 @@ func (r *Replica) greet(at *replicate.Position) error {
 // stream sends the snapshot as it is made, with a mark at its end.
 func (r *Replica) stream(sn *persist.Snapshot, at *replicate.Position) error {
 	mark := replicate.NewID()
-	r.streaming = true
 	_, err := sn.Stream(r.ctx, r.set.o.Keyspace, func() (io.Writer, error) {
 		if err := r.greet(at); err != nil {
 			return nil, err
 		}
 		return r, r.put([]byte("$EOF:" + mark + "\r\n"))
 	})
-	r.streaming = false
 	if err != nil {
 		return err
 	}
@@ -317,7 +322,7 @@ type lagLimited struct {
 }
 
 func (w lagLimited) Write(b []byte) (int, error) {
-	if err := w.replica.lags(); err != nil {
+	if err := w.replica.checkBacklog(false); err != nil {
 		return 0, err
 	}
 	return w.Writer.Write(b)
@@ -336,42 +341,27 @@ const (
 	sendLook   = 500 * time.Microsecond
 )
 
-// sendStall is how long a Send waits before the replica counts as stalled.
-const sendStall = 2 * time.Second
-
 func (r *Replica) put(b []byte) error { return r.Send(r.ctx, b) }
 
 // Send sends b, which must not change any more, when there is room. It gives up when ctx ends.
 func (r *Replica) Send(ctx context.Context, b []byte) error {
 	conn, began := r.conn, time.Now()
-	for looks := 0; conn.OutputSize() > sendWindow || conn.OutputSize() > 0 && conn.OutputPressed(); looks++ {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+	for looks := 0; ; looks++ {
 		if looks%4 == 0 {
-			if err := r.lags(); err != nil {
+			if err := r.checkBacklog(time.Since(began) > resyncStall); err != nil {
 				return err
 			}
 		}
-		if r.streaming && time.Since(began) > sendStall && r.set.o.Keyspace.Pacer().Exhausted() {
-			return errDisplaces
+		if conn.OutputSize() <= sendWindow && !conn.OutputPressed() {
+			break
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 		time.Sleep(sendLook)
 	}
 	conn.Send(b)
 	return ctx.Err()
-}
-
-// lags is a fault when more waits for the replica than it may.
-func (r *Replica) lags() error {
-	if r.reader == nil {
-		return nil
-	}
-	limit := r.set.o.Config.OutputLimits().Replica.Hard
-	if limit > 0 && r.reader.Lag() > limit {
-		return errLags
-	}
-	return nil
 }
 
 // keepUp sends what changes.
@@ -391,6 +381,7 @@ func (r *Replica) keepUp() error {
 			}
 			continue
 		}
+		r.resyncing = false
 		select {
 		case <-r.reader.Wake():
 		case <-r.ctx.Done():

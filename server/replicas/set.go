@@ -42,6 +42,7 @@ type Set struct {
 	feeds [languages]atomic.Pointer[replicate.Feed] // nil: none. Changed while nothing can change
 
 	least *config.Ref  // min-replicas-to-write: each write asks
+	keep  *config.Ref  // repl-backlog-size
 	good  atomic.Int64 // replicas that have answered lately
 	syncs struct{ full, resumed, refused atomic.Int64 }
 
@@ -61,7 +62,7 @@ const (
 
 // New returns no replicas yet.
 func New(o Options) *Set {
-	d := &Set{o: o, least: o.Config.Ref("min-replicas-to-write")}
+	d := &Set{o: o, least: o.Config.Ref("min-replicas-to-write"), keep: o.Config.Ref("repl-backlog-size")}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	return d
 }
@@ -84,6 +85,12 @@ func (d *Set) each(f func(*replicate.Feed)) {
 	}
 }
 
+// Retained returns how many bytes the feeds may keep for partial resyncs. It takes no lock.
+func (d *Set) Retained() (bytes int64) {
+	d.each(func(*replicate.Feed) { bytes += d.keep.Int() })
+	return bytes
+}
+
 // Tell sends replicas a command that is in no journal: messages to channels, as Redis does.
 func (d *Set) Tell(args ...[]byte) { d.each(func(f *replicate.Feed) { f.Tell(args...) }) }
 
@@ -95,7 +102,7 @@ func (d *Set) feedIn(language int) *replicate.Feed {
 	}
 	o := replicate.FeedOptions{
 		Charge: d.o.Keyspace.Account(reserve.Feeds),
-		Keep:   func() int64 { return d.o.Config.Int("repl-backlog-size") },
+		Keep:   d.keep.Int,
 	}
 	if language == inRedis {
 		o.Plain = d.plain

@@ -49,10 +49,11 @@ type Feed struct {
 
 // Reader is one that a feed is sent to.
 type Reader struct {
-	feed   *Feed
-	wake   chan struct{} // there is more
-	at     int64         // guarded by feed.mu; position
-	failed error         // guarded by feed.mu; it cannot go on
+	feed    *Feed
+	wake    chan struct{} // there is more
+	at      int64         // guarded by feed.mu; position
+	failed  error         // guarded by feed.mu; it cannot go on
+	largest int64         // guarded by feed.mu; the largest record since it last had nothing to read
 }
 
 // chunkSize is how much of a feed is kept and let go at once.
@@ -251,6 +252,7 @@ func (f *Feed) flush() {
 	if cap(b) > chunkSize {
 		spare = nil
 	}
+	start := f.end
 	f.end += int64(len(b))
 	for len(b) > 0 {
 		last := len(f.chunks) - 1
@@ -267,6 +269,9 @@ func (f *Feed) flush() {
 	f.scratch.Reset(spare)
 	f.trim()
 	for r := range f.readers {
+		if r.at == start || f.end-start > r.largest {
+			r.largest = f.end - start
+		}
 		r.rouse()
 	}
 }
@@ -316,6 +321,14 @@ func (r *Reader) Lag() int64 {
 	r.feed.mu.Lock()
 	defer r.feed.mu.Unlock()
 	return r.feed.end - r.at
+}
+
+// Backlog is Lag without the bytes that the feed keeps in any case, and without the largest record, so that any write fits.
+func (r *Reader) Backlog() int64 {
+	f := r.feed
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return max(f.end-r.at-max(r.largest, f.o.Keep()), 0)
 }
 
 // Next returns a copy of what comes next, at most a chunk; nil: nothing yet.

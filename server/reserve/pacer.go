@@ -36,10 +36,11 @@ type Reader struct {
 	Timeout time.Duration // the longest delay
 	Abort   func()        // called after the timeout; may be nil
 
-	// LastLimit, if set, replaces Limit after the first timeout. Only a second timeout then drops the reader.
+	// LastLimit, if set, replaces Limit after the first timeout. The reader is then aborted after a fifth of Timeout.
+	// Eviction stays paused for up to another fifth, while its owner frees the copies.
 	LastLimit func() int64
 
-	extended              bool      // LastLimit applies; guarded by Pacer.mu
+	extended              bool      // LastLimit applies, and the reader has not been aborted; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
 }
 
@@ -74,13 +75,6 @@ func (p *Pacer) State() (copies int64, paused bool) {
 	return copies, p.update()
 }
 
-// Exhausted reports whether a reader pauses eviction at its LastLimit. Its owner should close the snapshot.
-func (p *Pacer) Exhausted() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.readers, func(r *Reader) bool { return r.extended && r.behind() })
-}
-
 // Delay reports whether an eviction that is needed now must wait. The time between consecutive
 // delays counts towards the timeouts of the readers that cause them.
 func (p *Pacer) Delay(now time.Time) bool {
@@ -93,14 +87,18 @@ func (p *Pacer) Delay(now time.Time) bool {
 		}
 		r.lastDelay = now
 		timedOut := now.Sub(r.firstDelay) > r.Timeout
-		if timedOut && r.LastLimit != nil && !r.extended {
-			r.Limit, r.extended, r.firstDelay = r.LastLimit, true, now
+		switch {
+		case !timedOut:
 			return false
-		}
-		if timedOut && r.Abort != nil {
+		case r.LastLimit != nil:
+			r.Limit, r.LastLimit, r.Timeout, r.extended, r.firstDelay = r.LastLimit, nil, r.Timeout/5, true, now
+			return false
+		case r.Abort != nil:
 			r.Abort()
 		}
-		return timedOut
+		drop := !r.extended
+		r.Abort, r.extended, r.firstDelay = nil, false, now
+		return drop
 	})
 }
 

@@ -65,7 +65,7 @@ var (
 	UnreadReplies = Share{divisor: 8, min: 8 * mib}
 	// BuffersWhenFull is the memory of all client buffers above which a full node makes clients wait.
 	BuffersWhenFull = Share{divisor: 32, min: 2 * mib}
-	// Lagging is the memory that slow clients or a resync may take on a full node before they are closed.
+	// Lagging is the memory that slow clients, replicas, change feeds and snapshots may take together on a full node.
 	// With garbage and running requests, it displaces about an eighth of the data.
 	Lagging = Share{divisor: 12, min: 8 * mib}
 	// LaggingInCluster replaces Lagging in a cluster, which also evicts for log entries and bus messages.
@@ -76,8 +76,6 @@ var (
 	SharedTable = Share{divisor: 32, min: mib}
 	// FeedBacklog limits all change feeds together.
 	FeedBacklog = Share{divisor: 4}
-	// FeedBacklogWhenFull replaces FeedBacklog once the feeds displace keys.
-	FeedBacklogWhenFull = Share{divisor: 20}
 	// MirrorQueues limits the queues of one mirror.
 	MirrorQueues = Share{divisor: 32}
 	// Tombstones limits the records of deleted keys that mirrors need.

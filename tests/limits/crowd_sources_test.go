@@ -24,6 +24,10 @@ type source struct {
 	fewer   int        // if set, it divides the number of clients
 	times   int        // if set, it multiplies the number of clients
 	late    int        // the last bytes of the request, which follow after a pause
+	synced  bool       // every client reads a snapshot after join
+	tls     bool       // the clients always use TLS
+	stalls  bool       // it takes seconds, so a brief run includes only one such source
+	clients int        // if set, it replaces the number of clients
 	remote  bool       // the trigger goes to another node
 	with    []source   // further clients, which share the preparation and the trigger
 }
@@ -129,13 +133,39 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		with: []source{reply("list", nil, "LRANGE", k, "0", "-1"), upload("string", call("SET", k+"upload", whole))},
 	})
 	if cluster {
-		return append(sources,
+		sources = append(sources,
 			source{name: "feed-unread", request: call("FEED", "SYNC", "0"), trigger: writes, fewer: 50},
 			source{name: "message-remote", join: subscribe, trigger: numbered(flood, "PUBLISH", "news", whole), remote: true, fewer: 20})
 	}
-	// Each stalled replica delays writes for 5 s. A compressed snapshot could fit into the socket.
-	return append(sources, source{
-		name: "replica-unread", prepare: call("CONFIG", "SET", "rdbcompression", "no"),
-		join: [][]string{{"REPLCONF", "capa", "eof"}, {"PSYNC", "?", "-1"}}, trigger: writes, fewer: 200,
-	})
+	slowTLS := slow
+	slowTLS.name, slowTLS.tls, slowTLS.times = "upload-slow-tls", true, 3
+	short := upload("short", call("SET", k, payload(3900)))
+	shortExec := upload("short-exec", call("MULTI"), numbered(4, "SET", k, payload(850)), call("EXEC"))
+	short.late, short.times, shortExec.late, shortExec.times = lateBytes, 15, lateBytes, 15
+	const echoes, echoBytes = 1200, 10_000 // more than the sockets hold
+	pipelines := source{name: "pipeline-unread", request: numbered(echoes, "ECHO", payload(echoBytes)), want: echoes * echoBytes, fewer: 20}
+	for _, s := range append(laggingSources(writes, slow, cluster), slowTLS, short, shortExec, pipelines) {
+		s.stalls = true
+		sources = append(sources, s)
+	}
+	return sources
+}
+
+// laggingSources returns the readers of snapshots and writes that stop reading, alone and together with slow clients.
+func laggingSources(writes [][]string, slow source, cluster bool) []source {
+	if cluster {
+		return []source{{name: "feed-and-uploads", request: call("FEED", "SYNC", "0"), trigger: writes, clients: 2, times: 4, with: []source{slow}}}
+	}
+	replica := func(name string, join ...[]string) source {
+		plain := call("CONFIG", "SET", "rdbcompression", "no") // a compressed snapshot could fit into the socket
+		return source{name: name, prepare: plain, join: join, trigger: writes, clients: 1}
+	}
+	eof, psync := []string{"REPLCONF", "capa", "eof"}, []string{"PSYNC", "?", "-1"}
+	behind := replica("replica-behind", psync)
+	behind.synced = true
+	combined := behind
+	combined.name, combined.times, combined.with = "replica-and-uploads", 4, []source{slow}
+	return []source{
+		replica("replica-unread", eof, psync), replica("snapshot-unread", eof, []string{"REPLCONF", "rdb-only", "1"}, psync), behind, combined,
+	}
 }

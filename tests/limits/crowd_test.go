@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,12 +49,14 @@ func TestCrowdsDisplaceAtMostAnEighth(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(envInt(t, "CROWD_SEED", 1)), uint64(nodes)))
 			size := envInt(t, "CROWD_KB", 200) * (900 + random.IntN(200))
 			c, sources := startCrowd(t, nodes, maxMemory), crowdSources(size, clients, maxMemory, nodes > 1)
+			stalling := slices.DeleteFunc(slices.Clone(sources), func(s source) bool { return !s.stalls })
+			chosen := stalling[suite.Seed(t)%uint64(len(stalling))].name
 			for _, i := range random.Perm(len(sources)) {
 				s, encrypted := sources[i], random.IntN(suite.Nightly(6, 3)) == 0
-				encrypted = encrypted && s.late == 0 // each waiting TLS client holds a record; see server/MEMORY.md
-				if nodes > 1 && suite.Nightly(0, 1) == 0 && !briefInCluster.MatchString(s.name) {
+				if suite.Nightly(0, 1) == 0 && (nodes > 1 && (s.stalls || !briefInCluster.MatchString(s.name)) || s.stalls && s.name != chosen) {
 					continue
 				}
+				encrypted = s.tls || encrypted && s.times == 0 // the state of many TLS connections displaces keys by itself
 				t.Run(s.name, func(t *testing.T) {
 					c.t = t
 					c.check(s, max(clients*max(s.times, 1)/max(s.fewer, 1), 1), encrypted)
@@ -153,7 +157,11 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 	parts := append([]source{s}, s.with...)
 	conns := make([][]net.Conn, len(parts))
 	for i, part := range parts {
-		conns[i] = c.connect(part, entry, clients/len(parts), encrypted)
+		conns[i] = c.connect(part, entry, cmp.Or(part.clients, clients/len(parts)), encrypted)
+	}
+	if s.stalls && s.late > 0 { // so many connections displace keys while they are idle, which is not temporary memory
+		c.refill()
+		before = c.size()
 	}
 	c.burst(parts, control, conns)
 	took := time.Since(began)
@@ -167,7 +175,7 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 		}
 		rss = max(rss, peak)
 	}
-	t.Logf("%d clients, TLS %t, %.1f s: %.1f %% of the keys lost, peak RSS %.0f MiB", clients, encrypted, took.Seconds(), 100*lost, mib(rss))
+	t.Logf("%d clients, TLS %t, %.1f s: %.1f %% of the keys lost, peak RSS %.0f MiB", len(slices.Concat(conns...)), encrypted, took.Seconds(), 100*lost, mib(rss))
 	if lost > 1.0/8 {
 		t.Error("more than an eighth of the keys was evicted")
 	}
@@ -205,12 +213,26 @@ func (c *crowd) connect(s source, entry, clients int, encrypted bool) (conns []n
 		for _, words := range s.join {
 			mustRun(c.t, w, call(strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "#", fmt.Sprint(i)))...))
 		}
+		if s.synced {
+			c.readSnapshot(w, entry)
+		}
 		if s.block != nil {
 			w.Send(s.block...)
 		}
 		conns = append(conns, w.Conn)
 	}
 	return conns
+}
+
+// readSnapshot discards the input of a replica until it is online.
+func (c *crowd) readSnapshot(w *harness.Wire, entry int) {
+	control, deadline := harness.DialWire(c.t, c.nodes[entry].Addr), time.Now().Add(crowdTimeout)
+	for !strings.Contains(string(control.Call(c.t, "INFO", "replication").Str), "state=online") {
+		if err := w.Conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil || time.Now().After(deadline) {
+			c.t.Fatalf("the replica does not come online: %v", err)
+		}
+		_, _ = io.Copy(io.Discard, w.Conn) // until the deadline
+	}
 }
 
 // burst runs each part on its connections, and the trigger of the first part.
@@ -222,7 +244,7 @@ func (c *crowd) burst(parts []source, control *harness.Wire, conns [][]net.Conn)
 			c.t.Fatal("the clients do not block")
 		}
 	}
-	results := make(chan error, len(parts)*len(conns[0]))
+	results := make(chan error, len(slices.Concat(conns...)))
 	for i, part := range parts {
 		var out protocol.Writer
 		for _, words := range part.request {

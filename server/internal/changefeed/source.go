@@ -40,6 +40,7 @@ type Options struct {
 	Disk      *persist.Disk
 	Table     *command.Table
 	Libraries func() ([]byte, error) // returns the reply to FUNCTION DUMP
+	Room      func() int64           // returns the memory that the feeds may hold on a full node
 	Logger    *slog.Logger
 
 	Shards   *shard.Log // nil on a standalone node
@@ -127,7 +128,7 @@ func (s *Source) find(partition int, id string) (*feed, error) {
 func (s *Source) memoryLimit() (limit int64, full bool) {
 	limit, share := s.o.Config.OutputLimits().Replica.Hard, reserve.FeedBacklog.Of(s.o.Keyspace.MaxMemory())
 	if ks := s.o.Keyspace; share > 0 && limit == defaultLimit && ks.Evicts() && -ks.Over() < reserve.NearlyFull.Of(ks.MaxMemory()) {
-		share, full = reserve.FeedBacklogWhenFull.Of(ks.MaxMemory()), true
+		share, full = min(share, s.o.Room()), true
 	}
 	if limit == 0 || share == 0 {
 		return max(limit, share), full

@@ -1,0 +1,66 @@
+package replicas
+
+import (
+	"errors"
+	"time"
+
+	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+const (
+	// catchUpTime is how long eviction, and therefore writes, wait for a replica whose backlog displaces keys.
+	catchUpTime = 2 * time.Second
+	// resyncStall is how long a full resync may send nothing and still count as making progress.
+	resyncStall = 100 * time.Millisecond
+)
+
+var errDisplaces = errors.New("memory is full, and the replica is too far behind. To evict keys for it instead, set client-output-buffer-limit replica")
+
+// backlogState belongs to the goroutine that sends to a replica.
+type backlogState struct {
+	resyncing bool   // the replica has not yet caught up after a full resync
+	resume    func() // ends the pause of eviction; nil if there is none
+	pausedAt  time.Time
+}
+
+// checkBacklog returns an error if the replica is too far behind. On a full node, it first pauses eviction until the
+// backlog has halved. A full resync is exempt unless it has stalled, because it could otherwise never finish.
+func (r *Replica) checkBacklog(stalled bool) error {
+	if r.reader == nil {
+		return nil
+	}
+	o := &r.set.o
+	limit := o.Config.OutputLimits().Replica.Hard
+	if limit > 0 && r.reader.Lag() > limit {
+		return errLags
+	}
+	var backlog int64
+	each := r.reader.Backlog()
+	r.set.each(func(*replicate.Feed) { backlog += each }) // the replicas of the other feed may hold as much
+	room, full := r.conn.BacklogRoom(o.Keyspace.ChargedTo(reserve.Snapshots))
+	if backlog <= room/2 && r.online.Load() {
+		r.resyncing = false
+	}
+	ownLimit := limit != int64(network.DefaultLimits().Output[network.Replica].Hard)
+	switch {
+	case backlog <= room/2 || !full || ownLimit || !o.Keyspace.Evicts() || r.resyncing && !stalled:
+		r.resumeEviction()
+	case r.resume != nil && time.Since(r.pausedAt) > catchUpTime:
+		return errDisplaces
+	case r.resume == nil && backlog > room:
+		r.pausedAt = time.Now()
+		r.resume = o.Keyspace.Pacer().Add(reserve.Reader{
+			Copies: func() int64 { return backlog }, Limit: func() int64 { return room }, Timeout: 2 * catchUpTime,
+		})
+	}
+	return nil
+}
+
+func (r *Replica) resumeEviction() {
+	if r.resume != nil {
+		r.resume()
+		r.resume = nil
+	}
+}
