@@ -132,6 +132,7 @@ func (srv *Server) networkLimits() network.Limits {
 		l.OverflowTotal = int(reserve.Lagging.Of(bound))
 		if srv.mode.hasCluster() {
 			l.OverflowTotal = int(reserve.LaggingInCluster.Of(bound))
+			l.CopiesInput = true
 		}
 		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
 		l.Backlogs = srv.backlogs

@@ -14,7 +14,7 @@ func TestInputTurnsFollowTheOrderOfArrival(t *testing.T) {
 	for i := range conns {
 		conns[i] = &Conn{srv: s}
 		conns[i].inHeld.Store(1)
-		if got := conns[i].MayKeep(minHeld); got != (i == 0) {
+		if got := conns[i].MayKeep(2000); got != (i == 0) {
 			t.Fatalf("first attempt of client %d: %t", i, got)
 		}
 	}
@@ -25,12 +25,12 @@ func TestInputTurnsFollowTheOrderOfArrival(t *testing.T) {
 	} {
 		endTurn()
 		for i := len(conns) - 1; i > next; i-- {
-			if got := conns[i].MayKeep(minHeld); got != (i == next+1) {
+			if got := conns[i].MayKeep(2000); got != (i == next+1) {
 				t.Fatalf("client %d after the turn of client %d: %t", i, next, got)
 			}
 		}
 	}
-	if now = now.Add(2 * overflowTurn); !conns[0].MayKeep(minHeld) {
+	if now = now.Add(2 * overflowTurn); !conns[0].MayKeep(2000) {
 		t.Error("a client that no longer retries holds up the queue")
 	}
 }

@@ -77,6 +77,8 @@ type Limits struct {
 	// Backlogs returns the memory that is kept for replicas, change feeds and snapshots. It shares OverflowTotal with
 	// the buffers. expected reports whether a replica or feed exists. Backlogs may be nil.
 	Backlogs func() (bytes int64, expected bool)
+	// CopiesInput makes input count twice against both totals, because the handler copies a request to run it.
+	CopiesInput bool
 	// MayClose reports whether OverflowTotal may close a stalled client of class Normal. If it is nil, none is closed.
 	MayClose func(*Conn) bool
 	// PartialTotal bounds the buffers of incomplete commands and backlogs of all clients

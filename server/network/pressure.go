@@ -51,7 +51,14 @@ func (s *Server) overBudget(bytes int64) bool {
 
 // buffers returns the temporary memory of all connections.
 func (s *Server) buffers() int64 {
-	return s.output.Load() + s.partial.Load() + s.queuedInput.Load() + s.ciphertext.Load() + s.records.Load()
+	return s.output.Load() + s.ciphertext.Load() + s.inputCost(s.partial.Load()+s.queuedInput.Load()+s.records.Load())
+}
+
+func (s *Server) inputCost(bytes int64) int64 {
+	if s.limits.Load().CopiesInput {
+		return 2 * bytes
+	}
+	return bytes
 }
 
 // exempt returns the memory of the largest client, because a single request may exceed the limits.
@@ -122,7 +129,7 @@ func (c *Conn) buffers() int64 {
 	if c == nil {
 		return 0
 	}
-	return c.requestMemory() + c.outHeld.Load()
+	return c.srv.inputCost(c.requestMemory()) + c.outHeld.Load()
 }
 
 // InputPressed reports whether incomplete requests hold so much memory that further ones should wait in their sockets.
@@ -207,7 +214,7 @@ func (s *Server) limitMessages() {
 // abandoned reports whether a client has stopped in the middle of a request or reply, and holds memory that the
 // server needs.
 func (c *Conn) abandoned(now int64) bool {
-	return c.srv.overflowed.Load() && c.buffers() >= minHeld &&
+	return c.srv.overflowed.Load() && c.requestMemory()+c.outHeld.Load() >= minHeld &&
 		now-max(c.active.Load(), c.blockedSince.Load()) >= abandonTime.Milliseconds() && c.closable()
 }
 

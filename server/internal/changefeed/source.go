@@ -27,6 +27,8 @@ import (
 const (
 	// waitTimeout limits how long a command waits for a busy partition.
 	waitTimeout = 10 * time.Second
+	// closeTimeout limits how long eviction waits for the memory of an aborted feed.
+	closeTimeout = 500 * time.Millisecond
 	// defaultLimit is the default hard limit of client-output-buffer-limit for replicas.
 	defaultLimit = 256 << 20
 	// keptEndings is how many ended feeds FEED OFFSET can explain.
@@ -155,6 +157,10 @@ func (s *Source) enforceLimit() {
 	if limit > 0 && total > limit {
 		if slowest.End(errSlowReader(limit)); full {
 			slowest.abort()
+			// Until the feed has closed its snapshot, evictions would only make further copies.
+			slowest.resume = s.o.Keyspace.Pacer().Add(reserve.Reader{
+				Copies: func() int64 { return total }, Limit: func() int64 { return limit }, Timeout: closeTimeout,
+			})
 		}
 	}
 }
