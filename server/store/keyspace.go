@@ -110,7 +110,8 @@ type Keyspace struct {
 type memoryBound struct {
 	maxMemory atomic.Int64
 	limit     atomic.Int64 // of used; see UsableMemory
-	tight     atomic.Bool  // resident is at maxMemory: compact before taking pages
+	tight     atomic.Bool  // resident is at maxMemory: writers help to compact
+	nearTight atomic.Bool  // resident is near maxMemory: compact before taking pages
 	garbage   atomic.Int64 // sum of the stripes' toldGarbage; every write reads it
 }
 

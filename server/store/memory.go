@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/store/heap"
 )
 
 // DBStats are one database's figures.
@@ -227,10 +228,18 @@ func (ks *Keyspace) SetMaxMemory(n int64) {
 	ks.updateTight()
 }
 
-// updateTight notes whether pages should be compacted rather than taken.
+// updateTight notes whether pages should be compacted rather than taken. The heaps start before memory is full,
+// because page ends count as used only after compaction has failed to close them.
 func (ks *Keyspace) updateTight() {
 	limit := ks.maxMemory.Load()
-	tight := limit > 0 && ks.Resident() >= limit
+	var tight, near bool
+	if limit > 0 {
+		free := limit - ks.Resident()
+		tight, near = free <= 0, free <= int64(len(ks.stripes)*ks.pageBytes)*heap.PagesToDetectStranded
+	}
+	if near != ks.nearTight.Load() {
+		ks.nearTight.Store(near)
+	}
 	if tight != ks.tight.Load() {
 		ks.tight.Store(tight)
 	}

@@ -28,3 +28,17 @@ func TestPageEndsCountAgainstMaxMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestPageEndsCountBeforeMemoryIsFull(t *testing.T) {
+	const limit = 64 << 20
+	for _, size := range []int{10_000, 13_200} {
+		ks, db, _ := opened(t, Options{MaxMemory: limit, Stripes: 8})
+		value := make([]byte, size)
+		for i := 0; i < limit/size && ks.Over() <= 0; i++ {
+			db.SetString(fmt.Append(nil, i), value, 0)
+		}
+		if excess := ks.Resident() - limit; excess > 3<<20 { // a few pages per stripe never count
+			t.Errorf("values of %d bytes: %d KiB above maxmemory", size, excess>>10)
+		}
+	}
+}

@@ -120,7 +120,7 @@ func (s *stripe) open(ks *Keyspace) {
 // renew gives the stripe an empty heap and what stands on it.
 func (s *stripe) renew() {
 	s.heap = heap.New(s.ks.arena, s.ks.pageBytes)
-	s.heap.Tight = &s.ks.tight
+	s.heap.Tight = &s.ks.nearTight
 	s.wheel = &wheel{heap: s.heap}
 	clear(s.dbs)
 	s.ids, s.dying, s.deleted, s.deletedSize = nil, nil, nil, 0

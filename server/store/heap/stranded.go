@@ -28,6 +28,9 @@ const (
 	decayShare = 16
 )
 
+// PagesToDetectStranded is how many pages a Tight heap may take before Stranded reports its page ends.
+const PagesToDetectStranded = 2 * window
+
 // Stranded returns the bytes in holes that compaction has failed to close.
 func (h *Heap) Stranded() int64 { return h.live * h.stranded.share / shareUnit }
 
