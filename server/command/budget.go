@@ -55,6 +55,7 @@ type callUsage struct {
 	rereads   bool // this call behaves like a command with the flag Rereads
 	measured  bool // this is the second run, and the buffer has room for the reply
 	missing   bool // Command.Growth depended on a key that does not exist
+	forecast  bool // the call is added to a Forecast, which also sums small results
 
 	fullPrefix string // the prefix whose quota has no room for the growth
 }

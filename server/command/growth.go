@@ -158,6 +158,7 @@ func (c *Call) sizeOfKeys() (size int64) {
 // Forecast sums the growth of a sequence of writes before any of them runs.
 type Forecast struct {
 	Bytes      int64  // memory to free for the writes that can fit
+	Small      int64  // sum of the results that are too small to count in Bytes, or to be refused
 	FullPrefix string // a prefix whose quota has no room for one of the writes
 
 	refused   bool             // a write cannot fit
@@ -170,7 +171,7 @@ func (f *Forecast) Add(c *Call, first bool) {
 	if !c.Budget.limited() {
 		return
 	}
-	c.Budget.callUsage = callUsage{}
+	c.Budget.callUsage = callUsage{forecast: true}
 	bytes, err := c.growth()
 	f.refused = f.refused || err != ""
 	f.FullPrefix = cmp.Or(f.FullPrefix, c.Budget.fullPrefix)
@@ -178,10 +179,13 @@ func (f *Forecast) Add(c *Call, first bool) {
 	if err == "" {
 		bytes += c.Budget.foreseenWork()
 	}
-	if bytes < smallValue {
+	if bytes < tinyValue {
 		return
 	}
-	c.touchKeys()
+	small := bytes < smallValue
+	if !small {
+		c.touchKeys()
+	}
 	if f.byKey == nil {
 		f.byKey = map[string]int64{}
 	}
@@ -190,7 +194,9 @@ func (f *Forecast) Add(c *Call, first bool) {
 		f.byKey[string(key)] += bytes
 		return false
 	})
-	if f.Bytes == 0 || f.Bytes+bytes <= reserve.LargestValue.Of(c.Budget.Node.MaxMemory()) {
+	if small {
+		f.Small += bytes
+	} else if f.Bytes == 0 || f.Bytes+bytes <= reserve.LargestValue.Of(c.Budget.Node.MaxMemory()) {
 		f.Bytes += bytes
 	}
 }

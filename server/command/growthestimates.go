@@ -18,6 +18,9 @@ import (
 // smallValue is the size below which a result is not worth estimating.
 const smallValue = 16 << 10
 
+// tinyValue is the size below which even the sum of many results is not worth estimating.
+const tinyValue = 1 << 10
+
 // sizeOf returns the size of a key, or 0 if it does not exist.
 func (c *Call) sizeOf(key []byte) int64 {
 	if v, found := c.DB.Peek(key); found {
@@ -45,12 +48,12 @@ func (c *Call) peekSource(key []byte, kind store.Kind) (it *store.Item, size int
 
 // stringGrowth returns the growth of the first key if its string is extended to size bytes.
 func (c *Call) stringGrowth(size int64) int64 {
-	if size < smallValue || size > c.settings().MaxString {
+	if size < tinyValue || size < smallValue && !c.Budget.forecast || size > c.settings().MaxString {
 		return 0
 	}
 	v, found := c.DB.Peek(c.Args[1])
 	if found && v.Kind() != store.String {
-		c.Budget.missing = true
+		c.Budget.missing = size >= smallValue
 		return 0
 	}
 	return size - int64(lenOf(v, found))

@@ -48,6 +48,9 @@ func (pt *partition) forecast(b *batch) {
 			b.growth = max(min(f.Bytes, plan.LargestEviction(pt.p)-(b.needs()-f.Bytes)), 0)
 		})
 	}
+	if l.ks.Evicts() {
+		b.growth += min(f.Small, reserve.Window.Of(l.ks.MaxMemory()))
+	}
 	if f.MayRefuse() {
 		b.Flags |= wire.FlagSpeculate
 	}

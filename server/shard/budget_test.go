@@ -64,3 +64,18 @@ func TestLeaderLimitsWorkingMemoryOfDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestNeedsIncludesSmallResults(t *testing.T) {
+	n := newFake(t, 1, 0).nodes[0]
+	if err := n.ks.SetPolicy("allkeys-lru"); err != nil {
+		t.Fatal(err)
+	}
+	n.ks.SetMaxMemory(64 << 20)
+	var calls [][][]byte
+	for _, line := range []string{"SETRANGE a 9000 x", "SETRANGE a 9999 x", "SETBIT {a}b 80000 1"} {
+		calls = append(calls, bytes.Fields([]byte(line)))
+	}
+	if got := n.log.Needs(store.PartitionOf([]byte("a"), parts), calls); got < 20_000 || got > 21_000 {
+		t.Errorf("two values of 10 kB need %d bytes", got)
+	}
+}
