@@ -41,6 +41,18 @@ func (w *Writer) SpillAfter(mark int) bool {
 	return true
 }
 
+// SpillInPlace is SpillAfter without a copy of the bytes after mark. They stay in the old buffer as one chunk,
+// so nobody may reuse that buffer.
+func (w *Writer) SpillInPlace(mark int) {
+	if n := len(w.pins); n > w.head {
+		mark = max(mark, w.pins[n-1].at)
+	}
+	if rest := w.buf[mark:]; len(rest) > mark { // otherwise the bytes before mark are the larger copy
+		w.buf = bytes.Clone(w.buf[:mark])
+		w.RawOwned(rest)
+	}
+}
+
 // RawOwned is Raw for bytes that the caller never changes again. Long ones are not copied.
 func (w *Writer) RawOwned(b []byte) {
 	if n := len(b) - 1; n > 4*spillSize {

@@ -290,14 +290,14 @@ func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
 	}
 }
 
-func TestTransactionOnFullNodeGetsHalfOfWorkingMemory(t *testing.T) {
+func TestTransactionOnFullNodeIsLimitedByWorkingMemory(t *testing.T) {
 	c := dial(t, startIsolated(t, "--maxmemory", "128mb"))
 	c.do("HSET hash f " + strings.Repeat("x", 100_000))
 	c.do("SETRANGE ballast 130000000 x")
-	if r := c.exec(slices.Repeat([]string{"HGET hash f"}, 80)...); len(r.Str) != 100_000 {
-		t.Errorf("8 MB of replies: %.100s", r.Str)
+	if r := c.exec(slices.Repeat([]string{"HGET hash f"}, 170)...); len(r.Str) != 100_000 {
+		t.Errorf("17 MB of replies: %.100s", r.Str)
 	}
-	wantOOM(t, "10 MB of replies", c.exec(slices.Repeat([]string{"HGET hash f"}, 100)...))
+	wantOOM(t, "19 MB of replies", c.exec(slices.Repeat([]string{"HGET hash f"}, 190)...))
 	c.expect(`EVAL "redis.call('SETRANGE', 'a', 16e6, 'x') redis.call('SET', 'b', 1) return redis.call('DEL', 'a')" 0`, "(integer) 1")
 	loop := `EVAL "for i = 1, 130 do redis.call('SETRANGE', i, 100000, 'x') end" 0`
 	wantOOM(t, loop, c.do(loop))

@@ -456,10 +456,10 @@ func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 	start := out.Mark()
 	x.times.Start()
 	for i, q := range tx.queue {
-		if n := int64(out.Mark() - start); n > 4*spillReplies { // spilling copies a long reply
-			x.call.Budget.Cover(command.Replies, x.call.Budget.Held+n, n)
-		}
 		if x.call.Budget.Held > spillReplies && !x.tx.Attempt().Unwound() {
+			if out.Mark()-start > 4*spillReplies {
+				out.SpillInPlace(start)
+			}
 			out.SpillAfter(start)
 			x.call.Budget.CoverReplies()
 		}

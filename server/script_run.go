@@ -251,9 +251,6 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
-	if h.session.execTx == nil { // the result may be as long as a reply to the script
-		h.run.Limits.Reply = max(h.run.Limits.Reply, reserve.Working.Of(h.session.srv.ks.MaxMemory()))
-	}
 	h.run.Budget, h.run.StableArgs = budget, tx.Speculative() // a cluster has its own copy of them
 	sc, out := h.session.srv.scripts, h.call.Out
 	failures := out.Errors()

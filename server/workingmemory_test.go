@@ -133,3 +133,32 @@ func TestResultOfScriptMayUseAllWorkingMemory(t *testing.T) {
 		t.Errorf("%d elements: %s", len(r.Elems), r.Str)
 	}
 }
+
+func TestLongReplyInTransactionIsNotCopied(t *testing.T) {
+	srv, c := startFullWithHeap(t, &modelHeap{})
+	c.expect("MULTI", "OK", "ECHO a", "QUEUED", "HRANDFIELD hash -88 WITHVALUES", "QUEUED", "ECHO b", "QUEUED")
+	if r := c.do("EXEC").Elems; len(r) != 3 || string(r[0].Str) != "a" || len(r[1].Elems) != 2*88 || string(r[2].Str) != "b" {
+		t.Error("the reply is incomplete")
+	}
+	if mb := srv.ks.Stats().Evicted / 10; mb > 12 {
+		t.Errorf("%d MB evicted for a reply of 9 MB", mb)
+	}
+}
+
+func TestPopMakesRoomForItsReply(t *testing.T) {
+	for pop, add := range map[string]string{"LPOP": "RPUSH k", "SPOP": "SADD k", "ZPOPMIN": "ZADD k 0"} {
+		t.Run(pop, func(t *testing.T) {
+			srv, c := startFullWithHeap(t, &modelHeap{})
+			for i := range 60 {
+				c.do(fmt.Sprintf("%s %0100000d", add, i))
+			}
+			before := srv.ks.Stats().Evicted
+			if r := c.do(pop + " k 50"); len(r.Elems) < 50 {
+				t.Fatalf("%d elements: %s", len(r.Elems), r.Str)
+			}
+			if mb := (srv.ks.Stats().Evicted - before) / 10; mb < 3 || mb > 7 {
+				t.Errorf("%d MB evicted for a reply of 5 MB", mb)
+			}
+		})
+	}
+}

@@ -25,6 +25,8 @@ type Budget struct {
 	Copied    bool            // the reply will be copied, so its pinned values count too
 	ToScript  bool            // the reply becomes Lua values, which share its buffer if it is long
 	Committed bool            // the call comes from the log, and its write cannot be refused
+	Unread    bool            // no client receives the replies, so long ones need not be built
+	Cut       bool            // set if such a reply is incomplete
 
 	Own    Attempt  // of a call that runs by itself
 	shared *Attempt // of the transaction or script that the call is part of; nil if there is none
@@ -32,7 +34,6 @@ type Budget struct {
 	batch   bool  // the call is one of several that run without evictions in between
 	dataset int64 // size of the dataset when the batch began
 
-	transaction  bool  // the batch is a transaction or a script
 	grown        int64 // growth of the dataset at the batch's previous write
 	largestWrite int64 // largest growth between two writes of the batch
 
@@ -48,6 +49,7 @@ type callUsage struct {
 	temporary int64 // bytes passed to reserve
 	limit     int64 // limit of the reply; 0 until it is needed
 	foreseen  int64 // temporary bytes that Command.Growth predicts for the handler
+	popped    int64 // see expectPopped
 
 	running   bool // this is the first run inside Execute
 	admitting bool // the handler of a write has not started
@@ -123,13 +125,21 @@ func (b *Budget) Limit(copies int64) int64 {
 	return max(reserve.Working.Of(b.Node.MaxMemory()), (free+minWork)/copies)
 }
 
-// TransactionLimit is Limit for the replies or writes that a transaction or script accumulates.
+// TransactionLimit is Limit for the Lua values or writes that a transaction or script accumulates.
 // It is lower on a full node, because it need not leave room for the largest value.
 func (b *Budget) TransactionLimit(copies int64) int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
 	return max(b.Limit(1), 2*minWork) / copies
+}
+
+// CopyLimit returns the size of the largest operands of a write for which CoverCopy can reserve every copy.
+func (b *Budget) CopyLimit() int64 {
+	if !b.limited() {
+		return math.MaxInt64
+	}
+	return b.evictionLimit() / (reserve.Replicated | reserve.Computed).Copies()
 }
 
 // ReplyLimit returns the size limit for a reply, including Held. The longest string of a reply
@@ -139,19 +149,16 @@ func (b *Budget) ReplyLimit() int64 {
 	if b.Copied {
 		copies = 3
 	}
-	if b.transaction && !b.ToScript {
-		return b.TransactionLimit(copies)
-	}
 	return b.Limit(copies)
 }
 
 // BeginTransaction is BeginBatch for a transaction or a script.
 func (b *Budget) BeginTransaction(a *Attempt) {
 	b.BeginBatch()
-	b.transaction, b.shared = true, a
+	b.shared = a
 }
 
-// Join makes the call part of an attempt, without the limits of a transaction.
+// Join makes the call part of an attempt, without starting a batch.
 func (b *Budget) Join(a *Attempt) { b.shared = a }
 
 // BeginBatch starts a sequence of calls that share one budget.
@@ -166,7 +173,7 @@ func (b *Budget) ResumeBatch(dataset int64) { b.batch, b.dataset = true, dataset
 
 // BeginCall starts a call that has a budget of its own.
 func (b *Budget) BeginCall() {
-	if b.Held, b.batch, b.transaction, b.shared = 0, false, false, nil; b.Own.begun || b.Own.deferred > 0 {
+	if b.Held, b.batch, b.shared = 0, false, nil; b.Own.begun || b.Own.deferred > 0 {
 		b.Own.history, b.Own.progress = history{}, progress{}
 	}
 }
@@ -297,7 +304,14 @@ func (m *replyMeter) Admit(n int, pinned bool) bool {
 // countString adds a string of n bytes to the size of the reply, and reports whether to write it.
 func (c *Call) countString(n int, pinned bool) bool {
 	b := &c.Budget
+	if b.Unread && (b.Cut || b.Held+int64(c.Out.Mark()-b.mark+n) > unmetered) {
+		if b.Cut = true; b.readOnly {
+			panic(overBudget{protocol.ErrOOM})
+		}
+		return false
+	}
 	if !b.readOnly && !b.rereads && !c.Cmd.Is(Rereads) { // the reply may be the only copy of removed data
+		c.growForPopped()
 		return true
 	}
 	if b.limit == 0 {
@@ -323,6 +337,29 @@ func (c *Call) countString(n int, pinned bool) bool {
 		b.omitted++
 	}
 	return false
+}
+
+// expectPopped estimates the reply of a call that is about to remove n of the total elements of a key.
+func (c *Call) expectPopped(key []byte, n, total int) {
+	const few, framing, score = 16, 16, 24
+	if n < few || !c.Budget.running {
+		return
+	}
+	each := c.sizeOf(key) / int64(total)
+	if c.Cmd.Group == "sorted-set" { // it stores each member twice
+		each = each/2 + score
+	}
+	c.Budget.popped = (each + framing) * int64(n)
+}
+
+// growForPopped allocates the reply that expectPopped has estimated, once that reply has proved to be long.
+func (c *Call) growForPopped() {
+	b := &c.Budget
+	if size := b.popped; size > unmetered {
+		b.popped = 0
+		b.coverCall(size, size)
+		c.Out.Grow(int(size))
+	}
 }
 
 // CountReply applies the budget to a reply that another partition built and that begins at mark.

@@ -227,6 +227,7 @@ func (c *Call) popInto(l *value.List, key []byte, e end, count int) {
 	if n == 0 {
 		return
 	}
+	c.expectPopped(key, n, l.Len())
 	from, walk := 0, l.Ascend(0)
 	if e == right {
 		from, walk = l.Len()-n, l.Descend(l.Len()-1)

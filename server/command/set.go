@@ -203,6 +203,7 @@ func (c *Call) popCount(arg []byte) (int, bool) {
 
 // popAll takes all members and the key.
 func (s *openSet) popAll() {
+	s.c.expectPopped(s.key, s.Len(), s.Len())
 	s.replyAll()
 	s.c.Notify(NotifySet, "spop", s.key)
 	s.c.DB.Delete(s.key)
@@ -211,6 +212,7 @@ func (s *openSet) popAll() {
 
 // pop takes n members; there are as many.
 func (s *openSet) pop(n int) {
+	s.c.expectPopped(s.key, n, s.Len())
 	if s.c.Kept { // which ones go depends on how the set lies in memory
 		s.c.Instead = [][]byte{[]byte("SREM"), s.key}
 	}

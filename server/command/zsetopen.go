@@ -105,6 +105,7 @@ func (s *openZSet) pop(high bool, count int, f pairForm) {
 	if n == 0 {
 		return
 	}
+	s.c.expectPopped(s.key, n, s.Len())
 	rank, event := 0, "zpopmin"
 	if high {
 		rank, event = s.Len()-n, "zpopmax"

@@ -29,6 +29,9 @@ func (c *call) runOnCopiesIn(to int) {
 		}
 	}
 	limit := min(c.limit, c.Budget.TransactionLimit((reserve.Replicated | reserve.Computed).Copies()))
+	if c.Cmd.Group == "set" && c.Cmd.Is(command.Write) { // applications merge tag sets to invalidate them
+		limit = min(c.limit, max(limit, c.Budget.CopyLimit()))
+	}
 	if c.moves { // any value that can be stored can be moved
 		limit = c.moveLimit()
 	}

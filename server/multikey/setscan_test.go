@@ -31,3 +31,21 @@ func TestSetsAboveCopyLimitAreScanned(t *testing.T) {
 		}
 	}
 }
+
+func TestFullNodeStoresUnionOfLargeSets(t *testing.T) {
+	parts := newPartitioned(t)
+	for i := range 100 {
+		parts.line("SADD a %060000d", i)
+	}
+	parts.line("SADD b x")
+	full := newNode(t, store.Options{MaxMemory: 128 << 20, Policy: "allkeys-lru"})
+	full.line("SETRANGE ballast 130000000 x")
+	args := bytes.Fields([]byte("SUNIONSTORE d a b"))
+	var out protocol.Writer
+	c := parts.call(parts.table.Lookup(args[0]), args, &out)
+	c.Budget.Node, parts.runner.limit = full.db.Keyspace(), 64<<20
+	parts.runner.Run(&c.Call, parts.step)
+	if got := string(out.Drain()); got != ":101\r\n" {
+		t.Errorf("got %q", got)
+	}
+}

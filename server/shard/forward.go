@@ -470,7 +470,7 @@ func (s *forwardedBatches) end(i int, err error) {
 	defer messageBuffers.Put(scratch)
 	// A long answer with enough spare capacity becomes the message.
 	host := slices.IndexFunc(s.list, func(b *batch) bool {
-		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.Has(wire.FlagWrites)
+		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.Has(wire.FlagBlocks)
 	})
 	out := scratch[:0]
 	shared := len(s.list) == 1 && s.list[0].isShared()

@@ -216,7 +216,7 @@ func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 
 // donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.
 func (b *batch) donatesAnswer() bool {
-	return cap(b.answer) > bufpool.Largest && !b.Has(wire.FlagWrites)
+	return cap(b.answer) > bufpool.Largest && !b.Has(wire.FlagBlocks)
 }
 
 // writeReply writes a part of the batch's answer.

@@ -132,12 +132,18 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 		}
 		pt.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
 		defer pt.call.DB.MuteLookups(false)
+		pt.unread = pr == nil
+		defer func() { pt.unread, pt.call.Budget.Unread = false, false }()
 		pt.eachBatch(e, func(i int, b *batch) {
 			if pr != nil {
 				b.client = pr.batches[i].client
 			}
 			pt.replay(e, b)
-			if pr != nil {
+			switch {
+			case pr == nil:
+			case len(b.answer) > max(maxKept, maxPopAnswer): // neither pt.answer nor the reply cache holds it
+				pr.batches[i].answer = b.answer
+			default:
 				pr.batches[i].answer = append(pr.batches[i].answer[:0], b.answer...)
 			}
 		})
@@ -209,8 +215,10 @@ func (pt *partition) replay(e *wire.Entry, b *batch) {
 			return
 		}
 	}
-	pt.call.Changes = 0
-	b.answer = pt.runBatch(e, b, pt.answer[:0])
+	pt.call.Changes, pt.call.Budget.Cut = 0, false
+	if b.answer = pt.runBatch(e, b, pt.answer[:0]); pt.call.Budget.Cut {
+		b.answer = make([]byte, maxPopAnswer+1) // too long for the reply cache, like the complete answer
+	}
 	if b.Has(wire.FlagBlocks) && pt.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
 		b.answer = nil
 		return
@@ -271,6 +279,7 @@ func (pt *partition) setClient(b *batch) {
 	c.NoTouch = b.Has(wire.FlagNoTouch)
 	c.Origin, c.Node = b.client, b.Origin
 	c.Budget = pt.log.newBudget(0)
+	c.Budget.Unread = pt.unread
 	pt.out.SetProto(protoOf(b))
 }
 
@@ -323,9 +332,9 @@ const answerMargin = 64 << 10
 // flatten moves what a writer holds behind an answer, as one reply.
 func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
 	b, whole := out.Bytes()
-	if whole && len(answer) == 0 && len(b) > maxEntry { // take over the buffer
+	if whole && len(b) > max(maxEntry, len(answer)) { // take over the buffer
 		out.Reset(nil)
-		return slices.Insert(b, 0, binary.AppendUvarint(nil, uint64(len(b)))...)
+		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
 	}
 	if whole {
 		answer = pack.AppendBytes(answer, b)

@@ -86,6 +86,7 @@ type applyState struct {
 	args          [][]byte
 	answer        []byte // scratch
 	decoded       batch  // scratch
+	unread        bool   // nobody waits for the answers of the entry that is being applied
 	changed       keySet // scratch
 	prefetch      keyPrefetch
 	replies       replyCache

@@ -31,3 +31,29 @@ func TestAPoppedJobSurvivesTheLossOfItsReply(t *testing.T) {
 		})
 	}
 }
+
+// Followers do not build a long reply, and must not answer a retry with the part that they have.
+func TestARetryNeverGetsAnIncompleteReply(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 0, 0)
+		long := strings.Repeat("j", 300_000)
+		f.client(0).do("RPUSH", "l", "a", long, "b", long, "c")
+		for _, n := range f.nodes {
+			n.ks.SetMaxMemory(64 << 20)
+		}
+		if got := f.client(2).do("LPOP l 2"); got != "*2 $1 a $300000 "+long {
+			t.Errorf("LPOP returned %.60s", got)
+		}
+		f.nodes[0].mute.Store(true)
+		reply := make(chan string, 1)
+		go func() { reply <- f.client(2).do("LPOP l 2") }()
+		time.Sleep(100 * time.Millisecond)
+		f.move(0, 1)
+		if got := <-reply; !strings.HasPrefix(got, "-") {
+			t.Errorf("the retry returned %.60s, want an error", got)
+		}
+		if got := f.client(1).do("LRANGE l 0 -1"); got != "*1 $1 c" {
+			t.Errorf("the new leader has %.60s", got)
+		}
+	})
+}
