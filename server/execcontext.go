@@ -101,10 +101,18 @@ func (srv *Server) leave(c *network.Conn, l *execContext) {
 	}
 }
 
+// giveBack returns a context to the pool. It must not refer to its last request: a transaction refers to the others
+// of its group and to their contexts, so one reference would keep all the requests of a burst alive.
 func (srv *Server) giveBack(l *execContext) {
 	srv.borrowed.Add(l.changes.Swap(0) + l.dirty)
 	l.dirty = 0
 	l.out, l.call.Out, l.call.Cmd, l.call.Args, l.call.Inflight = nil, nil, nil, nil, nil
+	l.call.Budget.Join(nil)
+	l.call.Budget.Own = command.Attempt{}
+	if cap(l.call.Keys) > readAheadArgs {
+		l.call.Keys = nil
+	}
+	clear(l.call.Keys[:cap(l.call.Keys)])
 	srv.contexts.Put(l)
 }
 

@@ -99,7 +99,8 @@ func (l *lease) update() []waiter {
 	for n < len(l.waiting) && l.waiting[n].since < quorum {
 		n++
 	}
-	freed := l.waiting[:n:n]
+	freed := append([]waiter(nil), l.waiting[:n]...)
+	clear(l.waiting[:n]) // the array must not keep their callbacks alive
 	l.waiting = l.waiting[n:]
 	return freed
 }

@@ -80,7 +80,7 @@ func (n *sequencer) release(seq uint64) (next []*batch) {
 	n.busy[i/64] &^= 1 << (i % 64)
 	for len(n.waiting) > 0 && n.number(n.waiting[0]) {
 		next = append(next, n.waiting[0])
-		n.waiting = n.waiting[1:]
+		n.waiting[0], n.waiting = nil, n.waiting[1:]
 	}
 	return next
 }
@@ -99,7 +99,7 @@ func (n *sequencer) takeOverdue(now int64) (list []*batch) {
 	defer n.mu.Unlock()
 	for len(n.waiting) > 0 && n.waiting[0].deadline <= now {
 		list = append(list, n.waiting[0])
-		n.waiting = n.waiting[1:]
+		n.waiting[0], n.waiting = nil, n.waiting[1:]
 	}
 	return list
 }

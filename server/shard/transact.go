@@ -349,7 +349,7 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	l.engine.PlanQuotas(t, p)
 	x.void = pt.anyVoid(t.Guards)
 	done := make(chan error, 1)
-	b := newBatch()
+	b := new(batch) // a stale reference to a pooled batch would keep the transaction and its whole group alive
 	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
 	b.deadline = nowMs() + l.timeout().Milliseconds()
 	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
