@@ -95,7 +95,7 @@ func (s *session) limitReply(a *command.Attempt) {
 // turnFor takes a turn for the replies after mark, or returns nil if they need none.
 func (s *session) turnFor(out *protocol.Writer, mark int) *reserve.ReplyTurn {
 	size := int64(out.CopiedSince(mark))
-	if size <= reserve.ShortReply || s.srv.ks.MaxMemory() == 0 {
+	if size <= reserve.ShortReply || s.srv.ks.MaxMemory() == 0 || size <= s.srv.ks.Reservations().ReplyAllowance() {
 		return nil
 	}
 	s.reply.expected.Store(size)
