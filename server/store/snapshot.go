@@ -201,9 +201,6 @@ func (ks *Keyspace) resyncCopies() (bytes int64) {
 	return bytes
 }
 
-// IsResync reports whether the caller has called ForResync.
-func (sn *Snapshot) IsResync() bool { return sn.resync }
-
 // Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
