@@ -269,7 +269,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 	g, err := group.Open(group.Options{
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
-		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit, Avoid: n.avoids, Slow: n.isSlow,
+		Timings:   n.timings(), Budget: n.budget, SpillDir: n.options.Dir, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit, Avoid: n.avoids, Slow: n.isSlow,
 		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Deposed: n.noteDeposed, Room: r.room, Leader: r.leader, Stored: r.stored, Broken: r.breaks},
 	})
 	if err != nil {

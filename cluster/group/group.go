@@ -96,6 +96,12 @@ func (g *Group) assemble() {
 		g.holds.expect(entries[len(entries)-1].Index)
 		g.fastPath.onStored(entries)
 		g.quiet.end()
+		g.awaitCatchUp()
+	}
+	if g.opts.Disk == nil {
+		g.log.spill = spillState{dir: g.opts.SpillDir, report: func(err error) {
+			g.opts.Logger.Warn("cannot keep the writes that a resync needs on disk; writes may slow down until it ends", "dir", g.opts.SpillDir, "error", err)
+		}}
 	}
 	g.log.unreadable, g.log.now, g.log.awaitSpace = g.unreadable, g.opts.Now, g.awaitSpace
 }

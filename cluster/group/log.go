@@ -29,7 +29,7 @@ const entryOverhead = 128
 //	index of entries.at(i) = first + i
 //	anchor.index = first - 1   its term is kept, since it is asked for
 //	first <= applied + 1
-//	first <= every hold        of a log on disk, the first index there
+//	first <= every hold        or the first index on disk or in the spill
 //
 // After an install the log is empty behind its anchor, the last entry that the
 // snapshot covers. Raft still believes in the log's old end (it cannot be told
@@ -64,6 +64,7 @@ type log struct {
 	bytes        int64
 	applied      uint64
 	holds        map[*hold]struct{}
+	spill        spillState
 	anchor       position
 	base         uint64 // what the last install covered: Raft knows its term, and may ask for what follows
 	firstPhantom uint64 // first phantom index
@@ -85,6 +86,14 @@ type position struct{ index, term uint64 }
 type hold struct {
 	from uint64
 	peer atomic.Pointer[peer] // that is resynced from there; nil until the snapshot is being sent
+
+	sent     atomic.Int64   // bytes of the snapshot
+	progress func() float64 // see measuredSnapshot; may be nil
+}
+
+func (h *hold) expendable() bool {
+	p := h.peer.Load()
+	return p != nil && p.expendable.Load()
 }
 
 func newLog(b *Budget, disk raft.LogStore) *log {
@@ -101,6 +110,8 @@ func (l *log) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.cutHead(l.entries.n)
+	clear(l.holds)
+	l.updateSpill()
 	l.budget.groups.Add(-1)
 }
 
@@ -145,7 +156,9 @@ func (l *log) GetLog(index uint64, out *raft.Log) error {
 		*out = *l.entries.at(int(index - l.first))
 	case l.lastPhantom > 0 && index >= l.firstPhantom && index <= l.lastPhantom:
 		*out = raft.Log{Index: index, Type: phantomType}
-	case l.disk != nil && fillsQueue():
+	case index > 1 && l.spill.files.termAt(index) != 0:
+		*out = raft.Log{Index: index, Term: l.spill.files.termAt(index), Extensions: unloadedMark}
+	case l.disk != nil && (index > 1 || !l.hidesFirst) && loadsLater():
 		return l.getUnloaded(index, out)
 	default:
 		return l.getOld(index, out)
@@ -171,8 +184,7 @@ func (l *log) storedEnd() uint64 {
 }
 
 // getOld is GetLog for what memory does not have. The anchor is told by its term alone,
-// and only where the entry itself is nowhere: it would be sent, or applied, as one that
-// does nothing.
+// and only where the entry itself is nowhere. It is marked as unloaded, so it is never sent.
 func (l *log) getOld(index uint64, out *raft.Log) error {
 	if index == 1 && l.hidesFirst && l.applied >= minTrim {
 		return raft.ErrLogNotFound
@@ -192,7 +204,7 @@ func (l *log) getOld(index uint64, out *raft.Log) error {
 	if index != l.anchor.index || index <= 1 { // 1 may be asked for to be sent
 		return raft.ErrLogNotFound
 	}
-	*out = raft.Log{Index: index, Term: l.anchor.term, Type: raft.LogNoop}
+	*out = raft.Log{Index: index, Term: l.anchor.term, Type: raft.LogNoop, Extensions: unloadedMark}
 	return nil
 }
 
@@ -368,6 +380,7 @@ func (l *log) trim() { l.trimTo(math.MaxInt64) }
 
 // trimTo is trim that keeps no more than most bytes of what may go.
 func (l *log) trimTo(most int64) {
+	defer l.updateSpill()
 	if l.applied < minTrim && l.disk == nil || l.bytes <= min(most, l.budget.idleLimit()) {
 		return
 	}
@@ -400,10 +413,10 @@ func (l *log) kept() (bytes int64, from uint64) {
 		from = min(from, r.from)
 	}
 	for h := range l.holds {
-		if p := h.peer.Load(); p != nil && p.expendable.Load() {
+		if h.expendable() && !l.spill.works() {
 			r.stalled = true
 		} else {
-			from = min(from, h.from)
+			from = min(from, max(h.from, l.spill.files.end()))
 		}
 	}
 	if r.stalled {
@@ -457,7 +470,7 @@ func (l *log) shrink() {
 func (l *log) fits(more int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	limit := l.budget.limit(l.bytes)
+	limit := l.pacedLimit(l.budget.limit(l.bytes))
 	if l.disk != nil || l.bytes+more <= limit {
 		return true
 	}
@@ -496,8 +509,11 @@ func (l *log) hasPhantoms() bool {
 	return l.lastPhantom > 0
 }
 
-func (l *log) hold(from uint64) *hold {
+func (l *log) hold(from uint64, snap Snapshot) *hold {
 	h := &hold{from: from}
+	if m, ok := snap.(measuredSnapshot); ok {
+		h.progress = m.Progress
+	}
 	l.mu.Lock()
 	l.holds[h] = struct{}{}
 	l.mu.Unlock()

@@ -31,7 +31,7 @@ func TestLogDropsAppliedEntries(t *testing.T) {
 	if l.fits(1000) {
 		t.Fatal("a full log takes more")
 	}
-	h := l.hold(40)
+	h := l.hold(40, nil)
 	l.reached(90)
 	if first, _ := l.FirstIndex(); first != 40 {
 		t.Fatalf("held from 40, first is %d", first)

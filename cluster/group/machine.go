@@ -34,7 +34,8 @@ type applier struct {
 	raftConfig    raft.Configuration
 	catchUp       *slicer // set from a restore until the replica has caught up
 
-	index atomic.Uint64 // at.index
+	index      atomic.Uint64 // at.index
+	catchingUp atomic.Bool   // catchUp != nil
 	// publicConfig is configuration for readers that must not wait.
 	publicConfig atomic.Pointer[Configuration]
 }

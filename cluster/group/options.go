@@ -98,6 +98,7 @@ type Options struct {
 	Events    Events
 	Budget    *Budget // shared by all groups of the node; nil: one of its own, DefaultBudget
 	Disk      *Disk   // nil: the group lives in memory
+	SpillDir  string  // where a group in memory keeps the log that a resync needs; "" keeps it in memory
 	// Founders are the voters of a fresh group, the same list on all of them; it
 	// is ignored where the log is not empty. Empty: the replica waits to be added.
 	Founders []ServerID

@@ -214,7 +214,7 @@ func (p *peer) view(now time.Duration) Peer {
 		v.Contact = now - p.contact
 	}
 	if p.stream != nil {
-		v.Filled = p.stream.sent.Load()
+		v.Filled = p.stream.hold.sent.Load()
 	}
 	v.CaughtUp = p.matches && !v.Filling && p.lag <= caughtUp
 	return v
@@ -246,13 +246,13 @@ func (g *Group) Progress() []Peer {
 // drops the log that was kept for one, pushes one that stands still, chooses the quorum followers, and tells one
 // the commit index if no entry has done so.
 func (g *Group) onHeartbeatAnswered(p *peer, term uint64) {
-	now := g.opts.Now()
+	now, readsSpill := g.opts.Now(), g.log.onlyInSpill(p.sent.Load()+1)
 	p.mu.Lock()
 	if p.moved == 0 {
 		p.moved = now
 	}
 	lag, held, index, stalled := p.lag, p.held, p.index, now-p.moved
-	done := held != nil && (p.stream == nil && p.matches && lag <= caughtUp || stalled > holdStalls)
+	done := held != nil && (p.stream == nil && p.matches && lag <= caughtUp && !readsSpill || stalled > holdStalls)
 	if done {
 		p.held = nil
 	}

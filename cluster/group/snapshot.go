@@ -142,6 +142,9 @@ func (g *Group) awaitFillTurn() (end func(), err error) {
 // resyncSnapshot is a Snapshot that accounts for its memory separately if it is sent to a replica.
 type resyncSnapshot interface{ ForResync() }
 
+// measuredSnapshot is a Snapshot that reports the share that has been written, from 0 to 1. Progress must not block.
+type measuredSnapshot interface{ Progress() float64 }
+
 // mark marks the state between two entries, and holds the log from there.
 func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 	g := s.group
@@ -165,7 +168,7 @@ func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 		Configuration: a.raftConfig.Clone(), ConfigurationIndex: a.configuration.Index,
 		Size: handleBytes, // Raft on the other side counts what it copies: the handle
 	}
-	return meta, &stream{snapshot: slicedSnapshot{snap, g}, meta: meta, log: g.log, hold: g.log.hold(a.at.index)}, nil
+	return meta, &stream{snapshot: slicedSnapshot{snap, g}, meta: meta, log: g.log, hold: g.log.hold(a.at.index, snap)}, nil
 }
 
 // incoming looks at an install before Raft does.
@@ -385,8 +388,7 @@ type stream struct {
 	log      *log
 	hold     *hold
 	kept     atomic.Bool // the hold has passed to the peer
-	sent     atomic.Int64
-	end      func() // of the group's turn
+	end      func()      // of the group's turn
 
 	once sync.Once
 	pipe *io.PipeReader
@@ -395,8 +397,8 @@ type stream struct {
 
 // WriteTo implements io.WriterTo.
 func (s *stream) WriteTo(w io.Writer) (int64, error) {
-	err := writeFramed(io.MultiWriter(w, counter{&s.sent}), s.snapshot)
-	return s.sent.Load(), err
+	err := writeFramed(io.MultiWriter(w, counter{&s.hold.sent}), s.snapshot)
+	return s.hold.sent.Load(), err
 }
 
 type counter struct{ n *atomic.Int64 }

@@ -144,6 +144,9 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	if isHeartbeat(args) {
 		return w.raftHeartbeat(id, to, args, resp)
 	}
+	if _, err := w.group.log.load(args); err != nil {
+		return err
+	}
 	if w.group.log.removes(id, args.Entries) {
 		return errRemoved
 	}
@@ -222,6 +225,10 @@ func (w *wire) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (r
 	if w.muted() {
 		return nil, errMuted
 	}
+	// Without a pipeline, Raft sends until the follower has caught up, and at the follower's pace.
+	if g := w.group; g.log.onlyInSpill(g.peers.get(id, g.Leads()).sent.Load() + 1) {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
 	p, err := w.Transport.AppendEntriesPipeline(id, to)
 	if err != nil {
 		return nil, err
@@ -244,6 +251,13 @@ type pipeline struct {
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if p.wire.muted() {
 		return nil, errMuted
+	}
+	shortened, err := p.wire.group.log.load(args)
+	if err != nil {
+		return nil, err
+	}
+	if shortened { // a pipeline sends one request for each new entry
+		defer p.wire.group.resend()
 	}
 	if p.wire.group.log.removes(p.id, args.Entries) {
 		return nil, errRemoved

@@ -132,6 +132,7 @@ func (s slicedSnapshot) WriteTo(w io.Writer) (int64, error) {
 func (a *applier) restoreSliced(r io.Reader) error {
 	a.catchUp.close()
 	a.catchUp = a.group.newSlicer(nil)
+	a.catchingUp.Store(true)
 	return a.machine.Restore(slicedReader{r, a.catchUp})
 }
 
@@ -143,8 +144,23 @@ func (a *applier) yieldDuringCatchUp() {
 	case a.at.index >= a.group.voteLease.leaderCommit():
 		a.catchUp.close()
 		a.catchUp = nil
+		a.catchingUp.Store(false)
 	default:
 		a.catchUp.step()
+	}
+}
+
+// awaitCatchUp delays a follower's reply while it applies the backlog of a resync, which would otherwise pile up
+// in its memory. Heartbeats wait too, so the delay is limited.
+func (g *Group) awaitCatchUp() {
+	if !g.applier.catchingUp.Load() || g.opts.Disk != nil || !g.running.Load() {
+		return
+	}
+	for range g.opts.Timings.Heartbeat / 5 / time.Millisecond {
+		if g.log.size() <= 2*g.opts.Budget.idleLimit() || g.applier.index.Load() >= g.raft().CommitIndex() {
+			return
+		}
+		time.Sleep(time.Millisecond)
 	}
 }
 

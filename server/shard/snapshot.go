@@ -155,6 +155,9 @@ const urgentCopies = 1 << 20
 // Urgent reports whether the snapshot must be written at full speed.
 func (s *snapshot) Urgent() bool { return s.sn.Copies() > urgentCopies }
 
+// Progress returns the share of the keys that have been written.
+func (s *snapshot) Progress() float64 { return s.sn.Progress() }
+
 // ForResync records that the snapshot is sent to a replica.
 func (s *snapshot) ForResync() { s.sn.ForResync() }
 

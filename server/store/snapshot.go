@@ -64,6 +64,7 @@ type Snapshot struct {
 	limit   int64        // of kept
 	most    int64        // highest that kept was seen
 	outrun  atomic.Bool
+	read    atomic.Int64 // records that Next has returned
 	ledgers []*ledgerMark
 	records []Record // read, not yet handed out
 	last    *Record  // handed out
@@ -148,6 +149,9 @@ const leastKept = 64 << 20
 
 // Keys is how many keys there were, expired ones that had not been removed included.
 func (sn *Snapshot) Keys() int { return sn.keys }
+
+// Progress returns the share of the keys that have been read. Any goroutine may call it.
+func (sn *Snapshot) Progress() float64 { return min(float64(sn.read.Load()+1)/float64(sn.keys+1), 1) }
 
 // Kept is the most bytes that were kept for the snapshot at once.
 func (sn *Snapshot) Kept() int64 { return sn.most }
@@ -251,6 +255,7 @@ func (sn *Snapshot) Next() (*Record, error) {
 		}
 		sn.last = &sn.records[0]
 		sn.records = sn.records[1:]
+		sn.read.Add(1)
 		if r := sn.last; r.dictionary != nil {
 			sn.plain = decompress(sn.plain, r.payload, r.leased, r.dictionary)
 			r.payload = sn.plain
