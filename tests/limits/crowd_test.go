@@ -296,6 +296,9 @@ func exchange(conn net.Conn, request []byte, late, want int) error {
 				return fmt.Errorf("error reply %.200q", rest)
 			}
 		}
+		if bytes.Contains(buf[:n], []byte("invalidate\r\n_")) { // a leader change invalidates everything instead
+			return nil
+		}
 		want -= bytes.Count(buf[:n], []byte{payloadByte})
 	}
 	return nil
