@@ -45,6 +45,19 @@ func TestSpilledEntriesAreEncryptedAndChecked(t *testing.T) {
 	}
 }
 
+func TestTheFastPathTakesNoSpilledEntry(t *testing.T) {
+	l := newLog(NewBudget(4096), nil)
+	l.append([]*raft.Log{{Index: 7, Term: 1}})
+	l.spill.files = newSpill("", position{4, 1}, 5)
+	l.spill.files.add(spillBlock{first: 5, last: position{6, 1}})
+	if _, ok := l.after(6, 1); !ok {
+		t.Error("the entries in memory are refused")
+	}
+	if _, ok := l.after(5, 1); ok {
+		t.Error("an entry would be sent without its data")
+	}
+}
+
 // The log can be trimmed between Raft's reads of two consecutive entries.
 func TestTheAnchorIsNeverSentAsAnEntry(t *testing.T) {
 	l := newLog(NewBudget(4096), nil)
