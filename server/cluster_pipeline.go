@@ -32,6 +32,7 @@ type pipeline struct {
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
 	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
+	hungUp  bool            // the client has left; the session's thread owns it
 	early   protocol.Writer // the replies that were known immediately, such as QUEUED
 }
 
@@ -272,7 +273,11 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 			if st.reply == nil || isNullReply(st.reply) {
 				break
 			}
-			s.answered = int32(p.popSize)
+			if s.answered = int32(p.popSize); p.hungUp {
+				p.putBack()
+				c.CloseAfterFlush()
+				break
+			}
 		}
 		out.Raw(early[written:st.earlyEnd])
 		out.RawOwned(st.reply)
@@ -285,6 +290,15 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 		s.noteLargeReply(l, st.cmd, st.args, len(st.reply))
 	}
 	out.Raw(early[written:])
+}
+
+// putBack returns the element that a final blocking pop took for a client that has left.
+func (p *pipeline) putBack() {
+	if s, st := p.session, p.steps[len(p.steps)-1]; p.endsWithPop() {
+		var reply protocol.Writer
+		reply.Raw(st.reply)
+		s.cluster.putBack(int(s.db.Load()), st.cmd, st.args, &reply)
+	}
 }
 
 func isErrorReply(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }

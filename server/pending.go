@@ -64,6 +64,16 @@ func (p *pending) blocks() bool {
 	return p.wait != nil || worker && w.blocks
 }
 
+// noteHangUp tells a batch that its client has stopped sending. p may be nil.
+func (p *pending) noteHangUp() {
+	if p == nil {
+		return
+	}
+	if w, ok := p.work.(*workerCall); ok && w.pipeline != nil {
+		w.pipeline.hungUp = true
+	}
+}
+
 // abandon is called when the session closes.
 func (p *pending) abandon() {
 	p.work.abandon()

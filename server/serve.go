@@ -57,6 +57,7 @@ func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 		return true
 	}
 	p := s.pending.Load()
+	p.noteHangUp()
 	return p != nil && !p.blocks() || p == nil && (s.reservation.Held() || s.reply.parked) ||
 		s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }

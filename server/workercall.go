@@ -268,6 +268,9 @@ func (w *workerCall) release() {
 	if c := &w.exec.call; w.blocks && c.Ticket == nil {
 		w.session.srv.mode.putBack(c.DB.Index(), c.Cmd, c.Args, &w.out)
 	}
+	if w.pipeline != nil {
+		w.pipeline.putBack()
+	}
 	w.out.Reset(nil)
 	if waiter, waits := w.exec.call.Ticket.(*engine.Waiter); waits {
 		waiter.Cancel() // or it would take something for nobody

@@ -3,7 +3,9 @@ package clustered
 import (
 	"crypto/sha1"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +56,7 @@ func sharesCommits(_ *testing.T, c *testcluster.InProcess) {
 	c.Run("FewEntries", pipelinedScriptsShareEntries)
 	c.Run("LeadingWrites", leadingWritesShareTheEntryOfAScript)
 	c.Run("Pops", aPopSharesTheEntryOfTheWritesBeforeIt)
+	c.Run("PopAndLeave", aBatchedPopIsDeliveredOrPutBack)
 	c.Run("Refusal", aRefusedStepFailsAlone)
 	c.Run("Quota", quotasApplyBetweenScripts)
 	c.Run("BlockedClient", blockedClientsAreServedBetweenSteps)
@@ -157,6 +160,24 @@ func aPopSharesTheEntryOfTheWritesBeforeIt(t *testing.T, c *testcluster.InProces
 		if got := w.BlockedReply(t, "BLPOP"); !strings.Contains(got, "late") {
 			t.Errorf("node %d: the blocked pop returned %s", node, got)
 		}
+	}
+}
+
+func aBatchedPopIsDeliveredOrPutBack(t *testing.T, c *testcluster.InProcess) {
+	const script = "EVAL return(redis.call(ARGV[1],KEYS[1])) 1 {left}n INCR"
+	admin := harness.DialWire(t, c.Nodes[0].Addr())
+	for node, srv := range c.Nodes {
+		w := harness.DialWire(t, srv.Addr())
+		w.Run(t, script+";DEL {left}n {left}jobs;RPUSH {left}jobs payload")
+		_, sendErr := fmt.Fprint(w.Conn, "INCR {left}n\r\nBLPOP {left}jobs 0\r\n")
+		closeErr := w.Conn.(*net.TCPConn).CloseWrite()
+		got, err := io.ReadAll(w.Conn)
+		if !strings.HasPrefix(string(got), ":1\r\n") {
+			t.Fatalf("node %d: got %q: %v, %v, %v", node, got, sendErr, closeErr, err)
+		}
+		c.Await("the job exists once", func() bool {
+			return admin.Do(t, "LLEN {left}jobs") == fmt.Sprint("(integer) ", 1-strings.Count(string(got), "payload"))
+		})
 	}
 }
 
