@@ -75,6 +75,9 @@ func (e *Engine) run(c *Call) {
 	if c.Cmd.Is(command.Write) && e.hearing.waiting.Load() != 0 {
 		e.widen(c)
 	}
+	if c.Origin != 0 { // a replayed call keeps its time
+		c.Now = e.ks.Refresh(c.Now)
+	}
 	c.Alone = !c.Tracked
 	e.call(c, nil)
 	c.Alone = false

@@ -87,7 +87,7 @@ func (s Solo) Read(c *Call) bool {
 func (s Solo) Transact(b *Batch) {
 	s.PlanQuotas(b, 0)
 	if b.Err = s.checkQuotas(b.DB, b.Quotas...); b.Err == nil {
-		s.Engine.Transact(b)
+		s.lockAndTransact(b, true)
 	}
 }
 

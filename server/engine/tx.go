@@ -135,11 +135,18 @@ type Tx struct {
 func (tx *Tx) Cut() { tx.batch.Cut = true }
 
 // Transact runs a batch. The memory that it may need was made room for before.
-func (e *Engine) Transact(b *Batch) {
+func (e *Engine) Transact(b *Batch) { e.lockAndTransact(b, false) }
+
+// lockAndTransact implements Transact. Unlike a replayed batch, a client's batch may get a later time.
+func (e *Engine) lockAndTransact(b *Batch, fromClient bool) {
 	b.DB.Begin(b.Now, true)
 	e.hold(b)
 	defer b.DB.Unlock()
-	if now := e.ks.Current(b.Now); now != b.Now {
+	now := e.ks.Current(b.Now)
+	if fromClient {
+		now = e.ks.Refresh(now)
+	}
+	if now != b.Now {
 		b.Now = now
 		b.DB.Begin(now, true)
 	}

@@ -41,6 +41,9 @@ type batch struct {
 	interrupted bool   // a run has come between its beginning and its end
 	awaitsTx    bool   // it may not pass a cross-partition transaction, for example because it met an expired key
 
+	commitsTime   bool // it has no commands, and must be logged nevertheless; see expiry_reads.go
+	timeCommitted bool // it is a read, and the committed time is no earlier than its arrival
+
 	after *proposal // the uncommitted entry whose changes it has read, or nil
 	check readCheck // splitread.go
 

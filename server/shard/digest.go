@@ -160,9 +160,9 @@ func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed 
 		pt.mu.Unlock()
 		return false
 	}
-	pr := pt.track(nil)
+	pr, now := pt.trackUnqueued()
 	pt.mu.Unlock()
-	e := pt.head(wire.KindDigest, pr.proposalID)
+	e := pt.headAt(wire.KindDigest, pr.proposalID, now)
 	pr.entry = append(e.AppendHead(nil), digestBody(pt.log.cluster.ID(), number)...)
 	pt.log.cluster.Propose(pt.p, pr.entry, func(err error) {
 		pr.failed(err)

@@ -68,7 +68,9 @@ func (pt *partition) quick(b *batch) bool {
 	c := &r.call
 	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
 	c.DB.BeginLookups()
-	done := l.engine.Quick(c) && pt.gate.Load() == gate && l.cluster.LeaseHolds(pt.p)
+	c.DB.BeginExpiryWatch(pt.latestEntryTime.Load())
+	done := l.engine.Quick(c)
+	done = !c.DB.EndExpiryWatch() && done && pt.gate.Load() == gate && l.cluster.LeaseHolds(pt.p)
 	c.DB.EndLookups(done)
 	if !done {
 		r.out.Reset(nil)

@@ -153,7 +153,7 @@ func (l *Log) lookAt(views []replicaView, keys [][]byte, c *engine.Call, look lo
 		}
 	}
 	if horizon == 0 {
-		return l.tryLook(c, look, func() bool { return l.stillValid(views, keys) })
+		return l.lookAsLeader(views, keys, c, look)
 	}
 	if c.Now > horizon || l.anyKey(views, keys, replicaView.hides) {
 		return false
@@ -163,6 +163,21 @@ func (l *Log) lookAt(views []replicaView, keys [][]byte, c *engine.Call, look lo
 	done := l.tryLook(c, look, func() bool { return !c.DB.SawDeadline() && l.stillValid(views, keys) })
 	c.DB.EndFollowerRead()
 	c.Leased = false
+	return done
+}
+
+// lookAsLeader is lookAt if this node leads all the partitions. It refuses a call that meets an uncommitted expiry.
+func (l *Log) lookAsLeader(views []replicaView, keys [][]byte, c *engine.Call, look lookFunc) bool {
+	committed := c.Now
+	for i := range views {
+		if views[i].pt.mustCommitTimeFirst(c.Now) {
+			return false
+		}
+		committed = min(committed, views[i].pt.latestEntryTime.Load())
+	}
+	c.DB.BeginExpiryWatch(committed)
+	done := l.tryLook(c, look, func() bool { return !c.DB.EndExpiryWatch() && l.stillValid(views, keys) })
+	c.DB.EndExpiryWatch()
 	return done
 }
 

@@ -50,9 +50,9 @@ func (pt *partition) proposeMirrors(body []byte) {
 		pt.mu.Unlock()
 		return
 	}
-	pr := pt.track(nil)
+	pr, now := pt.trackUnqueued()
 	pt.mu.Unlock()
-	e := pt.head(wire.KindMirrors, pr.proposalID)
+	e := pt.headAt(wire.KindMirrors, pr.proposalID, now)
 	pr.entry = append(e.AppendHead(nil), body...)
 	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 }

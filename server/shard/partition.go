@@ -155,9 +155,10 @@ const (
 )
 
 // head begins an entry of ours.
-func (pt *partition) head(kind uint8, run uint64) wire.Entry {
-	s := pt.log.o.Settings()
-	version, now := pt.log.version(), pt.now()
+func (pt *partition) head(kind uint8, run uint64) wire.Entry { return pt.headAt(kind, run, pt.now()) }
+
+func (pt *partition) headAt(kind uint8, run uint64, now int64) wire.Entry {
+	s, version := pt.log.o.Settings(), pt.log.version()
 	if version > 1 && pt.lastEntryVersion.Load() <= 1 {
 		now = max(now, pt.latestTime()+1) // by the old rules keys are gone that would live on now
 	}

@@ -300,7 +300,7 @@ func (pt *partition) speculationEnd() (n int) {
 	if pt.queued[0].alone() {
 		return 1
 	}
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.queued[n].long(); n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.queued[n].long() && !pt.queued[n].commitsTime; n++ {
 		size += pt.queued[n].Size()
 	}
 	return n
@@ -387,6 +387,10 @@ func (pt *partition) track(list []*batch) *proposal {
 	pt.launch(pr)
 	return pr
 }
+
+// trackUnqueued begins an entry that bypasses the queue. It takes the time while the queue is idle, because
+// a write that follows in the log must not have an earlier one. It must be called with mu held.
+func (pt *partition) trackUnqueued() (pr *proposal, now int64) { return pt.track(nil), pt.now() }
 
 // launch numbers a proposal, and adds it to those in flight. It must be called with mu held.
 func (pt *partition) launch(pr *proposal) {

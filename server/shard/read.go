@@ -33,31 +33,21 @@ func newReader(ks *store.Keyspace) *reader {
 // acknowledged.
 func (pt *partition) read(b *batch) {
 	gate, admitted := pt.admitBatch(b)
-	if admitted && pt.log.cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) {
-		var valid bool
-		if admitted, valid = pt.readAt(gate, b, true); valid {
-			pt.finishRead(b)
-			return
-		}
-	}
 	if !admitted {
 		pt.behind(b)
+		return
+	}
+	if pt.log.cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) && pt.readAt(gate, b, true) {
 		return
 	}
 	pt.log.cluster.Barrier(pt.p, func(err error) {
 		if err != nil {
 			b.done(b, errNotLogged)
-			return
-		}
-		gate, admitted := pt.admitBatch(b)
-		if admitted {
-			admitted, _ = pt.readAt(gate, b, false)
-		}
-		if !admitted {
+		} else if gate, admitted := pt.admitBatch(b); admitted {
+			pt.readAt(gate, b, false)
+		} else {
 			pt.behind(b)
-			return
 		}
-		pt.finishRead(b)
 	})
 }
 
@@ -75,27 +65,46 @@ func (pt *partition) finishRead(b *batch) {
 	}
 }
 
-// readAt is readNow that tells whether the gate has stayed as it was. If not, the batch is no longer retried
-// immediately, because a long read might never fit between two runs.
-// The answer is valid if the gate was stable and, for a read under the lease, the lease still holds.
-func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, valid bool) {
+// readAt runs an admitted batch, and answers it or makes it wait. If the gate has changed, the batch is no longer
+// retried immediately, because a long read might never fit between two runs.
+// It does neither and returns false if the read needs the lease, and the lease has ended.
+func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled bool) {
 	r := pt.log.readers.Get().(*reader)
-	r.call.DB.BeginLookups()
 	pt.prepare(r, b)
+	switch committed := pt.latestEntryTime.Load(); {
+	case b.timeCommitted:
+		r.call.Now = committed
+	case pt.readOnly.Load(): // no time can be committed
+	case b.Count > 0 && pt.mustCommitTimeFirst(r.call.Now):
+		pt.log.readers.Put(r)
+		pt.commitTime(b)
+		return true
+	default:
+		r.call.DB.BeginExpiryWatch(committed)
+	}
+	r.call.DB.BeginLookups()
 	if gate&1 != 0 && pt.heldByTransaction() {
 		r.call.DB.WatchDeadlines(r.call.Now)
 	}
 	pt.readNow(r, b)
-	sawExpiry := r.call.DB.SawDeadline()
+	sawExpiry, uncommitted := r.call.DB.SawDeadline(), r.call.DB.EndExpiryWatch()
 	r.call.DB.WatchDeadlines(0)
-	stable = pt.gate.Load() == gate && !sawExpiry
-	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
+	stable := pt.gate.Load() == gate && !sawExpiry
+	valid := stable && !uncommitted && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
 	r.call.DB.EndLookups(valid && !b.unwound() && !isDeferred(b) && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
-	if !stable {
+	switch {
+	case valid:
+		pt.finishRead(b)
+	case !stable:
 		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
+		pt.behind(b)
+	case uncommitted:
+		pt.commitTime(b)
+	default:
+		return false
 	}
-	return stable, valid
+	return true
 }
 
 // behind puts a read behind what is speculated.

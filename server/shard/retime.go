@@ -61,7 +61,7 @@ func (pt *partition) readTime(now int64) int64 {
 	if pt.held.Load() != nil {
 		return pt.now()
 	}
-	return max(now, pt.latestEntryTime.Load())
+	return max(now, pt.latestTime())
 }
 
 // isFuture reports whether a partition's time is too far ahead of the node's to be used for another partition.

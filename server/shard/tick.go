@@ -57,9 +57,9 @@ func (pt *partition) proposeTick() {
 		pt.mu.Unlock()
 		return
 	}
-	pr := pt.track(nil)
+	pr, now := pt.trackUnqueued()
 	pt.mu.Unlock()
-	e := pt.head(wire.KindTick, pr.proposalID)
+	e := pt.headAt(wire.KindTick, pr.proposalID, now)
 	pr.entry = e.AppendHead(nil)
 	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 }

@@ -36,6 +36,7 @@ type view struct {
 	sampled heldAccesses
 
 	follower followerRead
+	expiry   expiryWatch
 	consumed byte // everRead after Consume, otherwise 0
 
 	one  *stripe // locked by LockKey
@@ -276,7 +277,7 @@ func (db *DB) lookup(key []byte) (s *stripe, handle uint32, hash uint64) {
 func (db *DB) lookupEntry(key []byte) (s *stripe, handle uint32, hash uint64, e entry) {
 	s, hash = db.v.stripeOf(key)
 	handle, e = db.find(s, hash, key)
-	if handle != 0 && s.isAbsent(handle, e, db.v.instant) {
+	if handle != 0 && db.isAbsent(s, handle, e) {
 		handle = 0
 	}
 	return s, handle, hash, e

@@ -81,6 +81,7 @@ type Keyspace struct {
 
 	version        atomic.Uint32 // see SetVersion
 	distrustsTimes atomic.Bool   // see DistrustTimes
+	notedTime      atomic.Int64  // ms; see NoteTime
 
 	memoryBound
 	policies

@@ -104,7 +104,7 @@ func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, filter ScanF
 					continue
 				}
 			}
-			if key := s.key(e); bytes.HasPrefix(key, prefix) && (!s.isAbsent(handle, e, db.v.instant) || filter.Hidden && e.leased()) {
+			if key := s.key(e); bytes.HasPrefix(key, prefix) && (!db.isAbsent(s, handle, e) || filter.Hidden && e.leased()) {
 				visit(key, Value{db.v, s, heap.Lend(e, handle)})
 			}
 		}
@@ -142,7 +142,7 @@ func (db *DB) draw(seed uint64) (key []byte, ok bool) {
 			}
 			done = true
 			if handle, found := ix.any(seed); found {
-				if e := entry(s.heap.Bytes(handle)); !s.isAbsent(handle, e, db.v.instant) {
+				if e := entry(s.heap.Bytes(handle)); !db.isAbsent(s, handle, e) {
 					key, ok = append([]byte{}, s.key(e)...), true
 				}
 			}

@@ -15,6 +15,7 @@ import (
 func (db *DB) ShiftDeadlines(by int64) {
 	defer db.Select(db.Index())
 	db.Begin(0, true)
+	db.v.ks.notedTime.Store(0)
 	for i := db.v.lo; i < db.v.hi; i++ {
 		db.shiftStripe(&db.v.ks.stripes[i], by)
 	}

@@ -1,4 +1,4 @@
-// Package model checks four Promela models with Spin (make model). Three cover the parts of replication
+// Package model checks five Promela models with Spin (make model). Three cover the parts of replication
 // that package cluster/group adds to hashicorp/raft:
 //
 //	commit.pml   the commit fast path        3 replicas, 4 terms, 2 log entries, any number of restarts
@@ -7,9 +7,10 @@
 //	                                         time, clock rates that differ by a factor of up to 2
 //	reads.pml    reads under a read lease    one term, one lease holder, one key, 3 log entries
 //
-// The fourth covers how a leader in package server/shard runs scripts and transactions before they commit:
+// Two cover how a leader in package server/shard runs scripts before they commit, and how keys expire:
 //
 //	execution.pml   one partition, 2 keys, a pipeline of 3 requests, 2 leader changes or reconnections
+//	expiry.pml      one key, 6 clock values, 3 entries in flight, any number of leader changes
 //
 // Each model must have no violation in an exhaustive search within these bounds. It must have one when
 // any single rule in its mtype declaration is removed, which shows that the model can detect the fault.

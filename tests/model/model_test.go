@@ -22,7 +22,7 @@ func TestModelsAreSafeAndNeedEachRule(t *testing.T) {
 			t.Skip(program, " is missing: make peers installs it")
 		}
 	}
-	for _, file := range []string{"commit.pml", "leases.pml", "reads.pml", "execution.pml"} {
+	for _, file := range []string{"commit.pml", "leases.pml", "reads.pml", "execution.pml", "expiry.pml"} {
 		t.Run(file, func(t *testing.T) {
 			v := compile(t, file)
 			out := v.search(t, 0)
