@@ -29,9 +29,8 @@ const (
 
 // clockState coordinates the clock loop with the other goroutines.
 type clockState struct {
-	clockNews    chan struct{} // a reading has arrived
-	clockMembers chan struct{} // the members have changed
-	clockUpdate  sync.Mutex    // serializes updateClock
+	clockNews   chan struct{} // a reading has arrived
+	clockUpdate sync.Mutex    // serializes updateClock
 }
 
 // clockIsOff reports whether the clock bars this node from leading, because it is unchecked or wrong.
@@ -49,10 +48,16 @@ func (n *Node) lacksReplies(s clock.Status) bool {
 // Earlier releases send no body, and ignore one. They expect and return a single reading.
 var askForBothClocks = []byte{1}
 
+// askAfterJump also tells the peer that a forward step may be coming, which its own wall clock may not show.
+var askAfterJump = []byte{2}
+
 func (n *Node) serveClock(r bus.Request) {
 	if len(r.Body) == 0 {
 		r.Reply(binary.LittleEndian.AppendUint64(nil, uint64(n.options.Clock.Now().UnixNano())))
 		return
+	}
+	if slices.Equal(r.Body, askAfterJump) && !n.options.Clock.Jumped(time.Now()) {
+		n.options.Clock.RequestUpdate()
 	}
 	r.Reply(encodeReading(n.options.Clock.Read()))
 }
@@ -109,9 +114,13 @@ func (n *Node) askClocks() {
 		ids = slices.DeleteFunc(ids, func(id NodeID) bool { return slices.Contains(unreachable, id) })
 		ids = append(ids, unreachable...)[:clockPanel-1]
 	}
+	request := askForBothClocks
+	if n.options.Clock.Jumped(time.Now()) && n.Feature() >= meta.FeatureRelease8 {
+		request = askAfterJump
+	}
 	for _, id := range ids {
 		sent := time.Now()
-		n.bus.CallAsync(id, kindClock, askForBothClocks, clockTimeout, func(b []byte, err error) {
+		n.bus.CallAsync(id, kindClock, request, clockTimeout, func(b []byte, err error) {
 			if r, ok := decodeReading(b); ok && err == nil {
 				n.options.Clock.Observe(id, sent, r)
 				wake(n.clockNews)
@@ -132,7 +141,7 @@ func wake(c chan struct{}) {
 func (n *Node) checkClockSoon() (barred bool) {
 	if n.options.Clock.Status().Condition() == clock.Unchecked {
 		n.updateClock()
-		wake(n.clockMembers)
+		n.options.Clock.RequestUpdate()
 	}
 	return n.clockIsOff()
 }
@@ -149,7 +158,7 @@ func (n *Node) clockLoop() {
 			return
 		case <-n.clockNews:
 			ask = false
-		case <-n.clockMembers:
+		case <-n.options.Clock.UpdateRequests():
 			retry = clockFirstRetry
 		case <-timer.C:
 		}

@@ -144,7 +144,7 @@ func New(o Options) (*Node, error) {
 	if n.before, err = datadir.TakeProgress(o.Dir); err != nil {
 		return nil, err
 	}
-	n.clockNews, n.clockMembers = make(chan struct{}, 1), make(chan struct{}, 1)
+	n.clockNews = make(chan struct{}, 1)
 	n.controller, n.diskWatch.wake = newController(n), make(chan struct{}, 1)
 	if err := n.inherit(); err != nil {
 		return nil, err

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // now returns the node's time, by which commands run and keys expire. See package clock.
@@ -18,9 +21,12 @@ func (srv *Server) Advance(d time.Duration) { srv.clock.Advance(d) }
 // distrustFor is how long after a backward step a call may still carry a time from before the step.
 const distrustFor = time.Minute
 
-// standaloneClock makes the time of a standalone node follow its wall clock. Only the cron goroutine uses it.
+// standaloneClock makes the time of a standalone node follow its wall clock.
 type standaloneClock struct {
-	srv     *Server
+	srv      *Server
+	mayShift atomic.Bool // a forward step would shift the deadlines
+
+	mu      sync.Mutex // guards the remaining fields
 	setback clock.Setback
 	shifted time.Time // when the deadlines were last shifted
 }
@@ -32,13 +38,40 @@ func newStandaloneClock(srv *Server) *standaloneClock {
 	return c
 }
 
+// millisAt returns the time for an iteration of an event loop, and notices a forward jump of the wall clock.
+func (c *standaloneClock) millisAt(t time.Time) int64 {
+	if c.srv.clock.Jumped(t) {
+		c.srv.jumpedClock.Store(c)
+	}
+	return c.srv.clock.MillisAt(t)
+}
+
+// stepBefore takes a forward step before a command that may set a TTL.
+func (c *standaloneClock) stepBefore(cmd *command.Command) {
+	if cmd.Flags&(command.Write|command.MayReplicate) == 0 && cmd.Group != "scripting" && cmd.Name != "EXEC" {
+		return
+	}
+	if c.srv.clock.Hurry(); c.mayShift.Load() {
+		c.srv.cron.wakeNow() // an event loop must not wait for all stripes
+		return
+	}
+	c.tick()
+}
+
 func (c *standaloneClock) tick() {
 	if c.srv.loads() {
 		return // a step must shift either all the loaded keys or none
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if step := c.srv.clock.Update(clock.Alone); step != 0 {
+		c.srv.ks.NoteTime(c.srv.clock.Millis()) // the event loops still have the earlier time
 		c.srv.logger.Warn("the system clock has stepped; this node now follows it", "by", step.Round(time.Millisecond))
 	}
+	if !c.srv.clock.Jumped(time.Now()) {
+		c.srv.jumpedClock.Store(nil)
+	}
+	c.mayShift.Store(c.setback.Shift(1) > 0)
 	if !c.shifted.IsZero() && time.Since(c.shifted) > distrustFor {
 		c.shifted = time.Time{}
 		c.srv.ks.DistrustTimes(false)
@@ -53,6 +86,7 @@ func (c *standaloneClock) step(by time.Duration, apply func()) {
 		apply()
 		return
 	}
+	c.mayShift.Store(true)
 	db := c.srv.ks.View()
 	db.LockAll()
 	db.ShiftDeadlines(shift)

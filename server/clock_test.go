@@ -38,8 +38,9 @@ func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
 				eventually(t, "the lock expires", func() bool { return c.do("EXISTS lock").Int == 0 })
 			}
 			c.expect("SET {token}expired v EX 1800", "OK")
+			ahead.Store(int64(24 * time.Hour))
+			c.expect("SET {token}session v EX 1800", "OK") // before the node has noticed the step
 			step(24 * time.Hour)
-			c.expect("SET {token}session v EX 1800", "OK")
 			for _, to := range []time.Duration{0, time.Hour} {
 				step(to)
 				c.expect("EXISTS {token}expired", "(integer) 0", "EXISTS plain", "(integer) 1")

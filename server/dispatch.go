@@ -14,6 +14,9 @@ import (
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.table.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
+		if c := s.srv.jumpedClock.Load(); c != nil {
+			c.stepBefore(cmd)
+		}
 		l.flags, l.evictFirst = cmd.Flags, false
 		err = check[fromClient](s, checkState{loop: l}, cmd, args)
 	}

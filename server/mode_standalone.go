@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -21,8 +22,11 @@ type standaloneMode struct {
 
 // configure has little to do, because components default to a standalone node.
 func (m *standaloneMode) configure(component any) {
-	if h, ok := component.(*migrate.Handler); ok {
-		h.Migrator = m.migrator
+	switch c := component.(type) {
+	case *migrate.Handler:
+		c.Migrator = m.migrator
+	case *network.Options:
+		c.Millis = m.clock.millisAt
 	}
 }
 

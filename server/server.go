@@ -65,9 +65,12 @@ type Server struct {
 	logger *slog.Logger
 	mode   mode
 
-	started  time.Time
-	runID    string // 40 hex digits, new at each start
-	clock    *clock.Clock
+	started time.Time
+	runID   string // 40 hex digits, new at each start
+	clock   *clock.Clock
+
+	jumpedClock atomic.Pointer[standaloneClock] // set while a standalone node has a forward step to take
+
 	warned   sync.Map // messages that warnOnce has logged
 	halt     func()   // exits immediately; tests replace it
 	cron     *cron

@@ -3,7 +3,8 @@
 // That time starts at the wall clock and then advances by the monotonic clock. The wall clocks of
 // the cluster's members, including this node's, only vote on corrections. A difference of up to
 // [Bound] from the majority is slewed away. A larger one is applied as a step, once the majority has
-// held it for several seconds. A standalone node is a majority of one.
+// held it for several seconds. A write ends that delay for a forward step (jump.go). A standalone node
+// is a majority of one.
 //
 // The rules are a pure state machine in tracker.go and agreement.go. The caller exchanges the
 // readings with other nodes, and calls [Clock.Update] periodically.
@@ -26,6 +27,11 @@ type Clock struct {
 	status   atomic.Pointer[Status]
 	advanced atomic.Int64 // ns; see Advance
 
+	customWall bool         // wall is not time.Now
+	jumpLimit  atomic.Int64 // ns; see tracker.jumpLimit
+	hurried    atomic.Bool
+	requests   chan struct{}
+
 	updating sync.Mutex // serializes Update, and guards onStep
 	onStep   func(by time.Duration, apply func())
 
@@ -35,10 +41,11 @@ type Clock struct {
 
 // New returns an unchecked clock that starts at the wall clock. If wall is nil, it uses time.Now.
 func New(wall func() time.Time) *Clock {
+	c := &Clock{wall: wall, origin: time.Now(), customWall: wall != nil, requests: make(chan struct{}, 1)}
 	if wall == nil {
-		wall = time.Now
+		c.wall = time.Now
 	}
-	c := &Clock{wall: wall, origin: time.Now()}
+	c.jumpLimit.Store(int64(neverJumped))
 	own := c.readWall()
 	start := line{from: own.received, at: own.wall}
 	c.tracker.line = start
@@ -116,12 +123,19 @@ func (c *Clock) Update(q Quorum) (step time.Duration) {
 	c.updating.Lock()
 	defer c.updating.Unlock()
 	c.mu.Lock()
+	c.tracker.hurried = c.hurried.Load()
 	status, step := c.tracker.update(c.readWall(), q)
-	next := c.tracker.line
+	next, limit := c.tracker.line, c.tracker.jumpLimit()
 	c.mu.Unlock()
+	if step > Bound {
+		c.jumpLimit.Store(int64(alwaysJumped)) // onStep may wait before it applies the step
+	}
 	apply := func() {
 		c.line.Store(&next)
 		c.status.Store(&status)
+		if c.jumpLimit.Store(int64(limit)); limit != alwaysJumped {
+			c.hurried.Store(false)
+		}
 	}
 	if step != 0 && c.onStep != nil && c.Status().established {
 		c.onStep(step, apply)

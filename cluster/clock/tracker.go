@@ -95,6 +95,8 @@ type tracker struct {
 
 	waiting      bool          // an unchecked clock has the Fallback quorum, but no majority
 	waitingSince time.Duration // monotonic
+
+	jumpState
 }
 
 // pendingStep is a step that a majority has proposed.
@@ -155,6 +157,8 @@ func (t *tracker) update(own sample, q Quorum) (status Status, step time.Duratio
 	}
 	t.line.at += step
 	t.status = t.judge(t.view(own, 0), q, mono-t.heard)
+	t.judgeJump(own, q)
+	t.status.Urgent = t.status.Urgent || t.doubted
 	return t.status, step
 }
 
@@ -191,7 +195,7 @@ func (t *tracker) correct(own sample, q Quorum) (step time.Duration) {
 	}
 	step = median.nearest(v.own)
 	if t.pending == nil || median.distance(t.pending.by) > Bound {
-		t.pending = &pendingStep{since: own.received, by: step}
+		t.pending = &pendingStep{since: own.sent, by: step}
 	}
 	// A peer that has taken the step has already waited.
 	taken := slices.ContainsFunc(v.times, func(i interval) bool { return i.distance(step) <= Bound && i.distance(0) > Bound })
@@ -205,6 +209,9 @@ func (t *tracker) correct(own sample, q Quorum) (step time.Duration) {
 // confirmed reports whether a majority still proposes the pending step in readings taken after stepDelay.
 func (t *tracker) confirmed(own sample, q Quorum) bool {
 	due := t.pending.since + stepDelay
+	if t.hurried && t.pending.by > 0 {
+		due = t.pending.since
+	}
 	size, median := agreement(t.view(own, due).walls)
 	return own.sent >= due && size >= q.Majority && median.distance(t.pending.by) <= Bound
 }

@@ -294,3 +294,33 @@ func TestAForwardStepShiftsDeadlinesOnlyToUndoABackwardOne(t *testing.T) {
 		t.Errorf("a step long after the setback shifts by %d", got)
 	}
 }
+
+func TestWritesWaitUntilAForwardJumpIsJudged(t *testing.T) {
+	for name, jump := range map[string]func(*world) (ahead time.Duration){
+		"minority":                   func(w *world) time.Duration { w.machines[0].wall = day; return 0 },
+		"majority":                   func(w *world) time.Duration { w.machines[0].wall, w.machines[1].wall = day, day; return day },
+		"all resume from suspension": func(w *world) time.Duration { w.now += day; return 0 },
+		"one resumes from suspension": func(w *world) time.Duration {
+			w.now += day
+			w.machines[1].mono += day
+			w.machines[2].mono += day
+			return 0
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 1, 0, 0, 0)
+			w.run(time.Second, nil)
+			hasFinalTime := w.within(jump(w), 5*time.Millisecond)
+			w.run(3*tick, func(m *machine) {
+				if m.hurried = m.wall-w.error(m) > m.jumpLimit(); !m.hurried {
+					hasFinalTime(m)
+				}
+			})
+			for i, m := range w.machines {
+				if m.hurried {
+					t.Errorf("writes still wait on node %d", i)
+				}
+			}
+		})
+	}
+}

@@ -96,6 +96,7 @@ func (pt *partition) take() *proposal {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	switch s := pt.next(); {
+	case (s == stepPropose || s == stepSpeculate) && pt.waitsForClock():
 	case s == stepPropose:
 		pr := pt.track(pt.dequeue(pt.entryEnd()))
 		pr.round = pt.log.groupCommit.join(len(pr.batches))

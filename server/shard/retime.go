@@ -42,6 +42,8 @@ type timeState struct {
 	timeMu  sync.Mutex // orders steps of the clock with retime entries
 	setback clock.Setback
 
+	awaitsClock atomic.Bool // the queue waits for a possible forward step
+
 	retimeDue bool // guarded by the partition's mu; the queue waits for a retime entry
 }
 
@@ -117,8 +119,23 @@ func (pt *partition) hold(next int64) {
 	}
 }
 
+// waitsForClock reports whether writes must wait, because a forward step would shorten the TTLs that they set.
+// checkTime then retries.
+func (pt *partition) waitsForClock() bool {
+	c := pt.log.o.Clock
+	if !c.Jumped(time.Now()) {
+		return false
+	}
+	c.Hurry()
+	pt.awaitsClock.Store(true)
+	return true
+}
+
 // checkTime asks the queue for a retime entry if the partition needs one. now is the node's time.
 func (pt *partition) checkTime(now int64) {
+	if pt.awaitsClock.Swap(false) {
+		pt.advanceLater()
+	}
 	pt.noteInStep()
 	h := pt.held.Load()
 	switch {

@@ -21,6 +21,9 @@ func (l *Log) tick() {
 		case <-t.C:
 		}
 		t.Reset(alarm.UntilNext(tickEvery))
+		if l.o.Clock.Jumped(time.Now()) {
+			l.o.Clock.RequestUpdate()
+		}
 		now := l.o.Clock.Millis()
 		for p := range l.parts {
 			l.parts[p].setReadOnly(l.o.Unwritable != nil && l.o.Unwritable(p))
