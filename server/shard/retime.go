@@ -168,6 +168,20 @@ func (l *Log) mayRetime() bool {
 	return l.o.Clock.Status().Settled && l.cluster.Feature() >= meta.FeatureRelease7
 }
 
+// awaitsRetime reports whether other partitions may have shifted their deadlines for a step, while this one has not.
+// A cross-partition transaction is then retried, because a deadline that it copies would be off by the step.
+// No partition is retimed before all nodes have stepped, so it suffices to check once all partitions are locked.
+func (pt *partition) awaitsRetime() bool {
+	l := pt.log
+	if pt.readOnly.Load() {
+		return false
+	}
+	if h := pt.held.Load(); h != nil {
+		return l.mayRetime() || nowMs()-h.since < followerHold && l.cluster.Feature() >= meta.FeatureRelease7
+	}
+	return isFuture(pt.latestTime(), l.o.Clock.Millis()) && l.mayRetime()
+}
+
 // retiming reports whether a retime entry is in flight. It must be called with mu held.
 func (pt *partition) retiming() bool { return len(pt.inflight) > 0 && pt.inflight[0].retimes }
 

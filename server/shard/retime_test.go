@@ -183,3 +183,29 @@ func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) 
 		expectNear(t, f.client(1), "TTL "+keys[0], 1200)
 	})
 }
+
+func TestRenameKeepsTheTTLWhileOnlyOnePartitionIsRetimed(t *testing.T) {
+	for _, c := range []struct{ late, from, to int }{{0, 0, 1}, {0, 1, 0}, {1, 0, 1}, {1, 1, 0}} {
+		suite.Virtual(t, func(t *testing.T) {
+			f, keys := newTimed(t, meta.FeatureRelease7)
+			f.move(1, 1)
+			f.client(0).do("SET", keys[c.from], "v", "EX", "600")
+			f.feature.Store(meta.FeatureRelease6)
+			f.stepClocks(-time.Hour)
+			late := f.nodes[c.late].clock
+			hearOf := func(at time.Time) {
+				late.Observe("peer", time.Now(), clock.Reading{Wall: late.Now(), Time: at})
+				late.Update(clock.Alone)
+			}
+			hearOf(time.Now()) // a reading from before the step delays this node's retime entries
+			f.feature.Store(meta.FeatureRelease7)
+			time.Sleep(200 * time.Millisecond)
+			time.AfterFunc(100*time.Millisecond, func() { hearOf(late.Now()) })
+			if got := f.exec(0, "RENAME "+keys[c.from]+" "+keys[c.to]); got != "*1 +OK" {
+				t.Errorf("%+v: RENAME returned %s", c, got)
+			}
+			time.Sleep(time.Second)
+			expectNear(t, f.client(0), "TTL "+keys[c.to], 600)
+		})
+	}
+}

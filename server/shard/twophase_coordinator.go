@@ -96,7 +96,19 @@ func (co *coordinator) lockBelow() bool {
 
 // lock locks the partitions above the home. It returns false if the transaction must not run.
 func (co *coordinator) lock() bool {
+	if !co.checkHomeTime() {
+		return false
+	}
 	return len(co.group) > 0 && len(co.others) > 1 && co.tryAll() || co.lockAll(func(p int) bool { return p > co.id.Home })
+}
+
+// checkHomeTime fails the attempt and returns false if the home awaits a retime entry.
+func (co *coordinator) checkHomeTime() bool {
+	if co.id.HasHome() && co.log.parts[co.id.Home].awaitsRetime() {
+		co.err = errNotLogged
+		return false
+	}
+	return true
 }
 
 func (co *coordinator) lockAll(which func(p int) bool) bool {
@@ -482,7 +494,7 @@ func (co *coordinator) failed() bool { return co.err != nil || co.refusal != nil
 // prepare asks the other partitions to log their effects. It returns false if the transaction must abort.
 func (co *coordinator) prepare() bool {
 	t := co.batch
-	if co.failed() || t.Cut || t.TooLong > 0 || t.Err != nil || !co.sendDeferred() {
+	if co.failed() || t.Cut || t.TooLong > 0 || t.Err != nil || !co.checkHomeTime() || !co.sendDeferred() {
 		return false
 	}
 	for _, left := range co.planned { // order: any is too much

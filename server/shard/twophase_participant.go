@@ -225,6 +225,10 @@ func (x *participant) reply(s wire.TxStatus, rest []byte) {
 func (x *participant) body(tx *engine.Tx) {
 	x.started.Store(true)
 	for {
+		if x.log.parts[x.p].awaitsRetime() {
+			tx.Cut()
+			return
+		}
 		if x.request.what&wire.TxCalls == 0 {
 			x.request.body = pack.Reader{}
 		}
