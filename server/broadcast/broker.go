@@ -107,6 +107,9 @@ type Options struct {
 	Stale      *invalidations.Ring // and near caches
 	Heed       func(delta int)     // is told 1 when changes are to be recorded from now on, and -1
 	Publish    func(*command.Event)
+
+	// PublishesExpiry reports whether this node publishes the expiry of a key or its fields. If it is nil, the leader does.
+	PublishesExpiry func(key []byte) bool
 }
 
 // Shards is what a Broker knows of the partitions.
@@ -171,19 +174,27 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}
-	if p < 0 || !b.o.Shards.Leads(p) {
-		return
-	}
-	if ev.Key != nil {
+	leads := p >= 0 && b.o.Shards.Leads(p)
+	if ev.Key != nil && b.publishes(c, ev, leads) {
 		b.o.Publish(ev)
 	}
 	wants := b.wants.Load()
-	if wants == 0 {
+	if !leads || wants == 0 {
 		return
 	}
 	if bits := wantedOf(c, ev) & (wants | changeTag | changeFlush); bits&(wantKeys|wantFeed) != 0 {
 		b.parts[p].add(b, p, bits, ev, b.authorOf(by))
 	}
+}
+
+// publishes reports whether this node publishes a key's event. Without a call, the hash and generic
+// classes report expired fields and the hash that they leave empty.
+func (b *Broker) publishes(c *command.Call, ev *command.Event, leads bool) bool {
+	const expiry = command.NotifyExpired | command.NotifyHash | command.NotifyGeneric
+	if c == nil && ev.Class&expiry != 0 && b.o.PublishesExpiry != nil {
+		return b.o.PublishesExpiry(ev.Key)
+	}
+	return leads
 }
 
 func (b *Broker) authorOf(c *command.Caller) author {

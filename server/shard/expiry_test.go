@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/store"
 )
 
 const expiringFields = 40_000
@@ -106,6 +109,40 @@ func TestWritesWaitForMassExpiryFromItsStart(t *testing.T) {
 			}
 			if n := f.nodes[0].ks.Stats().Evicted; n != 0 {
 				t.Errorf("%s: %d keys were evicted", policy, n)
+			}
+		})
+	}
+}
+
+// countExpiry counts the events that the node would publish for the keys in expiryEvents.
+func (n *node) countExpiry(_ int, key []byte, why store.Removal) {
+	if why != store.Expired && why != store.FieldsExpired {
+		return
+	}
+	if count, ok := n.fake.expiryEvents.Load(string(key)); ok && n.log.PublishesExpiry(key) {
+		count.(*atomic.Int32).Add(1)
+	}
+}
+
+func TestAnExpiryIsPublishedOnceAcrossAHandover(t *testing.T) {
+	for first := range 3 {
+		suite.Virtual(t, func(t *testing.T) {
+			f := newFakeOf(t, 3, 1, time.Millisecond, 0)
+			f.feature.Store(meta.FeatureRelease8)
+			c := f.client(0)
+			for _, line := range []string{"SET before v PX 5", "HSETEX hash PX 5 FIELDS 1 f v", "SET after v PX 500"} {
+				f.expiryEvents.Store(strings.Fields(line)[1], new(atomic.Int32))
+				c.do(line)
+			}
+			time.Sleep(10 * time.Millisecond)
+			c.do("SET other v")
+			f.nodes[first].ks.ExpireIn(0, time.Now().UnixMilli(), 100) // only this replica deletes before the handover
+			f.move(0, 1)
+			time.Sleep(time.Second)
+			for key, count := range f.expiryEvents.Range {
+				if n := count.(*atomic.Int32).Load(); n != 1 {
+					t.Errorf("node %d deleted first: %d events for %s", first, n, key)
+				}
 			}
 		})
 	}

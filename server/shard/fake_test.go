@@ -62,6 +62,8 @@ type fake struct {
 	// it is committed and behind. False: the message is lost. nil: nobody is.
 	steps atomic.Pointer[func(step string) bool]
 
+	expiryEvents sync.Map // key to *atomic.Int32; see countExpiry
+
 	wall atomic.Int64 // how far the wall clocks are ahead of the true time
 
 	commits   atomic.Pointer[chan struct{}] // if set, entries wait until it is closed
@@ -133,7 +135,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 	f := &fake{t: t, parts: parts, delay: delay, quit: quit, term: 1}
 	for i := range n {
 		nd := &node{fake: f, id: cluster.NodeID(fmt.Sprint("n", i)), handlers: map[uint8]func(cluster.NodeID, []byte, func([]byte)){}}
-		ks, err := store.Open(store.Options{Partitions: parts, Seed: 7})
+		ks, err := store.Open(store.Options{Partitions: parts, Seed: 7, Removed: nd.countExpiry})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,6 +33,9 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	if e.Kind != wire.KindTick {
 		l.activity.note()
 	}
+	if e.Proposer == l.origin && e.Kind != wire.KindRetime {
+		pt.duty.extend(e.Now)
+	}
 	l.collectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {

@@ -45,6 +45,7 @@ type partition struct {
 	lacked *[]Rule // of tick: the rules of which some were lacking when it looked last
 
 	follower followerState
+	duty     expiryDuty
 
 	tap atomic.Pointer[tap] // nil unless the partition has subscribers; see tap.go
 
@@ -212,7 +213,9 @@ func (pt *partition) applied(pr *proposal) {
 
 // lead begins or ends our leadership.
 func (pt *partition) lead(term uint64, leads bool) {
+	defer signal(pt.log.expirer.wake) // a former leader has events to publish, and may be about to exit
 	if leads {
+		pt.duty.begin(pt.latestEntryTime.Load())
 		pt.notifyLeadership(term, true)
 		pt.becomeLeader(term)
 		pt.advance()

@@ -218,6 +218,7 @@ func (pt *partition) retime(e *wire.Entry, d *pack.Reader) {
 	pt.begin(e)
 	pt.db.LockAll()
 	pt.db.ShiftDeadlines(shift)
+	pt.duty.shift(shift)
 	pt.db.Unlock()
 	pt.log.shiftWaits(pt, shift)
 
@@ -255,6 +256,7 @@ func (x *blockedCall) till() int64 {
 
 // forgetTime resets the time of a partition whose state is replaced.
 func (pt *partition) forgetTime() {
+	pt.duty.clear()
 	pt.timeMu.Lock()
 	defer pt.timeMu.Unlock()
 	pt.latestEntryTime.Store(0)

@@ -29,6 +29,7 @@ func (l *Log) tick() {
 			l.parts[p].setReadOnly(l.o.Unwritable != nil && l.o.Unwritable(p))
 			l.parts[p].checkTime(now)
 			l.parts[p].checkExpiry()
+			l.parts[p].trimExpiryDuty()
 			l.parts[p].askOutcome(nowMs())
 			l.parts[p].admitWaiting() // reads that a transaction interrupted just before a long pause
 			l.parts[p].refuseBusy()

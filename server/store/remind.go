@@ -107,6 +107,7 @@ func (s *stripe) expireFields(reminder uint32, now int64, budget *int) {
 	s.preserve(handle)
 	s.waker = Item{v: &s.wakerView, s: s, ix: ix, handle: handle, guarded: s.inSnapshot(handle)}
 	h := value.OpenHash(&s.waker, nil)
+	s.reportedDeadline = h.NextExpiry()
 	if tell := s.ks.expiring; tell != nil {
 		tell(ix.db, s.key(s.heap.Bytes(handle)), h.Due(now, purgeStep))
 	}
@@ -163,6 +164,7 @@ func (s *stripe) reportAbsent(ix *index, handle uint32, e entry, at instant) (go
 		s.noteRemovedHidden(ix, e)
 	case s.isAbsent(handle, e, at):
 		h := value.OpenHash(&s.waker, nil)
+		s.reportedDeadline = h.NextExpiry()
 		if tell := s.ks.expiring; tell != nil {
 			tell(ix.db, s.key(e), h.Due(at.cutoff, purgeStep))
 		}

@@ -77,6 +77,7 @@ type nodePolicy struct {
 type stripeFigures struct {
 	hits, misses, expired, evicted int64
 	fieldsExpired                  int64
+	reportedDeadline               int64 // see ReportedDeadline
 }
 
 // prefixState is what a stripe knows of prefixes, and of the read-through family.
@@ -423,6 +424,9 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 func (s *stripe) removed(ix *index, e entry, why Removal) {
 	if ix.marks {
 		return
+	}
+	if why == Expired {
+		s.reportedDeadline = e.expireAt()
 	}
 	unseen := e.leased() && !value.LeaseFilled(s.value(e))
 	switch {
