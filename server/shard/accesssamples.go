@@ -10,23 +10,21 @@ import (
 
 // Only the leader chooses what to evict, by what it knows of accesses. Others see the
 // writes; of the reads it tells them some, so that who leads next does not begin with
-// the keys that are wanted most. Followers tell the leader of the reads that they have served.
+// the keys that are wanted most. Followers tell the leader of the reads that they have served,
+// under any policy, because the leader also answers OBJECT IDLETIME.
 
 // roomySampleTicks is the interval between samples while nothing is about to be evicted.
 const roomySampleTicks = 10
 
 func (l *Log) mayEvictSoon() bool {
 	limit := l.ks.MaxMemory()
-	return l.memory.Limited() || limit > 0 && l.ks.Dataset() > reserve.HalfFull.Of(limit)
+	return l.ks.Evicts() && (l.memory.Limited() || limit > 0 && l.ks.Dataset() > reserve.HalfFull.Of(limit))
 }
 
 // sendAccessSamples sends these samples, in one message per node:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*
 func (l *Log) sendAccessSamples() {
-	if !l.ks.Evicts() {
-		return
-	}
 	topo := l.cluster.Topology()
 	bodies := map[cluster.NodeID][]byte{}
 	var frags []uint32
@@ -70,6 +68,32 @@ func (l *Log) serveAccessSamples(_ cluster.NodeID, body []byte, _ func([]byte)) 
 		for ; len(list) >= 4; list = list[4:] {
 			frags = append(frags, binary.LittleEndian.Uint32(list))
 		}
-		l.ks.ApplyAccessSamples(int(p), frags, l.o.Clock.Millis())
+		l.parts[p].applyAccessSamples(frags)
+	}
+}
+
+// maxLateSamples limits the samples on a node that wait for a busy stripe.
+const maxLateSamples = 32 << 10
+
+// applyAccessSamples applies samples. A leader keeps those of busy stripes for retryAccessSamples.
+func (pt *partition) applyAccessSamples(frags []uint32) {
+	l := pt.log
+	if !pt.leads.Load() {
+		l.ks.ApplyAccessSamples(pt.p, frags, l.o.Clock.Millis())
+	} else if left := l.ks.TryAccessSamples(pt.p, frags, l.o.Clock.Millis()); len(left) > 0 {
+		pt.mu.Lock()
+		defer pt.mu.Unlock()
+		room := maxLateSamples/len(l.parts) - len(pt.lateSamples)
+		pt.lateSamples = append(pt.lateSamples, left[:min(len(left), room)]...)
+	}
+}
+
+func (pt *partition) retryAccessSamples() {
+	pt.mu.Lock()
+	frags := pt.lateSamples
+	pt.lateSamples = nil
+	pt.mu.Unlock()
+	if len(frags) > 0 {
+		pt.applyAccessSamples(frags)
 	}
 }

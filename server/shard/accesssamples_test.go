@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // TestANewLeaderKeepsWhatWasRead: it has seen the writes only, and is told of reads.
@@ -71,4 +73,26 @@ func TestANewLeaderKeepsWhatWasRead(t *testing.T) {
 			t.Errorf("{a}%d went before what nobody has read", i)
 		}
 	}
+}
+
+func TestIdleTimeCountsFollowerReadsOfKeysThatCannotBeEvicted(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 0, 0)
+		const keys = 1000 // enough for collisions among the samples
+		leader, follower := f.client(0), f.client(1)
+		follower.call.Age = command.AnyAge
+		for i := range keys {
+			leader.do("SET", fmt.Sprint(i), "v")
+		}
+		time.Sleep(10*time.Second + 50*time.Millisecond)
+		for i := range keys {
+			follower.do("GET", fmt.Sprint(i))
+		}
+		time.Sleep(1500 * time.Millisecond)
+		for i := range keys {
+			expectNear(t, leader, fmt.Sprint("OBJECT IDLETIME ", i), 2)
+		}
+		f.nodes[0].clock.Advance(-2 * time.Second)
+		expectNear(t, leader, "OBJECT IDLETIME 0", 0)
+	})
 }

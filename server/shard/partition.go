@@ -42,6 +42,8 @@ type partition struct {
 	memory    *memory.Account
 	evictedTo atomic.Uint64 // the last applied index when an eviction last succeeded
 
+	lateSamples []uint32 // guarded by mu; see accesssamples.go
+
 	lacked *[]Rule // of tick: the rules of which some were lacking when it looked last
 
 	follower followerState

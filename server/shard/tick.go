@@ -37,6 +37,7 @@ func (l *Log) tick() {
 			l.parts[p].tellMirrors()
 			l.parts[p].tellTombstoneLimit()
 			l.parts[p].publishEvictions()
+			l.parts[p].retryAccessSamples()
 		}
 		l.activity.tick()
 		l.findLeaderless()

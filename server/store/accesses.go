@@ -29,12 +29,33 @@ const (
 
 func (s *stripe) sampleAccess(frag uint32) { s.accesses.add(frag, sampleSlots/len(s.ks.stripes)) }
 
-func (t *accessSamples) add(frag uint32, slots int) {
+func (t *accessSamples) add(frag uint32, slots int) { t.put(t.slotOf(frag, slots), frag) }
+
+// addProbing is add that looks for a free slot first. Of two colliding keys that are always read in
+// the same order, add would never report the first.
+func (t *accessSamples) addProbing(frag uint32, slots int) {
+	const probes = 8
+	home := t.slotOf(frag, slots)
+	if t.held < len(t.frags)*3/4 { // a fuller table would make every read probe in vain
+		for n := range probes {
+			if i := home ^ n; t.frags[i] == frag || t.used[i/64]>>(i%64)&1 == 0 {
+				t.put(i, frag)
+				return
+			}
+		}
+	}
+	t.put(home, frag)
+}
+
+func (t *accessSamples) slotOf(frag uint32, slots int) int {
 	if t.frags == nil {
 		t.frags = make([]uint32, max(slots, minSampleSlots))
 		t.used = make([]uint64, len(t.frags)/64)
 	}
-	i := int(frag) & (len(t.frags) - 1)
+	return int(frag) & (len(t.frags) - 1)
+}
+
+func (t *accessSamples) put(i int, frag uint32) {
 	if word, bit := &t.used[i/64], uint64(1)<<(i%64); *word&bit == 0 {
 		*word |= bit
 		t.held++
@@ -96,14 +117,22 @@ func (ks *Keyspace) appendSamples(p int, to []uint32, take func(*stripe, func(fr
 // ApplyAccessSamples has the eviction policy know of accesses that another node's AccessSamples gave. It
 // waits for nobody: of a stripe that is busy just now nothing is learnt.
 func (ks *Keyspace) ApplyAccessSamples(p int, list []uint32, now int64) {
+	ks.TryAccessSamples(p, list, now)
+}
+
+// TryAccessSamples is ApplyAccessSamples that returns the samples of the busy stripes.
+func (ks *Keyspace) TryAccessSamples(p int, list []uint32, now int64) (left []uint32) {
 	part, n := ks.of(p), bits.TrailingZeros(uint(ks.stripesPerPartition))
 	for _, id := range list {
 		s := &part[uint64(id)>>(32-n)]
 		if s.mu.TryLock() {
 			s.touchNear(id<<n, uint32(1)<<n, now)
 			s.mu.Unlock()
+		} else {
+			left = append(left, id)
 		}
 	}
+	return left
 }
 
 // touchNear marks an access to the entries with one of so many fragments.

@@ -61,8 +61,12 @@ func (e entry) chunked() bool { return e[0]&7 != byte(String) && e[0]>>3&value.C
 // clock is the time of the last access in seconds, modulo 2^24.
 func (e entry) clock() uint32 { return uint32(e[1]) | uint32(e[2])<<8 | uint32(e[3])<<16 }
 
-// idle returns the seconds since the last access.
-func (e entry) idle(now int64) int64 { return (now/1000 - int64(e.clock())) & (1<<24 - 1) }
+// idle returns the seconds since the last access. An access up to a day after now counts as 0, because
+// another call may have had a later time, or the clock may have been set back.
+func (e entry) idle(now int64) int64 {
+	const day = 24 * 60 * 60
+	return max((now/1000-int64(e.clock())+day)&(1<<24-1)-day, 0)
+}
 
 func (e entry) setClock(ms int64) {
 	s := ms / 1000
