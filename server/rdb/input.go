@@ -23,6 +23,8 @@ type input struct {
 	limit int // longest string
 	err   error
 
+	loader *Loader // set during Loader.Load
+
 	version   int                 // of the file or payload
 	templates map[uint64][][]byte // names of fields that hashes share
 
@@ -47,6 +49,14 @@ func (in *input) fail(err error) {
 	}
 }
 
+// source returns r for a read of n bytes. If that read may block, it first unlocks the loader's stripe.
+func (in *input) source(n int) *bufio.Reader {
+	if in.loader != nil && in.r.Buffered() < n {
+		in.loader.unlock()
+	}
+	return in.r
+}
+
 // full fills b.
 func (in *input) full(b []byte) bool {
 	if in.err != nil {
@@ -59,7 +69,7 @@ func (in *input) full(b []byte) bool {
 		}
 		copy(b, in.rest)
 		in.rest = in.rest[len(b):]
-	} else if _, err := io.ReadFull(in.r, b); err != nil {
+	} else if _, err := io.ReadFull(in.source(len(b)), b); err != nil {
 		in.fail(cut(err))
 		return false
 	}

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
@@ -35,33 +36,61 @@ type Loader struct {
 	hash   value.Hash
 	log    streamLoader
 	filter value.Bloom
+
+	detached store.Detached // holds item while Load has unlocked the stripe
 }
 
-// Load makes the key of the entry that Next of r returned. It locks the key's stripe when
-// the value, or the first of a long collection, is there: who sends it may be slow.
+var errFlushed = errors.New("the keyspace was flushed during the load")
+
+// Load creates the key of the entry that r.Next returned. It locks the key's stripe only while it
+// stores buffered input, and never while it reads from r's source. The key is invisible until it is complete.
 func (l *Loader) Load(r *Reader, e *Entry) error {
 	l.Key, l.ExpireAt, l.Lease, l.locks = e.Key, e.ExpireAt, e.Lease, true
 	l.DB.SetLoading(true)
+	r.in.loader = l
 	defer func() {
+		r.in.loader = nil
 		l.DB.SetLoading(false)
-		if l.locked {
-			l.DB.Unlock()
-			l.locked = false
-		}
+		l.unlock()
 	}()
 	return l.End(r.Value(l))
 }
 
-func (l *Loader) lock() {
-	if l.locks && !l.locked {
-		l.DB.LockKey(l.Key)
-		l.locked = true
+// lock locks the stripe during Load, and reattaches an incomplete collection.
+func (l *Loader) lock() error {
+	if !l.locks || l.locked {
+		return nil
 	}
+	l.DB.LockKey(l.Key)
+	l.locked = true
+	switch {
+	case l.item == nil:
+	case !l.DB.Attach(l.Key, l.item, &l.detached):
+		l.item, l.list = nil, value.ListBuilder{}
+		return errFlushed
+	case l.kind == Bloom:
+		l.filter = value.OpenBloom(l.item) // it points into memory that may have moved
+	}
+	return nil
+}
+
+// unlock detaches an incomplete collection and unlocks the stripe.
+func (l *Loader) unlock() {
+	if !l.locked {
+		return
+	}
+	if l.item != nil {
+		l.DB.Detach(l.Key, l.item, &l.detached)
+	}
+	l.DB.Unlock()
+	l.locked = false
 }
 
 // Begin makes an empty collection.
 func (l *Loader) Begin(kind Kind, _ int) error {
-	l.lock()
+	if err := l.lock(); err != nil {
+		return err
+	}
 	l.kind = kind
 	switch kind {
 	case List:
@@ -87,7 +116,9 @@ func (l *Loader) Begin(kind Kind, _ int) error {
 
 // String stores a string.
 func (l *Loader) String(v []byte) error {
-	l.lock()
+	if err := l.lock(); err != nil {
+		return err
+	}
 	if l.Lease != nil {
 		l.DB.RestoreLeased(l.Key, append(l.Lease, v...))
 		return nil
@@ -98,6 +129,9 @@ func (l *Loader) String(v []byte) error {
 
 // Element adds to a list, a set or a Bloom filter, or makes a document.
 func (l *Loader) Element(v []byte) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
 	switch l.kind {
 	case List:
 		l.list.Add(v)
@@ -113,6 +147,9 @@ func (l *Loader) Element(v []byte) error {
 
 // Field adds to a hash, unless the field has expired.
 func (l *Loader) Field(name, v []byte, expireAt int64) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
 	if expireAt == 0 || expireAt > l.DB.ExpiryCutoff() {
 		l.hash.Set(name, v, expireAt)
 	}
@@ -121,16 +158,27 @@ func (l *Loader) Field(name, v []byte, expireAt int64) error {
 
 // Member adds to a sorted set.
 func (l *Loader) Member(m []byte, score float64) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
 	l.zset.Set(m, score)
 	return nil
 }
 
 // Stream adds a part of a stream.
-func (l *Loader) Stream(part any) error { return l.log.add(part) }
+func (l *Loader) Stream(part any) error {
+	if err := l.lock(); err != nil {
+		return err
+	}
+	return l.log.add(part)
+}
 
 // End finishes the key after its value was read with the given result, which it
 // returns: a value that was cut off is taken away again.
 func (l *Loader) End(err error) error {
+	if l.item != nil {
+		err = cmp.Or(l.lock(), err)
+	}
 	l.list.Flush()
 	switch {
 	case l.item == nil:

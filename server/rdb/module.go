@@ -54,7 +54,7 @@ func (in *input) typeOfModule(t Type) Type {
 func (in *input) peekID() uint64 {
 	next := in.rest
 	if in.r != nil {
-		next, _ = in.r.Peek(9) // a fault shows when it is taken
+		next, _ = in.source(9).Peek(9) // a fault shows when it is taken
 	}
 	if len(next) < 9 || next[0] != form64 {
 		return 0

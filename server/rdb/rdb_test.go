@@ -349,8 +349,15 @@ func TestWhatIsWrittenIsReadBack(t *testing.T) {
 	}
 	first := written(t, ks)
 	again, db2 := world(t)
-	if err := load(db2, first); err != nil {
+	if err := loadSlowly(t, db2, first, func() { again.Maintain(1) }); err != nil {
 		t.Fatal(err)
+	}
+	direct, db3 := world(t)
+	if err := load(db3, first); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := again.PartitionBytes(0), direct.PartitionBytes(0); got != want {
+		t.Errorf("a slow load charges %d bytes, want %d", got, want)
 	}
 	want, got := contents(t, first), contents(t, written(t, again))
 	if len(want) < 290 || len(got) != len(want) {
