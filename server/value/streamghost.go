@@ -51,6 +51,10 @@ func (g *StreamGroup) sweep(id StreamID) {
 		}
 	}
 	for _, d := range dead {
+		if g.timed {
+			v, _ := t.Get(g.pendingKey(d))
+			t.Delete(g.timeKey(pendingOf(v).Time, d))
+		}
 		t.Delete(g.pendingKey(d))
 	}
 	saveTree(g.s.it, 1, &t)

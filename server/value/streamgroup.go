@@ -15,7 +15,7 @@ import (
 //	n group consumer    a consumer's name
 //	p group ID          what is pending: u32 consumer | i64 delivered at | u64 times
 //	q group consumer ID the same, of one consumer
-//	t group time ID     the same, by when it was delivered: see streamidle.go
+//	t group time ID     the same, by when it was delivered: u32 consumer; see streamidle.go
 //
 // Groups and consumers are u32 numbers, counted up and never used again.
 
@@ -286,8 +286,6 @@ func (c *StreamConsumer) Delete() (pending int) {
 		if all {
 			from, to = span(t, groupPrefix(nil, keyPending, g.id))
 			cut = t.Cut(from, to-from, cut)
-		}
-		if g.timed && pending > 0 {
 			from, to = span(t, groupPrefix(nil, keyTime, g.id))
 			cut = t.Cut(from, to-from, cut)
 		}
@@ -299,7 +297,7 @@ func (c *StreamConsumer) Delete() (pending int) {
 		g.ghosts = 0
 	}
 	g.swept = StreamID{}
-	g.timed = g.timed && pending == 0
+	g.timed = g.timed && !all
 	g.Save()
 	return pending
 }
@@ -363,7 +361,7 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 		copy(old, v)
 		if g.timed {
 			t.Delete(g.timeKey(was.Time, id))
-			t.Put(g.timeKey(at, id), nil)
+			t.Put(g.timeKey(at, id), v[:4])
 			saveTree(g.s.it, 1, &t)
 		}
 		if was.owner == c.id {
@@ -373,12 +371,15 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 	} else {
 		t.Put(key, v)
 		if g.timed {
-			t.Put(g.timeKey(at, id), nil)
+			t.Put(g.timeKey(at, id), v[:4])
 		}
 		Recharge(g.s.it, pendingCharge)
 	}
 	t.Put(g.ownedKey(c.id, id), nil)
 	saveTree(g.s.it, 1, &t)
+	if !g.timed && t.Len() >= 2*indexFrom && g.Pending() >= indexFrom { // Len is cheaper, and counts each entry twice
+		g.keepByTime()
+	}
 }
 
 // Acknowledge ends the waiting for an entry and tells whether it was pending.
