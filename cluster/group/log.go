@@ -58,6 +58,10 @@ type log struct {
 	// unreadable is told of an entry that the disk cannot read; false: Raft takes the error.
 	unreadable func(error) bool
 
+	// deleting is held while entries are deleted from the disk, and is taken before mu. Event loops
+	// take mu, so its holder must not wait for the disk.
+	deleting sync.RWMutex
+
 	mu           sync.RWMutex
 	entries      ring
 	first        uint64 // of entries.at(0); meaningless when empty
@@ -149,6 +153,16 @@ func (l *log) LastIndex() (uint64, error) {
 
 // GetLog implements raft.LogStore.
 func (l *log) GetLog(index uint64, out *raft.Log) error {
+	switch {
+	case l.getFromMemory(index, out):
+		return nil
+	case l.disk != nil && (index > 1 || !l.hidesFirst) && loadsLater():
+		return l.getUnloaded(index, out)
+	}
+	return l.getOld(index, out)
+}
+
+func (l *log) getFromMemory(index uint64, out *raft.Log) (found bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	switch {
@@ -158,12 +172,10 @@ func (l *log) GetLog(index uint64, out *raft.Log) error {
 		*out = raft.Log{Index: index, Type: phantomType}
 	case index > 1 && l.spill.files.termAt(index) != 0:
 		*out = raft.Log{Index: index, Term: l.spill.files.termAt(index), Extensions: unloadedMark}
-	case l.disk != nil && (index > 1 || !l.hidesFirst) && loadsLater():
-		return l.getUnloaded(index, out)
 	default:
-		return l.getOld(index, out)
+		return false
 	}
-	return nil
+	return true
 }
 
 // recent is GetLog of what memory has, with the data as they were proposed.
@@ -186,7 +198,12 @@ func (l *log) storedEnd() uint64 {
 // getOld is GetLog for what memory does not have. The anchor is told by its term alone,
 // and only where the entry itself is nowhere. It is marked as unloaded, so it is never sent.
 func (l *log) getOld(index uint64, out *raft.Log) error {
-	if index == 1 && l.hidesFirst && l.applied >= minTrim {
+	l.deleting.RLock()
+	defer l.deleting.RUnlock()
+	l.mu.RLock()
+	applied, anchor := l.applied, l.anchor
+	l.mu.RUnlock()
+	if index == 1 && l.hidesFirst && applied >= minTrim {
 		return raft.ErrLogNotFound
 	}
 	if l.disk != nil {
@@ -201,10 +218,10 @@ func (l *log) getOld(index uint64, out *raft.Log) error {
 			return err
 		}
 	}
-	if index != l.anchor.index || index <= 1 { // 1 may be asked for to be sent
+	if index != anchor.index || index <= 1 { // 1 may be asked for to be sent
 		return raft.ErrLogNotFound
 	}
-	*out = raft.Log{Index: index, Term: l.anchor.term, Type: raft.LogNoop, Extensions: unloadedMark}
+	*out = raft.Log{Index: index, Term: anchor.term, Type: raft.LogNoop, Extensions: unloadedMark}
 	return nil
 }
 
@@ -296,9 +313,15 @@ func (l *log) persisted(index uint64, due int64) {
 // DeleteRange implements raft.LogStore. Raft cuts off the end where it
 // conflicts with a leader's, and the head after a snapshot on disk.
 func (l *log) DeleteRange(from, to uint64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.deleting.Lock()
+	defer l.deleting.Unlock()
+	l.mu.RLock()
 	end := max(l.last(), l.lastPhantom)
+	unneeded := l.before[1] // the last but one, since Raft cuts before persisted is called
+	for h := range l.holds {
+		unneeded = min(unneeded, h.from-1)
+	}
+	l.mu.RUnlock()
 	if l.disk != nil {
 		last, err := l.disk.LastIndex()
 		if err != nil {
@@ -312,11 +335,7 @@ func (l *log) DeleteRange(from, to uint64) error {
 	if l.disk == nil {
 		return nil // trim alone decides
 	}
-	to = min(to, l.before[1]) // the last but one, since Raft cuts before persisted is called
-	for h := range l.holds {
-		to = min(to, h.from-1)
-	}
-	if from > to {
+	if to = min(to, unneeded); from > to {
 		return nil
 	}
 	return l.disk.DeleteRange(from, to)
@@ -327,9 +346,11 @@ func (l *log) deleteEnd(from, to uint64) error {
 		if err := l.disk.DeleteRange(from, to); err != nil {
 			return err
 		}
-		if from <= l.anchor.index {
-			l.anchor = position{} // the entry is gone
-		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.disk != nil && from <= l.anchor.index {
+		l.anchor = position{} // the entry is gone
 	}
 	l.cut = to
 	if l.lastPhantom >= from {
@@ -481,19 +502,20 @@ func (l *log) fits(more int64) bool {
 // installed says that a snapshot up to an entry has replaced the state: the
 // entries before it are of no use, and those after it did not follow it.
 func (l *log) installed(at position) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	end := max(l.last(), l.lastPhantom)
+	l.deleting.Lock()
+	defer l.deleting.Unlock()
+	var end uint64
 	if l.disk != nil {
 		first, _ := l.disk.FirstIndex()
-		last, _ := l.disk.LastIndex()
-		end = max(end, last)
-		if last > 0 {
-			if err := l.disk.DeleteRange(first, last); err != nil {
+		if end, _ = l.disk.LastIndex(); end > 0 {
+			if err := l.disk.DeleteRange(first, end); err != nil {
 				return err
 			}
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	end = max(end, l.last(), l.lastPhantom)
 	l.cutHead(l.entries.n)
 	l.anchor, l.applied, l.lastPhantom, l.base = at, at.index, 0, at.index
 	if end > at.index {
@@ -514,6 +536,8 @@ func (l *log) hold(from uint64, snap Snapshot) *hold {
 	if m, ok := snap.(measuredSnapshot); ok {
 		h.progress = m.Progress
 	}
+	l.deleting.RLock()
+	defer l.deleting.RUnlock()
 	l.mu.Lock()
 	l.holds[h] = struct{}{}
 	l.mu.Unlock()
