@@ -37,12 +37,11 @@ func (c *Config) Rewrite(kept ...Kept) error {
 }
 
 func (c *Config) rewriteFile(kept []Kept) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.file == "" {
+	file := c.File()
+	if file == "" {
 		return ErrNoFile
 	}
-	old, err := os.ReadFile(c.file)
+	old, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return cause(err)
 	}
@@ -51,7 +50,7 @@ func (c *Config) rewriteFile(kept []Kept) error {
 	if text == string(old) && err == nil {
 		return nil
 	}
-	if err := replaceFile(c.file, text); err != nil {
+	if err := replaceFile(file, text); err != nil {
 		return cause(err)
 	}
 	return nil
@@ -87,11 +86,14 @@ func (c *Config) rewritten(old string, kept ...Kept) string {
 // differs whatever is in force, for what it means depends on who has written into it.
 func (c *Config) differing(text string) []*Ref {
 	read := newConfig(c.env.memory)
-	real, err := target(c.file)
+	file := c.File()
+	real, err := target(file)
 	if err != nil {
-		real = c.file
+		real = file
 	}
-	read.readText(c.file, text, fromFile, []string{real})
+	read.readText(file, text, fromFile, []string{real})
+	c.mu.Lock() // only after reading included files, because INFO takes it on an event loop
+	defer c.mu.Unlock()
 	var list []*Ref
 	for i, r := range c.refs {
 		given, now := r.set.Secret && r.from == fromEnv, read.refs[i]

@@ -36,9 +36,10 @@ func (d *loadDetector) ended(dataset, nowMs int64) bool {
 // pacer, because new keys would take the released memory before the heap needs it again.
 func (a *Account) ReleaseAfterLoad(dataset, nowMs int64, releaseBinary func()) {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	if releaseBinary != nil && a.load.ended(dataset, nowMs) && a.Free() > reserve.MostlyFull.Of(a.ks.MaxMemory()) {
-		a.pacer.runtime.Release()
+	ended, runtime := releaseBinary != nil && a.load.ended(dataset, nowMs), a.pacer.runtime
+	a.mu.Unlock() // event loops take it to reserve memory
+	if ended && a.Free() > reserve.MostlyFull.Of(a.ks.MaxMemory()) {
+		runtime.Release()
 		releaseBinary()
 	}
 }

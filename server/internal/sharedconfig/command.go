@@ -50,7 +50,7 @@ func Commands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "REWRITE", Group: "server", Since: "2.8.0", Complexity: "O(1)",
 				Summary: "Writes the current settings to the configuration file.",
-				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, Run: Handler.rewrite},
 			{Command: command.Command{
 				Name: "SET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings given",
