@@ -427,8 +427,10 @@ func (s *session) noteQueued(queue []queued) (list []broadcast.Noted) {
 	if s.tracker.Load() == nil {
 		return nil
 	}
+	caches := s.caches()
 	for _, q := range queue {
-		if s.tracks(q.cmd) || q.cmd.Group == "scripting" && s.caches() {
+		caches = caches || q.cmd.FullName() == "client|caching" // if EXEC is forwarded, this runs after the reads
+		if caches && (cacheable(q.cmd) || q.cmd.Group == "scripting") {
 			list = s.srv.notifier.Note(list, s.conn.ID(), q.cmd, q.args)
 		}
 	}

@@ -286,14 +286,14 @@ func (s *session) subscriptions() *pubsub.Subscriber {
 
 // Send sends a message to the client. Any goroutine may call it.
 func (s *session) Send(b []byte) {
-	if h := s.held.Load(); h == nil || !h.messages || !h.add(b) {
+	if h := s.held.Load(); h == nil || !h.messages.Load() || !h.add(b) {
 		s.conn.Send(b)
 	}
 }
 
 // SendParts is Send for a message whose body other messages share.
 func (s *session) SendParts(head, body []byte) {
-	if h := s.held.Load(); h != nil && h.messages {
+	if h := s.held.Load(); h != nil && h.messages.Load() {
 		s.Send(slices.Concat(head, body))
 		return
 	}

@@ -8,9 +8,6 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/broadcast"
-	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/network"
 )
 
 // TestCachesNeverStayStale has clients cache a counter that others raise: once all
@@ -48,39 +45,6 @@ func TestCachesNeverStayStale(t *testing.T) {
 			t.Errorf("cache %d still holds %s, the value is %s", i, k.value, last)
 		}
 	}
-}
-
-// TestChangesWhileAReadIsNotedAreHeldBack has a key change between the moment that it is
-// noted and the moment that it is read on another node.
-func TestChangesWhileAReadIsNotedAreHeldBack(t *testing.T) {
-	srv := start(t)
-	s := srv.newSession(network.Detached(0))
-	tracker, err := srv.tracking.Parse(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.tracker.Store(tracker)
-	srv.notifier = changesMeanwhile{srv.notifier, s}
-	get := [][]byte{[]byte("GET"), []byte("k")}
-	cmd, err := srv.table.Resolve(get)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.noteReads(&execContext{begun: newInflight()}, cmd)
-	if held := s.held.Load(); held == nil || len(held.list) != 1 {
-		t.Error("the client is told of a change before it has the reply that the change concerns")
-	}
-}
-
-// changesMeanwhile invalidates each key as soon as it is noted.
-type changesMeanwhile struct {
-	keyEventNotifier
-	reader *session
-}
-
-func (n changesMeanwhile) Note([]broadcast.Noted, uint64, *command.Command, [][]byte) []broadcast.Noted {
-	n.reader.Push([]byte("an invalidation"))
-	return nil
 }
 
 // cache is one client's cache of one key.

@@ -17,6 +17,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		if c := s.srv.jumpedClock.Load(); c != nil {
 			c.stepBefore(cmd)
 		}
+		if s.tracker.Load() != nil {
+			s.orderPushes(cmd)
+		}
 		l.flags, l.evictFirst = cmd.Flags, false
 		err = check[fromClient](s, checkState{loop: l}, cmd, args)
 	}
@@ -85,7 +88,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		s.audit(cmd, args)
 	}
 	c := l.load(cmd, args)
-	c.Tracked = s.tracks(cmd)
+	c.Tracked = s.tracker.Load() != nil && s.reportsReads(cmd)
 	s.limitReply(&c.Budget.Own)
 	if own := s.srv.locals[cmd.ID()].run; own != nil {
 		s.runOwn(own, c)

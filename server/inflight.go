@@ -108,8 +108,8 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 		m.ns = l.begun.calls[len(l.begun.calls)-1].ns
 		l.begun.calls[len(l.begun.calls)-1].measured = &m
 	}
-	if l.call.Tracked {
-		s.noteReads(l, cmd)
+	if l.call.Tracked && s.caches() {
+		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)
 	}
 	s.endCachingOption(cmd)
 	l.out = l.collects.Out()
@@ -129,25 +129,6 @@ func (s *session) beginInflight(cmd *command.Command, args [][]byte) (f *infligh
 	f = inflights.Get().(*inflight)
 	f.session = s
 	return f
-}
-
-// noteReads notes what the client is about to read elsewhere, and holds back what it is
-// told of these keys until it has the answer. It holds back first: a change that comes
-// between would be told before the answer, and no later one, since the key is noted no
-// more. A call that may wait for long holds back nothing: what it reads may not be kept.
-func (s *session) noteReads(l *execContext, cmd *command.Command) {
-	if !cmd.Is(command.Blocking) && s.held.Load() == nil {
-		s.holdPushes(false)
-	}
-	f := l.begun
-	n := len(f.noted)
-	f.noted = s.srv.notifier.Note(f.noted, s.conn.ID(), cmd, l.call.Args)
-	if !cmd.Is(command.Blocking) {
-		return
-	}
-	for i := range f.noted[n:] {
-		f.noted[n+i].Doubt()
-	}
 }
 
 // runsBatch tells whether a command runs a batch, or prepares one.
@@ -189,6 +170,9 @@ func (f *inflight) reply(c *network.Conn) {
 	s.window.observe(f.reads, f.readBytes)
 	if f.wait != nil && f.wait.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
+	}
+	if f.wait != nil {
+		s.repeatPushes(f.wait)
 	}
 	if len(f.noted) > 0 {
 		s.srv.notifier.Check(f.noted)

@@ -33,6 +33,9 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	mark := c.Out().Mark()
 	used = s.serve(l, in)
 	s.submit(l)
+	if s.held.Load() != nil && (s.pending.Load() == nil || s.blockedIn() != nil) {
+		s.releasePushes(c.Out())
+	}
 	s.handOverReplies(c.Out(), mark)
 	if !d.srv.runsInline {
 		s.chargeTurn(used, len(in))

@@ -33,7 +33,7 @@ type session struct {
 	replica     atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
 	remote      *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
 	execTx      *engine.Tx                        // the EXEC that is running
-	held        atomic.Pointer[heldPushes]        // invalidations that wait for a worker's reply
+	held        atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
 	reservation reserve.Reservation               // the temporary memory of its current request

@@ -2,6 +2,7 @@ package server
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -14,6 +15,9 @@ func (s *session) track(t *tracking.Tracker) error {
 	err := s.srv.tracking.Start(s, t)
 	if err == nil {
 		s.tracker.Store(t)
+		if s.onWorker() { // inside EXEC, whose later commands may read
+			s.holdPushes(false)
+		}
 		s.conn.SetReceivesPushes(t.Bcast() && t.Redirect() == 0) // other invalidations are limited by the tracking table
 	}
 	return err
@@ -28,7 +32,15 @@ func (s *session) untrack() {
 
 // tracks tells whether the keys that a command reads are to be noted.
 func (s *session) tracks(cmd *command.Command) bool {
-	return (cmd.Is(command.Read) || cmd.Quick != nil) && s.caches()
+	return cacheable(cmd) && s.caches()
+}
+
+func cacheable(cmd *command.Command) bool { return cmd.Is(command.Read) || cmd.Quick != nil }
+
+// reportsReads reports whether the notifier must learn of a command's reads. In a cluster this includes the
+// reads of a BCAST client, because a follower may return a value whose invalidation was already sent.
+func (s *session) reportsReads(cmd *command.Command) bool {
+	return s.tracks(cmd) || cacheable(cmd) && s.tracker.Load().Bcast() && s.srv.mode.hasCluster()
 }
 
 // caches tells whether what the client reads now is to be noted.
@@ -65,10 +77,32 @@ func (srv *Server) caching(id uint64) tracking.Client {
 	return nil
 }
 
-// heldPushes are invalidations for a session whose command runs on a worker. They
-// must not come before its reply: the client would cache what they mean.
+// orderPushes runs before each command of a tracking client. Invalidations must be held before the command
+// reads anything, because its reply may have to wait for other calls in flight.
+func (s *session) orderPushes(cmd *command.Command) {
+	if cmd.Is(command.Blocking) {
+		s.tracker.Load().ClearNotified()
+	}
+	if !s.srv.runsInline {
+		s.holdPushes(false)
+	}
+}
+
+// repeatPushes invalidates the keys of a blocking read again if an invalidation may have overtaken its reply.
+// Invalidations are not held while a client blocks, because it may block forever.
+func (s *session) repeatPushes(w *wait) {
+	if t := s.tracker.Load(); t != nil && cacheable(w.cmd) && t.ClearNotified() {
+		s.holdPushes(false)
+		for _, key := range w.cmd.KeysOf(w.args, nil) {
+			t.Invalidate(key)
+		}
+	}
+}
+
+// heldPushes are invalidations that wait for a session's outstanding replies. If one arrived before
+// the reply that it invalidates, the client would cache that reply forever.
 type heldPushes struct {
-	messages bool // of pub/sub are held, too: the command may publish them
+	messages atomic.Bool // pub/sub messages are held too, because the command may publish them
 
 	mu   sync.Mutex
 	list [][]byte // guarded by mu
@@ -96,8 +130,14 @@ func (h *heldPushes) add(b []byte) bool {
 // publish messages, which a client of RESP3 that listens gets behind the reply.
 func (s *session) holdPushes(speaks bool) {
 	speaks = speaks && s.subscribed()
-	if speaks || s.tracker.Load() != nil {
-		s.held.Store(&heldPushes{messages: speaks})
+	if !speaks && s.tracker.Load() == nil {
+		return
+	}
+	if s.held.Load() == nil {
+		s.held.Store(new(heldPushes))
+	}
+	if speaks {
+		s.held.Load().messages.Store(true)
 	}
 }
 

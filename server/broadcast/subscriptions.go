@@ -265,7 +265,7 @@ func (b *Broker) deliver(own, bits uint32, db int, name []byte, by uint64, flush
 	if bits&wantKeys != 0 {
 		switch {
 		case bits&changeFlush == 0:
-			b.o.Tracking.Changed(append([]byte(nil), name...), by)
+			b.o.Tracking.ChangedEarlier(append([]byte(nil), name...), by)
 		case !flushed:
 			b.o.Tracking.Flushed()
 			flushed = true
@@ -358,6 +358,12 @@ func (b *Broker) Settled() bool {
 // Read notes a key that was read here. Without a read lease, a follower's value may be older than
 // the changes that were published already, so nobody may keep it.
 func (b *Broker) Read(key []byte, by *command.Caller) {
+	if t := b.o.Tracking.Broadcaster(by.Origin); t != nil {
+		if !by.Leased && !b.o.Shards.Leads(b.partOf(key)) {
+			t.Invalidate(key)
+		}
+		return
+	}
 	b.o.Tracking.Remember(key, by.Origin)
 	if p := b.partOf(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)

@@ -122,6 +122,22 @@ func (tab *Table) dropPrefixes(t *Tracker) {
 	tab.n.Store(int64(len(tab.prefixes)))
 }
 
+func (tab *Table) tracker(client uint64) *Tracker {
+	tab.mu.RLock()
+	defer tab.mu.RUnlock()
+	return tab.trackers[client]
+}
+
+// Broadcaster returns the tracker of a client that uses BCAST, and nil for any other client.
+func (tab *Table) Broadcaster(client uint64) *Tracker {
+	if tab.n.Load() > 0 {
+		if t := tab.tracker(client); t.Bcast() {
+			return t
+		}
+	}
+	return nil
+}
+
 // Clients is how many clients track.
 func (tab *Table) Clients() int {
 	tab.mu.RLock()
@@ -171,14 +187,23 @@ func (tab *Table) Remember(key []byte, client uint64) {
 	}
 }
 
-// take removes a key from the table and returns who read it.
-func (tab *Table) take(key []byte) (set readers, found bool) {
+// take removes a key from the table and returns who read it. If the client keep is a reader, it remains one.
+func (tab *Table) take(key []byte, keep uint64) (set readers, found bool) {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if set, found = p.keys[string(key)]; found {
 		delete(p.keys, string(key))
 		tab.count(-1, -set.len(), -set.cost(len(key)))
+	}
+	if found && keep != 0 {
+		for id := range set.all {
+			if id == keep {
+				kept := readers{first: keep}
+				p.keys[string(key)] = kept
+				tab.count(1, 1, kept.cost(len(key)))
+			}
+		}
 	}
 	return set, found
 }

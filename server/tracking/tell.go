@@ -1,23 +1,50 @@
 package tracking
 
-import "github.com/cachedserver/cached/protocol"
+import (
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/protocol"
+)
 
 // Channel is where clients that speak RESP2 get the messages of those who named them.
 const Channel = "__redis__:invalidate"
 
 // Changed tells of a key that has changed. by is the client that did it, 0 nobody.
-func (tab *Table) Changed(key []byte, by uint64) {
-	tab.tellReaders(key, by)
+func (tab *Table) Changed(key []byte, by uint64) { tab.changed(key, by, 0) }
+
+// ChangedEarlier is Changed for a change that is reported asynchronously. A NOLOOP client gets no message
+// about its own change and may have read the key since, so it remains a reader of the key.
+func (tab *Table) ChangedEarlier(key []byte, by uint64) {
+	var keep uint64
+	if t := tab.tracker(by); t != nil && t.noLoop {
+		keep = by
+	}
+	tab.changed(key, by, keep)
+}
+
+// Invalidate sends this client an invalidation of key, unless it uses BCAST and none of its prefixes match.
+func (t *Tracker) Invalidate(key []byte) {
+	if !t.bcast || slices.ContainsFunc(t.prefixes, func(p string) bool { return strings.HasPrefix(string(key), p) }) {
+		(&message{key: key}).send(t, 0)
+	}
+}
+
+// ClearNotified reports whether an invalidation was sent on the client's own connection since the last call.
+func (t *Tracker) ClearNotified() bool { return t.notified.Swap(false) }
+
+func (tab *Table) changed(key []byte, by, keep uint64) {
+	tab.tellReaders(key, by, keep)
 	if tab.n.Load() > 0 {
 		tab.tellPrefixes(key, by)
 	}
 }
 
 // Forget tells those who read a key that they may not keep it.
-func (tab *Table) Forget(key []byte) { tab.tellReaders(key, 0) }
+func (tab *Table) Forget(key []byte) { tab.tellReaders(key, 0, 0) }
 
-func (tab *Table) tellReaders(key []byte, by uint64) {
-	set, found := tab.take(key)
+func (tab *Table) tellReaders(key []byte, by, keep uint64) {
+	set, found := tab.take(key, keep)
 	if !found {
 		return
 	}
@@ -114,6 +141,7 @@ func (m *message) send(t *Tracker, by uint64) {
 	}
 	switch {
 	case to.Proto() == 3:
+		t.notified.Store(to == t.client)
 		to.Push(m.encoded(3))
 	case to != t.client && to.Listens(Channel):
 		to.Send(m.encoded(2))

@@ -19,7 +19,8 @@ type Tracker struct {
 	redirect uint64   // connection that gets the messages; 0: the client's own
 	prefixes []string // of bcast
 	broken   atomic.Bool
-	caching  caching // what CLIENT CACHING said for the next command
+	notified atomic.Bool // see ClearNotified
+	caching  caching     // what CLIENT CACHING said for the next command
 }
 
 type caching uint8
