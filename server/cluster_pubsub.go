@@ -1,6 +1,8 @@
 package server
 
 import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -13,10 +15,46 @@ import (
 
 // awaitPublished waits until the session's messages have reached the other nodes.
 func (s clusterSession) awaitPublished() {
+	s.awaitSequenced()
 	if s.published {
 		s.cluster.relay.AwaitDelivery()
 	}
 	s.published = false
+}
+
+func (m *clusterMode) sequence(s *session, message pubsub.Message) bool {
+	if s.sequenced == nil && (!m.srv.strictOrder.Load() || !m.srv.member.Supports(meta.FeatureRelease8)) {
+		return false
+	}
+	if !s.onWorker() {
+		s.holdPushes(true)
+	}
+	s.sequenced, s.published = m.relay.Sequence(message, s.published), false
+	return true
+}
+
+// awaitSequenced waits for the messages that the session has sent to the sequencer, and reports whether the
+// last one was confirmed.
+func (s *session) awaitSequenced() (confirmed bool) {
+	b := s.sequenced
+	s.sequenced = nil
+	return b == nil || b.Wait()
+}
+
+// replyWhenSequenced replies to a PUBLISH outside a script or transaction after all nodes have its message.
+func (s *session) replyWhenSequenced(c *engine.Call, receivers int64) {
+	reply := func(out *protocol.Writer, _ func() bool) {
+		if s.awaitSequenced() {
+			out.Int(receivers)
+		} else {
+			out.Error(errPublishUnknown)
+		}
+	}
+	if s.onWorker() {
+		reply(c.Out, nil)
+	} else {
+		s.putAside(c, reply)
+	}
 }
 
 func (m *clusterMode) peerCongested() bool { return m.relay.PeerCongested() }

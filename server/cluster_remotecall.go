@@ -66,7 +66,7 @@ func (s *session) origin() (client, node uint64) {
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
 // delivery of the session's earlier messages.
 func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byte {
-	if s.published && slices.ContainsFunc(calls, mayPublish) {
+	if (s.published || s.sequenced != nil) && slices.ContainsFunc(calls, mayPublish) {
 		s.awaitPublished()
 	}
 	if s.sendsHashes(t) {

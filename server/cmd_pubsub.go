@@ -195,7 +195,12 @@ func (s *session) publishToShard(c *engine.Call) { s.publishTo(c, true) }
 
 func (s *session) publishTo(c *engine.Call, sharded bool) {
 	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
-	c.Out.Int(int64(s.sendMessage(m, c.Args)))
+	receivers := int64(s.sendMessage(m, c.Args))
+	if s.sequenced != nil && s.execTx == nil && !c.Scripted {
+		s.replyWhenSequenced(c, receivers)
+		return
+	}
+	c.Out.Int(receivers)
 }
 
 // checkCongestion makes a publisher wait while unsent messages displace keys.
@@ -209,10 +214,12 @@ func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
 
 // sendMessage publishes the message of a call, and returns the number of its receivers.
 func (s *session) sendMessage(m pubsub.Message, args [][]byte) int {
-	n := s.subscribers().Publish(m)
+	defer s.srv.replicas.Tell(args...)
+	if s.srv.mode.sequence(s, m) {
+		return s.subscribers().Receivers(m)
+	}
 	s.published = true
-	s.srv.replicas.Tell(args...)
-	return n
+	return s.subscribers().Publish(m)
 }
 
 func (s *session) pubsubChannels(c *engine.Call)      { s.listChannels(c, false) }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -60,6 +61,8 @@ type modeChecks interface {
 	waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
 	// keyEventFilter returns the filter for a subscriber's keyspace notifications, or nil if it receives all.
 	keyEventFilter(s *session) func(origin cluster.NodeID) bool
+	// sequence sends a message through the sequencer if strict-order requires it, and reports whether it did.
+	sequence(s *session, message pubsub.Message) bool
 	// sharded reports whether the session sees a keyspace that is divided among several nodes.
 	sharded(s *session) bool
 	// hasCluster reports whether there is a cluster to show to clients, or to hide with port-mode.

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -77,6 +78,7 @@ func (*standaloneMode) waitsForOrder(*session, *execContext, *command.Command, [
 func (*standaloneMode) keyEventFilter(*session) func(cluster.NodeID) bool { return nil }
 
 func (*standaloneMode) checkQueueable(*command.Command) error           { return nil }
+func (*standaloneMode) sequence(*session, pubsub.Message) bool          { return false }
 func (*standaloneMode) peerCongested() bool                             { return false }
 func (*standaloneMode) hasCluster() bool                                { return false }
 func (*standaloneMode) sharded(*session) bool                           { return false }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clients"
+	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/replicas"
@@ -34,6 +35,7 @@ type session struct {
 	remote      *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
 	execTx      *engine.Tx                        // the EXEC that is running
 	held        atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
+	sequenced   *pubsubrelay.Batch                // has the last message of the current command, with strict-order
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
 	reservation reserve.Reservation               // the temporary memory of its current request

@@ -154,6 +154,7 @@ func copyArgs(args [][]byte) [][]byte {
 func (w *workerCall) run() {
 	w.exec.times.Start()
 	w.performInTurn()
+	w.session.awaitSequenced()
 	w.ns = w.exec.times.Lap()
 	w.worked = w.ns
 	if w.script != nil && w.end.CompareAndSwap(0, finished) {

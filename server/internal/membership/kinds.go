@@ -9,6 +9,7 @@ const (
 	CallSubscribers = cluster.KindUser + 33 // a node's subscriber counts
 	CallDelivered   = cluster.KindUser + 34 // confirms that earlier messages were delivered
 	CastCongested   = cluster.KindUser + 35 // asks publishers to wait, or to continue; since meta.FeatureRelease8
+	CallSequence    = cluster.KindUser + 36 // publishes messages in the cluster-wide order; since meta.FeatureRelease8
 	CallAdopt       = cluster.KindUser + 40 // waits until a node has applied the shared configuration
 	CallKill        = cluster.KindUser + 43 // stops a running script
 	CallPause       = cluster.KindUser + 44 // pauses or resumes clients

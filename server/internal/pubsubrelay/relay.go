@@ -20,6 +20,9 @@ type Relay struct {
 
 	congestion
 
+	queue      batchQueue
+	sequencing sync.Mutex // held while this node publishes a batch as the sequencer
+
 	reports sync.WaitGroup // one goroutine per other member, and one during a congestion
 
 	mu     sync.Mutex
@@ -41,6 +44,7 @@ func (r *Relay) Register(node *cluster.Node) {
 	})
 	node.Handle(membership.CastCongested, r.serveCongested)
 	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })
+	node.Handle(membership.CallSequence, r.serveSequence)
 	node.Handle(membership.CallSubscribers, r.serveSubscribers)
 }
 

@@ -1,0 +1,133 @@
+package pubsubrelay
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// With strict-order, all messages pass through one node, the sequencer. It is the live node with the lowest ID.
+// The sequencer publishes one batch at a time and the bus keeps a sender's order, so all nodes see the same order.
+//
+// The sequencer replies only after the other nodes have the batch, and each node has one batch in flight.
+// Acknowledged messages, and those of one node, therefore keep their order even when the sequencer changes.
+
+// fullBatch is the size in bytes from which a batch takes no further message.
+const fullBatch = 256 << 10
+
+// Batch is a list of messages that are sent to the sequencer together.
+type Batch struct {
+	body        []byte // (sharded u8 | length | channel | length | payload)*
+	afterSpread bool
+	confirmed   bool
+	done        chan struct{}
+}
+
+// Wait waits until the batch and all earlier ones have been handled. It returns false if the sequencer
+// did not reply, in which case subscribers may or may not receive the messages.
+func (b *Batch) Wait() (confirmed bool) {
+	<-b.done
+	return b.confirmed
+}
+
+// batchQueue holds the batches that this node has not sent yet. Publishers wait, which limits its length.
+type batchQueue struct {
+	mu      sync.Mutex // guards all fields
+	batches []*Batch
+	sending bool
+}
+
+// Sequence queues a copy of m for the sequencer, and returns without waiting. If afterSpread is true,
+// m also follows the messages that were passed to Spread.
+func (r *Relay) Sequence(m pubsub.Message, afterSpread bool) *Batch {
+	q := &r.queue
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if n := len(q.batches); n == 0 || len(q.batches[n-1].body) >= fullBatch {
+		q.batches = append(q.batches, &Batch{done: make(chan struct{})})
+	}
+	b, sharded := q.batches[len(q.batches)-1], byte(0)
+	if m.Sharded {
+		sharded = 1
+	}
+	b.body = pack.AppendBytes(pack.AppendBytes(append(b.body, sharded), m.Channel), m.Payload)
+	b.afterSpread = b.afterSpread || afterSpread
+	if !q.sending {
+		q.sending = true
+		go r.sendBatches()
+	}
+	return b
+}
+
+// next removes the oldest batch. If it returns nil, the sender must exit.
+func (q *batchQueue) next() (b *Batch) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.sending = len(q.batches) > 0; q.sending {
+		b, q.batches[0] = q.batches[0], nil
+		q.batches = q.batches[1:]
+	}
+	return b
+}
+
+func (r *Relay) sendBatches() {
+	for b := r.queue.next(); b != nil; b = r.queue.next() {
+		if b.afterSpread {
+			r.AwaitDelivery()
+		}
+		b.confirmed = r.callSequencer(b.body)
+		close(b.done)
+	}
+}
+
+// callSequencer tries the next node only if the batch was certainly not published, so no message arrives twice.
+func (r *Relay) callSequencer(body []byte) (confirmed bool) {
+	node := r.member.Node()
+	for _, n := range node.Topology().Nodes { // sorted by ID
+		if n.State != "alive" {
+			continue
+		}
+		if n.ID == node.ID() {
+			break
+		}
+		reply, err := node.Call(context.Background(), n.ID, membership.CallSequence, body)
+		if refused := errors.Is(err, cluster.ErrUnsent) || err == nil && len(reply) == 0; !refused {
+			return err == nil
+		}
+	}
+	r.publishBatch(body)
+	return true
+}
+
+// serveSequence publishes a batch of another node. A node that is still starting refuses it with an empty reply.
+func (r *Relay) serveSequence(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	if !r.member.HasPeers() {
+		reply(nil)
+		return
+	}
+	if len(body) <= cluster.RecycleLimit {
+		body = bytes.Clone(body)
+	}
+	go func() {
+		r.publishBatch(body)
+		reply([]byte{1})
+	}()
+}
+
+func (r *Relay) publishBatch(body []byte) {
+	r.sequencing.Lock()
+	for u := (pack.Reader{Rest: body}); u.More(); {
+		if m := (pubsub.Message{Sharded: u.Byte() != 0, Channel: u.Bytes(), Payload: u.Bytes()}); !u.Bad {
+			r.hub.Publish(m)
+		}
+	}
+	r.sequencing.Unlock()
+	r.reportCongestion()
+	r.AwaitDelivery()
+}
