@@ -83,6 +83,7 @@ func TestReadLeases(t *testing.T) {
 		})
 		c.T = t
 	}
+	checkGuarantees(t, c, keyLedBy(c, 0, "a"), keyLedBy(c, 1, "b"), keyLedBy(c, 2, "c"))
 }
 
 func followersServeReads(t *testing.T, p leasePair) {
