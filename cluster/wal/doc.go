@@ -26,7 +26,7 @@
 // # Form
 //
 // Segments of 64 MiB, each a header and records with a CRC-32C over length and body (record.go draws them).
-// Records of all groups lie mixed in the order of writing. Where each entry lies is kept in memory (24 bytes
+// Records of all groups lie mixed in the order of writing. Where each entry lies is kept in memory (about 7 bytes
 // an entry); groups keep their newest entries in memory anyway, so files are read at start and by replicas
 // that lag.
 //

@@ -19,13 +19,13 @@ var errNotFound = errors.New("not found")
 // All its fields belong to the WAL and are guarded by WAL.mu. Changing first or entries also takes
 // index, which is enough to read them. WAL.mu is held during writes, so readers would hang with the disk.
 //
-//	entries[i] is where the entry of index first + i lies
+//	entries.at(i) is where the entry of index first + i lies
 type Store struct {
 	wal     *WAL
 	key     Key
 	index   sync.RWMutex
 	first   uint64
-	entries []place
+	entries places
 	values  map[string]value
 	// loose are the entries found by Open, in any order: copies of compaction lie
 	// behind later ones. Nil after it.
@@ -46,17 +46,17 @@ type value struct {
 }
 
 func (s *Store) last() uint64 {
-	if len(s.entries) == 0 {
+	if s.entries.len() == 0 {
 		return 0
 	}
-	return s.first + uint64(len(s.entries)) - 1
+	return s.first + uint64(s.entries.len()) - 1
 }
 
 // FirstIndex implements raft.LogStore.
 func (s *Store) FirstIndex() (uint64, error) {
 	s.index.RLock()
 	defer s.index.RUnlock()
-	if len(s.entries) == 0 {
+	if s.entries.len() == 0 {
 		return 0, nil
 	}
 	return s.first, nil
@@ -72,10 +72,10 @@ func (s *Store) LastIndex() (uint64, error) {
 func (s *Store) placeOf(index uint64) (p place, found bool) {
 	s.index.RLock()
 	defer s.index.RUnlock()
-	if len(s.entries) == 0 || index < s.first || index > s.last() {
+	if s.entries.len() == 0 || index < s.first || index > s.last() {
 		return p, false
 	}
-	return s.entries[index-s.first], true
+	return s.entries.at(int(index - s.first)), true
 }
 
 // GetLog implements raft.LogStore.
@@ -153,7 +153,7 @@ func (s *Store) displaced(index uint64) (from, to uint64) {
 	defer s.wal.mu.Unlock()
 	last := s.last()
 	switch {
-	case len(s.entries) == 0 || index == last+1:
+	case s.entries.len() == 0 || index == last+1:
 		return 0, 0
 	case index > last || index < s.first:
 		return s.first, last
@@ -167,15 +167,14 @@ func (s *Store) put(index uint64, p place) {
 	defer s.index.Unlock()
 	p.segment.live += p.size
 	switch {
-	case len(s.entries) == 0:
+	case s.entries.len() == 0:
 		s.first = index
-		s.entries = append(s.entries, p)
+		s.entries.push(p)
 	case index == s.last()+1:
-		s.entries = append(s.entries, p)
+		s.entries.push(p)
 	default:
-		old := &s.entries[index-s.first]
+		old := s.entries.replace(int(index-s.first), p)
 		old.segment.live -= old.size
-		*old = p
 	}
 }
 
@@ -183,7 +182,7 @@ func (s *Store) put(index uint64, p place) {
 // would be left behind a hole goes too.
 func (s *Store) DeleteRange(from, to uint64) error {
 	s.wal.mu.Lock()
-	if len(s.entries) == 0 || to < s.first || from > s.last() {
+	if s.entries.len() == 0 || to < s.first || from > s.last() {
 		s.wal.mu.Unlock()
 		return nil
 	}
@@ -200,21 +199,21 @@ func (s *Store) DeleteRange(from, to uint64) error {
 func (s *Store) cut(from, to uint64) {
 	s.index.Lock()
 	defer s.index.Unlock()
-	if len(s.entries) == 0 {
+	if s.entries.len() == 0 {
 		return
 	}
 	from, to = max(from, s.first), min(to, s.last())
 	if from > to {
 		return
 	}
-	for _, p := range s.entries[from-s.first : to-s.first+1] {
+	for _, p := range s.entries.between(int(from-s.first), int(to-s.first+1)) {
 		p.segment.live -= p.size
 	}
 	if from > s.first {
-		s.entries = s.entries[:from-s.first]
+		s.entries.keep(int(from - s.first))
 		return
 	}
-	s.entries = append([]place(nil), s.entries[to-s.first+1:]...)
+	s.entries.dropFirst(int(to - s.first + 1))
 	s.first = to + 1
 }
 
@@ -224,12 +223,12 @@ func (s *Store) settle() error {
 	for index := range s.loose {
 		s.first = min(s.first, index)
 	}
-	s.entries = make([]place, len(s.loose))
-	for index, p := range s.loose {
-		if index-s.first >= uint64(len(s.entries)) {
+	for i := range uint64(len(s.loose)) {
+		p, found := s.loose[s.first+i]
+		if !found {
 			return errtext.Reword(ErrCorrupt, "some WAL entries are missing (Raft group %d)", s.key.Group)
 		}
-		s.entries[index-s.first] = p
+		s.entries.push(p)
 		p.segment.live += p.size
 	}
 	s.loose = nil
@@ -296,7 +295,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 
 // forget takes all its records out of the count. It must be called with wal.mu held.
 func (s *Store) forget() {
-	if len(s.entries) > 0 {
+	if s.entries.len() > 0 {
 		s.cut(s.first, s.last())
 	}
 	for _, v := range s.values {

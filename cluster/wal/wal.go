@@ -130,7 +130,7 @@ func (w *WAL) Keys() []Key {
 	defer w.mu.Unlock()
 	var keys []Key
 	for k, s := range w.stores {
-		if len(s.entries) > 0 || len(s.values) > 0 {
+		if s.entries.len() > 0 || len(s.values) > 0 {
 			keys = append(keys, k)
 		}
 	}
@@ -480,7 +480,7 @@ type move struct {
 func (w *WAL) alive(in *segment) []move {
 	var moves []move
 	for _, s := range w.stores {
-		for i, p := range s.entries {
+		for i, p := range s.entries.between(0, s.entries.len()) {
 			if p.segment == in {
 				moves = append(moves, move{s, s.first + uint64(i), "", p})
 			}
@@ -539,7 +539,7 @@ func (m move) still() bool {
 		v, ok := s.values[m.name]
 		return ok && v.place == m.from
 	}
-	return len(s.entries) > 0 && m.index >= s.first && m.index <= s.last() && s.entries[m.index-s.first] == m.from
+	return s.entries.len() > 0 && m.index >= s.first && m.index <= s.last() && s.entries.at(int(m.index-s.first)) == m.from
 }
 
 // Close syncs and closes the log.
