@@ -63,6 +63,9 @@ func (l *log) reload(e *raft.Log) (*raft.Log, error) {
 	if !isUnloaded(e) {
 		return e, nil
 	}
+	if recent, ok := l.recent(e.Index); ok {
+		return &recent, nil
+	}
 	complete := new(raft.Log)
 	return complete, l.disk.GetLog(e.Index, complete)
 }

@@ -80,6 +80,7 @@ func (g *Group) assemble() {
 	g.log.hidesFirst = g.opts.ID != 0 // the metadata is small
 	g.log.due = disk.SnapshotBytes
 	g.applier = applier{group: g, machine: g.opts.Machine}
+	g.log.queue = newApplyQueue(g)
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}
 	g.proposals = proposals{group: g}
 	g.leadership = leadership{group: g, began: time.Now(), raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}

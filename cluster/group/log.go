@@ -40,6 +40,7 @@ const entryOverhead = 128
 type log struct {
 	budget *Budget
 	disk   raft.LogStore // nil: in memory only
+	queue  *applyQueue   // nil without a disk
 	// hidesFirst makes Raft send a new replica a snapshot although the disk has the whole log. Replaying the
 	// log would pass through earlier states, which may need more memory than the replica's node has.
 	hidesFirst bool
@@ -154,7 +155,7 @@ func (l *log) LastIndex() (uint64, error) {
 // GetLog implements raft.LogStore.
 func (l *log) GetLog(index uint64, out *raft.Log) error {
 	switch {
-	case l.getFromMemory(index, out):
+	case l.queue.substitute(index, out) || l.getFromMemory(index, out):
 		return nil
 	case l.disk != nil && (index > 1 || !l.hidesFirst) && loadsLater():
 		return l.getUnloaded(index, out)

@@ -26,6 +26,7 @@ const (
 // the same moment.
 type applier struct {
 	group *Group
+	queue *applyQueue // nil without a disk
 
 	mu            sync.Mutex // order: applier.mu, then log.mu, proposals.mu
 	machine       Machine
@@ -47,6 +48,7 @@ func (a *applier) ApplyBatch(entries []*raft.Log) []any {
 	}
 	a.mu.Lock()
 	for _, e := range entries {
+		a.applyOmitted(e.Index)
 		// After an install Raft may repeat what the snapshot held already.
 		if e.Index > a.at.index {
 			a.apply(e)
