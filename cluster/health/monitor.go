@@ -27,8 +27,8 @@ type peer struct {
 	heardAt time.Duration
 
 	late    window
-	fastest time.Duration // the shortest round trip; 0 before the first reply
-	failed  bool          // the last probe got no reply
+	fastest baseline
+	failed  bool // the last probe got no reply
 }
 
 // Stalled records that a timer of this process fired late.
@@ -112,18 +112,16 @@ func (m *Monitor) heard(now time.Duration, id string, r Report) *peer {
 	return p
 }
 
-// Answered records the reply to a probe. Only the time above the fastest round trip counts as a delay,
+// Answered records the reply to a probe. Only the time above the fastest recent round trip counts as a delay,
 // so a distant node is not slow.
 func (m *Monitor) Answered(now time.Duration, id string, r Report, roundTrip time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.heard(now, id, r)
-	if p.fastest == 0 || roundTrip < p.fastest {
-		p.fastest = max(roundTrip, 1)
-	}
+	p.fastest.add(now, roundTrip)
 	if p.failed {
 		p.late.add(now, maxDelay)
-	} else if late := roundTrip - p.fastest; late >= minDelay {
+	} else if late := roundTrip - p.fastest.value(); late >= minDelay {
 		p.late.add(now, late)
 	}
 	p.failed = false
@@ -134,7 +132,7 @@ func (m *Monitor) Answered(now time.Duration, id string, r Report, roundTrip tim
 func (m *Monitor) Unanswered(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peers[id]; p != nil && p.fastest > 0 {
+	if p := m.peers[id]; p != nil && p.fastest.value() > 0 {
 		p.failed = true
 	}
 }

@@ -199,3 +199,15 @@ func TestProbationEndsWhenAnotherNodeIsWorse(t *testing.T) {
 		t.Errorf("the recovered node has %+v and the slow node has %+v", recovered, slow)
 	}
 }
+
+func TestLastingRouteChangeBecomesTheBaseline(t *testing.T) {
+	c := new(model)
+	c.run(time.Second, nil)
+	c.slowLinks(func(from, to int) bool { return from == 0 || to == 0 })
+	if c.run(baselinePeriod, nil); !c.nodes[0].State().Demoted {
+		t.Fatal("the node is not demoted after one period")
+	}
+	if c.run(baselinePeriod+Window+minProbation, nil); !c.nodes[0].State().Normal() {
+		t.Errorf("after two periods, the state is %+v", c.nodes[0].State())
+	}
+}
