@@ -83,10 +83,13 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	}
 	s.srv.log.Transact(&b)
 	s.srv.notifier.Check(reads)
+	if b.Err == protocol.ErrCrossSlot {
+		b.Err = s.severalSlots(b.Err)
+	}
 	switch {
 	case b.Err != nil:
 		c.Out.Truncate(mark)
-		c.Out.Error(s.severalSlots(b.Err))
+		c.Out.Error(b.Err)
 		s.failRemoteCall(b.Err)
 	case b.Elsewhere:
 		countFailure(c.Out, mark)

@@ -388,7 +388,7 @@ func (tx *Tx) RunHere(c *Call) {
 	}
 	tx.engine.within(c, &tx.ready)
 	c.NoWait, c.Budget.QuotaAdmitted = false, false
-	if c.Cmd.Is(command.Swaps) { // its list of changes is not limited by its arguments
+	if c.Scripted || c.Cmd.Is(command.Swaps) { // the size of the client's request does not limit these effects
 		tx.checkLength()
 	}
 }

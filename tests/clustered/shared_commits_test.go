@@ -194,6 +194,16 @@ func aRefusedStepFailsAlone(t *testing.T, c *testcluster.InProcess) {
 		if !strings.Contains(got[1], "cluster-max-write") || got[0]+got[2]+got[3] != "(integer) 1(integer) 2(integer) 0" {
 			t.Errorf("node %d: %q", node, got)
 		}
+		const endsLarge = "EVAL redis.call('SET',KEYS[1],1)redis.call('SET',KEYS[2],string.rep('x',12e5)) 2 "
+		for _, keys := range []string{"{a}:last {a}:last2", "{a}:last {b}:last", "{b}:last {a}:last"} {
+			if got := pipelined(t, w, endsLarge+keys+";EXISTS "+keys); !strings.Contains(got[0], "cluster-max-write") || got[1] != "(integer) 0" {
+				t.Errorf("node %d, last write to %s: %q", node, keys, got)
+			}
+		}
+		refusal := w.DoArgs(t, "MSETNX", "{a}:last", "1", "{b}:last", strings.Repeat("x", 1200000))
+		if !strings.Contains(refusal, "cluster-max-write") || strings.Contains(refusal, "{tag}") {
+			t.Errorf("node %d: MSETNX returned %s, want a refusal that does not suggest hash tags", node, refusal)
+		}
 	}
 }
 
