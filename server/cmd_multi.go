@@ -493,7 +493,7 @@ func (x *execution) runQueued(q queued) {
 	}
 	failures := c.Out.Errors()
 	c.Cmd, c.Args = q.cmd, q.args
-	c.Rand = command.NewRand(c.Rand.Uint64())
+	c.Rand = c.Rand.Fork()
 	if own != nil && publishes(q.cmd) && x.tx.Attempt().Speculative() {
 		s.publishAfterCommit(x.tx, c)
 	} else if own != nil {

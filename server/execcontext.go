@@ -19,7 +19,7 @@ type execContext struct {
 	out        *protocol.Writer // where the replies of the session at hand go
 	readAhead  readAhead        // what is read of the session's input
 	times      stats.Run        // takes the calls' times
-	seed       uint64           // of the next call
+	rand       command.Rand     // each call gets a fork
 	until      uint32           // so many calls until one is shown to hot
 	hot        *stats.HotKeys
 	hotRate    stats.HotRate
@@ -68,7 +68,7 @@ const (
 )
 
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
-	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: srv.hotKeys.Sampled()}
+	l := &execContext{times: stats.Run{Shard: shard}, rand: command.NewRand(srv.entropy()), hot: srv.hotKeys.Sampled()}
 	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
 	l.readAhead.args = make([][]byte, 0, readAheadArgs)
 	return l
@@ -152,8 +152,7 @@ func (l *execContext) load(cmd *command.Command, args [][]byte) *engine.Call {
 	c := &l.call
 	c.Cmd, c.Args = cmd, args
 	c.Budget.BeginCall()
-	c.Rand = command.NewRand(l.seed)
-	l.seed += 0x9e3779b97f4a7c15
+	c.Rand = l.rand.Fork()
 	if l.until--; l.until > 2*stats.HotSample {
 		l.showHot(c)
 	}

@@ -155,6 +155,9 @@ func (r *Rand) Uint64() uint64 {
 	return z ^ z>>31
 }
 
+// Fork returns a generator whose sequence is independent of r's and of r's other forks.
+func (r *Rand) Fork() Rand { return Rand{r.Uint64()} }
+
 // IntN returns a number in [0, n); n > 0.
 func (r *Rand) IntN(n int) int {
 	hi, _ := bits.Mul64(r.Uint64(), uint64(n))

@@ -118,6 +118,7 @@ func (pt *partition) runAtomic(e *wire.Entry, b *batch, answer []byte, run func(
 			pt.out.Error(err)
 		} else {
 			c.Cmd, c.Args = cmd, pt.args
+			forkRand(&c.Call)
 			pt.expectMark(cmd, pt.args)
 			run(c)
 		}

@@ -66,7 +66,7 @@ func (pt *partition) quick(b *batch) bool {
 	}
 	pt.prepare(r, b)
 	c := &r.call
-	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
+	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.newSeed())
 	c.DB.BeginLookups()
 	c.DB.BeginExpiryWatch(pt.latestEntryTime.Load())
 	done := l.engine.Quick(c)

@@ -300,6 +300,7 @@ func (pt *partition) runCommand(e *wire.Entry, c *engine.Call, b *batch, answer 
 		pt.out.Error(err)
 	} else {
 		c.Cmd, c.Args = cmd, pt.args
+		forkRand(&c.Call)
 		several := pt.log.ks.MultiStripe()
 		if several {
 			pt.log.engine.LockAndReplay(c)

@@ -152,11 +152,6 @@ func (pt *partition) latestTime() int64 {
 	return max(pt.latestEntryTime.Load(), pt.latestRunTime.Load())
 }
 
-const (
-	seedStep = 0x9e3779b97f4a7c15 // between the seeds of an entry's commands
-	seedJump = 0xd1342543de82ef95 // between the seeds of entries
-)
-
 // head begins an entry of ours.
 func (pt *partition) head(kind uint8, run uint64) wire.Entry { return pt.headAt(kind, run, pt.now()) }
 
@@ -168,7 +163,7 @@ func (pt *partition) headAt(kind uint8, run uint64, now int64) wire.Entry {
 	return wire.Entry{
 		Version: version, Kind: kind, Proposer: pt.log.origin, ProposalID: run,
 		Epoch: pt.log.epoch(pt.p),
-		Now:   now, Seed: pt.log.seed.Add(seedJump),
+		Now:   now, Seed: pt.log.newSeed(),
 		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
 	}
 }

@@ -163,7 +163,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 		if err != nil {
 			r.out.Error(err)
 		} else {
-			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
+			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.newSeed())
 			l.engine.Read(c)
 		}
 		if attempt.Deferred() > 0 { // the remaining replies are only measured

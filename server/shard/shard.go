@@ -148,7 +148,7 @@ type Log struct {
 
 	mirrors atomic.Pointer[[]Mirror] // see SetMirrors; nil: not told yet
 
-	seed  atomic.Uint64 // of the next entry
+	seed  atomic.Uint64 // see newSeed
 	lives atomic.Uint64 // see beginLeaseEpoch
 
 	senders senders

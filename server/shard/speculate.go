@@ -417,6 +417,7 @@ func (pt *partition) runBatchHere(e *wire.Entry, b *batch, kept *[]byte) bool {
 			pt.out.Error(err)
 		} else {
 			c.Cmd, c.Args = cmd, pt.args
+			forkRand(&c.Call)
 			pt.expectMark(cmd, pt.args)
 			pt.log.engine.Speculate(c, kept)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {

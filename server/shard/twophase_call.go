@@ -67,7 +67,7 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 	c, out := &state.call, &state.out
 	out.SetProto(2 + int(x.Flags&wire.CallRESP3))
 	*c = engine.Call{Call: command.Call{
-		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.seed.Add(seedStep)), Out: out,
+		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.newSeed()), Out: out,
 		Settings: l.o.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
 	c.Origin, c.Node = x.Client, x.Node
