@@ -58,6 +58,21 @@ func (l *leased) alive(now int64) bool {
 	return l.claimed || l.Form != value.Unfilled && now < l.Fresh
 }
 
+// TagsSinceName names the command with which a transaction reads the number of the last invalidation of some
+// tags in a key's partition. Package multikey implements it.
+const TagsSinceName = "~TAGSSINCE"
+
+// InvalidatedTags returns the tags that the call invalidates.
+func (c *Call) InvalidatedTags() [][]byte {
+	switch {
+	case c.Cmd.Is(DropsTags):
+		return c.Args[1:]
+	case c.Cmd.Is(Everywhere) && c.Cmd.Is(Unmarked): // the invalidation comes from a mirror
+		return c.Args[2:]
+	}
+	return nil
+}
+
 func invalidateTag(c *Call) { c.invalidateTags(c.Args[1:]) }
 
 func (c *Call) invalidateTags(tags [][]byte) {

@@ -27,6 +27,7 @@ const (
 	sizeName   = "~SIZE"
 	sourceName = "~SOURCE"
 	storeName  = "~STORE"
+	tagsName   = command.TagsSinceName // since meta.FeatureRelease8
 	writeName  = "~WRITE"
 )
 
@@ -70,6 +71,10 @@ var own = []command.Command{
 		Flags: command.Write, Run: storeResult,
 		Keys: append(keyAt(1, command.OW|command.Update),
 			command.KeySpec{Flags: command.RO | command.Access, Index: 3, Counted: true, First: 1, Step: 1}),
+	},
+	{
+		Name: tagsName, Group: "generic", Syntax: "key hashes",
+		Flags: command.Read, Keys: keyAt(1, command.RO), Run: tagsSince,
 	},
 	{
 		Name: writeName, Group: "generic", Syntax: "key value class event [class event ...]",
@@ -262,9 +267,8 @@ func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 	return malformedValue(packed)
 }
 
-// bornElsewhere makes a value with a lease one that any invalidation of its tags takes away which the
-// partition remembers: the numbers by which they are compared are each partition's own, and one that is
-// under way may have been here and not yet where the value comes from.
+// bornElsewhere returns a read-through value without its claim and its number, which are valid only in its
+// own partition. See tags.go.
 func bornElsewhere(payload []byte) []byte {
 	l, val, _ := value.ReadLease(payload)
 	l.Born = 0

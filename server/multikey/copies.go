@@ -272,6 +272,7 @@ func (c *call) write(events []command.Event) (err []byte) {
 		if args[2] != nil && c.moved != nil {
 			args[2], c.moved = c.moved, nil
 		}
+		c.renumber(ev.Key, args[2])
 		if reply := c.step(ev.DB, appendEvents(args, events, ev.DB, ev.Key)...); failed(reply) {
 			return reply
 		}

@@ -518,8 +518,8 @@ func TestValuesWithBoundsGoToOtherPartitions(t *testing.T) {
 	}
 	n.line("LEASEFILL s3 * VALUE v EX 100 TAGS 1 tag")
 	n.line("COPY s3 %s REPLACE", other)
-	if got := n.line("GET %s", other); got != "(nil)" { // the invalidation may not have been in the first one yet
-		t.Errorf("a copy whose tag was invalidated there is %s", got)
+	if got := n.line("GET %s", other); got != `"v"` {
+		t.Errorf("a copy of a value that was filled after the invalidation is %s", got)
 	}
 	n.line("SETRANGE s8 500000 x")
 	for _, key := range []string{"s1", "s2", "s5"} {

@@ -65,6 +65,7 @@ func (c *call) moveStaged(from, to int, size int64) (done bool) {
 	promoted, refusal := c.transfers.Move(transfer.Step(c.step), transfer.Request{
 		From: transfer.Key{DB: from, Name: string(src)}, To: transfer.Key{DB: to, Name: string(dst)},
 		Events: appendEvents(nil, events, to, dst), MaxWrite: c.limit, MaxChanges: c.moveLimit(),
+		Born:  func(tags []byte) uint64 { return c.bornAt(dst, tags) },
 		Admit: func() protocol.Error { return c.AdmitDuplicate(dst, size) },
 	})
 	switch {

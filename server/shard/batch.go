@@ -65,7 +65,8 @@ type sending struct {
 	waits       int64       // ms; since when its one command waits, as far as its timeout does not say so
 	unwanted    atomic.Bool // nobody waits any more for its one command, which blocks
 
-	unresolved []command.StreamArg // see resolveLastIDs
+	unresolved    []command.StreamArg // see resolveLastIDs
+	invalidations []*invalidation     // see twophase_tags.go
 }
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
@@ -74,6 +75,7 @@ func newBatch() *batch { return batches.Get().(*batch) }
 
 // free gives a batch back that nobody has any more.
 func (b *batch) free() {
+	b.endInvalidations() // in case it was never sent
 	if cap(b.answer) > maxKept {
 		bufpool.Put(b.answer)
 		b.answer = nil

@@ -34,6 +34,7 @@ const (
 	callTx                                      // of a transaction over several partitions: wire/tx.go
 	castUsage                                   // a report of package budget; replaces castMemory since meta.FeatureRelease6
 	callReserve                                 // see reservations.go; since meta.FeatureRelease6
+	callInvalidating                            // see twophase_tags.go; since meta.FeatureRelease8
 )
 
 // How a forwarded batch ended.
@@ -253,6 +254,7 @@ func (b *batch) answered(err error) {
 // finish tells the calls that the batch is of.
 func (b *batch) finish() {
 	f, l := b.inflight, b.inflight.log
+	b.endInvalidations()
 	if b.Has(wire.FlagBlocks) {
 		l.unblocked(b)
 	}

@@ -283,6 +283,7 @@ func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
 		b, i := f.put(c, p, c.Args, writes)
 		g.parts = append(g.parts, part{b: b, i: i})
 	}
+	l.invalidations.begin(c.InvalidatedTags(), g.parts)
 	f.addSlot(replySlot{gather: g})
 	return false
 }

@@ -151,7 +151,8 @@ type Log struct {
 	seed  atomic.Uint64 // see newSeed
 	lives atomic.Uint64 // see beginLeaseEpoch
 
-	senders senders
+	senders       senders
+	invalidations invalidationSet
 }
 
 // lifecycle is how far the start or the end of a Log has come, and what runs in the background.
@@ -223,6 +224,7 @@ func (l *Log) Join(c Cluster) {
 	c.Handle(callTx, l.serveTx)
 	c.Await(callTx)
 	c.Handle(callReserve, l.serveReserve)
+	c.Handle(callInvalidating, l.serveInvalidating)
 }
 
 // Start begins the work in the background. The node has started.

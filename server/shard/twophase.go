@@ -26,6 +26,7 @@ package shard
 //	twophase_history.go   lets split reads detect a concurrent transaction
 //	twophase_usage.go     adds up the memory that a transaction uses in its partitions
 //	twophase_transfer.go  moves large values in pieces between two attempts
+//	twophase_tags.go      keeps a tagged value from escaping an invalidation when it moves
 //
 // Optimizations:
 //

@@ -395,6 +395,9 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 		if err != nil {
 			return errorReply(protocol.UnknownCommand(args))
 		}
+		if cmd.Name == command.TagsSinceName {
+			return co.tagsSince(tx, x)
+		}
 		keys := cmd.KeysOf(args, nil)
 		if len(keys) == 0 {
 			return errorReply(protocol.ErrCrossSlot)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/value"
@@ -120,17 +121,31 @@ func (db *DB) Promote(name, key, changes []byte, until int64) bool {
 	case sh.kind != String:
 		return db.promoteCollection(name, key, &sh, head)
 	case sh.enc == Leased:
-		l, _, ok := value.ReadLease(head)
+		l, born, ok := value.ReadLease(head)
 		if !ok {
 			return false
 		}
-		l.Born = 0 // each partition numbers its own invalidations, so any that this one remembers applies
+		l.Born, _ = binary.Uvarint(born) // 0 without RenumberChanges, so that all earlier invalidations apply
 		l.Unclaim()
 		staged, _ := at.Peek(name)
 		db.PutLeased(key, &l, staged.Bytes())
 		return at.remove(name)
 	}
 	return at.transfer(name, db, key) && db.Expire(key, sh.expire)
+}
+
+// RenumberChanges returns the result of CapturedChanges with the Born that Promote gives a read-through value.
+// The number follows the lease. Release 0.4.0 ignores it, so born must return 0 until all replicas are newer.
+func RenumberChanges(changes []byte, born func(tags []byte) uint64) []byte {
+	d := pack.Reader{Rest: changes}
+	kind, enc, _ := Kind(d.Uvarint()), Encoding(d.Uvarint()), d.Uvarint()
+	if kind != String || enc != Leased {
+		return changes
+	}
+	start := slices.Clone(changes[:len(changes)-len(d.Rest)])
+	head := slices.Clone(d.Bytes())
+	l, _, _ := value.ReadLease(head)
+	return append(pack.AppendBytes(start, binary.AppendUvarint(head, born(l.Tags))), d.Rest...)
 }
 
 func (db *DB) promoteCollection(name, key []byte, sh *shape, original []byte) bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/store"
 )
 
 const (
@@ -43,6 +44,9 @@ type Request struct {
 	MaxWrite   int64                 // cluster-max-write
 	MaxChanges int64                 // bytes by which the source may differ from its capture
 	Admit      func() protocol.Error // returns an error if the stage does not fit into memory
+
+	// Born, if set, returns the value.Lease.Born that a value with these tags gets at its destination.
+	Born func(tags []byte) uint64
 }
 
 // Set holds the transfers of one transaction, over all its attempts. It is not safe for concurrent use.
@@ -101,6 +105,9 @@ func (s *Set) Move(step Step, r Request) (promoted bool, refusal protocol.Error)
 func (t *transfer) promote(step Step, r Request) protocol.Error {
 	reply, err := decode(step(t.from.DB, []byte(changesName), []byte(t.from.Name), t.name, word(int(min(r.MaxChanges, math.MaxInt)))))
 	if err == "" {
+		if r.Born != nil {
+			reply.Str = store.RenumberChanges(reply.Str, r.Born)
+		}
 		_, err = decode(step(t.to.DB, append([][]byte{[]byte(promoteName), []byte(t.to.Name), t.name, reply.Str}, r.Events...)...))
 	}
 	return err

@@ -1,0 +1,140 @@
+package shard
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// INVALIDATETAG reaches the partitions one by one. A value could escape it by moving from a partition that it has
+// not reached to one that it has passed. Such an invalidation cannot finish while the transaction locks the source,
+// so the coordinator finds it by asking all members for their invalidations in flight.
+
+// tagsAnswerWithin is how long a transaction waits for the members' answers.
+const tagsAnswerWithin = 2 * time.Second
+
+// invalidation is a call of this node that invalidates tags and that some partitions have not answered.
+type invalidation struct {
+	set  *invalidationSet
+	tags []uint32 // sorted hashes
+	left atomic.Int32
+}
+
+type invalidationSet struct {
+	mu  sync.Mutex
+	all map[*invalidation]struct{} // guarded by mu
+}
+
+// begin records an invalidation until the batches of all parts have ended. None may have been sent yet.
+func (s *invalidationSet) begin(tags [][]byte, parts []part) {
+	if len(tags) == 0 || len(parts) < 2 {
+		return
+	}
+	x := &invalidation{set: s}
+	for _, tag := range tags {
+		x.tags = append(x.tags, store.TagHash(tag))
+	}
+	slices.Sort(x.tags)
+	x.left.Store(int32(len(parts)))
+	for _, p := range parts {
+		p.b.invalidations = append(p.b.invalidations, x)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[*invalidation]struct{}{}
+	}
+	s.all[x] = struct{}{}
+}
+
+func (b *batch) endInvalidations() {
+	for _, x := range b.invalidations {
+		if x.left.Add(-1) == 0 {
+			x.set.mu.Lock()
+			delete(x.set.all, x)
+			x.set.mu.Unlock()
+		}
+	}
+	b.invalidations = nil
+}
+
+// hasAny reports whether one of the tags is being invalidated. They are encoded like value.Lease.Tags.
+func (s *invalidationSet) hasAny(tags []byte) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for x := range s.all { // order: any
+		for rest := tags; len(rest) >= 4; rest = rest[4:] {
+			if _, found := slices.BinarySearch(x.tags, binary.LittleEndian.Uint32(rest)); found {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// serveInvalidating answers callInvalidating.
+func (l *Log) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
+	reply(pack.AppendFlag(nil, l.invalidations.hasAny(tags)))
+}
+
+// tagsSettled reports whether all members confirm that they are not invalidating any of the tags.
+func (l *Log) tagsSettled(tags []byte) bool {
+	nodes := l.cluster.Topology().Nodes
+	answers := make(chan bool, len(nodes))
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.State == "removed":
+			answers <- true
+		case !l.cluster.Responds(n.ID):
+			return false
+		default:
+			l.cluster.CallAsync(n.ID, callInvalidating, tags, func(b []byte, err error) {
+				answers <- err == nil && len(b) == 1 && b[0] == 0
+			})
+		}
+	}
+	late := time.NewTimer(tagsAnswerWithin)
+	defer late.Stop()
+	for range nodes {
+		select {
+		case settled := <-answers:
+			if !settled {
+				return false
+			}
+		case <-late.C:
+			return false
+		}
+	}
+	return true
+}
+
+// tagsSince runs a command.TagsSinceName step. It replies 0 if an invalidation may be in flight, so that the
+// destination's invalidations apply to the value.
+func (co *coordinator) tagsSince(tx *engine.Tx, x wire.TxCall) []byte {
+	const zero = ":0\r\n"
+	l, key, tags := co.log, x.Args[1], x.Args[2]
+	if l.cluster.Feature() < meta.FeatureRelease8 {
+		return []byte(zero)
+	}
+	_, reply := co.runIn(tx, l.partOf(key), x)
+	if isError(reply) || string(reply) == zero {
+		return reply
+	}
+	settled := false
+	if !co.turn.yield(func() { settled = l.tagsSettled(tags) }) {
+		co.lose()
+	}
+	if !settled {
+		return []byte(zero)
+	}
+	return reply
+}
