@@ -149,6 +149,11 @@ func (n *Node) observeDisk(now, interval time.Duration) health.Disk {
 // can commit a write. Reads continue in that state.
 func (n *Node) DisksFull() bool { return n.diskWatch.refusesWrites.Load() }
 
+// WALFailed reports whether the cluster keeps a WAL and a member's disk has write errors.
+func (n *Node) WALFailed(id NodeID) bool {
+	return n.wal != nil && n.Health(id).Cause == health.DiskError
+}
+
 // Unwritable reports whether this node leads a partition that cannot commit entries because of disk
 // errors, and that no other node can take over. Writes keep waiting for a disk that only hangs.
 func (n *Node) Unwritable(p int) bool {

@@ -31,7 +31,7 @@ func (m *clusterMode) openLog() {
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules,
-		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable,
+		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
@@ -150,6 +150,11 @@ func (srv *Server) reachable() error {
 
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
+
+func (m *clusterMode) diskFailed(id cluster.NodeID) bool {
+	node := m.srv.Node()
+	return node != nil && node.WALFailed(id)
+}
 
 func (m *clusterMode) unwritable(p int) bool {
 	node := m.srv.Node()

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -75,7 +76,11 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 		if !b.Uncertain {
 			return 0
 		}
-		c.Out.Error(shard.ErrUnknownOutcome)
+		var cause protocol.Error
+		if !errors.As(b.Err, &cause) || cause.Code() != shard.ErrUnknownOutcome.Code() {
+			cause = shard.ErrUnknownOutcome
+		}
+		c.Out.Error(cause)
 		result = c.Out.Drain()
 		for i := range steps {
 			steps[i].reply, steps[i].failure = result, codeOf(result)

@@ -21,7 +21,6 @@ const (
 	errMasterDown    = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
 	errDoorsOfMember = protocol.Error("a cluster node cannot change its address or port at run time: edit the configuration and restart the node. Back up first unless other nodes hold replicas of its data")
 	errLogOfMember   = protocol.Error("a cluster node cannot change appendonly at run time: edit the configuration and restart the node. Back up first unless other nodes hold replicas of its data")
-	errDisksFull     = protocol.Error("MISCONF Errors writing to the WAL on a majority of nodes, so writes are disabled. Free up disk space; cached status names the nodes")
 	errFewReplicas   = protocol.Error("NOREPLICAS Not enough good replicas to write.")
 )
 

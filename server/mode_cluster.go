@@ -170,7 +170,7 @@ func (m *clusterMode) checkReplicas() error {
 		return shard.ErrFenced
 	}
 	if node := m.srv.Node(); node != nil && node.DisksFull() {
-		return errDisksFull
+		return shard.ErrDisksFull
 	}
 	return nil
 }

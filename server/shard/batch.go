@@ -44,8 +44,9 @@ type batch struct {
 	commitsTime   bool // it has no commands, and must be logged nevertheless; see expiry_reads.go
 	timeCommitted bool // it is a read, and the committed time is no earlier than its arrival
 
-	after *proposal // the uncommitted entry whose changes it has read, or nil
-	check readCheck // splitread.go
+	after  *proposal   // the uncommitted entry whose changes it has read, or nil
+	before *preparedTx // the undecided transaction that its read has ignored, or nil
+	check  readCheck   // splitread.go
 
 	growth int64      // estimated size of results beyond the arguments: budget.go
 	large  *largeRead // nil unless it is a read that has a reservation

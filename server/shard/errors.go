@@ -16,6 +16,11 @@ const (
 	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
 
+// ErrDisksFull is the reply to a request that was refused because the WAL cannot be written.
+const ErrDisksFull = protocol.Error("MISCONF Errors writing to the WAL on a majority of nodes, so writes are disabled. Free up disk space; cached status names the nodes")
+
+const errUnknownDisks = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: a majority of nodes cannot write to the WAL. Free up disk space; cached status names the nodes")
+
 // ErrUnknownOutcome is the reply to a write that may or may not take effect.
 const ErrUnknownOutcome = errUnknown
 

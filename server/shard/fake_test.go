@@ -159,7 +159,8 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 				}
 				return f.runs(nd, what, home, origin, seq)
 			},
-			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(int) bool { return f.disksFull.Load() }})
+			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(int) bool { return f.disksFull.Load() },
+			DiskFailed: func(cluster.NodeID) bool { return f.disksFull.Load() }})
 		nd.log.Join(nd)
 		f.nodes = append(f.nodes, nd)
 	}

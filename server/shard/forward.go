@@ -247,7 +247,7 @@ func (b *batch) answered(err error) {
 	case full:
 		why = errLogFull
 	}
-	b.answer = refuse(b.Count, why)
+	b.answer = refuse(b.Count, l.blameDisks(b.p, why))
 	b.finish()
 }
 

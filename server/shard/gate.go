@@ -24,6 +24,8 @@ const (
 func (pt *partition) shutGate(why gateReason) {
 	if pt.shutFor == 0 {
 		pt.gate.Add(1)
+	} else if pt.shutFor == undecided { // reads may be passing: see readonly_prepared.go
+		pt.gate.Add(2)
 	}
 	pt.shutFor |= why
 }
@@ -57,7 +59,7 @@ func (pt *partition) idleSpeculation() *speculation {
 // lastChange reports whether the keyspace can be read now. If so, it also returns the last uncommitted entry that
 // changes one of the keys, or nil. It must be called with mu held.
 func (pt *partition) lastChange(keys keySet) (pr *proposal, readable bool) {
-	if pt.shutFor == 0 {
+	if pt.shutFor == 0 || pt.preparedWith(viewOutcome) != nil {
 		return nil, true
 	}
 	s := pt.idleSpeculation()
@@ -85,9 +87,9 @@ func (pt *partition) admitCall(cmd *command.Command, args [][]byte) (gate uint64
 	return pt.admitKeys(keys, false)
 }
 
-// admitBatch reports whether a batch may read now, and sets b.after.
+// admitBatch reports whether a batch may read now, and sets b.after and b.before.
 func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
-	if gate, b.after = pt.gate.Load(), nil; gate&1 == 0 {
+	if gate, b.after, b.before = pt.gate.Load(), nil, nil; gate&1 == 0 {
 		return gate, true
 	}
 	b.readKeys(pt.log.o.Table)
@@ -99,6 +101,9 @@ func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
 // mayRead is admitBatch with mu held. A batch without commands comes from behindRuns, and needs committed keys.
 func (pt *partition) mayRead(b *batch) (ok bool) {
 	b.after, ok = pt.lastChange(b.keys)
+	if b.before = pt.preparedWith(viewBefore); b.before != nil {
+		return b.Count > 0
+	}
 	return ok && (b.after == nil || b.Count > 0) || !b.awaitsTx && pt.passesTransaction(b.keys)
 }
 

@@ -108,7 +108,7 @@ func (pt *partition) take() *proposal {
 	case s == stepEvict:
 		return pt.track(pt.dequeue(1))
 	case s == stepRead && pt.applyMu.TryLock():
-		return &proposal{part: pt, batches: pt.dequeue(1), effects: true, readOnly: true, rooms: pt.rooms}
+		return &proposal{part: pt, batches: pt.dequeue(1), effects: true, readOnly: true, before: pt.preparedWith(viewBefore), rooms: pt.rooms}
 	case s == stepSpeculate && pt.applyMu.TryLock(): // else whoever has it advances when it is done
 		list := pt.dequeue(pt.speculationEnd())
 		if list[0].alone() {
@@ -378,6 +378,7 @@ type proposal struct {
 	void         error     // what its batches are told once it is applied
 
 	speculation *speculation // of a run, or of an entry that was applied early
+	before      *preparedTx  // the undecided transaction that a read-only run ignores, or nil
 	early       *earlyEntry  // of a plain entry, once a run is queued behind it
 	unchanged   []*batch     // guarded by the partition's mu; they have seen this run's effects, and changed nothing
 }

@@ -60,6 +60,8 @@ func (pt *partition) finishRead(b *batch) {
 		pt.retryRead(b)
 	case b.after != nil:
 		pt.holdReply(b)
+	case b.before != nil:
+		pt.confirmUndecided(b.before, []*batch{b}, func() { b.done(b, nil) })
 	default:
 		b.done(b, nil)
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
 )
 
 // While a partition's disks are full, its entries in flight cannot be committed, but its leader
@@ -26,6 +28,10 @@ func (pt *partition) setReadOnly(on bool) {
 	if s := pt.speculated.Load(); s != nil && pt.hasRunsInFlight(s) {
 		pt.log.background.begin(func() { pt.rollBack(s, errHeld) })
 	}
+	if x := pt.prepared.Load(); x != nil && pt.leads.Load() && pt.viewIsOutdated(x) {
+		pt.log.background.begin(func() { pt.updateView(x) })
+	}
+	pt.openGate(unapplied)
 	writers, readers := pt.abandonInFlight()
 	for _, b := range append(writers, pt.drain(pt.isInFlight)...) {
 		b.done(b, cluster.ErrUnknown)
@@ -68,7 +74,10 @@ func (pt *partition) abandonInFlight() (writers, readers []*batch) {
 
 // nextReadOnly is next in read-only mode. It must be called with mu held.
 func (pt *partition) nextReadOnly() step {
-	if len(pt.queued) == 0 || !pt.leads.Load() || pt.shutFor != 0 || pt.retiming() {
+	if len(pt.queued) == 0 || !pt.leads.Load() || pt.retiming() {
+		return stepNone
+	}
+	if pt.shutFor != 0 && pt.preparedWith(viewBefore) == nil && pt.preparedWith(viewOutcome) == nil {
 		return stepNone
 	}
 	if b := pt.queued[0]; b.exclusive == nil || pt.isInFlight(b) {
@@ -83,4 +92,29 @@ func (pt *partition) isInFlight(b *batch) bool {
 	return b.Seq != 0 && slices.ContainsFunc(pt.inflight, func(pr *proposal) bool {
 		return slices.ContainsFunc(pr.batches, b.same) || slices.Contains(pr.abandoned, batchID{b.Origin, b.Seq})
 	})
+}
+
+// blameDisks returns the client's error for a request that has failed with err in partition p. It names the disks
+// as the cause if so many have failed that the partition cannot commit.
+func (l *Log) blameDisks(p int, err protocol.Error) protocol.Error {
+	parts := l.cluster.Topology().Partitions
+	if l.o.DiskFailed == nil || p >= len(parts) || !l.hasLeader(p) {
+		return err
+	}
+	voters, failed := 0, 0
+	for _, r := range parts[p].Replicas {
+		if r.Role != meta.Voter && r.Role != meta.Leaving {
+			continue
+		}
+		if voters++; l.o.DiskFailed(r.Node) {
+			failed++
+		}
+	}
+	switch {
+	case 2*failed <= voters:
+		return err
+	case err == errUnknown:
+		return errUnknownDisks
+	}
+	return ErrDisksFull
 }

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,4 +63,95 @@ func TestTransactionsReadCommittedStateWhileDisksAreFull(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReadsPassPreparedTransactionWhileDisksAreFull(t *testing.T) {
+	for _, tc := range []struct{ name, stuck, during, after string }{
+		{"committed", "before finished", "2", "2"},
+		{"undecided", "before decided", "1", "2"},
+		{"aborted", "before decided", "1", "1"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			suite.Virtual(t, func(t *testing.T) { readPastPrepared(t, tc.stuck, tc.during, tc.after) })
+		})
+	}
+}
+
+// readPastPrepared fills the disks at one step of a transaction that increments two keys from 1.
+func readPastPrepared(t *testing.T, stuck, during, after string) {
+	f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
+	keys := keysAmong(2, 2)
+	a, b := keys[0], keys[1]
+	f.client(2).do("MSET", a, "1", b, "1")
+	expect := func(when, n string) {
+		one, both := "$1 "+n, "*2 $1 "+n+" $1 "+n
+		for node := range f.nodes {
+			c := f.client(node)
+			got := []string{c.do("GET", b), f.exec(node, "GET "+b), c.do("MGET", a, b), f.exec(node, "GET "+a, "GET "+b), c.do("DBSIZE")}
+			if want := []string{one, "*1 " + one, both, both, ":2"}; !slices.Equal(got, want) {
+				t.Errorf("%s, node %d: got %q, want %q", when, node, got, want)
+			}
+		}
+		if _, err := f.leader(0).log.Cut(uint64(time.Now().UnixNano())); err != nil {
+			t.Errorf("%s: backup: %v", when, err)
+		}
+		time.Sleep(11 * time.Second) // the unclaimed snapshots are released
+	}
+	room := map[string]chan struct{}{"before decided": make(chan struct{}), "before finished": make(chan struct{})}
+	hold := func(at string) bool {
+		if at == stuck || at == "before finished" {
+			f.disksFull.Store(true)
+			<-room[at]
+		}
+		return true
+	}
+	f.steps.Store(&hold)
+	if got := f.exec(2, "INCR "+a, "INCR "+b); got != "*2 :2 :2" && !strings.Contains(got, "cannot write to the WAL") {
+		t.Errorf("the transaction returns %q", got)
+	}
+	expect("with full disks", during)
+	for _, got := range []string{f.client(2).do("INCR", b), f.exec(2, "INCR "+b)} {
+		if !strings.HasPrefix(got, "-MISCONF") {
+			t.Errorf("a write returns %q", got)
+		}
+	}
+
+	if after == "1" {
+		f.move(0, 2)
+	}
+	close(room["before decided"])
+	time.Sleep(time.Millisecond)
+	expect("after the decision", after)
+
+	f.refill(t, 1, 2)
+	f.steps.Store(nil)
+	f.disksFull.Store(false)
+	close(room["before finished"])
+	time.Sleep(time.Second)
+	expect("with free space", after)
+	for _, n := range f.nodes {
+		if got, want := n.state(t), f.nodes[0].state(t); !slices.Equal(got, want) {
+			t.Errorf("node %s has %q, want %q", n.id, got, want)
+		}
+	}
+}
+
+func TestReadOnlyRunKeepsExpiredKeysForEntriesInFlight(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 0, 0).servesExec()
+		f.client(0).do("SET k v PX 500")
+		room := make(chan struct{})
+		f.commits.Store(&room)
+		go f.client(0).do("PERSIST k")
+		time.Sleep(10 * time.Millisecond)
+		f.disksFull.Store(true)
+		time.Sleep(time.Second)
+		f.exec(0, "DEL k")
+		f.disksFull.Store(false)
+		close(room)
+		time.Sleep(time.Second)
+		if leader, follower := f.nodes[0].state(t), f.nodes[1].state(t); !slices.Equal(leader, follower) {
+			t.Errorf("the leader has %q, and a follower has %q", leader, follower)
+		}
+	})
 }

@@ -86,6 +86,8 @@ type Options struct {
 	Joining func() bool
 	// Unwritable, if set, reports that failed disks keep a partition from committing entries.
 	Unwritable func(p int) bool
+	// DiskFailed, if set, reports whether a member cannot write its WAL.
+	DiskFailed func(cluster.NodeID) bool
 
 	Timeout    time.Duration // how long a call may take; 0: 10 s
 	Waits      bool          // they take it also where no leader can come soon

@@ -74,6 +74,8 @@ func (pt *partition) speculate(pr *proposal) {
 		for _, b := range done {
 			b.done(b, err)
 		}
+	case pr.entry == nil && pr.before != nil:
+		pt.confirmUndecided(pr.before, done, func() { pt.answerUnchanged(done) })
 	case pr.entry == nil:
 		pt.answerUnchanged(done)
 	case pr.mustRollBack || !pt.mayPropose(pr.speculation):
@@ -135,6 +137,9 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		part = pt.partOfTx(&e, pr.batches[0], mustLog)
 	}
 	if len(kept) == 0 && e.Kind == wire.KindEffects {
+		if pr.readOnly { // it may have deleted expired keys that are still alive at the time of the unapplied entries
+			s.savepoint.RollBack()
+		}
 		if pt.mustRollBack {
 			err = errNotLogged
 		}
@@ -163,7 +168,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 		pt.mu.Unlock()
 		pt.events.begin()
 		pt.log.speculations.BeginSpeculation(pt.p)
-		s = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), replies: uncommittedReplies{}, open: true, running: true}
+		s = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
 		pr.speculation = s
 		pt.tap.Load().hold()
 	}

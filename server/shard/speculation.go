@@ -19,6 +19,8 @@ import (
 //
 // An entry is committed without applyMu unless it is the last, so nobody waits for the script that follows.
 type speculation struct {
+	readOnly bool // its only run began in read-only mode, and is never logged
+
 	// These are guarded by applyMu.
 	savepoint  *store.Snapshot // nil: it was rolled back, or has ended
 	remembered int             // how many of committed are in the reply cache

@@ -201,7 +201,7 @@ func (l *Log) transactNumbered(t *engine.Batch, p int, others []int) {
 		}
 		if errors.Is(err, errHeld) && !maybe {
 			t.Out.Truncate(mark)
-			t.Err = errLogFull
+			t.Err = l.blameDisks(p, errLogFull)
 			return
 		}
 		busy := errors.Is(err, protocol.ErrBusy) // surely not run, by this attempt
@@ -232,11 +232,11 @@ func (l *Log) transactNumbered(t *engine.Batch, p int, others []int) {
 	t.Out.Truncate(mark)
 	switch {
 	case maybe:
-		t.Err = errUnknown
+		t.Err = l.blameDisks(p, errUnknown)
 	case len(others) > 0 || t.Wide && l.mayFindKeys(t) || l.hasLeader(p) && (t.Seq == 0 || l.mayFindKeys(t)):
-		t.Err = errLocked
+		t.Err = l.blameDisks(p, errLocked)
 	default:
-		t.Err = errDown
+		t.Err = l.blameDisks(p, errDown)
 	}
 }
 

@@ -36,7 +36,7 @@ type txState struct {
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
 type preparedTx struct {
 	id    wire.TxID
-	entry []byte // the prepare entry
+	entry []byte // guarded by applyMu; the prepare entry
 	keys  keySet // sorted; the keys that its effects may change
 
 	served    []*batch     // guarded by applyMu; this leader's blocking calls that it has served
@@ -44,6 +44,9 @@ type preparedTx struct {
 	asked     int64        // ms; when its home was last asked; used only by tick
 	heard     atomic.Int64 // ms; when its home was last known to have a majority
 	finishing atomic.Bool
+
+	outcome atomic.Pointer[bool] // whether it has committed; nil until its home has reported that
+	view    txView               // guarded by the partition's mu; see readonly_prepared.go
 }
 
 // termOf reads the start of a prepare or decide entry's body: the transaction, and the term in which it
@@ -139,15 +142,34 @@ func (pt *partition) finishes(e *wire.Entry) (x *preparedTx, committed bool) {
 
 // finish applies or discards the effects of a prepared transaction. It must be called with applyMu held.
 func (pt *partition) finish(x *preparedTx, committed bool) error {
+	if err := pt.applyOutcome(x, committed); err != nil {
+		return err
+	}
+	pt.prepared.Store(nil)
+	var err error
+	if !committed {
+		err = errNotLogged // the served calls block again, at the current leader
+	}
+	pt.endServed(x, err)
+	return nil
+}
+
+// applyOutcome is the part of finish that changes the keyspace. It leaves no speculation.
+func (pt *partition) applyOutcome(x *preparedTx, committed bool) error {
+	pt.setView(x, viewNone)
+	if s := pt.speculated.Load(); s != nil && (!committed || s.readOnly) {
+		if err := pt.rollBackTo(s); err != nil {
+			return err
+		}
+	}
+	if !committed {
+		return nil
+	}
 	was := pt.ownEntry(x.entry)
 	d := pack.Reader{Rest: was.Body}
 	termOf(&was, &d)
-	if committed {
-		pt.recordTx(x.keys)
-	}
-	ahead := pt.speculated.Load()
-	switch {
-	case committed && ahead != nil:
+	pt.recordTx(x.keys)
+	if ahead := pt.speculated.Load(); ahead != nil {
 		pt.remember(&was, &d)
 		pt.markEffects(&was, d)
 		if pt.leads.Load() { // otherwise the new leader publishes them
@@ -156,21 +178,11 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 			pt.releaseEvents(len(ahead.committed))
 		}
 		pt.dropSpeculation(ahead)
-	case committed:
+	} else {
 		pt.begin(&was)
 		pt.remember(&was, &d)
 		pt.redo(&was, &d)
-	case ahead != nil:
-		if err := pt.rollBackTo(ahead); err != nil {
-			return err
-		}
 	}
-	pt.prepared.Store(nil)
-	var err error
-	if !committed {
-		err = errNotLogged // the served calls block again, at the current leader
-	}
-	pt.endServed(x, err)
 	return nil
 }
 
@@ -189,6 +201,7 @@ func (pt *partition) endServed(x *preparedTx, err error) {
 
 // proposeFinish logs the outcome of a prepared transaction.
 func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
+	x.outcome.CompareAndSwap(nil, &committed)
 	if pt.prepared.Load() != x || x.finishing.Swap(true) {
 		return
 	}

@@ -1,0 +1,112 @@
+package shard
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A transaction that is prepared when the disks fill cannot log its finish entry. It keeps the partition locked
+// against writes, but the leader lets reads pass:
+//
+//   - If it has committed, the leader applies its effects and removes them from its copy of the prepare entry. No
+//     write lies between a prepare and its finish, so all replicas still reach the same state, also from a snapshot.
+//   - If it has aborted, the leader rolls it back. The entry stays intact, because a home reports an old commit as an
+//     abort to a leader that has been replaced.
+//   - If it is undecided, the leader rolls it back too. The decide entry may commit at any time, so a read is valid
+//     only if the home confirms afterwards that the transaction is still undecided.
+
+// txView is the state that reads may see while a transaction is prepared.
+type txView uint8
+
+const (
+	viewNone    txView = iota // reads wait for the finish entry
+	viewBefore                // the state before the transaction; reads need confirmUndecided
+	viewOutcome               // the state that the finish entry will leave
+)
+
+// setView also invalidates the reads that are using the previous view.
+func (pt *partition) setView(x *preparedTx, view txView) {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	if x.view != viewNone {
+		pt.gate.Add(2)
+	}
+	x.view = view
+}
+
+// preparedWith returns the prepared transaction if it has the given view and nothing else shuts the gate.
+// It must be called with mu held.
+func (pt *partition) preparedWith(view txView) *preparedTx {
+	if x := pt.prepared.Load(); x != nil && x.view == view && pt.shutFor == undecided {
+		return x
+	}
+	return nil
+}
+
+// viewIsOutdated reports whether updateView has work to do.
+func (pt *partition) viewIsOutdated(x *preparedTx) bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return x.view == viewNone || x.view == viewBefore && x.outcome.Load() != nil
+}
+
+// updateView lets reads pass a prepared transaction.
+func (pt *partition) updateView(x *preparedTx) {
+	if err := pt.buildView(x); err != nil {
+		pt.breakDown(err)
+		return
+	}
+	pt.admitWaiting()
+	pt.advance()
+	pt.log.groupCommit.start()
+}
+
+func (pt *partition) buildView(x *preparedTx) error {
+	pt.applyMu.Lock()
+	defer pt.applyMu.Unlock()
+	if pt.prepared.Load() != x || !pt.leads.Load() || pt.log.closed.Load() || !pt.viewIsOutdated(x) {
+		return nil
+	}
+	view, committed := viewBefore, false
+	if outcome := x.outcome.Load(); outcome != nil {
+		view, committed = viewOutcome, *outcome
+	}
+	if err := pt.applyOutcome(x, committed); err != nil {
+		return err
+	}
+	if committed {
+		e := pt.ownEntry(x.entry)
+		head := x.entry[:len(x.entry)-len(answersOf(&e).Rest)]
+		x.entry = binary.AppendUvarint(slices.Clone(head), 0) // no answers and no effects
+		pt.endServed(x, nil)
+	}
+	pt.setView(x, view)
+	pt.openGate(ranAhead)
+	return nil
+}
+
+// confirmUndecided follows batches that have read the state before x. It calls answer if the home has still not
+// decided x. Otherwise the batches are retried.
+func (pt *partition) confirmUndecided(x *preparedTx, readers []*batch, answer func()) {
+	var ended atomic.Bool
+	end := func(valid bool) {
+		switch {
+		case ended.Swap(true):
+		case valid:
+			answer()
+		default:
+			for _, b := range readers {
+				b.done(b, errNotLogged)
+			}
+		}
+	}
+	late := time.AfterFunc(coordinatorLost, func() { end(false) })
+	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) {
+		late.Stop()
+		end(s == wire.TxUndecided)
+	})
+}
