@@ -15,7 +15,7 @@ import (
 //	n group consumer    a consumer's name
 //	p group ID          what is pending: u32 consumer | i64 delivered at | u64 times
 //	q group consumer ID the same, of one consumer
-//	t group time ID     the same, by when it was delivered: u32 consumer; see streamidle.go
+//	u group time ID     the same, by when it was delivered: u32 consumer; see streamidle.go
 //
 // Groups and consumers are u32 numbers, counted up and never used again.
 
@@ -25,7 +25,8 @@ const (
 	keyName     = 'n'
 	keyPending  = 'p'
 	keyOwned    = 'q'
-	keyTime     = 't'
+	keyTime     = 'u'
+	keyOldTime  = 't' // the time index of 0.4.0, which has no consumers and can arrive in a patch
 
 	groupCharge    = 64
 	consumerCharge = 96
@@ -134,7 +135,7 @@ func (s *Stream) groupOf(name, v []byte) *StreamGroup {
 
 		ghosts: binary.LittleEndian.Uint64(v[32:]),
 		swept:  idOfKey(v[40:]),
-		timed:  v[56] == 1,
+		timed:  v[56] == timeIndexVersion,
 	}
 }
 
@@ -172,7 +173,7 @@ func (g *StreamGroup) Save() {
 	v = g.swept.appendKey(v)
 	v = append(v, 0)
 	if g.timed {
-		v[56] = 1
+		v[56] = timeIndexVersion
 	}
 	g.s.edit(0, func(t *tree.Tree) { t.Put(groupKey(g.name), v) })
 }
@@ -185,7 +186,7 @@ func (g *StreamGroup) Delete() {
 	}
 	g.s.prune(freed, func(t *tree.Tree, cut []byte) []byte {
 		t.Delete(groupKey(g.name))
-		for _, kind := range []byte{keyConsumer, keyName, keyPending, keyOwned, keyTime} {
+		for _, kind := range []byte{keyConsumer, keyName, keyPending, keyOwned, keyOldTime, keyTime} {
 			from, to := span(t, groupPrefix(nil, kind, g.id))
 			cut = t.Cut(from, to-from, cut)
 		}

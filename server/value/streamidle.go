@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/value/tree"
 )
 
-// The time index (keys under t) orders a group's pending entries by their last delivery, for
+// The time index (keys under u) orders a group's pending entries by their last delivery, for
 // XREADGROUP CLAIM. It is built by the first claim, or when indexFrom entries are pending. Building it
 // is therefore quick, and a group that acknowledges promptly and never claims does not pay for it.
 //
@@ -17,6 +17,9 @@ import (
 
 // indexFrom is the number of pending entries at which a group gets its time index.
 const indexFrom = 4096
+
+// timeIndexVersion marks a group that has this index. Each release ignores the index of another version.
+const timeIndexVersion = 2
 
 // timeKey is where a pending entry is in the order of time.
 func (g *StreamGroup) timeKey(at int64, id StreamID) []byte {
@@ -89,6 +92,13 @@ func (g *StreamGroup) keepByTime() {
 	if g.timed {
 		return
 	}
+	g.s.prune(0, func(t *tree.Tree, cut []byte) []byte { // another release may have left an outdated index
+		for _, kind := range []byte{keyOldTime, keyTime} {
+			from, to := span(t, groupPrefix(nil, kind, g.id))
+			cut = t.Cut(from, to-from, cut)
+		}
+		return cut
+	})
 	var keys, owners [][]byte
 	for id, p := range g.EachPending(StreamID{}, nil) {
 		keys, owners = append(keys, g.timeKey(p.Time, id)), append(owners, binary.LittleEndian.AppendUint32(nil, p.owner))
