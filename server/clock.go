@@ -21,6 +21,9 @@ func (srv *Server) Advance(d time.Duration) { srv.clock.Advance(d) }
 // distrustFor is how long after a backward step a call may still carry a time from before the step.
 const distrustFor = time.Minute
 
+// stepPoll is how often a waiting write checks whether the deadlines have been shifted.
+const stepPoll = 10 * time.Millisecond
+
 // standaloneClock makes the time of a standalone node follow its wall clock.
 type standaloneClock struct {
 	srv      *Server
@@ -46,16 +49,20 @@ func (c *standaloneClock) millisAt(t time.Time) int64 {
 	return c.srv.clock.MillisAt(t)
 }
 
-// stepBefore takes a forward step before a command that may set a TTL.
-func (c *standaloneClock) stepBefore(cmd *command.Command) {
-	if cmd.Flags&(command.Write|command.MayReplicate) == 0 && cmd.Group != "scripting" && cmd.Name != "EXEC" {
-		return
+// stepBefore takes a forward step before a command that may set a TTL. It returns false if the session must wait.
+func (c *standaloneClock) stepBefore(s *session, cmd *command.Command) (ready bool) {
+	if !cmd.Is(command.Write) && !runsScript(cmd) && cmd.Name != "EXEC" || c.srv.loads() {
+		return true
 	}
-	if c.srv.clock.Hurry(); c.mayShift.Load() {
-		c.srv.cron.wakeNow() // an event loop must not wait for all stripes
-		return
+	if c.srv.clock.Hurry(); !c.mayShift.Load() {
+		c.tick()
+		return true
 	}
-	c.tick()
+	c.srv.cron.wakeNow() // an event loop must not wait for all stripes
+	s.congested = true   // the command still runs if the client hangs up
+	s.conn.Park()
+	time.AfterFunc(stepPoll, s.conn.Wake)
+	return false
 }
 
 func (c *standaloneClock) tick() {

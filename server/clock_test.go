@@ -48,6 +48,10 @@ func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
 					t.Errorf("with the clock ahead by %s, the session's TTL is %d", to, ttl)
 				}
 			}
+			ahead.Store(int64(72 * time.Hour)) // further than the clock was set back
+			c.expect("SET {token}session v EX 1800", "OK")
+			step(72 * time.Hour)
+			c.expect("EXISTS {token}session", "(integer) 1")
 			seconds, _ := strconv.ParseInt(string(c.do("TIME").Elems[0].Str), 10, 64)
 			if off := wall().Sub(time.Unix(seconds, 0)); off.Abs() > time.Minute {
 				t.Errorf("TIME is behind the wall clock by %s", off)

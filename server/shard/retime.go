@@ -24,6 +24,8 @@ const (
 
 	// followerHold is how long, in ms, a follower keeps its earlier time while it waits for the leader's entry.
 	followerHold = 10_000
+	// writerHold is how long, in ms, writes wait for a retime entry that would shorten their TTLs.
+	writerHold = 2000
 )
 
 // timeState bridges the interval between a step of the node's clock and the partition's retime entry.
@@ -48,7 +50,10 @@ type timeState struct {
 }
 
 // heldTime says that the partition's time was at when nowMs returned since.
-type heldTime struct{ at, since int64 }
+type heldTime struct {
+	at, since int64
+	shortens  bool // the retime entry will move the time further than the deadlines
+}
 
 // clockTime returns the node's time, or the held time.
 func (pt *partition) clockTime() int64 {
@@ -113,7 +118,7 @@ func (pt *partition) hold(next int64) {
 	back := at-next > boundMs && (pt.leads.Load() || pt.inStep.Load() || pt.latestEntryTime.Load()-next > boundMs)
 	undoesSetback := next-at > boundMs && pt.setback.Shift(next-at) > 0
 	if back || undoesSetback {
-		pt.held.Store(&heldTime{at: at, since: nowMs()})
+		pt.held.Store(&heldTime{at: at, since: nowMs(), shortens: next-at-pt.setback.Shift(next-at) > futureAfter})
 	} else {
 		pt.held.Store(nil)
 	}
@@ -122,11 +127,11 @@ func (pt *partition) hold(next int64) {
 // waitsForClock reports whether writes must wait, because a forward step would shorten the TTLs that they set.
 // checkTime then retries.
 func (pt *partition) waitsForClock() bool {
-	c := pt.log.o.Clock
-	if !c.Jumped(time.Now()) {
+	if c := pt.log.o.Clock; c.Jumped(time.Now()) {
+		c.Hurry()
+	} else if h := pt.held.Load(); h == nil || !h.shortens || nowMs()-h.since > writerHold {
 		return false
 	}
-	c.Hurry()
 	pt.awaitsClock.Store(true)
 	return true
 }
