@@ -62,9 +62,11 @@ func (pt *partition) trimExpiryDuty() {
 // PublishesExpiry reports whether this node publishes the expiry that the keyspace is reporting for a key.
 func (l *Log) PublishesExpiry(key []byte) bool {
 	pt, deadline := &l.parts[l.partOf(key)], l.ks.ReportedDeadline(key)
+	if l.cluster.Feature() < meta.FeatureRelease8 { // an earlier release publishes what it deletes while it leads
+		return pt.leads.Load()
+	}
 	pt.duty.mu.Lock()
 	from, to := pt.duty.from, pt.duty.to
 	pt.duty.mu.Unlock()
-	// A successor of an earlier release publishes every expiry that it finds.
-	return deadline >= from && (pt.leads.Load() || deadline < to && l.cluster.Feature() >= meta.FeatureRelease8)
+	return deadline >= from && (pt.leads.Load() || deadline < to)
 }
