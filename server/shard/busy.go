@@ -23,7 +23,7 @@ func (pt *partition) refuseBusy() {
 		return
 	}
 	for _, b := range pt.takeWaiting(patience) {
-		if b.exclusive != nil {
+		if b.exclusive != nil || b.commitsTime {
 			b.done(b, protocol.ErrBusy)
 			continue
 		}
@@ -47,7 +47,7 @@ func (pt *partition) takeWaiting(patience int64) []*batch {
 		return true
 	})
 	pt.mu.Unlock()
-	return append(readers, pt.drain(func(b *batch) bool { return b.Seq != 0 || b.exclusive != nil })...)
+	return append(readers, pt.drain(func(b *batch) bool { return b.Seq != 0 || b.exclusive != nil || b.commitsTime })...)
 }
 
 // refusedBusy tells whether refuseBusy has answered a batch of one command.

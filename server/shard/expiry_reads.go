@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"errors"
+
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -21,6 +24,11 @@ func (pt *partition) commitTime(b *batch) {
 		p: pt.p, Batch: wire.Batch{Flags: wire.FlagWrites}, commitsTime: true,
 		deadline: nowMs() + pt.log.timeout().Milliseconds(),
 		done: func(_ *batch, err error) {
+			if errors.Is(err, protocol.ErrBusy) {
+				b.answer = refuse(b.Count, protocol.ErrBusy)
+				b.done(b, nil)
+				return
+			}
 			if err != nil {
 				b.done(b, errNotLogged)
 				return
