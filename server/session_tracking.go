@@ -83,7 +83,7 @@ func (s *session) orderPushes(cmd *command.Command) {
 	if cmd.Is(command.Blocking) {
 		s.tracker.Load().ClearNotified()
 	}
-	if !s.srv.runsInline {
+	if !s.srv.runsInline && cacheable(cmd) {
 		s.holdPushes(false)
 	}
 }
