@@ -167,6 +167,20 @@ func (n *Node) Unwritable(p int) bool {
 	return !works(n.me.Node) || !canCommit(voters, canFence, works)
 }
 
+// disksAllowTransfer reports whether the disks would let a new leader on the given node commit its opener.
+// Until then it cannot serve reads, whereas the current leader needs no disk for them.
+func (r *replica) disksAllowTransfer(to NodeID) bool {
+	n := r.node
+	works := func(id NodeID) bool {
+		if id == n.me.Node {
+			return n.diskError() == nil // a leader whose disk is only slow should hand over
+		}
+		return !n.Health(id).DiskSuspect
+	}
+	canFence := n.Meta().Arbitrates() && isMajority(n.metadata.electorate(), works)
+	return n.wal == nil || works(to) && canCommit(votersOf(r.group), canFence, works)
+}
+
 func (n *Node) anyPartitionWritable() bool {
 	s := n.Meta()
 	works := func(id NodeID) bool { return id != n.me.Node && n.Health(id).Cause != health.DiskError }

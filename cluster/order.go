@@ -87,6 +87,9 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 		if o.Optional && r.node.streaming() { // it began after the last report
 			return errStreaming
 		}
+		if !r.disksAllowTransfer(o.Replica.Node) {
+			return errors.New("too many of the partition's disks are failing for a new leader to take over")
+		}
 		err = r.group.TransferLeadership(ctx, id)
 	case meta.TakeOver:
 		err = r.takeOver(ctx, o)
