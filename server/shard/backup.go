@@ -15,18 +15,23 @@ const markEvery = 20 * time.Millisecond
 // acknowledged before the call are in it, and nothing that is not committed. The caller closes
 // the snapshot.
 func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
-	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
+	return l.markWith(ctx, p, true, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
 }
 
 // markWith calls mark while a partition that this node leads holds exactly its committed writes.
-// It tries again if mark returns store.ErrBusy.
-func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+// It tries again if mark returns store.ErrBusy. It waits for a prepared transaction, unless mayPass is set
+// and reads pass that transaction too.
+func (l *Log) markWith(ctx context.Context, p int, mayPass bool, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	if err := l.confirmLeader(ctx, p); err != nil {
 		return nil, err
 	}
 	pt := &l.parts[p]
 	for {
-		sn, err := pt.markForBackup(mark)
+		var passed *preparedTx
+		if mayPass {
+			passed = pt.passablePrepared(ctx)
+		}
+		sn, err := pt.markForBackup(passed, mark)
 		switch {
 		case err == nil:
 			return sn, nil
@@ -42,10 +47,10 @@ func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot,
 	}
 }
 
-func (pt *partition) markForBackup(mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+func (pt *partition) markForBackup(passed *preparedTx, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	pt.applyMu.Lock()
 	sn, err := (*store.Snapshot)(nil), store.ErrBusy
-	if pt.prepared.Load() == nil { // else what a home has committed already may be missing
+	if x := pt.prepared.Load(); x == nil || x == passed { // else what a home has committed already may be missing
 		sn, err = pt.markCommitted(mark)
 	}
 	pt.applyMu.Unlock()

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 	"sync/atomic"
@@ -109,4 +110,28 @@ func (pt *partition) confirmUndecided(x *preparedTx, readers []*batch, answer fu
 		late.Stop()
 		end(s == wire.TxUndecided)
 	})
+}
+
+// passablePrepared returns the prepared transaction if its view has every write that was acknowledged before
+// the call. Otherwise it returns nil.
+func (pt *partition) passablePrepared(ctx context.Context) *preparedTx {
+	pt.mu.Lock()
+	decided, x := pt.preparedWith(viewOutcome), pt.preparedWith(viewBefore)
+	pt.mu.Unlock()
+	if decided != nil && pt.log.confirmLeader(ctx, pt.p) == nil { // a replaced leader may have a wrong outcome
+		return decided
+	}
+	if x == nil {
+		return nil
+	}
+	status := make(chan wire.TxStatus, 1)
+	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) { status <- s })
+	select {
+	case s := <-status:
+		if s == wire.TxUndecided {
+			return x
+		}
+	case <-ctx.Done():
+	}
+	return nil
 }

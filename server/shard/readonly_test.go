@@ -1,7 +1,9 @@
 package shard_test
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +97,11 @@ func readPastPrepared(t *testing.T, stuck, during, after string) {
 		if _, err := f.leader(0).log.Cut(uint64(time.Now().UnixNano())); err != nil {
 			t.Errorf("%s: backup: %v", when, err)
 		}
+		for p := range keys {
+			if got := backedUpValue(t, f, p); got != n {
+				t.Errorf("%s: the backup of partition %d has %q, want %q", when, p, got, n)
+			}
+		}
 		time.Sleep(11 * time.Second) // the unclaimed snapshots are released
 	}
 	room := map[string]chan struct{}{"before decided": make(chan struct{}), "before finished": make(chan struct{})}
@@ -134,6 +141,27 @@ func readPastPrepared(t *testing.T, stuck, during, after string) {
 			t.Errorf("node %s has %q, want %q", n.id, got, want)
 		}
 	}
+}
+
+// backedUpValue returns the value of the only key in a backup of one partition.
+func backedUpValue(t *testing.T, f *fake, p int) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	sn, err := f.leader(p).log.Mark(ctx, p)
+	if err != nil {
+		return err.Error()
+	}
+	defer sn.Close()
+	r, err := sn.Next()
+	if r == nil {
+		t.Errorf("the backup of partition %d is empty: %v", p, err)
+		return ""
+	}
+	if n, ok := r.Int(); ok {
+		return strconv.FormatInt(n, 10)
+	}
+	return string(r.Payload())
 }
 
 func TestReadOnlyRunKeepsExpiredKeysForEntriesInFlight(t *testing.T) {
