@@ -101,6 +101,7 @@ func TestATransactionNeedsRoomForAllThatItWrites(t *testing.T) {
 			break
 		}
 	}
+	filler.expect("CONFIG SET maxmemory 4mb", "OK") // the node stays full when buffers and the Go heap shrink
 	if got := c.text("EXEC"); !strings.HasPrefix(got, "EXECABORT Transaction discarded because of: OOM") {
 		t.Errorf("EXEC: %q", got)
 	}
