@@ -60,8 +60,10 @@ type batch struct {
 
 // sending is what the node of origin knows of a batch on its way.
 type sending struct {
-	inflight    *inflight
-	maybeLogged bool // an attempt may have been logged
+	inflight    *inflight    // nil for a transaction
+	tx          *transaction // nil for plain commands
+	err         error        // the result of a transaction
+	maybeLogged bool         // an attempt may have been logged
 	tries       int
 	waits       int64       // ms; since when its one command waits, as far as its timeout does not say so
 	unwanted    atomic.Bool // nobody waits any more for its one command, which blocks

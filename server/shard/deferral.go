@@ -101,7 +101,7 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 	if a.Recipient != nil && len(t.Guards) == 0 && l.defersReplies() {
 		a.Allowance = a.Recipient.ExpectReply()
 	}
-	l.transactNumbered(t, p, others)
+	l.submitTransaction(t, p, others)
 	bytes := deferredBytes(t.Err)
 	if bytes == 0 || a.Recipient == nil {
 		return
@@ -112,5 +112,5 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		t.Err = errDown
 		return
 	}
-	l.transactNumbered(t, p, others)
+	l.submitTransaction(t, p, others)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -49,11 +50,12 @@ const (
 )
 
 // heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.
-func heldMarks(answer []byte, n int) []byte {
+func heldMarks(kind uint8, answer []byte, n int) []byte {
 	d := pack.Reader{Rest: answer}
 	for range n {
-		d.Byte()
-		d.Bytes()
+		if d.Byte(); kind == callBatches {
+			d.Bytes()
+		}
 	}
 	return d.Rest
 }
@@ -73,17 +75,18 @@ type traffic struct{ sent, taken atomic.Int64 }
 // how many were taken from others, tries again and all; a transaction or script is one.
 func (l *Log) Forwarded() (sent, taken int64) { return l.traffic.sent.Load(), l.traffic.taken.Load() }
 
-// route sends one batch.
+// route starts an attempt of one batch.
 func (l *Log) route(b *batch) {
-	if b.unresolved != nil {
+	switch {
+	case b.tx != nil:
+		signal(b.tx.due)
+	case b.unresolved != nil:
 		l.resolveLastIDs(b)
-		return
-	}
-	if l.leads(b.p) {
+	case l.leads(b.p):
 		l.parts[b.p].enqueue(b, false)
-		return
+	default:
+		l.forward([]*batch{b})
 	}
-	l.forward([]*batch{b})
 }
 
 // forward sends batches to the leaders of their partitions.
@@ -135,11 +138,35 @@ func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
 	return body
 }
 
+// encodeMessage encodes plain batches, or one transaction.
+func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
+	if list[0].tx != nil {
+		return callTransact, encodeTransaction(list[0])
+	}
+	return callBatches, encodeBatches(scratch, list)
+}
+
+// readResult decodes the result of the next batch from the answer to a message.
+func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte) {
+	if errors.Is(err, cluster.ErrUnsent) {
+		return endMoved, nil
+	}
+	if end = d.Byte(); kind == callTransact {
+		reply = d.Rest
+	} else {
+		reply = d.Bytes()
+	}
+	if err != nil || d.Bad {
+		return endUnknown, nil
+	}
+	return end, reply
+}
+
 // call sends batches to the node that leads their partitions.
 func (l *Log) call(node cluster.NodeID, list []*batch) {
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
-	body := encodeBatches(scratch, list)
+	kind, body := encodeMessage(scratch, list)
 	for _, b := range list {
 		l.traffic.sent.Add(int64(b.Count))
 		if b.Has(wire.FlagBlocks) {
@@ -147,24 +174,16 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 		}
 	}
 	call := l.awaitBatches(node, list)
-	l.cluster.CallAsync(node, callBatches, body, func(answer []byte, err error) {
+	l.cluster.CallAsync(node, kind, body, func(answer []byte, err error) {
 		l.remote.answered(call)
 		d := pack.Reader{Rest: answer}
 		for i, b := range list {
-			end, reply := endUnknown, []byte(nil)
-			if err == nil {
-				end, reply = d.Byte(), d.Bytes()
-				if d.Bad {
-					end = endUnknown
-				}
-			} else if errors.Is(err, cluster.ErrUnsent) {
-				end = endMoved
-			}
+			end, reply := readResult(kind, &d, err)
 			if call.parts[i].ended {
 				continue // the batch is on its way elsewhere, or free
 			}
-			if len(reply) > cluster.RecycleLimit {
-				b.answer = slices.Clip(reply)
+			if len(reply) > cluster.RecycleLimit || b.tx != nil {
+				b.answer = slices.Clip(retain(reply))
 			} else {
 				b.answer = append(bufpool.Grow(b.answer[:0], len(reply)), reply...)
 			}
@@ -178,7 +197,11 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 				size, _ := binary.Uvarint(reply)
 				b.done(b, deferredError(size))
 			case endMoved:
-				b.done(b, whyNotLogged(heldMarks(answer, len(list)), i))
+				b.done(b, whyNotLogged(heldMarks(kind, answer, len(list)), i))
+			case endBusy:
+				b.done(b, protocol.ErrBusy)
+			case endNeedsScripts:
+				b.done(b, ErrNeedsScripts)
 			default:
 				b.done(b, cluster.ErrUnknown)
 			}
@@ -205,65 +228,93 @@ func (l *Log) awaitBatches(node cluster.NodeID, list []*batch) *remoteCall {
 // any other attempt ends at its deadline. Such a batch gets a new timeout to find the next leader.
 const heldPastDeadline = 500
 
-// answered is how a batch of this node's own comes back.
-func (b *batch) answered(err error) {
-	l := b.inflight.log
+// minAttempts is how often a transaction is tried despite its deadline. One attempt can spend the whole timeout
+// waiting for locks.
+const minAttempts = 3
+
+// answered takes the result of an attempt, and finishes or retries the batch.
+func (l *Log) answered(b *batch, err error) {
+	busy := errors.Is(err, protocol.ErrBusy) || err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.refusedBusy()
 	switch b.deferred = deferredBytes(err); {
-	case isDeferred(b):
-		b.finish()
-		return
-	case err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.refusedBusy():
-		l.retries.add(b) // an earlier attempt still waits there, or was served: its reply is to be had when the partition is free
-		return
-	case err == nil:
+	case busy && b.maybeLogged: // the reply of the earlier attempt is available once the partition is free
+		b.deadline = nowMs() + l.timeout().Milliseconds()
+		l.retry(b, errNotLogged)
+	case err == nil && b.tx == nil:
 		l.checkRead(b)
 		b.inflight.limitAnswer(b)
 		l.shareAnswer(b)
-		b.finish()
-		return
-	case !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader):
-		b.maybeLogged = true
+		l.finish(b)
+	case b.tx != nil && errors.Is(err, ErrNeedsScripts):
+		b.tx.SendScripts = true
+		l.route(b)
+	case isDeferred(b), b.tx != nil && (err == nil || busy || b.tx.TooLong > 0):
+		b.err = err
+		l.finish(b)
+	default:
+		l.retry(b, err)
 	}
-	if b.Has(wire.FlagBlocks) && !b.maybeLogged { // surely not run
-		l.renumber(b)
-	}
-	full := errors.Is(err, errHeld) && !b.maybeLogged
-	held := nowMs() > b.deadline+heldPastDeadline
-	if held && b.tries == 0 {
-		b.deadline = nowMs() + l.timeout().Milliseconds()
-	}
-	if b.tries++; !l.closed.Load() && (!full && nowMs() < b.deadline && !l.noMajority(b.p) || b.Has(wire.FlagBlocks)) {
-		l.retries.add(b)
-		return
-	}
-	why := errDown
-	switch {
-	case b.maybeLogged && b.Has(wire.FlagWrites):
-		why = errUnknown
-	case b.maybeLogged && held && !l.closed.Load() && l.hasLeader(b.p): // the bus timed out
-		why = errLocked
-	case b.maybeLogged:
-		why = errLost
-	case full:
-		why = errLogFull
-	}
-	b.answer = refuse(b.Count, l.blameDisks(b.p, why))
-	b.finish()
 }
 
-// finish tells the calls that the batch is of.
-func (b *batch) finish() {
-	f, l := b.inflight, b.inflight.log
+// retry schedules another attempt after one has failed with err, unless it is too late.
+func (l *Log) retry(b *batch, err error) {
+	unknown := !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader)
+	if b.maybeLogged = b.maybeLogged || unknown; b.Has(wire.FlagBlocks) && !b.maybeLogged {
+		l.renumber(b)
+	}
+	now, timeout := nowMs(), l.timeout().Milliseconds()
+	full, held := errors.Is(err, errHeld) && !b.maybeLogged, now > b.deadline+heldPastDeadline
+	if held && b.tries == 0 || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover
+		b.deadline = now + timeout
+	}
+	switch b.tries++; {
+	case (b.Has(wire.FlagBlocks) || !full && l.mayRetry(b, now)) && l.retries.add(b):
+	case b.maybeLogged && b.Has(wire.FlagWrites):
+		l.fail(b, errUnknown)
+	case b.maybeLogged && held && !l.closed.Load() && l.hasLeader(b.p): // the bus timed out
+		l.fail(b, errLocked)
+	case b.maybeLogged:
+		l.fail(b, errLost)
+	case full:
+		l.fail(b, errLogFull)
+	default:
+		l.fail(b, errDown)
+	}
+}
+
+func (l *Log) mayRetry(b *batch, now int64) bool {
+	switch t := b.tx; {
+	case l.noMajority(b.p):
+		return false
+	case t == nil:
+		return now < b.deadline
+	case b.maybeLogged && len(t.Guards) > 0 && l.cluster.Feature() < meta.FeatureRelease2:
+		return false // a leader of the first release reports broken guards even if the transaction has run
+	}
+	return !b.tx.Cut && (now < b.deadline || b.tries < minAttempts)
+}
+
+// fail finishes a batch with an error for its client.
+func (l *Log) fail(b *batch, err protocol.Error) {
+	err = l.blameDisks(b.p, err)
+	b.answer, b.err = refuse(b.Count, err), err
+	l.finish(b)
+}
+
+// finish releases the sequence number of a batch that has its result, and notifies its session.
+func (l *Log) finish(b *batch) {
 	b.endInvalidations()
 	if b.Has(wire.FlagBlocks) {
 		l.unblocked(b)
-	}
-	if b.Seq != 0 && !b.Has(wire.FlagBlocks) {
-		for _, next := range l.parts[b.p].sequencer.release(b.Seq) {
+	} else if b.Seq != 0 {
+		for _, next := range l.sequencerOf(b).release(b.Seq) {
 			l.route(next)
 		}
 	}
-	f.batchDone()
+	if b.tx != nil {
+		close(b.tx.due)
+	} else {
+		b.inflight.batchDone()
+	}
 }
 
 // retries are batches that found no leader, or lost it.
@@ -298,14 +349,17 @@ func (r *retries) close() {
 	}
 }
 
-func (r *retries) add(b *batch) {
+// add returns false if the node is closing.
+func (r *retries) add(b *batch) bool {
 	r.mu.Lock()
-	r.list = append(r.list, b)
-	first := len(r.list) == 1
-	r.mu.Unlock()
-	if first {
+	defer r.mu.Unlock()
+	if r.log.closed.Load() {
+		return false
+	}
+	if r.list = append(r.list, b); len(r.list) == 1 {
 		signal(r.wake)
 	}
+	return true
 }
 
 // hurry has what waits sent again at once.
@@ -346,7 +400,7 @@ func (r *retries) again() bool {
 	for _, b := range list {
 		if b.unwanted.Load() && !b.maybeLogged { // nobody would be told what is taken for it
 			b.answer = nothingFound(b, b.answer[:0])
-			b.finish()
+			r.log.finish(b)
 			continue
 		}
 		if b.Has(wire.FlagBlocks) {

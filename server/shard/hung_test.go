@@ -164,3 +164,20 @@ func TestASlowLeaderIsWaitedFor(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestsWaitForSequenceNumbersWhileTheLeaderResponds(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const requests = 300 // more than the reply cache holds
+		f, key := newFake(t, 3, 0).servesExec(), keyOf(1)
+		f.nodes[1].replyDelay.Store(int64(15 * time.Second)) // longer than the timeout
+		var all sync.WaitGroup
+		for range requests {
+			all.Go(func() { f.exec(0, "INCR "+key) })
+			all.Go(func() { f.client(0).do("INCR " + key) })
+		}
+		all.Wait()
+		if got := f.client(1).do("INCRBY " + key + " 0"); got != fmt.Sprint(":", 2*requests) {
+			t.Errorf("the counter is %s after %d requests", got, 2*requests)
+		}
+	})
+}

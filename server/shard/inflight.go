@@ -26,8 +26,9 @@ type inflight struct {
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
-	recipient command.Recipient // may be nil
-	sharers   []*inflight       // see sharedread.go
+	answered  func(*batch, error) // Log.answered, allocated once
+	recipient command.Recipient   // may be nil
+	sharers   []*inflight         // see sharedread.go
 
 	answerBytes atomic.Int64 // see limitAnswer
 
@@ -49,7 +50,9 @@ type replySlot struct {
 	repeatable bool
 }
 
-func newInflight(l *Log) *inflight { return &inflight{log: l, now: new(protocol.Writer)} }
+func newInflight(l *Log) *inflight {
+	return &inflight{log: l, answered: l.answered, now: new(protocol.Writer)}
+}
 
 // NewInflight returns no calls yet.
 func (l *Log) NewInflight() engine.Inflight { return l.inflights.Get().(*inflight) }
@@ -114,9 +117,9 @@ func (f *inflight) Submit(completed func()) {
 	deadline := now + l.timeout().Milliseconds()
 	var remote []*batch
 	for _, b := range f.batches {
-		b.deadline, b.waits, b.done = deadline, now, (*batch).answered
+		b.deadline, b.waits, b.done = deadline, now, f.answered
 		switch pt := &l.parts[b.p]; {
-		case !pt.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
+		case !l.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
 		case b.unresolved != nil:
 			l.resolveLastIDs(b)
 		case pt.leads.Load():
@@ -129,18 +132,24 @@ func (f *inflight) Submit(completed func()) {
 	f.batchDone()
 }
 
-// number gives a batch its number, by which it is known if it is sent again; false: there is
-// none now.
-func (pt *partition) number(b *batch) bool {
+// number gives a write the sequence number that identifies its retries. It returns false if the batch must wait for one.
+func (l *Log) number(b *batch) bool {
 	if !b.Has(wire.FlagWrites) {
 		return true
 	}
-	b.Origin = pt.log.origin
+	b.Origin = l.origin
 	if b.Has(wire.FlagBlocks) {
-		b.Seq = pt.log.longNumber()
+		b.Seq = l.longNumber()
 		return true
 	}
-	return pt.sequencer.next(b)
+	return l.sequencerOf(b).next(b)
+}
+
+func (l *Log) sequencerOf(b *batch) *sequencer {
+	if b.tx != nil {
+		return &l.parts[b.p].transactions
+	}
+	return &l.parts[b.p].sequencer
 }
 
 // batchDone is called for each batch that is answered.

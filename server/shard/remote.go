@@ -176,21 +176,16 @@ func (l *Log) endRemote() {
 	}
 }
 
-// endUnnumbered refuses what waits for a number, and so was never sent, while those that
-// have one wait for a node that does not respond.
+// endUnnumbered refuses the overdue batches that wait for a sequence number while their partition has no leader.
 func (l *Log) endUnnumbered(p int, now int64) {
+	if l.hasLeader(p) && !l.retries.abandoned.Load() {
+		return
+	}
 	if l.noMajority(p) {
 		now = math.MaxInt64
 	}
-	n := &l.parts[p].sequencer
-	if !n.overdue(now) || l.leads(p) {
-		return
-	}
-	if l.remoteLeader(p) != "" {
-		return
-	}
-	for _, b := range n.takeOverdue(now) {
-		b.done(b, errNotLogged)
+	for _, b := range append(l.parts[p].sequencer.takeOverdue(now), l.parts[p].transactions.takeOverdue(now)...) {
+		l.fail(b, errDown)
 	}
 }
 

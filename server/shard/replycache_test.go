@@ -2,9 +2,7 @@ package shard
 
 import (
 	"testing"
-	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -54,18 +52,17 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreBoundedByTheReplyCache(t *testing.T) {
+func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
-	first := n.await(0, never, nil)
-	for range replyCacheSize - 1 {
-		n.await(0, never, nil)
+	for range replyCacheSize {
+		n.next(new(batch))
 	}
-	if n.await(0, never, nil) != 0 {
-		t.Error("one too many")
+	last := new(batch)
+	if n.next(last) || len(n.release(2)) != 0 {
+		t.Error("a batch would replace the reply of one in flight")
 	}
-	n.pass(first)
-	if got := n.await(0, never, nil); got != replyCacheSize+1 {
-		t.Errorf("%x", got)
+	if next := n.release(1); len(next) != 1 || last.Seq != replyCacheSize+1 {
+		t.Errorf("%d batches continue, and the last has the number %d", len(next), last.Seq)
 	}
 }
 
@@ -84,26 +81,3 @@ func TestLargePopRepliesAreLimitedAndWaitForTheEntryVersion(t *testing.T) {
 		}
 	}
 }
-
-func TestATransactionKeepsWaitingForANumberBeyondTheTimeout(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
-		const waiters = 5
-		var n sequencer
-		for range replyCacheSize {
-			n.await(0, never, nil)
-		}
-		numbers := make(chan uint64, waiters)
-		for range waiters {
-			go func() { numbers <- n.await(time.Second, func() bool { return true }, nil) }()
-		}
-		for i := uint64(1); i <= waiters; i++ {
-			time.Sleep(700 * time.Millisecond)
-			n.pass(i)
-			if got := <-numbers; got != replyCacheSize+i {
-				t.Errorf("waiter %d got number %d", i, got)
-			}
-		}
-	})
-}
-
-func never() bool { return false }

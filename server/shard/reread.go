@@ -89,7 +89,7 @@ func (f *inflight) detachReads() (list []*batch) {
 
 // readUnlocked submits read-only batches and waits for their answers.
 func (l *Log) readUnlocked(list []*batch) {
-	f, done := &inflight{log: l, batches: list}, make(chan struct{})
+	f, done := &inflight{log: l, answered: l.answered, batches: list}, make(chan struct{})
 	for _, b := range list {
 		b.sending, b.interrupted = sending{inflight: f}, false
 		l.beginCheck(b, checkRepeat)

@@ -152,96 +152,73 @@ func (l *Log) partitionsOf(keys [][]byte) (list []int) {
 	return slices.Compact(list)
 }
 
-// transactNumbered tries until the batch was run, or it is too late. All attempts have one
-// number, so that it counts once. others are partitions above p that it needs, too.
-func (l *Log) transactNumbered(t *engine.Batch, p int, others []int) {
-	if t.Seq != 0 { // of another node, which tries again by itself
-		if err := l.transactHere(t, p, others); err != nil { // else what it was refused with stays
+// transaction is the content of a batch that carries scripts or transactions instead of plain commands.
+type transaction struct {
+	*engine.Batch
+	// due has a value when an attempt is due, and is closed after the last. The session's worker starts each
+	// attempt, because running or encoding a transaction may block.
+	due   chan struct{}
+	begun int64 // ms; the start of the current attempt
+}
+
+// submitTransaction sends t to the leader of p like any other batch, and waits for the result. others are the
+// further partitions that it needs.
+func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
+	if t.Seq != 0 { // it was forwarded, and its own node retries it
+		if err := l.transactHere(t, p, others); err != nil {
 			t.Err = err
 		}
 		return
 	}
-	mark, maybe := t.Out.Mark(), false
-	end, numbers := time.Now().Add(l.timeout()), &l.parts[p].transactions
-	// While the partition has a leader, the wait for a number is only a queue, and the timeout starts after it.
-	available := func() bool { return l.hasLeader(p) && !l.retries.abandoned.Load() }
-	if seq := numbers.await(l.timeout(), available, l.quit); seq != 0 {
-		t.Origin, t.Seq = l.origin, seq|l.transactionBits()
-		defer numbers.pass(seq)
+	b, mark := &batch{p: p, Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}}, t.Out.Mark()
+	b.tx, b.done = &transaction{Batch: t, due: make(chan struct{}, 1)}, l.answered
+	if b.deadline = nowMs() + l.timeout().Milliseconds(); l.number(b) {
+		l.route(b)
 	}
-	if available() {
-		end = time.Now().Add(l.timeout())
-	}
-	defer func() { t.Uncertain = maybe }()
-	for tries := 0; t.Seq != 0; time.Sleep(retryEvery) {
+	for range b.tx.due {
 		t.Out.Truncate(mark)
-		t.Broken, t.Elsewhere, t.Cut = false, false, false
-		if maybe { // a deferred batch gets a new number, so it could run twice
-			t.Attempt.Allowance = 0
-		}
-		var err error
-		begun := time.Now()
-		if l.leads(p) {
-			err = l.transactHere(t, p, others)
-		} else {
-			err = l.transactThere(t, p, end)
-		}
-		if err == nil {
-			reply, _ := t.Out.Since(mark)
-			maybe = maybe || bytes.HasPrefix(reply, textUnknown) // from the reply cache
-			if t.Err != nil {                                    // a participant can refuse after the body has replied
-				t.Out.Truncate(mark)
-			}
-			return
-		}
-		if t.TooLong > 0 || deferredBytes(err) > 0 {
-			t.Out.Truncate(mark)
-			t.Err = err
-			return
-		}
-		if errors.Is(err, errHeld) && !maybe {
-			t.Out.Truncate(mark)
-			t.Err = l.blameDisks(p, errLogFull)
-			return
-		}
-		busy := errors.Is(err, protocol.ErrBusy) // surely not run, by this attempt
-		if busy && !maybe {
-			if !t.Elsewhere { // else the reply tells it
-				t.Err = err
-			}
-			return
-		}
-		if busy { // perhaps with an earlier attempt, whose reply is to be had when it is over
-			end = time.Now().Add(l.timeout())
-		} else if tries == 0 && errors.Is(err, errNotLogged) && nowMs() > clock.SteadyAt(end)+heldPastDeadline {
-			end = time.Now().Add(l.timeout())
-		} else if !errors.Is(err, errNotLogged) {
-			maybe = true
-			if time.Since(begun) > l.timeout()/2 { // it ran for long, and there is to be time for a failover
-				end = time.Now().Add(l.timeout())
-			}
-		}
-		if maybe && len(t.Guards) > 0 && l.cluster.Feature() < meta.FeatureRelease2 {
-			break // a leader of the first release finds the guards broken, though it may have been run
-		}
-		tries++ // one alone may take all the time where others wait, too
-		if t.Cut || time.Now().After(end) && tries >= fewestTries || l.noMajority(p) || l.closed.Load() {
-			break
-		}
+		l.attempt(b, others)
 	}
-	t.Out.Truncate(mark)
-	switch {
-	case maybe:
-		t.Err = l.blameDisks(p, errUnknown)
-	case len(others) > 0 || t.Wide && l.mayFindKeys(t) || l.hasLeader(p) && (t.Seq == 0 || l.mayFindKeys(t)):
-		t.Err = l.blameDisks(p, errLocked)
-	default:
-		t.Err = l.blameDisks(p, errDown)
+	switch t.Uncertain = b.maybeLogged; {
+	case len(b.answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
+		t.Elsewhere = true
+		adoptBuffer(t.Out, b.answer)
+		t.Out.Raw(b.answer)
+	case errors.Is(b.err, errDown) && (len(others) > 0 || l.mayFindKeys(t) && (t.Wide || l.hasLeader(p))):
+		t.Err = errLocked
+	case b.err != nil:
+		t.Err = b.err
+	}
+	if reply, _ := t.Out.Since(mark); bytes.HasPrefix(reply, textUnknown) { // from the reply cache
+		t.Uncertain = true
+	}
+	if t.Err != nil { // a participant can refuse after the body has replied
+		t.Out.Truncate(mark)
 	}
 }
 
-// fewestTries is how often a transaction is tried before it is too late.
-const fewestTries = 3
+// attempt runs the transaction of a batch on this node, or forwards it.
+func (l *Log) attempt(b *batch, others []int) {
+	t := b.tx
+	if t.begun = nowMs(); t.Seq == 0 {
+		t.Origin, t.Seq = b.Origin, b.Seq|l.transactionBits()
+		if l.hasLeader(b.p) { // the wait for a sequence number was only a queue
+			b.deadline = t.begun + l.timeout().Milliseconds()
+		}
+	}
+	t.Broken, t.Elsewhere, t.Cut, b.answer = false, false, false, nil
+	if b.maybeLogged { // a deferred batch gets a new number, so it could run twice
+		t.Attempt.Allowance = 0
+	}
+	switch {
+	case l.leads(b.p):
+		b.done(b, l.transactHere(t.Batch, b.p, others))
+	case t.Encode == nil:
+		b.done(b, errNotLogged)
+	default:
+		l.forward([]*batch{b})
+	}
+}
 
 // mostTurns is how often a transaction is run that finds its keys as it goes, before it is refused.
 const mostTurns = 8
@@ -404,39 +381,11 @@ func (pt *partition) await(b *batch, done <-chan error) error {
 // ForwardHeader is the spare capacity with which the result of Batch.Encode is sent without another copy.
 const ForwardHeader = 3 * binary.MaxVarintLen64
 
-// transactThere has another node run a batch.
-func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
-	node := l.remoteLeader(p)
-	if node == "" || t.Encode == nil {
-		return errNotLogged
-	}
-	body := binary.AppendUvarint(nil, uint64(p))
-	body = binary.LittleEndian.AppendUint64(body, t.Origin)
-	body = binary.AppendUvarint(body, t.Seq)
-	body = slices.Insert(t.Encode(), 0, body...)
-	l.traffic.sent.Add(1)
-	answer, err := l.ask(node, p, callTransact, body, till)
-	switch {
-	case err != nil:
-		return err
-	case len(answer) == 0 || answer[0] == endUnknown:
-		return cluster.ErrUnknown
-	case answer[0] == endMoved:
-		return whyNotLogged(answer[1:], 0)
-	case answer[0] == endDeferred:
-		size, _ := binary.Uvarint(answer[1:])
-		return deferredError(size)
-	case answer[0] == endNeedsScripts:
-		t.SendScripts = true
-		return l.transactThere(t, p, till)
-	}
-	t.Elsewhere = true
-	adoptBuffer(t.Out, answer[1:])
-	t.Out.Raw(answer[1:])
-	if answer[0] == endBusy {
-		return protocol.ErrBusy
-	}
-	return nil
+// encodeTransaction returns the body of a callTransact message.
+func encodeTransaction(b *batch) []byte {
+	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), uint64(b.p))
+	head = binary.LittleEndian.AppendUint64(head, b.tx.Origin)
+	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
 }
 
 // ask calls the node that leads a partition, and waits.
