@@ -34,7 +34,7 @@ func (m *clusterMode) openLog() {
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
-		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
+		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
 	srv.mirrors.Attach(m.shards)
 	m.openMultiKey()

@@ -15,23 +15,18 @@ const markEvery = 20 * time.Millisecond
 // acknowledged before the call are in it, and nothing that is not committed. The caller closes
 // the snapshot.
 func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
-	return l.markWith(ctx, p, true, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
+	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
 }
 
 // markWith calls mark while a partition that this node leads holds exactly its committed writes.
-// It tries again if mark returns store.ErrBusy. It waits for a prepared transaction, unless mayPass is set
-// and reads pass that transaction too.
-func (l *Log) markWith(ctx context.Context, p int, mayPass bool, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+// It tries again if mark returns store.ErrBusy. It waits for a prepared transaction, unless reads pass it too.
+func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	if err := l.confirmLeader(ctx, p); err != nil {
 		return nil, err
 	}
 	pt := &l.parts[p]
 	for {
-		var passed *preparedTx
-		if mayPass {
-			passed = pt.passablePrepared(ctx)
-		}
-		sn, err := pt.markForBackup(passed, mark)
+		sn, err := pt.markForBackup(pt.passablePrepared(ctx), mark)
 		switch {
 		case err == nil:
 			return sn, nil

@@ -21,6 +21,8 @@ const ErrDisksFull = protocol.Error("MISCONF Errors writing to the WAL on a majo
 
 const errUnknownDisks = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: a majority of nodes cannot write to the WAL. Free up disk space; cached status names the nodes")
 
+const errDownDisks = protocol.Error("CLUSTERDOWN The partition of the key has no leader, and too many nodes cannot write to the WAL to elect one. Free up disk space" + unchanged)
+
 // ErrUnknownOutcome is the reply to a write that may or may not take effect.
 const ErrUnknownOutcome = errUnknown
 

@@ -107,3 +107,6 @@ func (l *Log) Transfer(words ...string) protocol.Reply {
 	reply, _, _ := protocol.DecodeReply((*transferHost)(l).Do(0, args...))
 	return reply
 }
+
+// SetDurable sets Options.Durable before the first transaction.
+func (l *Log) SetDurable() { l.o.Durable = true }

@@ -66,9 +66,10 @@ type fake struct {
 
 	wall atomic.Int64 // how far the wall clocks are ahead of the true time
 
-	commits   atomic.Pointer[chan struct{}] // if set, entries wait until it is closed
-	disksFull atomic.Bool
-	leased    [parts]atomic.Bool // the leader reports that it has granted read leases
+	commits    atomic.Pointer[chan struct{}] // if set, entries wait until it is closed
+	disksFull  atomic.Bool
+	unwritable [parts]atomic.Bool // disksFull for one partition
+	leased     [parts]atomic.Bool // the leader reports that it has granted read leases
 
 	applying [parts]sync.Mutex // held while an entry is applied everywhere
 }
@@ -159,7 +160,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 				}
 				return f.runs(nd, what, home, origin, seq)
 			},
-			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(int) bool { return f.disksFull.Load() },
+			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(p int) bool { return f.disksFull.Load() || f.unwritable[p].Load() },
 			DiskFailed: func(cluster.NodeID) bool { return f.disksFull.Load() }})
 		nd.log.Join(nd)
 		f.nodes = append(f.nodes, nd)

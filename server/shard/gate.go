@@ -73,11 +73,12 @@ func (pt *partition) lastChange(keys keySet) (pr *proposal, readable bool) {
 }
 
 // admitKeys reports whether keys hold committed values. What is read counts if the gate is the same afterwards.
+// passTx is for WATCH, which needs no confirmUndecided because a transaction that commits breaks the guard.
 func (pt *partition) admitKeys(keys keySet, passTx bool) (gate uint64, ok bool) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	pr, ok := pt.lastChange(keys)
-	return pt.gate.Load(), ok && pr == nil || passTx && pt.passesTransaction(keys)
+	return pt.gate.Load(), ok && pr == nil || passTx && (pt.passesTransaction(keys) || pt.preparedWith(viewBefore) != nil)
 }
 
 // admitCall is admitKeys for the keys of a call.
@@ -102,7 +103,7 @@ func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
 func (pt *partition) mayRead(b *batch) (ok bool) {
 	b.after, ok = pt.lastChange(b.keys)
 	if b.before = pt.preparedWith(viewBefore); b.before != nil {
-		return b.Count > 0
+		return b.Count > 0 || !b.awaitsTx
 	}
 	return ok && (b.after == nil || b.Count > 0) || !b.awaitsTx && pt.passesTransaction(b.keys)
 }

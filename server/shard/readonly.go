@@ -31,7 +31,7 @@ func (pt *partition) setReadOnly(on bool) {
 	if x := pt.prepared.Load(); x != nil && pt.leads.Load() && pt.viewIsOutdated(x) {
 		pt.log.background.begin(func() { pt.updateView(x) })
 	}
-	pt.openGate(unapplied)
+	pt.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
 	writers, readers := pt.abandonInFlight()
 	for _, b := range append(writers, pt.drain(pt.isInFlight)...) {
 		b.done(b, cluster.ErrUnknown)
@@ -95,22 +95,26 @@ func (pt *partition) isInFlight(b *batch) bool {
 }
 
 // blameDisks returns the client's error for a request that has failed with err in partition p. It names the disks
-// as the cause if so many have failed that the partition cannot commit.
+// as the cause if so many have failed that the partition cannot commit, or cannot elect a leader.
 func (l *Log) blameDisks(p int, err protocol.Error) protocol.Error {
 	parts := l.cluster.Topology().Partitions
-	if l.o.DiskFailed == nil || p >= len(parts) || !l.hasLeader(p) {
+	if l.o.DiskFailed == nil || p >= len(parts) {
 		return err
 	}
-	voters, failed := 0, 0
+	voters, failed, working := 0, 0, 0
 	for _, r := range parts[p].Replicas {
 		if r.Role != meta.Voter && r.Role != meta.Leaving {
 			continue
 		}
 		if voters++; l.o.DiskFailed(r.Node) {
 			failed++
+		} else if r.Node == l.cluster.ID() || l.cluster.Responds(r.Node) {
+			working++
 		}
 	}
 	switch {
+	case err != errUnknown && failed > 0 && 2*working <= voters && !l.hasLeader(p):
+		return errDownDisks
 	case 2*failed <= voters:
 		return err
 	case err == errUnknown:

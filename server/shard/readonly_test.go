@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/engine"
 )
 
 func TestTransactionsReadCommittedStateWhileDisksAreFull(t *testing.T) {
@@ -123,6 +125,7 @@ func readPastPrepared(t *testing.T, stuck, during, after string) {
 		}
 	}
 
+	checkObservers := observe(t, f, b)
 	if after == "1" {
 		f.move(0, 2)
 	}
@@ -136,9 +139,35 @@ func readPastPrepared(t *testing.T, stuck, during, after string) {
 	close(room["before finished"])
 	time.Sleep(time.Second)
 	expect("with free space", after)
+	checkObservers(during != after)
 	for _, n := range f.nodes {
 		if got, want := n.state(t), f.nodes[0].state(t); !slices.Equal(got, want) {
 			t.Errorf("node %s has %q, want %q", n.id, got, want)
+		}
+	}
+}
+
+// observe watches a key of partition 1 and subscribes to that partition. check verifies whether both saw one change.
+func observe(t *testing.T, f *fake, key string) (check func(changed bool)) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	n, feed := f.leader(1), new(subscriber)
+	if sn, err := n.log.Subscribe(ctx, 1, feed); err != nil {
+		t.Errorf("Subscribe: %v", err)
+	} else {
+		sn.Close()
+	}
+	guard, err := n.log.Watch(n.ks.View(), time.Now().UnixMilli(), []byte(key))
+	if err != nil {
+		t.Errorf("Watch: %v", err)
+	}
+	return func(changed bool) {
+		if got, err := feed.received(); err != nil || len(got) > 1 || changed != (len(got) == 1) {
+			t.Errorf("the feed has %q, error %v", got, err)
+		}
+		b := engine.Batch{Out: new(protocol.Writer), Guards: []engine.Guard{guard}}
+		if n.exec(&b, []string{"GET " + key}); b.Broken != changed {
+			t.Errorf("the guard is broken: %t, want %t", b.Broken, changed)
 		}
 	}
 }
@@ -180,6 +209,40 @@ func TestReadOnlyRunKeepsExpiredKeysForEntriesInFlight(t *testing.T) {
 		time.Sleep(time.Second)
 		if leader, follower := f.nodes[0].state(t), f.nodes[1].state(t); !slices.Equal(leader, follower) {
 			t.Errorf("the leader has %q, and a follower has %q", leader, follower)
+		}
+	})
+}
+
+// A write of the key that a transaction has read is ordered after it. A later read must not be ordered before it.
+func TestFullDisksOfOnePartitionKeepTransactionsSerializable(t *testing.T) {
+	for mode := range 4 {
+		suite.Virtual(t, func(t *testing.T) {
+			f, k := newFakeWithLeases(t, 3, mode&1 != 0, mode&2 != 0)
+			f.nodes[0].log.SetDurable()
+			f.holdLog(0, time.Second)
+			transaction := started(func() string { return f.exec(0, "GET "+k[2], "SET "+k[0]+" v") })
+			time.Sleep(100 * time.Millisecond)
+			f.unwritable[0].Store(true)
+			time.Sleep(300 * time.Millisecond)
+			if got := f.client(1).look("INCR", k[2]) + " " + f.client(1).look("GET", k[0]); got != ":1 $1 v" {
+				t.Errorf("mode %d: INCR and GET return %q", mode, got)
+			}
+			f.unwritable[0].Store(false)
+			<-transaction
+			time.Sleep(time.Second)
+		})
+	}
+}
+
+func TestErrorsNameFullDisksThatPreventAnElection(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 0, 0).servesExec()
+		f.disksFull.Store(true)
+		f.orphan(0)
+		for _, got := range []string{f.client(1).do("GET k"), f.exec(1, "GET k")} {
+			if !strings.HasPrefix(got, "-CLUSTERDOWN") || !strings.Contains(got, "disk space") {
+				t.Errorf("a read returns %q", got)
+			}
 		}
 	})
 }

@@ -84,6 +84,8 @@ type Options struct {
 	Busy func() time.Duration
 	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
 	Joining func() bool
+	// Durable reports that the cluster keeps a WAL, so that its partitions can become unwritable.
+	Durable bool
 	// Unwritable, if set, reports that failed disks keep a partition from committing entries.
 	Unwritable func(p int) bool
 	// DiskFailed, if set, reports whether a member cannot write its WAL.

@@ -55,7 +55,7 @@ type tap struct {
 // changes to s. After a success, the caller must close the snapshot and call Unsubscribe.
 func (l *Log) Subscribe(ctx context.Context, p int, s Subscriber) (*store.Snapshot, error) {
 	pt := &l.parts[p]
-	sn, err := l.markWith(ctx, p, false, func() (*store.Snapshot, error) {
+	sn, err := l.markWith(ctx, p, func() (*store.Snapshot, error) {
 		pt.subscribe(s) // first, because keys keep expiring; a DEL of a key that the snapshot lacks is harmless
 		sn, err := l.ks.NewSnapshotSet().Add(p)
 		if err != nil {

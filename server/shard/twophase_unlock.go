@@ -14,6 +14,7 @@ import (
 //
 // If such a follower may exist, the partition logs an empty prepare and stays locked until the outcome.
 // A lock without an entry would not be enough, because it is lost when the leader changes.
+// A cluster with a WAL always does this, because a leader whose disks fill serves the old values too (readonly.go).
 //
 // The same applies to the uncommitted writes of others that the transaction has read. Only an eager transaction runs on
 // top of such writes. It is in-process, so that its coordinator can see them, and it expects to log entries anyway.
@@ -46,19 +47,19 @@ func (co *coordinator) noteWrites(cmd *command.Command, args [][]byte) {
 	}
 }
 
-// mustStayLocked reports whether partition p must prepare even without changes. It does if a follower may
+// mustStayLocked reports whether partition p must prepare even without changes. It does if a replica may
 // serve old values of another partition that the transaction writes. The home's run must be open.
 func (co *coordinator) mustStayLocked(p int) bool {
 	l := co.log
 	if l.cluster.Feature() < meta.FeatureRelease7 {
 		return false
 	}
-	if co.written.has(co.id.Home) && l.parts[co.id.Home].followersRead() {
+	if co.written.has(co.id.Home) && (l.o.Durable || l.parts[co.id.Home].followersRead()) {
 		return true
 	}
 	// The followers of a prepared partition have its keys. Another node may have granted any leases.
 	return slices.ContainsFunc(co.held, func(h *heldPartition) bool {
-		return h.p != p && !h.ended && co.written.has(h.p) && (h.local == nil || l.parts[h.p].followersRead())
+		return h.p != p && co.written.has(h.p) && (l.o.Durable || !h.ended && (h.local == nil || l.parts[h.p].followersRead()))
 	})
 }
 

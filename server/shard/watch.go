@@ -29,10 +29,10 @@ func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
 			return g, nil
 		}
 		if time.Now().After(end) && l.hasLeader(p) {
-			return engine.Guard{}, errLocked
+			return engine.Guard{}, l.blameDisks(p, errLocked)
 		}
 		if time.Now().After(end) || l.noMajority(p) || l.closed.Load() {
-			return engine.Guard{}, errDown
+			return engine.Guard{}, l.blameDisks(p, errDown)
 		}
 	}
 }
