@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // A read reports that data has expired only if a committed entry has a time after the deadline. Until then,
@@ -15,7 +16,24 @@ import (
 // mustCommitTimeFirst reports whether a read at the time now may meet an uncommitted expiry, and must not
 // run to find out. A discarded read would already have published its keymiss event.
 func (pt *partition) mustCommitTimeFirst(now int64) bool {
-	return pt.log.engine.Hears(command.NotifyKeyMiss) && max(pt.log.ks.DueIn(pt.p), pt.latestEntryTime.Load()) < now
+	return pt.log.engine.Hears(command.NotifyKeyMiss) && pt.mayMeetUncommittedExpiry(now)
+}
+
+func (pt *partition) mayMeetUncommittedExpiry(now int64) bool {
+	return max(pt.log.ks.DueIn(pt.p), pt.latestEntryTime.Load()) < now
+}
+
+// beginExpiryWatch watches a view that the run of pr uses, until endExpiryWatch.
+func (pr *proposal) beginExpiryWatch(db *store.DB) {
+	if db.BeginExpiryWatch(pr.part.latestEntryTime.Load()); pr.readOnly {
+		db.LimitExpiryWatch(pr.part.pendingRenewals().has)
+	}
+}
+
+func (pr *proposal) endExpiryWatch(db *store.DB) {
+	if db.EndExpiryWatch() {
+		pr.sawExpiry = true
+	}
 }
 
 // commitTime logs an empty batch, and then runs the read b at the committed time.
@@ -24,17 +42,18 @@ func (pt *partition) commitTime(b *batch) {
 		p: pt.p, Batch: wire.Batch{Flags: wire.FlagWrites}, commitsTime: true,
 		deadline: nowMs() + pt.log.timeout().Milliseconds(),
 		done: func(_ *batch, err error) {
-			if errors.Is(err, protocol.ErrBusy) {
+			switch {
+			case errors.Is(err, protocol.ErrBusy):
 				b.answer = refuse(b.Count, protocol.ErrBusy)
 				b.done(b, nil)
-				return
-			}
-			if err != nil {
+			case errors.Is(err, errHeld) && !pt.readOnly.Load():
+				b.done(b, errHeld)
+			case err != nil:
 				b.done(b, errNotLogged)
-				return
+			default:
+				b.timeCommitted = true
+				pt.read(b)
 			}
-			b.timeCommitted = true
-			pt.read(b)
 		},
 	}, false)
 }

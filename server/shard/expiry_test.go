@@ -121,6 +121,7 @@ func (n *node) countExpiry(_ int, key []byte, why store.Removal) {
 	}
 	if count, ok := n.fake.expiryEvents.Load(string(key)); ok && n.log.PublishesExpiry(key) {
 		count.(*atomic.Int32).Add(1)
+		n.published.Add(1)
 	}
 }
 
@@ -146,4 +147,23 @@ func TestAnExpiryIsPublishedOnceAcrossAHandover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node of release 0.4.0 publishes only what it deletes while it leads, so its peers must follow the same rule.
+func TestTheCurrentLeaderPublishesAnExpiryDuringAnUpgrade(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
+		f.feature.Store(meta.FeatureRelease7)
+		f.expiryEvents.Store("k", new(atomic.Int32))
+		f.client(0).do("SET k v PX 5")
+		time.Sleep(10 * time.Millisecond)
+		f.client(0).do("SET other v")
+		f.move(0, 1)
+		time.Sleep(time.Second)
+		for i, n := range f.nodes {
+			if got := n.published.Load(); (got == 1) != (i == 1) {
+				t.Errorf("node %d has published %d events", i, got)
+			}
+		}
+	})
 }

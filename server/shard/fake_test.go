@@ -103,6 +103,7 @@ type node struct {
 	lookups atomic.Int64
 
 	replyDelay atomic.Int64 // how long its replies take to arrive
+	published  atomic.Int32 // see countExpiry
 }
 
 var table = func() *command.Table {

@@ -370,6 +370,8 @@ type proposal struct {
 	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
 	readOnly     bool      // it may not change anything
 	abandoned    []batchID // of the batches that read-only mode has detached
+	renews       *keySet   // guarded by the partition's mu; set when it is abandoned
+	sawExpiry    bool      // guarded by applyMu; its run may depend on an uncommitted expiry
 	retimes      bool      // its entry corrects the partition's time
 	round        uint64    // 0: of none
 	rooms        uint64    // the partition's, when it was made

@@ -73,10 +73,15 @@ func (pt *partition) finishRead(b *batch) {
 func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled bool) {
 	r := pt.log.readers.Get().(*reader)
 	pt.prepare(r, b)
+	var refusal error
 	switch committed := pt.latestEntryTime.Load(); {
 	case b.timeCommitted:
 		r.call.Now = committed
 	case pt.readOnly.Load(): // no time can be committed
+		pending := pt.pendingRenewals()
+		refusal = pending.refusal()
+		r.call.DB.BeginExpiryWatch(committed)
+		r.call.DB.LimitExpiryWatch(pending.has)
 	case b.Count > 0 && pt.mustCommitTimeFirst(r.call.Now):
 		pt.log.readers.Put(r)
 		pt.commitTime(b)
@@ -101,6 +106,8 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled boo
 	case !stable:
 		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
 		pt.behind(b)
+	case uncommitted && refusal != nil:
+		b.done(b, refusal)
 	case uncommitted:
 		pt.commitTime(b)
 	default:

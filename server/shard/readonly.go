@@ -63,6 +63,9 @@ func (pt *partition) abandonInFlight() (writers, readers []*batch) {
 		if pr.applying || pr.speculation != nil && !pr.speculation.ended {
 			continue
 		}
+		if pr.renews == nil && (pr.plain || pr.effects) {
+			pr.renews = pt.renewedBy(pr.entry)
+		}
 		for _, b := range pr.batches {
 			pr.abandoned = append(pr.abandoned, batchID{b.Origin, b.Seq})
 		}

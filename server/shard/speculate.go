@@ -129,14 +129,18 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		return done, errNotLogged
 	}
 	mustLog := len(kept) > 0 || s.alone && pr.batches[0].staysLocked()
-	if pr.readOnly && (mustLog || co != nil && len(co.prepared) > 0) {
+	if pr.readOnly && (mustLog || pr.sawExpiry || co != nil && len(co.prepared) > 0) {
 		pt.mustRollBack = true
 	}
 	var part []byte
 	if s.alone { // else the first batch may be answered by now, and another's
 		part = pt.partOfTx(&e, pr.batches[0], mustLog)
 	}
-	if len(kept) == 0 && e.Kind == wire.KindEffects {
+	switch {
+	case len(kept) > 0 || e.Kind != wire.KindEffects:
+	case pr.sawExpiry && !pt.mustRollBack: // an empty entry commits the run's time
+		pr.unchanged, done = done, nil
+	default:
 		if pr.readOnly { // it may have deleted expired keys that are still alive at the time of the unapplied entries
 			s.savepoint.RollBack()
 		}
@@ -229,6 +233,8 @@ func (pt *partition) partOfTx(e *wire.Entry, b *batch, mustLog bool) (part []byt
 // runBatches runs the batches of pr, to which its coordinator, if any, may add more. It returns those that have their answers.
 func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, kept *[]byte) (done []*batch) {
 	pt.begin(e)
+	pr.beginExpiryWatch(pt.call.DB)
+	defer pr.endExpiryWatch(pt.call.DB)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
 	for i := 0; i < len(pr.batches) || co != nil && co.extendGroup(pr, len(*kept)); i++ {
@@ -239,7 +245,9 @@ func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, ke
 			continue
 		}
 		if b.exclusive != nil {
+			pr.beginExpiryWatch(b.exclusive.batch.DB)
 			pt.runTransaction(pr.speculation, e, b, kept)
+			pr.endExpiryWatch(b.exclusive.batch.DB)
 			done = append(done, b)
 			continue
 		}

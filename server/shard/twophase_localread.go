@@ -81,13 +81,17 @@ func (co *coordinator) withOperands(list []int, target int, now int64, run func(
 		if !co.enter(x) {
 			return false
 		}
-		sameTime := x.batch.Now == now
+		usable := x.batch.Now == now
+		if pr := x.turn.open; pr.part.mayMeetUncommittedExpiry(now) { // run does not use the view that this partition watches
+			usable = usable && !pr.readOnly
+			pr.sawExpiry = pr.sawExpiry || usable
+		}
 		if x.p == target {
 			x.leave()
 		} else {
 			defer x.leave()
 		}
-		if !sameTime {
+		if !usable {
 			return false
 		}
 	}

@@ -10,12 +10,16 @@ import "github.com/cachedserver/cached/server/value"
 type expiryWatch struct {
 	committed int64 // ms; 0 unless the view is watching
 	saw       bool
+	only      func(key []byte) bool
 }
 
 // BeginExpiryWatch starts to watch for data that has expired by the time of a call, but not by the committed time.
 func (db *DB) BeginExpiryWatch(committed int64) {
 	db.v.expiry = expiryWatch{committed: max(committed, 1)}
 }
+
+// LimitExpiryWatch limits the current watch to the keys that only accepts. It is called with the key's stripe locked.
+func (db *DB) LimitExpiryWatch(only func(key []byte) bool) { db.v.expiry.only = only }
 
 // EndExpiryWatch stops watching, and reports whether a call has looked up such data.
 func (db *DB) EndExpiryWatch() (saw bool) {
@@ -39,7 +43,7 @@ func (db *DB) isAbsent(s *stripe, handle uint32, e entry) bool {
 func (db *DB) noteExpiry(s *stripe, handle uint32, e entry, absent bool) {
 	s.ks.NoteTime(db.v.now)
 	w := &db.v.expiry
-	if w.committed == 0 || w.saw {
+	if w.committed == 0 || w.saw || w.only != nil && !w.only(s.key(e)) {
 		return
 	}
 	then := instant{now: w.committed, cutoff: ExpiryCutoff(db.Version(), w.committed)}

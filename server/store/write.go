@@ -153,6 +153,9 @@ func (db *DB) Delete(key []byte) bool {
 	}
 	e := entry(s.heap.Bytes(handle))
 	gone := s.reportAbsent(s.ids[e.index()], handle, e, db.v.instant)
+	if gone {
+		db.noteExpiry(s, handle, e, true)
+	}
 	if len(s.removedHidden) > 0 {
 		db.v.takeRemovedHidden(s)
 	}
