@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -38,11 +39,13 @@ func (pr *proposal) endExpiryWatch(db *store.DB) {
 
 // commitTime logs an empty batch, and then runs the read b at the committed time.
 func (pt *partition) commitTime(b *batch) {
+	var ended atomic.Bool // see takeHeldReads
 	pt.push(&batch{
 		p: pt.p, Batch: wire.Batch{Flags: wire.FlagWrites}, commitsTime: true,
 		deadline: nowMs() + pt.log.timeout().Milliseconds(),
 		done: func(_ *batch, err error) {
 			switch {
+			case ended.Swap(true):
 			case errors.Is(err, protocol.ErrBusy):
 				b.answer = refuse(b.Count, protocol.ErrBusy)
 				b.done(b, nil)

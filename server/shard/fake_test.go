@@ -104,6 +104,7 @@ type node struct {
 
 	replyDelay atomic.Int64 // how long its replies take to arrive
 	published  atomic.Int32 // see countExpiry
+	cutOff     atomic.Bool  // it has no lease, and its barriers never end
 }
 
 var table = func() *command.Table {
@@ -364,9 +365,12 @@ func (n *node) Responds(id cluster.NodeID) bool {
 	return false
 }
 func (n *node) Readable(p int) bool   { return n.fake.leader(p) == n }
-func (n *node) LeaseHolds(p int) bool { return n.fake.leader(p) == n }
+func (n *node) LeaseHolds(p int) bool { return n.fake.leader(p) == n && !n.cutOff.Load() }
 func (n *node) Term(p int) uint64     { return 1 }
 func (n *node) Barrier(p int, done func(error)) {
+	if n.cutOff.Load() {
+		return
+	}
 	go func() {
 		if n.fake.leader(p) != n {
 			done(cluster.ErrNotLeader)

@@ -276,7 +276,7 @@ func (l *Log) confirmApplied(answer []byte, reply func([]byte)) {
 			continue
 		}
 		atomic.AddInt32(&left, 1)
-		l.cluster.Barrier(p, func(err error) {
+		l.barrier(p, func(err error) {
 			if err == nil && !l.parts[p].undecided() {
 				mu.Lock()
 				answer = l.appendApplied(answer, p)

@@ -40,7 +40,7 @@ func (pt *partition) read(b *batch) {
 	if pt.log.cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) && pt.readAt(gate, b, true) {
 		return
 	}
-	pt.log.cluster.Barrier(pt.p, func(err error) {
+	pt.log.barrier(pt.p, func(err error) {
 		if err != nil {
 			b.done(b, errNotLogged)
 		} else if gate, admitted := pt.admitBatch(b); admitted {

@@ -474,7 +474,7 @@ func (pt *partition) answerUnchanged(done []*batch) {
 		}
 		return
 	}
-	pt.log.cluster.Barrier(pt.p, func(err error) {
+	pt.log.barrier(pt.p, func(err error) {
 		if err != nil {
 			err = errNotLogged // nothing was changed: it may be tried again
 		}

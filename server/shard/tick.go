@@ -34,6 +34,7 @@ func (l *Log) tick() {
 			l.parts[p].admitWaiting() // reads that a transaction interrupted just before a long pause
 			l.parts[p].refuseBusy()
 			l.parts[p].endHeld(nowMs())
+			l.parts[p].checkStalledReads(nowMs())
 			l.parts[p].tellMirrors()
 			l.parts[p].tellTombstoneLimit()
 			l.parts[p].publishEvictions()
