@@ -2,7 +2,6 @@ package group
 
 import (
 	"fmt"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -43,11 +42,8 @@ func newApplyQueue(g *Group) *applyQueue {
 }
 
 // substitute sets out to the placeholder that Raft queues for an entry. It returns false if the caller must get
-// the entry itself. Only GetLog may call it, without holding log.mu.
+// the entry itself. It must be called without log.mu.
 func (q *applyQueue) substitute(index uint64, out *raft.Log) bool {
-	if q == nil || !q.lags(index) || !callerFillsQueue() {
-		return false
-	}
 	last := min((index+maxRun-1)/maxRun*maxRun, q.committed())
 	if last < index {
 		return false
@@ -71,19 +67,15 @@ func (q *applyQueue) substitute(index uint64, out *raft.Log) bool {
 
 // lags reports whether the applier must read from disk before it reaches an entry.
 func (q *applyQueue) lags(index uint64) bool {
+	if q == nil {
+		return false
+	}
 	next := q.applied() + 1
 	if index < next {
 		return false
 	}
 	_, inMemory := q.log.recent(next)
 	return !inMemory
-}
-
-// callerFillsQueue reports whether the caller of GetLog is filling Raft's queue. See loadsLater.
-func callerFillsQueue() bool {
-	var pc [1]uintptr
-	runtime.Callers(4, pc[:]) // skips Callers, this function, substitute and GetLog
-	return runtime.FuncForPC(pc[0]-1).Name() == "github.com/hashicorp/raft.(*Raft).processLogs"
 }
 
 // commandTerm returns the term of an entry, and whether the entry is a readable command.

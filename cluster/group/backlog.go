@@ -27,15 +27,27 @@ type peeker interface {
 	Peek(index uint64) (term uint64, kind raft.LogType, ok bool)
 }
 
-// loadsLater reports whether the caller of GetLog is filling Raft's queue or building a request. The
-// LogStore interface does not say why an entry is read, and other callers need complete entries.
+// readPurpose is the reason why Raft reads an entry.
+type readPurpose uint8
+
+const (
+	forOther   readPurpose = iota // the caller needs the complete entry
+	forQueue                      // of the state machine
+	forRequest                    // to a follower
+)
+
+// callerPurpose identifies the caller of GetLog, because the LogStore interface does not say why an entry is read.
 // If the library renames the functions, entries keep their data. Only GetLog may call it.
-func loadsLater() bool {
+func callerPurpose() readPurpose {
 	var pc [1]uintptr
 	runtime.Callers(3, pc[:]) // skips Callers, this function and GetLog
-	caller, _ := runtime.CallersFrames(pc[:]).Next()
-	method := strings.TrimPrefix(caller.Function, "github.com/hashicorp/raft.(*Raft).")
-	return method == "processLogs" || method == "setNewLogs" || method == "setPreviousLog"
+	switch strings.TrimPrefix(runtime.FuncForPC(pc[0]-1).Name(), "github.com/hashicorp/raft.(*Raft).") {
+	case "processLogs":
+		return forQueue
+	case "setNewLogs", "setPreviousLog":
+		return forRequest
+	}
+	return forOther
 }
 
 func isUnloaded(e *raft.Log) bool {

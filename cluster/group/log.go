@@ -155,9 +155,9 @@ func (l *log) LastIndex() (uint64, error) {
 // GetLog implements raft.LogStore.
 func (l *log) GetLog(index uint64, out *raft.Log) error {
 	switch {
-	case l.queue.substitute(index, out) || l.getFromMemory(index, out):
+	case l.queue.lags(index) && callerPurpose() == forQueue && l.queue.substitute(index, out), l.getFromMemory(index, out):
 		return nil
-	case l.disk != nil && (index > 1 || !l.hidesFirst) && loadsLater():
+	case l.disk != nil && (index > 1 || !l.hidesFirst) && callerPurpose() != forOther:
 		return l.getUnloaded(index, out)
 	}
 	return l.getOld(index, out)
