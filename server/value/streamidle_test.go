@@ -3,6 +3,8 @@ package value
 import (
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/server/value/tree"
 )
 
 func TestLargeGroupAlwaysHasTimeIndex(t *testing.T) {
@@ -38,5 +40,67 @@ func TestLargeGroupAlwaysHasTimeIndex(t *testing.T) {
 			t.Fatalf("idle entries: %v, want %v", got, want)
 		}
 		expectIndexed("after a claim", len(want))
+	}
+}
+
+// The layout of 0.4.0, which must not follow changes to the constants of this release.
+const (
+	releasedTimeKey = 't'
+	releasedFlagAt  = 56
+	releasedTimed   = 1
+)
+
+// patched copies a stream as a cross-partition RENAME does.
+func patched(t *testing.T, from *item) Stream {
+	t.Helper()
+	it, _ := newStream()
+	patch, _ := AppendElements(nil, from, 0, 1<<20)
+	if !ApplyPatch(it, patch) || !FinishPatch(it, from.Payload()) {
+		t.Fatal("the patch was refused")
+	}
+	return OpenStream(it, &StreamLimits{Entries: 100, Bytes: 4096})
+}
+
+func TestTimeIndexIsCompatibleWithRelease040(t *testing.T) {
+	name, a, b := []byte("g"), StreamID{1, 0}, StreamID{2, 0}
+	expectIgnoredBy040 := func(g *StreamGroup) {
+		t.Helper()
+		groups := g.s.groups()
+		if v, _ := groups.Get(groupKey(name)); len(v) != releasedFlagAt+1 || v[releasedFlagAt] == releasedTimed {
+			t.Fatalf("0.4.0 would misread the group %x", v)
+		}
+		if from, to := span(&groups, groupPrefix(nil, releasedTimeKey, g.id)); from != to {
+			t.Fatalf("0.4.0 would build its index on top of %d keys", to-from)
+		}
+	}
+	for _, flag := range []byte{0, releasedTimed} {
+		it, s := newStream()
+		g := s.CreateGroup(name, StreamID{}, 0)
+		consumer := g.CreateConsumer([]byte("c"), 0)
+		for i, id := range []StreamID{a, b} {
+			s.Append(id, [][]byte{[]byte("f"), []byte("v")})
+			consumer.Deliver(id, int64(10+10*i), 1)
+		}
+		g.Idle(0, 0)
+		expectIgnoredBy040(g)
+
+		// 0.4.0 delivers a again and saves the group, with or without an index of its own.
+		g.timed = false
+		consumer.Deliver(a, 30, 2)
+		s.edit(0, func(groups *tree.Tree) {
+			v, _ := groups.Get(groupKey(name))
+			groups.Put(groupKey(name), append(slices.Clone(v[:releasedFlagAt]), flag))
+			if flag == releasedTimed {
+				groups.Put(append([]byte{releasedTimeKey}, g.timeKey(20, b)[1:]...), nil)
+				groups.Put(append([]byte{releasedTimeKey}, g.timeKey(30, a)[1:]...), nil)
+			}
+		})
+
+		copied := patched(t, it)
+		g, _ = copied.Group(name)
+		if got, _ := g.Idle(30, 0); !slices.Equal(got, []StreamID{b, a}) {
+			t.Errorf("flag %d: idle entries are %v, want %v before %v", flag, got, b, a)
+		}
+		expectIgnoredBy040(g)
 	}
 }
