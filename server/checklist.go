@@ -92,6 +92,9 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	// Commands that MULTI cannot queue.
 	case client && inMulti && stops(&err, s.checkMulti(cmd)):
 
+	// Stripes that may stay locked for long.
+	case client && l.probesStripes && stops(&err, s.checkStripes(l, cmd, args)):
+
 	// Memory.
 	case client && grows && stops(&err, s.checkMemory(l, cmd)):
 	case start && s.execTx == nil && !srv.evictForScript(h.call.Now, s.onWorker()) && stops(&err, h.refuseForMemory()):

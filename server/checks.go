@@ -69,6 +69,10 @@ func (s *session) checkMulti(cmd *command.Command) error {
 // checkMemory evicts for a write, and refuses it if nothing more may be evicted. What a loop
 // cannot wait for is left to a worker.
 func (s *session) checkMemory(l *execContext, cmd *command.Command) error {
+	if l.probesStripes && s.srv.runsInline && !s.inMulti() && s.srv.ks.Over() > 0 {
+		l.evictFirst = true // the victim's stripe may stay locked for long
+		return nil
+	}
 	if !l.evictForWrite(s.srv) || s.srv.mode.fullFor(s, cmd) {
 		return protocol.ErrOOM
 	}

@@ -32,6 +32,8 @@ type execContext struct {
 
 	largeRequest, largeReply int // sizes above which commands are logged
 
+	probesStripes bool // see checkStripes
+
 	measures bool // what commands take
 	measured measured
 
@@ -105,7 +107,7 @@ func (srv *Server) leave(c *network.Conn, l *execContext) {
 // of its group and to their contexts, so one reference would keep all the requests of a burst alive.
 func (srv *Server) giveBack(l *execContext) {
 	srv.borrowed.Add(l.changes.Swap(0) + l.dirty)
-	l.dirty = 0
+	l.dirty, l.probesStripes = 0, false
 	l.out, l.call.Out, l.call.Cmd, l.call.Args, l.call.Inflight = nil, nil, nil, nil, nil
 	l.call.Budget.Join(nil)
 	l.call.Budget.Own = command.Attempt{}

@@ -80,11 +80,11 @@ func (w *workerCall) lockOutLoops() (unlock func()) {
 }
 
 // settleLoops waits until no other loop is in an iteration that began before the script was
-// counted: it may be about to take a stripe, and would wait for the script.
+// counted: it may be about to take a stripe, and would wait for the script. A stall ends the wait, because it may last long.
 func (srv *Server) settleLoops(own *execContext) {
 	for _, l := range srv.loops {
 		n := l.iteration.Load()
-		for l != own && n&1 == 1 && l.iteration.Load() == n {
+		for l != own && n&1 == 1 && l.iteration.Load() == n && !srv.net.Stalled() {
 			runtime.Gosched()
 		}
 	}

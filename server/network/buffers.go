@@ -27,7 +27,7 @@ const ThrottledRead = 512
 
 func (s *Server) isThrottled() bool { return s.throttled != nil && s.throttled() || s.InputPressed() }
 
-// setInput makes rest, which does not lie in c.in, the input that waits.
+// setInput makes a copy of rest the input that waits.
 func (c *Conn) setInput(rest []byte) {
 	if len(rest) == 0 {
 		c.drop()

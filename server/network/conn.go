@@ -41,11 +41,14 @@ type Conn struct {
 	peer      netip.AddrPort
 	fd        int32  // -1 on a goroutine
 	slot      slot   // on a loop
-	budget    int32  // commands that More still grants in this iteration
 	readUs    uint32 // when its loop was last told of input; see coalescing
+	budget    int16  // commands that More still grants in this iteration
 	state     state
 	stop      stopReason
 	resp3     bool // what Out was last set to
+
+	stalledCall bool // its handler runs outside the loop; only the loop uses this field
+	sharesShard bool // a stalled call may be using the loop's shard
 
 	delivery *delivery // takes further Sends; guarded by the mailbox's lock
 
@@ -229,8 +232,13 @@ func (c *Conn) Kill(reason error) {
 
 // Loop is the index of the thread's shard in [0, Server.Shards). Indexes below
 // Server.Loops belong to one thread each; those from there on are shared by
-// goroutines that run at the same time.
-func (c *Conn) Loop() int { return c.thread.index() }
+// goroutines that run at the same time. The index can change between two calls of the handler.
+func (c *Conn) Loop() int {
+	if c.sharesShard {
+		return len(c.srv.loops)
+	}
+	return c.thread.index()
+}
 
 // Now is the clock as read when the thread's present iteration began, in ms since
 // the epoch.

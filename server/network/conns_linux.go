@@ -48,7 +48,30 @@ func (l *loop) close(c *Conn, reason error) {
 		c.out = nil
 	}
 	l.freeSlot(c)
-	c.finish(reason)
+	c.release()
+	l.closures = append(l.closures, closure{c, reason})
+}
+
+// closure is a pending call of Handler.Closed. The call may stall, so it cannot run inside another connection's work.
+type closure struct {
+	conn   *Conn
+	reason error
+}
+
+func (l *loop) reportClosures() {
+	for len(l.closures) > 0 {
+		c, reason := l.closures[0].conn, l.closures[0].reason
+		if l.closures = l.closures[1:]; len(l.closures) == 0 {
+			l.closures = nil
+		}
+		c.sharesShard = true
+		id := l.beginCall(nil)
+		c.reportClosed(reason)
+		if !l.watchdog.end(id) {
+			l.rejoin(id, func() { l.srv.forget(c) })
+		}
+		l.srv.forget(c)
+	}
 }
 
 func (l *loop) freeSlot(c *Conn) {
@@ -62,7 +85,7 @@ func (l *loop) freeSlot(c *Conn) {
 func (l *loop) sweep() {
 	for _, c := range l.conns {
 		switch {
-		case c == nil:
+		case c == nil || c.stalledCall:
 		case c.state&awaitsWritable != 0 && c.overOutputLimit(l.nowMs):
 			l.close(c, ErrOutputLimit)
 		case c.abandonedRequest(l.nowMs):
@@ -81,7 +104,7 @@ func (l *loop) sweep() {
 func (l *loop) drain() {
 	l.draining = true
 	for _, c := range l.conns {
-		if c != nil && c.out == nil && c.drained() {
+		if c != nil && !c.stalledCall && c.out == nil && c.drained() {
 			l.close(c, ErrClosed)
 		}
 	}
@@ -94,7 +117,11 @@ func (c *Conn) drained() bool {
 }
 
 // end stops the loop, which has no connections any more.
-func (l *loop) end() { l.ended = true }
+func (l *loop) end() {
+	if l.ended = len(l.stalled) == 0; !l.ended {
+		l.afterStall(l.end)
+	}
+}
 
 // reasonOf turns a socket's error into a reason to close.
 func reasonOf(errno syscall.Errno) error {

@@ -57,6 +57,10 @@
 //   - Send and Post come between two replies, never inside one; consecutive Sends to a connection are
 //     flushed together, and connections share their memory (messages.go).
 //
+// # Stalls
+//
+// If a call of the handler does not return soon, the loop continues on a new goroutine (stall_linux.go).
+//
 // # What a client may take
 //
 //   - BufferTotal and OverflowTotal, all buffers while memory is full: see pressure.go

@@ -1,8 +1,9 @@
 package network
 
 // Handler is what one [Endpoint] does with its connections. All calls for one Conn
-// are serial, on its thread, so a session needs no lock. No call may wait: on
-// a loop all its other connections would wait too.
+// are serial, on its thread, so a session needs no lock. Calls should not wait, because the
+// other connections of a loop wait too. If Serve, Closed or a posted function takes longer than
+// 20 to 40 ms, the loop continues without it.
 type Handler interface {
 	// Opened greets a new connection. The returned session becomes
 	// Conn.Session. A refusal, which may be empty, is written as it is, then the

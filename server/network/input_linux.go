@@ -167,7 +167,12 @@ func (l *loop) serveKept(c *Conn) bool {
 func (l *loop) serve(c *Conn, in []byte) (used int, ok bool) {
 	for {
 		c.begin()
+		id := l.beginCall(c)
 		n, ok := c.call(in[used:])
+		if !l.watchdog.end(id) {
+			rest := in[used+n:]
+			l.rejoin(id, func() { l.finishStalledServe(c, rest, ok) })
+		}
 		if !ok {
 			l.close(c, ErrPanic)
 			return used, false
@@ -188,6 +193,28 @@ func (l *loop) serve(c *Conn, in []byte) (used int, ok bool) {
 			return used, true
 		}
 	}
+}
+
+// finishStalledServe does the work that serve and its callers have left. rest is the unused input.
+func (l *loop) finishStalledServe(c *Conn, rest []byte, ok bool) {
+	if !ok {
+		l.close(c, ErrPanic)
+		return
+	}
+	c.setInput(rest)
+	if !l.flush(c) {
+		return
+	}
+	if c.stop == stopFlush || c.stop == stopYield {
+		l.yield(c)
+	}
+	if !l.bounded(c) {
+		return
+	}
+	if c.state&readable != 0 {
+		l.yield(c)
+	}
+	l.input(c)
 }
 
 func (l *loop) yield(c *Conn) {

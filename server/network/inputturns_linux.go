@@ -51,10 +51,5 @@ func (c *Conn) recordNeedsTurn() bool {
 // retryInput serves c again after a delay, because the input that stays in its socket causes no further event.
 func (l *loop) retryInput(c *Conn, delay time.Duration) {
 	c.state |= awaitsTurn
-	time.AfterFunc(delay, func() {
-		c.Post(func(*Conn) {
-			c.state &^= awaitsTurn
-			l.serveAgain(c)
-		})
-	})
+	time.AfterFunc(delay, func() { l.post(message{conn: c, kind: retry}) })
 }

@@ -14,7 +14,7 @@ import (
 
 // loop is the thread of many connections: it sleeps until some are ready,
 // then reads, serves and writes each, one after the other, with buffers that
-// all of them share. Everything here is its own goroutine's, except mail.
+// all of them share. One goroutine at a time owns everything here, except mail and the atomics.
 type loop struct {
 	srv    *Server
 	id     int
@@ -29,6 +29,10 @@ type loop struct {
 	nowMs  int64
 	spent  int // units of the iteration's share
 	threadTime
+	remaining
+	stalls
+
+	handlerMs atomic.Int64 // nowMs for handlers, which may be stalled
 
 	runtimePolling *runtimePolling // how it waits beside other goroutines; nil: they have little to do at any time
 	processorYield processorYield
@@ -52,6 +56,16 @@ type loop struct {
 	ended     bool
 
 	traffic traffic
+}
+
+// remaining is the work of an iteration that has not started. It is not kept on the stack, because another
+// goroutine continues it after a stall.
+type remaining struct {
+	unserved []unix.EpollEvent
+	together int       // how many of unserved were read together
+	resuming []*Conn   // yielded in the previous iteration
+	unopened []message // the end of inbox
+	closures []closure
 }
 
 // threadTime is what processor time the loop's thread has had.
@@ -126,10 +140,8 @@ func (s *Server) startLoops(n int) error {
 	s.SetProcessors(runtime.GOMAXPROCS(0))
 	for _, l := range s.loops {
 		runningLoops.Add(1)
-		s.running.Go(func() {
-			defer runningLoops.Add(-1)
-			l.run()
-		})
+		s.running.Add(1)
+		go l.run()
 	}
 	return nil
 }
@@ -166,6 +178,7 @@ func newLoop(s *Server, id int) (*loop, error) {
 		l.release()
 		return nil, err
 	}
+	l.watchdog.init(l.takeOver)
 	if s.handedOver != nil {
 		l.runtimePolling = newRuntimePolling(l)
 	}
@@ -185,21 +198,24 @@ func (l *loop) watch(op, fd int, events uint32, at slot) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epoll, op, fd, &e))
 }
 
-// run is the loop's goroutine.
+// run serves until the loop ends. It defers nothing, because a stalled goroutine exits while the loop continues.
 func (l *loop) run() {
-	defer l.release()
 	for n := 0; !l.ended; {
 		n = l.waitEvents(n)
 		l.iterate(l.events[:n])
 	}
 	l.mail.close()
+	l.release()
+	runningLoops.Add(-1)
+	l.srv.running.Done()
 }
 
 // iterate handles the events of one poll and all other pending work.
 func (l *loop) iterate(events []unix.EpollEvent) {
 	l.beginIteration()
 	l.polled = l.began
-	l.serveEvents(events)
+	l.unserved = events
+	l.serveEvents()
 	l.serveYielded()
 	l.readMail()
 	l.endIteration()
@@ -207,23 +223,28 @@ func (l *loop) iterate(events []unix.EpollEvent) {
 
 func (l *loop) beginIteration() {
 	l.began = l.srv.clock()
-	l.nowMs = l.srv.millis(l.began)
+	if ms := l.srv.millis(l.began); ms != l.nowMs {
+		l.nowMs = ms
+		l.handlerMs.Store(ms)
+	}
 	l.spent = 0
 }
 
 func (l *loop) endIteration() {
 	if l.runtimePolling != nil {
-		l.runtimePolling.note(l.srv.handedOver(), l.began)
+		l.runtimePolling.note(l.handOver(), l.began)
 	}
 	l.flushShared()
+	l.reportClosures()
+	l.caller, l.earlier = nil, nil
 	l.served = l.srv.clock()
 	l.account(l.served.Sub(l.began))
 }
 
-// endLongIteration ends the iteration and begins the next one when it has done its share, so
-// that no reply waits for long in the shared writer, however many connections
-// are ready.
-func (l *loop) endLongIteration() {
+// endStep follows each event or message. It begins a new iteration when this one has done its share, so
+// that no reply waits for long in the shared writer, however many connections are ready.
+func (l *loop) endStep() {
+	l.reportClosures()
 	if l.spent >= iterationBudget {
 		l.endIteration()
 		l.beginIteration()
@@ -309,6 +330,10 @@ func (l *loop) event(e *unix.EpollEvent) {
 		if c == nil || c.slot.use != e.Pad {
 			return // closed by what came earlier in this iteration
 		}
+		if c.stalledCall {
+			l.stallOf(c).missedEvent = true
+			return
+		}
 		l.ready(c, e.Events)
 	}
 }
@@ -346,9 +371,16 @@ func (l *loop) wake() {
 
 // serveYielded goes on with connections that used up their last iteration.
 func (l *loop) serveYielded() {
-	conns := l.yielded
-	l.yielded = nil
+	if len(l.resuming) == 0 {
+		l.resuming, l.yielded = l.yielded, nil
+	}
+	conns := l.resuming
 	for _, c := range conns {
+		l.resuming = l.resuming[1:]
+		if c.stalledCall {
+			l.stallOf(c).yielded = true
+			continue
+		}
 		if c.state&closed != 0 {
 			continue
 		}
@@ -356,7 +388,7 @@ func (l *loop) serveYielded() {
 		c.budget = commandsPerIteration
 		l.resume(c)
 		l.charge(c)
-		l.endLongIteration()
+		l.endStep()
 	}
 	clear(conns)
 	if l.yielded == nil {
@@ -365,7 +397,7 @@ func (l *loop) serveYielded() {
 }
 
 func (l *loop) index() int                { return l.id }
-func (l *loop) now() int64                { return l.nowMs }
+func (l *loop) now() int64                { return l.handlerMs.Load() }
 func (l *loop) cut(c *Conn, reason error) { l.post(message{conn: c, kind: cut, err: reason}) }
 
 func (l *loop) local(c *Conn) string {

@@ -21,10 +21,11 @@ func (s *Server) listenLoops(*endpoint, Endpoint, address) (listener, error) {
 
 func (s *Server) moveToLoop(*Conn, *handshake.Conn) bool { return false }
 
-func (l *loop) do(func()) {}
-func (l *loop) sweep()    {}
-func (l *loop) drain()    {}
-func (l *loop) end()      {}
+func (l *loop) do(func())         {}
+func (l *loop) afterStall(func()) {}
+func (l *loop) sweep()            {}
+func (l *loop) drain()            {}
+func (l *loop) end()              {}
 
 func hasInput(int32) bool { return false }
 

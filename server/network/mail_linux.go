@@ -2,21 +2,31 @@ package network
 
 // readMail handles messages.
 func (l *loop) readMail() {
-	l.inbox = l.mail.take(l.inbox)
-	for i := range l.inbox {
-		m := &l.inbox[i]
-		if m.kind == chore {
+	if len(l.unopened) == 0 {
+		clear(l.inbox)
+		l.inbox = l.mail.take(l.inbox)
+		l.unopened = l.inbox
+	}
+	for len(l.unopened) > 0 {
+		m := &l.unopened[0]
+		l.unopened = l.unopened[1:]
+		switch {
+		case m.kind == chore:
 			m.fn(nil)
-		} else if m.conn.state&closed == 0 {
+		case m.conn.stalledCall:
+			l.stallOf(m.conn).hold(*m)
+			continue
+		case m.conn.state&closed == 0:
 			l.handle(m)
-			l.endLongIteration()
 		}
 		m.delivery.discard(m.conn)
+		l.endStep()
 	}
 	if cap(l.inbox) > inboxKeep {
 		l.inbox = nil
 	}
 	clear(l.inbox)
+	l.inbox, l.unopened = l.inbox[:0], nil
 }
 
 func (l *loop) handle(m *message) {
@@ -31,20 +41,12 @@ func (l *loop) handle(m *message) {
 			l.charge(c)
 		}
 	case call:
-		if !l.borrowWriter(c) {
-			return
+		if l.borrowWriter(c) {
+			l.runPosted(c, m.fn)
 		}
-		was := c.state & parked
-		if !c.run(m.fn) {
-			l.close(c, ErrPanic)
-			return
-		}
-		if l.flushLarge(c) {
-			l.returnWriter(c)
-		}
-		if was > c.state&parked && (len(c.in) > 0 || c.state&readable != 0) {
-			l.yield(c) // its reply goes out first, with those of others
-		}
+	case retry:
+		c.state &^= awaitsTurn
+		l.serveAgain(c)
 	case send:
 		l.push(c, m.delivery)
 	case cut:
@@ -53,6 +55,30 @@ func (l *loop) handle(m *message) {
 		if l.adopt(c); len(m.bytes) > 0 && c.state&closed == 0 {
 			l.serveEarlyInput(c, m.bytes)
 		}
+	}
+}
+
+// runPosted runs a function that was given to Post.
+func (l *loop) runPosted(c *Conn, fn func(*Conn)) {
+	was := c.state & parked
+	id := l.beginCall(c)
+	ok := c.run(fn)
+	if !l.watchdog.end(id) {
+		l.rejoin(id, func() { l.finishPosted(c, was, ok) })
+	}
+	l.finishPosted(c, was, ok)
+}
+
+func (l *loop) finishPosted(c *Conn, wasParked state, ok bool) {
+	if !ok {
+		l.close(c, ErrPanic)
+		return
+	}
+	if l.flushLarge(c) {
+		l.returnWriter(c)
+	}
+	if wasParked > c.state&parked && (len(c.in) > 0 || c.state&readable != 0) {
+		l.yield(c) // its reply goes out first, with those of others
 	}
 }
 

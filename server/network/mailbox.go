@@ -20,6 +20,7 @@ const (
 	send              // delivery
 	cut               // err
 	adopt             // conn is new, and bytes have been read from it
+	retry             // see retryInput
 	chore             // fn, conn is nil
 )
 

@@ -29,15 +29,16 @@ type readResult struct {
 const maxReadAhead = 16
 
 // serveEvents handles the events of an iteration.
-func (l *loop) serveEvents(events []unix.EpollEvent) {
-	for len(events) > 0 {
-		n := max(l.readTogether(events), 1)
-		for i := range events[:n] {
-			l.event(&events[i])
-			l.endLongIteration()
+func (l *loop) serveEvents() {
+	for len(l.unserved) > 0 {
+		if l.together == 0 {
+			l.together = max(l.readTogether(l.unserved), 1)
 		}
-		events = events[n:]
-		if l.srv.partialExceeded() {
+		e := &l.unserved[0]
+		l.unserved, l.together = l.unserved[1:], l.together-1
+		l.event(e)
+		l.endStep()
+		if l.together == 0 && l.srv.partialExceeded() {
 			l.readMail() // those that were cut give back what they hold before others take more
 		}
 	}
@@ -47,7 +48,7 @@ func (l *loop) serveEvents(events []unix.EpollEvent) {
 func (l *loop) readTogether(events []unix.EpollEvent) int {
 	a := &l.ahead
 	a.conns, a.inputs, a.results = a.conns[:0], a.inputs[:0], a.results[:0]
-	if l.srv.prefetch == nil || len(events) < 2 || l.srv.isThrottled() || l.srv.overflows(0) {
+	if l.srv.prefetch == nil || len(events) < 2 || l.shardLent || l.srv.isThrottled() || l.srv.overflows(0) {
 		return 0
 	}
 	free := a.buf
@@ -72,7 +73,7 @@ func (l *loop) idleConn(e *unix.EpollEvent) *Conn {
 		return nil
 	}
 	c := l.conns[e.Fd]
-	if c == nil || c.slot.use != e.Pad || c.state != 0 || c.in != nil || c.into != nil || c.need != 0 || c.out != nil {
+	if c == nil || c.slot.use != e.Pad || c.stalledCall || c.state != 0 || c.in != nil || c.into != nil || c.need != 0 || c.out != nil {
 		return nil
 	}
 	return c

@@ -119,9 +119,8 @@ func (c *Conn) keepHungUp() (keep bool) {
 	return ok && c.run(func(*Conn) { keep = h.HungUp(c) }) && keep
 }
 
-// finish releases what the connection holds and tells the handler. The caller
-// has seen to it that it runs once, and closes the socket.
-func (c *Conn) finish(reason error) {
+// release frees the buffers of a connection that has ended. It must be called once, before reportClosed.
+func (c *Conn) release() {
 	c.state |= closed
 	c.gone.Store(true)
 	c.in, c.into = nil, nil
@@ -133,11 +132,14 @@ func (c *Conn) finish(reason error) {
 		c.out = nil
 	}
 	c.publishOutput()
+}
+
+// reportClosed makes the last call of the handler.
+func (c *Conn) reportClosed(reason error) {
 	if reason == nil {
 		reason = io.EOF
 	}
 	if c.greeted.Load() {
 		c.run(func(*Conn) { c.endpoint.handler.Closed(c, reason) })
 	}
-	c.srv.forget(c)
 }

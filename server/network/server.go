@@ -35,7 +35,8 @@ type Server struct {
 	limits atomic.Pointer[Limits]
 	loops  []*loop // empty where connections have goroutines
 
-	processors atomic.Int32 // see SetProcessors
+	processors   atomic.Int32 // see SetProcessors
+	stalledCalls atomic.Int32
 
 	httpWarning sync.Once // see KillIfHTTP
 

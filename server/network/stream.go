@@ -92,7 +92,9 @@ func (st *stream) run() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.mail.close()
-	st.c.finish(st.ended)
+	st.c.release()
+	st.c.reportClosed(st.ended)
+	st.c.srv.forget(st.c)
 }
 
 // open greets. false: the handler refused, or the connection has ended.

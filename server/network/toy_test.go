@@ -98,6 +98,7 @@ func (t *toy) Serve(c *Conn, in []byte) (used int) {
 		if len(args) > 0 {
 			t.served.Add(1)
 			t.run(s, args)
+			clear(args) // they would keep the scratch buffer of a stalled call alive
 		}
 	}
 	return used

@@ -1,0 +1,42 @@
+package server
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/server/command"
+)
+
+// stripeRetry is how long checkStripes defers a command.
+const stripeRetry = 10 * time.Millisecond
+
+// checkStripes defers a command if the stripe of one of its keys is locked. It runs only while a call is stalled,
+// so that the other clients of that call's stripes do not stall a loop one after the other.
+func (s *session) checkStripes(l *execContext, cmd *command.Command, args [][]byte) error {
+	var keys [][]byte
+	if !s.inMulti() {
+		keys = storedKeys(keys, cmd, args)
+	} else if s.srv.locals[cmd.ID()].exec {
+		for _, q := range s.tx.Load().queue {
+			keys = storedKeys(keys, q.cmd, q.args)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	if l.call.DB.TryLockKeys(keys) {
+		l.call.DB.Unlock()
+		return nil
+	}
+	s.congested = true // the command still runs if the client hangs up
+	s.conn.Park()
+	time.AfterFunc(stripeRetry, s.conn.Wake)
+	return errWait
+}
+
+// storedKeys appends the keys of a command, without shard channels.
+func storedKeys(keys [][]byte, cmd *command.Command, args [][]byte) [][]byte {
+	if !cmd.HasKeys() || cmd.Is(command.PubSub) {
+		return keys
+	}
+	return append(keys, cmd.KeysOf(args, nil)...)
+}
