@@ -109,6 +109,7 @@ func (srv *Server) giveBack(l *execContext) {
 	srv.borrowed.Add(l.changes.Swap(0) + l.dirty)
 	l.dirty, l.probesStripes = 0, false
 	l.out, l.call.Out, l.call.Cmd, l.call.Args, l.call.Inflight = nil, nil, nil, nil, nil
+	l.call.Writes = nil
 	l.call.Budget.Join(nil)
 	l.call.Budget.Own = command.Attempt{}
 	if cap(l.call.Keys) > readAheadArgs {
@@ -130,6 +131,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
 	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = &s.reservation, nil, nil
 	c.Origin, c.Node = s.origin()
+	c.Writes = &s.writes
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()

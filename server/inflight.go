@@ -108,6 +108,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 		m.ns = l.begun.calls[len(l.begun.calls)-1].ns
 		l.begun.calls[len(l.begun.calls)-1].measured = &m
 	}
+	s.noteWrite(cmd, l.call.Args)
 	if l.call.Tracked && s.caches() {
 		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)
 	}

@@ -54,6 +54,7 @@ func (p *pending) finish(c *network.Conn) {
 		s.releaseTurn()
 	}
 	if s.pending.Load() == nil {
+		s.acknowledgeWrites()
 		c.Unpark()
 	}
 }

@@ -40,6 +40,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s.handOverReplies(c.Out(), mark)
 	if !d.srv.runsInline {
 		s.chargeTurn(used, len(in))
+		s.forgetPipelinedWrites(len(in) - used)
 	}
 	if c.Loop() >= len(d.srv.loops) {
 		d.srv.mode.flush() // a thread of its own has no iterations

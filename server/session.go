@@ -41,6 +41,7 @@ type session struct {
 	reservation reserve.Reservation               // the temporary memory of its current request
 	turn        turn
 	reply       replyState
+	writes      ownWrites
 
 	identity atomic.Pointer[identity]        // never nil
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration

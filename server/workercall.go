@@ -51,6 +51,7 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
 	w.exec.begin(s, &w.out, now)
 	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
+	s.noteWrite(cmd, args)
 	w.exec.call.Args, w.long = s.keepArgs(cmd, args)
 	if w.exec.measures {
 		s.measure(w.exec, cmd, args)
@@ -228,6 +229,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	}
 	defer s.releasePushes(c.Out())
 	if w.pipeline != nil {
+		s.writes.inFlight = allBuckets
 		w.pipeline.reply(c, l, w.ns)
 		return
 	}

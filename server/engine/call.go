@@ -12,6 +12,9 @@ type Call struct {
 	Inflight any      // what the log has in flight for the caller; nil: it waits
 	Keys     [][]byte // scratch of the engine and the log
 
+	// Writes are the client's earlier writes. It may be nil.
+	Writes WriteHistory
+
 	// ReplyUnused is set if a script ignores the reply unless it is an error.
 	ReplyUnused bool
 

@@ -40,6 +40,8 @@ type followerState struct {
 	// redoing is odd while effects are applied: the stripes are free between the calls of a transaction.
 	redoing atomic.Uint64
 	mark    atomic.Pointer[mark] // the newest that was met by what is applied here, or the newest
+	// Under constant writes, a replica may never reach the newest mark. hasWritesUntil therefore keeps older ones.
+	awaited, reached atomic.Pointer[mark]
 
 	pending atomic.Pointer[leaseState] // nil unless a read lease is wanted
 	demand  leaseDemand
@@ -88,7 +90,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 		p := l.partOf(key)
 		turn, ok := l.mayReadStale(p, c.Age)
 		redoing := l.parts[p].follower.redoing.Load()
-		if f, _ := c.Inflight.(*inflight); !ok || redoing&1 != 0 || f != nil && f.open(p) != nil {
+		if f, _ := c.Inflight.(*inflight); !ok || redoing&1 != 0 || f != nil && f.open(p) != nil || l.lacksOwnWrite(c, p, key) {
 			return false
 		}
 		turns = append(turns, turn+redoing)
