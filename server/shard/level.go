@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -25,10 +28,16 @@ func (l *Log) level(c *engine.Call) (back func()) {
 	return func() { c.Age = was }
 }
 
+// fillsNearCache reports whether a LEASE has the option TAGS. Its client keeps the value until INVALIDATIONS
+// reports a change, and a stale value's change may have been reported already.
+func fillsNearCache(args [][]byte) bool {
+	return slices.ContainsFunc(args[2:], func(arg []byte) bool { return bytes.EqualFold(arg, []byte("TAGS")) })
+}
+
 // quickStale answers a call that may write, if it changes nothing and may see what this node
 // has: LEASE of a value that is fresh here. False: it has left no trace.
 func (l *Log) quickStale(c *engine.Call) bool {
-	if l.ks.Leveled() && !c.Chosen {
+	if l.ks.Leveled() && !c.Chosen && !fillsNearCache(c.Args) {
 		defer l.level(c)()
 	}
 	if c.Age == command.Newest || c.Age == command.ByLease {
