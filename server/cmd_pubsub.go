@@ -293,7 +293,7 @@ func (s *session) subscriptions() *pubsub.Subscriber {
 
 // Send sends a message to the client. Any goroutine may call it.
 func (s *session) Send(b []byte) {
-	if h := s.held.Load(); h == nil || !h.messages.Load() || !h.add(b) {
+	if h := s.held.Load(); h == nil || !h.messages.Load() || !h.add(s, b) {
 		s.conn.Send(b)
 	}
 }

@@ -188,6 +188,7 @@ func (s *session) close(error) {
 	s.reply.turn.Load().Release()
 	s.srv.scripts.Forget(scriptClient{s})
 	s.detach()
+	s.redirects.Load().flush(s)
 	if !s.onWorker() { // otherwise the worker still uses the memory
 		s.reservation.Release()
 	}

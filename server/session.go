@@ -35,6 +35,7 @@ type session struct {
 	remote      *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
 	execTx      *engine.Tx                        // the EXEC that is running
 	held        atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
+	redirects   atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
 	sequenced   *pubsubrelay.Batch                // has the last message of the current command, with strict-order
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen

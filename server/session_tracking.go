@@ -18,7 +18,10 @@ func (s *session) track(t *tracking.Tracker) error {
 		if s.onWorker() { // inside EXEC, whose later commands may read
 			s.holdPushes(false)
 		}
-		s.conn.SetReceivesPushes(t.Bcast() && t.Redirect() == 0) // other invalidations are limited by the tracking table
+		if s.execTx != nil {
+			s.holdRedirects()
+		}
+		s.conn.SetReceivesPushes(t.Bcast()) // other invalidations are limited by the tracking table
 	}
 	return err
 }
@@ -86,11 +89,15 @@ func (s *session) orderPushes(cmd *command.Command) {
 	if !s.srv.runsInline && cacheable(cmd) {
 		s.holdPushes(false)
 	}
+	if cacheable(cmd) || runsScript(cmd) || s.srv.locals[cmd.ID()].exec {
+		s.holdRedirects()
+	}
 }
 
 // repeatPushes invalidates the keys of a blocking read again if an invalidation may have overtaken its reply.
 // Invalidations are not held while a client blocks, because it may block forever.
 func (s *session) repeatPushes(w *wait) {
+	s.holdRedirects()
 	if t := s.tracker.Load(); t != nil && cacheable(w.cmd) && t.ClearNotified() {
 		s.holdPushes(false)
 		for _, key := range w.cmd.KeysOf(w.args, nil) {
@@ -111,18 +118,19 @@ type heldPushes struct {
 
 // Push sends an invalidation. Any goroutine may call it.
 func (s *session) Push(b []byte) {
-	if h := s.held.Load(); h == nil || !h.add(b) {
+	if h := s.held.Load(); h == nil || !h.add(s, b) {
 		s.conn.Send(b)
 	}
 }
 
-func (h *heldPushes) add(b []byte) bool {
+func (h *heldPushes) add(s *session, b []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.over {
 		return false
 	}
 	h.list = append(h.list, b)
+	s.conn.Withhold(len(b))
 	return true
 }
 
@@ -147,10 +155,12 @@ func (s *session) releasePushes(out *protocol.Writer) {
 	if h == nil {
 		return
 	}
+	s.releaseRedirects()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.over = true
 	for _, b := range h.list {
 		out.Raw(b)
+		s.conn.Withhold(-len(b))
 	}
 }

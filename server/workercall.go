@@ -94,6 +94,7 @@ func (w *workerCall) start(workers *engine.Workers) {
 func (s *session) putAside(c *engine.Call, work func(out *protocol.Writer, gone func() bool)) {
 	w := s.moveCall(c.Cmd, c.Args, c.Now)
 	s.holdPushes(false)
+	s.releaseRedirects() // the wait may be long
 	s.conn.Park()
 	go func() {
 		began := stats.Nanotime()

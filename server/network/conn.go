@@ -36,16 +36,15 @@ type Conn struct {
 	into []byte // where the handler wants the next bytes; see ReadInto
 	held int    // bytes of input that the handler holds; see SetHeld
 
-	stopAt    int   // c.out.Len() at which More says no
-	softSince int64 // ms; when output came over the soft limit; 0: it is below
-	peer      netip.AddrPort
-	fd        int32  // -1 on a goroutine
-	slot      slot   // on a loop
-	readUs    uint32 // when its loop was last told of input; see coalescing
-	budget    int16  // commands that More still grants in this iteration
-	state     state
-	stop      stopReason
-	resp3     bool // what Out was last set to
+	stopAt int // c.out.Len() at which More says no
+	peer   netip.AddrPort
+	fd     int32  // -1 on a goroutine
+	slot   slot   // on a loop
+	readUs uint32 // when its loop was last told of input; see coalescing
+	budget int16  // commands that More still grants in this iteration
+	state  state
+	stop   stopReason
+	resp3  bool // what Out was last set to
 
 	stalledCall bool // its handler runs outside the loop; only the loop uses this field
 	sharesShard bool // a stalled call may be using the loop's shard
@@ -61,8 +60,9 @@ type Conn struct {
 	sends   atomic.Int32 // Sends in the mailbox
 	active  atomic.Int64 // ms of the last bytes received
 
-	blockedSince atomic.Int64            // ms since when unsent output keeps commands from being served; 0: it does not
-	backlog      atomic.Pointer[backlog] // nil: it never had one
+	blockedSince atomic.Int64                  // ms since when unsent output keeps commands from being served; 0: it does not
+	backlog      atomic.Pointer[backlog]       // nil: it never had one
+	delayed      atomic.Pointer[delayedOutput] // nil until it is needed
 	bufferSizes
 }
 
@@ -72,7 +72,7 @@ type bufferSizes struct {
 	inHeld  atomic.Int64 // cap(in) + held, as charged
 	outSize atomic.Int64 // unsent bytes
 	outHeld atomic.Int64 // memory of out, as charged
-	queued  atomic.Int64 // bytes of Sends in the mailbox
+	queued  atomic.Int64 // bytes of Sends in the mailbox, and of Withhold
 	pinned  atomic.Int64 // bytes of shared messages in out
 }
 

@@ -86,7 +86,7 @@ func (l *loop) sweep() {
 	for _, c := range l.conns {
 		switch {
 		case c == nil || c.stalledCall:
-		case c.state&awaitsWritable != 0 && c.overOutputLimit(l.nowMs):
+		case (c.state&awaitsWritable != 0 || c.needsLimitCheck()) && c.overOutputLimit(l.nowMs):
 			l.close(c, ErrOutputLimit)
 		case c.abandonedRequest(l.nowMs):
 			l.close(c, ErrInputTotal)

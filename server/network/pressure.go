@@ -204,7 +204,8 @@ func (s *Server) limitMessages() {
 		return
 	}
 	for _, c := range receivers {
-		if pending := c.OutputSize(); pending > furthest/2 && c.outSize.Load() > 0 && !c.gone.Load() {
+		lags := c.outSize.Load() > 0 || c.withheld() > int64(furthest/2)
+		if pending := c.OutputSize(); pending > furthest/2 && lags && !c.gone.Load() {
 			c.noteOutputLimit(pending, false)
 			c.Kill(ErrOutputLimit)
 		}

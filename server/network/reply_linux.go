@@ -60,6 +60,7 @@ func (l *loop) flush(c *Conn) bool {
 			l.spent += n >> 10
 			l.traffic.sent(n)
 			c.out.Advance(n)
+			c.noteSent(n, c.out.Len())
 		}
 		if errno == syscall.EAGAIN {
 			break
@@ -164,11 +165,12 @@ func (l *loop) writable(c *Conn) {
 // returnWriter ends the connection's part of the iteration.
 func (l *loop) returnWriter(c *Conn) {
 	c.resp3 = c.out.Proto() == 3
+	c.noteSent(0, l.pending(c))
 	switch {
 	case c.out != l.shared && c.out.Empty():
 		l.writers.put(c.out)
 		c.out = nil
-		c.softSince = 0
+		c.resetSoftLimit()
 		c.publishOutput()
 		l.closeIfDone(c)
 	case c.out != l.shared:
@@ -225,6 +227,7 @@ func (l *loop) sendReply(c *Conn, b []byte) {
 		n, errno := l.writeSocket(c, b)
 		if n > 0 {
 			l.traffic.sent(n)
+			c.noteSent(n, len(b)-n)
 		}
 		if n == len(b) {
 			l.closeIfDone(c)

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"io"
 	"runtime/debug"
 )
@@ -72,12 +73,14 @@ func (c *Conn) overInputLimit() bool {
 func (c *Conn) overOutputLimit(now int64) bool {
 	limit := c.srv.limits.Load().Output[c.class.Load()]
 	pending := int(c.outSize.Load() + c.queued.Load())
+	soft := false
 	if limit.Soft <= 0 || pending <= limit.Soft {
-		c.softSince = 0
-	} else if c.softSince == 0 {
-		c.softSince = now
+		c.resetSoftLimit()
+	} else {
+		d := c.delays()
+		d.softSince = cmp.Or(d.softSince, now)
+		soft = now-d.softSince >= limit.SoftTime.Milliseconds()
 	}
-	soft := c.softSince != 0 && now-c.softSince >= limit.SoftTime.Milliseconds()
 	if !soft && (limit.Hard <= 0 || pending <= limit.Hard) && !c.stalledOverBudget(now, pending) {
 		return false
 	}
@@ -126,6 +129,8 @@ func (c *Conn) release() {
 	c.in, c.into = nil, nil
 	c.SetHeld(0)
 	c.dropBacklog()
+	c.dropWithheld()
+	c.noteSent(0, 0)
 	c.tls.release()
 	if c.out != nil {
 		c.out.Reset(nil)

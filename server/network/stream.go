@@ -235,6 +235,7 @@ func (st *stream) takeWriter() {
 func (st *stream) returnWriter() {
 	c := st.c
 	c.publishOutput()
+	c.noteSent(0, st.writer.Len())
 	if !st.writer.Empty() {
 		st.srv.commit()
 	}
@@ -246,6 +247,7 @@ func (st *stream) returnWriter() {
 		c.blockedSince.Store(0)
 		st.srv.counts.sent(int(n))
 		st.writer.Advance(int(n))
+		c.noteSent(int(n), st.writer.Len())
 		if err != nil && c.state&parked != 0 && c.keepHungUp() {
 			st.writer.Advance(st.writer.Len()) // the commands that were received still run
 		} else if err != nil {

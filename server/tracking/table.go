@@ -17,6 +17,12 @@ type Client interface {
 	Send(b []byte)               // sends b
 }
 
+// Redirector is a Client that orders its redirected invalidations after its own replies.
+type Redirector interface {
+	// Redirect calls send, which sends size bytes to another client, after the replies of earlier reads.
+	Redirect(size int, send func())
+}
+
 // Options are fixed for the life of a table.
 type Options struct {
 	Charge func(delta int64)      // is told how the table's memory changes

@@ -30,7 +30,7 @@ func (t *Tracker) Invalidate(key []byte) {
 	}
 }
 
-// ClearNotified reports whether an invalidation was sent on the client's own connection since the last call.
+// ClearNotified reports whether an invalidation was sent since the last call.
 func (t *Tracker) ClearNotified() bool { return t.notified.Swap(false) }
 
 func (tab *Table) changed(key []byte, by, keep uint64) {
@@ -141,10 +141,18 @@ func (m *message) send(t *Tracker, by uint64) {
 	}
 	switch {
 	case to.Proto() == 3:
-		t.notified.Store(to == t.client)
-		to.Push(m.encoded(3))
+		t.deliver(to, Client.Push, m.encoded(3))
 	case to != t.client && to.Listens(Channel):
-		to.Send(m.encoded(2))
+		t.deliver(to, Client.Send, m.encoded(2))
+	}
+}
+
+func (t *Tracker) deliver(to Client, send func(Client, []byte), b []byte) {
+	t.notified.Store(true)
+	if r, orders := t.client.(Redirector); orders && to != t.client {
+		r.Redirect(len(b), func() { send(to, b) })
+	} else {
+		send(to, b)
 	}
 }
 
