@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
@@ -31,6 +32,7 @@ const (
 	remotePipeline                      // the commands are the steps of a pipeline; since meta.FeatureRelease8
 	remoteHashes                        // the scripts are listed by hash instead of by source; since meta.FeatureRelease8
 	remoteAllowance                     // the reply has an allowance; since meta.FeatureRelease8
+	remoteTracked                       // the reply lists undeclared reads (script_tracking.go); since meta.FeatureRelease8
 )
 
 // remoteCall is by what a batch is known that came from another node.
@@ -83,6 +85,9 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	}
 	if t.Attempt.Allowance > 0 {
 		flags |= remoteAllowance
+	}
+	if s.undeclared != nil && s.srv.member.Supports(meta.FeatureRelease8) {
+		flags |= remoteTracked
 	}
 	b := []byte{flags, byte(s.proto.Load())}
 	b = binary.AppendUvarint(b, uint64(s.db.Load()))
@@ -147,6 +152,9 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	s.remote.client = u.Uvarint()
 	if flags&remoteAllowance != 0 {
 		s.remote.allowance = int64(u.Uvarint())
+	}
+	if flags&remoteTracked != 0 {
+		s.undeclared = newUndeclaredReads()
 	}
 	calls, guards, ok := srv.unpackCalls(&u)
 	if !ok {
@@ -232,6 +240,7 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 	if s.remote.err != nil {
 		return nil, s.remote.err
 	}
+	s.undeclared.writeTrailer(&out)
 	if reply, whole := out.Bytes(); whole && len(reply) < cap(reply) {
 		return reply, nil
 	}

@@ -366,6 +366,7 @@ func (x *execution) run(tx *transaction) {
 	began := stats.Nanotime()
 	x.session.srv.log.Transact(&b)
 	x.session.srv.notifier.Check(reads)
+	x.session.settleUndeclared(&b, mark)
 	if b.Err != nil || b.Elsewhere || b.Broken {
 		rewind()
 	}
@@ -432,6 +433,7 @@ func (s *session) noteQueued(queue []queued) (list []broadcast.Noted) {
 		caches = caches || q.cmd.FullName() == "client|caching" // if EXEC is forwarded, this runs after the reads
 		if caches && (cacheable(q.cmd) || q.cmd.Group == "scripting") {
 			list = s.srv.notifier.Note(list, s.conn.ID(), q.cmd, q.args)
+			s.watchUndeclared(q)
 		}
 	}
 	return list

@@ -182,6 +182,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		reads, mark := s.noteQueued([]queued{{c.Cmd, c.Args}}), c.Out.Mark()
 		h.transact()
 		s.srv.notifier.Check(reads)
+		s.settleUndeclared(&h.batch, mark)
 		if h.batch.Undeclared {
 			undeclared.Store(true)
 		}
@@ -499,6 +500,9 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		own(s, c)
 	} else {
 		c.Tracked, c.ReplyUnused = s.tracks(cmd), h.run.ReplyUnused()
+		if s.undeclared != nil && cacheable(cmd) {
+			h.noteUndeclared(cmd, args)
+		}
 		if h.changes != 0 {
 			outer.Budget.CoverWritten()
 		}

@@ -36,6 +36,7 @@ type session struct {
 	execTx      *engine.Tx                        // the EXEC that is running
 	held        atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
 	redirects   atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
+	undeclared  *undeclaredReads                  // nil unless the current command runs tracked scripts in a cluster
 	sequenced   *pubsubrelay.Batch                // has the last message of the current command, with strict-order
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen

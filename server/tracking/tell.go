@@ -30,6 +30,9 @@ func (t *Tracker) Invalidate(key []byte) {
 	}
 }
 
+// InvalidateAll tells this client to drop its whole cache.
+func (t *Tracker) InvalidateAll() { new(message).send(t, 0) }
+
 // ClearNotified reports whether an invalidation was sent since the last call.
 func (t *Tracker) ClearNotified() bool { return t.notified.Swap(false) }
 

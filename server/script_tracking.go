@@ -1,0 +1,119 @@
+package server
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/broadcast"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+// A cluster node must track a key before it is read, which is impossible for the undeclared keys of a forwarded
+// script. The node that runs the script therefore appends them to its reply, and the client's node invalidates
+// them. The last byte distinguishes this trailer from RESP:
+//
+//	(length, key)* | size of the keys u32 | 0
+//
+// If the trailer is missing, the client's whole cache is invalidated.
+
+const (
+	readsFooterSize = 4 + 1
+
+	// maxUndeclaredBytes limits the memory of undeclaredReads. A key counts with undeclaredKeyCost extra bytes.
+	maxUndeclaredBytes = 256 << 10
+	undeclaredKeyCost  = 64
+)
+
+// undeclaredReads are the undeclared keys that the scripts of a tracking client's current command have read.
+type undeclaredReads struct {
+	keys       map[string]bool
+	bytes      int
+	incomplete bool
+	noted      []broadcast.Noted // if the scripts run on the client's node
+}
+
+func newUndeclaredReads() *undeclaredReads { return &undeclaredReads{keys: map[string]bool{}} }
+
+// watchUndeclared prepares for a tracked call, if it may read undeclared keys. settleUndeclared must follow.
+func (s *session) watchUndeclared(q queued) {
+	if s.undeclared == nil && runsScript(q.cmd) && s.srv.mode.hasCluster() {
+		if traits, _ := s.traitsOf(q); !traits.declared {
+			s.undeclared = newUndeclaredReads()
+		}
+	}
+}
+
+// noteUndeclared records the undeclared keys of a read that the script is about to run.
+func (h *scriptHost) noteUndeclared(cmd *command.Command, args [][]byte) {
+	s, r := h.session, h.session.undeclared
+	known := len(r.keys)
+	for _, key := range cmd.KeysOf(args, nil) {
+		if !r.incomplete && !r.keys[string(key)] && !h.declares(key) {
+			r.keys[string(key)] = true
+			r.bytes += len(key) + undeclaredKeyCost
+			r.incomplete = r.bytes > maxUndeclaredBytes
+		}
+	}
+	if s.remote == nil && len(r.keys) > known {
+		r.noted = s.srv.notifier.Note(r.noted, s.ID(), cmd, args)
+	}
+}
+
+// writeTrailer appends the keys to the reply of a forwarded call. r may be nil.
+func (r *undeclaredReads) writeTrailer(out *protocol.Writer) {
+	if r == nil || r.incomplete {
+		return
+	}
+	var b []byte
+	for key := range r.keys { // order: each key is invalidated separately
+		b = pack.AppendBytes(b, key)
+	}
+	out.Raw(append(binary.LittleEndian.AppendUint32(b, uint32(len(b))), 0))
+}
+
+// cutTrailer removes the trailer from the reply that starts at mark. The keys are valid until the next write.
+func cutTrailer(out *protocol.Writer, mark int) (keys []byte, found bool) {
+	reply, _ := out.Since(mark)
+	end := len(reply) - readsFooterSize
+	if end < 0 || reply[len(reply)-1] != 0 {
+		return nil, false
+	}
+	size := binary.LittleEndian.Uint32(reply[end:])
+	if uint64(size) > uint64(end) {
+		return nil, false
+	}
+	start := end - int(size)
+	out.Truncate(mark + start)
+	return reply[start:end], true
+}
+
+// settleUndeclared invalidates the keys that a finished batch has read untracked. Its reply starts at mark.
+func (s *session) settleUndeclared(b *engine.Batch, mark int) {
+	r := s.undeclared
+	if r == nil {
+		return
+	}
+	if s.remote != nil {
+		r.incomplete = r.incomplete || b.Elsewhere // the reply comes from the reply cache
+		return
+	}
+	s.undeclared = nil
+	s.srv.notifier.Check(r.noted)
+	keys, complete := []byte(nil), !r.incomplete
+	if b.Elsewhere {
+		keys, complete = cutTrailer(b.Out, mark)
+	}
+	reply, _ := b.Out.Since(mark)
+	switch t := s.tracker.Load(); {
+	case t == nil || b.Err != nil || bytes.HasPrefix(reply, []byte("-")):
+	case complete:
+		for u := (pack.Reader{Rest: keys}); u.More(); {
+			t.Invalidate(u.Bytes())
+		}
+	default:
+		t.InvalidateAll()
+	}
+}
