@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus"
 )
 
@@ -41,4 +42,7 @@ type Options struct {
 
 	// listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
 	listen func() net.Listener
+
+	// adjustCluster changes the cluster node's options, so that a test can simulate its disk.
+	adjustCluster func(*cluster.Options)
 }

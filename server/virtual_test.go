@@ -25,16 +25,24 @@ type virtualNodes struct {
 	args    []string
 	network *sim.Sim // nil for a standalone node
 	servers []*Server
-	clients []*client // one for each server
+	clients []*client               // one for each server
+	ports   []*pipeListener         // the client port of each server
+	adjust  func(i int, o *Options) // may be nil
 }
 
 // startVirtual starts a standalone node if count is 1, and otherwise a cluster. The caller must call close.
 func startVirtual(t *testing.T, count int, args ...string) *virtualNodes {
+	v := newVirtual(t, count, args...)
+	v.start()
+	return v
+}
+
+func newVirtual(t *testing.T, count int, args ...string) *virtualNodes {
 	v := &virtualNodes{t: t, dir: t.TempDir(), args: args, servers: make([]*Server, count), clients: make([]*client, count)}
+	v.ports = make([]*pipeListener, count)
 	if count > 1 {
 		v.network = sim.New(sim.Options{})
 	}
-	v.start()
 	return v
 }
 
@@ -67,13 +75,19 @@ func (v *virtualNodes) startNode(i int) {
 	args := append([]string{"--dir", v.dir, "--bind", "127.0.0.1", "--protected-mode", "no"}, v.args...)
 	if v.network != nil {
 		o.OpenBus, o.ClusterDir = v.network.Open, filepath.Join(v.dir, string(virtualID(i)))
-		args = append(args, "--node-id", string(virtualID(i)), "--cluster-enabled", "yes", "--partitions", "16", "--drain-timeout", "0")
+		args = append(args, "--node-id", string(virtualID(i)), "--cluster-enabled", "yes", "--drain-timeout", "0")
+		if !slices.Contains(args, "--partitions") {
+			args = append(args, "--partitions", "16")
+		}
 		// A resync holds a stripe's lock while it waits for data, and virtual time cannot pass while a goroutine
 		// waits for a lock. The sender must therefore never sleep.
 		args = append(args, "--fill-rate", "0")
 		if i > 0 {
 			args = append(args, "--join", v.network.Addr(virtualID(0)))
 		}
+	}
+	if v.adjust != nil {
+		v.adjust(i, &o)
 	}
 	cfg := config.New()
 	if err := cfg.Load(args, nil, nil); err != nil {
@@ -91,6 +105,7 @@ func (v *virtualNodes) startNode(i int) {
 		v.t.Fatal(err)
 	}
 	plain := slices.IndexFunc(ports, func(l *pipeListener) bool { return l.Addr().String() == srv.Addr() })
+	v.ports[i] = ports[plain]
 	v.clients[i] = newClient(v.t, ports[plain].dial())
 }
 

@@ -33,6 +33,9 @@ func (m *clusterMode) clusterOptions() (cluster.Options, error) {
 	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
 	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
+	if srv.o.adjustCluster != nil {
+		srv.o.adjustCluster(&o)
+	}
 	return o, nil
 }
 

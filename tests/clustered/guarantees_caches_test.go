@@ -43,6 +43,7 @@ func invalidationsFollowReplies(g *leasedCluster) {
 		{"", set, "SET $c 1; GET $b#; SET $b# new", "PING", false},
 		{"", set, "MULTI; SET $c 1; GET $b#; EXEC", overwrite, false},
 		{"", set, "EVAL return(redis.call('GET',KEYS[1])) 1 $b#; SET $c 1", overwrite, false},
+		{"", set, "EVAL return(redis.call('GET',ARGV[1])) 1 $a $b#; SET $c 1", overwrite, true},
 		{"", "PING", "GET $c; XREAD BLOCK 0 STREAMS $b# 0", "XADD $b# 1 f old; XADD $b# 2 f new", false},
 		{"", "PING", "GET $c; XREAD BLOCK 0 STREAMS $a# $b# 0 0", "XADD $b# 1 f old; XADD $b# 2 f new", false},
 		{"BCAST", set, "SET $a 1; SET $c 1; GET $b#", overwrite, false},
@@ -121,6 +122,8 @@ func libraryCachesConverge(g *leasedCluster) {
 	}
 	const writes = "SET $a #; SET $b #; LEASEFILL near:$a * VALUE #; LEASEFILL near:$b * VALUE #"
 	writers, ids := g.dialAll(), strings.Fields(g.expand("$a $b"))
+	writers[0].do("PREFIX SET near:$a LEVEL local")
+	defer writers[0].do("PREFIX DEL near:$a")
 	for n := 1; n <= 6; n++ {
 		w := writers[n%3]
 		w.do(numbered(writes, -n))

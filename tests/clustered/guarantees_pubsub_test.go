@@ -94,10 +94,14 @@ func keyEventsArriveOnce(g *leasedCluster) {
 	g.configure("notify-keyspace-events", "E$")
 	g.configure("cluster-port-events", "local")
 	subscribers, readers := g.dialAll(subscribe), g.dialAll()
-	var masters []*pipe
+	var masters, replicas []*pipe
+	var follows []int
 	for i, n := range g.Nodes {
 		masters = append(masters, g.dial(n.AddrCluster()))
 		masters[i].do(subscribe)
+		replicas = append(replicas, g.dial(n.AddrReplica()))
+		follows = append(follows, masterOfReplicaPort(g.t, g.InProcess, replicas[i].Wire))
+		replicas[i].do(subscribe)
 	}
 	for n, w := range g.dialAll() {
 		w.send(numbered("SET $a# 1; MULTI; SET $b# 1; SET $c# 1; EXEC", n))
@@ -115,14 +119,22 @@ func keyEventsArriveOnce(g *leasedCluster) {
 		w.replies()
 	}
 	readers[0].do("PUBLISH __keyevent@0__:set end")
-	events := 0
-	for _, m := range masters {
-		for m.payloads(1)[0] != "end" {
-			events++
+	var events [][]string
+	for _, p := range slices.Concat(masters, replicas) {
+		var keys []string
+		for key := p.payloads(1)[0]; key != "end"; key = p.payloads(1)[0] {
+			keys = append(keys, key)
 		}
+		slices.Sort(keys)
+		events = append(events, keys)
 	}
-	if events != 9 {
-		g.t.Errorf("the cluster ports reported %d events for 9 writes", events)
+	if all := slices.Concat(events[:len(masters)]...); len(all) != 9 {
+		g.t.Errorf("the cluster ports reported %q for 9 writes", all)
+	}
+	for i, got := range events[len(masters):] {
+		if want := events[follows[i]]; !slices.Equal(got, want) {
+			g.t.Errorf("the replica port of node %d reported %q, and its master %q", i, got, want)
+		}
 	}
 }
 
