@@ -3,7 +3,6 @@ package server
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 	"unsafe"
 
 	"github.com/cachedserver/cached/server/command"
@@ -83,7 +82,7 @@ func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args []
 func (s *session) awaitBuffers() {
 	s.congested = true
 	s.conn.Park()
-	time.AfterFunc(s.conn.RetryDelay(), s.conn.Wake)
+	s.conn.WakeAfter(s.conn.RetryDelay())
 }
 
 // backlogs implements network.Limits.Backlogs.

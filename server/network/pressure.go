@@ -34,6 +34,7 @@ type pressure struct {
 	largestClient atomic.Pointer[Conn] // at the last sweep
 
 	requestTurns, backlogTurns turnQueue
+	wakeups                    wakeups
 }
 
 func (s *Server) chargeOutput(delta int64) {
