@@ -124,7 +124,7 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	case client && l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):
 	case client && inMulti && stops(&err, s.checkQueueMemory(l, cmd, args)):
 	case client && inMulti && stops(&err, s.checkQueued(cmd)):
-	case client && (inMulti || cmd.Is(command.NoMandatoryKeys) && srv.runsInline || returnsStored(cmd, args)) &&
+	case client && (inMulti || cmd.Is(command.NoMandatoryKeys) && srv.runsInline || writes && cmd.ReturnsData(args)) &&
 		stops(&err, s.checkReplyTurn(l, cmd, args)):
 	case client && (inMulti || cmd.Is(command.NoMandatoryKeys)) && !srv.log.MayBlock() && stops(&err, s.checkBatchMemory(l, cmd, args)):
 	case client && flags&command.PubSub != 0 && stops(&err, s.checkCongestion(l, cmd)):

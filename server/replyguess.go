@@ -1,89 +1,95 @@
 package server
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // A request that cannot be deferred once it has started takes its reply turn in advance, for a guessed size.
 
-const (
-	// unknownReply is the least guess for keys whose size this node does not know.
-	unknownReply = 8 * reserve.ShortReply
-	// probeSplits is how often a new session's pipeline is split, which is enough to isolate its first reads.
-	probeSplits = 2
-)
-
-// storedSize returns the size of this node's values of the keys, which must be locked.
-func storedSize(db *store.DB, keys [][]byte) (size int64) {
-	for _, key := range keys {
-		if v, found := db.Peek(key); found && v.Compressed() {
-			size += int64(v.Len())
-		} else if found {
-			size += v.Size()
-		}
-	}
-	return size
-}
-
-// returnsStored reports whether a write can reply with data that stays stored, which many clients can multiply.
-func returnsStored(cmd *command.Command, args [][]byte) bool {
-	const firstOption = 3
-	return cmd.Is(command.Rereads) || len(args) > firstOption && cmd.Name == "SET" &&
-		slices.ContainsFunc(args[firstOption:], func(option []byte) bool { return bytes.EqualFold(option, []byte("GET")) })
-}
+// unknownReply is the least guess for keys whose size this node does not know.
+const unknownReply = 8 * reserve.ShortReply
 
 // guessUnknown guesses a reply from the recent replies of this session and of others.
 func (s *session) guessUnknown() int64 {
 	return max(unknownReply, s.reply.expected.Load(), s.srv.ks.Reservations().LatestReply())
 }
 
-// guessReply guesses the size of a request's reply from its keys.
-func (s *session) guessReply(l *execContext, cmd *command.Command, args [][]byte) (size int64) {
-	var keys [][]byte
-	standalone, unknown := s.srv.runsInline, false
-	for _, q := range s.callsOf(cmd, args) {
-		if len(keys) < mostInspected && (q.cmd.Is(command.Read) || runsScript(q.cmd) || returnsStored(q.cmd, q.args)) {
-			keys = q.cmd.KeysOf(q.args, keys)
-		}
-		if standalone && !unknown && runsScript(q.cmd) {
-			traits, _ := s.traitsOf(q)
-			unknown = !traits.declared
-		}
+// guessScript guesses the reply of a script whose keys have the given size. Most scripts return little of their keys,
+// so on a standalone node a wrong guess is not repeated. It checks for an unforeseen reply before each script instead.
+func (s *session) guessScript(stored int64, declared bool) int64 {
+	switch {
+	case s.reply.guessedWrong && s.srv.runsInline:
+		return 0
+	case declared:
+		return stored
 	}
-	for i := range min(len(keys), mostInspected) {
-		db, key := l.call.DB, keys[i:i+1]
-		if !standalone {
-			db.LockKeys(key)
-		} else if !db.TryLockKeys(key) { // a script may hold the stripe for long
-			unknown = true
-			continue
-		}
-		db.Begin(l.call.Now, false)
-		stored := storedSize(db, key)
-		db.Unlock()
-		size, unknown = size+stored, unknown || stored == 0 && !s.srv.mode.stores(key[0])
-	}
-	if unknown {
-		return max(size, s.guessUnknown())
-	}
-	return size
+	return max(stored, s.guessUnknown())
 }
 
-// checkReplyTurn parks a request that reads large keys until it has a turn. A cluster starts many requests before
-// the first one replies, so it checks even if no lane is full.
+// guessCall guesses the reply of one call from this node's data. known is false if the node cannot read that data.
+func (s *session) guessCall(l *execContext, q queued, negligible int64) (size int64, known bool) {
+	if !runsScript(q.cmd) && !q.cmd.ReturnsData(q.args) {
+		return 0, true
+	}
+	db, keys, declared := l.call.DB, q.cmd.KeysOf(q.args, nil), true
+	if runsScript(q.cmd) {
+		traits, _ := s.traitsOf(q)
+		declared = traits.declared
+	}
+	elsewhere := slices.ContainsFunc(keys, func(key []byte) bool { return !s.srv.mode.stores(key) })
+	if elsewhere || !db.TryLockKeys(keys) { // a script may hold a stripe for long
+		return 0, false
+	}
+	defer db.Unlock()
+	if runsScript(q.cmd) {
+		db.Begin(l.call.Now, false)
+		return s.guessScript(command.StoredSize(db, keys), declared), true
+	}
+	return l.call.ReplySize(q.cmd, q.args, keys, negligible), true
+}
+
+// guessReply guesses the size of a request's reply.
+func (s *session) guessReply(l *execContext, cmd *command.Command, args [][]byte) (size int64) {
+	var least int64
+	calls := s.callsOf(cmd, args)
+	inspected := calls[:min(len(calls), mostInspected)]
+	for _, q := range inspected {
+		n, known := s.guessCall(l, q, reserve.ShortReply/int64(2*len(calls)))
+		if size += n; !known {
+			least = max(least, s.guessUnknown())
+		}
+		if runsScript(q.cmd) || len(calls) > 1 && q.cmd.ReturnsData(q.args) { // it may read its own writes
+			least = max(least, s.srv.ks.Reservations().UnforeseenReply())
+		}
+	}
+	return max(size*int64(len(calls))/int64(max(len(inspected), 1)), least)
+}
+
+// needsGuess reports whether a request takes its turn in advance. A cluster starts many requests before the first
+// one replies, so it guesses even if no lane is full, but only for the requests that their leader cannot defer.
+func (s *session) needsGuess(cmd *command.Command, args [][]byte) bool {
+	switch {
+	case s.srv.runsInline: // a lease shares its value
+		return s.srv.ks.Reservations().RepliesFull() && cmd.Quick == nil
+	case s.inMulti():
+		return len(s.tx.Load().guards) > 0
+	}
+	return !cmd.Is(command.Blocking) && s.spans(cmd, args)
+}
+
+// checkReplyTurn parks a request that is likely to have a large reply until it has a turn.
 func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]byte) error {
-	r, pool, limit := &s.reply, s.srv.ks.Reservations(), s.srv.ks.MaxMemory()
+	r, pool := &s.reply, s.srv.ks.Reservations()
 	hasTurn := r.turn.Load() != nil && l.begun == nil
-	if limit == 0 || s.srv.runsInline && !pool.RepliesFull() || hasTurn || r.guessedWrong || l.pipeline != nil {
+	if s.srv.ks.MaxMemory() == 0 || hasTurn || l.pipeline != nil || !s.needsGuess(cmd, args) { // a leader defers a pipeline
 		return nil
 	}
 	size := s.guessReply(l, cmd, args)
 	if size <= reserve.ShortReply || size <= pool.ReplyAllowance() {
+		r.bypassed.Store(pool.RepliesFull())
 		return nil
 	}
 	if l.begun == nil { // otherwise it is checked again after the earlier commands, which own the session's turn
@@ -107,35 +113,18 @@ func (s *session) awaitsReplyTurn() bool {
 // many others. If it returns true, the script must not start.
 func (h *scriptHost) postponed() bool {
 	s := h.session
-	if !s.needsReplyTurn() || s.execTx != nil || !s.onWorker() || s.reply.guessedWrong {
+	if !s.needsReplyTurn() || s.execTx != nil || !s.onWorker() {
 		return false
 	}
 	w := s.pending.Load().work.(*workerCall)
 	if w.script == nil {
 		return false
 	}
-	size := storedSize(h.call.DB, h.keys)
-	if !h.declared {
-		size = max(size, s.guessUnknown())
-	}
-	if size > s.srv.ks.Reservations().ReplyAllowance() {
+	pool := s.srv.ks.Reservations()
+	size := max(s.guessScript(command.StoredSize(h.call.DB, h.keys), h.declared), pool.UnforeseenReply())
+	if size > pool.ReplyAllowance() {
 		w.deferred, s.reply.guess = size, size
 	}
+	s.reply.bypassed.Store(w.deferred == 0)
 	return w.deferred > 0
-}
-
-// separatesReads reports whether cmd must wait for the calls in f, because a read that shares a log entry with a
-// write cannot be deferred. That applies on a full node, until the session's replies have proved to be short.
-func (s *session) separatesReads(f *inflight, cmd *command.Command) bool {
-	r, expected := &s.reply, s.reply.expected.Load()
-	if r.splits == probeSplits && expected <= reserve.ShortReply {
-		return false
-	}
-	mixes := cmd.Is(command.Write) && f.reads > 0 || cmd.Is(command.Read) && f.reads < len(f.calls)
-	if !mixes || s.srv.ks.MaxMemory() == 0 || !s.srv.ks.Reservations().NearlyFull() {
-		return false
-	}
-	r.splits = min(r.splits+1, probeSplits)
-	r.expected.Store(expected - expected/expectedDecay)
-	return true
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -17,15 +18,19 @@ type replyState struct {
 	turn     atomic.Pointer[reserve.ReplyTurn] // of the reply that is being built
 	expected atomic.Int64                      // size of its recent large replies
 	closed   atomic.Bool
+	bypassed atomic.Bool // its request has started without a turn while a lane was full
 
 	guess        int64 // size of the turn if it was taken for a guess, or 0
 	guessedWrong bool  // a guess was followed by a short reply, and by no large reply since
 	parked       bool  // a request waits in the input buffer
-	splits       uint8 // see probeSplits
 }
 
 // expectedDecay is the share by which each request lowers replyState.expected.
 const expectedDecay = 8
+
+// blockingTurn is the length of a blocking command's turn in a cluster. Another client may have taken the data
+// in the meantime, and the command then waits at its leader.
+const blockingTurn = 50 * time.Millisecond
 
 // setTurn replaces the turn. t may be nil.
 func (r *replyState) setTurn(t *reserve.ReplyTurn) {
@@ -43,7 +48,7 @@ func (s recipient) ExpectReply() (allowance int64) {
 		return 2 * s.reply.guess
 	}
 	pool, expected := s.srv.ks.Reservations(), s.reply.expected.Load()
-	if allowance = pool.ReplyAllowance(); 2*expected <= allowance {
+	if allowance = pool.ReplyAllowance(); 2*expected <= allowance || s.blockedIn() != nil {
 		return allowance
 	}
 	s.reply.expected.Store(expected - expected/expectedDecay)
@@ -69,6 +74,12 @@ func (s *session) tryReplyTurn(bytes int64) (ok bool) {
 func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) {
 	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
 	s.reply.setTurn(t)
+	if granted := wake; s.blockedIn() != nil {
+		wake = func(ok bool) {
+			time.AfterFunc(blockingTurn, t.Release)
+			granted(ok)
+		}
+	}
 	if t.Request(wake); s.reply.closed.Load() {
 		t.Release()
 	} else if !s.srv.runsInline && t.Waiting() { // a waiting request is not work in flight
@@ -100,6 +111,9 @@ func (s *session) turnFor(out *protocol.Writer, mark int) *reserve.ReplyTurn {
 	}
 	s.reply.expected.Store(size)
 	t := s.srv.ks.Reservations().NewReplyTurn(size)
+	if s.reply.bypassed.Load() {
+		t.MarkUnforeseen()
+	}
 	t.Take()
 	return t
 }
@@ -119,7 +133,13 @@ func (s *session) handOverReplies(out *protocol.Writer, mark int) {
 			out.OnSent(sending.Release)
 		}
 	}
-	if r := &s.reply; (sending != nil || r.turn.Load() != nil) && s.pending.Load() == nil && !r.parked && s.turn.queuedAt == 0 && !s.reservation.Waiting() {
+	r := &s.reply
+	if sending == nil && r.turn.Load() == nil && !r.bypassed.Load() {
+		return
+	}
+	over := s.pending.Load() == nil || s.blockedIn() != nil && r.guess > 0
+	if over && !r.parked && s.turn.queuedAt == 0 && !s.reservation.Waiting() {
+		r.bypassed.Store(false)
 		r.guess, r.guessedWrong = 0, out.SizeSince(mark) <= reserve.ShortReply && (r.guess > 0 || r.guessedWrong)
 		r.setTurn(nil)
 	}

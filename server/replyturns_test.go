@@ -1,12 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -31,12 +33,13 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 	c, other, long := dial(t, srv), dial(t, srv), strings.Repeat("x", 60_000)
 	c.do("HSET hash short v f " + long)
 	c.do("SET string " + long)
+	c.do("RPUSH list " + long)
 	c.do(`JSON.SET doc $ '["` + long + `"]'`)
 	for _, lines := range [][]string{
 		{"HGET hash f"}, {"DUMP hash"}, {"JSON.GET doc $"}, {"MULTI", "HGET hash f", "EXEC"},
 		{`EVAL "return redis.call('GET', KEYS[1])" 1 string`},
 		{`EVAL "while true do return redis.call('GET', KEYS[1]) end" 1 string`},
-		{`EVAL "return redis.call('GET', 'string')" 0`}, {"HGETEX hash FIELDS 1 f"},
+		{`EVAL "return redis.call('GET', 'string')" 0`}, {"HGETEX hash FIELDS 1 f"}, {"RPOPLPUSH list list"},
 	} {
 		var want []protocol.Reply
 		for _, line := range lines {
@@ -54,6 +57,40 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 		for i, line := range lines {
 			if got := c.reply(); !reflect.DeepEqual(got, want[i]) {
 				t.Errorf("%s: the reply has changed to %.60q", line, got.Str)
+			}
+		}
+	}
+}
+
+func TestReplySizePredictsTheReplyAndChangesNothing(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "64mb")
+	c, long := dial(t, srv), strings.Repeat("x", 60_000)
+	const stream = "XADD k 1 f @;XADD k 2 f v;XGROUP CREATE k g 0"
+	for setup, requests := range map[string]string{
+		"SET k @":        "GET k;GETDEL k;GETSET k v;SET k v GET;GETEX k;GETRANGE k 0 9",
+		"HSET k a @ b v": "HGETDEL k FIELDS 1 a;HGETEX k FIELDS 1 b;HGETALL k",
+		"RPUSH k @ v":    "LPOP k;RPOP k;RPOP k 2;BLPOP none k 0;BRPOP k 0;LMOVE k k RIGHT LEFT;LMPOP 2 none k RIGHT COUNT 2;SORT k ALPHA;SORT k ALPHA STORE d",
+		"ZADD k 1 @ 2 v": "ZPOPMIN k;ZPOPMAX k;BZMPOP 0 1 k MAX COUNT 5",
+		"SADD k @":       "SPOP k;SPOP k 0;SRANDMEMBER k -3",
+		stream:           "XREADGROUP GROUP g c STREAMS k >;XREADGROUP GROUP g c STREAMS k 0;XREAD STREAMS k 0",
+
+		stream + ";XREADGROUP GROUP g c STREAMS k >": "XREADGROUP GROUP g c STREAMS k >;XREADGROUP GROUP g c STREAMS k 0;XCLAIM k g d 0 1;" +
+			"XAUTOCLAIM k g d 0 0;XAUTOCLAIM k g d 9999999 0",
+	} {
+		for request := range strings.SplitSeq(requests, ";") {
+			for line := range strings.SplitSeq("DEL k;"+setup, ";") {
+				c.do(strings.ReplaceAll(line, "@", long))
+			}
+			before, args := string(c.do("DUMP k").Str), bytes.Fields([]byte(request))
+			cmd := srv.table.Lookup(args[0])
+			call := command.Call{DB: srv.ks.View(), Out: new(protocol.Writer), Now: srv.clock.Millis()}
+			call.DB.LockAll()
+			size := call.ReplySize(cmd, args, cmd.KeysOf(args, nil), 0)
+			if call.DB.Unlock(); string(c.do("DUMP k").Str) != before {
+				t.Errorf("the preview of %s has changed the key", request)
+			}
+			if want := strings.Count(protocol.Format(c.do(request)), long); int(size)/len(long) != want {
+				t.Errorf("%s: predicted %d bytes, want about %d", request, size, want*len(long))
 			}
 		}
 	}

@@ -135,11 +135,12 @@ func (b *Budget) TransactionLimit(copies int64) int64 {
 }
 
 // CopyLimit returns the size of the largest operands of a write for which CoverCopy can reserve every copy.
+// It is at least half of the working memory of a full node.
 func (b *Budget) CopyLimit() int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
-	return b.evictionLimit() / (reserve.Replicated | reserve.Computed).Copies()
+	return max(b.evictionLimit()/(reserve.Replicated|reserve.Computed).Copies(), reserve.Working.Of(b.Node.MaxMemory())/2)
 }
 
 // ReplyLimit returns the size limit for a reply, including Held. The longest string of a reply
@@ -183,7 +184,9 @@ type overBudget struct{ err protocol.Error }
 
 // Execute runs the call's handler within its budget.
 func (c *Call) Execute() {
-	c.followed = 0
+	if c.followed = 0; c.Budget.rollsBack() && c.deferWrite() {
+		return
+	}
 	if keys := c.Cmd.Keys; len(keys) > 0 && keys[0].Flags&(RW|Access|VariableFlags) == RW|Access {
 		c.DB.Consume()
 	}
@@ -213,6 +216,9 @@ func (c *Call) Execute() {
 	}
 	b.Held += int64(c.Out.Mark()-b.mark) + b.pinned
 }
+
+// rollsBack reports whether the call can unwind even after a write.
+func (b *Budget) rollsBack() bool { return b.shared != nil && b.shared.speculative }
 
 // replaceReply replaces a reply from which strings were omitted. A read fits its budget at this
 // point, and runs again with a buffer of the right size.
@@ -339,17 +345,25 @@ func (c *Call) countString(n int, pinned bool) bool {
 	return false
 }
 
+// Approximate bytes in a reply for the framing of an element, and for a score.
+const poppedFraming, poppedScore = 16, 24
+
 // expectPopped estimates the reply of a call that is about to remove n of the total elements of a key.
 func (c *Call) expectPopped(key []byte, n, total int) {
-	const few, framing, score = 16, 16, 24
+	const few = 16
 	if n < few || !c.Budget.running {
 		return
 	}
 	each := c.sizeOf(key) / int64(total)
 	if c.Cmd.Group == "sorted-set" { // it stores each member twice
-		each = each/2 + score
+		each = each/2 + poppedScore
 	}
-	c.Budget.popped = (each + framing) * int64(n)
+	b := &c.Budget
+	if b.popped = (each + poppedFraming) * int64(n); b.rollsBack() {
+		b.admitting = true
+		b.coverCall(b.popped, b.popped)
+		b.admitting = false
+	}
 }
 
 // growForPopped allocates the reply that expectPopped has estimated, once that reply has proved to be long.
@@ -370,7 +384,7 @@ func (c *Call) CountReply(mark int) {
 		c.Out.Truncate(mark)
 		c.Out.Error(ErrReplyMemory(limit))
 	}
-	if size := int64(c.Out.SizeSince(mark)); size <= shortReply || !c.Cmd.Is(Read) || !b.DeferReply(size) {
+	if size := int64(c.Out.SizeSince(mark)); size <= shortReply || !b.DeferReply(size) {
 		b.Held += size
 	}
 }

@@ -68,6 +68,8 @@ type Command struct {
 	args   []Arg // parsed Syntax
 	subs   []*Command
 	keyPos int // position of the only key; 0 when there is none or not just one
+
+	preview *Command // see previews.go
 }
 
 // Valkey is the family of commands that Redis does not have, or had later.

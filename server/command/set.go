@@ -214,7 +214,7 @@ func (s *openSet) popAll() {
 func (s *openSet) pop(n int) {
 	s.c.expectPopped(s.key, n, s.Len())
 	if s.c.Kept { // which ones go depends on how the set lies in memory
-		s.c.Instead = [][]byte{[]byte("SREM"), s.key}
+		s.c.Instead = append(make([][]byte, 0, 2+n), []byte("SREM"), s.key)
 	}
 	for range n {
 		s.Take(s.c.Rand.IntN(s.Len()), s.popped)
@@ -225,10 +225,17 @@ func (s *openSet) pop(n int) {
 
 // popped replies a member that is going, and has it kept.
 func (s *openSet) popped(m []byte) {
-	s.c.Out.Bulk(m)
-	if s.c.Kept {
-		s.c.Instead = append(s.c.Instead, bytes.Clone(m))
+	mark := s.c.Out.Mark()
+	if s.c.Out.Bulk(m); !s.c.Kept {
+		return
 	}
+	// The log entry is encoded before the reply is used, so it can refer to the reply instead of a copy.
+	if reply, whole := s.c.Out.Since(mark); whole && len(reply) >= len(m)+bulkFraming {
+		m = reply[len(reply)-len("\r\n")-len(m):][:len(m)]
+	} else {
+		m = bytes.Clone(m)
+	}
+	s.c.Instead = append(s.c.Instead, m)
 }
 
 func srandMember(c *Call) {

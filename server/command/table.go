@@ -111,7 +111,7 @@ func (c *Command) complete() error {
 	} else if c.Arity == derived {
 		return fault(c, "arity %d is already derived from the syntax: remove the Arity field", derived)
 	}
-	c.keyPos = c.onlyKey()
+	c.keyPos, c.preview = c.onlyKey(), c.newPreview()
 	if c.movable() {
 		c.Flags |= MovableKeys
 	}

@@ -34,7 +34,7 @@ func TestSetsAboveCopyLimitAreScanned(t *testing.T) {
 
 func TestFullNodeStoresUnionOfLargeSets(t *testing.T) {
 	parts := newPartitioned(t)
-	for i := range 100 {
+	for i := range 145 { // just below half of the working memory
 		parts.line("SADD a %060000d", i)
 	}
 	parts.line("SADD b x")
@@ -45,7 +45,7 @@ func TestFullNodeStoresUnionOfLargeSets(t *testing.T) {
 	c := parts.call(parts.table.Lookup(args[0]), args, &out)
 	c.Budget.Node, parts.runner.limit = full.db.Keyspace(), 64<<20
 	parts.runner.Run(&c.Call, parts.step)
-	if got := string(out.Drain()); got != ":101\r\n" {
+	if got := string(out.Drain()); got != ":146\r\n" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -24,8 +24,9 @@ const (
 // replyQueue has three lanes by size, so that a stalled reply does not delay much smaller ones.
 // Each admits replies in arrival order until it is full.
 type replyQueue struct {
-	full   atomic.Bool               // a lane is full
-	latest atomic.Pointer[ReplyTurn] // see LatestReply
+	full       atomic.Bool               // a lane is full
+	latest     atomic.Pointer[ReplyTurn] // see LatestReply
+	unforeseen atomic.Pointer[ReplyTurn] // see UnforeseenReply
 
 	mu      sync.Mutex // guards the fields below, and all turns
 	lanes   [3]replyLane
@@ -54,15 +55,22 @@ func (p *Pool) RepliesFull() bool { return p.replies.full.Load() }
 // ReplyAllowance returns the size up to which a reply may be requested from another node without a turn.
 func (p *Pool) ReplyAllowance() int64 { return max(ShortReply, p.spare()/burstClients) }
 
-// NearlyFull reports whether a burst of replies is likely to displace keys.
-func (p *Pool) NearlyFull() bool { return p.spare() < Temporary.Of(p.limit.MaxMemory()) }
+// UnforeseenReply returns the size of the latest reply that has bypassed a full lane, or 0 if its turn has ended.
+func (p *Pool) UnforeseenReply() int64 { return p.replies.unforeseen.Load().size() }
 
 // LatestReply returns the size of the latest large reply that was built, or 0 if its turn has ended.
-func (p *Pool) LatestReply() int64 {
-	if t := p.replies.latest.Load(); t != nil {
-		return t.bytes
+func (p *Pool) LatestReply() int64 { return p.replies.latest.Load().size() }
+
+func (t *ReplyTurn) size() int64 {
+	if t == nil {
+		return 0
 	}
-	return 0
+	return t.bytes
+}
+
+func (q *replyQueue) forget(t *ReplyTurn) {
+	q.latest.CompareAndSwap(t, nil)
+	q.unforeseen.CompareAndSwap(t, nil)
 }
 
 func (p *Pool) replyCapacity() int64 {
@@ -86,6 +94,9 @@ func (t *ReplyTurn) Take() {
 	t.pool.replies.latest.Store(t)
 	t.update(t.start)
 }
+
+// MarkUnforeseen records that the reply has bypassed a full lane. Take must follow.
+func (t *ReplyTurn) MarkUnforeseen() { t.pool.replies.unforeseen.Store(t) }
 
 // TryTake starts the turn unless it would have to wait.
 func (t *ReplyTurn) TryTake() (ok bool) {
@@ -116,7 +127,7 @@ func (t *ReplyTurn) Release() {
 			t.dequeue(false)
 		} else if t.counter != nil {
 			t.expiry.Stop()
-			t.pool.replies.latest.CompareAndSwap(t, nil)
+			t.pool.replies.forget(t)
 			*t.counter -= t.bytes
 			t.counter = nil
 		}
@@ -141,7 +152,7 @@ func (t *ReplyTurn) start(capacity int64) {
 func (t *ReplyTurn) expire() {
 	t.update(func(int64) {
 		if t.counter != nil {
-			t.pool.replies.latest.CompareAndSwap(t, nil)
+			t.pool.replies.forget(t)
 			t.lane.bytes -= t.bytes
 			t.counter = &t.pool.replies.expired
 			*t.counter += t.bytes

@@ -51,8 +51,9 @@ type batch struct {
 	growth int64      // estimated size of results beyond the arguments: budget.go
 	large  *largeRead // nil unless it is a read that has a reservation
 
-	allowance int64 // see command.Attempt.Allowance
-	deferred  int64 // size of the replies if they exceed the allowance
+	allowance   int64 // see command.Attempt.Allowance
+	deferred    int64 // size of the replies if they exceed the allowance
+	returnsData bool  // a reply may be large; set on the node of origin
 
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing

@@ -48,17 +48,23 @@ func (l *Log) defersReplies() bool {
 	return l.ks.MaxMemory() > 0 && l.cluster.Feature() >= meta.FeatureRelease8
 }
 
-func onlyReads(b *batch) bool { return !b.Has(wire.FlagWrites) }
+// mayBeDeferred reports whether a batch needs an allowance. An invalidation of tags gets none, because transactions wait for it.
+func mayBeDeferred(b *batch) bool {
+	return !hasWrites(b) || b.returnsData && len(b.invalidations) == 0
+}
 
-// shareAllowance divides the client's allowance among the read-only batches, with a margin for uneven sizes.
+// shareAllowance divides the client's allowance among the batches, with a margin for uneven sizes.
 func (f *inflight) shareAllowance() {
-	if f.recipient == nil || !slices.ContainsFunc(f.batches, onlyReads) || !f.log.defersReplies() {
+	if f.recipient == nil || !slices.ContainsFunc(f.batches, mayBeDeferred) || !f.log.defersReplies() {
 		return
 	}
 	total := f.recipient.ExpectReply()
 	for _, b := range f.batches {
-		if onlyReads(b) {
+		if mayBeDeferred(b) {
 			b.allowance = min(total, max(2*total/int64(len(f.batches)), minAllowance))
+		}
+		if hasWrites(b) { // a larger reply needs reserveReplies
+			b.allowance = min(b.allowance, reserve.Slack)
 		}
 	}
 }
@@ -72,21 +78,29 @@ func (f *inflight) resubmit() {
 	var bytes int64
 	for _, b := range f.batches {
 		if bytes += max(b.deferred, int64(len(b.answer))); isDeferred(b) {
-			b.allowance, b.deferred, b.answer = 0, 0, nil
+			b.allowance, b.answer = 0, nil
 			list = append(list, b)
 		}
 	}
 	l := f.log
 	send := func() {
+		f.reserveReplies(list)
 		f.left.Store(int32(len(list)))
 		for _, b := range list {
-			b.deadline = nowMs() + l.timeout().Milliseconds()
-			l.route(b)
+			b.deferred, b.deadline = 0, nowMs()+l.timeout().Milliseconds()
+			if b.Has(wire.FlagBlocks) { // it may have been cancelled or have timed out
+				l.retry(b, errNotLogged)
+				l.retries.hurry()
+			} else if b.Seq = 0; l.number(b) {
+				l.route(b)
+			}
 		}
 	}
+	// Submitted writes take effect even if their client disconnects.
+	mustRun := slices.ContainsFunc(list, func(b *batch) bool { return hasWrites(b) && !b.Has(wire.FlagBlocks) })
 	read := &deferredRead{calls: f, key: f.readKey()}
 	f.recipient.RequestReplyTurn(bytes, func(granted bool) {
-		if l.deferredReads.take(read, granted) && (!granted || !l.background.begin(send)) {
+		if l.deferredReads.take(read, granted) && (!granted && !mustRun || !l.background.begin(send)) {
 			refuseAll(list, errDown)
 			f.completeWithSharers()
 		}

@@ -43,6 +43,31 @@ func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 	})
 }
 
+func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newSingleLeaderFake(t)
+		f.feature.Store(meta.FeatureRelease8)
+		for _, n := range f.nodes {
+			n.ks.SetMaxMemory(64 << 20)
+		}
+		long := strings.Repeat("x", 100_000)
+		for node := range 2 {
+			for _, pop := range [][]string{{"LPOP", k[0]}, {"BLPOP", k[0], "0"}, {"LMPOP", "1", k[0], "LEFT"}} {
+				var turns turnLog
+				c := f.client(node)
+				c.do("DEL", k[0])
+				c.do("RPUSH", k[0], "first", long, "last")
+				c.call.Budget.Own.Recipient = &turns
+				for i, want := range []string{"first", long, "last"} {
+					if got := c.look(pop...); !strings.HasSuffix(got, want) || len(turns) != min(i, 1) {
+						t.Fatalf("%s on node %d: got %.40s after the turns %v, want %.40s", pop[0], node, got, turns, want)
+					}
+				}
+			}
+		}
+	})
+}
+
 // turnQueue is a command.Recipient whose turns the test grants.
 type turnQueue chan func(granted bool)
 

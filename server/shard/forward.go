@@ -261,6 +261,9 @@ func (l *Log) retry(b *batch, err error) {
 	if b.maybeLogged = b.maybeLogged || unknown; b.Has(wire.FlagBlocks) && !b.maybeLogged {
 		l.renumber(b)
 	}
+	if b.maybeLogged && hasWrites(b) { // a deferred batch gets a new number, so it could run twice
+		b.allowance = 0
+	}
 	now, timeout := nowMs(), l.timeout().Milliseconds()
 	full, held := errors.Is(err, errHeld) && !b.maybeLogged, now > b.deadline+heldPastDeadline
 	if held && b.tries == 0 || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover

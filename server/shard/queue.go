@@ -188,6 +188,8 @@ func (pt *partition) enqueue(b *batch, later bool) {
 	case !b.Has(wire.FlagWrites):
 		pt.read(b)
 		return
+	case pt.defersWrite(b):
+		return
 	case b.Has(wire.FlagBlocks) && pt.quick(b):
 		b.done(b, nil)
 		return

@@ -197,5 +197,6 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 		}
 	}
 	b.Add(args)
+	b.returnsData = b.returnsData || b.isAtomic() || c.Cmd.ReturnsData(args)
 	return b, b.Count - 1
 }

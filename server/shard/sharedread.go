@@ -37,7 +37,7 @@ type deferredReads struct {
 // readKey returns the key of deferred calls. A split read has none, because its parts are checked together.
 func (f *inflight) readKey() readKey {
 	b := f.batches[0]
-	if len(f.batches) > 1 || wantsCheck(b) || len(b.Body) > maxSharedRead {
+	if len(f.batches) > 1 || hasWrites(b) || wantsCheck(b) || len(b.Body) > maxSharedRead {
 		return readKey{}
 	}
 	var args [][]byte

@@ -389,6 +389,9 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 	pt.memory.NoteSize()
 	b.answer = b.answer[:0]
 	switch reply, whole := t.Out.Since(mark); {
+	case t.Attempt.Deferred() > 0: // the other batches of the run may build such a reply too
+		t.Out.Truncate(mark)
+		t.Out.Shrink(maxKept)
 	case !whole || t.Partial:
 	case len(reply) > maxEntry: // only a retry reads the answer, and the reply cache would not keep this one
 		b.answer = refuse(1, errUnknown)

@@ -17,6 +17,7 @@ type source struct {
 	name    string
 	prepare [][]string // one client runs these first
 	join    [][]string // every client runs these before the burst
+	warm    [][]string // and then these, as one pipeline
 	block   []string   // every client then waits in this command
 	request [][]string // every client sends these at the same time
 	trigger [][]string // one client sends these at that time
@@ -82,13 +83,10 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		reply("stream", numbered(n, "XADD", k, "*", "f", item), "XRANGE", k, "-", "+"),
 		reply("json", call("JSON.SET", k, "$", `["`+whole+`"]`), "JSON.GET", k),
 		reply("script", call("SET", k, whole), "EVAL", "return redis.call('GET', KEYS[1])", "1", k),
-		{name: "reply-exec", prepare: list, request: [][]string{{"MULTI"}, {"LRANGE", k, "0", "-1"}, {"EXEC"}}, want: size},
 		reply("undeclared", call("SET", k, whole), "EVAL", "return redis.call('GET', ARGV[1])", "0", k),
 		reply("getex", call("SET", k, whole), "GETEX", k, "EX", "600"),
 		reply("hgetex", call("HSET", k, "f", whole), "HGETEX", k, "EX", "600", "FIELDS", "1", "f"),
 		reply("old-value", call("SET", k, whole), "SET", k, "v", "NX", "GET"),
-		{name: "reply-mixed", prepare: list, request: [][]string{{"EXPIRE", k, "600"}, {"LRANGE", k, "0", "-1"}, {"PERSIST", k}}, want: size},
-		{name: "reply-watch", prepare: list, join: call("WATCH", k), request: [][]string{{"MULTI"}, {"LRANGE", k, "0", "-1"}, {"EXEC"}}, want: size},
 		{name: "reply-unread", prepare: list, request: numbered(50, "LRANGE", k, "0", "-1"), fewer: 20},
 
 		message("message-large", subscribe, call("PUBLISH", "news", whole)),
@@ -122,6 +120,7 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		upload("script", call("EVAL", "return 1", "1", k, whole)),
 		upload("message", call("PUBLISH", "news", whole)),
 	}
+	sources = append(sources, unexpectedSources(list, size, clients)...)
 	const small, lateBytes = 50_000, 100
 	slow := upload("slow", call("SET", k+"slow", payload(small)))
 	slow.late, slow.times = lateBytes, 2
@@ -147,6 +146,43 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 	for _, s := range append(laggingSources(writes, slow, cluster), slowTLS, short, shortExec, pipelines) {
 		s.stalls = true
 		sources = append(sources, s)
+	}
+	return sources
+}
+
+// unexpectedSources returns large replies that a client's earlier requests do not predict, or that writes return.
+func unexpectedSources(list [][]string, size, clients int) []source {
+	const k, read = crowdKey, "return(redis.call('LRANGE',KEYS[1],0,ARGV[1]))"
+	whole, touch := payload(size), []string{"EXPIRE", k, "600"}
+	exec := func(calls ...[]string) [][]string { return slices.Concat(call("MULTI"), calls, call("EXEC")) }
+	// Each request is sent twice for one element, and then for all.
+	ranged := func(name string, request func(last string) [][]string) source {
+		return source{name: name, prepare: list, warm: slices.Repeat(request("0"), 2), request: request("-1")}
+	}
+	jobs := slices.Repeat(call("RPUSH", k, whole), clients)
+	group := []string{"XREADGROUP", "GROUP", "g", "c", "STREAMS", k}
+	sources := []source{
+		ranged("mixed", func(last string) [][]string { return [][]string{touch, {"LRANGE", k, "0", last}, touch} }),
+		ranged("exec", func(last string) [][]string { return exec(touch, []string{"LRANGE", k, "0", last}) }),
+		ranged("watch", func(last string) [][]string {
+			return append(call("WATCH", k), exec([]string{"LRANGE", k, "0", last})...)
+		}),
+		ranged("script", func(last string) [][]string { return call("EVAL", read, "1", k, last) }),
+		ranged("exec-script", func(last string) [][]string { return exec([]string{"EVAL", read, "1", k, last}) }),
+		{name: "computed", request: call("EVAL", "return ARGV[1]:rep(ARGV[2])", "1", k, payload(1), fmt.Sprint(size))},
+		{name: "getset", prepare: call("SET", k, whole), request: call("GETSET", k, whole)},
+		{name: "rotate", prepare: jobs[:1], request: call("LMOVE", k, k, "LEFT", "RIGHT")},
+		{name: "batched", prepare: jobs[:1], request: slices.Concat(exec([]string{"RPOPLPUSH", k, k}), exec(touch))},
+		{name: "move", prepare: jobs, request: exec([]string{"RPOPLPUSH", k, k + "moved"})},
+		{name: "pop", prepare: jobs, request: call("LPOP", k)},
+		{name: "blocking-pop", prepare: jobs, request: call("BLPOP", k, "0")},
+		{
+			name: "pending", request: call(append(group, "0")...),
+			prepare: [][]string{{"XADD", k, "*", "f", whole}, {"XGROUP", "CREATE", k, "g", "0"}, append(group, ">")},
+		},
+	}
+	for i := range sources {
+		sources[i].name, sources[i].want = "unexpected-"+sources[i].name, size
 	}
 	return sources
 }

@@ -33,8 +33,11 @@ const (
 )
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
-var briefInCluster = regexp.MustCompile(`reply-(getex|mixed|strings|field|list|script)|message-(large|remote)|combined|` +
+var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|unexpected-(mixed|rotate)|message-(large|remote)|combined|` +
 	`keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
+
+// nightlyOnly selects the sources that a brief run leaves out.
+var nightlyOnly = regexp.MustCompile(`unexpected-(watch|script|exec-script|getset|batched|move|pop|blocking-pop|pending)|reply-old-value`)
 
 // TestCrowdsDisplaceAtMostAnEighth multiplies each source of temporary memory by many clients of one full node.
 // tests/METHODS.md describes the variables that scale it.
@@ -53,13 +56,20 @@ func TestCrowdsDisplaceAtMostAnEighth(t *testing.T) {
 			chosen := stalling[suite.Seed(t)%uint64(len(stalling))].name
 			for _, i := range random.Perm(len(sources)) {
 				s, encrypted := sources[i], random.IntN(suite.Nightly(6, 3)) == 0
-				if suite.Nightly(0, 1) == 0 && (nodes > 1 && (s.stalls || !briefInCluster.MatchString(s.name)) || s.stalls && s.name != chosen) {
+				long := nodes > 1 && (s.stalls || !briefInCluster.MatchString(s.name)) || s.stalls && s.name != chosen
+				if suite.Nightly(0, 1) == 0 && (long || nightlyOnly.MatchString(s.name)) {
 					continue
 				}
 				encrypted = s.tls || encrypted && s.times == 0 // the state of many TLS connections displaces keys by itself
 				t.Run(s.name, func(t *testing.T) {
 					c.t = t
 					c.check(s, max(clients*max(s.times, 1)/max(s.fewer, 1), 1), encrypted)
+				})
+			}
+			for _, p := range []struct{ add, pop string }{{"RPUSH", "LPOP"}, {"SADD", "SPOP"}}[:suite.Nightly(0, 2)] {
+				t.Run("large-"+p.pop, func(t *testing.T) {
+					c.t = t
+					c.checkLargePop(p.add, p.pop)
 				})
 			}
 		})
@@ -78,6 +88,7 @@ func envInt(t *testing.T, name string, fallback int) int {
 type crowd struct {
 	deployment
 	maxMemory int
+	kept      int64 // bytes that the current source has stored
 	tlsAddrs  []string
 	tls       *tls.Config
 }
@@ -142,17 +153,17 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 		token := replies[0].Elems[2]
 		s.trigger[0][2] = cmp.Or(string(token.Str), fmt.Sprint(token.Int))
 	}
+	c.kept = 0
+	for _, word := range slices.Concat(s.prepare...) {
+		c.kept += int64(len(word))
+	}
 	mustRun(t, control, numbered(crowdHotKeys, "SET", "hot:#", strings.Repeat("h", 1000), "NX"))
 	for range 3 {
 		mustRun(t, control, numbered(crowdHotKeys, "GET", "hot:#"))
 	}
 	c.refill()
 	before := c.size()
-	for _, p := range c.nodes {
-		if err := p.ResetPeakRSS(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	c.resetPeakRSS()
 	began := time.Now()
 	parts := append([]source{s}, s.with...)
 	conns := make([][]net.Conn, len(parts))
@@ -167,22 +178,35 @@ func (c *crowd) check(s source, clients int, encrypted bool) {
 	took := time.Since(began)
 	c.deleteMatching(keptPrefix + "*")
 	lost := 1 - float64(c.sizeAfter(120*time.Millisecond)-crowdHotKeys)/float64(before-crowdHotKeys)
-	var rss int64
-	for _, p := range c.nodes {
-		peak, err := p.PeakRSS()
-		if err != nil {
-			t.Fatal(err)
-		}
-		rss = max(rss, peak)
-	}
-	t.Logf("%d clients, TLS %t, %.1f s: %.1f %% of the keys lost, peak RSS %.0f MiB", len(slices.Concat(conns...)), encrypted, took.Seconds(), 100*lost, mib(rss))
+	t.Logf("%d clients, TLS %t, %.1f s: %.1f %% of the keys lost", len(slices.Concat(conns...)), encrypted, took.Seconds(), 100*lost)
 	if lost > 1.0/8 {
 		t.Error("more than an eighth of the keys was evicted")
 	}
-	if limit := int64(c.maxMemory + overhead + cellSlackMiB<<20); rss > limit {
-		t.Errorf("RSS exceeded %.0f MiB", mib(limit))
-	}
+	c.checkPeakRSS()
 	c.expect(fmt.Sprint(crowdHotKeys), variadic("EXISTS", crowdHotKeys, "hot:#")[0]...)
+}
+
+func (c *crowd) resetPeakRSS() {
+	for _, p := range c.nodes {
+		if err := p.ResetPeakRSS(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func (c *crowd) checkPeakRSS() {
+	var peaks []float64
+	for _, p := range c.nodes {
+		peak, err := p.PeakRSS()
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		peaks = append(peaks, mib(peak))
+	}
+	c.t.Logf("peak RSS %.0f MiB", peaks)
+	if limit := mib(int64(c.maxMemory + overhead + cellSlackMiB<<20)); slices.Max(peaks) > limit {
+		c.t.Errorf("RSS exceeded %.0f MiB", limit)
+	}
 }
 
 // refill writes until keys are evicted, and have taken back the memory of the previous burst.
@@ -192,7 +216,7 @@ func (c *crowd) refill() {
 	for deadline := time.Now().Add(crowdTimeout); time.Now().Before(deadline); {
 		before := c.size()
 		harness.MustLoad(c.t, c.nodes[0], loader, c.written, c.written+batch)
-		if c.written += batch; c.size() < before+batch && before*fillerBytes > int64(c.maxMemory*3/4) {
+		if c.written += batch; c.size() < before+batch && before*fillerBytes+c.kept > int64(c.maxMemory*3/4) {
 			return
 		}
 	}
@@ -212,6 +236,9 @@ func (c *crowd) connect(s source, entry, clients int, encrypted bool) (conns []n
 		w.Do(c.t, "PING")
 		for _, words := range s.join {
 			mustRun(c.t, w, call(strings.Fields(strings.ReplaceAll(strings.Join(words, " "), "#", fmt.Sprint(i)))...))
+		}
+		if s.warm != nil {
+			mustRun(c.t, w, s.warm)
 		}
 		if s.synced {
 			c.readSnapshot(w, entry)
