@@ -2,6 +2,7 @@ package reserve
 
 import (
 	"cmp"
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -64,7 +65,9 @@ type Pool struct {
 
 // NewPool returns a pool that reserves only free memory until SetReclaimer is called.
 func NewPool(limit Limit) *Pool {
-	return &Pool{limit: limit, reclaimer: noReclaimer{}, wakeup: make(chan struct{}, 1)}
+	p := &Pool{limit: limit, reclaimer: noReclaimer{}, wakeup: make(chan struct{}, 1)}
+	p.SetPeerRoom(math.MaxInt64)
+	return p
 }
 
 // SetReclaimer sets the reclaimer, or removes it if r is nil. It must be called before the pool is used.

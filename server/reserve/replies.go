@@ -27,6 +27,7 @@ type replyQueue struct {
 	full       atomic.Bool               // a lane is full
 	latest     atomic.Pointer[ReplyTurn] // see LatestReply
 	unforeseen atomic.Pointer[ReplyTurn] // see UnforeseenReply
+	peerRoom   atomic.Int64              // see SetPeerRoom
 
 	mu      sync.Mutex // guards the fields below, and all turns
 	lanes   [3]replyLane
@@ -53,7 +54,7 @@ type ReplyTurn struct {
 func (p *Pool) RepliesFull() bool { return p.replies.full.Load() }
 
 // ReplyAllowance returns the size up to which a reply may be requested from another node without a turn.
-func (p *Pool) ReplyAllowance() int64 { return max(ShortReply, p.spare()/burstClients) }
+func (p *Pool) ReplyAllowance() int64 { return max(ShortReply, p.replySpare()/burstClients) }
 
 // UnforeseenReply returns the size of the latest reply that has bypassed a full lane, or 0 if its turn has ended.
 func (p *Pool) UnforeseenReply() int64 { return p.replies.unforeseen.Load().size() }
@@ -73,8 +74,13 @@ func (q *replyQueue) forget(t *ReplyTurn) {
 	q.unforeseen.CompareAndSwap(t, nil)
 }
 
+// SetPeerRoom sets the free memory of the fullest other node, which may have to build the replies for this one.
+func (p *Pool) SetPeerRoom(bytes int64) { p.replies.peerRoom.Store(bytes) }
+
+func (p *Pool) replySpare() int64 { return min(p.spare(), p.replies.peerRoom.Load()) }
+
 func (p *Pool) replyCapacity() int64 {
-	return max(ReplyLane.Of(p.limit.MaxMemory()), p.spare()/spareDivisor)
+	return max(ReplyLane.Of(p.limit.MaxMemory()), p.replySpare()/spareDivisor)
 }
 
 // NewReplyTurn returns a turn for a reply of the given size. Call one of Take, TryTake and Request on it.

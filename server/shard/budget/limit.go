@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"math"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
@@ -137,6 +138,17 @@ func (pl *Planner) Excess(id cluster.NodeID, p int) (bytes int64, known bool) {
 		}
 	}
 	return 0, true
+}
+
+// PeerRoom returns the free memory of the fullest other node, or math.MaxInt64 if none has a limit.
+func (pl *Planner) PeerRoom() int64 {
+	least := int64(math.MaxInt64)
+	for i := range pl.limits {
+		if l := &pl.limits[i]; l.node != "" && l.node != pl.self.id {
+			least = min(least, l.room())
+		}
+	}
+	return least
 }
 
 // storedOn returns the set of partitions that have a replica on a node.

@@ -22,6 +22,7 @@ func (c *Controller) updatePlanner() (legacy bool) {
 	if limits > 0 || c.planner.Limits() > 0 {
 		c.updates.Add(1)
 	}
+	c.ks.Reservations().SetPeerRoom(c.planner.PeerRoom())
 	c.tight.Store(c.planner.Tight())
 	c.tolerance.Store(c.planner.Tolerance())
 	c.backlog.Store(c.measureBacklog(local))
