@@ -231,7 +231,7 @@ func (l *loop) beginIteration() {
 }
 
 func (l *loop) endIteration() {
-	if l.runtimePolling != nil {
+	if l.runtimePolling != nil && !l.ended {
 		l.runtimePolling.note(l.handOver(), l.began)
 	}
 	l.flushShared()

@@ -82,6 +82,10 @@ func (l *loop) takeOver(id uint64) {
 	if l.together == 0 {
 		l.readMail() // a series of stalls must not starve it
 	}
+	if len(l.unserved) == 0 { // the iteration may stall again before run polls
+		n, _ := pollEvents(l.epoll, l.events, 0)
+		l.unserved = l.events[:n]
+	}
 	l.iterate(l.unserved)
 	l.run()
 }

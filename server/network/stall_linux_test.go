@@ -148,3 +148,18 @@ func TestLoopContinuesWithoutStalledClose(t *testing.T) {
 		w.eventually("the connection is forgotten", func() bool { return w.srv.Len() == 1 })
 	})
 }
+
+func TestLoopPollsWhileEveryHandOverStalls(t *testing.T) {
+	var locked atomic.Bool
+	unlocked := make(chan struct{})
+	defer close(unlocked)
+	w := start(t, Options{Loops: 1, Limits: DefaultLimits(), HandedOver: func() uint64 {
+		if locked.Load() {
+			<-unlocked
+		}
+		return 0
+	}})
+	locked.Store(true)
+	w.dial().ping()
+	w.dial().ping()
+}
