@@ -20,6 +20,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		if s.tracker.Load() != nil {
 			s.orderPushes(cmd)
 		}
+		l.skipsCommit = l.skipsCommit && ignoresData(cmd)
 		l.flags, l.evictFirst = cmd.Flags, false
 		err = check[fromClient](s, checkState{loop: l}, cmd, args)
 	}

@@ -33,6 +33,7 @@ type execContext struct {
 	largeRequest, largeReply int // sizes above which commands are logged
 
 	probesStripes bool // see checkStripes
+	skipsCommit   bool // ignoresData holds for all commands since Serve was called
 
 	measures bool // what commands take
 	measured measured

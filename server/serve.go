@@ -32,7 +32,10 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	l.openInflight(d.srv.log)
 	l.call.Budget.Own.Recipient = recipient{s}
 	mark := c.Out().Mark()
-	used = s.serve(l, in)
+	l.skipsCommit = s.long.Load() == nil && s.held.Load() == nil && s.tracker.Load() == nil
+	if used = s.serve(l, in); l.skipsCommit && s.held.Load() == nil {
+		c.SkipCommit()
+	}
 	s.submit(l)
 	if s.held.Load() != nil && (s.pending.Load() == nil || s.blockedIn() != nil) {
 		s.releasePushes(c.Out())

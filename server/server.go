@@ -258,6 +258,7 @@ func (srv *Server) networkOptions() network.Options {
 		Throttled: srv.throttle.Full,
 		Charge:    srv.charge,
 		Commit:    srv.disk.Commit,
+		Committed: srv.disk.Committed,
 		Log:       srv.logger,
 		Millis:    srv.clock.MillisAt,
 		Listen:    srv.o.listen,

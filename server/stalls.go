@@ -40,3 +40,13 @@ func storedKeys(keys [][]byte, cmd *command.Command, args [][]byte) [][]byte {
 	}
 	return append(keys, cmd.KeysOf(args, nil)...)
 }
+
+// ignoresData reports whether a command is part of a handshake or health check. Its reply cannot reveal a write,
+// so it does not wait for the append-only file.
+func ignoresData(cmd *command.Command) bool {
+	switch cmd.Name {
+	case "PING", "ECHO", "AUTH", "HELLO", "SELECT", "QUIT", "SETINFO", "SETNAME":
+		return true
+	}
+	return false
+}

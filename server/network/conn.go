@@ -90,6 +90,9 @@ const (
 	backlogging                      // it has stalled while outputLimited: its input goes to the backlog
 	replyPending                     // the loop's shared writer has replies for it
 	awaitsTurn                       // its input stays in the socket; see retryInput
+	awaitsCommit                     // its output is held; see holdOutput
+	needsCommit                      // its next output must wait for Options.Commit
+	skipsCommit                      // see SkipCommit
 	closed
 )
 
@@ -137,6 +140,10 @@ func (c *Conn) More() bool {
 	}
 	return true
 }
+
+// SkipCommit declares that the current call of Serve has neither changed nor revealed data, so its replies need not
+// wait for Options.Commit. They still follow the connection's earlier replies.
+func (c *Conn) SkipCommit() { c.state |= skipsCommit }
 
 // Expect says how many bytes the command at the front of what Serve left will
 // have at least, so that the input buffer grows once. It holds until the next

@@ -85,7 +85,7 @@ func (l *loop) freeSlot(c *Conn) {
 func (l *loop) sweep() {
 	for _, c := range l.conns {
 		switch {
-		case c == nil || c.stalledCall:
+		case c == nil || c.stalledCall || c.state&awaitsCommit != 0:
 		case (c.state&awaitsWritable != 0 || c.needsLimitCheck()) && c.overOutputLimit(l.nowMs):
 			l.close(c, ErrOutputLimit)
 		case c.abandonedRequest(l.nowMs):

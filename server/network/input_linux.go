@@ -20,7 +20,7 @@ import (
 // others when it next looks, and asks again for all of them together.
 
 // halted: no Serve and no reading now.
-const halted = parked | closing | outputLimited | yielded | closed
+const halted = parked | closing | outputLimited | yielded | awaitsCommit | closed
 
 // input reads and serves until the socket is empty or the iteration is over.
 func (l *loop) input(c *Conn) {
@@ -39,7 +39,7 @@ func (l *loop) input(c *Conn) {
 	if c.tls != nil && c.state&(parked|hungUp) == parked {
 		l.checkCloseNotify(c)
 	}
-	if c.state&parked != 0 && c.state&hungUp != 0 && !c.keepHungUp() {
+	if c.state&(parked|hungUp|awaitsCommit) == parked|hungUp && !c.keepHungUp() {
 		l.close(c, io.EOF)
 		return
 	}

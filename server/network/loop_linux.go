@@ -31,6 +31,7 @@ type loop struct {
 	threadTime
 	remaining
 	stalls
+	commits
 
 	handlerMs atomic.Int64 // nowMs for handlers, which may be stalled
 
@@ -171,6 +172,7 @@ func newLoop(s *Server, id int) (*loop, error) {
 		ahead:      readAhead{buf: make([]byte, 2*scratchSize)},
 
 		sharedReplies:  sharedReplies{shared: new(protocol.Writer)},
+		commits:        commits{covered: map[*Conn][]message{}},
 		processorYield: processorYield{yield: yieldThread},
 		coalescing:     coalescing{sleep: sleepBriefly},
 	}
@@ -234,7 +236,7 @@ func (l *loop) endIteration() {
 	if l.runtimePolling != nil && !l.ended {
 		l.runtimePolling.note(l.handOver(), l.began)
 	}
-	l.flushShared()
+	l.commitIteration()
 	l.reportClosures()
 	l.caller, l.earlier = nil, nil
 	l.served = l.srv.clock()
@@ -347,7 +349,7 @@ func (l *loop) ready(c *Conn, events uint32) {
 		c.state |= hungUp
 	}
 	c.budget = commandsPerIteration
-	if events&unix.EPOLLOUT != 0 && c.state&awaitsWritable != 0 {
+	if events&unix.EPOLLOUT != 0 && c.state&(awaitsWritable|awaitsCommit) == awaitsWritable {
 		l.writable(c)
 	} else {
 		l.input(c)

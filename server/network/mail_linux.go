@@ -16,6 +16,8 @@ func (l *loop) readMail() {
 		case m.conn.stalledCall:
 			l.stallOf(m.conn).hold(*m)
 			continue
+		case l.holdsMail(m):
+			continue
 		case m.conn.state&closed == 0:
 			l.handle(m)
 		}
@@ -61,6 +63,7 @@ func (l *loop) handle(m *message) {
 // runPosted runs a function that was given to Post.
 func (l *loop) runPosted(c *Conn, fn func(*Conn)) {
 	was := c.state & parked
+	c.state |= needsCommit
 	id := l.beginCall(c)
 	ok := c.run(fn)
 	if !l.watchdog.end(id) {
@@ -95,7 +98,8 @@ func (l *loop) push(c *Conn, d *delivery) {
 		c.out.SetProto(c.version())
 	}
 	d.write(c)
-	if c.state&awaitsWritable != 0 {
+	c.state |= needsCommit
+	if c.state&(awaitsWritable|awaitsCommit) != 0 {
 		c.out.Spill()
 	}
 	if l.flush(c) {

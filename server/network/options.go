@@ -34,9 +34,11 @@ type Options struct {
 	// Charge is told of every change in bytes of buffers that connections
 	// own, from any goroutine; nil: nobody counts.
 	Charge func(delta int64)
-	// Commit is called on a connection's thread before replies are sent, for what
-	// they tell may have to be on disk first: it may wait. nil: nothing must.
+	// Commit is called before replies are sent, because they may reveal writes that must be on disk first. It may
+	// wait: after 20 to 40 ms, a loop holds the replies and continues. It may be nil.
 	Commit func()
+	// Committed reports whether Commit has nothing to do. It must not wait, and may be nil.
+	Committed func() bool
 	// HandshakeFailed is called for each TLS handshake that fails, unless the client has only hung up.
 	HandshakeFailed func(from netip.Addr, err error)
 	// Log gets what an operator should know; nil: slog.Default().
@@ -142,6 +144,10 @@ func (o Options) withDefaults() Options {
 	}
 	if o.HandshakeFailed == nil {
 		o.HandshakeFailed = func(netip.Addr, error) {}
+	}
+	if o.Committed == nil {
+		always := o.Commit == nil
+		o.Committed = func() bool { return always }
 	}
 	if o.Commit == nil {
 		o.Commit = func() {}

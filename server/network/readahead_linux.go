@@ -73,7 +73,8 @@ func (l *loop) idleConn(e *unix.EpollEvent) *Conn {
 		return nil
 	}
 	c := l.conns[e.Fd]
-	if c == nil || c.slot.use != e.Pad || c.stalledCall || c.state != 0 || c.in != nil || c.into != nil || c.need != 0 || c.out != nil {
+	if c == nil || c.slot.use != e.Pad || c.stalledCall || c.state&^needsCommit != 0 ||
+		c.in != nil || c.into != nil || c.need != 0 || c.out != nil {
 		return nil
 	}
 	return c

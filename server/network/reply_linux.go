@@ -44,15 +44,27 @@ func (l *loop) flushLarge(c *Conn) bool {
 	return l.flush(c)
 }
 
-// flush sends what the socket takes, and at most writePerIteration, for a client
-// that reads as fast as we write would keep us forever. false: closed.
+// flush commits and sends c's output, or holds it. It returns false if c was closed.
 func (l *loop) flush(c *Conn) bool {
 	if c.out == l.shared {
 		l.flushShared()
 	}
-	if !c.out.Empty() {
-		l.srv.commit()
+	if c.state&needsCommit != 0 && !c.out.Empty() {
+		if c.state&awaitsCommit != 0 || !l.tryCommit() {
+			l.holdOutput(c)
+			if c.overOutputLimit(l.nowMs) {
+				l.close(c, ErrOutputLimit)
+			}
+			return c.state&closed == 0
+		}
+		c.state &^= needsCommit
 	}
+	return l.sendOutput(c)
+}
+
+// sendOutput sends what the socket takes, and at most writePerIteration, for a client
+// that reads as fast as we write would keep us forever. false: closed.
+func (l *loop) sendOutput(c *Conn) bool {
 	for sent := 0; sent < writePerIteration && c.state&awaitsWritable == 0 && !c.out.Empty(); {
 		n, errno := l.transmit(c)
 		if n > 0 {
@@ -200,16 +212,21 @@ func (l *loop) closeIfDone(c *Conn) {
 
 // flushShared sends the replies that wait in the shared writer, except those of a
 // connection that is served now.
-func (l *loop) flushShared() {
+func (l *loop) flushShared() { l.sendShared(!l.sharedNeedsCommit() || l.tryCommit()) }
+
+// sendShared is flushShared after an attempt to commit.
+func (l *loop) sendShared(committed bool) {
 	if len(l.unsent) == 0 {
 		return
 	}
-	l.srv.commit()
 	b, _ := l.shared.Bytes()
 	from := 0
 	for _, d := range l.unsent {
 		if d.c.state&closed == 0 {
 			d.c.state &^= replyPending
+			if committed {
+				d.c.state &^= needsCommit
+			}
 			l.sendReply(d.c, b[from:d.to])
 		}
 		from = d.to
@@ -223,7 +240,7 @@ func (l *loop) flushShared() {
 
 // sendReply sends b, which is not empty, to its client.
 func (l *loop) sendReply(c *Conn, b []byte) {
-	if c.out == nil {
+	if c.out == nil && c.state&needsCommit == 0 {
 		n, errno := l.writeSocket(c, b)
 		if n > 0 {
 			l.traffic.sent(n)
@@ -241,6 +258,8 @@ func (l *loop) sendReply(c *Conn, b []byte) {
 			return
 		}
 		b = b[n:]
+	}
+	if c.out == nil {
 		c.out = l.writers.get()
 		c.out.SetProto(c.version())
 	}

@@ -25,7 +25,12 @@ func (c *Conn) call(in []byte) (used int, ok bool) {
 		}
 	}()
 	c.need, c.into = 0, nil
-	return c.endpoint.handler.Serve(c, in), true
+	used = c.endpoint.handler.Serve(c, in)
+	if c.state&skipsCommit == 0 {
+		c.state |= needsCommit
+	}
+	c.state &^= skipsCommit
+	return used, true
 }
 
 // open lets the handler see the connection for the first time. ok is false if

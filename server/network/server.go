@@ -22,7 +22,8 @@ const sharedShards = 4
 type Server struct {
 	log        *slog.Logger
 	charge     func(delta int64)
-	commit     func()                          // before replies are sent
+	commit     func() // before replies are sent
+	committed  func() bool
 	handedOver func() uint64                   // nil: nobody is told
 	prefetch   func(loop int, inputs [][]byte) // nil: nobody is
 	throttled  func() bool
@@ -117,7 +118,7 @@ type listener interface {
 func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
-		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
+		log: o.Log, charge: o.Charge, commit: o.Commit, committed: o.Committed, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
 		handshakeFailed: o.HandshakeFailed, listen: o.Listen, throttled: o.Throttled,
 		conns:       make(map[uint64]*Conn),
 		handshaking: make(map[net.Conn]bool),

@@ -140,11 +140,14 @@ func (l *loop) stallOf(c *Conn) *stall {
 
 // afterStall runs fn on the loop when its oldest stalled call has returned, or immediately if it has none.
 func (l *loop) afterStall(fn func()) {
-	if len(l.stalled) == 0 {
+	switch {
+	case len(l.stalled) > 0:
+		l.stalled[0].hold(message{kind: chore, fn: func(*Conn) { fn() }})
+	case l.committing:
+		l.afterCommit = append(l.afterCommit, fn)
+	default:
 		fn()
-		return
 	}
-	l.stalled[0].hold(message{kind: chore, fn: func(*Conn) { fn() }})
 }
 
 // handOver calls Options.HandedOver, which may stall.

@@ -139,6 +139,15 @@ func (l *AOF) Commit() {
 	}
 }
 
+// committed reports whether Commit has nothing to do.
+func (l *AOF) committed() bool {
+	want, have := l.added.Load(), &l.written
+	if l.sync() == SyncAlways {
+		have = &l.synced
+	}
+	return have.Load() >= want || l.failing.Load()
+}
+
 // Flush has all that was appended on disk, whatever the policy.
 func (l *AOF) Flush() {
 	l.writing.Lock()

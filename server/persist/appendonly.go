@@ -34,6 +34,12 @@ func (d *Disk) Commit() {
 	}
 }
 
+// Committed reports whether Commit has nothing to do. It takes no lock.
+func (d *Disk) Committed() bool {
+	f := d.aof.Load()
+	return f == nil || f.committed()
+}
+
 // Flush has all that changed on disk, whatever appendfsync says. False: there is no
 // append-only file.
 func (d *Disk) Flush() bool {
