@@ -75,7 +75,7 @@ func (l *loop) takeOver(id uint64) {
 			l.srv.running.Go(func() { _ = file.Close() }) // Close waits if the call runs inside poll
 		}
 	}
-	l.flushShared()
+	l.commitIteration()
 	l.account(l.srv.clock().Sub(l.began))
 	l.beginIteration()
 	l.reportClosures()
