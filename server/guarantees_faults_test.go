@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -82,6 +83,72 @@ func quorumIsLost(g *faultyCluster) {
 		if applied > unknown || unknown+strings.Count(outcomes[i], "CLUSTERDOWN") != 2 {
 			g.t.Errorf("node %d: %d increments were applied after the replies %s", i, applied, outcomes[i])
 		}
+	}
+}
+
+// otherPartitionsKeepWorking isolates two of five nodes. Only the partitions with replicas on both may fail.
+func otherPartitionsKeepWorking(g *faultyCluster) {
+	g.order, g.keys = []int{0, 1, 2, 3, 4}, strings.NewReplacer()
+	var t *cluster.Topology
+	g.await("a stable placement", func() bool {
+		t = g.servers[0].Node().Topology()
+		time.Sleep(5 * time.Second)
+		return g.healthy() && slices.EqualFunc(t.Partitions, g.servers[0].Node().Topology().Partitions,
+			func(a, b cluster.Partition) bool { return slices.Equal(a.Replicas, b.Replicas) })
+	})
+	holds := func(node cluster.NodeID, partition int) bool {
+		return slices.ContainsFunc(t.Partitions[partition].Replicas, func(r cluster.Replica) bool { return r.Node == node })
+	}
+	keys := make([]string, len(t.Partitions))
+	for n := 0; slices.Contains(keys, ""); n++ {
+		keys[t.PartitionOf(int(protocol.Slot(fmt.Append(nil, n))))] = fmt.Sprint(n)
+	}
+	first, second := t.Partitions[0].Replicas[0].Node, t.Partitions[0].Replicas[1].Node
+	var working []string
+	for partition, key := range keys {
+		if !holds(first, partition) || !holds(second, partition) {
+			working = append(working, key)
+		}
+	}
+	if len(working) < 2 {
+		g.t.Fatalf("the replicas are not spread: %+v", t.Partitions)
+	}
+	conns := g.dialAll("PING")
+	conns[0].await("SET "+keys[0]+" old", "OK")
+	g.await("read leases", func() bool {
+		began := time.Now()
+		for i, p := range conns {
+			var reads []string
+			for partition, key := range keys {
+				if holds(virtualID(i), partition) {
+					reads = append(reads, strings.Repeat("GET {"+key+"}-;", 20))
+				}
+			}
+			p.send(strings.Join(reads, "") + "PING")
+		}
+		for _, p := range conns {
+			p.replies()
+		}
+		return time.Since(began) < linkDelay
+	})
+	g.network.Pause(first)
+	g.network.Pause(second)
+	time.Sleep(3 * time.Second) // for the elections
+	for i, p := range conns {
+		if virtualID(i) == first || virtualID(i) == second {
+			continue
+		}
+		commands, want := "GET "+keys[0], "CLUSTERDOWN"
+		for _, key := range working {
+			commands += fmt.Sprintf("; SET %s %d; GET %[1]s", key, i)
+			want += fmt.Sprint("; OK; ", i)
+		}
+		p.expect(commands+"; SET "+keys[0]+" new", want+"; CLUSTERDOWN")
+		p.expect("MULTI; DEL "+strings.Join(working, " ")+"; EXEC", fmt.Sprint("OK; QUEUED; ", len(working)))
+	}
+	g.network.HealAll()
+	for _, p := range conns {
+		p.await("GET "+keys[0], "old")
 	}
 }
 

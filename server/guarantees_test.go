@@ -24,12 +24,13 @@ func TestGuaranteesInVirtualTime(t *testing.T) {
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
 			suite.Virtual(t, func(t *testing.T) {
-				g := startFaultyCluster(t, partitions)
+				g := startFaultyCluster(t, 3, partitions)
 				defer g.close()
 				defer g.kill()
 				for _, part := range []func(*faultyCluster){
 					staleReadsSeeOwnWrites, prefixesSetTheLevel, undeclaredReadsAreInvalidated, redirectsFollowReplies,
 					writesHoldNoPushes, expiredKeysStayExpired, followersReportReads, leaderBecomesUnreachable,
+					blockedClientsKeepTheirOrder, unreachableClientsLoseTheirTurn, remoteNamesUseMemory,
 					strictWritesAreAtomic, strictReadsSeeOneInstant, powerFails, clocksStep, quorumIsLost,
 				} {
 					g.prepare()
@@ -39,17 +40,25 @@ func TestGuaranteesInVirtualTime(t *testing.T) {
 			})
 		})
 	}
+	t.Run("5 nodes", func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
+			g := startFaultyCluster(t, 5, "16")
+			defer g.close()
+			defer g.kill()
+			otherPartitionsKeepWorking(g)
+		})
+	})
 }
 
 // linkDelay is the one-way latency between the nodes of a faultyCluster.
 const linkDelay = time.Millisecond
 
-// faultyCluster is three durable nodes with simulated links, disks and clocks. In commands and replies, $a, $b and
+// faultyCluster is a set of durable nodes with simulated links, disks and clocks. In commands and replies, $a, $b and
 // $c are new keys in each part of the test. Different nodes lead them if possible.
 type faultyCluster struct {
 	*virtualNodes
-	disks   [3]*simdisk.Disk
-	offsets [3]atomic.Int64 // of the system clocks
+	disks   []*simdisk.Disk
+	offsets []atomic.Int64 // of the system clocks
 	boots   int
 
 	runs  int
@@ -58,9 +67,12 @@ type faultyCluster struct {
 	conns []*pipedClient
 }
 
-func startFaultyCluster(t *testing.T, partitions string) *faultyCluster {
-	g := &faultyCluster{disks: [3]*simdisk.Disk{simdisk.New(), simdisk.New(), simdisk.New()}}
-	g.virtualNodes = newVirtual(t, 3, "--partitions", partitions, "--appendonly", "yes", "--appendfsync", "always", "--leaders-follow-traffic", "no")
+func startFaultyCluster(t *testing.T, nodes int, partitions string) *faultyCluster {
+	g := &faultyCluster{offsets: make([]atomic.Int64, nodes)}
+	for range nodes {
+		g.disks = append(g.disks, simdisk.New())
+	}
+	g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--appendonly", "yes", "--appendfsync", "always", "--leaders-follow-traffic", "no")
 	g.network.Set(sim.Options{MinDelay: linkDelay})
 	g.adjust = func(i int, o *Options) {
 		o.WallClock = func() time.Time { return time.Now().Add(time.Duration(g.offsets[i].Load())) }
@@ -85,7 +97,7 @@ func (g *faultyCluster) leaderOf(key string) int {
 	return slices.IndexFunc(g.servers, func(srv *Server) bool { return srv.Node().ID() == leader })
 }
 
-// prepare heals the cluster, chooses new keys, sets them to "old", and acquires read leases.
+// prepare heals the cluster, chooses new keys, sets them to "old", and acquires read leases. It needs three nodes.
 func (g *faultyCluster) prepare() {
 	for _, p := range g.conns {
 		p.conn.Close()

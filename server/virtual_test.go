@@ -109,13 +109,13 @@ func (v *virtualNodes) startNode(i int) {
 	v.clients[i] = newClient(v.t, ports[plain].dial())
 }
 
-// healthy reports whether every node is ready and has a voting replica of every partition.
+// healthy reports whether every node is ready and every partition has all its voting replicas.
 func (v *virtualNodes) healthy() bool {
 	for _, srv := range v.servers {
 		partitions := srv.Node().Topology().Partitions
 		for _, p := range partitions {
 			resyncing := slices.ContainsFunc(p.Replicas, func(r cluster.Replica) bool { return r.Role != meta.Voter })
-			if p.Leader == "" || len(p.Replicas) != len(v.servers) || resyncing {
+			if p.Leader == "" || len(p.Replicas) != min(len(v.servers), 3) || resyncing {
 				return false
 			}
 		}
