@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -66,6 +67,34 @@ func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The first attempt pops a short element and loses its reply. A preview of the retry would see the long one.
+func TestWriteThatMayBeLoggedIsNotDeferred(t *testing.T) {
+	for _, pop := range [][]string{{"LPOP", "l"}, {"BLPOP", "l", "0"}} {
+		suite.Virtual(t, func(t *testing.T) {
+			f := newFakeOf(t, 3, 1, 0, 0)
+			f.feature.Store(meta.FeatureRelease8)
+			for _, n := range f.nodes {
+				n.ks.SetMaxMemory(64 << 20)
+			}
+			f.client(0).do("RPUSH", "l", "first", strings.Repeat("x", 100_000))
+			var turns turnLog
+			c, reply := f.client(2), make(chan string, 1)
+			c.call.Budget.Own.Recipient = &turns
+			f.nodes[0].mute.Store(true)
+			go func() { reply <- c.look(pop...) }()
+			time.Sleep(100 * time.Millisecond)
+			waits(t, reply)
+			f.move(0, 1)
+			if got := <-reply; !strings.HasSuffix(got, "first") || len(turns) > 0 {
+				t.Errorf("%s returned %.40s after the turns %v, want the first element and no turn", pop[0], got, turns)
+			}
+			if got := f.client(1).do("LLEN l"); got != ":1" {
+				t.Errorf("LLEN after %s is %s, want 1", pop[0], got)
+			}
+		})
+	}
 }
 
 // turnQueue is a command.Recipient whose turns the test grants.
