@@ -74,6 +74,9 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	b.Writes = s.quotaWrites(call)
 	s.identify(&b)
 	b.Attempt = s.newAttempt(c)
+	if s.remote == nil && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) { // its data may be missing here, so a guess is not enough
+		b.Attempt.Recipient = recipient{s.session}
+	}
 	held := c.Budget.Held
 	b.Body = func(t *engine.Tx) {
 		c.Now = b.Now        // the log's time

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -62,6 +64,52 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 	}
 }
 
+func TestClusterWriteWaitsForATurnBeforeItTakesEffect(t *testing.T) {
+	for _, partitions := range []string{"1", "16"} {
+		suite.Virtual(t, func(t *testing.T) {
+			v := startVirtual(t, 2, "--maxmemory", "128mb", "--partitions", partitions)
+			defer v.close()
+			long := strings.Repeat("x", 200_000)
+			for i, srv := range v.servers {
+				for _, test := range []struct{ before, request, after, count string }{
+					{"RPUSH b @ v", "BLPOP a b 0", "", "LLEN b"},
+					{"", "BLPOP a b 0", "RPUSH b @ v", "LLEN b"},
+					{"RPUSH b @ v", "BLMOVE b a LEFT LEFT 0", "", "LLEN b"},
+					{`JSON.SET b $ '[1,"@"]'`, "JSON.ARRPOP b", "", "JSON.ARRLEN b"},
+					{"RPUSH b a;SET a @", "SORT b ALPHA GET *", "", ""},
+				} {
+					if partitions == "1" && test.after != "" { // the entry of the push serves the waiting client
+						continue
+					}
+					c, other := v.clients[i], v.clients[1-i]
+					write := func(lines string) {
+						for line := range strings.FieldsFuncSeq(lines, func(r rune) bool { return r == ';' }) {
+							other.do(strings.ReplaceAll(line, "@", long))
+						}
+					}
+					write("DEL a b;" + test.before)
+					release := fillReplyLane(srv)
+					c.send(test.request)
+					time.Sleep(100 * time.Millisecond)
+					write(test.after)
+					time.Sleep(500 * time.Millisecond)
+					if !slices.ContainsFunc(srv.sessions(), func(s *session) bool { return s.reply.turn.Load().Waiting() }) {
+						t.Errorf("%s partitions, node %d: %v does not wait", partitions, i, test)
+					} else if test.count != "" {
+						other.expect(test.count, "(integer) 2")
+					}
+					release()
+					if got := protocol.Format(c.reply()); !strings.Contains(got, long) {
+						t.Errorf("%s returned %.60s", test.request, got)
+					} else if test.count != "" {
+						other.expect(test.count, "(integer) 1")
+					}
+				}
+			}
+		})
+	}
+}
+
 func TestReplySizePredictsTheReplyAndChangesNothing(t *testing.T) {
 	srv := startIsolated(t, "--maxmemory", "64mb")
 	c, long := dial(t, srv), strings.Repeat("x", 60_000)
@@ -74,6 +122,9 @@ func TestReplySizePredictsTheReplyAndChangesNothing(t *testing.T) {
 		"SADD k @":       "SPOP k;SPOP k 0;SRANDMEMBER k -3",
 		stream:           "XREADGROUP GROUP g c STREAMS k >;XREADGROUP GROUP g c STREAMS k 0;XREAD STREAMS k 0",
 
+		`JSON.SET k $ '["@",1]'`:             "JSON.ARRPOP k;JSON.ARRPOP k $ 0;JSON.ARRPOP k . -2;JSON.ARRPOP k $ 9",
+		"RPUSH k 1 1 1;SET s1 @;HSET h1 f @": "SORT k GET s*;SORT_RO k GET # GET h*->f LIMIT 1 5;SORT k GET h*->g;SORT k GET s* STORE d",
+
 		stream + ";XREADGROUP GROUP g c STREAMS k >": "XREADGROUP GROUP g c STREAMS k >;XREADGROUP GROUP g c STREAMS k 0;XCLAIM k g d 0 1;" +
 			"XAUTOCLAIM k g d 0 0;XAUTOCLAIM k g d 9999999 0",
 	} {
@@ -84,8 +135,8 @@ func TestReplySizePredictsTheReplyAndChangesNothing(t *testing.T) {
 			before, args := string(c.do("DUMP k").Str), bytes.Fields([]byte(request))
 			cmd := srv.table.Lookup(args[0])
 			call := command.Call{DB: srv.ks.View(), Out: new(protocol.Writer), Now: srv.clock.Millis()}
-			call.DB.LockAll()
-			size := call.ReplySize(cmd, args, cmd.KeysOf(args, nil), 0)
+			call.DB.LockKeys(cmd.KeysOf(args, nil))
+			size := call.ReplySize(cmd, args, cmd.KeysOf(args, nil), 1000)
 			if call.DB.Unlock(); string(c.do("DUMP k").Str) != before {
 				t.Errorf("the preview of %s has changed the key", request)
 			}

@@ -1,12 +1,12 @@
 package command
 
 import (
-	"bytes"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/server/value/json"
 )
 
 // The preview of a command is a read with about the same reply. It may add a size to Budget.Held instead of replying.
@@ -59,6 +59,8 @@ func previewHandler(name string) func(*Call) {
 		return unlessStored(geoRadiusByMemberRO)
 	case "SORT", "SORT_RO":
 		return unlessStored(previewSort)
+	case "JSON.ARRPOP":
+		return previewArrayPop
 	case "XREADGROUP":
 		return previewReadGroup
 	case "XCLAIM", "XAUTOCLAIM":
@@ -81,14 +83,6 @@ func countAt(args [][]byte, i int, fallback int64) int64 {
 	return fallback
 }
 
-// fromWord returns the arguments from the first occurrence of word.
-func fromWord(args [][]byte, word string) [][]byte {
-	if i := slices.IndexFunc(args, func(arg []byte) bool { return bytes.EqualFold(arg, []byte(word)) }); i >= 0 {
-		return args[i:]
-	}
-	return nil
-}
-
 func unlessStored(run func(*Call)) func(*Call) {
 	return func(c *Call) {
 		if !hasWord(c.Args[2:], "STORE") && !hasWord(c.Args[2:], "STOREDIST") {
@@ -97,9 +91,71 @@ func unlessStored(run func(*Call)) func(*Call) {
 	}
 }
 
-// previewSort ignores the order and the patterns, whose keys are not locked.
+// previewSort ignores the order. For GET patterns, it assumes the average of the first elements.
 func previewSort(c *Call) {
-	c.previewPop(c.Args[1:2], false, countAt(fromWord(c.Args[2:], "LIMIT"), 2, math.MaxInt64))
+	const mostLookups = 128
+	q, ok := readSortOptions(c)
+	defer q.release()
+	from, to := q.limits(c.countElements(c.Args[1]))
+	if !ok || q.get == nil {
+		c.previewPop(c.Args[1:2], false, int64(to-from))
+		return
+	}
+	q.asIs, q.estimating, q.offset, q.count = true, true, int64(from), int64(max(mostLookups/len(q.get), 1))
+	q.gather()
+	var size, lookups int64
+	for _, e := range q.elems {
+		for _, pattern := range q.get {
+			if n, known := q.resultSize(pattern, q.text[e.from:e.to]); known {
+				size, lookups = size+n, lookups+1
+			}
+		}
+	}
+	c.Budget.Held += (size/max(lookups, 1) + poppedFraming) * int64(to-from) * int64(len(q.get))
+}
+
+// resultSize returns the length of what a GET pattern selects for an element. known is false if its key is busy.
+func (q *sorting) resultSize(pattern, element []byte) (size int64, known bool) {
+	key, _ := patternKey(pattern, element)
+	if key == nil {
+		key = q.c.Args[1]
+	}
+	known = q.c.DB.TryWithKey(key, func() {
+		v, _ := q.lookup(pattern, element)
+		size = int64(len(v))
+	})
+	return size, known
+}
+
+// countElements returns the length of a list, sorted set or set, or 0.
+func (c *Call) countElements(key []byte) int {
+	if l, found, ok := c.readList(key); found && ok {
+		return l.Len()
+	}
+	if z, ok := c.readZSet(key); ok {
+		return z.Len()
+	}
+	if s, ok := c.readSet(key); ok && s.there {
+		return s.Len()
+	}
+	return 0
+}
+
+// previewArrayPop previews JSON.ARRPOP.
+func previewArrayPop(c *Call) {
+	at := int64(-1)
+	if c.argc() > 3 {
+		at, _ = ParseInt(c.Args[3])
+	}
+	c.askJSON(c.Args[1], 2, &jsonQuery{want: "array", reply: func(c *Call, d *json.Document, p json.Place) bool {
+		if d.Kind(p) != '[' {
+			return false
+		}
+		if n := d.Parts(p); n > 0 {
+			c.Budget.Held += int64(d.Length(d.Part(p, min(arrayIndex(at, n), n-1))))
+		}
+		return true
+	}})
 }
 
 // previewMultiPop previews the arguments "numkeys key [key ...] end [COUNT count]".

@@ -42,7 +42,8 @@ var previewWriters = sync.Pool{New: func() any { return new(protocol.Writer) }}
 func (c *Call) ReplySize(cmd *Command, args, keys [][]byte, negligible int64) (size int64) {
 	c.DB.Begin(c.Now, true)
 	size = StoredSize(c.DB, keys)
-	if mayRepeat := strings.Contains(cmd.Name, "RAND"); size <= negligible && !mayRepeat {
+	mayExceedKeys := strings.Contains(cmd.Name, "RAND") || cmd.Beyond != nil && hasWord(args[2:], "GET")
+	if size <= negligible && !mayExceedKeys {
 		return size
 	}
 	defer c.DB.MuteLookups(c.DB.MuteLookups(true))

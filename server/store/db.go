@@ -169,6 +169,25 @@ func (db *DB) TryLockKeys(keys [][]byte) bool {
 	return true
 }
 
+// TryWithKey calls read with one more key locked, and reports whether it did. It does not wait for a busy stripe,
+// which would violate the lock order.
+func (db *DB) TryWithKey(key []byte, read func()) bool {
+	v, i := db.v, db.v.ks.StripeOf(key)
+	if s := &v.ks.stripes[i]; !v.holds(s, i) {
+		if !s.mu.TryLock() {
+			return false
+		}
+		v.held[i/64] |= 1 << (i % 64)
+		defer func() {
+			v.held[i/64] &^= 1 << (i % 64)
+			s.endCopies()
+			s.mu.Unlock()
+		}()
+	}
+	read()
+	return true
+}
+
 // LockAll locks all stripes, or those of the partition that Only named.
 func (db *DB) LockAll() {
 	v := db.v
