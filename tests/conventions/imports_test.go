@@ -34,6 +34,7 @@ internal/bufpool:
 eviction:        internal/prefetch internal/textfile
 protocol:
 internal/respconn: protocol
+internal/layout: protocol
 server/value:    internal/prefetch protocol
 cluster/ring:
 cluster/clock:
@@ -45,7 +46,7 @@ server/stats:
 server/activity:
 server/reserve:
 server/advice:
-server/store:    server/reserve eviction protocol server/value internal/prefetch
+server/store:    internal/layout server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command

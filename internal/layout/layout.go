@@ -1,0 +1,66 @@
+// Package layout maps keys and hash slots to partitions.
+package layout
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// Layout divides the hash slots into equal, consecutive ranges, one per partition. It is immutable.
+// The zero value has no partitions, and stands for a standalone node.
+type Layout struct{ count int }
+
+// New returns the layout of count partitions, which must be 0 or a power of two.
+func New(count int) Layout { return Layout{count} }
+
+// Count returns the number of partitions.
+func (l Layout) Count() int { return l.count }
+
+// Single reports whether one partition holds all keys.
+func (l Layout) Single() bool { return l.count == 1 }
+
+// Has reports whether p is the number of a partition.
+func (l Layout) Has(p int) bool { return p >= 0 && p < l.count }
+
+// Of returns the partition of a key.
+func (l Layout) Of(key []byte) int { return l.OfSlot(int(protocol.Slot(key))) }
+
+// OfSlot returns the partition of a hash slot.
+func (l Layout) OfSlot(slot int) int { return slot * l.count / protocol.Slots }
+
+// FirstSlot returns the lowest hash slot of a partition.
+func (l Layout) FirstSlot(p int) int { return p * protocol.Slots / l.count }
+
+// OfKeys returns the distinct partitions of keys, in ascending order.
+func (l Layout) OfKeys(keys [][]byte) (list []int) {
+	for _, key := range keys {
+		list = append(list, l.Of(key))
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// AllIn reports whether all keys are in partition p.
+func (l Layout) AllIn(p int, keys [][]byte) bool {
+	return !slices.ContainsFunc(keys, func(key []byte) bool { return l.Of(key) != p })
+}
+
+// Together reports whether keys, which must not be empty, share a hash slot or the only partition.
+func (l Layout) Together(keys [][]byte) bool {
+	if l.Single() {
+		return true
+	}
+	slot := protocol.Slot(keys[0])
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return protocol.Slot(key) != slot })
+}
+
+// AllExcept returns all partitions except one, in ascending order.
+func (l Layout) AllExcept(excluded int) (list []int) {
+	for p := range l.count {
+		if p != excluded {
+			list = append(list, p)
+		}
+	}
+	return list
+}
