@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -77,8 +78,8 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 			return 0
 		}
 		var cause protocol.Error
-		if !errors.As(b.Err, &cause) || cause.Code() != shard.ErrUnknownOutcome.Code() {
-			cause = shard.ErrUnknownOutcome
+		if !errors.As(b.Err, &cause) || cause.Code() != host.ErrUnknownOutcome.Code() {
+			cause = host.ErrUnknownOutcome
 		}
 		c.Out.Error(cause)
 		result = c.Out.Drain()

@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // A blocking command with keys in several partitions first polls them with ordinary reads, which take no locks
@@ -63,7 +63,7 @@ const maxLockTimeouts = 5
 
 // attempt acts on the result of a poll, and reports whether the command has replied.
 func (s clusterSession) attempt(c *engine.Call, found multikey.Found, err error) (replied bool) {
-	if err != nil && !shard.IsLockTimeout(err.Error()) {
+	if err != nil && !host.IsLockTimeout(err.Error()) {
 		c.Out.Error(err)
 		return true
 	}
@@ -80,7 +80,7 @@ func (s clusterSession) take(c *engine.Call) (replied bool) {
 		c.Out.Truncate(mark)
 		c.Out.Excuse(failures)
 		s.cluster.blockingTransactions.Add(1)
-		if s.transactOne(c); c.Out.Errors() == failures || !shard.IsLockTimeout(c.Out.LastError()) {
+		if s.transactOne(c); c.Out.Errors() == failures || !host.IsLockTimeout(c.Out.LastError()) {
 			break
 		}
 	}

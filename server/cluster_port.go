@@ -6,7 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -89,7 +89,7 @@ func (s *session) severalSlots(err error) error {
 	if s.onClusterPort {
 		return err
 	}
-	return shard.SeveralSlots(err, true)
+	return host.SeveralSlots(err, true)
 }
 
 // redirect says where a command of a slot that has these flags belongs, nil: here.

@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/script"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // EVAL caches a script on the client's node, but a transaction may run on another node. A forwarded
@@ -61,7 +61,7 @@ func (s *session) unpackScripts(u *pack.Reader, byHash bool) error {
 			return errRemoteCall
 		case byHash:
 			if sc = s.srv.scripts.Find(text); sc == nil {
-				return shard.ErrNeedsScripts
+				return host.ErrNeedsScripts
 			}
 		default:
 			sc, _ = s.srv.scripts.Eval(text) // without it, the call reports NOSCRIPT

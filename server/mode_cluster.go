@@ -31,6 +31,7 @@ import (
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -167,10 +168,10 @@ func (m *clusterMode) closeLog() error {
 // checkReplicas refuses writes only after FEED FENCE. A majority has every write before it is acknowledged.
 func (m *clusterMode) checkReplicas() error {
 	if m.shards.Fenced() {
-		return shard.ErrFenced
+		return host.ErrFenced
 	}
 	if node := m.srv.Node(); node != nil && node.DisksFull() {
-		return shard.ErrDisksFull
+		return host.ErrDisksFull
 	}
 	return nil
 }

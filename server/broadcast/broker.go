@@ -117,7 +117,7 @@ type Shards interface {
 	Origin() uint64              // incarnation of this node
 	Leads(p int) bool            // whether this node leads one
 	Leader(p int) cluster.NodeID // who leads one; "": unknown
-	Begin(f func()) (began bool) // has f run when no stripe is held
+	Go(f func()) (began bool)    // has f run when no stripe is held
 }
 
 // New returns a Broker that works with no node yet.

@@ -19,7 +19,7 @@ type shards struct {
 func (s shards) Origin() uint64            { return s.origin }
 func (s shards) Leads(int) bool            { return s.leads }
 func (s shards) Leader(int) cluster.NodeID { return "a" }
-func (s shards) Begin(f func()) bool       { f(); return true }
+func (s shards) Go(f func()) bool          { f(); return true }
 
 // near is a client that caches, and counts what it is told.
 type near struct {

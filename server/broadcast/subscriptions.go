@@ -367,6 +367,6 @@ func (b *Broker) Read(key []byte, by *command.Caller) {
 	b.o.Tracking.Remember(key, by.Origin)
 	if p := b.partOf(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
-		b.o.Shards.Begin(func() { b.o.Tracking.Forget(own) })
+		b.o.Shards.Go(func() { b.o.Tracking.Forget(own) })
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // Only the leader chooses what to evict, by what it knows of accesses. Others see the
@@ -17,24 +18,24 @@ import (
 const roomySampleTicks = 10
 
 func (l *Log) mayEvictSoon() bool {
-	limit := l.ks.MaxMemory()
-	return l.ks.Evicts() && (l.memory.Limited() || limit > 0 && l.ks.Dataset() > reserve.HalfFull.Of(limit))
+	limit := l.host.Keyspace.MaxMemory()
+	return l.host.Keyspace.Evicts() && (l.memory.Limited() || limit > 0 && l.host.Keyspace.Dataset() > reserve.HalfFull.Of(limit))
 }
 
 // sendAccessSamples sends these samples, in one message per node:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*
 func (l *Log) sendAccessSamples() {
-	topo := l.cluster.Topology()
+	topo := l.host.Cluster.Topology()
 	bodies := map[cluster.NodeID][]byte{}
 	var frags []uint32
 	var one []byte
-	for p := range min(len(l.parts), len(topo.Partitions)) {
-		leads := l.leads(p)
+	for p := range min(l.host.Layout().Count(), len(topo.Partitions)) {
+		leads := l.leaders.Leads(p)
 		if leads {
-			frags = l.ks.AccessSamples(p, frags[:0])
+			frags = l.host.Keyspace.AccessSamples(p, frags[:0])
 		} else {
-			frags = l.ks.FollowerReads(p, frags[:0])
+			frags = l.host.Keyspace.FollowerReads(p, frags[:0])
 		}
 		if len(frags) == 0 {
 			continue
@@ -44,14 +45,14 @@ func (l *Log) sendAccessSamples() {
 			one = binary.LittleEndian.AppendUint32(one, frag)
 		}
 		for _, r := range topo.Partitions[p].Replicas {
-			if r.Node != l.cluster.ID() && (leads || r.Node == topo.Partitions[p].Leader) {
+			if r.Node != l.host.Cluster.ID() && (leads || r.Node == topo.Partitions[p].Leader) {
 				bodies[r.Node] = append(bodies[r.Node], one...)
 			}
 		}
 	}
 	// order: each goes by itself.
 	for node, body := range bodies {
-		l.cluster.Cast(node, castAccessSamples, body)
+		l.host.Cluster.Cast(node, host.CastAccessSamples, body)
 	}
 }
 
@@ -61,7 +62,7 @@ func (l *Log) serveAccessSamples(_ cluster.NodeID, body []byte, _ func([]byte)) 
 	for d.More() {
 		p := d.Uvarint()
 		list := d.Bytes()
-		if d.Bad || p >= uint64(len(l.parts)) {
+		if d.Bad || !l.host.Layout().Has(int(p)) {
 			return
 		}
 		frags = frags[:0]
@@ -79,11 +80,11 @@ const maxLateSamples = 32 << 10
 func (pt *partition) applyAccessSamples(frags []uint32) {
 	l := pt.log
 	if !pt.leads.Load() {
-		l.ks.ApplyAccessSamples(pt.p, frags, l.o.Clock.Millis())
-	} else if left := l.ks.TryAccessSamples(pt.p, frags, l.o.Clock.Millis()); len(left) > 0 {
+		l.host.Keyspace.ApplyAccessSamples(pt.p, frags, l.host.Clock.Millis())
+	} else if left := l.host.Keyspace.TryAccessSamples(pt.p, frags, l.host.Clock.Millis()); len(left) > 0 {
 		pt.mu.Lock()
 		defer pt.mu.Unlock()
-		room := maxLateSamples/len(l.parts) - len(pt.lateSamples)
+		room := maxLateSamples/l.host.Layout().Count() - len(pt.lateSamples)
 		pt.lateSamples = append(pt.lateSamples, left[:min(len(left), room)]...)
 	}
 }

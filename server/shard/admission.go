@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -44,7 +45,7 @@ func (pt *partition) cancelAdmission(b *batch) bool { return pt.memory.Cancel(me
 type memoryWrite struct{ b *batch }
 
 func (w memoryWrite) Trim(plan memory.Plan) budget.Write { return w.b.admitter.refuseExcess(w.b, plan) }
-func (w memoryWrite) Abandon()                           { w.b.done(w.b, errNotLogged) }
+func (w memoryWrite) Abandon()                           { w.b.done(w.b, host.ErrNotLogged) }
 
 func (w memoryWrite) Resume(v memory.Verdict) {
 	w.b.admitted = v.Admitted

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -31,7 +32,7 @@ func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	if !ok {
 		return false
 	}
-	l.countIn(p, c.Home)
+	l.demand.CountIn(p, c.Home)
 	f, _ := c.Inflight.(*inflight)
 	if f == nil {
 		f = l.inflights.Get().(*inflight)
@@ -50,13 +51,13 @@ func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 // planAtomic returns the partition and the flags of an atomic batch of these calls, if they can be one. It
 // has lockedFor commands at most, since whoever reads the stripe waits for all.
 func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
-	if len(calls) > lockedFor || !l.up.Load() || l.cluster.Feature() < meta.FeatureRelease5 {
+	if len(calls) > lockedFor || !l.host.Up() || !l.host.Supports(meta.FeatureRelease5) {
 		return 0, 0, false
 	}
 	var keys [][]byte
 	var size int64
 	for _, args := range calls {
-		cmd, err := l.o.Table.Resolve(args)
+		cmd, err := l.host.Table.Resolve(args)
 		if err != nil || !isPlainCall(cmd, args) {
 			return 0, 0, false
 		}
@@ -66,12 +67,12 @@ func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 		if cmd.Is(command.DenyOOM) {
 			flags |= wire.FlagMemory
 		}
-		keys, size = cmd.KeysOf(args, keys), size+length(args)
+		keys, size = cmd.KeysOf(args, keys), size+wire.ArgBytes(args)
 	}
-	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !l.together(keys) || size > maxEntry || l.fits(size) != nil {
+	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !l.host.Layout().Together(keys) || size > wire.MaxEntry || l.host.CheckWriteSize(size) != nil {
 		return 0, 0, false
 	}
-	return l.partOf(keys[0]), flags, true
+	return l.host.Layout().Of(keys[0]), flags, true
 }
 
 // isPlainCall tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
@@ -89,14 +90,14 @@ func (pt *partition) replayAtomic(e *wire.Entry, b *batch, answer []byte) []byte
 		defer tap.release()
 	}
 	return pt.runAtomic(e, b, answer, func(c *engine.Call) {
-		pt.log.engine.Replay(c)
+		pt.log.host.Engine.Replay(c)
 		pt.markCall(e, c, true)
 	})
 }
 
 // speculateAtomic is runBatchHere of an atomic batch. Those who wait for its keys are served when all of it is done.
 func (pt *partition) speculateAtomic(e *wire.Entry, b *batch, kept *[]byte) {
-	pt.log.engine.SpeculateBatch(&engine.Batch{DB: pt.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
+	pt.log.host.Engine.SpeculateBatch(&engine.Batch{DB: pt.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
 		b.answer = pt.runAtomic(e, b, b.answer[:0], tx.RunHere)
 	}}, kept)
 }
@@ -104,7 +105,7 @@ func (pt *partition) speculateAtomic(e *wire.Entry, b *batch, kept *[]byte) {
 // runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
 func (pt *partition) runAtomic(e *wire.Entry, b *batch, answer []byte, run func(*engine.Call)) []byte {
 	if b.Has(wire.FlagNoMemory) {
-		return append(answer, refuse(b.Count, protocol.ErrOOM)...)
+		return append(answer, wire.Refuse(b.Count, protocol.ErrOOM)...)
 	}
 	c := &pt.call
 	pt.setClient(b)
@@ -113,7 +114,7 @@ func (pt *partition) runAtomic(e *wire.Entry, b *batch, answer []byte, run func(
 	for d := (pack.Reader{Rest: b.Body[len(beginAtomic):]}); d.More(); {
 		pt.args = wire.ReadArgs(&d, pt.args)
 		c.Rand = command.NewRand(e.Seed)
-		e.Seed += seedStep
+		e.Seed += host.SeedStep
 		if cmd, err := pt.resolve(b); err != nil {
 			pt.out.Error(err)
 		} else {

@@ -15,13 +15,13 @@ const markEvery = 20 * time.Millisecond
 // acknowledged before the call are in it, and nothing that is not committed. The caller closes
 // the snapshot.
 func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
-	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
+	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.host.Keyspace.NewSnapshotSet().Add(p) })
 }
 
 // markWith calls mark while a partition that this node leads holds exactly its committed writes.
 // It tries again if mark returns store.ErrBusy. It waits for a prepared transaction, unless reads pass it too.
 func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
-	if err := l.confirmLeader(ctx, p); err != nil {
+	if err := l.host.ConfirmLeader(ctx, p); err != nil {
 		return nil, err
 	}
 	pt := &l.parts[p]
@@ -52,17 +52,4 @@ func (pt *partition) markForBackup(passed *preparedTx, mark func() (*store.Snaps
 	pt.advance() // somebody may have found applyMu held
 	pt.log.groupCommit.start()
 	return sn, err
-}
-
-// confirmLeader returns when a majority has confirmed that this node leads the partition: it
-// has applied by then what was acknowledged before.
-func (l *Log) confirmLeader(ctx context.Context, p int) error {
-	confirmed := make(chan error, 1)
-	l.cluster.Barrier(p, func(err error) { confirmed <- err })
-	select {
-	case err := <-confirmed:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -3,38 +3,22 @@ package shard
 import (
 	"errors"
 	"slices"
-	"sync/atomic"
-	"time"
+
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // A leader that has lost its majority may take longer to step down than a request may wait. It therefore returns
 // unconfirmed reads to their nodes, which retry them until their own deadlines.
 
-// barrier is Cluster.Barrier with a timeout, after which done receives errNotLogged. The fewest attempts
-// of a transaction add up to the request timeout.
-func (l *Log) barrier(p int, done func(error)) {
-	var ended atomic.Bool
-	late := time.AfterFunc(l.timeout()/minAttempts+time.Millisecond, func() {
-		if !ended.Swap(true) {
-			done(errNotLogged)
-		}
-	})
-	l.cluster.Barrier(p, func(err error) {
-		if late.Stop(); !ended.Swap(true) {
-			done(err)
-		}
-	})
-}
-
 // checkStalledReads returns the reads that wait for a commit, unless a majority confirms the leader.
 func (pt *partition) checkStalledReads(now int64) {
-	if !pt.hasReadDueBy(now + (pt.log.timeout() - tickEvery).Milliseconds()) {
+	if !pt.hasReadDueBy(now + (pt.log.host.Timeout() - host.TickInterval).Milliseconds()) {
 		return
 	}
-	pt.log.barrier(pt.p, func(err error) {
-		if errors.Is(err, errNotLogged) {
+	pt.log.host.Barrier(pt.p, func(err error) {
+		if errors.Is(err, host.ErrNotLogged) {
 			for _, b := range append(pt.takeHeldReads(), pt.drain((*batch).mayOnlyRead)...) {
-				b.done(b, errNotLogged)
+				b.done(b, host.ErrNotLogged)
 			}
 		}
 	})

@@ -12,18 +12,10 @@ import (
 // cannot refuse a committed write. The leader therefore forecasts the growth of each batch, and
 // speculates a batch that the budget may refuse: only the writes that succeeded are replicated.
 
-// newBudget returns the budget of a batch whose answer already has held bytes.
-func (l *Log) newBudget(held int) command.Budget {
-	b := command.Budget{Node: l.ks, Copied: true}
-	b.BeginBatch()
-	b.Held = int64(held)
-	return b
-}
-
 // forecast sets the growth of a batch and decides whether to speculate it.
 func (pt *partition) forecast(b *batch) {
 	l := pt.log
-	if l.ks.MaxMemory() == 0 {
+	if l.host.Keyspace.MaxMemory() == 0 {
 		return
 	}
 	r := l.readers.Get().(*reader)
@@ -43,13 +35,13 @@ func (pt *partition) forecast(b *batch) {
 		pt.refuseTransaction(b, f.FullPrefix)
 		return
 	}
-	if b.growth = f.Bytes; f.Large() && l.ks.Evicts() { // the rest of a larger result is evicted afterwards
+	if b.growth = f.Bytes; f.Large() && l.host.Keyspace.Evicts() { // the rest of a larger result is evicted afterwards
 		pt.log.memory.Inspect(func(plan memory.Plan) {
 			b.growth = max(min(f.Bytes, plan.LargestEviction(pt.p)-(b.needs()-f.Bytes)), 0)
 		})
 	}
-	if l.ks.Evicts() {
-		b.growth += min(f.Small, reserve.Window.Of(l.ks.MaxMemory()))
+	if l.host.Keyspace.Evicts() {
+		b.growth += min(f.Small, reserve.Window.Of(l.host.Keyspace.MaxMemory()))
 	}
 	if f.MayRefuse() {
 		b.Flags |= wire.FlagSpeculate
@@ -62,26 +54,26 @@ func (pt *partition) forecastCall(f *command.Forecast, r *reader, db int, args [
 	if len(args) == 0 {
 		return
 	}
-	cmd := l.o.Table.Lookup(args[0])
+	cmd := l.host.Table.Lookup(args[0])
 	if cmd != nil && len(cmd.Sub) > 0 {
-		cmd, _ = l.o.Table.Resolve(args)
+		cmd, _ = l.host.Table.Resolve(args)
 	}
 	if cmd == nil || cmd.Growth == nil || !cmd.Accepts(len(args)) {
 		return
 	}
-	if cmd.Apart != nil && !l.onePartition() && cmd.Apart(args) != nil {
+	if cmd.Apart != nil && !l.host.Layout().Single() && cmd.Apart(args) != nil {
 		return
 	}
 	c.Keys = cmd.KeysOf(args, c.Keys[:0])
 	defer clear(c.Keys)
 	for _, key := range c.Keys {
-		if l.partOf(key) != pt.p {
+		if l.host.Layout().Of(key) != pt.p {
 			return
 		}
 	}
 	pt.prepare(r, &batch{Batch: wire.Batch{DB: db}})
 	c.Cmd, c.Args = cmd, args
-	l.engine.Forecast(f, c, first)
+	l.host.Engine.Forecast(f, c, first)
 	c.Args = nil
 }
 
@@ -95,9 +87,9 @@ func (f *inflight) limitAnswer(b *batch) {
 	if size < minLimitedAnswer || b.Has(wire.FlagWrites) {
 		return
 	}
-	own := f.log.newBudget(0)
-	limit := max(own.ReplyLimit(), reserve.PipelineReplies.Of(f.log.ks.MaxMemory()))
+	own := f.log.host.NewBudget(0)
+	limit := max(own.ReplyLimit(), reserve.PipelineReplies.Of(f.log.host.Keyspace.MaxMemory()))
 	if total := f.answerBytes.Add(size); total > limit && total > size {
-		b.answer = refuse(b.Count, command.ErrReplyMemory(limit))
+		b.answer = wire.Refuse(b.Count, command.ErrReplyMemory(limit))
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A transaction or script may take long, and nothing else is done in its partition
@@ -19,7 +21,7 @@ func (pt *partition) refuseBusy() {
 		return
 	}
 	patience := pt.log.o.Busy().Milliseconds()
-	if patience == 0 || nowMs()-since < patience {
+	if patience == 0 || clock.Steady()-since < patience {
 		return
 	}
 	for _, b := range pt.takeWaiting(patience) {
@@ -27,7 +29,7 @@ func (pt *partition) refuseBusy() {
 			b.done(b, protocol.ErrBusy)
 			continue
 		}
-		b.answer = refuse(b.Count, protocol.ErrBusy)
+		b.answer = wire.Refuse(b.Count, protocol.ErrBusy)
 		b.done(b, nil)
 	}
 }
@@ -38,7 +40,7 @@ func (pt *partition) refuseBusy() {
 func (pt *partition) takeWaiting(patience int64) []*batch {
 	pt.mu.Lock()
 	var readers []*batch
-	s, now := pt.speculated.Load(), nowMs()
+	s, now := pt.speculated.Load(), clock.Steady()
 	pt.waitingReads = slices.DeleteFunc(pt.waitingReads, func(b *batch) bool {
 		if !b.awaitsTx && s.spares(b.keys) && (!s.running || now-s.resumed < patience) {
 			return false
@@ -51,4 +53,4 @@ func (pt *partition) takeWaiting(patience int64) []*batch {
 }
 
 // refusedBusy tells whether refuseBusy has answered a batch of one command.
-func (b *batch) refusedBusy() bool { return bytes.Equal(b.answer, refuse(1, protocol.ErrBusy)) }
+func (b *batch) refusedBusy() bool { return bytes.Equal(b.answer, wire.Refuse(1, protocol.ErrBusy)) }

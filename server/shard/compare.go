@@ -22,16 +22,16 @@ func (l *Log) compareAll() {
 	if every == 0 {
 		every = compareEvery
 	}
-	turn := time.NewTicker(max(every/time.Duration(len(l.parts)), time.Millisecond))
+	turn := time.NewTicker(max(every/time.Duration(l.host.Layout().Count()), time.Millisecond))
 	defer turn.Stop()
-	compared := make([]uint64, len(l.parts)) // index of the last entry that the replicas were compared at
-	for p := int(l.origin % uint64(len(l.parts))); ; p = (p + 1) % len(l.parts) {
+	compared := make([]uint64, l.host.Layout().Count()) // index of the last entry that the replicas were compared at
+	for p := int(l.host.Origin() % uint64(l.host.Layout().Count())); ; p = (p + 1) % l.host.Layout().Count() {
 		select {
-		case <-l.quit:
+		case <-l.host.Quit:
 			return
 		case <-turn.C:
 		}
-		if !l.leads(p) || l.cluster.Applied(p) <= compared[p] {
+		if !l.leaders.Leads(p) || l.host.Cluster.Applied(p) <= compared[p] {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), comparesFor)

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -38,15 +39,15 @@ type LocalCut struct {
 
 // openCut returns an empty cut. Eviction keeps pace with its reader, and aborts it after maxEvictionPause.
 func (l *Log) openCut() *LocalCut {
-	c := &LocalCut{Set: l.ks.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.o.Clock.Millis()}
-	c.stopPacing = l.ks.Pacer().Add(reserve.Reader{
+	c := &LocalCut{Set: l.host.Keyspace.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.host.Clock.Millis()}
+	c.stopPacing = l.host.Keyspace.Pacer().Add(reserve.Reader{
 		Copies: func() int64 {
 			if c.Set.Aborted() {
 				return 0 // evictions add no more copies
 			}
 			return c.Set.Copies()
 		},
-		Limit:   func() int64 { return reserve.BackupCopies.Of(l.ks.MaxMemory()) },
+		Limit:   func() int64 { return reserve.BackupCopies.Of(l.host.Keyspace.MaxMemory()) },
 		Timeout: maxEvictionPause,
 		Abort:   c.Set.Abort,
 	})
@@ -70,17 +71,17 @@ type localCuts struct {
 // Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and
 // all members must support meta.FeatureRelease6. Each attempt needs a new id.
 func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) {
-	t := &engine.Batch{DB: l.ks.View(), Now: l.o.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer)}
+	t := &engine.Batch{DB: l.host.Keyspace.View(), Now: l.host.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer)}
 	x := &exclusiveRun{batch: t, single: true}
 	co := l.coordinate(x, 0, nil)
 	x.coordinator = co
 	var nodes []cluster.NodeID
 	t.Body = func(*engine.Tx) {
 		if nodes = co.cut(id); nodes == nil {
-			co.err = errNotLogged
+			co.err = host.ErrNotLogged
 		}
 	}
-	err := errNotLogged
+	err := host.ErrNotLogged
 	if co.probe() {
 		err = l.takeTurn(0, x)
 	}
@@ -103,7 +104,7 @@ func (co *coordinator) probe() bool {
 // leaders, or nil if it fails.
 func (co *coordinator) cut(id uint64) []cluster.NodeID {
 	l := co.log
-	for p := 1; p < len(l.parts); p++ {
+	for p := 1; p < l.host.Layout().Count(); p++ {
 		co.others, co.guards = append(co.others, p), append(co.guards, nil)
 	}
 	if !co.tryAll() && (co.failed() || !co.lock()) {
@@ -126,7 +127,7 @@ func (co *coordinator) cut(id uint64) []cluster.NodeID {
 	for _, h := range co.held { // each has confirmed its lease and unlocked
 		h.ended, h.free = true, true
 	}
-	nodes := []cluster.NodeID{l.cluster.ID()}
+	nodes := []cluster.NodeID{l.host.Cluster.ID()}
 	for _, answer := range answers {
 		nodes = append(nodes, cluster.NodeID(answer[2:])) // after the status and the prepared flag
 	}
@@ -136,7 +137,7 @@ func (co *coordinator) cut(id uint64) []cluster.NodeID {
 // askOthers sends a transaction message to every partition except 0, in parallel. It reports
 // whether all replied with wire.TxDone.
 func (l *Log) askOthers(message func(p int) []byte) (answers [][]byte, ok bool) {
-	answers = make([][]byte, len(l.parts)-1)
+	answers = make([][]byte, l.host.Layout().Count()-1)
 	var all sync.WaitGroup
 	for i := range answers {
 		all.Go(func() { answers[i], _ = l.askTx(i+1, message(i+1)) }) // no answer after an error
@@ -151,7 +152,7 @@ func (l *Log) addToCut(id uint64, p int) bool {
 	defer l.cuts.mu.Unlock()
 	c := l.cuts.unclaimed[id]
 	if c == nil {
-		if !l.background.begin(func() { l.expireCut(id) }) {
+		if !l.host.Go(func() { l.expireCut(id) }) {
 			return false
 		}
 		if l.cuts.unclaimed == nil {
@@ -170,7 +171,7 @@ func (l *Log) addToCut(id uint64, p int) bool {
 func (l *Log) expireCut(id uint64) {
 	select {
 	case <-time.After(claimTimeout):
-	case <-l.quit:
+	case <-l.host.Quit:
 	}
 	l.DiscardCut(id)
 }

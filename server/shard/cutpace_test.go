@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -27,7 +28,7 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	write("a")
 	write("b")
 	write("c")
-	l := &Log{o: Options{Clock: clock.New(nil)}, ks: ks}
+	l := &Log{host: &host.Host{Config: host.Config{Clock: clock.New(nil)}, Keyspace: ks}}
 	cut := l.openCut()
 	defer cut.Close()
 	sn, err := cut.Set.Add(0)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/server/store"
-
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // countWithin is how long Databases waits for other nodes: it is asked also when the
@@ -21,18 +21,18 @@ const countWithin = 3 * time.Second
 // Where no leader answers in time, this node's replica counts. A node that is replaying its logs
 // after a restart does not wait for leaders to take office, because that lasts as long as the replay.
 func (l *Log) Databases(master cluster.NodeID) []store.DBStats {
-	sum := make([]store.DBStats, l.ks.Databases())
+	sum := make([]store.DBStats, l.host.Keyspace.Databases())
 	var away []int
 	for p := range l.parts {
-		if master == "" && l.leads(p) || master != "" && l.leader(p) == master {
+		if master == "" && l.leaders.Leads(p) || master != "" && l.leaders.Leader(p) == master {
 			l.count(sum, p)
 		} else if master == "" {
 			away = append(away, p)
 		}
 	}
-	if l.up.Load() && l.cluster.Feature() >= meta.FeatureRelease2 {
+	if l.host.Up() && l.host.Supports(meta.FeatureRelease2) {
 		end := time.Now().Add(countWithin)
-		for away = l.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end) && !l.cluster.Recovering(); away = l.countAway(sum, away, end) {
+		for away = l.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end) && !l.host.Cluster.Recovering(); away = l.countAway(sum, away, end) {
 			time.Sleep(retryEvery)
 		}
 	}
@@ -44,7 +44,7 @@ func (l *Log) Databases(master cluster.NodeID) []store.DBStats {
 
 // count adds what this node has of a partition.
 func (l *Log) count(sum []store.DBStats, p int) {
-	for n, db := range l.ks.PartitionStats(p) {
+	for n, db := range l.host.Keyspace.PartitionStats(p) {
 		sum[n].Add(db)
 	}
 }
@@ -54,10 +54,10 @@ func (l *Log) count(sum []store.DBStats, p int) {
 func (l *Log) countAway(sum []store.DBStats, list []int, end time.Time) (left []int) {
 	leaders := map[cluster.NodeID][]int{}
 	for _, p := range list {
-		switch node := l.remoteLeader(p); {
+		switch node := l.leaders.RemoteLeader(p); {
 		case node != "":
 			leaders[node] = append(leaders[node], p)
-		case l.leads(p) || l.noMajority(p):
+		case l.leaders.Leads(p) || l.leaders.NoMajority(p):
 			l.count(sum, p)
 		default:
 			left = append(left, p)
@@ -73,7 +73,7 @@ func (l *Log) countAway(sum []store.DBStats, list []int, end time.Time) (left []
 		for _, p := range list {
 			body = binary.AppendUvarint(body, uint64(p))
 		}
-		l.cluster.CallAsync(node, callCount, body, func(b []byte, _ error) {
+		l.host.Cluster.CallAsync(node, host.CallCount, body, func(b []byte, _ error) {
 			answers <- answer{node, append([]byte(nil), b...)} // what came is used again
 		})
 	}
@@ -101,10 +101,10 @@ func (l *Log) countAway(sum []store.DBStats, list []int, end time.Time) (left []
 //
 // and with nothing if it does not lead all of them. While it is replaying its logs, it reports what it has.
 func (l *Log) serveCount(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	sum := make([]store.DBStats, l.ks.Databases())
+	sum := make([]store.DBStats, l.host.Keyspace.Databases())
 	for d := (pack.Reader{Rest: body}); d.More(); {
 		p := d.Uvarint()
-		if d.Bad || p >= uint64(len(l.parts)) || !l.leads(int(p)) && !l.cluster.Recovering() {
+		if d.Bad || !l.host.Layout().Has(int(p)) || !l.leaders.Leads(int(p)) && !l.host.Cluster.Recovering() {
 			reply(nil)
 			return
 		}

@@ -1,12 +1,12 @@
 package shard
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -21,21 +21,6 @@ const (
 	minAllowance = reserve.ShortReply / 4
 )
 
-// deferredError is the result of a request that has had no effect, and needs a turn for that many bytes.
-type deferredError int64
-
-func (deferredError) Error() string { return "the reply is waiting for memory" }
-
-// deferredBytes returns the size in a deferredError, or 0 for any other error.
-func deferredBytes(err error) int64 {
-	if err == nil {
-		return 0
-	}
-	var size deferredError
-	errors.As(err, &size)
-	return int64(size)
-}
-
 func (b *batch) address() uint64 {
 	return uint64(b.p) | uint64(b.allowance/allowanceUnit)<<partitionBits
 }
@@ -45,7 +30,7 @@ func (b *batch) setAddress(n uint64) {
 }
 
 func (l *Log) defersReplies() bool {
-	return l.ks.MaxMemory() > 0 && l.cluster.Feature() >= meta.FeatureRelease8
+	return l.host.Keyspace.MaxMemory() > 0 && l.host.Supports(meta.FeatureRelease8)
 }
 
 // mayBeDeferred reports whether a batch needs an allowance. An invalidation of tags gets none, because transactions wait for it.
@@ -87,9 +72,9 @@ func (f *inflight) resubmit() {
 		f.reserveReplies(list)
 		f.left.Store(int32(len(list)))
 		for _, b := range list {
-			b.deferred, b.deadline = 0, nowMs()+l.timeout().Milliseconds()
+			b.deferred, b.deadline = 0, l.host.Deadline()
 			if b.Has(wire.FlagBlocks) { // it may have been cancelled or have timed out
-				l.retry(b, errNotLogged)
+				l.retry(b, host.ErrNotLogged)
 				l.retries.hurry()
 			} else if b.Seq = 0; l.number(b) {
 				l.route(b)
@@ -100,8 +85,8 @@ func (f *inflight) resubmit() {
 	mustRun := slices.ContainsFunc(list, func(b *batch) bool { return hasWrites(b) && !b.Has(wire.FlagBlocks) })
 	read := &deferredRead{calls: f, key: f.readKey()}
 	f.recipient.RequestReplyTurn(bytes, func(granted bool) {
-		if l.deferredReads.take(read, granted) && (!granted && !mustRun || !l.background.begin(send)) {
-			refuseAll(list, errDown)
+		if l.deferredReads.take(read, granted) && (!granted && !mustRun || !l.host.Go(send)) {
+			refuseAll(list, host.ErrDown)
 			f.completeWithSharers()
 		}
 	})
@@ -116,14 +101,14 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		a.Allowance = a.Recipient.ExpectReply()
 	}
 	l.submitTransaction(t, p, others)
-	bytes := deferredBytes(t.Err)
+	bytes := host.DeferredBytes(t.Err)
 	if bytes == 0 || a.Recipient == nil {
 		return
 	}
 	// The batch has stopped at its first large read, and its other keys may be as large.
-	bytes = max(bytes, min(bytes*int64(len(t.Keys)), reserve.Working.Of(l.ks.MaxMemory())))
+	bytes = max(bytes, min(bytes*int64(len(t.Keys)), reserve.Working.Of(l.host.Keyspace.MaxMemory())))
 	if t.Err, t.Seq = nil, 0; !a.AwaitReplyTurn(bytes) {
-		t.Err = errDown
+		t.Err = host.ErrDown
 		return
 	}
 	l.submitTransaction(t, p, others)

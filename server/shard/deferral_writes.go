@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -23,7 +24,7 @@ func (pt *partition) measureReplies(b *batch) (size int64) {
 	c := &r.call
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		r.args = wire.ReadArgs(&d, r.args)
-		cmd, err := l.o.Table.Resolve(r.args)
+		cmd, err := l.host.Table.Resolve(r.args)
 		if err != nil || !cmd.ReturnsData(r.args) {
 			continue
 		}
@@ -50,7 +51,7 @@ func (pt *partition) defersWrite(b *batch) bool {
 	if size <= b.allowance {
 		return false
 	}
-	b.done(b, deferredError(size))
+	b.done(b, host.DeferredError(size))
 	return true
 }
 
@@ -64,25 +65,25 @@ func (f *inflight) reserveReplies(list []*batch) {
 		switch {
 		case !hasWrites(b) || b.deferred < reserve.Slack:
 		case b.Has(wire.FlagSpeculate): // its log entry and undo records may repeat the reply
-			bytes, nodes = bytes+reserve.Replicated.Copies()*b.deferred, append(nodes, l.peersOf(b.p)...)
+			bytes, nodes = bytes+reserve.Replicated.Copies()*b.deferred, append(nodes, l.host.PeersOf(b.p)...)
 		default:
-			bytes, nodes = bytes+b.deferred, append(nodes, l.remoteLeader(b.p))
+			bytes, nodes = bytes+b.deferred, append(nodes, l.leaders.RemoteLeader(b.p))
 		}
 	}
-	if bytes = min(bytes, reserve.Eviction.Of(l.ks.MaxMemory())); bytes == 0 {
+	if bytes = min(bytes, reserve.Eviction.Of(l.host.Keyspace.MaxMemory())); bytes == 0 {
 		return
 	}
 	slices.Sort(nodes)
 	nodes = slices.DeleteFunc(slices.Compact(nodes), func(id cluster.NodeID) bool { return id == "" })
-	own, peers := new(reserve.Reservation).Init(l.ks.Reservations()), new(peerReservations)
-	deadline := time.Now().Add(l.memoryWait())
+	own, peers := new(reserve.Reservation).Init(l.host.Keyspace.Reservations()), new(host.PeerReservations)
+	deadline := time.Now().Add(l.host.MemoryWait())
 	own.Acquire(reserve.Need{Bytes: bytes, Deadline: deadline, Expedited: true})
-	l.acquireOnPeers(peers, nodes, bytes, 0, deadline)
-	blocked, completed := time.AfterFunc(remoteLifetime, own.Release), f.completed
+	l.host.AcquireOnPeers(peers, nodes, bytes, 0, deadline)
+	blocked, completed := time.AfterFunc(host.RemoteLifetime, own.Release), f.completed
 	f.completed = func() {
 		blocked.Stop()
 		own.Release()
-		l.releasePeers(peers)
+		l.host.ReleasePeers(peers)
 		completed()
 	}
 }

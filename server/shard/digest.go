@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -36,7 +37,7 @@ type digests struct {
 
 	mu    sync.Mutex
 	asked map[uint64]chan digestAnswer // guarded by mu; comparisons in flight here
-	tasks tasks
+	tasks host.Tasks
 }
 
 // digestAnswer is what a replica answers.
@@ -64,7 +65,7 @@ func (pt *partition) digest(e *wire.Entry, d *pack.Reader) {
 	now := max(pt.latestEntryTime.Load(), e.Now)
 	sn, err := pt.mark()
 	if err != nil {
-		l.digests.tasks.begin(func() { l.sendDigest(asker, number, digestAnswer{index: index}) })
+		l.digests.tasks.Go(func() { l.sendDigest(asker, number, digestAnswer{index: index}) })
 		return
 	}
 	pt.compared = number
@@ -74,7 +75,7 @@ func (pt *partition) digest(e *wire.Entry, d *pack.Reader) {
 		sn.Close() // who is told may ask for the next at once
 		l.sendDigest(asker, number, digestAnswer{index: index, sum: sum, ok: err == nil})
 	}
-	if !l.digests.tasks.begin(read) {
+	if !l.digests.tasks.Go(read) {
 		sn.Close()
 	}
 }
@@ -119,7 +120,7 @@ func (w *replyCache) outline(dst []byte) []byte {
 
 // sendDigest brings a sum to whoever asked for it.
 func (l *Log) sendDigest(asker cluster.NodeID, number uint64, t digestAnswer) {
-	if asker == l.cluster.ID() {
+	if asker == l.host.Cluster.ID() {
 		t.node = asker
 		l.addDigest(number, t)
 		return
@@ -130,7 +131,7 @@ func (l *Log) sendDigest(asker cluster.NodeID, number uint64, t digestAnswer) {
 	for _, n := range []uint64{t.sum.keys, t.sum.content, t.sum.rest} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	l.cluster.Cast(asker, castDigest, b)
+	l.host.Cluster.Cast(asker, host.CastDigest, b)
 }
 
 func (l *Log) serveDigest(from cluster.NodeID, body []byte, _ func([]byte)) {
@@ -163,8 +164,8 @@ func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed 
 	pr, now := pt.trackUnqueued()
 	pt.mu.Unlock()
 	e := pt.headAt(wire.KindDigest, pr.proposalID, now)
-	pr.entry = append(e.AppendHead(nil), digestBody(pt.log.cluster.ID(), number)...)
-	pt.log.cluster.Propose(pt.p, pr.entry, func(err error) {
+	pr.entry = append(e.AppendHead(nil), digestBody(pt.log.host.Cluster.ID(), number)...)
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, func(err error) {
 		pr.failed(err)
 		if err != nil {
 			failed(err)
@@ -179,10 +180,10 @@ var errDiffers = errors.New("its data differs from the other replicas")
 func (l *Log) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) {
 	d := pack.Reader{Rest: body}
 	p, number := d.Uvarint(), d.U64()
-	if d.Bad || p >= uint64(len(l.parts)) {
+	if d.Bad || !l.host.Layout().Has(int(p)) {
 		return
 	}
-	l.digests.tasks.begin(func() { l.rebuildReplica(int(p), number) })
+	l.digests.tasks.Go(func() { l.rebuildReplica(int(p), number) })
 }
 
 // rebuildReplica has this node's replica made anew, if it is still the one that was compared.

@@ -29,18 +29,18 @@ type earlyBatch struct {
 // mayApplyEarly reports whether a plain entry is small and changes only the keys that it names. The marks of
 // mirrored keys need the entry's index, which is not known yet. It must be called with mu held.
 func (pt *partition) mayApplyEarly(pr *proposal) bool {
-	if !pr.plain || pr.abandoned != nil || len(pr.entry) > 2*maxEntry || pt.marked.Load() {
+	if !pr.plain || pr.abandoned != nil || len(pr.entry) > 2*wire.MaxEntry || pt.marked.Load() {
 		return false
 	}
 	if pr.early == nil {
 		pr.early = new(earlyEntry)
 		if e, keys := pt.ownEntry(pr.entry), &pr.early.keys; e.Kind == wire.KindBatches {
-			eachWrite(pt.log.o.Table, &e, func(cmd *command.Command, args [][]byte) {
+			eachWrite(pt.log.host.Table, &e, func(cmd *command.Command, args [][]byte) {
 				keys.add(cmd, args)
 				keys.all = keys.all || cmd.Is(command.Marks)
 			})
 		} else {
-			keys.addEntry(pt.log.o.Table, &e)
+			keys.addEntry(pt.log.host.Table, &e)
 		}
 	}
 	return !pr.early.keys.all

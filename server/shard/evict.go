@@ -53,7 +53,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 	e, x := pt.head(wire.KindEffects, pr.proposalID), b.evict
 	entry := binary.AppendUvarint(e.AppendHead(nil), 0) // no answers
 	empty := len(entry)
-	db := pt.log.ks.View()
+	db := pt.log.host.Keyspace.View()
 	db.RestrictTo(pt.p)
 	db.LockAll()
 	freed := db.ChooseVictims(pt.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) bool {
@@ -71,7 +71,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 		return
 	}
 	pr.entry = entry
-	pt.log.cluster.Propose(pt.p, entry, pr.failed)
+	pt.log.host.Cluster.Propose(pt.p, entry, pr.failed)
 }
 
 // keysInFlight returns the keys that the entries before a proposal name. Not known: one of them may change any key.

@@ -4,6 +4,9 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // Each replica deletes what has expired by its partition's time, which no entry can bring back. Only
@@ -31,7 +34,7 @@ func (l *Log) expireAll() {
 	var next <-chan time.Time
 	for {
 		select {
-		case <-l.quit:
+		case <-l.host.Quit:
 			return
 		case <-l.expirer.wake:
 		case <-next:
@@ -53,14 +56,14 @@ func (l *Log) expireRound() (more bool) {
 			}
 			continue
 		}
-		before, slices := l.ks.PartitionSize(p), 0
+		before, slices := l.host.Keyspace.PartitionSize(p), 0
 		for ; slices < expireSlices && pt.expireSome(); slices++ {
 			runtime.Gosched() // clients go first
 		}
 		// Data that expires during the round waits for the next tick, unless the partition is behind or was busy.
 		more = more || slices == expireSlices || pt.gate.Load()&1 != 0 && pt.hasExpired()
-		if slices == expireSlices && l.ks.PartitionSize(p) < before {
-			l.expirer.freeingUntil.Store(nowMs() + expireGrace)
+		if slices == expireSlices && l.host.Keyspace.PartitionSize(p) < before {
+			l.expirer.freeingUntil.Store(clock.Steady() + expireGrace)
 			freed = true
 		}
 	}
@@ -72,7 +75,7 @@ func (l *Log) expireRound() (more bool) {
 // key need be evicted yet. In that case it starts the next round without a rest.
 func (l *Log) expiryFreesMemory(now int64) bool {
 	backlog := now < l.expirer.freeingUntil.Load()
-	for p := 0; p < len(l.parts) && !backlog && !l.expirer.fruitless.Load(); p++ {
+	for p := 0; p < l.host.Layout().Count() && !backlog && !l.expirer.fruitless.Load(); p++ {
 		backlog = l.parts[p].expiryLags()
 	}
 	if !backlog && !l.expirer.fruitless.Load() && l.massExpiryBegins() {
@@ -80,7 +83,7 @@ func (l *Log) expiryFreesMemory(now int64) bool {
 		l.expirer.urgent.Store(true)
 	}
 	if backlog {
-		signal(l.expirer.wake)
+		host.Signal(l.expirer.wake)
 	}
 	return backlog
 }
@@ -89,9 +92,9 @@ func (l *Log) expiryFreesMemory(now int64) bool {
 // because a busy cache always has some.
 func (l *Log) massExpiryBegins() bool {
 	left := int64(massExpiry)
-	for p := 0; p < len(l.parts) && left > 0; p++ {
-		if now := l.parts[p].now(); l.ks.DueIn(p) >= now-massWindow && l.parts[p].gate.Load()&1 == 0 {
-			left -= l.ks.CountDue(p, now-1, left)
+	for p := 0; p < l.host.Layout().Count() && left > 0; p++ {
+		if now := l.parts[p].now(); l.host.Keyspace.DueIn(p) >= now-massWindow && l.parts[p].gate.Load()&1 == 0 {
+			left -= l.host.Keyspace.CountDue(p, now-1, left)
 		}
 	}
 	return left <= 0
@@ -99,16 +102,16 @@ func (l *Log) massExpiryBegins() bool {
 
 // expiryLags reports whether data may have expired more than expireGrace ago, and this node can have it deleted now.
 func (pt *partition) expiryLags() bool {
-	return pt.log.ks.DueIn(pt.p) < pt.now()-expireGrace && pt.gate.Load()&1 == 0 && (pt.leads.Load() || pt.hasExpired())
+	return pt.log.host.Keyspace.DueIn(pt.p) < pt.now()-expireGrace && pt.gate.Load()&1 == 0 && (pt.leads.Load() || pt.hasExpired())
 }
 
 // checkExpiry starts the deletion of what has expired. If something is due by the node's time
 // but not yet by the partition's, the leader proposes that time passes.
 func (pt *partition) checkExpiry() {
 	switch {
-	case pt.log.ks.DueIn(pt.p) >= pt.now():
+	case pt.log.host.Keyspace.DueIn(pt.p) >= pt.now():
 	case pt.hasExpired():
-		signal(pt.log.expirer.wake)
+		host.Signal(pt.log.expirer.wake)
 	case pt.leads.Load():
 		pt.proposeTick()
 	}
@@ -116,7 +119,9 @@ func (pt *partition) checkExpiry() {
 
 // hasExpired reports whether something may have expired by the partition's time. In the millisecond
 // of its expiry a key still lives by the rules of newer entries.
-func (pt *partition) hasExpired() bool { return pt.log.ks.DueIn(pt.p) < pt.latestEntryTime.Load() }
+func (pt *partition) hasExpired() bool {
+	return pt.log.host.Keyspace.DueIn(pt.p) < pt.latestEntryTime.Load()
+}
 
 // expireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
 // clear of runs and rollbacks. It does not wait for an open gate: steady scripts keep it shut.
@@ -130,5 +135,5 @@ func (pt *partition) expireSome() (more bool) {
 	}
 	pt.expiryMu.Lock()
 	defer pt.expiryMu.Unlock()
-	return pt.log.ks.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice)
+	return pt.log.host.Keyspace.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice)
 }

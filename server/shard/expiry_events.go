@@ -51,7 +51,7 @@ func (pt *partition) trimExpiryDuty() {
 	d := &pt.duty
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch due, leads := pt.log.ks.DueIn(pt.p), pt.leads.Load(); {
+	switch due, leads := pt.log.host.Keyspace.DueIn(pt.p), pt.leads.Load(); {
 	case leads && due >= d.from:
 		d.from = 0
 	case !leads && due >= d.to:
@@ -61,8 +61,8 @@ func (pt *partition) trimExpiryDuty() {
 
 // PublishesExpiry reports whether this node publishes the expiry that the keyspace is reporting for a key.
 func (l *Log) PublishesExpiry(key []byte) bool {
-	pt, deadline := &l.parts[l.partOf(key)], l.ks.ReportedDeadline(key)
-	if l.cluster.Feature() < meta.FeatureRelease8 { // an earlier release publishes what it deletes while it leads
+	pt, deadline := &l.parts[l.host.Layout().Of(key)], l.host.Keyspace.ReportedDeadline(key)
+	if !l.host.Supports(meta.FeatureRelease8) { // an earlier release publishes what it deletes while it leads
 		return pt.leads.Load()
 	}
 	pt.duty.mu.Lock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -17,11 +18,11 @@ import (
 // mustCommitTimeFirst reports whether a read at the time now may meet an uncommitted expiry, and must not
 // run to find out. A discarded read would already have published its keymiss event.
 func (pt *partition) mustCommitTimeFirst(now int64) bool {
-	return pt.log.engine.Hears(command.NotifyKeyMiss) && pt.mayMeetUncommittedExpiry(now)
+	return pt.log.host.Engine.Hears(command.NotifyKeyMiss) && pt.mayMeetUncommittedExpiry(now)
 }
 
 func (pt *partition) mayMeetUncommittedExpiry(now int64) bool {
-	return max(pt.log.ks.DueIn(pt.p), pt.latestEntryTime.Load()) < now
+	return max(pt.log.host.Keyspace.DueIn(pt.p), pt.latestEntryTime.Load()) < now
 }
 
 // beginExpiryWatch watches a view that the run of pr uses, until endExpiryWatch.
@@ -42,17 +43,17 @@ func (pt *partition) commitTime(b *batch) {
 	var ended atomic.Bool // see takeHeldReads
 	pt.push(&batch{
 		p: pt.p, Batch: wire.Batch{Flags: wire.FlagWrites}, commitsTime: true,
-		deadline: nowMs() + pt.log.timeout().Milliseconds(),
+		deadline: pt.log.host.Deadline(),
 		done: func(_ *batch, err error) {
 			switch {
 			case ended.Swap(true):
 			case errors.Is(err, protocol.ErrBusy):
-				b.answer = refuse(b.Count, protocol.ErrBusy)
+				b.answer = wire.Refuse(b.Count, protocol.ErrBusy)
 				b.done(b, nil)
-			case errors.Is(err, errHeld) && !pt.readOnly.Load():
-				b.done(b, errHeld)
+			case errors.Is(err, host.ErrLogFull) && !pt.readOnly.Load():
+				b.done(b, host.ErrLogFull)
 			case err != nil:
-				b.done(b, errNotLogged)
+				b.done(b, host.ErrNotLogged)
 			default:
 				b.timeCommitted = true
 				pt.read(b)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -31,7 +32,7 @@ func (l *Log) HoldNodeLocks() (release func()) {
 
 // TxMessage names what a message of a transaction over several partitions is for; "": it is none.
 func TxMessage(kind uint8, body []byte) string {
-	if kind != callTx {
+	if kind != host.CallTx {
 		return ""
 	}
 	for i, name := range []string{"join", "calls", "prepare", "", "abort", "commit", "ask"} {
@@ -109,4 +110,4 @@ func (l *Log) Transfer(words ...string) protocol.Reply {
 }
 
 // SetDurable sets Options.Durable before the first transaction.
-func (l *Log) SetDurable() { l.o.Durable = true }
+func (l *Log) SetDurable() { l.host.Durable = true }

@@ -3,9 +3,9 @@ package shard
 import (
 	"context"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -13,21 +13,12 @@ import (
 // it again for the writes that were already on their way. A cross-partition transaction is checked only
 // at its home, so that it commits or fails as a whole. Keys still expire and are still evicted.
 
-// ErrFenced is the reply to a write in a fenced cluster.
-const ErrFenced = protocol.Error("READONLY The cluster refuses writes because of FEED FENCE or a migration cutover. To accept writes again, run FEED UNFENCE")
-
-// SetFenced makes this node refuse or accept writes.
-func (l *Log) SetFenced(fenced bool) { l.fenced.Store(fenced) }
-
-// Fenced reports whether this node refuses writes.
-func (l *Log) Fenced() bool { return l.fenced.Load() }
-
 // Drain returns when a partition that this node leads has finished the writes that were queued before
 // the call. It logs an empty batch behind them.
 func (l *Log) Drain(ctx context.Context, p int) error {
 	done := make(chan error, 1)
 	b := newBatch()
-	b.p, b.Flags, b.deadline = p, wire.FlagWrites, nowMs()+l.timeout().Milliseconds()
+	b.p, b.Flags, b.deadline = p, wire.FlagWrites, l.host.Deadline()
 	b.done = func(_ *batch, err error) { done <- err }
 	l.parts[p].push(b, false)
 	select {
@@ -49,9 +40,9 @@ func (pt *partition) refuseFencedCommands(b *batch) {
 	atomic := b.isAtomic()
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		cmd, err := pt.log.o.Table.Resolve(args)
+		cmd, err := pt.log.host.Table.Resolve(args)
 		if atomic || err == nil && cmd.Is(command.Write) && !cmd.Is(command.Agreed) {
-			kept.Add([][]byte{nil, nil, []byte(ErrFenced)})
+			kept.Add([][]byte{nil, nil, []byte(host.ErrFenced)})
 		} else {
 			kept.Add(args)
 		}
@@ -66,6 +57,6 @@ func (pt *partition) refuseFencedTransaction(b *batch) {
 		pt.mustRollBack = true
 		return
 	}
-	b.exclusive.batch.Err = ErrFenced
-	b.answer = refuse(1, ErrFenced)
+	b.exclusive.batch.Err = host.ErrFenced
+	b.answer = wire.Refuse(1, host.ErrFenced)
 }

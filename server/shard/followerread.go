@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // Reads of what this node has, though another leads.
@@ -70,7 +70,7 @@ func (l *Log) readStale(c *engine.Call) bool {
 		return false
 	}
 	return l.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
-		if l.hasLeader(l.partOf(c.Keys[0])) {
+		if l.leaders.HasLeader(l.host.Layout().Of(c.Keys[0])) {
 			return readOrUnwind(e, c)
 		}
 		e.Read(c) // a postponed read needs a leader
@@ -87,7 +87,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	turns, partitions := make([]uint64, 0, 8), make([]int, 0, 16)
 	now, earliest, latest := c.Now, int64(math.MaxInt64), int64(0)
 	for _, key := range c.Keys {
-		p := l.partOf(key)
+		p := l.host.Layout().Of(key)
 		turn, ok := l.mayReadStale(p, c.Age)
 		redoing := l.parts[p].follower.redoing.Load()
 		if f, _ := c.Inflight.(*inflight); !ok || redoing&1 != 0 || f != nil && f.open(p) != nil || l.lacksOwnWrite(c, p, key) {
@@ -115,7 +115,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	defer c.DB.EndFollowerRead()
 	return l.tryLook(c, look, func() bool {
 		for i, key := range keys {
-			if pt := &l.parts[l.partOf(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
+			if pt := &l.parts[l.host.Layout().Of(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
 				return false
 			}
 		}
@@ -134,18 +134,18 @@ func (pt *partition) state() uint64 {
 func (l *Log) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
 	pt := &l.parts[p]
 	state = pt.state()
-	if state&1 != 0 || !l.up.Load() || l.cluster.Applied(p) == 0 {
+	if state&1 != 0 || !l.host.Up() || l.host.Cluster.Applied(p) == 0 {
 		return state, false
 	}
 	if age == command.AnyAge {
 		return state, true
 	}
 	m := pt.follower.mark.Load()
-	now, bound := l.cluster.Now(), time.Duration(age)*time.Millisecond
+	now, bound := l.host.Cluster.Now(), time.Duration(age)*time.Millisecond
 	if m == nil || m.at < now-bound/2 {
 		l.askApplied(p)
 	}
-	return state, m != nil && m.at > now-bound && m.epoch == l.cluster.Epoch(p) && l.cluster.Applied(p) >= m.index
+	return state, m != nil && m.at > now-bound && m.epoch == l.host.Cluster.Epoch(p) && l.host.Cluster.Applied(p) >= m.index
 }
 
 // MayRead tells whether a read of the given age may be answered by what this node has
@@ -158,10 +158,10 @@ func (l *Log) MayRead(p int, age command.Age) bool {
 // CatchUp waits until this node has all that was acknowledged before the call, in all
 // partitions that it holds, but not for longer than limit. It tells whether it has.
 func (l *Log) CatchUp(limit time.Duration) bool {
-	begun := l.cluster.Now()
+	begun := l.host.Cluster.Now()
 	for p := range l.parts {
 		for !l.caughtUp(p, begun) {
-			if l.cluster.Now() > begun+limit || l.closed.Load() {
+			if l.host.Cluster.Now() > begun+limit || l.host.Closed() {
 				return false
 			}
 			l.askApplied(p)
@@ -173,25 +173,25 @@ func (l *Log) CatchUp(limit time.Duration) bool {
 
 // caughtUp tells whether all is applied here that a partition's leader had at a time.
 func (l *Log) caughtUp(p int, at time.Duration) bool {
-	if l.leads(p) || !l.up.Load() || l.cluster.Applied(p) == 0 { // 0: this node does not hold it
+	if l.leaders.Leads(p) || !l.host.Up() || l.host.Cluster.Applied(p) == 0 { // 0: this node does not hold it
 		return true
 	}
 	m := l.parts[p].follower.mark.Load()
-	return m != nil && m.at >= at && l.cluster.Applied(p) >= m.index
+	return m != nil && m.at >= at && l.host.Cluster.Applied(p) >= m.index
 }
 
 // askApplied asks the leaders of the partitions how far all that they lead has got, and for read leases.
 func (l *Log) askApplied(partitions ...int) {
 	var asked []cluster.NodeID
 	for _, p := range partitions {
-		if node := l.leader(p); node != "" && !slices.Contains(asked, node) {
+		if node := l.leaders.Leader(p); node != "" && !slices.Contains(asked, node) {
 			asked = append(asked, node)
 			l.askLeader(node)
 		}
 	}
 }
 
-// askLeader sends callApplied. If the request is not empty, the answer starts with the grants and their length.
+// askLeader sends CallApplied. If the request is not empty, the answer starts with the grants and their length.
 func (l *Log) askLeader(node cluster.NodeID) {
 	q := &l.questions
 	q.mu.Lock()
@@ -204,9 +204,9 @@ func (l *Log) askLeader(node cluster.NodeID) {
 	if busy {
 		return
 	}
-	at := l.cluster.Now()
+	at := l.host.Cluster.Now()
 	request, tables := l.leaseRequest(node)
-	l.cluster.CallAsync(node, callApplied, request, func(answer []byte, err error) {
+	l.host.Cluster.CallAsync(node, host.CallApplied, request, func(answer []byte, err error) {
 		if d := (pack.Reader{Rest: answer}); err == nil {
 			if request != nil {
 				l.acceptLeases(at, tables, d.Bytes())
@@ -223,7 +223,7 @@ func (l *Log) askLeader(node cluster.NodeID) {
 func (l *Log) onApplied(at time.Duration, answer []byte) {
 	for d := (pack.Reader{Rest: answer}); d.More(); {
 		p, m := int(d.Uvarint()), &mark{at: at, epoch: d.Uvarint(), index: d.Uvarint()}
-		if d.Bad || p >= len(l.parts) {
+		if d.Bad || !l.host.Layout().Has(p) {
 			return
 		}
 		l.parts[p].follower.mark.Store(m)
@@ -237,15 +237,15 @@ func (l *Log) serveApplied(from cluster.NodeID, request []byte, reply func([]byt
 	if len(request) > 0 {
 		answer = pack.AppendBytes(answer, l.grantLeases(from, request))
 	}
-	if l.o.Strict {
+	if l.host.Strict {
 		l.confirmApplied(answer, reply)
 		return
 	}
 	for p := range l.parts {
-		if l.parts[p].leads.Load() && l.cluster.Readable(p) && !l.parts[p].undecided() {
+		if l.parts[p].leads.Load() && l.host.Cluster.Readable(p) && !l.parts[p].undecided() {
 			n := len(answer)
 			answer = l.appendApplied(answer, p)
-			if !l.cluster.LeaseHolds(p) {
+			if !l.host.Cluster.LeaseHolds(p) {
 				answer = answer[:n]
 			}
 		}
@@ -255,8 +255,8 @@ func (l *Log) serveApplied(from cluster.NodeID, request []byte, reply func([]byt
 
 func (l *Log) appendApplied(b []byte, p int) []byte {
 	b = binary.AppendUvarint(b, uint64(p))
-	b = binary.AppendUvarint(b, l.cluster.Epoch(p))
-	return binary.AppendUvarint(b, max(l.cluster.Applied(p), l.parts[p].lastIndex.Load()))
+	b = binary.AppendUvarint(b, l.host.Cluster.Epoch(p))
+	return binary.AppendUvarint(b, max(l.host.Cluster.Applied(p), l.parts[p].lastIndex.Load()))
 }
 
 // undecided tells whether a transaction is prepared here that may be committed in its home, and acknowledged:
@@ -278,7 +278,7 @@ func (l *Log) confirmApplied(answer []byte, reply func([]byte)) {
 			continue
 		}
 		atomic.AddInt32(&left, 1)
-		l.barrier(p, func(err error) {
+		l.host.Barrier(p, func(err error) {
 			if err == nil && !l.parts[p].undecided() {
 				mu.Lock()
 				answer = l.appendApplied(answer, p)

@@ -4,38 +4,21 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/bufpool"
-	"github.com/cachedserver/cached/server/command"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-)
-
-// Kinds of messages between nodes.
-const (
-	callBatches       = cluster.KindUser + iota // batches for partitions that the receiver leads
-	castCancel                                  // nobody waits any more for a blocking call
-	castMemory                                  // how many bytes the sender may still take
-	callTransact                                // a transaction or script
-	callWatch                                   // a guard is to be taken
-	callApplied                                 // how far are the partitions that you lead?
-	castDigest                                  // what a replica sums up to
-	castDiffers                                 // your replica is to be made anew
-	callVerify                                  // compare the replicas of a partition that you lead
-	castAccessSamples                           // what was read of late where the sender leads
-	callCount                                   // how many keys are in partitions that you lead?
-	callTx                                      // of a transaction over several partitions: wire/tx.go
-	castUsage                                   // a report of package budget; replaces castMemory since meta.FeatureRelease6
-	callReserve                                 // see reservations.go; since meta.FeatureRelease6
-	callInvalidating                            // see twophase_tags.go; since meta.FeatureRelease8
 )
 
 // How a forwarded batch ended.
@@ -53,7 +36,7 @@ const (
 func heldMarks(kind uint8, answer []byte, n int) []byte {
 	d := pack.Reader{Rest: answer}
 	for range n {
-		if d.Byte(); kind == callBatches {
+		if d.Byte(); kind == host.CallBatches {
 			d.Bytes()
 		}
 	}
@@ -63,9 +46,9 @@ func heldMarks(kind uint8, answer []byte, n int) []byte {
 // whyNotLogged returns the error of the i-th batch of an answer, which ended as endMoved.
 func whyNotLogged(marks []byte, i int) error {
 	if i < len(marks) && marks[i] == endHeld {
-		return errHeld
+		return host.ErrLogFull
 	}
-	return errNotLogged
+	return host.ErrNotLogged
 }
 
 // traffic counts the commands that went from node to node.
@@ -79,10 +62,10 @@ func (l *Log) Forwarded() (sent, taken int64) { return l.traffic.sent.Load(), l.
 func (l *Log) route(b *batch) {
 	switch {
 	case b.tx != nil:
-		signal(b.tx.due)
+		host.Signal(b.tx.due)
 	case b.unresolved != nil:
 		l.resolveLastIDs(b)
-	case l.leads(b.p):
+	case l.leaders.Leads(b.p):
 		l.parts[b.p].enqueue(b, false)
 	default:
 		l.forward([]*batch{b})
@@ -92,11 +75,11 @@ func (l *Log) route(b *batch) {
 // forward sends batches to the leaders of their partitions.
 func (l *Log) forward(list []*batch) {
 	for len(list) > 0 {
-		node := l.remoteLeader(list[0].p)
+		node := l.leaders.RemoteLeader(list[0].p)
 		same := []*batch{list[0]} // its leader is not looked up twice, because it can change at any time
 		var others []*batch
 		for _, b := range list[1:] {
-			if l.remoteLeader(b.p) == node {
+			if l.leaders.RemoteLeader(b.p) == node {
 				same = append(same, b)
 			} else {
 				others = append(others, b)
@@ -105,7 +88,7 @@ func (l *Log) forward(list []*batch) {
 		list = others
 		if node == "" {
 			for _, b := range same {
-				b.done(b, errNotLogged)
+				b.done(b, host.ErrNotLogged)
 			}
 			continue
 		}
@@ -116,7 +99,7 @@ func (l *Log) forward(list []*batch) {
 // messageBuffers hold messages that are short enough for the bus to copy.
 var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]byte) }}
 
-// encodeBatches returns the body of a callBatches message, in scratch if it fits:
+// encodeBatches returns the body of a CallBatches message, in scratch if it fits:
 //
 //	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
 func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
@@ -141,9 +124,9 @@ func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
 // encodeMessage encodes plain batches, or one transaction.
 func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
 	if list[0].tx != nil {
-		return callTransact, encodeTransaction(list[0])
+		return host.CallTransact, encodeTransaction(list[0])
 	}
-	return callBatches, encodeBatches(scratch, list)
+	return host.CallBatches, encodeBatches(scratch, list)
 }
 
 // readResult decodes the result of the next batch from the answer to a message.
@@ -151,7 +134,7 @@ func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte)
 	if errors.Is(err, cluster.ErrUnsent) {
 		return endMoved, nil
 	}
-	if end = d.Byte(); kind == callTransact {
+	if end = d.Byte(); kind == host.CallTransact {
 		reply = d.Rest
 	} else {
 		reply = d.Bytes()
@@ -167,23 +150,25 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
 	kind, body := encodeMessage(scratch, list)
-	for _, b := range list {
+	parts := make([]host.Part, len(list))
+	for i, b := range list {
+		parts[i] = host.Part{Partition: b.p, Deadline: b.deadline}
 		l.traffic.sent.Add(int64(b.Count))
 		if b.Has(wire.FlagBlocks) {
+			parts[i].Deadline = 0 // it waits for as long as the leader stays
 			l.blockedAt(b, node)
 		}
 	}
-	call := l.awaitBatches(node, list)
-	l.cluster.CallAsync(node, kind, body, func(answer []byte, err error) {
-		l.remote.answered(call)
+	ended := func(i int, err error) { list[i].done(list[i], err) }
+	l.leaders.CallParts(node, kind, body, parts, ended, func(answer []byte, err error) {
 		d := pack.Reader{Rest: answer}
 		for i, b := range list {
 			end, reply := readResult(kind, &d, err)
-			if call.parts[i].ended {
+			if parts[i].Ended {
 				continue // the batch is on its way elsewhere, or free
 			}
 			if len(reply) > cluster.RecycleLimit || b.tx != nil {
-				b.answer = slices.Clip(retain(reply))
+				b.answer = slices.Clip(host.Retain(reply))
 			} else {
 				b.answer = append(bufpool.Grow(b.answer[:0], len(reply)), reply...)
 			}
@@ -195,13 +180,13 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 				b.done(b, nil)
 			case endDeferred:
 				size, _ := binary.Uvarint(reply)
-				b.done(b, deferredError(size))
+				b.done(b, host.DeferredError(size))
 			case endMoved:
 				b.done(b, whyNotLogged(heldMarks(kind, answer, len(list)), i))
 			case endBusy:
 				b.done(b, protocol.ErrBusy)
 			case endNeedsScripts:
-				b.done(b, ErrNeedsScripts)
+				b.done(b, host.ErrNeedsScripts)
 			default:
 				b.done(b, cluster.ErrUnknown)
 			}
@@ -209,42 +194,23 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 	})
 }
 
-// awaitBatches notes that batches are about to be sent. Calls that block wait as long as
-// their partition's leader is the same.
-func (l *Log) awaitBatches(node cluster.NodeID, list []*batch) *remoteCall {
-	call := &remoteCall{node: node, parts: make([]remotePart, len(list))}
-	for i, b := range list {
-		call.parts[i].p = b.p
-		if !b.Has(wire.FlagBlocks) {
-			call.parts[i].deadline = b.deadline
-		}
-	}
-	call.end = func(i int, err error) { list[i].done(list[i], err) }
-	l.remote.begin(call)
-	return call
-}
-
 // heldPastDeadline (ms) identifies a batch that a live leader kept waiting for a transaction, because
 // any other attempt ends at its deadline. Such a batch gets a new timeout to find the next leader.
 const heldPastDeadline = 500
 
-// minAttempts is how often a transaction is tried despite its deadline. One attempt can spend the whole timeout
-// waiting for locks.
-const minAttempts = 3
-
 // answered takes the result of an attempt, and finishes or retries the batch.
 func (l *Log) answered(b *batch, err error) {
 	busy := errors.Is(err, protocol.ErrBusy) || err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.refusedBusy()
-	switch b.deferred = deferredBytes(err); {
+	switch b.deferred = host.DeferredBytes(err); {
 	case busy && b.maybeLogged: // the reply of the earlier attempt is available once the partition is free
-		b.deadline = nowMs() + l.timeout().Milliseconds()
-		l.retry(b, errNotLogged)
+		b.deadline = l.host.Deadline()
+		l.retry(b, host.ErrNotLogged)
 	case err == nil && b.tx == nil:
 		l.checkRead(b)
 		b.inflight.limitAnswer(b)
 		l.shareAnswer(b)
 		l.finish(b)
-	case b.tx != nil && errors.Is(err, ErrNeedsScripts):
+	case b.tx != nil && errors.Is(err, host.ErrNeedsScripts):
 		b.tx.SendScripts = true
 		l.route(b)
 	case isDeferred(b), b.tx != nil && (err == nil || busy || b.tx.TooLong > 0):
@@ -257,49 +223,49 @@ func (l *Log) answered(b *batch, err error) {
 
 // retry schedules another attempt after one has failed with err, unless it is too late.
 func (l *Log) retry(b *batch, err error) {
-	unknown := !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader)
+	unknown := !errors.Is(err, host.ErrNotLogged) && !errors.Is(err, cluster.ErrNotLeader)
 	if b.maybeLogged = b.maybeLogged || unknown; b.Has(wire.FlagBlocks) && !b.maybeLogged {
 		l.renumber(b)
 	}
 	if b.maybeLogged && hasWrites(b) { // a deferred batch gets a new number, so it could run twice
 		b.allowance = 0
 	}
-	now, timeout := nowMs(), l.timeout().Milliseconds()
-	full, held := errors.Is(err, errHeld) && !b.maybeLogged, now > b.deadline+heldPastDeadline
+	now, timeout := clock.Steady(), l.host.Timeout().Milliseconds()
+	full, held := errors.Is(err, host.ErrLogFull) && !b.maybeLogged, now > b.deadline+heldPastDeadline
 	if held && b.tries == 0 || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover
 		b.deadline = now + timeout
 	}
 	switch b.tries++; {
 	case (b.Has(wire.FlagBlocks) || !full && l.mayRetry(b, now)) && l.retries.add(b):
 	case b.maybeLogged && b.Has(wire.FlagWrites):
-		l.fail(b, errUnknown)
-	case b.maybeLogged && held && !l.closed.Load() && l.hasLeader(b.p): // the bus timed out
-		l.fail(b, errLocked)
+		l.fail(b, host.ErrUnknownOutcome)
+	case b.maybeLogged && held && !l.host.Closed() && l.leaders.HasLeader(b.p): // the bus timed out
+		l.fail(b, host.ErrLocked)
 	case b.maybeLogged:
-		l.fail(b, errLost)
+		l.fail(b, host.ErrLost)
 	case full:
-		l.fail(b, errLogFull)
+		l.fail(b, host.ErrLogFullReply)
 	default:
-		l.fail(b, errDown)
+		l.fail(b, host.ErrDown)
 	}
 }
 
 func (l *Log) mayRetry(b *batch, now int64) bool {
 	switch t := b.tx; {
-	case l.noMajority(b.p):
+	case l.leaders.NoMajority(b.p):
 		return false
 	case t == nil:
 		return now < b.deadline
-	case b.maybeLogged && len(t.Guards) > 0 && l.cluster.Feature() < meta.FeatureRelease2:
+	case b.maybeLogged && len(t.Guards) > 0 && !l.host.Supports(meta.FeatureRelease2):
 		return false // a leader of the first release reports broken guards even if the transaction has run
 	}
-	return !b.tx.Cut && (now < b.deadline || b.tries < minAttempts)
+	return !b.tx.Cut && (now < b.deadline || b.tries < host.MinAttempts)
 }
 
 // fail finishes a batch with an error for its client.
 func (l *Log) fail(b *batch, err protocol.Error) {
-	err = l.blameDisks(b.p, err)
-	b.answer, b.err = refuse(b.Count, err), err
+	err = l.leaders.BlameDisks(b.p, err)
+	b.answer, b.err = wire.Refuse(b.Count, err), err
 	l.finish(b)
 }
 
@@ -328,8 +294,6 @@ type retries struct {
 	wake chan struct{} // the list is not empty any more
 	news chan struct{} // somebody else leads
 	work sync.WaitGroup
-
-	abandoned atomic.Bool // see AbandonRequests
 }
 
 // retryEvery is how long batches wait before they are sent again, if nothing is heard.
@@ -348,7 +312,7 @@ func (r *retries) close() {
 	r.mu.Unlock()
 	for _, b := range left {
 		b.deadline = 0
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	}
 }
 
@@ -356,36 +320,28 @@ func (r *retries) close() {
 func (r *retries) add(b *batch) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.log.closed.Load() {
+	if r.log.host.Closed() {
 		return false
 	}
 	if r.list = append(r.list, b); len(r.list) == 1 {
-		signal(r.wake)
+		host.Signal(r.wake)
 	}
 	return true
 }
 
 // hurry has what waits sent again at once.
-func (r *retries) hurry() { signal(r.news) }
-
-// signal leaves a word in a channel of one place.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (r *retries) hurry() { host.Signal(r.news) }
 
 func (r *retries) run() {
 	for {
 		select {
-		case <-r.log.quit:
+		case <-r.log.host.Quit:
 			return
 		case <-r.wake:
 		}
 		for r.again() {
 			select {
-			case <-r.log.quit:
+			case <-r.log.host.Quit:
 				return
 			case <-r.news:
 			case <-time.After(retryEvery):
@@ -407,7 +363,7 @@ func (r *retries) again() bool {
 			continue
 		}
 		if b.Has(wire.FlagBlocks) {
-			b.spendTimeout(r.log.o.Table)
+			b.spendTimeout(r.log.host.Table)
 		}
 		r.log.route(b)
 	}
@@ -417,7 +373,7 @@ func (r *retries) again() bool {
 // spendTimeout takes the time that a blocking call has waited off its timeout, before the next
 // leader begins to count.
 func (b *batch) spendTimeout(table *command.Table) {
-	now := nowMs()
+	now := clock.Steady()
 	d := pack.Reader{Rest: bytes.Clone(b.Body)}
 	args := wire.ReadArgs(&d, nil)
 	cmd, err := table.Resolve(args)
@@ -435,7 +391,7 @@ func (l *Log) unknownToSome(b *batch) bool {
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		if cmd, err := l.o.Table.Resolve(args); err == nil && cmd.Recent != nil && cmd.Recent(args) > l.cluster.Feature() {
+		if cmd, err := l.host.Table.Resolve(args); err == nil && cmd.Recent != nil && cmd.Recent(args) > l.host.Cluster.Feature() {
 			return true
 		}
 	}
@@ -444,7 +400,7 @@ func (l *Log) unknownToSome(b *batch) bool {
 
 // serveBatches runs batches that another node sends.
 func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte)) {
-	l.activity.note()
+	l.host.Activity.Note()
 	d := pack.Reader{Rest: body}
 	n := int(d.Uvarint())
 	if n > len(body) {
@@ -453,7 +409,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 	}
 	owned := n == 1 && len(body) > cluster.BorrowLimit
 	s := &forwardedBatches{log: l, reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
-		marksHeld: l.cluster.Feature() >= meta.FeatureRelease6}
+		marksHeld: l.host.Supports(meta.FeatureRelease6)}
 	for range n {
 		b := newBatch()
 		b.setAddress(d.Uvarint())
@@ -465,7 +421,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 			b.Reserve(len(commands))
 			b.Body = append(b.Body, commands...)
 		}
-		if d.Bad || b.p >= len(l.parts) {
+		if d.Bad || !l.host.Layout().Has(b.p) {
 			reply(nil)
 			return
 		}
@@ -484,18 +440,18 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		s.list[0].Adopt(body)
 	}
 	s.left.Store(int32(n))
-	till := nowMs() + l.timeout().Milliseconds() // in a queue that stands still
+	till := l.host.Deadline() // in a queue that stands still
 	for i, b := range s.list {
 		b.done = func(b *batch, err error) {
 			l.checkRead(b)
 			s.end(i, err)
 		}
 		b.from, b.deadline = from, till
-		if !l.leads(b.p) {
-			b.done(b, errNotLogged)
+		if !l.leaders.Leads(b.p) {
+			b.done(b, host.ErrNotLogged)
 			continue
 		}
-		if b.Has(wire.FlagWrites) && l.cluster.Feature() < meta.FeatureRelease3 && l.unknownToSome(b) {
+		if b.Has(wire.FlagWrites) && !l.host.Supports(meta.FeatureRelease3) && l.unknownToSome(b) {
 			b.Flags |= wire.FlagSpeculate
 		}
 		l.parts[b.p].enqueue(b, false)
@@ -506,11 +462,11 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
-	case deferredBytes(err) > 0:
-		s.ends[i], s.list[i].answer = endDeferred, binary.AppendUvarint(nil, uint64(deferredBytes(err)))
-	case errors.Is(err, errHeld) && s.marksHeld:
+	case host.DeferredBytes(err) > 0:
+		s.ends[i], s.list[i].answer = endDeferred, binary.AppendUvarint(nil, uint64(host.DeferredBytes(err)))
+	case errors.Is(err, host.ErrLogFull) && s.marksHeld:
 		s.ends[i] = endHeld
-	case errors.Is(err, errNotLogged), errors.Is(err, cluster.ErrNotLeader):
+	case errors.Is(err, host.ErrNotLogged), errors.Is(err, cluster.ErrNotLeader):
 		s.ends[i] = endMoved
 	default:
 		s.ends[i] = endUnknown
@@ -528,14 +484,14 @@ func (s *forwardedBatches) end(i int, err error) {
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
 	// A long answer with enough spare capacity becomes the message.
-	host := slices.IndexFunc(s.list, func(b *batch) bool {
+	carrier := slices.IndexFunc(s.list, func(b *batch) bool {
 		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.Has(wire.FlagBlocks)
 	})
 	out := scratch[:0]
 	shared := len(s.list) == 1 && s.list[0].isShared()
 	if shared {
 		out = bufpool.Grow(nil, size)
-	} else if host < 0 {
+	} else if carrier < 0 {
 		out = slices.Grow(out, size)
 	}
 	for i, b := range s.list {
@@ -545,7 +501,7 @@ func (s *forwardedBatches) end(i int, err error) {
 		if s.ends[i] != endDone && s.ends[i] != endDeferred {
 			b.answer = b.answer[:0]
 		}
-		if i == host {
+		if i == carrier {
 			out = slices.Insert(b.answer, 0, binary.AppendUvarint(out, uint64(len(b.answer)))...)
 		} else {
 			out = pack.AppendBytes(out, b.result())
@@ -562,7 +518,49 @@ func (s *forwardedBatches) end(i int, err error) {
 		b.free()
 	}
 	if shared {
-		out = s.log.share(out)
+		out = s.log.host.Share(out)
 	}
 	s.reply(out)
+}
+
+// endUnnumbered refuses the overdue batches that wait for a sequence number while their partition has no leader.
+func (l *Log) endUnnumbered(p int, now int64) {
+	if l.leaders.HasLeader(p) && !l.host.Abandoned() {
+		return
+	}
+	if l.leaders.NoMajority(p) {
+		now = math.MaxInt64
+	}
+	for _, b := range append(l.parts[p].sequencer.takeOverdue(now), l.parts[p].transactions.takeOverdue(now)...) {
+		l.fail(b, host.ErrDown)
+	}
+}
+
+// watchLeaders ends what waits for a node soon after another is known to lead.
+func (l *Log) watchLeaders() {
+	for {
+		select {
+		case <-l.host.Quit:
+			return
+		case <-l.moved:
+		}
+		select {
+		case <-l.host.Quit:
+			return
+		case <-time.After(handoverGrace):
+			l.endOverdue()
+		}
+	}
+}
+
+// handoverGrace is how long a node may still answer for a partition that another leads: one
+// that has handed it over does, and then knows what a repetition may not (see replyCache).
+const handoverGrace = 50 * time.Millisecond
+
+// endOverdue ends the requests that wait for a leader that was replaced or does not respond.
+func (l *Log) endOverdue() {
+	for p := range l.parts { // first, because the requests in flight would release their numbers
+		l.endUnnumbered(p, clock.Steady())
+	}
+	l.leaders.EndOverdue()
 }

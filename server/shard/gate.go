@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // The gate of a partition is odd while its keyspace holds what nobody may see yet: whoever reads
@@ -93,7 +94,7 @@ func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
 	if gate, b.after, b.before = pt.gate.Load(), nil, nil; gate&1 == 0 {
 		return gate, true
 	}
-	b.readKeys(pt.log.o.Table)
+	b.readKeys(pt.log.host.Table)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	return pt.gate.Load(), pt.mayRead(b)
@@ -122,7 +123,7 @@ func (pt *partition) holdReply(b *batch) {
 	case committed:
 		b.done(b, nil)
 	default:
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -39,7 +41,7 @@ func (g *gather) write(out *protocol.Writer) {
 		p.b.last = r
 		if len(r) > 0 && r[0] == '-' {
 			faults++
-			if fault == nil || bytes.HasPrefix(r, textUnknown) {
+			if fault == nil || bytes.HasPrefix(r, host.UnknownOutcomePrefix) {
 				fault = r
 			}
 		}
@@ -49,8 +51,8 @@ func (g *gather) write(out *protocol.Writer) {
 		return
 	}
 	err := protocol.Error(bytes.TrimRight(fault[1:], "\r\n"))
-	if g.wrote && faults < len(g.parts) && !bytes.HasPrefix(fault, textUnknown) {
-		err = errPart(err)
+	if g.wrote && faults < len(g.parts) && !bytes.HasPrefix(fault, host.UnknownOutcomePrefix) {
+		err = host.ErrPartialWrite(err)
 	}
 	out.Error(err)
 }
@@ -81,16 +83,10 @@ func gatherOf(cmd *command.Command) func(*gather, *protocol.Writer) {
 	return nil
 }
 
-// integerOf returns the value of an integer reply, or 0 for any other reply.
-func integerOf(reply []byte) int64 {
-	n, _ := strconv.ParseInt(string(bytes.Trim(reply, ":\r\n")), 10, 64)
-	return n
-}
-
 func (g *gather) sum(out *protocol.Writer) {
 	var n int64
 	for _, p := range g.parts {
-		n += integerOf(p.b.last)
+		n += wire.IntegerOf(p.b.last)
 	}
 	out.Int(n)
 }
@@ -99,7 +95,7 @@ func (g *gather) sum(out *protocol.Writer) {
 func (g *gather) least(out *protocol.Writer) {
 	least := int64(math.MaxInt64)
 	for _, p := range g.parts {
-		least = min(least, integerOf(p.b.last))
+		least = min(least, wire.IntegerOf(p.b.last))
 	}
 	out.Int(least)
 }
@@ -114,10 +110,10 @@ func (g *gather) elements(out *protocol.Writer) {
 	}
 	all := make([]answer, g.n)
 	for _, p := range g.parts {
-		_, rest := arrayOf(p.b.last)
+		_, rest := wire.ArrayOf(p.b.last)
 		for _, pos := range p.pos {
 			all[pos].from = p.b
-			all[pos].reply, rest = element(rest)
+			all[pos].reply, rest = wire.NextElement(rest)
 		}
 	}
 	out.Array(g.n)
@@ -130,12 +126,12 @@ func (g *gather) elements(out *protocol.Writer) {
 func (g *gather) concat(out *protocol.Writer) {
 	n := 0
 	for _, p := range g.parts {
-		m, _ := arrayOf(p.b.last)
+		m, _ := wire.ArrayOf(p.b.last)
 		n += m
 	}
 	out.Array(n)
 	for _, p := range g.parts {
-		_, rest := arrayOf(p.b.last)
+		_, rest := wire.ArrayOf(p.b.last)
 		p.b.writeReply(out, rest)
 	}
 }
@@ -155,30 +151,6 @@ func (g *gather) any(out *protocol.Writer) {
 	out.Raw(found[g.pick%uint64(len(found))])
 }
 
-// arrayOf reads the header of an array.
-func arrayOf(b []byte) (n int, rest []byte) {
-	i := bytes.IndexByte(b, '\n')
-	if i < 2 {
-		return 0, nil
-	}
-	n, _ = strconv.Atoi(string(b[1 : i-1]))
-	return max(n, 0), b[i+1:]
-}
-
-// element cuts off the first of some scalars.
-func element(b []byte) (e, rest []byte) {
-	i := bytes.IndexByte(b, '\n')
-	if i < 0 {
-		return b, nil
-	}
-	end := i + 1
-	if b[0] == '$' && b[1] != '-' {
-		n, _ := strconv.Atoi(string(b[1 : i-1]))
-		end = min(end+n+2, len(b))
-	}
-	return b[:end], b[end:]
-}
-
 // scatter sends a call apart to its partitions, unless it can be answered immediately.
 func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.Writer), writes bool) (done bool) {
 	if !writes && l.readUnsplit(c) {
@@ -186,7 +158,7 @@ func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.
 	}
 	g, args := l.takeApart(c, join, writes)
 	if g == nil {
-		l.engine.Read(c)
+		l.host.Engine.Read(c)
 		return true
 	}
 	if l.mayBeNoOp(c) {
@@ -221,11 +193,11 @@ func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), wr
 		return nil, nil // an argument too few
 	}
 	g = &gather{join: join, n: len(refs), wrote: writes}
-	g.parts = make([]part, 0, min(len(refs), len(l.parts)))
+	g.parts = make([]part, 0, min(len(refs), l.host.Layout().Count()))
 	partOfKey, counts := make([]int, 0, usualKeys), make([]int, 0, usualKeys)
-	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, len(l.parts))...) // by partition: 1 + index in g.parts
+	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.host.Layout().Count())...) // by partition: 1 + index in g.parts
 	for _, r := range refs {
-		p := l.partOf(c.Args[r.Pos])
+		p := l.host.Layout().Of(c.Args[r.Pos])
 		if numbers[p] == 0 {
 			g.parts, counts = append(g.parts, part{i: p}), append(counts, 0)
 			numbers[p] = uint16(len(g.parts))
@@ -277,7 +249,7 @@ func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
 	g := gatherAll(c)
 	home, master := c.Home && !c.Cmd.Is(command.Everywhere), l.master(c)
 	for p := range l.parts {
-		if home && l.leader(p) != master {
+		if home && l.leaders.Leader(p) != master {
 			continue
 		}
 		b, i := f.put(c, p, c.Args, writes)
@@ -300,13 +272,13 @@ func (l *Log) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) 
 		return false
 	}
 	cursor, ok := command.Cursor(c.Args[1])
-	p := l.ks.PartitionAt(cursor)
-	if master := l.master(c); ok && c.Home && p < len(l.parts) && l.leader(p) != master {
-		if p = l.nextLedBy(master, p); p < len(l.parts) {
-			return l.beginScan(f, c, p, l.ks.CursorOf(p))
+	p := l.host.Keyspace.PartitionAt(cursor)
+	if master := l.master(c); ok && c.Home && p < l.host.Layout().Count() && l.leaders.Leader(p) != master {
+		if p = l.nextLedBy(master, p); p < l.host.Layout().Count() {
+			return l.beginScan(f, c, p, l.host.Keyspace.CursorOf(p))
 		}
 	}
-	if !ok || p >= len(l.parts) {
+	if !ok || !l.host.Layout().Has(p) {
 		p = 0
 		if ok {
 			out := c.Out
@@ -327,14 +299,14 @@ func (l *Log) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) 
 // master returns the node whose keys a call with Home covers.
 func (l *Log) master(c *engine.Call) cluster.NodeID {
 	if c.Replica {
-		return slots.MasterOf(l.cluster.Topology())
+		return slots.MasterOf(l.host.Cluster.Topology())
 	}
-	return l.cluster.ID()
+	return l.host.Cluster.ID()
 }
 
 // nextLedBy returns the first partition from p on that a node leads.
 func (l *Log) nextLedBy(node cluster.NodeID, p int) int {
-	for p < len(l.parts) && l.leader(p) != node {
+	for p < l.host.Layout().Count() && l.leaders.Leader(p) != node {
 		p++
 	}
 	return p

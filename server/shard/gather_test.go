@@ -6,6 +6,8 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // TestOneErrorIsTrueOfAllPartitions: clients repeat what CLUSTERDOWN says was not done, and
@@ -14,18 +16,18 @@ func TestOneErrorIsTrueOfAllPartitions(t *testing.T) {
 	const partly = "UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: "
 	answers := map[string][]byte{
 		"done": pack.AppendBytes(nil, []byte("+OK\r\n")),
-		"down": refuse(1, errDown), "full": refuse(1, protocol.ErrOOM), "unknown": refuse(1, errUnknown), "lost": refuse(1, errLost),
+		"down": wire.Refuse(1, host.ErrDown), "full": wire.Refuse(1, protocol.ErrOOM), "unknown": wire.Refuse(1, host.ErrUnknownOutcome), "lost": wire.Refuse(1, host.ErrLost),
 	}
 	for _, x := range []struct {
 		parts string
 		want  error
 	}{
 		{"done done", nil},
-		{"down down", errDown}, {"full full", protocol.ErrOOM}, {"down full", errDown}, {"full down", protocol.ErrOOM},
+		{"down down", host.ErrDown}, {"full full", protocol.ErrOOM}, {"down full", host.ErrDown}, {"full down", protocol.ErrOOM},
 		{"done down", protocol.Error(partly + "CLUSTERDOWN The partition of the key has no leader")},
 		{"full done down", partly + protocol.ErrOOM},
-		{"done unknown", errUnknown}, {"down unknown", errUnknown}, {"unknown full", errUnknown}, {"full down unknown done", errUnknown},
-		{"done lost", errLost}, // a read
+		{"done unknown", host.ErrUnknownOutcome}, {"down unknown", host.ErrUnknownOutcome}, {"unknown full", host.ErrUnknownOutcome}, {"full down unknown done", host.ErrUnknownOutcome},
+		{"done lost", host.ErrLost}, // a read
 	} {
 		g := &gather{join: (*gather).ok, wrote: !strings.Contains(x.parts, "lost")}
 		for _, name := range strings.Fields(x.parts) {

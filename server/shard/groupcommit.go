@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // groupCommit has the partitions that this node leads propose together. What comes while a
@@ -303,7 +304,7 @@ func (r *groupCommit) soon() {
 func (r *groupCommit) open(synced bool) { r.wake, r.synced = make(chan struct{}, 1), synced }
 
 // run starts rounds for those that have no iterations.
-func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
+func (r *groupCommit) run(h *host.Host, exact bool) {
 	var ringing sync.WaitGroup
 	defer ringing.Wait()
 	r.mu.Lock()
@@ -315,7 +316,7 @@ func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
 		r.exact = a
 		ringing.Go(func() {
 			for a.Wait() {
-				beside.run(r.onTimer)
+				h.Run(r.onTimer)
 			}
 		})
 	}
@@ -326,7 +327,7 @@ func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
 			r.start()
 		case <-due:
 			r.onTimer()
-		case <-quit:
+		case <-h.Quit:
 			r.mu.Lock()
 			r.alarm.Stop()
 			r.alarm, r.exact = nil, nil

@@ -23,7 +23,7 @@ const allRuns = math.MaxInt
 
 // Publish passes the keyspace event of a key to Options.Publish, once its change is committed.
 func (l *Log) Publish(ev *command.Event) {
-	if !l.parts[l.partOf(ev.Key)].events.hold(ev) {
+	if !l.parts[l.host.Layout().Of(ev.Key)].events.hold(ev) {
 		l.o.Publish(ev)
 	}
 }

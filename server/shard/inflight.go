@@ -4,13 +4,13 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/dedup"
-
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -113,8 +113,8 @@ func (f *inflight) Submit(completed func()) {
 	f.shareAllowance()
 	l.groupCommit.noteSubmitted()
 	f.left.Store(int32(len(f.batches)) + 1)
-	now := nowMs()
-	deadline := now + l.timeout().Milliseconds()
+	now := clock.Steady()
+	deadline := now + l.host.Timeout().Milliseconds()
 	var remote []*batch
 	for _, b := range f.batches {
 		b.deadline, b.waits, b.done = deadline, now, f.answered
@@ -137,7 +137,7 @@ func (l *Log) number(b *batch) bool {
 	if !b.Has(wire.FlagWrites) {
 		return true
 	}
-	b.Origin = l.origin
+	b.Origin = l.host.Origin()
 	if b.Has(wire.FlagBlocks) {
 		b.Seq = l.longNumber()
 		return true

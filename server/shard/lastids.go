@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -15,13 +16,13 @@ func (l *Log) resolveLastIDs(b *batch) {
 	args := wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil)
 	lookup := newBatch()
 	lookup.p, lookup.DB, lookup.Flags = b.p, b.DB, b.Flags&wire.FlagNoLease
-	lookup.deadline = nowMs() + l.timeout().Milliseconds()
+	lookup.deadline = l.host.Deadline()
 	for _, at := range b.unresolved {
 		lookup.Add([][]byte{[]byte(command.LastIDName), args[at.Key]})
 	}
 	lookup.done = func(_ *batch, err error) {
 		if err != nil {
-			b.done(b, errNotLogged) // the retry repeats the lookup
+			b.done(b, host.ErrNotLogged) // the retry repeats the lookup
 			return
 		}
 		for i, at := range b.unresolved {
@@ -34,8 +35,8 @@ func (l *Log) resolveLastIDs(b *batch) {
 		b.Add(args)
 		lookup.free()
 		// Routing may start a run, which must not delay the goroutine that answers reads.
-		if !l.background.begin(func() { l.route(b) }) {
-			b.done(b, errNotLogged)
+		if !l.host.Go(func() { l.route(b) }) {
+			b.done(b, host.ErrNotLogged)
 		}
 	}
 	l.route(lookup)

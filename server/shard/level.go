@@ -18,7 +18,7 @@ func (l *Log) level(c *engine.Call) (back func()) {
 	was := c.Age
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	for i, key := range c.Keys {
-		age, ok := l.ks.AgeOf(key)
+		age, ok := l.host.Keyspace.AgeOf(key)
 		if !ok || i > 0 && command.Age(age) != c.Age {
 			c.Age = was
 			break
@@ -37,7 +37,7 @@ func fillsNearCache(args [][]byte) bool {
 // quickStale answers a call that may write, if it changes nothing and may see what this node
 // has: LEASE of a value that is fresh here. False: it has left no trace.
 func (l *Log) quickStale(c *engine.Call) bool {
-	if l.ks.Leveled() && !c.Chosen && !fillsNearCache(c.Args) {
+	if l.host.Keyspace.Leveled() && !c.Chosen && !fillsNearCache(c.Args) {
 		defer l.level(c)()
 	}
 	if c.Age == command.Newest || c.Age == command.ByLease {

@@ -3,12 +3,9 @@ package shard
 import (
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -27,18 +24,9 @@ const lifeBits = 40
 // stands in the entry and the ledger is part of the partition's state.
 func (pt *partition) beginLeaseEpoch(epoch uint64) {
 	l := pt.log
-	if epoch > l.ks.LedgerEpoch(pt.p)>>lifeBits {
-		l.ks.BeginLife(pt.p, epoch<<lifeBits|l.lives.Load()>>(64-lifeBits))
+	if epoch > l.host.Keyspace.LedgerEpoch(pt.p)>>lifeBits {
+		l.host.Keyspace.BeginLife(pt.p, epoch<<lifeBits|l.host.ClusterNumber()>>(64-lifeBits))
 	}
-}
-
-// lifeOf is the cluster's number in its ledgers' epochs; its seed stays a secret.
-func lifeOf(seed uint64) uint64 {
-	var b [8]byte
-	for i := range b {
-		b[i] = byte(seed >> (8 * i))
-	}
-	return xxhash.Sum64(append(b[:], "epoch"...))
 }
 
 // quickHere answers a call that may write, if it changes nothing, on the spot.
@@ -56,21 +44,21 @@ func (pt *partition) quick(b *batch) bool {
 	r := l.readers.Get().(*reader)
 	defer l.readers.Put(r)
 	r.args = wire.ReadArgs(&d, r.args)
-	cmd, err := l.o.Table.Resolve(r.args)
+	cmd, err := l.host.Table.Resolve(r.args)
 	if err != nil || cmd.Quick == nil {
 		return false
 	}
 	gate, admitted := pt.admitCall(cmd, r.args)
-	if !admitted || !l.cluster.Readable(pt.p) {
+	if !admitted || !l.host.Cluster.Readable(pt.p) {
 		return false
 	}
 	pt.prepare(r, b)
 	c := &r.call
-	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.newSeed())
+	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.host.NewSeed())
 	c.DB.BeginLookups()
 	c.DB.BeginExpiryWatch(pt.latestEntryTime.Load())
-	done := l.engine.Quick(c)
-	done = !c.DB.EndExpiryWatch() && done && pt.gate.Load() == gate && l.cluster.LeaseHolds(pt.p)
+	done := l.host.Engine.Quick(c)
+	done = !c.DB.EndExpiryWatch() && done && pt.gate.Load() == gate && l.host.Cluster.LeaseHolds(pt.p)
 	c.DB.EndLookups(done)
 	if !done {
 		r.out.Reset(nil)
@@ -86,7 +74,7 @@ func (pt *partition) quick(b *batch) bool {
 // only, and to the leader alone.
 func (pt *partition) runAgain(e *wire.Entry, x *blockedCall, kept *[]byte) {
 	if !x.isOver(e.Now) {
-		pt.log.engine.SpeculateAgain(pt.call.DB, x.waiter, e.Now, kept)
+		pt.log.host.Engine.SpeculateAgain(pt.call.DB, x.waiter, e.Now, kept)
 		return
 	}
 	if x.waiter.Cancel() {
@@ -135,5 +123,5 @@ func (l *Log) arm(x *blockedCall, again int64) {
 		return
 	}
 	wait := max(time.Duration(at-x.part.now())*time.Millisecond, time.Millisecond)
-	x.alarm = time.AfterFunc(wait, func() { l.background.run(func() { l.ring(x) }) })
+	x.alarm = time.AfterFunc(wait, func() { l.host.Run(func() { l.ring(x) }) })
 }

@@ -78,7 +78,7 @@ func (l *Log) lookAtKeys(c *engine.Call, look lookFunc) bool {
 	views, ok := make([]replicaView, 0, 16), len(c.Keys) > 0
 	var seen uint64 // partitions from 64 on are appended once per key
 	for _, key := range c.Keys {
-		p := l.partOf(key)
+		p := l.host.Layout().Of(key)
 		if seen&(1<<p) != 0 {
 			continue
 		}
@@ -87,7 +87,7 @@ func (l *Log) lookAtKeys(c *engine.Call, look lookFunc) bool {
 		v, viewable := pt.view(c)
 		// Adopting the time of a partition that is ahead would expire keys of the others early.
 		ok = ok && viewable && (v.lease != nil || pt.readTime(c.Now) == c.Now)
-		if views = append(views, v); seen == 1<<len(l.parts)-1 && len(l.parts) <= 64 {
+		if views = append(views, v); seen == 1<<l.host.Layout().Count()-1 && l.host.Layout().Count() <= 64 {
 			break
 		}
 	}
@@ -102,14 +102,14 @@ func (l *Log) lookAtKeys(c *engine.Call, look lookFunc) bool {
 func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 	l := pt.log
 	v.pt = pt
-	if l.o.Strict && c.Age != command.ByLease {
+	if l.host.Strict && c.Age != command.ByLease {
 		return v, false
 	}
 	if f, _ := c.Inflight.(*inflight); f != nil && f.open(pt.p) != nil {
 		return v, false // it must follow the session's calls in flight
 	}
 	if pt.leads.Load() {
-		if !l.cluster.Readable(pt.p) {
+		if !l.host.Cluster.Readable(pt.p) {
 			return v, false
 		}
 		if v.gate = pt.gate.Load(); v.gate&1 == 0 {
@@ -121,7 +121,7 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 	if v.pending = pt.follower.pending.Load(); v.pending == nil || !l.suitsFollower(c.Cmd) {
 		return v, false
 	}
-	v.gate, v.lease, v.applied = pt.gate.Load(), v.pending.lease.Load(), l.cluster.Applied(pt.p)
+	v.gate, v.lease, v.applied = pt.gate.Load(), v.pending.lease.Load(), l.host.Cluster.Applied(pt.p)
 	return v, v.gate&1 == 0 && v.lease != nil && v.applied >= v.lease.start // F3
 }
 
@@ -129,7 +129,7 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 // The replies of TTL, OBJECT and HSCAN, for example, also depend on a clock or on the replica.
 // Only leaders publish keyspace events, so followers serve nothing while misses are published.
 func (l *Log) suitsFollower(cmd *command.Command) bool {
-	return !l.engine.Hears(command.NotifyKeyMiss) &&
+	return !l.host.Engine.Hears(command.NotifyKeyMiss) &&
 		namesItsKeys(cmd) && cmd.Apart == nil && !cmd.Is(command.Touches) && !slices.Contains(cmd.Tips, "nondeterministic_output")
 }
 
@@ -185,7 +185,7 @@ func (l *Log) lookAsLeader(views []replicaView, keys [][]byte, c *engine.Call, l
 func (l *Log) tryLook(c *engine.Call, look lookFunc, valid func() bool) bool {
 	mark := c.Out.Mark()
 	c.DB.BeginLookups()
-	done := look(l.engine, c) && valid()
+	done := look(l.host.Engine, c) && valid()
 	if c.DB.EndLookups(done); !done {
 		c.Out.Truncate(mark)
 	}
@@ -204,7 +204,7 @@ func (l *Log) stillValid(views []replicaView, keys [][]byte) bool {
 		case pt.gate.Load() != v.gate:
 			return false
 		case v.lease == nil:
-			if !l.cluster.LeaseHolds(pt.p) {
+			if !l.host.Cluster.LeaseHolds(pt.p) {
 				return false
 			}
 		case pt.follower.pending.Load() != v.pending || pt.follower.turn.Load() != v.pending.turn || v.pending.latest.Load() > v.lease.horizon:
@@ -213,7 +213,7 @@ func (l *Log) stillValid(views []replicaView, keys [][]byte) bool {
 			until = min(until, int64(v.lease.until))
 		}
 	}
-	return until == math.MaxInt64 || int64(l.cluster.Now()) < until
+	return until == math.MaxInt64 || int64(l.host.Cluster.Now()) < until
 }
 
 // anyKey reports whether f is true of a key in a follower's view. It skips the views that have no marks.
@@ -223,7 +223,7 @@ func (l *Log) anyKey(views []replicaView, keys [][]byte, f func(replicaView, []b
 			continue
 		}
 		for _, key := range keys {
-			if f(v, key) && (len(views) == 1 || l.partOf(key) == v.pt.p) {
+			if f(v, key) && (len(views) == 1 || l.host.Layout().Of(key) == v.pt.p) {
 				return true
 			}
 		}
@@ -239,4 +239,28 @@ func (v replicaView) changes(key []byte) bool { return v.pending.changes(key, v.
 func (v replicaView) hides(key []byte) bool {
 	x := v.pt.prepared.Load()
 	return v.changes(key) || x != nil && x.keys.has(key)
+}
+
+// readOrUnwind runs a read on the caller's thread. It returns false if the read must wait for memory.
+func readOrUnwind(e *engine.Engine, c *engine.Call) bool {
+	beginLocalRead(c)
+	e.Read(c)
+	return endLocalRead(c)
+}
+
+func beginLocalRead(c *engine.Call) {
+	c.Budget.Join(nil)
+	c.Budget.Own.OnShortage = command.Unwind
+}
+
+// endLocalRead reports whether a read has finished. Otherwise it runs again as a batch, with that batch's reservation.
+func endLocalRead(c *engine.Call) (finished bool) {
+	a := &c.Budget.Own
+	if a.OnShortage = command.Overdraw; !a.Unwound() {
+		return true
+	}
+	a.Reservation.Release()
+	a.Begin(0)
+	c.Budget.Held = 0
+	return false
 }

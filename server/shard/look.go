@@ -29,7 +29,7 @@ func (pt *partition) look(db *store.DB, keys keySet, look func()) bool {
 	l := pt.log
 	try := func() bool {
 		gate, admitted := pt.admitKeys(keys, false)
-		if !admitted || !pt.leads.Load() || !l.cluster.Readable(pt.p) {
+		if !admitted || !pt.leads.Load() || !l.host.Cluster.Readable(pt.p) {
 			return false
 		}
 		db.Begin(pt.now(), true)
@@ -39,12 +39,12 @@ func (pt *partition) look(db *store.DB, keys keySet, look func()) bool {
 	if !try() && (pt.undecided() || !pt.tryBehindRuns(keys, try)) {
 		return false
 	}
-	if l.cluster.LeaseHolds(pt.p) {
+	if l.host.Cluster.LeaseHolds(pt.p) {
 		return true
 	}
 	ctx, stop := context.WithTimeout(context.Background(), lookFor)
 	defer stop()
-	return l.confirmLeader(ctx, pt.p) == nil
+	return l.host.ConfirmLeader(ctx, pt.p) == nil
 }
 
 // tryBehindRuns calls try when keys hold committed values, unless that takes longer than lookWait.

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -21,7 +21,7 @@ const lockedFor = 64
 func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	pt := &l.parts[p]
 	pt.lastIndex.Store(index)
-	if err := l.adoptSeed(); err != nil {
+	if err := l.host.AdoptSeed(); err != nil {
 		pt.breakDown(err)
 		return
 	}
@@ -31,18 +31,18 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	e.Index, e.Term = index, term
 	if e.Kind != wire.KindTick {
-		l.activity.note()
+		l.host.Activity.Note()
 	}
-	if e.Proposer == l.origin && e.Kind != wire.KindRetime {
+	if e.Proposer == l.host.Origin() && e.Kind != wire.KindRetime {
 		pt.duty.extend(e.Now)
 	}
-	l.collectBeforeApply(raw)
+	l.host.CollectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {
 		pt.breakDown(fmt.Errorf("%w; %w", errOvertaken, err))
 		return
 	}
-	l.ks.Reservations().Wake()
+	l.host.Keyspace.Reservations().Wake()
 	if pr != nil {
 		pt.applied(pr)
 		pt.revealAfter(pr)
@@ -97,7 +97,7 @@ func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 	switch {
 	case void:
 		if pr != nil {
-			pr.void = errNotLogged
+			pr.void = host.ErrNotLogged
 		}
 	case ahead == nil:
 		if pr != nil && pr.effects { // it was rolled back, and our readers are not to see half of it
@@ -189,7 +189,7 @@ func (pt *partition) eachBatch(e *wire.Entry, visit func(i int, b *batch)) {
 
 func (pt *partition) skipBatch(e *wire.Entry, b *batch) {
 	pt.prefetch.skip(b.Count)
-	e.Seed += seedStep * uint64(b.Count)
+	e.Seed += host.SeedStep * uint64(b.Count)
 }
 
 // begin prepares the call for an entry.
@@ -214,7 +214,7 @@ func (pt *partition) replay(e *wire.Entry, b *batch) {
 			return
 		case unknown:
 			pt.skipBatch(e, b)
-			b.answer = refuse(b.Count, errUnknown)
+			b.answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
 			return
 		}
 	}
@@ -244,7 +244,7 @@ func (pt *partition) runBatch(e *wire.Entry, b *batch, answer []byte) []byte {
 	c := &pt.call
 	pt.setClient(b)
 	d := pack.Reader{Rest: b.Body}
-	held, whole := 0, !pt.log.ks.MultiStripe()
+	held, whole := 0, !pt.log.host.Keyspace.MultiStripe()
 	for d.More() {
 		pt.args = wire.ReadArgs(&d, pt.args)
 		if pt.prefetch.left == 0 {
@@ -259,7 +259,7 @@ func (pt *partition) runBatch(e *wire.Entry, b *batch, answer []byte) []byte {
 			c.DB.LockAll()
 		}
 		c.Rand = command.NewRand(e.Seed)
-		e.Seed += seedStep
+		e.Seed += host.SeedStep
 		answer = pt.runCommand(e, c, b, answer)
 		if !whole {
 			continue
@@ -281,7 +281,7 @@ func (pt *partition) setClient(b *batch) {
 	c.DB.Select(b.DB)
 	c.NoTouch = b.Has(wire.FlagNoTouch)
 	c.Origin, c.Node = b.client, b.Origin
-	c.Budget = pt.log.newBudget(0)
+	c.Budget = pt.log.host.NewBudget(0)
 	c.Budget.Unread = pt.unread
 	pt.out.SetProto(protoOf(b))
 }
@@ -301,11 +301,11 @@ func (pt *partition) runCommand(e *wire.Entry, c *engine.Call, b *batch, answer 
 	} else {
 		c.Cmd, c.Args = cmd, pt.args
 		forkRand(&c.Call)
-		several := pt.log.ks.MultiStripe()
+		several := pt.log.host.Keyspace.MultiStripe()
 		if several {
-			pt.log.engine.LockAndReplay(c)
+			pt.log.host.Engine.LockAndReplay(c)
 		} else {
-			pt.log.engine.Replay(c)
+			pt.log.host.Engine.Replay(c)
 		}
 		pt.expectMark(cmd, pt.args)
 		pt.markCall(e, c, !several)
@@ -318,7 +318,7 @@ func (pt *partition) resolve(b *batch) (*command.Command, error) {
 	if err := refusalError(pt.args); err != nil {
 		return nil, err
 	}
-	cmd, err := pt.log.o.Table.Resolve(pt.args)
+	cmd, err := pt.log.host.Table.Resolve(pt.args)
 	switch {
 	case err != nil:
 		return nil, err
@@ -336,32 +336,21 @@ const answerMargin = 64 << 10
 // flatten moves what a writer holds behind an answer, as one reply.
 func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
 	b, whole := out.Bytes()
-	if whole && len(b) > max(maxEntry, len(answer)) { // take over the buffer
+	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		out.Reset(nil)
 		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
 	}
 	if whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)
-		out.Shrink(maxEntry)
+		out.Shrink(wire.MaxEntry)
 		return answer
 	}
-	if n := out.Len(); n > maxEntry {
+	if n := out.Len(); n > wire.MaxEntry {
 		answer = slices.Grow(answer, n+answerMargin)
 	}
 	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
-	out.Shrink(maxEntry)
-	return answer
-}
-
-// refuse is an answer that gives n commands an error.
-func refuse(n int, err protocol.Error) (answer []byte) {
-	var w protocol.Writer
-	w.Error(err)
-	text, _ := w.Bytes()
-	for range n {
-		answer = pack.AppendBytes(answer, text)
-	}
+	out.Shrink(wire.MaxEntry)
 	return answer
 }
 
@@ -442,13 +431,13 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 				c.DB.Evicted(args[1])
 				continue
 			}
-			cmd, err := pt.log.o.Table.Resolve(args)
+			cmd, err := pt.log.host.Table.Resolve(args)
 			if err != nil || cmd.Run == nil {
 				continue
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
 			pt.expectMark(cmd, args)
-			pt.log.engine.Replay(c)
+			pt.log.host.Engine.Replay(c)
 			pt.out.Truncate(0)
 		}
 		if held++; held == lockedFor || c.DB.CompressionPending() {
@@ -456,7 +445,7 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 			held = 0
 		}
 	}
-	if pt.out.Shrink(maxEntry); held > 0 {
+	if pt.out.Shrink(wire.MaxEntry); held > 0 {
 		c.DB.Unlock()
 	}
 }
@@ -469,7 +458,7 @@ func (l *Log) Drop(p int) {
 	defer pt.applyMu.Unlock()
 	pt.follower.setIncomplete()
 	pt.dropSpeculation(pt.speculated.Load())
-	l.ks.Clear(p)
+	l.host.Keyspace.Clear(p)
 	pt.reset()
 	pt.follower.setComplete()
 }
@@ -499,7 +488,7 @@ func (l *Log) Lead(p int, term uint64, leads bool) {
 		pt.rollBack(s, errAgain)
 	}
 	pt.lead(term, leads)
-	if leads && l.up.Load() {
+	if leads && l.host.Up() {
 		l.retries.hurry()
 	}
 }

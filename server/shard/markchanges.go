@@ -30,7 +30,7 @@ func (pt *partition) marker(e *wire.Entry, held bool) marker {
 
 // mayHaveMark reports whether a change to a key can affect its mark.
 func (l *Log) mayHaveMark(key []byte) bool {
-	pt := &l.parts[l.partOf(key)]
+	pt := &l.parts[l.host.Layout().Of(key)]
 	return pt.others.Load() || pt.mirrored(key)
 }
 
@@ -67,7 +67,7 @@ func (pt *partition) markEffects(e *wire.Entry, d pack.Reader) {
 				m.markEvicted(args[1])
 			} else if engine.IsChangeList(args) {
 				engine.EachChange(args, m.markChange)
-			} else if cmd, err := pt.log.o.Table.Resolve(args); err == nil {
+			} else if cmd, err := pt.log.host.Table.Resolve(args); err == nil {
 				m.markCommand(cmd, args)
 			}
 		}

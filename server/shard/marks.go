@@ -64,7 +64,7 @@ func (m marker) markTags(tags [][]byte) {
 	defer m.db.Select(m.db.Index())
 	m.db.Select(m.db.Databases())
 	for _, tag := range tags {
-		if m.log.partOf(tag) != m.p {
+		if m.log.host.Layout().Of(tag) != m.p {
 			continue
 		}
 		m.lock(tag)
@@ -82,7 +82,7 @@ func (m marker) markTags(tags [][]byte) {
 
 func (pt *partition) nextMark(was store.Mark, now int64) store.Mark {
 	n := pt.changes.Load() + 1
-	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: pt.log.ClusterNumber(), Order: n, Wrong: n}
+	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: pt.log.host.ClusterNumber(), Order: n, Wrong: n}
 }
 
 // announce reports a change to the mirrors: see Options.Marked.
@@ -111,7 +111,7 @@ func (pt *partition) noteMark(key []byte) {
 // startMarking notes that some key of the partition may have a mark.
 func (pt *partition) startMarking() {
 	if !pt.marked.Swap(true) {
-		pt.log.engine.ListChanges(pt.log.mayHaveMark)
+		pt.log.host.Engine.ListChanges(pt.log.mayHaveMark)
 	}
 }
 
@@ -326,6 +326,3 @@ func (pt *partition) loadMark(n int, key []byte, m store.Mark, expireAt int64) e
 	}
 	return nil
 }
-
-// ClusterNumber is the cluster in its marks.
-func (l *Log) ClusterNumber() uint64 { return l.lives.Load() }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -16,8 +17,8 @@ import (
 const longTransaction = 20
 
 func (l *Log) newMemoryController() *memory.Controller {
-	return memory.New(memory.Options{Keyspace: l.ks, Host: memoryHost{l}, Origin: l.origin, MaxWait: l.o.Timeout / 2,
-		Clock: l.o.Clock.Millis, Joining: l.o.Joining, ReportKind: castUsage, LegacyReportKind: castMemory})
+	return memory.New(memory.Options{Keyspace: l.host.Keyspace, Host: memoryHost{l}, Origin: l.host.Origin(), MaxWait: l.o.Timeout / 2,
+		Clock: l.host.Clock.Millis, Joining: l.o.Joining, ReportKind: host.CastUsage, LegacyReportKind: host.CastMemory})
 }
 
 // Backlog returns the bytes by which this node's replicas will grow when they catch up with their
@@ -34,7 +35,7 @@ func (l *Log) BoundChanged() { l.memory.Broadcast() }
 // Full reports whether a write that needs memory would be refused. It is for commands that are
 // checked without a leader: those that MULTI queues, scripts, and the server's own. With several
 // partitions it returns false, because only the leader can tell.
-func (l *Log) Full() bool { return l.onePartition() && l.AnyFull() }
+func (l *Log) Full() bool { return l.host.Layout().Single() && l.AnyFull() }
 
 // AnyFull reports whether any partition would refuse a write that needs memory.
 func (l *Log) AnyFull() bool { return l.memory.AnyFull() }
@@ -49,7 +50,7 @@ func (l *Log) reportedKeyAges(p int) store.KeyAges {
 	var bytes int64
 	var coldness uint64
 	l.memory.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(p) })
-	return l.ks.EstimateKeyAges(bytes, coldness, l.o.Clock.Millis())
+	return l.host.Keyspace.EstimateKeyAges(bytes, coldness, l.host.Clock.Millis())
 }
 
 // memoryHost implements memory.Host.
@@ -58,7 +59,9 @@ type memoryHost struct{ l *Log }
 func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
 func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
 
-func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.ks.Pacer().Delay(time.UnixMilli(now)) }
+func (h memoryHost) EvictionPaused(now int64) bool {
+	return h.l.host.Keyspace.Pacer().Delay(time.UnixMilli(now))
+}
 func (h memoryHost) ExpiryFreesMemory(now int64) bool { return h.l.expiryFreesMemory(now) }
 
 // memoryPartition implements memory.Partition.

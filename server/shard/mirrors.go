@@ -18,7 +18,7 @@ func (l *Log) SetMirrors(list []Mirror) { l.mirrors.Store(&list) }
 // tellMirrors has the state of a partition that we lead say of mirrors what the metadata does.
 func (pt *partition) tellMirrors() {
 	want := pt.log.mirrors.Load()
-	if want == nil || !pt.leads.Load() || pt.log.cluster.Feature() < meta.FeatureRelease4 {
+	if want == nil || !pt.leads.Load() || !pt.log.host.Supports(meta.FeatureRelease4) {
 		return
 	}
 	var have []Mirror
@@ -54,7 +54,7 @@ func (pt *partition) proposeMirrors(body []byte) {
 	pt.mu.Unlock()
 	e := pt.headAt(wire.KindMirrors, pr.proposalID, now)
 	pr.entry = append(e.AppendHead(nil), body...)
-	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 }
 
 // MirrorState is what a partition's state has of a mirror.
@@ -87,20 +87,11 @@ func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 		return s
 	}
 	s = MirrorState{
-		Term: s.Term, Known: true, Epoch: l.epoch(p), Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
+		Term: s.Term, Known: true, Epoch: l.host.Epoch(p), Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
 		Lost: pt.lost.Load(), Emptied: pt.emptied.Load(), Flushed: pt.flushedDatabases(), Time: pt.now(),
 	}
-	if (*list)[i].Names || l.ks.Version() < command.ListsChangesFrom {
+	if (*list)[i].Names || l.host.Keyspace.Version() < command.ListsChangesFrom {
 		s.Expired = pt.shortLived.expired(s.Time)
 	}
 	return s
-}
-
-// Life tells apart lives of the cluster's partitions: it is another once one of them was rebuilt.
-func (l *Log) Life() uint64 {
-	sum := l.ClusterNumber()
-	for _, p := range l.cluster.Topology().Partitions {
-		sum = (sum ^ p.Epoch) * 0x9e3779b97f4a7c15
-	}
-	return sum | 1
 }

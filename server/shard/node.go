@@ -21,6 +21,6 @@ func (l *Log) Expire(int64) (more bool) { return false }
 
 // Maintain compacts and releases abandoned captures, and evicts nothing.
 func (l *Log) Maintain(now int64) (more bool) {
-	l.ks.ExpireCaptures(now)
-	return l.engine.Compact(now)
+	l.host.Keyspace.ExpireCaptures(now)
+	return l.host.Engine.Compact(now)
 }

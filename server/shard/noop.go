@@ -18,7 +18,7 @@ func (l *Log) mayBeNoOp(c *engine.Call) bool {
 		return false
 	}
 	// Like Redis, a full cluster refuses a command that may need memory, even if it would change nothing.
-	return !c.Cmd.Is(command.DenyOOM) || !l.ks.Bounded() && !l.AnyFull()
+	return !c.Cmd.Is(command.DenyOOM) || !l.host.Keyspace.Bounded() && !l.AnyFull()
 }
 
 // answerNoOp replies to a write whose keys are all in partition p, if it changes nothing and this node

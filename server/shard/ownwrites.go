@@ -16,16 +16,16 @@ func (l *Log) lacksOwnWrite(c *engine.Call, p int, key []byte) bool {
 		return false
 	}
 	at, pipelined := c.Writes.LastWrite(key)
-	return at != 0 && !l.hasWritesUntil(p, at) && (pipelined || l.hasLeader(p))
+	return at != 0 && !l.hasWritesUntil(p, at) && (pipelined || l.leaders.HasLeader(p))
 }
 
 // hasWritesUntil reports whether the local replica is known to have all writes that were acknowledged until at.
 // If necessary, it requests a mark for later calls.
 func (l *Log) hasWritesUntil(p int, at time.Duration) bool {
-	if l.leads(p) {
-		return l.cluster.Readable(p) && !l.parts[p].undecided()
+	if l.leaders.Leads(p) {
+		return l.host.Cluster.Readable(p) && !l.parts[p].undecided()
 	}
-	f, epoch, applied := &l.parts[p].follower, l.cluster.Epoch(p), l.cluster.Applied(p)
+	f, epoch, applied := &l.parts[p].follower, l.host.Cluster.Epoch(p), l.host.Cluster.Applied(p)
 	isReached := func(m *mark) bool { return m != nil && m.epoch == epoch && m.index <= applied }
 	proves := func(m *mark) bool { return isReached(m) && m.at > at }
 	if proves(f.reached.Load()) {

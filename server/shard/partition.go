@@ -6,10 +6,11 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
@@ -23,11 +24,10 @@ type partition struct {
 
 	leads atomic.Bool
 	// gate is odd while the keyspace holds what is not committed: nobody reads it.
-	gate                 atomic.Uint64
-	latestEntryTime      atomic.Int64  // highest Now of an entry: time goes on from there
-	lastIndex            atomic.Uint64 // of the last entry, which may be being applied
-	looksWithoutMajority atomic.Int32  // looks in a row that found neither a leader nor a majority
-	lastEntryVersion     atomic.Uint32 // version of the last entry; 0: none yet
+	gate             atomic.Uint64
+	latestEntryTime  atomic.Int64  // highest Now of an entry: time goes on from there
+	lastIndex        atomic.Uint64 // of the last entry, which may be being applied
+	lastEntryVersion atomic.Uint32 // version of the last entry; 0: none yet
 
 	writeQueue
 
@@ -104,34 +104,10 @@ type applyState struct {
 
 func (pt *partition) open(l *Log, p int) {
 	pt.log, pt.p, pt.memory = l, p, l.memory.Account(p)
-	pt.history.base = l.origin
-	pt.db = l.ks.View()
+	pt.history.base = l.host.Origin()
+	pt.db = l.host.Keyspace.View()
 	pt.db.RestrictTo(p)
 	pt.call.DB, pt.call.Out = pt.db, &pt.out
-}
-
-// version is that of entries which all members know.
-func (l *Log) version() uint8 {
-	v := l.ks.Version()
-	if v == protocol.LatestEntryVersion {
-		return v
-	}
-	if supported := entryVersionAt(l.cluster.Feature()); supported > v {
-		l.ks.SetVersion(supported)
-		return supported
-	}
-	return v
-}
-
-// entryVersionAt returns the newest entry version that nodes of a feature level can apply.
-func entryVersionAt(feature uint32) uint8 {
-	switch {
-	case feature >= meta.FeatureRelease6:
-		return 3
-	case feature >= meta.FeatureRelease2:
-		return 2
-	}
-	return 1
 }
 
 // setEntryVersion has calls mean what they mean in an entry of a version. Other views of the
@@ -139,8 +115,8 @@ func entryVersionAt(feature uint32) uint8 {
 func (pt *partition) setEntryVersion(version uint8) {
 	pt.call.DB.SetVersion(version)
 	pt.lastEntryVersion.Store(uint32(version))
-	if version > pt.log.ks.Version() {
-		pt.log.ks.SetVersion(version)
+	if version > pt.log.host.Keyspace.Version() {
+		pt.log.host.Keyspace.SetVersion(version)
 	}
 }
 
@@ -156,14 +132,14 @@ func (pt *partition) latestTime() int64 {
 func (pt *partition) head(kind uint8, run uint64) wire.Entry { return pt.headAt(kind, run, pt.now()) }
 
 func (pt *partition) headAt(kind uint8, run uint64, now int64) wire.Entry {
-	s, version := pt.log.o.Settings(), pt.log.version()
+	s, version := pt.log.host.Settings(), pt.log.host.EntryVersion()
 	if version > 1 && pt.lastEntryVersion.Load() <= 1 {
 		now = max(now, pt.latestTime()+1) // by the old rules keys are gone that would live on now
 	}
 	return wire.Entry{
-		Version: version, Kind: kind, Proposer: pt.log.origin, ProposalID: run,
-		Epoch: pt.log.epoch(pt.p),
-		Now:   now, Seed: pt.log.newSeed(),
+		Version: version, Kind: kind, Proposer: pt.log.host.Origin(), ProposalID: run,
+		Epoch: pt.log.host.Epoch(pt.p),
+		Now:   now, Seed: pt.log.host.NewSeed(),
 		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
 	}
 }
@@ -177,15 +153,15 @@ func (pt *partition) breakDown(why error) {
 	pt.mu.Unlock()
 	if !was {
 		pt.notifyLeadership(0, false)
-		pt.log.o.Logger.Warn("this node's replica of a partition may be inconsistent; resyncing it", "partition", pt.p, "why", why)
-		pt.log.cluster.Broken(pt.p, why)
+		pt.log.host.Logger.Warn("this node's replica of a partition may be inconsistent; resyncing it", "partition", pt.p, "why", why)
+		pt.log.host.Cluster.Broken(pt.p, why)
 	}
 }
 
 // proposalOf finds the proposal in flight that an entry is; nil if it is not ours. It stays
 // in flight until it was applied, so that no speculation begins meanwhile.
 func (pt *partition) proposalOf(e *wire.Entry) *proposal {
-	if e.Proposer != pt.log.origin {
+	if e.Proposer != pt.log.host.Origin() {
 		return nil
 	}
 	pt.mu.Lock()
@@ -210,7 +186,7 @@ func (pt *partition) applied(pr *proposal) {
 
 // lead begins or ends our leadership.
 func (pt *partition) lead(term uint64, leads bool) {
-	defer signal(pt.log.expirer.wake) // a former leader has events to publish, and may be about to exit
+	defer host.Signal(pt.log.expirer.wake) // a former leader has events to publish, and may be about to exit
 	if leads {
 		pt.duty.begin(pt.latestEntryTime.Load())
 		pt.notifyLeadership(term, true)
@@ -220,7 +196,7 @@ func (pt *partition) lead(term uint64, leads bool) {
 		return
 	}
 	for _, b := range pt.stepDown() {
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	}
 	pt.leaveUndecided()
 	pt.notifyLeadership(0, false)
@@ -233,7 +209,7 @@ func (pt *partition) becomeLeader(term uint64) {
 	defer pt.mu.Unlock()
 	pt.term, pt.logFull = term, false
 	if x := pt.prepared.Load(); x != nil {
-		x.heard.Store(nowMs()) // a follower does not ask the home
+		x.heard.Store(clock.Steady()) // a follower does not ask the home
 		pt.shutGate(undecided)
 	}
 	if rules := pt.log.rules.Load(); rules != nil {
@@ -274,7 +250,7 @@ func (pt *partition) notifyLeadership(term uint64, leads bool) {
 
 // settings are those of an entry: this node's, with the limits that the entry names.
 func (pt *partition) settings(lim wire.Limits) *command.Settings {
-	if now := pt.log.o.Settings(); now != pt.given || lim != pt.limits {
+	if now := pt.log.host.Settings(); now != pt.given || lim != pt.limits {
 		pt.given, pt.limits = now, lim
 		pt.mine = *now
 		pt.mine.MaxString, pt.mine.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)

@@ -23,20 +23,20 @@ func (l *Log) MayOvertake(calls engine.Inflight, cmd *command.Command, args [][]
 // SharesCommit reports whether a command on keys can join a batch that began with the key first, without calls
 // between leaders. If only the placement of the leaders prevents that, it counts as demand for gathering them.
 func (l *Log) SharesCommit(first []byte, keys [][]byte, oneSlot bool) bool {
-	if l.onePartition() || !l.up.Load() {
-		return l.up.Load()
+	if l.host.Layout().Single() || !l.host.Up() {
+		return l.host.Up()
 	}
 	if oneSlot {
-		return l.together(keys) && protocol.Slot(first) == protocol.Slot(keys[0])
+		return l.host.Layout().Together(keys) && protocol.Slot(first) == protocol.Slot(keys[0])
 	}
-	home := l.partOf(first)
+	home := l.host.Layout().Of(first)
 	for _, key := range keys {
-		switch p := l.partOf(key); {
+		switch p := l.host.Layout().Of(key); {
 		case p == home:
-		case !l.sameReplicas(home, p):
+		case !l.host.SameReplicas(home, p):
 			return false
-		case l.leader(p) != l.leader(home):
-			l.countLinks(home, []*heldPartition{{p: p}}, 1)
+		case l.leaders.Leader(p) != l.leaders.Leader(home):
+			l.demand.CountLinks([]int{home, p}, 1)
 			return false
 		}
 	}
@@ -50,23 +50,23 @@ func (l *Log) Scatters(cmd *command.Command, args [][]byte) bool {
 		return false
 	}
 	_, one := l.solePartition(cmd, args)
-	return !one && l.cluster.Feature() >= meta.FeatureRelease6
+	return !one && l.host.Supports(meta.FeatureRelease6)
 }
 
 // solePartition returns the partition of a command's keys, and whether there is exactly one.
 func (l *Log) solePartition(cmd *command.Command, args [][]byte) (p int, one bool) {
 	switch {
-	case l.onePartition():
+	case l.host.Layout().Single():
 		return 0, true
 	case cmd.Is(command.AllKeys):
 		return 0, false
 	case cmd.OneKey() != 0:
-		return l.partOf(args[cmd.OneKey()]), true
+		return l.host.Layout().Of(args[cmd.OneKey()]), true
 	}
 	keys := cmd.KeysOf(args, nil)
 	if len(keys) == 0 {
 		return 0, false
 	}
-	p = l.partOf(keys[0])
-	return p, !slices.ContainsFunc(keys[1:], func(key []byte) bool { return l.partOf(key) != p })
+	p = l.host.Layout().Of(keys[0])
+	return p, l.host.Layout().AllIn(p, keys[1:])
 }

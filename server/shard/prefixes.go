@@ -26,7 +26,7 @@ func (l *Log) SetRules(rules []Rule) { l.rules.Store(&rules) }
 // holds are the rules that a partition's state has. Those of an earlier life of the
 // partition go on in it.
 func (pt *partition) holds() (rules []Rule) {
-	for _, p := range pt.log.ks.PrefixesIn(pt.p) {
+	for _, p := range pt.log.host.Keyspace.PrefixesIn(pt.p) {
 		rules = append(rules, Rule{p.Name, command.SaidOf(&p)})
 	}
 	return rules

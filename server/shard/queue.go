@@ -2,14 +2,12 @@ package shard
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/command"
-
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -28,8 +26,7 @@ import (
 // it. One goroutine at a time works on a queue: what others bring meanwhile it finds there.
 
 const (
-	maxEntry    = 256 << 10 // bytes of batches that go into one entry, unless one is larger
-	maxInflight = 8         // entries of a partition
+	maxInflight = 8 // entries of a partition
 	// maxHeld is how many bytes may wait for logs that take nothing, on this node; what
 	// comes when they do is refused.
 	maxHeld = 64 << 20
@@ -158,7 +155,7 @@ func (pt *partition) work() {
 			pt.proposeEviction(pr)
 		default:
 			pr.pack()
-			pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
+			pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 		}
 	}
 }
@@ -166,7 +163,7 @@ func (pt *partition) work() {
 // speculateInBackground continues work on another goroutine, because the caller may be an event loop. It returns
 // false if the node is closing.
 func (pt *partition) speculateInBackground(pr *proposal) bool {
-	return pt.log.background.begin(func() {
+	return pt.log.host.Go(func() {
 		pt.speculate(pr)
 		pt.work()
 		pt.log.groupCommit.start()
@@ -203,7 +200,7 @@ func (pt *partition) enqueue(b *batch, later bool) {
 
 // push is enqueue of a batch that has memory, or needs none.
 func (pt *partition) push(b *batch, later bool) {
-	slow := b.growth >= LargeWrite
+	slow := b.growth >= host.LargeWrite
 	idle, err := pt.add(b)
 	switch {
 	case err != nil:
@@ -226,11 +223,11 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 	defer pt.mu.Unlock()
 	switch {
 	case !pt.leads.Load() || pt.broken:
-		return false, errNotLogged
+		return false, host.ErrNotLogged
 	case pt.logFull && pt.log.queuedBytes() > maxHeld:
-		return false, errHeld
+		return false, host.ErrLogFull
 	}
-	if pt.log.Fenced() {
+	if pt.log.host.Fenced() {
 		pt.refuseFencedCommands(b)
 	}
 	pt.queued = slices.Insert(pt.queued, pt.placeOf(b), b)
@@ -290,7 +287,7 @@ func sizeOf(list []*batch) (bytes int) {
 // must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
 // key may have come since. It must be called with mu held.
 func (pt *partition) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(pt.queued) && size+pt.queued[n].Size() <= maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size+pt.queued[n].Size() <= wire.MaxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
 		size += pt.queued[n].Size()
 	}
 	return n
@@ -303,7 +300,7 @@ func (pt *partition) speculationEnd() (n int) {
 	if pt.queued[0].alone() {
 		return 1
 	}
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.queued[n].long() && !pt.queued[n].commitsTime; n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size < wire.MaxEntry && !pt.queued[n].long() && !pt.queued[n].commitsTime; n++ {
 		size += pt.queued[n].Size()
 	}
 	return n
@@ -320,7 +317,7 @@ func (b *batch) slow() bool {
 
 // mayBlock reports whether a batch must not run on an event loop.
 func (b *batch) mayBlock() bool {
-	return b.exclusive != nil || b.growth >= LargeWrite && b.Has(wire.FlagSpeculate)
+	return b.exclusive != nil || b.growth >= host.LargeWrite && b.Has(wire.FlagSpeculate)
 }
 
 // mustSpeculate tells whether a batch must be run here first.
@@ -328,12 +325,12 @@ func (pt *partition) mustSpeculate(b *batch) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
 	}
-	return b.Has(wire.FlagWrites) && pt.log.engine.Waiting() && pt.wakes(b)
+	return b.Has(wire.FlagWrites) && pt.log.host.Engine.Waiting() && pt.wakes(b)
 }
 
 // wakes tells whether somebody waits for a key of a batch.
 func (pt *partition) wakes(b *batch) bool {
-	return !pt.eachChanged(b, func(key []byte) bool { return !pt.log.engine.Waited(key) })
+	return !pt.eachChanged(b, func(key []byte) bool { return !pt.log.host.Engine.Waited(key) })
 }
 
 // eachChanged visits the keys that a batch may change. False: visit has said so, or any key may be changed.
@@ -342,7 +339,7 @@ func (pt *partition) eachChanged(b *batch, visit func(key []byte) bool) bool {
 	var args, keys [][]byte
 	for d.More() {
 		args = wire.ReadArgs(&d, args)
-		cmd, err := pt.log.o.Table.Resolve(args)
+		cmd, err := pt.log.host.Table.Resolve(args)
 		if err != nil || cmd.Is(command.Read) {
 			continue
 		}
@@ -425,7 +422,7 @@ func (pr *proposal) failed(err error) {
 	}
 	pt, left, mine := pr.part, pr.batches, false
 	if errors.Is(err, cluster.ErrBusy) {
-		err = errNotLogged // surely not logged
+		err = host.ErrNotLogged // surely not logged
 		left, mine = pt.refused(pr)
 	} else {
 		mine = pt.untrack(pr)
@@ -437,14 +434,14 @@ func (pr *proposal) failed(err error) {
 	pt.log.groupCommit.withdraw(pr.round)
 	pt.advance()
 	pt.log.groupCommit.start()
-	if pr.speculation != nil && (errors.Is(err, errNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
-		pt.log.background.begin(func() { pt.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
+	if pr.speculation != nil && (errors.Is(err, host.ErrNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
+		pt.log.host.Go(func() { pt.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
 	}
 	for _, b := range left {
 		b.done(b, err)
 	}
 	for _, b := range pr.unchanged {
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	}
 }
 
@@ -495,7 +492,7 @@ func (pt *partition) requeue(pr *proposal) {
 	pt.mu.Unlock()
 	if !leads {
 		for _, b := range pr.batches {
-			b.done(b, errNotLogged)
+			b.done(b, host.ErrNotLogged)
 		}
 	}
 }
@@ -518,7 +515,7 @@ func (l *Log) Room(p int) {
 
 // advanceLater is advance on another goroutine, for a caller that must not wait.
 func (pt *partition) advanceLater() {
-	pt.log.background.begin(func() {
+	pt.log.host.Go(func() {
 		pt.advance()
 		pt.log.groupCommit.start()
 	})
@@ -527,13 +524,13 @@ func (pt *partition) advanceLater() {
 // endHeld refuses what has waited until its deadline for a log that takes nothing, or for a transaction whose home
 // has nobody to say how it ended.
 func (pt *partition) endHeld(now int64) {
-	abandoned := pt.log.retries.abandoned.Load()
+	abandoned := pt.log.host.Abandoned()
 	over := func(b *batch) bool { return b.deadline != 0 && (b.deadline <= now || abandoned) }
 	down, readOnly := pt.homeIsDown(now), pt.readOnly.Load()
 	late := pt.drain(func(b *batch) bool { return (pt.logFull || down || readOnly) && over(b) })
-	why := errHeld
+	why := host.ErrLogFull
 	if down {
-		why = errNotLogged
+		why = host.ErrNotLogged
 	}
 	if down || readOnly {
 		pt.mu.Lock()
@@ -567,11 +564,3 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 	pt.count(-len(list), -sizeOf(list))
 	return list
 }
-
-var errNotLogged = errors.New("the write was not added to the replication log")
-
-// errHeld ends a write that has waited too long for space in the log, or that finds too many others waiting.
-var errHeld = fmt.Errorf("%w because the log is full", errNotLogged)
-
-// errLogFull is the client's error for errHeld.
-const errLogFull = protocol.Error("TRYAGAIN The replication log of the key's partition is full because a replica is slow or resyncing" + unchanged)

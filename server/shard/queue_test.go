@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -49,7 +50,7 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"another node leads", write, func(pt *partition) { pt.leads.Store(false) }, stepNone},
 	} {
-		pt := &partition{log: &Log{engine: &engine.Engine{}}, writeQueue: writeQueue{queued: []*batch{x.queued}}}
+		pt := &partition{log: &Log{host: &host.Host{Config: host.Config{Engine: &engine.Engine{}}}}, writeQueue: writeQueue{queued: []*batch{x.queued}}}
 		pt.leads.Store(true)
 		x.change(pt)
 		if got := pt.next(); got != x.want {

@@ -27,7 +27,7 @@ func (pt *partition) writeOf(b *batch) budget.Write {
 func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
 	l := pt.log
 	switch {
-	case !l.ks.Bounded():
+	case !l.host.Keyspace.Bounded():
 		return nil
 	case b.exclusive != nil:
 		return b.exclusive.batch.Quotas
@@ -35,12 +35,12 @@ func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		switch cmd, err := l.o.Table.Resolve(args); {
+		switch cmd, err := l.host.Table.Resolve(args); {
 		case err != nil:
 		case b.isAtomic():
-			needs = l.engine.AddQuotaNeeds(needs, pt.p, cmd, args)
+			needs = l.host.Engine.AddQuotaNeeds(needs, pt.p, cmd, args)
 		default: // each command of a pipeline counts in full
-			needs = append(needs, l.engine.AddQuotaNeeds(needs[len(needs):], pt.p, cmd, args)...)
+			needs = append(needs, l.host.Engine.AddQuotaNeeds(needs[len(needs):], pt.p, cmd, args)...)
 		}
 	}
 	return needs

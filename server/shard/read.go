@@ -3,15 +3,16 @@ package shard
 import (
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/store"
-
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // reader runs batches that change nothing. Any number may be at work.
@@ -37,12 +38,12 @@ func (pt *partition) read(b *batch) {
 		pt.behind(b)
 		return
 	}
-	if pt.log.cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) && pt.readAt(gate, b, true) {
+	if pt.log.host.Cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) && pt.readAt(gate, b, true) {
 		return
 	}
-	pt.log.barrier(pt.p, func(err error) {
+	pt.log.host.Barrier(pt.p, func(err error) {
 		if err != nil {
-			b.done(b, errNotLogged)
+			b.done(b, host.ErrNotLogged)
 		} else if gate, admitted := pt.admitBatch(b); admitted {
 			pt.readAt(gate, b, false)
 		} else {
@@ -55,7 +56,7 @@ func (pt *partition) read(b *batch) {
 func (pt *partition) finishRead(b *batch) {
 	switch {
 	case isDeferred(b):
-		b.done(b, deferredError(b.deferred))
+		b.done(b, host.DeferredError(b.deferred))
 	case b.unwound():
 		pt.retryRead(b)
 	case b.after != nil:
@@ -97,7 +98,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled boo
 	sawExpiry, uncommitted := r.call.DB.SawDeadline(), r.call.DB.EndExpiryWatch()
 	r.call.DB.WatchDeadlines(0)
 	stable := pt.gate.Load() == gate && !sawExpiry
-	valid := stable && !uncommitted && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
+	valid := stable && !uncommitted && (!needsLease || pt.log.host.Cluster.LeaseHolds(pt.p))
 	r.call.DB.EndLookups(valid && !b.unwound() && !isDeferred(b) && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
 	switch {
@@ -118,7 +119,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled boo
 
 // behind puts a read behind what is speculated.
 func (pt *partition) behind(b *batch) {
-	b.readKeys(pt.log.o.Table)
+	b.readKeys(pt.log.host.Table)
 	pt.mu.Lock()
 	if pt.shutFor != 0 && (b.interrupted || !pt.mayRead(b)) && pt.leads.Load() {
 		pt.waitingReads = append(pt.waitingReads, b)
@@ -127,7 +128,7 @@ func (pt *partition) behind(b *batch) {
 	}
 	pt.mu.Unlock()
 	if !pt.leads.Load() {
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 		return
 	}
 	pt.read(b)
@@ -136,15 +137,15 @@ func (pt *partition) behind(b *batch) {
 // behindRuns calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
 // may never find it open, since the next run shuts it at once.
 func (pt *partition) behindRuns(keys keySet, passTx bool, then func()) {
-	deadline := nowMs() + pt.log.timeout().Milliseconds()
+	deadline := pt.log.host.Deadline()
 	pt.behind(&batch{p: pt.p, keys: keys, awaitsTx: !passTx, deadline: deadline, done: func(*batch, error) { then() }})
 }
 
 // prepare makes a reader's call one of a batch.
 func (pt *partition) prepare(r *reader, b *batch) {
 	c := &r.call
-	c.Now, c.Settings = pt.now(), pt.log.o.Settings()
-	c.Budget = pt.log.newBudget(0)
+	c.Now, c.Settings = pt.now(), pt.log.host.Settings()
+	c.Budget = pt.log.host.NewBudget(0)
 	c.DB.RestrictTo(pt.p)
 	c.DB.Select(b.DB)
 	c.NoTouch = b.Has(wire.FlagNoTouch)
@@ -165,15 +166,15 @@ func (pt *partition) readNow(r *reader, b *batch) {
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		r.args = wire.ReadArgs(&d, r.args)
-		cmd, err := l.o.Table.Resolve(r.args)
+		cmd, err := l.host.Table.Resolve(r.args)
 		if err == nil && (cmd.Run == nil || !cmd.Is(command.Read)) {
 			err = protocol.UnknownCommand(r.args)
 		}
 		if err != nil {
 			r.out.Error(err)
 		} else {
-			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.newSeed())
-			l.engine.Read(c)
+			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.host.NewSeed())
+			l.host.Engine.Read(c)
 		}
 		if attempt.Deferred() > 0 { // the remaining replies are only measured
 			r.out.Truncate(0)
@@ -184,7 +185,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 			r.out.Reset(nil)
 			break
 		}
-		if n := r.out.Len(); n <= maxEntry { // flatten takes over the buffer of a longer reply
+		if n := r.out.Len(); n <= wire.MaxEntry { // flatten takes over the buffer of a longer reply
 			b.answer = bufpool.Grow(b.answer, binary.MaxVarintLen32+n)
 		}
 		b.answer = pt.flatten(&r.out, b.answer)
@@ -192,5 +193,41 @@ func (pt *partition) readNow(r *reader, b *batch) {
 	b.deferred = attempt.Deferred()
 	if c.Args = nil; r.reservation.Held() {
 		pt.keepReservation(r, b)
+	}
+}
+
+// largeRead is the memory of a read-only batch that has used a reservation.
+type largeRead struct {
+	attempt command.Attempt
+	peers   host.PeerReservations
+}
+
+func (b *batch) unwound() bool { return b.large != nil && b.large.attempt.Unwound() }
+
+// keepReservation moves the reader's reservation to a batch, which releases it once the answer is delivered.
+func (pt *partition) keepReservation(r *reader, b *batch) {
+	large, done := &largeRead{attempt: r.call.Budget.Own}, b.done
+	r.reservation = new(reserve.Reservation).Init(pt.log.host.Keyspace.Reservations())
+	b.large, b.done = large, func(b *batch, err error) {
+		b.large, b.done = nil, done
+		done(b, err)
+		large.attempt.Reservation.Release()
+		pt.log.host.ReleasePeers(&large.peers)
+	}
+}
+
+// retryRead acquires the memory that a read-only batch needs, and runs the batch again.
+func (pt *partition) retryRead(b *batch) {
+	b.answer = nil
+	started := pt.log.host.Go(func() {
+		var origin []cluster.NodeID
+		if b.from != "" {
+			origin = append(origin, b.from)
+		}
+		pt.log.host.Acquire(&b.large.attempt, &b.large.peers, origin, 0)
+		pt.read(b)
+	})
+	if !started {
+		b.done(b, host.ErrNotLogged)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // This file decides which read leases a follower wants, and exchanges them with the leaders as a part of
-// callApplied (followerread.go). localread.go uses them. The rules are in cluster/group/READS.md.
+// CallApplied (followerread.go). localread.go uses them. The rules are in cluster/group/READS.md.
 
 // readLease is a grant as the follower keeps it.
 type readLease struct {
@@ -61,8 +61,8 @@ func (l *Log) SetReadLeases(on bool) { l.leases.disabled.Store(!on) }
 
 // ReturnReadLeases stops asking for leases, and waits until no write depends on this node's.
 func (l *Log) ReturnReadLeases() {
-	if l.leases.leaving.Store(true); l.up.Load() {
-		time.Sleep(time.Duration(l.leases.heldTill.Load()) - l.cluster.Now())
+	if l.leases.leaving.Store(true); l.host.Up() {
+		time.Sleep(time.Duration(l.leases.heldTill.Load()) - l.host.Cluster.Now())
 	}
 }
 
@@ -79,7 +79,7 @@ func (l *Log) LeaseReads() (n int64) {
 func (l *Log) ReadLeases() (n int) {
 	for p := range l.parts {
 		if t := l.parts[p].follower.pending.Load(); t != nil {
-			if lease := t.lease.Load(); lease != nil && l.cluster.Now() < lease.until {
+			if lease := t.lease.Load(); lease != nil && l.host.Cluster.Now() < lease.until {
 				n++
 			}
 		}
@@ -88,7 +88,7 @@ func (l *Log) ReadLeases() (n int) {
 }
 
 func (l *Log) asksForLeases() bool {
-	return !l.o.Strict && !l.leases.disabled.Load() && !l.leases.leaving.Load() && l.cluster.Feature() >= meta.FeatureRelease7
+	return !l.host.Strict && !l.leases.disabled.Load() && !l.leases.leaving.Load() && l.host.Supports(meta.FeatureRelease7)
 }
 
 // renewReadLeases is called every tick. It starts and stops marking keys, and asks the leaders.
@@ -97,13 +97,13 @@ func (l *Log) renewReadLeases() {
 	var wanted []int
 	for p := range l.parts {
 		f := &l.parts[p].follower
-		t, applied, turn := f.pending.Load(), l.cluster.Applied(p), f.turn.Load()
-		if !f.demand.update(applied, t != nil) || !allowed || applied == 0 || turn&1 != 0 || l.leads(p) {
+		t, applied, turn := f.pending.Load(), l.host.Cluster.Applied(p), f.turn.Load()
+		if !f.demand.update(applied, t != nil) || !allowed || applied == 0 || turn&1 != 0 || l.leaders.Leads(p) {
 			f.pending.Store(nil)
 			continue
 		}
 		// The marks of an earlier term may belong to entries that will never be applied.
-		if epoch, term := l.cluster.Epoch(p), l.cluster.Term(p); t == nil || t.epoch != epoch || t.term != term || t.turn != turn {
+		if epoch, term := l.host.Cluster.Epoch(p), l.host.Cluster.Term(p); t == nil || t.epoch != epoch || t.term != term || t.turn != turn {
 			f.pending.Store(&leaseState{epoch: epoch, term: term, turn: turn})
 		}
 		wanted = append(wanted, p)
@@ -121,7 +121,7 @@ func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[in
 	}
 	for p := range l.parts {
 		t := l.parts[p].follower.pending.Load()
-		if t == nil || l.leader(p) != leader {
+		if t == nil || l.leaders.Leader(p) != leader {
 			continue
 		}
 		if tables == nil {
@@ -139,14 +139,14 @@ func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[in
 func (l *Log) grantLeases(to cluster.NodeID, request []byte) (grants []byte) {
 	for d := (pack.Reader{Rest: request}); d.More(); {
 		p, epoch, term := d.Uvarint(), d.Uvarint(), d.Uvarint()
-		if d.Bad || p >= uint64(len(l.parts)) {
+		if d.Bad || !l.host.Layout().Has(int(p)) {
 			break
 		}
 		pt := &l.parts[p]
 		if !pt.leads.Load() {
 			continue
 		}
-		if g, ok := l.cluster.GrantReadLease(pt.p, to, epoch, term, pt.gateIsOpen); ok {
+		if g, ok := l.host.Cluster.GrantReadLease(pt.p, to, epoch, term, pt.gateIsOpen); ok {
 			grants = pack.AppendUvarints(grants, p, uint64(g.Duration), g.Start, g.Last, uint64(pt.now()))
 		}
 	}
@@ -157,7 +157,7 @@ func (pt *partition) gateIsOpen() bool { return pt.gate.Load()&1 == 0 }
 
 // followersRead reports whether a follower may serve reads of a partition that this node leads. If the gate
 // is shut and the result is false, it stays false until the gate opens.
-func (pt *partition) followersRead() bool { return pt.log.cluster.HasReadLeases(pt.p) }
+func (pt *partition) followersRead() bool { return pt.log.host.Cluster.HasReadLeases(pt.p) }
 
 // acceptLeases takes the grants for a request that was sent at the given time (F1).
 func (l *Log) acceptLeases(sent time.Duration, tables map[int]*leaseState, grants []byte) {
@@ -173,8 +173,13 @@ func (l *Log) acceptLeases(sent time.Duration, tables map[int]*leaseState, grant
 			start = max(previous.start, g.Start)
 		}
 		t.lease.Store(&readLease{until: sent + g.Duration, start: start, horizon: leaderTime + g.Hold().Milliseconds() + boundMs})
-		if till := int64(l.cluster.Now() + g.Hold()); till > l.leases.heldTill.Load() {
+		if till := int64(l.host.Cluster.Now() + g.Hold()); till > l.leases.heldTill.Load() {
 			l.leases.heldTill.Store(till)
 		}
 	}
+}
+
+// TakeTraffic implements cluster.TrafficSource.
+func (l *Log) TakeTraffic() *meta.Traffic {
+	return l.demand.Take(func(p int) int64 { return l.parts[p].follower.demand.served.Load() })
 }

@@ -29,7 +29,7 @@ func (l *Log) Stored(p int, index uint64, raw []byte) {
 	defer t.scratch.reset()
 	e, err := wire.ReadEntry(raw)
 	if t.scratch.all = err != nil; err == nil {
-		t.scratch.addEntry(l.o.Table, &e)
+		t.scratch.addEntry(l.host.Table, &e)
 	}
 	if e.Now > t.latest.Load() || e.Kind == wire.KindRetime {
 		t.latest.Store(e.Now)

@@ -4,8 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // While a partition's disks are full, its entries in flight cannot be committed, but its leader
@@ -26,10 +25,10 @@ func (pt *partition) setReadOnly(on bool) {
 		return
 	}
 	if s := pt.speculated.Load(); s != nil && pt.hasRunsInFlight(s) {
-		pt.log.background.begin(func() { pt.rollBack(s, errHeld) })
+		pt.log.host.Go(func() { pt.rollBack(s, host.ErrLogFull) })
 	}
 	if x := pt.prepared.Load(); x != nil && pt.leads.Load() && pt.viewIsOutdated(x) {
-		pt.log.background.begin(func() { pt.updateView(x) })
+		pt.log.host.Go(func() { pt.updateView(x) })
 	}
 	pt.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
 	writers, readers := pt.abandonInFlight()
@@ -37,10 +36,10 @@ func (pt *partition) setReadOnly(on bool) {
 		b.done(b, cluster.ErrUnknown)
 	}
 	for _, b := range readers {
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	}
 	for _, b := range pt.drain(func(b *batch) bool { return b.exclusive == nil }) {
-		b.done(b, errHeld)
+		b.done(b, host.ErrLogFull)
 	}
 	pt.advanceLater()
 }
@@ -95,33 +94,4 @@ func (pt *partition) isInFlight(b *batch) bool {
 	return b.Seq != 0 && slices.ContainsFunc(pt.inflight, func(pr *proposal) bool {
 		return slices.ContainsFunc(pr.batches, b.same) || slices.Contains(pr.abandoned, batchID{b.Origin, b.Seq})
 	})
-}
-
-// blameDisks returns the client's error for a request that has failed with err in partition p. It names the disks
-// as the cause if so many have failed that the partition cannot commit, or cannot elect a leader.
-func (l *Log) blameDisks(p int, err protocol.Error) protocol.Error {
-	parts := l.cluster.Topology().Partitions
-	if l.o.DiskFailed == nil || p >= len(parts) {
-		return err
-	}
-	voters, failed, working := 0, 0, 0
-	for _, r := range parts[p].Replicas {
-		if r.Role != meta.Voter && r.Role != meta.Leaving {
-			continue
-		}
-		if voters++; l.o.DiskFailed(r.Node) {
-			failed++
-		} else if r.Node == l.cluster.ID() || l.cluster.Responds(r.Node) {
-			working++
-		}
-	}
-	switch {
-	case err != errUnknown && failed > 0 && 2*working <= voters && !l.hasLeader(p):
-		return errDownDisks
-	case 2*failed <= voters:
-		return err
-	case err == errUnknown:
-		return errUnknownDisks
-	}
-	return ErrDisksFull
 }

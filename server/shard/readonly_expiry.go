@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -24,9 +25,9 @@ func (r renewals) has(key []byte) bool {
 // refusal returns the error for a read that found one of the keys expired.
 func (r renewals) refusal() error {
 	if r.incomplete {
-		return errNotLogged // it is retried
+		return host.ErrNotLogged // it is retried
 	}
-	return errHeld
+	return host.ErrLogFull
 }
 
 func (pt *partition) pendingRenewals() (r renewals) {
@@ -49,13 +50,13 @@ func (pt *partition) pendingRenewals() (r renewals) {
 func (pt *partition) renewedBy(entry []byte) *keySet {
 	e, keys := pt.ownEntry(entry), new(keySet)
 	if e.Kind == wire.KindBatches {
-		eachWrite(pt.log.o.Table, &e, func(cmd *command.Command, args [][]byte) {
+		eachWrite(pt.log.host.Table, &e, func(cmd *command.Command, args [][]byte) {
 			if cmd.HasKeys() && !overwrites(cmd, args) {
 				keys.add(cmd, args)
 			}
 		})
 	} else {
-		keys.addEntry(pt.log.o.Table, &e)
+		keys.addEntry(pt.log.host.Table, &e)
 	}
 	slices.Sort(keys.hashes)
 	return keys

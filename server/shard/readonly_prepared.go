@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -69,7 +70,7 @@ func (pt *partition) updateView(x *preparedTx) {
 func (pt *partition) buildView(x *preparedTx) error {
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
-	if pt.prepared.Load() != x || !pt.leads.Load() || pt.log.closed.Load() || !pt.viewIsOutdated(x) {
+	if pt.prepared.Load() != x || !pt.leads.Load() || pt.log.host.Closed() || !pt.viewIsOutdated(x) {
 		return nil
 	}
 	view, committed := viewBefore, false
@@ -101,7 +102,7 @@ func (pt *partition) confirmUndecided(x *preparedTx, readers []*batch, answer fu
 			answer()
 		default:
 			for _, b := range readers {
-				b.done(b, errNotLogged)
+				b.done(b, host.ErrNotLogged)
 			}
 		}
 	}
@@ -118,7 +119,7 @@ func (pt *partition) passablePrepared(ctx context.Context) *preparedTx {
 	pt.mu.Lock()
 	decided, x := pt.preparedWith(viewOutcome), pt.preparedWith(viewBefore)
 	pt.mu.Unlock()
-	if decided != nil && pt.log.confirmLeader(ctx, pt.p) == nil { // a replaced leader may have a wrong outcome
+	if decided != nil && pt.log.host.ConfirmLeader(ctx, pt.p) == nil { // a replaced leader may have a wrong outcome
 		return decided
 	}
 	if x == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -47,7 +48,7 @@ func (pt *partition) refuseExcess(b *batch, plan memory.Plan) budget.Write {
 	w, grows := budget.Write{Partition: pt.p}, false
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		if cmd, err := pt.log.o.Table.Resolve(args); err != nil {
+		if cmd, err := pt.log.host.Table.Resolve(args); err != nil {
 			kept.Add(args)
 		} else if refusal := pt.refusalOf(cmd, args, &w, plan); refusal != nil {
 			kept.Add(refusal)
@@ -67,7 +68,7 @@ func (b *batch) isTransaction() bool { return b.exclusive != nil || b.isAtomic()
 
 // refuseTransaction makes a whole transaction fail because the quota of a prefix is used up.
 func (pt *partition) refuseTransaction(b *batch, prefix string) {
-	pt.log.ks.Refused(prefix)
+	pt.log.host.Keyspace.Refused(prefix)
 	b.Flags |= wire.FlagNoMemory
 	if b.exclusive != nil {
 		b.exclusive.fullPrefix = prefix
@@ -84,18 +85,18 @@ func (pt *partition) refuseTransaction(b *batch, prefix string) {
 // nil and adds the command to the prefixes of w.
 func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write, plan memory.Plan) [][]byte {
 	l, need := pt.log, engine.NeedOf(args)
-	if room := plan.MaxWrite(pt.p, ""); cmd.Is(command.DenyOOM) && need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
-		return [][]byte{nil, nil, []byte(errNoRoom(need+need/8, max(room, 0)))}
+	if room := plan.MaxWrite(pt.p, ""); cmd.Is(command.DenyOOM) && need > wire.MaxEntry && need+need/8 > room && l.host.Supports(meta.FeatureRelease6) {
+		return [][]byte{nil, nil, []byte(host.ErrNoRoom(need+need/8, max(room, 0)))}
 	}
-	quotas := l.engine.AddQuotaNeeds(nil, pt.p, cmd, args)
+	quotas := l.host.Engine.AddQuotaNeeds(nil, pt.p, cmd, args)
 	for _, q := range quotas {
 		prefix := q.Prefix
 		room := plan.MaxWrite(pt.p, prefix)
-		if !l.ks.Group(prefix).Evicts {
+		if !l.host.Keyspace.Group(prefix).Evicts {
 			room -= w.BytesOf(prefix)
 		}
 		if need > room {
-			l.ks.Refused(prefix)
+			l.host.Keyspace.Refused(prefix)
 			return [][]byte{nil, []byte(prefix)}
 		}
 	}

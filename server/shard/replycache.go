@@ -56,7 +56,7 @@ const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
 // largeReplySeq stays once it has been used.
 func (l *Log) transactionBits() uint64 {
 	if !l.largeReplies.Load() {
-		if l.cluster.Feature() < meta.FeatureRelease8 {
+		if !l.host.Supports(meta.FeatureRelease8) {
 			return transactionSeq
 		}
 		l.largeReplies.Store(true)

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -16,17 +17,17 @@ import (
 // without blocking anyone. The latter succeed even if transactions change the keys continuously.
 func (f *inflight) reread() {
 	l, list := f.log, f.detachReads()
-	started := l.background.begin(func() {
+	started := l.host.Go(func() {
 		defer f.completed()
 		for range mostTurns {
 			if l.readUnlocked(list); !f.mayBeTorn() || f.lockFree || l.readLocked(list) {
 				return
 			}
 		}
-		refuseAll(list, errLocked)
+		refuseAll(list, host.ErrLocked)
 	})
 	if !started {
-		refuseAll(list, errDown)
+		refuseAll(list, host.ErrDown)
 		f.completed()
 	}
 }
@@ -41,7 +42,7 @@ func (l *Log) NewPoll() (reads engine.Inflight, torn func() bool) {
 
 func refuseAll(list []*batch, err protocol.Error) {
 	for _, b := range list {
-		b.answer = refuse(b.Count, err)
+		b.answer = wire.Refuse(b.Count, err)
 	}
 }
 
@@ -119,7 +120,7 @@ func (l *Log) readLocked(list []*batch) bool {
 
 // readAndUnlock answers a batch in a partition that the transaction has locked, and reports whether it succeeded.
 func (l *Log) readAndUnlock(id wire.TxID, b *batch) bool {
-	call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: b.DB, Client: b.client, Node: l.origin}
+	call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: b.DB, Client: b.client, Node: l.host.Origin()}
 	if b.Has(wire.FlagRESP3) {
 		call.Flags |= wire.CallRESP3
 	}

@@ -49,7 +49,7 @@ type timeState struct {
 	retimeDue bool // guarded by the partition's mu; the queue waits for a retime entry
 }
 
-// heldTime says that the partition's time was at when nowMs returned since.
+// heldTime says that the partition's time was at when clock.Steady returned since.
 type heldTime struct {
 	at, since int64
 	shortens  bool // the retime entry will move the time further than the deadlines
@@ -58,9 +58,9 @@ type heldTime struct {
 // clockTime returns the node's time, or the held time.
 func (pt *partition) clockTime() int64 {
 	if h := pt.held.Load(); h != nil {
-		return h.at + nowMs() - h.since
+		return h.at + clock.Steady() - h.since
 	}
-	return pt.log.o.Clock.Millis()
+	return pt.log.host.Clock.Millis()
 }
 
 // readTime returns the time for a read that arrived at the node's time now.
@@ -88,7 +88,7 @@ func (pt *partition) shareTime(home int64) int64 {
 
 // TimeAhead returns how far the time of a partition is in the future, or 0 if it needs no repair.
 func (l *Log) TimeAhead(p int) time.Duration {
-	if at, now := l.parts[p].now(), l.o.Clock.Millis(); isFuture(at, now) {
+	if at, now := l.parts[p].now(), l.host.Clock.Millis(); isFuture(at, now) {
 		return time.Duration(at-now) * time.Millisecond
 	}
 	return 0
@@ -98,12 +98,12 @@ func (l *Log) TimeAhead(p int) time.Duration {
 func (l *Log) clockSteps(by time.Duration, apply func()) {
 	step := func() {
 		for p := range l.parts {
-			l.parts[p].hold(l.o.Clock.Millis() + by.Milliseconds())
+			l.parts[p].hold(l.host.Clock.Millis() + by.Milliseconds())
 		}
 		apply()
 	}
-	if by > 0 && l.up.Load() { // the step could pass the horizon of a read lease
-		l.cluster.WithoutReadLeases(step)
+	if by > 0 && l.host.Up() { // the step could pass the horizon of a read lease
+		l.host.Cluster.WithoutReadLeases(step)
 		return
 	}
 	step()
@@ -118,7 +118,7 @@ func (pt *partition) hold(next int64) {
 	back := at-next > boundMs && (pt.leads.Load() || pt.inStep.Load() || pt.latestEntryTime.Load()-next > boundMs)
 	undoesSetback := next-at > boundMs && pt.setback.Shift(next-at) > 0
 	if back || undoesSetback {
-		pt.held.Store(&heldTime{at: at, since: nowMs(), shortens: next-at-pt.setback.Shift(next-at) > futureAfter})
+		pt.held.Store(&heldTime{at: at, since: clock.Steady(), shortens: next-at-pt.setback.Shift(next-at) > futureAfter})
 	} else {
 		pt.held.Store(nil)
 	}
@@ -127,9 +127,9 @@ func (pt *partition) hold(next int64) {
 // waitsForClock reports whether writes must wait, because a forward step would shorten the TTLs that they set.
 // checkTime then retries.
 func (pt *partition) waitsForClock() bool {
-	if c := pt.log.o.Clock; c.Jumped(time.Now()) {
+	if c := pt.log.host.Clock; c.Jumped(time.Now()) {
 		c.Hurry()
-	} else if h := pt.held.Load(); h == nil || !h.shortens || nowMs()-h.since > writerHold {
+	} else if h := pt.held.Load(); h == nil || !h.shortens || clock.Steady()-h.since > writerHold {
 		return false
 	}
 	pt.awaitsClock.Store(true)
@@ -146,10 +146,10 @@ func (pt *partition) checkTime(now int64) {
 	switch {
 	case h == nil && !isFuture(pt.latestTime(), now):
 	case !pt.leads.Load():
-		if h != nil && nowMs()-h.since > followerHold {
+		if h != nil && clock.Steady()-h.since > followerHold {
 			pt.held.CompareAndSwap(h, nil)
 		}
-	case pt.log.mayRetime():
+	case pt.log.host.MayRetime():
 		pt.mu.Lock()
 		pt.retimeDue = pt.leads.Load() && !pt.retiming()
 		pt.mu.Unlock()
@@ -163,14 +163,8 @@ func (pt *partition) noteInStep() {
 	}
 	pt.timeMu.Lock()
 	defer pt.timeMu.Unlock()
-	ahead := pt.latestEntryTime.Load() - pt.log.o.Clock.Millis()
+	ahead := pt.latestEntryTime.Load() - pt.log.host.Clock.Millis()
 	pt.inStep.Store(max(ahead, -ahead) <= boundMs)
-}
-
-// mayRetime reports whether all members can apply a retime entry, and have the time that it would set.
-// A later leader that had not yet stepped would expire the shifted keys.
-func (l *Log) mayRetime() bool {
-	return l.o.Clock.Status().Settled && l.cluster.Feature() >= meta.FeatureRelease7
 }
 
 // awaitsRetime reports whether other partitions may have shifted their deadlines for a step, while this one has not.
@@ -182,9 +176,9 @@ func (pt *partition) awaitsRetime() bool {
 		return false
 	}
 	if h := pt.held.Load(); h != nil {
-		return l.mayRetime() || nowMs()-h.since < followerHold && l.cluster.Feature() >= meta.FeatureRelease7
+		return l.host.MayRetime() || clock.Steady()-h.since < followerHold && l.host.Supports(meta.FeatureRelease7)
 	}
-	return isFuture(pt.latestTime(), l.o.Clock.Millis()) && l.mayRetime()
+	return isFuture(pt.latestTime(), l.host.Clock.Millis()) && l.host.MayRetime()
 }
 
 // retiming reports whether a retime entry is in flight. It must be called with mu held.
@@ -196,11 +190,11 @@ func (pt *partition) proposeRetime(pr *proposal) {
 	e := pt.head(wire.KindRetime, pr.proposalID)
 	pt.timeMu.Lock()
 	from := e.Now
-	e.Now = pt.log.o.Clock.Millis()
+	e.Now = pt.log.host.Clock.Millis()
 	shift := pt.setback.Shift(e.Now - from)
 	pt.timeMu.Unlock()
 	pr.entry = binary.AppendVarint(e.AppendHead(nil), shift)
-	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 }
 
 // retime applies the entry. It must be called with applyMu held.
@@ -234,8 +228,8 @@ func (pt *partition) retime(e *wire.Entry, d *pack.Reader) {
 	pt.latestRunTime.Store(0)
 	pt.held.Store(nil)
 	pt.timeMu.Unlock()
-	if e.Proposer == pt.log.origin {
-		pt.log.o.Logger.Warn("corrected the time of a partition; its keys keep their remaining TTLs", "partition", pt.p, "by", time.Duration(shift)*time.Millisecond)
+	if e.Proposer == pt.log.host.Origin() {
+		pt.log.host.Logger.Warn("corrected the time of a partition; its keys keep their remaining TTLs", "partition", pt.p, "by", time.Duration(shift)*time.Millisecond)
 	}
 }
 

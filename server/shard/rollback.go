@@ -21,7 +21,7 @@ import (
 // rollBack rolls back a speculation, if that is still ahead.
 func (pt *partition) rollBack(s *speculation, why error) {
 	pt.applyMu.Lock()
-	if pt.speculated.Load() != s || pt.log.closed.Load() {
+	if pt.speculated.Load() != s || pt.log.host.Closed() {
 		pt.applyMu.Unlock()
 		pt.advance() // somebody may have found applyMu held
 		pt.log.groupCommit.start()
@@ -61,9 +61,9 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.call.Silent = false
 	pt.speculated.Store(nil)
-	pt.log.background.begin(pt.wakeAll)                                                                          // they wait for what they did not see, but which is there again
+	pt.log.host.Go(pt.wakeAll)                                                                                   // they wait for what they did not see, but which is there again
 	if !pt.readOnly.Load() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
-		pt.log.o.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
+		pt.log.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 	}
 	defer sn.Close()
 	var err error
-	sn.EachLedger(func(state []byte) { err = pt.log.ks.RestoreLedger(pt.p, state) })
+	sn.EachLedger(func(state []byte) { err = pt.log.host.Keyspace.RestoreLedger(pt.p, state) })
 	return err
 }
 
@@ -89,7 +89,7 @@ func (pt *partition) reload(sn *store.Snapshot) error {
 	// The partition is in memory twice until the savepoint is closed, so a node reloads one at a time.
 	pt.log.reloading.Lock()
 	defer pt.log.reloading.Unlock()
-	pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
+	pt.log.host.Keyspace.Clear(pt.p) // the savepoint keeps the old heap
 	defer sn.Close()
 	var step bytes.Buffer
 	out := rdb.NewWriter(&step, rdb.Options{})
@@ -102,7 +102,7 @@ func (pt *partition) reload(sn *store.Snapshot) error {
 		if err := pt.load(&step); err != nil || !more {
 			return err
 		}
-		pt.log.ks.Reservations().Overdraw(0) // each step leaves garbage faster than the periodic accounting notices it
+		pt.log.host.Keyspace.Reservations().Overdraw(0) // each step leaves garbage faster than the periodic accounting notices it
 		step.Reset()
 		out = rdb.NewWriter(&step, rdb.Options{})
 	}

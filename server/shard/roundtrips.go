@@ -1,6 +1,10 @@
 package shard
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/cachedserver/cached/server/shard/host"
+)
 
 // maxRoundTrips is how many round trips a transaction may make while it holds locks, in addition to one
 // per partition, before it asks for its leaders to be gathered. The limit doubles after each refusal.
@@ -21,7 +25,7 @@ func (co *coordinator) limitRoundTrips() {
 		return
 	}
 	trips.asked++
-	placer, ok := co.log.cluster.(leaderPlacer)
+	placer, ok := co.log.host.Cluster.(host.LeaderPlacer)
 	if !ok {
 		return
 	}
@@ -29,16 +33,24 @@ func (co *coordinator) limitRoundTrips() {
 	if !co.turn.yield(func() { trips.gathering = placer.Gather(list) }) {
 		co.lose()
 	} else if trips.gathering {
-		co.err = errNotLogged
+		co.err = host.ErrNotLogged
 	}
 }
 
 // awaitGathering waits for the leaders to move if limitRoundTrips has aborted the attempt, which ended with
 // err and must hold no locks. If it returns true, the transaction must be retried on the home's new leader.
 func (co *coordinator) awaitGathering(err error) bool {
-	if !co.trips.gathering || !errors.Is(err, errNotLogged) {
+	if !co.trips.gathering || !errors.Is(err, host.ErrNotLogged) {
 		return false
 	}
-	co.log.cluster.(leaderPlacer).AwaitGathered(co.id.Home)
+	co.log.host.Cluster.(host.LeaderPlacer).AwaitGathered(co.id.Home)
 	return true
+}
+
+func lockedPartitions(home int, others []*heldPartition) []int {
+	list := append(make([]int, 0, 1+len(others)), home)
+	for _, h := range others {
+		list = append(list, h.p)
+	}
+	return list
 }

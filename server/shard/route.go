@@ -1,14 +1,12 @@
 package shard
 
 import (
-	"slices"
-
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // Propose adds a write to the call's Inflight, or waits for it.
@@ -16,12 +14,12 @@ func (l *Log) Propose(c *engine.Call) (done bool) {
 	if l.refuseOtherSlots(c) {
 		return true
 	}
-	if err := l.fits(length(c.Args)); err != nil {
+	if err := l.host.CheckWriteSize(wire.ArgBytes(c.Args)); err != nil {
 		c.Out.Error(err)
 		return true
 	}
-	l.countCall(c)
-	if c.Cmd.Quick != nil && l.up.Load() && (l.quickHere(c, l.partOf(c.Args[c.Cmd.OneKey()])) || l.quickStale(c)) {
+	l.demand.CountCall(c)
+	if c.Cmd.Quick != nil && l.host.Up() && (l.quickHere(c, l.host.Layout().Of(c.Args[c.Cmd.OneKey()])) || l.quickStale(c)) {
 		return true
 	}
 	return l.addInflight(c, true)
@@ -33,11 +31,11 @@ func (l *Log) Read(c *engine.Call) (done bool) {
 	if l.refuseOtherSlots(c) {
 		return true
 	}
-	if l.ks.Leveled() && !c.Chosen {
+	if l.host.Keyspace.Leveled() && !c.Chosen {
 		defer l.level(c)()
 	}
-	l.countCall(c)
-	if p, one := l.partitionOfOneKey(c); one && l.up.Load() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && l.readHere(c, p) {
+	l.demand.CountCall(c)
+	if p, one := l.partitionOfOneKey(c); one && l.host.Up() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && l.readHere(c, p) {
 		return true
 	}
 	if c.Age != command.Newest && l.readStale(c) {
@@ -46,18 +44,14 @@ func (l *Log) Read(c *engine.Call) (done bool) {
 	return l.addInflight(c, c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0)
 }
 
-// onePartition tells whether all keys are in one partition. Then any of them can be used
-// together, and Redis's rule of one slot serves nobody.
-func (l *Log) onePartition() bool { return len(l.parts) == 1 }
-
 // refuseOtherSlots refuses a call that may read keys of other slots.
 func (l *Log) refuseOtherSlots(c *engine.Call) bool {
-	if c.Cmd.Apart == nil || l.onePartition() {
+	if c.Cmd.Apart == nil || l.host.Layout().Single() {
 		return false
 	}
 	err := c.Cmd.Apart(c.Args)
 	if err != nil { // at the cluster port it was refused before
-		c.Out.Error(SeveralSlots(err, c.Cmd.HasKeys()))
+		c.Out.Error(host.SeveralSlots(err, c.Cmd.HasKeys()))
 	}
 	return err != nil
 }
@@ -68,15 +62,7 @@ func (l *Log) partitionOfOneKey(c *engine.Call) (p int, one bool) {
 	if i == 0 {
 		return 0, false
 	}
-	return l.partOf(c.Args[i]), true
-}
-
-func (l *Log) partOf(key []byte) int { return store.PartitionOf(key, len(l.parts)) }
-
-// Stores reports whether this node has a replica of the key's partition.
-func (l *Log) Stores(key []byte) bool {
-	return l.up.Load() && slices.ContainsFunc(l.cluster.Topology().Partitions[l.partOf(key)].Replicas,
-		func(r cluster.Replica) bool { return r.Node == l.cluster.ID() })
+	return l.host.Layout().Of(c.Args[i]), true
 }
 
 // readHere runs a read of a partition on the spot. False: it was not to be, and has
@@ -85,8 +71,8 @@ func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, rea
 
 // addInflight adds a call to those in flight.
 func (l *Log) addInflight(c *engine.Call, writes bool) (done bool) {
-	if !l.up.Load() {
-		c.Out.Error(errDown)
+	if !l.host.Up() {
+		c.Out.Error(host.ErrDown)
 		return true
 	}
 	if f, _ := c.Inflight.(*inflight); f != nil {
@@ -126,19 +112,19 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if len(c.Keys) == 0 { // the handler refuses it, or needs no key
 		was := c.NoWait
 		c.NoWait = true
-		l.engine.Read(c)
+		l.host.Engine.Read(c)
 		c.NoWait = was
 		return true
 	}
-	if l.together(c.Keys) {
+	if l.host.Layout().Together(c.Keys) {
 		if !writes && isPlainRead(c.Cmd) && l.readUnsplit(c) {
 			return true
 		}
-		return l.beginIn(f, c, l.partOf(c.Keys[0]), writes)
+		return l.beginIn(f, c, l.host.Layout().Of(c.Keys[0]), writes)
 	}
 	how := gatherOf(c.Cmd)
 	if how == nil {
-		c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
+		c.Out.Error(host.SeveralSlots(protocol.ErrCrossSlot, true))
 		return true
 	}
 	if done = l.scatter(f, c, how, writes); !done && !writes {
@@ -156,20 +142,6 @@ func (l *Log) beginIn(f *inflight, c *engine.Call, p int, writes bool) (done boo
 	return false
 }
 
-// together tells whether keys can be used at one instant.
-func (l *Log) together(keys [][]byte) bool {
-	if l.onePartition() {
-		return true
-	}
-	slot := protocol.Slot(keys[0])
-	for _, key := range keys[1:] {
-		if protocol.Slot(key) != slot {
-			return false
-		}
-	}
-	return true
-}
-
 // add takes a whole call.
 func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
 	b, i := f.put(c, p, args, writes)
@@ -180,7 +152,7 @@ func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
 func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *batch, i int) {
 	b = f.batch(p, c.DB.Index(), c.Out.Proto(), c.NoTouch)
 	b.client, f.recipient = c.Origin, c.Budget.Own.Recipient
-	if f.log.o.Strict && c.Age != command.ByLease {
+	if f.log.host.Strict && c.Age != command.ByLease {
 		b.Flags |= wire.FlagNoLease
 	}
 	if writes {
@@ -199,4 +171,15 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 	b.Add(args)
 	b.returnsData = b.returnsData || b.isAtomic() || c.Cmd.ReturnsData(args)
 	return b, b.Count - 1
+}
+
+// Leads reports whether this node leads a partition.
+func (l *Log) Leads(p int) bool { return l.parts[p].leads.Load() }
+
+// Leader returns the leader of a partition, or "" if none is known or this node has not started.
+func (l *Log) Leader(p int) cluster.NodeID {
+	if !l.host.Up() {
+		return ""
+	}
+	return l.leaders.Leader(p)
 }

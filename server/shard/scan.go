@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // SCAN goes partition by partition. Where they hold few keys, as this node's copies
@@ -20,9 +21,9 @@ const scanAtOnce = 64
 // cursorAt is where a call of SCAN or CLUSTERSCAN begins to read a partition.
 func (l *Log) cursorAt(cmd *command.Command, p int) []byte {
 	if cmd.HasKeys() {
-		return []byte(command.CursorOfSlot(p * protocol.Slots / len(l.parts)).String())
+		return []byte(command.CursorOfSlot(l.host.Layout().FirstSlot(p)).String())
 	}
-	return strconv.AppendUint(nil, l.ks.CursorOf(p), 10)
+	return strconv.AppendUint(nil, l.host.Keyspace.CursorOf(p), 10)
 }
 
 // beginClusterScan takes CLUSTERSCAN to the partition of its cursor's slot.
@@ -38,14 +39,14 @@ func (l *Log) beginClusterScan(f *inflight, c *engine.Call) {
 // clusterScanPartition returns the partition of a CLUSTERSCAN cursor.
 func (l *Log) clusterScanPartition(cursor []byte) int {
 	at, _ := command.ReadClusterCursor(cursor) // the handler refuses a faulty one, anywhere
-	return at.Slot() * len(l.parts) / protocol.Slots
+	return l.host.Layout().OfSlot(at.Slot())
 }
 
 // scanEnd is the partition before which a call that begins at p should end.
 func (l *Log) scanEnd(c *engine.Call, p int) (end int) {
 	want := scanCount(c.Args)
-	for end = p; end < len(l.parts) && end-p < scanAtOnce && want > 0; end++ {
-		want -= l.ks.PartitionKeys(end)
+	for end = p; end < l.host.Layout().Count() && end-p < scanAtOnce && want > 0; end++ {
+		want -= l.host.Keyspace.PartitionKeys(end)
 	}
 	return end
 }
@@ -66,7 +67,7 @@ func scanCount(args [][]byte) int {
 func (l *Log) beginScans(f *inflight, c *engine.Call, p, end int) {
 	cmd := c.Cmd
 	readAll := func(p int, next []byte) bool {
-		return string(next) == "0" || p+1 < len(l.parts) && bytes.Equal(next, l.cursorAt(cmd, p+1))
+		return string(next) == "0" || p+1 < l.host.Layout().Count() && bytes.Equal(next, l.cursorAt(cmd, p+1))
 	}
 	g := &gather{join: func(g *gather, out *protocol.Writer) { g.scan(out, readAll) }}
 	for q := p; q < end; q++ {
@@ -88,11 +89,11 @@ func (g *gather) scan(out *protocol.Writer, readAll func(p int, next []byte) boo
 	var found [][]byte
 	n := 0
 	for _, p := range g.parts {
-		_, rest := arrayOf(p.b.last)
-		cursor, rest = element(rest)
-		m, keys := arrayOf(rest)
+		_, rest := wire.ArrayOf(p.b.last)
+		cursor, rest = wire.NextElement(rest)
+		m, keys := wire.ArrayOf(rest)
 		n, found = n+m, append(found, keys)
-		if !readAll(p.pos[0], bulk(cursor)) {
+		if !readAll(p.pos[0], wire.BulkOf(cursor)) {
 			break
 		}
 	}
@@ -102,13 +103,4 @@ func (g *gather) scan(out *protocol.Writer, readAll func(p int, next []byte) boo
 	for _, keys := range found {
 		out.Raw(keys)
 	}
-}
-
-// bulk is what an encoded bulk string holds.
-func bulk(b []byte) []byte {
-	i := bytes.IndexByte(b, '\n')
-	if i < 0 || len(b) < i+3 {
-		return nil
-	}
-	return b[i+1 : len(b)-2]
 }

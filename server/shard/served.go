@@ -8,8 +8,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
-
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // forwardedBatches is batches that another node has sent.
@@ -68,7 +68,7 @@ func (l *Log) parkedAt(x *blockedCall) {
 	unwanted := l.enter(x)
 	l.arm(x, again)
 	if unwanted {
-		l.background.begin(func() { l.giveUp(x) })
+		l.host.Go(func() { l.giveUp(x) })
 	}
 }
 
@@ -134,7 +134,7 @@ func nothingFound(b *batch, answer []byte) []byte {
 func (l *Log) goElsewhere(x *blockedCall) {
 	if x.waiter.Cancel() {
 		l.unpark(x)
-		x.batch.done(x.batch, errNotLogged)
+		x.batch.done(x.batch, host.ErrNotLogged)
 	}
 }
 
@@ -159,7 +159,7 @@ func (l *Log) cancel(b *batch) {
 
 func (l *Log) castCancel(node cluster.NodeID, id blockedID) {
 	body := binary.LittleEndian.AppendUint64(nil, id.origin)
-	l.cluster.Cast(node, castCancel, binary.LittleEndian.AppendUint64(body, id.seq))
+	l.host.Cluster.Cast(node, host.CastCancel, binary.LittleEndian.AppendUint64(body, id.seq))
 }
 
 // cancelAgain cancels the calls that are still away though nobody waits for them: a message

@@ -1,25 +1,13 @@
 package shard
 
-import (
-	"github.com/cachedserver/cached/internal/bufpool"
-	"github.com/cachedserver/cached/server/shard/wire"
-)
+import "github.com/cachedserver/cached/server/shard/wire"
 
 // shareAnswer moves the answer of a blocking call to b.shared, where equal answers use the same memory. It does so
 // only if the answer is too long for the reply cache, which treats an empty answer in the same way.
 func (l *Log) shareAnswer(b *batch) {
 	if len(b.answer) > maxPopAnswer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&longSeq != 0) {
-		b.shared, b.answer = l.share(b.answer), nil
+		b.shared, b.answer = l.host.Share(b.answer), nil
 	}
-}
-
-// share takes over buf, and returns equal bytes that must not change.
-func (l *Log) share(buf []byte) []byte {
-	shared, found := l.recentAnswers.Share(buf)
-	if found {
-		bufpool.Put(buf)
-	}
-	return shared
 }
 
 // isShared reports whether b.shared is the answer. A later attempt overrides it by setting b.answer.

@@ -43,7 +43,7 @@ func (f *inflight) readKey() readKey {
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		if cmd, err := f.log.o.Table.Resolve(args); err != nil || slices.Contains(cmd.Tips, "nondeterministic_output") {
+		if cmd, err := f.log.host.Table.Resolve(args); err != nil || slices.Contains(cmd.Tips, "nondeterministic_output") {
 			return readKey{}
 		}
 	}

@@ -77,7 +77,7 @@ func (pt *partition) snapshot() (*snapshot, error) {
 		head[3] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	return &snapshot{head, pt.log.ks.KeyAges(pt.p), sn}, nil
+	return &snapshot{head, pt.log.host.Keyspace.KeyAges(pt.p), sn}, nil
 }
 
 // markCommitted marks what is committed of the partition's keys: what was speculated is rolled
@@ -95,7 +95,7 @@ func (pt *partition) markCommitted(mark func() (*store.Snapshot, error)) (*store
 
 // mark marks the partition's state, marks of mirrored keys included.
 func (pt *partition) mark() (*store.Snapshot, error) {
-	sn, err := pt.log.ks.SnapshotOf(pt.p)
+	sn, err := pt.log.host.Keyspace.SnapshotOf(pt.p)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (s *snapshot) Close() { s.sn.Close() }
 
 // Restore replaces a partition's state.
 func (l *Log) Restore(p int, r io.Reader) error {
-	if err := l.adoptSeed(); err != nil {
+	if err := l.host.AdoptSeed(); err != nil {
 		return err
 	}
 	pt := &l.parts[p]
@@ -175,7 +175,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	pt.endSubscriptions(errResynced)
 	pt.follower.setIncomplete()
 	pt.dropSpeculation(pt.speculated.Load())
-	l.ks.Clear(p)
+	l.host.Keyspace.Clear(p)
 	pt.reset()
 	in := bufio.NewReaderSize(r, 1<<16)
 	var fixed [8]byte
@@ -203,8 +203,8 @@ func (l *Log) Restore(p int, r io.Reader) error {
 		return err
 	}
 	pt.latestEntryTime.Store(high)
-	l.ks.BeginRestore(p, l.reportedKeyAges(p)) // for a snapshot of an earlier release, which has no ages
-	defer l.ks.EndRestore(p)
+	l.host.Keyspace.BeginRestore(p, l.reportedKeyAges(p)) // for a snapshot of an earlier release, which has no ages
+	defer l.host.Keyspace.EndRestore(p)
 	if err := pt.load(in); err != nil {
 		return fmt.Errorf("cannot load the snapshot of partition %d: %w", p, err)
 	}
@@ -230,19 +230,19 @@ func (pt *partition) readAsides(d *pack.Reader, version uint8) error {
 
 // load reads the keys.
 func (pt *partition) load(in io.Reader) error {
-	rd, err := rdb.NewReader(in, rdb.Limits{String: int(pt.log.o.Settings().ForStoredData().MaxString), Carried: true})
+	rd, err := rdb.NewReader(in, rdb.Limits{String: int(pt.log.host.Settings().ForStoredData().MaxString), Carried: true})
 	if err != nil {
 		return err
 	}
 	rd.Aside = rdb.Aside{
-		Ledger: func(state []byte) error { return pt.log.ks.RestoreLedger(pt.p, state) },
+		Ledger: func(state []byte) error { return pt.log.host.Keyspace.RestoreLedger(pt.p, state) },
 		Hidden: pt.loadHidden,
 		Mark:   pt.loadMark,
 		Stage:  pt.loadStage,
 
-		KeyAges: func(ages store.KeyAges) { pt.log.ks.BeginRestore(pt.p, ages) },
+		KeyAges: func(ages store.KeyAges) { pt.log.host.Keyspace.BeginRestore(pt.p, ages) },
 	}
-	s := pt.log.o.Settings()
+	s := pt.log.host.Settings()
 	l := rdb.Loader{DB: pt.db, Packing: rdb.Packing{Hash: s.Hash, Set: s.Set, ZSet: s.ZSet, List: s.List, Stream: s.Stream}}
 	for n := 0; ; n++ {
 		e, err := rd.Next()
@@ -261,7 +261,7 @@ func (pt *partition) load(in io.Reader) error {
 			return err
 		}
 		if n%1024 == 0 {
-			pt.log.ks.Maintain(4) // what was there before goes back to the system meanwhile
+			pt.log.host.Keyspace.Maintain(4) // what was there before goes back to the system meanwhile
 		}
 	}
 }

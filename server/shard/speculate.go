@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/transfer"
 )
@@ -81,7 +82,7 @@ func (pt *partition) speculate(pr *proposal) {
 	case pr.mustRollBack || !pt.mayPropose(pr.speculation):
 		pr.failed(cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
 	default:
-		pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
+		pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 	}
 	pt.admitWaiting()
 }
@@ -97,11 +98,11 @@ func (pt *partition) mayPropose(s *speculation) bool {
 // execute runs a proposal's batches, and makes its entry of what they changed, if they did. It
 // returns those that have their answers. It must be called with applyMu held.
 func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
-	if !pt.log.cluster.Readable(pt.p) {
+	if !pt.log.host.Cluster.Readable(pt.p) {
 		if pr.speculation == nil {
-			return pr.batches, errNotLogged
+			return pr.batches, host.ErrNotLogged
 		}
-		return pt.endUnchanged(pr.speculation, pr.batches, errNotLogged)
+		return pt.endUnchanged(pr.speculation, pr.batches, host.ErrNotLogged)
 	}
 	s := pt.beginRun(pr)
 	e := pt.head(wire.KindEffects, 0)
@@ -126,7 +127,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		co.prepareGroup(pt)
 	}
 	if s.savepoint == nil { // rolled back while it waited for others
-		return done, errNotLogged
+		return done, host.ErrNotLogged
 	}
 	mustLog := len(kept) > 0 || s.alone && pr.batches[0].staysLocked()
 	if pr.readOnly && (mustLog || pr.sawExpiry || co != nil && len(co.prepared) > 0) {
@@ -145,13 +146,13 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 			s.savepoint.RollBack()
 		}
 		if pt.mustRollBack {
-			err = errNotLogged
+			err = host.ErrNotLogged
 		}
 		return pt.endUnchanged(s, done, err)
 	}
 	pr.batches, pr.mustRollBack = done, pt.mustRollBack
 	pt.hideEffects(s)
-	pt.log.collectBeforeApply(kept)
+	pt.log.host.CollectBeforeApply(kept)
 	pt.encode(pr, &e, part, kept)
 	logged := pt.ownEntry(pr.entry)
 	answers := answersOf(&logged)
@@ -172,7 +173,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 		pt.mu.Unlock()
 		pt.events.begin()
 		pt.log.speculations.BeginSpeculation(pt.p)
-		s = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
+		s = &speculation{savepoint: pt.log.host.Keyspace.Savepoint(pt.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
 		pr.speculation = s
 		pt.tap.Load().hold()
 	}
@@ -181,7 +182,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 		pt.applyEarly(s)
 	}
 	pr.alone = pr.batches[0].alone()
-	size := pt.log.ks.PartitionSize(pt.p)
+	size := pt.log.host.Keyspace.PartitionSize(pt.p)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	s.alone, s.sizeBefore = pr.alone, size
@@ -278,7 +279,7 @@ func (pt *partition) answerKnown(s *speculation, b *batch) bool {
 		b.answer = append(b.answer[:0], answer...)
 		return true
 	case unknown:
-		b.answer = refuse(b.Count, errUnknown)
+		b.answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
 		return true
 	}
 	return false
@@ -343,11 +344,11 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		t.Broken = true
 		return
 	}
-	if t.HasWrites && pt.log.Fenced() {
+	if t.HasWrites && pt.log.host.Fenced() {
 		pt.refuseFencedTransaction(b)
 		return
 	}
-	pt.since.Store(nowMs())
+	pt.since.Store(clock.Steady())
 	defer pt.since.Store(0)
 	if prefix := b.exclusive.fullPrefix; prefix != "" {
 		t.Err = protocol.PrefixFull(prefix)
@@ -355,10 +356,10 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		t.Err = t.OutOfMemory()
 	}
 	if b.Has(wire.FlagNoMemory) && t.Err != nil {
-		b.answer = refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
+		b.answer = wire.Refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
 		return
 	}
-	t.MaxEffects, t.TooLong, t.OverBudget = int(pt.log.largest.Load()), 0, nil
+	t.MaxEffects, t.TooLong, t.OverBudget = int(pt.log.host.LargestWrite()), 0, nil
 	co := b.exclusive.coordinator
 	t.DB.BeginLookups()
 	defer func() {
@@ -393,8 +394,8 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		t.Out.Truncate(mark)
 		t.Out.Shrink(maxKept)
 	case !whole || t.Partial:
-	case len(reply) > maxEntry: // only a retry reads the answer, and the reply cache would not keep this one
-		b.answer = refuse(1, errUnknown)
+	case len(reply) > wire.MaxEntry: // only a retry reads the answer, and the reply cache would not keep this one
+		b.answer = wire.Refuse(1, host.ErrUnknownOutcome)
 	default:
 		b.answer = pack.AppendBytes(b.answer, reply)
 	}
@@ -404,7 +405,7 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 // variables of function libraries are reverted. co may be nil.
 func (l *Log) runBody(t *engine.Batch, co *coordinator, kept *[]byte) {
 	changed := t.Attempt.Speculate(func() (discarded bool) {
-		if l.engine.SpeculateBatch(t, kept); co == nil {
+		if l.host.Engine.SpeculateBatch(t, kept); co == nil {
 			return t.TooLong > 0 || l.findsKeys(t)
 		}
 		return t.TooLong > 0 || co.failed() || co.transfers.Pending()
@@ -427,7 +428,7 @@ func (pt *partition) runBatchHere(e *wire.Entry, b *batch, kept *[]byte) bool {
 	for d.More() {
 		pt.args = wire.ReadArgs(&d, pt.args)
 		c.Rand = command.NewRand(e.Seed)
-		e.Seed += seedStep
+		e.Seed += host.SeedStep
 		cmd, err := pt.resolve(b)
 		if err != nil {
 			pt.out.Error(err)
@@ -435,7 +436,7 @@ func (pt *partition) runBatchHere(e *wire.Entry, b *batch, kept *[]byte) bool {
 			c.Cmd, c.Args = cmd, pt.args
 			forkRand(&c.Call)
 			pt.expectMark(cmd, pt.args)
-			pt.log.engine.Speculate(c, kept)
+			pt.log.host.Engine.Speculate(c, kept)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {
 				c.Ticket = nil
 				pt.out.Reset(nil)
@@ -454,7 +455,7 @@ func (pt *partition) park(b *batch, w *engine.Waiter) {
 	x := &blockedCall{batch: b, id: blockedID{b.Origin, b.Seq}, waiter: w, part: pt}
 	w.Attach(func() { // within a later speculate
 		pt.log.unpark(x)
-		if n := w.Out().Len(); n < maxEntry {
+		if n := w.Out().Len(); n < wire.MaxEntry {
 			b.answer = bufpool.Grow(b.answer[:0], binary.MaxVarintLen32+n)
 		}
 		b.answer = pt.flatten(w.Out(), b.answer[:0])
@@ -471,15 +472,15 @@ func (pt *partition) answerUnchanged(done []*batch) {
 	if len(done) == 0 {
 		return
 	}
-	if !pt.log.o.Strict && pt.log.cluster.LeaseHolds(pt.p) {
+	if !pt.log.host.Strict && pt.log.host.Cluster.LeaseHolds(pt.p) {
 		for _, b := range done {
 			b.done(b, nil)
 		}
 		return
 	}
-	pt.log.barrier(pt.p, func(err error) {
+	pt.log.host.Barrier(pt.p, func(err error) {
 		if err != nil {
-			err = errNotLogged // nothing was changed: it may be tried again
+			err = host.ErrNotLogged // nothing was changed: it may be tried again
 		}
 		for _, b := range done {
 			b.done(b, err)
@@ -494,7 +495,7 @@ func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
 	pt.launch(pr)
 	pt.mu.Unlock()
 	e.ProposalID = pr.proposalID
-	size, large := len(part)+128, len(kept) >= LargeWrite
+	size, large := len(part)+128, len(kept) >= host.LargeWrite
 	if !large {
 		size += len(kept)
 	}

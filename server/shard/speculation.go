@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -77,11 +78,11 @@ func (pt *partition) hideEffects(s *speculation) {
 	keys, effects := &pt.changed, (*s.effects)[s.hidden:]
 	defer keys.reset()
 	if s.alone { // an older coordinator publishes before it commits
-		keys.all = pt.mustRollBack || pt.log.cluster.Feature() < meta.FeatureRelease6
+		keys.all = pt.mustRollBack || !pt.log.host.Supports(meta.FeatureRelease6)
 	} else {
-		keys.all = len(effects) > maxEntry
+		keys.all = len(effects) > wire.MaxEntry
 	}
-	keys.addEffects(pt.log.o.Table, effects)
+	keys.addEffects(pt.log.host.Table, effects)
 	s.hidden = len(*s.effects)
 	s.hide(*keys)
 }
@@ -132,7 +133,7 @@ func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*
 	case inFlight == 0:
 		s.closed = true
 	case s.failed:
-		err = errNotLogged
+		err = host.ErrNotLogged
 	case err == nil:
 		last := s.runs[inFlight-1]
 		done = slices.DeleteFunc(done, func(b *batch) bool {
@@ -165,7 +166,7 @@ func (s *speculation) sawOnlyCommitted(b *batch) bool {
 
 // awaits tells whether an entry is that of the oldest run in flight. It must be called with mu held.
 func (pt *partition) awaits(s *speculation, e *wire.Entry) bool {
-	return len(s.runs) > 0 && e.Proposer == pt.log.origin && e.ProposalID == s.runs[0].proposalID
+	return len(s.runs) > 0 && e.Proposer == pt.log.host.Origin() && e.ProposalID == s.runs[0].proposalID
 }
 
 // isLastRun tells whether an entry is that of the only run in flight.

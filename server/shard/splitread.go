@@ -56,7 +56,7 @@ func readsAllAtOnce(cmd *command.Command) bool {
 
 // markSplitRead marks the last call as a split read of keys. nil stands for all keys.
 func (f *inflight) markSplitRead(keys [][]byte) {
-	if f.log.onePartition() || f.log.cluster.Feature() < meta.FeatureRelease6 {
+	if f.log.host.Layout().Single() || !f.log.host.Supports(meta.FeatureRelease6) {
 		return
 	}
 	if !f.hasSplitRead {
@@ -115,7 +115,7 @@ func (l *Log) checkRead(b *batch) {
 		return
 	}
 	now := h.version()
-	c.conflict = now != c.version && h.changedAfter(c.version, b.readKeys(l.o.Table))
+	c.conflict = now != c.version && h.changedAfter(c.version, b.readKeys(l.host.Table))
 	c.version, c.checked = now, true
 }
 
@@ -135,7 +135,7 @@ func (f *inflight) mayBeTorn() bool {
 
 func wantsCheck(b *batch) bool { return b.check.mode != checkNone }
 
-// checkSize is the encoded size of a check's request or result. If any batch of a callBatches
+// checkSize is the encoded size of a check's request or result. If any batch of a CallBatches
 // message wants a check, the message and its answer end with one of these per batch:
 //
 //	request: mode u8 | version u64

@@ -18,7 +18,7 @@ func (l *Log) completeUntil(partitions []int) time.Duration {
 	until := time.Duration(math.MaxInt64)
 	for _, p := range partitions {
 		m := l.parts[p].follower.mark.Load()
-		if m == nil || m.epoch != l.cluster.Epoch(p) || l.cluster.Applied(p) < m.index {
+		if m == nil || m.epoch != l.host.Cluster.Epoch(p) || l.host.Cluster.Applied(p) < m.index {
 			return math.MinInt64
 		}
 		until = min(until, m.at)
@@ -36,12 +36,12 @@ func (l *Log) acceptsStaleSplit(partitions []int, keys [][]byte, age command.Age
 			continue
 		}
 		for _, q := range partitions {
-			if m := l.parts[q].follower.mark.Load(); m == nil || m.at <= last || m.epoch != l.cluster.Epoch(q) {
+			if m := l.parts[q].follower.mark.Load(); m == nil || m.at <= last || m.epoch != l.host.Cluster.Epoch(q) {
 				l.askApplied(q)
 			}
 		}
 		// LOCAL reads must stay available without a leader.
-		return age == command.AnyAge && slices.ContainsFunc(partitions, func(q int) bool { return !l.hasLeader(q) })
+		return age == command.AnyAge && slices.ContainsFunc(partitions, func(q int) bool { return !l.leaders.HasLeader(q) })
 	}
 	return true
 }

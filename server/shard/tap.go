@@ -57,7 +57,7 @@ func (l *Log) Subscribe(ctx context.Context, p int, s Subscriber) (*store.Snapsh
 	pt := &l.parts[p]
 	sn, err := l.markWith(ctx, p, func() (*store.Snapshot, error) {
 		pt.subscribe(s) // first, because keys keep expiring; a DEL of a key that the snapshot lacks is harmless
-		sn, err := l.ks.NewSnapshotSet().Add(p)
+		sn, err := l.host.Keyspace.NewSnapshotSet().Add(p)
 		if err != nil {
 			l.Unsubscribe(p, s)
 		}
@@ -76,9 +76,9 @@ func (pt *partition) subscribe(s Subscriber) {
 	defer l.tapsMu.Unlock()
 	t := pt.tap.Load()
 	if t == nil {
-		t = &tap{charge: l.ks.Account(reserve.Feeds)}
+		t = &tap{charge: l.host.Keyspace.Account(reserve.Feeds)}
 		pt.tap.Store(t)
-		l.engine.Observe(l.observe)
+		l.host.Engine.Observe(l.observe)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -121,7 +121,7 @@ func (pt *partition) removeSubscribers(which func(Subscriber) bool) {
 			return
 		}
 	}
-	l.engine.Observe(nil)
+	l.host.Engine.Observe(nil)
 }
 
 // AwaitPublished returns when the subscribers of a partition that this node leads have received all
@@ -227,4 +227,14 @@ func (t *tap) reset() {
 	if t.held, t.holding = t.held[:0], false; cap(t.held) > maxTapBuffer {
 		t.held = nil
 	}
+}
+
+// Streaming implements cluster.TrafficSource.
+func (l *Log) Streaming() bool {
+	for p := range l.parts {
+		if l.parts[p].tap.Load() != nil {
+			return true
+		}
+	}
+	return l.host.Keyspace.Pacer().Active() // a cut is open
 }

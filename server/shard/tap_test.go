@@ -11,7 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/replicate"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // subscriber implements shard.Subscriber.
@@ -105,7 +105,7 @@ func TestAFencedLeaderRefusesForwardedWrites(t *testing.T) {
 	afar(t, func(t *testing.T, f *fake, leader *node) {
 		leader.log.SetFenced(true)
 		for _, line := range []string{"INCR old", "SPOP s", "BLPOP l 1", "FLUSHALL"} {
-			if got := f.client(1).do(line); got != "-"+string(shard.ErrFenced) {
+			if got := f.client(1).do(line); got != "-"+string(host.ErrFenced) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}

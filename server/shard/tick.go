@@ -4,45 +4,45 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
-
-const tickEvery = 100 * time.Millisecond
 
 // tick is the work in the background: time passes in partitions that we lead and in
 // which something is due, and what has expired goes.
 func (l *Log) tick() {
-	t := time.NewTimer(alarm.UntilNext(tickEvery))
+	t := time.NewTimer(alarm.UntilNext(host.TickInterval))
 	defer t.Stop()
 	for n := 1; ; n++ {
 		select {
-		case <-l.quit:
+		case <-l.host.Quit:
 			return
 		case <-t.C:
 		}
-		t.Reset(alarm.UntilNext(tickEvery))
-		if l.o.Clock.Jumped(time.Now()) {
-			l.o.Clock.RequestUpdate()
+		t.Reset(alarm.UntilNext(host.TickInterval))
+		if l.host.Clock.Jumped(time.Now()) {
+			l.host.Clock.RequestUpdate()
 		}
-		now := l.o.Clock.Millis()
+		now := l.host.Clock.Millis()
 		for p := range l.parts {
 			l.parts[p].setReadOnly(l.o.Unwritable != nil && l.o.Unwritable(p))
 			l.parts[p].checkTime(now)
 			l.parts[p].checkExpiry()
 			l.parts[p].trimExpiryDuty()
-			l.parts[p].askOutcome(nowMs())
+			l.parts[p].askOutcome(clock.Steady())
 			l.parts[p].admitWaiting() // reads that a transaction interrupted just before a long pause
 			l.parts[p].refuseBusy()
-			l.parts[p].endHeld(nowMs())
-			l.parts[p].checkStalledReads(nowMs())
+			l.parts[p].endHeld(clock.Steady())
+			l.parts[p].checkStalledReads(clock.Steady())
 			l.parts[p].tellMirrors()
 			l.parts[p].tellTombstoneLimit()
 			l.parts[p].publishEvictions()
 			l.parts[p].retryAccessSamples()
 		}
-		l.activity.tick()
-		l.findLeaderless()
-		l.endRemote()
+		l.host.Activity.Tick()
+		l.leaders.FindLeaderless()
+		l.endOverdue()
 		l.cancelAgain()
 		l.memory.Tick()
 		if n%ruleEvery == 0 {
@@ -52,7 +52,7 @@ func (l *Log) tick() {
 			l.sendAccessSamples()
 		}
 		l.renewReadLeases()
-		l.engine.ExpireLent(time.Now())
+		l.host.Engine.ExpireLent(time.Now())
 	}
 }
 
@@ -67,5 +67,5 @@ func (pt *partition) proposeTick() {
 	pt.mu.Unlock()
 	e := pt.headAt(wire.KindTick, pr.proposalID, now)
 	pr.entry = e.AppendHead(nil)
-	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 }

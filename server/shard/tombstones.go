@@ -61,12 +61,12 @@ func (m marker) addTombstone(key []byte) bool {
 // must keep the same tombstones.
 func (pt *partition) tellTombstoneLimit() {
 	l := pt.log
-	if !pt.leads.Load() || pt.mirrors.Load() == nil && !pt.others.Load() || l.cluster.Feature() < meta.FeatureRelease6 {
+	if !pt.leads.Load() || pt.mirrors.Load() == nil && !pt.others.Load() || !l.host.Supports(meta.FeatureRelease6) {
 		return
 	}
 	limit := int64(mostDeleted)
-	if memory := l.ks.MaxMemory(); memory > 0 {
-		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(len(l.parts)))
+	if memory := l.host.Keyspace.MaxMemory(); memory > 0 {
+		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(l.host.Layout().Count()))
 	}
 	if fewer := uint32(mostDeleted - limit); fewer != pt.fewerTombstones.Load() {
 		pt.proposeMirrors(binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer)))

@@ -12,40 +12,40 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Transact runs a batch on the node that leads the partition of its keys, when its
 // turn comes, and waits for it.
 func (l *Log) Transact(t *engine.Batch) {
-	l.countTransaction(t)
+	l.demand.CountTransaction(t)
 	keys := t.Keys
 	for i := range t.Guards {
 		keys = append(keys, t.Guards[i].Key)
 	}
-	tooLong := l.fits(t.Needs)
+	tooLong := l.host.CheckWriteSize(t.Needs)
 	switch {
-	case !l.up.Load():
-		t.Err = errDown
+	case !l.host.Up():
+		t.Err = host.ErrDown
 	case tooLong != nil:
 		t.Err = tooLong
-	case l.onePartition() && (t.All || len(keys) > 0):
+	case l.host.Layout().Single() && (t.All || len(keys) > 0):
 		l.transact(t, 0, nil)
 	case len(keys) == 0:
 		l.transactKeyless(t)
-	case l.together(keys):
+	case l.host.Layout().Together(keys):
 		slot := protocol.Slot(keys[0])
 		t.Within = func(key []byte) bool { return protocol.Slot(key) == slot }
-		l.transact(t, l.partOf(keys[0]), nil)
+		l.transact(t, l.host.Layout().Of(keys[0]), nil)
 	case t.OneSlot || !l.mayLockSeveral():
 		t.Err = protocol.ErrCrossSlot
 	default:
-		list := l.partitionsOf(keys)
-		t.Within = func(key []byte) bool { return slices.Contains(list, l.partOf(key)) }
+		list := l.host.Layout().OfKeys(keys)
+		t.Within = func(key []byte) bool { return slices.Contains(list, l.host.Layout().Of(key)) }
 		home, leave := l.homeOf(t, list)
 		defer leave()
 		if home < list[0] {
@@ -61,7 +61,7 @@ func (l *Log) Transact(t *engine.Batch) {
 func (l *Log) transactKeyless(t *engine.Batch) {
 	if !t.All {
 		t.Attempt.OnShortage = command.Block
-		l.engine.Transact(t)
+		l.host.Engine.Transact(t)
 		return
 	}
 	home := t.Home
@@ -75,15 +75,15 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 			return
 		}
 		t.Out.Truncate(mark)
-		home, t.Undeclared = l.partOf(t.Touched), several
+		home, t.Undeclared = l.host.Layout().Of(t.Touched), several
 		if t.Wide {
 			home = 0
 		}
 	}
 	if t.Seq == 0 {
-		l.countIn(home, t.OneSlot)
+		l.demand.CountIn(home, t.OneSlot)
 	}
-	t.Within = func(key []byte) bool { return l.partOf(key) == home }
+	t.Within = func(key []byte) bool { return l.host.Layout().Of(key) == home }
 	l.transact(t, home, nil)
 }
 
@@ -94,7 +94,7 @@ func (l *Log) runWithoutPartition(t *engine.Batch) {
 	for {
 		t.Attempt.OnShortage, t.Committed = command.Block, nil
 		t.Attempt.Speculate(func() (discarded bool) {
-			l.engine.Transact(t)
+			l.host.Engine.Transact(t)
 			return t.Probe && t.Undeclared
 		})
 		if !t.Attempt.Unwound() {
@@ -102,7 +102,7 @@ func (l *Log) runWithoutPartition(t *engine.Batch) {
 		}
 		t.Out.Truncate(mark)
 		t.Out.Excuse(failures)
-		t.Attempt.Acquire(time.Now().Add(l.memoryWait()))
+		t.Attempt.Acquire(time.Now().Add(l.host.MemoryWait()))
 	}
 	for _, send := range t.Committed { // a probe has none
 		send()
@@ -112,19 +112,19 @@ func (l *Log) runWithoutPartition(t *engine.Batch) {
 // mayFindKeys tells whether a batch may touch keys that it does not name: their partitions are locked when it comes
 // to them.
 func (l *Log) mayFindKeys(t *engine.Batch) bool {
-	return t.All && !t.OneSlot && !l.onePartition() && l.mayLockSeveral()
+	return t.All && !t.OneSlot && !l.host.Layout().Single() && l.mayLockSeveral()
 }
 
 // findsKeys tells whether a batch does.
 func (l *Log) findsKeys(t *engine.Batch) bool { return (t.Undeclared || t.Wide) && l.mayFindKeys(t) }
 
 // allowsWide reports whether all members can run wide transactions (engine.Batch.Wide).
-func (l *Log) allowsWide() bool { return l.cluster.Feature() >= meta.FeatureRelease6 }
+func (l *Log) allowsWide() bool { return l.host.Supports(meta.FeatureRelease6) }
 
 // Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
 // it then. Calls that may be taken apart, as MGET outside of transactions, are none.
 func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
-	if cmd.OneKey() != 0 && cmd.Apart == nil || l.onePartition() || gatherOf(cmd) != nil {
+	if cmd.OneKey() != 0 && cmd.Apart == nil || l.host.Layout().Single() || gatherOf(cmd) != nil {
 		return false
 	}
 	if cmd.Is(command.AllKeys) {
@@ -134,22 +134,13 @@ func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
 		return l.mayLockSeveral()
 	}
 	keys := cmd.KeysOf(args, nil)
-	return len(keys) > 1 && !l.together(keys) && l.mayLockSeveral()
+	return len(keys) > 1 && !l.host.Layout().Together(keys) && l.mayLockSeveral()
 }
 
 // mayLockSeveral tells whether all members know transactions over several partitions. A node that has not
 // heard of its cluster yet has such a transaction wait for that, as any.
 func (l *Log) mayLockSeveral() bool {
-	return l.cluster.Feature() >= meta.FeatureRelease3 || len(l.cluster.Topology().Partitions) == 0
-}
-
-// partitionsOf are those of some keys, in order.
-func (l *Log) partitionsOf(keys [][]byte) (list []int) {
-	for _, key := range keys {
-		list = append(list, l.partOf(key))
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
+	return l.host.Supports(meta.FeatureRelease3) || len(l.host.Cluster.Topology().Partitions) == 0
 }
 
 // transaction is the content of a batch that carries scripts or transactions instead of plain commands.
@@ -172,7 +163,7 @@ func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
 	}
 	b, mark := &batch{p: p, Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}}, t.Out.Mark()
 	b.tx, b.done = &transaction{Batch: t, due: make(chan struct{}, 1)}, l.answered
-	if b.deadline = nowMs() + l.timeout().Milliseconds(); l.number(b) {
+	if b.deadline = l.host.Deadline(); l.number(b) {
 		l.route(b)
 	}
 	for range b.tx.due {
@@ -182,14 +173,14 @@ func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
 	switch t.Uncertain = b.maybeLogged; {
 	case len(b.answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
 		t.Elsewhere = true
-		adoptBuffer(t.Out, b.answer)
+		wire.AdoptBuffer(t.Out, b.answer)
 		t.Out.Raw(b.answer)
-	case errors.Is(b.err, errDown) && (len(others) > 0 || l.mayFindKeys(t) && (t.Wide || l.hasLeader(p))):
-		t.Err = errLocked
+	case errors.Is(b.err, host.ErrDown) && (len(others) > 0 || l.mayFindKeys(t) && (t.Wide || l.leaders.HasLeader(p))):
+		t.Err = host.ErrLocked
 	case b.err != nil:
 		t.Err = b.err
 	}
-	if reply, _ := t.Out.Since(mark); bytes.HasPrefix(reply, textUnknown) { // from the reply cache
+	if reply, _ := t.Out.Since(mark); bytes.HasPrefix(reply, host.UnknownOutcomePrefix) { // from the reply cache
 		t.Uncertain = true
 	}
 	if t.Err != nil { // a participant can refuse after the body has replied
@@ -200,10 +191,10 @@ func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
 // attempt runs the transaction of a batch on this node, or forwards it.
 func (l *Log) attempt(b *batch, others []int) {
 	t := b.tx
-	if t.begun = nowMs(); t.Seq == 0 {
+	if t.begun = clock.Steady(); t.Seq == 0 {
 		t.Origin, t.Seq = b.Origin, b.Seq|l.transactionBits()
-		if l.hasLeader(b.p) { // the wait for a sequence number was only a queue
-			b.deadline = t.begun + l.timeout().Milliseconds()
+		if l.leaders.HasLeader(b.p) { // the wait for a sequence number was only a queue
+			b.deadline = t.begun + l.host.Timeout().Milliseconds()
 		}
 	}
 	t.Broken, t.Elsewhere, t.Cut, b.answer = false, false, false, nil
@@ -211,10 +202,10 @@ func (l *Log) attempt(b *batch, others []int) {
 		t.Attempt.Allowance = 0
 	}
 	switch {
-	case l.leads(b.p):
+	case l.leaders.Leads(b.p):
 		b.done(b, l.transactHere(t.Batch, b.p, others))
 	case t.Encode == nil:
-		b.done(b, errNotLogged)
+		b.done(b, host.ErrNotLogged)
 	default:
 		l.forward([]*batch{b})
 	}
@@ -226,8 +217,8 @@ const mostTurns = 8
 // transactHere runs a batch in a partition that this node leads, and in the others that it needs.
 func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 	mark, failures := t.Out.Mark(), t.Out.Errors()
-	var peers peerReservations
-	defer l.releasePeers(&peers)
+	var peers host.PeerReservations
+	defer l.host.ReleasePeers(&peers)
 	for len(others) == 0 && !l.findsKeys(t) {
 		x := &exclusiveRun{batch: t}
 		t.Attempt.OnShortage = command.Unwind
@@ -243,7 +234,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 			t.Out.Truncate(mark)
 			t.Out.Excuse(failures)
 			if bytes := t.Attempt.Deferred(); bytes > 0 {
-				return deferredError(bytes)
+				return host.DeferredError(bytes)
 			}
 			l.acquireForTransaction(t, &peers, p, nil)
 		}
@@ -261,7 +252,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		co := l.coordinate(x, p, others)
 		x.coordinator = co
 		began := time.Now()
-		err := errNotLogged
+		err := host.ErrNotLogged
 		if co.lockBelow() {
 			err = l.takeTurn(p, x)
 		}
@@ -280,16 +271,16 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 			t.Out.Truncate(mark)
 			t.Out.Excuse(failures)
 			if bytes := t.Attempt.Deferred(); bytes > 0 {
-				return deferredError(bytes)
+				return host.DeferredError(bytes)
 			}
 			l.acquireForTransaction(t, &peers, p, co.held)
 		}
-		if transfers.EndAttempt() && errors.Is(err, errNotLogged) {
+		if transfers.EndAttempt() && errors.Is(err, host.ErrNotLogged) {
 			transfers.Run()
 			turn-- // transfers have a limit of their own
 			continue
 		}
-		if x.grouped && errors.Is(err, errNotLogged) {
+		if x.grouped && errors.Is(err, host.ErrNotLogged) {
 			failed++
 			continue
 		}
@@ -306,14 +297,14 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		}
 		t.LockLazily = false
 		if t.Wide || turn == mostTurns-2 { // the last run cannot miss a partition
-			others = l.allExcept(p)
+			others = l.host.Layout().AllExcept(p)
 			continue
 		}
 		others = append(slices.Clone(others), co.missing) // it was run in vain, since that was taken
 		slices.Sort(others)
 		others = slices.Compact(others)
 	}
-	t.Err = errLocked
+	t.Err = host.ErrLocked
 	return nil
 }
 
@@ -323,12 +314,12 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 // ever counts that was guarded then.
 func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	pt, t := &l.parts[p], x.batch
-	l.engine.PlanQuotas(t, p)
+	l.host.Engine.PlanQuotas(t, p)
 	x.void = pt.anyVoid(t.Guards)
 	done := make(chan error, 1)
 	b := new(batch) // a stale reference to a pooled batch would keep the transaction and its whole group alive
 	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
-	b.deadline = nowMs() + l.timeout().Milliseconds()
+	b.deadline = l.host.Deadline()
 	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
 		b.Flags |= wire.FlagMemory
 	}
@@ -340,14 +331,14 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	case t.OverBudget != nil:
 		return t.OverBudget
 	case t.TooLong > 0:
-		return errLongWrite(int64(t.TooLong), int64(t.MaxEffects))
+		return host.ErrLongWrite(int64(t.TooLong), int64(t.MaxEffects))
 	case err == nil && !b.exclusive.ran: // it was run before
 		reply := b.reply(0)
 		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // leaders of earlier releases log an empty reply for broken guards
 		t.Elsewhere = !t.Broken
 		t.Out.Raw(reply)
 	case errors.Is(err, cluster.ErrNotLeader):
-		return errNotLogged
+		return host.ErrNotLogged
 	}
 	return err
 }
@@ -371,7 +362,7 @@ func (pt *partition) await(b *batch, done <-chan error) error {
 		case x.waitsOn(pt):
 			late.Reset(x.patience())
 		case pt.cancelAdmission(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0:
-			return errNotLogged
+			return host.ErrNotLogged
 		default:
 			late.Reset(atOnceWithin) // the batch may be between admission and the queue
 		}
@@ -381,34 +372,11 @@ func (pt *partition) await(b *batch, done <-chan error) error {
 // ForwardHeader is the spare capacity with which the result of Batch.Encode is sent without another copy.
 const ForwardHeader = 3 * binary.MaxVarintLen64
 
-// encodeTransaction returns the body of a callTransact message.
+// encodeTransaction returns the body of a CallTransact message.
 func encodeTransaction(b *batch) []byte {
 	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), uint64(b.p))
 	head = binary.LittleEndian.AppendUint64(head, b.tx.Origin)
 	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
-}
-
-// ask calls the node that leads a partition, and waits.
-func (l *Log) ask(node cluster.NodeID, p int, kind uint8, body []byte, till time.Time) (answer []byte, err error) {
-	done := make(chan struct{})
-	call := &remoteCall{node: node, parts: []remotePart{{p: p, deadline: clock.SteadyAt(till)}}}
-	call.end = func(_ int, e error) {
-		err = e
-		close(done)
-	}
-	l.remote.begin(call)
-	l.cluster.CallAsync(node, kind, body, func(b []byte, e error) {
-		if l.remote.answered(call); call.parts[0].ended {
-			return
-		}
-		answer, err = retain(b), e
-		close(done)
-	})
-	<-done
-	if errors.Is(err, cluster.ErrUnsent) {
-		err = errNotLogged
-	}
-	return answer, err
 }
 
 // serveTransact runs a batch for another node.
@@ -416,24 +384,24 @@ func (l *Log) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)
 	l.traffic.taken.Add(1)
 	d := pack.Reader{Rest: body}
 	p, origin, seq := int(d.Uvarint()), d.U64(), d.Uvarint()
-	if d.Bad || p >= len(l.parts) || !l.leads(p) || l.o.Run == nil {
+	if d.Bad || !l.host.Layout().Has(p) || !l.leaders.Leads(p) || l.o.Run == nil {
 		reply([]byte{endMoved})
 		return
 	}
 	l.senders.note(from, origin)
-	what := retain(d.Rest)
-	l.background.begin(func() {
+	what := host.Retain(d.Rest)
+	l.host.Go(func() {
 		answer, err := l.o.Run(what, p, origin, seq)
 		switch {
 		case err == nil:
 			reply(slices.Insert(answer, 0, endDone))
-		case deferredBytes(err) > 0:
-			reply(binary.AppendUvarint([]byte{endDeferred}, uint64(deferredBytes(err))))
-		case errors.Is(err, ErrNeedsScripts):
+		case host.DeferredBytes(err) > 0:
+			reply(binary.AppendUvarint([]byte{endDeferred}, uint64(host.DeferredBytes(err))))
+		case errors.Is(err, host.ErrNeedsScripts):
 			reply([]byte{endNeedsScripts})
-		case errors.Is(err, errHeld) && l.cluster.Feature() >= meta.FeatureRelease6:
+		case errors.Is(err, host.ErrLogFull) && l.host.Supports(meta.FeatureRelease6):
 			reply([]byte{endMoved, endHeld})
-		case errors.Is(err, errNotLogged), errors.Is(err, errDown):
+		case errors.Is(err, host.ErrNotLogged), errors.Is(err, host.ErrDown):
 			reply([]byte{endMoved})
 		case errors.Is(err, cluster.ErrUnknown):
 			reply([]byte{endUnknown})

@@ -13,13 +13,13 @@ import (
 
 // homelessTxID returns an ID for a read-only transaction that this node coordinates. It has no
 // outcome to log, so it needs no home. No leader has its term, which is 0.
-func (l *Log) homelessTxID() wire.TxID { return wire.TxID{Number: l.origin + l.long.Add(1)} }
+func (l *Log) homelessTxID() wire.TxID { return wire.TxID{Number: l.host.NewID()} }
 
 // callOf returns the message form of a call with the given arguments, which may be a subset of its own.
 func (l *Log) callOf(c *engine.Call, args [][]byte) wire.TxCall {
 	x := wire.TxCall{DB: c.DB.Index(), Client: c.Origin, Node: c.Node, Args: args}
 	if x.Node == 0 {
-		x.Node = l.origin
+		x.Node = l.host.Origin()
 	}
 	if c.Out.Proto() == 3 {
 		x.Flags |= wire.CallRESP3
@@ -40,7 +40,7 @@ func (l *Log) resolveStep(args [][]byte) (*command.Command, error) {
 			return cmd, nil
 		}
 	}
-	return l.o.Table.Resolve(args)
+	return l.host.Table.Resolve(args)
 }
 
 // txCallState holds the large temporary values of runTxCall, so that they can be pooled.
@@ -67,11 +67,11 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 	c, out := &state.call, &state.out
 	out.SetProto(2 + int(x.Flags&wire.CallRESP3))
 	*c = engine.Call{Call: command.Call{
-		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.newSeed()), Out: out,
-		Settings: l.o.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
+		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.host.NewSeed()), Out: out,
+		Settings: l.host.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
 	c.Origin, c.Node = x.Client, x.Node
-	if c.Budget = l.newBudget(len(answer)); c.Scripted { // its writes are limited together
+	if c.Budget = l.host.NewBudget(len(answer)); c.Scripted { // its writes are limited together
 		c.Budget.ResumeBatch(b.DatasetBefore)
 	}
 	cmd, err := l.resolveStep(x.Args)
@@ -83,13 +83,13 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 	default:
 		b.DB.Select(x.DB)
 		c.Cmd = cmd
-		l.collectBeforeApply(x.Longest())
+		l.host.CollectBeforeApply(x.Longest())
 		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}
 		run(c)
 	}
-	if reply, whole := out.Bytes(); whole && len(reply) > max(maxEntry, len(answer)) { // take over the buffer
+	if reply, whole := out.Bytes(); whole && len(reply) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		answer = binary.AppendUvarint(answer, uint64(c.Changes))
 		return slices.Insert(reply, 0, binary.AppendUvarint(answer, uint64(len(reply)))...)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/transfer"
 )
@@ -63,12 +64,12 @@ type heldPartition struct {
 // other partitions are checked by their leaders.
 func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	t, local := x.batch, l.leadsAll(others)
-	x.eager = local && (t.HasWrites || t.Needs > 0) && l.cluster.Feature() >= meta.FeatureRelease7
+	x.eager = local && (t.HasWrites || t.Needs > 0) && l.host.Supports(meta.FeatureRelease7)
 	co := &coordinator{log: l, id: l.parts[home].beginTx(x.eager), batch: t, turn: x, others: others, missing: -1,
 		guards: make([][]engine.Guard, len(others)), guarded: len(t.Guards) > 0}
 	var mine []engine.Guard
 	for _, g := range t.Guards {
-		if i := slices.Index(others, l.partOf(g.Key)); i >= 0 {
+		if i := slices.Index(others, l.host.Layout().Of(g.Key)); i >= 0 {
 			co.guards[i] = append(co.guards[i], g)
 		} else {
 			mine = append(mine, g)
@@ -105,7 +106,7 @@ func (co *coordinator) lock() bool {
 // checkHomeTime fails the attempt and returns false if the home awaits a retime entry.
 func (co *coordinator) checkHomeTime() bool {
 	if co.id.HasHome() && co.log.parts[co.id.Home].awaitsRetime() {
-		co.err = errNotLogged
+		co.err = host.ErrNotLogged
 		return false
 	}
 	return true
@@ -151,7 +152,7 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 			return !co.failed()
 		}
 		if status == wire.TxFull && len(co.group) > 0 { // a smaller transaction of the group may still fit
-			co.err = errNotLogged
+			co.err = host.ErrNotLogged
 		}
 		if status != wire.TxFull || needs == 0 || len(co.group) > 0 {
 			return false // it stays in held and gets the outcome, because its reply may have been lost
@@ -169,10 +170,10 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 // leave nothing to evict.
 func (co *coordinator) needsIn(p int) int64 {
 	t := co.batch
-	if t.Wide && !slices.ContainsFunc(t.Keys, func(key []byte) bool { return co.log.partOf(key) == p }) {
+	if t.Wide && !slices.ContainsFunc(t.Keys, func(key []byte) bool { return co.log.host.Layout().Of(key) == p }) {
 		return 0
 	}
-	if co.turn.open != nil && co.log.sameReplicas(co.id.Home, p) {
+	if co.turn.open != nil && co.log.host.SameReplicas(co.id.Home, p) {
 		return 0 // the home has admitted it for the same nodes
 	}
 	if t.Needs > maxTogetherBytes && co.planned != nil {
@@ -226,7 +227,7 @@ func (co *coordinator) ask(p int, body []byte) (wire.TxStatus, pack.Reader) {
 	case wire.TxRefused:
 		co.refusal = protocol.Error(d.Rest)
 	default:
-		co.err = errNotLogged
+		co.err = host.ErrNotLogged
 	}
 	return status, d
 }
@@ -234,31 +235,24 @@ func (co *coordinator) ask(p int, body []byte) (wire.TxStatus, pack.Reader) {
 // askTx sends a message of a transaction to the node that leads a partition, and waits.
 func (l *Log) askTx(p int, body []byte) ([]byte, error) {
 	answered := l.sendTx(p, body)
-	late := time.NewTimer(l.timeout())
+	late := time.NewTimer(l.host.Timeout())
 	defer late.Stop()
 	select {
 	case answer := <-answered:
 		return answer, nil
 	case <-late.C: // others wait for the partitions that are locked
-		return nil, errNotLogged
+		return nil, host.ErrNotLogged
 	}
 }
 
 // sendTx sends a message to the leader of a partition. The answer is empty after an error.
 func (l *Log) sendTx(p int, body []byte) <-chan []byte {
 	answered := make(chan []byte, 2)
-	if l.leads(p) {
+	if l.leaders.Leads(p) {
 		l.handleTx(body, func(b []byte) { answered <- b })
 		return answered
 	}
-	node := l.remoteLeader(p)
-	if node == "" || !l.background.begin(func() {
-		answer, _ := l.ask(node, p, callTx, body, time.Now().Add(l.timeout()))
-		answered <- answer
-	}) {
-		answered <- nil
-	}
-	return answered
+	return l.leaders.Ask(p, host.CallTx, body, l.host.Deadline())
 }
 
 // collectPrepares asks all open participants to prepare, and returns the answers that arrive in time.
@@ -270,7 +264,7 @@ func (co *coordinator) collectPrepares() [][]byte {
 			pending[i] = co.log.sendTx(h.p, co.prepareMessage(h, dependent))
 		}
 	}
-	late := time.NewTimer(co.log.timeout())
+	late := time.NewTimer(co.log.host.Timeout())
 	defer late.Stop()
 	for i, answered := range pending {
 		if answered == nil {
@@ -292,7 +286,7 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	co.limitRoundTrips()
 	co.checkOverdraft(&c.Budget)
 	if co.failed() { // the home may not be locked any more
-		c.Out.Error(errDown)
+		c.Out.Error(host.ErrDown)
 		return true
 	}
 	co.noteWrites(c.Cmd, c.Args)
@@ -310,8 +304,8 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	if len(c.Keys) == 0 {
 		return false
 	}
-	p := l.partOf(c.Keys[0])
-	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil || slices.ContainsFunc(c.Keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
+	p := l.host.Layout().Of(c.Keys[0])
+	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil || !l.host.Layout().AllIn(p, c.Keys[1:]) {
 		if direct = co.readInPlace(tx, c); !direct {
 			co.runApart(tx, c)
 		}
@@ -333,29 +327,11 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	changes, reply := 0, co.readPrefetched(p, c)
 	if reply == nil {
 		changes, reply = co.call(p, l.callOf(c, c.Args))
-		adoptBuffer(c.Out, reply)
+		wire.AdoptBuffer(c.Out, reply)
 	}
 	c.Changes = changes
-	relayReply(c.Out, reply)
+	wire.RelayReply(c.Out, reply)
 	return true
-}
-
-func isError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
-
-// adoptBuffer gives an empty writer the memory of a long reply, so that writing the reply next needs no second buffer.
-func adoptBuffer(out *protocol.Writer, reply []byte) {
-	if len(reply) > maxEntry && out.Mark() == 0 && out.Empty() {
-		out.Reset(slices.Clip(reply))
-	}
-}
-
-// relayReply writes a partition's reply so that out counts it if it is an error.
-func relayReply(out *protocol.Writer, reply []byte) {
-	if isError(reply) {
-		out.ErrorAsIs(string(reply[1 : len(reply)-len("\r\n")]))
-	} else {
-		out.Raw(reply)
-	}
 }
 
 // runApart runs a call whose keys lie in several partitions.
@@ -379,7 +355,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.copyReserver(c), co.transfers) {
 		return
 	}
-	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
+	c.Out.Error(host.SeveralSlots(protocol.ErrCrossSlot, true))
 }
 
 // stepOf returns the function that runs the steps of a command, each in the partition of its first key.
@@ -387,25 +363,25 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 	l := co.log
 	return func(db int, args ...[]byte) []byte {
 		if tx.Attempt().Unwound() {
-			return errorReply(protocol.ErrOOM)
+			return wire.ErrorReply(protocol.ErrOOM)
 		}
 		x := l.callOf(c, args)
 		x.DB = db
 		cmd, err := l.resolveStep(args)
 		if err != nil {
-			return errorReply(protocol.UnknownCommand(args))
+			return wire.ErrorReply(protocol.UnknownCommand(args))
 		}
 		if cmd.Name == command.TagsSinceName {
 			return co.tagsSince(tx, x)
 		}
 		keys := cmd.KeysOf(args, nil)
 		if len(keys) == 0 {
-			return errorReply(protocol.ErrCrossSlot)
+			return wire.ErrorReply(protocol.ErrCrossSlot)
 		}
 		var changes int
 		var reply []byte
-		if p := l.partOf(keys[0]); slices.ContainsFunc(keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
-			changes, reply = co.storeInPlace(tx, l.partitionsOf(keys), p, x)
+		if p := l.host.Layout().Of(keys[0]); !l.host.Layout().AllIn(p, keys[1:]) {
+			changes, reply = co.storeInPlace(tx, l.host.Layout().OfKeys(keys), p, x)
 		} else {
 			changes, reply = co.runIn(tx, p, x)
 		}
@@ -431,22 +407,22 @@ func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
 		return co.callLocal(h, x)
 	}
 	if co.failed() {
-		return 0, errorReply(errDown)
+		return 0, wire.ErrorReply(host.ErrDown)
 	}
 	if !co.holds(p) {
 		first := []plannedCall{{call: x}}
 		if !co.reach(p, first) {
-			return 0, errorReply(errDown)
+			return 0, wire.ErrorReply(host.ErrDown)
 		}
 		return first[0].changes, first[0].reply
 	}
 	if co.planned != nil {
 		return co.takePlanned(p, x.Args)
 	}
-	co.log.collectBeforeApply(x.Longest())
+	co.log.host.CollectBeforeApply(x.Longest())
 	d, ok := co.send(co.heldAs(p), &x)
 	if !ok {
-		return 0, errorReply(errDown)
+		return 0, wire.ErrorReply(host.ErrDown)
 	}
 	return int(d.Uvarint()), d.Bytes()
 }
@@ -464,17 +440,10 @@ func (co *coordinator) reach(p int, first []plannedCall) bool {
 	if co.join(p, nil, wire.TxTry, first) {
 		return true
 	}
-	if errors.Is(co.err, errNotLogged) && !co.batch.Cut {
+	if errors.Is(co.err, host.ErrNotLogged) && !co.batch.Cut {
 		co.missing = p
 	}
 	return false
-}
-
-// errorReply encodes an error reply.
-func errorReply(err protocol.Error) []byte {
-	var out protocol.Writer
-	out.Error(err)
-	return out.Drain()
 }
 
 // holds reports whether the transaction has locked a partition other than the home.
@@ -489,7 +458,7 @@ func (co *coordinator) heldAs(p int) *heldPartition {
 }
 
 // lose records that the home is no longer locked, so nothing more may run there.
-func (co *coordinator) lose() { co.err, co.batch.Cut = errNotLogged, true }
+func (co *coordinator) lose() { co.err, co.batch.Cut = host.ErrNotLogged, true }
 
 // failed reports whether the transaction must abort.
 func (co *coordinator) failed() bool { return co.err != nil || co.refusal != nil || co.batch.Broken }
@@ -502,7 +471,7 @@ func (co *coordinator) prepare() bool {
 	}
 	for _, left := range co.planned { // order: any is too much
 		if len(left) > 0 && !t.Broken {
-			co.err = errNotLogged // a call was refused here after its partition had run it
+			co.err = host.ErrNotLogged // a call was refused here after its partition had run it
 			return false
 		}
 	}
@@ -523,7 +492,7 @@ func (co *coordinator) prepare() bool {
 			co.refusal = protocol.Error(answer[1:])
 			return false
 		default:
-			co.err = errNotLogged
+			co.err = host.ErrNotLogged
 			return false
 		}
 		if !h.free {
@@ -549,8 +518,8 @@ func (co *coordinator) decision() []byte {
 // conclude sends the outcome in the home to the other partitions, and returns the error for the caller.
 func (co *coordinator) conclude(err error) error {
 	l := co.log
-	l.countLinks(co.id.Home, co.held, max(len(co.group), 1))
-	if err == nil || errors.Is(err, errNotLogged) || co.failed() || len(co.prepared) == 0 { // otherwise the prepared partitions ask
+	l.demand.CountLinks(lockedPartitions(co.id.Home, co.held), max(len(co.group), 1))
+	if err == nil || errors.Is(err, host.ErrNotLogged) || co.failed() || len(co.prepared) == 0 { // otherwise the prepared partitions ask
 		l.parts[co.id.Home].decidedTx(co.id)
 		for _, h := range co.held {
 			what := wire.TxAbort
@@ -559,7 +528,7 @@ func (co *coordinator) conclude(err error) error {
 			}
 			switch {
 			case h.free:
-			case h.local != nil && l.leads(h.p):
+			case h.local != nil && l.leaders.Leads(h.p):
 				l.endTx(co.id, h.p, what == wire.TxCommit)
 			default:
 				l.castTx(h.p, wire.TxHead(what, co.id, h.p))
@@ -569,7 +538,7 @@ func (co *coordinator) conclude(err error) error {
 	switch {
 	case len(co.group) > 0 && co.failed():
 		co.batch.Cut = false
-		return errNotLogged // each transaction is retried separately
+		return host.ErrNotLogged // each transaction is retried separately
 	case co.refusal != nil:
 		co.batch.Err = co.refusal
 		return nil
@@ -585,7 +554,7 @@ func (co *coordinator) conclude(err error) error {
 // castTx sends a message to the leader of a partition without waiting. A leader that misses an outcome asks
 // for it.
 func (l *Log) castTx(p int, body []byte) {
-	if node := l.leader(p); node != "" {
-		l.cluster.Cast(node, callTx, body)
+	if node := l.leaders.Leader(p); node != "" {
+		l.host.Cluster.Cast(node, host.CallTx, body)
 	}
 }

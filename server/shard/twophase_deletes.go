@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -54,7 +55,7 @@ func (d *deferredDeletes) add(x wire.TxCall, listed bool) {
 func (co *coordinator) noteListed(p, db int, keys []byte) {
 	if h := co.heldAs(p); h != nil {
 		h.deletes.db = db
-		_, h.deletes.listed = arrayOf(keys)
+		_, h.deletes.listed = wire.ArrayOf(keys)
 	}
 }
 
@@ -81,7 +82,7 @@ func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 func (d *deferredDeletes) takeListed(db int, key []byte) bool {
 	for d.db == db && len(d.listed) > 0 {
 		var next []byte
-		if next, d.listed = element(d.listed); bytes.Equal(bulk(next), key) {
+		if next, d.listed = wire.NextElement(d.listed); bytes.Equal(wire.BulkOf(next), key) {
 			return true
 		}
 	}
@@ -120,11 +121,11 @@ func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Re
 	for _, x := range deletes {
 		result.Uvarint() // the number of changes
 		switch reply := result.Bytes(); {
-		case isError(reply): // the effects exceed a limit
+		case wire.IsError(reply): // the effects exceed a limit
 			co.refusal = protocol.Error(bytes.TrimSpace(reply[1:]))
 			return result, false
-		case integerOf(reply) < int64(x.listed):
-			co.err = errNotLogged
+		case wire.IntegerOf(reply) < int64(x.listed):
+			co.err = host.ErrNotLogged
 			return result, false
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -38,16 +39,16 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 	}
 	home = list[0]
 	if int(l.spanning.Add(1)) >= l.o.Contention {
-		l.contendedTill.Store(nowMs() + contentionLasts)
+		l.contendedTill.Store(clock.Steady() + contentionLasts)
 	}
 	shared := home - home%homeEvery
-	contended := l.contendedTill.Load() > nowMs()
+	contended := l.contendedTill.Load() > clock.Steady()
 	if common, ok := l.commonHome(list); ok && (t.Queue == nil || common <= shared) {
 		// Groups, and scripts with undeclared keys, lock out of order. A transaction with another home could abort them.
 		if (contended || !t.MayRunLong && t.Needs <= maxTogetherBytes) && len(list) > 1 || l.findsKeys(t) {
 			home = common
 		}
-	} else if contended && (t.Queue != nil || t.LockLazily) && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
+	} else if contended && (t.Queue != nil || t.LockLazily) && len(t.Guards) == 0 && l.leaders.Leader(shared) != "" && l.host.Supports(meta.FeatureRelease4) {
 		home = shared
 	}
 	return home, func() { l.spanning.Add(-1) }

@@ -24,7 +24,7 @@ type txHistory struct {
 
 // recordTx adds a committed transaction that changes keys to the replica's history.
 func (pt *partition) recordTx(keys keySet) {
-	h, now := &pt.history, pt.log.cluster.Now()
+	h, now := &pt.history, pt.log.host.Cluster.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := h.count.Add(1)

@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A transaction runs commands such as KEYS, SCAN and FLUSHDB in one partition after another. Each
@@ -24,7 +26,7 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 		co.runEverywhere(tx, c)
 	case c.Cmd.HasKeys():
 		_, reply := co.runIn(tx, co.log.clusterScanPartition(c.Args[1]), co.log.callOf(c, c.Args))
-		relayReply(c.Out, reply)
+		wire.RelayReply(c.Out, reply)
 	default:
 		co.scan(tx, c)
 	}
@@ -34,15 +36,15 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 	// Rolling back a flush reloads the partition, so a write starts only when it has all locks.
 	if c.Cmd.Is(command.Write) && !co.lockRemaining() {
-		c.Out.Error(errDown)
+		c.Out.Error(host.ErrDown)
 		return
 	}
 	g, call := gatherAll(c), co.log.callOf(c, c.Args)
 	size, limit := int64(0), c.Budget.ReplyLimit()
 	for p := range co.log.parts {
 		changes, reply := co.runIn(tx, p, call)
-		if isError(reply) { // either the arguments are invalid, or nothing will be committed
-			relayReply(c.Out, reply)
+		if wire.IsError(reply) { // either the arguments are invalid, or nothing will be committed
+			wire.RelayReply(c.Out, reply)
 			return
 		}
 		if size += int64(len(reply)); size > limit {
@@ -60,7 +62,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 
 // lockRemaining locks every partition that the transaction does not hold yet, and reports success.
 func (co *coordinator) lockRemaining() bool {
-	for _, p := range co.log.allExcept(co.id.Home) {
+	for _, p := range co.log.host.Layout().AllExcept(co.id.Home) {
 		if !co.holds(p) && !co.reach(p, nil) {
 			return false
 		}
@@ -68,24 +70,14 @@ func (co *coordinator) lockRemaining() bool {
 	return true
 }
 
-// allExcept returns all partitions except home, in ascending order.
-func (l *Log) allExcept(home int) (list []int) {
-	for p := range l.parts {
-		if p != home {
-			list = append(list, p)
-		}
-	}
-	return list
-}
-
 // scan runs SCAN. It continues in the next partition if one ends before COUNT keys are found.
 func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	l := co.log
 	cursor, valid := command.Cursor(c.Args[1])
-	p := l.ks.PartitionAt(cursor)
-	if !valid || p >= len(l.parts) { // every partition gives the same reply
+	p := l.host.Keyspace.PartitionAt(cursor)
+	if !valid || !l.host.Layout().Has(p) { // every partition gives the same reply
 		_, reply := co.runIn(tx, co.id.Home, l.callOf(c, c.Args))
-		relayReply(c.Out, reply)
+		wire.RelayReply(c.Out, reply)
 		return
 	}
 	count := []byte("COUNT") // the last one applies
@@ -94,20 +86,20 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	var next, keys []byte
 	for {
 		_, reply := co.runIn(tx, p, l.callOf(c, args))
-		if isError(reply) {
-			relayReply(c.Out, reply)
+		if wire.IsError(reply) {
+			wire.RelayReply(c.Out, reply)
 			return
 		}
-		_, page := arrayOf(reply)
-		next, page = element(page)
+		_, page := wire.ArrayOf(reply)
+		next, page = wire.NextElement(page)
 		co.noteListed(p, c.DB.Index(), page)
-		n, names := arrayOf(page)
+		n, names := wire.ArrayOf(page)
 		found, keys = found+n, append(keys, names...)
-		if p++; found >= want || len(keys) > maxEntry || !slices.Equal(bulk(next), l.cursorAt(c.Cmd, p)) {
+		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), l.cursorAt(c.Cmd, p)) {
 			break
 		}
 		args = slices.Concat(c.Args, [][]byte{count, []byte(strconv.Itoa(want - found))})
-		args[1] = bulk(next)
+		args[1] = wire.BulkOf(next)
 	}
 	c.Out.Array(2)
 	c.Out.Raw(next)

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -32,15 +32,7 @@ func (r *idleRun) set(tx *engine.Tx) {
 
 // leadsAll reports whether this node leads all the given partitions, and may run them in-process.
 func (l *Log) leadsAll(list []int) bool {
-	return !slices.ContainsFunc(list, func(p int) bool { return !l.leads(p) }) && l.cluster.Feature() >= meta.FeatureRelease6
-}
-
-// sameReplicas reports whether every node that stores partition p also stores the home.
-func (l *Log) sameReplicas(home, p int) bool {
-	parts := l.cluster.Topology().Partitions
-	return len(parts) == len(l.parts) && !slices.ContainsFunc(parts[p].Replicas, func(r cluster.Replica) bool {
-		return !slices.ContainsFunc(parts[home].Replicas, func(other cluster.Replica) bool { return other.Node == r.Node })
-	})
+	return !slices.ContainsFunc(list, func(p int) bool { return !l.leaders.Leads(p) }) && l.host.Supports(meta.FeatureRelease6)
 }
 
 // enter takes over the run of a local participant until leave. If the run has ended or was rolled back,
@@ -55,7 +47,7 @@ func (co *coordinator) enter(x *participant) bool {
 		pr.part.applyMu.Unlock()
 	}
 	x.idle.mu.Unlock()
-	co.err = errNotLogged
+	co.err = host.ErrNotLogged
 	return false
 }
 
@@ -100,7 +92,7 @@ func (co *coordinator) localFor(p int) *heldPartition {
 		return nil
 	}
 	h := co.heldAs(p)
-	if h == nil && co.log.leads(p) && co.reach(p, nil) {
+	if h == nil && co.log.leaders.Leads(p) && co.reach(p, nil) {
 		h = co.heldAs(p)
 	}
 	if h == nil || h.local == nil {
@@ -124,7 +116,7 @@ func (co *coordinator) runLocal(h *heldPartition, c *engine.Call) {
 	})
 	if c.DB, c.Now = db, now; !ok {
 		c.Out.Truncate(mark)
-		c.Out.Error(errDown)
+		c.Out.Error(host.ErrDown)
 	}
 }
 
@@ -132,7 +124,7 @@ func (co *coordinator) runLocal(h *heldPartition, c *engine.Call) {
 func (co *coordinator) callLocal(h *heldPartition, x wire.TxCall) (changes int, reply []byte) {
 	var d pack.Reader
 	if !co.inProcess(h, true, func(tx *engine.Tx) { d.Rest = co.log.runTxCall(tx.RunHere, &h.local.batch, x, nil) }) {
-		return 0, errorReply(errDown)
+		return 0, wire.ErrorReply(host.ErrDown)
 	}
 	return int(d.Uvarint()), d.Bytes()
 }
@@ -144,7 +136,7 @@ func (co *coordinator) askLocal(h *heldPartition, body []byte) (wire.TxStatus, p
 	calls.Uvarint() // the partition
 	var answer []byte
 	if co.inProcess(h, true, func(tx *engine.Tx) { answer = h.local.runCalls(tx, &calls) }) && answer == nil {
-		co.err = errNotLogged
+		co.err = host.ErrNotLogged
 	}
 	if co.failed() {
 		return wire.TxMoved, pack.Reader{}

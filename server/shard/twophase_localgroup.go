@@ -3,8 +3,10 @@ package shard
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -29,11 +31,11 @@ type localGroup struct {
 
 // commonHome returns the lowest partition of the node that leads all of list, if there is such a node.
 func (l *Log) commonHome(list []int) (home int, ok bool) {
-	node := l.leader(list[0])
-	if node == "" || l.cluster.Feature() < meta.FeatureRelease6 || slices.ContainsFunc(list[1:], func(p int) bool { return l.leader(p) != node }) {
+	node := l.leaders.Leader(list[0])
+	if node == "" || !l.host.Supports(meta.FeatureRelease6) || slices.ContainsFunc(list[1:], func(p int) bool { return l.leaders.Leader(p) != node }) {
 		return 0, false
 	}
-	for home < list[0] && (l.leader(home) != node || !l.sameReplicas(list[0], home)) {
+	for home < list[0] && (l.leaders.Leader(home) != node || !l.host.SameReplicas(list[0], home)) {
 		home++
 	}
 	return home, true
@@ -61,8 +63,8 @@ func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 	}
 	room := int64(maxLocalGroupBytes - effects)
 	for _, h := range co.held {
-		room, h.deletes.listed = room-h.memory, nil                      // a listed key may have expired for the next transaction
-		if co.turn.batch.Needs == 0 && !co.log.sameReplicas(pt.p, h.p) { // it was locked without checking its memory
+		room, h.deletes.listed = room-h.memory, nil                           // a listed key may have expired for the next transaction
+		if co.turn.batch.Needs == 0 && !co.log.host.SameReplicas(pt.p, h.p) { // it was locked without checking its memory
 			room = min(room, 0)
 		}
 	}
@@ -103,7 +105,7 @@ func (co *coordinator) checkGuards() bool {
 		}
 		h := co.heldAs(co.others[i])
 		if h.local == nil {
-			co.err = errNotLogged
+			co.err = host.ErrNotLogged
 			return false
 		}
 		check := func(tx *engine.Tx) { co.batch.Broken = co.log.parts[h.p].anyVoid(guards) || !tx.Intact(guards) }
@@ -143,7 +145,7 @@ func (co *coordinator) end(b *batch) bool {
 	}
 	if co.transfers.Pending() || co.batch.Attempt.Unwound() {
 		if co.renewGuards(b.exclusive); !co.failed() {
-			co.err = errNotLogged
+			co.err = host.ErrNotLogged
 		}
 		return false
 	}
@@ -163,7 +165,7 @@ func (co *coordinator) prepareGroup(pt *partition) {
 	if !co.ran || pt.mustRollBack {
 		return
 	}
-	pt.since.Store(nowMs())
+	pt.since.Store(clock.Steady())
 	defer pt.since.Store(0)
 	co.batch = co.turn.batch
 	if !co.prepare() {

@@ -21,43 +21,39 @@ func isPlainRead(cmd *command.Command) bool {
 // ReadLocal runs a read of several partitions without a transaction, like readUnsplit. If it returns
 // false, it has written no reply.
 func (l *Log) ReadLocal(c *engine.Call) (done bool) {
-	if !isPlainRead(c.Cmd) || !l.up.Load() || l.o.Strict {
+	if !isPlainRead(c.Cmd) || !l.host.Up() || l.host.Strict {
 		return false
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	now, budget := c.Now, c.Budget
-	c.Now = max(now, l.o.Clock.Millis())
+	c.Now = max(now, l.host.Clock.Millis())
 	done = l.lookAtKeys(c, readOrUnwind)
 	if c.Now = now; !done {
 		c.Budget = budget
 		return false
 	}
-	l.countLocalRead(c, l.partitionsOf(c.Keys))
+	l.countLocalRead(c, l.host.Layout().OfKeys(c.Keys))
 	return true
 }
 
 // countLocalRead counts a read as the transaction that it replaces, so that its partitions keep one leader.
 func (l *Log) countLocalRead(c *engine.Call, list []int) {
 	if c.Node == 0 { // otherwise the client's node has counted it
-		l.countTransaction(&engine.Batch{Keys: c.Keys})
+		l.demand.CountTransaction(&engine.Batch{Keys: c.Keys})
 	}
-	var others []*heldPartition
-	for _, p := range list[1:] {
-		others = append(others, &heldPartition{p: p})
-	}
-	l.countLinks(list[0], others, 1)
+	l.demand.CountLinks(list, 1)
 }
 
 // readInPlace runs a transaction's read of several local partitions, and reports whether it did.
 func (co *coordinator) readInPlace(tx *engine.Tx, c *engine.Call) bool {
-	return isPlainRead(c.Cmd) && co.withOperands(co.log.partitionsOf(c.Keys), co.id.Home, c.Now, func() { tx.RunHere(c) })
+	return isPlainRead(c.Cmd) && co.withOperands(co.log.host.Layout().OfKeys(c.Keys), co.id.Home, c.Now, func() { tx.RunHere(c) })
 }
 
 // storeInPlace runs a step that changes only partition target, and reads the other listed partitions.
 // It replies with protocol.ErrCrossSlot unless all of them are local.
 func (co *coordinator) storeInPlace(tx *engine.Tx, list []int, target int, x wire.TxCall) (changes int, reply []byte) {
 	if !co.withOperands(list, target, co.batch.Now, func() { changes, reply = co.runIn(tx, target, x) }) {
-		return 0, errorReply(protocol.ErrCrossSlot)
+		return 0, wire.ErrorReply(protocol.ErrCrossSlot)
 	}
 	return changes, reply
 }

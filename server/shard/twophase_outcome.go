@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -21,7 +23,7 @@ func (pt *partition) askOutcome(now int64) {
 	x.asked = now
 	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) {
 		if s != wire.TxMoved {
-			x.heard.Store(nowMs())
+			x.heard.Store(clock.Steady())
 		}
 		if s == wire.TxCommitted || s == wire.TxAborted {
 			pt.proposeFinish(x, s == wire.TxCommitted)
@@ -37,22 +39,22 @@ func (pt *partition) homeIsDown(now int64) bool {
 		return false
 	}
 	silence := now - max(x.since, x.heard.Load())
-	return l.noMajority(x.id.Home) || !x.finishing.Load() && silence > max(l.timeout(), coordinatorLost).Milliseconds()
+	return l.leaders.NoMajority(x.id.Home) || !x.finishing.Load() && silence > max(l.host.Timeout(), coordinatorLost).Milliseconds()
 }
 
 // askHome asks the leader of a transaction's home for the outcome. told receives wire.TxMoved if no leader
 // replies. It may be called immediately, or never.
 func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
-	if l.leads(id.Home) {
+	if l.leaders.Leads(id.Home) {
 		l.outcome(id, p, told)
 		return
 	}
-	node := l.remoteLeader(id.Home)
+	node := l.leaders.RemoteLeader(id.Home)
 	if node == "" {
 		told(wire.TxMoved)
 		return
 	}
-	l.cluster.CallAsync(node, callTx, wire.TxHead(wire.TxAsk, id, p), func(answer []byte, err error) {
+	l.host.Cluster.CallAsync(node, host.CallTx, wire.TxHead(wire.TxAsk, id, p), func(answer []byte, err error) {
 		if err != nil || len(answer) == 0 {
 			told(wire.TxMoved)
 			return
@@ -66,7 +68,7 @@ func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
 // applied here.
 func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
 	pt := &l.parts[id.Home]
-	l.cluster.Barrier(id.Home, func(err error) {
+	l.host.Cluster.Barrier(id.Home, func(err error) {
 		if err != nil {
 			told(wire.TxMoved)
 			return
@@ -89,7 +91,7 @@ func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
 
 // beginTx assigns the ID of a transaction whose home this node leads, and records it as in progress.
 func (pt *partition) beginTx(eager bool) wire.TxID {
-	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.origin + pt.log.long.Add(1)}
+	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.host.NewID()}
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	if pt.underway == nil || id.Term > pt.underwayTerm { // outcomes may be unknown when a leadership ends

@@ -10,9 +10,9 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/engine"
-
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -82,7 +82,7 @@ const (
 
 // serveTx receives a message of a transaction.
 func (l *Log) serveTx(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	l.handleTx(retain(body), reply)
+	l.handleTx(host.Retain(body), reply)
 }
 
 // handleTx is serveTx for a message that it may keep. reply may keep the answer.
@@ -90,7 +90,7 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
 	r := txRequest{what: wire.TxOp(d.Byte()), reply: reply}
 	id, p := wire.ReadTxID(&d), int(d.Uvarint())
-	if r.body = d; d.Bad || p >= len(l.parts) || id.Home >= len(l.parts) {
+	if r.body = d; d.Bad || !l.host.Layout().Has(p) || !l.host.Layout().Has(id.Home) {
 		reply([]byte{byte(wire.TxMoved)})
 		return
 	}
@@ -116,7 +116,7 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	x := &participant{log: l, id: id, p: p, requests: make(chan txRequest, 1), quit: make(chan struct{}), verdict: make(chan wire.TxStatus, 1)}
 	x.what, x.began = r.what, time.Now()
-	x.batch = engine.Batch{DB: l.ks.View(), Now: l.o.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer), Body: x.body}
+	x.batch = engine.Batch{DB: l.host.Keyspace.View(), Now: l.host.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer), Body: x.body}
 	x.batch.OutOfMemory = func() error { return protocol.ErrOOM }
 	x.batch.Needs = int64(r.body.Uvarint())
 	for range r.body.Uvarint() {
@@ -126,7 +126,7 @@ func (l *Log) join(id wire.TxID, p int, r txRequest) {
 		}
 	}
 	x.request = r
-	if r.body.Bad || !l.leads(p) {
+	if r.body.Bad || !l.leaders.Leads(p) {
 		r.reply([]byte{byte(wire.TxMoved)})
 		return
 	}
@@ -137,7 +137,7 @@ func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	}
 	l.participants.all[key] = x
 	l.participants.mu.Unlock()
-	ran := l.background.begin(func() {
+	ran := l.host.Go(func() {
 		x.run()
 		l.participants.mu.Lock()
 		if l.participants.all[key] == x { // a coordinator joins again after wire.TxFull
@@ -270,7 +270,7 @@ func (x *participant) runCalls(tx *engine.Tx, calls *pack.Reader) []byte {
 		case call.Flags&wire.CallCut == 0:
 			answer = x.log.runTxCall(tx.RunHere, &x.batch, call, answer)
 		case x.log.addToCut(call.Client, x.p):
-			answer = append(answer, x.log.cluster.ID()...)
+			answer = append(answer, x.log.host.Cluster.ID()...)
 		default:
 			return nil
 		}
@@ -289,7 +289,7 @@ func (x *participant) next() bool {
 			return true
 		case <-x.quit:
 			return false
-		case <-x.log.quit:
+		case <-x.log.host.Quit:
 			return false
 		case s := <-x.verdict:
 			if s == wire.TxUndecided {
@@ -300,7 +300,7 @@ func (x *participant) next() bool {
 			continue
 		case <-ask.C:
 		}
-		if time.Since(heard) > coordinatorLost || !x.log.leads(x.p) {
+		if time.Since(heard) > coordinatorLost || !x.log.leaders.Leads(x.p) {
 			return false
 		}
 		ask.Reset(coordinatorSilent)

@@ -1,5 +1,7 @@
 package shard
 
+import "github.com/cachedserver/cached/cluster/clock"
+
 // A cross-partition script can hold a partition for seconds, mostly waiting for other nodes. While it
 // waits, the keys that it has not changed hold committed values, and reads of them pass the gate.
 // Expiry counts as a change, because the transaction keeps its earlier time and may still find the key.
@@ -19,7 +21,7 @@ func (pt *partition) pause(s *speculation) {
 func (pt *partition) resume(s *speculation) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	s.resumed = nowMs()
+	s.resumed = clock.Steady()
 	pt.setRunning(s, true)
 }
 

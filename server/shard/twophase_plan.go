@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -35,12 +36,12 @@ func (co *coordinator) plan() {
 		}
 	}
 	for _, args := range t.Queue {
-		cmd, err := l.o.Table.Resolve(args)
+		cmd, err := l.host.Table.Resolve(args)
 		if err != nil || cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || cmd.Apart != nil {
 			return
 		}
 		co.noteWrites(cmd, args)
-		keys := l.partitionsOf(cmd.KeysOf(args, nil))
+		keys := l.host.Layout().OfKeys(cmd.KeysOf(args, nil))
 		switch {
 		case len(keys) == 0:
 			return
@@ -85,8 +86,8 @@ func readPlanned(calls []plannedCall, d *pack.Reader) {
 func (co *coordinator) takePlanned(p int, args [][]byte) (changes int, reply []byte) {
 	list := co.planned[p]
 	if len(list) == 0 || !slices.EqualFunc(list[0].call.Args, args, bytes.Equal) {
-		co.err = errNotLogged
-		return 0, errorReply(errDown)
+		co.err = host.ErrNotLogged
+		return 0, wire.ErrorReply(host.ErrDown)
 	}
 	co.planned[p] = list[1:]
 	return list[0].changes, list[0].reply

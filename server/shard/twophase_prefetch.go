@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -34,19 +35,19 @@ type prefetchedKeys struct {
 // joinDeclared locks a declared partition, and sends its planned calls or prefetches its keys.
 func (co *coordinator) joinDeclared(p int, guards []engine.Guard) bool {
 	t, l := co.batch, co.log
-	if t.Prefetcher == nil || l.leads(p) || l.cluster.Feature() < meta.FeatureRelease6 {
+	if t.Prefetcher == nil || l.leaders.Leads(p) || !l.host.Supports(meta.FeatureRelease6) {
 		return co.join(p, guards, 0, co.planned[p])
 	}
 	f := prefetchedKeys{db: t.DB.Index()}
 	for _, key := range t.Keys {
-		if len(f.keys) == maxPrefetchedKeys || l.partOf(key) != p {
+		if len(f.keys) == maxPrefetchedKeys || l.host.Layout().Of(key) != p {
 			continue
 		}
 		args := t.Prefetcher.Request(key)
 		if args == nil {
 			break
 		}
-		call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: f.db, Node: l.origin, Args: args}
+		call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: f.db, Node: l.host.Origin(), Args: args}
 		f.keys, f.fetches = append(f.keys, key), append(f.fetches, plannedCall{call: call})
 	}
 	if !co.join(p, guards, 0, f.fetches) {
@@ -97,7 +98,7 @@ func (co *coordinator) confirmReads(h *heldPartition, results *pack.Reader) bool
 	for h.prefetched.replies = nil; given.More(); {
 		results.Uvarint() // the number of changes
 		if !bytes.Equal(results.Bytes(), given.Bytes()) {
-			co.err, co.copyDiffered = errNotLogged, true
+			co.err, co.copyDiffered = host.ErrNotLogged, true
 			return false
 		}
 	}

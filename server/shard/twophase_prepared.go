@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -89,7 +91,7 @@ func isVoid(e *wire.Entry) bool {
 func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
 	d := pack.Reader{Rest: e.Body}
 	id, _ := termOf(e, &d)
-	x := &preparedTx{id: id, entry: retain(e.Raw), keys: pt.keysAfterAnswers(d), since: nowMs()}
+	x := &preparedTx{id: id, entry: host.Retain(e.Raw), keys: pt.keysAfterAnswers(d), since: clock.Steady()}
 	if pr != nil {
 		x.served = slices.DeleteFunc(slices.Clone(pr.batches), func(b *batch) bool { return b.exclusive != nil })
 		pr.batches = slices.DeleteFunc(pr.batches, func(b *batch) bool { return b.exclusive == nil })
@@ -112,7 +114,7 @@ func (pt *partition) noteDecided(e *wire.Entry, d *pack.Reader) {
 		pt.committed = map[int]wire.TxID{}
 	}
 	for range d.Uvarint() {
-		if p := int(d.Uvarint()); !d.Bad && p < len(pt.log.parts) {
+		if p := int(d.Uvarint()); !d.Bad && p < pt.log.host.Layout().Count() {
 			pt.committed[p] = id
 		}
 	}
@@ -121,7 +123,7 @@ func (pt *partition) noteDecided(e *wire.Entry, d *pack.Reader) {
 
 // keysAfterAnswers returns the keys changed by an entry's effects. d is at the answers that precede them.
 func (pt *partition) keysAfterAnswers(d pack.Reader) (keys keySet) {
-	keys.addLoggedEffects(pt.log.o.Table, d)
+	keys.addLoggedEffects(pt.log.host.Table, d)
 	slices.Sort(keys.hashes)
 	keys.hashes = slices.Compact(keys.hashes)
 	return keys
@@ -148,7 +150,7 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	pt.prepared.Store(nil)
 	var err error
 	if !committed {
-		err = errNotLogged // the served calls block again, at the current leader
+		err = host.ErrNotLogged // the served calls block again, at the current leader
 	}
 	pt.endServed(x, err)
 	return nil
@@ -192,7 +194,7 @@ func (pt *partition) endServed(x *preparedTx, err error) {
 	if x.served = nil; len(served) == 0 {
 		return
 	}
-	pt.log.background.begin(func() { // asynchronously, because they may start work in this partition
+	pt.log.host.Go(func() { // asynchronously, because they may start work in this partition
 		for _, b := range served {
 			b.done(b, err)
 		}
@@ -215,7 +217,7 @@ func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 	pt.mu.Unlock()
 	e := pt.head(wire.KindFinish, pr.proposalID)
 	pr.entry = pack.AppendFlag(x.id.Append(e.AppendHead(nil)), committed)
-	pt.log.cluster.Propose(pt.p, pr.entry, func(err error) {
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, func(err error) {
 		if err != nil {
 			x.finishing.Store(false) // its home is asked again
 		}
@@ -229,7 +231,7 @@ func (pt *partition) leaveUndecided() {
 	if pt.prepared.Load() == nil {
 		return
 	}
-	pt.log.background.begin(func() {
+	pt.log.host.Go(func() {
 		pt.applyMu.Lock()
 		defer pt.applyMu.Unlock()
 		if x := pt.prepared.Load(); x != nil && !pt.leads.Load() {

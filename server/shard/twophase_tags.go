@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -81,23 +82,23 @@ func (s *invalidationSet) hasAny(tags []byte) bool {
 	return false
 }
 
-// serveInvalidating answers callInvalidating.
+// serveInvalidating answers CallInvalidating.
 func (l *Log) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
 	reply(pack.AppendFlag(nil, l.invalidations.hasAny(tags)))
 }
 
 // tagsSettled reports whether all members confirm that they are not invalidating any of the tags.
 func (l *Log) tagsSettled(tags []byte) bool {
-	nodes := l.cluster.Topology().Nodes
+	nodes := l.host.Cluster.Topology().Nodes
 	answers := make(chan bool, len(nodes))
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.State == "removed":
 			answers <- true
-		case !l.cluster.Responds(n.ID):
+		case !l.host.Cluster.Responds(n.ID):
 			return false
 		default:
-			l.cluster.CallAsync(n.ID, callInvalidating, tags, func(b []byte, err error) {
+			l.host.Cluster.CallAsync(n.ID, host.CallInvalidating, tags, func(b []byte, err error) {
 				answers <- err == nil && len(b) == 1 && b[0] == 0
 			})
 		}
@@ -122,11 +123,11 @@ func (l *Log) tagsSettled(tags []byte) bool {
 func (co *coordinator) tagsSince(tx *engine.Tx, x wire.TxCall) []byte {
 	const zero = ":0\r\n"
 	l, key, tags := co.log, x.Args[1], x.Args[2]
-	if l.cluster.Feature() < meta.FeatureRelease8 {
+	if !l.host.Supports(meta.FeatureRelease8) {
 		return []byte(zero)
 	}
-	_, reply := co.runIn(tx, l.partOf(key), x)
-	if isError(reply) || string(reply) == zero {
+	_, reply := co.runIn(tx, l.host.Layout().Of(key), x)
+	if wire.IsError(reply) || string(reply) == zero {
 		return reply
 	}
 	settled := false

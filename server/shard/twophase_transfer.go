@@ -18,7 +18,7 @@ import (
 
 // newTransfers returns the transfers of a new transaction, or nil if a member does not support them.
 func (l *Log) newTransfers() *transfer.Set {
-	if l.cluster.Feature() < meta.FeatureRelease7 {
+	if !l.host.Supports(meta.FeatureRelease7) {
 		return nil
 	}
 	return transfer.NewSet((*transferHost)(l))
@@ -27,7 +27,7 @@ func (l *Log) newTransfers() *transfer.Set {
 // closeTransfers frees a transaction's captures and stages without delaying its reply.
 func (l *Log) closeTransfers(s *transfer.Set) {
 	if !s.Empty() {
-		l.background.begin(s.Close)
+		l.host.Go(s.Close)
 	}
 }
 
@@ -57,7 +57,7 @@ func (co *coordinator) renewGuards(x *exclusiveRun) {
 func (l *Log) renewedGuards(guards []engine.Guard) []engine.Guard {
 	guards = slices.Clone(guards)
 	for i := range guards {
-		l.engine.RenewGuard(&guards[i])
+		l.host.Engine.RenewGuard(&guards[i])
 	}
 	return guards
 }
@@ -70,7 +70,7 @@ func (l *Log) renewGuards(guards [][]byte, answer []byte) []byte {
 	var renewed []byte
 	for _, encoded := range guards {
 		g := engine.ReadGuard(&pack.Reader{Rest: encoded})
-		l.engine.RenewGuard(&g)
+		l.host.Engine.RenewGuard(&g)
 		renewed = g.Append(renewed)
 	}
 	return pack.AppendBytes(append(answer, 0), renewed) // 0 changes
@@ -81,9 +81,9 @@ type transferHost Log
 
 // StageName returns a unique name in the stripe of a key. All nodes assign names to stripes alike.
 func (h *transferHost) StageName(key []byte) []byte {
-	id, stripe := h.origin+h.long.Add(1), h.ks.StripeOf(key)
+	id, stripe := h.host.NewID(), h.host.Keyspace.StripeOf(key)
 	for n := 0; ; n++ {
-		if name := fmt.Appendf(nil, "\x00stage:%x:%d", id, n); h.ks.StripeOf(name) == stripe {
+		if name := fmt.Appendf(nil, "\x00stage:%x:%d", id, n); h.host.Keyspace.StripeOf(name) == stripe {
 			return name
 		}
 	}
@@ -94,11 +94,11 @@ func (h *transferHost) Do(db int, args ...[]byte) []byte {
 	l := (*Log)(h)
 	cmd, err := l.resolveStep(args)
 	if err != nil {
-		return errorReply(protocol.UnknownCommand(args))
+		return wire.ErrorReply(protocol.UnknownCommand(args))
 	}
 	var out protocol.Writer
 	c := engine.Call{Call: command.Call{
-		Cmd: cmd, Args: args, DB: l.ks.View(), Now: l.o.Clock.Millis(), Out: &out, Settings: l.o.Settings(),
+		Cmd: cmd, Args: args, DB: l.host.Keyspace.View(), Now: l.host.Clock.Millis(), Out: &out, Settings: l.host.Settings(),
 	}}
 	c.DB.Select(db)
 	l.addInflight(&c, cmd.Is(command.Write))

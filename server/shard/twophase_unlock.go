@@ -43,7 +43,7 @@ func (co *coordinator) noteWrites(cmd *command.Command, args [][]byte) {
 	case cmd.Is(command.AllKeys):
 		co.written.all = true
 	default:
-		cmd.EachChanged(args, func(key []byte) { co.written.add(co.log.partOf(key)) })
+		cmd.EachChanged(args, func(key []byte) { co.written.add(co.log.host.Layout().Of(key)) })
 	}
 }
 
@@ -51,15 +51,15 @@ func (co *coordinator) noteWrites(cmd *command.Command, args [][]byte) {
 // serve old values of another partition that the transaction writes. The home's run must be open.
 func (co *coordinator) mustStayLocked(p int) bool {
 	l := co.log
-	if l.cluster.Feature() < meta.FeatureRelease7 {
+	if !l.host.Supports(meta.FeatureRelease7) {
 		return false
 	}
-	if co.written.has(co.id.Home) && (l.o.Durable || l.parts[co.id.Home].followersRead()) {
+	if co.written.has(co.id.Home) && (l.host.Durable || l.parts[co.id.Home].followersRead()) {
 		return true
 	}
 	// The followers of a prepared partition have its keys. Another node may have granted any leases.
 	return slices.ContainsFunc(co.held, func(h *heldPartition) bool {
-		return h.p != p && co.written.has(h.p) && (l.o.Durable || !h.ended && (h.local == nil || l.parts[h.p].followersRead()))
+		return h.p != p && co.written.has(h.p) && (l.host.Durable || !h.ended && (h.local == nil || l.parts[h.p].followersRead()))
 	})
 }
 

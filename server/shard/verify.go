@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // Verification is the comparison of a partition's replicas after one entry.
@@ -58,10 +59,10 @@ const (
 func (l *Log) VerifyAll(ctx context.Context) []Verification {
 	ctx, cancel := context.WithTimeout(ctx, verifyFor)
 	defer cancel()
-	all := make([]Verification, len(l.parts))
+	all := make([]Verification, l.host.Layout().Count())
 	led := map[cluster.NodeID][]int{}
 	for p := range all {
-		leader := l.leader(p)
+		leader := l.leaders.Leader(p)
 		led[leader] = append(led[leader], p)
 	}
 	var asking sync.WaitGroup
@@ -81,11 +82,11 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 	switch leader {
 	case "":
 		return Verification{Partition: p, State: Unfinished, Why: "the partition has no leader"}
-	case l.cluster.ID():
+	case l.host.Cluster.ID():
 		return l.verify(ctx, p)
 	}
 	answer := make(chan Verification, 1)
-	l.cluster.CallAsync(leader, callVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
+	l.host.Cluster.CallAsync(leader, host.CallVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
 		v := Verification{Partition: p, Leader: leader, State: Unfinished}
 		if err == nil && len(b) == 0 {
 			err = errors.New("it may be shutting down")
@@ -110,7 +111,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 func (l *Log) serveVerify(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
 	p := d.Uvarint()
-	if d.Bad || p >= uint64(len(l.parts)) {
+	if d.Bad || !l.host.Layout().Has(int(p)) {
 		reply(nil)
 		return
 	}
@@ -120,7 +121,7 @@ func (l *Log) serveVerify(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		b, _ := json.Marshal(l.verify(ctx, int(p))) //nolint:errcheck // plain fields only
 		reply(b)
 	}
-	if !l.digests.tasks.begin(work) {
+	if !l.digests.tasks.Go(work) {
 		reply(nil)
 	}
 }
@@ -138,7 +139,7 @@ func (l *Log) verify(ctx context.Context, p int) Verification {
 		case <-time.After(copyPause):
 		case <-ctx.Done():
 			return v
-		case <-l.quit:
+		case <-l.host.Quit:
 			return v
 		}
 	}
@@ -146,8 +147,8 @@ func (l *Log) verify(ctx context.Context, p int) Verification {
 
 func (l *Log) compare(ctx context.Context, p int) Verification {
 	began := time.Now()
-	c := &comparison{log: l, p: p, number: l.origin ^ l.digests.number.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
-	c.v = Verification{Partition: p, Leader: l.cluster.ID(), State: Unfinished}
+	c := &comparison{log: l, p: p, number: l.host.Origin() ^ l.digests.number.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
+	c.v = Verification{Partition: p, Leader: l.host.Cluster.ID(), State: Unfinished}
 	c.expect()
 	c.collect(ctx)
 	c.judge()
@@ -168,7 +169,7 @@ type comparison struct {
 
 // expect finds out who is to answer.
 func (c *comparison) expect() {
-	t := c.log.cluster.Topology()
+	t := c.log.host.Cluster.Topology()
 	if c.p >= len(t.Partitions) {
 		return
 	}
@@ -177,7 +178,7 @@ func (c *comparison) expect() {
 			continue
 		}
 		c.voters = append(c.voters, r.Node)
-		if n, known := t.Node(r.Node); r.Node == c.log.cluster.ID() || !known || n.Alive {
+		if n, known := t.Node(r.Node); r.Node == c.log.host.Cluster.ID() || !known || n.Alive {
 			c.there++
 		}
 	}
@@ -215,7 +216,7 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 		case <-ctx.Done():
 			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
 			return false
-		case <-c.log.quit:
+		case <-c.log.host.Quit:
 			return false
 		case <-time.After(verifyLooks):
 		}
@@ -241,7 +242,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			return
 		case <-patience.C:
 			return
-		case <-c.log.quit:
+		case <-c.log.host.Quit:
 			return
 		case <-ctx.Done():
 			return
@@ -260,7 +261,7 @@ func (c *comparison) judge() {
 	}
 	var right digest
 	for sum, n := range votes {
-		if n > votes[right] || n == votes[right] && c.heard[c.log.cluster.ID()].sum == sum {
+		if n > votes[right] || n == votes[right] && c.heard[c.log.host.Cluster.ID()].sum == sum {
 			right = sum
 		}
 	}
@@ -306,11 +307,11 @@ func (c *comparison) rebuild(node cluster.NodeID) bool {
 			return false
 		}
 	}
-	if node == c.log.cluster.ID() {
+	if node == c.log.host.Cluster.ID() {
 		c.log.rebuildReplica(c.p, c.number)
 		return true
 	}
-	c.log.cluster.Cast(node, castDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
+	c.log.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
 	return true
 }
 
@@ -321,7 +322,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	if !r.Anew {
 		remedy = "not resyncing this replica now: no majority agrees on the correct data, or another resync is running"
 	}
-	c.log.o.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
+	c.log.host.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 

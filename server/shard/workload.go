@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 )
 
 // maxQueueNames is how many keys of a blocking command identify its workload.
@@ -17,11 +18,11 @@ const maxQueueNames = 3
 // noteWorkload reports the cost of a finished attempt if no node can lead all of its partitions.
 func (co *coordinator) noteWorkload(began time.Time) {
 	l, t := co.log, co.batch
-	placer, ok := l.cluster.(leaderPlacer)
+	placer, ok := l.host.Cluster.(host.LeaderPlacer)
 	if !ok || co.local && !l.findsKeys(t) {
 		return
 	}
-	list := l.partitionsOf(t.Keys)
+	list := l.host.Layout().OfKeys(t.Keys)
 	if l.findsKeys(t) || co.guarded {
 		list = lockedPartitions(co.id.Home, co.held)
 	}
@@ -30,7 +31,7 @@ func (co *coordinator) noteWorkload(began time.Time) {
 	case !placer.CanShareLeader(list):
 		placer.NoteCost(workloadOf(t), len(list), time.Since(began))
 	case co.turn.grouped || !slices.Contains(list, co.id.Home):
-		placer.NoteTransaction(list) // countLinks has included partitions that only the group needs
+		placer.NoteTransaction(list) // CountLinks has included partitions that only the group needs
 	}
 }
 

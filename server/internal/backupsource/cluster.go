@@ -142,7 +142,7 @@ func (c clusterCopier) serve(_ cluster.NodeID, body []byte, reply func([]byte)) 
 		}
 		reply(answer)
 	}
-	if d.Bad || !c.shards.Begin(work) {
+	if d.Bad || !c.shards.Go(work) {
 		reply(nil)
 	}
 }

@@ -23,7 +23,7 @@ func (s *Source) Register(node *cluster.Node) {
 	node.Handle(membership.CallDrain, func(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		version, _ := binary.Uvarint(body)
 		node.AwaitMetadata(version, func() {
-			started := s.o.Shards.Begin(func() {
+			started := s.o.Shards.Go(func() {
 				s.o.Metadata.Adopt(node.Meta())
 				reply(s.drainLedPartitions())
 			})

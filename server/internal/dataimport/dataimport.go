@@ -29,7 +29,7 @@ type Options struct {
 	Engine    *engine.Engine
 	Disk      *persist.Disk
 	Functions persist.Functions // stores libraries on all nodes
-	Log       interface{ PrepareImport() error }
+	Log       interface{ AdoptSeed() error }
 	Shutdown  interface{ RequestNow() }
 	Logger    *slog.Logger
 	Now       func() time.Time
@@ -102,7 +102,7 @@ func (i *Importer) Stop() error {
 
 // load fills the keyspace while the node has no open replicas.
 func (i *Importer) load(ctx context.Context, files persist.Files) error {
-	if err := i.o.Log.PrepareImport(); err != nil {
+	if err := i.o.Log.AdoptSeed(); err != nil {
 		return err
 	}
 	if err := i.o.Functions.Flush(); err != nil { // an interrupted import may have left some

@@ -96,7 +96,7 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 	if r.importingRules.Swap(true) {
 		return
 	}
-	r.cluster.Shards.Begin(func() {
+	r.cluster.Shards.Go(func() {
 		defer r.importingRules.Store(false)
 		err := r.Propose(func(s *meta.State) (meta.Command, error) {
 			cmd := meta.Command{Kind: meta.SetPrefixes, Names: map[string]string{}, Was: map[string]string{}}

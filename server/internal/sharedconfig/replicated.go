@@ -35,7 +35,7 @@ type Shards interface {
 	// Up reports whether the cluster node has started.
 	Up() bool
 	// Begin runs f in the background, unless the node is closing.
-	Begin(f func()) bool
+	Go(f func()) bool
 	SetRules([]shard.Rule)
 	SetFenced(bool)
 }
@@ -218,7 +218,7 @@ func awaitPeers(node *cluster.Node, version uint64) {
 func (r *Replicated) serveAdopt(node *cluster.Node, body []byte, reply func([]byte)) {
 	version, _ := binary.Uvarint(body)
 	node.AwaitMetadata(version, func() {
-		r.cluster.Shards.Begin(func() {
+		r.cluster.Shards.Go(func() {
 			r.Adopt(node.Meta())
 			reply(nil)
 		})

@@ -1,4 +1,4 @@
-package shard
+package host
 
 import (
 	"math/rand/v2"
@@ -19,9 +19,10 @@ const (
 	maxLinks = 1024
 )
 
-// demandCounter counts requests by partition, so that leaders can follow the traffic. Each interval
+// Demand counts requests by partition, so that leaders can follow the traffic. Each interval
 // starts with exact counts and samples ever fewer requests, so the cost grows with the logarithm of the load.
-type demandCounter struct {
+type Demand struct {
+	host     *Host
 	skipMask atomic.Uint32 // one in skipMask+1 requests is counted
 	disabled atomic.Bool
 
@@ -33,13 +34,19 @@ type demandCounter struct {
 	leased   []int64 // by partition, leaseDemand.served at the end of the previous interval
 }
 
+// NewDemand returns a counter for h's partitions.
+func NewDemand(h *Host) *Demand {
+	n := h.Layout().Count()
+	return &Demand{host: h, loads: make([]partitionLoad, n), leased: make([]int64, n), links: map[[2]int]int64{}}
+}
+
 type partitionLoad struct {
 	meta.Load
 	lastRequest uint64 // a request with several keys in the partition counts once
 }
 
 // sample returns how many requests the current one stands for, or 0 if it is not counted.
-func (d *demandCounter) sample() int64 {
+func (d *Demand) sample() int64 {
 	mask := d.skipMask.Load()
 	if mask != 0 && rand.Uint32()&mask != 0 {
 		return 0
@@ -48,17 +55,17 @@ func (d *demandCounter) sample() int64 {
 }
 
 // addSamples must be called with mu held.
-func (d *demandCounter) addSamples(n int) {
+func (d *Demand) addSamples(n int) {
 	if d.samples += min(n, len(d.loads)); d.samples >= max(samplesPerStep, 32*len(d.loads)) {
 		d.samples = 0
 		d.skipMask.Store(d.skipMask.Load()<<1 | 1)
 	}
 }
 
-// countCall counts a command of one of this node's clients.
-func (l *Log) countCall(c *engine.Call) {
-	l.activity.note()
-	weight := l.demand.sample()
+// CountCall counts a command of one of this node's clients.
+func (d *Demand) CountCall(c *engine.Call) {
+	d.host.Activity.Note()
+	weight := d.sample()
 	if weight == 0 {
 		return
 	}
@@ -66,25 +73,24 @@ func (l *Log) countCall(c *engine.Call) {
 		return // a follower can serve it
 	}
 	if i := c.Cmd.OneKey(); i != 0 {
-		l.addRequest(c.Args[i:i+1], c.Home, weight)
+		d.addRequest(c.Args[i:i+1], c.Home, weight)
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
-	l.addRequest(c.Keys, c.Home, weight)
+	d.addRequest(c.Keys, c.Home, weight)
 }
 
-// countTransaction counts a transaction or script, unless another node has forwarded it.
-func (l *Log) countTransaction(t *engine.Batch) {
-	l.activity.note()
-	if weight := l.demand.sample(); weight != 0 && t.Seq == 0 {
-		l.addRequest(t.Keys, t.OneSlot, weight)
+// CountTransaction counts a transaction or script, unless another node has forwarded it.
+func (d *Demand) CountTransaction(t *engine.Batch) {
+	d.host.Activity.Note()
+	if weight := d.sample(); weight != 0 && t.Seq == 0 {
+		d.addRequest(t.Keys, t.OneSlot, weight)
 	}
 }
 
-// countIn counts a request whose keys are all in partition p.
-func (l *Log) countIn(p int, clusterPort bool) {
-	l.activity.note()
-	d := &l.demand
+// CountIn counts a request whose keys are all in partition p.
+func (d *Demand) CountIn(p int, clusterPort bool) {
+	d.host.Activity.Note()
 	if weight := d.sample(); weight != 0 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -93,17 +99,16 @@ func (l *Log) countIn(p int, clusterPort bool) {
 	}
 }
 
-func (l *Log) addRequest(keys [][]byte, clusterPort bool, weight int64) {
+func (d *Demand) addRequest(keys [][]byte, clusterPort bool, weight int64) {
 	if len(keys) == 0 {
 		return
 	}
 	keys = keys[:min(len(keys), maxCountedKeys)]
-	d := &l.demand
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.requests++
 	for _, key := range keys {
-		if load := &d.loads[l.partOf(key)]; load.lastRequest != d.requests {
+		if load := &d.loads[d.host.Layout().Of(key)]; load.lastRequest != d.requests {
 			load.lastRequest = d.requests
 			load.add(clusterPort, weight)
 		}
@@ -119,38 +124,34 @@ func (load *partitionLoad) add(clusterPort bool, weight int64) {
 	}
 }
 
-// countLinks counts a transaction that has locked other partitions in addition to its home. It does not sample,
+// CountLinks counts a transaction that has locked partitions, of which the first is its home. It does not sample,
 // because the few transactions among many other requests would then be counted too roughly for a stable placement.
-func (l *Log) countLinks(home int, others []*heldPartition, transactions int) {
-	d := &l.demand
-	weight := int64(transactions)
+func (d *Demand) CountLinks(partitions []int, transactions int) {
+	home, others, weight := partitions[0], partitions[1:], int64(transactions)
 	if len(others) == 0 {
 		return
 	}
-	if placer, ok := l.cluster.(leaderPlacer); ok {
-		placer.NoteTransaction(lockedPartitions(home, others))
+	if placer, ok := d.host.Cluster.(LeaderPlacer); ok {
+		placer.NoteTransaction(partitions)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.loads[home].Spanning += weight
-	for _, h := range others {
-		d.loads[h.p].Spanning += weight
-		if pair := [2]int{home, h.p}; len(d.links) < maxLinks || d.links[pair] != 0 {
+	for _, p := range others {
+		d.loads[p].Spanning += weight
+		if pair := [2]int{home, p}; len(d.links) < maxLinks || d.links[pair] != 0 {
 			d.links[pair] += weight
 		}
 	}
 }
 
-// TakeTraffic implements cluster.TrafficSource.
-func (l *Log) TakeTraffic() *meta.Traffic {
-	d, t := &l.demand, new(meta.Traffic)
+// Take ends an interval and returns its counts. leased returns the total reads that a read lease has served in a partition.
+func (d *Demand) Take(leased func(p int) int64) *meta.Traffic {
+	t := new(meta.Traffic)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.leased == nil {
-		d.leased = make([]int64, len(d.loads))
-	}
 	for p, load := range d.loads {
-		served := l.parts[p].follower.demand.served.Load()
+		served := leased(p)
 		load.Leased, d.leased[p] = served-d.leased[p], served
 		if load.Load != (meta.Load{}) {
 			load.Partition = p
@@ -168,17 +169,7 @@ func (l *Log) TakeTraffic() *meta.Traffic {
 }
 
 // SetFollowsTraffic sets whether leaders may follow the traffic. They do by default.
-func (l *Log) SetFollowsTraffic(follows bool) { l.demand.disabled.Store(!follows) }
+func (d *Demand) SetFollowsTraffic(follows bool) { d.disabled.Store(!follows) }
 
 // FollowsTraffic implements cluster.TrafficSource.
-func (l *Log) FollowsTraffic() bool { return !l.demand.disabled.Load() }
-
-// Streaming implements cluster.TrafficSource.
-func (l *Log) Streaming() bool {
-	for p := range l.parts {
-		if l.parts[p].tap.Load() != nil {
-			return true
-		}
-	}
-	return l.ks.Pacer().Active() // a cut is open
-}
+func (d *Demand) FollowsTraffic() bool { return !d.disabled.Load() }

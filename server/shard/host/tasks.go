@@ -1,4 +1,4 @@
-package shard
+package host
 
 import (
 	"math"
@@ -7,9 +7,9 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// tasks is work beside the loops: of timers, and of goroutines that were begun for one
+// Tasks is work beside the loops: of timers, and of goroutines that were begun for one
 // thing. It may touch the keyspace, so whoever closes that must wait for it.
-type tasks struct {
+type Tasks struct {
 	mu     sync.Mutex
 	closed bool           // guarded by mu
 	work   sync.WaitGroup // added to under mu
@@ -17,8 +17,8 @@ type tasks struct {
 	workers *engine.Workers // made by the first task; as many as there are tasks, which may wait for each other
 }
 
-// begin has a goroutine run that close waits for; false: it is too late.
-func (ts *tasks) begin(f func()) bool {
+// Go has a goroutine run that close waits for; false: it is too late.
+func (ts *Tasks) Go(f func()) bool {
 	if !ts.enter() {
 		return false
 	}
@@ -30,14 +30,14 @@ func (ts *tasks) begin(f func()) bool {
 }
 
 // run is begin on the caller's goroutine, as a timer's.
-func (ts *tasks) run(f func()) {
+func (ts *Tasks) run(f func()) {
 	if ts.enter() {
 		defer ts.work.Done()
 		f()
 	}
 }
 
-func (ts *tasks) enter() bool {
+func (ts *Tasks) enter() bool {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if ts.closed {
@@ -50,8 +50,8 @@ func (ts *tasks) enter() bool {
 	return true
 }
 
-// close waits for what has begun; nothing begins after it.
-func (ts *tasks) close() {
+// Close waits for what has begun; nothing begins after it.
+func (ts *Tasks) Close() {
 	ts.mu.Lock()
 	ts.closed = true
 	ts.mu.Unlock()

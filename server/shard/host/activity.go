@@ -1,23 +1,23 @@
-package shard
+package host
 
 import "sync/atomic"
 
 // activeTicks is how long clients count as active after a request.
 const activeTicks = 10
 
-// clientActivity records whether this node has recently worked for a client, whichever node the client
+// Activity records whether this node has recently worked for a client, whichever node the client
 // is connected to. Requests write to it only once per tick, so they do not contend for it.
-type clientActivity struct {
+type Activity struct {
 	ticksLeft atomic.Int32
 }
 
-func (a *clientActivity) note() {
+func (a *Activity) Note() {
 	if a.ticksLeft.Load() != activeTicks {
 		a.ticksLeft.Store(activeTicks)
 	}
 }
 
-func (a *clientActivity) tick() {
+func (a *Activity) Tick() {
 	if left := a.ticksLeft.Load(); left > 0 {
 		a.ticksLeft.CompareAndSwap(left, left-1)
 	}
@@ -25,4 +25,4 @@ func (a *clientActivity) tick() {
 
 // ClientsActive reports whether this node has served a request or applied a write within the last second.
 // A resync yields to clients only then.
-func (l *Log) ClientsActive() bool { return l.activity.ticksLeft.Load() > 0 }
+func (h *Host) ClientsActive() bool { return h.Activity.ticksLeft.Load() > 0 }

@@ -1,4 +1,4 @@
-package shard
+package host
 
 import (
 	"sync/atomic"
@@ -12,19 +12,19 @@ import (
 // keyspace that is given back.
 func TestCloseWaitsForTasksAndBeginsNoMore(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		var ts tasks
+		var ts Tasks
 		var ended atomic.Int64
 		slow := func() { time.Sleep(time.Second); ended.Add(1) }
-		if !ts.begin(slow) {
+		if !ts.Go(slow) {
 			t.Fatal("nothing begins before close")
 		}
 		time.AfterFunc(500*time.Millisecond, func() { ts.run(func() { time.Sleep(time.Second); ended.Add(1) }) })
 		time.Sleep(600 * time.Millisecond)
-		ts.close()
+		ts.Close()
 		if n := ended.Load(); n != 2 {
 			t.Errorf("%d of 2 tasks had ended when close returned", n)
 		}
-		if ts.begin(slow) {
+		if ts.Go(slow) {
 			t.Error("a task began after close")
 		}
 		ts.run(func() { t.Error("a timer's work began after close") })

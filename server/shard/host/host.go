@@ -1,0 +1,188 @@
+package host
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/dedup"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Cluster is what is needed of a cluster.Node.
+type Cluster interface {
+	ID() cluster.NodeID
+	Propose(p int, entry []byte, done func(error))
+	Readable(p int) bool
+	LeaseHolds(p int) bool
+	Term(p int) uint64
+	Barrier(p int, done func(error))
+	Broken(p int, why error)
+	Topology() *cluster.Topology
+	OnTopology(func(*cluster.Topology))
+	CallAsync(node cluster.NodeID, kind uint8, body []byte, done func([]byte, error))
+	Responds(node cluster.NodeID) bool
+	Cast(node cluster.NodeID, kind uint8, body []byte)
+	Handle(kind uint8, f func(from cluster.NodeID, body []byte, reply func([]byte)))
+	Await(kind uint8)
+	Now() time.Duration
+	Applied(p int) uint64
+	Epoch(p int) uint64
+	Feature() uint32
+	Recovering() bool
+	GrantReadLease(p int, to cluster.NodeID, epoch, term uint64, fresh func() bool) (cluster.ReadLease, bool)
+	HasReadLeases(p int) bool
+	WithoutReadLeases(f func())
+}
+
+// Config holds the dependencies and settings of a Host. See shard.Options for their meaning.
+type Config struct {
+	Engine     *engine.Engine
+	Table      *command.Table
+	Settings   func() *command.Settings
+	Logger     *slog.Logger
+	Clock      *clock.Clock
+	DiskFailed func(cluster.NodeID) bool
+
+	RequestTimeout, Forming time.Duration
+	Waits, Strict, Durable  bool
+}
+
+// Host holds the resources of a node that do not belong to any partition. Its exported fields do not change after Join.
+type Host struct {
+	Config
+	Keyspace *store.Keyspace
+	layout   layout.Layout
+	Cluster  Cluster
+	origin   uint64
+	Quit     chan struct{} // closed by Close
+	Activity Activity
+
+	started                       time.Time
+	up, closed, abandoned, fenced atomic.Bool
+	formed                        atomic.Bool // every partition has had a leader
+	background                    Tasks
+
+	seeding       sync.Mutex
+	seeded        atomic.Bool
+	clusterNumber atomic.Uint64 // see ClusterNumber
+	seed, lastID  atomic.Uint64
+	largest       atomic.Int64 // see SetLargestWrite
+
+	recentAnswers dedup.Recent
+	peerMemory    *reserve.Leases
+}
+
+// New returns a host for the engine's keyspace. entropy returns random numbers.
+func New(c Config, entropy func() uint64) *Host {
+	ks := c.Engine.Keyspace()
+	h := &Host{Config: c, Keyspace: ks, layout: layout.New(ks.Partitions()), origin: entropy() | 1,
+		Quit: make(chan struct{}), peerMemory: reserve.NewLeases(ks.Reservations())}
+	h.seed.Store(entropy())
+	h.largest.Store(largestDefault)
+	return h
+}
+
+// Join attaches a cluster node that has not started yet.
+func (h *Host) Join(c Cluster) {
+	h.Cluster = c
+	c.Handle(callReserve, h.serveReserve)
+}
+
+// Start is called once the cluster node has started. changed is called after each change of the topology.
+func (h *Host) Start(changed func()) {
+	h.started = time.Now()
+	h.Cluster.OnTopology(func(t *cluster.Topology) {
+		leaderless := func(p cluster.Partition) bool { return p.Leader == "" }
+		if !h.formed.Load() && len(t.Partitions) > 0 && !slices.ContainsFunc(t.Partitions, leaderless) {
+			h.formed.Store(true)
+		}
+		_ = h.AdoptSeed() // every source of keys checks again
+		changed()
+	})
+	h.up.Store(true)
+}
+
+// Close closes Quit. It returns false if it was called before.
+func (h *Host) Close() (first bool) {
+	if first = !h.closed.Swap(true); first {
+		close(h.Quit)
+	}
+	return first
+}
+
+// Origin returns the random number that identifies this process in batches and entries.
+func (h *Host) Origin() uint64 { return h.origin }
+
+// Layout returns the cluster's partitions.
+func (h *Host) Layout() layout.Layout { return h.layout }
+
+// Partitions returns the number of partitions.
+func (h *Host) Partitions() int { return h.layout.Count() }
+
+// Up reports whether the node has started.
+func (h *Host) Up() bool { return h.up.Load() }
+
+// Closed reports whether Close has been called.
+func (h *Host) Closed() bool { return h.closed.Load() }
+
+// Abandoned reports whether AbandonRequests has been called.
+func (h *Host) Abandoned() bool { return h.abandoned.Load() }
+
+// Go calls f on another goroutine, for which Wait waits. After Wait, it returns false instead.
+func (h *Host) Go(f func()) bool { return h.background.Go(f) }
+
+// Run is like Go, but uses the caller's goroutine.
+func (h *Host) Run(f func()) { h.background.run(f) }
+
+// Supports reports whether all members have a feature level.
+func (h *Host) Supports(feature uint32) bool { return h.Cluster.Feature() >= feature }
+
+// NewID returns a number that is unique in the cluster.
+func (h *Host) NewID() uint64 { return h.origin + h.lastID.Add(1) }
+
+// Deadline returns when a request that begins now times out, by clock.Steady.
+func (h *Host) Deadline() int64 { return clock.Steady() + h.Timeout().Milliseconds() }
+
+// Timeout is how long a call that begins now may take.
+func (h *Host) Timeout() time.Duration {
+	if h.formed.Load() {
+		return h.RequestTimeout
+	}
+	return max(h.RequestTimeout, h.Forming-time.Since(h.started))
+}
+
+// Wait returns when nothing of the log works on the keyspace any more, and nothing will.
+// It follows on Close and the end of the cluster's node, which ends what is in flight.
+func (h *Host) Wait() {
+	h.background.Close()
+	h.peerMemory.ReleaseAll()
+}
+
+// AbandonRequests fails the requests that wait for other nodes, without waiting for their timeouts.
+// A stopping node calls it when its clients are gone, because the other nodes may have stopped too.
+func (h *Host) AbandonRequests() { h.abandoned.Store(true) }
+
+// SetFenced makes this node refuse or accept writes.
+func (h *Host) SetFenced(fenced bool) { h.fenced.Store(fenced) }
+
+// Fenced reports whether this node refuses writes.
+func (h *Host) Fenced() bool { return h.fenced.Load() }
+
+// Signal leaves a word in a channel of one place.
+func Signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+const TickInterval = 100 * time.Millisecond

@@ -1,0 +1,96 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+)
+
+// MaxEntry is the size at which an entry takes no further batch. Larger buffers are handed over instead of copied.
+const MaxEntry = 256 << 10
+
+// Refuse is an answer that gives n commands an error.
+func Refuse(n int, err protocol.Error) (answer []byte) {
+	var w protocol.Writer
+	w.Error(err)
+	text, _ := w.Bytes()
+	for range n {
+		answer = pack.AppendBytes(answer, text)
+	}
+	return answer
+}
+
+// ErrorReply encodes an error reply.
+func ErrorReply(err protocol.Error) []byte {
+	var out protocol.Writer
+	out.Error(err)
+	return out.Drain()
+}
+
+func IsError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
+
+// RelayReply writes a partition's reply so that out counts it if it is an error.
+func RelayReply(out *protocol.Writer, reply []byte) {
+	if IsError(reply) {
+		out.ErrorAsIs(string(reply[1 : len(reply)-len("\r\n")]))
+	} else {
+		out.Raw(reply)
+	}
+}
+
+// AdoptBuffer gives an empty writer the memory of a long reply, so that writing the reply next needs no second buffer.
+func AdoptBuffer(out *protocol.Writer, reply []byte) {
+	if len(reply) > MaxEntry && out.Mark() == 0 && out.Empty() {
+		out.Reset(slices.Clip(reply))
+	}
+}
+
+// IntegerOf returns the value of an integer reply, or 0 for any other reply.
+func IntegerOf(reply []byte) int64 {
+	n, _ := strconv.ParseInt(string(bytes.Trim(reply, ":\r\n")), 10, 64)
+	return n
+}
+
+// ArrayOf reads the header of an array.
+func ArrayOf(b []byte) (n int, rest []byte) {
+	i := bytes.IndexByte(b, '\n')
+	if i < 2 {
+		return 0, nil
+	}
+	n, _ = strconv.Atoi(string(b[1 : i-1]))
+	return max(n, 0), b[i+1:]
+}
+
+// NextElement cuts off the first of some scalars.
+func NextElement(b []byte) (e, rest []byte) {
+	i := bytes.IndexByte(b, '\n')
+	if i < 0 {
+		return b, nil
+	}
+	end := i + 1
+	if b[0] == '$' && b[1] != '-' {
+		n, _ := strconv.Atoi(string(b[1 : i-1]))
+		end = min(end+n+2, len(b))
+	}
+	return b[:end], b[end:]
+}
+
+// BulkOf is what an encoded bulk string holds.
+func BulkOf(b []byte) []byte {
+	i := bytes.IndexByte(b, '\n')
+	if i < 0 || len(b) < i+3 {
+		return nil
+	}
+	return b[i+1 : len(b)-2]
+}
+
+// ArgBytes is how many bytes arguments have.
+func ArgBytes(args [][]byte) (n int64) {
+	for _, a := range args {
+		n += int64(len(a))
+	}
+	return n
+}
