@@ -23,7 +23,6 @@ type batch struct {
 	shared []byte // see shareAnswer
 	rest   []byte // of the answer, behind the replies that were read
 	read   int    // replies read
-	last   []byte // of a gather: the reply at hand
 
 	done      func(*batch, error) // called once; the answer is there if the error is nil
 	exclusive *exclusiveRun       // instead of commands: a transaction that takes its turn here

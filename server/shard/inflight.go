@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/dedup"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -41,7 +42,7 @@ type inflight struct {
 type replySlot struct {
 	b      *batch
 	i      int              // command of the batch
-	gather *gather          // instead: many commands that are one call
+	gather *scatter.Gather  // instead: many commands that are one call
 	behind *protocol.Writer // replies of calls that were done at once; nil: none
 
 	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
@@ -215,11 +216,11 @@ func (f *inflight) replyBytes() int {
 // write writes the reply of a slot, and tells whether a batch has answered with an error.
 func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 	if s.gather != nil {
-		s.gather.write(out)
+		s.gather.Write(out)
 		return false
 	}
-	reply := s.b.reply(s.i)
-	s.b.writeReply(out, reply)
+	reply := s.b.Reply(s.i)
+	s.b.WriteReply(out, reply)
 	return len(reply) > 0 && reply[0] == '-'
 }
 
@@ -228,8 +229,8 @@ func (b *batch) donatesAnswer() bool {
 	return cap(b.answer) > bufpool.Largest && !b.Has(wire.FlagBlocks)
 }
 
-// writeReply writes a part of the batch's answer.
-func (b *batch) writeReply(out *protocol.Writer, reply []byte) {
+// WriteReply writes a part of the batch's answer.
+func (b *batch) WriteReply(out *protocol.Writer, reply []byte) {
 	switch {
 	case b.isShared() && reply[0] != '-': // errors are inspected in the buffer
 		dedup.Write(out, reply)
@@ -255,8 +256,8 @@ func (f *inflight) clear() {
 	f.now.Reset(nil)
 }
 
-// reply returns that of command i; they are asked for in order.
-func (b *batch) reply(i int) (reply []byte) {
+// Reply returns that of command i; they are asked for in order.
+func (b *batch) Reply(i int) (reply []byte) {
 	if b.read == 0 {
 		b.rest = b.result()
 	}

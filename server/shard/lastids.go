@@ -27,7 +27,7 @@ func (l *Log) resolveLastIDs(b *batch) {
 		}
 		for i, at := range b.unresolved {
 			// A leader that rejects the lookup, for example one of an early release, gets "$".
-			if id, _, err := protocol.DecodeReply(lookup.reply(i)); err == nil && id.Kind == protocol.BulkKind {
+			if id, _, err := protocol.DecodeReply(lookup.Reply(i)); err == nil && id.Kind == protocol.BulkKind {
 				args[at.ID] = id.Str
 			}
 		}

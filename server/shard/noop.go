@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/scatter"
 )
 
 // A write that changes nothing, such as DEL of an absent key, is a linearizable read of its keys.
@@ -42,15 +43,15 @@ func (l *Log) answerNoOp(c *engine.Call, p int) bool {
 
 // dropNoOpParts removes the parts of a split write that change nothing, and returns the arguments of the
 // others. Each removed part would have added 0 to the reply.
-func (l *Log) dropNoOpParts(c *engine.Call, g *gather, args [][][]byte) [][][]byte {
+func (l *Log) dropNoOpParts(c *engine.Call, g *scatter.Gather, args [][][]byte) [][][]byte {
 	whole, mark, n := c.Args, c.Out.Mark(), 0
-	for at, part := range g.parts {
-		if c.Args = args[at]; !l.answerNoOp(c, part.i) {
-			g.parts[n], args[n] = part, args[at]
+	for at, part := range g.Parts {
+		if c.Args = args[at]; !l.answerNoOp(c, part.Partition) {
+			g.Parts[n], args[n] = part, args[at]
 			n++
 		}
 		c.Out.Truncate(mark)
 	}
-	c.Args, g.parts = whole, g.parts[:n]
+	c.Args, g.Parts = whole, g.Parts[:n]
 	return args[:n]
 }

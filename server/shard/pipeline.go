@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -46,7 +47,7 @@ func (l *Log) SharesCommit(first []byte, keys [][]byte, oneSlot bool) bool {
 // Scatters reports whether Propose or Read would split a command such as MSET among several
 // partitions. It returns false until every node can run such a command as a forwarded transaction.
 func (l *Log) Scatters(cmd *command.Command, args [][]byte) bool {
-	if gatherOf(cmd) == nil {
+	if !scatter.Splits(cmd) {
 		return false
 	}
 	_, one := l.solePartition(cmd, args)

@@ -77,9 +77,9 @@ func (f *inflight) detachReads() (list []*batch) {
 		case s.gather == nil:
 			s.b, s.i = move(s.b, s.i)
 		default:
-			for j := range s.gather.parts {
-				p := &s.gather.parts[j]
-				p.b, p.i = move(p.b, p.i)
+			for j := range s.gather.Parts {
+				p := &s.gather.Parts[j]
+				p.Source, p.Index = move(batchOf(*p), p.Index)
 			}
 		}
 	}

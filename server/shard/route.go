@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -103,7 +104,7 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return l.beginIn(f, c, p, writes)
 	}
 	if c.Cmd.Is(command.AllKeys) {
-		if done = l.beginAll(f, c, writes); !done && !writes && !c.Home && readsAllAtOnce(c.Cmd) {
+		if done = l.beginAll(f, c, writes); !done && !writes && !c.Home && scatter.ReadsAllAtOnce(c.Cmd) {
 			f.markSplitRead(nil)
 		}
 		return done
@@ -122,12 +123,11 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		}
 		return l.beginIn(f, c, l.host.Layout().Of(c.Keys[0]), writes)
 	}
-	how := gatherOf(c.Cmd)
-	if how == nil {
+	if !scatter.Splits(c.Cmd) {
 		c.Out.Error(host.SeveralSlots(protocol.ErrCrossSlot, true))
 		return true
 	}
-	if done = l.scatter(f, c, how, writes); !done && !writes {
+	if done = l.scatter(f, c, writes); !done && !writes {
 		f.markSplitRead(c.Keys)
 	}
 	return done

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/scatter"
 )
 
 // A split read, such as MGET, runs in each partition at a different moment and takes no locks. This
@@ -49,11 +50,6 @@ func (s *slotSet) has(key []byte) bool {
 	return s[slot/64]&(1<<(slot%64)) != 0
 }
 
-// readsAllAtOnce reports whether a command's reply describes the whole keyspace, as for KEYS and DBSIZE.
-func readsAllAtOnce(cmd *command.Command) bool {
-	return slices.Contains(cmd.Tips, allShards) && !slices.Contains(cmd.Tips, specialOf)
-}
-
 // markSplitRead marks the last call as a split read of keys. nil stands for all keys.
 func (f *inflight) markSplitRead(keys [][]byte) {
 	if f.log.host.Layout().Single() || !f.log.host.Supports(meta.FeatureRelease6) {
@@ -75,8 +71,8 @@ func (f *inflight) markSplitRead(keys [][]byte) {
 	}
 	s := &f.slots[len(f.slots)-1]
 	s.repeatable = true
-	for _, p := range s.gather.parts {
-		f.log.beginCheck(p.b, checkFirst)
+	for _, p := range s.gather.Parts {
+		f.log.beginCheck(batchOf(p), checkFirst)
 	}
 }
 
@@ -121,15 +117,15 @@ func (l *Log) checkRead(b *batch) {
 
 // mayBeTorn reports whether an answered split read may have seen part of a transaction.
 func (f *inflight) mayBeTorn() bool {
-	conflicts := func(p part) bool { return p.b.check.conflict }
-	failed := func(p part) bool { return !p.b.check.checked }
+	conflicts := func(p scatter.Part) bool { return batchOf(p).check.conflict }
+	failed := func(p scatter.Part) bool { return !batchOf(p).check.checked }
 	if !f.hasSplitRead || !slices.ContainsFunc(f.batches, func(b *batch) bool { return b.check.conflict }) {
 		return false
 	}
 	return slices.ContainsFunc(f.slots, func(s replySlot) bool {
 		g := s.gather
-		return s.repeatable && g != nil && len(g.parts) > 1 &&
-			slices.ContainsFunc(g.parts, conflicts) && !slices.ContainsFunc(g.parts, failed)
+		return s.repeatable && g != nil && len(g.Parts) > 1 &&
+			slices.ContainsFunc(g.Parts, conflicts) && !slices.ContainsFunc(g.Parts, failed)
 	})
 }
 

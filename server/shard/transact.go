@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -124,7 +125,7 @@ func (l *Log) allowsWide() bool { return l.host.Supports(meta.FeatureRelease6) }
 // Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
 // it then. Calls that may be taken apart, as MGET outside of transactions, are none.
 func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
-	if cmd.OneKey() != 0 && cmd.Apart == nil || l.host.Layout().Single() || gatherOf(cmd) != nil {
+	if cmd.OneKey() != 0 && cmd.Apart == nil || l.host.Layout().Single() || scatter.Splits(cmd) {
 		return false
 	}
 	if cmd.Is(command.AllKeys) {
@@ -333,7 +334,7 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	case t.TooLong > 0:
 		return host.ErrLongWrite(int64(t.TooLong), int64(t.MaxEffects))
 	case err == nil && !b.exclusive.ran: // it was run before
-		reply := b.reply(0)
+		reply := b.Reply(0)
 		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // leaders of earlier releases log an empty reply for broken guards
 		t.Elsewhere = !t.Broken
 		t.Out.Raw(reply)

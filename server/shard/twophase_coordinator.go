@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/transfer"
 )
@@ -337,16 +338,16 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 // runApart runs a call whose keys lie in several partitions.
 func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 	l := co.log
-	if join := gatherOf(c.Cmd); join != nil {
-		if g, args := l.takeApart(c, join, c.Cmd.Is(command.Write)); g != nil {
+	if scatter.Splits(c.Cmd) {
+		if g, args := scatter.Split(l.host.Layout(), c.Cmd, c.Args, c.Cmd.Is(command.Write)); g != nil {
 			c.Changes = 0
-			for at := range g.parts {
-				part := &g.parts[at]
-				changes, reply := co.runIn(tx, part.i, l.callOf(c, args[at]))
-				part.b, part.i = &batch{answer: pack.AppendBytes(nil, reply)}, 0
+			for at := range g.Parts {
+				part := &g.Parts[at]
+				changes, reply := co.runIn(tx, part.Partition, l.callOf(c, args[at]))
+				part.Reply = reply
 				c.Changes += changes
 			}
-			g.write(c.Out)
+			g.Write(c.Out)
 		} else {
 			c.Out.Error(protocol.WrongArity(c.Cmd.FullName())) // a key has no value
 		}

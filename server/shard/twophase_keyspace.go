@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -22,10 +22,10 @@ const txScanCount = "256"
 func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 	c.Changes = 0
 	switch {
-	case c.Cmd.Is(command.Write) || slices.Contains(c.Cmd.Tips, allShards):
+	case c.Cmd.Is(command.Write) || scatter.RunsEverywhere(c.Cmd):
 		co.runEverywhere(tx, c)
 	case c.Cmd.HasKeys():
-		_, reply := co.runIn(tx, co.log.clusterScanPartition(c.Args[1]), co.log.callOf(c, c.Args))
+		_, reply := co.runIn(tx, scatter.ClusterScanPartition(co.log.host.Layout(), c.Args[1]), co.log.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
 	default:
 		co.scan(tx, c)
@@ -39,7 +39,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 		c.Out.Error(host.ErrDown)
 		return
 	}
-	g, call := gatherAll(c), co.log.callOf(c, c.Args)
+	g, call := scatter.All(&c.Call), co.log.callOf(c, c.Args)
 	size, limit := int64(0), c.Budget.ReplyLimit()
 	for p := range co.log.parts {
 		changes, reply := co.runIn(tx, p, call)
@@ -55,9 +55,9 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 			co.noteListed(p, call.DB, reply)
 		}
 		c.Changes = max(c.Changes, changes)
-		g.parts = append(g.parts, part{b: &batch{answer: pack.AppendBytes(nil, reply)}})
+		g.Parts = append(g.Parts, scatter.Part{Reply: reply})
 	}
-	g.write(c.Out)
+	g.Write(c.Out)
 }
 
 // lockRemaining locks every partition that the transaction does not hold yet, and reports success.
@@ -82,7 +82,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	}
 	count := []byte("COUNT") // the last one applies
 	args := slices.Concat(c.Args[:2], [][]byte{count, []byte(txScanCount)}, c.Args[2:])
-	want, found := scanCount(args), 0
+	want, found := scatter.ScanCount(args), 0
 	var next, keys []byte
 	for {
 		_, reply := co.runIn(tx, p, l.callOf(c, args))
@@ -95,7 +95,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 		co.noteListed(p, c.DB.Index(), page)
 		n, names := wire.ArrayOf(page)
 		found, keys = found+n, append(keys, names...)
-		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), l.cursorAt(c.Cmd, p)) {
+		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), scatter.CursorAt(l.host.Layout(), l.host.Keyspace, c.Cmd, p)) {
 			break
 		}
 		args = slices.Concat(c.Args, [][]byte{count, []byte(strconv.Itoa(want - found))})

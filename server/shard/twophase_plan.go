@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -49,17 +50,16 @@ func (co *coordinator) plan() {
 			add(keys[0], cmd, args)
 			continue
 		}
-		join := gatherOf(cmd)
-		if join == nil {
+		if !scatter.Splits(cmd) {
 			return
 		}
 		c := engine.Call{Call: command.Call{Cmd: cmd, Args: args}}
-		g, apart := l.takeApart(&c, join, false)
+		g, apart := scatter.Split(l.host.Layout(), c.Cmd, c.Args, false)
 		if g == nil {
 			return
 		}
-		for i := range g.parts {
-			add(g.parts[i].i, cmd, apart[i])
+		for i := range g.Parts {
+			add(g.Parts[i].Partition, cmd, apart[i])
 		}
 	}
 	co.planned = planned

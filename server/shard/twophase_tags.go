@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -36,7 +37,7 @@ type invalidationSet struct {
 }
 
 // begin records an invalidation until the batches of all parts have ended. None may have been sent yet.
-func (s *invalidationSet) begin(tags [][]byte, parts []part) {
+func (s *invalidationSet) begin(tags [][]byte, parts []scatter.Part) {
 	if len(tags) == 0 || len(parts) < 2 {
 		return
 	}
@@ -47,7 +48,7 @@ func (s *invalidationSet) begin(tags [][]byte, parts []part) {
 	slices.Sort(x.tags)
 	x.left.Store(int32(len(parts)))
 	for _, p := range parts {
-		p.b.invalidations = append(p.b.invalidations, x)
+		batchOf(p).invalidations = append(batchOf(p).invalidations, x)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-package shard
+package scatter
 
 import (
 	"strings"
@@ -29,12 +29,12 @@ func TestOneErrorIsTrueOfAllPartitions(t *testing.T) {
 		{"done unknown", host.ErrUnknownOutcome}, {"down unknown", host.ErrUnknownOutcome}, {"unknown full", host.ErrUnknownOutcome}, {"full down unknown done", host.ErrUnknownOutcome},
 		{"done lost", host.ErrLost}, // a read
 	} {
-		g := &gather{join: (*gather).ok, wrote: !strings.Contains(x.parts, "lost")}
+		g := &Gather{join: (*Gather).ok, wrote: !strings.Contains(x.parts, "lost")}
 		for _, name := range strings.Fields(x.parts) {
-			g.parts = append(g.parts, part{b: &batch{answer: answers[name]}})
+			g.Parts = append(g.Parts, Part{Reply: (&pack.Reader{Rest: answers[name]}).Bytes()})
 		}
 		var got, want protocol.Writer
-		if g.write(&got); x.want == nil {
+		if g.Write(&got); x.want == nil {
 			want.OK()
 		} else {
 			want.Error(x.want)

@@ -1,0 +1,247 @@
+package scatter
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Gather is a call that went to several partitions, and how its replies become one.
+type Gather struct {
+	Parts []Part
+	join  func(g *Gather, out *protocol.Writer)
+	n     int    // keys in all
+	wrote bool   // it was a write
+	pick  uint64 // a random number
+}
+
+// Part is one partition's share of a call. The caller sets either Reply, or Source and Index.
+type Part struct {
+	Partition int
+	Reply     []byte
+	Source    Source
+	Index     int   // of the command in Source
+	pos       []int // positions of its keys in the call
+}
+
+// Source holds the replies of several commands.
+type Source interface {
+	Reply(i int) []byte
+	// WriteReply writes a piece of one of the replies, if possible without copying it.
+	WriteReply(out *protocol.Writer, piece []byte)
+}
+
+func (p *Part) write(out *protocol.Writer, piece []byte) {
+	if p.Source == nil {
+		out.Raw(piece)
+	} else {
+		p.Source.WriteReply(out, piece)
+	}
+}
+
+// Write writes the reply of the whole. One error speaks for all partitions: a write is
+// unknown if it is in one of them, and refused only if none has done it.
+func (g *Gather) Write(out *protocol.Writer) {
+	var fault []byte
+	faults := 0
+	for i := range g.Parts {
+		p := &g.Parts[i]
+		if p.Source != nil {
+			p.Reply = p.Source.Reply(p.Index)
+		}
+		r := p.Reply
+		if len(r) > 0 && r[0] == '-' {
+			faults++
+			if fault == nil || bytes.HasPrefix(r, host.UnknownOutcomePrefix) {
+				fault = r
+			}
+		}
+	}
+	if faults == 0 {
+		g.join(g, out)
+		return
+	}
+	err := protocol.Error(bytes.TrimRight(fault[1:], "\r\n"))
+	if g.wrote && faults < len(g.Parts) && !bytes.HasPrefix(fault, host.UnknownOutcomePrefix) {
+		err = host.ErrPartialWrite(err)
+	}
+	out.Error(err)
+}
+
+// The policies by which replies are joined, as the tips of commands name them.
+const (
+	multiShard = "request_policy:multi_shard"
+	allShards  = "request_policy:all_shards"
+	sumOf      = "response_policy:agg_sum"
+	leastOf    = "response_policy:agg_min"
+	allOK      = "response_policy:all_succeeded"
+	specialOf  = "response_policy:special"
+)
+
+// gatherOf is how the replies of a command that goes to several partitions are joined;
+// nil: it must not. A command that must be atomic has its own policy.
+func gatherOf(cmd *command.Command) func(*Gather, *protocol.Writer) {
+	switch {
+	case !slices.Contains(cmd.Tips, multiShard):
+		return nil
+	case slices.Contains(cmd.Tips, sumOf):
+		return (*Gather).sum
+	case slices.Contains(cmd.Tips, allOK):
+		return (*Gather).ok
+	case len(cmd.Tips) == 1 && cmd.Is(command.Read):
+		return (*Gather).elements
+	}
+	return nil
+}
+
+func (g *Gather) sum(out *protocol.Writer) {
+	var n int64
+	for _, p := range g.Parts {
+		n += wire.IntegerOf(p.Reply)
+	}
+	out.Int(n)
+}
+
+// least is the smallest of numbers.
+func (g *Gather) least(out *protocol.Writer) {
+	least := int64(math.MaxInt64)
+	for _, p := range g.Parts {
+		least = min(least, wire.IntegerOf(p.Reply))
+	}
+	out.Int(least)
+}
+
+func (g *Gather) ok(out *protocol.Writer) { out.OK() }
+
+// elements puts those of the parts' arrays where their keys stand in the call.
+func (g *Gather) elements(out *protocol.Writer) {
+	type answer struct {
+		from  *Part
+		reply []byte
+	}
+	all := make([]answer, g.n)
+	for i := range g.Parts {
+		p := &g.Parts[i]
+		_, rest := wire.ArrayOf(p.Reply)
+		for _, pos := range p.pos {
+			all[pos].from = p
+			all[pos].reply, rest = wire.NextElement(rest)
+		}
+	}
+	out.Array(g.n)
+	for _, e := range all {
+		e.from.write(out, e.reply)
+	}
+}
+
+// concat joins arrays.
+func (g *Gather) concat(out *protocol.Writer) {
+	n := 0
+	for _, p := range g.Parts {
+		m, _ := wire.ArrayOf(p.Reply)
+		n += m
+	}
+	out.Array(n)
+	for _, p := range g.Parts {
+		_, rest := wire.ArrayOf(p.Reply)
+		p.write(out, rest)
+	}
+}
+
+// any picks one of the replies that are not null.
+func (g *Gather) any(out *protocol.Writer) {
+	var found [][]byte
+	for _, p := range g.Parts {
+		if r := p.Reply; len(r) > 1 && r[0] == '$' && r[1] != '-' {
+			found = append(found, r)
+		}
+	}
+	if len(found) == 0 {
+		out.Null()
+		return
+	}
+	out.Raw(found[g.pick%uint64(len(found))])
+}
+
+// usualKeys is the number of keys for which takeApart keeps its scratch space on the stack.
+const usualKeys = 32
+
+// Split returns the parts of a call that Splits, and their arguments. It returns nil if the handler would refuse
+// the call before it touches a key.
+func Split(l layout.Layout, cmd *command.Command, call [][]byte, writes bool) (g *Gather, args [][][]byte) {
+	refs, err := cmd.KeyRefs(call, make([]command.KeyRef, 0, usualKeys))
+	if err != nil {
+		return nil, nil
+	}
+	step := 1
+	if len(refs) > 1 {
+		step = refs[1].Pos - refs[0].Pos
+	}
+	if first := refs[0].Pos; len(call) != first+step*len(refs) {
+		return nil, nil // an argument too few
+	}
+	g = &Gather{join: gatherOf(cmd), n: len(refs), wrote: writes}
+	g.Parts = make([]Part, 0, min(len(refs), l.Count()))
+	partOfKey, counts := make([]int, 0, usualKeys), make([]int, 0, usualKeys)
+	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.Count())...) // by partition: 1 + index in g.parts
+	for _, r := range refs {
+		p := l.Of(call[r.Pos])
+		if numbers[p] == 0 {
+			g.Parts, counts = append(g.Parts, Part{Partition: p}), append(counts, 0)
+			numbers[p] = uint16(len(g.Parts))
+		}
+		at := int(numbers[p]) - 1
+		partOfKey = append(partOfKey, at)
+		counts[at]++
+	}
+	// All parts share one allocation for their arguments and one for their positions.
+	head := call[:refs[0].Pos]
+	args = make([][][]byte, len(counts))
+	words, positions := make([][]byte, len(head)*len(counts)+step*len(refs)), make([]int, len(refs))
+	for at, keys := range counts {
+		n := len(head) + step*keys
+		args[at], words = append(words[:0:n], head...), words[n:]
+		g.Parts[at].pos, positions = positions[:0:keys], positions[keys:]
+	}
+	for i, r := range refs {
+		at := partOfKey[i]
+		args[at] = append(args[at], call[r.Pos:r.Pos+step]...)
+		g.Parts[at].pos = append(g.Parts[at].pos, i)
+	}
+	return g, args
+}
+
+// All returns the gather for a call that runs in every partition.
+func All(c *command.Call) *Gather {
+	g := &Gather{wrote: c.Cmd.Is(command.Write)}
+	switch tips := c.Cmd.Tips; {
+	case slices.Contains(tips, sumOf):
+		g.join = (*Gather).sum
+	case slices.Contains(tips, leastOf):
+		g.join = (*Gather).least
+	case slices.Contains(tips, allOK), c.Cmd.Is(command.Empties):
+		g.join = (*Gather).ok
+	case slices.Contains(tips, specialOf):
+		g.join, g.pick = (*Gather).any, c.Rand.Uint64()
+	default:
+		g.join = (*Gather).concat
+	}
+	return g
+}
+
+// Splits reports whether a command on several keys may run separately in each partition.
+func Splits(cmd *command.Command) bool { return gatherOf(cmd) != nil }
+
+// RunsEverywhere reports whether a command runs in every partition.
+func RunsEverywhere(cmd *command.Command) bool { return slices.Contains(cmd.Tips, allShards) }
+
+// ReadsAllAtOnce reports whether a command's reply describes the whole keyspace, as for KEYS and DBSIZE.
+func ReadsAllAtOnce(cmd *command.Command) bool {
+	return slices.Contains(cmd.Tips, allShards) && !slices.Contains(cmd.Tips, specialOf)
+}

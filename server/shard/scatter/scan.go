@@ -1,0 +1,68 @@
+package scatter
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// NewScan returns the gather for a SCAN or CLUSTERSCAN of consecutive partitions.
+func NewScan(l layout.Layout, ks *store.Keyspace, cmd *command.Command) *Gather {
+	readAll := func(p int, next []byte) bool {
+		return string(next) == "0" || l.Has(p+1) && bytes.Equal(next, CursorAt(l, ks, cmd, p+1))
+	}
+	return &Gather{join: func(g *Gather, out *protocol.Writer) { g.scan(out, readAll) }}
+}
+
+// scan joins what partitions were read, up to the first that was not read to its end;
+// readAll tells that by the cursor it answered.
+func (g *Gather) scan(out *protocol.Writer, readAll func(p int, next []byte) bool) {
+	var cursor []byte
+	var found [][]byte
+	n := 0
+	for _, p := range g.Parts {
+		_, rest := wire.ArrayOf(p.Reply)
+		cursor, rest = wire.NextElement(rest)
+		m, keys := wire.ArrayOf(rest)
+		n, found = n+m, append(found, keys)
+		if !readAll(p.Partition, wire.BulkOf(cursor)) {
+			break
+		}
+	}
+	out.Array(2)
+	out.Raw(cursor)
+	out.Array(n)
+	for _, keys := range found {
+		out.Raw(keys)
+	}
+}
+
+// CursorAt is where a call of SCAN or CLUSTERSCAN begins to read a partition.
+func CursorAt(l layout.Layout, ks *store.Keyspace, cmd *command.Command, p int) []byte {
+	if cmd.HasKeys() {
+		return []byte(command.CursorOfSlot(l.FirstSlot(p)).String())
+	}
+	return strconv.AppendUint(nil, ks.CursorOf(p), 10)
+}
+
+// ClusterScanPartition returns the partition of a CLUSTERSCAN cursor.
+func ClusterScanPartition(l layout.Layout, cursor []byte) int {
+	at, _ := command.ReadClusterCursor(cursor) // the handler refuses a faulty one, anywhere
+	return l.OfSlot(at.Slot())
+}
+
+// ScanCount is COUNT, as far as it can be read.
+func ScanCount(args [][]byte) int {
+	for i := len(args) - 2; i >= 2; i -= 2 { // every option has one argument, and the last COUNT applies
+		if bytes.EqualFold(args[i], []byte("COUNT")) {
+			n, _ := protocol.ParseInt(args[i+1])
+			return int(min(n, 1<<20))
+		}
+	}
+	return 10
+}
