@@ -79,7 +79,7 @@ const maxLateSamples = 32 << 10
 // applyAccessSamples applies samples. A leader keeps those of busy stripes for retryAccessSamples.
 func (pt *partition) applyAccessSamples(frags []uint32) {
 	l := pt.log
-	if !pt.leads.Load() {
+	if !pt.Leads() {
 		l.host.Keyspace.ApplyAccessSamples(pt.p, frags, l.host.Clock.Millis())
 	} else if left := l.host.Keyspace.TryAccessSamples(pt.p, frags, l.host.Clock.Millis()); len(left) > 0 {
 		pt.mu.Lock()

@@ -36,7 +36,7 @@ func (pt *partition) newEviction(x *memory.Eviction) *batch {
 // publishEvictions logs an empty entry if the log ends with an eviction. Followers learn of a
 // commit from the next entry, and would otherwise keep the victims for up to two seconds.
 func (pt *partition) publishEvictions() {
-	if index := pt.evictedTo.Load(); index != 0 && index == pt.lastIndex.Load() && pt.leads.Load() {
+	if index := pt.evictedTo.Load(); index != 0 && index == pt.lastIndex.Load() && pt.Leads() {
 		pt.proposeTick()
 	}
 }

@@ -102,7 +102,7 @@ func (l *Log) massExpiryBegins() bool {
 
 // expiryLags reports whether data may have expired more than expireGrace ago, and this node can have it deleted now.
 func (pt *partition) expiryLags() bool {
-	return pt.log.host.Keyspace.DueIn(pt.p) < pt.now()-expireGrace && pt.gate.Load()&1 == 0 && (pt.leads.Load() || pt.hasExpired())
+	return pt.log.host.Keyspace.DueIn(pt.p) < pt.now()-expireGrace && pt.gate.Load()&1 == 0 && (pt.Leads() || pt.hasExpired())
 }
 
 // checkExpiry starts the deletion of what has expired. If something is due by the node's time
@@ -112,7 +112,7 @@ func (pt *partition) checkExpiry() {
 	case pt.log.host.Keyspace.DueIn(pt.p) >= pt.now():
 	case pt.hasExpired():
 		host.Signal(pt.log.expirer.wake)
-	case pt.leads.Load():
+	case pt.Leads():
 		pt.proposeTick()
 	}
 }

@@ -51,7 +51,7 @@ func (pt *partition) trimExpiryDuty() {
 	d := &pt.duty
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch due, leads := pt.log.host.Keyspace.DueIn(pt.p), pt.leads.Load(); {
+	switch due, leads := pt.log.host.Keyspace.DueIn(pt.p), pt.Leads(); {
 	case leads && due >= d.from:
 		d.from = 0
 	case !leads && due >= d.to:
@@ -63,10 +63,10 @@ func (pt *partition) trimExpiryDuty() {
 func (l *Log) PublishesExpiry(key []byte) bool {
 	pt, deadline := &l.parts[l.host.Layout().Of(key)], l.host.Keyspace.ReportedDeadline(key)
 	if !l.host.Supports(meta.FeatureRelease8) { // an earlier release publishes what it deletes while it leads
-		return pt.leads.Load()
+		return pt.Leads()
 	}
 	pt.duty.mu.Lock()
 	from, to := pt.duty.from, pt.duty.to
 	pt.duty.mu.Unlock()
-	return deadline >= from && (pt.leads.Load() || deadline < to)
+	return deadline >= from && (pt.Leads() || deadline < to)
 }

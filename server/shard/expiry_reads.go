@@ -50,7 +50,7 @@ func (pt *partition) commitTime(b *batch) {
 			case errors.Is(err, protocol.ErrBusy):
 				b.answer = wire.Refuse(b.Count, protocol.ErrBusy)
 				b.done(b, nil)
-			case errors.Is(err, host.ErrLogFull) && !pt.readOnly.Load():
+			case errors.Is(err, host.ErrLogFull) && !pt.ReadOnly():
 				b.done(b, host.ErrLogFull)
 			case err != nil:
 				b.done(b, host.ErrNotLogged)

@@ -115,7 +115,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	defer c.DB.EndFollowerRead()
 	return l.tryLook(c, look, func() bool {
 		for i, key := range keys {
-			if pt := &l.parts[l.host.Layout().Of(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
+			if pt := &l.parts[l.host.Layout().Of(key)]; pt.stamp()+pt.follower.redoing.Load() != turns[i] {
 				return false
 			}
 		}
@@ -123,9 +123,9 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	})
 }
 
-// state changes whenever what the keyspace holds of a partition was not committed, or
+// stamp changes whenever what the keyspace holds of a partition was not committed, or
 // not whole, in between; it is odd while it is so.
-func (pt *partition) state() uint64 {
+func (pt *partition) stamp() uint64 {
 	gate, turn := pt.gate.Load(), pt.follower.turn.Load()
 	return (gate+turn)<<1 | (gate|turn)&1
 }
@@ -133,7 +133,7 @@ func (pt *partition) state() uint64 {
 // mayReadStale tells whether a read of the given age may see this node's state.
 func (l *Log) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
 	pt := &l.parts[p]
-	state = pt.state()
+	state = pt.stamp()
 	if state&1 != 0 || !l.host.Up() || l.host.Cluster.Applied(p) == 0 {
 		return state, false
 	}
@@ -242,7 +242,7 @@ func (l *Log) serveApplied(from cluster.NodeID, request []byte, reply func([]byt
 		return
 	}
 	for p := range l.parts {
-		if l.parts[p].leads.Load() && l.host.Cluster.Readable(p) && !l.parts[p].undecided() {
+		if l.parts[p].Leads() && l.host.Cluster.Readable(p) && !l.parts[p].undecided() {
 			n := len(answer)
 			answer = l.appendApplied(answer, p)
 			if !l.host.Cluster.LeaseHolds(p) {
@@ -274,7 +274,7 @@ func (l *Log) confirmApplied(answer []byte, reply func([]byte)) {
 		}
 	}
 	for p := range l.parts {
-		if !l.parts[p].leads.Load() {
+		if !l.parts[p].Leads() {
 			continue
 		}
 		atomic.AddInt32(&left, 1)

@@ -23,21 +23,22 @@ const (
 
 // shutGate keeps readers out. It must be called with mu held.
 func (pt *partition) shutGate(why gateReason) {
-	if pt.shutFor == 0 {
+	was := pt.state.get().hidden
+	if was == 0 {
 		pt.gate.Add(1)
-	} else if pt.shutFor == undecided { // reads may be passing: see readonly_prepared.go
+	} else if was == undecided { // reads may be passing: see readonly_prepared.go
 		pt.gate.Add(2)
 	}
-	pt.shutFor |= why
+	pt.state.setHidden(was | why)
 }
 
 // openGate takes reasons away, and lets those read who wait if none is left.
 func (pt *partition) openGate(why gateReason) {
 	pt.mu.Lock()
-	was := pt.shutFor
-	pt.shutFor &^= why
+	was := pt.state.get().hidden
+	pt.state.setHidden(was &^ why)
 	var readers []*batch
-	if was != 0 && pt.shutFor == 0 {
+	if was != 0 && was&^why == 0 {
 		pt.gate.Add(1)
 		readers, pt.waitingReads = pt.waitingReads, nil
 	}
@@ -51,7 +52,7 @@ func (pt *partition) openGate(why gateReason) {
 // It must be called with mu held.
 func (pt *partition) idleSpeculation() *speculation {
 	s := pt.speculated.Load()
-	if s == nil || pt.shutFor != ranAhead || s.alone || s.running || s.failed || s.ended {
+	if s == nil || pt.state.get().hidden != ranAhead || s.alone || s.running || s.failed || s.ended {
 		return nil
 	}
 	return s
@@ -60,7 +61,7 @@ func (pt *partition) idleSpeculation() *speculation {
 // lastChange reports whether the keyspace can be read now. If so, it also returns the last uncommitted entry that
 // changes one of the keys, or nil. It must be called with mu held.
 func (pt *partition) lastChange(keys keySet) (pr *proposal, readable bool) {
-	if pt.shutFor == 0 || pt.preparedWith(viewOutcome) != nil {
+	if pt.state.get().hidden == 0 || pt.preparedWith(viewOutcome) != nil {
 		return nil, true
 	}
 	s := pt.idleSpeculation()

@@ -123,7 +123,7 @@ func (f *inflight) Submit(completed func()) {
 		case !l.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
 		case b.unresolved != nil:
 			l.resolveLastIDs(b)
-		case pt.leads.Load():
+		case pt.Leads():
 			pt.enqueue(b, true)
 		default:
 			remote = append(remote, b)

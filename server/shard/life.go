@@ -37,7 +37,7 @@ func (l *Log) quickHere(c *engine.Call, p int) bool {
 // quick answers a batch of one call in the same way. False: it has to be speculated.
 func (pt *partition) quick(b *batch) bool {
 	l := pt.log
-	if b.Count != 1 || !pt.leads.Load() || b.Has(wire.FlagNoLease) {
+	if b.Count != 1 || !pt.Leads() || b.Has(wire.FlagNoLease) {
 		return false
 	}
 	d := pack.Reader{Rest: b.Body}

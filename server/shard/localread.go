@@ -108,7 +108,7 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 	if f, _ := c.Inflight.(*inflight); f != nil && f.open(pt.p) != nil {
 		return v, false // it must follow the session's calls in flight
 	}
-	if pt.leads.Load() {
+	if pt.Leads() {
 		if !l.host.Cluster.Readable(pt.p) {
 			return v, false
 		}
@@ -136,7 +136,7 @@ func (l *Log) suitsFollower(cmd *command.Command) bool {
 // countRead counts a call that a read lease has served, or could have.
 func (pt *partition) countRead(c *engine.Call, served bool) {
 	switch d := &pt.follower.demand; {
-	case pt.leads.Load() || c.Age != command.Newest && c.Age != command.ByLease:
+	case pt.Leads() || c.Age != command.Newest && c.Age != command.ByLease:
 	case served:
 		d.served.Add(1)
 	case (c.Cmd.Is(command.Read) || c.Cmd.Quick != nil) && pt.log.suitsFollower(c.Cmd):

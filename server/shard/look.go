@@ -29,7 +29,7 @@ func (pt *partition) look(db *store.DB, keys keySet, look func()) bool {
 	l := pt.log
 	try := func() bool {
 		gate, admitted := pt.admitKeys(keys, false)
-		if !admitted || !pt.leads.Load() || !l.host.Cluster.Readable(pt.p) {
+		if !admitted || !pt.Leads() || !l.host.Cluster.Readable(pt.p) {
 			return false
 		}
 		db.Begin(pt.now(), true)

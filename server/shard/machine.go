@@ -52,7 +52,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 		pt.answerUnchanged(pr.unchanged)
 		l.groupCommit.leave(pr.round)
 	}
-	leads := pt.leads.Load()
+	leads := pt.Leads()
 	if leads {
 		pt.memory.NoteSize()
 		pt.advance()
@@ -474,9 +474,9 @@ func (pt *partition) reset() {
 	pt.forgetMarks()
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.broken = false
-	if pt.shutFor != 0 {
-		pt.shutFor = 0
+	pt.state.fire(onReplaced)
+	if pt.state.get().hidden != 0 {
+		pt.state.setHidden(0)
 		pt.gate.Add(1)
 	}
 }

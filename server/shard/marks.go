@@ -87,7 +87,7 @@ func (pt *partition) nextMark(was store.Mark, now int64) store.Mark {
 
 // announce reports a change to the mirrors: see Options.Marked.
 func (pt *partition) announce(db *store.DB, key []byte, m store.Mark) {
-	if f := pt.log.o.Marked; f != nil && pt.leads.Load() {
+	if f := pt.log.o.Marked; f != nil && pt.Leads() {
 		f(pt.p, db.Index(), key, m)
 	}
 	pt.changes.Store(m.Order) // who sees it knows that Marked was told of all up to it

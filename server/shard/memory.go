@@ -67,16 +67,14 @@ func (h memoryHost) ExpiryFreesMemory(now int64) bool { return h.l.expiryFreesMe
 // memoryPartition implements memory.Partition.
 type memoryPartition struct{ pt *partition }
 
-func (m memoryPartition) Leads() bool              { return m.pt.leads.Load() }
+func (m memoryPartition) Leads() bool              { return m.pt.Leads() }
 func (m memoryPartition) Evict(x *memory.Eviction) { m.pt.push(m.pt.newEviction(x), false) }
 
 func (m memoryPartition) CanEvict(now int64) bool {
 	if since := m.pt.since.Load(); since != 0 && now-since > longTransaction {
 		return false
 	}
-	m.pt.mu.Lock()
-	defer m.pt.mu.Unlock()
-	return !m.pt.logFull
+	return m.pt.state.get().log != logFull
 }
 
 func (m memoryPartition) LockQueue() memory.Queue {

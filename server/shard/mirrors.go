@@ -18,7 +18,7 @@ func (l *Log) SetMirrors(list []Mirror) { l.mirrors.Store(&list) }
 // tellMirrors has the state of a partition that we lead say of mirrors what the metadata does.
 func (pt *partition) tellMirrors() {
 	want := pt.log.mirrors.Load()
-	if want == nil || !pt.leads.Load() || !pt.log.host.Supports(meta.FeatureRelease4) {
+	if want == nil || !pt.Leads() || !pt.log.host.Supports(meta.FeatureRelease4) {
 		return
 	}
 	var have []Mirror
@@ -74,7 +74,7 @@ type MirrorState struct {
 // MirrorState tells how far a mirror of a version has come in a partition.
 func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 	pt := &l.parts[p]
-	if !pt.leads.Load() {
+	if !pt.Leads() {
 		return s
 	}
 	s.Term = pt.leadTerm()

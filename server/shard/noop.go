@@ -26,7 +26,7 @@ func (l *Log) mayBeNoOp(c *engine.Call) bool {
 // can read the partition now. Otherwise it returns false, and the write must be logged.
 func (l *Log) answerNoOp(c *engine.Call, p int) bool {
 	pt := &l.parts[p]
-	if pt.readOnly.Load() { // a write that has failed with an unknown outcome is still in the log
+	if pt.ReadOnly() { // a write that has failed with an unknown outcome is still in the log
 		return false
 	}
 	if pt.others.Load() || pt.mirrors.Load() != nil { // another cluster may have a key that is absent here

@@ -19,10 +19,10 @@ import (
 // partition is this node's part in a partition: its state, and while the node leads
 // it, the queue of its writes (queue.go).
 type partition struct {
-	log *Log
-	p   int
+	state stateCell
+	log   *Log
+	p     int
 
-	leads atomic.Bool
 	// gate is odd while the keyspace holds what is not committed: nobody reads it.
 	gate             atomic.Uint64
 	latestEntryTime  atomic.Int64  // highest Now of an entry: time goes on from there
@@ -64,16 +64,12 @@ type writeQueue struct {
 	queued         []*batch    // guarded by mu; see queue.go
 	inflight       []*proposal // guarded by mu; proposed, in the order of their runs
 	waitingReads   []*batch    // guarded by mu; they wait for the gate
-	shutFor        gateReason  // guarded by mu; why the gate is shut; 0: it is open
 	working        bool        // guarded by mu; somebody works on the queue
 	awaitsRound    bool        // guarded by mu; it is to propose with the next round
 	inRound        bool        // guarded by mu; its round has begun
-	readOnly       atomic.Bool // see readonly.go
-	logFull        bool        // guarded by mu; the log takes nothing until Room
 	rooms          uint64      // guarded by mu; how often Room was called
 	term           uint64      // guarded by mu; of our leadership
 	lastProposalID uint64      // guarded by mu; of the last entry
-	broken         bool        // guarded by mu; ahead of what was committed: serves never again
 
 	queuedBatches, queuedBytes atomic.Int64 // of queued, for those who do not hold mu
 }
@@ -146,12 +142,7 @@ func (pt *partition) headAt(kind uint8, run uint64, now int64) wire.Entry {
 
 // breakDown: the keyspace holds what will never be committed.
 func (pt *partition) breakDown(why error) {
-	pt.mu.Lock()
-	was := pt.broken
-	pt.broken = true
-	pt.leads.Store(false)
-	pt.mu.Unlock()
-	if !was {
+	if pt.transition(onDiverged).role != diverged {
 		pt.notifyLeadership(0, false)
 		pt.log.host.Logger.Warn("this node's replica of a partition may be inconsistent; resyncing it", "partition", pt.p, "why", why)
 		pt.log.host.Cluster.Broken(pt.p, why)
@@ -181,6 +172,7 @@ func (pt *partition) applied(pr *proposal) {
 	defer pt.mu.Unlock()
 	if i := slices.Index(pt.inflight, pr); i >= 0 {
 		pt.inflight = slices.Delete(pt.inflight, i, i+1)
+		pt.state.fire(pr.ends)
 	}
 }
 
@@ -207,7 +199,7 @@ func (pt *partition) lead(term uint64, leads bool) {
 func (pt *partition) becomeLeader(term uint64) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.term, pt.logFull = term, false
+	pt.term = term
 	if x := pt.prepared.Load(); x != nil {
 		x.heard.Store(clock.Steady()) // a follower does not ask the home
 		pt.shutGate(undecided)
@@ -218,15 +210,14 @@ func (pt *partition) becomeLeader(term uint64) {
 			pt.count(1, b.Size())
 		}
 	}
-	pt.leads.Store(!pt.broken)
+	pt.state.fire(onElected)
 }
 
 // stepDown ends our leadership, and returns what has waited for it.
 func (pt *partition) stepDown() (left []*batch) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.leads.Store(false)
-	pt.retimeDue = false
+	pt.state.fire(onDeposed)
 	if s := pt.speculated.Load(); s != nil {
 		s.failed = true
 	}

@@ -63,7 +63,7 @@ func (l *Log) sendMissingRules() {
 	var unknown []Rule
 	for p := range l.parts {
 		pt := &l.parts[p]
-		if !pt.leads.Load() {
+		if !pt.Leads() {
 			pt.lacked = nil
 			continue
 		}

@@ -47,17 +47,19 @@ const (
 
 // next decides, and changes nothing. It must be called with mu held.
 func (pt *partition) next() step {
-	switch {
-	case pt.readOnly.Load():
+	switch s := pt.state.get(); {
+	case s.log == logReadOnly:
 		return pt.nextReadOnly()
-	case pt.retimeDue:
-		if len(pt.inflight) > 0 || pt.shutFor != 0 || pt.prepared.Load() != nil || !pt.takesEntry() {
+	case !pt.takesEntry():
+		return stepNone
+	case s.phase == phaseDraining:
+		if len(pt.inflight) > 0 || s.hidden != 0 {
 			return stepNone
 		}
 		return stepRetime
-	case len(pt.queued) == 0 || !pt.takesEntry():
+	case len(pt.queued) == 0:
 		return stepNone
-	case pt.mustSpeculate(pt.queued[0]) || pt.queued[0].evict != nil && pt.shutFor != 0:
+	case pt.mustSpeculate(pt.queued[0]) || pt.queued[0].evict != nil && s.hidden != 0:
 		switch b := pt.queued[0]; {
 		case !pt.mayFollow(b):
 			return stepNone
@@ -76,15 +78,8 @@ func (pt *partition) next() step {
 // takesEntry tells whether an entry may be proposed now. Behind the entries of runs it may: it is applied
 // when they are committed. It must be called with mu held.
 func (pt *partition) takesEntry() bool {
-	return pt.leads.Load() && !pt.logFull && len(pt.inflight) < maxInflight && !pt.preparing() && !pt.retiming() &&
-		(pt.shutFor == 0 || pt.idleSpeculation() != nil)
-}
-
-// preparing tells whether a transaction's prepare is in flight. Its effects count at its finish, so they would
-// overwrite a write that is logged in between. The gate does not prevent that: it opens when the run is rolled
-// back, as for a snapshot. It must be called with mu held.
-func (pt *partition) preparing() bool {
-	return slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return pr.prepares })
+	s := pt.state.get()
+	return s.takesEntries() && len(pt.inflight) < maxInflight && (s.hidden == 0 || pt.idleSpeculation() != nil)
 }
 
 // take begins the next step, and returns the proposal that it makes; nil: there is none, and
@@ -100,7 +95,8 @@ func (pt *partition) take() *proposal {
 		return pr
 	case s == stepRetime:
 		pr := pt.track(nil)
-		pr.retimes, pt.retimeDue = true, false
+		pr.ends = onRetimeEnded
+		pt.state.fire(onRetimeProposed)
 		return pr
 	case s == stepEvict:
 		return pt.track(pt.dequeue(1))
@@ -149,7 +145,7 @@ func (pt *partition) work() {
 			return
 		case pr.effects:
 			pt.speculate(pr)
-		case pr.retimes:
+		case pr.ends == onRetimeEnded:
 			pt.proposeRetime(pr)
 		case pr.batches[0].evict != nil:
 			pt.proposeEviction(pr)
@@ -190,7 +186,7 @@ func (pt *partition) enqueue(b *batch, later bool) {
 	case b.Has(wire.FlagBlocks) && pt.quick(b):
 		b.done(b, nil)
 		return
-	case !b.Has(wire.FlagNoMemory) && pt.leads.Load():
+	case !b.Has(wire.FlagNoMemory) && pt.Leads():
 		if pt.needsAdmission(b) && !pt.admit(b) {
 			return // it is pushed when there is memory
 		}
@@ -222,9 +218,9 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	switch {
-	case !pt.leads.Load() || pt.broken:
+	case !pt.Leads():
 		return false, host.ErrNotLogged
-	case pt.logFull && pt.log.queuedBytes() > maxHeld:
+	case pt.state.get().log != logWritable && pt.log.queuedBytes() > maxHeld:
 		return false, host.ErrLogFull
 	}
 	if pt.log.host.Fenced() {
@@ -358,6 +354,7 @@ func (pt *partition) eachChanged(b *batch, visit func(key []byte) bool) bool {
 
 // proposal is an entry on its way, or one that is about to be made.
 type proposal struct {
+	ends         event // fired when it leaves inflight
 	part         *partition
 	proposalID   uint64
 	entry        []byte
@@ -365,13 +362,11 @@ type proposal struct {
 	effects      bool      // our keyspace has it already
 	plain        bool      // guarded by the partition's mu; it has ordinary batches or an eviction of the current term
 	alone        bool      // it is a run of a transaction over several partitions
-	prepares     bool      // its entry is a transaction's prepare
 	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
 	readOnly     bool      // it may not change anything
 	abandoned    []batchID // of the batches that read-only mode has detached
 	renews       *keySet   // guarded by the partition's mu; set when it is abandoned
 	sawExpiry    bool      // guarded by applyMu; its run may depend on an uncommitted expiry
-	retimes      bool      // its entry corrects the partition's time
 	round        uint64    // 0: of none
 	rooms        uint64    // the partition's, when it was made
 	applying     bool      // guarded by the partition's mu; it is being applied
@@ -459,6 +454,7 @@ func (pt *partition) remove(pr *proposal) (was bool) {
 		return false
 	}
 	pt.inflight = slices.Delete(pt.inflight, i, i+1)
+	pt.state.fire(pr.ends)
 	if pr.speculation != nil {
 		pr.speculation.failed = true
 	}
@@ -473,8 +469,10 @@ func (pt *partition) refused(pr *proposal) (left []*batch, was bool) {
 	if !pt.remove(pr) {
 		return nil, false
 	}
-	pt.logFull = pt.rooms == pr.rooms // else the log has taken entries again meanwhile
-	if pr.effects || !pt.leads.Load() {
+	if pt.rooms == pr.rooms { // otherwise the log has taken entries again
+		pt.state.fire(onLogRefused)
+	}
+	if pr.effects || !pt.Leads() {
 		return pr.batches, true
 	}
 	pt.pushFront(pr.batches)
@@ -485,7 +483,7 @@ func (pt *partition) refused(pr *proposal) (left []*batch, was bool) {
 func (pt *partition) requeue(pr *proposal) {
 	pt.mu.Lock()
 	pt.remove(pr)
-	leads := pt.leads.Load()
+	leads := pt.Leads()
 	if leads {
 		pt.pushFront(pr.batches)
 	}
@@ -507,7 +505,7 @@ func (pt *partition) pushFront(list []*batch) {
 func (l *Log) Room(p int) {
 	pt := &l.parts[p]
 	pt.mu.Lock()
-	pt.logFull = false
+	pt.state.fire(onLogFreed)
 	pt.rooms++
 	pt.mu.Unlock()
 	pt.advanceLater()
@@ -526,8 +524,8 @@ func (pt *partition) advanceLater() {
 func (pt *partition) endHeld(now int64) {
 	abandoned := pt.log.host.Abandoned()
 	over := func(b *batch) bool { return b.deadline != 0 && (b.deadline <= now || abandoned) }
-	down, readOnly := pt.homeIsDown(now), pt.readOnly.Load()
-	late := pt.drain(func(b *batch) bool { return (pt.logFull || down || readOnly) && over(b) })
+	down, readOnly := pt.homeIsDown(now), pt.ReadOnly()
+	late := pt.drain(func(b *batch) bool { return (pt.state.get().log == logFull || down || readOnly) && over(b) })
 	why := host.ErrLogFull
 	if down {
 		why = host.ErrNotLogged

@@ -35,7 +35,7 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"a script, and its round has begun", script, func(pt *partition) { pt.inRound = true }, stepSpeculate},
 		{"a script, and an entry is in flight that cannot be applied early", script, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepNone},
 		{"a write, and an entry is in flight", write, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepJoin},
-		{"a write, and a prepare is in flight whose run was rolled back", write, func(pt *partition) { pt.inflight = []*proposal{{prepares: true}} }, stepNone},
+		{"a write, and a prepare is in flight whose run was rolled back", write, func(pt *partition) { pt.state.fire(onPrepareProposed) }, stepNone},
 		{"a write, and many entries are in flight", write, func(pt *partition) { pt.inflight = make([]*proposal, maxInflight) }, stepNone},
 		{"what was speculated is not committed", write, func(pt *partition) { pt.shutGate(ranAhead) }, stepNone},
 		{"a write behind a run", write, behindRun(func(*partition, *speculation) {}), stepJoin},
@@ -46,12 +46,12 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"a script behind the last of many runs", script, behindRun(func(_ *partition, s *speculation) { s.closed = true }), stepNone},
 		{"a script behind a run and a tick", script, behindRun(func(pt *partition, _ *speculation) { pt.track(nil) }), stepNone},
 		{"a script behind a run that a read waits for", script, behindRun(func(pt *partition, _ *speculation) { pt.waitingReads = []*batch{{}} }), stepNone},
-		{"the log is full", write, func(pt *partition) { pt.logFull = true }, stepNone},
-		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.logFull = true }, stepNone},
-		{"another node leads", write, func(pt *partition) { pt.leads.Store(false) }, stepNone},
+		{"the log is full", write, func(pt *partition) { pt.state.fire(onLogRefused) }, stepNone},
+		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.state.fire(onLogRefused) }, stepNone},
+		{"another node leads", write, func(pt *partition) { pt.state.fire(onDeposed) }, stepNone},
 	} {
 		pt := &partition{log: &Log{host: &host.Host{Config: host.Config{Engine: &engine.Engine{}}}}, writeQueue: writeQueue{queued: []*batch{x.queued}}}
-		pt.leads.Store(true)
+		pt.state.fire(onElected)
 		x.change(pt)
 		if got := pt.next(); got != x.want {
 			t.Errorf("%s: step %d, want %d", x.name, got, x.want)

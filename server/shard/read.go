@@ -78,7 +78,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled boo
 	switch committed := pt.latestEntryTime.Load(); {
 	case b.timeCommitted:
 		r.call.Now = committed
-	case pt.readOnly.Load(): // no time can be committed
+	case pt.ReadOnly(): // no time can be committed
 		pending := pt.pendingRenewals()
 		refusal = pending.refusal()
 		r.call.DB.BeginExpiryWatch(committed)
@@ -121,13 +121,13 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (handled boo
 func (pt *partition) behind(b *batch) {
 	b.readKeys(pt.log.host.Table)
 	pt.mu.Lock()
-	if pt.shutFor != 0 && (b.interrupted || !pt.mayRead(b)) && pt.leads.Load() {
+	if pt.state.get().hidden != 0 && (b.interrupted || !pt.mayRead(b)) && pt.Leads() {
 		pt.waitingReads = append(pt.waitingReads, b)
 		pt.mu.Unlock()
 		return
 	}
 	pt.mu.Unlock()
-	if !pt.leads.Load() {
+	if !pt.Leads() {
 		b.done(b, host.ErrNotLogged)
 		return
 	}

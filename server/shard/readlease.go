@@ -143,7 +143,7 @@ func (l *Log) grantLeases(to cluster.NodeID, request []byte) (grants []byte) {
 			break
 		}
 		pt := &l.parts[p]
-		if !pt.leads.Load() {
+		if !pt.Leads() {
 			continue
 		}
 		if g, ok := l.host.Cluster.GrantReadLease(pt.p, to, epoch, term, pt.gateIsOpen); ok {

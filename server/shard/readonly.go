@@ -18,16 +18,17 @@ type batchID struct{ origin, seq uint64 }
 
 // setReadOnly is called on every tick.
 func (pt *partition) setReadOnly(on bool) {
-	if was := pt.readOnly.Swap(on); !on {
-		if was {
+	if !on {
+		if pt.transition(onDisksRecovered).log == logReadOnly {
 			pt.advanceLater()
 		}
 		return
 	}
+	pt.transition(onDisksFailed)
 	if s := pt.speculated.Load(); s != nil && pt.hasRunsInFlight(s) {
 		pt.log.host.Go(func() { pt.rollBack(s, host.ErrLogFull) })
 	}
-	if x := pt.prepared.Load(); x != nil && pt.leads.Load() && pt.viewIsOutdated(x) {
+	if x := pt.prepared.Load(); x != nil && pt.Leads() && pt.viewIsOutdated(x) {
 		pt.log.host.Go(func() { pt.updateView(x) })
 	}
 	pt.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
@@ -76,10 +77,10 @@ func (pt *partition) abandonInFlight() (writers, readers []*batch) {
 
 // nextReadOnly is next in read-only mode. It must be called with mu held.
 func (pt *partition) nextReadOnly() step {
-	if len(pt.queued) == 0 || !pt.leads.Load() || pt.retiming() {
+	if len(pt.queued) == 0 || !pt.Leads() || pt.state.get().phase == phaseRetiming {
 		return stepNone
 	}
-	if pt.shutFor != 0 && pt.preparedWith(viewBefore) == nil && pt.preparedWith(viewOutcome) == nil {
+	if pt.state.get().hidden != 0 && pt.preparedWith(viewBefore) == nil && pt.preparedWith(viewOutcome) == nil {
 		return stepNone
 	}
 	if b := pt.queued[0]; b.exclusive == nil || pt.isInFlight(b) {

@@ -43,7 +43,7 @@ func (pt *partition) setView(x *preparedTx, view txView) {
 // preparedWith returns the prepared transaction if it has the given view and nothing else shuts the gate.
 // It must be called with mu held.
 func (pt *partition) preparedWith(view txView) *preparedTx {
-	if x := pt.prepared.Load(); x != nil && x.view == view && pt.shutFor == undecided {
+	if x := pt.prepared.Load(); x != nil && x.view == view && pt.state.get().hidden == undecided {
 		return x
 	}
 	return nil
@@ -70,7 +70,7 @@ func (pt *partition) updateView(x *preparedTx) {
 func (pt *partition) buildView(x *preparedTx) error {
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
-	if pt.prepared.Load() != x || !pt.leads.Load() || pt.log.host.Closed() || !pt.viewIsOutdated(x) {
+	if pt.prepared.Load() != x || !pt.Leads() || pt.log.host.Closed() || !pt.viewIsOutdated(x) {
 		return nil
 	}
 	view, committed := viewBefore, false

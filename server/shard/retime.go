@@ -46,7 +46,6 @@ type timeState struct {
 
 	awaitsClock atomic.Bool // the queue waits for a possible forward step
 
-	retimeDue bool // guarded by the partition's mu; the queue waits for a retime entry
 }
 
 // heldTime says that the partition's time was at when clock.Steady returned since.
@@ -115,7 +114,7 @@ func (pt *partition) hold(next int64) {
 	defer pt.timeMu.Unlock()
 	at := pt.clockTime()
 	// A follower may already have applied the leader's entry for this step.
-	back := at-next > boundMs && (pt.leads.Load() || pt.inStep.Load() || pt.latestEntryTime.Load()-next > boundMs)
+	back := at-next > boundMs && (pt.Leads() || pt.inStep.Load() || pt.latestEntryTime.Load()-next > boundMs)
 	undoesSetback := next-at > boundMs && pt.setback.Shift(next-at) > 0
 	if back || undoesSetback {
 		pt.held.Store(&heldTime{at: at, since: clock.Steady(), shortens: next-at-pt.setback.Shift(next-at) > futureAfter})
@@ -145,14 +144,12 @@ func (pt *partition) checkTime(now int64) {
 	h := pt.held.Load()
 	switch {
 	case h == nil && !isFuture(pt.latestTime(), now):
-	case !pt.leads.Load():
+	case !pt.Leads():
 		if h != nil && clock.Steady()-h.since > followerHold {
 			pt.held.CompareAndSwap(h, nil)
 		}
 	case pt.log.host.MayRetime():
-		pt.mu.Lock()
-		pt.retimeDue = pt.leads.Load() && !pt.retiming()
-		pt.mu.Unlock()
+		pt.transition(onRetimeNeeded)
 		pt.advanceLater()
 	}
 }
@@ -172,7 +169,7 @@ func (pt *partition) noteInStep() {
 // No partition is retimed before all nodes have stepped, so it suffices to check once all partitions are locked.
 func (pt *partition) awaitsRetime() bool {
 	l := pt.log
-	if pt.readOnly.Load() {
+	if pt.ReadOnly() {
 		return false
 	}
 	if h := pt.held.Load(); h != nil {
@@ -180,9 +177,6 @@ func (pt *partition) awaitsRetime() bool {
 	}
 	return isFuture(pt.latestTime(), l.host.Clock.Millis()) && l.host.MayRetime()
 }
-
-// retiming reports whether a retime entry is in flight. It must be called with mu held.
-func (pt *partition) retiming() bool { return len(pt.inflight) > 0 && pt.inflight[0].retimes }
 
 // proposeRetime proposes the entry. Nothing else is in flight until it is applied, so no entry
 // with the earlier time can follow it.

@@ -61,8 +61,8 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.call.Silent = false
 	pt.speculated.Store(nil)
-	pt.log.host.Go(pt.wakeAll)                                                                                   // they wait for what they did not see, but which is there again
-	if !pt.readOnly.Load() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
+	pt.log.host.Go(pt.wakeAll)                                                                              // they wait for what they did not see, but which is there again
+	if !pt.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
 		pt.log.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
 	}
 	return nil

@@ -174,7 +174,7 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 }
 
 // Leads reports whether this node leads a partition.
-func (l *Log) Leads(p int) bool { return l.parts[p].leads.Load() }
+func (l *Log) Leads(p int) bool { return l.parts[p].Leads() }
 
 // Leader returns the leader of a partition, or "" if none is known or this node has not started.
 func (l *Log) Leader(p int) cluster.NodeID {

@@ -490,9 +490,11 @@ func (pt *partition) answerUnchanged(done []*batch) {
 
 // encode makes the entry of a proposal of effects, with the answers that go with them.
 func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
-	pr.prepares = e.Kind == wire.KindPrepare
 	pt.mu.Lock()
-	pt.launch(pr)
+	if pt.launch(pr); e.Kind == wire.KindPrepare {
+		pr.ends = onPrepareEnded
+		pt.state.fire(onPrepareProposed)
+	}
 	pt.mu.Unlock()
 	e.ProposalID = pr.proposalID
 	size, large := len(part)+128, len(kept) >= host.LargeWrite
@@ -528,7 +530,7 @@ func (pt *partition) wakeAll() {
 // wakeIfDeposed follows each speculate: a call that has begun to wait in it is unknown to the
 // wakeAll of a leadership that ended meanwhile.
 func (pt *partition) wakeIfDeposed() {
-	if !pt.leads.Load() {
+	if !pt.Leads() {
 		pt.wakeAll()
 	}
 }

@@ -55,10 +55,10 @@ const (
 // mayFollow reports whether a batch may run on top of the entries in flight. It must be called with mu held.
 func (pt *partition) mayFollow(b *batch) bool {
 	if b.alone() && !b.exclusive.eager {
-		return pt.shutFor == 0 && len(pt.inflight) == 0
+		return pt.state.get().hidden == 0 && len(pt.inflight) == 0
 	}
 	s := pt.speculated.Load()
-	if pt.shutFor != 0 && (s == nil || s.closed || s.failed || len(pt.waitingReads) > 0) { // further runs could starve these reads
+	if pt.state.get().hidden != 0 && (s == nil || s.closed || s.failed || len(pt.waitingReads) > 0) { // further runs could starve these reads
 		return false
 	}
 	return !slices.ContainsFunc(pt.inflight, func(pr *proposal) bool {

@@ -99,7 +99,7 @@ func (l *Log) OverwritesRead(calls engine.Inflight, cmd *command.Command, args [
 func (l *Log) beginCheck(b *batch, mode checkMode) {
 	pt := &l.parts[b.p]
 	b.check = readCheck{mode: mode, version: pt.leaderVersion.Load()}
-	if pt.leads.Load() {
+	if pt.Leads() {
 		b.check.version = pt.history.version()
 	}
 }

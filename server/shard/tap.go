@@ -63,7 +63,7 @@ func (l *Log) Subscribe(ctx context.Context, p int, s Subscriber) (*store.Snapsh
 		}
 		return sn, err
 	})
-	if err == nil && !pt.leads.Load() {
+	if err == nil && !pt.Leads() {
 		pt.endSubscriptions(errLeadershipLost)
 	}
 	return sn, err

@@ -59,7 +59,7 @@ func (l *Log) tick() {
 // proposeTick proposes that time passes, if nothing else is on the way that says so.
 func (pt *partition) proposeTick() {
 	pt.mu.Lock()
-	if pt.working || len(pt.inflight) > 0 || len(pt.queued) > 0 || pt.shutFor != 0 {
+	if pt.working || len(pt.inflight) > 0 || len(pt.queued) > 0 || pt.state.get().hidden != 0 {
 		pt.mu.Unlock()
 		return
 	}

@@ -61,7 +61,7 @@ func (m marker) addTombstone(key []byte) bool {
 // must keep the same tombstones.
 func (pt *partition) tellTombstoneLimit() {
 	l := pt.log
-	if !pt.leads.Load() || pt.mirrors.Load() == nil && !pt.others.Load() || !l.host.Supports(meta.FeatureRelease6) {
+	if !pt.Leads() || pt.mirrors.Load() == nil && !pt.others.Load() || !l.host.Supports(meta.FeatureRelease6) {
 		return
 	}
 	limit := int64(mostDeleted)

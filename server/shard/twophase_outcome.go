@@ -17,7 +17,7 @@ const (
 // askOutcome asks the home about a transaction that has been prepared here for a while.
 func (pt *partition) askOutcome(now int64) {
 	x := pt.prepared.Load()
-	if x == nil || !pt.leads.Load() || x.finishing.Load() || now-x.since < askOutcomeAfter || now-x.asked < askOutcomeAgain {
+	if x == nil || !pt.Leads() || x.finishing.Load() || now-x.since < askOutcomeAfter || now-x.asked < askOutcomeAgain {
 		return
 	}
 	x.asked = now

@@ -43,5 +43,5 @@ func (pt *partition) heldByTransaction() bool {
 // holds the partition. It must be called with mu held.
 func (pt *partition) passesTransaction(keys keySet) bool {
 	s := pt.speculated.Load()
-	return s.spares(keys) && !s.running && (!s.readOnly || pt.shutFor&undecided == 0)
+	return s.spares(keys) && !s.running && (!s.readOnly || pt.state.get().hidden&undecided == 0)
 }

@@ -99,7 +99,7 @@ func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
 	pt.prepared.Store(x)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	if pt.leads.Load() {
+	if pt.state.fire(onPrepared); pt.Leads() {
 		pt.shutGate(undecided)
 	}
 }
@@ -148,6 +148,7 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 		return err
 	}
 	pt.prepared.Store(nil)
+	pt.transition(onFinished)
 	var err error
 	if !committed {
 		err = host.ErrNotLogged // the served calls block again, at the current leader
@@ -174,7 +175,7 @@ func (pt *partition) applyOutcome(x *preparedTx, committed bool) error {
 	if ahead := pt.speculated.Load(); ahead != nil {
 		pt.remember(&was, &d)
 		pt.markEffects(&was, d)
-		if pt.leads.Load() { // otherwise the new leader publishes them
+		if pt.Leads() { // otherwise the new leader publishes them
 			pt.releaseEvents(allRuns)
 		} else {
 			pt.releaseEvents(len(ahead.committed))
@@ -208,7 +209,7 @@ func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 		return
 	}
 	pt.mu.Lock()
-	if !pt.leads.Load() || pt.logFull {
+	if !pt.Leads() || pt.state.get().log == logFull {
 		pt.mu.Unlock()
 		x.finishing.Store(false)
 		return
@@ -234,7 +235,7 @@ func (pt *partition) leaveUndecided() {
 	pt.log.host.Go(func() {
 		pt.applyMu.Lock()
 		defer pt.applyMu.Unlock()
-		if x := pt.prepared.Load(); x != nil && !pt.leads.Load() {
+		if x := pt.prepared.Load(); x != nil && !pt.Leads() {
 			pt.endServed(x, cluster.ErrUnknown)
 		}
 	})

@@ -208,7 +208,7 @@ func (c *comparison) collect(ctx context.Context) {
 // propose waits for a moment in which the entry can be proposed.
 func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 	pt := &c.log.parts[c.p]
-	for pt.leads.Load() {
+	for pt.Leads() {
 		if pt.proposeDigest(c.number, failed) {
 			return true
 		}

@@ -59,7 +59,7 @@ func (pt *partition) watchNow(db *store.DB, key []byte, keys keySet) *engine.Gua
 	l := pt.log
 	gate, admitted := pt.admitKeys(keys, true)
 	term := pt.guardTerm()
-	if !pt.leads.Load() || !admitted || !l.host.Cluster.Readable(pt.p) {
+	if !pt.Leads() || !admitted || !l.host.Cluster.Readable(pt.p) {
 		return nil
 	}
 	g := l.host.Engine.Watch(db, pt.now(), key)
