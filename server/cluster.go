@@ -31,7 +31,7 @@ func (m *clusterMode) openLog() {
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules,
-		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
+		Mirrors: srv.mirrors, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
 		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",

@@ -86,8 +86,8 @@ func (pt *partition) replayAtomic(e *wire.Entry, b *batch, answer []byte) []byte
 	pt.prefetch.skip(b.Count)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
-	if tap := pt.tap.Load(); tap.hold() {
-		defer tap.release()
+	if pt.Observers.hold() {
+		defer pt.Observers.release(true)
 	}
 	return pt.runAtomic(e, b, answer, func(c *engine.Call) {
 		pt.log.host.Engine.Replay(c)

@@ -15,20 +15,22 @@ const markEvery = 20 * time.Millisecond
 // acknowledged before the call are in it, and nothing that is not committed. The caller closes
 // the snapshot.
 func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
-	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.host.Keyspace.NewSnapshotSet().Add(p) })
+	return l.parts[p].WithCommitted(ctx, func() (*store.Snapshot, error) { return l.host.Keyspace.NewSnapshotSet().Add(p) })
 }
 
-// markWith calls mark while a partition that this node leads holds exactly its committed writes.
+// WithCommitted calls mark while a partition that this node leads holds exactly its committed writes.
 // It tries again if mark returns store.ErrBusy. It waits for a prepared transaction, unless reads pass it too.
-func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
-	if err := l.host.ConfirmLeader(ctx, p); err != nil {
+func (pt *partition) WithCommitted(ctx context.Context, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+	if err := pt.log.host.ConfirmLeader(ctx, pt.p); err != nil {
 		return nil, err
 	}
-	pt := &l.parts[p]
 	for {
 		sn, err := pt.markForBackup(pt.passablePrepared(ctx), mark)
 		switch {
 		case err == nil:
+			if !pt.Leads() { // mark may have added an observer after the leadership ended
+				pt.Observers.interrupt(errLeadershipLost)
+			}
 			return sn, nil
 		case !errors.Is(err, store.ErrBusy):
 			pt.breakDown(err)

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"encoding/binary"
-	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -48,35 +46,20 @@ type digestAnswer struct {
 	ok    bool // false: it could not read its state, for that is being copied
 }
 
-// digestBody is the body of the entry: who wants to know, and the comparison's number.
-func digestBody(asker cluster.NodeID, number uint64) []byte {
-	return binary.LittleEndian.AppendUint64(pack.AppendBytes(nil, string(asker)), number)
-}
-
-// digest sums up the partition as it is after an entry, and tells who asked. Called
-// with applyMu held; the reading is done elsewhere.
-func (pt *partition) digest(e *wire.Entry, d *pack.Reader) {
-	asker, number := cluster.NodeID(d.Text()), d.U64()
-	if d.Bad {
-		return
-	}
-	pt.beginLeaseEpoch(e.Epoch) // a leader that ran something ahead which changed nothing has begun it already
-	l, index, version := pt.log, e.Index, e.Version
-	now := max(pt.latestEntryTime.Load(), e.Now)
-	sn, err := pt.mark()
-	if err != nil {
-		l.digests.tasks.Go(func() { l.sendDigest(asker, number, digestAnswer{index: index}) })
-		return
-	}
-	pt.compared = number
-	head := pt.appendMarks(pt.appendTx(binary.LittleEndian.AppendUint64(pt.replies.outline(nil), uint64(now))))
-	read := func() {
-		sum, err := sumUp(sn, store.ExpiryCutoff(version, now), head)
-		sn.Close() // who is told may ask for the next at once
-		l.sendDigest(asker, number, digestAnswer{index: index, sum: sum, ok: err == nil})
-	}
-	if !l.digests.tasks.Go(read) {
-		sn.Close()
+// Observe computes the digest of a checkpoint in the background, and sends it to the node that asked.
+func (l *Log) Observe(change Change) {
+	c := change.Checkpoint
+	started := l.digests.tasks.Go(func() {
+		answer := digestAnswer{index: c.Index}
+		if c.Snapshot != nil {
+			sum, err := sumUp(c.Snapshot, c.Cutoff, c.State)
+			c.Snapshot.Close() // first, because the next checkpoint may follow the answer immediately
+			answer.sum, answer.ok = sum, err == nil
+		}
+		l.sendDigest(c.Asker, c.Number, answer)
+	})
+	if !started && c.Snapshot != nil {
+		c.Snapshot.Close()
 	}
 }
 
@@ -101,21 +84,6 @@ func sumUp(sn *store.Snapshot, past int64, head []byte) (digest, error) {
 			runtime.Gosched() // who has work goes first
 		}
 	}
-}
-
-// outline is what a reply cache's verdicts depend on. Answers do not count: elements of a
-// set may stand in another order in them.
-func (w *replyCache) outline(dst []byte) []byte {
-	for _, o := range w.origins {
-		dst = binary.LittleEndian.AppendUint64(dst, o.origin)
-		dst = binary.LittleEndian.AppendUint64(dst, o.floor)
-		for _, slots := range [][]cachedReply{o.slots, o.transactions, o.long} {
-			for i := range slots {
-				dst = binary.LittleEndian.AppendUint64(dst, slots[i].seq)
-			}
-		}
-	}
-	return dst
 }
 
 // sendDigest brings a sum to whoever asked for it.
@@ -153,50 +121,13 @@ func (l *Log) addDigest(number uint64, t digestAnswer) {
 	}
 }
 
-// proposeDigest proposes the entry; false: it cannot be now, but soon. told gets what
-// went wrong.
-func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed bool) {
-	pt.mu.Lock()
-	if pt.working || !pt.takesEntry() {
-		pt.mu.Unlock()
-		return false
-	}
-	pr, now := pt.trackUnqueued()
-	pt.mu.Unlock()
-	e := pt.headAt(wire.KindDigest, pr.proposalID, now)
-	pr.entry = append(e.AppendHead(nil), digestBody(pt.log.host.Cluster.ID(), number)...)
-	pt.log.host.Cluster.Propose(pt.p, pr.entry, func(err error) {
-		pr.failed(err)
-		if err != nil {
-			failed(err)
-		}
-	})
-	return true
-}
-
-// errDiffers is why a replica is made anew.
-var errDiffers = errors.New("its data differs from the other replicas")
-
 func (l *Log) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) {
 	d := pack.Reader{Rest: body}
 	p, number := d.Uvarint(), d.U64()
 	if d.Bad || !l.host.Layout().Has(int(p)) {
 		return
 	}
-	l.digests.tasks.Go(func() { l.rebuildReplica(int(p), number) })
-}
-
-// rebuildReplica has this node's replica made anew, if it is still the one that was compared.
-func (l *Log) rebuildReplica(p int, number uint64) {
-	pt := &l.parts[p]
-	pt.applyMu.Lock()
-	same := pt.compared == number
-	pt.applyMu.Unlock()
-	if same {
-		pt.breakDown(errDiffers)
-	}
-	pt.advance() // somebody may have found applyMu held
-	l.groupCommit.start()
+	l.digests.tasks.Go(func() { l.parts[p].Rebuild(number) })
 }
 
 // verifyLooks is how often a leader tries to propose a digest while others propose.

@@ -37,7 +37,7 @@ func (pt *partition) newEviction(x *memory.Eviction) *batch {
 // commit from the next entry, and would otherwise keep the victims for up to two seconds.
 func (pt *partition) publishEvictions() {
 	if index := pt.evictedTo.Load(); index != 0 && index == pt.lastIndex.Load() && pt.Leads() {
-		pt.proposeTick()
+		pt.proposeUnqueued(wire.KindTick, nil, nil)
 	}
 }
 
@@ -71,7 +71,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 		return
 	}
 	pr.entry = entry
-	pt.log.host.Cluster.Propose(pt.p, entry, pr.failed)
+	pt.propose(pr, nil)
 }
 
 // keysInFlight returns the keys that the entries before a proposal name. Not known: one of them may change any key.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Each replica deletes what has expired by its partition's time, which no entry can bring back. Only
@@ -49,7 +50,7 @@ func (l *Log) expireAll() {
 func (l *Log) expireRound() (more bool) {
 	freed, urgent := false, l.expirer.urgent.Swap(false)
 	for p := range l.parts {
-		pt := &l.parts[p]
+		pt := l.parts[p]
 		if !pt.hasExpired() {
 			if urgent || pt.expiryLags() {
 				pt.checkExpiry()
@@ -113,7 +114,7 @@ func (pt *partition) checkExpiry() {
 	case pt.hasExpired():
 		host.Signal(pt.log.expirer.wake)
 	case pt.Leads():
-		pt.proposeTick()
+		pt.proposeUnqueued(wire.KindTick, nil, nil)
 	}
 }
 

@@ -61,7 +61,7 @@ func (pt *partition) trimExpiryDuty() {
 
 // PublishesExpiry reports whether this node publishes the expiry that the keyspace is reporting for a key.
 func (l *Log) PublishesExpiry(key []byte) bool {
-	pt, deadline := &l.parts[l.host.Layout().Of(key)], l.host.Keyspace.ReportedDeadline(key)
+	pt, deadline := l.parts[l.host.Layout().Of(key)], l.host.Keyspace.ReportedDeadline(key)
 	if !l.host.Supports(meta.FeatureRelease8) { // an earlier release publishes what it deletes while it leads
 		return pt.Leads()
 	}

@@ -57,7 +57,7 @@ func (l *Log) Evict(p int, bytes int64) <-chan struct{} { return l.EvictAfter(p,
 // EvictAfter is like Evict, but calls meanwhile between planning the eviction and queuing it.
 func (l *Log) EvictAfter(p int, bytes int64, meanwhile func()) <-chan struct{} {
 	ended := make(chan struct{})
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	b := pt.newEviction(pt.memory.BeginEviction(bytes, ""))
 	meanwhile()
 	done := b.done

@@ -115,7 +115,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	defer c.DB.EndFollowerRead()
 	return l.tryLook(c, look, func() bool {
 		for i, key := range keys {
-			if pt := &l.parts[l.host.Layout().Of(key)]; pt.stamp()+pt.follower.redoing.Load() != turns[i] {
+			if pt := l.parts[l.host.Layout().Of(key)]; pt.stamp()+pt.follower.redoing.Load() != turns[i] {
 				return false
 			}
 		}
@@ -132,7 +132,7 @@ func (pt *partition) stamp() uint64 {
 
 // mayReadStale tells whether a read of the given age may see this node's state.
 func (l *Log) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	state = pt.stamp()
 	if state&1 != 0 || !l.host.Up() || l.host.Cluster.Applied(p) == 0 {
 		return state, false

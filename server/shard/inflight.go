@@ -119,7 +119,7 @@ func (f *inflight) Submit(completed func()) {
 	var remote []*batch
 	for _, b := range f.batches {
 		b.deadline, b.waits, b.done = deadline, now, f.answered
-		switch pt := &l.parts[b.p]; {
+		switch pt := l.parts[b.p]; {
 		case !l.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
 		case b.unresolved != nil:
 			l.resolveLastIDs(b)

@@ -38,7 +38,7 @@ type replicaView struct {
 
 // lookHere runs a call whose keys are all in partition p immediately. If it returns false, it has left no trace.
 func (l *Log) lookHere(c *engine.Call, p int, look lookFunc) bool {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	v, ok := pt.view(c)
 	if !ok {
 		pt.countRead(c, false)
@@ -83,7 +83,7 @@ func (l *Log) lookAtKeys(c *engine.Call, look lookFunc) bool {
 			continue
 		}
 		seen |= 1 << p
-		pt := &l.parts[p]
+		pt := l.parts[p]
 		v, viewable := pt.view(c)
 		// Adopting the time of a partition that is ahead would expire keys of the others early.
 		ok = ok && viewable && (v.lease != nil || pt.readTime(c.Now) == c.Now)

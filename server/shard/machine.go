@@ -19,7 +19,7 @@ const lockedFor = 64
 
 // Apply runs a committed entry. It waits for nothing.
 func (l *Log) Apply(p int, index, term uint64, raw []byte) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	pt.lastIndex.Store(index)
 	if err := l.host.AdoptSeed(); err != nil {
 		pt.breakDown(err)
@@ -166,7 +166,7 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 	case wire.KindRetime:
 		pt.retime(e, &d)
 	case wire.KindDigest:
-		pt.digest(e, &d)
+		pt.checkpoint(e, &d)
 	}
 	if d.Bad {
 		panic(fmt.Errorf("internal error: partition %d: %w", pt.p, wire.ErrMalformed))
@@ -407,8 +407,8 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 	c := &pt.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
-	if tap := pt.tap.Load(); tap.hold() {
-		defer tap.release()
+	if pt.Observers.hold() {
+		defer pt.Observers.release(true)
 	}
 	var was protocol.Entry
 	held := 0 // effects since the stripes were locked
@@ -452,7 +452,7 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 
 // Drop forgets a partition.
 func (l *Log) Drop(p int) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	pt.lead(0, false)
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
@@ -483,7 +483,7 @@ func (pt *partition) reset() {
 
 // Lead tells that leadership was gained or lost.
 func (l *Log) Lead(p int, term uint64, leads bool) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	if s := pt.speculated.Load(); leads && s != nil {
 		pt.rollBack(s, errAgain)
 	}

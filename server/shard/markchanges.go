@@ -30,7 +30,7 @@ func (pt *partition) marker(e *wire.Entry, held bool) marker {
 
 // mayHaveMark reports whether a change to a key can affect its mark.
 func (l *Log) mayHaveMark(key []byte) bool {
-	pt := &l.parts[l.host.Layout().Of(key)]
+	pt := l.parts[l.host.Layout().Of(key)]
 	return pt.others.Load() || pt.mirrored(key)
 }
 

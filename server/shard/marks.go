@@ -85,10 +85,10 @@ func (pt *partition) nextMark(was store.Mark, now int64) store.Mark {
 	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: pt.log.host.ClusterNumber(), Order: n, Wrong: n}
 }
 
-// announce reports a change to the mirrors: see Options.Marked.
+// announce reports a change to the mirrors: see Marked.
 func (pt *partition) announce(db *store.DB, key []byte, m store.Mark) {
-	if f := pt.log.o.Marked; f != nil && pt.Leads() {
-		f(pt.p, db.Index(), key, m)
+	if pt.Leads() {
+		pt.Observers.notify(Change{Kind: Marked, DB: db.Index(), Key: key, Mark: m})
 	}
 	pt.changes.Store(m.Order) // who sees it knows that Marked was told of all up to it
 }

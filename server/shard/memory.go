@@ -56,7 +56,7 @@ func (l *Log) reportedKeyAges(p int) store.KeyAges {
 // memoryHost implements memory.Host.
 type memoryHost struct{ l *Log }
 
-func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
+func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{h.l.parts[p]} }
 func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
 
 func (h memoryHost) EvictionPaused(now int64) bool {

@@ -33,28 +33,13 @@ func (pt *partition) tellMirrors() {
 	for i := range *want {
 		body = (*want)[i].append(body)
 	}
-	pt.proposeMirrors(body)
+	pt.proposeUnqueued(wire.KindMirrors, body, nil)
 }
 
 // SetCursor notes in a partition that we lead how far a mirror has come. What is lost on the way is
 // sent again.
 func (l *Log) SetCursor(p int, name string, c Cursor) {
-	l.parts[p].proposeMirrors(c.append(pack.AppendBytes([]byte{mirrorHasCome}, name)))
-}
-
-// proposeMirrors logs an entry about mirrors, if the partition is not busy with a transaction: who
-// calls does so again.
-func (pt *partition) proposeMirrors(body []byte) {
-	pt.mu.Lock()
-	if pt.working || !pt.takesEntry() {
-		pt.mu.Unlock()
-		return
-	}
-	pr, now := pt.trackUnqueued()
-	pt.mu.Unlock()
-	e := pt.headAt(wire.KindMirrors, pr.proposalID, now)
-	pr.entry = append(e.AppendHead(nil), body...)
-	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
+	l.parts[p].proposeUnqueued(wire.KindMirrors, c.append(pack.AppendBytes([]byte{mirrorHasCome}, name)), nil)
 }
 
 // MirrorState is what a partition's state has of a mirror.
@@ -73,7 +58,7 @@ type MirrorState struct {
 
 // MirrorState tells how far a mirror of a version has come in a partition.
 func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	if !pt.Leads() {
 		return s
 	}

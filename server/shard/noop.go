@@ -25,7 +25,7 @@ func (l *Log) mayBeNoOp(c *engine.Call) bool {
 // answerNoOp replies to a write whose keys are all in partition p, if it changes nothing and this node
 // can read the partition now. Otherwise it returns false, and the write must be logged.
 func (l *Log) answerNoOp(c *engine.Call, p int) bool {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	if pt.ReadOnly() { // a write that has failed with an unknown outcome is still in the log
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -19,9 +20,10 @@ import (
 // partition is this node's part in a partition: its state, and while the node leads
 // it, the queue of its writes (queue.go).
 type partition struct {
-	state stateCell
-	log   *Log
-	p     int
+	Observers *Observers
+	state     stateCell
+	log       *Log
+	p         int
 
 	// gate is odd while the keyspace holds what is not committed: nobody reads it.
 	gate             atomic.Uint64
@@ -48,8 +50,6 @@ type partition struct {
 
 	follower followerState
 	duty     expiryDuty
-
-	tap atomic.Pointer[tap] // nil unless the partition has subscribers; see tap.go
 
 	txState
 	markState
@@ -100,6 +100,11 @@ type applyState struct {
 
 func (pt *partition) open(l *Log, p int) {
 	pt.log, pt.p, pt.memory = l, p, l.memory.Account(p)
+	pt.Observers = &Observers{p: p, charge: l.host.Keyspace.Account(reserve.Feeds)}
+	pt.Observers.Add(Checkpointed, l)
+	if l.o.Mirrors != nil {
+		pt.Observers.Add(Marked, l.o.Mirrors)
+	}
 	pt.history.base = l.host.Origin()
 	pt.db = l.host.Keyspace.View()
 	pt.db.RestrictTo(p)
@@ -232,7 +237,7 @@ func (pt *partition) stepDown() (left []*batch) {
 // notifyLeadership tells of our leadership.
 func (pt *partition) notifyLeadership(term uint64, leads bool) {
 	if !leads {
-		pt.endSubscriptions(errLeadershipLost)
+		pt.Observers.interrupt(errLeadershipLost)
 	}
 	if f := pt.log.o.Led; f != nil {
 		f(pt.p, term, leads)

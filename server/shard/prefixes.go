@@ -62,7 +62,7 @@ func (l *Log) sendMissingRules() {
 	}
 	var unknown []Rule
 	for p := range l.parts {
-		pt := &l.parts[p]
+		pt := l.parts[p]
 		if !pt.Leads() {
 			pt.lacked = nil
 			continue

@@ -151,7 +151,7 @@ func (pt *partition) work() {
 			pt.proposeEviction(pr)
 		default:
 			pr.pack()
-			pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
+			pt.propose(pr, nil)
 		}
 	}
 }
@@ -386,10 +386,6 @@ func (pt *partition) track(list []*batch) *proposal {
 	return pr
 }
 
-// trackUnqueued begins an entry that bypasses the queue. It takes the time while the queue is idle, because
-// a write that follows in the log must not have an earlier one. It must be called with mu held.
-func (pt *partition) trackUnqueued() (pr *proposal, now int64) { return pt.track(nil), pt.now() }
-
 // launch numbers a proposal, and adds it to those in flight. It must be called with mu held.
 func (pt *partition) launch(pr *proposal) {
 	pt.lastProposalID++
@@ -410,12 +406,9 @@ func (pr *proposal) pack() {
 	}
 }
 
-// failed is told how a proposal ended. That it went well was seen when it was applied.
-func (pr *proposal) failed(err error) {
-	if err == nil {
-		return
-	}
-	pt, left, mine := pr.part, pr.batches, false
+// fail ends a proposal that was not applied.
+func (pt *partition) fail(pr *proposal, err error) {
+	left, mine := pr.batches, false
 	if errors.Is(err, cluster.ErrBusy) {
 		err = host.ErrNotLogged // surely not logged
 		left, mine = pt.refused(pr)
@@ -503,7 +496,7 @@ func (pt *partition) pushFront(list []*batch) {
 
 // Room tells that a partition's log takes entries again.
 func (l *Log) Room(p int) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	pt.mu.Lock()
 	pt.state.fire(onLogFreed)
 	pt.rooms++
@@ -561,4 +554,34 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 	pt.queued = kept
 	pt.count(-len(list), -sizeOf(list))
 	return list
+}
+
+// proposeUnqueued proposes an entry that bypasses the queue, and returns false if the queue is busy. A tick is
+// proposed only if no other entry will advance the time. failed may be nil.
+func (pt *partition) proposeUnqueued(kind uint8, body []byte, failed func(error)) bool {
+	pt.mu.Lock()
+	idle := len(pt.inflight) == 0 && len(pt.queued) == 0 && pt.state.get().hidden == 0
+	if pt.working || !pt.takesEntry() || kind == wire.KindTick && !idle {
+		pt.mu.Unlock()
+		return false
+	}
+	pr, now := pt.track(nil), pt.now() // under mu, because a later entry must not have an earlier time
+	pt.mu.Unlock()
+	e := pt.headAt(kind, pr.proposalID, now)
+	pr.entry = append(e.AppendHead(nil), body...)
+	pt.propose(pr, failed)
+	return true
+}
+
+// propose passes an entry to Raft. Success is noticed when the entry is applied. failed may be nil.
+func (pt *partition) propose(pr *proposal, failed func(error)) {
+	pt.log.host.Cluster.Propose(pt.p, pr.entry, func(err error) {
+		if err == nil {
+			return
+		}
+		if failed != nil {
+			failed(err)
+		}
+		pt.fail(pr, err)
+	})
 }

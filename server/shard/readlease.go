@@ -142,7 +142,7 @@ func (l *Log) grantLeases(to cluster.NodeID, request []byte) (grants []byte) {
 		if d.Bad || !l.host.Layout().Has(int(p)) {
 			break
 		}
-		pt := &l.parts[p]
+		pt := l.parts[p]
 		if !pt.Leads() {
 			continue
 		}

@@ -21,7 +21,7 @@ type leaseState struct {
 
 // Stored implements cluster.LogObserver (rule F2 of cluster/group/READS.md).
 func (l *Log) Stored(p int, index uint64, raw []byte) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	t := pt.follower.pending.Load()
 	if t == nil {
 		return

@@ -44,7 +44,7 @@ func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
 		"a change of time":    {wire.KindRetime, []byte{2}, true, true},
 		"a new list of peers": {wire.KindMirrors, []byte{mirrorsAre, 0}, true, true},
 	} {
-		l, marks := &Log{host: &host.Host{Config: host.Config{Table: table}}, parts: make([]partition, 1)}, new(leaseState)
+		l, marks := &Log{host: &host.Host{Config: host.Config{Table: table}}, parts: []*partition{{}}}, new(leaseState)
 		l.parts[0].follower.pending.Store(marks)
 		e := wire.Entry{Version: 3, Kind: c.kind, Now: 1234}
 		l.Stored(0, 7, append(e.AppendHead(nil), c.body...))

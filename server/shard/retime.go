@@ -188,7 +188,7 @@ func (pt *partition) proposeRetime(pr *proposal) {
 	shift := pt.setback.Shift(e.Now - from)
 	pt.timeMu.Unlock()
 	pr.entry = binary.AppendVarint(e.AppendHead(nil), shift)
-	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
+	pt.propose(pr, nil)
 }
 
 // retime applies the entry. It must be called with applyMu held.

@@ -50,7 +50,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.endSpeculation(s)
 	pt.releaseEvents(len(s.committed))
-	pt.tap.Load().discard() // it sees the committed runs again when they are replayed below
+	pt.Observers.release(false) // it sees the committed runs again when they are replayed below
 	if err := pt.restoreSavepoint(s); err != nil {
 		return err
 	}

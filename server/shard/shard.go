@@ -12,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
-	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -42,9 +41,8 @@ type Options struct {
 	// nothing is any more. nil: nobody is.
 	Led func(p int, term uint64, leads bool)
 
-	// Marked is told of keys that were changed in partitions which this node leads, and of which other
-	// clusters have a copy. Its stripe is locked. nil: nobody is.
-	Marked func(p, db int, key []byte, m store.Mark)
+	// Mirrors, if set, observes the changes to mirrored keys in the partitions that this node leads.
+	Mirrors Observer
 
 	// Unknown is shown rules of partitions that SetRules did not name. nil: nobody is.
 	Unknown func([]Rule)
@@ -83,7 +81,7 @@ type Log struct {
 	deferredReads deferredReads
 
 	o     Options
-	parts []partition
+	parts []*partition
 
 	inflights sync.Pool // *inflight
 	readers   sync.Pool // *reader
@@ -110,7 +108,7 @@ type Log struct {
 
 	largeReplies atomic.Bool // see transactionBits
 
-	tapsMu sync.Mutex // serializes the opening and closing of taps
+	recordingMu sync.Mutex // serializes updateRecording
 
 	memory *memory.Controller
 	rules  atomic.Pointer[[]Rule] // of prefixes; nil: not told yet
@@ -146,7 +144,10 @@ func New(o Options) *Log {
 	l.groupCommit.open(o.Synced)
 	l.moved = make(chan struct{}, 1)
 	l.expirer.wake = make(chan struct{}, 1)
-	l.parts = make([]partition, h.Layout().Count())
+	l.parts = make([]*partition, h.Layout().Count())
+	for p := range l.parts {
+		l.parts[p] = new(partition)
+	}
 	l.memory = l.newMemoryController()
 	for p := range l.parts {
 		l.parts[p].open(l, p)

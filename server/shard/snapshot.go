@@ -44,7 +44,7 @@ type snapshot struct {
 // What was speculated is rolled back for it, and done again when its entry comes: the replica
 // that is to be filled may be the one that the entry needs for its majority.
 func (l *Log) Snapshot(p int) (cluster.Snapshot, error) {
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	s, err := pt.snapshot()
 	pt.advanceLater() // somebody may have found applyMu held
 	if err != nil {
@@ -169,10 +169,10 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	if err := l.host.AdoptSeed(); err != nil {
 		return err
 	}
-	pt := &l.parts[p]
+	pt := l.parts[p]
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
-	pt.endSubscriptions(errResynced)
+	pt.Observers.interrupt(errResynced)
 	pt.follower.setIncomplete()
 	pt.dropSpeculation(pt.speculated.Load())
 	l.host.Keyspace.Clear(p)

@@ -80,9 +80,9 @@ func (pt *partition) speculate(pr *proposal) {
 	case pr.entry == nil:
 		pt.answerUnchanged(done)
 	case pr.mustRollBack || !pt.mayPropose(pr.speculation):
-		pr.failed(cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
+		pt.fail(pr, cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
 	default:
-		pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
+		pt.propose(pr, nil)
 	}
 	pt.admitWaiting()
 }
@@ -175,7 +175,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 		pt.log.speculations.BeginSpeculation(pt.p)
 		s = &speculation{savepoint: pt.log.host.Keyspace.Savepoint(pt.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
 		pr.speculation = s
-		pt.tap.Load().hold()
+		pt.Observers.hold()
 	}
 	pt.rememberCommitted(s)
 	if !pr.readOnly {

@@ -233,7 +233,7 @@ func (pt *partition) dropSpeculation(s *speculation) {
 		return
 	}
 	pt.endSpeculation(s)
-	pt.tap.Load().release()
+	pt.Observers.release(true)
 	pt.speculated.Store(nil)
 	if s.savepoint != nil {
 		s.savepoint.Close()

@@ -97,7 +97,7 @@ func (l *Log) OverwritesRead(calls engine.Inflight, cmd *command.Command, args [
 
 // beginCheck requests the check for a batch. It must be called before any part of the read is sent.
 func (l *Log) beginCheck(b *batch, mode checkMode) {
-	pt := &l.parts[b.p]
+	pt := l.parts[b.p]
 	b.check = readCheck{mode: mode, version: pt.leaderVersion.Load()}
 	if pt.Leads() {
 		b.check.version = pt.history.version()

@@ -11,10 +11,11 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// subscriber implements shard.Subscriber.
+// subscriber implements shard.Observer.
 type subscriber struct {
 	mu       sync.Mutex
 	commands []string
@@ -30,6 +31,14 @@ func subscribe(t *testing.T, n *node) *subscriber {
 	}
 	sn.Close()
 	return s
+}
+
+func (s *subscriber) Observe(c shard.Change) {
+	if c.Kind == shard.Interrupted {
+		s.End(c.Err)
+	} else {
+		s.Append(c.Record)
+	}
 }
 
 func (s *subscriber) Append(record []byte) {

@@ -6,7 +6,6 @@ import (
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // tick is the work in the background: time passes in partitions that we lead and in
@@ -54,18 +53,4 @@ func (l *Log) tick() {
 		l.renewReadLeases()
 		l.host.Engine.ExpireLent(time.Now())
 	}
-}
-
-// proposeTick proposes that time passes, if nothing else is on the way that says so.
-func (pt *partition) proposeTick() {
-	pt.mu.Lock()
-	if pt.working || len(pt.inflight) > 0 || len(pt.queued) > 0 || pt.state.get().hidden != 0 {
-		pt.mu.Unlock()
-		return
-	}
-	pr, now := pt.trackUnqueued()
-	pt.mu.Unlock()
-	e := pt.headAt(wire.KindTick, pr.proposalID, now)
-	pr.entry = e.AppendHead(nil)
-	pt.log.host.Cluster.Propose(pt.p, pr.entry, pr.failed)
 }

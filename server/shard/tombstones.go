@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A tombstone is a mark that outlives its key. Tombstones cannot be evicted, so their number is limited.
@@ -69,6 +70,6 @@ func (pt *partition) tellTombstoneLimit() {
 		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(l.host.Layout().Count()))
 	}
 	if fewer := uint32(mostDeleted - limit); fewer != pt.fewerTombstones.Load() {
-		pt.proposeMirrors(binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer)))
+		pt.proposeUnqueued(wire.KindMirrors, binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer)), nil)
 	}
 }

@@ -314,7 +314,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 // say so. All that was committed by then is applied here when the turn comes, and nothing else
 // ever counts that was guarded then.
 func (l *Log) takeTurn(p int, x *exclusiveRun) error {
-	pt, t := &l.parts[p], x.batch
+	pt, t := l.parts[p], x.batch
 	l.host.Engine.PlanQuotas(t, p)
 	x.void = pt.anyVoid(t.Guards)
 	done := make(chan error, 1)

@@ -89,7 +89,7 @@ func (co *coordinator) lead(group []*batch) {
 	if len(group) == 1 {
 		return
 	}
-	pt := &co.log.parts[co.id.Home]
+	pt := co.log.parts[co.id.Home]
 	known := func(b *batch) bool {
 		was, _ := pt.lookUpReply(co.turn.open.speculation, b)
 		return b.Seq != 0 && was != fresh
@@ -160,7 +160,7 @@ func (co *coordinator) tryAll() bool {
 // giveBack aborts the participants and continues under a new ID, because messages with the old ID may still
 // be in flight.
 func (co *coordinator) giveBack() {
-	pt := &co.log.parts[co.id.Home]
+	pt := co.log.parts[co.id.Home]
 	for _, h := range co.held {
 		co.log.castTx(h.p, wire.TxHead(wire.TxAbort, co.id, h.p))
 	}

@@ -67,7 +67,7 @@ func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
 // abort is final, because the barrier ensures that everything committed by earlier leaders of the home is
 // applied here.
 func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
-	pt := &l.parts[id.Home]
+	pt := l.parts[id.Home]
 	l.host.Cluster.Barrier(id.Home, func(err error) {
 		if err != nil {
 			told(wire.TxMoved)

@@ -218,12 +218,7 @@ func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 	pt.mu.Unlock()
 	e := pt.head(wire.KindFinish, pr.proposalID)
 	pr.entry = pack.AppendFlag(x.id.Append(e.AppendHead(nil)), committed)
-	pt.log.host.Cluster.Propose(pt.p, pr.entry, func(err error) {
-		if err != nil {
-			x.finishing.Store(false) // its home is asked again
-		}
-		pr.failed(err)
-	})
+	pt.propose(pr, func(error) { x.finishing.Store(false) }) // its home is asked again
 }
 
 // leaveUndecided releases the calls that wait here for a transaction whose outcome another leader will

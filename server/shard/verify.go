@@ -207,9 +207,9 @@ func (c *comparison) collect(ctx context.Context) {
 
 // propose waits for a moment in which the entry can be proposed.
 func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
-	pt := &c.log.parts[c.p]
+	pt := c.log.parts[c.p]
 	for pt.Leads() {
-		if pt.proposeDigest(c.number, failed) {
+		if pt.ProposeCheckpoint(c.number, failed) {
 			return true
 		}
 		select {
@@ -308,7 +308,7 @@ func (c *comparison) rebuild(node cluster.NodeID) bool {
 		}
 	}
 	if node == c.log.host.Cluster.ID() {
-		c.log.rebuildReplica(c.p, c.number)
+		c.log.parts[c.p].Rebuild(c.number)
 		return true
 	}
 	c.log.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))

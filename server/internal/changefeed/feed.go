@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -27,7 +28,7 @@ type Client interface {
 	Send(ctx context.Context, b []byte) error
 }
 
-// feed buffers the changes of a partition for one client. It implements shard.Subscriber.
+// feed buffers the changes of a partition for one client. It implements shard.Observer.
 type feed struct {
 	source    *Source
 	partition int
@@ -89,21 +90,24 @@ func (s *Source) plain(args [][]byte, now int64) (plain [][]byte, foreign bool) 
 	return args, false
 }
 
-// Append implements shard.Subscriber.
-func (f *feed) Append(record []byte) {
+// Observe implements shard.Observer.
+func (f *feed) Observe(c shard.Change) {
+	if c.Kind == shard.Interrupted {
+		f.End(c.Err)
+	}
 	if f.open.Err() != nil {
 		return
 	}
-	size := int64(len(record))
+	size := int64(len(c.Record))
 	f.largest.Store(max(f.largest.Load(), size))
-	f.commands.Append(record)
+	f.commands.Append(c.Record)
 	if f.unchecked.Add(size) >= limitInterval || f.snapshot.Load() != nil {
 		f.unchecked.Store(0)
 		f.source.enforceLimit()
 	}
 }
 
-// End implements shard.Subscriber. Only the first reason counts.
+// End stops the feed. Only the first reason counts.
 func (f *feed) End(why error) { f.end(why) }
 
 // tell adds a command that does not come from the partition.

@@ -47,14 +47,14 @@ type Mirrors struct {
 func New(o Options) *Mirrors { return &Mirrors{o: o} }
 
 // Attach sets the log whose changes are mirrored. A cluster node calls it once, before Adopt.
-// The log is not an option of New, because it needs Marked for its own construction.
+// The log is not an option of New, because it needs this observer for its own construction.
 func (m *Mirrors) Attach(shards *shard.Log) {
 	m.shards = shards
 	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger}
 }
 
-// Marked notifies the senders that a mirrored key in partition p has changed.
-func (m *Mirrors) Marked(p, db int, key []byte, mark store.Mark) { m.senders.Marked(p, db, key, mark) }
+// Observe implements shard.Observer. It notifies the senders that a mirrored key has changed.
+func (m *Mirrors) Observe(c shard.Change) { m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark) }
 
 // Close stops all senders and waits for them.
 func (m *Mirrors) Close() { m.senders.Close() }
