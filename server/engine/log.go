@@ -56,6 +56,9 @@ type Inflight interface {
 	// Taken is how many calls are in flight.
 	Taken() int
 
+	// Uses reports whether one of the calls goes to partition p.
+	Uses(p int) bool
+
 	// Submit sends what was taken on its way. completed is called once, from any
 	// goroutine, when all of it is answered.
 	Submit(completed func())

@@ -52,12 +52,8 @@ type Batch struct {
 	Caller *Call
 	// Prefetcher is optional, and must be nil if Queue is set.
 	Prefetcher Prefetcher
-	// Remote runs a call of the body whose keys are not all in the partition at hand; false: they
-	// are. The log sets it; nil: there is no other.
-	Remote func(*Tx, *Call) (ran bool)
-
-	// NextRemoteStep is Tx.NextStep for the other partitions. The log sets it together with Remote.
-	NextRemoteStep func() bool
+	// Remote is set by the log if the batch may use other partitions.
+	Remote Remote
 	// LockLazily locks the partition of a key only when the body uses that key.
 	LockLazily bool
 
@@ -117,6 +113,14 @@ type Batch struct {
 	Home int
 
 	tx Tx // what Body is given
+}
+
+// Remote runs the parts of a batch that lie outside its home partition.
+type Remote interface {
+	// Run runs a call, or returns false if all its keys are in the home.
+	Run(*Tx, *Call) (ran bool)
+	// NextStep is Tx.NextStep for the other partitions.
+	NextStep() bool
 }
 
 // Tx is a batch under way.
@@ -207,7 +211,7 @@ func (tx *Tx) NextStep() bool {
 	if b.Cut || b.TooLong > 0 || b.Attempt.Unwound() || used > maxStepsMemory {
 		return false
 	}
-	if b.Remote != nil && !b.NextRemoteStep() {
+	if b.Remote != nil && !b.Remote.NextStep() {
 		return false
 	}
 	tx.admitted = nil
@@ -368,7 +372,7 @@ func (tx *Tx) Run(c *Call) {
 		c.Changes = 0
 		return
 	}
-	if remote := tx.batch.Remote; remote == nil || !remote(tx, c) {
+	if remote := tx.batch.Remote; remote == nil || !remote.Run(tx, c) {
 		tx.RunHere(c)
 	}
 }

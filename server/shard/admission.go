@@ -22,7 +22,7 @@ func (pt *partition) admit(b *batch) bool {
 	need := pt.writeOf(b)
 	b.admitter, b.admitted = pt, budget.Write{}
 	admit := (*memory.Account).Admit
-	if b.holdsLocks() {
+	if b.exclusive != nil && b.exclusive.HoldsLocks {
 		admit = (*memory.Account).AdmitLocked
 	}
 	if !admit(pt.memory, memoryWrite{b}, need) {
@@ -31,15 +31,6 @@ func (pt *partition) admit(b *batch) bool {
 	b.admitted = need
 	return true
 }
-
-// holdsLocks reports whether the batch belongs to a transaction that may have locked other partitions.
-func (b *batch) holdsLocks() bool {
-	x := b.exclusive
-	return x != nil && (x.participant != nil || x.coordinator != nil && len(x.coordinator.held) > 0)
-}
-
-// cancelAdmission removes a batch that waits for memory, and reports whether it was waiting.
-func (pt *partition) cancelAdmission(b *batch) bool { return pt.memory.Cancel(memoryWrite{b}) }
 
 // memoryWrite implements memory.Write. It holds a single pointer, so converting it does not allocate.
 type memoryWrite struct{ b *batch }

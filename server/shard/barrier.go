@@ -26,7 +26,7 @@ func (pt *partition) checkStalledReads(now int64) {
 
 // mayOnlyRead reports whether a queued batch may be on behalf of a read.
 func (b *batch) mayOnlyRead() bool {
-	return b.commitsTime || b.exclusive != nil && !b.exclusive.batch.HasWrites
+	return b.commitsTime || b.exclusive != nil && !b.exclusive.Batch.HasWrites
 }
 
 // hasReadDueBy reports whether a read waits whose deadline is no later than the given time.

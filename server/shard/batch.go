@@ -25,7 +25,7 @@ type batch struct {
 	read   int    // replies read
 
 	done      func(*batch, error) // called once; the answer is there if the error is nil
-	exclusive *exclusiveRun       // instead of commands: a transaction that takes its turn here
+	exclusive *Turn               // instead of commands: a transaction that takes its turn here
 
 	from   cluster.NodeID // who sent it; "" for a batch of ours
 	client uint64         // who asked, on the node of origin; 0: nobody knows. Not in entries

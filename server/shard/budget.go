@@ -22,8 +22,8 @@ func (pt *partition) forecast(b *batch) {
 	defer l.readers.Put(r)
 	var f command.Forecast
 	if x := b.exclusive; x != nil {
-		for _, args := range x.batch.Queue {
-			pt.forecastCall(&f, r, x.batch.DB.Index(), args, false)
+		for _, args := range x.Batch.Queue {
+			pt.forecastCall(&f, r, x.Batch.DB.Index(), args, false)
 		}
 	}
 	for d, first := (pack.Reader{Rest: b.Body}), true; d.More(); first = false {

@@ -25,19 +25,6 @@ func (pt *partition) mayMeetUncommittedExpiry(now int64) bool {
 	return max(pt.log.host.Keyspace.DueIn(pt.p), pt.latestEntryTime.Load()) < now
 }
 
-// beginExpiryWatch watches a view that the run of pr uses, until endExpiryWatch.
-func (pr *proposal) beginExpiryWatch(db *store.DB) {
-	if db.BeginExpiryWatch(pr.part.latestEntryTime.Load()); pr.readOnly {
-		db.LimitExpiryWatch(pr.part.pendingRenewals().has)
-	}
-}
-
-func (pr *proposal) endExpiryWatch(db *store.DB) {
-	if db.EndExpiryWatch() {
-		pr.sawExpiry = true
-	}
-}
-
 // commitTime logs an empty batch, and then runs the read b at the committed time.
 func (pt *partition) commitTime(b *batch) {
 	var ended atomic.Bool // see takeHeldReads
@@ -61,3 +48,12 @@ func (pt *partition) commitTime(b *batch) {
 		},
 	}, false)
 }
+
+// beginExpiryWatch watches a view that the run uses, until endExpiryWatch.
+func (run *Run) beginExpiryWatch(db *store.DB) {
+	if db.BeginExpiryWatch(run.pt.latestEntryTime.Load()); run.s.readOnly {
+		db.LimitExpiryWatch(run.pt.pendingRenewals().has)
+	}
+}
+
+func (run *Run) endExpiryWatch(db *store.DB) { run.sawExpiry = db.EndExpiryWatch() || run.sawExpiry }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -91,14 +92,6 @@ func (l *Log) Needs(p int, calls [][][]byte) int64 {
 	return b.needs()
 }
 
-// TryLock has transaction n lock partition p out of order and reserve memory there. It reports
-// whether it got the lock, which lasts for coordinatorSilent.
-func (l *Log) TryLock(n uint64, p int, needs int64) bool {
-	co := coordinator{log: l, id: wire.TxID{Number: n}}
-	answer, err := l.askTx(p, co.joinText(wire.TxJoin|wire.TxTry, p, needs, nil, nil))
-	return err == nil && wire.TxStatus(answer[0]) == wire.TxDone
-}
-
 // Transfer runs one command of package transfer.
 func (l *Log) Transfer(words ...string) protocol.Reply {
 	args := make([][]byte, len(words))
@@ -111,3 +104,14 @@ func (l *Log) Transfer(words ...string) protocol.Reply {
 
 // SetDurable sets Options.Durable before the first transaction.
 func (l *Log) SetDurable() { l.host.Durable = true }
+
+// TryLock has transaction n lock partition p out of order and reserve memory there. It reports
+// whether it got the lock, which lasts until the participant gives up on its coordinator.
+func (l *Log) TryLock(n uint64, p int, needs int64) bool {
+	locked := make(chan bool, 1)
+	join := pack.AppendUvarints(wire.TxHead(wire.TxJoin|wire.TxTry, wire.TxID{Number: n}, p), uint64(needs), 0)
+	l.Cluster.CallAsync(l.Leader(p), host.CallTx, join, func(answer []byte, err error) {
+		locked <- err == nil && wire.TxStatus(answer[0]) == wire.TxDone
+	})
+	return <-locked
+}

@@ -49,14 +49,3 @@ func (pt *partition) refuseFencedCommands(b *batch) {
 	}
 	b.ReplaceCommands(&kept)
 }
-
-// refuseFencedTransaction fails a transaction before it has run. A group is rolled back instead, and its
-// members are then refused one by one.
-func (pt *partition) refuseFencedTransaction(b *batch) {
-	if b.exclusive.grouped {
-		pt.mustRollBack = true
-		return
-	}
-	b.exclusive.batch.Err = host.ErrFenced
-	b.answer = wire.Refuse(1, host.ErrFenced)
-}

@@ -90,7 +90,7 @@ func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 		p := l.host.Layout().Of(key)
 		turn, ok := l.mayReadStale(p, c.Age)
 		redoing := l.parts[p].follower.redoing.Load()
-		if f, _ := c.Inflight.(*inflight); !ok || redoing&1 != 0 || f != nil && f.open(p) != nil || l.lacksOwnWrite(c, p, key) {
+		if f, _ := c.Inflight.(engine.Inflight); !ok || redoing&1 != 0 || f != nil && f.Uses(p) || l.lacksOwnWrite(c, p, key) {
 			return false
 		}
 		turns = append(turns, turn+redoing)
@@ -258,10 +258,6 @@ func (l *Log) appendApplied(b []byte, p int) []byte {
 	b = binary.AppendUvarint(b, l.host.Cluster.Epoch(p))
 	return binary.AppendUvarint(b, max(l.host.Cluster.Applied(p), l.parts[p].lastIndex.Load()))
 }
-
-// undecided tells whether a transaction is prepared here that may be committed in its home, and acknowledged:
-// what it has changed is behind every index.
-func (pt *partition) undecided() bool { return pt.prepared.Load() != nil }
 
 // confirmApplied is serveApplied where no lease is trusted: a majority confirms each
 // partition's leader.

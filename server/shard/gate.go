@@ -144,3 +144,44 @@ func (pt *partition) admitWaiting() {
 		pt.read(b)
 	}
 }
+
+// spares reports whether s is held by a cross-partition transaction, and the keys were committed when it last
+// paused. s may be nil. It must be called with the partition's mu held.
+func (s *speculation) spares(keys keySet) bool {
+	return s != nil && s.alone && !s.failed && !s.ended && !keys.all && s.uncommitted.latest(keys) <= uint64(len(s.committed))
+}
+
+// heldByTransaction reports whether a cross-partition transaction holds the partition.
+func (pt *partition) heldByTransaction() bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	s := pt.speculated.Load()
+	return s != nil && s.alone
+}
+
+// passesTransaction reports whether keys may be read now although a cross-partition transaction
+// holds the partition. It must be called with mu held.
+func (pt *partition) passesTransaction(keys keySet) bool {
+	s := pt.speculated.Load()
+	return s.spares(keys) && !s.running && (!s.readOnly || pt.state.get().hidden&undecided == 0)
+}
+
+// hideUnapplied follows a rollback. If the entry of a cross-partition transaction is in flight, it may still commit,
+// and other partitions may have unlocked already. Readers must therefore wait for it instead of seeing the old values.
+func (pt *partition) hideUnapplied() {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	for _, pr := range pt.inflight {
+		if pr.alone {
+			pr.hides = true
+			pt.shutGate(unapplied)
+		}
+	}
+}
+
+// revealAfter ends hideUnapplied. The proposal must no longer be in flight.
+func (pt *partition) revealAfter(pr *proposal) {
+	if pr.hides {
+		pt.openGate(unapplied)
+	}
+}

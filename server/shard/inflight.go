@@ -269,3 +269,6 @@ func (b *batch) Reply(i int) (reply []byte) {
 	b.rest = d.Rest
 	return reply
 }
+
+// Uses implements engine.Inflight.
+func (f *inflight) Uses(p int) bool { return f.open(p) != nil }

@@ -139,3 +139,17 @@ func (b *batch) readKeys(table *command.Table) keySet {
 	}
 	return b.keys
 }
+
+// isPlainRead reports whether a command changes nothing, never blocks and reads only the keys that it names.
+func isPlainRead(cmd *command.Command) bool {
+	others := command.Write | command.Blocking
+	if cmd.Name != "PFCOUNT" { // it has the flag as in Redis, but never caches its result in the key
+		others |= command.MayReplicate
+	}
+	return cmd.Is(command.Read) && cmd.Flags&others == 0 && cmd.Apart == nil && namesItsKeys(cmd)
+}
+
+// Merge adds the keys of another set.
+func (s *keySet) Merge(other keySet) {
+	s.hashes, s.all = append(s.hashes, other.hashes...), s.all || other.all
+}

@@ -105,7 +105,7 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 	if l.host.Strict && c.Age != command.ByLease {
 		return v, false
 	}
-	if f, _ := c.Inflight.(*inflight); f != nil && f.open(pt.p) != nil {
+	if f, _ := c.Inflight.(engine.Inflight); f != nil && f.Uses(pt.p) {
 		return v, false // it must follow the session's calls in flight
 	}
 	if pt.Leads() {

@@ -7,7 +7,7 @@ const perCommand = 96
 // apart, or in whole pages.
 func (b *batch) needs() int64 {
 	if b.exclusive != nil {
-		return b.exclusive.batch.Needs + b.growth
+		return b.exclusive.Batch.Needs + b.growth
 	}
 	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
 }

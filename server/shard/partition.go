@@ -93,7 +93,6 @@ type applyState struct {
 	given         *command.Settings // what settings was made of
 	mine          command.Settings  // the settings of the entry at hand
 	servedBlocked []*batch          // blocking calls that the run at hand has served
-	mustRollBack  bool              // the transaction at hand was cut short: it must not count
 
 	compared uint64 // number of the last comparison that this state took part in
 }
@@ -257,3 +256,10 @@ func (pt *partition) settings(lim wire.Limits) *command.Settings {
 var _ engine.Log = (*Log)(nil)
 var _ cluster.Machine = (*Log)(nil)
 var _ cluster.LogObserver = (*Log)(nil)
+
+// leadTerm is the term in which this node leads.
+func (pt *partition) leadTerm() uint64 {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return pt.term
+}

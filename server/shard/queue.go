@@ -101,18 +101,15 @@ func (pt *partition) take() *proposal {
 	case s == stepEvict:
 		return pt.track(pt.dequeue(1))
 	case s == stepRead && pt.applyMu.TryLock():
-		return &proposal{part: pt, batches: pt.dequeue(1), effects: true, readOnly: true, before: pt.preparedWith(viewBefore), rooms: pt.rooms}
+		return &proposal{batches: pt.dequeue(1), effects: true, readOnly: true, before: pt.preparedWith(viewBefore), rooms: pt.rooms}
 	case s == stepSpeculate && pt.applyMu.TryLock(): // else whoever has it advances when it is done
 		list := pt.dequeue(pt.speculationEnd())
-		if list[0].alone() {
-			list = pt.dequeueGroup(list[0])
-		}
 		ahead := pt.speculated.Load()
 		if ahead != nil {
 			ahead.open = true
 			pt.setRunning(ahead, true)
 		}
-		pr := &proposal{part: pt, batches: list, effects: true, rooms: pt.rooms, speculation: ahead}
+		pr := &proposal{batches: list, effects: true, rooms: pt.rooms, speculation: ahead}
 		if pt.inRound && !list[0].long() {
 			pr.round = pt.log.groupCommit.join(len(list))
 		}
@@ -150,7 +147,7 @@ func (pt *partition) work() {
 		case pr.batches[0].evict != nil:
 			pt.proposeEviction(pr)
 		default:
-			pr.pack()
+			pr.pack(pt.head(wire.KindBatches, pr.proposalID))
 			pt.propose(pr, nil)
 		}
 	}
@@ -226,7 +223,7 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 	if pt.log.host.Fenced() {
 		pt.refuseFencedCommands(b)
 	}
-	pt.queued = slices.Insert(pt.queued, pt.placeOf(b), b)
+	pt.queued = append(pt.queued, b)
 	pt.count(1, b.Size())
 	return !pt.working && !pt.awaitsRound, nil
 }
@@ -244,23 +241,6 @@ func (l *Log) queuedBytes() (sum int64) {
 	}
 	return sum
 }
-
-// placeOf is where a batch belongs in the queue: at its end. A transaction that holds other partitions already goes before
-// those that hold none, unless they have waited for long. It must be called with mu held.
-func (pt *partition) placeOf(b *batch) int {
-	if b.exclusive != nil && b.exclusive.participant != nil {
-		late := b.deadline - longWait
-		if i := slices.IndexFunc(pt.queued, func(other *batch) bool {
-			return other.exclusive != nil && other.exclusive.coordinator != nil && other.deadline > late
-		}); i >= 0 {
-			return i
-		}
-	}
-	return len(pt.queued)
-}
-
-// longWait is how long, in ms, others may go first.
-const longWait = 200
 
 // dequeue takes the first n batches. It must be called with mu held.
 func (pt *partition) dequeue(n int) []*batch {
@@ -306,10 +286,7 @@ func (pt *partition) speculationEnd() (n int) {
 func (b *batch) long() bool { return b.slow() || b.alone() }
 
 // slow reports whether a batch may compute for long.
-func (b *batch) slow() bool {
-	x := b.exclusive
-	return x != nil && x.participant == nil && x.batch.MayRunLong && !x.batch.WasBrief
-}
+func (b *batch) slow() bool { return b.exclusive != nil && b.exclusive.Slow() }
 
 // mayBlock reports whether a batch must not run on an event loop.
 func (b *batch) mayBlock() bool {
@@ -355,7 +332,6 @@ func (pt *partition) eachChanged(b *batch, visit func(key []byte) bool) bool {
 // proposal is an entry on its way, or one that is about to be made.
 type proposal struct {
 	ends         event // fired when it leaves inflight
-	part         *partition
 	proposalID   uint64
 	entry        []byte
 	batches      []*batch
@@ -366,7 +342,6 @@ type proposal struct {
 	readOnly     bool      // it may not change anything
 	abandoned    []batchID // of the batches that read-only mode has detached
 	renews       *keySet   // guarded by the partition's mu; set when it is abandoned
-	sawExpiry    bool      // guarded by applyMu; its run may depend on an uncommitted expiry
 	round        uint64    // 0: of none
 	rooms        uint64    // the partition's, when it was made
 	applying     bool      // guarded by the partition's mu; it is being applied
@@ -381,7 +356,7 @@ type proposal struct {
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.
 func (pt *partition) track(list []*batch) *proposal {
-	pr := &proposal{part: pt, batches: list, plain: len(list) > 0, rooms: pt.rooms}
+	pr := &proposal{batches: list, plain: len(list) > 0, rooms: pt.rooms}
 	pt.launch(pr)
 	return pr
 }
@@ -394,8 +369,7 @@ func (pt *partition) launch(pr *proposal) {
 }
 
 // pack encodes a proposal of batches.
-func (pr *proposal) pack() {
-	e := pr.part.head(wire.KindBatches, pr.proposalID)
+func (pr *proposal) pack(e wire.Entry) {
 	if b := pr.batches[0]; len(pr.batches) == 1 && b.Framed() {
 		pr.entry = b.Enclose(e.AppendHead(nil), nil)
 		return

@@ -77,7 +77,7 @@ func TestWaitingTransactionsShareOneEntry(t *testing.T) {
 	pt := &partition{log: &Log{}}
 	transaction := func(long bool) *batch {
 		b := newBatch()
-		b.Flags, b.exclusive = wire.FlagWrites|wire.FlagSpeculate, &exclusiveRun{batch: &engine.Batch{MayRunLong: long}}
+		b.Flags, b.exclusive = wire.FlagWrites|wire.FlagSpeculate, &Turn{Batch: &engine.Batch{MayRunLong: long}}
 		return b
 	}
 	plain := newBatch()

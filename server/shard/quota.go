@@ -30,7 +30,7 @@ func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
 	case !l.host.Keyspace.Bounded():
 		return nil
 	case b.exclusive != nil:
-		return b.exclusive.batch.Quotas
+		return b.exclusive.Batch.Quotas
 	}
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {

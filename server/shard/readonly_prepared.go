@@ -106,8 +106,8 @@ func (pt *partition) confirmUndecided(x *preparedTx, readers []*batch, answer fu
 			}
 		}
 	}
-	late := time.AfterFunc(coordinatorLost, func() { end(false) })
-	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) {
+	late := time.AfterFunc(CoordinatorLost, func() { end(false) })
+	pt.log.homes.Ask(x.id, pt.p, func(s wire.TxStatus) {
 		late.Stop()
 		end(s == wire.TxUndecided)
 	})
@@ -126,7 +126,7 @@ func (pt *partition) passablePrepared(ctx context.Context) *preparedTx {
 		return nil
 	}
 	status := make(chan wire.TxStatus, 1)
-	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) { status <- s })
+	pt.log.homes.Ask(x.id, pt.p, func(s wire.TxStatus) { status <- s })
 	select {
 	case s := <-status:
 		if s == wire.TxUndecided {

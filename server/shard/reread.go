@@ -2,7 +2,6 @@ package shard
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -19,7 +18,7 @@ func (f *inflight) reread() {
 	l, list := f.log, f.detachReads()
 	started := l.host.Go(func() {
 		defer f.completed()
-		for range mostTurns {
+		for range maxRereads {
 			if l.readUnlocked(list); !f.mayBeTorn() || f.lockFree || l.readLocked(list) {
 				return
 			}
@@ -99,45 +98,10 @@ func (l *Log) readUnlocked(list []*batch) {
 	<-done
 }
 
-// readLocked answers batches in a read-only transaction, and reports whether it succeeded. It locks
-// their partitions in ascending order. Then each leader reads, confirms its lease and unlocks.
-func (l *Log) readLocked(list []*batch) bool {
-	list = slices.DeleteFunc(slices.Clone(list), func(b *batch) bool { return !b.check.checked }) // these keep their errors
-	co := &coordinator{log: l, id: l.homelessTxID(), batch: new(engine.Batch), turn: new(exclusiveRun)}
-	defer func() { _ = co.conclude(nil) }() // releases the remaining locks
-	for _, b := range list {
-		if !co.join(b.p, nil, 0, nil) {
-			return false
-		}
-	}
-	var all sync.WaitGroup
-	for i, b := range list {
-		all.Go(func() { co.held[i].free = l.readAndUnlock(co.id, b) })
-	}
-	all.Wait()
-	return !slices.ContainsFunc(co.held, func(h *heldPartition) bool { return !h.free })
-}
+// maxRereads limits the pairs of attempts of reread.
+const maxRereads = 8
 
-// readAndUnlock answers a batch in a partition that the transaction has locked, and reports whether it succeeded.
-func (l *Log) readAndUnlock(id wire.TxID, b *batch) bool {
-	call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: b.DB, Client: b.client, Node: l.host.Origin()}
-	if b.Has(wire.FlagRESP3) {
-		call.Flags |= wire.CallRESP3
-	}
-	body := wire.TxHead(wire.TxCalls|wire.TxPrepare, id, b.p)
-	for d := (pack.Reader{Rest: b.Body}); d.More(); {
-		call.Args = wire.ReadArgs(&d, call.Args)
-		body = call.Append(body)
-	}
-	answer, err := l.askTx(b.p, body)
-	if err != nil || len(answer) < 2 || wire.TxStatus(answer[0]) != wire.TxDone {
-		return false
-	}
-	d := pack.Reader{Rest: answer[2:]} // after the status and the prepared flag
-	b.answer = b.answer[:0]
-	for range b.Count {
-		d.Uvarint() // the number of changes
-		b.answer = pack.AppendBytes(b.answer, d.Bytes())
-	}
-	return !d.Bad
+// readLocked answers batches in a read-only transaction, and reports whether it succeeded.
+func (l *Log) readLocked(list []*batch) bool {
+	return l.txns.ReadLocked(slices.DeleteFunc(slices.Clone(list), func(b *batch) bool { return !b.check.checked })) // these keep their errors
 }

@@ -183,3 +183,29 @@ func (l *Log) Leader(p int) cluster.NodeID {
 	}
 	return l.leaders.Leader(p)
 }
+
+// ReadLocal runs a read of several partitions without a transaction, like readUnsplit. If it returns
+// false, it has written no reply.
+func (l *Log) ReadLocal(c *engine.Call) (done bool) {
+	if !isPlainRead(c.Cmd) || !l.host.Up() || l.host.Strict {
+		return false
+	}
+	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
+	now, budget := c.Now, c.Budget
+	c.Now = max(now, l.host.Clock.Millis())
+	done = l.lookAtKeys(c, readOrUnwind)
+	if c.Now = now; !done {
+		c.Budget = budget
+		return false
+	}
+	l.countLocalRead(c, l.host.Layout().OfKeys(c.Keys))
+	return true
+}
+
+// countLocalRead counts a read as the transaction that it replaces, so that its partitions keep one leader.
+func (l *Log) countLocalRead(c *engine.Call, list []int) {
+	if c.Node == 0 { // otherwise the client's node has counted it
+		l.demand.CountTransaction(&engine.Batch{Keys: c.Keys})
+	}
+	l.demand.CountLinks(list, 1)
+}

@@ -46,7 +46,12 @@ func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
 		b, i := f.put(c, p, c.Args, writes)
 		g.Parts = append(g.Parts, scatter.Part{Source: b, Index: i})
 	}
-	l.invalidations.begin(c.InvalidatedTags(), g.Parts)
+	if tags := c.InvalidatedTags(); len(tags) > 0 && len(g.Parts) > 1 {
+		x := l.txns.Invalidations.begin(tags, len(g.Parts))
+		for _, p := range g.Parts {
+			batchOf(p).invalidations = append(batchOf(p).invalidations, x)
+		}
+	}
 	f.addSlot(replySlot{gather: g})
 	return false
 }
@@ -60,3 +65,10 @@ func (l *Log) master(c *engine.Call) cluster.NodeID {
 }
 
 func batchOf(p scatter.Part) *batch { return p.Source.(*batch) }
+
+func (b *batch) endInvalidations() {
+	for _, x := range b.invalidations {
+		x.Done()
+	}
+	b.invalidations = nil
+}

@@ -71,6 +71,9 @@ type Options struct {
 
 // Log is the engine.Log of a node in a cluster and its cluster.Machine.
 type Log struct {
+	txns  *Manager
+	homes Homes
+	*localCuts
 	*host.Host
 	*host.Demand
 	host          *host.Host
@@ -88,11 +91,7 @@ type Log struct {
 	blocked   blocked
 	long      atomic.Uint64 // number of the last blocking call or transaction
 
-	participants  participants
-	cuts          localCuts
-	reloading     sync.Mutex   // held by partition.reload
-	spanning      atomic.Int32 // transactions over several partitions that clients of this node have under way
-	contendedTill atomic.Int64 // ms; see homeOf
+	reloading sync.Mutex // held by partition.reload
 
 	retries     retries
 	expirer     expirer
@@ -103,7 +102,6 @@ type Log struct {
 	leases    leaseSwitch
 	digests   digests
 
-	messageOrder messageOrder
 	speculations SpeculationObserver
 
 	largeReplies atomic.Bool // see transactionBits
@@ -115,8 +113,6 @@ type Log struct {
 
 	mirrors atomic.Pointer[[]Mirror] // see SetMirrors; nil: not told yet
 
-	senders       senders
-	invalidations invalidationSet
 }
 
 // New makes a log for the partitions of the engine's keyspace. Join must follow
@@ -124,9 +120,6 @@ type Log struct {
 func New(o Options) *Log {
 	if o.Timeout == 0 {
 		o.Timeout = 10 * time.Second
-	}
-	if o.Contention == 0 {
-		o.Contention = defaultContention
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -148,6 +141,8 @@ func New(o Options) *Log {
 	for p := range l.parts {
 		l.parts[p] = new(partition)
 	}
+	l.txns = NewManager(h, l.leaders, l.demand, l.parts, Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
+	l.homes, l.localCuts = l.txns.Outcomes, l.txns.Cuts()
 	l.memory = l.newMemoryController()
 	for p := range l.parts {
 		l.parts[p].open(l, p)
@@ -173,9 +168,7 @@ func (l *Log) Join(c host.Cluster) {
 	c.Handle(host.CastDiffers, l.serveDiffers)
 	c.Handle(host.CallVerify, l.serveVerify)
 	c.Handle(host.CallCount, l.serveCount)
-	c.Handle(host.CallTx, l.serveTx)
-	c.Await(host.CallTx)
-	c.Handle(host.CallInvalidating, l.serveInvalidating)
+	l.txns.Join(c)
 }
 
 // Start begins the work in the background. The node has started.
@@ -208,3 +201,6 @@ func (l *Log) Close() {
 	l.retries.close()
 	l.work.Wait()
 }
+
+// Cut takes a snapshot of all partitions.
+func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) { return l.txns.Cut(id) }

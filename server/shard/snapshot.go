@@ -287,3 +287,14 @@ func (pt *partition) loadHidden(n int, key, payload []byte) error {
 	db.RestoreLeased(key, payload)
 	return nil
 }
+
+// loadStage restores a piece of a stage from a snapshot.
+func (pt *partition) loadStage(name, piece []byte, first bool, expireAt int64) error {
+	pt.db.Begin(0, false)
+	pt.db.LockKey(name)
+	defer pt.db.Unlock()
+	if !pt.db.Stage(name, piece, first, expireAt) {
+		return wire.ErrMalformed
+	}
+	return nil
+}

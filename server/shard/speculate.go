@@ -7,48 +7,18 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/bufpool"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-	"github.com/cachedserver/cached/server/transfer"
 )
 
 // Speculative execution. A run builds on the entries in flight (speculation.go, earlyapply.go). The gate is
 // shut, the batches are run on our keyspace, and what they change is kept; that is the entry. Until it
 // is committed nobody sees the keys that they have changed, and nobody has an answer.
-
-// exclusiveRun is one attempt of a transaction or script in a partition's queue.
-type exclusiveRun struct {
-	batch *engine.Batch
-	ran   bool
-	void  bool // its guards are broken: it was run before, or never is
-
-	fullPrefix string         // the prefix whose quota has refused it
-	renewed    []engine.Guard // the guards for the next attempt; nil if they are unchanged
-
-	grouped bool // it was run with others: one that fails may not be the one to blame
-	single  bool // it is not to be
-	eager   bool // of a cross-partition transaction; see twophase_unlock.go
-
-	messages  *heldMessages // nil unless it has published
-	transfers *transfer.Set // shared by the attempts of a transaction; see twophase_transfer.go
-
-	open        *proposal    // it is run for; of a transaction over several partitions alone
-	entry       *wire.Entry  // the entry that open will log
-	coordinator *coordinator // of a transaction over several partitions, whose home this is; nil: it is no such
-	participant *participant // of one that has another home
-}
-
-// alone tells whether nothing else may be in a batch's proposal: it counts only if other
-// partitions agree.
-func (b *batch) alone() bool {
-	return b.exclusive != nil && (b.exclusive.coordinator != nil || b.exclusive.participant != nil)
-}
 
 // blockedCall is a blocking call: waiting here, or on its way to another node.
 type blockedCall struct {
@@ -95,8 +65,24 @@ func (pt *partition) mayPropose(s *speculation) bool {
 	return !s.failed && !s.ended
 }
 
-// execute runs a proposal's batches, and makes its entry of what they changed, if they did. It
-// returns those that have their answers. It must be called with applyMu held.
+// Run is one speculative execution, whose effects become one entry. Its methods need applyMu, which is held
+// during Turn.Hold and RunBody, and between Enter and Leave.
+type Run struct {
+	pt       *partition
+	s        *speculation
+	entry    wire.Entry
+	header   []byte // precedes the answers in a prepare or decide entry
+	effects  []byte
+	hidden   int // bytes of effects whose keys are marked as uncommitted
+	answered []*batch
+
+	grouped   bool // Take has added turns
+	aborted   bool // it must be rolled back
+	sawExpiry bool // it may depend on an uncommitted expiry
+}
+
+// execute runs the requests of a proposal, and encodes its entry if they have changed anything. It returns the
+// requests that do not wait for that entry. It must be called with applyMu held.
 func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	if !pt.log.host.Cluster.Readable(pt.p) {
 		if pr.speculation == nil {
@@ -105,62 +91,138 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		return pt.endUnchanged(pr.speculation, pr.batches, host.ErrNotLogged)
 	}
 	s := pt.beginRun(pr)
-	e := pt.head(wire.KindEffects, 0)
-	pt.latestRunTime.Store(e.Now)
-	var kept []byte
-	var co *coordinator
-	s.effects, s.hidden = &kept, 0
-	defer func() { s.effects = nil }()
-	if s.alone {
+	run := &Run{pt: pt, s: s, entry: pt.head(wire.KindEffects, 0)}
+	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
+	pt.latestRunTime.Store(run.entry.Now)
+	pt.begin(&run.entry)
+	if pt.servedBlocked = nil; s.alone {
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
-		first := pr.batches[0].exclusive
-		first.open, first.entry = pr, &e
-		if co = first.coordinator; co != nil {
-			co.lead(pr.batches)
+		pr.batches[0].exclusive.Hold(run)
+	} else {
+		for _, b := range pr.batches {
+			run.runRequest(b)
+			pt.since.Store(0)
 		}
 	}
-	pt.servedBlocked, pt.mustRollBack = nil, false
-	done = append(pt.runBatches(pr, co, &e, &kept), pt.servedBlocked...)
-	pt.servedBlocked = nil
-	if co != nil {
-		co.prepareGroup(pt)
-	}
-	if s.savepoint == nil { // rolled back while it waited for others
+	pt.since.Store(0)
+	done, pt.servedBlocked = append(run.answered, pt.servedBlocked...), nil
+	return run.end(pr, done)
+}
+
+// end decides what the run logs. Its results are those of execute.
+func (run *Run) end(pr *proposal, done []*batch) ([]*batch, error) {
+	pt, s := run.pt, run.s
+	if s.savepoint == nil { // it was rolled back during Yield
 		return done, host.ErrNotLogged
 	}
-	mustLog := len(kept) > 0 || s.alone && pr.batches[0].staysLocked()
-	if pr.readOnly && (mustLog || pr.sawExpiry || co != nil && len(co.prepared) > 0) {
-		pt.mustRollBack = true
-	}
-	var part []byte
-	if s.alone { // else the first batch may be answered by now, and another's
-		part = pt.partOfTx(&e, pr.batches[0], mustLog)
+	if run.aborted || s.readOnly && (len(run.effects) > 0 || run.header != nil || run.sawExpiry) {
+		run.aborted, run.entry.Kind, run.header = true, wire.KindEffects, nil
 	}
 	switch {
-	case len(kept) > 0 || e.Kind != wire.KindEffects:
-	case pr.sawExpiry && !pt.mustRollBack: // an empty entry commits the run's time
+	case len(run.effects) > 0 || run.header != nil:
+	case run.sawExpiry && !run.aborted: // an empty entry commits the run's time
 		pr.unchanged, done = done, nil
 	default:
-		if pr.readOnly { // it may have deleted expired keys that are still alive at the time of the unapplied entries
+		if s.readOnly { // it may have deleted expired keys that are still alive at the time of the unapplied entries
 			s.savepoint.RollBack()
 		}
-		if pt.mustRollBack {
-			err = host.ErrNotLogged
+		if run.aborted {
+			return pt.endUnchanged(s, done, host.ErrNotLogged)
 		}
-		return pt.endUnchanged(s, done, err)
+		return pt.endUnchanged(s, done, nil)
 	}
-	pr.batches, pr.mustRollBack = done, pt.mustRollBack
-	pt.hideEffects(s)
-	pt.log.host.CollectBeforeApply(kept)
-	pt.encode(pr, &e, part, kept)
+	pr.batches, pr.mustRollBack = done, run.aborted
+	run.hideEffects()
+	pt.log.host.CollectBeforeApply(run.effects)
+	run.encode(pr)
 	logged := pt.ownEntry(pr.entry)
 	answers := answersOf(&logged)
 	eachAnswer(&answers, func(origin, seq uint64, answer []byte) {
-		s.replies.keep(batchID{origin, seq}, answer, answerLimit(seq, &e))
+		s.replies.keep(batchID{origin, seq}, answer, answerLimit(seq, &logged))
 	})
 	pt.addEntry(pr, true)
 	return nil, nil
+}
+
+// runRequest runs one request, unless it is the retry of one that has run.
+func (run *Run) runRequest(b *batch) {
+	switch b.repeated = run.pt.answerKnown(run.s, b) || run.pt.answerDuplicate(b, run.answered); {
+	case b.repeated:
+	case b.exclusive != nil:
+		run.runTurn(b.exclusive)
+	case !run.runPlain(b):
+		return
+	}
+	run.answered = append(run.answered, b)
+}
+
+// runPlain runs a request other than a turn. It returns false if the request has blocked.
+func (run *Run) runPlain(b *batch) (answered bool) {
+	pt := run.pt
+	run.beginExpiryWatch(pt.db)
+	defer run.endExpiryWatch(pt.db)
+	pt.db.LockAll()
+	defer pt.db.Unlock()
+	switch {
+	case b.again != nil:
+		pt.runAgain(&run.entry, b.again, &run.effects)
+	case b.evict != nil:
+		pt.runEvict(b.evict, &run.effects)
+	default:
+		return pt.runBatchHere(&run.entry, b, &run.effects)
+	}
+	return true
+}
+
+// Speculate calls the body of t, and adds its effects to the run.
+func (run *Run) Speculate(t *engine.Batch) { run.pt.log.host.Engine.SpeculateBatch(t, &run.effects) }
+
+// hideEffects marks the keys of the new effects as uncommitted.
+func (run *Run) hideEffects() {
+	h, keys, effects := run.pt.log.host, &run.pt.changed, run.effects[run.hidden:]
+	defer keys.reset()
+	if run.s.alone { // an older coordinator publishes before it commits
+		keys.all = run.aborted || !h.Supports(meta.FeatureRelease6)
+	} else {
+		keys.all = len(effects) > wire.MaxEntry
+	}
+	keys.addEffects(h.Table, effects)
+	run.hidden = len(run.effects)
+	run.s.hide(*keys)
+}
+
+// encode puts pr in flight, and builds its entry from the answers and the effects.
+func (run *Run) encode(pr *proposal) {
+	pt, e, effects := run.pt, &run.entry, run.effects
+	pt.mu.Lock()
+	if pt.launch(pr); e.Kind == wire.KindPrepare {
+		pr.ends = onPrepareEnded
+		pt.state.fire(onPrepareProposed)
+	}
+	pt.mu.Unlock()
+	e.ProposalID = pr.proposalID
+	size, large := len(run.header)+128, len(effects) >= host.LargeWrite
+	if !large {
+		size += len(effects)
+	}
+	b := append(e.AppendHead(make([]byte, 0, size)), run.header...)
+	b = binary.AppendUvarint(b, uint64(len(pr.batches)))
+	for _, d := range pr.batches {
+		b = binary.LittleEndian.AppendUint64(b, d.Origin)
+		seq, answer := d.Seq, d.answer[:min(len(d.answer), answerLimit(d.Seq, e)+1)] // a longer one is not kept
+		if d.repeated {
+			seq, answer = 0, nil
+		} else if len(answer) > answerLimit(seq, e) && isLost(seq, nil, 0) {
+			answer = nil
+		}
+		b = pack.AppendBytes(binary.AppendUvarint(b, seq), answer)
+	}
+	if large && cap(effects)-len(effects) >= len(b) {
+		pr.entry = slices.Insert(effects, 0, b...) // in place
+		return
+	}
+	pr.entry = pack.AppendLong(b, effects)
 }
 
 // beginRun returns the speculation that a proposal's run is part of; it begins one if there is none. It must be called
@@ -188,85 +250,6 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	s.alone, s.sizeBefore = pr.alone, size
 	s.countEvictions(pr.batches)
 	return s
-}
-
-// yield has an open run of a transaction over several partitions wait for other nodes. Whoever needs what is committed
-// here rolls it back meanwhile, and need not wait: then it returns false, and the run has no part in the
-// keyspace any more.
-func (x *exclusiveRun) yield(wait func()) (open bool) {
-	pr := x.open
-	if pr == nil { // it has not had its turn yet, and waits for one before that
-		wait()
-		return true
-	}
-	pt, s := pr.part, pr.speculation
-	if s.savepoint == nil {
-		return false
-	}
-	pt.speculated.Store(s)
-	pt.pause(s)
-	pt.applyMu.Unlock()
-	wait()
-	pt.applyMu.Lock()
-	pt.resume(s)
-	return s.savepoint != nil
-}
-
-// partOfTx makes an entry one of the transaction over several partitions that the batch is of, and returns what
-// stands before its effects.
-func (pt *partition) partOfTx(e *wire.Entry, b *batch, mustLog bool) (part []byte) {
-	if pt.mustRollBack {
-		return nil
-	}
-	if co := b.exclusive.coordinator; co != nil {
-		if part = co.decision(); part != nil {
-			e.Kind = wire.KindDecide
-		}
-		return part
-	}
-	if !mustLog {
-		return nil
-	}
-	e.Kind = wire.KindPrepare
-	return binary.AppendUvarint(b.exclusive.participant.id.Append(nil), pt.leadTerm())
-}
-
-// runBatches runs the batches of pr, to which its coordinator, if any, may add more. It returns those that have their answers.
-func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, kept *[]byte) (done []*batch) {
-	pt.begin(e)
-	pr.beginExpiryWatch(pt.call.DB)
-	defer pr.endExpiryWatch(pt.call.DB)
-	pt.call.DB.LockAll()
-	defer pt.call.DB.Unlock()
-	for i := 0; i < len(pr.batches) || co != nil && co.extendGroup(pr, len(*kept)); i++ {
-		b := pr.batches[i]
-		// Duplicates are not looked up in pr.batches, whose parked batches may have been recycled.
-		if b.repeated = pt.answerKnown(pr.speculation, b) || pt.answerDuplicate(b, done); b.repeated {
-			done = append(done, b)
-			continue
-		}
-		if b.exclusive != nil {
-			pr.beginExpiryWatch(b.exclusive.batch.DB)
-			pt.runTransaction(pr.speculation, e, b, kept)
-			pr.endExpiryWatch(b.exclusive.batch.DB)
-			done = append(done, b)
-			continue
-		}
-		if b.again != nil {
-			pt.runAgain(e, b.again, kept)
-			done = append(done, b)
-			continue
-		}
-		if b.evict != nil {
-			pt.runEvict(b.evict, kept)
-			done = append(done, b)
-			continue
-		}
-		if pt.runBatchHere(e, b, kept) {
-			done = append(done, b)
-		}
-	}
-	return done
 }
 
 // answerKnown answers a batch that has run before, in a committed entry or in the speculation.
@@ -319,100 +302,6 @@ func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
 		b.answer = append(b.answer[:0], before[i].result()...)
 	}
 	return i >= 0
-}
-
-// runTransaction runs a transaction on the caller's view of the keyspace.
-func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kept *[]byte) {
-	t := b.exclusive.batch
-	pt.call.DB.Unlock()
-	defer pt.call.DB.LockAll() // nobody else comes in between: the gate is shut
-	t.Now = e.Now
-	t.DB.RestrictTo(pt.p)
-	defer t.DB.RestrictTo(-1)
-	t.DB.SetVersion(e.Version)
-	defer t.DB.SetVersion(0)
-	t.LockPerCall, t.Savepoint = true, s.savepoint
-	defer func() { t.LockPerCall, t.Savepoint = false, nil }()
-	mark, size := t.Out.Mark(), len(*kept)
-	b.exclusive.ran = true
-	defer func() {
-		if t.Broken { // it has no reply to be remembered, and a repetition finds the guards broken too
-			b.Seq = 0
-		}
-	}()
-	if b.exclusive.void {
-		t.Broken = true
-		return
-	}
-	if t.HasWrites && pt.log.host.Fenced() {
-		pt.refuseFencedTransaction(b)
-		return
-	}
-	pt.since.Store(clock.Steady())
-	defer pt.since.Store(0)
-	if prefix := b.exclusive.fullPrefix; prefix != "" {
-		t.Err = protocol.PrefixFull(prefix)
-	} else if b.Has(wire.FlagNoMemory) && t.OutOfMemory != nil {
-		t.Err = t.OutOfMemory()
-	}
-	if b.Has(wire.FlagNoMemory) && t.Err != nil {
-		b.answer = wire.Refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
-		return
-	}
-	t.MaxEffects, t.TooLong, t.OverBudget = int(pt.log.host.LargestWrite()), 0, nil
-	co := b.exclusive.coordinator
-	t.DB.BeginLookups()
-	defer func() {
-		restarts := co == nil && (pt.log.findsKeys(t) || t.Attempt.Unwound())
-		t.DB.EndLookups(!restarts && !pt.mustRollBack)
-		if restarts { // it is run again, with the partitions or the memory that it needs
-			if !t.Broken {
-				b.exclusive.renewed = pt.log.renewedGuards(t.Guards)
-			}
-			b.Seq = 0 // no answer of it is remembered
-			pt.mustRollBack = pt.mustRollBack || len(*kept) > size
-		}
-	}()
-	if co != nil {
-		if co.batch = t; pt.mustRollBack || !co.begin(b) {
-			pt.mustRollBack = true
-			return
-		}
-	}
-	if !t.Broken {
-		pt.log.runBody(t, co, kept)
-	}
-	pt.holdMessages(b.exclusive)
-	if co != nil {
-		pt.mustRollBack = pt.mustRollBack || t.Err != nil || !co.end(b)
-	}
-	pt.mustRollBack = pt.mustRollBack || t.Cut || t.TooLong > 0
-	pt.memory.NoteSize()
-	b.answer = b.answer[:0]
-	switch reply, whole := t.Out.Since(mark); {
-	case t.Attempt.Deferred() > 0: // the other batches of the run may build such a reply too
-		t.Out.Truncate(mark)
-		t.Out.Shrink(maxKept)
-	case !whole || t.Partial:
-	case len(reply) > wire.MaxEntry: // only a retry reads the answer, and the reply cache would not keep this one
-		b.answer = wire.Refuse(1, host.ErrUnknownOutcome)
-	default:
-		b.answer = pack.AppendBytes(b.answer, reply)
-	}
-}
-
-// runBody runs the body of a transaction. If the run is already known to be discarded, its changes to the
-// variables of function libraries are reverted. co may be nil.
-func (l *Log) runBody(t *engine.Batch, co *coordinator, kept *[]byte) {
-	changed := t.Attempt.Speculate(func() (discarded bool) {
-		if l.host.Engine.SpeculateBatch(t, kept); co == nil {
-			return t.TooLong > 0 || l.findsKeys(t)
-		}
-		return t.TooLong > 0 || co.failed() || co.transfers.Pending()
-	})
-	if changed && co != nil {
-		co.closed = true // the failure of a later member of the group would repeat the changes
-	}
 }
 
 // runBatchHere runs the commands of a batch; false: it waits.
@@ -486,38 +375,6 @@ func (pt *partition) answerUnchanged(done []*batch) {
 			b.done(b, err)
 		}
 	})
-}
-
-// encode makes the entry of a proposal of effects, with the answers that go with them.
-func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
-	pt.mu.Lock()
-	if pt.launch(pr); e.Kind == wire.KindPrepare {
-		pr.ends = onPrepareEnded
-		pt.state.fire(onPrepareProposed)
-	}
-	pt.mu.Unlock()
-	e.ProposalID = pr.proposalID
-	size, large := len(part)+128, len(kept) >= host.LargeWrite
-	if !large {
-		size += len(kept)
-	}
-	b := append(e.AppendHead(make([]byte, 0, size)), part...)
-	b = binary.AppendUvarint(b, uint64(len(pr.batches)))
-	for _, d := range pr.batches {
-		b = binary.LittleEndian.AppendUint64(b, d.Origin)
-		seq, answer := d.Seq, d.answer[:min(len(d.answer), answerLimit(d.Seq, e)+1)] // a longer one is not kept
-		if d.repeated {
-			seq, answer = 0, nil
-		} else if len(answer) > answerLimit(seq, e) && isLost(seq, nil, 0) {
-			answer = nil
-		}
-		b = pack.AppendBytes(binary.AppendUvarint(b, seq), answer)
-	}
-	if large && cap(kept)-len(kept) >= len(b) {
-		pr.entry = slices.Insert(kept, 0, b...) // in place
-		return
-	}
-	pr.entry = pack.AppendLong(b, kept)
 }
 
 // wakeAll has those who wait here go elsewhere: leadership has moved.

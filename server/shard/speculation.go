@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
@@ -26,9 +25,7 @@ type speculation struct {
 	savepoint  *store.Snapshot // nil: it was rolled back, or has ended
 	remembered int             // how many of committed are in the reply cache
 	replies    uncommittedReplies
-	entries    uint64  // len(committed) + len(runs)
-	effects    *[]byte // of the open run
-	hidden     int     // bytes of effects whose keys are in uncommitted
+	entries    uint64 // len(committed) + len(runs)
 
 	uncommitted keyTable // written with applyMu held; the first entry has position 1
 
@@ -54,7 +51,7 @@ const (
 
 // mayFollow reports whether a batch may run on top of the entries in flight. It must be called with mu held.
 func (pt *partition) mayFollow(b *batch) bool {
-	if b.alone() && !b.exclusive.eager {
+	if b.alone() && !b.exclusive.Eager {
 		return pt.state.get().hidden == 0 && len(pt.inflight) == 0
 	}
 	s := pt.speculated.Load()
@@ -72,20 +69,6 @@ func (pt *partition) mayFollow(b *batch) bool {
 
 // hide marks keys as changed by the next entry. It must be called with applyMu held.
 func (s *speculation) hide(keys keySet) { s.uncommitted.mark(keys, s.entries+1, 0, maxUncommittedKeys) }
-
-// hideEffects hides the keys of the open run's new effects. It must be called with applyMu held.
-func (pt *partition) hideEffects(s *speculation) {
-	keys, effects := &pt.changed, (*s.effects)[s.hidden:]
-	defer keys.reset()
-	if s.alone { // an older coordinator publishes before it commits
-		keys.all = pt.mustRollBack || !pt.log.host.Supports(meta.FeatureRelease6)
-	} else {
-		keys.all = len(effects) > wire.MaxEntry
-	}
-	keys.addEffects(pt.log.host.Table, effects)
-	s.hidden = len(*s.effects)
-	s.hide(*keys)
-}
 
 // countEvictions must be called with the partition's mu held.
 func (s *speculation) countEvictions(list []*batch) {
@@ -160,7 +143,7 @@ func (s *speculation) sawOnlyCommitted(b *batch) bool {
 	if b.exclusive == nil || b.alone() || b.repeated {
 		return false
 	}
-	t := b.exclusive.batch
+	t := b.exclusive.Batch
 	return !t.All && len(t.Guards) == 0 && s.uncommitted.latest(keySetOf(t.Keys...)) <= uint64(len(s.committed))
 }
 

@@ -42,12 +42,12 @@ func (l *Log) Transact(t *engine.Batch) {
 		slot := protocol.Slot(keys[0])
 		t.Within = func(key []byte) bool { return protocol.Slot(key) == slot }
 		l.transact(t, l.host.Layout().Of(keys[0]), nil)
-	case t.OneSlot || !l.mayLockSeveral():
+	case t.OneSlot || !l.txns.mayLockSeveral():
 		t.Err = protocol.ErrCrossSlot
 	default:
 		list := l.host.Layout().OfKeys(keys)
 		t.Within = func(key []byte) bool { return slices.Contains(list, l.host.Layout().Of(key)) }
-		home, leave := l.homeOf(t, list)
+		home, leave := l.txns.homeOf(t, list)
 		defer leave()
 		if home < list[0] {
 			l.transact(t, home, list)
@@ -66,9 +66,9 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 		return
 	}
 	home := t.Home
-	if t.Seq == 0 && !(t.Wide && l.mayFindKeys(t)) {
+	if t.Seq == 0 && !(t.Wide && l.txns.mayFindKeys(t)) {
 		several, mark := t.Undeclared, t.Out.Mark()
-		t.All, t.Probe, t.Undeclared = false, l.mayFindKeys(t), false
+		t.All, t.Probe, t.Undeclared = false, l.txns.mayFindKeys(t), false
 		t.Within = func([]byte) bool { return false }
 		l.runWithoutPartition(t)
 		probed := t.Probe
@@ -110,18 +110,6 @@ func (l *Log) runWithoutPartition(t *engine.Batch) {
 	}
 }
 
-// mayFindKeys tells whether a batch may touch keys that it does not name: their partitions are locked when it comes
-// to them.
-func (l *Log) mayFindKeys(t *engine.Batch) bool {
-	return t.All && !t.OneSlot && !l.host.Layout().Single() && l.mayLockSeveral()
-}
-
-// findsKeys tells whether a batch does.
-func (l *Log) findsKeys(t *engine.Batch) bool { return (t.Undeclared || t.Wide) && l.mayFindKeys(t) }
-
-// allowsWide reports whether all members can run wide transactions (engine.Batch.Wide).
-func (l *Log) allowsWide() bool { return l.host.Supports(meta.FeatureRelease6) }
-
 // Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
 // it then. Calls that may be taken apart, as MGET outside of transactions, are none.
 func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
@@ -129,19 +117,13 @@ func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
 		return false
 	}
 	if cmd.Is(command.AllKeys) {
-		return cmd.Apart != nil && l.allowsWide() // SWAPDB
+		return cmd.Apart != nil && l.txns.allowsWide() // SWAPDB
 	}
 	if cmd.Apart != nil && cmd.Apart(args) != nil { // it finds further keys when it runs
-		return l.mayLockSeveral()
+		return l.txns.mayLockSeveral()
 	}
 	keys := cmd.KeysOf(args, nil)
-	return len(keys) > 1 && !l.host.Layout().Together(keys) && l.mayLockSeveral()
-}
-
-// mayLockSeveral tells whether all members know transactions over several partitions. A node that has not
-// heard of its cluster yet has such a transaction wait for that, as any.
-func (l *Log) mayLockSeveral() bool {
-	return l.host.Supports(meta.FeatureRelease3) || len(l.host.Cluster.Topology().Partitions) == 0
+	return len(keys) > 1 && !l.host.Layout().Together(keys) && l.txns.mayLockSeveral()
 }
 
 // transaction is the content of a batch that carries scripts or transactions instead of plain commands.
@@ -157,7 +139,7 @@ type transaction struct {
 // further partitions that it needs.
 func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
 	if t.Seq != 0 { // it was forwarded, and its own node retries it
-		if err := l.transactHere(t, p, others); err != nil {
+		if err := l.txns.Execute(t, p, others, (*transferHost)(l)); err != nil {
 			t.Err = err
 		}
 		return
@@ -176,7 +158,7 @@ func (l *Log) submitTransaction(t *engine.Batch, p int, others []int) {
 		t.Elsewhere = true
 		wire.AdoptBuffer(t.Out, b.answer)
 		t.Out.Raw(b.answer)
-	case errors.Is(b.err, host.ErrDown) && (len(others) > 0 || l.mayFindKeys(t) && (t.Wide || l.leaders.HasLeader(p))):
+	case errors.Is(b.err, host.ErrDown) && (len(others) > 0 || l.txns.mayFindKeys(t) && (t.Wide || l.leaders.HasLeader(p))):
 		t.Err = host.ErrLocked
 	case b.err != nil:
 		t.Err = b.err
@@ -204,169 +186,11 @@ func (l *Log) attempt(b *batch, others []int) {
 	}
 	switch {
 	case l.leaders.Leads(b.p):
-		b.done(b, l.transactHere(t.Batch, b.p, others))
+		b.done(b, l.txns.Execute(t.Batch, b.p, others, (*transferHost)(l)))
 	case t.Encode == nil:
 		b.done(b, host.ErrNotLogged)
 	default:
 		l.forward([]*batch{b})
-	}
-}
-
-// mostTurns is how often a transaction is run that finds its keys as it goes, before it is refused.
-const mostTurns = 8
-
-// transactHere runs a batch in a partition that this node leads, and in the others that it needs.
-func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
-	mark, failures := t.Out.Mark(), t.Out.Errors()
-	var peers host.PeerReservations
-	defer l.host.ReleasePeers(&peers)
-	for len(others) == 0 && !l.findsKeys(t) {
-		x := &exclusiveRun{batch: t}
-		t.Attempt.OnShortage = command.Unwind
-		err := l.takeTurn(p, x)
-		restarts := l.findsKeys(t) || t.Attempt.Unwound()
-		if x.releaseMessages(err, restarts); !restarts {
-			return err
-		}
-		if x.renewed != nil {
-			t.Guards = x.renewed
-		}
-		if t.Attempt.Unwound() {
-			t.Out.Truncate(mark)
-			t.Out.Excuse(failures)
-			if bytes := t.Attempt.Deferred(); bytes > 0 {
-				return host.DeferredError(bytes)
-			}
-			l.acquireForTransaction(t, &peers, p, nil)
-		}
-	}
-	l.acquireBeyondHome(t, &peers, p, others)
-	guards, within := t.Guards, t.Within
-	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
-	failed := 0 // of those that it was run with
-	transfers := l.newTransfers()
-	defer l.closeTransfers(transfers)
-	for turn := 0; turn < mostTurns; turn++ {
-		t.Out.Truncate(mark)
-		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
-		x := &exclusiveRun{batch: t, single: failed > 1, transfers: transfers}
-		co := l.coordinate(x, p, others)
-		x.coordinator = co
-		began := time.Now()
-		err := host.ErrNotLogged
-		if co.lockBelow() {
-			err = l.takeTurn(p, x)
-		}
-		co.batch = t
-		err = co.conclude(err)
-		co.noteWorkload(began)
-		x.releaseMessages(err, co.copyDiffered || t.Attempt.Unwound() || co.missing >= 0 || transfers.Pending())
-		if co.awaitGathering(err) {
-			return err
-		}
-		if x.renewed != nil {
-			guards = x.renewed
-		}
-		unwound := t.Attempt.Unwound() && t.Err == nil
-		if unwound {
-			t.Out.Truncate(mark)
-			t.Out.Excuse(failures)
-			if bytes := t.Attempt.Deferred(); bytes > 0 {
-				return host.DeferredError(bytes)
-			}
-			l.acquireForTransaction(t, &peers, p, co.held)
-		}
-		if transfers.EndAttempt() && errors.Is(err, host.ErrNotLogged) {
-			transfers.Run()
-			turn-- // transfers have a limit of their own
-			continue
-		}
-		if x.grouped && errors.Is(err, host.ErrNotLogged) {
-			failed++
-			continue
-		}
-		if co.copyDiffered {
-			t.Prefetcher = nil
-			continue
-		}
-		if unwound {
-			turn-- // reservations have a limit of their own
-			continue
-		}
-		if co.missing < 0 {
-			return err
-		}
-		t.LockLazily = false
-		if t.Wide || turn == mostTurns-2 { // the last run cannot miss a partition
-			others = l.host.Layout().AllExcept(p)
-			continue
-		}
-		others = append(slices.Clone(others), co.missing) // it was run in vain, since that was taken
-		slices.Sort(others)
-		others = slices.Compact(others)
-	}
-	t.Err = host.ErrLocked
-	return nil
-}
-
-// takeTurn runs a batch in a partition that this node leads. One whose guards are of
-// another leadership is not run, but may have been: whoever led then may have had no time to
-// say so. All that was committed by then is applied here when the turn comes, and nothing else
-// ever counts that was guarded then.
-func (l *Log) takeTurn(p int, x *exclusiveRun) error {
-	pt, t := l.parts[p], x.batch
-	l.host.Engine.PlanQuotas(t, p)
-	x.void = pt.anyVoid(t.Guards)
-	done := make(chan error, 1)
-	b := new(batch) // a stale reference to a pooled batch would keep the transaction and its whole group alive
-	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
-	b.deadline = l.host.Deadline()
-	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
-		b.Flags |= wire.FlagMemory
-	}
-	b.done = func(_ *batch, err error) { done <- err }
-	pt.enqueue(b, true)
-	l.groupCommit.start()
-	err := pt.await(b, done)
-	switch {
-	case t.OverBudget != nil:
-		return t.OverBudget
-	case t.TooLong > 0:
-		return host.ErrLongWrite(int64(t.TooLong), int64(t.MaxEffects))
-	case err == nil && !b.exclusive.ran: // it was run before
-		reply := b.Reply(0)
-		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // leaders of earlier releases log an empty reply for broken guards
-		t.Elsewhere = !t.Broken
-		t.Out.Raw(reply)
-	case errors.Is(err, cluster.ErrNotLeader):
-		return host.ErrNotLogged
-	}
-	return err
-}
-
-// await waits until a transaction is done. A participant that does not get its turn in time leaves the queue.
-func (pt *partition) await(b *batch, done <-chan error) error {
-	x := b.exclusive.participant
-	if x == nil {
-		return <-done
-	}
-	late := time.NewTimer(x.patience())
-	defer late.Stop()
-	for {
-		select {
-		case err := <-done:
-			return err
-		case <-late.C:
-		}
-		switch {
-		case x.started.Load():
-		case x.waitsOn(pt):
-			late.Reset(x.patience())
-		case pt.cancelAdmission(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0:
-			return host.ErrNotLogged
-		default:
-			late.Reset(atOnceWithin) // the batch may be between admission and the queue
-		}
 	}
 }
 
@@ -389,7 +213,7 @@ func (l *Log) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)
 		reply([]byte{endMoved})
 		return
 	}
-	l.senders.note(from, origin)
+	l.txns.Senders.note(from, origin)
 	what := host.Retain(d.Rest)
 	l.host.Go(func() {
 		answer, err := l.o.Run(what, p, origin, seq)
@@ -417,11 +241,4 @@ func (l *Log) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)
 			reply(append([]byte{end}, text...))
 		}
 	})
-}
-
-// leadTerm is the term in which this node leads.
-func (pt *partition) leadTerm() uint64 {
-	pt.mu.Lock()
-	defer pt.mu.Unlock()
-	return pt.term
 }

@@ -8,15 +8,19 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// homelessTxID returns an ID for a read-only transaction that this node coordinates. It has no
-// outcome to log, so it needs no home. No leader has its term, which is 0.
-func (l *Log) homelessTxID() wire.TxID { return wire.TxID{Number: l.host.NewID()} }
+// callRunner runs single calls in a locked partition.
+type callRunner struct {
+	Commands
+	host *host.Host
+	cuts *localCuts
+}
 
 // callOf returns the message form of a call with the given arguments, which may be a subset of its own.
-func (l *Log) callOf(c *engine.Call, args [][]byte) wire.TxCall {
+func (l *callRunner) callOf(c *engine.Call, args [][]byte) wire.TxCall {
 	x := wire.TxCall{DB: c.DB.Index(), Client: c.Origin, Node: c.Node, Args: args}
 	if x.Node == 0 {
 		x.Node = l.host.Origin()
@@ -34,9 +38,9 @@ func (l *Log) callOf(c *engine.Call, args [][]byte) wire.TxCall {
 }
 
 // resolveStep finds the command of a call of a transaction.
-func (l *Log) resolveStep(args [][]byte) (*command.Command, error) {
-	if l.o.StepCommand != nil {
-		if cmd := l.o.StepCommand(args[0]); cmd != nil {
+func (l *callRunner) resolveStep(args [][]byte) (*command.Command, error) {
+	if l.StepCommand != nil {
+		if cmd := l.StepCommand(args[0]); cmd != nil {
 			return cmd, nil
 		}
 	}
@@ -58,7 +62,7 @@ func (s *txCallState) release() {
 
 // runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
 // answer.
-func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
+func (l *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
 	if string(x.Args[0]) == renewGuardsCall {
 		return l.renewGuards(x.Args[1:], answer)
 	}
@@ -93,8 +97,8 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 		answer = binary.AppendUvarint(answer, uint64(c.Changes))
 		return slices.Insert(reply, 0, binary.AppendUvarint(answer, uint64(len(reply)))...)
 	}
-	if n := out.Len(); n > len(answer) { // leave room for the numbers and the status byte
-		answer = slices.Grow(answer, n+2*binary.MaxVarintLen64+1)
+	if n := out.Len(); n > len(answer) { // leave room for the numbers and a usage report
+		answer = slices.Grow(answer, n+2*binary.MaxVarintLen64+usageLen)
 	}
 	answer = binary.AppendUvarint(answer, uint64(c.Changes))
 	return out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))

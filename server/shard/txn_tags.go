@@ -12,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -36,37 +35,30 @@ type invalidationSet struct {
 	all map[*invalidation]struct{} // guarded by mu
 }
 
-// begin records an invalidation until the batches of all parts have ended. None may have been sent yet.
-func (s *invalidationSet) begin(tags [][]byte, parts []scatter.Part) {
-	if len(tags) == 0 || len(parts) < 2 {
-		return
-	}
+// begin records an invalidation until Done has been called for each of its parts. None may have been sent yet.
+func (s *invalidationSet) begin(tags [][]byte, parts int) *invalidation {
 	x := &invalidation{set: s}
 	for _, tag := range tags {
 		x.tags = append(x.tags, store.TagHash(tag))
 	}
 	slices.Sort(x.tags)
-	x.left.Store(int32(len(parts)))
-	for _, p := range parts {
-		batchOf(p).invalidations = append(batchOf(p).invalidations, x)
-	}
+	x.left.Store(int32(parts))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.all == nil {
 		s.all = map[*invalidation]struct{}{}
 	}
 	s.all[x] = struct{}{}
+	return x
 }
 
-func (b *batch) endInvalidations() {
-	for _, x := range b.invalidations {
-		if x.left.Add(-1) == 0 {
-			x.set.mu.Lock()
-			delete(x.set.all, x)
-			x.set.mu.Unlock()
-		}
+// Done records that one partition has answered.
+func (x *invalidation) Done() {
+	if x.left.Add(-1) == 0 {
+		x.set.mu.Lock()
+		defer x.set.mu.Unlock()
+		delete(x.set.all, x)
 	}
-	b.invalidations = nil
 }
 
 // hasAny reports whether one of the tags is being invalidated. They are encoded like value.Lease.Tags.
@@ -84,12 +76,12 @@ func (s *invalidationSet) hasAny(tags []byte) bool {
 }
 
 // serveInvalidating answers CallInvalidating.
-func (l *Log) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
-	reply(pack.AppendFlag(nil, l.invalidations.hasAny(tags)))
+func (l *Manager) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
+	reply(pack.AppendFlag(nil, l.Invalidations.hasAny(tags)))
 }
 
 // tagsSettled reports whether all members confirm that they are not invalidating any of the tags.
-func (l *Log) tagsSettled(tags []byte) bool {
+func (l *Manager) tagsSettled(tags []byte) bool {
 	nodes := l.host.Cluster.Topology().Nodes
 	answers := make(chan bool, len(nodes))
 	for i := range nodes {
@@ -132,10 +124,7 @@ func (co *coordinator) tagsSince(tx *engine.Tx, x wire.TxCall) []byte {
 		return reply
 	}
 	settled := false
-	if !co.turn.yield(func() { settled = l.tagsSettled(tags) }) {
-		co.lose()
-	}
-	if !settled {
+	if co.yield(func() { settled = l.tagsSettled(tags) }); !settled {
 		return []byte(zero)
 	}
 	return reply

@@ -25,7 +25,7 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 	case c.Cmd.Is(command.Write) || scatter.RunsEverywhere(c.Cmd):
 		co.runEverywhere(tx, c)
 	case c.Cmd.HasKeys():
-		_, reply := co.runIn(tx, scatter.ClusterScanPartition(co.log.host.Layout(), c.Args[1]), co.log.callOf(c, c.Args))
+		_, reply := co.runIn(tx, scatter.ClusterScanPartition(co.log.host.Layout(), c.Args[1]), co.log.calls.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
 	default:
 		co.scan(tx, c)
@@ -39,7 +39,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 		c.Out.Error(host.ErrDown)
 		return
 	}
-	g, call := scatter.All(&c.Call), co.log.callOf(c, c.Args)
+	g, call := scatter.All(&c.Call), co.log.calls.callOf(c, c.Args)
 	size, limit := int64(0), c.Budget.ReplyLimit()
 	for p := range co.log.parts {
 		changes, reply := co.runIn(tx, p, call)
@@ -63,7 +63,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 // lockRemaining locks every partition that the transaction does not hold yet, and reports success.
 func (co *coordinator) lockRemaining() bool {
 	for _, p := range co.log.host.Layout().AllExcept(co.id.Home) {
-		if !co.holds(p) && !co.reach(p, nil) {
+		if co.heldAs(p) == nil && !co.reach(p) {
 			return false
 		}
 	}
@@ -76,7 +76,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	cursor, valid := command.Cursor(c.Args[1])
 	p := l.host.Keyspace.PartitionAt(cursor)
 	if !valid || !l.host.Layout().Has(p) { // every partition gives the same reply
-		_, reply := co.runIn(tx, co.id.Home, l.callOf(c, c.Args))
+		_, reply := co.runIn(tx, co.id.Home, l.calls.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
 		return
 	}
@@ -85,7 +85,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	want, found := scatter.ScanCount(args), 0
 	var next, keys []byte
 	for {
-		_, reply := co.runIn(tx, p, l.callOf(c, args))
+		_, reply := co.runIn(tx, p, l.calls.callOf(c, args))
 		if wire.IsError(reply) {
 			wire.RelayReply(c.Out, reply)
 			return

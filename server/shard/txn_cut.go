@@ -38,7 +38,7 @@ type LocalCut struct {
 }
 
 // openCut returns an empty cut. Eviction keeps pace with its reader, and aborts it after maxEvictionPause.
-func (l *Log) openCut() *LocalCut {
+func (l *localCuts) openCut() *LocalCut {
 	c := &LocalCut{Set: l.host.Keyspace.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.host.Clock.Millis()}
 	c.stopPacing = l.host.Keyspace.Pacer().Add(reserve.Reader{
 		Copies: func() int64 {
@@ -64,28 +64,28 @@ func (c *LocalCut) Close() {
 
 // localCuts holds this node's parts of cuts.
 type localCuts struct {
+	host      *host.Host
 	mu        sync.Mutex           // held while locking a stripe
 	unclaimed map[uint64]*LocalCut // guarded by mu; by ID
 }
 
 // Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and
 // all members must support meta.FeatureRelease6. Each attempt needs a new id.
-func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) {
+func (l *Manager) Cut(id uint64) ([]cluster.NodeID, error) {
 	t := &engine.Batch{DB: l.host.Keyspace.View(), Now: l.host.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer)}
-	x := &exclusiveRun{batch: t, single: true}
-	co := l.coordinate(x, 0, nil)
-	x.coordinator = co
+	x := l.newAttempt(t, 0)
+	co := x.coordinate(nil)
 	var nodes []cluster.NodeID
 	t.Body = func(*engine.Tx) {
 		if nodes = co.cut(id); nodes == nil {
 			co.err = host.ErrNotLogged
 		}
 	}
-	err := host.ErrNotLogged
-	if co.probe() {
-		err = l.takeTurn(0, x)
+	if !co.probe() {
+		co.release(false)
+		return nil, errCutFailed
 	}
-	if co.conclude(err) != nil || nodes == nil {
+	if co.commit() != nil || nodes == nil {
 		return nil, errCutFailed
 	}
 	slices.Sort(nodes)
@@ -95,71 +95,57 @@ func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) {
 // probe locks and unlocks each partition independently, and reports whether all responded. It
 // keeps a cut from holding the healthy partitions while it waits for an unavailable one.
 func (co *coordinator) probe() bool {
-	_, ok := co.log.askOthers(func(p int) []byte { return co.joinText(wire.TxJoin|wire.TxPrepare, p, 0, nil, nil) })
-	co.giveBack() // continues under a new transaction ID
+	defer co.restart()
+	for _, p := range co.log.host.Layout().AllExcept(0) {
+		co.add(p)
+	}
+	_, ok := co.endAll(txRequest{op: wire.TxJoin | wire.TxPrepare})
 	return ok
 }
 
 // cut locks the other partitions and has all leaders take their snapshots. It returns the
 // leaders, or nil if it fails.
 func (co *coordinator) cut(id uint64) []cluster.NodeID {
-	l := co.log
-	for p := 1; p < l.host.Layout().Count(); p++ {
-		co.others, co.guards = append(co.others, p), append(co.guards, nil)
+	l, x := co.log, co.group[0]
+	for _, p := range l.host.Layout().AllExcept(0) {
+		x.shares = append(x.shares, share{p: p})
 	}
-	if !co.tryAll() && (co.failed() || !co.lock()) {
+	if !co.lockAboveHome(true) || !l.calls.cuts.add(id, 0) {
 		return nil
 	}
-	if !l.addToCut(id, 0) {
+	answers, ok := co.endAll(txRequest{op: wire.TxPrepare, calls: []wire.TxCall{{Flags: wire.CallCut, Client: id, Args: [][]byte{nil}}}})
+	if !ok {
 		return nil
-	}
-	var answers [][]byte
-	ok, call := false, wire.TxCall{Flags: wire.CallCut, Client: id, Args: [][]byte{nil}}
-	open := co.turn.yield(func() {
-		answers, ok = l.askOthers(func(p int) []byte { return call.Append(wire.TxHead(wire.TxCalls|wire.TxPrepare, co.id, p)) })
-	})
-	if !open {
-		co.lose()
-	}
-	if !open || !ok {
-		return nil
-	}
-	for _, h := range co.held { // each has confirmed its lease and unlocked
-		h.ended, h.free = true, true
 	}
 	nodes := []cluster.NodeID{l.host.Cluster.ID()}
 	for _, answer := range answers {
-		nodes = append(nodes, cluster.NodeID(answer[2:])) // after the status and the prepared flag
+		nodes = append(nodes, cluster.NodeID(answer[responseHeader:]))
 	}
 	return nodes
 }
 
-// askOthers sends a transaction message to every partition except 0, in parallel. It reports
-// whether all replied with wire.TxDone.
-func (l *Log) askOthers(message func(p int) []byte) (answers [][]byte, ok bool) {
-	answers = make([][]byte, l.host.Layout().Count()-1)
-	var all sync.WaitGroup
-	for i := range answers {
-		all.Go(func() { answers[i], _ = l.askTx(i+1, message(i+1)) }) // no answer after an error
+// endAll sends the last request of a read-only transaction to all participants. It reports whether all have
+// confirmed their leases and unlocked.
+func (co *coordinator) endAll(r txRequest) (answers []response, ok bool) {
+	answers, ok = co.exchange(co.held, func(*heldPartition) txRequest { return r }), true
+	for i, h := range co.held {
+		h.ended, h.free = true, answers[i].status() == wire.TxDone
+		ok = ok && h.free
 	}
-	all.Wait()
-	return answers, !slices.ContainsFunc(answers, func(b []byte) bool { return len(b) < 2 || wire.TxStatus(b[0]) != wire.TxDone })
+	return answers, ok
 }
 
-// addToCut takes the snapshot of a partition that the cut has locked, and reports success.
-func (l *Log) addToCut(id uint64, p int) bool {
-	l.cuts.mu.Lock()
-	defer l.cuts.mu.Unlock()
-	c := l.cuts.unclaimed[id]
+// add takes the snapshot of a partition that the cut has locked, and reports success.
+func (l *localCuts) add(id uint64, p int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.unclaimed[id]
 	if c == nil {
 		if !l.host.Go(func() { l.expireCut(id) }) {
 			return false
 		}
-		if l.cuts.unclaimed == nil {
-			l.cuts.unclaimed = map[uint64]*LocalCut{}
-		}
 		c = l.openCut()
-		l.cuts.unclaimed[id] = c
+		l.unclaimed[id] = c
 	}
 	sn, err := c.Set.Add(p)
 	if err == nil {
@@ -168,7 +154,7 @@ func (l *Log) addToCut(id uint64, p int) bool {
 	return err == nil
 }
 
-func (l *Log) expireCut(id uint64) {
+func (l *localCuts) expireCut(id uint64) {
 	select {
 	case <-time.After(claimTimeout):
 	case <-l.host.Quit:
@@ -177,17 +163,20 @@ func (l *Log) expireCut(id uint64) {
 }
 
 // ClaimCut returns this node's part of a cut, or nil if it has none. The caller closes it.
-func (l *Log) ClaimCut(id uint64) *LocalCut {
-	l.cuts.mu.Lock()
-	defer l.cuts.mu.Unlock()
-	c := l.cuts.unclaimed[id]
-	delete(l.cuts.unclaimed, id)
+func (l *localCuts) ClaimCut(id uint64) *LocalCut {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.unclaimed[id]
+	delete(l.unclaimed, id)
 	return c
 }
 
 // DiscardCut releases this node's part of a cut, unless it has been claimed.
-func (l *Log) DiscardCut(id uint64) {
+func (l *localCuts) DiscardCut(id uint64) {
 	if c := l.ClaimCut(id); c != nil {
 		c.Close()
 	}
 }
+
+// Cuts returns this node's parts of cuts.
+func (l *Manager) Cuts() *localCuts { return l.calls.cuts }

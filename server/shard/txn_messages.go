@@ -19,19 +19,17 @@ type heldMessages struct {
 }
 
 // holdMessages takes the messages of a body that has just run, while its partitions are still locked.
-func (pt *partition) holdMessages(x *exclusiveRun) {
-	if len(x.batch.Committed) == 0 {
+func (x *attempt) holdMessages() {
+	if len(x.Batch.Committed) == 0 {
 		return
 	}
-	m := &heldMessages{send: x.batch.Committed, done: make(chan struct{})}
-	x.messages, x.batch.Committed = m, nil
-	partitions := []int{pt.p}
-	if co := x.coordinator; co != nil {
-		for _, h := range co.held {
-			partitions = append(partitions, h.p)
-		}
+	m := &heldMessages{send: x.Batch.Committed, done: make(chan struct{})}
+	x.messages, x.Batch.Committed = m, nil
+	partitions := []int{x.home}
+	if x.co != nil {
+		partitions = x.co.partitions()
 	}
-	o := &pt.log.messageOrder
+	o := &x.log.messageOrder
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.last == nil {
@@ -47,8 +45,8 @@ func (pt *partition) holdMessages(x *exclusiveRun) {
 
 // releaseMessages ends a run that returned err. It sends the messages only if the run is known to have
 // committed, so they are sent at most once.
-func (x *exclusiveRun) releaseMessages(err error, restarts bool) {
-	m, t := x.messages, x.batch
+func (x *attempt) releaseMessages(err error, restarts bool) {
+	m, t := x.messages, x.Batch
 	if m == nil {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -28,7 +29,7 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	write("a")
 	write("b")
 	write("c")
-	l := &Log{host: &host.Host{Config: host.Config{Clock: clock.New(nil)}, Keyspace: ks}}
+	l := &localCuts{host: &host.Host{Config: host.Config{Clock: clock.New(nil)}, Keyspace: ks}}
 	cut := l.openCut()
 	defer cut.Close()
 	sn, err := cut.Set.Add(0)
@@ -38,7 +39,7 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	cut.Snapshots[0] = sn
 	expect := func(now int64, want bool) {
 		t.Helper()
-		if got := (memoryHost{l}).EvictionPaused(now); got != want {
+		if got := ks.Pacer().Delay(time.UnixMilli(now)); got != want {
 			t.Fatalf("at %d ms with %d bytes of copies: paused = %v", now, cut.Set.Copies(), got)
 		}
 	}

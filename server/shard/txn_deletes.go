@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -71,8 +72,8 @@ func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 	if !listed && !c.ReplyUnused {
 		return false
 	}
-	if d.add(co.log.callOf(c, c.Args), listed); d.keys >= maxDeferredKeys || d.bytes >= maxDeferredBytes {
-		co.send(h, nil)
+	if d.add(co.log.calls.callOf(c, c.Args), listed); d.keys >= maxDeferredKeys || d.bytes >= maxDeferredBytes {
+		co.send(h, nil, false)
 	}
 	return true
 }
@@ -93,7 +94,7 @@ func (d *deferredDeletes) takeListed(db int, key []byte) bool {
 func (co *coordinator) sendDeferred() bool {
 	for _, h := range co.held {
 		if len(h.deletes.calls) > 0 && !co.failed() {
-			co.send(h, nil)
+			co.send(h, nil, false)
 		}
 	}
 	return !co.failed()
@@ -101,26 +102,24 @@ func (co *coordinator) sendDeferred() bool {
 
 // send runs a partition's deferred deletes and then call, unless it is nil. It returns the encoded
 // result of call. If ok is false, the transaction has failed.
-func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Reader, ok bool) {
+func (co *coordinator) send(h *heldPartition, call *wire.TxCall, readOnly bool) (result pack.Reader, ok bool) {
 	d := &h.deletes
-	body, deletes := co.message(wire.TxCalls, h), d.calls
+	calls, deletes := slices.Grow(h.prefetched.takeReads(), len(d.calls)+2), d.calls
 	for i := range deletes {
-		body = deletes[i].Append(body)
+		calls = append(calls, deletes[i].TxCall)
 	}
 	if d.calls, d.keys, d.bytes = nil, 0, 0; call != nil {
-		body, d.listed = call.Append(body), nil
+		calls, d.listed = append(calls, *call), nil
+		if h.local == nil { // the message is another copy
+			co.log.host.CollectBeforeApply(call.Longest())
+		}
 	}
-	status, result := co.askWithUsage(h, body)
-	if status != wire.TxDone || co.failed() {
-		return result, false
-	}
-	result.Byte() // the prepared flag
-	if !co.confirmReads(h, &result) {
+	answer := co.ask(h, txRequest{calls: calls, readOnly: readOnly && len(deletes) == 0})
+	if result = answer.results(); !co.check(answer) || !co.confirmReads(h, &result) {
 		return result, false
 	}
 	for _, x := range deletes {
-		result.Uvarint() // the number of changes
-		switch reply := result.Bytes(); {
+		switch _, reply := nextResult(&result); {
 		case wire.IsError(reply): // the effects exceed a limit
 			co.refusal = protocol.Error(bytes.TrimSpace(reply[1:]))
 			return result, false

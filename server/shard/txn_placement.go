@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,44 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
+// maxRoundTrips is how many round trips a transaction may make while it holds locks, in addition to one
+// per partition, before it asks for its leaders to be gathered. The limit doubles after each refusal.
+const maxRoundTrips = 64
+
+// roundTrips is a coordinator's account of its messages to other partitions.
+type roundTrips struct {
+	count     int
+	asked     int  // how often the cluster was asked to gather the leaders
+	gathering bool // it has agreed, and the attempt was aborted
+}
+
+// limitRoundTrips aborts an attempt that has made too many round trips, if the cluster agrees to gather
+// its leaders. A transaction with guards continues, because a leader change would break them.
+func (co *coordinator) limitRoundTrips() {
+	trips := &co.trips
+	if trips.count <= maxRoundTrips<<trips.asked+len(co.held) || co.group[0].guarded || co.failed() {
+		return
+	}
+	trips.asked++
+	placer, ok := co.log.host.Cluster.(host.LeaderPlacer)
+	if !ok {
+		return
+	}
+	if co.yield(func() { trips.gathering = placer.Gather(co.partitions()) }) && trips.gathering {
+		co.err = host.ErrNotLogged
+	}
+}
+
+// awaitGathering waits for the leaders to move if limitRoundTrips has aborted the attempt, which ended with
+// err and must hold no locks. If it returns true, the transaction must be retried on the home's new leader.
+func (co *coordinator) awaitGathering(err error) bool {
+	if !co.trips.gathering || !errors.Is(err, host.ErrNotLogged) {
+		return false
+	}
+	co.log.host.Cluster.(host.LeaderPlacer).AwaitGathered(co.id.Home)
+	return true
+}
+
 // maxQueueNames is how many keys of a blocking command identify its workload.
 const maxQueueNames = 3
 
@@ -19,18 +58,18 @@ const maxQueueNames = 3
 func (co *coordinator) noteWorkload(began time.Time) {
 	l, t := co.log, co.batch
 	placer, ok := l.host.Cluster.(host.LeaderPlacer)
-	if !ok || co.local && !l.findsKeys(t) {
+	if !ok || co.group[0].local && !l.findsKeys(t) {
 		return
 	}
 	list := l.host.Layout().OfKeys(t.Keys)
-	if l.findsKeys(t) || co.guarded {
-		list = lockedPartitions(co.id.Home, co.held)
+	if l.findsKeys(t) || co.group[0].guarded {
+		list = co.partitions()
 	}
 	switch {
 	case len(list) < 2:
 	case !placer.CanShareLeader(list):
 		placer.NoteCost(workloadOf(t), len(list), time.Since(began))
-	case co.turn.grouped || !slices.Contains(list, co.id.Home):
+	case co.group[0].co.grouped() || !slices.Contains(list, co.id.Home):
 		placer.NoteTransaction(list) // CountLinks has included partitions that only the group needs
 	}
 }

@@ -29,10 +29,8 @@ type txState struct {
 	leaderVersion atomic.Uint64 // of the remote leader's history, as last reported
 
 	txMu      sync.Mutex
-	committed map[int]wire.TxID  // guarded by txMu; replicated; the last transaction that this home committed with each partition
-	underway  map[wire.TxID]bool // guarded by txMu; the undecided transactions that this leader coordinates, and whether each is eager
+	committed map[int]wire.TxID // guarded by txMu; replicated; the last transaction that this home committed with each partition
 
-	underwayTerm uint64 // guarded by txMu; the highest term in underway
 }
 
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
@@ -301,5 +299,4 @@ func (pt *partition) forgetTx() {
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	pt.committed = nil
-	pt.underway = nil // terms start again in a new epoch
 }

@@ -23,24 +23,25 @@ const (
 
 // prefetchedKeys holds the copies from one partition.
 type prefetchedKeys struct {
-	db      int
-	keys    [][]byte
-	fetches []plannedCall // one for each key
-	stale   bool          // the transaction may have changed the partition
+	db     int
+	keys   [][]byte
+	copies [][]byte // one for each key
+	stale  bool     // the transaction may have changed the partition
 
-	calls   []byte // the encoded reads that the partition has not received yet
-	replies []byte // their replies, each preceded by its length
+	size    int           // of calls
+	calls   []wire.TxCall // the reads that the partition has not received yet
+	replies []byte        // their replies, each preceded by its length
 }
 
-// joinDeclared locks a declared partition, and sends its planned calls or prefetches its keys.
-func (co *coordinator) joinDeclared(p int, guards []engine.Guard) bool {
+// prefetch adds the calls that fetch copies to the share of a remote partition.
+func (co *coordinator) prefetch(s *share) (f prefetchedKeys) {
 	t, l := co.batch, co.log
-	if t.Prefetcher == nil || l.leaders.Leads(p) || !l.host.Supports(meta.FeatureRelease6) {
-		return co.join(p, guards, 0, co.planned[p])
+	if t.Prefetcher == nil || l.leaders.Leads(s.p) || !l.host.Supports(meta.FeatureRelease6) {
+		return f
 	}
-	f := prefetchedKeys{db: t.DB.Index()}
+	f.db = t.DB.Index()
 	for _, key := range t.Keys {
-		if len(f.keys) == maxPrefetchedKeys || l.host.Layout().Of(key) != p {
+		if len(f.keys) == maxPrefetchedKeys || l.host.Layout().Of(key) != s.p {
 			continue
 		}
 		args := t.Prefetcher.Request(key)
@@ -48,56 +49,56 @@ func (co *coordinator) joinDeclared(p int, guards []engine.Guard) bool {
 			break
 		}
 		call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: f.db, Node: l.host.Origin(), Args: args}
-		f.keys, f.fetches = append(f.keys, key), append(f.fetches, plannedCall{call: call})
+		f.keys, s.calls = append(f.keys, key), append(s.calls, call)
 	}
-	if !co.join(p, guards, 0, f.fetches) {
-		return false
+	return f
+}
+
+// receive takes the copies from a partition that has just been locked.
+func (f *prefetchedKeys) receive(h *heldPartition) {
+	for range f.keys {
+		_, fetched := h.takeResult()
+		f.copies = append(f.copies, fetched)
 	}
-	co.heldAs(p).prefetched = f
-	return true
+	h.prefetched = *f
 }
 
 // readPrefetched returns the reply of a call from a copy, or nil if it must be sent to partition p.
 func (co *coordinator) readPrefetched(p int, c *engine.Call) []byte {
 	h := co.heldAs(p)
-	if h == nil || co.failed() || co.batch.Prefetcher == nil || len(h.deletes.calls) > 0 {
+	if h == nil || h.local != nil || co.failed() || co.batch.Prefetcher == nil || len(h.deletes.calls) > 0 {
 		return nil
 	}
 	f := &h.prefetched
-	if f.stale || f.db != c.DB.Index() || len(f.calls)+len(f.replies) > maxPrefetchedReads {
+	if f.stale || f.db != c.DB.Index() || f.size+len(f.replies) > maxPrefetchedReads {
 		return nil
 	}
 	var fetched []byte
 	for i, key := range f.keys {
 		if bytes.Equal(key, c.Keys[0]) {
-			fetched = f.fetches[i].reply
+			fetched = f.copies[i]
 		}
 	}
 	reply := co.batch.Prefetcher.Read(c, fetched)
 	if reply != nil {
-		call := co.log.callOf(c, c.Args)
-		f.calls, f.replies = call.Append(f.calls), pack.AppendBytes(f.replies, reply)
+		call := co.log.calls.callOf(c, c.Args)
+		call = wire.ReadTxCall(&pack.Reader{Rest: call.Append(nil)}) // the script reuses the arguments
+		f.calls, f.size, f.replies = append(f.calls, call), f.size+int(wire.ArgBytes(c.Args)), pack.AppendBytes(f.replies, reply)
 	}
 	return reply
 }
 
-// message starts the next message to a locked partition, with the reads that were answered from copies.
-func (co *coordinator) message(what wire.TxOp, h *heldPartition) []byte {
-	f := &h.prefetched
-	if len(f.calls) > 0 {
-		what |= wire.TxCalls
-	}
-	body := append(wire.TxHead(what, co.id, h.p), f.calls...)
-	f.calls, f.stale = nil, true
-	return body
+// takeReads returns the reads that were answered from copies. They must start the partition's next request.
+func (f *prefetchedKeys) takeReads() (calls []wire.TxCall) {
+	calls, f.calls, f.stale = f.calls, nil, true
+	return calls
 }
 
 // confirmReads consumes the results of those reads. If one differs, it fails the attempt and returns false.
 func (co *coordinator) confirmReads(h *heldPartition, results *pack.Reader) bool {
 	given := pack.Reader{Rest: h.prefetched.replies}
 	for h.prefetched.replies = nil; given.More(); {
-		results.Uvarint() // the number of changes
-		if !bytes.Equal(results.Bytes(), given.Bytes()) {
+		if _, reply := nextResult(results); !bytes.Equal(reply, given.Bytes()) {
 			co.err, co.copyDiffered = host.ErrNotLogged, true
 			return false
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -36,14 +37,14 @@ func (w *writtenPartitions) add(p int) {
 
 func (w *writtenPartitions) has(p int) bool { return w.all || slices.Contains(w.list, p) }
 
-// noteWrites records the partitions that a call may change.
-func (co *coordinator) noteWrites(cmd *command.Command, args [][]byte) {
+// note records the partitions that a call may change.
+func (w *writtenPartitions) note(l layout.Layout, cmd *command.Command, args [][]byte) {
 	switch {
 	case isPlainRead(cmd):
 	case cmd.Is(command.AllKeys):
-		co.written.all = true
+		w.all = true
 	default:
-		cmd.EachChanged(args, func(key []byte) { co.written.add(co.log.host.Layout().Of(key)) })
+		cmd.EachChanged(args, func(key []byte) { w.add(l.Of(key)) })
 	}
 }
 
@@ -63,54 +64,8 @@ func (co *coordinator) mustStayLocked(p int) bool {
 	})
 }
 
-// isEager reports whether this home coordinates an eager transaction with the given ID.
-func (pt *partition) isEager(id wire.TxID) bool {
-	pt.txMu.Lock()
-	defer pt.txMu.Unlock()
-	return pt.underway[id]
-}
-
 // dependsOnUncommitted reports whether one of the transaction's runs builds on an entry that is still in flight.
 func (co *coordinator) dependsOnUncommitted() bool {
-	depends := func(x *exclusiveRun) bool {
-		pr := x.open
-		pr.part.mu.Lock()
-		defer pr.part.mu.Unlock()
-		return len(pr.speculation.runs) > 0
-	}
-	return co.turn.eager && (depends(co.turn) ||
-		slices.ContainsFunc(co.held, func(h *heldPartition) bool { return h.local != nil && depends(h.local.turn) }))
-}
-
-// prepareMessage returns the message that ends the run of a participant.
-func (co *coordinator) prepareMessage(h *heldPartition, dependent bool) []byte {
-	if dependent || co.mustStayLocked(h.p) {
-		return stayLockedCall.Append(co.message(wire.TxPrepare|wire.TxCalls, h))
-	}
-	return co.message(wire.TxPrepare, h)
-}
-
-// staysLocked reports whether a batch is a participant that must prepare even without changes.
-func (b *batch) staysLocked() bool {
-	return b.exclusive != nil && b.exclusive.participant != nil && b.exclusive.participant.staysLocked
-}
-
-// hideUnapplied follows a rollback. If the entry of a cross-partition transaction is in flight, it may still commit,
-// and other partitions may have unlocked already. Readers must therefore wait for it instead of seeing the old values.
-func (pt *partition) hideUnapplied() {
-	pt.mu.Lock()
-	defer pt.mu.Unlock()
-	for _, pr := range pt.inflight {
-		if pr.alone {
-			pr.hides = true
-			pt.shutGate(unapplied)
-		}
-	}
-}
-
-// revealAfter ends hideUnapplied. The proposal must no longer be in flight.
-func (pt *partition) revealAfter(pr *proposal) {
-	if pr.hides {
-		pt.openGate(unapplied)
-	}
+	return co.group[0].Eager && (co.run.BuildsOnUncommitted() ||
+		slices.ContainsFunc(co.held, func(h *heldPartition) bool { return h.local != nil && h.local.run.BuildsOnUncommitted() }))
 }
