@@ -10,8 +10,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -24,7 +24,7 @@ const (
 	// maxPipelineRun limits how long one connection holds its partitions.
 	maxPipelineRun = 10 * time.Millisecond
 	// maxPipelineResult leaves room for one more step, so that a retry finds the result in the reply cache.
-	maxPipelineResult = shard.MaxCachedReply * 3 / 4
+	maxPipelineResult = replica.MaxCachedReply * 3 / 4
 	lengthSize        = 8
 )
 

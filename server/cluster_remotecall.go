@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/script"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/route"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -101,7 +101,7 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 		b = t.Guards[i].Append(b)
 	}
 	b = binary.AppendUvarint(b, uint64(len(calls)))
-	size := shard.ForwardHeader + listedHashSize
+	size := route.ForwardHeader + listedHashSize
 	for _, q := range calls {
 		size += (1 + len(q.args)) * binary.MaxVarintLen32
 		for _, a := range q.args {

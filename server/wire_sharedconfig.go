@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
 func (m *standaloneMode) openSharedConfig() {
@@ -31,7 +31,7 @@ func configCommands() []local {
 }
 
 // importPrefixRules lets the shard log call m.replicated, which is constructed after it.
-func (m *clusterMode) importPrefixRules(rules []shard.Rule) { m.replicated.ImportRules(rules) }
+func (m *clusterMode) importPrefixRules(rules []replica.Rule) { m.replicated.ImportRules(rules) }
 
 // changesSharedConfig reports whether the cluster must agree on a command before it runs.
 // That takes time, so a worker runs the command.

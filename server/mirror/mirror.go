@@ -33,7 +33,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -41,8 +41,8 @@ import (
 type Source interface {
 	Partitions() int
 	ClusterNumber() uint64
-	MirrorState(p int, name string, version uint64) shard.MirrorState
-	SetCursor(p int, name string, c shard.Cursor)
+	MirrorState(p int, name string, version uint64) marks.MirrorState
+	SetCursor(p int, name string, c marks.Cursor)
 	Look(db *store.DB, p int, look func()) bool
 	LookAtKey(db *store.DB, p int, key []byte, look func()) bool
 }
@@ -50,7 +50,7 @@ type Source interface {
 // Target is the other cluster, and what it gets.
 type Target struct {
 	Name      string
-	Version   uint64   // of what was said of it: see shard.Mirror
+	Version   uint64   // of what was said of it: see marks.Mirror
 	Addresses []string // of some of its nodes, host:port
 	Prefixes  []string
 	Names     bool // it hears which keys have changed, and gets no values

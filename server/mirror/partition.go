@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -18,7 +18,7 @@ type partition struct {
 
 	mu        sync.Mutex
 	term      uint64       // guarded by mu; the leadership that the rest is about; 0: to begin anew
-	cursor    shard.Cursor // guarded by mu; what is confirmed
+	cursor    marks.Cursor // guarded by mu; what is confirmed
 	queue     []change     // guarded by mu; in their order
 	bytes     int          // guarded by mu; of their keys
 	listening bool         // guarded by mu; changes are queued
@@ -28,7 +28,7 @@ type partition struct {
 
 	// What follows belongs to Run.
 	owner   leadership   // in which cursor was confirmed
-	next    shard.Cursor // confirmed, once all that was sent is answered
+	next    marks.Cursor // confirmed, once all that was sent is answered
 	sweep   bool         // the other cluster has keys that it may have to drop: see sweep.go
 	flushed []int        // the same, only in these databases
 	walk    *walk        // nil: the queue has all
@@ -127,7 +127,7 @@ func (pt *partition) confirm() {
 const saveAfter = 10 * 60 * 1000 // ms
 
 // unsaved is the cursor that is confirmed, if the partition does not know it.
-func (pt *partition) unsaved(known shard.Cursor) (c shard.Cursor, yes bool) {
+func (pt *partition) unsaved(known marks.Cursor) (c marks.Cursor, yes bool) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	if c = pt.cursor; !pt.refused.since.IsZero() {
@@ -137,7 +137,7 @@ func (pt *partition) unsaved(known shard.Cursor) (c shard.Cursor, yes bool) {
 }
 
 // behind tells how many changes are not confirmed, at most, and since when the first; 0: for ever.
-func (pt *partition) behind(s shard.MirrorState) (since, n int64) {
+func (pt *partition) behind(s marks.MirrorState) (since, n int64) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	c := s.Cursor

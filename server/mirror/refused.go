@@ -3,7 +3,7 @@ package mirror
 import (
 	"time"
 
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 )
 
 // A change that the target refuses, for example because a quota is full, is set aside and retried, so
@@ -27,7 +27,7 @@ type refusedKeys struct {
 	forgotten int64              // refusals that did not fit
 
 	since  time.Time    // of the first refusal; zero: all changes were accepted
-	before shard.Cursor // confirmed at that time
+	before marks.Cursor // confirmed at that time
 
 	retryAt time.Time
 	pause   time.Duration // doubles with each retry that delivers nothing

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -22,7 +22,7 @@ import (
 const sweepCount = "10000"
 
 // noteEmptied schedules a sweep of the databases that were emptied after the change with order since.
-func (pt *partition) noteEmptied(s shard.MirrorState, since uint64) {
+func (pt *partition) noteEmptied(s marks.MirrorState, since uint64) {
 	pt.sweep = pt.sweep || s.Emptied > since
 	for db, order := range s.Flushed {
 		if order > since {

@@ -4,15 +4,15 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
 // walk is a way through the marks of a partition, which tell what changed since a cursor. A cluster
 // that has nothing yet gets all keys first, those without a mark too: they are older than the mirror.
 type walk struct {
-	since  shard.Cursor // Time 0: nothing is there
-	end    shard.Cursor // reached with the last mark
+	since  marks.Cursor // Time 0: nothing is there
+	end    marks.Cursor // reached with the last mark
 	db     int
 	marks  bool     // the keys of db were walked
 	cursor uint64   // 0: db begins
@@ -27,7 +27,7 @@ const (
 )
 
 // begin begins with a partition, from what the other cluster has of it.
-func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
+func (m *Mirror) begin(pt *partition, s marks.MirrorState, life uint64) {
 	pt.restart()
 	pt.mu.Lock()
 	pt.term = s.Term
@@ -35,7 +35,7 @@ func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
 		pt.owner, pt.cursor = owner, s.Cursor
 	}
 	if pt.cursor.Peer != life {
-		pt.cursor = shard.Cursor{Peer: life}
+		pt.cursor = marks.Cursor{Peer: life}
 	}
 	pt.listening = true
 	pt.sweep = m.o.Names && pt.cursor.Time == 0
@@ -51,7 +51,7 @@ func (m *Mirror) startWalk(pt *partition) {
 	if pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
 		pt.sweep = true
 	}
-	pt.walk = &walk{since: pt.next, end: shard.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
+	pt.walk = &walk{since: pt.next, end: marks.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
 	if pt.next.Time != 0 && pt.next.Order == s.Changes {
 		pt.walk, pt.next = nil, pt.walk.end
 	}
@@ -81,7 +81,7 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 }
 
 // gatherQueue sends what is queued. s was read before.
-func (m *Mirror) gatherQueue(pt *partition, l *link, s shard.MirrorState) (more bool) {
+func (m *Mirror) gatherQueue(pt *partition, l *link, s marks.MirrorState) (more bool) {
 	list, whole := pt.take()
 	if !whole {
 		m.startWalk(pt)
@@ -180,7 +180,7 @@ func (m *Mirror) step(p int, w *walk) (ok bool) {
 }
 
 func (m *Mirror) covers(key []byte) bool {
-	t := shard.Mirror{Prefixes: m.o.Prefixes}
+	t := marks.Mirror{Prefixes: m.o.Prefixes}
 	return t.Covers(key)
 }
 

@@ -2,31 +2,35 @@ package shard
 
 import (
 	"bytes"
+	"reflect"
+	"sync"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Heard is how many nodes have told this one what memory they have.
 func (l *Log) Heard() (n int) {
-	l.memory.Inspect(func(plan memory.Plan) { n = plan.Limits() })
+	l.Memory().Inspect(func(plan memory.Plan) { n = plan.Limits() })
 	return n
 }
 
 // HoldNodeLocks takes the locks that all partitions of the node share.
 func (l *Log) HoldNodeLocks() (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
-	go l.memory.Inspect(func(memory.Plan) {
+	go l.Memory().Inspect(func(memory.Plan) {
 		close(held)
 		<-released
 	})
 	<-held
-	l.groupCommit.mu.Lock()
+	rounds := (*sync.Mutex)(reflect.ValueOf(l.rounds).Elem().FieldByName("mu").Addr().UnsafePointer())
+	rounds.Lock()
 	return func() {
-		l.groupCommit.mu.Unlock()
+		rounds.Unlock()
 		close(released)
 	}
 }
@@ -58,38 +62,34 @@ func (l *Log) Evict(p int, bytes int64) <-chan struct{} { return l.EvictAfter(p,
 // EvictAfter is like Evict, but calls meanwhile between planning the eviction and queuing it.
 func (l *Log) EvictAfter(p int, bytes int64, meanwhile func()) <-chan struct{} {
 	ended := make(chan struct{})
-	pt := l.parts[p]
-	b := pt.newEviction(pt.memory.BeginEviction(bytes, ""))
+	x := l.Memory().Account(p).BeginEviction(bytes, "")
 	meanwhile()
-	done := b.done
-	b.done = func(b *batch, err error) {
-		done(b, err)
+	l.replicas[p].Evict(x, func(err error) {
+		x.End(err)
 		close(ended)
-	}
-	pt.push(b, false)
+	})
 	return ended
 }
 
 // ProposeIn queues a write in one partition, and does not wait for it.
 func (l *Log) ProposeIn(p int, words ...string) {
-	b := newBatch()
-	b.p, b.Flags, b.done = p, wire.FlagWrites, func(*batch, error) {}
+	b := new(replica.Request)
+	b.Partition, b.Flags, b.Done = p, wire.FlagWrites, func(error) {}
 	var args [][]byte
 	for _, word := range words {
 		args = append(args, []byte(word))
 	}
 	b.Add(args)
-	l.parts[p].push(b, false)
+	l.replicas[p].Enqueue(b, false)
 }
 
 // Needs returns the memory that the leader of partition p reserves for a batch of calls.
 func (l *Log) Needs(p int, calls [][][]byte) int64 {
-	var b batch
+	var b replica.Request
 	for _, args := range calls {
 		b.Add(args)
 	}
-	l.parts[p].forecast(&b)
-	return b.needs()
+	return l.replicas[p].Needs(&b)
 }
 
 // Transfer runs one command of package transfer.
@@ -98,12 +98,12 @@ func (l *Log) Transfer(words ...string) protocol.Reply {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	reply, _, _ := protocol.DecodeReply((*transferHost)(l).Do(0, args...))
+	reply, _, _ := protocol.DecodeReply(l.Do(0, args...))
 	return reply
 }
 
 // SetDurable sets Options.Durable before the first transaction.
-func (l *Log) SetDurable() { l.host.Durable = true }
+func (l *Log) SetDurable() { l.Durable = true }
 
 // TryLock has transaction n lock partition p out of order and reserve memory there. It reports
 // whether it got the lock, which lasts until the participant gives up on its coordinator.

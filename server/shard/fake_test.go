@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -94,9 +95,9 @@ type node struct {
 	hung     atomic.Bool // calls to it are neither served nor answered
 	mute     atomic.Bool // calls to it are served and not answered
 	broken   atomic.Int64
-	full     atomic.Bool                  // its logs take nothing
-	refused  atomic.Int64                 // entries, for that
-	shown    atomic.Pointer[[]shard.Rule] // as unknown
+	full     atomic.Bool                    // its logs take nothing
+	refused  atomic.Int64                   // entries, for that
+	shown    atomic.Pointer[[]replica.Rule] // as unknown
 	applied  [parts]atomic.Uint64
 
 	stale   atomic.Pointer[cluster.Topology] // if set, every fifth lookup returns it
@@ -155,7 +156,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 		nd.log = shard.New(shard.Options{Engine: nd.engine, Table: tableOfNodes, Steps: stepsOf(t, parts), Settings: func() *command.Settings { return settings },
 			Entropy: func() uint64 { return seed.Add(1) * 0x9e3779b97f4a7c15 }, Timeout: 3 * time.Second, CompareEvery: compare, Contention: 2,
 			Busy:    func() time.Duration { return time.Duration(f.busy.Load()) },
-			Unknown: func(r []shard.Rule) { nd.shown.Store(&r) },
+			Unknown: func(r []replica.Rule) { nd.shown.Store(&r) },
 			Run: func(what []byte, home int, origin, seq uint64) ([]byte, error) {
 				if f.runs == nil {
 					return nil, cluster.ErrUnknown

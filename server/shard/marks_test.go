@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -23,7 +23,7 @@ func newMirroredFake(t *testing.T, feature uint32, setup ...string) *fake {
 		f.client(0).do(line)
 	}
 	for _, n := range f.nodes {
-		n.log.SetMirrors([]shard.Mirror{{Name: "m", Version: 1, Prefixes: []string{"{k}"}}})
+		n.log.SetMirrors([]marks.Mirror{{Name: "m", Version: 1, Prefixes: []string{"{k}"}}})
 	}
 	for end := time.Now().Add(time.Minute); !f.mirrorState().Known; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -33,7 +33,7 @@ func newMirroredFake(t *testing.T, feature uint32, setup ...string) *fake {
 	return f
 }
 
-func (f *fake) mirrorState() shard.MirrorState {
+func (f *fake) mirrorState() marks.MirrorState {
 	return f.leader(markedPartition).log.MirrorState(markedPartition, "m", 1)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -47,7 +47,7 @@ func TestARecreatedPartitionHasItsPrefixes(t *testing.T) {
 	c := f.client(1)
 	c.do("PREFIX SET key TTL 1000 LEVEL bounded 500")
 	c.do("PREFIX SET gone TTL 7")
-	rules := []shard.Rule{{Prefix: "gone", Said: "DEL"}, {Prefix: "key", Said: "SET TTL 1000 LEVEL bounded 500"}, {Prefix: "more", Said: "SET QUOTA 25% POLICY allkeys-lru"}}
+	rules := []replica.Rule{{Prefix: "gone", Said: "DEL"}, {Prefix: "key", Said: "SET TTL 1000 LEVEL bounded 500"}, {Prefix: "more", Said: "SET QUOTA 25% POLICY allkeys-lru"}}
 	for _, n := range f.nodes {
 		n.log.SetRules(rules)
 	}
@@ -75,7 +75,7 @@ func TestPartitionsGetMissingPrefixRules(t *testing.T) {
 	f := newFake(t, 2, 0)
 	f.client(0).do("PREFIX SET b TTL 2")
 	for _, n := range f.nodes {
-		n.log.SetRules([]shard.Rule{{Prefix: "a", Said: "SET TTL 1"}})
+		n.log.SetRules([]replica.Rule{{Prefix: "a", Said: "SET TTL 1"}})
 	}
 	until(t, "all have heard of the rule", func() bool {
 		for p := range parts {
@@ -88,7 +88,7 @@ func TestPartitionsGetMissingPrefixRules(t *testing.T) {
 		return true
 	})
 	for _, n := range f.nodes {
-		if r := *n.shown.Load(); len(r) != 1 || r[0] != (shard.Rule{Prefix: "b", Said: "SET TTL 2"}) {
+		if r := *n.shown.Load(); len(r) != 1 || r[0] != (replica.Rule{Prefix: "b", Said: "SET TTL 2"}) {
 			t.Errorf("%s showed as unknown: %v", n.id, r)
 		}
 	}

@@ -1,9 +1,9 @@
 package shard
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -11,7 +11,13 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/localread"
+	"github.com/cachedserver/cached/server/shard/machine"
+	"github.com/cachedserver/cached/server/shard/marks"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/route"
+	"github.com/cachedserver/cached/server/shard/txn"
+	"github.com/cachedserver/cached/server/shard/verify"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -42,10 +48,10 @@ type Options struct {
 	Led func(p int, term uint64, leads bool)
 
 	// Mirrors, if set, observes the changes to mirrored keys in the partitions that this node leads.
-	Mirrors Observer
+	Mirrors replica.Observer
 
 	// Unknown is shown rules of partitions that SetRules did not name. nil: nobody is.
-	Unknown func([]Rule)
+	Unknown func([]replica.Rule)
 
 	CompareEvery time.Duration // how often a partition's replicas are compared, if it is written to; 0: an hour
 
@@ -69,137 +75,95 @@ type Options struct {
 	Synced     bool          // entries are on disk before they are answered for
 }
 
-// Log is the engine.Log of a node in a cluster and its cluster.Machine.
+// Log combines the components of a cluster node. It is the node's engine.Log and its cluster.Machine.
 type Log struct {
-	txns  *Manager
-	homes Homes
-	*localCuts
 	*host.Host
 	*host.Demand
-	host          *host.Host
-	leaders       *host.Leaders
-	demand        *host.Demand
-	work          sync.WaitGroup
-	moved         chan struct{} // a partition may have another leader
-	deferredReads deferredReads
+	*machine.Machine
+	*localread.Reader
+	*route.Router
+	*verify.Verifier
+	*txn.Cuts
 
-	o     Options
-	parts []*partition
-
-	inflights sync.Pool // *inflight
-	readers   sync.Pool // *reader
-	blocked   blocked
-	long      atomic.Uint64 // number of the last blocking call or transaction
-
-	reloading sync.Mutex // held by partition.reload
-
-	retries     retries
-	expirer     expirer
-	groupCommit groupCommit
-	traffic     traffic
-
-	questions questions
-	leases    leaseSwitch
-	digests   digests
-
-	speculations SpeculationObserver
-
-	largeReplies atomic.Bool // see transactionBits
-
-	recordingMu sync.Mutex // serializes updateRecording
-
-	memory *memory.Controller
-	rules  atomic.Pointer[[]Rule] // of prefixes; nil: not told yet
-
-	mirrors atomic.Pointer[[]Mirror] // see SetMirrors; nil: not told yet
-
+	txns     *txn.Manager
+	rounds   *host.Rounds
+	replicas []*replica.Replica
+	o        Options
+	work     sync.WaitGroup
 }
+
+var (
+	_ engine.Log          = (*Log)(nil)
+	_ cluster.Machine     = (*Log)(nil)
+	_ cluster.LogObserver = (*Log)(nil)
+)
 
 // New makes a log for the partitions of the engine's keyspace. Join must follow
 // before it is used.
 func New(o Options) *Log {
-	if o.Timeout == 0 {
-		o.Timeout = 10 * time.Second
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
 	if o.Clock == nil {
 		o.Clock = clock.New(nil)
 	}
-	h := host.New(host.Config{Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: o.Logger, Clock: o.Clock, DiskFailed: o.DiskFailed,
-		RequestTimeout: o.Timeout, Forming: o.Forming, Waits: o.Waits, Strict: o.Strict, Durable: o.Durable}, o.Entropy)
-	l := &Log{o: o, host: h, demand: host.NewDemand(h), speculations: noObserver{}}
-	l.Host, l.Demand = h, l.demand
-	l.leaders = host.NewLeaders(h, l.Leads)
-	l.inflights.New = func() any { return newInflight(l) }
-	l.readers.New = func() any { return newReader(l.host.Keyspace) }
-	l.groupCommit.open(o.Synced)
-	l.moved = make(chan struct{}, 1)
-	l.expirer.wake = make(chan struct{}, 1)
-	l.parts = make([]*partition, h.Layout().Count())
-	for p := range l.parts {
-		l.parts[p] = new(partition)
+	h := host.New(host.Config{
+		Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: cmp.Or(o.Logger, slog.Default()), Clock: o.Clock, DiskFailed: o.DiskFailed,
+		RequestTimeout: cmp.Or(o.Timeout, 10*time.Second), Forming: o.Forming, Waits: o.Waits, Strict: o.Strict, Durable: o.Durable,
+	}, o.Entropy)
+	replicas := make([]*replica.Replica, h.Layout().Count())
+	l := &Log{Host: h, Demand: host.NewDemand(h), rounds: new(host.Rounds), replicas: replicas, o: o}
+	l.rounds.Open(o.Synced)
+	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })
+	l.txns = txn.New(h, leaders, l.Demand, replicas, txn.Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
+	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
+	for p, m := range marks.NewStates(h) {
+		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
+			replicas[p].Observers.Add(replica.Marked, o.Mirrors)
+		}
 	}
-	l.txns = NewManager(h, l.leaders, l.demand, l.parts, Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
-	l.homes, l.localCuts = l.txns.Outcomes, l.txns.Cuts()
-	l.memory = l.newMemoryController()
-	for p := range l.parts {
-		l.parts[p].open(l, p)
-	}
-	o.Clock.OnStep(l.clockSteps)
+	l.Machine = machine.New(h, l.rounds, shared, replicas, machine.Config{Unknown: o.Unknown, Joining: o.Joining, Elected: func() { l.Hurry() }})
+	l.Reader, l.Verifier, l.Cuts = localread.New(h, leaders, l.Demand, replicas), verify.New(h, leaders, replicas), l.txns.Cuts()
+	l.Router = route.New(h, route.Services{
+		Leaders: leaders, Demand: l.Demand, Rounds: l.rounds, Replicas: replicas, Reads: l.Reader, Transactions: l.txns, Memory: l.Memory(), Run: o.Run,
+	})
 	return l
 }
 
 // Join has the log work with a cluster's node, which has not started yet.
 func (l *Log) Join(c host.Cluster) {
-	l.host.Join(c)
-	l.memory.Join(c)
-	c.Handle(host.CallBatches, l.serveBatches)
-	c.Handle(host.CallTransact, l.serveTransact)
-	c.Await(host.CallTransact) // see remoteCalls for what ends it
-	c.Handle(host.CallWatch, l.serveWatch)
-	c.Handle(host.CastCancel, l.serveCancel)
-	c.Handle(host.CastMemory, l.memory.ServeLegacyReport)
-	c.Handle(host.CastUsage, l.memory.ServeReport)
-	c.Handle(host.CastAccessSamples, l.serveAccessSamples)
-	c.Handle(host.CallApplied, l.serveApplied)
-	c.Handle(host.CastDigest, l.serveDigest)
-	c.Handle(host.CastDiffers, l.serveDiffers)
-	c.Handle(host.CallVerify, l.serveVerify)
-	c.Handle(host.CallCount, l.serveCount)
+	l.Host.Join(c)
+	l.Machine.Join(c)
+	l.Reader.Join(c)
+	l.Verifier.Join(c)
 	l.txns.Join(c)
+	l.Router.Join(c)
 }
 
 // Start begins the work in the background. The node has started.
 func (l *Log) Start() {
-	l.retries.open(l)
-	l.memory.Start()
-	l.host.Start(func() {
-		l.retries.hurry()
-		host.Signal(l.moved)
+	l.Memory().Start()
+	l.Host.Start(l.LeadersChanged)
+	l.work.Go(l.RunRetries)
+	l.work.Go(l.WatchLeaders)
+	l.work.Go(l.ExpireAll)
+	l.work.Go(l.Memory().Run)
+	l.work.Go(func() { l.rounds.Run(l.Host, l.o.Exact) })
+	l.work.Go(func() { l.VerifyPeriodically(l.o.CompareEvery) })
+	l.work.Go(func() {
+		l.EveryTick(func(n int) {
+			l.Machine.Tick(n)
+			l.Router.Tick()
+			l.RenewReadLeases()
+		})
 	})
-	l.work.Go(l.watchLeaders)
-	l.work.Go(l.tick)
-	l.work.Go(l.expireAll)
-	l.work.Go(func() { l.groupCommit.run(l.host, l.o.Exact) })
-	l.work.Go(l.memory.Run)
-	l.work.Go(l.compareAll)
 }
 
 // Close ends the work in the background; calls in flight are answered with an error
 // when the cluster's node ends.
 func (l *Log) Close() {
-	if !l.host.Close() {
-		return
+	if l.Host.Close() {
+		l.Memory().Close()
+		l.Verifier.Close()
+		l.work.Wait()
 	}
-	l.memory.Close()
-	l.digests.tasks.Close()
-	if !l.host.Up() {
-		return
-	}
-	l.retries.close()
-	l.work.Wait()
 }
 
 // Cut takes a snapshot of all partitions.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/replicate"
-	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
-// subscriber implements shard.Observer.
+// subscriber implements replica.Observer.
 type subscriber struct {
 	mu       sync.Mutex
 	commands []string
@@ -33,8 +33,8 @@ func subscribe(t *testing.T, n *node) *subscriber {
 	return s
 }
 
-func (s *subscriber) Observe(c shard.Change) {
-	if c.Kind == shard.Interrupted {
+func (s *subscriber) Observe(c replica.Change) {
+	if c.Kind == replica.Interrupted {
 		s.End(c.Err)
 	} else {
 		s.Append(c.Record)

@@ -13,7 +13,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/verify"
 )
 
 // verified compares all partitions, asked of one node, and fails where one is not the
@@ -21,7 +21,7 @@ import (
 func (f *fake) verified(t *testing.T, i int) {
 	t.Helper()
 	for _, v := range f.nodes[i].log.VerifyAll(t.Context()) {
-		if v.State != shard.Same || len(v.Replicas) != len(f.nodes) {
+		if v.State != verify.Same || len(v.Replicas) != len(f.nodes) {
 			t.Errorf("partition %d: %+v", v.Partition, v)
 		}
 	}
@@ -60,7 +60,7 @@ func TestADifferingReplicaIsRebuilt(t *testing.T) {
 		odd.alone(t, words...)
 		before := odd.broken.Load()
 		v := f.nodes[(i+1)%3].log.VerifyAll(t.Context())[p]
-		if v.State != shard.Differs || v.Replicas[i%3].State != shard.Differs || !v.Replicas[i%3].Anew || v.Replicas[i%3].What == "" {
+		if v.State != verify.Differs || v.Replicas[i%3].State != verify.Differs || !v.Replicas[i%3].Anew || v.Replicas[i%3].What == "" {
 			t.Fatalf("%s on %s alone: %+v", wrong, odd.id, v)
 		}
 		eventually(t, wrong+": is broken", func() bool { return odd.broken.Load() == before+1 })
@@ -92,7 +92,7 @@ func TestNoReplicaIsRebuiltWithoutAMajority(t *testing.T) {
 		f.nodes[i].alone(t, "SET", "a", fmt.Sprint("other", i))
 	}
 	v := f.nodes[0].log.VerifyAll(t.Context())[p]
-	if v.State != shard.Differs {
+	if v.State != verify.Differs {
 		t.Errorf("%+v", v)
 	}
 	for _, r := range v.Replicas {
@@ -115,13 +115,13 @@ func TestVerifyTellsWhenNotAllAnswer(t *testing.T) {
 	}
 	defer sn.Close()
 	v := f.nodes[0].log.VerifyAll(t.Context())[p]
-	if v.State != shard.Unfinished || v.Replicas[odd].State != "busy" {
+	if v.State != verify.Unfinished || v.Replicas[odd].State != "busy" {
 		t.Errorf("%+v", v)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, v := range f.nodes[0].log.VerifyAll(ctx) {
-		if v.State == shard.Differs {
+		if v.State == verify.Differs {
 			t.Errorf("%+v", v)
 		}
 	}

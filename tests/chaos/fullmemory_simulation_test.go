@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
 const (
@@ -31,7 +31,7 @@ func (w *world) fillMemory() {
 		w.maxMemory += simulatedMaxMemory / 2
 	}
 	for _, prefix := range protectedPrefixes {
-		w.rules = append(w.rules, shard.Rule{Prefix: prefix, Said: "SET POLICY noeviction"})
+		w.rules = append(w.rules, replica.Rule{Prefix: prefix, Said: "SET POLICY noeviction"})
 	}
 	w.pressure = &memoryPressure{removals: w.removals}
 	for id := range 3 {

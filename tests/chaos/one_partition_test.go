@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/verify"
 )
 
 // TestTransactionsInOnePartition has clients of all nodes combine keys of any slots, and two
@@ -145,17 +145,17 @@ func TestHistoriesShowTransactionsThatRunTwiceOrByHalf(t *testing.T) {
 
 // compareReplicas finds one that has other content than its leader.
 func (w *world) compareReplicas() {
-	var list []shard.Verification
+	var list []verify.Verification
 	for range 100 {
 		list = w.node(w.running()[0]).log.VerifyAll(context.Background())
-		state := func(s string) func(shard.Verification) bool {
-			return func(v shard.Verification) bool { return v.State == s }
+		state := func(s string) func(verify.Verification) bool {
+			return func(v verify.Verification) bool { return v.State == s }
 		}
-		if slices.ContainsFunc(list, state(shard.Differs)) {
+		if slices.ContainsFunc(list, state(verify.Differs)) {
 			w.t.Errorf("replicas differ: %+v", list)
 			return
 		}
-		if !slices.ContainsFunc(list, state(shard.Unfinished)) {
+		if !slices.ContainsFunc(list, state(verify.Unfinished)) {
 			return
 		}
 		time.Sleep(100 * time.Millisecond) // one is being filled

@@ -27,6 +27,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -54,7 +55,7 @@ type world struct {
 	maxMemory int64         // of each node; 0: unlimited
 	policy    string        // maxmemory-policy
 
-	rules    []shard.Rule    // prefix rules, which a server reads from the cluster metadata
+	rules    []replica.Rule  // prefix rules, which a server reads from the cluster metadata
 	pressure *memoryPressure // nil unless the seed runs in full-memory mode
 
 	readMostly *readMostly // nil unless the seed runs in read-mostly mode

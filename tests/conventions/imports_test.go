@@ -64,7 +64,16 @@ cluster:         internal/handshake internal/dirlist internal/errtext internal/b
 server/shard/wire:   protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
-server/shard:    server/slots server/transfer server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
+server/shard/host: server/shard/wire server/shard/budget server/engine cluster cluster/clock +server/engine
+server/shard/scatter: server/shard/host +server/shard/host
+server/shard/marks: server/shard/host +server/shard/host
+server/shard/replica: server/shard/marks server/shard/memory internal/bufpool +server/shard/marks
+server/shard/machine: server/shard/replica +server/shard/replica
+server/shard/verify: server/shard/replica +server/shard/replica
+server/shard/localread: server/shard/replica +server/shard/replica
+server/shard/txn: server/shard/replica server/shard/scatter server/transfer +server/shard/replica
+server/shard/route: server/shard/txn server/shard/localread server/slots +server/shard/txn
+server/shard: server/shard/route server/shard/machine server/shard/verify +server/shard/route
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol

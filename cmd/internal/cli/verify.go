@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/verify"
 )
 
 // verifyPatience is longer than nodes compare.
@@ -31,7 +31,7 @@ func (t *target) verify(output string, look style, out io.Writer) error {
 	return nil
 }
 
-func (t *target) verified() (list []shard.Verification, raw []byte, err error) {
+func (t *target) verified() (list []verify.Verification, raw []byte, err error) {
 	a, err := t.dial()
 	if err != nil {
 		return nil, nil, err
@@ -45,12 +45,12 @@ func (t *target) verified() (list []shard.Verification, raw []byte, err error) {
 }
 
 // verdictOf is the exit code: the worst of all.
-func verdictOf(list []shard.Verification) (exit int) {
+func verdictOf(list []verify.Verification) (exit int) {
 	for _, v := range list {
 		switch v.State {
-		case shard.Differs:
+		case verify.Differs:
 			return exitDown
-		case shard.Unfinished:
+		case verify.Unfinished:
 			exit = 1
 		}
 	}
@@ -58,11 +58,11 @@ func verdictOf(list []shard.Verification) (exit int) {
 }
 
 // verifiedTable tells of each partition that is not the same everywhere, and sums up.
-func verifiedTable(w io.Writer, list []shard.Verification, look style) {
+func verifiedTable(w io.Writer, list []verify.Verification, look style) {
 	same, keys := 0, uint64(0) // of those that are the same
 	t := table(w)
 	for _, v := range list {
-		if v.State == shard.Same {
+		if v.State == verify.Same {
 			same++
 			keys += v.Keys
 			continue
@@ -72,7 +72,7 @@ func verifiedTable(w io.Writer, list []shard.Verification, look style) {
 			entry = fmt.Sprint(v.Index)
 		}
 		colour := yellow
-		if v.State == shard.Differs {
+		if v.State == verify.Differs {
 			colour = red
 		}
 		fmt.Fprintf(t, "%d\t%s\tentry %s\t%s\n", v.Partition, look.paint(colour, v.State), entry, verifiedDetails(v))
@@ -82,18 +82,18 @@ func verifiedTable(w io.Writer, list []shard.Verification, look style) {
 }
 
 // verifiedDetails explains why a partition failed the verification.
-func verifiedDetails(v shard.Verification) string {
+func verifiedDetails(v verify.Verification) string {
 	var details, same []string
 	if v.Why != "" {
 		details = append(details, v.Why)
 	}
 	for _, r := range v.Replicas {
 		switch {
-		case r.State == shard.Same:
+		case r.State == verify.Same:
 			same = append(same, r.Node)
 		case r.Anew:
 			details = append(details, fmt.Sprintf("resyncing %s because %s", r.Node, r.What))
-		case r.State == shard.Differs:
+		case r.State == verify.Differs:
 			details = append(details, fmt.Sprintf("%s is out of sync: %s", r.Node, r.What))
 		case v.Why == "": // otherwise the replica may never have been asked
 			why := "was " + r.State

@@ -10,7 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -28,7 +28,7 @@ type Client interface {
 	Send(ctx context.Context, b []byte) error
 }
 
-// feed buffers the changes of a partition for one client. It implements shard.Observer.
+// feed buffers the changes of a partition for one client. It implements replica.Observer.
 type feed struct {
 	source    *Source
 	partition int
@@ -90,9 +90,9 @@ func (s *Source) plain(args [][]byte, now int64) (plain [][]byte, foreign bool) 
 	return args, false
 }
 
-// Observe implements shard.Observer.
-func (f *feed) Observe(c shard.Change) {
-	if c.Kind == shard.Interrupted {
+// Observe implements replica.Observer.
+func (f *feed) Observe(c replica.Change) {
+	if c.Kind == replica.Interrupted {
 		f.End(c.Err)
 	}
 	if f.open.Err() != nil {

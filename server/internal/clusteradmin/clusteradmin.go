@@ -15,7 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/membership"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/verify"
 	"github.com/cachedserver/cached/server/slots"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -37,7 +37,7 @@ type Partitions interface {
 	// Leader returns the leader of a partition, or "" if none is known.
 	Leader(partition int) cluster.NodeID
 	// VerifyAll compares the replicas of every partition.
-	VerifyAll(context.Context) []shard.Verification
+	VerifyAll(context.Context) []verify.Verification
 }
 
 // Reports provides the views of the node that combine the state of several components.

@@ -21,6 +21,8 @@ import (
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/marks"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -53,15 +55,15 @@ func (m *Mirrors) Attach(shards *shard.Log) {
 	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger}
 }
 
-// Observe implements shard.Observer. It notifies the senders that a mirrored key has changed.
-func (m *Mirrors) Observe(c shard.Change) { m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark) }
+// Observe implements replica.Observer. It notifies the senders that a mirrored key has changed.
+func (m *Mirrors) Observe(c replica.Change) { m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark) }
 
 // Close stops all senders and waits for them.
 func (m *Mirrors) Close() { m.senders.Close() }
 
 // Adopt starts and stops senders to match the definitions in the metadata.
 func (m *Mirrors) Adopt(s *meta.State) {
-	var marked []shard.Mirror
+	var marked []marks.Mirror
 	var targets []mirror.Target
 	for _, name := range slices.Sorted(maps.Keys(s.Mirrors)) {
 		d, err := decodeDefinition(s.Mirrors[name])
@@ -70,7 +72,7 @@ func (m *Mirrors) Adopt(s *meta.State) {
 			continue
 		}
 		namesOnly := d.Mode == modeInvalidate
-		marked = append(marked, shard.Mirror{Name: name, Version: d.Version, Prefixes: d.Prefixes, Names: namesOnly})
+		marked = append(marked, marks.Mirror{Name: name, Version: d.Version, Prefixes: d.Prefixes, Names: namesOnly})
 		targets = append(targets, mirror.Target{
 			Name: name, Version: d.Version, Addresses: d.Addresses, Prefixes: d.Prefixes, Names: namesOnly, User: d.User, Password: d.Password,
 		})

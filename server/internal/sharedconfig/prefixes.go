@@ -9,7 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/argv"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -81,18 +81,18 @@ func (r *Replicated) adoptPrefixes(s *meta.State) {
 	if s.Feature < meta.FeaturePrefixes {
 		return
 	}
-	rules := make([]shard.Rule, 0, len(s.Prefixes))
+	rules := make([]replica.Rule, 0, len(s.Prefixes))
 	for name, rule := range s.Prefixes { // order: sorted below
 		if plain, err := url.QueryUnescape(name); err == nil && rule != "" {
-			rules = append(rules, shard.Rule{Prefix: plain, Said: rule})
+			rules = append(rules, replica.Rule{Prefix: plain, Said: rule})
 		}
 	}
-	slices.SortFunc(rules, func(x, y shard.Rule) int { return strings.Compare(x.Prefix, y.Prefix) })
+	slices.SortFunc(rules, func(x, y replica.Rule) int { return strings.Compare(x.Prefix, y.Prefix) })
 	r.cluster.Shards.SetRules(rules)
 }
 
 // ImportRules commits, in the background, rules that partitions stored while the cluster ran an older release.
-func (r *Replicated) ImportRules(rules []shard.Rule) {
+func (r *Replicated) ImportRules(rules []replica.Rule) {
 	if r.importingRules.Swap(true) {
 		return
 	}

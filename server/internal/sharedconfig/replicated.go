@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/membership"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
 const (
@@ -36,7 +36,7 @@ type Shards interface {
 	Up() bool
 	// Begin runs f in the background, unless the node is closing.
 	Go(f func()) bool
-	SetRules([]shard.Rule)
+	SetRules([]replica.Rule)
 	SetFenced(bool)
 }
 

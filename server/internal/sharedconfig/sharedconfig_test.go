@@ -17,7 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/script"
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
 // fakeNode stands for the rest of a node that has no sessions and has not joined a cluster.
@@ -25,22 +25,22 @@ type fakeNode struct {
 	keys     atrest.Ring
 	log      bytes.Buffer
 	recorded int
-	rules    []shard.Rule
+	rules    []replica.Rule
 }
 
-func (n *fakeNode) Ring() *atrest.Ring          { return &n.keys }
-func (*fakeNode) RingFor(string) *atrest.Ring   { return nil }
-func (*fakeNode) All() []auth.Session           { return nil }
-func (n *fakeNode) RecordLibraries()            { n.recorded++ }
-func (*fakeNode) CheckDir() error               { return nil }
-func (*fakeNode) SetImporting(bool)             {}
-func (*fakeNode) Up() bool                      { return false }
-func (*fakeNode) Begin(func()) bool             { return false }
-func (n *fakeNode) SetRules(rules []shard.Rule) { n.rules = rules }
-func (*fakeNode) SetFenced(bool)                {}
-func (*fakeNode) Joining() bool                 { return false }
-func (*fakeNode) Adopt(*meta.State)             {}
-func (*fakeNode) Local() bool                   { return true }
+func (n *fakeNode) Ring() *atrest.Ring            { return &n.keys }
+func (*fakeNode) RingFor(string) *atrest.Ring     { return nil }
+func (*fakeNode) All() []auth.Session             { return nil }
+func (n *fakeNode) RecordLibraries()              { n.recorded++ }
+func (*fakeNode) CheckDir() error                 { return nil }
+func (*fakeNode) SetImporting(bool)               {}
+func (*fakeNode) Up() bool                        { return false }
+func (*fakeNode) Begin(func()) bool               { return false }
+func (n *fakeNode) SetRules(rules []replica.Rule) { n.rules = rules }
+func (*fakeNode) SetFenced(bool)                  {}
+func (*fakeNode) Joining() bool                   { return false }
+func (*fakeNode) Adopt(*meta.State)               {}
+func (*fakeNode) Local() bool                     { return true }
 
 func (n *fakeNode) options(t *testing.T, flags ...string) Options {
 	t.Helper()

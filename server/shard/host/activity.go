@@ -1,6 +1,11 @@
 package host
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
+)
 
 // activeTicks is how long clients count as active after a request.
 const activeTicks = 10
@@ -17,7 +22,7 @@ func (a *Activity) Note() {
 	}
 }
 
-func (a *Activity) Tick() {
+func (a *Activity) tick() {
 	if left := a.ticksLeft.Load(); left > 0 {
 		a.ticksLeft.CompareAndSwap(left, left-1)
 	}
@@ -26,3 +31,22 @@ func (a *Activity) Tick() {
 // ClientsActive reports whether this node has served a request or applied a write within the last second.
 // A resync yields to clients only then.
 func (h *Host) ClientsActive() bool { return h.Activity.ticksLeft.Load() > 0 }
+
+// EveryTick calls f with 1, 2 and so on, once per TickInterval, until the host is closed.
+func (h *Host) EveryTick(f func(n int)) {
+	t := time.NewTimer(alarm.UntilNext(TickInterval))
+	defer t.Stop()
+	for n := 1; ; n++ {
+		select {
+		case <-h.Quit:
+			return
+		case <-t.C:
+		}
+		t.Reset(alarm.UntilNext(TickInterval))
+		if h.Clock.Jumped(time.Now()) {
+			h.Clock.RequestUpdate()
+		}
+		h.Activity.tick()
+		f(n)
+	}
+}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/verify"
 )
 
 // VerifyReplicas checks with NODE VERIFY that the replicas of each partition hold the same data.
@@ -19,17 +19,17 @@ func (c *Cluster) VerifyReplicas(timeout time.Duration) error {
 		if err != nil {
 			return err
 		}
-		var results []shard.Verification
+		var results []verify.Verification
 		if err := json.Unmarshal(fmt.Append(nil, reply), &results); err != nil {
 			return err
 		}
 		var unfinished error
 		for _, v := range results {
-			if v.State == shard.Differs {
+			if v.State == verify.Differs {
 				difference = fmt.Errorf("replicas differ: %+v", v)
 				return nil // NODE VERIFY repairs the replica, so a retry would hide the difference
 			}
-			if v.State != shard.Same {
+			if v.State != verify.Same {
 				unfinished = fmt.Errorf("not all replicas were compared: %+v", v)
 			}
 		}

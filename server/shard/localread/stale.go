@@ -1,0 +1,281 @@
+package localread
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+)
+
+// Reads of what this node has, though another leads.
+//
+// A bounded read must see all that was acknowledged up to its bound before it. The
+// proof is a mark: this node asked the leader, at a time by its own clock, how far the
+// partition has got, and the leader said an index while it surely led. Whatever was
+// acknowledged before the question has at most that index. So once the entry of that
+// index is applied here, the state is at most as old as the question. No clock of
+// another node takes part, and a question or answer that was long on its way only
+// makes the mark older. Nobody asks while nobody reads: the first read goes to the
+// leader, and has the question asked.
+
+// readIndex says that up to at, nothing was acknowledged beyond index.
+type readIndex struct {
+	generation uint64        // of the local replica when the mark arrived
+	at         time.Duration // when the leader was asked; on the cluster's clock here
+	epoch      uint64        // of the partition's state that index belongs to
+	index      uint64
+}
+
+// source is what a partition needs for reads where another node leads.
+type source struct {
+	*replica.Replica
+	host *host.Host
+	p    int
+
+	latest atomic.Pointer[readIndex] // the newest that was met by what is applied here, or the newest
+	// Under constant writes, a replica may never reach the newest mark. hasWritesUntil therefore keeps older ones.
+	awaited, reached atomic.Pointer[readIndex]
+
+	pending atomic.Pointer[leaseState] // nil unless a read lease is wanted
+	demand  leaseDemand
+}
+
+// latestIndex returns the newest mark, or nil if the replica's data has been replaced since.
+func (src *source) latestIndex() *readIndex {
+	if m := src.latest.Load(); m != nil && m.generation == src.Generation() {
+		return m
+	}
+	return nil
+}
+
+// questions are the leaders that are being asked.
+type questions struct {
+	mu    sync.Mutex
+	asked map[cluster.NodeID]bool // guarded by mu
+}
+
+// ReadStale runs a read of what this node has, if the call may see that. False: it has
+// left no trace.
+func (r *Reader) ReadStale(c *engine.Call) bool {
+	if c.Age == command.Newest || c.Age == command.ByLease || c.Cmd.Is(command.AllKeys) || c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0 {
+		return false
+	}
+	return r.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
+		if r.leaders.HasLeader(r.host.Layout().Of(c.Keys[0])) {
+			return readOrUnwind(e, c)
+		}
+		e.Read(c) // a postponed read needs a leader
+		return true
+	})
+}
+
+// lookStale is ReadStale by the given way of the engine's, which may say no itself.
+func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
+	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
+	if len(c.Keys) == 0 {
+		return false
+	}
+	turns, partitions := make([]uint64, 0, 8), make([]int, 0, 16)
+	now, earliest, latest := c.Now, int64(math.MaxInt64), int64(0)
+	for _, key := range c.Keys {
+		p := r.host.Layout().Of(key)
+		turn, ok := r.mayReadStale(p, c.Age)
+		redoing := r.sources[p].Redoing()
+		if f, _ := c.Inflight.(engine.Inflight); !ok || redoing&1 != 0 || f != nil && f.Uses(p) || r.lacksOwnWrite(c, p, key) {
+			return false
+		}
+		turns = append(turns, turn+redoing)
+		if !slices.Contains(partitions, p) {
+			partitions = append(partitions, p)
+		}
+		at := r.sources[p].Clock.ReadTime(now)
+		earliest, latest = min(earliest, at), max(latest, at)
+	}
+	if replica.IsFuture(latest, earliest) { // it would expire keys of the other partitions early
+		return false
+	}
+	c.Now = latest
+	defer func() { c.Now = now }()
+	keys := append([][]byte(nil), c.Keys...)
+	var complete time.Duration
+	split := len(partitions) > 1
+	if split {
+		complete = r.completeUntil(partitions)
+	}
+	c.DB.BeginFollowerRead(0)
+	defer c.DB.EndFollowerRead()
+	return r.tryLook(c, look, func() bool {
+		for i, key := range keys {
+			if src := r.sources[r.host.Layout().Of(key)]; src.Stamp()+src.Redoing() != turns[i] {
+				return false
+			}
+		}
+		return !split || r.acceptsStaleSplit(partitions, keys, c.Age, complete)
+	})
+}
+
+// mayReadStale tells whether a read of the given age may see this node's state.
+func (r *Reader) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
+	src := r.sources[p]
+	state = src.Stamp()
+	if state&1 != 0 || !r.host.Up() || r.host.Cluster.Applied(p) == 0 {
+		return state, false
+	}
+	if age == command.AnyAge {
+		return state, true
+	}
+	m := src.latestIndex()
+	now, bound := r.host.Cluster.Now(), time.Duration(age)*time.Millisecond
+	if m == nil || m.at < now-bound/2 {
+		r.askApplied(p)
+	}
+	return state, m != nil && m.at > now-bound && m.epoch == r.host.Cluster.Epoch(p) && r.host.Cluster.Applied(p) >= m.index
+}
+
+// MayRead tells whether a read of the given age may be answered by what this node has
+// of a partition.
+func (r *Reader) MayRead(p int, age command.Age) bool {
+	_, ok := r.mayReadStale(p, age)
+	return ok
+}
+
+// CatchUp waits until this node has all that was acknowledged before the call, in all
+// partitions that it holds, but not for longer than limit. It tells whether it has.
+func (r *Reader) CatchUp(limit time.Duration) bool {
+	begun := r.host.Cluster.Now()
+	for p := range r.sources {
+		for !r.caughtUp(p, begun) {
+			if r.host.Cluster.Now() > begun+limit || r.host.Closed() {
+				return false
+			}
+			r.askApplied(p)
+			time.Sleep(time.Millisecond)
+		}
+	}
+	return true
+}
+
+// caughtUp tells whether all is applied here that a partition's leader had at a time.
+func (r *Reader) caughtUp(p int, at time.Duration) bool {
+	if r.leaders.Leads(p) || !r.host.Up() || r.host.Cluster.Applied(p) == 0 { // 0: this node does not hold it
+		return true
+	}
+	m := r.sources[p].latestIndex()
+	return m != nil && m.at >= at && r.host.Cluster.Applied(p) >= m.index
+}
+
+// askApplied asks the leaders of the partitions how far all that they lead has got, and for read leases.
+func (r *Reader) askApplied(partitions ...int) {
+	var asked []cluster.NodeID
+	for _, p := range partitions {
+		if node := r.leaders.Leader(p); node != "" && !slices.Contains(asked, node) {
+			asked = append(asked, node)
+			r.askLeader(node)
+		}
+	}
+}
+
+// askLeader sends CallApplied. If the request is not empty, the answer starts with the grants and their length.
+func (r *Reader) askLeader(node cluster.NodeID) {
+	q := &r.questions
+	q.mu.Lock()
+	if q.asked == nil {
+		q.asked = map[cluster.NodeID]bool{}
+	}
+	busy := q.asked[node]
+	q.asked[node] = true
+	q.mu.Unlock()
+	if busy {
+		return
+	}
+	at := r.host.Cluster.Now()
+	request, tables := r.leaseRequest(node)
+	r.host.Cluster.CallAsync(node, host.CallApplied, request, func(answer []byte, err error) {
+		if d := (pack.Reader{Rest: answer}); err == nil {
+			if request != nil {
+				r.acceptLeases(at, tables, d.Bytes())
+			}
+			r.onApplied(at, d.Rest)
+		}
+		q.mu.Lock()
+		delete(q.asked, node)
+		q.mu.Unlock()
+	})
+}
+
+// onApplied takes in a leader's answer: partition, epoch, index of each that it leads.
+func (r *Reader) onApplied(at time.Duration, answer []byte) {
+	for d := (pack.Reader{Rest: answer}); d.More(); {
+		p, m := int(d.Uvarint()), &readIndex{at: at, epoch: d.Uvarint(), index: d.Uvarint()}
+		if d.Bad || !r.host.Layout().Has(p) {
+			return
+		}
+		m.generation = r.sources[p].Generation()
+		r.sources[p].latest.Store(m)
+	}
+}
+
+// serveApplied tells how far the partitions have got that this node surely leads: all
+// that was acknowledged is applied here.
+func (r *Reader) serveApplied(from cluster.NodeID, request []byte, reply func([]byte)) {
+	var answer []byte
+	if len(request) > 0 {
+		answer = pack.AppendBytes(answer, r.grantLeases(from, request))
+	}
+	if r.host.Strict {
+		r.confirmApplied(answer, reply)
+		return
+	}
+	for p := range r.sources {
+		if r.sources[p].Leads() && r.host.Cluster.Readable(p) && !r.sources[p].Undecided() {
+			n := len(answer)
+			answer = r.appendApplied(answer, p)
+			if !r.host.Cluster.LeaseHolds(p) {
+				answer = answer[:n]
+			}
+		}
+	}
+	reply(answer)
+}
+
+func (r *Reader) appendApplied(b []byte, p int) []byte {
+	b = binary.AppendUvarint(b, uint64(p))
+	b = binary.AppendUvarint(b, r.host.Cluster.Epoch(p))
+	return binary.AppendUvarint(b, max(r.host.Cluster.Applied(p), r.sources[p].LastIndex()))
+}
+
+// confirmApplied is serveApplied where no lease is trusted: a majority confirms each
+// partition's leader.
+func (r *Reader) confirmApplied(answer []byte, reply func([]byte)) {
+	var mu sync.Mutex
+	left := int32(1)
+	end := func() {
+		if atomic.AddInt32(&left, -1) == 0 {
+			reply(answer)
+		}
+	}
+	for p := range r.sources {
+		if !r.sources[p].Leads() {
+			continue
+		}
+		atomic.AddInt32(&left, 1)
+		r.host.Barrier(p, func(err error) {
+			if err == nil && !r.sources[p].Undecided() {
+				mu.Lock()
+				answer = r.appendApplied(answer, p)
+				mu.Unlock()
+			}
+			end()
+		})
+	}
+	end()
+}

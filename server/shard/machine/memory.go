@@ -1,0 +1,65 @@
+package machine
+
+import (
+	"context"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/memory"
+)
+
+// Backlog returns the bytes by which this node's replicas will grow when they catch up with their
+// leaders. The leaders already count these bytes against the node's memory.
+func (m *Machine) Backlog() int64 { return m.memory.Backlog() }
+
+// SetMaxMemory changes the keyspace's maxmemory and reports it to the other nodes.
+func (m *Machine) SetMaxMemory(bytes int64) { m.memory.SetMaxMemory(bytes) }
+
+// BoundChanged reports a new maxmemory to the other nodes immediately, so that it applies to
+// every write that this node forwards from now on.
+func (m *Machine) BoundChanged() { m.memory.Broadcast() }
+
+// Full reports whether a write that needs memory would be refused. It is for commands that are
+// checked without a leader: those that MULTI queues, scripts, and the server's own. With several
+// partitions it returns false, because only the leader can tell.
+func (m *Machine) Full() bool { return m.host.Layout().Single() && m.AnyFull() }
+
+// AnyFull reports whether any partition would refuse a write that needs memory.
+func (m *Machine) AnyFull() bool { return m.memory.AnyFull() }
+
+// PrepareResync waits until evictions have made room on a node for its new replica of partition p.
+func (m *Machine) PrepareResync(ctx context.Context, p int, to cluster.NodeID) error {
+	return m.memory.PrepareResync(ctx, p, to)
+}
+
+// PerformEvictions leaves it to the leaders of partitions to make room, before they propose.
+func (m *Machine) PerformEvictions(int64) engine.EvictStatus { return engine.EvictOK }
+
+// EnforceQuotas leaves quotas to the leaders, too.
+func (m *Machine) EnforceQuotas(int64, *command.Command, [][]byte) (engine.EvictStatus, string) {
+	return engine.EvictOK, ""
+}
+
+// Expire does nothing: see expireAll.
+func (m *Machine) Expire(int64) (more bool) { return false }
+
+// Maintain compacts and releases abandoned captures, and evicts nothing.
+func (m *Machine) Maintain(now int64) (more bool) {
+	m.host.Keyspace.ExpireCaptures(now)
+	return m.host.Engine.Compact(now)
+}
+
+// memoryHost implements memory.Host.
+type memoryHost struct {
+	*expirer
+	rounds *host.Rounds
+}
+
+func (h memoryHost) Partition(p int) memory.Partition { return h.replicas[p].Memory() }
+func (h memoryHost) Flush()                           { h.rounds.Soon() }
+func (h memoryHost) EvictionPaused(now int64) bool {
+	return h.host.Keyspace.Pacer().Delay(time.UnixMilli(now))
+}

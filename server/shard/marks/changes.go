@@ -1,0 +1,199 @@
+package marks
+
+import (
+	"maps"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// This file decides which keys an entry marks. They are the keys that its calls have listed as changed
+// (command.Change). Every replica computes the lists of a batch itself, and reads those of effects from
+// the entry. Entries older than command.ListsChangesFrom mark the keys that their commands name.
+
+// marker marks the changes of one entry.
+type marker struct {
+	*State
+	db     *store.DB
+	now    int64
+	listed bool // the entry's calls list their changes
+	held   bool // the partition's stripes are locked
+}
+
+func (st *State) marker(db *store.DB, e *wire.Entry, held bool) marker {
+	return marker{State: st, db: db, now: e.Now, listed: e.Version >= command.ListsChangesFrom, held: held}
+}
+
+// MayHaveMark reports whether a change to a key can affect its mark.
+func (st *State) MayHaveMark(key []byte) bool { return st.others.Load() || st.mirrored(key) }
+
+// MarkCall marks the changes of a call that has just been replayed.
+func (st *State) MarkCall(e *wire.Entry, c *engine.Call, held bool) {
+	if !st.marked.Load() {
+		return
+	}
+	m := st.marker(c.DB, e, held)
+	if c.Changes > 0 {
+		m.markCommand(c.Cmd, c.Args)
+	}
+	for _, ch := range c.Changed() {
+		m.markChange(ch)
+	}
+}
+
+// MarkEffects marks what an entry's effects have changed, whether they were replayed or were there
+// already. d reads them.
+func (st *State) MarkEffects(db *store.DB, e *wire.Entry, d pack.Reader) {
+	if !st.marked.Load() {
+		return
+	}
+	m := st.marker(db, e, false)
+	for d.More() {
+		was, err := protocol.DecodeEntry(d.Bytes())
+		if err != nil {
+			return // redo has looked at it
+		}
+		m.db.Select(int(was.DB))
+		m.db.Begin(e.Now, true)
+		for _, args := range was.Commands {
+			if was.Now == 0 {
+				m.markEvicted(args[1])
+			} else if engine.IsChangeList(args) {
+				engine.EachChange(args, m.markChange)
+			} else if cmd, err := st.host.Table.Resolve(args); err == nil {
+				m.markCommand(cmd, args)
+			}
+		}
+	}
+}
+
+// markCommand marks the changes of a command that are in no list.
+func (m marker) markCommand(cmd *command.Command, args [][]byte) {
+	switch {
+	case cmd.Is(command.Unmarked):
+	case cmd.Is(command.Marks):
+		cmd.EachChanged(args, m.countDeleted)
+	case cmd.Is(command.Empties):
+		m.markEmptied(cmd)
+	case cmd.Is(command.DropsTags):
+		m.markTags(args[1:])
+	case !m.listed:
+		fill := cmd.IsFill(args)
+		cmd.EachChanged(args, func(key []byte) {
+			m.markChange(command.Change{DB: m.db.Index(), Key: key, Fill: fill})
+		})
+	}
+}
+
+// markChange marks a key, if another cluster has a copy of it or has sent one.
+func (m marker) markChange(ch command.Change) {
+	defer m.db.Select(m.db.Index())
+	m.db.Select(ch.DB)
+	m.lock(ch.Key)
+	defer m.unlock()
+	was, there := m.db.Mark(ch.Key)
+	next := m.nextMark(was, m.now)
+	switch {
+	case ch.Fill && m.mirroredAs(ch.Key, false): // a loaded value makes no other cluster's value stale
+		next.Wrong = was.Wrong
+	case ch.Fill, !there && !m.mirrored(ch.Key):
+		return
+	}
+	m.keepMark(ch, next)
+}
+
+// markEvicted drops the mark of an evicted key. A mirror that has not sent the key's last change must sweep.
+func (m marker) markEvicted(key []byte) {
+	m.lock(key)
+	defer m.unlock()
+	if was, _ := m.db.Mark(key); m.listed && was.Order > m.lost.Load() {
+		m.lost.Store(was.Order)
+	}
+	m.db.DropMark(key)
+}
+
+// markEmptied records a command that changes whole databases.
+func (m marker) markEmptied(cmd *command.Command) {
+	order := m.changes.Load() + 1
+	switch {
+	case m.listed && (m.mirrors.Load() == nil || cmd.Is(command.Swaps)): // a swap has listed its keys
+		return
+	case m.listed && cmd.Is(command.EmptiesSelected):
+		flushed := map[int]uint64{}
+		maps.Copy(flushed, m.flushedDatabases())
+		flushed[m.db.Index()] = order
+		m.flushed.Store(&flushed)
+	default:
+		m.emptied.Store(order)
+	}
+	m.changes.Store(order)
+}
+
+// countDeleted applies the limit on tombstones to a key that another cluster has deleted.
+func (m marker) countDeleted(key []byte) {
+	m.lock(key)
+	defer m.unlock()
+	if _, found := m.db.Peek(key); !found && !m.addTombstone(key) {
+		m.db.DropMark(key)
+	}
+}
+
+// keepMark gives a key its mark, for as long as that is needed.
+func (m marker) keepMark(ch command.Change, mark store.Mark) {
+	v, found := m.db.Peek(ch.Key)
+	switch {
+	case found:
+		expireAt := v.ExpireAt()
+		until := m.markExpiry(ch, mark.Order, expireAt)
+		mark.Outlives = until != expireAt
+		if until != 0 && until < m.now+deletedFor && !ch.Fill && (!m.listed || m.mirroredAs(ch.Key, true)) {
+			m.shortLived.note(mark.Order, until)
+		}
+		m.db.SetMark(ch.Key, mark, until)
+	case m.addTombstone(ch.Key):
+		mark.Outlives = true
+		m.db.SetMark(ch.Key, mark, m.now+deletedFor)
+	default:
+		m.lost.Store(mark.Order)
+		m.db.DropMark(ch.Key)
+	}
+	m.announce(m.db, ch.Key, mark)
+}
+
+// markExpiry is when the mark of a key expires that was changed and expires at expireAt. As a rule it is
+// the same time. But a change that shortens a key's life is like a deletion: until it is sent the copy
+// would outlive the key. So the mark stays as long as that copy, and no longer than that of a deleted key.
+// A key that existed without a mark is older than its mirror, and its copy may have any TTL.
+func (m marker) markExpiry(ch command.Change, order uint64, expireAt int64) int64 {
+	if expireAt == 0 || expireAt >= m.now+deletedFor {
+		return expireAt
+	}
+	was, until, there := m.db.MarkWithExpiry(ch.Key)
+	if until == 0 || until > m.now+deletedFor {
+		until = m.now + deletedFor
+	}
+	switch {
+	case !there && (ch.Created || !m.listed), until <= expireAt:
+		return expireAt
+	case was.Outlives || m.addTombstone(ch.Key):
+		return until
+	}
+	m.lost.Store(order)
+	return expireAt
+}
+
+func (m marker) lock(key []byte) {
+	if !m.held {
+		m.db.LockKey(key)
+	}
+}
+
+func (m marker) unlock() {
+	if !m.held {
+		m.db.Unlock()
+	}
+}

@@ -1,0 +1,331 @@
+package marks
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Keys that other clusters have a copy of are marked when an entry that changes them is applied
+// (store.Mark): on every replica alike, so that whoever leads next knows what is still to be sent.
+// Package mirror sends it. What is mirrored is said by the cluster's metadata, and comes into a
+// partition's state by an entry of its own (wire.KindMirrors), as does how far each mirror has come.
+
+// Mirror is another cluster that gets a copy of the keys with some prefixes.
+type Mirror struct {
+	Name     string
+	Version  uint64 // after a change all keys are sent again
+	Prefixes []string
+	Names    bool   // it hears which keys have changed, and gets no values
+	Cursor   Cursor // of the partition
+}
+
+// Cursor is how far a mirror has come in a partition.
+type Cursor struct {
+	Order uint64 // changes up to this one are confirmed; 0: all keys are still to be sent
+	Time  int64  // ms; when there was nothing else to be sent
+	Peer  uint64 // the life of the cluster that has them
+}
+
+// Covers tells whether the mirror gets a copy of a key.
+func (m *Mirror) Covers(key []byte) bool {
+	return slices.ContainsFunc(m.Prefixes, func(prefix string) bool { return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix })
+}
+
+// State is what a partition's state has of mirrors beside the marks.
+type State struct {
+	// OnMark is called for each new mark, with the key's stripe locked.
+	OnMark func(db int, key []byte, m store.Mark)
+
+	host        *host.Host
+	p           int
+	listChanges func() // makes the engine list the changed keys
+
+	mirrors atomic.Pointer[[]Mirror]       // by name; nil: there are none
+	changes atomic.Uint64                  // order of the last change that was marked
+	lost    atomic.Uint64                  // of a key deleted up to this change no mark may be left
+	emptied atomic.Uint64                  // order of the last change that may have emptied any database
+	flushed atomic.Pointer[map[int]uint64] // by database, the order of the last change that emptied only that one
+	marked  atomic.Bool                    // a key may have a mark; changed under applyMu
+	others  atomic.Bool                    // so may one that no mirror of this cluster covers
+
+	deletes         deletedMarks  // under applyMu
+	fewerTombstones atomic.Uint32 // how far the limit on deletes is below mostDeleted
+
+	shortLived shortLivedMarks
+}
+
+// NewStates returns the states of h's partitions.
+func NewStates(h *host.Host) []*State {
+	all := make([]*State, h.Layout().Count())
+	list := func() {
+		h.Engine.ListChanges(func(key []byte) bool { return all[h.Layout().Of(key)].MayHaveMark(key) })
+	}
+	for p := range all {
+		all[p] = &State{host: h, p: p, listChanges: list}
+	}
+	return all
+}
+
+// Active reports whether some key may have a mark.
+func (st *State) Active() bool { return st.marked.Load() }
+
+// markTags marks those tags that this partition is to tell of: every partition hears of all.
+func (m marker) markTags(tags [][]byte) {
+	if m.mirrors.Load() == nil {
+		return
+	}
+	defer m.db.Select(m.db.Index())
+	m.db.Select(m.db.Databases())
+	for _, tag := range tags {
+		if m.host.Layout().Of(tag) != m.p {
+			continue
+		}
+		m.lock(tag)
+		was, _ := m.db.Mark(tag)
+		mark := m.nextMark(was, m.now)
+		if m.addTombstone(tag) {
+			m.db.SetMark(tag, mark, m.now+deletedFor)
+		} else {
+			m.lost.Store(mark.Order)
+		}
+		m.announce(m.db, tag, mark)
+		m.unlock()
+	}
+}
+
+func (st *State) nextMark(was store.Mark, now int64) store.Mark {
+	n := st.changes.Load() + 1
+	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: st.host.ClusterNumber(), Order: n, Wrong: n}
+}
+
+// announce reports a change to the mirrors: see OnMark.
+func (st *State) announce(db *store.DB, key []byte, m store.Mark) {
+	st.OnMark(db.Index(), key, m)
+	st.changes.Store(m.Order) // who sees it knows that OnMark was told of all up to it
+}
+
+// ExpectMark notes that a command may bring a mark from another cluster.
+func (st *State) ExpectMark(cmd *command.Command, args [][]byte) {
+	if cmd.Is(command.Marks) {
+		cmd.EachChanged(args, st.NoteMark)
+	}
+}
+
+// NoteMark notes that a key may have a mark.
+func (st *State) NoteMark(key []byte) {
+	st.StartMarking()
+	if !st.mirrored(key) {
+		st.others.Store(true)
+	}
+}
+
+// StartMarking notes that some key of the partition may have a mark.
+func (st *State) StartMarking() {
+	if !st.marked.Swap(true) {
+		st.listChanges()
+	}
+}
+
+// mirrored tells whether any mirror covers a key.
+func (st *State) mirrored(key []byte) bool {
+	list := st.mirrors.Load()
+	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Covers(key) })
+}
+
+// mirroredAs reports whether a mirror of one mode covers a key; see Mirror.Names.
+func (st *State) mirroredAs(key []byte, names bool) bool {
+	list := st.mirrors.Load()
+	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Names == names && m.Covers(key) })
+}
+
+// flushedDatabases returns markState.flushed, which must not be modified.
+func (st *State) flushedDatabases() map[int]uint64 {
+	if flushed := st.flushed.Load(); flushed != nil {
+		return *flushed
+	}
+	return nil
+}
+
+// entry wire.KindMirrors has one of these.
+const (
+	mirrorsAre       = 1 // how many, (name, version, names, how many, prefix*)*: others are none any more
+	mirrorHasCome    = 2 // name, order, time, peer
+	mirrorTombstones = 3 // markState.fewerTombstones; since meta.FeatureRelease6
+)
+
+// Apply takes in what an entry says of mirrors.
+func (st *State) Apply(d *pack.Reader) {
+	var was []Mirror
+	if list := st.mirrors.Load(); list != nil {
+		was = *list
+	}
+	named := func(name string) int { return slices.IndexFunc(was, func(m Mirror) bool { return m.Name == name }) }
+	switch d.Byte() {
+	case mirrorsAre:
+		var now []Mirror
+		for range d.Uvarint() {
+			m := readMirror(d)
+			if d.Bad {
+				return
+			}
+			if i := named(m.Name); i >= 0 && was[i].Version == m.Version {
+				m.Cursor = was[i].Cursor
+			}
+			now = append(now, m)
+		}
+		st.setMirrors(now)
+	case mirrorHasCome:
+		name, c := d.Text(), Cursor{Order: d.Uvarint(), Time: int64(d.Uvarint()), Peer: d.U64()}
+		if i := named(name); i >= 0 && !d.Bad {
+			was = slices.Clone(was)
+			was[i].Cursor = c
+			st.setMirrors(was)
+			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
+			st.shortLived.confirm(slowest.Cursor.Order)
+		}
+	case mirrorTombstones:
+		st.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
+	}
+}
+
+func (st *State) setMirrors(list []Mirror) {
+	was := st.mirrors.Load()
+	if len(list) == 0 {
+		st.mirrors.Store(nil)
+	} else {
+		st.StartMarking()
+		st.mirrors.Store(&list)
+	}
+	if was == nil {
+		return
+	}
+	for _, m := range *was {
+		for _, prefix := range m.Prefixes {
+			st.NoteMark([]byte(prefix)) // its keys keep their marks
+		}
+	}
+}
+
+func readMirror(d *pack.Reader) (m Mirror) {
+	m.Name, m.Version, m.Names = d.Text(), d.Uvarint(), d.Byte() != 0
+	for range d.Uvarint() {
+		m.Prefixes = append(m.Prefixes, d.Text())
+		if d.Bad {
+			break
+		}
+	}
+	return m
+}
+
+func (m *Mirror) append(b []byte) []byte {
+	b = binary.AppendUvarint(pack.AppendBytes(b, m.Name), m.Version)
+	b = pack.AppendFlag(b, m.Names)
+	b = binary.AppendUvarint(b, uint64(len(m.Prefixes)))
+	for _, prefix := range m.Prefixes {
+		b = pack.AppendBytes(b, prefix)
+	}
+	return b
+}
+
+func (c *Cursor) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, c.Order)
+	b = binary.AppendUvarint(b, uint64(c.Time))
+	return binary.LittleEndian.AppendUint64(b, c.Peer)
+}
+
+// Append encodes the state but for the marks themselves; nothing, if there was never any mirror:
+//
+//	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
+//	fewer tombstones | (flushed database, order)*
+//
+// The second line is omitted if it holds nothing, as it always does before meta.FeatureRelease6.
+func (st *State) Append(b []byte) []byte {
+	var list []Mirror
+	if all := st.mirrors.Load(); all != nil {
+		list = *all
+	}
+	fewer, flushed := st.fewerTombstones.Load(), st.flushedDatabases()
+	if list == nil && st.changes.Load() == 0 && fewer == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, st.changes.Load())
+	b = binary.AppendUvarint(b, st.lost.Load())
+	b = binary.AppendUvarint(b, st.emptied.Load())
+	b = binary.AppendUvarint(b, uint64(st.deletes.minute))
+	for _, n := range st.deletes.byAge {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for i := range list {
+		b = list[i].Cursor.append(list[i].append(b))
+	}
+	if fewer == 0 && len(flushed) == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(fewer))
+	for _, db := range slices.Sorted(maps.Keys(flushed)) {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(db)), flushed[db])
+	}
+	return b
+}
+
+// Decode decodes what Append has encoded.
+func (st *State) Decode(d *pack.Reader) error {
+	st.changes.Store(d.Uvarint())
+	st.lost.Store(d.Uvarint())
+	st.emptied.Store(d.Uvarint())
+	st.deletes = deletedMarks{minute: int64(d.Uvarint())}
+	for i := range st.deletes.byAge {
+		n := uint32(d.Uvarint())
+		st.deletes.byAge[i] = n
+		st.deletes.present += n
+	}
+	var list []Mirror
+	for range d.Uvarint() {
+		m := readMirror(d)
+		m.Cursor = Cursor{Order: d.Uvarint(), Time: int64(d.Uvarint()), Peer: d.U64()}
+		if d.Bad {
+			break
+		}
+		list = append(list, m)
+	}
+	if d.More() {
+		st.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
+	}
+	flushed := map[int]uint64{}
+	for d.More() && !d.Bad {
+		db := int(d.Uvarint())
+		flushed[db] = d.Uvarint()
+	}
+	if d.Bad {
+		return wire.ErrMalformed
+	}
+	st.flushed.Store(&flushed)
+	st.setMirrors(list)
+	st.shortLived.note(st.changes.Load(), 0) // any change in the snapshot may have lost its mark
+	return nil
+}
+
+// Reset makes the state one without mirrors.
+func (st *State) Reset() {
+	st.mirrors.Store(nil)
+	st.changes.Store(0)
+	st.lost.Store(0)
+	st.emptied.Store(0)
+	st.flushed.Store(nil)
+	st.fewerTombstones.Store(0)
+	st.shortLived.confirm(math.MaxUint64)
+	st.others.Store(false)
+	st.marked.Store(false)
+	st.deletes = deletedMarks{}
+}

@@ -1,0 +1,73 @@
+package marks
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// MirrorsUpdate returns the update that gives the partition the wanted mirrors, or nil if none is needed.
+func (st *State) MirrorsUpdate(want *[]Mirror) []byte {
+	if want == nil || !st.host.Supports(meta.FeatureRelease4) {
+		return nil
+	}
+	var have []Mirror
+	if list := st.mirrors.Load(); list != nil {
+		have = *list
+	}
+	same := func(a, b Mirror) bool { return a.Name == b.Name && a.Version == b.Version }
+	if slices.EqualFunc(have, *want, same) {
+		return nil
+	}
+	body := binary.AppendUvarint([]byte{mirrorsAre}, uint64(len(*want)))
+	for i := range *want {
+		body = (*want)[i].append(body)
+	}
+	return body
+}
+
+// MirrorState is what a partition's state has of a mirror.
+type MirrorState struct {
+	Term    uint64 // of our leadership; 0: we do not lead the partition
+	Known   bool   // the partition has heard of the mirror; else the rest says nothing
+	Epoch   uint64 // of the partition; terms and orders start again in a new one
+	Cursor  Cursor
+	Changes uint64         // order of the last change
+	Lost    uint64         // of a key deleted up to this change no mark may be left
+	Expired uint64         // the mark of a change up to this one may have expired before it was sent; see shortlived.go
+	Emptied uint64         // order of the last change that may have emptied any database
+	Flushed map[int]uint64 // by database, the order of the last change that emptied only that one; read-only
+	Time    int64          // ms; the partition's
+}
+
+// Progress tells how far a mirror of a version has come in a partition.
+func (st *State) Progress(name string, version, term uint64, now int64) MirrorState {
+	s := MirrorState{Term: term}
+	list := st.mirrors.Load()
+	if list == nil {
+		return s
+	}
+	i := slices.IndexFunc(*list, func(m Mirror) bool { return m.Name == name && m.Version == version })
+	if i < 0 {
+		return s
+	}
+	s = MirrorState{
+		Term: s.Term, Known: true, Epoch: st.host.Epoch(st.p), Cursor: (*list)[i].Cursor, Changes: st.changes.Load(),
+		Lost: st.lost.Load(), Emptied: st.emptied.Load(), Flushed: st.flushedDatabases(), Time: now,
+	}
+	if (*list)[i].Names || st.host.Keyspace.Version() < command.ListsChangesFrom {
+		s.Expired = st.shortLived.expired(s.Time)
+	}
+	return s
+}
+
+// CursorUpdate returns the update that records a mirror's progress.
+func CursorUpdate(name string, c Cursor) []byte {
+	return c.append(pack.AppendBytes([]byte{mirrorHasCome}, name))
+}
+
+// ChangesMirrors reports whether an update may add a mirror.
+func ChangesMirrors(update []byte) bool { return len(update) > 0 && update[0] == mirrorsAre }

@@ -1,0 +1,74 @@
+package marks
+
+import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// A tombstone is a mark that outlives its key. Tombstones cannot be evicted, so their number is limited.
+
+const (
+	// deletedFor is how long the mark of a deleted key stays: an older write of another cluster that
+	// comes later does not bring the key back.
+	deletedFor = 3600 * 1000 // ms
+	// mostDeleted is the highest limit on the tombstones of a partition.
+	mostDeleted = 1 << 16
+
+	tombstoneBytes = 128 // approximate size of a tombstone
+	markOverhead   = 70  // bytes of a mark beside its key
+)
+
+// deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
+type deletedMarks struct {
+	minute  int64 // of the newest count
+	byAge   [deletedFor/60000 + 1]uint32
+	present uint32 // their sum
+}
+
+// add counts n more, unless the count would exceed limit.
+func (d *deletedMarks) add(now int64, n, limit uint32) bool {
+	minute := now / 60000
+	for d.minute < minute {
+		if minute-d.minute > int64(len(d.byAge)) {
+			d.minute = minute - int64(len(d.byAge))
+		}
+		d.minute++
+		oldest := &d.byAge[d.minute%int64(len(d.byAge))]
+		d.present -= *oldest
+		*oldest = 0
+	}
+	if d.present+n > limit {
+		return false
+	}
+	d.byAge[minute%int64(len(d.byAge))] += n
+	d.present += n
+	return true
+}
+
+// addTombstone counts a new tombstone, and reports whether the partition may keep it.
+// A long key counts as several tombstones, except in entries that an earlier release may apply.
+func (m marker) addTombstone(key []byte) bool {
+	n := uint32(1)
+	if m.listed {
+		n += uint32((markOverhead + len(key) - 1) / tombstoneBytes)
+	}
+	return m.deletes.add(m.now, n, mostDeleted-m.fewerTombstones.Load())
+}
+
+// TombstoneUpdate returns the update for the limit that follows from the leader's maxmemory, or nil. It is logged
+// because all replicas must keep the same tombstones.
+func (st *State) TombstoneUpdate() []byte {
+	if st.mirrors.Load() == nil && !st.others.Load() || !st.host.Supports(meta.FeatureRelease6) {
+		return nil
+	}
+	limit := int64(mostDeleted)
+	if memory := st.host.Keyspace.MaxMemory(); memory > 0 {
+		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(st.host.Layout().Count()))
+	}
+	if fewer := uint32(mostDeleted - limit); fewer != st.fewerTombstones.Load() {
+		return binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer))
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"bytes"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Most transactions are a few plain commands on one slot, without WATCH. Nothing of them depends on who runs
+// them, so they need not be run ahead: they are an atomic batch, which travels as any other, and which each
+// replica runs under one hold of the partition's stripes. Many are in flight, and no read waits for them.
+//
+// Such a batch begins with a command of one empty word, which no client can send. Its reply is the head of
+// EXEC's array, or the error that the whole batch was refused with.
+
+// beginAtomic is that command, encoded.
+const beginAtomic = "\x01\x00"
+
+func (b *Request) IsAtomic() bool { return bytes.HasPrefix(b.Body, []byte(beginAtomic)) }
+
+// replayAtomic is runBatch of an atomic batch.
+func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byte {
+	ex.prefetch.skip(b.Count)
+	ex.call.DB.LockAll()
+	defer ex.call.DB.Unlock()
+	if ex.observers.hold() {
+		defer ex.observers.release(true)
+	}
+	return ex.runAtomic(e, b, answer, func(c *engine.Call) {
+		ex.host.Engine.Replay(c)
+		ex.marks.MarkCall(e, c, true)
+	})
+}
+
+// speculateAtomic is runBatchHere of an atomic batch. Those who wait for its keys are served when all of it is done.
+func (ex *executor) speculateAtomic(e *wire.Entry, b *Request, kept *[]byte) {
+	ex.host.Engine.SpeculateBatch(&engine.Batch{DB: ex.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
+		b.Answer = ex.runAtomic(e, b, b.Answer[:0], tx.RunHere)
+	}}, kept)
+}
+
+// runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
+func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func(*engine.Call)) []byte {
+	if b.Has(wire.FlagNoMemory) {
+		return append(answer, wire.Refuse(b.Count, protocol.ErrOOM)...)
+	}
+	c := &ex.call
+	ex.setClient(b)
+	ex.out.Array(b.Count - 1)
+	answer = flatten(&ex.out, answer)
+	for d := (pack.Reader{Rest: b.Body[len(beginAtomic):]}); d.More(); {
+		ex.args = wire.ReadArgs(&d, ex.args)
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += host.SeedStep
+		if cmd, err := ex.resolve(b); err != nil {
+			ex.out.Error(err)
+		} else {
+			c.Cmd, c.Args = cmd, ex.args
+			forkRand(&c.Call)
+			ex.marks.ExpectMark(cmd, ex.args)
+			run(c)
+		}
+		answer = flatten(&ex.out, answer)
+	}
+	return answer
+}

@@ -1,0 +1,179 @@
+package replica
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// blockedCall is a blocking call: waiting here, or on its way to another node.
+type blockedCall struct {
+	request *Request // belongs to whoever ends the wait
+	id      batchID
+	waiter  *engine.Waiter
+	alarm   *time.Timer  // nil: it waits for ever
+	shift   atomic.Int64 // ms by which retime entries have moved its timeout
+}
+
+// till returns when the call times out by the partition's time, or 0 if it never does.
+func (x *blockedCall) till() int64 {
+	if till := x.waiter.Till(); till != 0 {
+		return till + x.shift.Load()
+	}
+	return 0
+}
+
+// isOver tells whether a call has waited for as long as it was to.
+func (x *blockedCall) isOver(now int64) bool {
+	till := x.till()
+	return till != 0 && till <= now
+}
+
+// blockedCalls are the calls that wait in one partition.
+type blockedCalls struct {
+	mu   sync.Mutex     // a leaf lock; also guards the alarms
+	list []*blockedCall // in order of arrival
+	byID map[batchID]*blockedCall
+}
+
+// add reports whether the call was already cancelled. Afterwards, another goroutine may end it and reuse its request.
+func (w *blockedCalls) add(x *blockedCall) (unwanted bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.list, w.byID[x.id] = append(w.list, x), x
+	return x.request.Cancelled.Load()
+}
+
+func (w *blockedCalls) find(id batchID) *blockedCall {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.byID[id]
+}
+
+func (w *blockedCalls) all() []*blockedCall {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.list)
+}
+
+func (w *blockedCalls) remove(x *blockedCall) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if i := slices.Index(w.list, x); i >= 0 {
+		w.list = slices.Delete(w.list, i, i+1)
+	}
+	if delete(w.byID, x.id); x.alarm != nil {
+		x.alarm.Stop()
+	}
+}
+
+// withdraw ends a wait. It returns false if it has already ended, and otherwise the caller must complete the request.
+func (w *blockedCalls) withdraw(x *blockedCall) bool {
+	if x == nil || !x.waiter.Cancel() {
+		return false
+	}
+	w.remove(x)
+	return true
+}
+
+// Cancel answers a blocked call as if it had timed out. It reports whether the call was waiting here.
+func (r *Replica) Cancel(origin, seq uint64) bool {
+	x := r.blocked.find(batchID{origin, seq})
+	if r.blocked.withdraw(x) {
+		x.request.AnswerNothing()
+		x.request.Done(nil)
+	}
+	return x != nil
+}
+
+// redirect makes the sender of a blocked call retry it at the partition's leader.
+func (w *blockedCalls) redirect(x *blockedCall) {
+	if w.withdraw(x) {
+		x.request.Done(host.ErrNotLogged)
+	}
+}
+
+func (w *blockedCalls) redirectAll() {
+	for _, x := range w.all() {
+		w.redirect(x)
+	}
+}
+
+// AnswerNothing sets the answer of a blocking call that has timed out.
+func (b *Request) AnswerNothing() {
+	var out protocol.Writer
+	out.SetProto(protoOf(b))
+	out.NullArray()
+	b.Answer = pack.AppendBytes(b.Answer[:0], out.Drain())
+}
+
+// arm sets a call's alarm for its timeout or for the time again, whichever comes first. 0 stands for never.
+func (r *Replica) arm(x *blockedCall, again int64) {
+	at := x.till()
+	if again != 0 && (at == 0 || again < at) {
+		at = again
+	}
+	r.blocked.mu.Lock()
+	defer r.blocked.mu.Unlock()
+	if x.alarm != nil {
+		x.alarm.Stop()
+	}
+	if at != 0 && r.blocked.byID[x.id] == x {
+		wait := max(time.Duration(at-r.Clock.Now())*time.Millisecond, time.Millisecond)
+		x.alarm = time.AfterFunc(wait, func() { r.host.Run(func() { r.queueRerun(x) }) })
+	}
+}
+
+// queueRerun queues a blocked call to run again.
+func (r *Replica) queueRerun(x *blockedCall) {
+	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites | wire.FlagSpeculate}, rerun: x, Done: func(err error) {
+		if err != nil && x.isOver(r.Clock.Now()) {
+			r.blocked.redirect(x)
+		} else {
+			r.arm(x, x.waiter.Again())
+		}
+	}}, false)
+}
+
+// park leaves a blocking call to its waiter.
+func (r *Replica) park(b *Request, w *engine.Waiter) {
+	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, waiter: w}
+	w.Attach(func() { // within a later speculate
+		r.blocked.remove(x)
+		if n := w.Out().Len(); n < wire.MaxEntry {
+			b.Answer = bufpool.Grow(b.Answer[:0], binary.MaxVarintLen32+n)
+		}
+		b.Answer = flatten(w.Out(), b.Answer[:0])
+		b.ShareAnswer(r.host)
+		r.servedBlocked = append(r.servedBlocked, b)
+	})
+	w.OnAgain(func(again int64) { r.arm(x, again) })
+	again := w.Again()
+	unwanted := r.blocked.add(x)
+	if r.arm(x, again); unwanted {
+		r.host.Go(func() { r.Cancel(x.id.origin, x.id.seq) })
+	}
+}
+
+// runAgain runs a call again whose time has come, before it is ordered. It found nothing if
+// its wait is over by now, of all that was committed: whether that is so is known in its turn
+// only, and to the leader alone.
+func (r *Replica) runAgain(e *wire.Entry, x *blockedCall, kept *[]byte) {
+	if !x.isOver(e.Now) {
+		r.host.Engine.SpeculateAgain(r.exec.call.DB, x.waiter, e.Now, kept)
+		return
+	}
+	if r.blocked.withdraw(x) {
+		x.request.AnswerNothing()
+		r.servedBlocked = append(r.servedBlocked, x.request)
+	}
+}

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Checkpoint is a replica's content at a digest entry. It is the same on all replicas, and can be read while
+// writes continue.
+type Checkpoint struct {
+	Asker  cluster.NodeID
+	Number uint64 // chosen by Asker
+	Index  uint64
+	// Snapshot must be closed by the observer. It is nil if the partition is being copied.
+	Snapshot *store.Snapshot
+	Cutoff   int64  // ms; data that has expired by this time may already be deleted
+	State    []byte // the replicated state other than keys
+}
+
+// ProposeCheckpoint asks all replicas for a checkpoint. It returns false if the queue is busy. Otherwise failed
+// receives any error of the proposal.
+func (r *Replica) ProposeCheckpoint(number uint64, failed func(error)) bool {
+	body := binary.LittleEndian.AppendUint64(pack.AppendBytes(nil, string(r.host.Cluster.ID())), number)
+	return r.proposeUnqueued(wire.KindDigest, body, failed)
+}
+
+// checkpoint applies a digest entry. It must be called with applyMu held.
+func (r *Replica) checkpoint(e *wire.Entry, d *pack.Reader) {
+	c := &Checkpoint{Asker: cluster.NodeID(d.Text()), Number: d.U64(), Index: e.Index}
+	if d.Bad {
+		return
+	}
+	r.exec.beginLeaseEpoch(e.Epoch) // the leader may have begun it in a run that changed nothing
+	if sn, err := r.snapshotKeys(); err == nil {
+		now := max(r.Clock.Committed(), e.Now)
+		r.compared, c.Snapshot, c.Cutoff = c.Number, sn, store.ExpiryCutoff(e.Version, now)
+		c.State = r.Marks.Append(r.ledger.appendTx(binary.LittleEndian.AppendUint64(r.exec.replies.outline(nil), uint64(now))))
+	}
+	if !r.Observers.notify(Change{Kind: Checkpointed, Checkpoint: c}) && c.Snapshot != nil {
+		c.Snapshot.Close()
+	}
+}
+
+// Rebuild requests a resync, unless the data has been replaced since the checkpoint with the given number.
+func (r *Replica) Rebuild(number uint64) {
+	r.applyMu.Lock()
+	same := r.compared == number
+	r.applyMu.Unlock()
+	if same {
+		r.diverge(errDiffers)
+	}
+	r.advance() // somebody may have found applyMu held
+	r.shared.rounds.Start()
+}
+
+// errDiffers is why a replica is made anew.
+var errDiffers = errors.New("its data differs from the other replicas")
+
+// outline is what a reply cache's verdicts depend on. Answers do not count: elements of a
+// set may stand in another order in them.
+func (w *replyCache) outline(dst []byte) []byte {
+	for _, o := range w.origins {
+		dst = binary.LittleEndian.AppendUint64(dst, o.origin)
+		dst = binary.LittleEndian.AppendUint64(dst, o.floor)
+		for _, slots := range [][]cachedReply{o.slots, o.transactions, o.long} {
+			for i := range slots {
+				dst = binary.LittleEndian.AppendUint64(dst, slots[i].seq)
+			}
+		}
+	}
+	return dst
+}

@@ -1,0 +1,168 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
+)
+
+const (
+	// futureAfter is how far, in ms, a partition's time may be ahead of the node's before it is
+	// repaired. The times of two healthy nodes differ by less.
+	futureAfter  = 2 * ClockBoundMs
+	ClockBoundMs = int64(clock.Bound / time.Millisecond)
+
+	// followerHold is how long, in ms, a follower keeps its earlier time while it waits for the leader's entry.
+	followerHold = 10_000
+	// writerHold is how long, in ms, writes wait for a retime entry that would shorten their TTLs.
+	writerHold = 2000
+)
+
+// Clock bridges the interval between a step of the node's clock and the partition's retime entry.
+type Clock struct {
+	host            *host.Host
+	p               int
+	latestEntryTime atomic.Int64 // highest time of a committed entry
+	latestRunTime   atomic.Int64 // highest time of a run, which may have deleted what had expired by then
+
+	// held, if set, replaces the node's time: the partition continues as if the clock had not stepped.
+	held atomic.Pointer[heldTime]
+
+	// inStep is set if the partition has had the node's time since its last retime entry or restore.
+	// It then cannot contain the entry for a step that the node has yet to take.
+	inStep atomic.Bool
+
+	// expiryMu keeps background expiration from comparing shifted deadlines with the earlier time.
+	// It is taken after applyMu, and before the stripes and timeMu.
+	expiryMu sync.Mutex
+
+	timeMu  sync.Mutex // orders steps of the clock with retime entries
+	setback clock.Setback
+
+	awaitsClock atomic.Bool // the queue waits for a possible forward step
+
+}
+
+// heldTime says that the partition's time was at when clock.Steady returned since.
+type heldTime struct {
+	at, since int64
+	shortens  bool // the retime entry will move the time further than the deadlines
+}
+
+// Committed returns the highest time of a committed entry.
+func (clk *Clock) Committed() int64 { return clk.latestEntryTime.Load() }
+
+// Now is the partition's time.
+func (clk *Clock) Now() int64 { return max(clk.clockTime(), clk.latestTime()) }
+
+// latestTime is the highest Now of an entry or a run.
+func (clk *Clock) latestTime() int64 {
+	return max(clk.Committed(), clk.latestRunTime.Load())
+}
+
+// clockTime returns the node's time, or the held time.
+func (clk *Clock) clockTime() int64 {
+	if h := clk.held.Load(); h != nil {
+		return h.at + clock.Steady() - h.since
+	}
+	return clk.host.Clock.Millis()
+}
+
+// ReadTime returns the time for a read that arrived at the node's time now.
+func (clk *Clock) ReadTime(now int64) int64 {
+	if clk.held.Load() != nil {
+		return clk.Now()
+	}
+	return max(now, clk.latestTime())
+}
+
+// IsFuture reports whether a partition's time is too far ahead of the node's to be used for another partition.
+func IsFuture(partitionTime, now int64) bool { return partitionTime-now > futureAfter }
+
+// shareTime returns the time that the partition may adopt from a transaction's home. That is the home's
+// time, unless it is in the future.
+func (clk *Clock) shareTime(home int64) int64 {
+	if home <= clk.latestTime() {
+		return home
+	}
+	if own := clk.Now(); IsFuture(home, own) {
+		return own
+	}
+	return home
+}
+
+// Ahead returns how far the time of a partition is in the future, or 0 if it needs no repair.
+func (clk *Clock) Ahead() time.Duration {
+	if at, now := clk.Now(), clk.host.Clock.Millis(); IsFuture(at, now) {
+		return time.Duration(at-now) * time.Millisecond
+	}
+	return 0
+}
+
+// Hold is called before the node's time steps to next.
+func (clk *Clock) Hold(next int64, leads bool) {
+	clk.timeMu.Lock()
+	defer clk.timeMu.Unlock()
+	at := clk.clockTime()
+	// A follower may already have applied the leader's entry for this step.
+	back := at-next > ClockBoundMs && (leads || clk.inStep.Load() || clk.Committed()-next > ClockBoundMs)
+	undoesSetback := next-at > ClockBoundMs && clk.setback.Shift(next-at) > 0
+	if back || undoesSetback {
+		clk.held.Store(&heldTime{at: at, since: clock.Steady(), shortens: next-at-clk.setback.Shift(next-at) > futureAfter})
+	} else {
+		clk.held.Store(nil)
+	}
+}
+
+// waitsForClock reports whether writes must wait, because a forward step would shorten the TTLs that they set.
+// checkTime then retries.
+func (clk *Clock) waitsForClock() bool {
+	if c := clk.host.Clock; c.Jumped(time.Now()) {
+		c.Hurry()
+	} else if h := clk.held.Load(); h == nil || !h.shortens || clock.Steady()-h.since > writerHold {
+		return false
+	}
+	clk.awaitsClock.Store(true)
+	return true
+}
+
+func (clk *Clock) noteInStep() {
+	if clk.inStep.Load() {
+		return
+	}
+	clk.timeMu.Lock()
+	defer clk.timeMu.Unlock()
+	ahead := clk.Committed() - clk.host.Clock.Millis()
+	clk.inStep.Store(max(ahead, -ahead) <= ClockBoundMs)
+}
+
+// forgetTime resets the time of a partition whose state is replaced.
+func (clk *Clock) forgetTime() {
+	clk.timeMu.Lock()
+	defer clk.timeMu.Unlock()
+	clk.latestEntryTime.Store(0)
+	clk.latestRunTime.Store(0)
+	clk.held.Store(nil)
+	clk.inStep.Store(false)
+	clk.setback = clock.Setback{}
+}
+
+// MustCommitTimeFirst reports whether a read at the time now may meet an uncommitted expiry, and must not
+// run to find out. A discarded read would already have published its keymiss event.
+func (clk *Clock) MustCommitTimeFirst(now int64) bool {
+	return clk.host.Engine.Hears(command.NotifyKeyMiss) && clk.mayMeetUncommittedExpiry(now)
+}
+
+func (clk *Clock) mayMeetUncommittedExpiry(now int64) bool {
+	return max(clk.host.Keyspace.DueIn(clk.p), clk.Committed()) < now
+}
+
+// HasExpired reports whether something may have expired by the partition's time. In the millisecond
+// of its expiry a key still lives by the rules of newer entries.
+func (clk *Clock) HasExpired() bool {
+	return clk.host.Keyspace.DueIn(clk.p) < clk.Committed()
+}

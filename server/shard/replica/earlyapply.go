@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A run must see the writes that precede it in the log. Instead of waiting for their commit, the leader applies
+// the plain entries in flight early, under the run's savepoint. They then belong to the speculation like runs.
+// Such entries are deterministic, so followers get the same result when they apply them at commit.
+
+// earlyEntry is the state of a plain entry that may be applied early.
+type earlyEntry struct {
+	keys    KeySet
+	batches []earlyBatch
+}
+
+// earlyBatch records what the reply cache must learn when the entry commits.
+type earlyBatch struct {
+	batchID
+	client uint64
+	ran    bool // false for the retry of a batch that had already run
+	answer []byte
+}
+
+// mayApplyEarly reports whether a plain entry is small and changes only the keys that it names. The marks of
+// mirrored keys need the entry's index, which is not known yet. It must be called with mu held.
+func (r *Replica) mayApplyEarly(pr *proposal) bool {
+	if !pr.plain || pr.abandoned != nil || len(pr.entry) > 2*wire.MaxEntry || r.Marks.Active() {
+		return false
+	}
+	if pr.early == nil {
+		pr.early = new(earlyEntry)
+		if e, keys := ownEntry(pr.entry), &pr.early.keys; e.Kind == wire.KindBatches {
+			eachWrite(r.host.Table, &e, func(cmd *command.Command, args [][]byte) {
+				keys.Add(cmd, args)
+				keys.all = keys.all || cmd.Is(command.Marks)
+			})
+		} else {
+			keys.AddEntry(r.host.Table, &e)
+		}
+	}
+	return !pr.early.keys.all
+}
+
+// applyEarly adds the plain entries in flight to a speculation. It must be called with applyMu held.
+func (r *Replica) applyEarly(s *speculation) {
+	for pr := r.claimPlain(s); pr != nil; pr = r.claimPlain(s) {
+		e := ownEntry(pr.entry)
+		r.Clock.latestRunTime.Store(max(r.Clock.latestRunTime.Load(), e.Now))
+		if e.Kind == wire.KindBatches {
+			r.applyBatchesEarly(pr, &e)
+		} else {
+			r.exec.replayRun(pr)
+		}
+		s.hide(pr.early.keys)
+		r.addEntry(pr, false)
+	}
+}
+
+// claimPlain assigns the oldest entry that the keyspace lacks to s and returns it, or nil if there is none.
+func (r *Replica) claimPlain(s *speculation) *proposal {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, pr := range r.inflight {
+		if pr.early == nil || pr.speculation != nil || pr.applying {
+			continue
+		}
+		pr.speculation, s.failed = s, s.failed || !pr.plain
+		r.speculated.Store(s) // so that a loss of leadership fails it
+		s.countEvictions(pr.requests)
+		for _, b := range pr.requests {
+			pr.early.batches = append(pr.early.batches, earlyBatch{batchID: batchID{b.Origin, b.Seq}, client: b.Client})
+		}
+		return pr
+	}
+	return nil
+}
+
+func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
+	s, answers := pr.speculation, make([][]byte, len(pr.early.batches))
+	r.exec.eachBatch(e, func(i int, b *Request) {
+		x := &pr.early.batches[i]
+		if b.Client, x.ran = x.client, !r.exec.answerKnown(s, b); x.ran {
+			b.Answer = r.exec.runBatch(e, b, nil)
+			x.answer = bytes.Clone(b.Answer[:min(len(b.Answer), maxAnswer+1)])
+			s.replies.keep(x.batchID, x.answer, maxAnswer)
+		} else {
+			r.exec.skipBatch(e, b)
+		}
+		answers[i] = b.Answer
+	})
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if slices.Contains(r.inflight, pr) { // otherwise it has failed, and its batches may have been reused
+		for i, b := range pr.requests {
+			b.Answer = answers[i]
+		}
+	}
+}
+
+// replayRun applies the changes of a speculation's entry to the keyspace, without updating the reply cache.
+func (ex *executor) replayRun(pr *proposal) {
+	e := ownEntry(pr.entry)
+	if e.Kind != wire.KindBatches {
+		d := answersOf(&e)
+		eachAnswer(&d, func(uint64, uint64, []byte) {})
+		ex.begin(&e)
+		ex.replayEffects(&e, &d)
+		return
+	}
+	defer ex.call.DB.MuteLookups(ex.call.DB.MuteLookups(true))
+	ex.eachBatch(&e, func(i int, b *Request) {
+		if pr.early.batches[i].ran {
+			ex.runBatch(&e, b, nil)
+		} else {
+			ex.skipBatch(&e, b)
+		}
+	})
+}
+
+// rememberRun adds the replies of a speculation's committed entry to the reply cache.
+func (ex *executor) rememberRun(pr *proposal) {
+	e := ownEntry(pr.entry)
+	if e.Kind != wire.KindBatches {
+		d := answersOf(&e)
+		ex.remember(&e, &d)
+		return
+	}
+	for _, x := range pr.early.batches {
+		if x.seq == 0 {
+			continue
+		}
+		if replies := ex.replies.of(x.origin, e.Now); x.ran {
+			replies.keep(x.seq, x.answer, maxAnswer)
+		}
+	}
+}

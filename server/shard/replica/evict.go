@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Evictions. When its turn in the queue has come, the leader's policy chooses the victims, and an entry of
+// effects names them. Every replica deletes them when it applies that entry, the leader too. So an eviction is in
+// flight beside writes and other evictions, and no read waits for it.
+//
+// A key that an entry in flight names is no victim: the write may take its TTL away, and with it the policy's
+// right to evict it.
+
+// evictKeys is the maximum number of victims in one entry.
+const evictKeys = 512
+
+// Evict queues an eviction, and calls done when it has ended.
+func (r *Replica) Evict(x *memory.Eviction, done func(error)) {
+	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites}, evict: x, Done: func(err error) {
+		if err == nil && x.Freed() != 0 {
+			r.evictedTo.Store(r.lastIndex.Load())
+		}
+		done(err)
+	}}, false)
+}
+
+// publishEvictions logs an empty entry if the log ends with an eviction. Followers learn of a
+// commit from the next entry, and would otherwise keep the victims for up to two seconds.
+func (r *Replica) publishEvictions() {
+	if index := r.evictedTo.Load(); index != 0 && index == r.lastIndex.Load() && r.Leads() {
+		r.proposeUnqueued(wire.KindTick, nil, nil)
+	}
+}
+
+// proposeEviction chooses the victims of a proposal of one eviction, and gives it to the log.
+func (r *Replica) proposeEviction(pr *proposal) {
+	b := pr.requests[0]
+	named, known := r.keysInFlight(pr)
+	if !known {
+		b.Flags |= wire.FlagSpeculate // so it sees the changes of those entries
+		r.requeue(pr)
+		return
+	}
+	e, x := r.head(wire.KindEffects, pr.proposalID), b.evict
+	entry := binary.AppendUvarint(e.AppendHead(nil), 0) // no answers
+	empty := len(entry)
+	db := r.host.Keyspace.View()
+	db.RestrictTo(r.p)
+	db.LockAll()
+	freed := db.ChooseVictims(r.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) bool {
+		if named[string(key)] {
+			return false
+		}
+		entry = appendEvicted(entry, e.Version, n, key)
+		return true
+	})
+	db.Unlock()
+	x.Chosen(freed)
+	if len(entry) == empty {
+		r.untrack(pr)
+		b.Done(nil)
+		return
+	}
+	pr.entry = entry
+	r.propose(pr, nil)
+}
+
+// keysInFlight returns the keys that the entries before a proposal name. Not known: one of them may change any key.
+func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool) {
+	r.mu.Lock()
+	before := slices.Clone(r.inflight)
+	r.mu.Unlock()
+	keys = map[string]bool{}
+	note := func(key []byte) bool {
+		keys[string(key)] = true
+		return true
+	}
+	for _, pr := range before {
+		if pr.effects {
+			return nil, false
+		}
+		if pr == last || len(pr.requests) == 0 { // a tick or the like, whose entry another goroutine makes
+			continue
+		}
+		e, err := wire.ReadEntry(pr.entry)
+		if err != nil || e.Kind != wire.KindBatches {
+			continue
+		}
+		for d := (pack.Reader{Rest: e.Body}); d.More(); {
+			var b Request
+			if b.Decode(&d); !r.eachChanged(&b, note) {
+				return nil, false
+			}
+		}
+	}
+	return keys, true
+}
+
+// runEvict is an eviction in a speculative run.
+func (ex *executor) runEvict(x *memory.Eviction, kept *[]byte) {
+	db := ex.call.DB
+	db.Begin(ex.call.Now, true)
+	freed := db.EvictIn(ex.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) {
+		*kept = appendEvicted(*kept, db.Version(), n, key)
+	})
+	x.Chosen(freed)
+}
+
+// appendEvicted adds a victim to effects: a DEL without a time.
+func appendEvicted(effects []byte, version uint8, db int, key []byte) []byte {
+	e := protocol.Entry{Version: version, DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
+	return pack.AppendBytes(effects, protocol.AppendEntry(nil, &e))
+}
+
+// maxLateSamples limits the samples on a node that wait for a busy stripe.
+const maxLateSamples = 32 << 10
+
+// ApplyAccessSamples applies samples. A leader keeps those of busy stripes for retryAccessSamples.
+func (r *Replica) ApplyAccessSamples(frags []uint32) {
+	if !r.Leads() {
+		r.host.Keyspace.ApplyAccessSamples(r.p, frags, r.host.Clock.Millis())
+	} else if left := r.host.Keyspace.TryAccessSamples(r.p, frags, r.host.Clock.Millis()); len(left) > 0 {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		room := maxLateSamples/r.host.Layout().Count() - len(r.lateSamples)
+		r.lateSamples = append(r.lateSamples, left[:min(len(left), room)]...)
+	}
+}
+
+func (r *Replica) retryAccessSamples() {
+	r.mu.Lock()
+	frags := r.lateSamples
+	r.lateSamples = nil
+	r.mu.Unlock()
+	if len(frags) > 0 {
+		r.ApplyAccessSamples(frags)
+	}
+}

@@ -1,0 +1,351 @@
+package replica
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/marks"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// executor runs the commands of entries on one partition's keys. It is deterministic, and knows nothing about the
+// queue or the leadership. The replica's applyMu guards it.
+type executor struct {
+	host      *host.Host
+	p         int
+	marks     *marks.State
+	observers *Observers
+	replies   replyCache
+
+	db               *store.DB
+	call             engine.Call
+	out              protocol.Writer
+	prefetch         keyPrefetch
+	unread           bool          // nobody waits for the answers of the current entry
+	lastEntryVersion atomic.Uint32 // 0 before the first entry; may be read without applyMu
+
+	// mine is given, with the limits of the current entry.
+	limits wire.Limits
+	given  *command.Settings
+	mine   command.Settings
+
+	// These are scratch space.
+	args    [][]byte
+	answer  []byte
+	decoded Request
+	changed KeySet
+}
+
+// MaxLockedCommands is how many commands are applied under one hold of a partition's only stripe.
+const MaxLockedCommands = 64
+
+// begin prepares the call for an entry.
+func (ex *executor) begin(e *wire.Entry) {
+	ex.beginLeaseEpoch(e.Epoch)
+	c := &ex.call
+	ex.setEntryVersion(e.Version)
+	c.Now, c.Settings = e.Now, ex.settings(e.Limits)
+	c.Rand = command.NewRand(e.Seed)
+	c.Origin, c.Node = 0, 0
+}
+
+// setEntryVersion has calls mean what they mean in an entry of a version. Other views of the
+// keyspace follow the newest that was seen.
+func (ex *executor) setEntryVersion(version uint8) {
+	ex.call.DB.SetVersion(version)
+	ex.lastEntryVersion.Store(uint32(version))
+	if version > ex.host.Keyspace.Version() {
+		ex.host.Keyspace.SetVersion(version)
+	}
+}
+
+// settings are those of an entry: this node's, with the limits that the entry names.
+func (ex *executor) settings(lim wire.Limits) *command.Settings {
+	if now := ex.host.Settings(); now != ex.given || lim != ex.limits {
+		ex.given, ex.limits = now, lim
+		ex.mine = *now
+		ex.mine.MaxString, ex.mine.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
+	}
+	return &ex.mine
+}
+
+// lifeBits of a ledger's epoch hold the cluster's own number, the others the
+// partition's epoch in it.
+const lifeBits = 40
+
+// beginLeaseEpoch begins a new life of the partition's leases if an entry, or what is run
+// ahead for one, is the first of a newer epoch of the partition. What is in a ledger's
+// epoch was never in another: the partition's epoch grows when it is made anew, and
+// each cluster has a seed of its own. All replicas come to the same, since the epoch
+// stands in the entry and the ledger is part of the partition's state.
+func (ex *executor) beginLeaseEpoch(epoch uint64) {
+	if epoch > ex.host.Keyspace.LedgerEpoch(ex.p)>>lifeBits {
+		ex.host.Keyspace.BeginLife(ex.p, epoch<<lifeBits|ex.host.ClusterNumber()>>(64-lifeBits))
+	}
+}
+
+// eachBatch begins a wire.KindBatches entry and visits its batches. visit must run or skip each of them.
+func (ex *executor) eachBatch(e *wire.Entry, visit func(i int, b *Request)) {
+	d, b := pack.Reader{Rest: e.Body}, &ex.decoded
+	ex.begin(e)
+	ex.prefetch.begin(d)
+	for i := 0; d.More(); i++ {
+		if b.Decode(&d); d.Bad {
+			panic(fmt.Errorf("internal error: partition %d: %w", ex.p, wire.ErrMalformed))
+		}
+		visit(i, b)
+		b.Body, b.Answer, b.Client = nil, nil, 0
+	}
+}
+
+func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
+	ex.prefetch.skip(b.Count)
+	e.Seed += host.SeedStep * uint64(b.Count)
+}
+
+// replay runs a batch, unless it was run before. Its answer is good until the next.
+func (ex *executor) replay(e *wire.Entry, b *Request) {
+	var w *originReplies
+	if b.Seq != 0 {
+		w = ex.replies.of(b.Origin, e.Now)
+		switch known, answer := w.look(b.Seq); known {
+		case alreadyApplied:
+			ex.skipBatch(e, b)
+			b.Answer = answer
+			return
+		case unknown:
+			ex.skipBatch(e, b)
+			b.Answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
+			return
+		}
+	}
+	ex.call.Changes, ex.call.Budget.Cut = 0, false
+	if b.Answer = ex.runBatch(e, b, ex.answer[:0]); ex.call.Budget.Cut {
+		b.Answer = make([]byte, maxPopAnswer+1) // too long for the reply cache, like the complete answer
+	}
+	if b.Has(wire.FlagBlocks) && ex.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
+		b.Answer = nil
+		return
+	}
+	if w != nil {
+		w.keep(b.Seq, b.Answer, answerLimit(b.Seq, e))
+	}
+	if ex.answer = b.Answer; cap(ex.answer) > MaxKeptBuffer {
+		ex.answer = nil
+	}
+}
+
+// runBatch runs the commands of a batch and appends their replies. Where the partition is
+// one stripe it is held for many commands; of several each command takes those of its keys,
+// so that reads of others need not wait.
+func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
+	if b.IsAtomic() {
+		return ex.replayAtomic(e, b, answer)
+	}
+	c := &ex.call
+	ex.setClient(b)
+	d := pack.Reader{Rest: b.Body}
+	held, whole := 0, !ex.host.Keyspace.MultiStripe()
+	for d.More() {
+		ex.args = wire.ReadArgs(&d, ex.args)
+		if ex.prefetch.left == 0 {
+			if held > 0 {
+				c.DB.Unlock()
+				held = 0
+			}
+			ex.fetchKeys()
+		}
+		ex.prefetch.left--
+		if whole && held == 0 {
+			c.DB.LockAll()
+		}
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += host.SeedStep
+		answer = ex.runCommand(e, c, b, answer)
+		if !whole {
+			continue
+		}
+		if held++; held == MaxLockedCommands || c.DB.CompressionPending() {
+			c.DB.Unlock()
+			held = 0
+		}
+	}
+	if held > 0 {
+		c.DB.Unlock()
+	}
+	return answer
+}
+
+// setClient makes the call run for the client of a batch.
+func (ex *executor) setClient(b *Request) {
+	c := &ex.call
+	c.DB.Select(b.DB)
+	c.NoTouch = b.Has(wire.FlagNoTouch)
+	c.Origin, c.Node = b.Client, b.Origin
+	c.Budget = ex.host.NewBudget(0)
+	c.Budget.Unread = ex.unread
+	ex.out.SetProto(protoOf(b))
+}
+
+// runCommand runs the command in pt.args and appends its reply.
+func (ex *executor) runCommand(e *wire.Entry, c *engine.Call, b *Request, answer []byte) []byte {
+	cmd, err := ex.resolve(b)
+	if err != nil {
+		ex.out.Error(err)
+	} else {
+		c.Cmd, c.Args = cmd, ex.args
+		forkRand(&c.Call)
+		several := ex.host.Keyspace.MultiStripe()
+		if several {
+			ex.host.Engine.LockAndReplay(c)
+		} else {
+			ex.host.Engine.Replay(c)
+		}
+		ex.marks.ExpectMark(cmd, ex.args)
+		ex.marks.MarkCall(e, c, !several)
+	}
+	return flatten(&ex.out, answer)
+}
+
+// resolve finds the command in pt.args, unless it is to be refused.
+func (ex *executor) resolve(b *Request) (*command.Command, error) {
+	if err := refusalError(ex.args); err != nil {
+		return nil, err
+	}
+	cmd, err := ex.host.Table.Resolve(ex.args)
+	switch {
+	case err != nil:
+		return nil, err
+	case cmd.Run == nil:
+		return nil, protocol.UnknownCommand(ex.args)
+	case b.Has(wire.FlagNoMemory) && cmd.Is(command.DenyOOM):
+		return nil, protocol.ErrOOM
+	}
+	return cmd, nil
+}
+
+// answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
+const answerMargin = 64 << 10
+
+// flatten moves what a writer holds behind an answer, as one reply.
+func flatten(out *protocol.Writer, answer []byte) []byte {
+	b, whole := out.Bytes()
+	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
+		out.Reset(nil)
+		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
+	}
+	if whole {
+		answer = pack.AppendBytes(answer, b)
+		out.Reset(b)
+		out.Shrink(wire.MaxEntry)
+		return answer
+	}
+	if n := out.Len(); n > wire.MaxEntry {
+		answer = slices.Grow(answer, n+answerMargin)
+	}
+	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
+	out.Shrink(wire.MaxEntry)
+	return answer
+}
+
+// remember keeps the answers that effects come with.
+func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
+	eachAnswer(d, func(origin, seq uint64, answer []byte) {
+		if seq != 0 {
+			ex.replies.of(origin, e.Now).keep(seq, answer, answerLimit(seq, e))
+		}
+	})
+}
+
+// eachAnswer reads the answers that stand before effects.
+func eachAnswer(d *pack.Reader, visit func(origin, seq uint64, answer []byte)) {
+	for range d.Uvarint() {
+		origin, seq, answer := d.U64(), d.Uvarint(), d.Bytes()
+		if d.Bad {
+			return
+		}
+		visit(origin, seq, answer)
+	}
+}
+
+// replayEffects runs the commands of effects.
+func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
+	c := &ex.call
+	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
+	defer c.DB.MuteLookups(false)
+	if ex.observers.hold() {
+		defer ex.observers.release(true)
+	}
+	var was protocol.Entry
+	held := 0 // effects since the stripes were locked
+	for d.More() {
+		raw := d.Bytes()
+		if d.Bad {
+			break
+		}
+		if err := was.Decode(raw); err != nil {
+			panic(fmt.Errorf("internal error: partition %d: %w", ex.p, err))
+		}
+		c.DB.Select(int(was.DB))
+		c.DB.SetVersion(was.Version)
+		if held == 0 {
+			c.DB.LockAll()
+		}
+		for _, args := range was.Commands {
+			if was.Now == 0 { // chosen by the leader's policy
+				c.DB.Begin(e.Now, true)
+				c.DB.Evicted(args[1])
+				continue
+			}
+			cmd, err := ex.host.Table.Resolve(args)
+			if err != nil || cmd.Run == nil {
+				continue
+			}
+			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
+			ex.marks.ExpectMark(cmd, args)
+			ex.host.Engine.Replay(c)
+			ex.out.Truncate(0)
+		}
+		if held++; held == MaxLockedCommands || c.DB.CompressionPending() {
+			c.DB.Unlock()
+			held = 0
+		}
+	}
+	if ex.out.Shrink(wire.MaxEntry); held > 0 {
+		c.DB.Unlock()
+	}
+}
+
+// releaseEntry drops the scratch slices that point into the last entry, which would keep all of it in memory.
+// It must be called with applyMu held.
+func (ex *executor) releaseEntry() {
+	ex.args, ex.call.Keys, ex.call.Events = emptied(ex.args), emptied(ex.call.Keys), emptied(ex.call.Events)
+	ex.call.Args = nil
+	ex.prefetch.begin(pack.Reader{})
+}
+
+// emptied returns a scratch slice that refers to nothing. A long one is dropped instead of being cleared.
+func emptied[T any](scratch []T) []T {
+	const longest = 128
+	if cap(scratch) > longest {
+		return nil
+	}
+	clear(scratch[:cap(scratch)])
+	return scratch[:0]
+}
+
+// forkRand gives a command of an entry an independent sequence, unless all replicas must draw the same numbers
+// for it. Such writes draw at most one number per key, so they are unbiased without a fork.
+func forkRand(c *command.Call) {
+	if !c.Cmd.Is(command.Write) || c.Cmd.Is(command.Chooses) { // SPOP is logged as its effects
+		c.Rand = c.Rand.Fork()
+	}
+}

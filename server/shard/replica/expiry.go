@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// A read reports that data has expired only if a committed entry has a time after the deadline. Until then,
+// the data can be renewed by an entry in flight, or under a later leader whose clock is slightly behind.
+// tests/model/expiry.pml checks these rules.
+
+// commitTime logs an empty batch, and then runs the read b at the committed time.
+func (r *Replica) commitTime(b *Request) {
+	var ended atomic.Bool // see takeHeldReads
+	r.push(&Request{
+		Batch: wire.Batch{Flags: wire.FlagWrites}, commitsTime: true,
+		Deadline: r.host.Deadline(),
+		Done: func(err error) {
+			switch {
+			case ended.Swap(true):
+			case errors.Is(err, protocol.ErrBusy):
+				b.Answer = wire.Refuse(b.Count, protocol.ErrBusy)
+				b.Done(nil)
+			case errors.Is(err, host.ErrLogFull) && !r.ReadOnly():
+				b.Done(host.ErrLogFull)
+			case err != nil:
+				b.Done(host.ErrNotLogged)
+			default:
+				b.timeCommitted = true
+				r.read(b)
+			}
+		},
+	}, false)
+}
+
+// beginExpiryWatch watches a view that the run uses, until endExpiryWatch.
+func (run *Run) beginExpiryWatch(db *store.DB) {
+	if db.BeginExpiryWatch(run.replica.Clock.Committed()); run.s.readOnly {
+		db.LimitExpiryWatch(run.replica.pendingRenewals().has)
+	}
+}
+
+func (run *Run) endExpiryWatch(db *store.DB) { run.sawExpiry = db.EndExpiryWatch() || run.sawExpiry }
+
+// ExpiryLags reports whether data may have expired more than grace ms ago, and this node can have it deleted now.
+func (r *Replica) ExpiryLags(grace int64) bool {
+	return r.host.Keyspace.DueIn(r.p) < r.Clock.Now()-grace && r.gate.Load()&1 == 0 && (r.Leads() || r.Clock.HasExpired())
+}
+
+// CheckExpiry starts the deletion of what has expired. If something is due by the node's time
+// but not yet by the partition's, the leader proposes that time passes.
+func (r *Replica) CheckExpiry() {
+	switch {
+	case r.host.Keyspace.DueIn(r.p) >= r.Clock.Now():
+	case r.Clock.HasExpired():
+		host.Signal(r.shared.ExpiryDue)
+	case r.Leads():
+		r.proposeUnqueued(wire.KindTick, nil, nil)
+	}
+}
+
+// ExpireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
+// clear of runs and rollbacks. It does not wait for an open gate: steady scripts keep it shut.
+func (r *Replica) ExpireSome(limit int) (more bool) {
+	if r.gate.Load()&1 != 0 {
+		if !r.applyMu.TryLock() {
+			return false
+		}
+		defer r.advanceLater() // somebody may have found applyMu held
+		defer r.applyMu.Unlock()
+	}
+	r.Clock.expiryMu.Lock()
+	defer r.Clock.expiryMu.Unlock()
+	return r.host.Keyspace.ExpireIn(r.p, r.Clock.Committed()-1, limit)
+}

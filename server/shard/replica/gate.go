@@ -1,0 +1,209 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
+)
+
+// The gate of a partition is odd while its keyspace holds what nobody may see yet: whoever reads
+// looks at it before and after. It is shut for one or more reasons.
+//
+// While runs are in flight and none is executing, the keys that they have not changed hold committed values.
+// Reads of these pass the shut gate. A read of a changed key runs too, but its reply is held until that change
+// commits. A run or a rollback adds two to it, so such a read notices them.
+type gateReason uint8
+
+const (
+	speculating gateReason = 1 << iota // the keyspace holds what was run and is not committed
+	undecided                          // this node leads, and a transaction over several partitions is prepared
+	unapplied                          // such a transaction was rolled back for a snapshot, but its entry is in flight
+)
+
+// shutGate keeps readers out. It must be called with mu held.
+func (r *Replica) shutGate(why gateReason) {
+	was := r.state.get().hidden
+	if was == 0 {
+		r.gate.Add(1)
+	} else if was == undecided { // reads may be passing: see readonly_prepared.go
+		r.gate.Add(2)
+	}
+	r.state.setHidden(was | why)
+}
+
+// openGate takes reasons away, and lets those read who wait if none is left.
+func (r *Replica) openGate(why gateReason) {
+	r.mu.Lock()
+	was := r.state.get().hidden
+	r.state.setHidden(was &^ why)
+	var readers []*Request
+	if was != 0 && was&^why == 0 {
+		r.gate.Add(1)
+		readers, r.waitingReads = r.waitingReads, nil
+	}
+	r.mu.Unlock()
+	for _, b := range readers {
+		r.read(b)
+	}
+}
+
+// idleSpeculation returns the speculation that alone keeps the gate shut, if it only waits for its entries; else nil.
+// It must be called with mu held.
+func (r *Replica) idleSpeculation() *speculation {
+	s := r.speculated.Load()
+	if s == nil || r.state.get().hidden != speculating || s.locked || s.running || s.failed || s.ended {
+		return nil
+	}
+	return s
+}
+
+// lastChange reports whether the keyspace can be read now. If so, it also returns the last uncommitted entry that
+// changes one of the keys, or nil. It must be called with mu held.
+func (r *Replica) lastChange(keys KeySet) (pr *proposal, readable bool) {
+	if r.state.get().hidden == 0 || r.preparedWith(viewOutcome) != nil {
+		return nil, true
+	}
+	s := r.idleSpeculation()
+	if s == nil {
+		return nil, false
+	}
+	if n := min(int(s.uncommitted.latest(keys))-len(s.committed), len(s.runs)); n > 0 {
+		pr = s.runs[n-1]
+	}
+	return pr, true
+}
+
+// admitKeys reports whether keys hold committed values. What is read counts if the gate is the same afterwards.
+// passTx is for WATCH, which needs no confirmUndecided because a transaction that commits breaks the guard.
+func (r *Replica) admitKeys(keys KeySet, passTx bool) (gate uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pr, ok := r.lastChange(keys)
+	return r.gate.Load(), ok && pr == nil || passTx && (r.passesTransaction(keys) || r.preparedWith(viewBefore) != nil)
+}
+
+// AdmitCall is admitKeys for the keys of a call.
+func (r *Replica) AdmitCall(cmd *command.Command, args [][]byte) (gate uint64, ok bool) {
+	var keys KeySet
+	keys.Add(cmd, args)
+	return r.admitKeys(keys, false)
+}
+
+// admitBatch reports whether a batch may read now, and sets b.after and b.before.
+func (r *Replica) admitBatch(b *Request) (gate uint64, ok bool) {
+	if gate, b.after, b.before = r.gate.Load(), nil, nil; gate&1 == 0 {
+		return gate, true
+	}
+	b.ReadKeys(r.host.Table)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.gate.Load(), r.mayRead(b)
+}
+
+// mayRead is admitBatch with mu held. A batch without commands comes from whenReadable, and needs committed keys.
+func (r *Replica) mayRead(b *Request) (ok bool) {
+	b.after, ok = r.lastChange(b.keys)
+	if b.before = r.preparedWith(viewBefore); b.before != nil {
+		return b.Count > 0 || !b.awaitsTx
+	}
+	return ok && (b.after == nil || b.Count > 0) || !b.awaitsTx && r.passesTransaction(b.keys)
+}
+
+// holdReply answers a read when the entry whose changes it has seen commits. If that entry fails, the read is retried.
+func (r *Replica) holdReply(b *Request) {
+	r.mu.Lock()
+	pr := b.after
+	inFlight, committed := slices.Contains(r.inflight, pr), pr.applying
+	if b.after = nil; inFlight {
+		pr.unchanged = append(pr.unchanged, b)
+	}
+	r.mu.Unlock()
+	switch {
+	case inFlight:
+	case committed:
+		b.Done(nil)
+	default:
+		b.Done(host.ErrNotLogged)
+	}
+}
+
+// admitWaiting runs the waiting reads that the gate now admits.
+func (r *Replica) admitWaiting() {
+	var readers []*Request
+	r.mu.Lock()
+	r.waitingReads = slices.DeleteFunc(r.waitingReads, func(b *Request) bool {
+		if !r.mayRead(b) {
+			return false
+		}
+		readers = append(readers, b)
+		return true
+	})
+	r.mu.Unlock()
+	for _, b := range readers {
+		r.read(b)
+	}
+}
+
+// spares reports whether s is held by a cross-partition transaction, and the keys were committed when it last
+// paused. s may be nil. It must be called with the partition's mu held.
+func (s *speculation) spares(keys KeySet) bool {
+	return s != nil && s.locked && !s.failed && !s.ended && !keys.all && s.uncommitted.latest(keys) <= uint64(len(s.committed))
+}
+
+// heldByTransaction reports whether a cross-partition transaction holds the partition.
+func (r *Replica) heldByTransaction() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.speculated.Load()
+	return s != nil && s.locked
+}
+
+// passesTransaction reports whether keys may be read now although a cross-partition transaction
+// holds the partition. It must be called with mu held.
+func (r *Replica) passesTransaction(keys KeySet) bool {
+	s := r.speculated.Load()
+	return s.spares(keys) && !s.running && (!s.readOnly || r.state.get().hidden&undecided == 0)
+}
+
+// hideUnapplied follows a rollback. If the entry of a cross-partition transaction is in flight, it may still commit,
+// and other partitions may have unlocked already. Readers must therefore wait for it instead of seeing the old values.
+func (r *Replica) hideUnapplied() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, pr := range r.inflight {
+		if pr.locks {
+			pr.hides = true
+			r.shutGate(unapplied)
+		}
+	}
+}
+
+// revealAfter ends hideUnapplied. The proposal must no longer be in flight.
+func (r *Replica) revealAfter(pr *proposal) {
+	if pr.hides {
+		r.openGate(unapplied)
+	}
+}
+
+// Stamp changes whenever what the keyspace holds of a partition was not committed, or
+// not whole, in between; it is odd while it is so.
+func (r *Replica) Stamp() uint64 {
+	gate, turn := r.gate.Load(), r.generation.Load()
+	return (gate+turn)<<1 | (gate|turn)&1
+}
+
+func (r *Replica) GateIsOpen() bool { return r.gate.Load()&1 == 0 }
+
+// FollowersRead reports whether a follower may serve reads of a partition that this node leads. If the gate
+// is shut and the result is false, it stays false until the gate opens.
+func (r *Replica) FollowersRead() bool { return r.host.Cluster.HasReadLeases(r.p) }
+
+// Gate returns the gate's counter. A read is valid only if it is the same afterwards.
+func (r *Replica) Gate() uint64 { return r.gate.Load() }
+
+// Generation returns a counter that is odd while the data is being replaced.
+func (r *Replica) Generation() uint64 { return r.generation.Load() }
+
+// Redoing returns a counter that is odd while a transaction is partly applied.
+func (r *Replica) Redoing() uint64 { return r.redoing.Load() }

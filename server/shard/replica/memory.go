@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// This file presents the log and its partitions to package memory. admission.go does the same
+// for batches, and evict.go logs the evictions that the package requests.
+
+// longTransaction is how long, in ms, a transaction may hold a partition before others evict in its place.
+const longTransaction = 20
+
+// reportedKeyAges estimates the ages of a partition's keys from the report of its leader.
+func (r *Replica) reportedKeyAges() store.KeyAges {
+	var bytes int64
+	var coldness uint64
+	r.admission.controller.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(r.p) })
+	return r.host.Keyspace.EstimateKeyAges(bytes, coldness, r.host.Clock.Millis())
+}
+
+// memoryPartition implements memory.Partition.
+type memoryPartition struct{ r *Replica }
+
+func (m memoryPartition) Leads() bool              { return m.r.Leads() }
+func (m memoryPartition) Evict(x *memory.Eviction) { m.r.Evict(x, x.End) }
+
+func (m memoryPartition) CanEvict(now int64) bool {
+	if since := m.r.runningSince.Load(); since != 0 && now-since > longTransaction {
+		return false
+	}
+	return m.r.state.get().log != logFull
+}
+
+func (m memoryPartition) LockQueue() memory.Queue {
+	m.r.mu.Lock()
+	return lockedQueue(m)
+}
+
+// lockedQueue implements memory.Queue for a partition whose mu is held.
+type lockedQueue struct{ r *Replica }
+
+func (q lockedQueue) Unlock() { q.r.mu.Unlock() }
+
+func (q lockedQueue) SizeBeforeTx() (bytes int64, running bool) {
+	if s := q.r.speculated.Load(); s != nil && s.locked {
+		return s.sizeBefore, true
+	}
+	return 0, false
+}
+
+func (q lockedQueue) Pending(prefix string) (waiting, applying int64) {
+	waiting = pendingBytes(q.r.queued, prefix)
+	for _, pr := range q.r.inflight {
+		switch {
+		case pr.speculation != nil: // the keyspace already has them
+		case pr.applying:
+			applying += pendingBytes(pr.requests, prefix)
+		default:
+			waiting += pendingBytes(pr.requests, prefix)
+		}
+	}
+	return waiting, applying
+}
+
+// pendingBytes returns by how much batches will change the size of a group.
+func pendingBytes(list []*Request, prefix string) (bytes int64) {
+	for _, b := range list {
+		bytes += b.admitted.BytesOf(prefix)
+		if prefix == "" {
+			for _, p := range b.admitted.Prefixes {
+				bytes -= p.Bytes
+			}
+		}
+		if b.evict != nil && b.evict.Prefix == prefix {
+			bytes -= b.evict.Freed()
+		}
+	}
+	return bytes
+}

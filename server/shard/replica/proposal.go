@@ -1,0 +1,218 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// proposal is an entry on its way, or one that is about to be made.
+type proposal struct {
+	ends         event // fired when it leaves inflight
+	proposalID   uint64
+	entry        []byte
+	requests     []*Request
+	effects      bool      // our keyspace has it already
+	plain        bool      // guarded by the partition's mu; it has ordinary batches or an eviction of the current term
+	locks        bool      // it is a run of a transaction over several partitions
+	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
+	readOnly     bool      // it may not change anything
+	abandoned    []batchID // of the batches that read-only mode has detached
+	renews       *KeySet   // guarded by the partition's mu; set when it is abandoned
+	round        uint64    // 0: of none
+	rooms        uint64    // the partition's, when it was made
+	applying     bool      // guarded by the partition's mu; it is being applied
+	mustRollBack bool      // of what was speculated: a transaction was cut short, and must not count
+	void         error     // what its batches are told once it is applied
+
+	speculation *speculation // of a run, or of an entry that was applied early
+	before      *preparedTx  // the undecided transaction that a read-only run ignores, or nil
+	early       *earlyEntry  // of a plain entry, once a run is queued behind it
+	unchanged   []*Request   // guarded by the partition's mu; they have seen this run's effects, and changed nothing
+}
+
+// track adds a proposal of batches to those in flight. It must be called with mu held.
+func (r *Replica) track(list []*Request) *proposal {
+	pr := &proposal{requests: list, plain: len(list) > 0, rooms: r.rooms}
+	r.launch(pr)
+	return pr
+}
+
+// launch numbers a proposal, and adds it to those in flight. It must be called with mu held.
+func (r *Replica) launch(pr *proposal) {
+	r.lastProposalID++
+	pr.proposalID = r.lastProposalID
+	r.inflight = append(r.inflight, pr)
+}
+
+// pack encodes a proposal of batches.
+func (pr *proposal) pack(e wire.Entry) {
+	if b := pr.requests[0]; len(pr.requests) == 1 && b.Framed() {
+		pr.entry = b.Enclose(e.AppendHead(nil), nil)
+		return
+	}
+	pr.entry = e.AppendHead(make([]byte, 0, 64+sizeOf(pr.requests)))
+	for _, b := range pr.requests {
+		pr.entry = b.Append(pr.entry)
+	}
+}
+
+// propose passes an entry to Raft. Success is noticed when the entry is applied. failed may be nil.
+func (r *Replica) propose(pr *proposal, failed func(error)) {
+	r.host.Cluster.Propose(r.p, pr.entry, func(err error) {
+		if err == nil {
+			return
+		}
+		if failed != nil {
+			failed(err)
+		}
+		r.fail(pr, err)
+	})
+}
+
+// proposeUnqueued proposes an entry that bypasses the queue, and returns false if the queue is busy. A tick is
+// proposed only if no other entry will advance the time. failed may be nil.
+func (r *Replica) proposeUnqueued(kind uint8, body []byte, failed func(error)) bool {
+	r.mu.Lock()
+	idle := len(r.inflight) == 0 && len(r.queued) == 0 && r.state.get().hidden == 0
+	if r.working || !r.takesEntry() || kind == wire.KindTick && !idle {
+		r.mu.Unlock()
+		return false
+	}
+	pr, now := r.track(nil), r.Clock.Now() // under mu, because a later entry must not have an earlier time
+	r.mu.Unlock()
+	e := r.headAt(kind, pr.proposalID, now)
+	pr.entry = append(e.AppendHead(nil), body...)
+	r.propose(pr, failed)
+	return true
+}
+
+// proposalOf finds the proposal in flight that an entry is; nil if it is not ours. It stays
+// in flight until it was applied, so that no speculation begins meanwhile.
+func (r *Replica) proposalOf(e *wire.Entry) *proposal {
+	if e.Proposer != r.host.Origin() {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, pr := range r.inflight {
+		if pr.proposalID == e.ProposalID {
+			pr.applying = true
+			return pr
+		}
+	}
+	return nil
+}
+
+// applied takes a proposal off those in flight.
+func (r *Replica) applied(pr *proposal) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if i := slices.Index(r.inflight, pr); i >= 0 {
+		r.inflight = slices.Delete(r.inflight, i, i+1)
+		r.state.fire(pr.ends)
+	}
+}
+
+// fail ends a proposal that was not applied.
+func (r *Replica) fail(pr *proposal, err error) {
+	left, mine := pr.requests, false
+	if errors.Is(err, cluster.ErrBusy) {
+		err = host.ErrNotLogged // surely not logged
+		left, mine = r.refused(pr)
+	} else {
+		mine = r.untrack(pr)
+	}
+	if !mine { // whoever applies it answers
+		return
+	}
+	r.revealAfter(pr)
+	r.shared.rounds.Withdraw(pr.round)
+	r.advance()
+	r.shared.rounds.Start()
+	if pr.speculation != nil && (errors.Is(err, host.ErrNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
+		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
+	}
+	for _, b := range left {
+		b.Done(err)
+	}
+	for _, b := range pr.unchanged {
+		b.Done(host.ErrNotLogged)
+	}
+}
+
+// untrack takes a proposal off those in flight, unless it is being applied, or was.
+func (r *Replica) untrack(pr *proposal) (was bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.remove(pr)
+}
+
+// remove is untrack with mu held.
+func (r *Replica) remove(pr *proposal) (was bool) {
+	i := slices.Index(r.inflight, pr)
+	if i < 0 || pr.applying {
+		return false
+	}
+	r.inflight = slices.Delete(r.inflight, i, i+1)
+	r.state.fire(pr.ends)
+	if pr.speculation != nil {
+		pr.speculation.failed = true
+	}
+	return true
+}
+
+// refused rolls back a proposal that the log has refused, and queues its batches again. It
+// returns those that cannot be: they were run here, or leadership has gone meanwhile.
+func (r *Replica) refused(pr *proposal) (left []*Request, was bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.remove(pr) {
+		return nil, false
+	}
+	if r.rooms == pr.rooms { // otherwise the log has taken entries again
+		r.state.fire(onLogRefused)
+	}
+	if pr.effects || !r.Leads() {
+		return pr.requests, true
+	}
+	r.pushFront(pr.requests)
+	return nil, true
+}
+
+// requeue takes back a proposal that was not given to the log.
+func (r *Replica) requeue(pr *proposal) {
+	r.mu.Lock()
+	r.remove(pr)
+	leads := r.Leads()
+	if leads {
+		r.pushFront(pr.requests)
+	}
+	r.mu.Unlock()
+	if !leads {
+		for _, b := range pr.requests {
+			b.Done(host.ErrNotLogged)
+		}
+	}
+}
+
+// head begins an entry of ours.
+func (r *Replica) head(kind uint8, run uint64) wire.Entry {
+	return r.headAt(kind, run, r.Clock.Now())
+}
+
+func (r *Replica) headAt(kind uint8, run uint64, now int64) wire.Entry {
+	s, version := r.host.Settings(), r.host.EntryVersion()
+	if version > 1 && r.exec.lastEntryVersion.Load() <= 1 {
+		now = max(now, r.Clock.latestTime()+1) // by the old rules keys are gone that would live on now
+	}
+	return wire.Entry{
+		Version: version, Kind: kind, Proposer: r.host.Origin(), ProposalID: run,
+		Epoch: r.host.Epoch(r.p),
+		Now:   now, Seed: r.host.NewSeed(),
+		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
+	}
+}

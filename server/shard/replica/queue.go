@@ -1,0 +1,395 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// The queue of a partition: the one place where writes wait between the client and Raft. What
+// has gathered becomes one entry (group commit), or is run here first and its effects become
+// the entry (speculate.go). Who proposes together, and when, is for groupcommit.go.
+//
+// While leadership is being transferred, and while the log is full, the group refuses
+// entries. Their batches go back to the head of the queue and wait for Room. If leadership
+// goes they are told so, and are sent to the next leader.
+//
+//	queued    waits, in order
+//	inflight  is proposed, in order, and not applied yet
+//
+// next decides what can be done with a queue, take notes that it is being done, and work does
+// it. One goroutine at a time works on a queue: what others bring meanwhile it finds there.
+
+const (
+	maxInflight = 8 // entries of a partition
+	// maxHeld is how many bytes may wait for logs that take nothing, on this node; what
+	// comes when they do is refused.
+	maxHeld = 64 << 20
+)
+
+// step is what can be done with a queue.
+type step uint8
+
+const (
+	stepNone      step = iota // nothing, until something changes
+	stepJoin                  // it is to propose with the next round
+	stepPropose               // what is queued becomes an entry, which all replicas run
+	stepSpeculate             // it is run here first
+	stepEvict                 // the victims of an eviction become an entry
+	stepRead                  // a transaction runs on the committed state, and must change nothing (readonly.go)
+	stepRetime                // the partition's time is corrected
+)
+
+// next decides, and changes nothing. It must be called with mu held.
+func (r *Replica) next() step {
+	switch s := r.state.get(); {
+	case s.log == logReadOnly:
+		return r.nextReadOnly()
+	case !r.takesEntry():
+		return stepNone
+	case s.phase == phaseDraining:
+		if len(r.inflight) > 0 || s.hidden != 0 {
+			return stepNone
+		}
+		return stepRetime
+	case len(r.queued) == 0:
+		return stepNone
+	case r.mustSpeculate(r.queued[0]) || r.queued[0].evict != nil && s.hidden != 0:
+		switch b := r.queued[0]; {
+		case !r.mayFollow(b):
+			return stepNone
+		case r.inRound || b.long() || b.evict != nil:
+			return stepSpeculate
+		}
+		return stepJoin
+	case r.queued[0].evict != nil:
+		return stepEvict
+	case !r.inRound:
+		return stepJoin
+	}
+	return stepPropose
+}
+
+// takesEntry tells whether an entry may be proposed now. Behind the entries of runs it may: it is applied
+// when they are committed. It must be called with mu held.
+func (r *Replica) takesEntry() bool {
+	s := r.state.get()
+	return s.takesEntries() && len(r.inflight) < maxInflight && (s.hidden == 0 || r.idleSpeculation() != nil)
+}
+
+// take begins the next step, and returns the proposal that it makes; nil: there is none, and
+// whoever works on the queue is to end. For one to be speculated it has locked applyMu.
+func (r *Replica) take() *proposal {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch s := r.next(); {
+	case (s == stepPropose || s == stepSpeculate) && r.Clock.waitsForClock():
+	case s == stepPropose:
+		pr := r.track(r.dequeue(r.entryEnd()))
+		pr.round = r.shared.rounds.Join(len(pr.requests))
+		return pr
+	case s == stepRetime:
+		pr := r.track(nil)
+		pr.ends = onRetimeEnded
+		r.state.fire(onRetimeProposed)
+		return pr
+	case s == stepEvict:
+		return r.track(r.dequeue(1))
+	case s == stepRead && r.applyMu.TryLock():
+		return &proposal{requests: r.dequeue(1), effects: true, readOnly: true, before: r.preparedWith(viewBefore), rooms: r.rooms}
+	case s == stepSpeculate && r.applyMu.TryLock(): // else whoever has it advances when it is done
+		list := r.dequeue(r.speculationEnd())
+		ahead := r.speculated.Load()
+		if ahead != nil {
+			ahead.open = true
+			r.setRunning(ahead, true)
+		}
+		pr := &proposal{requests: list, effects: true, rooms: r.rooms, speculation: ahead}
+		if r.inRound && !list[0].long() {
+			pr.round = r.shared.rounds.Join(len(list))
+		}
+		r.inRound = r.inRound && len(r.queued) > 0 // batches that arrive during the run wait for the next round
+		return pr
+	case s == stepJoin && !r.awaitsRound:
+		r.awaitsRound = true
+		r.shared.rounds.Enlist(r)
+	}
+	r.working, r.inRound = false, false
+	return nil
+}
+
+// advance does what can be done with the queue, unless somebody does already.
+func (r *Replica) advance() {
+	r.mu.Lock()
+	busy := r.working
+	r.working = true
+	r.mu.Unlock()
+	if !busy {
+		r.work()
+	}
+}
+
+// work is advance of who has set working.
+func (r *Replica) work() {
+	for pr := r.take(); pr != nil; pr = r.take() {
+		switch {
+		case pr.effects && slices.ContainsFunc(pr.requests, (*Request).mayBlock) && r.speculateInBackground(pr):
+			return
+		case pr.effects:
+			r.speculate(pr)
+		case pr.ends == onRetimeEnded:
+			r.proposeRetime(pr)
+		case pr.requests[0].evict != nil:
+			r.proposeEviction(pr)
+		default:
+			pr.pack(r.head(wire.KindBatches, pr.proposalID))
+			r.propose(pr, nil)
+		}
+	}
+}
+
+// speculateInBackground continues work on another goroutine, because the caller may be an event loop. It returns
+// false if the node is closing.
+func (r *Replica) speculateInBackground(pr *proposal) bool {
+	return r.host.Go(func() {
+		r.speculate(pr)
+		r.work()
+		r.shared.rounds.Start()
+	})
+}
+
+// JoinRound has the partition propose, since its round has begun.
+func (r *Replica) JoinRound() {
+	r.mu.Lock()
+	r.awaitsRound, r.inRound = false, true
+	r.mu.Unlock()
+	r.advance()
+}
+
+// Enqueue takes a batch to be run here. Its done will be called. Later: Flush follows. What
+// changes nothing does not wait in the queue.
+func (r *Replica) Enqueue(b *Request, later bool) {
+	switch {
+	case !b.Has(wire.FlagWrites):
+		b.interrupted = false
+		r.read(b)
+		return
+	case r.admission.defersWrite(b):
+		return
+	case b.Has(wire.FlagBlocks) && r.answerQuickly(b):
+		b.Done(nil)
+		return
+	case !b.Has(wire.FlagNoMemory) && r.Leads():
+		if r.admission.needsAdmission(b) && !r.admit(b) {
+			return // it is pushed when there is memory
+		}
+	}
+	r.push(b, later)
+}
+
+// push is enqueue of a batch that has memory, or needs none.
+func (r *Replica) push(b *Request, later bool) {
+	slow := b.growth >= host.LargeWrite
+	idle, err := r.add(b)
+	switch {
+	case err != nil:
+		b.Done(err)
+		return
+	case idle && slow: // it is speculated, and the caller may be a network loop
+		r.advanceLater()
+	case idle:
+		r.advance()
+	}
+	if !later {
+		r.shared.rounds.Soon()
+	}
+}
+
+// add puts a batch at the end of the queue, or returns why not. Idle: nobody is about to look
+// at the queue.
+func (r *Replica) add(b *Request) (idle bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case !r.Leads():
+		return false, host.ErrNotLogged
+	case r.state.get().log != logWritable && r.shared.queuedBytes() > maxHeld:
+		return false, host.ErrLogFull
+	}
+	if r.host.Fenced() {
+		r.admission.refuseFencedCommands(b)
+	}
+	r.queued = append(r.queued, b)
+	r.count(1, b.Size())
+	return !r.working && !r.awaitsRound, nil
+}
+
+// count notes that so many batches and bytes have been queued. It must be called with mu held.
+func (r *Replica) count(batches, bytes int) {
+	r.queuedBatches.Add(int64(batches))
+	r.queuedBytes.Add(int64(bytes))
+}
+
+// queuedBytes is how much waits in all queues.
+func (s *Shared) queuedBytes() (sum int64) {
+	for _, queued := range s.queues {
+		sum += queued.Load()
+	}
+	return sum
+}
+
+// dequeue takes the first n batches. It must be called with mu held.
+func (r *Replica) dequeue(n int) []*Request {
+	list := slices.Clone(r.queued[:n])
+	rest := copy(r.queued, r.queued[n:])
+	clear(r.queued[rest:])
+	r.queued = r.queued[:rest]
+	r.count(-n, -sizeOf(list))
+	return list
+}
+
+// entryEnd is how many batches of the queue go together into an entry: up to the first that
+// must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
+// key may have come since. It must be called with mu held.
+func (r *Replica) entryEnd() (n int) {
+	for size := 0; n == 0 || n < len(r.queued) && size+r.queued[n].Size() <= wire.MaxEntry && r.queued[n].evict == nil && !r.mustSpeculate(r.queued[n]); n++ {
+		size += r.queued[n].Size()
+	}
+	return n
+}
+
+// speculationEnd is how many batches are speculated together: all that there are, so that they
+// share an entry. Only what may take long is not taken behind
+// others, who would wait for its end. It must be called with mu held.
+func (r *Replica) speculationEnd() (n int) {
+	if r.queued[0].locksPartition() {
+		return 1
+	}
+	for size := 0; n == 0 || n < len(r.queued) && size < wire.MaxEntry && !r.queued[n].long() && !r.queued[n].commitsTime; n++ {
+		size += r.queued[n].Size()
+	}
+	return n
+}
+
+// mustSpeculate tells whether a batch must be run here first.
+func (r *Replica) mustSpeculate(b *Request) bool {
+	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
+		return true
+	}
+	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && r.wakes(b)
+}
+
+// wakes tells whether somebody waits for a key of a batch.
+func (r *Replica) wakes(b *Request) bool {
+	return !r.eachChanged(b, func(key []byte) bool { return !r.host.Engine.Waited(key) })
+}
+
+// eachChanged visits the keys that a batch may change. False: visit has said so, or any key may be changed.
+func (r *Replica) eachChanged(b *Request, visit func(key []byte) bool) bool {
+	d := pack.Reader{Rest: b.Body}
+	var args, keys [][]byte
+	for d.More() {
+		args = wire.ReadArgs(&d, args)
+		cmd, err := r.host.Table.Resolve(args)
+		if err != nil || cmd.Is(command.Read) {
+			continue
+		}
+		if cmd.Is(command.AllKeys) {
+			return false
+		}
+		keys = cmd.KeysOf(args, keys[:0])
+		for _, key := range keys {
+			if !visit(key) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// pushFront puts batches at the head of the queue. It must be called with mu held.
+func (r *Replica) pushFront(list []*Request) {
+	r.queued = slices.Insert(r.queued, 0, list...)
+	r.count(len(list), sizeOf(list))
+}
+
+// Room tells that a partition's log takes entries again.
+func (r *Replica) Room() {
+	r.mu.Lock()
+	r.state.fire(onLogFreed)
+	r.rooms++
+	r.mu.Unlock()
+	r.advanceLater()
+}
+
+// advanceLater is advance on another goroutine, for a caller that must not wait.
+func (r *Replica) advanceLater() {
+	r.host.Go(func() {
+		r.advance()
+		r.shared.rounds.Start()
+	})
+}
+
+// failOverdue refuses what has waited until its deadline for a log that takes nothing, or for a transaction whose home
+// has nobody to say how it ended.
+func (r *Replica) failOverdue(now int64) {
+	abandoned := r.host.Abandoned()
+	over := func(b *Request) bool { return b.Deadline != 0 && (b.Deadline <= now || abandoned) }
+	down, readOnly := r.homeIsDown(now), r.ReadOnly()
+	late := r.drain(func(b *Request) bool { return (r.state.get().log == logFull || down || readOnly) && over(b) })
+	why := host.ErrLogFull
+	if down {
+		why = host.ErrNotLogged
+	}
+	if down || readOnly {
+		r.mu.Lock()
+		for _, b := range r.waitingReads {
+			if over(b) {
+				late = append(late, b)
+			}
+		}
+		r.waitingReads = slices.DeleteFunc(r.waitingReads, over)
+		r.mu.Unlock()
+	}
+	for _, b := range late {
+		b.Done(why)
+	}
+}
+
+// drain takes the batches out of the queue that which names.
+func (r *Replica) drain(which func(*Request) bool) (list []*Request) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	kept := r.queued[:0]
+	for _, b := range r.queued {
+		if which(b) {
+			list = append(list, b)
+		} else {
+			kept = append(kept, b)
+		}
+	}
+	clear(r.queued[len(kept):])
+	r.queued = kept
+	r.count(-len(list), -sizeOf(list))
+	return list
+}
+
+// Queued implements host.RoundMember.
+func (r *Replica) Queued() int { return int(r.queuedBatches.Load()) }
+
+// Drain returns when a partition that this node leads has finished the writes that were queued before
+// the call. It logs an empty batch behind them.
+func (r *Replica) Drain(ctx context.Context) error {
+	done := make(chan error, 1)
+	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: func(err error) { done <- err }}, false)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

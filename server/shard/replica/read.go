@@ -1,0 +1,266 @@
+package replica
+
+import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// reader runs batches that change nothing. Any number may be at work.
+type reader struct {
+	call engine.Call
+	out  protocol.Writer
+	args [][]byte
+
+	reservation *reserve.Reservation // empty between two batches
+}
+
+func newReader(ks *store.Keyspace) *reader {
+	rd := &reader{reservation: new(reserve.Reservation).Init(ks.Reservations())}
+	rd.call.DB, rd.call.Out = ks.View(), &rd.out
+	return rd
+}
+
+// read runs a batch that changes nothing, as soon as it may see all that was
+// acknowledged.
+func (r *Replica) read(b *Request) {
+	gate, admitted := r.admitBatch(b)
+	if !admitted {
+		r.awaitGate(b)
+		return
+	}
+	if r.host.Cluster.Readable(r.p) && !b.Has(wire.FlagNoLease) && r.readAt(gate, b, true) {
+		return
+	}
+	r.host.Barrier(r.p, func(err error) {
+		if err != nil {
+			b.Done(host.ErrNotLogged)
+		} else if gate, admitted := r.admitBatch(b); admitted {
+			r.readAt(gate, b, false)
+		} else {
+			r.awaitGate(b)
+		}
+	})
+}
+
+// finishRead answers a batch that has run, unless it stopped for lack of memory.
+func (r *Replica) finishRead(b *Request) {
+	switch {
+	case b.oversize > 0:
+		b.Done(host.DeferredError(b.oversize))
+	case b.unwound():
+		r.retryRead(b)
+	case b.after != nil:
+		r.holdReply(b)
+	case b.before != nil:
+		r.confirmUndecided(b.before, []*Request{b}, func() { b.Done(nil) })
+	default:
+		b.Done(nil)
+	}
+}
+
+// readAt runs an admitted batch, and answers it or makes it wait. If the gate has changed, the batch is no longer
+// retried immediately, because a long read might never fit between two runs.
+// It does neither and returns false if the read needs the lease, and the lease has ended.
+func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool) {
+	rd := r.shared.readers.Get().(*reader)
+	rd.prepare(r.Clock, b)
+	var refusal error
+	switch committed := r.Clock.Committed(); {
+	case b.timeCommitted:
+		rd.call.Now = committed
+	case r.ReadOnly(): // no time can be committed
+		pending := r.pendingRenewals()
+		refusal = pending.refusal()
+		rd.call.DB.BeginExpiryWatch(committed)
+		rd.call.DB.LimitExpiryWatch(pending.has)
+	case b.Count > 0 && r.Clock.MustCommitTimeFirst(rd.call.Now):
+		r.shared.readers.Put(rd)
+		r.commitTime(b)
+		return true
+	default:
+		rd.call.DB.BeginExpiryWatch(committed)
+	}
+	rd.call.DB.BeginLookups()
+	if gate&1 != 0 && r.heldByTransaction() {
+		rd.call.DB.WatchDeadlines(rd.call.Now)
+	}
+	r.readNow(rd, b)
+	sawExpiry, uncommitted := rd.call.DB.SawDeadline(), rd.call.DB.EndExpiryWatch()
+	rd.call.DB.WatchDeadlines(0)
+	stable := r.gate.Load() == gate && !sawExpiry
+	valid := stable && !uncommitted && (!needsLease || r.host.Cluster.LeaseHolds(r.p))
+	rd.call.DB.EndLookups(valid && !b.unwound() && b.oversize == 0 && !b.Reread)
+	r.shared.readers.Put(rd)
+	switch {
+	case valid:
+		r.finishRead(b)
+	case !stable:
+		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
+		r.awaitGate(b)
+	case uncommitted && refusal != nil:
+		b.Done(refusal)
+	case uncommitted:
+		r.commitTime(b)
+	default:
+		return false
+	}
+	return true
+}
+
+// awaitGate puts a read behind what is speculated.
+func (r *Replica) awaitGate(b *Request) {
+	b.ReadKeys(r.host.Table)
+	r.mu.Lock()
+	if r.state.get().hidden != 0 && (b.interrupted || !r.mayRead(b)) && r.Leads() {
+		r.waitingReads = append(r.waitingReads, b)
+		r.mu.Unlock()
+		return
+	}
+	r.mu.Unlock()
+	if !r.Leads() {
+		b.Done(host.ErrNotLogged)
+		return
+	}
+	r.read(b)
+}
+
+// whenReadable calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
+// may never find it open, since the next run shuts it at once.
+func (r *Replica) whenReadable(keys KeySet, passTx bool, then func()) {
+	deadline := r.host.Deadline()
+	r.awaitGate(&Request{keys: keys, awaitsTx: !passTx, Deadline: deadline, Done: func(error) { then() }})
+}
+
+// prepare makes a reader's call one of a batch.
+func (rd *reader) prepare(clk *Clock, b *Request) {
+	c := &rd.call
+	c.Now, c.Settings = clk.Now(), clk.host.Settings()
+	c.Budget = clk.host.NewBudget(0)
+	c.DB.RestrictTo(clk.p)
+	c.DB.Select(b.DB)
+	c.NoTouch = b.Has(wire.FlagNoTouch)
+	rd.out.SetProto(protoOf(b))
+}
+
+// readNow runs the commands of a batch for which the reader is prepared.
+func (r *Replica) readNow(rd *reader, b *Request) {
+	c := &rd.call
+	attempt := &c.Budget.Own
+	if attempt.Reservation, attempt.OnShortage = rd.reservation, command.Unwind; b.large != nil {
+		attempt = &b.large.attempt
+		attempt.Begin(0)
+		c.Budget.Join(attempt)
+	}
+	b.Answer, attempt.Allowance = b.Answer[:0], b.Allowance
+	d := pack.Reader{Rest: b.Body}
+	for d.More() {
+		rd.args = wire.ReadArgs(&d, rd.args)
+		cmd, err := r.host.Table.Resolve(rd.args)
+		if err == nil && (cmd.Run == nil || !cmd.Is(command.Read)) {
+			err = protocol.UnknownCommand(rd.args)
+		}
+		if err != nil {
+			rd.out.Error(err)
+		} else {
+			c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
+			r.host.Engine.Read(c)
+		}
+		if attempt.Deferred() > 0 { // the remaining replies are only measured
+			rd.out.Truncate(0)
+			continue
+		}
+		pinned := int64(rd.out.Pinned()) // flatten copies these strings
+		if c.Budget.Cover(command.Replies, int64(len(b.Answer))+pinned, pinned); attempt.Unwound() {
+			rd.out.Reset(nil)
+			break
+		}
+		if n := rd.out.Len(); n <= wire.MaxEntry { // flatten takes over the buffer of a longer reply
+			b.Answer = bufpool.Grow(b.Answer, binary.MaxVarintLen32+n)
+		}
+		b.Answer = flatten(&rd.out, b.Answer)
+	}
+	b.oversize = attempt.Deferred()
+	if c.Args = nil; rd.reservation.Held() {
+		r.keepReservation(rd, b)
+	}
+}
+
+// largeRead is the memory of a read-only batch that has used a reservation.
+type largeRead struct {
+	attempt command.Attempt
+	peers   host.PeerReservations
+}
+
+func (b *Request) unwound() bool { return b.large != nil && b.large.attempt.Unwound() }
+
+// keepReservation moves the reader's reservation to a batch, which releases it once the answer is delivered.
+func (r *Replica) keepReservation(rd *reader, b *Request) {
+	large, done := &largeRead{attempt: rd.call.Budget.Own}, b.Done
+	rd.reservation = new(reserve.Reservation).Init(r.host.Keyspace.Reservations())
+	b.large, b.Done = large, func(err error) {
+		b.large, b.Done = nil, done
+		done(err)
+		large.attempt.Reservation.Release()
+		r.host.ReleasePeers(&large.peers)
+	}
+}
+
+// retryRead acquires the memory that a read-only batch needs, and runs the batch again.
+func (r *Replica) retryRead(b *Request) {
+	b.Answer = nil
+	started := r.host.Go(func() {
+		var origin []cluster.NodeID
+		if b.From != "" {
+			origin = append(origin, b.From)
+		}
+		r.host.Acquire(&b.large.attempt, &b.large.peers, origin, 0)
+		r.read(b)
+	})
+	if !started {
+		b.Done(host.ErrNotLogged)
+	}
+}
+
+// answerQuickly answers a batch of one call in the same way. False: it has to be speculated.
+func (r *Replica) answerQuickly(b *Request) bool {
+	if b.Count != 1 || !r.Leads() || b.Has(wire.FlagNoLease) {
+		return false
+	}
+	d := pack.Reader{Rest: b.Body}
+	rd := r.shared.readers.Get().(*reader)
+	defer r.shared.readers.Put(rd)
+	rd.args = wire.ReadArgs(&d, rd.args)
+	cmd, err := r.host.Table.Resolve(rd.args)
+	if err != nil || cmd.Quick == nil {
+		return false
+	}
+	gate, admitted := r.AdmitCall(cmd, rd.args)
+	if !admitted || !r.host.Cluster.Readable(r.p) {
+		return false
+	}
+	rd.prepare(r.Clock, b)
+	c := &rd.call
+	c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
+	c.DB.BeginLookups()
+	c.DB.BeginExpiryWatch(r.Clock.Committed())
+	done := r.host.Engine.Quick(c)
+	done = !c.DB.EndExpiryWatch() && done && r.gate.Load() == gate && r.host.Cluster.LeaseHolds(r.p)
+	c.DB.EndLookups(done)
+	if !done {
+		rd.out.Reset(nil)
+		return false
+	}
+	b.Answer = flatten(&rd.out, b.Answer[:0])
+	c.Args = nil
+	return true
+}

@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/host"
+)
+
+// While a partition's disks are full, its entries in flight cannot be committed, but its leader
+// stays. In this read-only mode no client waits for those entries. Their writers get an unknown outcome,
+// and transactions and scripts run on the committed state. That is linearizable, because none of the
+// entries has been acknowledged. A run that changes anything is rolled back, because the entries may still
+// be applied before it.
+
+// batchID identifies a batch across its retries.
+type batchID struct{ origin, seq uint64 }
+
+// setReadOnly is called on every tick.
+func (r *Replica) setReadOnly(on bool) {
+	if !on {
+		if r.transition(onDisksRecovered).log == logReadOnly {
+			r.advanceLater()
+		}
+		return
+	}
+	r.transition(onDisksFailed)
+	if s := r.speculated.Load(); s != nil && r.hasRunsInFlight(s) {
+		r.host.Go(func() { r.rollBack(s, host.ErrLogFull) })
+	}
+	if x := r.ledger.prepared.Load(); x != nil && r.Leads() && r.viewIsOutdated(x) {
+		r.host.Go(func() { r.updateView(x) })
+	}
+	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
+	writers, readers := r.abandonInFlight()
+	for _, b := range append(writers, r.drain(r.isInFlight)...) {
+		b.Done(cluster.ErrUnknown)
+	}
+	for _, b := range readers {
+		b.Done(host.ErrNotLogged)
+	}
+	for _, b := range r.drain(func(b *Request) bool { return b.turn == nil }) {
+		b.Done(host.ErrLogFull)
+	}
+	r.advanceLater()
+}
+
+func (r *Replica) hasRunsInFlight(s *speculation) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !s.ended && slices.ContainsFunc(r.inflight, func(pr *proposal) bool { return pr.speculation == s })
+}
+
+// abandonInFlight detaches the batches from the proposals in flight. The proposals stay, so that no later
+// run is based on a state without them. readers have seen the effects of a run, and changed nothing.
+func (r *Replica) abandonInFlight() (writers, readers []*Request) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.working { // a proposal may still be being encoded
+		return nil, nil
+	}
+	for _, pr := range r.inflight {
+		if pr.applying || pr.speculation != nil && !pr.speculation.ended {
+			continue
+		}
+		if pr.renews == nil && (pr.plain || pr.effects) {
+			pr.renews = r.renewedBy(pr.entry)
+		}
+		for _, b := range pr.requests {
+			pr.abandoned = append(pr.abandoned, batchID{b.Origin, b.Seq})
+		}
+		writers, readers = append(writers, pr.requests...), append(readers, pr.unchanged...)
+		pr.requests, pr.unchanged = nil, nil
+	}
+	return writers, readers
+}
+
+// nextReadOnly is next in read-only mode. It must be called with mu held.
+func (r *Replica) nextReadOnly() step {
+	if len(r.queued) == 0 || !r.Leads() || r.state.get().phase == phaseRetiming {
+		return stepNone
+	}
+	if r.state.get().hidden != 0 && r.preparedWith(viewBefore) == nil && r.preparedWith(viewOutcome) == nil {
+		return stepNone
+	}
+	if b := r.queued[0]; b.turn == nil || r.isInFlight(b) {
+		return stepNone
+	}
+	return stepRead
+}
+
+// isInFlight reports whether b is the retry of a batch that is in flight. It must not run in read-only mode,
+// because it might report that nothing was changed. It must be called with mu held.
+func (r *Replica) isInFlight(b *Request) bool {
+	return b.Seq != 0 && slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
+		return slices.ContainsFunc(pr.requests, b.same) || slices.Contains(pr.abandoned, batchID{b.Origin, b.Seq})
+	})
+}

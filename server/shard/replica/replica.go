@@ -1,0 +1,220 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/marks"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Hooks connect replicas to the rest of the server. See shard.Options. All may be nil.
+type Hooks struct {
+	Publish    func(*command.Event)
+	Led        func(p int, term uint64, leads bool)
+	Busy       func() time.Duration
+	Unwritable func(p int) bool
+}
+
+// Shared holds the services that the replicas of one node have in common.
+type Shared struct {
+	Hooks
+	Speculations SpeculationObserver // may be replaced before the node starts
+	ExpiryDue    chan struct{}       // signaled when a replica has expired data to delete
+
+	rounds    *host.Rounds
+	homes     Homes
+	readers   sync.Pool              // *reader
+	reloading sync.Mutex             // held by reload
+	queues    []*atomic.Int64        // the bytes in each queue
+	rules     atomic.Pointer[[]Rule] // nil until SetRules
+}
+
+// NewShared returns the services for the replicas of h.
+func NewShared(h *host.Host, rounds *host.Rounds, homes Homes, hooks Hooks) *Shared {
+	s := &Shared{Hooks: hooks, Speculations: noObserver{}, ExpiryDue: make(chan struct{}, 1), rounds: rounds, homes: homes}
+	s.readers.New = func() any { return newReader(h.Keyspace) }
+	return s
+}
+
+// Replica is this node's replica of one partition. While it leads, it also queues and proposes the writes.
+type Replica struct {
+	Observers *Observers
+	Marks     *marks.State
+	Clock     *Clock
+	History   History
+
+	host   *host.Host
+	shared *Shared
+	p      int
+	state  stateCell
+	writeQueue
+	admission admission
+	blocked   blockedCalls
+	ledger    txLedger
+
+	// applyMu serializes applying, speculating and restoring. An event loop never waits for it.
+	applyMu       sync.Mutex
+	exec          executor                    // guarded by applyMu
+	servedBlocked []*Request                  // guarded by applyMu; the blocking calls that the open run has served
+	compared      uint64                      // guarded by applyMu; number of the last checkpoint of this data
+	speculated    atomic.Pointer[speculation] // nil if the keyspace has only committed changes
+	events        heldEvents
+	runningSince  atomic.Int64 // ms; when the running transaction began, or 0
+
+	// Readers check these counters before and after a read.
+	gate       atomic.Uint64 // odd while the keyspace has uncommitted changes
+	generation atomic.Uint64 // odd while the data is being replaced
+	redoing    atomic.Uint64 // odd while only a part of an entry's effects is applied
+
+	lastIndex    atomic.Uint64
+	evictedTo    atomic.Uint64 // lastIndex when an eviction last succeeded
+	duty         expiryDuty
+	lateSamples  []uint32 // guarded by mu
+	pendingRules *[]Rule  // see SyncRules
+}
+
+// New returns the replica of partition p. UseMemory must be called before it is used.
+func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
+	r := &Replica{host: h, shared: shared, p: p, Marks: m, Clock: &Clock{host: h, p: p}}
+	r.Observers = &Observers{p: p, charge: h.Keyspace.Account(reserve.Feeds)}
+	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[batchID]*blockedCall{}
+	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
+	r.exec = executor{host: h, p: p, marks: m, observers: r.Observers, db: h.Keyspace.View()}
+	r.exec.db.RestrictTo(p)
+	r.exec.call.DB, r.exec.call.Out = r.exec.db, &r.exec.out
+	shared.queues = append(shared.queues, &r.queuedBytes)
+	m.OnMark = func(db int, key []byte, mark store.Mark) {
+		if r.Leads() {
+			r.Observers.notify(Change{Kind: Marked, DB: db, Key: key, Mark: mark})
+		}
+	}
+	return r
+}
+
+// Tick does the periodic work. now is the node's time.
+func (r *Replica) Tick(now int64) {
+	steady := clock.Steady()
+	r.setReadOnly(r.shared.Unwritable != nil && r.shared.Unwritable(r.p))
+	r.checkTime(now)
+	r.CheckExpiry()
+	r.trimExpiryDuty()
+	r.askOutcome(steady)
+	r.admitWaiting() // reads that a transaction interrupted just before a long pause
+	r.refuseWhileBusy()
+	r.failOverdue(steady)
+	r.checkStalledReads(steady)
+	r.publishEvictions()
+	r.retryAccessSamples()
+}
+
+// LastIndex returns the index of the last entry, which may still be being applied.
+func (r *Replica) LastIndex() uint64 { return r.lastIndex.Load() }
+
+// ProposeMirrors logs an update from package marks. It does nothing if the queue is busy, so callers repeat it.
+func (r *Replica) ProposeMirrors(update []byte) {
+	if update != nil {
+		r.proposeUnqueued(wire.KindMirrors, update, nil)
+	}
+}
+
+// writeQueue is what waits to be proposed, or was and is not applied yet: queue.go.
+type writeQueue struct {
+	mu             sync.Mutex
+	queued         []*Request  // guarded by mu; see queue.go
+	inflight       []*proposal // guarded by mu; proposed, in the order of their runs
+	waitingReads   []*Request  // guarded by mu; they wait for the gate
+	working        bool        // guarded by mu; somebody works on the queue
+	awaitsRound    bool        // guarded by mu; it is to propose with the next round
+	inRound        bool        // guarded by mu; its round has begun
+	rooms          uint64      // guarded by mu; how often Room was called
+	term           uint64      // guarded by mu; of our leadership
+	lastProposalID uint64      // guarded by mu; of the last entry
+
+	queuedBatches, queuedBytes atomic.Int64 // of queued, for those who do not hold mu
+}
+
+// diverge: the keyspace holds what will never be committed.
+func (r *Replica) diverge(why error) {
+	if r.transition(onDiverged).role != diverged {
+		r.notifyLeadership(0, false)
+		r.host.Logger.Warn("this node's replica of a partition may be inconsistent; resyncing it", "partition", r.p, "why", why)
+		r.host.Cluster.Broken(r.p, why)
+	}
+}
+
+// setLeading begins or ends our leadership.
+func (r *Replica) setLeading(term uint64, leads bool) {
+	defer host.Signal(r.shared.ExpiryDue) // a former leader has events to publish, and may be about to exit
+	if leads {
+		r.duty.begin(r.Clock.Committed())
+		r.notifyLeadership(term, true)
+		r.becomeLeader(term)
+		r.advance()
+		r.shared.rounds.Start()
+		return
+	}
+	for _, b := range r.stepDown() {
+		b.Done(host.ErrNotLogged)
+	}
+	r.leaveUndecided()
+	r.notifyLeadership(0, false)
+	r.blocked.redirectAll()
+}
+
+// becomeLeader begins our leadership of a term.
+func (r *Replica) becomeLeader(term uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.term = term
+	if x := r.ledger.prepared.Load(); x != nil {
+		x.heard.Store(clock.Steady()) // a follower does not ask the home
+		r.shutGate(undecided)
+	}
+	if rules := r.shared.rules.Load(); rules != nil {
+		if b := r.missingRules(*rules); b != nil { // before whatever depends on it
+			r.queued = append(r.queued, b)
+			r.count(1, b.Size())
+		}
+	}
+	r.state.fire(onElected)
+}
+
+// stepDown ends our leadership, and returns what has waited for it.
+func (r *Replica) stepDown() (left []*Request) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.state.fire(onDeposed)
+	if s := r.speculated.Load(); s != nil {
+		s.failed = true
+	}
+	for _, pr := range r.inflight {
+		pr.plain = false // it may be lost, so no run of a later term may build on it
+	}
+	left = append(r.dequeue(len(r.queued)), r.waitingReads...)
+	r.waitingReads = nil
+	return left
+}
+
+// notifyLeadership tells of our leadership.
+func (r *Replica) notifyLeadership(term uint64, leads bool) {
+	if !leads {
+		r.Observers.interrupt(errLeadershipLost)
+	}
+	if f := r.shared.Led; f != nil {
+		f(r.p, term, leads)
+	}
+}
+
+// Term is the term in which this node leads.
+func (r *Replica) Term() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.term
+}

@@ -1,0 +1,308 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// replyCache remembers the answers of batches that were applied lately, so that one that
+// arrives again is answered and not run again. It is part of the partition's state:
+// what it does with a batch depends on the entries alone.
+//
+// An origin numbers its batches for a partition from 1 on, and has none in flight
+// that is ReplyCacheSize or more behind another: so what is overwritten here was answered.
+// A number below is refused all the same, for a message may be late by hours.
+type replyCache struct {
+	origins []*originReplies // in order of appearance
+}
+
+// originReplies is the batches of one incarnation of a node.
+type originReplies struct {
+	origin       uint64
+	used         int64 // Now of its last entry: the longest silent goes when there are too many
+	slots        []cachedReply
+	transactions []cachedReply // the same, of transactions
+	long         []cachedReply // of blocking calls, the highest numbers
+	floor        uint64        // of blocking calls: whether one up to this was applied, nobody remembers
+}
+
+// cachedReply is the last batch whose number fell on it.
+type cachedReply struct {
+	seq    uint64
+	answer []byte
+	lost   bool // the answer was too long to be kept
+}
+
+// Numbers of their own, marked by a bit: transactions are kept like that of
+// batches. Blocking calls may be in flight for hours while others are answered: the
+// last longSize that had effects are remembered. So that none is refused that was never
+// run, one that was surely not run gets a new number when it is sent again.
+const (
+	BlockingSeq    = 1 << 62
+	TransactionSeq = 1 << 61
+	// LargeReplySeq marks a transaction whose reply is kept like that of a blocking pop.
+	LargeReplySeq = 1 << 60
+)
+
+// MaxCachedReply is the size of the largest reply that the retry of a transaction can get.
+const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
+
+const (
+	ReplyCacheSize = 256
+	longSize       = 1024
+	maxOrigins     = 1024
+	maxAnswer      = 1 << 10 // longer answers are not kept
+
+	// The reply of a blocking pop is the only copy of a job, and jobs often exceed maxAnswer. From entry
+	// version largePopsFrom, the latest of these replies are kept too, up to largePopBytes per origin.
+	largePopsFrom = 3
+	maxPopAnswer  = 16 << 10
+	largePopBytes = 128 << 10
+)
+
+// answerLimit returns the size of the longest answer that an entry keeps for a batch.
+func answerLimit(seq uint64, e *wire.Entry) int {
+	if seq&(BlockingSeq|LargeReplySeq) != 0 && e.Version >= largePopsFrom {
+		return maxPopAnswer
+	}
+	return maxAnswer
+}
+
+type verdict uint8
+
+const (
+	fresh          verdict = iota
+	alreadyApplied         // it was applied; the answer is here
+	unknown                // it was applied, or may have been: nobody remembers
+)
+
+// of returns the replies of an origin, made if it is not there.
+func (w *replyCache) of(origin uint64, now int64) *originReplies {
+	for i := len(w.origins) - 1; i >= 0; i-- {
+		if o := w.origins[i]; o.origin == origin {
+			o.used = now
+			return o
+		}
+	}
+	if len(w.origins) >= maxOrigins {
+		w.forget()
+	}
+	o := &originReplies{origin: origin, used: now}
+	w.origins = append(w.origins, o)
+	return o
+}
+
+// look tells what is known of a batch, and leaves no trace: the cache is changed by
+// entries alone.
+func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
+	for i := len(w.origins) - 1; i >= 0; i-- {
+		if o := w.origins[i]; o.origin == origin {
+			return o.look(seq)
+		}
+	}
+	return fresh, nil
+}
+
+// forget drops the origin that has been silent for longest.
+func (w *replyCache) forget() {
+	oldest := 0
+	for i, o := range w.origins {
+		if o.used < w.origins[oldest].used {
+			oldest = i
+		}
+	}
+	w.origins = append(w.origins[:oldest], w.origins[oldest+1:]...)
+}
+
+// look tells what is known of a batch.
+func (o *originReplies) look(seq uint64) (verdict, []byte) {
+	slots := o.slots
+	switch {
+	case seq&BlockingSeq != 0:
+		return o.lookLong(seq)
+	case seq&TransactionSeq != 0:
+		slots = o.transactions
+	}
+	if len(slots) == 0 {
+		return fresh, nil
+	}
+	return slots[seq%ReplyCacheSize].look(seq)
+}
+
+func (s *cachedReply) look(seq uint64) (verdict, []byte) {
+	switch {
+	case s.seq < seq:
+		return fresh, nil
+	case s.seq > seq || s.lost:
+		return unknown, nil
+	}
+	return alreadyApplied, s.answer
+}
+
+func (o *originReplies) lookLong(seq uint64) (verdict, []byte) {
+	i, there := o.findLong(seq)
+	switch {
+	case !there && seq > o.floor:
+		return fresh, nil
+	case !there || o.long[i].lost:
+		return unknown, nil
+	}
+	return alreadyApplied, o.long[i].answer
+}
+
+func (o *originReplies) findLong(seq uint64) (i int, there bool) {
+	return slices.BinarySearchFunc(o.long, seq, func(s cachedReply, seq uint64) int { return cmp.Compare(s.seq, seq) })
+}
+
+// keep remembers a batch's answer. None at all, where there must be one, is one that
+// nobody could keep.
+func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
+	if seq&BlockingSeq != 0 {
+		o.keepLong(seq, answer, limit)
+		return
+	}
+	slots := &o.slots
+	if seq&TransactionSeq != 0 {
+		slots = &o.transactions
+	}
+	if *slots == nil {
+		*slots = make([]cachedReply, ReplyCacheSize)
+	}
+	i := seq % ReplyCacheSize
+	if len(answer) > maxAnswer && len(answer) <= limit {
+		trimLarge((*slots)[i+1:], trimLarge((*slots)[:i], largePopBytes-len(answer)))
+	}
+	(*slots)[i].set(seq, answer, limit)
+}
+
+func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
+	i, there := o.findLong(seq)
+	if !there {
+		o.long = slices.Insert(o.long, i, cachedReply{})
+	}
+	if len(answer) > maxAnswer && len(answer) <= limit {
+		trimLarge(o.long, largePopBytes-len(answer))
+	}
+	o.long[i].set(seq, answer, limit)
+	if len(o.long) > longSize {
+		o.floor = o.long[0].seq
+		o.long = append(o.long[:0], o.long[1:]...)
+	}
+}
+
+// trimLarge drops the oldest answers above maxAnswer, until the rest fit into room. It returns the room that is left.
+func trimLarge(replies []cachedReply, room int) int {
+	for i := len(replies) - 1; i >= 0; i-- {
+		if s := &replies[i]; len(s.answer) > maxAnswer {
+			if room -= len(s.answer); room < 0 {
+				s.answer, s.lost = nil, true
+			}
+		}
+	}
+	return room
+}
+
+// isLost reports whether a retry cannot get an answer, because it is too long or was not recorded.
+func isLost(seq uint64, answer []byte, limit int) bool {
+	return len(answer) > limit || len(answer) == 0 && seq&(BlockingSeq|TransactionSeq) != 0
+}
+
+func (s *cachedReply) set(seq uint64, answer []byte, limit int) {
+	s.seq, s.lost = seq, isLost(seq, answer, limit)
+	if s.lost || len(s.answer) > maxAnswer {
+		s.answer = nil
+	}
+	if !s.lost {
+		s.answer = append(s.answer[:0], answer...)
+	}
+}
+
+// append encodes the cache.
+func (w *replyCache) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(w.origins)))
+	for _, o := range w.origins {
+		dst = binary.LittleEndian.AppendUint64(dst, o.origin)
+		dst = binary.AppendUvarint(dst, uint64(o.used))
+		dst = binary.AppendUvarint(dst, o.floor)
+		for _, slots := range [][]cachedReply{o.slots, o.transactions, o.long} {
+			dst = binary.AppendUvarint(dst, uint64(len(slots)))
+			for i := range slots {
+				dst = slots[i].append(dst)
+			}
+		}
+	}
+	return dst
+}
+
+func (s *cachedReply) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, s.seq)
+	if s.seq == 0 {
+		return dst
+	}
+	lost := byte(0)
+	if s.lost {
+		lost = 1
+	}
+	return pack.AppendBytes(append(dst, lost), s.answer)
+}
+
+func (s *cachedReply) read(d *pack.Reader) {
+	if s.seq = d.Uvarint(); s.seq != 0 {
+		s.lost = d.Byte() != 0
+		s.answer = append([]byte(nil), d.Bytes()...)
+	}
+}
+
+// read decodes one.
+func (w *replyCache) read(d *pack.Reader) {
+	w.origins = nil
+	for range min(d.Uvarint(), maxOrigins) {
+		o := &originReplies{origin: d.U64(), used: int64(d.Uvarint()), floor: d.Uvarint()}
+		o.slots = readSlots(d, ReplyCacheSize)
+		o.transactions = readSlots(d, ReplyCacheSize)
+		o.long = readSlots(d, longSize)
+		w.origins = append(w.origins, o)
+	}
+}
+
+func readSlots(d *pack.Reader, most uint64) []cachedReply {
+	n := d.Uvarint()
+	if n > most {
+		d.Fail() // more answers than the cache holds
+	}
+	if n == 0 || d.Bad {
+		return nil
+	}
+	slots := make([]cachedReply, n)
+	for i := range slots {
+		slots[i].read(d)
+	}
+	return slots
+}
+
+// uncommittedReplies holds the replies of a speculation, which the reply cache learns only at commit.
+type uncommittedReplies map[batchID]cachedReply
+
+// slot returns the ID that all batches share which replace each other in the reply cache.
+func (id batchID) slot() batchID {
+	if id.seq&BlockingSeq == 0 {
+		id.seq = id.seq&TransactionSeq | id.seq%ReplyCacheSize
+	}
+	return id
+}
+
+// keep records an answer without copying it.
+func (u uncommittedReplies) keep(id batchID, answer []byte, limit int) {
+	if id.seq != 0 {
+		u[id.slot()] = cachedReply{seq: id.seq, answer: answer, lost: isLost(id.seq, answer, limit)}
+	}
+}
+
+func (u uncommittedReplies) look(id batchID) (verdict, []byte) {
+	s := u[id.slot()]
+	return s.look(id.seq)
+}

@@ -1,0 +1,116 @@
+package replica
+
+import (
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Request is a batch of commands, or other work, for a partition's leader.
+type Request struct {
+	wire.Batch
+	Partition int
+	From      cluster.NodeID // the sender, or "" for this node
+	Client    uint64         // on the node of origin; 0 if unknown
+	Deadline  int64          // ms, by clock.Steady
+	Allowance int64          // see command.Attempt.Allowance
+	Reread    bool           // its hits and misses are already counted
+	Cancelled atomic.Bool    // the client of its blocking command no longer waits
+
+	// Done is called once per Enqueue. If its error is nil, Result has the replies, each preceded by its length.
+	Done         func(error)
+	Answer       []byte
+	SharedAnswer []byte // see ShareAnswer
+
+	// At most one of these replaces the commands.
+	turn        *Turn
+	evict       *memory.Eviction
+	rerun       *blockedCall // to be run again
+	commitsTime bool         // see expiry_reads.go
+
+	// These belong to a write.
+	repeated bool         // it has run before, so the reply cache needs no answer for it
+	growth   int64        // estimated size of its results beyond the arguments
+	admitted budget.Write // the memory that the planner has set aside for it
+	admitter *Replica
+
+	// These belong to a read.
+	keys          KeySet      // see ReadKeys
+	interrupted   bool        // a run has invalidated an attempt
+	awaitsTx      bool        // it may not pass a cross-partition transaction, for example because it met an expired key
+	timeCommitted bool        // the committed time is no earlier than its arrival
+	after         *proposal   // the uncommitted entry whose changes it has read, or nil
+	before        *preparedTx // the undecided transaction that it has ignored, or nil
+	large         *largeRead  // nil unless it has a reservation
+	oversize      int64       // size of the replies if they exceed the allowance
+}
+
+// MaxKeptBuffer bounds the buffers that a batch keeps for its next use.
+const MaxKeptBuffer = 16 << 10
+
+// perCommand is the memory, in bytes, that a command may need in addition to its arguments.
+const perCommand = 96
+
+// needs is how much a batch may take. Keys and values lie in cells whose sizes are up to an eighth
+// apart, or in whole pages.
+func (b *Request) needs() int64 {
+	if b.turn != nil {
+		return b.turn.Batch.Needs + b.growth
+	}
+	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
+}
+
+// ShareAnswer moves the answer of a blocking call to b.shared, where equal answers use the same memory. It does so
+// only if the answer is too long for the reply cache, which treats an empty answer in the same way.
+func (b *Request) ShareAnswer(h *host.Host) {
+	if len(b.Answer) > maxPopAnswer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&BlockingSeq != 0) {
+		b.SharedAnswer, b.Answer = h.Share(b.Answer), nil
+	}
+}
+
+// IsShared reports whether b.shared is the answer. A later attempt overrides it by setting b.answer.
+func (b *Request) IsShared() bool { return b.SharedAnswer != nil && len(b.Answer) == 0 }
+
+// Result returns the answer, which the caller must not change.
+func (b *Request) Result() []byte {
+	if b.IsShared() {
+		return b.SharedAnswer
+	}
+	return b.Answer
+}
+
+// same tells whether another batch is a copy of this one.
+func (b *Request) same(other *Request) bool {
+	return b.Seq != 0 && other.Seq == b.Seq && other.Origin == b.Origin
+}
+
+// long tells whether a batch is a transaction that may take long, or waits for others.
+func (b *Request) long() bool { return b.slow() || b.locksPartition() }
+
+// slow reports whether a batch may compute for long.
+func (b *Request) slow() bool { return b.turn != nil && b.turn.Slow() }
+
+// mayBlock reports whether a batch must not run on an event loop.
+func (b *Request) mayBlock() bool {
+	return b.turn != nil || b.growth >= host.LargeWrite && b.Has(wire.FlagSpeculate)
+}
+
+func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
+
+func protoOf(b *Request) int {
+	if b.Has(wire.FlagRESP3) {
+		return 3
+	}
+	return 2
+}
+
+func sizeOf(list []*Request) (bytes int) {
+	for _, b := range list {
+		bytes += b.Size()
+	}
+	return bytes
+}

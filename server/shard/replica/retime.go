@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A partition's time never decreases, except by a retime entry. That entry sets the time and shifts all
+// deadlines, so keys keep their remaining TTLs and expired keys stay expired. The leader proposes it
+// when the partition's time is in the future, or when the node's clock has stepped.
+
+// checkTime asks the queue for a retime entry if the partition needs one. now is the node's time.
+func (r *Replica) checkTime(now int64) {
+	if r.Clock.awaitsClock.Swap(false) {
+		r.advanceLater()
+	}
+	r.Clock.noteInStep()
+	h := r.Clock.held.Load()
+	switch {
+	case h == nil && !IsFuture(r.Clock.latestTime(), now):
+	case !r.Leads():
+		if h != nil && clock.Steady()-h.since > followerHold {
+			r.Clock.held.CompareAndSwap(h, nil)
+		}
+	case r.host.MayRetime():
+		r.transition(onRetimeNeeded)
+		r.advanceLater()
+	}
+}
+
+// AwaitsRetime reports whether other partitions may have shifted their deadlines for a step, while this one has not.
+// A cross-partition transaction is then retried, because a deadline that it copies would be off by the step.
+// No partition is retimed before all nodes have stepped, so it suffices to check once all partitions are locked.
+func (r *Replica) AwaitsRetime() bool {
+	if r.ReadOnly() {
+		return false
+	}
+	if h := r.Clock.held.Load(); h != nil {
+		return r.host.MayRetime() || clock.Steady()-h.since < followerHold && r.host.Supports(meta.FeatureRelease7)
+	}
+	return IsFuture(r.Clock.latestTime(), r.host.Clock.Millis()) && r.host.MayRetime()
+}
+
+// proposeRetime proposes the entry. Nothing else is in flight until it is applied, so no entry
+// with the earlier time can follow it.
+func (r *Replica) proposeRetime(pr *proposal) {
+	e := r.head(wire.KindRetime, pr.proposalID)
+	r.Clock.timeMu.Lock()
+	from := e.Now
+	e.Now = r.host.Clock.Millis()
+	shift := r.Clock.setback.Shift(e.Now - from)
+	r.Clock.timeMu.Unlock()
+	pr.entry = binary.AppendVarint(e.AppendHead(nil), shift)
+	r.propose(pr, nil)
+}
+
+// retime applies the entry. It must be called with applyMu held.
+func (r *Replica) retime(e *wire.Entry, d *pack.Reader) {
+	shift, n := binary.Varint(d.Rest)
+	if n <= 0 {
+		d.Fail()
+		return
+	}
+	// No read may combine the earlier time with the shifted deadlines, or the reverse.
+	r.mu.Lock()
+	r.shutGate(speculating)
+	r.mu.Unlock()
+	defer r.openGate(speculating)
+	r.redoing.Add(1)
+	defer r.redoing.Add(1)
+
+	r.Clock.expiryMu.Lock()
+	defer r.Clock.expiryMu.Unlock()
+	r.exec.begin(e)
+	r.exec.db.LockAll()
+	r.exec.db.ShiftDeadlines(shift)
+	r.duty.shift(shift)
+	r.exec.db.Unlock()
+	for _, x := range r.blocked.all() {
+		x.shift.Add(shift)
+	}
+
+	r.Clock.timeMu.Lock()
+	r.Clock.setback.Record(shift)
+	r.Clock.inStep.Store(false)
+	r.Clock.latestEntryTime.Store(e.Now)
+	r.Clock.latestRunTime.Store(0)
+	r.Clock.held.Store(nil)
+	r.Clock.timeMu.Unlock()
+	if e.Proposer == r.host.Origin() {
+		r.host.Logger.Warn("corrected the time of a partition; its keys keep their remaining TTLs", "partition", r.p, "by", time.Duration(shift)*time.Millisecond)
+	}
+}

@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// What was speculated and is not committed is rolled back: the partition gets a savepoint
+// before the first run, and is put back as it was then; the runs that were committed since are done again. A
+// change of leader thus costs no copy, whatever was in flight.
+//
+// It is rolled back when another leader's entry comes first, when Raft says that it
+// was not logged, when we lead again and it has not come, and when another replica is to
+// be filled. If it comes yet, it is replayed as by any other replica.
+
+// rollBack rolls back a speculation, if that is still ahead.
+func (r *Replica) rollBack(s *speculation, why error) {
+	r.applyMu.Lock()
+	if r.speculated.Load() != s || r.host.Closed() {
+		r.applyMu.Unlock()
+		r.advance() // somebody may have found applyMu held
+		r.shared.rounds.Start()
+		return
+	}
+	err := r.rollBackTo(s)
+	if err == nil {
+		r.openGate(speculating)
+	}
+	r.applyMu.Unlock()
+	if err != nil {
+		r.diverge(fmt.Errorf("%w; %w", why, err))
+		return
+	}
+	r.advance()
+	r.shared.rounds.Start()
+}
+
+// errNoRollback: a rollback has failed, and the replica must be made anew.
+var errNoRollback = errors.New("this node cannot roll back its uncommitted writes")
+
+// rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
+func (r *Replica) rollBackTo(s *speculation) error {
+	if s.savepoint == nil {
+		return errNoRollback
+	}
+	r.endSpeculation(s)
+	r.releaseEvents(len(s.committed))
+	r.Observers.release(false) // it sees the committed runs again when they are replayed below
+	if err := r.restoreSavepoint(s); err != nil {
+		return err
+	}
+	r.rememberCommitted(s)
+	r.exec.call.Silent = true
+	for _, pr := range s.committed {
+		r.exec.replayRun(pr)
+	}
+	r.exec.call.Silent = false
+	r.speculated.Store(nil)
+	r.host.Go(r.blocked.redirectAll)                                                                       // they wait for what they did not see, but which is there again
+	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
+		r.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", r.p)
+	}
+	return nil
+}
+
+// reloadStep is how many bytes of a savepoint reload encodes at a time.
+const reloadStep = 256 << 10
+
+// restoreSavepoint puts the keyspace back as it was before a speculation.
+func (r *Replica) restoreSavepoint(s *speculation) error {
+	sn := s.savepoint
+	s.savepoint = nil
+	if !sn.RollBack() {
+		return r.reload(sn)
+	}
+	defer sn.Close()
+	var err error
+	sn.EachLedger(func(state []byte) { err = r.host.Keyspace.RestoreLedger(r.p, state) })
+	return err
+}
+
+// reload replaces the whole partition with the contents of a savepoint, and closes the savepoint.
+func (r *Replica) reload(sn *store.Snapshot) error {
+	// The partition is in memory twice until the savepoint is closed, so a node reloads one at a time.
+	r.shared.reloading.Lock()
+	defer r.shared.reloading.Unlock()
+	r.host.Keyspace.Clear(r.p) // the savepoint keeps the old heap
+	defer sn.Close()
+	var step bytes.Buffer
+	out := rdb.NewWriter(&step, rdb.Options{})
+	sn.EachLedger(out.Ledger)
+	for {
+		more, err := writeSomeKeys(out, sn, reloadStep)
+		if err != nil {
+			return fmt.Errorf("%w: %w", errNoRollback, err)
+		}
+		if err := r.exec.load(&step); err != nil || !more {
+			return err
+		}
+		r.host.Keyspace.Reservations().Overdraw(0) // each step leaves garbage faster than the periodic accounting notices it
+		step.Reset()
+		out = rdb.NewWriter(&step, rdb.Options{})
+	}
+}
+
+// errAgain: we lead again, so all that was logged in earlier terms has come.
+var errAgain = errors.New("the partition's leader stepped down")

@@ -1,0 +1,347 @@
+package replica
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Speculative execution. A run builds on the entries in flight (speculation.go, earlyapply.go). The gate is
+// shut, the batches are run on our keyspace, and what they change is kept; that is the entry. Until it
+// is committed nobody sees the keys that they have changed, and nobody has an answer.
+
+// speculate runs a proposal's batches here, and proposes what they changed. It unlocks applyMu,
+// which take has locked.
+func (r *Replica) speculate(pr *proposal) {
+	defer func() {
+		if !r.Leads() { // a call may have blocked after the leadership ended
+			r.blocked.redirectAll()
+		}
+	}()
+	done, err := r.execute(pr)
+	r.exec.releaseEntry()
+	r.applyMu.Unlock() // an entry that comes now finds that we are ahead
+	if pr.entry == nil {
+		r.shared.rounds.Withdraw(pr.round)
+	}
+	switch {
+	case err != nil:
+		for _, b := range done {
+			b.Done(err)
+		}
+	case pr.entry == nil && pr.before != nil:
+		r.confirmUndecided(pr.before, done, func() { r.answerUnchanged(done) })
+	case pr.entry == nil:
+		r.answerUnchanged(done)
+	case pr.mustRollBack || !r.mayPropose(pr.speculation):
+		r.fail(pr, cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
+	default:
+		r.propose(pr, nil)
+	}
+	r.admitWaiting()
+}
+
+// mayPropose tells whether the entry of a run still follows from what is logged. If it was rolled back already, we
+// may lead again, and it is of an older state.
+func (r *Replica) mayPropose(s *speculation) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !s.failed && !s.ended
+}
+
+// Run is one speculative execution, whose effects become one entry. Its methods need applyMu, which is held
+// during Turn.Hold and RunBody, and between Enter and Leave.
+type Run struct {
+	replica  *Replica
+	s        *speculation
+	entry    wire.Entry
+	header   []byte // precedes the answers in a prepare or decide entry
+	effects  []byte
+	hidden   int // bytes of effects whose keys are marked as uncommitted
+	answered []*Request
+
+	grouped   bool // Take has added turns
+	aborted   bool // it must be rolled back
+	sawExpiry bool // it may depend on an uncommitted expiry
+}
+
+// execute runs the requests of a proposal, and encodes its entry if they have changed anything. It returns the
+// requests that do not wait for that entry. It must be called with applyMu held.
+func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
+	if !r.host.Cluster.Readable(r.p) {
+		if pr.speculation == nil {
+			return pr.requests, host.ErrNotLogged
+		}
+		return r.endUnchanged(pr.speculation, pr.requests, host.ErrNotLogged)
+	}
+	s := r.beginRun(pr)
+	run := &Run{replica: r, s: s, entry: r.head(wire.KindEffects, 0)}
+	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
+	r.Clock.latestRunTime.Store(run.entry.Now)
+	r.exec.begin(&run.entry)
+	if r.servedBlocked = nil; s.locked {
+		r.ledger.unprepared.Store(true)
+		defer r.ledger.unprepared.Store(false)
+		pr.requests[0].turn.Hold(run)
+	} else {
+		for _, b := range pr.requests {
+			run.runRequest(b)
+			r.runningSince.Store(0)
+		}
+	}
+	r.runningSince.Store(0)
+	done, r.servedBlocked = append(run.answered, r.servedBlocked...), nil
+	return run.end(pr, done)
+}
+
+// end decides what the run logs. Its results are those of execute.
+func (run *Run) end(pr *proposal, done []*Request) ([]*Request, error) {
+	r, s := run.replica, run.s
+	if s.savepoint == nil { // it was rolled back during Yield
+		return done, host.ErrNotLogged
+	}
+	if run.aborted || s.readOnly && (len(run.effects) > 0 || run.header != nil || run.sawExpiry) {
+		run.aborted, run.entry.Kind, run.header = true, wire.KindEffects, nil
+	}
+	switch {
+	case len(run.effects) > 0 || run.header != nil:
+	case run.sawExpiry && !run.aborted: // an empty entry commits the run's time
+		pr.unchanged, done = done, nil
+	default:
+		if s.readOnly { // it may have deleted expired keys that are still alive at the time of the unapplied entries
+			s.savepoint.RollBack()
+		}
+		if run.aborted {
+			return r.endUnchanged(s, done, host.ErrNotLogged)
+		}
+		return r.endUnchanged(s, done, nil)
+	}
+	pr.requests, pr.mustRollBack = done, run.aborted
+	run.hideEffects()
+	r.host.CollectBeforeApply(run.effects)
+	run.encode(pr)
+	logged := ownEntry(pr.entry)
+	answers := answersOf(&logged)
+	eachAnswer(&answers, func(origin, seq uint64, answer []byte) {
+		s.replies.keep(batchID{origin, seq}, answer, answerLimit(seq, &logged))
+	})
+	r.addEntry(pr, true)
+	return nil, nil
+}
+
+// runRequest runs one request, unless it is the retry of one that has run.
+func (run *Run) runRequest(b *Request) {
+	switch b.repeated = run.replica.exec.answerKnown(run.s, b) || run.replica.answerDuplicate(b, run.answered); {
+	case b.repeated:
+	case b.turn != nil:
+		run.runTurn(b.turn)
+	case !run.runPlain(b):
+		return
+	}
+	run.answered = append(run.answered, b)
+}
+
+// runPlain runs a request other than a turn. It returns false if the request has blocked.
+func (run *Run) runPlain(b *Request) (answered bool) {
+	r := run.replica
+	run.beginExpiryWatch(r.exec.db)
+	defer run.endExpiryWatch(r.exec.db)
+	r.exec.db.LockAll()
+	defer r.exec.db.Unlock()
+	switch {
+	case b.rerun != nil:
+		r.runAgain(&run.entry, b.rerun, &run.effects)
+	case b.evict != nil:
+		r.exec.runEvict(b.evict, &run.effects)
+	default:
+		return r.runBatchHere(&run.entry, b, &run.effects)
+	}
+	return true
+}
+
+// Speculate calls the body of t, and adds its effects to the run.
+func (run *Run) Speculate(t *engine.Batch) { run.replica.host.Engine.SpeculateBatch(t, &run.effects) }
+
+// hideEffects marks the keys of the new effects as uncommitted.
+func (run *Run) hideEffects() {
+	h, keys, effects := run.replica.host, &run.replica.exec.changed, run.effects[run.hidden:]
+	defer keys.Reset()
+	if run.s.locked { // an older coordinator publishes before it commits
+		keys.all = run.aborted || !h.Supports(meta.FeatureRelease6)
+	} else {
+		keys.all = len(effects) > wire.MaxEntry
+	}
+	keys.addEffects(h.Table, effects)
+	run.hidden = len(run.effects)
+	run.s.hide(*keys)
+}
+
+// encode puts pr in flight, and builds its entry from the answers and the effects.
+func (run *Run) encode(pr *proposal) {
+	r, e, effects := run.replica, &run.entry, run.effects
+	r.mu.Lock()
+	if r.launch(pr); e.Kind == wire.KindPrepare {
+		pr.ends = onPrepareEnded
+		r.state.fire(onPrepareProposed)
+	}
+	r.mu.Unlock()
+	e.ProposalID = pr.proposalID
+	size, large := len(run.header)+128, len(effects) >= host.LargeWrite
+	if !large {
+		size += len(effects)
+	}
+	b := append(e.AppendHead(make([]byte, 0, size)), run.header...)
+	b = binary.AppendUvarint(b, uint64(len(pr.requests)))
+	for _, d := range pr.requests {
+		b = binary.LittleEndian.AppendUint64(b, d.Origin)
+		seq, answer := d.Seq, d.Answer[:min(len(d.Answer), answerLimit(d.Seq, e)+1)] // a longer one is not kept
+		if d.repeated {
+			seq, answer = 0, nil
+		} else if len(answer) > answerLimit(seq, e) && isLost(seq, nil, 0) {
+			answer = nil
+		}
+		b = pack.AppendBytes(binary.AppendUvarint(b, seq), answer)
+	}
+	if large && cap(effects)-len(effects) >= len(b) {
+		pr.entry = slices.Insert(effects, 0, b...) // in place
+		return
+	}
+	pr.entry = pack.AppendLong(b, effects)
+}
+
+// beginRun returns the speculation that a proposal's run is part of; it begins one if there is none. It must be called
+// with applyMu held.
+func (r *Replica) beginRun(pr *proposal) *speculation {
+	s := pr.speculation
+	if s == nil {
+		r.mu.Lock()
+		r.shutGate(speculating)
+		r.mu.Unlock()
+		r.events.begin()
+		r.shared.Speculations.BeginSpeculation(r.p)
+		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
+		pr.speculation = s
+		r.Observers.hold()
+	}
+	r.rememberCommitted(s)
+	if !pr.readOnly {
+		r.applyEarly(s)
+	}
+	pr.locks = pr.requests[0].locksPartition()
+	size := r.host.Keyspace.PartitionSize(r.p)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.locked, s.sizeBefore = pr.locks, size
+	s.countEvictions(pr.requests)
+	return s
+}
+
+// answerKnown answers a batch that has run before, in a committed entry or in the speculation.
+func (ex *executor) answerKnown(s *speculation, b *Request) bool {
+	if b.Seq == 0 {
+		return false
+	}
+	switch known, answer := ex.lookUpReply(s, b); known {
+	case alreadyApplied:
+		b.Answer = append(b.Answer[:0], answer...)
+		return true
+	case unknown:
+		b.Answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
+		return true
+	}
+	return false
+}
+
+func (ex *executor) lookUpReply(s *speculation, b *Request) (verdict, []byte) {
+	if known, answer := s.replies.look(batchID{b.Origin, b.Seq}); known != fresh {
+		return known, answer
+	}
+	return ex.replies.look(b.Origin, b.Seq)
+}
+
+// answerDuplicate answers a batch of which another copy was run just now: its sender had lost the
+// answer of the first. A blocking call that still waits is waited for by the copy.
+func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
+	if b.Seq == 0 {
+		return false
+	}
+	if b.Has(wire.FlagBlocks) {
+		if i := slices.IndexFunc(r.servedBlocked, b.same); i >= 0 {
+			b.Answer = append(b.Answer[:0], r.servedBlocked[i].Result()...)
+			return true
+		}
+		if x := r.blocked.find(batchID{b.Origin, b.Seq}); r.blocked.withdraw(x) {
+			x.request.Done(cluster.ErrUnknown)
+			return false
+		}
+	}
+	i := slices.IndexFunc(before, b.same)
+	if i >= 0 {
+		b.Answer = append(b.Answer[:0], before[i].Result()...)
+	}
+	return i >= 0
+}
+
+// runBatchHere runs the commands of a batch; false: it waits.
+func (r *Replica) runBatchHere(e *wire.Entry, b *Request, kept *[]byte) bool {
+	if b.IsAtomic() {
+		r.exec.speculateAtomic(e, b, kept)
+		return true
+	}
+	c := &r.exec.call
+	r.exec.setClient(b)
+	b.Answer = b.Answer[:0]
+	d := pack.Reader{Rest: b.Body}
+	for d.More() {
+		r.exec.args = wire.ReadArgs(&d, r.exec.args)
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += host.SeedStep
+		cmd, err := r.exec.resolve(b)
+		if err != nil {
+			r.exec.out.Error(err)
+		} else {
+			c.Cmd, c.Args = cmd, r.exec.args
+			forkRand(&c.Call)
+			r.Marks.ExpectMark(cmd, r.exec.args)
+			r.host.Engine.Speculate(c, kept)
+			if w, waits := c.Ticket.(*engine.Waiter); waits {
+				c.Ticket = nil
+				r.exec.out.Reset(nil)
+				r.park(b, w)
+				return false
+			}
+		}
+		b.Answer = flatten(&r.exec.out, b.Answer)
+	}
+	b.ShareAnswer(r.host)
+	return true
+}
+
+// answerUnchanged answers batches that have changed nothing, once it is sure that this node
+// still leads.
+func (r *Replica) answerUnchanged(done []*Request) {
+	if len(done) == 0 {
+		return
+	}
+	if !r.host.Strict && r.host.Cluster.LeaseHolds(r.p) {
+		for _, b := range done {
+			b.Done(nil)
+		}
+		return
+	}
+	r.host.Barrier(r.p, func(err error) {
+		if err != nil {
+			err = host.ErrNotLogged // nothing was changed: it may be tried again
+		}
+		for _, b := range done {
+			b.Done(err)
+		}
+	})
+}

@@ -1,0 +1,316 @@
+package replica
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/store"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A partition's snapshot:
+//
+//	"CPS" version u8 | length u32 | highest Now u64 | replies | transactions | marks | an RDB file of the keys
+//
+// where length is that of what stands before the file. Version 2 has nothing of transactions over several
+// partitions (appendTx) and of mirrors (Append), version 3 nothing of mirrors: they are written where there is
+// nothing. In version 4 a length stands before the transactions. It is carried in frames that have a
+// sum (package group), so the file has none of its own: CRC64 was a third of a fill.
+
+const (
+	snapshotVersion      = 2
+	snapshotVersionTx    = 3
+	snapshotVersionMarks = 4
+)
+
+var snapshotMagic = [4]byte{'C', 'P', 'S', snapshotVersion}
+
+type snapshot struct {
+	head []byte
+	ages store.KeyAges
+	sn   *store.Snapshot
+}
+
+// Snapshot marks a partition's state. It is read while others change it.
+//
+// What was speculated is rolled back for it, and done again when its entry comes: the replica
+// that is to be filled may be the one that the entry needs for its majority.
+func (r *Replica) Snapshot() (cluster.Snapshot, error) {
+	s, err := r.snapshot()
+	r.advanceLater() // somebody may have found applyMu held
+	if err != nil {
+		if !errors.Is(err, store.ErrBusy) {
+			r.diverge(err)
+		}
+		return nil, err
+	}
+	return s, nil
+}
+
+func (r *Replica) snapshot() (*snapshot, error) {
+	r.applyMu.Lock()
+	defer r.applyMu.Unlock()
+	sn, err := r.snapshotCommitted(r.snapshotKeys)
+	if err != nil {
+		return nil, err
+	}
+	head := append([]byte(nil), snapshotMagic[:]...)
+	head = append(head, 0, 0, 0, 0)
+	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
+	head = r.exec.replies.append(head)
+	tx, marks := r.ledger.appendTx(nil), r.Marks.Append(nil)
+	switch {
+	case len(marks) > 0:
+		head = append(pack.AppendBytes(head, tx), marks...)
+		head[3] = snapshotVersionMarks
+	case len(tx) > 0:
+		head = append(head, tx...)
+		head[3] = snapshotVersionTx
+	}
+	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
+	return &snapshot{head, r.host.Keyspace.KeyAges(r.p), sn}, nil
+}
+
+// snapshotCommitted marks what is committed of the partition's keys: what was speculated is rolled
+// back before. Called with applyMu held.
+func (r *Replica) snapshotCommitted(mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+	if s := r.speculated.Load(); s != nil {
+		if err := r.rollBackTo(s); err != nil {
+			return nil, err
+		}
+		r.hideUnapplied()
+		r.openGate(speculating)
+	}
+	return mark()
+}
+
+// snapshotKeys marks the partition's state, marks of mirrored keys included.
+func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
+	sn, err := r.host.Keyspace.SnapshotOf(r.p)
+	if err != nil {
+		return nil, err
+	}
+	sn.WithMarks = true
+	return sn, nil
+}
+
+// WriteTo writes the snapshot, once.
+func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
+	n, err := w.Write(s.head)
+	if err != nil {
+		return int64(n), err
+	}
+	out := rdb.NewWriter(w, rdb.Options{FlushAt: 4 << 10}) // w is buffered, and yields to clients between writes
+	out.KeyAges(s.ages)
+	err = writeKeys(out, s.sn)
+	return int64(n) + out.Bytes(), err
+}
+
+// writeKeys writes the RDB file of a snapshot.
+func writeKeys(out *rdb.Writer, sn *store.Snapshot) error {
+	sn.EachLedger(out.Ledger)
+	_, err := writeSomeKeys(out, sn, math.MaxInt64)
+	return err
+}
+
+// writeSomeKeys writes a snapshot's next keys, about limit bytes of them, and ends the RDB file.
+func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool, err error) {
+	for out.Bytes() < limit {
+		r, err := sn.Next()
+		if err != nil {
+			return false, err
+		}
+		if r == nil {
+			return false, out.Close()
+		}
+		if sn.IsStage(r) {
+			out.Stage(r)
+			err = out.Err()
+		} else if n, marks := sn.MarkedDatabase(r.DB); marks {
+			out.Mark(n, r)
+			err = out.Err()
+		} else {
+			err = out.Record(r)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, out.Close()
+}
+
+// urgentCopies is the size of a snapshot's copies of overwritten and evicted values above which
+// it no longer yields to clients. On a full node, these copies cause further evictions.
+const urgentCopies = 1 << 20
+
+// Urgent reports whether the snapshot must be written at full speed.
+func (s *snapshot) Urgent() bool { return s.sn.Copies() > urgentCopies }
+
+// Progress returns the share of the keys that have been written.
+func (s *snapshot) Progress() float64 { return s.sn.Progress() }
+
+// ForResync records that the snapshot is sent to a replica.
+func (s *snapshot) ForResync() { s.sn.ForResync() }
+
+// Close ends the snapshot.
+func (s *snapshot) Close() { s.sn.Close() }
+
+// Restore replaces a partition's state.
+func (r *Replica) Restore(from io.Reader) error {
+	if err := r.host.AdoptSeed(); err != nil {
+		return err
+	}
+	r.applyMu.Lock()
+	defer r.applyMu.Unlock()
+	r.Observers.interrupt(errResynced)
+	r.generation.Or(1)
+	r.dropSpeculation(r.speculated.Load())
+	r.host.Keyspace.Clear(r.p)
+	r.reset()
+	in := bufio.NewReaderSize(from, 1<<16)
+	var fixed [8]byte
+	if _, err := io.ReadFull(in, fixed[:]); err != nil {
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+	}
+	version := fixed[3]
+	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion {
+		return fmt.Errorf("the snapshot of partition %d has an invalid header", r.p)
+	}
+	if version > snapshotVersionMarks {
+		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionMarks)
+	}
+	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
+	if _, err := io.ReadFull(in, head); err != nil {
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+	}
+	d := pack.Reader{Rest: head}
+	high := int64(d.U64())
+	r.exec.replies.read(&d)
+	if d.Bad {
+		return wire.ErrMalformed
+	}
+	if err := r.readExtensions(&d, version); err != nil {
+		return err
+	}
+	r.Clock.latestEntryTime.Store(high)
+	r.host.Keyspace.BeginRestore(r.p, r.reportedKeyAges()) // for a snapshot of an earlier release, which has no ages
+	defer r.host.Keyspace.EndRestore(r.p)
+	if err := r.exec.load(in); err != nil {
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+	}
+	r.generation.Add(1)
+	return nil
+}
+
+// readExtensions reads what a snapshot of a version has of transactions and mirrors.
+func (r *Replica) readExtensions(d *pack.Reader, version uint8) error {
+	switch version {
+	case snapshotVersionTx:
+		return r.readTx(d)
+	case snapshotVersionMarks:
+		if tx := (pack.Reader{Rest: d.Bytes()}); tx.More() {
+			if err := r.readTx(&tx); err != nil {
+				return err
+			}
+		}
+		return r.Marks.Decode(d)
+	}
+	return nil
+}
+
+// load reads the keys.
+func (ex *executor) load(in io.Reader) error {
+	rd, err := rdb.NewReader(in, rdb.Limits{String: int(ex.host.Settings().ForStoredData().MaxString), Carried: true})
+	if err != nil {
+		return err
+	}
+	rd.Aside = rdb.Aside{
+		Ledger: func(state []byte) error { return ex.host.Keyspace.RestoreLedger(ex.p, state) },
+		Hidden: ex.loadHidden,
+		Mark:   ex.loadMark,
+		Stage:  ex.loadStage,
+
+		KeyAges: func(ages store.KeyAges) { ex.host.Keyspace.BeginRestore(ex.p, ages) },
+	}
+	s := ex.host.Settings()
+	l := rdb.Loader{DB: ex.db, Packing: rdb.Packing{Hash: s.Hash, Set: s.Set, ZSet: s.ZSet, List: s.List, Stream: s.Stream}}
+	for n := 0; ; n++ {
+		e, err := rd.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := ex.hasDatabase(e.DB); err != nil {
+			return err
+		}
+		l.DB.Select(e.DB)
+		l.DB.Begin(0, false)
+		if err := l.Load(rd, e); err != nil && !errors.Is(err, rdb.ErrEmpty) {
+			return err
+		}
+		if n%1024 == 0 {
+			ex.host.Keyspace.Maintain(4) // what was there before goes back to the system meanwhile
+		}
+	}
+}
+
+// hasDatabase refuses a database that this node does not have.
+func (ex *executor) hasDatabase(n int) error {
+	if n >= ex.db.Databases() {
+		return fmt.Errorf("a key is in database %d, but this node has only %d databases; raise the databases setting", n, ex.db.Databases())
+	}
+	return nil
+}
+
+// loadHidden takes a key that only the read-through family sees.
+func (ex *executor) loadHidden(n int, key, payload []byte) error {
+	db := ex.db
+	if err := ex.hasDatabase(n); err != nil {
+		return err
+	}
+	db.Select(n)
+	db.Begin(0, false)
+	db.LockKey(key)
+	defer db.Unlock()
+	db.RestoreLeased(key, payload)
+	return nil
+}
+
+// loadStage restores a piece of a stage from a snapshot.
+func (ex *executor) loadStage(name, piece []byte, first bool, expireAt int64) error {
+	ex.db.Begin(0, false)
+	ex.db.LockKey(name)
+	defer ex.db.Unlock()
+	if !ex.db.Stage(name, piece, first, expireAt) {
+		return wire.ErrMalformed
+	}
+	return nil
+}
+
+// loadMark takes a mark of a snapshot.
+func (ex *executor) loadMark(n int, key []byte, m store.Mark, expireAt int64) error {
+	db := ex.db
+	if n > db.Databases() { // the last is that of tags
+		return ex.hasDatabase(n)
+	}
+	db.Select(n)
+	db.Begin(0, false)
+	db.LockKey(key)
+	defer db.Unlock()
+	db.SetMark(key, m, expireAt)
+	ex.marks.StartMarking()
+	if n < db.Databases() {
+		ex.marks.NoteMark(key)
+	}
+	return nil
+}

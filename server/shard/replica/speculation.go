@@ -1,0 +1,225 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// speculation is what a partition's keyspace holds beyond its savepoint: one run, or several, each on top of the
+// one before. Their entries are in flight together, and the gate is shut until the last is committed.
+//
+//	keyspace = savepoint + committed + runs (+ the run that is executing)
+//
+// The entry of a run must not be logged without those before it. They are proposed in order, and within a term
+// the log takes all that it has not refused at once. So it is enough that no run is proposed once failed is set.
+//
+// An entry is committed without applyMu unless it is the last, so nobody waits for the script that follows.
+type speculation struct {
+	readOnly bool // its only run began in read-only mode, and is never logged
+
+	// These are guarded by applyMu.
+	savepoint  *store.Snapshot // nil: it was rolled back, or has ended
+	remembered int             // how many of committed are in the reply cache
+	replies    uncommittedReplies
+	entries    uint64 // len(committed) + len(runs)
+
+	uncommitted KeyTable // written with applyMu held; the first entry has position 1
+
+	// These are guarded by the partition's mu.
+	runs       []*proposal // that are not committed yet, in order
+	committed  []*proposal // the others
+	bytes      int         // of all entries, and of the evicted values that the savepoint retains
+	locked     bool        // its last run is a transaction over several partitions
+	sizeBefore int64       // bytes of the partition before that run
+	open       bool        // a run has begun and has made no entry yet
+	running    bool        // that run is executing, and not waiting for another partition
+	resumed    int64       // ms; when a cross-partition transaction last stopped waiting for another node
+	closed     bool        // no run may follow
+	failed     bool        // the entry of a run may be lost, or leadership is
+	ended      bool        // it is being rolled back or dropped
+}
+
+// A speculation takes no further run beyond these bounds. They bound the savepoint, and what a rollback has to redo.
+const (
+	maxRuns       = 64
+	maxSpeculated = 1 << 20 // bytes of entries
+)
+
+// mayFollow reports whether a batch may run on top of the entries in flight. It must be called with mu held.
+func (r *Replica) mayFollow(b *Request) bool {
+	if b.locksPartition() && !b.turn.Eager {
+		return r.state.get().hidden == 0 && len(r.inflight) == 0
+	}
+	s := r.speculated.Load()
+	if r.state.get().hidden != 0 && (s == nil || s.closed || s.failed || len(r.waitingReads) > 0) { // further runs could starve these reads
+		return false
+	}
+	return !slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
+		if pr.speculation != nil {
+			return pr.speculation != s
+		}
+		// The commit of a plain entry may already be waiting for applyMu, so no slow script may take it first.
+		return b.slow() || !r.mayApplyEarly(pr)
+	})
+}
+
+// hide marks keys as changed by the next entry. It must be called with applyMu held.
+func (s *speculation) hide(keys KeySet) { s.uncommitted.Mark(keys, s.entries+1, 0, maxUncommittedKeys) }
+
+// countEvictions must be called with the partition's mu held.
+func (s *speculation) countEvictions(list []*Request) {
+	for _, b := range list {
+		if b.evict != nil {
+			s.bytes += int(b.evict.Bytes)
+		}
+	}
+}
+
+// setRunning notes that a run begins or ends. The gate moves, and stays shut: what was read meanwhile is dropped.
+// It must be called with mu held.
+func (r *Replica) setRunning(s *speculation, running bool) {
+	s.running = running
+	r.gate.Add(2)
+}
+
+// addEntry adds an entry whose changes the keyspace has to its speculation. It must be called with applyMu held.
+func (r *Replica) addEntry(pr *proposal, endsRun bool) {
+	s := pr.speculation
+	s.entries++
+	r.events.endRun()
+	r.shared.Speculations.EndRun(r.p)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.runs, s.bytes = append(s.runs, pr), s.bytes+len(pr.entry)
+	// A key's mark depends on the key as its entry has left it, so no run follows where keys have marks.
+	s.closed = s.closed || r.Marks.Active() || s.entries >= maxRuns || s.bytes >= maxSpeculated
+	s.failed = s.failed || pr.mustRollBack
+	if endsRun {
+		s.open = false
+		r.setRunning(s, false)
+	}
+	r.speculated.Store(s)
+}
+
+// endUnchanged ends a run that makes no entry, and returns those of its batches that are to be answered now. What
+// has seen the runs in flight is answered with the last of them. It must be called with applyMu held.
+func (r *Replica) endUnchanged(s *speculation, done []*Request, err error) ([]*Request, error) {
+	r.mu.Lock()
+	s.open = false
+	r.setRunning(s, false)
+	inFlight := len(s.runs)
+	switch {
+	case inFlight == 0:
+		s.closed = true
+	case s.failed:
+		err = host.ErrNotLogged
+	case err == nil:
+		last := s.runs[inFlight-1]
+		done = slices.DeleteFunc(done, func(b *Request) bool {
+			held := !s.sawOnlyCommitted(b)
+			if held {
+				last.unchanged = append(last.unchanged, b)
+			}
+			return held
+		})
+	}
+	r.mu.Unlock()
+	if inFlight == 0 {
+		r.rememberCommitted(s)
+		r.releaseEvents(allRuns)
+		r.dropSpeculation(s)
+		r.openGate(speculating) // with applyMu held: a partition that is dropped then begins with an open one
+	}
+	return done, err
+}
+
+// sawOnlyCommitted reports whether b is a transaction that can have seen no uncommitted change. It must be called
+// with the partition's mu held.
+func (s *speculation) sawOnlyCommitted(b *Request) bool {
+	if b.turn == nil || b.locksPartition() || b.repeated {
+		return false
+	}
+	t := b.turn.Batch
+	return !t.All && len(t.Guards) == 0 && s.uncommitted.latest(KeySetOf(t.Keys...)) <= uint64(len(s.committed))
+}
+
+// awaits tells whether an entry is that of the oldest run in flight. It must be called with mu held.
+func (r *Replica) awaits(s *speculation, e *wire.Entry) bool {
+	return len(s.runs) > 0 && e.Proposer == r.host.Origin() && e.ProposalID == s.runs[0].proposalID
+}
+
+// isLastRun tells whether an entry is that of the only run in flight.
+func (r *Replica) isLastRun(s *speculation, e *wire.Entry) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(s.runs) == 1 && r.awaits(s, e)
+}
+
+// commitRun commits the entry of a run on which another lies. False: it is no such entry, and takes applyMu.
+func (r *Replica) commitRun(e *wire.Entry) bool {
+	s := r.speculated.Load()
+	if s == nil {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s.ended || !r.awaits(s, e) {
+		return false
+	}
+	if len(s.runs) == 1 && !s.open {
+		s.closed = true // so applyMu will be free
+		return false
+	}
+	r.shared.Speculations.CommitRun(r.p) // with mu held, so that the speculation cannot end first
+	s.committed = append(s.committed, s.runs[0])
+	s.runs = slices.Delete(s.runs, 0, 1)
+	return true
+}
+
+// rememberCommitted has the reply cache learn what commitRun has committed. It must be called with applyMu held.
+func (r *Replica) rememberCommitted(s *speculation) {
+	r.mu.Lock()
+	list := s.committed[s.remembered:]
+	r.mu.Unlock()
+	for _, pr := range list {
+		r.exec.rememberRun(pr)
+	}
+	s.remembered += len(list)
+}
+
+// ownEntry decodes an entry that was read or made here before.
+func ownEntry(raw []byte) wire.Entry {
+	e, err := wire.ReadEntry(raw)
+	if err != nil {
+		panic(fmt.Errorf("internal error: %w", err))
+	}
+	return e
+}
+
+// endSpeculation keeps runs, commitRun and readers away from a speculation from now on.
+func (r *Replica) endSpeculation(s *speculation) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.closed, s.ended = true, true
+	r.gate.Add(2)
+}
+
+// dropSpeculation lets go of one: all of it is committed, or the state is replaced. It must be called with applyMu
+// held.
+func (r *Replica) dropSpeculation(s *speculation) {
+	r.releaseEvents(0)
+	if s == nil {
+		return
+	}
+	r.endSpeculation(s)
+	r.Observers.release(true)
+	r.speculated.Store(nil)
+	if s.savepoint != nil {
+		s.savepoint.Close()
+		s.savepoint = nil
+	}
+}

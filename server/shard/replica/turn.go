@@ -1,0 +1,149 @@
+package replica
+
+import (
+	"errors"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Turn is one attempt of a script or transaction in a partition's queue.
+type Turn struct {
+	Batch  *engine.Batch
+	Runner Runner
+	// Hold, if set, makes the turn lock the partition for a cross-partition transaction. It is called with a run of
+	// its own, and must pass the turn to Run.Execute.
+	Hold func(*Run)
+	// Eager lets Hold run on top of uncommitted entries.
+	Eager bool
+	// HoldsLocks is set if the transaction may have locked other partitions, which then cannot evict for it.
+	HoldsLocks bool
+
+	request    *Request
+	ran        bool
+	void       bool   // its guards are from another leadership
+	fullPrefix string // the prefix whose quota has refused it
+}
+
+// Runner runs the body of a turn.
+type Runner interface {
+	// RunBody calls run.Speculate. If it returns true, the attempt is discarded and will be repeated.
+	RunBody(run *Run) (repeats bool)
+}
+
+// Submit queues a turn. done is called once, must not block, and should pass its argument to Result.
+//
+// A turn whose guards are from another leadership does not run. It is still queued, because that leader may have
+// committed it, and the reply cache then has its reply.
+func (r *Replica) Submit(x *Turn, done func(error)) {
+	h, t := r.host, x.Batch
+	h.Engine.PlanQuotas(t, r.p)
+	b := &Request{turn: x, Deadline: h.Deadline(), Done: func(err error) { done(err) }}
+	b.Batch = wire.Batch{Origin: t.Origin, Seq: t.Seq, Count: 1, Flags: wire.FlagWrites | wire.FlagSpeculate}
+	if x.request, x.void = b, r.HasStaleGuards(t.Guards); t.Needs > 0 && !x.void {
+		b.Flags |= wire.FlagMemory
+	}
+	r.Enqueue(b, true)
+	r.shared.rounds.Start()
+}
+
+// Withdraw removes a submitted turn that is still waiting, and reports whether it did. Its done is then not called.
+func (r *Replica) Withdraw(x *Turn) bool {
+	return r.admission.account.Cancel(memoryWrite{x.request}) || len(r.drain(func(b *Request) bool { return b.turn == x })) > 0
+}
+
+// Result returns the outcome of a turn that has ended with err. For a retry, it writes the cached reply.
+func (x *Turn) Result(err error) error {
+	switch t := x.Batch; {
+	case t.OverBudget != nil:
+		return t.OverBudget
+	case t.TooLong > 0:
+		return host.ErrLongWrite(int64(t.TooLong), int64(t.MaxEffects))
+	case err == nil && !x.ran:
+		reply := (&pack.Reader{Rest: x.request.Answer}).Bytes()
+		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // leaders of earlier releases log an empty reply for broken guards
+		t.Elsewhere = !t.Broken
+		t.Out.Raw(reply)
+	case errors.Is(err, cluster.ErrNotLeader):
+		return host.ErrNotLogged
+	}
+	return err
+}
+
+// Slow reports whether the body may compute for long.
+func (x *Turn) Slow() bool { return x.Batch.MayRunLong && !x.Batch.WasBrief }
+
+// Admitted reports whether a queued turn has got the memory that it asked for.
+func (x *Turn) Admitted() bool { return !x.request.Has(wire.FlagNoMemory) }
+
+// locksPartition reports whether a request locks the partition, so that no other request may share its entry.
+func (b *Request) locksPartition() bool { return b.turn != nil && b.turn.Hold != nil }
+
+// runTurn runs a turn on its own view of the keyspace. The stripes are locked per call, because the gate
+// excludes other clients.
+func (run *Run) runTurn(x *Turn) {
+	r, t, b := run.replica, x.Batch, x.request
+	if x.ran, t.Now = true, run.entry.Now; run.refuses(x) {
+		return
+	}
+	t.DB.RestrictTo(r.p)
+	defer t.DB.RestrictTo(-1)
+	t.DB.SetVersion(run.entry.Version)
+	defer t.DB.SetVersion(0)
+	t.LockPerCall, t.Savepoint = true, run.s.savepoint
+	defer func() { t.LockPerCall, t.Savepoint = false, nil }()
+	run.beginExpiryWatch(t.DB)
+	defer run.endExpiryWatch(t.DB)
+
+	mark, size := t.Out.Mark(), len(run.effects)
+	t.MaxEffects, t.TooLong, t.OverBudget = int(r.host.LargestWrite()), 0, nil
+	r.runningSince.Store(clock.Steady())
+	t.DB.BeginLookups()
+	repeats := x.Runner.RunBody(run)
+	run.aborted = run.aborted || t.Cut || t.TooLong > 0 || repeats && len(run.effects) > size
+	t.DB.EndLookups(!repeats && !run.aborted)
+	if repeats || t.Broken { // there is no reply to cache
+		b.Seq = 0
+	}
+	r.admission.account.NoteSize()
+	switch reply, whole := t.Out.Since(mark); {
+	case t.Attempt.Deferred() > 0: // the other turns of the run may build such a reply too
+		t.Out.Truncate(mark)
+		t.Out.Shrink(MaxKeptBuffer)
+	case !whole || t.Partial:
+	case len(reply) > wire.MaxEntry: // only a retry reads the answer, and the reply cache would not keep this one
+		b.Answer = wire.Refuse(1, host.ErrUnknownOutcome)
+	default:
+		b.Answer = pack.AppendBytes(nil, reply)
+	}
+}
+
+// refuses reports whether a turn must not run, and records the reason.
+func (run *Run) refuses(x *Turn) bool {
+	t := x.Batch
+	switch fenced := t.HasWrites && run.replica.host.Fenced(); {
+	case x.void:
+		t.Broken, x.request.Seq = true, 0
+		return true
+	case fenced && run.grouped: // the members are then refused one by one
+		run.aborted = true
+		return true
+	case fenced:
+		t.Err = host.ErrFenced
+	case x.Admitted():
+		return false
+	case x.fullPrefix != "":
+		t.Err = protocol.PrefixFull(x.fullPrefix)
+	case t.OutOfMemory != nil:
+		t.Err = t.OutOfMemory()
+	}
+	if t.Err != nil {
+		x.request.Answer = wire.Refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
+	}
+	return t.Err != nil
+}

@@ -1,0 +1,66 @@
+package route
+
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// ProposeAtomic is Propose of calls that happen at one instant; c says whose they are. Their Inflight must be empty. It
+// gets a reply for the head of the array and, unless that is an error, one for each call. False: it takes
+// Transact to run them, and nothing was done.
+func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
+	p, flags, ok := rt.planAtomic(calls)
+	if !ok {
+		return false
+	}
+	rt.demand.CountIn(p, c.Home)
+	f, _ := c.Inflight.(*inflight)
+	if f == nil {
+		f = rt.inflights.Get().(*inflight)
+		defer rt.awaitInflight(f, c.Out)
+	}
+	b, head := f.put(c, p, [][]byte{{}}, false)
+	b.Flags |= flags
+	f.addSlot(replySlot{b: b, i: head, elements: len(calls)})
+	for _, args := range calls {
+		b.Add(args)
+		f.addSlot(replySlot{b: b, i: b.Count - 1})
+	}
+	return true
+}
+
+// planAtomic returns the partition and the flags of an atomic batch of these calls, if they can be one. It
+// has MaxLockedCommands commands at most, since whoever reads the stripe waits for all.
+func (rt *Router) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
+	if len(calls) > replica.MaxLockedCommands || !rt.host.Up() || !rt.host.Supports(meta.FeatureRelease5) {
+		return 0, 0, false
+	}
+	var keys [][]byte
+	var size int64
+	for _, args := range calls {
+		cmd, err := rt.host.Table.Resolve(args)
+		if err != nil || !isPlainCall(cmd, args) {
+			return 0, 0, false
+		}
+		if cmd.Is(command.Write) {
+			flags |= wire.FlagWrites
+		}
+		if cmd.Is(command.DenyOOM) {
+			flags |= wire.FlagMemory
+		}
+		keys, size = cmd.KeysOf(args, keys), size+wire.ArgBytes(args)
+	}
+	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !rt.host.Layout().Together(keys) || size > wire.MaxEntry || rt.host.CheckWriteSize(size) != nil {
+		return 0, 0, false
+	}
+	return rt.host.Layout().Of(keys[0]), flags, true
+}
+
+// isPlainCall tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
+func isPlainCall(cmd *command.Command, args [][]byte) bool {
+	const others = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking
+	return cmd.Run != nil && cmd.HasKeys() && cmd.Flags&others == 0 && cmd.Apart == nil && !speculates(cmd, args)
+}

@@ -1,0 +1,142 @@
+package route
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// countWithin is how long Databases waits for other nodes: it is asked also when the
+// cluster is in trouble.
+const countWithin = 3 * time.Second
+
+// Databases are the figures of all databases as the leaders of the partitions have them,
+// with each write that was acknowledged. If master is set, they cover only this node's copies of the
+// partitions that master leads.
+// Where no leader answers in time, this node's replica counts. A node that is replaying its logs
+// after a restart does not wait for leaders to take office, because that lasts as long as the replay.
+func (rt *Router) Databases(master cluster.NodeID) []store.DBStats {
+	sum := make([]store.DBStats, rt.host.Keyspace.Databases())
+	var away []int
+	for p := range rt.replicas {
+		if master == "" && rt.leaders.Leads(p) || master != "" && rt.leaders.Leader(p) == master {
+			rt.count(sum, p)
+		} else if master == "" {
+			away = append(away, p)
+		}
+	}
+	if rt.host.Up() && rt.host.Supports(meta.FeatureRelease2) {
+		end := time.Now().Add(countWithin)
+		for away = rt.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end) && !rt.host.Cluster.Recovering(); away = rt.countAway(sum, away, end) {
+			time.Sleep(retryEvery)
+		}
+	}
+	for _, p := range away {
+		rt.count(sum, p)
+	}
+	return sum
+}
+
+// count adds what this node has of a partition.
+func (rt *Router) count(sum []store.DBStats, p int) {
+	for n, db := range rt.host.Keyspace.PartitionStats(p) {
+		sum[n].Add(db)
+	}
+}
+
+// countAway asks the leaders of partitions once, all at the same time, and returns the
+// partitions that are still to be counted.
+func (rt *Router) countAway(sum []store.DBStats, list []int, end time.Time) (left []int) {
+	leaders := map[cluster.NodeID][]int{}
+	for _, p := range list {
+		switch node := rt.leaders.RemoteLeader(p); {
+		case node != "":
+			leaders[node] = append(leaders[node], p)
+		case rt.leaders.Leads(p) || rt.leaders.NoMajority(p):
+			rt.count(sum, p)
+		default:
+			left = append(left, p)
+		}
+	}
+	type answer struct {
+		node cluster.NodeID
+		body []byte
+	}
+	answers := make(chan answer, len(leaders))
+	for node, list := range leaders {
+		var body []byte
+		for _, p := range list {
+			body = binary.AppendUvarint(body, uint64(p))
+		}
+		rt.host.Cluster.CallAsync(node, host.CallCount, body, func(b []byte, _ error) {
+			answers <- answer{node, append([]byte(nil), b...)} // what came is used again
+		})
+	}
+	late := time.After(time.Until(end))
+	for range len(leaders) {
+		select {
+		case a := <-answers:
+			if addCounts(sum, a.body) {
+				delete(leaders, a.node)
+			}
+			continue
+		case <-late:
+		}
+		break
+	}
+	for _, list := range leaders {
+		left = append(left, list...)
+	}
+	return left
+}
+
+// serveCount answers with the figures of partitions that this node leads, all together:
+//
+//	1 | (database, keys, those that expire, sum of the times of expiry)*
+//
+// and with nothing if it does not lead all of them. While it is replaying its logs, it reports what it has.
+func (rt *Router) serveCount(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	sum := make([]store.DBStats, rt.host.Keyspace.Databases())
+	for d := (pack.Reader{Rest: body}); d.More(); {
+		p := d.Uvarint()
+		if d.Bad || !rt.host.Layout().Has(int(p)) || !rt.leaders.Leads(int(p)) && !rt.host.Cluster.Recovering() {
+			reply(nil)
+			return
+		}
+		rt.count(sum, int(p))
+	}
+	answer := []byte{1}
+	for n, db := range sum {
+		if db.Keys > 0 {
+			for _, figure := range []uint64{uint64(n), uint64(db.Keys), uint64(db.Expires), uint64(db.Expiries)} {
+				answer = binary.AppendUvarint(answer, figure)
+			}
+		}
+	}
+	reply(answer)
+}
+
+// addCounts adds an answer of serveCount; false: there is none.
+func addCounts(sum []store.DBStats, answer []byte) bool {
+	d := pack.Reader{Rest: answer}
+	if d.Byte() != 1 {
+		return false
+	}
+	counts := make(map[int]store.DBStats)
+	for d.More() {
+		n := d.Uvarint()
+		counts[int(n)] = store.DBStats{Keys: int(d.Uvarint()), Expires: int(d.Uvarint()), Expiries: int64(d.Uvarint())}
+		if d.Bad || n >= uint64(len(sum)) {
+			return false
+		}
+	}
+	for n, db := range counts {
+		sum[n].Add(db)
+	}
+	return true
+}

@@ -1,0 +1,195 @@
+package route
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// How a forwarded batch ended.
+const (
+	endDone         uint8 = iota
+	endMoved              // it was surely not logged
+	endUnknown            // it may be
+	endBusy               // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
+	endHeld               // the log is full; sent as endMoved followed by a mark that earlier releases ignore
+	endNeedsScripts       // see ErrNeedsScripts; since meta.FeatureRelease8
+	endDeferred           // the answer is the size of the reply; since meta.FeatureRelease8
+)
+
+// heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.
+func heldMarks(kind uint8, answer []byte, n int) []byte {
+	d := pack.Reader{Rest: answer}
+	for range n {
+		if d.Byte(); kind == host.CallBatches {
+			d.Bytes()
+		}
+	}
+	return d.Rest
+}
+
+// whyNotLogged returns the error of the i-th batch of an answer, which ended as endMoved.
+func whyNotLogged(marks []byte, i int) error {
+	if i < len(marks) && marks[i] == endHeld {
+		return host.ErrLogFull
+	}
+	return host.ErrNotLogged
+}
+
+// traffic counts the commands that went from node to node.
+type traffic struct{ sent, taken atomic.Int64 }
+
+// Forwarded is how many commands were sent on to other nodes that lead their keys, and
+// how many were taken from others, tries again and all; a transaction or script is one.
+func (rt *Router) Forwarded() (sent, taken int64) {
+	return rt.traffic.sent.Load(), rt.traffic.taken.Load()
+}
+
+// route starts an attempt of one batch.
+func (rt *Router) route(b *batch) {
+	switch {
+	case b.tx != nil:
+		host.Signal(b.tx.due)
+	case b.unresolved != nil:
+		rt.resolveLastIDs(b)
+	case rt.leaders.Leads(b.Partition):
+		rt.replicas[b.Partition].Enqueue(&b.Request, false)
+	default:
+		rt.forward([]*batch{b})
+	}
+}
+
+// forward sends batches to the leaders of their partitions.
+func (rt *Router) forward(list []*batch) {
+	for len(list) > 0 {
+		node := rt.leaders.RemoteLeader(list[0].Partition)
+		same := []*batch{list[0]} // its leader is not looked up twice, because it can change at any time
+		var others []*batch
+		for _, b := range list[1:] {
+			if rt.leaders.RemoteLeader(b.Partition) == node {
+				same = append(same, b)
+			} else {
+				others = append(others, b)
+			}
+		}
+		list = others
+		if node == "" {
+			for _, b := range same {
+				b.Done(host.ErrNotLogged)
+			}
+			continue
+		}
+		rt.call(node, same)
+	}
+}
+
+// messageBuffers hold messages that are short enough for the bus to copy.
+var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]byte) }}
+
+// encodeBatches returns the body of a CallBatches message, in scratch if it fits:
+//
+//	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
+func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
+	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
+		return b.Enclose(binary.AppendUvarint([]byte{1}, b.address()), binary.AppendUvarint(nil, b.Client))
+	}
+	size := 8
+	for _, b := range list {
+		size += b.Size() + 8 + checkSize
+	}
+	body := binary.AppendUvarint(slices.Grow(scratch[:0], size), uint64(len(list)))
+	for _, b := range list {
+		body = b.Append(binary.AppendUvarint(body, b.address()))
+	}
+	for _, b := range list {
+		body = binary.AppendUvarint(body, b.Client)
+	}
+	if slices.ContainsFunc(list, wantsCheck) {
+		for _, b := range list {
+			body = b.check.appendRequest(body)
+		}
+	}
+	return body
+}
+
+// encodeMessage encodes plain batches, or one transaction.
+func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
+	if list[0].tx != nil {
+		return host.CallTransact, encodeTransaction(list[0])
+	}
+	return host.CallBatches, encodeBatches(scratch, list)
+}
+
+// readResult decodes the result of the next batch from the answer to a message.
+func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte) {
+	if errors.Is(err, cluster.ErrUnsent) {
+		return endMoved, nil
+	}
+	if end = d.Byte(); kind == host.CallTransact {
+		reply = d.Rest
+	} else {
+		reply = d.Bytes()
+	}
+	if err != nil || d.Bad {
+		return endUnknown, nil
+	}
+	return end, reply
+}
+
+// call sends batches to the node that leads their partitions.
+func (rt *Router) call(node cluster.NodeID, list []*batch) {
+	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
+	defer messageBuffers.Put(scratch)
+	kind, body := encodeMessage(scratch, list)
+	parts := make([]host.Part, len(list))
+	for i, b := range list {
+		parts[i] = host.Part{Partition: b.Partition, Deadline: b.Deadline}
+		rt.traffic.sent.Add(int64(b.Count))
+		if b.Has(wire.FlagBlocks) {
+			parts[i].Deadline = 0 // it waits for as long as the leader stays
+			rt.blockedAt(b, node)
+		}
+	}
+	ended := func(i int, err error) { list[i].Done(err) }
+	rt.leaders.CallParts(node, kind, body, parts, ended, func(answer []byte, err error) {
+		d := pack.Reader{Rest: answer}
+		for i, b := range list {
+			end, reply := readResult(kind, &d, err)
+			if parts[i].Ended {
+				continue // the batch is on its way elsewhere, or free
+			}
+			if len(reply) > cluster.RecycleLimit || b.tx != nil {
+				b.Answer = slices.Clip(host.Retain(reply))
+			} else {
+				b.Answer = append(bufpool.Grow(b.Answer[:0], len(reply)), reply...)
+			}
+			switch end {
+			case endDone:
+				if wantsCheck(b) {
+					rt.readCheckResult(b, answer, len(list)-i)
+				}
+				b.Done(nil)
+			case endDeferred:
+				size, _ := binary.Uvarint(reply)
+				b.Done(host.DeferredError(size))
+			case endMoved:
+				b.Done(whyNotLogged(heldMarks(kind, answer, len(list)), i))
+			case endBusy:
+				b.Done(protocol.ErrBusy)
+			case endNeedsScripts:
+				b.Done(host.ErrNeedsScripts)
+			default:
+				b.Done(cluster.ErrUnknown)
+			}
+		}
+	})
+}

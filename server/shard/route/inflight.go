@@ -1,0 +1,255 @@
+package route
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/dedup"
+	"github.com/cachedserver/cached/server/shard/scatter"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// inflight is the calls that a session submits together: a batch for each partition that
+// they go to, and a slot for each call, in order.
+type inflight struct {
+	router  *Router
+	slots   []replySlot
+	batches []*batch
+	now     *protocol.Writer   // replies behind the last slot
+	spare   []*protocol.Writer // empty ones
+
+	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
+	completed func()
+	recipient command.Recipient // may be nil
+	sharers   []*inflight       // see sharedread.go
+
+	answerBytes atomic.Int64 // see limitAnswer
+
+	hasSplitRead bool     // see splitread.go
+	lockFree     bool     // see NewPoll
+	readSlots    *slotSet // hash slots of the split reads, if there are any
+}
+
+// replySlot is where the reply of a call belongs.
+type replySlot struct {
+	b      *batch
+	i      int              // command of the batch
+	gather *scatter.Gather  // instead: many commands that are one call
+	behind *protocol.Writer // replies of calls that were done at once; nil: none
+
+	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
+
+	// repeatable marks a split read, or a later read of its hash slots, which must not return older data.
+	repeatable bool
+}
+
+func newInflight(rt *Router) *inflight {
+	return &inflight{router: rt, now: new(protocol.Writer)}
+}
+
+// NewInflight returns no calls yet.
+func (rt *Router) NewInflight() engine.Inflight { return rt.inflights.Get().(*inflight) }
+
+// Out is where calls reply that are done at once.
+func (f *inflight) Out() *protocol.Writer { return f.now }
+
+// Taken is how many calls are in flight.
+func (f *inflight) Taken() int { return len(f.slots) }
+
+// addSlot adds a slot.
+func (f *inflight) addSlot(s replySlot) {
+	if !f.now.Empty() {
+		f.slots[len(f.slots)-1].behind = f.now
+		proto := f.now.Proto()
+		if n := len(f.spare); n > 0 {
+			f.now, f.spare = f.spare[n-1], f.spare[:n-1]
+		} else {
+			f.now = new(protocol.Writer)
+		}
+		f.now.SetProto(proto)
+	}
+	f.slots = append(f.slots, s)
+}
+
+// open is the batch for a partition that still takes commands; nil if there is none.
+func (f *inflight) open(p int) *batch {
+	for i := len(f.batches) - 1; i >= 0; i-- {
+		if b := f.batches[i]; b.Partition == p {
+			return b
+		}
+	}
+	return nil
+}
+
+// batch is open, made if it is not there.
+func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
+	if b := f.open(p); b != nil {
+		return b
+	}
+	b := newBatch()
+	b.Partition, b.DB, b.inflight = p, db, f
+	if proto == 3 {
+		b.Flags |= wire.FlagRESP3
+	}
+	if noTouch {
+		b.Flags |= wire.FlagNoTouch
+	}
+	f.batches = append(f.batches, b)
+	return b
+}
+
+// Submit numbers the batches and gives each to the queue of its partition: here, or on the
+// node that leads it. Those that go to one node go together.
+func (f *inflight) Submit(completed func()) {
+	rt := f.router
+	f.completed = completed
+	f.shareAllowance()
+	rt.rounds.NoteSubmitted()
+	f.left.Store(int32(len(f.batches)) + 1)
+	now := clock.Steady()
+	deadline := now + rt.host.Timeout().Milliseconds()
+	var remote []*batch
+	for _, b := range f.batches {
+		b.Deadline, b.waits, b.Done = deadline, now, b.answered
+		switch r := rt.replicas[b.Partition]; {
+		case !rt.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
+		case b.unresolved != nil:
+			rt.resolveLastIDs(b)
+		case r.Leads():
+			r.Enqueue(&b.Request, true)
+		default:
+			remote = append(remote, b)
+		}
+	}
+	rt.forward(remote)
+	f.batchDone()
+}
+
+// batchDone is called for each batch that is answered.
+func (f *inflight) batchDone() {
+	switch {
+	case f.left.Add(-1) != 0:
+	case slices.ContainsFunc(f.batches, isDeferred):
+		f.resubmit()
+	case f.mayBeTorn():
+		f.reread()
+	default:
+		f.completeWithSharers()
+	}
+}
+
+// Abandon tells that nobody waits any more: blocking calls end.
+func (f *inflight) Abandon() {
+	for _, b := range f.batches {
+		if b.Has(wire.FlagBlocks) {
+			f.router.cancel(b)
+		}
+	}
+}
+
+// Complete writes the replies in order.
+func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
+	out.Grow(f.replyBytes())
+	for i := 0; i < len(f.slots); i++ {
+		s := &f.slots[i]
+		mark := out.Mark()
+		refused := s.write(out)
+		each(i, out, mark)
+		if refused {
+			i += s.elements
+			s = &f.slots[i]
+		}
+		if s.behind != nil {
+			s.behind.MoveTo(out)
+			f.spare = append(f.spare, s.behind)
+		}
+	}
+	f.now.MoveTo(out)
+	f.clear()
+	f.router.inflights.Put(f)
+}
+
+// replyBytes returns about how many bytes Complete copies.
+func (f *inflight) replyBytes() int {
+	n := f.now.Len() - f.now.Pinned()
+	for _, b := range f.batches {
+		if !b.donatesAnswer() {
+			n += len(b.Answer)
+		}
+	}
+	for i := range f.slots {
+		if w := f.slots[i].behind; w != nil {
+			n += w.Len() - w.Pinned()
+		}
+	}
+	return n
+}
+
+// write writes the reply of a slot, and tells whether a batch has answered with an error.
+func (s *replySlot) write(out *protocol.Writer) (refused bool) {
+	if s.gather != nil {
+		s.gather.Write(out)
+		return false
+	}
+	reply := s.b.Reply(s.i)
+	s.b.WriteReply(out, reply)
+	return len(reply) > 0 && reply[0] == '-'
+}
+
+// donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.
+func (b *batch) donatesAnswer() bool {
+	return cap(b.Answer) > bufpool.Largest && !b.Has(wire.FlagBlocks)
+}
+
+// WriteReply writes a part of the batch's answer.
+func (b *batch) WriteReply(out *protocol.Writer, reply []byte) {
+	switch {
+	case b.IsShared() && reply[0] != '-': // errors are inspected in the buffer
+		dedup.Write(out, reply)
+	case b.donatesAnswer():
+		out.RawOwned(reply)
+	default:
+		out.Raw(reply)
+	}
+}
+
+func (f *inflight) clear() {
+	for _, b := range f.batches {
+		b.free()
+	}
+	f.answerBytes.Store(0)
+	f.hasSplitRead, f.lockFree, f.recipient = false, false, nil
+	clear(f.batches)
+	clear(f.slots)
+	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil
+	if len(f.spare) > 4 {
+		f.spare = f.spare[:4]
+	}
+	f.now.Reset(nil)
+}
+
+// Reply returns that of command i; they are asked for in order.
+func (b *batch) Reply(i int) (reply []byte) {
+	if b.read == 0 {
+		b.rest = b.Result()
+	}
+	d := pack.Reader{Rest: b.rest}
+	for b.read <= i {
+		reply = d.Bytes()
+		b.read++
+	}
+	b.rest = d.Rest
+	return reply
+}
+
+// Uses implements engine.Inflight.
+func (f *inflight) Uses(p int) bool { return f.open(p) != nil }
+
+// Flush proposes what the calling event loop has submitted. See host.Rounds.Flush.
+func (rt *Router) Flush() (submitted uint64) { return rt.rounds.Flush() }

@@ -1,0 +1,73 @@
+package route
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/scatter"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// MayOvertake reports whether a command could take effect before one of the collected calls if they
+// were submitted together. The calls for one partition form a batch, which runs in order, but the
+// batches of different partitions run concurrently. If writesOnly is set, reads may be overtaken.
+func (rt *Router) MayOvertake(calls engine.Inflight, cmd *command.Command, args [][]byte, writesOnly bool) bool {
+	p, one := rt.solePartition(cmd, args)
+	return slices.ContainsFunc(calls.(*inflight).batches, func(b *batch) bool {
+		return (!one || b.Partition != p) && (!writesOnly || b.Has(wire.FlagWrites))
+	})
+}
+
+// SharesCommit reports whether a command on keys can join a batch that began with the key first, without calls
+// between leaders. If only the placement of the leaders prevents that, it counts as demand for gathering them.
+func (rt *Router) SharesCommit(first []byte, keys [][]byte, oneSlot bool) bool {
+	if rt.host.Layout().Single() || !rt.host.Up() {
+		return rt.host.Up()
+	}
+	if oneSlot {
+		return rt.host.Layout().Together(keys) && protocol.Slot(first) == protocol.Slot(keys[0])
+	}
+	home := rt.host.Layout().Of(first)
+	for _, key := range keys {
+		switch p := rt.host.Layout().Of(key); {
+		case p == home:
+		case !rt.host.SameReplicas(home, p):
+			return false
+		case rt.leaders.Leader(p) != rt.leaders.Leader(home):
+			rt.demand.CountLinks([]int{home, p}, 1)
+			return false
+		}
+	}
+	return true
+}
+
+// Scatters reports whether Propose or Read would split a command such as MSET among several
+// partitions. It returns false until every node can run such a command as a forwarded transaction.
+func (rt *Router) Scatters(cmd *command.Command, args [][]byte) bool {
+	if !scatter.Splits(cmd) {
+		return false
+	}
+	_, one := rt.solePartition(cmd, args)
+	return !one && rt.host.Supports(meta.FeatureRelease6)
+}
+
+// solePartition returns the partition of a command's keys, and whether there is exactly one.
+func (rt *Router) solePartition(cmd *command.Command, args [][]byte) (p int, one bool) {
+	switch {
+	case rt.host.Layout().Single():
+		return 0, true
+	case cmd.Is(command.AllKeys):
+		return 0, false
+	case cmd.OneKey() != 0:
+		return rt.host.Layout().Of(args[cmd.OneKey()]), true
+	}
+	keys := cmd.KeysOf(args, nil)
+	if len(keys) == 0 {
+		return 0, false
+	}
+	p = rt.host.Layout().Of(keys[0])
+	return p, rt.host.Layout().AllIn(p, keys[1:])
+}

@@ -1,0 +1,199 @@
+package route
+
+import (
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/scatter"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Propose adds a write to the call's Inflight, or waits for it.
+func (rt *Router) Propose(c *engine.Call) (done bool) {
+	if rt.refuseOtherSlots(c) {
+		return true
+	}
+	if err := rt.host.CheckWriteSize(wire.ArgBytes(c.Args)); err != nil {
+		c.Out.Error(err)
+		return true
+	}
+	rt.demand.CountCall(c)
+	if c.Cmd.Quick != nil && rt.host.Up() && (rt.reads.QuickHere(c, rt.host.Layout().Of(c.Args[c.Cmd.OneKey()])) || rt.reads.QuickStale(c)) {
+		return true
+	}
+	return rt.addInflight(c, true)
+}
+
+// Read runs a read here, if this node leads its partition and the call's Inflight has
+// no write of it; else it is added there.
+func (rt *Router) Read(c *engine.Call) (done bool) {
+	if rt.refuseOtherSlots(c) {
+		return true
+	}
+	if rt.host.Keyspace.Leveled() && !c.Chosen {
+		defer rt.reads.ApplyPrefixLevel(c)()
+	}
+	rt.demand.CountCall(c)
+	if p, one := rt.partitionOfOneKey(c); one && rt.host.Up() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && rt.reads.ReadHere(c, p) {
+		return true
+	}
+	if c.Age != command.Newest && rt.reads.ReadStale(c) {
+		return true
+	}
+	return rt.addInflight(c, c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0)
+}
+
+// refuseOtherSlots refuses a call that may read keys of other slots.
+func (rt *Router) refuseOtherSlots(c *engine.Call) bool {
+	if c.Cmd.Apart == nil || rt.host.Layout().Single() {
+		return false
+	}
+	err := c.Cmd.Apart(c.Args)
+	if err != nil { // at the cluster port it was refused before
+		c.Out.Error(host.SeveralSlots(err, c.Cmd.HasKeys()))
+	}
+	return err != nil
+}
+
+// partitionOfOneKey is the partition of a call that has just one key.
+func (rt *Router) partitionOfOneKey(c *engine.Call) (p int, one bool) {
+	i := c.Cmd.OneKey()
+	if i == 0 {
+		return 0, false
+	}
+	return rt.host.Layout().Of(c.Args[i]), true
+}
+
+// addInflight adds a call to those in flight.
+func (rt *Router) addInflight(c *engine.Call, writes bool) (done bool) {
+	if !rt.host.Up() {
+		c.Out.Error(host.ErrDown)
+		return true
+	}
+	if f, _ := c.Inflight.(*inflight); f != nil {
+		return rt.begin(f, c, writes)
+	}
+	f := rt.inflights.Get().(*inflight)
+	if !rt.begin(f, c, writes) {
+		f.adoptArguments(c)
+		rt.awaitInflight(f, c.Out)
+		return true
+	}
+	rt.inflights.Put(f)
+	return true
+}
+
+// awaitInflight submits inflight calls and returns when all are answered.
+func (rt *Router) awaitInflight(f *inflight, out *protocol.Writer) {
+	completed := make(chan struct{})
+	f.Submit(func() { close(completed) })
+	rt.Flush()
+	<-completed
+	f.Complete(out, func(int, *protocol.Writer, int) {})
+}
+
+// begin puts a call among inflight calls; true: there is no need, it was answered.
+func (rt *Router) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
+	if p, one := rt.partitionOfOneKey(c); one {
+		return rt.beginIn(f, c, p, writes)
+	}
+	if c.Cmd.Is(command.AllKeys) {
+		if done = rt.beginAll(f, c, writes); !done && !writes && !c.Home && scatter.ReadsAllAtOnce(c.Cmd) {
+			f.markSplitRead(nil)
+		}
+		return done
+	}
+	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
+	if len(c.Keys) == 0 { // the handler refuses it, or needs no key
+		was := c.NoWait
+		c.NoWait = true
+		rt.host.Engine.Read(c)
+		c.NoWait = was
+		return true
+	}
+	if rt.host.Layout().Together(c.Keys) {
+		if !writes && replica.IsPlainRead(c.Cmd) && rt.reads.ReadUnsplit(c) {
+			return true
+		}
+		return rt.beginIn(f, c, rt.host.Layout().Of(c.Keys[0]), writes)
+	}
+	if !scatter.Splits(c.Cmd) {
+		c.Out.Error(host.SeveralSlots(protocol.ErrCrossSlot, true))
+		return true
+	}
+	if done = rt.scatter(f, c, writes); !done && !writes {
+		f.markSplitRead(c.Keys)
+	}
+	return done
+}
+
+// beginIn is begin for a call whose keys are all in partition p.
+func (rt *Router) beginIn(f *inflight, c *engine.Call, p int, writes bool) (done bool) {
+	if rt.mayBeNoOp(c) && rt.reads.AnswerNoOp(c, p) {
+		return true
+	}
+	f.add(c, p, c.Args, writes)
+	return false
+}
+
+// add takes a whole call.
+func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
+	b, i := f.put(c, p, args, writes)
+	f.addSlot(replySlot{b: b, i: i, repeatable: !writes && !c.Cmd.Is(command.AllKeys) && f.followsSplitRead(c.Cmd, args)})
+}
+
+// put appends a command to the batch of a partition.
+func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *batch, i int) {
+	b = f.batch(p, c.DB.Index(), c.Out.Proto(), c.NoTouch)
+	b.Client, f.recipient = c.Origin, c.Budget.Own.Recipient
+	if f.router.host.Strict && c.Age != command.ByLease {
+		b.Flags |= wire.FlagNoLease
+	}
+	if writes {
+		b.Flags |= wire.FlagWrites
+		if c.Cmd.Is(command.DenyOOM) {
+			b.Flags |= wire.FlagMemory
+		}
+		if speculates(c.Cmd, args) || c.Cmd.Is(command.Claims) && f.router.memory.AnyFull() {
+			b.Flags |= wire.FlagSpeculate
+		}
+		if c.Cmd.Is(command.Blocking) && !c.NoWait {
+			b.Flags |= wire.FlagBlocks
+			b.unresolved = command.UnresolvedIDs(&c.Call)
+		}
+	}
+	b.Add(args)
+	b.returnsData = b.returnsData || b.IsAtomic() || c.Cmd.ReturnsData(args)
+	return b, b.Count - 1
+}
+
+// Leads reports whether this node leads a partition.
+func (rt *Router) Leads(p int) bool { return rt.replicas[p].Leads() }
+
+// Leader returns the leader of a partition, or "" if none is known or this node has not started.
+func (rt *Router) Leader(p int) cluster.NodeID {
+	if !rt.host.Up() {
+		return ""
+	}
+	return rt.leaders.Leader(p)
+}
+
+// Forwards reports whether a write to a key would be sent to another node.
+func (rt *Router) Forwards(key []byte) bool {
+	return rt.host.Up() && !rt.leaders.Leads(rt.host.Layout().Of(key))
+}
+
+// adoptArguments points a large call's arguments at their copy in its batch, so that the caller can free the
+// originals while the write is replicated. Batches of this size are never reused.
+func (f *inflight) adoptArguments(c *engine.Call) {
+	b := f.slots[0].b
+	if c.ReleaseArgs == nil || len(f.slots) != 1 || b == nil || !b.Framed() {
+		return
+	}
+	c.Args, c.Keys = wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), nil
+	c.ReleaseArgs()
+}

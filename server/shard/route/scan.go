@@ -1,0 +1,105 @@
+package route
+
+import (
+	"strconv"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/scatter"
+)
+
+// SCAN goes partition by partition. Where they hold few keys, as this node's copies
+// tell, one call asks several at once: as many as hold what COUNT asks for. It is a
+// guess, and need not be right: what comes behind a partition that was not read to its
+// end is dropped, and read by the next call.
+
+// scanAtOnce bounds how many partitions a call asks.
+const scanAtOnce = 64
+
+// beginClusterScan takes CLUSTERSCAN to the partition of its cursor's slot.
+func (rt *Router) beginClusterScan(f *inflight, c *engine.Call) {
+	p := scatter.ClusterScanPartition(rt.host.Layout(), c.Args[1])
+	if end := rt.scanEnd(c, p); end > p+1 && !command.ScansOneSlot(c.Args) {
+		rt.beginScans(f, c, p, end)
+		return
+	}
+	f.add(c, p, c.Args, false)
+}
+
+// scanEnd is the partition before which a call that begins at p should end.
+func (rt *Router) scanEnd(c *engine.Call, p int) (end int) {
+	want := scatter.ScanCount(c.Args)
+	for end = p; end < rt.host.Layout().Count() && end-p < scanAtOnce && want > 0; end++ {
+		want -= rt.host.Keyspace.PartitionKeys(end)
+	}
+	return end
+}
+
+// beginScans takes SCAN to the partitions from p up to end, from the first's cursor and
+// the others' beginnings.
+func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
+	g := scatter.NewScan(rt.host.Layout(), rt.host.Keyspace, c.Cmd)
+	for q := p; q < end; q++ {
+		args := c.Args
+		if q > p {
+			args = append([][]byte(nil), c.Args...)
+			args[1] = scatter.CursorAt(rt.host.Layout(), rt.host.Keyspace, c.Cmd, q)
+		}
+		b, i := f.put(c, q, args, false)
+		g.Parts = append(g.Parts, scatter.Part{Partition: q, Source: b, Index: i})
+	}
+	f.addSlot(replySlot{gather: g})
+}
+
+// beginCursor takes SCAN to the partition that its cursor names. A write of this kind
+// happens everywhere at one instant: with several partitions it runs as a transaction (Spans).
+func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) {
+	if writes {
+		f.add(c, 0, c.Args, writes)
+		return false
+	}
+	if c.Cmd.HasKeys() {
+		rt.beginClusterScan(f, c)
+		return false
+	}
+	cursor, ok := command.Cursor(c.Args[1])
+	p := rt.host.Keyspace.PartitionAt(cursor)
+	if master := rt.master(c); ok && c.Home && p < rt.host.Layout().Count() && rt.leaders.Leader(p) != master {
+		if p = rt.nextLedBy(master, p); p < rt.host.Layout().Count() {
+			return rt.beginScan(f, c, p, rt.host.Keyspace.CursorOf(p))
+		}
+	}
+	if !ok || !rt.host.Layout().Has(p) {
+		p = 0
+		if ok {
+			out := c.Out
+			out.Array(2)
+			out.BulkString("0")
+			out.Array(0)
+			return true
+		}
+	}
+	if end := rt.scanEnd(c, p); ok && !c.Home && end > p+1 {
+		rt.beginScans(f, c, p, end)
+		return false
+	}
+	f.add(c, p, c.Args, writes)
+	return false
+}
+
+// nextLedBy returns the first partition from p on that a node leads.
+func (rt *Router) nextLedBy(node cluster.NodeID, p int) int {
+	for p < rt.host.Layout().Count() && rt.leaders.Leader(p) != node {
+		p++
+	}
+	return p
+}
+
+// beginScan takes SCAN to a partition, from another cursor than it names.
+func (rt *Router) beginScan(f *inflight, c *engine.Call, p int, cursor uint64) (done bool) {
+	args := append([][]byte(nil), c.Args...)
+	args[1] = strconv.AppendUint(nil, cursor, 10)
+	f.add(c, p, args, false)
+	return false
+}

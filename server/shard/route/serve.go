@@ -1,0 +1,206 @@
+package route
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// forwardedBatches is batches that another node has sent.
+type forwardedBatches struct {
+	router *Router
+	reply  func([]byte)
+	list   []*batch
+	ends   []uint8
+	left   atomic.Int32
+
+	marksHeld bool // all members know endHeld
+}
+
+// serveBatches runs batches that another node sends.
+func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]byte)) {
+	rt.host.Activity.Note()
+	d := pack.Reader{Rest: body}
+	n := int(d.Uvarint())
+	if n > len(body) {
+		reply(nil)
+		return
+	}
+	owned := n == 1 && len(body) > cluster.BorrowLimit
+	s := &forwardedBatches{router: rt, reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
+		marksHeld: rt.host.Supports(meta.FeatureRelease6)}
+	for range n {
+		b := newBatch()
+		b.setAddress(d.Uvarint())
+		kept := b.Body
+		b.Decode(&d)
+		if !owned {
+			commands := b.Body
+			b.Body = kept[:0]
+			b.Reserve(len(commands))
+			b.Body = append(b.Body, commands...)
+		}
+		if d.Bad || !rt.host.Layout().Has(b.Partition) {
+			reply(nil)
+			return
+		}
+		s.list = append(s.list, b)
+		rt.traffic.taken.Add(int64(b.Count))
+	}
+	for _, b := range s.list {
+		b.Client = d.Uvarint()
+	}
+	if d.More() {
+		for _, b := range s.list {
+			b.check.readRequest(&d)
+			b.Reread = b.check.mode == checkRepeat
+		}
+	}
+	if owned {
+		s.list[0].Adopt(body)
+	}
+	s.left.Store(int32(n))
+	till := rt.host.Deadline() // in a queue that stands still
+	for i, b := range s.list {
+		b.Done = func(err error) {
+			rt.checkRead(b)
+			s.end(i, err)
+		}
+		b.From, b.Deadline = from, till
+		if !rt.leaders.Leads(b.Partition) {
+			b.Done(host.ErrNotLogged)
+			continue
+		}
+		if b.Has(wire.FlagWrites) && !rt.host.Supports(meta.FeatureRelease3) && rt.unknownToSome(b) {
+			b.Flags |= wire.FlagSpeculate
+		}
+		rt.replicas[b.Partition].Enqueue(&b.Request, false)
+	}
+}
+
+// unknownToSome tells whether a batch has a call that nodes of an earlier release do not know. They
+// pass on what they do not understand, as SET with a newer option: replicas get its effect then.
+func (rt *Router) unknownToSome(b *batch) bool {
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
+		if cmd, err := rt.host.Table.Resolve(args); err == nil && cmd.Recent != nil && cmd.Recent(args) > rt.host.Cluster.Feature() {
+			return true
+		}
+	}
+	return false
+}
+
+// end notes how a batch ended; the last one has the answer sent.
+func (s *forwardedBatches) end(i int, err error) {
+	switch {
+	case err == nil:
+	case host.DeferredBytes(err) > 0:
+		s.ends[i], s.list[i].Answer = endDeferred, binary.AppendUvarint(nil, uint64(host.DeferredBytes(err)))
+	case errors.Is(err, host.ErrLogFull) && s.marksHeld:
+		s.ends[i] = endHeld
+	case errors.Is(err, host.ErrNotLogged), errors.Is(err, cluster.ErrNotLeader):
+		s.ends[i] = endMoved
+	default:
+		s.ends[i] = endUnknown
+	}
+	if err != nil {
+		s.list[i].SharedAnswer = nil
+	}
+	if s.left.Add(-1) != 0 {
+		return
+	}
+	size := 0
+	for _, b := range s.list {
+		size += len(b.Result()) + 7 + checkSize
+	}
+	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
+	defer messageBuffers.Put(scratch)
+	// A long answer with enough spare capacity becomes the message.
+	carrier := slices.IndexFunc(s.list, func(b *batch) bool {
+		return len(b.Answer) > cluster.RecycleLimit && cap(b.Answer) >= size && !b.Has(wire.FlagBlocks)
+	})
+	out := scratch[:0]
+	shared := len(s.list) == 1 && s.list[0].IsShared()
+	if shared {
+		out = bufpool.Grow(nil, size)
+	} else if carrier < 0 {
+		out = slices.Grow(out, size)
+	}
+	for i, b := range s.list {
+		if out = append(out, s.ends[i]); s.ends[i] == endHeld {
+			out[len(out)-1] = endMoved
+		}
+		if s.ends[i] != endDone && s.ends[i] != endDeferred {
+			b.Answer = b.Answer[:0]
+		}
+		if i == carrier {
+			out = slices.Insert(b.Answer, 0, binary.AppendUvarint(out, uint64(len(b.Answer)))...)
+		} else {
+			out = pack.AppendBytes(out, b.Result())
+		}
+	}
+	checked := slices.ContainsFunc(s.list, wantsCheck)
+	if checked || slices.Contains(s.ends, endHeld) {
+		out = append(out, s.ends...)
+	}
+	for _, b := range s.list {
+		if checked {
+			out = b.check.appendResult(out)
+		}
+		b.free()
+	}
+	if shared {
+		out = s.router.host.Share(out)
+	}
+	s.reply(out)
+}
+
+// serveTransact runs a batch for another node.
+func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)) {
+	rt.traffic.taken.Add(1)
+	d := pack.Reader{Rest: body}
+	p, origin, seq := int(d.Uvarint()), d.U64(), d.Uvarint()
+	if d.Bad || !rt.host.Layout().Has(p) || !rt.leaders.Leads(p) || rt.run == nil {
+		reply([]byte{endMoved})
+		return
+	}
+	rt.txns.Senders.Note(from, origin)
+	what := host.Retain(d.Rest)
+	rt.host.Go(func() {
+		answer, err := rt.run(what, p, origin, seq)
+		switch {
+		case err == nil:
+			reply(slices.Insert(answer, 0, endDone))
+		case host.DeferredBytes(err) > 0:
+			reply(binary.AppendUvarint([]byte{endDeferred}, uint64(host.DeferredBytes(err))))
+		case errors.Is(err, host.ErrNeedsScripts):
+			reply([]byte{endNeedsScripts})
+		case errors.Is(err, host.ErrLogFull) && rt.host.Supports(meta.FeatureRelease6):
+			reply([]byte{endMoved, endHeld})
+		case errors.Is(err, host.ErrNotLogged), errors.Is(err, host.ErrDown):
+			reply([]byte{endMoved})
+		case errors.Is(err, cluster.ErrUnknown):
+			reply([]byte{endUnknown})
+		default: // it cannot be run at all
+			var w protocol.Writer
+			w.Error(err)
+			text, _ := w.Bytes()
+			end := endDone
+			if strings.HasSuffix(err.Error(), protocol.ErrBusy.Error()) { // EXEC says more before it
+				end = endBusy
+			}
+			reply(append([]byte{end}, text...))
+		}
+	})
+}

@@ -1,0 +1,205 @@
+package route
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/scatter"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Transact runs a batch on the node that leads the partition of its keys, when its
+// turn comes, and waits for it.
+func (rt *Router) Transact(t *engine.Batch) {
+	rt.demand.CountTransaction(t)
+	keys := t.Keys
+	for i := range t.Guards {
+		keys = append(keys, t.Guards[i].Key)
+	}
+	tooLong := rt.host.CheckWriteSize(t.Needs)
+	switch {
+	case !rt.host.Up():
+		t.Err = host.ErrDown
+	case tooLong != nil:
+		t.Err = tooLong
+	case rt.host.Layout().Single() && (t.All || len(keys) > 0):
+		rt.transact(t, 0, nil)
+	case len(keys) == 0:
+		rt.transactKeyless(t)
+	case rt.host.Layout().Together(keys):
+		slot := protocol.Slot(keys[0])
+		t.Within = func(key []byte) bool { return protocol.Slot(key) == slot }
+		rt.transact(t, rt.host.Layout().Of(keys[0]), nil)
+	case t.OneSlot || !rt.txns.MayLockSeveral():
+		t.Err = protocol.ErrCrossSlot
+	default:
+		list := rt.host.Layout().OfKeys(keys)
+		t.Within = func(key []byte) bool { return slices.Contains(list, rt.host.Layout().Of(key)) }
+		home, leave := rt.txns.HomeOf(t, list)
+		defer leave()
+		if home < list[0] {
+			rt.transact(t, home, list)
+			return
+		}
+		rt.transact(t, list[0], list[1:])
+	}
+}
+
+// transactKeyless runs a batch that names no keys: here, unless it is found to touch some. Then the first of them
+// says where it is run. A wide batch runs in partition 0, so that it locks the others in ascending order.
+func (rt *Router) transactKeyless(t *engine.Batch) {
+	if !t.All {
+		t.Attempt.OnShortage = command.Block
+		rt.host.Engine.Transact(t)
+		return
+	}
+	home := t.Home
+	if t.Seq == 0 && !(t.Wide && rt.txns.MayFindKeys(t)) {
+		several, mark := t.Undeclared, t.Out.Mark()
+		t.All, t.Probe, t.Undeclared = false, rt.txns.MayFindKeys(t), false
+		t.Within = func([]byte) bool { return false }
+		rt.runWithoutPartition(t)
+		probed := t.Probe
+		if t.All, t.Probe = true, false; !t.Undeclared || !probed {
+			return
+		}
+		t.Out.Truncate(mark)
+		home, t.Undeclared = rt.host.Layout().Of(t.Touched), several
+		if t.Wide {
+			home = 0
+		}
+	}
+	if t.Seq == 0 {
+		rt.demand.CountIn(home, t.OneSlot)
+	}
+	t.Within = func(key []byte) bool { return rt.host.Layout().Of(key) == home }
+	rt.transact(t, home, nil)
+}
+
+// runWithoutPartition runs a batch that is refused all keys. It waits for memory in place, unless it has locked
+// the variables of the function libraries.
+func (rt *Router) runWithoutPartition(t *engine.Batch) {
+	mark, failures := t.Out.Mark(), t.Out.Errors()
+	for {
+		t.Attempt.OnShortage, t.Committed = command.Block, nil
+		t.Attempt.Speculate(func() (discarded bool) {
+			rt.host.Engine.Transact(t)
+			return t.Probe && t.Undeclared
+		})
+		if !t.Attempt.Unwound() {
+			break
+		}
+		t.Out.Truncate(mark)
+		t.Out.Excuse(failures)
+		t.Attempt.Acquire(time.Now().Add(rt.host.MemoryWait()))
+	}
+	for _, send := range t.Committed { // a probe has none
+		send()
+	}
+}
+
+// Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
+// it then. Calls that may be taken apart, as MGET outside of transactions, are none.
+func (rt *Router) Spans(cmd *command.Command, args [][]byte) bool {
+	if cmd.OneKey() != 0 && cmd.Apart == nil || rt.host.Layout().Single() || scatter.Splits(cmd) {
+		return false
+	}
+	if cmd.Is(command.AllKeys) {
+		return cmd.Apart != nil && rt.txns.AllowsWide() // SWAPDB
+	}
+	if cmd.Apart != nil && cmd.Apart(args) != nil { // it finds further keys when it runs
+		return rt.txns.MayLockSeveral()
+	}
+	keys := cmd.KeysOf(args, nil)
+	return len(keys) > 1 && !rt.host.Layout().Together(keys) && rt.txns.MayLockSeveral()
+}
+
+// transaction is the content of a batch that carries scripts or transactions instead of plain commands.
+type transaction struct {
+	*engine.Batch
+	// due has a value when an attempt is due, and is closed after the last. The session's worker starts each
+	// attempt, because running or encoding a transaction may block.
+	due   chan struct{}
+	begun int64 // ms; the start of the current attempt
+}
+
+// submitTransaction sends t to the leader of p like any other batch, and waits for the result. others are the
+// further partitions that it needs.
+func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
+	if t.Seq != 0 { // it was forwarded, and its own node retries it
+		if err := rt.txns.Execute(t, p, others, rt); err != nil {
+			t.Err = err
+		}
+		return
+	}
+	b, mark := &batch{Request: replica.Request{Partition: p, Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}}}, t.Out.Mark()
+	b.tx, b.Done = &transaction{Batch: t, due: make(chan struct{}, 1)}, func(err error) { rt.answered(b, err) }
+	if b.Deadline = rt.host.Deadline(); rt.number(b) {
+		rt.route(b)
+	}
+	for range b.tx.due {
+		t.Out.Truncate(mark)
+		rt.attempt(b, others)
+	}
+	switch t.Uncertain = b.maybeLogged; {
+	case len(b.Answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
+		t.Elsewhere = true
+		wire.AdoptBuffer(t.Out, b.Answer)
+		t.Out.Raw(b.Answer)
+	case errors.Is(b.err, host.ErrDown) && (len(others) > 0 || rt.txns.MayFindKeys(t) && (t.Wide || rt.leaders.HasLeader(p))):
+		t.Err = host.ErrLocked
+	case b.err != nil:
+		t.Err = b.err
+	}
+	if reply, _ := t.Out.Since(mark); bytes.HasPrefix(reply, host.UnknownOutcomePrefix) { // from the reply cache
+		t.Uncertain = true
+	}
+	if t.Err != nil { // a participant can refuse after the body has replied
+		t.Out.Truncate(mark)
+	}
+}
+
+// attempt runs the transaction of a batch on this node, or forwards it.
+func (rt *Router) attempt(b *batch, others []int) {
+	t := b.tx
+	if t.begun = clock.Steady(); t.Seq == 0 {
+		t.Origin, t.Seq = b.Origin, b.Seq|rt.transactionBits()
+		if rt.leaders.HasLeader(b.Partition) { // the wait for a sequence number was only a queue
+			b.Deadline = t.begun + rt.host.Timeout().Milliseconds()
+		}
+	}
+	t.Broken, t.Elsewhere, t.Cut, b.Answer = false, false, false, nil
+	if b.maybeLogged { // a deferred batch gets a new number, so it could run twice
+		t.Attempt.Allowance = 0
+	}
+	switch {
+	case rt.leaders.Leads(b.Partition):
+		b.Done(rt.txns.Execute(t.Batch, b.Partition, others, rt))
+	case t.Encode == nil:
+		b.Done(host.ErrNotLogged)
+	default:
+		rt.forward([]*batch{b})
+	}
+}
+
+// ForwardHeader is the spare capacity with which the result of Batch.Encode is sent without another copy.
+const ForwardHeader = 3 * binary.MaxVarintLen64
+
+// encodeTransaction returns the body of a CallTransact message.
+func encodeTransaction(b *batch) []byte {
+	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), uint64(b.Partition))
+	head = binary.LittleEndian.AppendUint64(head, b.tx.Origin)
+	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
+}
+
+// MayBlock is true: a transaction waits for a majority.
+func (rt *Router) MayBlock() bool { return true }

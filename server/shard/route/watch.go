@@ -1,0 +1,81 @@
+package route
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Watch guards a key on the node that leads its partition.
+func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
+	if !rt.host.Up() {
+		return engine.Guard{}, host.ErrDown
+	}
+	p := rt.host.Layout().Of(key)
+	for end := time.Now().Add(rt.host.Timeout()); ; time.Sleep(retryEvery) {
+		if rt.leaders.Leads(p) {
+			taken := make(chan *engine.Guard, 1)
+			rt.replicas[p].Watch(db, key, func(g *engine.Guard) { taken <- g })
+			if g := <-taken; g != nil {
+				return *g, nil
+			}
+		}
+		if g, ok := rt.watchThere(db.Index(), p, key, end); ok {
+			return g, nil
+		}
+		if time.Now().After(end) && rt.leaders.HasLeader(p) {
+			return engine.Guard{}, rt.leaders.BlameDisks(p, host.ErrLocked)
+		}
+		if time.Now().After(end) || rt.leaders.NoMajority(p) || rt.host.Closed() {
+			return engine.Guard{}, rt.leaders.BlameDisks(p, host.ErrDown)
+		}
+	}
+}
+
+func (rt *Router) watchThere(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
+	body := binary.AppendUvarint(nil, uint64(p))
+	body = binary.AppendUvarint(body, uint64(db))
+	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
+	if len(answer) == 0 {
+		return g, false
+	}
+	in := pack.Reader{Rest: answer}
+	g = engine.ReadGuard(&in)
+	return g, !in.Bad
+}
+
+func (rt *Router) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
+	p, n := int(d.Uvarint()), int(d.Uvarint())
+	if d.Bad || !rt.host.Layout().Has(p) || n >= rt.host.Keyspace.Databases() {
+		reply(nil)
+		return
+	}
+	db := rt.host.Keyspace.View()
+	db.Select(n)
+	rt.replicas[p].Watch(db, d.Rest, func(g *engine.Guard) {
+		if g == nil {
+			reply(nil)
+			return
+		}
+		rt.host.Engine.Lend(g, time.Now())
+		reply(g.Append(nil))
+	})
+}
+
+// Unwatch gives guards back that were taken here; those of others end by themselves.
+func (rt *Router) Unwatch(list []engine.Guard) {
+	n := 0
+	for i := range list {
+		if list[i].Home == rt.host.Origin() {
+			n++
+		}
+	}
+	rt.host.Engine.Unwatch(n)
+}

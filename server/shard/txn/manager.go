@@ -1,0 +1,117 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/transfer"
+)
+
+// Commands runs the commands whose keys are in several partitions. See shard.Options.
+type Commands struct {
+	Steps       func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool)
+	StepCommand func(name []byte) *command.Command
+}
+
+// Manager runs the scripts and transactions whose home this node leads, and takes part in those of other nodes.
+type Manager struct {
+	Outcomes      *Outcomes
+	Invalidations Invalidations
+	Senders       Senders
+
+	host     *host.Host
+	leaders  *host.Leaders
+	demand   *host.Demand
+	replicas []*replica.Replica
+	calls    *callRunner
+
+	served        sync.Map // participantID to the *localParticipant of a remote coordinator, until it has prepared
+	messageOrder  messageOrder
+	contention    int          // see defaultContention
+	spanning      atomic.Int32 // cross-partition transactions in flight for this node's clients
+	contendedTill atomic.Int64 // ms
+}
+
+// New returns the manager of a node's replicas. contention is 0 for the default.
+func New(h *host.Host, leaders *host.Leaders, demand *host.Demand, replicas []*replica.Replica, c Commands, contention int) *Manager {
+	return &Manager{
+		host: h, leaders: leaders, demand: demand, replicas: replicas, contention: cmp.Or(contention, defaultContention),
+		calls:    &callRunner{Commands: c, host: h, cuts: &Cuts{host: h, unclaimed: map[uint64]*LocalCut{}}},
+		Outcomes: &Outcomes{host: h, leaders: leaders, replicas: replicas, homes: make([]undecidedSet, len(replicas))},
+	}
+}
+
+// Join registers the manager's messages.
+func (m *Manager) Join(c host.Cluster) {
+	c.Handle(host.CallTx, m.serve)
+	c.Await(host.CallTx)
+	c.Handle(host.CallInvalidating, m.serveInvalidating)
+}
+
+// MayLockSeveral tells whether all members know transactions over several partitions. A node that has not
+// heard of its cluster yet has such a transaction wait for that, as any.
+func (m *Manager) MayLockSeveral() bool {
+	return m.host.Supports(meta.FeatureRelease3) || len(m.host.Cluster.Topology().Partitions) == 0
+}
+
+// AllowsWide reports whether all members can run wide transactions (engine.Batch.Wide).
+func (m *Manager) AllowsWide() bool { return m.host.Supports(meta.FeatureRelease6) }
+
+// MayFindKeys tells whether a batch may touch keys that it does not name: their partitions are locked when it comes
+// to them.
+func (m *Manager) MayFindKeys(t *engine.Batch) bool {
+	return t.All && !t.OneSlot && !m.host.Layout().Single() && m.MayLockSeveral()
+}
+
+// findsKeys tells whether a batch does.
+func (m *Manager) findsKeys(t *engine.Batch) bool {
+	return (t.Undeclared || t.Wide) && m.MayFindKeys(t)
+}
+
+// leadsAll reports whether this node leads all the given partitions, and may run them in-process.
+func (m *Manager) leadsAll(list []int) bool {
+	return !slices.ContainsFunc(list, func(p int) bool { return !m.leaders.Leads(p) }) && m.host.Supports(meta.FeatureRelease6)
+}
+
+// HomeOf chooses the home of a transaction. It is the lowest of the partitions or, under contention, a
+// shared home where transactions can be grouped. The caller must call leave when the transaction ends.
+func (m *Manager) HomeOf(t *engine.Batch, list []int) (home int, leave func()) {
+	if t.Seq != 0 { // another node has chosen
+		return min(t.Home, list[0]), func() {}
+	}
+	home = list[0]
+	if int(m.spanning.Add(1)) >= m.contention {
+		m.contendedTill.Store(clock.Steady() + contentionLasts)
+	}
+	shared := home - home%homeEvery
+	contended := m.contendedTill.Load() > clock.Steady()
+	if common, ok := m.commonHome(list); ok && (t.Queue == nil || common <= shared) {
+		// Groups, and scripts with undeclared keys, lock out of order. A transaction with another home could abort them.
+		if (contended || !t.MayRunLong && t.Needs <= maxGroupNeeds) && len(list) > 1 || m.findsKeys(t) {
+			home = common
+		}
+	} else if contended && (t.Queue != nil || t.LockLazily) && len(t.Guards) == 0 && m.leaders.Leader(shared) != "" && m.host.Supports(meta.FeatureRelease4) {
+		home = shared
+	}
+	return home, func() { m.spanning.Add(-1) }
+}
+
+// commonHome returns the lowest partition of the node that leads all of list, if there is such a node.
+func (m *Manager) commonHome(list []int) (home int, ok bool) {
+	node := m.leaders.Leader(list[0])
+	if node == "" || !m.host.Supports(meta.FeatureRelease6) || slices.ContainsFunc(list[1:], func(p int) bool { return m.leaders.Leader(p) != node }) {
+		return 0, false
+	}
+	for home < list[0] && (m.leaders.Leader(home) != node || !m.host.SameReplicas(list[0], home)) {
+		home++
+	}
+	return home, true
+}

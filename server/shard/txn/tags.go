@@ -1,0 +1,131 @@
+package txn
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// INVALIDATETAG reaches the partitions one by one. A value could escape it by moving from a partition that it has
+// not reached to one that it has passed. Such an invalidation cannot finish while the transaction locks the source,
+// so the coordinator finds it by asking all members for their invalidations in flight.
+
+// tagsAnswerWithin is how long a transaction waits for the members' answers.
+const tagsAnswerWithin = 2 * time.Second
+
+// Invalidation is a call of this node that invalidates tags and that some partitions have not answered.
+type Invalidation struct {
+	set  *Invalidations
+	tags []uint32 // sorted hashes
+	left atomic.Int32
+}
+
+type Invalidations struct {
+	mu  sync.Mutex
+	all map[*Invalidation]struct{} // guarded by mu
+}
+
+// Begin records an invalidation until Done has been called for each of its parts. None may have been sent yet.
+func (s *Invalidations) Begin(tags [][]byte, parts int) *Invalidation {
+	x := &Invalidation{set: s}
+	for _, tag := range tags {
+		x.tags = append(x.tags, store.TagHash(tag))
+	}
+	slices.Sort(x.tags)
+	x.left.Store(int32(parts))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[*Invalidation]struct{}{}
+	}
+	s.all[x] = struct{}{}
+	return x
+}
+
+// Done records that one partition has answered.
+func (x *Invalidation) Done() {
+	if x.left.Add(-1) == 0 {
+		x.set.mu.Lock()
+		defer x.set.mu.Unlock()
+		delete(x.set.all, x)
+	}
+}
+
+// hasAny reports whether one of the tags is being invalidated. They are encoded like value.Lease.Tags.
+func (s *Invalidations) hasAny(tags []byte) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for x := range s.all { // order: any
+		for rest := tags; len(rest) >= 4; rest = rest[4:] {
+			if _, found := slices.BinarySearch(x.tags, binary.LittleEndian.Uint32(rest)); found {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// serveInvalidating answers CallInvalidating.
+func (m *Manager) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
+	reply(pack.AppendFlag(nil, m.Invalidations.hasAny(tags)))
+}
+
+// tagsSettled reports whether all members confirm that they are not invalidating any of the tags.
+func (m *Manager) tagsSettled(tags []byte) bool {
+	nodes := m.host.Cluster.Topology().Nodes
+	answers := make(chan bool, len(nodes))
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case n.State == "removed":
+			answers <- true
+		case !m.host.Cluster.Responds(n.ID):
+			return false
+		default:
+			m.host.Cluster.CallAsync(n.ID, host.CallInvalidating, tags, func(b []byte, err error) {
+				answers <- err == nil && len(b) == 1 && b[0] == 0
+			})
+		}
+	}
+	late := time.NewTimer(tagsAnswerWithin)
+	defer late.Stop()
+	for range nodes {
+		select {
+		case settled := <-answers:
+			if !settled {
+				return false
+			}
+		case <-late.C:
+			return false
+		}
+	}
+	return true
+}
+
+// tagsSince runs a command.TagsSinceName step. It replies 0 if an invalidation may be in flight, so that the
+// destination's invalidations apply to the value.
+func (co *coordinator) tagsSince(tx *engine.Tx, x wire.TxCall) []byte {
+	const zero = ":0\r\n"
+	m, key, tags := co.manager, x.Args[1], x.Args[2]
+	if !m.host.Supports(meta.FeatureRelease8) {
+		return []byte(zero)
+	}
+	_, reply := co.runIn(tx, m.host.Layout().Of(key), x)
+	if wire.IsError(reply) || string(reply) == zero {
+		return reply
+	}
+	settled := false
+	if co.yield(func() { settled = m.tagsSettled(tags) }); !settled {
+		return []byte(zero)
+	}
+	return reply
+}

@@ -1,0 +1,157 @@
+package verify
+
+import (
+	"encoding/binary"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// All replicas of a partition have the same content after the same entry. An entry of
+// its own has each of them sum up what it has at that very place of the log: it marks
+// the state, as for a snapshot, and reads it while writes go on. The leader compares
+// (verify.go).
+
+// digest is the sum of a partition's content after an entry.
+type digest struct {
+	keys    uint64
+	content uint64 // of the keys and their values
+	rest    uint64 // of the leases' ledger, the reply cache and the time
+}
+
+// Verifier compares the replicas of partitions. It observes their checkpoints.
+type Verifier struct {
+	host     *host.Host
+	leaders  *host.Leaders
+	replicas []*replica.Replica
+	tasks    host.Tasks
+	number   atomic.Uint64 // of the last comparison
+	found    atomic.Uint64 // see Divergences
+
+	mu    sync.Mutex
+	asked map[uint64]chan digestAnswer // guarded by mu; the comparisons in flight
+}
+
+// New returns the verifier of a node's replicas.
+func New(h *host.Host, leaders *host.Leaders, replicas []*replica.Replica) *Verifier {
+	vf := &Verifier{host: h, leaders: leaders, replicas: replicas, asked: map[uint64]chan digestAnswer{}}
+	for _, r := range replicas {
+		r.Observers.Add(replica.Checkpointed, vf)
+	}
+	return vf
+}
+
+// Join registers the verifier's messages.
+func (vf *Verifier) Join(c host.Cluster) {
+	c.Handle(host.CastDigest, vf.serveDigest)
+	c.Handle(host.CastDiffers, vf.serveDiffers)
+	c.Handle(host.CallVerify, vf.serveVerify)
+}
+
+// Close waits for the digests that are being computed.
+func (vf *Verifier) Close() { vf.tasks.Close() }
+
+// digestAnswer is what a replica answers.
+type digestAnswer struct {
+	node  cluster.NodeID
+	index uint64
+	sum   digest
+	ok    bool // false: it could not read its state, for that is being copied
+}
+
+// Observe computes the digest of a checkpoint in the background, and sends it to the node that asked.
+func (vf *Verifier) Observe(change replica.Change) {
+	c := change.Checkpoint
+	started := vf.tasks.Go(func() {
+		answer := digestAnswer{index: c.Index}
+		if c.Snapshot != nil {
+			sum, err := sumUp(c.Snapshot, c.Cutoff, c.State)
+			c.Snapshot.Close() // first, because the next checkpoint may follow the answer immediately
+			answer.sum, answer.ok = sum, err == nil
+		}
+		vf.sendDigest(c.Asker, c.Number, answer)
+	})
+	if !started && c.Snapshot != nil {
+		c.Snapshot.Close()
+	}
+}
+
+// sumUp reads a snapshot, without what has expired until past.
+func sumUp(sn *store.Snapshot, past int64, head []byte) (digest, error) {
+	rest := xxhash.New()
+	rest.Write(head) //nolint:errcheck // never fails
+	sn.EachLedger(func(state []byte) { rest.Write(state) })
+	d := rdb.Digest{Now: past}
+	for n := 0; ; n++ {
+		r, err := sn.Next()
+		if err != nil {
+			return digest{}, err
+		}
+		if r == nil {
+			return digest{d.Keys, d.Sum, rest.Sum64()}, nil
+		}
+		if !sn.IsStage(r) { // an incomplete value cannot be read
+			d.Add(r)
+		}
+		if n%256 == 255 {
+			runtime.Gosched() // who has work goes first
+		}
+	}
+}
+
+// sendDigest brings a sum to whoever asked for it.
+func (vf *Verifier) sendDigest(asker cluster.NodeID, number uint64, t digestAnswer) {
+	if asker == vf.host.Cluster.ID() {
+		t.node = asker
+		vf.addDigest(number, t)
+		return
+	}
+	b := binary.LittleEndian.AppendUint64(nil, number)
+	b = binary.LittleEndian.AppendUint64(b, t.index)
+	b = pack.AppendFlag(b, t.ok)
+	for _, n := range []uint64{t.sum.keys, t.sum.content, t.sum.rest} {
+		b = binary.LittleEndian.AppendUint64(b, n)
+	}
+	vf.host.Cluster.Cast(asker, host.CastDigest, b)
+}
+
+func (vf *Verifier) serveDigest(from cluster.NodeID, body []byte, _ func([]byte)) {
+	d := pack.Reader{Rest: body}
+	number := d.U64()
+	t := digestAnswer{node: from, index: d.U64(), ok: d.Byte() != 0, sum: digest{d.U64(), d.U64(), d.U64()}}
+	if !d.Bad {
+		vf.addDigest(number, t)
+	}
+}
+
+// addDigest takes in what a replica tells.
+func (vf *Verifier) addDigest(number uint64, t digestAnswer) {
+	vf.mu.Lock()
+	defer vf.mu.Unlock()
+	select {
+	case vf.asked[number] <- t: // nobody waits any more: no channel
+	default:
+	}
+}
+
+func (vf *Verifier) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) {
+	d := pack.Reader{Rest: body}
+	p, number := d.Uvarint(), d.U64()
+	if d.Bad || !vf.host.Layout().Has(int(p)) {
+		return
+	}
+	vf.tasks.Go(func() { vf.replicas[p].Rebuild(number) })
+}
+
+// verifyLooks is how often a leader tries to propose a digest while others propose.
+const verifyLooks = time.Millisecond

@@ -1,0 +1,327 @@
+package verify
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/host"
+)
+
+// Verification is the comparison of a partition's replicas after one entry.
+type Verification struct {
+	Partition int               `json:"partition"`
+	Leader    cluster.NodeID    `json:"leader"` // who compared; "" if nobody leads
+	Index     uint64            `json:"index"`  // of the entry
+	Keys      uint64            `json:"keys"`
+	State     string            `json:"state"` // see the constants
+	Why       string            `json:"why,omitempty"`
+	Replicas  []VerifiedReplica `json:"replicas"`
+	Took      float64           `json:"seconds"`
+}
+
+// VerifiedReplica is one of them.
+type VerifiedReplica struct {
+	Node  cluster.NodeID `json:"node"`
+	State string         `json:"state"`          // same, differs, silent, busy
+	What  string         `json:"what,omitempty"` // differs
+	Anew  bool           `json:"anew,omitempty"` // it is made anew
+}
+
+// What a comparison and a replica's part in it come to.
+const (
+	Same       = "same"       // all replicas answered, and have the same content
+	Differs    = "differs"    // one has another
+	Unfinished = "unfinished" // those that answered are the same, but not all did, or nobody could ask
+	unheard    = "silent"
+	copied     = "busy"
+)
+
+const (
+	verifyFor = 2 * time.Minute // a comparison, at most
+	// verifyPatience is how long others are waited for once the first has told.
+	verifyPatience = 5 * time.Second
+	// copyPause is between two attempts while a replica is being copied.
+	copyPause = 100 * time.Millisecond
+	copyTries = 20
+)
+
+// VerifyAll has the replicas of all partitions compared, those of one leader one after
+// the other.
+func (vf *Verifier) VerifyAll(ctx context.Context) []Verification {
+	ctx, cancel := context.WithTimeout(ctx, verifyFor)
+	defer cancel()
+	all := make([]Verification, vf.host.Layout().Count())
+	led := map[cluster.NodeID][]int{}
+	for p := range all {
+		leader := vf.leaders.Leader(p)
+		led[leader] = append(led[leader], p)
+	}
+	var asking sync.WaitGroup
+	for leader, list := range led {
+		asking.Go(func() {
+			for _, p := range list {
+				all[p] = vf.verifyAt(ctx, leader, p)
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// verifyAt asks a partition's leader.
+func (vf *Verifier) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verification {
+	switch leader {
+	case "":
+		return Verification{Partition: p, State: Unfinished, Why: "the partition has no leader"}
+	case vf.host.Cluster.ID():
+		return vf.verify(ctx, p)
+	}
+	answer := make(chan Verification, 1)
+	vf.host.Cluster.CallAsync(leader, host.CallVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
+		v := Verification{Partition: p, Leader: leader, State: Unfinished}
+		if err == nil && len(b) == 0 {
+			err = errors.New("it may be shutting down")
+		} else if err == nil {
+			err = json.Unmarshal(b, &v)
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			v.Why = "the partition's leader did not reply in time"
+		} else if err != nil {
+			v.Why = fmt.Sprintf("cannot get the result from the partition's leader: %v", err)
+		}
+		answer <- v
+	})
+	select {
+	case v := <-answer:
+		return v
+	case <-ctx.Done():
+		return Verification{Partition: p, Leader: leader, State: Unfinished, Why: "the partition's leader did not reply in time"}
+	}
+}
+
+func (vf *Verifier) serveVerify(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
+	p := d.Uvarint()
+	if d.Bad || !vf.host.Layout().Has(int(p)) {
+		reply(nil)
+		return
+	}
+	work := func() {
+		ctx, cancel := context.WithTimeout(context.Background(), verifyFor)
+		defer cancel()
+		b, _ := json.Marshal(vf.verify(ctx, int(p))) //nolint:errcheck // plain fields only
+		reply(b)
+	}
+	if !vf.tasks.Go(work) {
+		reply(nil)
+	}
+}
+
+// verify compares the replicas of a partition that this node leads, and has one that
+// differs from a majority made anew.
+func (vf *Verifier) verify(ctx context.Context, p int) Verification {
+	for tries := 0; ; tries++ {
+		v := vf.compare(ctx, p)
+		copied := func(r VerifiedReplica) bool { return r.State == copied }
+		if v.State != Unfinished || tries == copyTries || !slices.ContainsFunc(v.Replicas, copied) {
+			return v
+		}
+		select { // the copy, or what is marked, may be done soon
+		case <-time.After(copyPause):
+		case <-ctx.Done():
+			return v
+		case <-vf.host.Quit:
+			return v
+		}
+	}
+}
+
+func (vf *Verifier) compare(ctx context.Context, p int) Verification {
+	began := time.Now()
+	c := &comparison{verifier: vf, p: p, number: vf.host.Origin() ^ vf.number.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
+	c.v = Verification{Partition: p, Leader: vf.host.Cluster.ID(), State: Unfinished}
+	c.expect()
+	c.collect(ctx)
+	c.judge()
+	c.v.Took = time.Since(began).Seconds()
+	return c.v
+}
+
+// comparison is one in flight.
+type comparison struct {
+	verifier *Verifier
+	p        int
+	number   uint64
+	voters   []cluster.NodeID
+	there    int // voters that are thought to be alive
+	heard    map[cluster.NodeID]digestAnswer
+	v        Verification
+}
+
+// expect finds out who is to answer.
+func (c *comparison) expect() {
+	t := c.verifier.host.Cluster.Topology()
+	if c.p >= len(t.Partitions) {
+		return
+	}
+	for _, peer := range t.Partitions[c.p].Replicas {
+		if peer.Role != meta.Voter && peer.Role != meta.Leaving {
+			continue
+		}
+		c.voters = append(c.voters, peer.Node)
+		if n, known := t.Node(peer.Node); peer.Node == c.verifier.host.Cluster.ID() || !known || n.Alive {
+			c.there++
+		}
+	}
+}
+
+// collect proposes the entry, and hears what the replicas tell.
+func (c *comparison) collect(ctx context.Context) {
+	vf, in := c.verifier, make(chan digestAnswer, 16)
+	vf.mu.Lock()
+	vf.asked[c.number] = in
+	vf.mu.Unlock()
+	defer func() {
+		vf.mu.Lock()
+		delete(vf.asked, c.number)
+		vf.mu.Unlock()
+	}()
+	failed := make(chan error, 1)
+	if !c.propose(ctx, func(err error) { failed <- err }) {
+		return
+	}
+	c.hear(ctx, in, failed)
+}
+
+// propose waits for a moment in which the entry can be proposed.
+func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
+	r := c.verifier.replicas[c.p]
+	for r.Leads() {
+		if r.ProposeCheckpoint(c.number, failed) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
+			return false
+		case <-c.verifier.host.Quit:
+			return false
+		case <-time.After(verifyLooks):
+		}
+	}
+	c.v.Why = "the partition's leader changed during the comparison"
+	return false
+}
+
+// hear waits until all have told who are there, or have been waited for.
+func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan error) {
+	began := time.Now()
+	patience := time.NewTimer(verifyFor)
+	defer patience.Stop()
+	for len(c.heard) < max(c.there, 1) {
+		select {
+		case t := <-in:
+			if len(c.heard) == 0 {
+				patience.Reset(verifyPatience + 2*time.Since(began))
+			}
+			c.heard[t.node] = t
+		case err := <-failed:
+			c.v.Why = fmt.Sprintf("cannot request the replicas' checksums: %v", err)
+			return
+		case <-patience.C:
+			return
+		case <-c.verifier.host.Quit:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// judge says who differs: from a majority of all that vote, if there is one, else
+// nobody can be said to be right.
+func (c *comparison) judge() {
+	votes := map[digest]int{}
+	for _, t := range c.heard {
+		if t.ok && slices.Contains(c.voters, t.node) {
+			votes[t.sum]++
+		}
+	}
+	var right digest
+	for sum, n := range votes {
+		if n > votes[right] || n == votes[right] && c.heard[c.verifier.host.Cluster.ID()].sum == sum {
+			right = sum
+		}
+	}
+	all, sure := true, votes[right] > len(c.voters)/2
+	for _, node := range c.voters {
+		t, answered := c.heard[node]
+		r := VerifiedReplica{Node: node, State: Same}
+		switch {
+		case !answered:
+			r.State, all = unheard, false
+		case !t.ok:
+			r.State, all = copied, false
+		case t.sum != right:
+			r.State, r.What = Differs, right.other(t.sum)
+			c.v.State = Differs
+			r.Anew = sure && c.rebuild(node)
+			c.reportDivergence(&r, t)
+		}
+		c.v.Index = max(c.v.Index, t.index)
+		c.v.Replicas = append(c.v.Replicas, r)
+	}
+	c.v.Keys = right.keys
+	if all && len(c.voters) > 0 && len(votes) == 1 {
+		c.v.State = Same
+	}
+}
+
+// other says what of a replica is not what it should be.
+func (d digest) other(have digest) string {
+	switch {
+	case d.keys != have.keys:
+		return fmt.Sprintf("it has %d keys, but the other replicas have %d", have.keys, d.keys)
+	case d.content != have.content:
+		return "it has the same number of keys as the other replicas, but different contents"
+	}
+	return "it has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
+}
+
+// rebuild has a node's replica made anew: one in a comparison, for a majority must be left.
+func (c *comparison) rebuild(node cluster.NodeID) bool {
+	for _, r := range c.v.Replicas {
+		if r.Anew {
+			return false
+		}
+	}
+	if node == c.verifier.host.Cluster.ID() {
+		c.verifier.replicas[c.p].Rebuild(c.number)
+		return true
+	}
+	c.verifier.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
+	return true
+}
+
+// reportDivergence tells loudly that a replica differs.
+func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
+	c.verifier.found.Add(1)
+	remedy := "resyncing the replica"
+	if !r.Anew {
+		remedy = "not resyncing this replica now: no majority agrees on the correct data, or another resync is running"
+	}
+	c.verifier.host.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
+		"replica", r.Node, "what", r.What, "then", remedy)
+}
+
+// Divergences counts the replicas that were found to differ, of partitions led here.
+func (vf *Verifier) Divergences() uint64 { return vf.found.Load() }
