@@ -53,7 +53,7 @@ func TestBlockingPopOutlastsALockTimeout(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	v := startVirtual(t, 2, "--busy-reply-threshold", "60000")
-	defer v.close()
+	defer v.shutDown()
 	c := v.clients[0]
 	c.expect("RPUSH b job", "(integer) 1")
 	var locked atomic.Bool

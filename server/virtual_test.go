@@ -157,12 +157,18 @@ func (v *virtualNodes) stop() {
 	stopping.Wait()
 }
 
-func (v *virtualNodes) close() {
+// shutDown stops the nodes and their network. A test in real time calls it instead of close.
+func (v *virtualNodes) shutDown() {
 	v.stop()
 	if v.network != nil {
 		v.network.Close()
 	}
-	time.Sleep(time.Minute) // calls between nodes time out
+}
+
+// close shuts down and lets the calls between nodes time out, because no goroutine may outlive suite.Virtual.
+func (v *virtualNodes) close() {
+	v.shutDown()
+	time.Sleep(time.Minute)
 }
 
 // pipeListener is a net.Listener whose connections are net.Pipes.
