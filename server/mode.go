@@ -17,6 +17,7 @@ import (
 // and keyEventNotifier. New chooses standaloneMode or clusterMode, and each holds the state that only it needs.
 type mode interface {
 	modeLifecycle
+	modeComponents
 	modeChecks
 	modeMemory
 	modeBatches
@@ -25,9 +26,6 @@ type mode interface {
 
 // modeLifecycle takes part in starting, configuring and closing the node.
 type modeLifecycle interface {
-	// configure sets the fields that depend on the mode in a component's options or command handler.
-	// Its argument is a pointer to that struct.
-	configure(component any)
 	// openLog sets the node's log and notifier.
 	openLog()
 	// openSharedConfig constructs the shared configuration, which needs the log, the disk and the scripts.

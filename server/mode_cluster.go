@@ -1,34 +1,18 @@
 package server
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/backupsource"
-	"github.com/cachedserver/cached/server/internal/changefeed"
-	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
-	"github.com/cachedserver/cached/server/internal/dataimport"
-	"github.com/cachedserver/cached/server/internal/debugcmd"
-	"github.com/cachedserver/cached/server/internal/listen"
-	"github.com/cachedserver/cached/server/internal/migrate"
-	"github.com/cachedserver/cached/server/internal/mirroring"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
-	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
-	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/persist"
-	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -61,48 +45,6 @@ type clusterSession struct {
 }
 
 func (m *clusterMode) session(s *session) clusterSession { return clusterSession{s, m} }
-
-func (m *clusterMode) configure(component any) {
-	srv := m.srv
-	switch o := component.(type) {
-	case *store.Options:
-		o.Partitions = srv.clusterSetup().Partitions()
-	case *pubsub.Options:
-		o.Spread = func(encoded []byte) { m.relay.Spread(encoded) } // the relay is made after the hub
-		o.ChargeRemote = srv.ks.Account(reserve.Clients)
-		o.CanMarkEvents = func() bool { return srv.member.Supports(meta.FeatureRelease7) }
-	case *scripting.Options:
-		o.Clustered = true
-	case *persist.Options:
-		o.Cluster = clusterSnapshots{m}
-	case *backupsource.Options:
-		o.Shards = m.shards
-	case *network.Options:
-		o.HandedOver = m.shards.Flush
-	case *replication.Options:
-		o.Cluster = &srv.member
-	case *changefeed.Options:
-		o.Shards, o.Metadata = m.shards, m.replicated
-	case *dataimport.Options:
-		o.Log = m.shards
-	case *recorder.Options:
-		o.Shards = m.shards
-	case *clusteradmin.Options:
-		o.Partitions = m.shards
-	case *sentinel.Options:
-		o.Member = &srv.member
-	case *listen.Options:
-		o.ClusterHandler = clusterListener{connHandler: connHandler{srv}}
-		o.ReplicaHandler = clusterListener{connHandler: connHandler{srv}, replica: true}
-	case *debugcmd.Handler:
-		o.Shards = m.shards
-	case *mirroring.Handler:
-		o.Metadata = m.replicated
-	case *migrate.Handler: // it refuses MIGRATE without a Migrator
-	default:
-		panic(fmt.Sprintf("internal error: cluster mode cannot configure %T", component))
-	}
-}
 
 func (m *clusterMode) followConfig() {
 	cfg := m.srv.config

@@ -9,7 +9,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/migrate"
-	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -19,16 +18,6 @@ type standaloneMode struct {
 	srv      *Server
 	clock    *standaloneClock
 	migrator *migrate.Migrator
-}
-
-// configure has little to do, because components default to a standalone node.
-func (m *standaloneMode) configure(component any) {
-	switch c := component.(type) {
-	case *migrate.Handler:
-		c.Migrator = m.migrator
-	case *network.Options:
-		c.Millis = m.clock.millisAt
-	}
 }
 
 func (*standaloneMode) join() error { return nil }

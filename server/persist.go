@@ -17,7 +17,7 @@ func (srv *Server) openDisk() {
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
 		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureDisk(&o)
 	srv.disk = persist.Open(o)
 	srv.openBackups()
 }

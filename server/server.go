@@ -241,13 +241,13 @@ func (srv *Server) storeOptions() store.Options {
 			srv.engine.Removed(db, key, why) // made after the keyspace, before any key
 		},
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureKeyspace(&o)
 	return o
 }
 
 func (srv *Server) hubOptions() pubsub.Options {
 	o := pubsub.Options{Charge: srv.charge}
-	srv.mode.configure(&o)
+	srv.mode.configurePubSub(&o)
 	return o
 }
 
@@ -264,7 +264,7 @@ func (srv *Server) networkOptions() network.Options {
 		Listen:    srv.o.listen,
 	}
 	srv.guardHandshakes(&o)
-	srv.mode.configure(&o)
+	srv.mode.configureNetwork(&o)
 	return o
 }
 

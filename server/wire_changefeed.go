@@ -12,7 +12,7 @@ func (srv *Server) openFeeds() {
 		Room:      func() int64 { return srv.net.BacklogRoom(0) },
 		Member:    &srv.member,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureFeeds(&o)
 	srv.feeds = changefeed.New(o)
 }
 

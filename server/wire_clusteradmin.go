@@ -18,7 +18,7 @@ func (srv *Server) openClusterAdmin() {
 		Config: srv.config, Stats: srv.stats, Member: &srv.member,
 		Reports: nodeReports{srv}, Shared: clusterSettings{srv},
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureClusterAdmin(&o)
 	srv.clusterAdmin = clusteradmin.New(o)
 }
 

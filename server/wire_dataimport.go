@@ -10,6 +10,6 @@ func (srv *Server) openDataImport() {
 		Config: srv.config, Engine: srv.engine, Disk: srv.disk, Shutdown: srv.shutdown, Logger: srv.logger, Now: srv.now,
 		Functions: scripting.SharedLibraryStore{LibraryStore: srv.libraries(), Catalog: srv.shared},
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureImport(&o)
 	srv.dataImport = dataimport.New(o)
 }

@@ -13,7 +13,7 @@ func debugHandler(s *session) debugcmd.Handler {
 		Keyspace: srv.ks, Log: srv.log, Table: srv.table, Disk: srv.disk, Replicas: srv.replicas,
 		Scripts: srv.scripts, Logger: srv.logger, Closing: srv.shutdown.Closing(),
 	}
-	srv.mode.configure(&h)
+	srv.mode.configureDebug(&h)
 	return h
 }
 

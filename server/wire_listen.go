@@ -14,7 +14,7 @@ func (srv *Server) newPorts() {
 		Config: srv.config, Logger: srv.logger, Network: srv.net, Certs: srv.certs, Allowed: srv.allowed,
 		Handler: connHandler{srv}, SentinelHandler: srv.sentinel, AnyPort: srv.o.AnyPort,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configurePorts(&o)
 	srv.ports = listen.New(o)
 }
 

@@ -9,7 +9,7 @@ func newMigrator(srv *Server) *migrate.Migrator {
 func migrateCommands() []local {
 	return adminRows(migrate.Commands(), func(s *session) migrate.Handler {
 		var h migrate.Handler
-		s.srv.mode.configure(&h)
+		s.srv.mode.configureMigrate(&h)
 		return h
 	})
 }

@@ -11,7 +11,7 @@ func (srv *Server) openMirrors() {
 func mirrorCommands() []local {
 	return adminRows(mirroring.Commands(), func(s *session) mirroring.Handler {
 		h := mirroring.Handler{Mirrors: s.srv.mirrors}
-		s.srv.mode.configure(&h)
+		s.srv.mode.configureMirroring(&h)
 		return h
 	})
 }

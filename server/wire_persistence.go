@@ -10,7 +10,7 @@ func (srv *Server) openBackups() {
 		Config: srv.config, Keyspace: srv.ks, Disk: srv.disk, Scripts: srv.scripts.Interpreter, Users: srv.auth.Users(),
 		Release: Version, Now: srv.now, Member: &srv.member,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureBackups(&o)
 	srv.backups = backupsource.New(o)
 }
 

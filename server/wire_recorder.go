@@ -18,7 +18,7 @@ func (srv *Server) newRecorder() *recorder.Recorder {
 		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups,
 		Version: Version, Started: srv.started, Now: srv.now,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureRecorder(&o)
 	return recorder.New(o)
 }
 

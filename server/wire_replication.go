@@ -25,7 +25,7 @@ func (srv *Server) openReplication() {
 		Scripts: srv.scripts.Interpreter, Tracking: srv.tracking, Logger: srv.logger,
 		Dispatcher: host, Node: host, Dial: srv.certs.Dial, Now: srv.now,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureReplication(&o)
 	srv.master = replication.New(o)
 }
 

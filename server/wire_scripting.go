@@ -16,7 +16,7 @@ func (srv *Server) openScripting() {
 		Interpreter: script.New(srv.table, Version, idleLuaStates), Config: srv.config, Engine: srv.engine,
 		Member: &srv.member, Started: srv.started,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureScripting(&o)
 	srv.scripts = scripting.New(o)
 	srv.scriptHosts.New = newHost
 }

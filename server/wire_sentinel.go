@@ -15,7 +15,7 @@ func (srv *Server) openSentinel() {
 	o := sentinel.Options{
 		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.charge, RunID: srv.runID, RedisVersion: redisVersion,
 	}
-	srv.mode.configure(&o)
+	srv.mode.configureSentinel(&o)
 	srv.sentinel = sentinel.New(o)
 }
 
