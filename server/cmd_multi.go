@@ -479,7 +479,7 @@ func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 // runQueued runs one command of the queue.
 func (x *execution) runQueued(q queued) {
 	c, s := x.call, x.session
-	if err := check[inExec](s, checkState{exec: x}, q.cmd, q.args); err != nil {
+	if err := s.check(inExec, checkState{exec: x}, q.cmd, q.args); err != nil {
 		c.Out.Error(err)
 		return
 	}

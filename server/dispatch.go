@@ -22,7 +22,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		}
 		l.skipsCommit = l.skipsCommit && ignoresData(cmd)
 		l.flags, l.evictFirst = cmd.Flags, false
-		err = check[fromClient](s, checkState{loop: l}, cmd, args)
+		err = s.check(fromClient, checkState{loop: l}, cmd, args)
 	}
 	switch err {
 	case nil:

@@ -147,7 +147,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		monitorConn{s}.showScript(c.Cmd, c.Args)
 	}
 	h.flags = flags
-	if err := check[atScriptStart](s, checkState{script: h}, c.Cmd, c.Args); err != nil {
+	if err := s.check(atScriptStart, checkState{script: h}, c.Cmd, c.Args); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -424,7 +424,7 @@ func (h *scriptHost) Refused(cmd *command.Command, text string) {
 
 // Refuse returns an error if the script may not call a command.
 func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
-	return check[inScript](h.session, checkState{script: h}, cmd, args)
+	return h.session.check(inScript, checkState{script: h}, cmd, args)
 }
 
 // blocks tells whether a command would wait for the stripes that the script holds.
