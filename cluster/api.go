@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // NodeID names a node for as long as its dir lives. It is never an address.
@@ -114,8 +115,11 @@ func (t *Topology) Node(id NodeID) (*NodeInfo, bool) {
 	return &t.Nodes[i], true
 }
 
+// Layout returns the mapping of keys to partitions. It has none until the cluster has formed.
+func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)) }
+
 // PartitionOf maps a slot (0..16383) to its partition.
-func (t *Topology) PartitionOf(slot int) int { return slot * len(t.Partitions) / Slots }
+func (t *Topology) PartitionOf(slot int) int { return t.Layout().OfSlot(slot) }
 
 // Slots is the number of hash slots that clients see.
 const Slots = 16384

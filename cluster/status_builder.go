@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // accountPatience is how long members may take to say how they stand.
@@ -83,7 +84,7 @@ func (g *statusBuilder) meta() {
 
 func (g *statusBuilder) partitions() {
 	for p, part := range g.state.Partitions {
-		st := PartitionStatus{ID: p, Epoch: part.Epoch, Slots: slotsOf(p, len(g.state.Partitions)), Replicas: []ReplicaStatus{}}
+		st := PartitionStatus{ID: p, Epoch: part.Epoch, Slots: slotsOf(p, layout.New(len(g.state.Partitions))), Replicas: []ReplicaStatus{}}
 		if st.PreferredLeader = g.accounts[g.out.Meta.Leader].Preferred[p]; st.PreferredLeader != "" {
 			g.out.Following++
 		}
@@ -137,7 +138,7 @@ func (g *statusBuilder) copyOf(p int, epoch uint64) (best *CopyStatus) {
 	return best
 }
 
-func slotsOf(p, count int) [2]int { return [2]int{p * Slots / count, (p+1)*Slots/count - 1} }
+func slotsOf(p int, l layout.Layout) [2]int { return [2]int{l.FirstSlot(p), l.LastSlot(p)} }
 
 func (g *statusBuilder) replica(r *meta.Replica, st *PartitionStatus, others []peerAccount) ReplicaStatus {
 	out := ReplicaStatus{Node: r.Node, Role: r.Role.String(), Dead: g.state.Dead(r)}

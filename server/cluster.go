@@ -40,7 +40,7 @@ func (m *clusterMode) openLog() {
 	m.openMultiKey()
 	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, func() bool { return srv.net.Congested() })
 	m.broker = broadcast.New(broadcast.Options{
-		Partitions: m.shards.Partitions(), Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
+		Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: m.notifyWhenCommitted, PublishesExpiry: m.shards.PublishesExpiry,
 	})
 	m.shards.ObserveSpeculations(m.broker)

@@ -21,9 +21,7 @@ func (m *clusterMode) openMultiKey() {
 	if limit == 0 {
 		limit = math.MaxInt64
 	}
-	m.parts = multikey.NewPool(multikey.Options{
-		Table: srv.table, Partitions: m.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
-	})
+	m.parts = multikey.NewPool(multikey.Options{Table: srv.table, Keyspace: srv.ks, Limit: limit})
 	m.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {
 		m.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)

@@ -26,12 +26,12 @@ func member(t *testing.T, args ...string) (*Server, *client) {
 	c := newClient(t, conn)
 	eventually(t, "the node leads all partitions", func() bool {
 		led := 0
-		for p := range clusterOf(srv).shards.Partitions() {
+		for p := range clusterOf(srv).shards.Layout().Count() {
 			if clusterOf(srv).shards.Leads(p) {
 				led++
 			}
 		}
-		return led == clusterOf(srv).shards.Partitions() && c.text("SET warm 1") == "OK"
+		return led == clusterOf(srv).shards.Layout().Count() && c.text("SET warm 1") == "OK"
 	})
 	return srv, c
 }

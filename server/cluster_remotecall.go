@@ -77,7 +77,7 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	if s.settings.NoTouch() {
 		flags |= remoteNoTouch
 	}
-	if s.onClusterPort && s.cluster.shards.Partitions() == 1 {
+	if s.onClusterPort && s.cluster.shards.Layout().Single() {
 		flags |= remoteClusterPort
 	}
 	if s.oneSlot() {

@@ -15,7 +15,6 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // The complexity test runs the calls of all fixtures in two deployments, one with small values and one with
@@ -321,12 +320,12 @@ func (d *sizedDeployment) awaitSpreadLeaders() {
 				}
 			}
 		}
-		return slices.Min(led) >= clusterOf(d.servers[0]).shards.Partitions()/len(led)
+		return slices.Min(led) >= clusterOf(d.servers[0]).shards.Layout().Count()/len(led)
 	})
 }
 
 func (d *sizedDeployment) partition(key string) int {
-	return store.PartitionOf([]byte(key), clusterOf(d.servers[0]).shards.Partitions())
+	return clusterOf(d.servers[0]).shards.Layout().Of([]byte(key))
 }
 
 // leader returns the index of the node that leads a key's partition.

@@ -130,7 +130,7 @@ func (*clusterMode) hasCluster() bool { return true }
 
 // sharded treats a cluster with one partition as a single node, except on the cluster port.
 func (m *clusterMode) sharded(s *session) bool {
-	return s.onClusterPort || m.shards.Partitions() > 1
+	return s.onClusterPort || m.shards.Layout().Count() > 1
 }
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
@@ -140,9 +140,9 @@ func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) boo
 func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
 
 func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
-	n := m.shards.Partitions()
-	leader := m.shards.Leader(store.PartitionOf(keys[0], n))
-	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(store.PartitionOf(key, n)) != leader })
+	l := m.shards.Layout()
+	leader := m.shards.Leader(l.Of(keys[0]))
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(l.Of(key)) != leader })
 }
 
 func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {

@@ -67,7 +67,7 @@ func (m *clusterMode) roleInfo(client *session) *info.ClusterRole {
 
 func (m *clusterMode) collectCluster(s *info.Snapshot) {
 	srv, c := m.srv, &s.Cluster
-	c.Facts, c.Partitions = m.slotView(slots.Viewer{}).Facts(), m.shards.Partitions()
+	c.Facts, c.Partitions = m.slotView(slots.Viewer{}).Facts(), m.shards.Layout().Count()
 	for p := range c.Partitions {
 		if m.shards.Leads(p) {
 			c.Led++
@@ -94,7 +94,7 @@ func (m *clusterMode) partitionInfo() (list []info.Partition) {
 		return nil
 	}
 	all := node.Topology().Partitions
-	for p := range min(len(all), ks.Partitions()) {
+	for p := range min(len(all), ks.Layout().Count()) {
 		for _, r := range all[p].Replicas {
 			if r.Node == node.ID() {
 				list = append(list, info.Partition{

@@ -129,7 +129,7 @@ func (v *virtualNodes) healthy() bool {
 // replicasAgree reports whether all nodes have applied the same entries.
 func (v *virtualNodes) replicasAgree() bool {
 	for _, srv := range v.servers[1:] {
-		for p := range clusterOf(srv).shards.Partitions() {
+		for p := range clusterOf(srv).shards.Layout().Count() {
 			if srv.Node().Applied(p) != v.servers[0].Node().Applied(p) {
 				return false
 			}

@@ -28,7 +28,7 @@ func (m *clusterMode) clusterOptions() (cluster.Options, error) {
 		return o, err
 	}
 	o.TLSPort = portOf(srv.AddrTLS())
-	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Partitions(), Version
+	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Layout().Count(), Version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
 	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
@@ -221,7 +222,7 @@ func (c *Cluster) Leader(key string) int {
 		if len(partitions) == 0 {
 			continue
 		}
-		leader := partitions[int(client.Slot(key))*len(partitions)/client.Slots].Leader
+		leader := partitions[layout.New(len(partitions)).Of([]byte(key))].Leader
 		for i, n := range c.nodes {
 			if n.srv != nil && n.srv.Node().ID() == leader {
 				return i

@@ -17,13 +17,16 @@ func New(count int) Layout { return Layout{count} }
 // Count returns the number of partitions.
 func (l Layout) Count() int { return l.count }
 
+// Partitioned reports whether there are partitions, as on every node of a cluster.
+func (l Layout) Partitioned() bool { return l.count > 0 }
+
 // Single reports whether one partition holds all keys.
 func (l Layout) Single() bool { return l.count == 1 }
 
 // Has reports whether p is the number of a partition.
 func (l Layout) Has(p int) bool { return p >= 0 && p < l.count }
 
-// Of returns the partition of a key.
+// Of returns the partition of a key, or 0 if there are no partitions.
 func (l Layout) Of(key []byte) int { return l.OfSlot(int(protocol.Slot(key))) }
 
 // OfSlot returns the partition of a hash slot.
@@ -31,6 +34,12 @@ func (l Layout) OfSlot(slot int) int { return slot * l.count / protocol.Slots }
 
 // FirstSlot returns the lowest hash slot of a partition.
 func (l Layout) FirstSlot(p int) int { return p * protocol.Slots / l.count }
+
+// LastSlot returns the highest hash slot of a partition.
+func (l Layout) LastSlot(p int) int { return l.FirstSlot(p+1) - 1 }
+
+// Width returns the number of hash slots in each partition.
+func (l Layout) Width() int { return protocol.Slots / l.count }
 
 // OfKeys returns the distinct partitions of keys, in ascending order.
 func (l Layout) OfKeys(keys [][]byte) (list []int) {

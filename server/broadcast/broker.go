@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/invalidations"
@@ -19,8 +20,9 @@ import (
 //
 // Order of locks: stripes, a publisher; mu is a leaf.
 type Broker struct {
-	o    Options
-	node atomic.Pointer[cluster.Node]
+	o      Options
+	layout layout.Layout // a copy, because tracked reads and writes need it for every key
+	node   atomic.Pointer[cluster.Node]
 
 	parts []publisher
 	wants atomic.Uint32 // what anybody wants to know, this node included
@@ -101,12 +103,11 @@ const (
 
 // Options are fixed for the life of a Broker.
 type Options struct {
-	Partitions int
-	Shards     Shards
-	Tracking   *tracking.Table     // clients that cache
-	Stale      *invalidations.Ring // and near caches
-	Heed       func(delta int)     // is told 1 when changes are to be recorded from now on, and -1
-	Publish    func(*command.Event)
+	Shards   Shards
+	Tracking *tracking.Table     // clients that cache
+	Stale    *invalidations.Ring // and near caches
+	Heed     func(delta int)     // is told 1 when changes are to be recorded from now on, and -1
+	Publish  func(*command.Event)
 
 	// PublishesExpiry reports whether this node publishes the expiry of a key or its fields. If it is nil, the leader does.
 	PublishesExpiry func(key []byte) bool
@@ -114,6 +115,7 @@ type Options struct {
 
 // Shards is what a Broker knows of the partitions.
 type Shards interface {
+	Layout() layout.Layout
 	Origin() uint64              // incarnation of this node
 	Leads(p int) bool            // whether this node leads one
 	Leader(p int) cluster.NodeID // who leads one; "": unknown
@@ -122,8 +124,9 @@ type Shards interface {
 
 // New returns a Broker that works with no node yet.
 func New(o Options) *Broker {
+	l := o.Shards.Layout()
 	return &Broker{
-		o: o, parts: make([]publisher, o.Partitions), subs: subscriptions{parts: make([]subscription, o.Partitions)},
+		o: o, layout: l, parts: make([]publisher, l.Count()), subs: subscriptions{parts: make([]subscription, l.Count())},
 		subscribers: map[cluster.NodeID]subscriber{},
 		rush:        make(chan struct{}, 1), ask: make(chan struct{}, 1), quit: make(chan struct{}),
 	}
@@ -170,7 +173,7 @@ func (b *Broker) Led(p int, term uint64, leads bool) {
 func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event) {
 	p := -1
 	if ev.Key != nil {
-		p = b.partOf(ev.Key)
+		p = b.layout.Of(ev.Key)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}

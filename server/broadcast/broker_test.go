@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/tracking"
@@ -16,6 +17,7 @@ type shards struct {
 	leads  bool
 }
 
+func (s shards) Layout() layout.Layout     { return layout.New(1) }
 func (s shards) Origin() uint64            { return s.origin }
 func (s shards) Leads(int) bool            { return s.leads }
 func (s shards) Leader(int) cluster.NodeID { return "a" }
@@ -49,7 +51,7 @@ func newBroker(t *testing.T, s shards, how string) (*Broker, *near) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Options{Partitions: 1, Shards: s, Tracking: table, Stale: ring, Heed: func(int) {}, Publish: func(*command.Event) {}}), c
+	return New(Options{Shards: s, Tracking: table, Stale: ring, Heed: func(int) {}, Publish: func(*command.Event) {}}), c
 }
 
 // TestBroadcastsNameTheirOrigin has a leader tell two nodes, each with a client of the same number,

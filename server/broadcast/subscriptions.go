@@ -6,7 +6,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/alarm"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/invalidations"
@@ -190,12 +189,8 @@ func (b *Broker) invalidate(lost []int) {
 	for _, p := range lost {
 		gone[p] = true
 	}
-	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[b.partOf(key)] })
+	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[b.layout.Of(key)] })
 	b.o.Stale.Doubt()
-}
-
-func (b *Broker) partOf(key []byte) int {
-	return int(protocol.Slot(key)) * len(b.parts) / cluster.Slots
 }
 
 // serveChanges tells this node's clients of what a leader has published.
@@ -294,7 +289,7 @@ type Noted struct {
 // Note notes the keys that a tracking client is about to read, before they are read.
 func (b *Broker) Note(list []Noted, client uint64, cmd *command.Command, args [][]byte) []Noted {
 	for _, key := range cmd.KeysOf(args, nil) {
-		p := b.partOf(key)
+		p := b.layout.Of(key)
 		b.o.Tracking.Remember(key, client)
 		list = append(list, Noted{string(key), p, b.subs.epoch(b, p)})
 	}
@@ -359,13 +354,13 @@ func (b *Broker) Settled() bool {
 // the changes that were published already, so nobody may keep it.
 func (b *Broker) Read(key []byte, by *command.Caller) {
 	if t := b.o.Tracking.Broadcaster(by.Origin); t != nil {
-		if !by.Leased && !b.o.Shards.Leads(b.partOf(key)) {
+		if !by.Leased && !b.o.Shards.Leads(b.layout.Of(key)) {
 			t.Invalidate(key)
 		}
 		return
 	}
 	b.o.Tracking.Remember(key, by.Origin)
-	if p := b.partOf(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
+	if p := b.layout.Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
 		b.o.Shards.Go(func() { b.o.Tracking.Forget(own) })
 	}

@@ -43,7 +43,7 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 		broken = func(HandlerPanic) {}
 	}
 	e := &Engine{ks: ks, broken: broken}
-	e.watches.open(ks.Partitions(), ks.Databases())
+	e.watches.open(ks.Layout().Count(), ks.Databases())
 	ks.Expiring(e.expiring)
 	return e
 }

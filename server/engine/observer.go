@@ -3,7 +3,6 @@ package engine
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // An Observer sees each change of a partitioned keyspace when it is made, committed or not. Unlike a
@@ -55,8 +54,8 @@ func (j *journals) observe(partition int, e *protocol.Entry) {
 
 // partitionOf returns the partition of a key, or -1 on a standalone node.
 func (e *Engine) partitionOf(key []byte) int {
-	if e.ks.Partitions() == 0 {
+	if !e.ks.Layout().Partitioned() {
 		return -1
 	}
-	return store.PartitionOf(key, e.ks.Partitions())
+	return e.ks.Layout().Of(key)
 }

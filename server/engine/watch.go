@@ -69,8 +69,8 @@ func (w *watches) open(partitions, databases int) {
 
 // swapsOf returns how often a key's database was swapped. Partitions are counted separately, because
 // a node applies a SWAPDB later in the partitions that it only follows.
-func (w *watches) swapsOf(db int, key []byte) uint32 {
-	return w.swaps[store.PartitionOf(key, len(w.swaps))][db].Load()
+func (e *Engine) swapsOf(db int, key []byte) uint32 {
+	return e.watches.swaps[e.ks.Layout().Of(key)][db].Load()
 }
 
 // slot is the modification index of a key.
@@ -109,14 +109,14 @@ func (e *Engine) Watch(db *store.DB, now int64, key []byte) Guard {
 	n := db.Index()
 	return Guard{
 		Key: append([]byte(nil), key...), DB: n, there: there,
-		index: e.watches.slot(n, key).Load(), swaps: e.watches.swapsOf(n, key),
+		index: e.watches.slot(n, key).Load(), swaps: e.swapsOf(n, key),
 	}
 }
 
 // RenewGuard makes a guard ignore all modifications so far. It is for a transaction that found the guard intact,
 // still locks its partition, and is about to roll back its own writes and run again.
 func (e *Engine) RenewGuard(g *Guard) {
-	g.index, g.swaps = e.watches.slot(g.DB, g.Key).Load(), e.watches.swapsOf(g.DB, g.Key)
+	g.index, g.swaps = e.watches.slot(g.DB, g.Key).Load(), e.swapsOf(g.DB, g.Key)
 }
 
 // Unwatch gives n guards back.
@@ -133,7 +133,7 @@ func (e *Engine) intact(db *store.DB, g *Guard) bool {
 		return false
 	}
 	_, there := db.At(g.DB).Peek(g.Key)
-	switch swaps := e.watches.swapsOf(g.DB, g.Key) - g.swaps; swaps {
+	switch swaps := e.swapsOf(g.DB, g.Key) - g.swaps; swaps {
 	case 0:
 		return there || !g.there
 	case 1:

@@ -39,7 +39,6 @@ import (
 
 // Source is what is needed of the partitions: see shard.Log.
 type Source interface {
-	Partitions() int
 	ClusterNumber() uint64
 	MirrorState(p int, name string, version uint64) marks.MirrorState
 	SetCursor(p int, name string, c marks.Cursor)
@@ -103,7 +102,7 @@ const (
 
 // New returns a mirror that sends nothing before Run.
 func New(o Options) *Mirror {
-	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Source.Partitions())}
+	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Keyspace.Layout().Count())}
 	for p := range m.parts {
 		m.parts[p].p = p
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard/marks"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // A sweep scans the other cluster for changes that the marks no longer show. A mark may be gone because the
@@ -94,7 +93,7 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 
 // dropCopy has the other cluster drop a key that is not here.
 func (m *Mirror) dropCopy(l *link, key []byte) error {
-	pt := &m.parts[store.PartitionOf(key, len(m.parts))]
+	pt := &m.parts[m.o.Keyspace.Layout().Of(key)]
 	switch {
 	case !pt.sweepsIn(l.db):
 		return nil

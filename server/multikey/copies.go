@@ -110,12 +110,12 @@ func (c *call) copyPatternKeys(db int, left *int64) (err []byte) {
 // byPartition calls f for keys of one partition after the other, each key once, until it returns an
 // error.
 func (r *Runner) byPartition(keys [][]byte, f func(keys [][]byte) (err []byte)) (err []byte) {
-	groups := make([][][]byte, r.partitions)
+	groups := make([][][]byte, r.node.Layout().Count())
 	seen := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		if !seen[string(key)] {
 			seen[string(key)] = true
-			p := store.PartitionOf(key, r.partitions)
+			p := r.node.Layout().Of(key)
 			groups[p] = append(groups[p], key)
 		}
 	}

@@ -31,13 +31,13 @@ type Step func(db int, args ...[]byte) (reply []byte)
 // Runner runs calls. It has a keyspace of its own for what it needs of their values. Not safe
 // for two goroutines.
 type Runner struct {
-	table      *command.Table
-	partitions int
-	limit      int64 // bytes of the values that one call copies
-	ks         *store.Keyspace
-	db         *store.DB
-	placed     []placed // what the keyspace holds, or may hold
-	copied     int64    // bytes of the values that the last call has copied
+	table  *command.Table
+	node   *store.Keyspace
+	limit  int64 // bytes of the values that one call copies
+	ks     *store.Keyspace
+	db     *store.DB
+	placed []placed // what the keyspace holds, or may hold
+	copied int64    // bytes of the values that the last call has copied
 }
 
 type placed struct {
@@ -47,19 +47,18 @@ type placed struct {
 
 // Options are what a Runner must know of its node.
 type Options struct {
-	Table      *command.Table // has the data commands
-	Partitions int            // of the cluster
-	Databases  int
-	Limit      int64 // bytes of the values that one call copies
+	Table    *command.Table  // has the data commands
+	Keyspace *store.Keyspace // the node's, for its layout and number of databases
+	Limit    int64           // bytes of the values that one call copies
 }
 
 // New returns a runner, to be closed.
 func New(o Options) (*Runner, error) {
-	ks, err := store.Open(store.Options{Stripes: 1, Databases: o.Databases})
+	ks, err := store.Open(store.Options{Stripes: 1, Databases: o.Keyspace.Databases()})
 	if err != nil {
 		return nil, err
 	}
-	return &Runner{table: o.Table, partitions: o.Partitions, limit: o.Limit, ks: ks, db: ks.View()}, nil
+	return &Runner{table: o.Table, node: o.Keyspace, limit: o.Limit, ks: ks, db: ks.View()}, nil
 }
 
 // Close frees what the runner holds.
@@ -195,7 +194,7 @@ func empty(reply []byte) bool {
 
 // partitionOf is where the i-th key of the call lies.
 func (c *call) partitionOf(i int) int {
-	return store.PartitionOf(c.Args[c.refs[i].Pos], c.partitions)
+	return c.node.Layout().Of(c.Args[c.refs[i].Pos])
 }
 
 // groups are the keys of the call by partition, in the order of the first key of each.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -71,7 +72,7 @@ func newNode(t testing.TB, o store.Options) *node {
 func newPartitioned(t testing.TB) *node {
 	t.Helper()
 	n := newNode(t, store.Options{Seed: 2, Partitions: testPartitions})
-	r, err := New(Options{Table: n.table, Partitions: testPartitions, Databases: 16, Limit: 1 << 20})
+	r, err := New(Options{Table: n.table, Keyspace: n.db.Keyspace(), Limit: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func (n *node) do(args [][]byte) []byte {
 
 func apart(keys [][]byte) bool {
 	return slices.ContainsFunc(keys, func(k []byte) bool {
-		return store.PartitionOf(k, testPartitions) != store.PartitionOf(keys[0], testPartitions)
+		return layout.New(testPartitions).Of(k) != layout.New(testPartitions).Of(keys[0])
 	})
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 )
 
 const (
@@ -71,7 +71,7 @@ func (f *fake) checkWithinMaxMemory(t *testing.T) {
 // tagLedBy returns a hash tag whose partition a node leads.
 func (f *fake) tagLedBy(n int) string {
 	for i := 0; ; i++ {
-		if tag := fmt.Sprintf("{%d}", i); f.leader(store.PartitionOf([]byte(tag), parts)) == f.nodes[n] {
+		if tag := fmt.Sprintf("{%d}", i); f.leader(layout.New(parts).Of([]byte(tag))) == f.nodes[n] {
 			return tag
 		}
 	}
@@ -152,7 +152,7 @@ func TestDeletionAtAnotherLeaderMakesRoomImmediately(t *testing.T) {
 			t.Fatalf("SET on a full cluster: %s", got)
 		}
 		for i, left := 0, 6; left > 0; i++ {
-			if old := fmt.Sprint("old", i); f.leader(store.PartitionOf([]byte(old), parts)) == f.nodes[1] {
+			if old := fmt.Sprint("old", i); f.leader(layout.New(parts).Of([]byte(old))) == f.nodes[1] {
 				c.do("DEL", old)
 				left--
 			}

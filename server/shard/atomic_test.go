@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 )
 
 const notAtomic = "it takes Transact"
@@ -56,7 +56,7 @@ func TestOnlyTransactionsThatEveryReplicaCanRunAreAtomicBatches(t *testing.T) {
 func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
-		p := store.PartitionOf([]byte("k"), parts)
+		p := layout.New(parts).Of([]byte("k"))
 		f.move(p, 0)
 		var all sync.WaitGroup
 		for range 3 {
@@ -98,7 +98,7 @@ func TestALeaderShowsNoHalfOfATransactionThatItHadRolledBack(t *testing.T) {
 	for i := range 500 {
 		lines = append(lines, fmt.Sprint("INCR {k}", i))
 	}
-	f, p := newFake(t, 1, 5*time.Millisecond), store.PartitionOf([]byte("k"), parts)
+	f, p := newFake(t, 1, 5*time.Millisecond), layout.New(parts).Of([]byte("k"))
 	var stop atomic.Bool
 	var others sync.WaitGroup
 	others.Go(func() {
@@ -131,7 +131,7 @@ func TestNoReplicaShowsHalfATransaction(t *testing.T) {
 	}
 	for _, n := range []int{1, parts} {
 		f := newFakeOf(t, 2, n, 0, 0)
-		f.move(store.PartitionOf([]byte("k"), n), 0)
+		f.move(layout.New(n).Of([]byte("k")), 0)
 		var stop atomic.Bool
 		var readers sync.WaitGroup
 		for node := range f.nodes {

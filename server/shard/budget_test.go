@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func TestLeaderAloneDecidesWhetherWriteFits(t *testing.T) {
 	f := newFake(t, 3, 0)
-	leader := f.leader(store.PartitionOf([]byte("a"), parts))
+	leader := f.leader(layout.New(parts).Of([]byte("a")))
 	leader.ks.SetMaxMemory(64 << 20) // the followers have no limit
 	for i := range f.nodes {
 		c := f.client(i)
@@ -48,7 +48,7 @@ func TestNeedsIncludesSizeOfResult(t *testing.T) {
 		for line := range strings.SplitSeq(lines, ";") {
 			calls = append(calls, bytes.Fields([]byte(line)))
 		}
-		if got := n.log.Needs(store.PartitionOf([]byte("a"), parts), calls); got < want || got > want+1000 {
+		if got := n.log.Needs(layout.New(parts).Of([]byte("a")), calls); got < want || got > want+1000 {
 			t.Errorf("%s needs %d bytes, want about %d", lines, got, want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestNeedsIncludesSizeOfResult(t *testing.T) {
 func TestLeaderLimitsWorkingMemoryOfDeletion(t *testing.T) {
 	f := newFake(t, 3, 0)
 	f.client(0).do("JSON.SET", "a", "$", "[0"+strings.Repeat(",0", 99_999)+"]")
-	f.leader(store.PartitionOf([]byte("a"), parts)).ks.SetMaxMemory(8 << 20)
+	f.leader(layout.New(parts).Of([]byte("a"))).ks.SetMaxMemory(8 << 20)
 	for i := range f.nodes {
 		if got := f.client(i).do("JSON.DEL a $[*]"); !strings.HasPrefix(got, "-OOM ") {
 			t.Errorf("node %d: %.80s", i, got)
@@ -75,7 +75,7 @@ func TestNeedsIncludesSmallResults(t *testing.T) {
 	for _, line := range []string{"SETRANGE a 9000 x", "SETRANGE a 9999 x", "SETBIT {a}b 80000 1"} {
 		calls = append(calls, bytes.Fields([]byte(line)))
 	}
-	if got := n.log.Needs(store.PartitionOf([]byte("a"), parts), calls); got < 20_000 || got > 21_000 {
+	if got := n.log.Needs(layout.New(parts).Of([]byte("a")), calls); got < 20_000 || got > 21_000 {
 		t.Errorf("two values of 10 kB need %d bytes", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard"
@@ -17,7 +18,7 @@ import (
 func TestNoKeyBeforeTheClustersHash(t *testing.T) {
 	f := newFake(t, 1, 0)
 	f.nodes[0].alone(t, "SET", "k", "v")
-	p := store.PartitionOf([]byte("k"), parts)
+	p := layout.New(parts).Of([]byte("k"))
 	var was bytes.Buffer
 	sn, err := f.nodes[0].log.Snapshot(p)
 	if err != nil {

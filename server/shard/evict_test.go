@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 )
 
 const roundTrip = 10 * time.Millisecond
@@ -23,7 +23,7 @@ func evicting(t *testing.T, policy string, test func(t *testing.T, f *fake, lead
 		for i := range 10 {
 			f.client(0).do(fmt.Sprintf("SET {k}%d v EX 1000", i))
 		}
-		p := store.PartitionOf([]byte("k"), parts)
+		p := layout.New(parts).Of([]byte("k"))
 		f.move(p, 0)
 		test(t, f, f.nodes[0], p)
 	})

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 )
 
 func (n *node) Now() time.Duration   { return time.Since(epoch) }
@@ -42,7 +42,7 @@ func (c *client) stale(age command.Age, p int, words ...string) (got string, hom
 func TestABoundedReadIsAnsweredAtHomeOnceTheBoundIsProven(t *testing.T) {
 	f := newFake(t, 3, 0)
 	key := "k"
-	p := store.PartitionOf([]byte(key), parts)
+	p := layout.New(parts).Of([]byte(key))
 	lead := p % 3
 	f.client(lead).do("SET", key, "1")
 	away := f.client((lead + 1) % 3)

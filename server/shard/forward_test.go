@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func TestForwardingSurvivesALeaderChangeBetweenLookups(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, 3, 0)
-	p := store.PartitionOf([]byte("k"), parts)
+	p := layout.New(parts).Of([]byte("k"))
 	f.move(p, 1)
 	before := f.topo.Load()
 	f.move(p, 2)

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
 
-var markedPartition = store.PartitionOf([]byte("{k}"), parts)
+var markedPartition = layout.New(parts).Of([]byte("{k}"))
 
 // newMirroredFake returns a cluster of a feature level that mirrors the keys {k}*, once setup has run.
 func newMirroredFake(t *testing.T, feature uint32, setup ...string) *fake {

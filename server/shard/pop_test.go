@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits, at the leader and through other nodes.
@@ -14,7 +14,7 @@ func TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits(t *testing.T) {
 	for _, pop := range []string{"BLPOP {q}none {q} 0", "BLMOVE {q} {q}taken LEFT RIGHT 0", "BLMPOP 0 1 {q} LEFT"} {
 		suite.Virtual(t, func(t *testing.T) {
 			f := newFake(t, 3, roundTrip)
-			p := store.PartitionOf([]byte("q"), parts)
+			p := layout.New(parts).Of([]byte("q"))
 			f.client(0).do("RPUSH {q} a b")
 			popped := make(chan byte, 3)
 			for node := range f.nodes {

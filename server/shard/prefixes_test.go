@@ -5,16 +5,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/replica"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // keysOf are a key in each partition, beginning with a prefix.
 func keysOf(prefix string) (keys [parts]string) {
 	for i, left := 0, parts; left > 0; i++ {
 		key := fmt.Sprint(prefix, i)
-		if p := store.PartitionOf([]byte(key), parts); keys[p] == "" {
+		if p := layout.New(parts).Of([]byte(key)); keys[p] == "" {
 			keys[p] = key
 			left--
 		}

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove: what goes is chosen by leaders
@@ -119,7 +119,7 @@ func fullPrefixRefusesWrites(t *testing.T) {
 			t.Errorf("%.30s: %q, want %q", words, got, want)
 		}
 	}
-	if n := f.leader(store.PartitionOf([]byte("x"), parts)).ks.PrefixUses()[0].Refused; n < 4 {
+	if n := f.leader(layout.New(parts).Of([]byte("x"))).ks.PrefixUses()[0].Refused; n < 4 {
 		t.Errorf("%d refused", n)
 	}
 	if got := c.do("PREFIX SET s: QUOTA 1m POLICY noeviction"); got != "+OK" {
@@ -151,7 +151,7 @@ func TestALoweredQuotaTakesEffectWithoutAWrite(t *testing.T) {
 func TestReadsOfAPrefixAreOfItsLevel(t *testing.T) {
 	f := newFake(t, 3, 0)
 	key := "local:{x}"
-	p := store.PartitionOf([]byte("x"), parts)
+	p := layout.New(parts).Of([]byte("x"))
 	f.move(p, 0)
 	away := f.client(1)
 	away.do("PREFIX SET local: LEVEL local")

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // TestALeaderIsLostAtEachStep: whoever leads the transaction's home, or the other partition, is replaced at one
@@ -175,7 +175,7 @@ func TestFollowersKnowOfUndecidedTransactions(t *testing.T) {
 func keysAmong(n, parts int) (keys []string) {
 	for p := range n {
 		for i := 0; ; i++ {
-			if key := fmt.Sprint("k", i); store.PartitionOf([]byte(key), parts) == p {
+			if key := fmt.Sprint("k", i); layout.New(parts).Of([]byte(key)) == p {
 				keys = append(keys, key)
 				break
 			}

@@ -27,7 +27,12 @@ var tableOfNodes = table.With(multikey.Commands)
 
 // stepsOf returns shard.Options.Steps for one node.
 func stepsOf(t testing.TB, parts int) func(*engine.Call, engine.Step, func(int64), *transfer.Set) bool {
-	pool := multikey.NewPool(multikey.Options{Table: table, Partitions: parts, Databases: 16, Limit: transferWrite})
+	ks, err := store.Open(store.Options{Partitions: parts})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ks.Close() })
+	pool := multikey.NewPool(multikey.Options{Table: table, Keyspace: ks, Limit: transferWrite})
 	t.Cleanup(pool.Close)
 	return func(c *engine.Call, step engine.Step, makeRoom func(int64), transfers *transfer.Set) (done bool) {
 		if err := pool.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom, transfers) }); err != nil {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // TestNewEntryVersionWaitsForAllMembers: entries have the newest version that the oldest
@@ -13,7 +13,7 @@ import (
 func TestNewEntryVersionWaitsForAllMembers(t *testing.T) {
 	f := newFake(t, 3, 0)
 	f.feature.Store(meta.FeaturePrefixes)
-	p := store.PartitionOf([]byte("k"), parts)
+	p := layout.New(parts).Of([]byte("k"))
 	for _, step := range []struct {
 		feature uint32
 		want    uint8

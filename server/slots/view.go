@@ -141,20 +141,20 @@ func (index memberIndex) holders(part *cluster.Partition) (list []int) {
 }
 
 func (v *View) addPartition(t *cluster.Topology, p int, index memberIndex, allCopies bool) {
-	part, width := &t.Partitions[p], cluster.Slots/len(t.Partitions)
+	part, l := &t.Partitions[p], t.Layout()
 	leader, holders := index.find(part.Leader), index.holders(part)
 	v.Epoch += part.Term
 	if leader >= 0 {
 		v.Nodes[leader].Epoch += part.Term // GLIDE repeats a node's scan if the epoch has changed meanwhile
 		if v.Nodes[leader].Up {
-			v.Led += width
+			v.Led += l.Width()
 		}
 	}
-	r := Range{First: p * width, Last: (p+1)*width - 1, Master: v.owner(leader, holders)}
+	r := Range{First: l.FirstSlot(p), Last: l.LastSlot(p), Master: v.owner(leader, holders)}
 	if r.Master < 0 {
 		return
 	}
-	v.Nodes[r.Master].Slots += width
+	v.Nodes[r.Master].Slots += l.Width()
 	if allCopies {
 		r.Replicas = slices.DeleteFunc(holders, func(i int) bool { return i == r.Master })
 	} else {

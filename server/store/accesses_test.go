@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // TestAccessSamplesReachTheSameKeys: what one node tells of its accesses names the keys
@@ -17,7 +19,7 @@ func TestAccessSamplesReachTheSameKeys(t *testing.T) {
 			here.SetString(key(i), []byte("v"), 0)
 			there.SetString(key(i), []byte("v"), 0)
 		}
-		p := PartitionOf(key(0), parts)
+		p := layout.New(parts).Of(key(0))
 		for i := range read {
 			for range 100 {
 				here.Get(key(i))

@@ -3,6 +3,8 @@ package store
 import (
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func TestACapturedKeyIsNotEvicted(t *testing.T) {
@@ -12,7 +14,7 @@ func TestACapturedKeyIsNotEvicted(t *testing.T) {
 			db.SetString([]byte(key), make([]byte, 100_000), 0)
 		}
 		evictAll := func() (keys []string) {
-			db.EvictIn(PartitionOf([]byte("p"), 16), "", 1<<30, 10, func(_ int, key []byte) { keys = append(keys, string(key)) })
+			db.EvictIn(layout.New(16).Of([]byte("p")), "", 1<<30, 10, func(_ int, key []byte) { keys = append(keys, string(key)) })
 			return slices.Sorted(slices.Values(keys))
 		}
 		db.Capture([]byte("{p}source"), []byte("name"), 0)

@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 const rankStart = 1_800_000_000_000 // ms
@@ -26,7 +28,7 @@ func withOneColdKey(t *testing.T, policy string) (ks *Keyspace, p int) {
 		}
 	}
 	ks.RankAt(rankStart + 60_000)
-	return ks, PartitionOf([]byte("x"), 16)
+	return ks, layout.New(16).Of([]byte("x"))
 }
 
 func TestChooseVictimsStopsAtHotKeys(t *testing.T) {

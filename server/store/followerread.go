@@ -47,7 +47,7 @@ func (s *stripe) changesBy(handle uint32, e entry, at int64) bool {
 // touchEntry records a command's access to an entry.
 func (v *view) touchEntry(s *stripe, handle uint32, e entry, hash uint64) {
 	switch evictable := s.hit(handle, e, hash, v.now); {
-	case s.ks.o.Partitions == 0:
+	case !s.ks.layout.Partitioned():
 	case v.follower.active: // the leader needs the access for the idle time too
 		s.followerReads.addProbing(s.ks.frag(hash), followerReadSlots/len(s.ks.stripes))
 	case evictable:

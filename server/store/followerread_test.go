@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/value"
 )
 
@@ -35,7 +36,7 @@ func TestFollowerReadsNoticeDeadlines(t *testing.T) {
 func TestFollowersReportOnlyTheirClientsReads(t *testing.T) {
 	ks, db, _ := opened(t, Options{Partitions: 16, Policy: "allkeys-lru"})
 	key := func(i int) []byte { return fmt.Appendf(nil, "{a}%d", i) }
-	p := PartitionOf(key(0), 16)
+	p := layout.New(16).Of(key(0))
 	for i := range 400 {
 		db.SetString(key(i), []byte("v"), 0)
 		db.GetForWrite(key(i))

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
@@ -64,6 +65,7 @@ const (
 // goroutine.
 type Keyspace struct {
 	o                   Options
+	layout              layout.Layout
 	hash                hasher
 	bits                uint // log2 of the number of stripes
 	stripes             []stripe
@@ -183,7 +185,7 @@ func Open(o Options) (*Keyspace, error) {
 		return nil, fmt.Errorf("too many databases (%d): the limit is %d", o.Databases, 1<<16)
 	}
 	ks := &Keyspace{
-		o: o, hash: newHasher(o.Seed), bits: uint(bits.TrailingZeros(uint(o.Stripes))),
+		o: o, layout: layout.New(o.Partitions), hash: newHasher(o.Seed), bits: uint(bits.TrailingZeros(uint(o.Stripes))),
 		stripes: make([]stripe, o.Stripes), arena: heap.NewArena(), pageBytes: largePages,
 	}
 	ks.reservations = reserve.NewPool(ks)

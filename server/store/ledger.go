@@ -211,7 +211,7 @@ func (ks *Keyspace) openLedgers() {
 	var l *Ledger
 	for i := range ks.stripes {
 		if i%ks.stripesPerPartition == 0 {
-			l = NewLedger(ks.o.Partitions)
+			l = NewLedger(ks.layout.Count())
 		}
 		ks.stripes[i].ledger = l
 	}
@@ -220,7 +220,7 @@ func (ks *Keyspace) openLedgers() {
 // SetEpochs begins a new life of a node that is alone: tokens of an earlier one are
 // void. The partitions of a cluster have epochs of their own.
 func (ks *Keyspace) SetEpochs(epoch uint64) {
-	if ks.o.Partitions > 0 {
+	if ks.layout.Partitioned() {
 		return
 	}
 	for i := range ks.stripes {

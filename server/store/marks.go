@@ -63,7 +63,7 @@ func (sn *Snapshot) MarkedDatabase(db int) (n int, marks bool) {
 
 // indexes is how many indexes a stripe may have.
 func (ks *Keyspace) indexes() int {
-	if ks.o.Partitions > 0 {
+	if ks.layout.Partitioned() {
 		return ks.stagesDB() + 1
 	}
 	return ks.o.Databases
@@ -73,7 +73,7 @@ func (ks *Keyspace) indexes() int {
 func (s *stripe) isMark(e entry) bool { return e[0]&isWide != 0 && s.ids[e.index()].marks }
 
 // KeepsMarks tells whether keys can have marks.
-func (db *DB) KeepsMarks() bool { return db.v.ks.o.Partitions > 0 }
+func (db *DB) KeepsMarks() bool { return db.v.ks.layout.Partitioned() }
 
 // marks is the view of the selected database's marks.
 func (db *DB) marks() *DB {

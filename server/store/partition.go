@@ -1,8 +1,7 @@
 package store
 
 import (
-	"math/bits"
-
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -31,7 +30,7 @@ func (ks *Keyspace) of(p int) []stripe {
 }
 
 // MultiStripe tells whether a partition has several stripes.
-func (ks *Keyspace) MultiStripe() bool { return ks.o.Partitions > 0 && ks.stripesPerPartition > 1 }
+func (ks *Keyspace) MultiStripe() bool { return ks.layout.Partitioned() && ks.stripesPerPartition > 1 }
 
 // CursorOf is the cursor at which a SCAN of a partition begins.
 func (ks *Keyspace) CursorOf(p int) uint64 { return uint64(p*ks.stripesPerPartition) << 32 }
@@ -41,28 +40,21 @@ func (ks *Keyspace) PartitionAt(cursor uint64) int { return int(cursor>>32) / ks
 
 // FirstSlot is the first slot of a cursor's partition.
 func (ks *Keyspace) FirstSlot(cursor uint64) int {
-	if ks.hash.slotted == 0 {
+	if ks.layout.Count() <= 1 {
 		return 0
 	}
-	return ks.PartitionAt(cursor) << (slotBits - ks.hash.slotted)
+	return ks.layout.FirstSlot(ks.PartitionAt(cursor))
 }
 
 // SlotCursor is the cursor at which a SCAN of a slot's partition begins.
-func (ks *Keyspace) SlotCursor(slot int) uint64 {
-	return ks.CursorOf(slot >> (slotBits - ks.hash.slotted))
-}
+func (ks *Keyspace) SlotCursor(slot int) uint64 { return ks.CursorOf(ks.layout.OfSlot(slot)) }
 
 // Order tells orders of keys apart: cursors mean the same only in keyspaces that have the same. It gives away
 // little of the hash's secret.
 func (ks *Keyspace) Order() uint16 { return uint16(mix(ks.hash.k[0], ks.hash.k[3]) >> 48) }
 
-// PartitionOf is the partition of a key among n, a power of two.
-func PartitionOf(key []byte, n int) int {
-	return int(protocol.Slot(key)) >> (slotBits - uint(bits.TrailingZeros(uint(n))))
-}
-
-// Partitions is how many there are; 0: the node is alone.
-func (ks *Keyspace) Partitions() int { return ks.o.Partitions }
+// Layout returns the node's partitions. A standalone node has none.
+func (ks *Keyspace) Layout() layout.Layout { return ks.layout }
 
 // Reseed gives a keyspace that never held a key another seed of its hash. Nobody
 // may use it meanwhile.
@@ -139,7 +131,7 @@ func (db *DB) InSlot(slot uint16, visit func(key []byte) bool) {
 // InSlots does so for the slots of one partition from first to last.
 func (db *DB) InSlots(first, last int, visit func(slot uint16, key []byte) bool) {
 	v := db.v
-	stripes := first >> (slotBits - v.ks.hash.slotted) * v.ks.stripesPerPartition
+	stripes := v.ks.layout.OfSlot(first) * v.ks.stripesPerPartition
 	more := true
 	for i := stripes; more && i < stripes+v.ks.stripesPerPartition; i++ {
 		for from := uint64(0); more && from < 1<<32; {

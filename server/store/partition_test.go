@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -39,7 +40,7 @@ func countClearAndScan(t *testing.T, parts int) {
 	for i := range 5000 {
 		key := fmt.Sprint("key:", i)
 		put(db, key, "v", 0)
-		want[store.PartitionOf([]byte(key), parts)]++
+		want[layout.New(parts).Of([]byte(key))]++
 		if protocol.Slot([]byte(key)) == slot {
 			inSlot++
 		}
@@ -73,7 +74,7 @@ func TestKeysOfOneTagShareAPartition(t *testing.T) {
 	for i := range 100 {
 		put(db, fmt.Sprint("{tag}", i), "v", 0)
 	}
-	db.RestrictTo(store.PartitionOf([]byte("tag"), 64))
+	db.RestrictTo(layout.New(64).Of([]byte("tag")))
 	if db.Len() != 100 {
 		t.Errorf("%d keys", db.Len())
 	}
@@ -143,7 +144,7 @@ func nameVictims(t *testing.T, parts int) {
 		db.SetString(key, []byte("v"), 0)
 		db.Unlock()
 	}
-	p := store.PartitionOf([]byte("x"), parts)
+	p := layout.New(parts).Of([]byte("x"))
 	for other := range parts {
 		if got := ks.Coldness(other, ""); (got > 0) != (other == p) {
 			t.Fatalf("partition %d has coldness %d, and all keys are in %d", other, got, p)

@@ -135,7 +135,7 @@ func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
 
 // touch marks an access.
 func (s *stripe) touch(handle uint32, e entry, hash uint64, now int64) {
-	if s.hit(handle, e, hash, now) && s.ks.o.Partitions > 0 {
+	if s.hit(handle, e, hash, now) && s.ks.layout.Partitioned() {
 		s.sampleAccess(s.ks.frag(hash))
 	}
 }
@@ -159,7 +159,7 @@ func (s *stripe) tick(p eviction.Policy) uint64 {
 	switch {
 	case len(s.ks.stripes) == 1 && !s.prefixPolicies:
 		return 0
-	case s.ticking && s.ks.o.Partitions > 1 && p.NeedsTick():
+	case s.ticking && s.ks.layout.Count() > 1 && p.NeedsTick():
 		return s.clock / ticksPerMs * exactTicksPerMs
 	case s.ticking && p.NeedsTick():
 		return s.ks.ticks.Add(1)

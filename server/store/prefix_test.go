@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // checkHoldings compares what is counted of prefixes with what is there.
@@ -286,7 +288,7 @@ func TestFitCountsTheBytesOfOtherPartitions(t *testing.T) {
 	ks, db, _ := opened(t, Options{Partitions: 16})
 	setPrefix(t, db, Prefix{Name: "q", Quota: 16_000})
 	key := []byte("q{x}")
-	p := PartitionOf(key, 16)
+	p := layout.New(16).Of(key)
 	db.SetString(key, make([]byte, 9000), 0)
 	if fit, _ := ks.Fit(key, 6000); fit != Fits {
 		t.Errorf("one partition cannot use the whole quota: %v", fit)

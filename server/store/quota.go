@@ -32,7 +32,7 @@ func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
 
 // localQuota returns the part of a group's quota that evenly spread keys take on this node.
 func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
-	if n := int64(ks.o.Partitions); n > 0 && g.rule.Load().percent == 0 {
+	if n := int64(ks.layout.Count()); n > 0 && g.rule.Load().percent == 0 {
 		return ks.quotaOf(g) * min(max(ks.hosted.Load(), 1), n) / n
 	}
 	return ks.quotaOf(g)
@@ -103,13 +103,13 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 		return Fits, ""
 	}
 	limit, held := ks.quotaOf(g), g.bytes.Load()
-	if p := stripe / ks.stripesPerPartition; ks.o.Partitions > 0 {
+	if p := stripe / ks.stripesPerPartition; ks.layout.Partitioned() {
 		held = ks.bytesIn(g, p) + g.parts[p*ks.stripesPerPartition].elsewhere.Load()
 	}
 	switch sc := ks.schemeOf(g); {
 	case limit == 0 || held+bytes <= limit:
 		return Fits, g.name
-	case bytes > limit || sc.kind == "" || sc.volatile && ks.o.Partitions > 0:
+	case bytes > limit || sc.kind == "" || sc.volatile && ks.layout.Partitioned():
 		return Full, g.name
 	}
 	return Crowded, g.name

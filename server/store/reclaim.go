@@ -16,7 +16,7 @@ func (ks *Keyspace) Evictable() int64 {
 	stored := ks.Dataset()
 	uncompressed, protected := stored+ks.Saved(), int64(0)
 	for _, g := range ks.Groups() {
-		for p := range max(ks.Partitions(), 1) {
+		for p := range max(ks.layout.Count(), 1) {
 			protected += ks.Protected(p, g.Prefix)
 		}
 	}
@@ -35,7 +35,7 @@ func (ks *Keyspace) ExpireUnlocked(now, coming int64) {
 // tryExpire is expireSome for unlocked stripes. It does nothing in a cluster, where each partition has its own time.
 func (ks *Keyspace) tryExpire(now int64) (progressed bool) {
 	cutoff := ExpiryCutoff(ks.Version(), now)
-	for i := 0; i < len(ks.stripes) && ks.o.Partitions == 0 && !progressed; i++ {
+	for i := 0; i < len(ks.stripes) && !ks.layout.Partitioned() && !progressed; i++ {
 		if s := &ks.stripes[i]; s.due.Load() <= cutoff && s.mu.TryLock() {
 			done, handled := s.expireLocked(cutoff, stepEntries)
 			s.mu.Unlock()

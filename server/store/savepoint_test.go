@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -133,7 +134,7 @@ func TestChunksOfADeletedCollectionAreFreedByTheLastWhoReadsThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		key := []byte("list")
-		p, db := PartitionOf(key, 16), ks.View()
+		p, db := layout.New(16).Of(key), ks.View()
 		db.Begin(1, false)
 		it := db.Create(key, List, ListPack, 0)
 		value.InitPacked(it)

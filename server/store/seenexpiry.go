@@ -58,7 +58,7 @@ func (db *DB) noteExpiry(s *stripe, handle uint32, e entry, absent bool) {
 
 // NoteTime makes Refresh replace the times before now. It does nothing in a cluster or without Options.Clock.
 func (ks *Keyspace) NoteTime(now int64) {
-	for ks.o.Partitions == 0 && ks.o.Clock != nil {
+	for !ks.layout.Partitioned() && ks.o.Clock != nil {
 		if old := ks.notedTime.Load(); old >= now || ks.notedTime.CompareAndSwap(old, now) {
 			return
 		}

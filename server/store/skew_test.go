@@ -78,12 +78,12 @@ func (c *skewCache) write(who tenant, id, size int, ttl int64) {
 }
 
 func (c *skewCache) evict() bool {
-	if c.ks.o.Partitions == 0 {
+	if !c.ks.layout.Partitioned() {
 		return c.ks.Evict(c.now)
 	}
 	c.ks.RankAt(c.now)
 	coldest, most := 0, uint64(0)
-	for p := range c.ks.o.Partitions {
+	for p := range c.ks.layout.Count() {
 		if cold := c.ks.Coldness(p, ""); cold > most {
 			coldest, most = p, cold
 		}

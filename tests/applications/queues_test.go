@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/tests/bench/delaynet"
 )
 
@@ -69,7 +69,7 @@ func (s *scenario) gatherLeaders() {
 
 func keyInPartition(p int) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint("gather:", i); store.PartitionOf([]byte(key), 16) == p {
+		if key := fmt.Sprint("gather:", i); layout.New(16).Of([]byte(key)) == p {
 			return key
 		}
 	}

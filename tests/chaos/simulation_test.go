@@ -21,6 +21,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -123,7 +124,7 @@ func (w *world) boot(i int) {
 		w.t.Fatal(err)
 	}
 	n := &simulated{ks: ks, world: w, clock: clock.New(w.machine(i).wallClock)}
-	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30})
+	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Keyspace: ks, Limit: 1 << 30})
 	quiet := slog.New(slog.DiscardHandler)
 	if os.Getenv("CHAOS_LOG") != "" {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))
@@ -507,7 +508,7 @@ func (w *world) halve() {
 				}
 			}
 			if !strings.HasPrefix(got, want) {
-				p := store.PartitionOf([]byte(words[1]), len(parts))
+				p := layout.New(len(parts)).Of([]byte(words[1]))
 				w.t.Errorf("cut in two: %s: %q: %q, want %s; partition %d was %+v, and is %+v", name(i), words, got, want,
 					p, parts[p], w.node(i).node.Topology().Partitions[p])
 			}

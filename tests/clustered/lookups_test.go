@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -103,7 +103,7 @@ func TestEveryNodeShowsClusterHitRatioAndPartitionEvictions(t *testing.T) {
 	for i := range written {
 		harness.Expect(t, w, fmt.Sprintf("SET %s%d %s", key, i, strings.Repeat("v", 10_000)), "OK")
 	}
-	p := store.PartitionOf([]byte(key), 16)
+	p := layout.New(16).Of([]byte(key))
 	c.Await("status and metrics account for every key", func() bool {
 		s, err := c.Nodes[0].Status(t.Context())
 		if err != nil {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -171,7 +171,7 @@ func keysOnAllLeaders(t *testing.T, nodes *testcluster.Cluster, prefix string) (
 	}
 	for i := 0; len(keys) < orderedKeys; i++ {
 		key, node := fmt.Sprint(prefix, i), nodes.Node(len(keys)%nodes.Size())
-		if leaders[store.PartitionOf([]byte(key), len(leaders))] == node || !slices.Contains(leaders, node) {
+		if leaders[layout.New(len(leaders)).Of([]byte(key))] == node || !slices.Contains(leaders, node) {
 			keys = append(keys, key)
 		}
 	}

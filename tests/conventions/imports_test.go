@@ -9,7 +9,8 @@ import (
 // floors is the policy: a package may import those named behind it and,
 // by "+", all that the packages of an earlier line may. Everything else of the
 // project is refused. A directory stands for itself and all below it, and a
-// name that ends with "*" for every package with that prefix.
+// name that ends with "*" for every package with that prefix. All packages but
+// protocol, eviction and client may import internal/layout.
 //
 //	floor 5   cmd
 //	floor 4   server
@@ -46,7 +47,7 @@ server/stats:
 server/activity:
 server/reserve:
 server/advice:
-server/store:    internal/layout server/reserve eviction protocol server/value internal/prefetch
+server/store:    server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
@@ -201,7 +202,7 @@ func (p policy) home(dir string) string {
 }
 
 func (p policy) permits(from, to string) bool {
-	if from == to {
+	if from == to || to == "internal/layout" && from != "protocol" && from != "eviction" && from != "client" {
 		return true
 	}
 	for _, may := range p.allowed[from] {
@@ -254,7 +255,7 @@ func TestPolicyRefusesAnImportThatClimbs(t *testing.T) {
 	p := parsePolicy(t)
 	for _, pair := range [][2]string{
 		{"eviction", "server/store"}, {"server/store", "server/command"},
-		{"server/command", "server"}, {"cluster", "server/engine"}, {"protocol", "eviction"},
+		{"server/command", "server"}, {"cluster", "server/engine"}, {"protocol", "eviction"}, {"client", "internal/layout"},
 	} {
 		if p.permits(pair[0], pair[1]) {
 			t.Errorf("the policy lets %s import %s", pair[0], pair[1])

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
@@ -54,7 +54,7 @@ func deploy(t *testing.T, nodes int, r *rand.Rand, args ...string) *deployment {
 	d := &deployment{Cluster: testcluster.Run(t, o), t: t, rand: r, conns: map[connID]*conn{}, checks: map[string]int{}}
 	for used := map[int]bool{}; len(d.tags) < 4; {
 		tag := "{" + strconv.Itoa(r.IntN(1000)) + "}"
-		if p := store.PartitionOf([]byte(tag), 16); !used[p] {
+		if p := layout.New(16).Of([]byte(tag)); !used[p] {
 			used[p], d.tags = true, append(d.tags, tag)
 		}
 	}

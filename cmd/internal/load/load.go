@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
@@ -270,7 +271,7 @@ func (l *Loader) add(key Key, done func(r protocol.Reply, again bool) error) err
 		l.send(l.to, batch{db: key.DB, commands: []*command{c}})
 		return context.Cause(l.ctx)
 	}
-	b := &l.pending[c.slot*slotRanges/protocol.Slots]
+	b := &l.pending[layout.New(slotRanges).OfSlot(c.slot)]
 	if b.db != key.DB {
 		l.dispatch(b)
 	}

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -43,31 +44,27 @@ type scheduled struct {
 
 // schedule collects commands and reorders those that have no key in common.
 type schedule struct {
-	partitions int
-	encoded    protocol.Writer
-	commands   []scheduled
+	layout   layout.Layout
+	encoded  protocol.Writer
+	commands []scheduled
 
 	seed   maphash.Seed
 	latest map[uint64]position // by hash of a key; a collision only orders more commands
 }
 
 func newSchedule(partitions int) *schedule {
-	return &schedule{partitions: max(partitions, 1), seed: maphash.MakeSeed(), latest: map[uint64]position{}}
-}
-
-func (s *schedule) partitionOf(key []byte) int {
-	return int(protocol.Slot(key)) * s.partitions / protocol.Slots
+	return &schedule{layout: layout.New(max(partitions, 1)), seed: maphash.MakeSeed(), latest: map[uint64]position{}}
 }
 
 func (s *schedule) spans(keys [][]byte) bool {
-	return len(keys) > 1 && slices.ContainsFunc(keys[1:], func(key []byte) bool { return s.partitionOf(key) != s.partitionOf(keys[0]) })
+	return len(keys) > 1 && !s.layout.AllIn(s.layout.Of(keys[0]), keys[1:])
 }
 
 // add schedules a command after the earlier commands that use any of its keys.
 func (s *schedule) add(db int, args, keys [][]byte, p pendingCommand) {
 	at := position{group: group{db: db, spans: s.spans(keys)}}
 	if len(keys) > 0 {
-		at.partition = s.partitionOf(keys[0])
+		at.partition = s.layout.Of(keys[0])
 	}
 	var room [4]uint64
 	hashes := room[:0]
@@ -166,7 +163,7 @@ func (l *lanes) each(f func(i int, n *node) error) error {
 func (l *lanes) send(s *schedule, stage []*scheduled) error {
 	shares := make([][]*scheduled, len(l.nodes))
 	for _, c := range stage {
-		i := c.partition * len(l.nodes) / s.partitions
+		i := c.partition * len(l.nodes) / s.layout.Count()
 		shares[i] = append(shares[i], c)
 	}
 	encoded, _ := s.encoded.Bytes()

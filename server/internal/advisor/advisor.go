@@ -169,7 +169,7 @@ func (a *Advisor) runRound(ctx context.Context) (busy bool) {
 	}
 	r.elapsed, a.lastRound = min(time.Since(a.lastRound), staleAfter), time.Now()
 	previous := a.predictor.model
-	if old := a.predictor.cache; previous != nil && !coverAll(p.samples, a.o.Keyspace.Partitions()) {
+	if old := a.predictor.cache; previous != nil && !coverAll(p.samples, a.o.Keyspace.Layout().Count()) {
 		c = old
 	}
 	c.policy, c.budget = a.o.Keyspace.Policy(), reserve.Advice.Of(c.maxMemory)

@@ -53,7 +53,7 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	u.Capacity = s.sizer.capacities(u.MaxMemory, mem, node != nil)
 	if node != nil {
 		u.Led = 0
-		for p := range s.ks.Partitions() {
+		for p := range s.ks.Layout().Count() {
 			if node.Leads(p) != 0 {
 				u.Leads++
 				u.Led += s.ks.PartitionSize(p)

@@ -53,7 +53,7 @@ type clusterCopier struct {
 	member *membership.Membership
 }
 
-func (c clusterCopier) partitions() int { return c.shards.Partitions() }
+func (c clusterCopier) partitions() int { return c.shards.Layout().Count() }
 
 func (c clusterCopier) begin(p int) (backup.Mark, error) {
 	leader := c.shards.Leader(p)
@@ -186,8 +186,8 @@ func jsonReply(result any, err error) ([]byte, error) {
 
 // beginLocal starts a snapshot of a partition that this node leads.
 func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
-	if p >= c.shards.Partitions() {
-		return backup.Mark{}, errNoPartition(c.shards.Partitions())
+	if !c.shards.Layout().Has(p) {
+		return backup.Mark{}, errNoPartition(c.shards.Layout().Count())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), markTimeout)
 	defer cancel()

@@ -89,16 +89,16 @@ func (h Handler) partitions(c *engine.Call) {
 		return
 	}
 	shards, topology := h.Source.o.Shards, node.Topology()
-	slots := protocol.Slots / shards.Partitions()
-	c.Out.Array(shards.Partitions())
-	for p := range shards.Partitions() {
+	l := shards.Layout()
+	c.Out.Array(l.Count())
+	for p := range l.Count() {
 		leader, known := topology.Node(shards.Leader(p))
 		if !known {
 			leader = new(cluster.NodeInfo)
 		}
 		c.Out.Array(4)
-		c.Out.Int(int64(p * slots))
-		c.Out.Int(int64((p+1)*slots - 1))
+		c.Out.Int(int64(l.FirstSlot(p)))
+		c.Out.Int(int64(l.LastSlot(p)))
 		c.Out.BulkString(leader.Host)
 		c.Out.Int(int64(leader.Port))
 	}
@@ -142,7 +142,7 @@ func (h Handler) partition(c *engine.Call) (p int, ok bool) {
 		return 0, false
 	}
 	n, ok := protocol.ParseInt(c.Args[2])
-	if !ok || n < 0 || n >= int64(h.Source.o.Shards.Partitions()) {
+	if !ok || n < 0 || n >= int64(h.Source.o.Shards.Layout().Count()) {
 		c.Out.Error(errNoPartition)
 		return 0, false
 	}

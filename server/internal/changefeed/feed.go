@@ -166,7 +166,7 @@ func (f *feed) sendSnapshot(sn *store.Snapshot, client Client) error {
 		sn.Close()
 		return err
 	}
-	part := fmt.Sprintf("partition %d of %d", f.partition, f.source.o.Shards.Partitions())
+	part := fmt.Sprintf("partition %d of %d", f.partition, f.source.o.Shards.Layout().Count())
 	if _, err := f.source.o.Disk.SnapshotOfPart(part).StreamMarked(f.open, sn, out); err != nil {
 		return err
 	}

@@ -41,15 +41,15 @@ func (s *Source) fence(node *cluster.Node) error {
 	}
 	leaders := map[cluster.NodeID]bool{}
 	request := binary.AppendUvarint(nil, node.Meta().Version)
-	replies := make(chan []byte, s.o.Shards.Partitions())
-	for p := range s.o.Shards.Partitions() {
+	replies := make(chan []byte, s.o.Shards.Layout().Count())
+	for p := range s.o.Shards.Layout().Count() {
 		if id := s.o.Shards.Leader(p); id != "" && !leaders[id] {
 			leaders[id] = true
 			node.CallAsync(id, membership.CallDrain, request, func(b []byte, _ error) { replies <- append([]byte(nil), b...) })
 		}
 	}
 	drained := collectPartitions(replies, len(leaders))
-	for p := range s.o.Shards.Partitions() {
+	for p := range s.o.Shards.Layout().Count() {
 		if !drained[p] {
 			return errNotDrained(p)
 		}
@@ -84,7 +84,7 @@ func (s *Source) propose(node *cluster.Node, kind meta.Kind) error {
 func (s *Source) drainLedPartitions() (reply []byte) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	drained := make([]bool, s.o.Shards.Partitions())
+	drained := make([]bool, s.o.Shards.Layout().Count())
 	var wg sync.WaitGroup
 	for p := range drained {
 		if s.o.Shards.Leads(p) {

@@ -136,10 +136,7 @@ func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (li
 	c.DB.Begin(c.Now, true)
 	for slot := first; slot <= last; {
 		p := topo.PartitionOf(slot)
-		end := slot
-		for end <= last && topo.PartitionOf(end) == p {
-			end++
-		}
+		end := min(last, topo.Layout().LastSlot(p)) + 1
 		if part := &topo.Partitions[p]; h.partitions.Leader(p) == master || !h.Conn.OnClusterPort() && hasReplica(part, me) {
 			c.DB.InSlots(slot, end-1, func(slot uint16, _ []byte) bool {
 				keys[slot]++

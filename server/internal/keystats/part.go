@@ -107,7 +107,7 @@ func (r *Reporter) ruleRows(partitions []int) (rows []activity.PrefixStats, name
 
 // partitions returns the partitions that this node leads, or all that it stores.
 func (r *Reporter) partitions(stored bool) (list []int) {
-	if r.o.Keyspace.Partitions() == 0 {
+	if !r.o.Keyspace.Layout().Partitioned() {
 		return []int{0}
 	}
 	node := r.o.Member.Node()
@@ -116,7 +116,7 @@ func (r *Reporter) partitions(stored bool) (list []int) {
 	}
 	here := func(replica cluster.Replica) bool { return replica.Node == node.ID() }
 	for i, p := range node.Topology().Partitions {
-		if i < r.o.Keyspace.Partitions() && (p.Leader == node.ID() || stored && slices.ContainsFunc(p.Replicas, here)) {
+		if r.o.Keyspace.Layout().Has(i) && (p.Leader == node.ID() || stored && slices.ContainsFunc(p.Replicas, here)) {
 			list = append(list, i)
 		}
 	}

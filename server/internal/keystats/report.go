@@ -35,7 +35,7 @@ func (r *Reporter) Report(q activity.KeysQuery, may func(command string) bool) *
 }
 
 func (r *Reporter) report(q activity.KeysQuery) *activity.Keys {
-	if q.Local || r.o.Keyspace.Partitions() == 0 || q == (activity.KeysQuery{}) {
+	if q.Local || !r.o.Keyspace.Layout().Partitioned() || q == (activity.KeysQuery{}) {
 		return merge([]*part{r.part(q)}, q.Hot)
 	}
 	if !r.o.Member.Supports(meta.FeatureRelease7) {
@@ -59,9 +59,10 @@ func (r *Reporter) report(q activity.KeysQuery) *activity.Keys {
 	if len(missing) > 0 {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("The result is partial, because %s did not reply.", strings.Join(missing, ", ")))
 	}
-	if n := miscounted(parts, r.o.Keyspace.Partitions()); q.Sizes && n > 0 {
+	if n := miscounted(parts, r.o.Keyspace.Layout().Count()); q.Sizes && n > 0 {
 		report.Warnings = append(report.Warnings, fmt.Sprintf(
-			"The keys of %d of %d partitions are missing or counted twice, because their leaders are unreachable or changing.", n, r.o.Keyspace.Partitions()))
+			"The keys of %d of %d partitions are missing or counted twice, because their leaders are unreachable or changing.",
+			n, r.o.Keyspace.Layout().Count()))
 	}
 	return report
 }

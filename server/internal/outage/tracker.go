@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/internal/membership"
 )
 
@@ -19,7 +20,7 @@ const cutOffAfter = 500 * time.Millisecond
 
 // Log is the replicated log whose partitions are tracked.
 type Log interface {
-	Partitions() int
+	Layout() layout.Layout
 	// Up reports whether the log has started.
 	Up() bool
 }
@@ -51,7 +52,7 @@ type Ended struct {
 
 // New returns a Tracker for the partitions of log.
 func New(log Log, member *membership.Membership) *Tracker {
-	n := log.Partitions()
+	n := log.Layout().Count()
 	return &Tracker{
 		log: log, member: member, leaderlessSince: make([]atomic.Int64, n),
 		leaders: make([]cluster.NodeID, n), lost: map[cluster.NodeID]bool{}, unservedSince: make([]time.Time, n),
@@ -181,7 +182,7 @@ func (t *Tracker) Leaderless(p int, d time.Duration) bool {
 func (t *Tracker) LeaderlessSlots(d time.Duration) (slots int) {
 	for p := range t.leaderlessSince {
 		if t.Leaderless(p, d) {
-			slots += cluster.Slots / len(t.leaderlessSince)
+			slots += t.log.Layout().Width()
 		}
 	}
 	return slots

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // stoppedLog is a Log with that many partitions.
 type stoppedLog int
 
-func (n stoppedLog) Partitions() int { return int(n) }
-func (stoppedLog) Up() bool          { return false }
+func (n stoppedLog) Layout() layout.Layout { return layout.New(int(n)) }
+func (stoppedLog) Up() bool                { return false }
 
 func led(ids ...cluster.NodeID) *cluster.Topology {
 	topology := new(cluster.Topology)

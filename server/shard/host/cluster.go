@@ -106,14 +106,14 @@ func (h *Host) NewSeed() uint64 {
 // SameReplicas reports whether every node that stores partition p also stores the home.
 func (h *Host) SameReplicas(home, p int) bool {
 	parts := h.Cluster.Topology().Partitions
-	return len(parts) == h.layout.Count() && !slices.ContainsFunc(parts[p].Replicas, func(r cluster.Replica) bool {
+	return len(parts) == h.Layout().Count() && !slices.ContainsFunc(parts[p].Replicas, func(r cluster.Replica) bool {
 		return !slices.ContainsFunc(parts[home].Replicas, func(other cluster.Replica) bool { return other.Node == r.Node })
 	})
 }
 
 // Stores reports whether this node has a replica of the key's partition.
 func (h *Host) Stores(key []byte) bool {
-	return h.Up() && slices.ContainsFunc(h.Cluster.Topology().Partitions[h.layout.Of(key)].Replicas,
+	return h.Up() && slices.ContainsFunc(h.Cluster.Topology().Partitions[h.Layout().Of(key)].Replicas,
 		func(r cluster.Replica) bool { return r.Node == h.Cluster.ID() })
 }
 

@@ -60,7 +60,6 @@ type Config struct {
 type Host struct {
 	Config
 	Keyspace *store.Keyspace
-	layout   layout.Layout
 	Cluster  Cluster
 	origin   uint64
 	Quit     chan struct{} // closed by Close
@@ -84,7 +83,7 @@ type Host struct {
 // New returns a host for the engine's keyspace. entropy returns random numbers.
 func New(c Config, entropy func() uint64) *Host {
 	ks := c.Engine.Keyspace()
-	h := &Host{Config: c, Keyspace: ks, layout: layout.New(ks.Partitions()), origin: entropy() | 1,
+	h := &Host{Config: c, Keyspace: ks, origin: entropy() | 1,
 		Quit: make(chan struct{}), peerMemory: reserve.NewLeases(ks.Reservations())}
 	h.seed.Store(entropy())
 	h.largest.Store(largestDefault)
@@ -123,10 +122,7 @@ func (h *Host) Close() (first bool) {
 func (h *Host) Origin() uint64 { return h.origin }
 
 // Layout returns the cluster's partitions.
-func (h *Host) Layout() layout.Layout { return h.layout }
-
-// Partitions returns the number of partitions.
-func (h *Host) Partitions() int { return h.layout.Count() }
+func (h *Host) Layout() layout.Layout { return h.Keyspace.Layout() }
 
 // Up reports whether the node has started.
 func (h *Host) Up() bool { return h.up.Load() }

@@ -86,7 +86,7 @@ type Controller struct {
 
 // New returns a controller for the partitions of a keyspace. Join must be called before it is used.
 func New(o Options) *Controller {
-	c := &Controller{o: o, ks: o.Keyspace, accounts: make([]Account, o.Keyspace.Partitions()),
+	c := &Controller{o: o, ks: o.Keyspace, accounts: make([]Account, o.Keyspace.Layout().Count()),
 		wakeup: make(chan struct{}, 1), quit: make(chan struct{})}
 	for p := range c.accounts {
 		a := &c.accounts[p]

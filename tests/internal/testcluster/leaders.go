@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // AwaitSettled is AwaitHealthy, and also waits until the cluster has no reason to move a replica or
@@ -92,7 +92,7 @@ func (c *Cluster) Leader(key string) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return leaders[int(protocol.Slot([]byte(key)))*len(leaders)/cluster.Slots], nil
+	return leaders[layout.New(len(leaders)).Of([]byte(key))], nil
 }
 
 // MoveLeaders gives every partition that the node leads another leader, without closing client
