@@ -1,6 +1,7 @@
 package conventions
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,7 +11,8 @@ import (
 // by "+", all that the packages of an earlier line may. Everything else of the
 // project is refused. A directory stands for itself and all below it, and a
 // name that ends with "*" for every package with that prefix. All packages but
-// protocol, eviction and client may import internal/layout.
+// protocol, eviction and client may import internal/layout. A package outside
+// server/shard inherits none of its packages, and lists exactly those it imports.
 //
 //	floor 5   cmd
 //	floor 4   server
@@ -24,6 +26,8 @@ import (
 //	          snapshots (server) share; it reads and makes them in a store
 //	floor 1   server/store
 //	ground    internal/textfile  eviction  protocol  server/value  server/config  server/stats  server/activity
+//
+// server/shard/DESIGN.md explains the directions within server/shard.
 const floors = `
 internal/textfile:
 internal/errtext:
@@ -65,17 +69,17 @@ cluster:         internal/handshake internal/dirlist internal/errtext internal/b
 server/shard/wire:   protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
-server/shard/host: server/shard/wire server/shard/budget server/engine cluster cluster/clock +server/engine
+server/shard/host: internal/bufpool server/shard/wire server/shard/budget server/engine cluster cluster/clock +server/engine
 server/shard/scatter: server/shard/host +server/shard/host
 server/shard/marks: server/shard/host +server/shard/host
-server/shard/replica: server/shard/marks server/shard/memory internal/bufpool +server/shard/marks
+server/shard/replica: server/shard/marks server/shard/memory +server/shard/marks
 server/shard/machine: server/shard/replica +server/shard/replica
 server/shard/verify: server/shard/replica +server/shard/replica
 server/shard/localread: server/shard/replica +server/shard/replica
 server/shard/txn: server/shard/replica server/shard/scatter server/transfer +server/shard/replica
 server/shard/route: server/shard/txn server/shard/localread server/slots +server/shard/txn
 server/shard: server/shard/route server/shard/machine server/shard/verify +server/shard/route
-server/mirror:   internal/respconn server/shard +server/shard
+server/mirror:   internal/respconn server/shard/host server/shard/marks cluster cluster/clock server/engine +server/engine
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
@@ -90,7 +94,7 @@ server/internal/pubsubrelay: cluster server/internal/membership server/pubsub pr
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
-server/internal/clusteradmin: server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
+server/internal/clusteradmin: server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
 server/internal/advisor: cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
@@ -115,16 +119,16 @@ server/internal/clients: server/internal/admin server/internal/argv server/inter
 server/internal/cpuwatch: server/internal/scripting internal/handshake cluster server/internal/process server/network
 server/internal/info: internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
-server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard server/store
-server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/store
+server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
+server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
 server/internal/recorder: server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
-server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
+server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
@@ -138,7 +142,7 @@ cmd/internal/progress:
 cmd/internal/backup: internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
+cmd/internal/cli: internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 internal/test:   *
@@ -179,7 +183,11 @@ func parsePolicy(t *testing.T) policy {
 				if !known {
 					t.Fatalf("policy line %q: %q is not an earlier line", line, from)
 				}
-				may = append(may, inherited...)
+				for _, to := range inherited {
+					if !entersShard(name, to) {
+						may = append(may, to)
+					}
+				}
 				continue
 			}
 			may = append(may, word)
@@ -188,6 +196,11 @@ func parsePolicy(t *testing.T) policy {
 		p.allowed[name] = may
 	}
 	return p
+}
+
+// entersShard reports whether an import leads into server/shard from outside.
+func entersShard(from, to string) bool {
+	return !under(from, "server/shard") && under(to, "server/shard")
 }
 
 // home returns the policy's package that dir belongs to: the longest that fits.
@@ -259,6 +272,42 @@ func TestPolicyRefusesAnImportThatClimbs(t *testing.T) {
 	} {
 		if p.permits(pair[0], pair[1]) {
 			t.Errorf("the policy lets %s import %s", pair[0], pair[1])
+		}
+	}
+}
+
+func TestPolicyRefusesUpwardImportsWithinShard(t *testing.T) {
+	p := parsePolicy(t)
+	// These are the rows of the table in server/shard/DESIGN.md.
+	above := []string{"server/shard"}
+	for _, name := range strings.Fields("route txn localread machine verify replica marks scatter memory host budget wire") {
+		from := "server/shard/" + name
+		for _, to := range above {
+			if p.permits(p.home(from), p.home(to)) {
+				t.Errorf("the policy lets %s import %s", from, to)
+			}
+		}
+		above = append(above, from)
+	}
+	for _, f := range sources(t, notTest) {
+		if under(f.dir, "server/shard") && !slices.Contains(above, f.dir) {
+			t.Errorf("%s: add %s to the policy and to this test", f.name, f.dir)
+		}
+	}
+}
+
+func TestPolicyGrantsOnlyImportedShardPackages(t *testing.T) {
+	p := parsePolicy(t)
+	imported := map[string][]string{}
+	for _, f := range sources(t, notTest) {
+		from := p.home(f.dir)
+		imported[from] = append(imported[from], imports(f)...)
+	}
+	for _, from := range p.order {
+		for _, to := range p.allowed[from] {
+			if entersShard(from, to) && !slices.Contains(imported[from], module+"/"+to) {
+				t.Errorf("%s does not import %s: remove it from the policy", from, to)
+			}
 		}
 	}
 }
