@@ -8,7 +8,7 @@ import (
 )
 
 // proposeExec submits a transaction as a write is submitted, if all replicas can run it
-// (server/shard/atomic.go). False: the command is no EXEC, or needs a worker.
+// (server/shard/route/atomic.go). False: the command is no EXEC, or needs a worker.
 func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	srv := s.srv
 	if !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // ownWrites records when a session's writes were acknowledged, so that its stale reads can see them
-// (server/shard/ownwrites.go). Times are on the cluster node's clock.
+// (server/shard/localread/ownwrites.go). Times are on the cluster node's clock.
 type ownWrites struct {
 	last time.Duration
 	// byBucket replaces last from the first stale read on. Other sessions need not hash their keys.

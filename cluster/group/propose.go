@@ -26,7 +26,7 @@ const (
 
 // proposals are the entries that this leader has given to Raft and not applied yet. None
 // waits here: what Raft cannot take now is refused with ErrBusy, and whoever proposes keeps
-// it until Events.Room (server/shard/queue.go is that queue).
+// it until Events.Room (server/shard/replica/queue.go is that queue).
 //
 // An entry that commits is found again by the address of its data when the
 // machine has applied it, so that nobody need wake up to learn of it. All other

@@ -225,7 +225,7 @@ func (m *Mirror) save() {
 	}
 }
 
-// Marked hears of a key that was changed in a partition which this node leads: see shard.Options.
+// Marked queues a key that was changed in a partition that this node leads. See replica.Marked.
 func (m *Mirror) Marked(p, db int, key []byte, mark store.Mark) {
 	if (m.covers(key) || db == m.o.Keyspace.Databases()) && !(m.o.Names && mark.Wrong != mark.Order) {
 		m.parts[p].add(change{db: db, key: string(key), mark: mark, at: time.Now().UnixMilli()}, m.queueLimit())

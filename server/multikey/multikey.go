@@ -10,7 +10,7 @@
 // is not read within the transaction: see staged.go.
 //
 // The caller makes the steps atomic: locking the partitions, rollback and two-phase commit are in
-// server/shard. Package server checks permissions, quotas and memory.
+// server/shard/txn. Package server checks permissions, quotas and memory.
 package multikey
 
 import (

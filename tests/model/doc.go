@@ -7,7 +7,7 @@
 //	                                         time, clock rates that differ by a factor of up to 2
 //	reads.pml    reads under a read lease    one term, one lease holder, one key, 3 log entries
 //
-// Two cover how a leader in package server/shard runs scripts before they commit, and how keys expire:
+// Two cover how a leader in package server/shard/replica runs scripts before they commit, and how keys expire:
 //
 //	execution.pml   one partition, 2 keys, a pipeline of 3 requests, 2 leader changes or reconnections
 //	expiry.pml      one key, 6 clock values, 3 entries in flight, any number of leader changes

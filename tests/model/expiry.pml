@@ -1,5 +1,5 @@
 /*
- * The expiry of one key while clients renew and read it (server/shard/DESIGN.md, "Expiration").
+ * The expiry of one key while clients renew and read it (server/shard/machine/DESIGN.md, "Expiration").
  *
  * Property: once a read has reported that the key has expired, or a replica has deleted it, no read
  * returns it and no renewal succeeds. No client creates the key again.

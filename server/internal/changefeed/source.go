@@ -4,7 +4,7 @@
 // replication. The partition's leader serves it. A feed cannot be resumed: it ends when its reader falls
 // too far behind or the leader changes. For the cutover, the package also fences the cluster against writes.
 //
-// Package shard decides which changes are committed, and package replicate turns them into Redis commands.
+// Package replica decides which changes are committed, and package replicate turns them into Redis commands.
 // docs/reference/protocol.md describes the protocol.
 package changefeed
 

@@ -14,7 +14,7 @@ import (
 )
 
 // A prefix rule is committed to the metadata before the partitions apply it. Partitions that are
-// recreated, or that have no leader at the time, therefore get the rule too: see shard.Log.SetRules.
+// recreated, or that have no leader at the time, therefore get the rule too: see machine.Machine.SetRules.
 
 // maxTombstones limits how many deleted prefixes the metadata remembers.
 const maxTombstones = 2 * store.MaxPrefixes
