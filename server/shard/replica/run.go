@@ -67,6 +67,7 @@ type Run struct {
 	hidden   int // bytes of effects whose keys are marked as uncommitted
 	answered []*Request
 
+	stripes   bool // see holdStripes
 	grouped   bool // Take has added turns
 	aborted   bool // it must be rolled back
 	sawExpiry bool // it may depend on an uncommitted expiry
@@ -92,13 +93,25 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 		pr.requests[0].turn.Hold(run)
 	} else {
 		for _, b := range pr.requests {
+			run.holdStripes(b.turn == nil)
 			run.runRequest(b)
 			r.runningSince.Store(0)
 		}
+		run.holdStripes(false)
 	}
 	r.runningSince.Store(0)
 	done, r.servedBlocked = append(run.answered, r.servedBlocked...), nil
 	return run.end(pr, done)
+}
+
+// holdStripes locks or unlocks all stripes of the partition. That is expensive, so consecutive plain requests share it.
+func (run *Run) holdStripes(hold bool) {
+	if hold && !run.stripes {
+		run.replica.exec.db.LockAll()
+	} else if !hold && run.stripes {
+		run.replica.exec.db.Unlock()
+	}
+	run.stripes = hold
 }
 
 // end decides what the run logs. Its results are those of execute.
@@ -153,8 +166,6 @@ func (run *Run) runPlain(b *Request) (answered bool) {
 	r := run.replica
 	run.beginExpiryWatch(r.exec.db)
 	defer run.endExpiryWatch(r.exec.db)
-	r.exec.db.LockAll()
-	defer r.exec.db.Unlock()
 	switch {
 	case b.rerun != nil:
 		r.runAgain(&run.entry, b.rerun, &run.effects)
