@@ -119,12 +119,13 @@ func (r *Replica) applied(pr *proposal) {
 
 // fail ends a proposal that was not applied.
 func (r *Replica) fail(pr *proposal, err error) {
-	left, mine := pr.requests, false
+	var left []*Request
+	var mine bool
 	if errors.Is(err, cluster.ErrBusy) {
 		err = host.ErrNotLogged // surely not logged
 		left, mine = r.refused(pr)
-	} else {
-		mine = r.untrack(pr)
+	} else if mine = r.untrack(pr); mine {
+		left = pr.requests // abandonInFlight can no longer take them
 	}
 	if !mine { // whoever applies it answers
 		return
