@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -30,16 +29,14 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	r.host.CollectBeforeApply(raw)
 	pr, err := r.commit(&e)
 	if err != nil {
-		r.diverge(fmt.Errorf("%w; %w", errOvertaken, err))
+		r.diverge(fmt.Errorf("the partition's leader changed; %w", err))
 		return
 	}
 	r.host.Keyspace.Reservations().Wake()
 	if pr != nil {
 		r.applied(pr)
 		r.revealAfter(pr)
-		for _, b := range pr.requests {
-			b.Done(pr.void)
-		}
+		completeAll(pr.requests, pr.void)
 		r.answerUnchanged(pr.unchanged)
 		r.shared.rounds.Leave(pr.round)
 	}
@@ -113,8 +110,6 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-var errOvertaken = errors.New("the partition's leader changed")
-
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 	defer r.exec.releaseEntry()
@@ -141,11 +136,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 				pr.requests[i].Answer = append(pr.requests[i].Answer[:0], b.Answer...)
 			}
 		})
-	case wire.KindEffects:
-		r.exec.begin(e)
-		r.exec.remember(e, &d)
-		r.redo(e, &d)
-	case wire.KindDecide:
+	case wire.KindEffects, wire.KindDecide:
 		r.exec.begin(e)
 		r.noteDecided(e, &d)
 		r.exec.remember(e, &d)
@@ -170,10 +161,7 @@ func (r *Replica) adopt(e *wire.Entry, pr *proposal, s *speculation) {
 	switch e.Kind {
 	case wire.KindBatches:
 		r.exec.rememberRun(s.runs[0])
-	case wire.KindEffects:
-		r.exec.remember(e, &d)
-		r.Marks.MarkEffects(r.exec.db, e, d)
-	case wire.KindDecide:
+	case wire.KindEffects, wire.KindDecide:
 		r.noteDecided(e, &d)
 		r.exec.remember(e, &d)
 		r.Marks.MarkEffects(r.exec.db, e, d)
@@ -229,5 +217,4 @@ func (r *Replica) Lead(term uint64, leads bool) {
 		r.rollBack(s, errAgain)
 	}
 	r.setLeading(term, leads)
-
 }

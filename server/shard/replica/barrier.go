@@ -17,9 +17,7 @@ func (r *Replica) checkStalledReads(now int64) {
 	}
 	r.host.Barrier(r.p, func(err error) {
 		if errors.Is(err, host.ErrNotLogged) {
-			for _, b := range append(r.takeHeldReads(), r.drain((*Request).mayOnlyRead)...) {
-				b.Done(host.ErrNotLogged)
-			}
+			completeAll(append(r.takeHeldReads(), r.drain((*Request).mayOnlyRead)...), host.ErrNotLogged)
 		}
 	})
 }

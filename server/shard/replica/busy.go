@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol"
@@ -39,14 +38,9 @@ func (r *Replica) refuseWhileBusy() {
 // not paused for patience ms.
 func (r *Replica) takeWaiting(patience int64) []*Request {
 	r.mu.Lock()
-	var readers []*Request
 	s, now := r.speculated.Load(), clock.Steady()
-	r.waitingReads = slices.DeleteFunc(r.waitingReads, func(b *Request) bool {
-		if !b.awaitsTx && s.spares(b.keys) && (!s.running || now-s.resumed < patience) {
-			return false
-		}
-		readers = append(readers, b)
-		return true
+	readers := extractRequests(&r.waitingReads, func(b *Request) bool {
+		return b.awaitsTx || !s.spares(b.keys) || s.running && now-s.resumed >= patience
 	})
 	r.mu.Unlock()
 	return append(readers, r.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.commitsTime })...)

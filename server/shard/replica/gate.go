@@ -130,15 +130,8 @@ func (r *Replica) holdReply(b *Request) {
 
 // admitWaiting runs the waiting reads that the gate now admits.
 func (r *Replica) admitWaiting() {
-	var readers []*Request
 	r.mu.Lock()
-	r.waitingReads = slices.DeleteFunc(r.waitingReads, func(b *Request) bool {
-		if !r.mayRead(b) {
-			return false
-		}
-		readers = append(readers, b)
-		return true
-	})
+	readers := extractRequests(&r.waitingReads, r.mayRead)
 	r.mu.Unlock()
 	for _, b := range readers {
 		r.read(b)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,7 +28,6 @@ type txLedger struct {
 
 	txMu      sync.Mutex
 	committed map[int]wire.TxID // guarded by txMu; replicated; the last transaction that this home committed with each partition
-
 }
 
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
@@ -88,8 +88,7 @@ func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
 	id, _ := termOf(e, &d)
 	x := &preparedTx{id: id, entry: host.Retain(e.Raw), keys: r.keysAfterAnswers(d), since: clock.Steady()}
 	if pr != nil {
-		x.served = slices.DeleteFunc(slices.Clone(pr.requests), func(b *Request) bool { return b.turn != nil })
-		pr.requests = slices.DeleteFunc(pr.requests, func(b *Request) bool { return b.turn == nil })
+		x.served = extractRequests(&pr.requests, func(b *Request) bool { return b.turn == nil })
 	}
 	r.ledger.prepared.Store(x)
 	r.mu.Lock()
@@ -102,6 +101,9 @@ func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
 // noteDecided records the transaction that a decide entry commits, because the prepared partitions may ask
 // for its outcome.
 func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
+	if e.Kind != wire.KindDecide {
+		return
+	}
 	id, _ := termOf(e, d)
 	r.ledger.txMu.Lock()
 	defer r.ledger.txMu.Unlock()
@@ -164,8 +166,7 @@ func (r *Replica) applyOutcome(x *preparedTx, committed bool) error {
 		return nil
 	}
 	was := ownEntry(x.entry)
-	d := pack.Reader{Rest: was.Body}
-	termOf(&was, &d)
+	d := answersOf(&was)
 	r.History.recordTx(x.keys)
 	if ahead := r.speculated.Load(); ahead != nil {
 		r.exec.remember(&was, &d)
@@ -186,15 +187,10 @@ func (r *Replica) applyOutcome(x *preparedTx, committed bool) error {
 
 // endServed answers the blocking calls that a transaction has served here. Called with applyMu held.
 func (r *Replica) endServed(x *preparedTx, err error) {
-	served := x.served
-	if x.served = nil; len(served) == 0 {
-		return
+	if served := x.served; len(served) > 0 {
+		x.served = nil
+		r.host.Go(func() { completeAll(served, err) }) // asynchronously, because they may start work in this partition
 	}
-	r.host.Go(func() { // asynchronously, because they may start work in this partition
-		for _, b := range served {
-			b.Done(err)
-		}
-	})
 }
 
 // proposeFinish logs the outcome of a prepared transaction.
@@ -232,29 +228,17 @@ func (r *Replica) leaveUndecided() {
 	r.openGate(undecided)
 }
 
-// hasTx reports whether the partition has any replicated state of cross-partition transactions.
-func (ledger *txLedger) hasTx() bool {
-	ledger.txMu.Lock()
-	defer ledger.txMu.Unlock()
-	return len(ledger.committed) > 0 || ledger.prepared.Load() != nil
-}
-
-// appendTx encodes that state. It appends nothing if there is none.
+// appendTx encodes the replicated state. It appends nothing if there is none.
 //
 //	count, (partition, transaction)* | (length, prepare entry), empty if none is prepared
 func (ledger *txLedger) appendTx(b []byte) []byte {
-	if !ledger.hasTx() {
-		return b
-	}
 	ledger.txMu.Lock()
 	defer ledger.txMu.Unlock()
-	list := make([]int, 0, len(ledger.committed))
-	for p := range ledger.committed { // order: sorted below
-		list = append(list, p)
+	if len(ledger.committed) == 0 && ledger.prepared.Load() == nil {
+		return b
 	}
-	slices.Sort(list)
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, p := range list {
+	b = binary.AppendUvarint(b, uint64(len(ledger.committed)))
+	for _, p := range slices.Sorted(maps.Keys(ledger.committed)) {
 		b = ledger.committed[p].Append(binary.AppendUvarint(b, uint64(p)))
 	}
 	if x := ledger.prepared.Load(); x != nil {

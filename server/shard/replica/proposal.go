@@ -132,17 +132,12 @@ func (r *Replica) fail(pr *proposal, err error) {
 	}
 	r.revealAfter(pr)
 	r.shared.rounds.Withdraw(pr.round)
-	r.advance()
-	r.shared.rounds.Start()
+	r.advanceAndFlush()
 	if pr.speculation != nil && (errors.Is(err, host.ErrNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
 		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
 	}
-	for _, b := range left {
-		b.Done(err)
-	}
-	for _, b := range pr.unchanged {
-		b.Done(host.ErrNotLogged)
-	}
+	completeAll(left, err)
+	completeAll(pr.unchanged, host.ErrNotLogged)
 }
 
 // untrack takes a proposal off those in flight, unless it is being applied, or was.
@@ -194,9 +189,7 @@ func (r *Replica) requeue(pr *proposal) {
 	}
 	r.mu.Unlock()
 	if !leads {
-		for _, b := range pr.requests {
-			b.Done(host.ErrNotLogged)
-		}
+		completeAll(pr.requests, host.ErrNotLogged)
 	}
 }
 

@@ -177,18 +177,13 @@ func (r *Replica) Enqueue(b *Request, later bool) {
 	case !b.Has(wire.FlagWrites):
 		b.interrupted = false
 		r.read(b)
-		return
 	case r.admission.defersWrite(b):
-		return
 	case b.Has(wire.FlagBlocks) && r.answerQuickly(b):
 		b.Done(nil)
-		return
-	case !b.Has(wire.FlagNoMemory) && r.Leads():
-		if r.admission.needsAdmission(b) && !r.admit(b) {
-			return // it is pushed when there is memory
-		}
+	case r.Leads() && !b.Has(wire.FlagNoMemory) && r.admission.needsAdmission(b) && !r.admit(b): // it is pushed when there is memory
+	default:
+		r.push(b, later)
 	}
-	r.push(b, later)
 }
 
 // push is enqueue of a batch that has memory, or needs none.
@@ -245,9 +240,7 @@ func (s *Shared) queuedBytes() (sum int64) {
 // dequeue takes the first n batches. It must be called with mu held.
 func (r *Replica) dequeue(n int) []*Request {
 	list := slices.Clone(r.queued[:n])
-	rest := copy(r.queued, r.queued[n:])
-	clear(r.queued[rest:])
-	r.queued = r.queued[:rest]
+	r.queued = slices.Delete(r.queued, 0, n)
 	r.count(-n, -sizeOf(list))
 	return list
 }
@@ -288,7 +281,7 @@ func (r *Replica) wakes(b *Request) bool {
 	return !r.eachChanged(b, func(key []byte) bool { return !r.host.Engine.Waited(key) })
 }
 
-// eachChanged visits the keys that a batch may change. False: visit has said so, or any key may be changed.
+// eachChanged visits the keys that a request may change. It returns false if visit does, or if any key may change.
 func (r *Replica) eachChanged(b *Request, visit func(key []byte) bool) bool {
 	d := pack.Reader{Rest: b.Body}
 	var args, keys [][]byte
@@ -326,13 +319,14 @@ func (r *Replica) Room() {
 	r.advanceLater()
 }
 
-// advanceLater is advance on another goroutine, for a caller that must not wait.
-func (r *Replica) advanceLater() {
-	r.host.Go(func() {
-		r.advance()
-		r.shared.rounds.Start()
-	})
+// advanceAndFlush calls advance, and starts a round of group commit if one is due.
+func (r *Replica) advanceAndFlush() {
+	r.advance()
+	r.shared.rounds.Start()
 }
+
+// advanceLater calls advanceAndFlush on another goroutine, for a caller that must not wait.
+func (r *Replica) advanceLater() { r.host.Go(r.advanceAndFlush) }
 
 // failOverdue refuses what has waited until its deadline for a log that takes nothing, or for a transaction whose home
 // has nobody to say how it ended.
@@ -347,33 +341,17 @@ func (r *Replica) failOverdue(now int64) {
 	}
 	if down || readOnly {
 		r.mu.Lock()
-		for _, b := range r.waitingReads {
-			if over(b) {
-				late = append(late, b)
-			}
-		}
-		r.waitingReads = slices.DeleteFunc(r.waitingReads, over)
+		late = append(late, extractRequests(&r.waitingReads, over)...)
 		r.mu.Unlock()
 	}
-	for _, b := range late {
-		b.Done(why)
-	}
+	completeAll(late, why)
 }
 
 // drain takes the batches out of the queue that which names.
-func (r *Replica) drain(which func(*Request) bool) (list []*Request) {
+func (r *Replica) drain(match func(*Request) bool) []*Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	kept := r.queued[:0]
-	for _, b := range r.queued {
-		if which(b) {
-			list = append(list, b)
-		} else {
-			kept = append(kept, b)
-		}
-	}
-	clear(r.queued[len(kept):])
-	r.queued = kept
+	list := extractRequests(&r.queued, match)
 	r.count(-len(list), -sizeOf(list))
 	return list
 }

@@ -33,15 +33,9 @@ func (r *Replica) setReadOnly(on bool) {
 	}
 	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
 	writers, readers := r.abandonInFlight()
-	for _, b := range append(writers, r.drain(r.isInFlight)...) {
-		b.Done(cluster.ErrUnknown)
-	}
-	for _, b := range readers {
-		b.Done(host.ErrNotLogged)
-	}
-	for _, b := range r.drain(func(b *Request) bool { return b.turn == nil }) {
-		b.Done(host.ErrLogFull)
-	}
+	completeAll(append(writers, r.drain(r.isInFlight)...), cluster.ErrUnknown)
+	completeAll(readers, host.ErrNotLogged)
+	completeAll(r.drain(func(b *Request) bool { return b.turn == nil }), host.ErrLogFull)
 	r.advanceLater()
 }
 

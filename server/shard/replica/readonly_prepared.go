@@ -63,8 +63,7 @@ func (r *Replica) updateView(x *preparedTx) {
 		return
 	}
 	r.admitWaiting()
-	r.advance()
-	r.shared.rounds.Start()
+	r.advanceAndFlush()
 }
 
 func (r *Replica) buildView(x *preparedTx) error {
@@ -101,9 +100,7 @@ func (r *Replica) confirmUndecided(x *preparedTx, readers []*Request, answer fun
 		case valid:
 			answer()
 		default:
-			for _, b := range readers {
-				b.Done(host.ErrNotLogged)
-			}
+			completeAll(readers, host.ErrNotLogged)
 		}
 	}
 	late := time.AfterFunc(CoordinatorLost, func() { end(false) })

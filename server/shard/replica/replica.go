@@ -156,13 +156,10 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 		r.duty.begin(r.Clock.Committed())
 		r.notifyLeadership(term, true)
 		r.becomeLeader(term)
-		r.advance()
-		r.shared.rounds.Start()
+		r.advanceAndFlush()
 		return
 	}
-	for _, b := range r.stepDown() {
-		b.Done(host.ErrNotLogged)
-	}
+	completeAll(r.stepDown(), host.ErrNotLogged)
 	r.leaveUndecided()
 	r.notifyLeadership(0, false)
 	r.blocked.redirectAll()

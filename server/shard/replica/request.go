@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
@@ -113,4 +114,22 @@ func sizeOf(list []*Request) (bytes int) {
 		bytes += b.Size()
 	}
 	return bytes
+}
+
+func completeAll(list []*Request, err error) {
+	for _, b := range list {
+		b.Done(err)
+	}
+}
+
+// extractRequests removes the matching requests from list, and returns them in order.
+func extractRequests(list *[]*Request, match func(*Request) bool) (removed []*Request) {
+	*list = slices.DeleteFunc(*list, func(b *Request) bool {
+		if !match(b) {
+			return false
+		}
+		removed = append(removed, b)
+		return true
+	})
+	return removed
 }

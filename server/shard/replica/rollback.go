@@ -23,8 +23,7 @@ func (r *Replica) rollBack(s *speculation, why error) {
 	r.applyMu.Lock()
 	if r.speculated.Load() != s || r.host.Closed() {
 		r.applyMu.Unlock()
-		r.advance() // somebody may have found applyMu held
-		r.shared.rounds.Start()
+		r.advanceAndFlush() // somebody may have found applyMu held
 		return
 	}
 	err := r.rollBackTo(s)
@@ -36,8 +35,7 @@ func (r *Replica) rollBack(s *speculation, why error) {
 		r.diverge(fmt.Errorf("%w; %w", why, err))
 		return
 	}
-	r.advance()
-	r.shared.rounds.Start()
+	r.advanceAndFlush()
 }
 
 // errNoRollback: a rollback has failed, and the replica must be made anew.

@@ -20,11 +20,6 @@ import (
 // speculate runs a proposal's batches here, and proposes what they changed. It unlocks applyMu,
 // which take has locked.
 func (r *Replica) speculate(pr *proposal) {
-	defer func() {
-		if !r.Leads() { // a call may have blocked after the leadership ended
-			r.blocked.redirectAll()
-		}
-	}()
 	done, err := r.execute(pr)
 	r.exec.releaseEntry()
 	r.applyMu.Unlock() // an entry that comes now finds that we are ahead
@@ -33,9 +28,7 @@ func (r *Replica) speculate(pr *proposal) {
 	}
 	switch {
 	case err != nil:
-		for _, b := range done {
-			b.Done(err)
-		}
+		completeAll(done, err)
 	case pr.entry == nil && pr.before != nil:
 		r.confirmUndecided(pr.before, done, func() { r.answerUnchanged(done) })
 	case pr.entry == nil:
@@ -46,6 +39,9 @@ func (r *Replica) speculate(pr *proposal) {
 		r.propose(pr, nil)
 	}
 	r.admitWaiting()
+	if !r.Leads() { // a call may have blocked after the leadership ended
+		r.blocked.redirectAll()
+	}
 }
 
 // mayPropose tells whether the entry of a run still follows from what is logged. If it was rolled back already, we
@@ -87,7 +83,8 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
 	r.Clock.latestRunTime.Store(run.entry.Now)
 	r.exec.begin(&run.entry)
-	if r.servedBlocked = nil; s.locked {
+	r.servedBlocked = nil
+	if s.locked {
 		r.ledger.unprepared.Store(true)
 		defer r.ledger.unprepared.Store(false)
 		pr.requests[0].turn.Hold(run)
@@ -198,7 +195,8 @@ func (run *Run) hideEffects() {
 func (run *Run) encode(pr *proposal) {
 	r, e, effects := run.replica, &run.entry, run.effects
 	r.mu.Lock()
-	if r.launch(pr); e.Kind == wire.KindPrepare {
+	r.launch(pr)
+	if e.Kind == wire.KindPrepare {
 		pr.ends = onPrepareEnded
 		r.state.fire(onPrepareProposed)
 	}
@@ -342,17 +340,13 @@ func (r *Replica) answerUnchanged(done []*Request) {
 		return
 	}
 	if !r.host.Strict && r.host.Cluster.LeaseHolds(r.p) {
-		for _, b := range done {
-			b.Done(nil)
-		}
+		completeAll(done, nil)
 		return
 	}
 	r.host.Barrier(r.p, func(err error) {
 		if err != nil {
 			err = host.ErrNotLogged // nothing was changed: it may be tried again
 		}
-		for _, b := range done {
-			b.Done(err)
-		}
+		completeAll(done, err)
 	})
 }

@@ -119,13 +119,8 @@ func (r *Replica) endUnchanged(s *speculation, done []*Request, err error) ([]*R
 		err = host.ErrNotLogged
 	case err == nil:
 		last := s.runs[inFlight-1]
-		done = slices.DeleteFunc(done, func(b *Request) bool {
-			held := !s.sawOnlyCommitted(b)
-			if held {
-				last.unchanged = append(last.unchanged, b)
-			}
-			return held
-		})
+		held := extractRequests(&done, func(b *Request) bool { return !s.sawOnlyCommitted(b) })
+		last.unchanged = append(last.unchanged, held...)
 	}
 	r.mu.Unlock()
 	if inFlight == 0 {
