@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Apply runs a committed entry. It waits for nothing.
+// Apply applies a committed entry, and completes its requests if this node proposed it.
 func (r *Replica) Apply(index, term uint64, raw []byte) {
 	r.lastIndex.Store(index)
 	if err := r.host.AdoptSeed(); err != nil {
@@ -17,7 +17,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	}
 	e, err := wire.ReadEntry(raw)
 	if err != nil {
-		panic(fmt.Errorf("cannot apply a write to partition %d (log index %d): %w", r.p, index, err)) // of a version that this program must not join
+		panic(fmt.Errorf("cannot apply a write to partition %d (log index %d): %w", r.p, index, err)) // this binary is too old for the cluster
 	}
 	e.Index, e.Term = index, term
 	if e.Kind != wire.KindTick {
@@ -50,8 +50,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	}
 }
 
-// commit makes an entry part of the state, and returns the proposal that it is, if it is
-// one of ours. An error: the state has already what was never committed.
+// commit makes an entry part of the state, and returns its proposal or nil. An error means that a rollback has failed.
 func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 	done := r.commitRun(e)
 	if !done {
@@ -88,7 +87,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 			pr.void = host.ErrNotLogged
 		}
 	case ahead == nil:
-		if pr != nil && pr.effects { // it was rolled back, and our readers are not to see half of it
+		if pr != nil && pr.effects { // it was rolled back, and readers must not see it partly applied
 			r.mu.Lock()
 			r.shutGate(speculating)
 			r.mu.Unlock()
@@ -98,7 +97,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 	default:
 		r.rememberCommitted(ahead)
 		r.adopt(e, pr, ahead)           // the marks come before the gate opens
-		if e.Kind != wire.KindPrepare { // else it is ahead until the transaction is finished
+		if e.Kind != wire.KindPrepare { // a prepared run stays uncommitted until its finish entry
 			r.releaseEvents(allRuns)
 			r.dropSpeculation(ahead)
 			defer r.openGate(speculating)
@@ -110,7 +109,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-// apply runs what an entry says. pr, if it is ours, gets the answers.
+// apply executes an entry. If pr is not nil, its requests receive the answers.
 func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 	defer r.exec.releaseEntry()
 	d := pack.Reader{Rest: e.Body}
@@ -130,7 +129,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 			r.exec.replay(e, b)
 			switch {
 			case pr == nil:
-			case len(b.Answer) > max(MaxKeptBuffer, maxPopAnswer): // neither pt.answer nor the reply cache holds it
+			case len(b.Answer) > max(MaxKeptBuffer, maxPopAnswer): // neither the executor nor the reply cache holds it
 				pr.requests[i].Answer = b.Answer
 			default:
 				pr.requests[i].Answer = append(pr.requests[i].Answer[:0], b.Answer...)
@@ -155,7 +154,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 	}
 }
 
-// adopt takes note of effects that the keyspace has already.
+// adopt records the commit of an entry whose changes the keyspace already has.
 func (r *Replica) adopt(e *wire.Entry, pr *proposal, s *speculation) {
 	d := pack.Reader{Rest: e.Body}
 	switch e.Kind {
@@ -180,7 +179,7 @@ func (r *Replica) redo(e *wire.Entry, d *pack.Reader) {
 	}
 }
 
-// Drop forgets a partition.
+// Drop ends the leadership and deletes the partition's data.
 func (r *Replica) Drop() {
 	r.setLeading(0, false)
 	r.applyMu.Lock()
@@ -192,7 +191,7 @@ func (r *Replica) Drop() {
 	r.generation.Add(1)
 }
 
-// reset makes the partition as new, after its keys were cleared.
+// reset clears the state other than the keys. It must be called with applyMu held.
 func (r *Replica) reset() {
 	r.exec.replies = replyCache{}
 	r.duty.clear()
@@ -211,10 +210,10 @@ func (r *Replica) reset() {
 	}
 }
 
-// Lead tells that leadership was gained or lost.
+// Lead records that this node has gained or lost the leadership.
 func (r *Replica) Lead(term uint64, leads bool) {
 	if s := r.speculated.Load(); leads && s != nil {
-		r.rollBack(s, errAgain)
+		r.rollBack(s, errReelected)
 	}
 	r.setLeading(term, leads)
 }

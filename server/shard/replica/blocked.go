@@ -15,12 +15,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// blockedCall is a blocking call: waiting here, or on its way to another node.
+// blockedCall is a blocking call that waits in this partition.
 type blockedCall struct {
-	request *Request // belongs to whoever ends the wait
+	request *Request // owned by the goroutine that ends the wait
 	id      batchID
 	waiter  *engine.Waiter
-	alarm   *time.Timer  // nil: it waits for ever
+	timer   *time.Timer  // may be nil
 	shift   atomic.Int64 // ms by which retime entries have moved its timeout
 }
 
@@ -32,21 +32,21 @@ func (x *blockedCall) till() int64 {
 	return 0
 }
 
-// isOver tells whether a call has waited for as long as it was to.
-func (x *blockedCall) isOver(now int64) bool {
+// timedOut reports whether the call's timeout has passed.
+func (x *blockedCall) timedOut(now int64) bool {
 	till := x.till()
 	return till != 0 && till <= now
 }
 
 // blockedCalls are the calls that wait in one partition.
 type blockedCalls struct {
-	mu   sync.Mutex     // a leaf lock; also guards the alarms
+	mu   sync.Mutex     // a leaf lock; also guards the timers
 	list []*blockedCall // in order of arrival
 	byID map[batchID]*blockedCall
 }
 
 // add reports whether the call was already cancelled. Afterwards, another goroutine may end it and reuse its request.
-func (w *blockedCalls) add(x *blockedCall) (unwanted bool) {
+func (w *blockedCalls) add(x *blockedCall) (cancelled bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.list, w.byID[x.id] = append(w.list, x), x
@@ -71,8 +71,8 @@ func (w *blockedCalls) remove(x *blockedCall) {
 	if i := slices.Index(w.list, x); i >= 0 {
 		w.list = slices.Delete(w.list, i, i+1)
 	}
-	if delete(w.byID, x.id); x.alarm != nil {
-		x.alarm.Stop()
+	if delete(w.byID, x.id); x.timer != nil {
+		x.timer.Stop()
 	}
 }
 
@@ -116,7 +116,7 @@ func (b *Request) AnswerNothing() {
 	b.Answer = pack.AppendBytes(b.Answer[:0], out.Drain())
 }
 
-// arm sets a call's alarm for its timeout or for the time again, whichever comes first. 0 stands for never.
+// arm sets a call's timer for its timeout or for the time again, whichever comes first. 0 stands for never.
 func (r *Replica) arm(x *blockedCall, again int64) {
 	at := x.till()
 	if again != 0 && (at == 0 || again < at) {
@@ -124,19 +124,19 @@ func (r *Replica) arm(x *blockedCall, again int64) {
 	}
 	r.blocked.mu.Lock()
 	defer r.blocked.mu.Unlock()
-	if x.alarm != nil {
-		x.alarm.Stop()
+	if x.timer != nil {
+		x.timer.Stop()
 	}
 	if at != 0 && r.blocked.byID[x.id] == x {
 		wait := max(time.Duration(at-r.Clock.Now())*time.Millisecond, time.Millisecond)
-		x.alarm = time.AfterFunc(wait, func() { r.host.Run(func() { r.queueRerun(x) }) })
+		x.timer = time.AfterFunc(wait, func() { r.host.Run(func() { r.queueRerun(x) }) })
 	}
 }
 
 // queueRerun queues a blocked call to run again.
 func (r *Replica) queueRerun(x *blockedCall) {
 	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites | wire.FlagSpeculate}, rerun: x, Done: func(err error) {
-		if err != nil && x.isOver(r.Clock.Now()) {
+		if err != nil && x.timedOut(r.Clock.Now()) {
 			r.blocked.redirect(x)
 		} else {
 			r.arm(x, x.waiter.Again())
@@ -144,10 +144,10 @@ func (r *Replica) queueRerun(x *blockedCall) {
 	}}, false)
 }
 
-// park leaves a blocking call to its waiter.
+// park registers a call that has blocked.
 func (r *Replica) park(b *Request, w *engine.Waiter) {
 	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, waiter: w}
-	w.Attach(func() { // within a later speculate
+	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
 		if n := w.Out().Len(); n < wire.MaxEntry {
 			b.Answer = bufpool.Grow(b.Answer[:0], binary.MaxVarintLen32+n)
@@ -158,18 +158,17 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 	})
 	w.OnAgain(func(again int64) { r.arm(x, again) })
 	again := w.Again()
-	unwanted := r.blocked.add(x)
-	if r.arm(x, again); unwanted {
+	cancelled := r.blocked.add(x)
+	if r.arm(x, again); cancelled {
 		r.host.Go(func() { r.Cancel(x.id.origin, x.id.seq) })
 	}
 }
 
-// runAgain runs a call again whose time has come, before it is ordered. It found nothing if
-// its wait is over by now, of all that was committed: whether that is so is known in its turn
-// only, and to the leader alone.
-func (r *Replica) runAgain(e *wire.Entry, x *blockedCall, kept *[]byte) {
-	if !x.isOver(e.Now) {
-		r.host.Engine.SpeculateAgain(r.exec.call.DB, x.waiter, e.Now, kept)
+// runAgain retries a blocked call whose timer has fired, or times it out. A timeout goes through the queue because an
+// earlier write may still serve the call.
+func (r *Replica) runAgain(e *wire.Entry, x *blockedCall, effects *[]byte) {
+	if !x.timedOut(e.Now) {
+		r.host.Engine.SpeculateAgain(r.exec.call.DB, x.waiter, e.Now, effects)
 		return
 	}
 	if r.blocked.withdraw(x) {

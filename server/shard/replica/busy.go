@@ -8,22 +8,18 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A transaction or script may take long, and nothing else is done in its partition
-// meanwhile. When it has taken as long as busy-reply-threshold, those who wait are answered
-// BUSY, as a single node answers them: none of them was run. Who comes later is answered at
-// the next tick.
-
-// refuseWhileBusy answers those who wait for a transaction that takes too long.
+// refuseWhileBusy replies BUSY to the waiting requests, as a standalone node does, once a script or transaction has run
+// for busy-reply-threshold. None of them has run. Later requests are refused on the next tick.
 func (r *Replica) refuseWhileBusy() {
 	since := r.runningSince.Load()
 	if since == 0 || r.shared.Busy == nil {
 		return
 	}
-	patience := r.shared.Busy().Milliseconds()
-	if patience == 0 || clock.Steady()-since < patience {
+	threshold := r.shared.Busy().Milliseconds()
+	if threshold == 0 || clock.Steady()-since < threshold {
 		return
 	}
-	for _, b := range r.takeWaiting(patience) {
+	for _, b := range r.takeWaiting(threshold) {
 		if b.turn != nil || b.commitsTime {
 			b.Done(protocol.ErrBusy)
 			continue
@@ -33,18 +29,17 @@ func (r *Replica) refuseWhileBusy() {
 	}
 }
 
-// takeWaiting takes what clients wait for out of the queue, and those who read. What the
-// node does of its own accord stays. So do reads that can run at the transaction's next pause, unless it has
-// not paused for patience ms.
-func (r *Replica) takeWaiting(patience int64) []*Request {
+// takeWaiting removes the waiting requests of clients. It leaves the reads that can run at the transaction's next
+// pause, unless it has not paused for threshold ms.
+func (r *Replica) takeWaiting(threshold int64) []*Request {
 	r.mu.Lock()
 	s, now := r.speculated.Load(), clock.Steady()
 	readers := extractRequests(&r.waitingReads, func(b *Request) bool {
-		return b.awaitsTx || !s.spares(b.keys) || s.running && now-s.resumed >= patience
+		return b.awaitsTx || !s.spares(b.keys) || s.running && now-s.resumed >= threshold
 	})
 	r.mu.Unlock()
 	return append(readers, r.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.commitsTime })...)
 }
 
-// RefusedBusy tells whether refuseWhileBusy has answered a batch of one command.
+// RefusedBusy reports whether refuseWhileBusy has answered a batch of one command.
 func (b *Request) RefusedBusy() bool { return bytes.Equal(b.Answer, wire.Refuse(1, protocol.ErrBusy)) }

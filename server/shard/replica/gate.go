@@ -7,8 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// The gate of a partition is odd while its keyspace holds what nobody may see yet: whoever reads
-// looks at it before and after. It is shut for one or more reasons.
+// gateReason is a set of reasons why the gate is shut. The gate is a counter that is odd while the keyspace has
+// changes that clients must not see yet. Readers check it before and after a read.
 //
 // While runs are in flight and none is executing, the keys that they have not changed hold committed values.
 // Reads of these pass the shut gate. A read of a changed key runs too, but its reply is held until that change
@@ -16,8 +16,8 @@ import (
 type gateReason uint8
 
 const (
-	speculating gateReason = 1 << iota // the keyspace holds what was run and is not committed
-	undecided                          // this node leads, and a transaction over several partitions is prepared
+	speculating gateReason = 1 << iota // the keyspace has uncommitted changes
+	undecided                          // this node leads, and a cross-partition transaction is prepared
 	unapplied                          // such a transaction was rolled back for a snapshot, but its entry is in flight
 )
 
@@ -32,7 +32,7 @@ func (r *Replica) shutGate(why gateReason) {
 	r.state.setHidden(was | why)
 }
 
-// openGate takes reasons away, and lets those read who wait if none is left.
+// openGate clears reasons. If none is left, it runs the waiting reads.
 func (r *Replica) openGate(why gateReason) {
 	r.mu.Lock()
 	was := r.state.get().hidden
@@ -74,7 +74,7 @@ func (r *Replica) lastChange(keys KeySet) (pr *proposal, readable bool) {
 	return pr, true
 }
 
-// admitKeys reports whether keys hold committed values. What is read counts if the gate is the same afterwards.
+// admitKeys reports whether keys hold committed values. A read is valid if the gate is the same afterwards.
 // passTx is for WATCH, which needs no confirmUndecided because a transaction that commits breaks the guard.
 func (r *Replica) admitKeys(keys KeySet, passTx bool) (gate uint64, ok bool) {
 	r.mu.Lock()
@@ -139,7 +139,7 @@ func (r *Replica) admitWaiting() {
 }
 
 // spares reports whether s is held by a cross-partition transaction, and the keys were committed when it last
-// paused. s may be nil. It must be called with the partition's mu held.
+// paused. s may be nil. It must be called with the replica's mu held.
 func (s *speculation) spares(keys KeySet) bool {
 	return s != nil && s.locked && !s.failed && !s.ended && !keys.all && s.uncommitted.latest(keys) <= uint64(len(s.committed))
 }
@@ -179,13 +179,13 @@ func (r *Replica) revealAfter(pr *proposal) {
 	}
 }
 
-// Stamp changes whenever what the keyspace holds of a partition was not committed, or
-// not whole, in between; it is odd while it is so.
+// Stamp returns a counter that is odd while the data is uncommitted or incomplete, and differs after each such period.
 func (r *Replica) Stamp() uint64 {
-	gate, turn := r.gate.Load(), r.generation.Load()
-	return (gate+turn)<<1 | (gate|turn)&1
+	gate, generation := r.gate.Load(), r.generation.Load()
+	return (gate+generation)<<1 | (gate|generation)&1
 }
 
+// GateIsOpen reports whether all keys may be read.
 func (r *Replica) GateIsOpen() bool { return r.gate.Load()&1 == 0 }
 
 // FollowersRead reports whether a follower may serve reads of a partition that this node leads. If the gate

@@ -75,8 +75,8 @@ func (r *Replica) homeIsDown(now int64) bool {
 	return r.shared.homes.Down(x.id) || !x.finishing.Load() && silence > max(r.host.Timeout(), CoordinatorLost).Milliseconds()
 }
 
-// Undecided tells whether a transaction is prepared here that may be committed in its home, and acknowledged:
-// what it has changed is behind every index.
+// Undecided reports whether a transaction is prepared here. Its home may already have acknowledged it, although no
+// applied index covers its changes.
 func (r *Replica) Undecided() bool { return r.ledger.prepared.Load() != nil }
 
 // PreparedChanges reports whether a prepared transaction may change a key.

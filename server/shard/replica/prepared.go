@@ -38,12 +38,12 @@ type preparedTx struct {
 
 	served    []*Request   // guarded by applyMu; this leader's blocking calls that it has served
 	since     int64        // ms; when this node learned of it
-	asked     int64        // ms; when its home was last asked; used only by tick
+	asked     int64        // ms; when its home was last asked; used only by Tick
 	heard     atomic.Int64 // ms; when its home was last known to have a majority
 	finishing atomic.Bool
 
 	outcome atomic.Pointer[bool] // whether it has committed; nil until its home has reported that
-	view    txView               // guarded by the partition's mu; see readonly_prepared.go
+	view    txView               // guarded by the replica's mu; see readonly_prepared.go
 }
 
 // termOf reads the start of a prepare or decide entry's body: the transaction, and the term in which it
@@ -99,7 +99,7 @@ func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
 }
 
 // noteDecided records the transaction that a decide entry commits, because the prepared partitions may ask
-// for its outcome.
+// for its outcome. It ignores other entries.
 func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
 	if e.Kind != wire.KindDecide {
 		return
@@ -185,7 +185,7 @@ func (r *Replica) applyOutcome(x *preparedTx, committed bool) error {
 	return nil
 }
 
-// endServed answers the blocking calls that a transaction has served here. Called with applyMu held.
+// endServed answers the blocking calls that a transaction has served here. It must be called with applyMu held.
 func (r *Replica) endServed(x *preparedTx, err error) {
 	if served := x.served; len(served) > 0 {
 		x.served = nil
@@ -212,8 +212,7 @@ func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 	r.propose(pr, func(error) { x.finishing.Store(false) }) // its home is asked again
 }
 
-// leaveUndecided releases the calls that wait here for a transaction whose outcome another leader will
-// learn.
+// leaveUndecided releases the calls that wait for a transaction whose outcome another leader will learn.
 func (r *Replica) leaveUndecided() {
 	if r.ledger.prepared.Load() == nil {
 		return

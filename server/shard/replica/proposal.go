@@ -9,29 +9,29 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// proposal is an entry on its way, or one that is about to be made.
+// proposal is an entry that is being built or is in flight.
 type proposal struct {
 	ends         event // fired when it leaves inflight
 	proposalID   uint64
 	entry        []byte
 	requests     []*Request
-	effects      bool      // our keyspace has it already
-	plain        bool      // guarded by the partition's mu; it has ordinary batches or an eviction of the current term
-	locks        bool      // it is a run of a transaction over several partitions
-	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
+	effects      bool      // it is a run, so the keyspace already has its changes
+	plain        bool      // guarded by the replica's mu; it has ordinary batches or an eviction of the current term
+	locks        bool      // it is a run of a cross-partition transaction
+	hides        bool      // guarded by the replica's mu; the gate is shut until it is no longer in flight
 	readOnly     bool      // it may not change anything
 	abandoned    []batchID // of the batches that read-only mode has detached
-	renews       *KeySet   // guarded by the partition's mu; set when it is abandoned
-	round        uint64    // 0: of none
-	rooms        uint64    // the partition's, when it was made
-	applying     bool      // guarded by the partition's mu; it is being applied
-	mustRollBack bool      // of what was speculated: a transaction was cut short, and must not count
-	void         error     // what its batches are told once it is applied
+	renews       *KeySet   // guarded by the replica's mu; set when it is abandoned
+	round        uint64    // 0 if it belongs to no round
+	rooms        uint64    // writeQueue.rooms when it was created
+	applying     bool      // guarded by the replica's mu; it is being applied
+	mustRollBack bool      // its run was aborted
+	void         error     // the result for its requests if the entry is ignored; see isVoid
 
 	speculation *speculation // of a run, or of an entry that was applied early
 	before      *preparedTx  // the undecided transaction that a read-only run ignores, or nil
 	early       *earlyEntry  // of a plain entry, once a run is queued behind it
-	unchanged   []*Request   // guarded by the partition's mu; they have seen this run's effects, and changed nothing
+	unchanged   []*Request   // guarded by the replica's mu; they have seen this run's effects, and changed nothing
 }
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.
@@ -90,8 +90,8 @@ func (r *Replica) proposeUnqueued(kind uint8, body []byte, failed func(error)) b
 	return true
 }
 
-// proposalOf finds the proposal in flight that an entry is; nil if it is not ours. It stays
-// in flight until it was applied, so that no speculation begins meanwhile.
+// proposalOf marks an entry's proposal as being applied and returns it, or nil if this node has none. The proposal
+// stays in flight until it is applied, so that no speculation begins meanwhile.
 func (r *Replica) proposalOf(e *wire.Entry) *proposal {
 	if e.Proposer != r.host.Origin() {
 		return nil
@@ -107,7 +107,7 @@ func (r *Replica) proposalOf(e *wire.Entry) *proposal {
 	return nil
 }
 
-// applied takes a proposal off those in flight.
+// applied removes an applied proposal from inflight.
 func (r *Replica) applied(pr *proposal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,25 +122,25 @@ func (r *Replica) fail(pr *proposal, err error) {
 	var left []*Request
 	var mine bool
 	if errors.Is(err, cluster.ErrBusy) {
-		err = host.ErrNotLogged // surely not logged
+		err = host.ErrNotLogged
 		left, mine = r.refused(pr)
 	} else if mine = r.untrack(pr); mine {
 		left = pr.requests // abandonInFlight can no longer take them
 	}
-	if !mine { // whoever applies it answers
+	if !mine { // Apply completes the requests
 		return
 	}
 	r.revealAfter(pr)
 	r.shared.rounds.Withdraw(pr.round)
 	r.advanceAndFlush()
 	if pr.speculation != nil && (errors.Is(err, host.ErrNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
-		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
+		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // Raft's callback must not block
 	}
 	completeAll(left, err)
 	completeAll(pr.unchanged, host.ErrNotLogged)
 }
 
-// untrack takes a proposal off those in flight, unless it is being applied, or was.
+// untrack removes a proposal from inflight. It returns false if it is being applied or has already ended.
 func (r *Replica) untrack(pr *proposal) (was bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,8 +161,8 @@ func (r *Replica) remove(pr *proposal) (was bool) {
 	return true
 }
 
-// refused rolls back a proposal that the log has refused, and queues its batches again. It
-// returns those that cannot be: they were run here, or leadership has gone meanwhile.
+// refused removes a proposal that the log has refused, and requeues its requests. It returns them instead if they have
+// already run or the leadership has ended.
 func (r *Replica) refused(pr *proposal) (left []*Request, was bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,18 +193,18 @@ func (r *Replica) requeue(pr *proposal) {
 	}
 }
 
-// head begins an entry of ours.
-func (r *Replica) head(kind uint8, run uint64) wire.Entry {
-	return r.headAt(kind, run, r.Clock.Now())
+// head returns the header of a new entry.
+func (r *Replica) head(kind uint8, id uint64) wire.Entry {
+	return r.headAt(kind, id, r.Clock.Now())
 }
 
-func (r *Replica) headAt(kind uint8, run uint64, now int64) wire.Entry {
+func (r *Replica) headAt(kind uint8, id uint64, now int64) wire.Entry {
 	s, version := r.host.Settings(), r.host.EntryVersion()
 	if version > 1 && r.exec.lastEntryVersion.Load() <= 1 {
-		now = max(now, r.Clock.latestTime()+1) // by the old rules keys are gone that would live on now
+		now = max(now, r.Clock.latestTime()+1) // keys that expired under version 1 must not reappear
 	}
 	return wire.Entry{
-		Version: version, Kind: kind, Proposer: r.host.Origin(), ProposalID: run,
+		Version: version, Kind: kind, Proposer: r.host.Origin(), ProposalID: id,
 		Epoch: r.host.Epoch(r.p),
 		Now:   now, Seed: r.host.NewSeed(),
 		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},

@@ -10,41 +10,34 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// The queue of a partition: the one place where writes wait between the client and Raft. What
-// has gathered becomes one entry (group commit), or is run here first and its effects become
-// the entry (speculate.go). Who proposes together, and when, is for groupcommit.go.
+// The queue is the only place where writes wait between the client and Raft. Waiting requests become one entry, or
+// run first so that their effects become the entry (run.go). host.Rounds decides when partitions propose.
 //
-// While leadership is being transferred, and while the log is full, the group refuses
-// entries. Their batches go back to the head of the queue and wait for Room. If leadership
-// goes they are told so, and are sent to the next leader.
+// Raft refuses entries during a leadership transfer and while the log is full. Their requests return to the head of
+// the queue, and wait for Room or for the end of the leadership.
 //
-//	queued    waits, in order
-//	inflight  is proposed, in order, and not applied yet
-//
-// next decides what can be done with a queue, take notes that it is being done, and work does
-// it. One goroutine at a time works on a queue: what others bring meanwhile it finds there.
+// next chooses a step, take claims it, and work performs it. One goroutine at a time works on a queue, and also
+// handles the requests that arrive meanwhile.
 
 const (
-	maxInflight = 8 // entries of a partition
-	// maxHeld is how many bytes may wait for logs that take nothing, on this node; what
-	// comes when they do is refused.
-	maxHeld = 64 << 20
+	maxInflight = 8        // entries per partition
+	maxHeld     = 64 << 20 // bytes per node that may wait for logs that refuse entries
 )
 
-// step is what can be done with a queue.
+// step is an action on the queue.
 type step uint8
 
 const (
 	stepNone      step = iota // nothing, until something changes
-	stepJoin                  // it is to propose with the next round
-	stepPropose               // what is queued becomes an entry, which all replicas run
-	stepSpeculate             // it is run here first
+	stepJoin                  // the replica enlists for the next round
+	stepPropose               // queued requests become an entry, which all replicas run
+	stepSpeculate             // they run here, and their effects become an entry
 	stepEvict                 // the victims of an eviction become an entry
 	stepRead                  // a transaction runs on the committed state, and must change nothing (readonly.go)
 	stepRetime                // the partition's time is corrected
 )
 
-// next decides, and changes nothing. It must be called with mu held.
+// next returns the next step without side effects. It must be called with mu held.
 func (r *Replica) next() step {
 	switch s := r.state.get(); {
 	case s.log == logReadOnly:
@@ -74,15 +67,15 @@ func (r *Replica) next() step {
 	return stepPropose
 }
 
-// takesEntry tells whether an entry may be proposed now. Behind the entries of runs it may: it is applied
-// when they are committed. It must be called with mu held.
+// takesEntry reports whether an entry may be proposed now. It may follow the entries of runs, because it is applied
+// after they commit. It must be called with mu held.
 func (r *Replica) takesEntry() bool {
 	s := r.state.get()
 	return s.takesEntries() && len(r.inflight) < maxInflight && (s.hidden == 0 || r.idleSpeculation() != nil)
 }
 
-// take begins the next step, and returns the proposal that it makes; nil: there is none, and
-// whoever works on the queue is to end. For one to be speculated it has locked applyMu.
+// take claims the next step and returns its proposal, with applyMu locked if it is a run. If there is no step, it
+// clears working and returns nil.
 func (r *Replica) take() *proposal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,7 +94,7 @@ func (r *Replica) take() *proposal {
 		return r.track(r.dequeue(1))
 	case s == stepRead && r.applyMu.TryLock():
 		return &proposal{requests: r.dequeue(1), effects: true, readOnly: true, before: r.preparedWith(viewBefore), rooms: r.rooms}
-	case s == stepSpeculate && r.applyMu.TryLock(): // else whoever has it advances when it is done
+	case s == stepSpeculate && r.applyMu.TryLock(): // otherwise its holder advances the queue afterwards
 		list := r.dequeue(r.speculationEnd())
 		ahead := r.speculated.Load()
 		if ahead != nil {
@@ -122,7 +115,7 @@ func (r *Replica) take() *proposal {
 	return nil
 }
 
-// advance does what can be done with the queue, unless somebody does already.
+// advance performs all possible steps, unless another goroutine is already doing so.
 func (r *Replica) advance() {
 	r.mu.Lock()
 	busy := r.working
@@ -133,7 +126,7 @@ func (r *Replica) advance() {
 	}
 }
 
-// work is advance of who has set working.
+// work performs steps until none is left. The caller must have set working.
 func (r *Replica) work() {
 	for pr := r.take(); pr != nil; pr = r.take() {
 		switch {
@@ -162,7 +155,7 @@ func (r *Replica) speculateInBackground(pr *proposal) bool {
 	})
 }
 
-// JoinRound has the partition propose, since its round has begun.
+// JoinRound implements host.RoundMember.
 func (r *Replica) JoinRound() {
 	r.mu.Lock()
 	r.awaitsRound, r.inRound = false, true
@@ -170,8 +163,7 @@ func (r *Replica) JoinRound() {
 	r.advance()
 }
 
-// Enqueue takes a batch to be run here. Its done will be called. Later: Flush follows. What
-// changes nothing does not wait in the queue.
+// Enqueue runs a read or queues a write, and eventually calls b.Done. If later is set, the caller starts the round.
 func (r *Replica) Enqueue(b *Request, later bool) {
 	switch {
 	case !b.Has(wire.FlagWrites):
@@ -186,7 +178,7 @@ func (r *Replica) Enqueue(b *Request, later bool) {
 	}
 }
 
-// push is enqueue of a batch that has memory, or needs none.
+// push queues a write that has its memory or needs none.
 func (r *Replica) push(b *Request, later bool) {
 	slow := b.growth >= host.LargeWrite
 	idle, err := r.add(b)
@@ -204,8 +196,7 @@ func (r *Replica) push(b *Request, later bool) {
 	}
 }
 
-// add puts a batch at the end of the queue, or returns why not. Idle: nobody is about to look
-// at the queue.
+// add appends a request to the queue. idle is true if the caller must advance the queue.
 func (r *Replica) add(b *Request) (idle bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,13 +214,13 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 	return !r.working && !r.awaitsRound, nil
 }
 
-// count notes that so many batches and bytes have been queued. It must be called with mu held.
+// count adjusts the queue's counters. It must be called with mu held.
 func (r *Replica) count(batches, bytes int) {
 	r.queuedBatches.Add(int64(batches))
 	r.queuedBytes.Add(int64(bytes))
 }
 
-// queuedBytes is how much waits in all queues.
+// queuedBytes returns the total size of the node's queues.
 func (s *Shared) queuedBytes() (sum int64) {
 	for _, queued := range s.queues {
 		sum += queued.Load()
@@ -245,9 +236,8 @@ func (r *Replica) dequeue(n int) []*Request {
 	return list
 }
 
-// entryEnd is how many batches of the queue go together into an entry: up to the first that
-// must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
-// key may have come since. It must be called with mu held.
+// entryEnd returns how many queued requests form the next plain entry. The first is always included, because next has
+// chosen it, even if a client has blocked on its key since. It must be called with mu held.
 func (r *Replica) entryEnd() (n int) {
 	for size := 0; n == 0 || n < len(r.queued) && size+r.queued[n].Size() <= wire.MaxEntry && r.queued[n].evict == nil && !r.mustSpeculate(r.queued[n]); n++ {
 		size += r.queued[n].Size()
@@ -255,9 +245,8 @@ func (r *Replica) entryEnd() (n int) {
 	return n
 }
 
-// speculationEnd is how many batches are speculated together: all that there are, so that they
-// share an entry. Only what may take long is not taken behind
-// others, who would wait for its end. It must be called with mu held.
+// speculationEnd returns how many queued requests share the next run. A long request starts a new run, so that it does
+// not delay earlier ones. It must be called with mu held.
 func (r *Replica) speculationEnd() (n int) {
 	if r.queued[0].locksPartition() {
 		return 1
@@ -268,7 +257,7 @@ func (r *Replica) speculationEnd() (n int) {
 	return n
 }
 
-// mustSpeculate tells whether a batch must be run here first.
+// mustSpeculate reports whether a request must run on the leader before it is logged.
 func (r *Replica) mustSpeculate(b *Request) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
@@ -276,7 +265,7 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && r.wakes(b)
 }
 
-// wakes tells whether somebody waits for a key of a batch.
+// wakes reports whether a request may change a key on which a client is blocked.
 func (r *Replica) wakes(b *Request) bool {
 	return !r.eachChanged(b, func(key []byte) bool { return !r.host.Engine.Waited(key) })
 }
@@ -310,7 +299,7 @@ func (r *Replica) pushFront(list []*Request) {
 	r.count(len(list), sizeOf(list))
 }
 
-// Room tells that a partition's log takes entries again.
+// Room resumes the queue when the log accepts entries again.
 func (r *Replica) Room() {
 	r.mu.Lock()
 	r.state.fire(onLogFreed)
@@ -328,8 +317,8 @@ func (r *Replica) advanceAndFlush() {
 // advanceLater calls advanceAndFlush on another goroutine, for a caller that must not wait.
 func (r *Replica) advanceLater() { r.host.Go(r.advanceAndFlush) }
 
-// failOverdue refuses what has waited until its deadline for a log that takes nothing, or for a transaction whose home
-// has nobody to say how it ended.
+// failOverdue fails the requests that have waited until their deadline for an unwritable log, or for a prepared
+// transaction whose home is down.
 func (r *Replica) failOverdue(now int64) {
 	abandoned := r.host.Abandoned()
 	over := func(b *Request) bool { return b.Deadline != 0 && (b.Deadline <= now || abandoned) }
@@ -347,7 +336,7 @@ func (r *Replica) failOverdue(now int64) {
 	completeAll(late, why)
 }
 
-// drain takes the batches out of the queue that which names.
+// drain removes the matching requests from the queue and returns them. match is called with mu held.
 func (r *Replica) drain(match func(*Request) bool) []*Request {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -31,7 +31,7 @@ func (r *Replica) setReadOnly(on bool) {
 	if x := r.ledger.prepared.Load(); x != nil && r.Leads() && r.viewIsOutdated(x) {
 		r.host.Go(func() { r.updateView(x) })
 	}
-	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see twophase_unlock.go
+	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see txn/unlock.go
 	writers, readers := r.abandonInFlight()
 	completeAll(append(writers, r.drain(r.isInFlight)...), cluster.ErrUnknown)
 	completeAll(readers, host.ErrNotLogged)

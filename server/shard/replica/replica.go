@@ -124,23 +124,23 @@ func (r *Replica) ProposeMirrors(update []byte) {
 	}
 }
 
-// writeQueue is what waits to be proposed, or was and is not applied yet: queue.go.
+// writeQueue holds the requests that wait to be proposed or applied. See queue.go.
 type writeQueue struct {
 	mu             sync.Mutex
-	queued         []*Request  // guarded by mu; see queue.go
+	queued         []*Request  // guarded by mu; in order of arrival
 	inflight       []*proposal // guarded by mu; proposed, in the order of their runs
 	waitingReads   []*Request  // guarded by mu; they wait for the gate
-	working        bool        // guarded by mu; somebody works on the queue
-	awaitsRound    bool        // guarded by mu; it is to propose with the next round
+	working        bool        // guarded by mu; a goroutine is in work
+	awaitsRound    bool        // guarded by mu; it is enlisted for the next round
 	inRound        bool        // guarded by mu; its round has begun
 	rooms          uint64      // guarded by mu; how often Room was called
-	term           uint64      // guarded by mu; of our leadership
+	term           uint64      // guarded by mu; of the latest leadership
 	lastProposalID uint64      // guarded by mu; of the last entry
 
-	queuedBatches, queuedBytes atomic.Int64 // of queued, for those who do not hold mu
+	queuedBatches, queuedBytes atomic.Int64 // of queued, readable without mu
 }
 
-// diverge: the keyspace holds what will never be committed.
+// diverge requests a resync, because the keyspace has changes that will never commit.
 func (r *Replica) diverge(why error) {
 	if r.transition(onDiverged).role != diverged {
 		r.notifyLeadership(0, false)
@@ -149,7 +149,6 @@ func (r *Replica) diverge(why error) {
 	}
 }
 
-// setLeading begins or ends our leadership.
 func (r *Replica) setLeading(term uint64, leads bool) {
 	defer host.Signal(r.shared.ExpiryDue) // a former leader has events to publish, and may be about to exit
 	if leads {
@@ -165,7 +164,6 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 	r.blocked.redirectAll()
 }
 
-// becomeLeader begins our leadership of a term.
 func (r *Replica) becomeLeader(term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +173,7 @@ func (r *Replica) becomeLeader(term uint64) {
 		r.shutGate(undecided)
 	}
 	if rules := r.shared.rules.Load(); rules != nil {
-		if b := r.missingRules(*rules); b != nil { // before whatever depends on it
+		if b := r.missingRules(*rules); b != nil { // ahead of the writes that depend on the rules
 			r.queued = append(r.queued, b)
 			r.count(1, b.Size())
 		}
@@ -183,7 +181,7 @@ func (r *Replica) becomeLeader(term uint64) {
 	r.state.fire(onElected)
 }
 
-// stepDown ends our leadership, and returns what has waited for it.
+// stepDown ends the leadership, and returns the requests that were waiting.
 func (r *Replica) stepDown() (left []*Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -199,7 +197,6 @@ func (r *Replica) stepDown() (left []*Request) {
 	return left
 }
 
-// notifyLeadership tells of our leadership.
 func (r *Replica) notifyLeadership(term uint64, leads bool) {
 	if !leads {
 		r.Observers.interrupt(errLeadershipLost)
@@ -209,7 +206,7 @@ func (r *Replica) notifyLeadership(term uint64, leads bool) {
 	}
 }
 
-// Term is the term in which this node leads.
+// Term returns the term in which this node leads.
 func (r *Replica) Term() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -31,7 +31,7 @@ type Request struct {
 	turn        *Turn
 	evict       *memory.Eviction
 	rerun       *blockedCall // to be run again
-	commitsTime bool         // see expiry_reads.go
+	commitsTime bool         // see commitTime
 
 	// These belong to a write.
 	repeated bool         // it has run before, so the reply cache needs no answer for it
@@ -56,8 +56,7 @@ const MaxKeptBuffer = 16 << 10
 // perCommand is the memory, in bytes, that a command may need in addition to its arguments.
 const perCommand = 96
 
-// needs is how much a batch may take. Keys and values lie in cells whose sizes are up to an eighth
-// apart, or in whole pages.
+// needs estimates the memory for a write. Allocations are rounded up by at most an eighth, or to whole pages.
 func (b *Request) needs() int64 {
 	if b.turn != nil {
 		return b.turn.Batch.Needs + b.growth
@@ -65,7 +64,7 @@ func (b *Request) needs() int64 {
 	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
 }
 
-// ShareAnswer moves the answer of a blocking call to b.shared, where equal answers use the same memory. It does so
+// ShareAnswer moves the answer of a blocking call to SharedAnswer, where equal answers use the same memory. It does so
 // only if the answer is too long for the reply cache, which treats an empty answer in the same way.
 func (b *Request) ShareAnswer(h *host.Host) {
 	if len(b.Answer) > maxPopAnswer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&BlockingSeq != 0) {
@@ -73,7 +72,7 @@ func (b *Request) ShareAnswer(h *host.Host) {
 	}
 }
 
-// IsShared reports whether b.shared is the answer. A later attempt overrides it by setting b.answer.
+// IsShared reports whether SharedAnswer is the answer. A later attempt overrides it by setting Answer.
 func (b *Request) IsShared() bool { return b.SharedAnswer != nil && len(b.Answer) == 0 }
 
 // Result returns the answer, which the caller must not change.
@@ -84,12 +83,12 @@ func (b *Request) Result() []byte {
 	return b.Answer
 }
 
-// same tells whether another batch is a copy of this one.
+// same reports whether two requests are attempts of the same batch.
 func (b *Request) same(other *Request) bool {
 	return b.Seq != 0 && other.Seq == b.Seq && other.Origin == b.Origin
 }
 
-// long tells whether a batch is a transaction that may take long, or waits for others.
+// long reports whether a batch is a transaction that may take long, or waits for others.
 func (b *Request) long() bool { return b.slow() || b.locksPartition() }
 
 // slow reports whether a batch may compute for long.

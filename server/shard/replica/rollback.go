@@ -10,20 +10,16 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// What was speculated and is not committed is rolled back: the partition gets a savepoint
-// before the first run, and is put back as it was then; the runs that were committed since are done again. A
-// change of leader thus costs no copy, whatever was in flight.
-//
-// It is rolled back when another leader's entry comes first, when Raft says that it
-// was not logged, when we lead again and it has not come, and when another replica is to
-// be filled. If it comes yet, it is replayed as by any other replica.
+// A rollback restores the savepoint and replays the runs that have committed since, so a leader change needs no
+// resync. It happens when another leader's entry arrives first, when Raft rejects a run's entry, on re-election, and
+// before a snapshot. If the entry commits after all, it is applied as on a follower.
 
-// rollBack rolls back a speculation, if that is still ahead.
+// rollBack rolls back s, unless it has already ended.
 func (r *Replica) rollBack(s *speculation, why error) {
 	r.applyMu.Lock()
 	if r.speculated.Load() != s || r.host.Closed() {
 		r.applyMu.Unlock()
-		r.advanceAndFlush() // somebody may have found applyMu held
+		r.advanceAndFlush() // take may have found applyMu held
 		return
 	}
 	err := r.rollBackTo(s)
@@ -38,10 +34,10 @@ func (r *Replica) rollBack(s *speculation, why error) {
 	r.advanceAndFlush()
 }
 
-// errNoRollback: a rollback has failed, and the replica must be made anew.
+// errNoRollback means that the replica needs a resync.
 var errNoRollback = errors.New("this node cannot roll back its uncommitted writes")
 
-// rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
+// rollBackTo removes the uncommitted changes of s from the keyspace. It must be called with applyMu held.
 func (r *Replica) rollBackTo(s *speculation) error {
 	if s.savepoint == nil {
 		return errNoRollback
@@ -59,7 +55,8 @@ func (r *Replica) rollBackTo(s *speculation) error {
 	}
 	r.exec.call.Silent = false
 	r.speculated.Store(nil)
-	r.host.Go(r.blocked.redirectAll)                                                                       // they wait for what they did not see, but which is there again
+	// The rollback may have restored elements that blocked calls wait for.
+	r.host.Go(r.blocked.redirectAll)
 	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
 		r.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", r.p)
 	}
@@ -106,5 +103,5 @@ func (r *Replica) reload(sn *store.Snapshot) error {
 	}
 }
 
-// errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("the partition's leader stepped down")
+// errReelected is the reason for a rollback on election, when all entries of earlier terms have been applied.
+var errReelected = errors.New("the partition's leader stepped down")

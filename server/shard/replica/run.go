@@ -13,16 +13,14 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Speculative execution. A run builds on the entries in flight (speculation.go, earlyapply.go). The gate is
-// shut, the batches are run on our keyspace, and what they change is kept; that is the entry. Until it
-// is committed nobody sees the keys that they have changed, and nobody has an answer.
+// A run shuts the gate, executes requests on top of the entries in flight (speculation.go, earlyapply.go), and logs
+// their effects. Clients see neither the changes nor the replies until that entry commits.
 
-// speculate runs a proposal's batches here, and proposes what they changed. It unlocks applyMu,
-// which take has locked.
+// speculate runs a proposal's requests and proposes their effects. It unlocks applyMu, which take has locked.
 func (r *Replica) speculate(pr *proposal) {
 	done, err := r.execute(pr)
 	r.exec.releaseEntry()
-	r.applyMu.Unlock() // an entry that comes now finds that we are ahead
+	r.applyMu.Unlock() // Apply now finds the speculation
 	if pr.entry == nil {
 		r.shared.rounds.Withdraw(pr.round)
 	}
@@ -34,7 +32,7 @@ func (r *Replica) speculate(pr *proposal) {
 	case pr.entry == nil:
 		r.answerUnchanged(done)
 	case pr.mustRollBack || !r.mayPropose(pr.speculation):
-		r.fail(pr, cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
+		r.fail(pr, cluster.ErrNotLeader) // this rolls the run back
 	default:
 		r.propose(pr, nil)
 	}
@@ -44,8 +42,8 @@ func (r *Replica) speculate(pr *proposal) {
 	}
 }
 
-// mayPropose tells whether the entry of a run still follows from what is logged. If it was rolled back already, we
-// may lead again, and it is of an older state.
+// mayPropose reports whether a run still builds on the log. After a rollback it does not, even if this node leads
+// again.
 func (r *Replica) mayPropose(s *speculation) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,7 +156,7 @@ func (run *Run) runRequest(b *Request) {
 	run.answered = append(run.answered, b)
 }
 
-// runPlain runs a request other than a turn. It returns false if the request has blocked.
+// runPlain runs a request other than a turn, with the stripes locked. It returns false if the request has blocked.
 func (run *Run) runPlain(b *Request) (answered bool) {
 	r := run.replica
 	run.beginExpiryWatch(r.exec.db)
@@ -225,8 +223,7 @@ func (run *Run) encode(pr *proposal) {
 	pr.entry = pack.AppendLong(b, effects)
 }
 
-// beginRun returns the speculation that a proposal's run is part of; it begins one if there is none. It must be called
-// with applyMu held.
+// beginRun returns the speculation for a run, and starts one if necessary. It must be called with applyMu held.
 func (r *Replica) beginRun(pr *proposal) *speculation {
 	s := pr.speculation
 	if s == nil {
@@ -275,8 +272,8 @@ func (ex *executor) lookUpReply(s *speculation, b *Request) (verdict, []byte) {
 	return ex.replies.look(b.Origin, b.Seq)
 }
 
-// answerDuplicate answers a batch of which another copy was run just now: its sender had lost the
-// answer of the first. A blocking call that still waits is waited for by the copy.
+// answerDuplicate answers the retry of a request of the same run. The retry of a call that is still blocked replaces
+// it.
 func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
 	if b.Seq == 0 {
 		return false
@@ -298,10 +295,10 @@ func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
 	return i >= 0
 }
 
-// runBatchHere runs the commands of a batch; false: it waits.
-func (r *Replica) runBatchHere(e *wire.Entry, b *Request, kept *[]byte) bool {
+// runBatchHere runs the commands of a request. It returns false if the request has blocked.
+func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool {
 	if b.IsAtomic() {
-		r.exec.speculateAtomic(e, b, kept)
+		r.exec.speculateAtomic(e, b, effects)
 		return true
 	}
 	c := &r.exec.call
@@ -319,7 +316,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, kept *[]byte) bool {
 			c.Cmd, c.Args = cmd, r.exec.args
 			forkRand(&c.Call)
 			r.Marks.ExpectMark(cmd, r.exec.args)
-			r.host.Engine.Speculate(c, kept)
+			r.host.Engine.Speculate(c, effects)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {
 				c.Ticket = nil
 				r.exec.out.Reset(nil)
@@ -333,8 +330,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, kept *[]byte) bool {
 	return true
 }
 
-// answerUnchanged answers batches that have changed nothing, once it is sure that this node
-// still leads.
+// answerUnchanged completes requests that have changed nothing, once the leadership is confirmed.
 func (r *Replica) answerUnchanged(done []*Request) {
 	if len(done) == 0 {
 		return
@@ -345,7 +341,7 @@ func (r *Replica) answerUnchanged(done []*Request) {
 	}
 	r.host.Barrier(r.p, func(err error) {
 		if err != nil {
-			err = host.ErrNotLogged // nothing was changed: it may be tried again
+			err = host.ErrNotLogged // a retry is safe
 		}
 		completeAll(done, err)
 	})

@@ -9,37 +9,37 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// speculation is what a partition's keyspace holds beyond its savepoint: one run, or several, each on top of the
+// speculation holds a partition's changes since its savepoint: one or more runs, each on top of the
 // one before. Their entries are in flight together, and the gate is shut until the last is committed.
 //
 //	keyspace = savepoint + committed + runs (+ the run that is executing)
 //
 // The entry of a run must not be logged without those before it. They are proposed in order, and within a term
-// the log takes all that it has not refused at once. So it is enough that no run is proposed once failed is set.
+// the log keeps every entry that it does not refuse immediately. It thus suffices to propose no run once failed is set.
 //
 // An entry is committed without applyMu unless it is the last, so nobody waits for the script that follows.
 type speculation struct {
 	readOnly bool // its only run began in read-only mode, and is never logged
 
 	// These are guarded by applyMu.
-	savepoint  *store.Snapshot // nil: it was rolled back, or has ended
+	savepoint  *store.Snapshot // nil once it has ended
 	remembered int             // how many of committed are in the reply cache
 	replies    uncommittedReplies
 	entries    uint64 // len(committed) + len(runs)
 
 	uncommitted KeyTable // written with applyMu held; the first entry has position 1
 
-	// These are guarded by the partition's mu.
+	// These are guarded by the replica's mu.
 	runs       []*proposal // that are not committed yet, in order
 	committed  []*proposal // the others
 	bytes      int         // of all entries, and of the evicted values that the savepoint retains
-	locked     bool        // its last run is a transaction over several partitions
+	locked     bool        // its last run is a cross-partition transaction
 	sizeBefore int64       // bytes of the partition before that run
 	open       bool        // a run has begun and has made no entry yet
 	running    bool        // that run is executing, and not waiting for another partition
 	resumed    int64       // ms; when a cross-partition transaction last stopped waiting for another node
 	closed     bool        // no run may follow
-	failed     bool        // the entry of a run may be lost, or leadership is
+	failed     bool        // the entry of a run may be lost, or the leadership has ended
 	ended      bool        // it is being rolled back or dropped
 }
 
@@ -70,7 +70,7 @@ func (r *Replica) mayFollow(b *Request) bool {
 // hide marks keys as changed by the next entry. It must be called with applyMu held.
 func (s *speculation) hide(keys KeySet) { s.uncommitted.Mark(keys, s.entries+1, 0, maxUncommittedKeys) }
 
-// countEvictions must be called with the partition's mu held.
+// countEvictions must be called with the replica's mu held.
 func (s *speculation) countEvictions(list []*Request) {
 	for _, b := range list {
 		if b.evict != nil {
@@ -79,8 +79,7 @@ func (s *speculation) countEvictions(list []*Request) {
 	}
 }
 
-// setRunning notes that a run begins or ends. The gate moves, and stays shut: what was read meanwhile is dropped.
-// It must be called with mu held.
+// setRunning records that a run starts or stops, and invalidates concurrent reads. It must be called with mu held.
 func (r *Replica) setRunning(s *speculation, running bool) {
 	s.running = running
 	r.gate.Add(2)
@@ -105,8 +104,8 @@ func (r *Replica) addEntry(pr *proposal, endsRun bool) {
 	r.speculated.Store(s)
 }
 
-// endUnchanged ends a run that makes no entry, and returns those of its batches that are to be answered now. What
-// has seen the runs in flight is answered with the last of them. It must be called with applyMu held.
+// endUnchanged ends a run that logs nothing, and returns the requests to complete now. Requests that may have seen
+// uncommitted changes wait for the last entry in flight. It must be called with applyMu held.
 func (r *Replica) endUnchanged(s *speculation, done []*Request, err error) ([]*Request, error) {
 	r.mu.Lock()
 	s.open = false
@@ -127,13 +126,13 @@ func (r *Replica) endUnchanged(s *speculation, done []*Request, err error) ([]*R
 		r.rememberCommitted(s)
 		r.releaseEvents(allRuns)
 		r.dropSpeculation(s)
-		r.openGate(speculating) // with applyMu held: a partition that is dropped then begins with an open one
+		r.openGate(speculating) // under applyMu, so that it cannot race with reset
 	}
 	return done, err
 }
 
 // sawOnlyCommitted reports whether b is a transaction that can have seen no uncommitted change. It must be called
-// with the partition's mu held.
+// with the replica's mu held.
 func (s *speculation) sawOnlyCommitted(b *Request) bool {
 	if b.turn == nil || b.locksPartition() || b.repeated {
 		return false
@@ -142,19 +141,19 @@ func (s *speculation) sawOnlyCommitted(b *Request) bool {
 	return !t.All && len(t.Guards) == 0 && s.uncommitted.latest(KeySetOf(t.Keys...)) <= uint64(len(s.committed))
 }
 
-// awaits tells whether an entry is that of the oldest run in flight. It must be called with mu held.
+// awaits reports whether an entry is that of the oldest run in flight. It must be called with mu held.
 func (r *Replica) awaits(s *speculation, e *wire.Entry) bool {
 	return len(s.runs) > 0 && e.Proposer == r.host.Origin() && e.ProposalID == s.runs[0].proposalID
 }
 
-// isLastRun tells whether an entry is that of the only run in flight.
+// isLastRun reports whether an entry is that of the only run in flight.
 func (r *Replica) isLastRun(s *speculation, e *wire.Entry) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(s.runs) == 1 && r.awaits(s, e)
 }
 
-// commitRun commits the entry of a run on which another lies. False: it is no such entry, and takes applyMu.
+// commitRun commits an entry on which a later run builds, without applyMu. It returns false for any other entry.
 func (r *Replica) commitRun(e *wire.Entry) bool {
 	s := r.speculated.Load()
 	if s == nil {
@@ -175,7 +174,7 @@ func (r *Replica) commitRun(e *wire.Entry) bool {
 	return true
 }
 
-// rememberCommitted has the reply cache learn what commitRun has committed. It must be called with applyMu held.
+// rememberCommitted adds the replies of commitRun's entries to the reply cache. It must be called with applyMu held.
 func (r *Replica) rememberCommitted(s *speculation) {
 	r.mu.Lock()
 	list := s.committed[s.remembered:]
@@ -186,7 +185,7 @@ func (r *Replica) rememberCommitted(s *speculation) {
 	s.remembered += len(list)
 }
 
-// ownEntry decodes an entry that was read or made here before.
+// ownEntry decodes an entry that is known to be valid.
 func ownEntry(raw []byte) wire.Entry {
 	e, err := wire.ReadEntry(raw)
 	if err != nil {
@@ -203,8 +202,7 @@ func (r *Replica) endSpeculation(s *speculation) {
 	r.gate.Add(2)
 }
 
-// dropSpeculation lets go of one: all of it is committed, or the state is replaced. It must be called with applyMu
-// held.
+// dropSpeculation releases a speculation that has committed or whose data is replaced. The caller must hold applyMu.
 func (r *Replica) dropSpeculation(s *speculation) {
 	r.releaseEvents(0)
 	if s == nil {
