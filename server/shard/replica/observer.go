@@ -86,6 +86,9 @@ func (o *Observers) Recording() bool { return o.recording.Load() }
 
 // Record takes a write from the engine. nil stands for one that is too large.
 func (o *Observers) Record(write []byte) {
+	if !o.Recording() { // the engine reports the writes of all partitions while any of them has a subscriber
+		return
+	}
 	if write == nil {
 		o.interrupt(errLargeValue)
 		return
