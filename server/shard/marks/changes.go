@@ -96,7 +96,7 @@ func (m marker) markChange(ch command.Change) {
 	m.lock(ch.Key)
 	defer m.unlock()
 	was, there := m.db.Mark(ch.Key)
-	next := m.nextMark(was, m.now)
+	next := m.nextMark(was)
 	switch {
 	case ch.Fill && m.mirroredAs(ch.Key, false): // a loaded value makes no other cluster's value stale
 		next.Wrong = was.Wrong
@@ -161,7 +161,7 @@ func (m marker) keepMark(ch command.Change, mark store.Mark) {
 		m.lost.Store(mark.Order)
 		m.db.DropMark(ch.Key)
 	}
-	m.announce(m.db, ch.Key, mark)
+	m.announce(ch.Key, mark)
 }
 
 // markExpiry is when the mark of a key expires that was changed and expires at expireAt. As a rule it is
@@ -184,6 +184,41 @@ func (m marker) markExpiry(ch command.Change, order uint64, expireAt int64) int6
 	}
 	m.lost.Store(order)
 	return expireAt
+}
+
+// markTags marks those tags that this partition is to tell of: every partition hears of all.
+func (m marker) markTags(tags [][]byte) {
+	if m.mirrors.Load() == nil {
+		return
+	}
+	defer m.db.Select(m.db.Index())
+	m.db.Select(m.db.Databases())
+	for _, tag := range tags {
+		if m.host.Layout().Of(tag) != m.p {
+			continue
+		}
+		m.lock(tag)
+		was, _ := m.db.Mark(tag)
+		mark := m.nextMark(was)
+		if m.addTombstone(tag) {
+			m.db.SetMark(tag, mark, m.now+deletedFor)
+		} else {
+			m.lost.Store(mark.Order)
+		}
+		m.announce(tag, mark)
+		m.unlock()
+	}
+}
+
+func (m marker) nextMark(was store.Mark) store.Mark {
+	n := m.changes.Load() + 1
+	return store.Mark{Stamp: max(m.now, was.Stamp+1), Writer: m.host.ClusterNumber(), Order: n, Wrong: n}
+}
+
+// announce reports a new mark to the mirrors.
+func (m marker) announce(key []byte, mark store.Mark) {
+	m.OnMark(m.db.Index(), key, mark)
+	m.changes.Store(mark.Order) // last, so that a reader of this order knows that OnMark has seen all changes up to it
 }
 
 func (m marker) lock(key []byte) {

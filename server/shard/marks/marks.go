@@ -76,43 +76,16 @@ func NewStates(h *host.Host) []*State {
 	return all
 }
 
+// mirrorList returns the mirrors, which must not be modified.
+func (st *State) mirrorList() []Mirror {
+	if list := st.mirrors.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
 // Active reports whether some key may have a mark.
 func (st *State) Active() bool { return st.marked.Load() }
-
-// markTags marks those tags that this partition is to tell of: every partition hears of all.
-func (m marker) markTags(tags [][]byte) {
-	if m.mirrors.Load() == nil {
-		return
-	}
-	defer m.db.Select(m.db.Index())
-	m.db.Select(m.db.Databases())
-	for _, tag := range tags {
-		if m.host.Layout().Of(tag) != m.p {
-			continue
-		}
-		m.lock(tag)
-		was, _ := m.db.Mark(tag)
-		mark := m.nextMark(was, m.now)
-		if m.addTombstone(tag) {
-			m.db.SetMark(tag, mark, m.now+deletedFor)
-		} else {
-			m.lost.Store(mark.Order)
-		}
-		m.announce(m.db, tag, mark)
-		m.unlock()
-	}
-}
-
-func (st *State) nextMark(was store.Mark, now int64) store.Mark {
-	n := st.changes.Load() + 1
-	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: st.host.ClusterNumber(), Order: n, Wrong: n}
-}
-
-// announce reports a change to the mirrors: see OnMark.
-func (st *State) announce(db *store.DB, key []byte, m store.Mark) {
-	st.OnMark(db.Index(), key, m)
-	st.changes.Store(m.Order) // who sees it knows that OnMark was told of all up to it
-}
 
 // ExpectMark notes that a command may bring a mark from another cluster.
 func (st *State) ExpectMark(cmd *command.Command, args [][]byte) {
@@ -138,14 +111,12 @@ func (st *State) StartMarking() {
 
 // mirrored tells whether any mirror covers a key.
 func (st *State) mirrored(key []byte) bool {
-	list := st.mirrors.Load()
-	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Covers(key) })
+	return slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool { return m.Covers(key) })
 }
 
 // mirroredAs reports whether a mirror of one mode covers a key; see Mirror.Names.
 func (st *State) mirroredAs(key []byte, names bool) bool {
-	list := st.mirrors.Load()
-	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Names == names && m.Covers(key) })
+	return slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool { return m.Names == names && m.Covers(key) })
 }
 
 // flushedDatabases returns markState.flushed, which must not be modified.
@@ -165,10 +136,7 @@ const (
 
 // Apply takes in what an entry says of mirrors.
 func (st *State) Apply(d *pack.Reader) {
-	var was []Mirror
-	if list := st.mirrors.Load(); list != nil {
-		was = *list
-	}
+	was := st.mirrorList()
 	named := func(name string) int { return slices.IndexFunc(was, func(m Mirror) bool { return m.Name == name }) }
 	switch d.Byte() {
 	case mirrorsAre:
@@ -199,17 +167,14 @@ func (st *State) Apply(d *pack.Reader) {
 }
 
 func (st *State) setMirrors(list []Mirror) {
-	was := st.mirrors.Load()
+	was := st.mirrorList()
 	if len(list) == 0 {
 		st.mirrors.Store(nil)
 	} else {
 		st.StartMarking()
 		st.mirrors.Store(&list)
 	}
-	if was == nil {
-		return
-	}
-	for _, m := range *was {
+	for _, m := range was {
 		for _, prefix := range m.Prefixes {
 			st.NoteMark([]byte(prefix)) // its keys keep their marks
 		}
@@ -250,10 +215,7 @@ func (c *Cursor) append(b []byte) []byte {
 //
 // The second line is omitted if it holds nothing, as it always does before meta.FeatureRelease6.
 func (st *State) Append(b []byte) []byte {
-	var list []Mirror
-	if all := st.mirrors.Load(); all != nil {
-		list = *all
-	}
+	list := st.mirrorList()
 	fewer, flushed := st.fewerTombstones.Load(), st.flushedDatabases()
 	if list == nil && st.changes.Load() == 0 && fewer == 0 {
 		return b

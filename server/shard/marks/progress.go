@@ -14,12 +14,8 @@ func (st *State) MirrorsUpdate(want *[]Mirror) []byte {
 	if want == nil || !st.host.Supports(meta.FeatureRelease4) {
 		return nil
 	}
-	var have []Mirror
-	if list := st.mirrors.Load(); list != nil {
-		have = *list
-	}
 	same := func(a, b Mirror) bool { return a.Name == b.Name && a.Version == b.Version }
-	if slices.EqualFunc(have, *want, same) {
+	if slices.EqualFunc(st.mirrorList(), *want, same) {
 		return nil
 	}
 	body := binary.AppendUvarint([]byte{mirrorsAre}, uint64(len(*want)))
@@ -45,20 +41,16 @@ type MirrorState struct {
 
 // Progress tells how far a mirror of a version has come in a partition.
 func (st *State) Progress(name string, version, term uint64, now int64) MirrorState {
-	s := MirrorState{Term: term}
-	list := st.mirrors.Load()
-	if list == nil {
-		return s
-	}
-	i := slices.IndexFunc(*list, func(m Mirror) bool { return m.Name == name && m.Version == version })
+	list := st.mirrorList()
+	i := slices.IndexFunc(list, func(m Mirror) bool { return m.Name == name && m.Version == version })
 	if i < 0 {
-		return s
+		return MirrorState{Term: term}
 	}
-	s = MirrorState{
-		Term: s.Term, Known: true, Epoch: st.host.Epoch(st.p), Cursor: (*list)[i].Cursor, Changes: st.changes.Load(),
+	s := MirrorState{
+		Term: term, Known: true, Epoch: st.host.Epoch(st.p), Cursor: list[i].Cursor, Changes: st.changes.Load(),
 		Lost: st.lost.Load(), Emptied: st.emptied.Load(), Flushed: st.flushedDatabases(), Time: now,
 	}
-	if (*list)[i].Names || st.host.Keyspace.Version() < command.ListsChangesFrom {
+	if list[i].Names || st.host.Keyspace.Version() < command.ListsChangesFrom {
 		s.Expired = st.shortLived.expired(s.Time)
 	}
 	return s

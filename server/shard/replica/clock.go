@@ -44,7 +44,6 @@ type Clock struct {
 	setback clock.Setback
 
 	awaitsClock atomic.Bool // the queue waits for a possible forward step
-
 }
 
 // heldTime says that the partition's time was at when clock.Steady returned since.

@@ -51,20 +51,14 @@ const MaxLockedCommands = 64
 func (ex *executor) begin(e *wire.Entry) {
 	ex.beginLeaseEpoch(e.Epoch)
 	c := &ex.call
-	ex.setEntryVersion(e.Version)
+	c.DB.SetVersion(e.Version)
+	ex.lastEntryVersion.Store(uint32(e.Version))
+	if e.Version > ex.host.Keyspace.Version() { // other views follow the newest version seen
+		ex.host.Keyspace.SetVersion(e.Version)
+	}
 	c.Now, c.Settings = e.Now, ex.settings(e.Limits)
 	c.Rand = command.NewRand(e.Seed)
 	c.Origin, c.Node = 0, 0
-}
-
-// setEntryVersion has calls mean what they mean in an entry of a version. Other views of the
-// keyspace follow the newest that was seen.
-func (ex *executor) setEntryVersion(version uint8) {
-	ex.call.DB.SetVersion(version)
-	ex.lastEntryVersion.Store(uint32(version))
-	if version > ex.host.Keyspace.Version() {
-		ex.host.Keyspace.SetVersion(version)
-	}
 }
 
 // settings are those of an entry: this node's, with the limits that the entry names.
@@ -116,14 +110,12 @@ func (ex *executor) replay(e *wire.Entry, b *Request) {
 	var w *originReplies
 	if b.Seq != 0 {
 		w = ex.replies.of(b.Origin, e.Now)
-		switch known, answer := w.look(b.Seq); known {
-		case alreadyApplied:
+		if known, answer := w.look(b.Seq); known != fresh {
+			if known == unknown {
+				answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
+			}
 			ex.skipBatch(e, b)
 			b.Answer = answer
-			return
-		case unknown:
-			ex.skipBatch(e, b)
-			b.Answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
 			return
 		}
 	}

@@ -66,7 +66,6 @@ func (r *Replica) PublishesExpiry(key []byte) bool {
 		return r.Leads()
 	}
 	r.duty.mu.Lock()
-	from, to := r.duty.from, r.duty.to
-	r.duty.mu.Unlock()
-	return deadline >= from && (r.Leads() || deadline < to)
+	defer r.duty.mu.Unlock()
+	return deadline >= r.duty.from && (r.Leads() || deadline < r.duty.to)
 }

@@ -5,9 +5,6 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// This file presents the log and its partitions to package memory. admission.go does the same
-// for batches, and evict.go logs the evictions that the package requests.
-
 // longTransaction is how long, in ms, a transaction may hold a partition before others evict in its place.
 const longTransaction = 20
 

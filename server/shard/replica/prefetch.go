@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -51,7 +52,7 @@ func (w *keyPrefetch) next() []byte {
 		if !w.batches.More() {
 			return nil
 		}
-		var b Request
+		var b wire.Batch
 		b.Decode(&w.batches)
 		w.calls = pack.Reader{Rest: b.Body}
 	}

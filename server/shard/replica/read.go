@@ -137,8 +137,7 @@ func (r *Replica) awaitGate(b *Request) {
 // whenReadable calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
 // may never find it open, since the next run shuts it at once.
 func (r *Replica) whenReadable(keys KeySet, passTx bool, then func()) {
-	deadline := r.host.Deadline()
-	r.awaitGate(&Request{keys: keys, awaitsTx: !passTx, Deadline: deadline, Done: func(error) { then() }})
+	r.awaitGate(&Request{keys: keys, awaitsTx: !passTx, Deadline: r.host.Deadline(), Done: func(error) { then() }})
 }
 
 // prepare makes a reader's call one of a batch.

@@ -80,45 +80,39 @@ const (
 	unknown                // it was applied, or may have been: nobody remembers
 )
 
-// of returns the replies of an origin, made if it is not there.
-func (w *replyCache) of(origin uint64, now int64) *originReplies {
+// find returns the replies of an origin, or nil.
+func (w *replyCache) find(origin uint64) *originReplies {
 	for i := len(w.origins) - 1; i >= 0; i-- {
 		if o := w.origins[i]; o.origin == origin {
-			o.used = now
 			return o
 		}
 	}
+	return nil
+}
+
+// of returns the replies of an origin. A new origin may evict the least recently used one.
+func (w *replyCache) of(origin uint64, now int64) *originReplies {
+	if o := w.find(origin); o != nil {
+		o.used = now
+		return o
+	}
 	if len(w.origins) >= maxOrigins {
-		w.forget()
+		oldest := slices.MinFunc(w.origins, func(a, b *originReplies) int { return cmp.Compare(a.used, b.used) })
+		w.origins = slices.DeleteFunc(w.origins, func(o *originReplies) bool { return o == oldest })
 	}
 	o := &originReplies{origin: origin, used: now}
 	w.origins = append(w.origins, o)
 	return o
 }
 
-// look tells what is known of a batch, and leaves no trace: the cache is changed by
-// entries alone.
+// look returns the status and the answer of a batch. It changes nothing, because only entries may change the cache.
 func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
-	for i := len(w.origins) - 1; i >= 0; i-- {
-		if o := w.origins[i]; o.origin == origin {
-			return o.look(seq)
-		}
+	if o := w.find(origin); o != nil {
+		return o.look(seq)
 	}
 	return fresh, nil
 }
 
-// forget drops the origin that has been silent for longest.
-func (w *replyCache) forget() {
-	oldest := 0
-	for i, o := range w.origins {
-		if o.used < w.origins[oldest].used {
-			oldest = i
-		}
-	}
-	w.origins = append(w.origins[:oldest], w.origins[oldest+1:]...)
-}
-
-// look tells what is known of a batch.
 func (o *originReplies) look(seq uint64) (verdict, []byte) {
 	slots := o.slots
 	switch {
@@ -243,11 +237,7 @@ func (s *cachedReply) append(dst []byte) []byte {
 	if s.seq == 0 {
 		return dst
 	}
-	lost := byte(0)
-	if s.lost {
-		lost = 1
-	}
-	return pack.AppendBytes(append(dst, lost), s.answer)
+	return pack.AppendBytes(pack.AppendFlag(dst, s.lost), s.answer)
 }
 
 func (s *cachedReply) read(d *pack.Reader) {

@@ -9,11 +9,10 @@ import (
 	"math"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/server/store"
-
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // A partition's snapshot:
@@ -33,10 +32,11 @@ const (
 
 var snapshotMagic = [4]byte{'C', 'P', 'S', snapshotVersion}
 
+// snapshot implements cluster.Snapshot.
 type snapshot struct {
+	*store.Snapshot
 	head []byte
 	ages store.KeyAges
-	sn   *store.Snapshot
 }
 
 // Snapshot marks a partition's state. It is read while others change it.
@@ -46,16 +46,13 @@ type snapshot struct {
 func (r *Replica) Snapshot() (cluster.Snapshot, error) {
 	s, err := r.snapshot()
 	r.advanceLater() // somebody may have found applyMu held
-	if err != nil {
-		if !errors.Is(err, store.ErrBusy) {
-			r.diverge(err)
-		}
-		return nil, err
+	if err != nil && !errors.Is(err, store.ErrBusy) {
+		r.diverge(err)
 	}
-	return s, nil
+	return s, err
 }
 
-func (r *Replica) snapshot() (*snapshot, error) {
+func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	r.applyMu.Lock()
 	defer r.applyMu.Unlock()
 	sn, err := r.snapshotCommitted(r.snapshotKeys)
@@ -76,7 +73,7 @@ func (r *Replica) snapshot() (*snapshot, error) {
 		head[3] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	return &snapshot{head, r.host.Keyspace.KeyAges(r.p), sn}, nil
+	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p)}, nil
 }
 
 // snapshotCommitted marks what is committed of the partition's keys: what was speculated is rolled
@@ -110,15 +107,9 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	out := rdb.NewWriter(w, rdb.Options{FlushAt: 4 << 10}) // w is buffered, and yields to clients between writes
 	out.KeyAges(s.ages)
-	err = writeKeys(out, s.sn)
+	s.EachLedger(out.Ledger)
+	_, err = writeSomeKeys(out, s.Snapshot, math.MaxInt64)
 	return int64(n) + out.Bytes(), err
-}
-
-// writeKeys writes the RDB file of a snapshot.
-func writeKeys(out *rdb.Writer, sn *store.Snapshot) error {
-	sn.EachLedger(out.Ledger)
-	_, err := writeSomeKeys(out, sn, math.MaxInt64)
-	return err
 }
 
 // writeSomeKeys writes a snapshot's next keys, about limit bytes of them, and ends the RDB file.
@@ -134,7 +125,7 @@ func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool,
 		if sn.IsStage(r) {
 			out.Stage(r)
 			err = out.Err()
-		} else if n, marks := sn.MarkedDatabase(r.DB); marks {
+		} else if n, isMark := sn.MarkedDatabase(r.DB); isMark {
 			out.Mark(n, r)
 			err = out.Err()
 		} else {
@@ -152,16 +143,7 @@ func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool,
 const urgentCopies = 1 << 20
 
 // Urgent reports whether the snapshot must be written at full speed.
-func (s *snapshot) Urgent() bool { return s.sn.Copies() > urgentCopies }
-
-// Progress returns the share of the keys that have been written.
-func (s *snapshot) Progress() float64 { return s.sn.Progress() }
-
-// ForResync records that the snapshot is sent to a replica.
-func (s *snapshot) ForResync() { s.sn.ForResync() }
-
-// Close ends the snapshot.
-func (s *snapshot) Close() { s.sn.Close() }
+func (s *snapshot) Urgent() bool { return s.Copies() > urgentCopies }
 
 // Restore replaces a partition's state.
 func (r *Replica) Restore(from io.Reader) error {

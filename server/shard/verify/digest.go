@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -17,11 +16,6 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// All replicas of a partition have the same content after the same entry. An entry of
-// its own has each of them sum up what it has at that very place of the log: it marks
-// the state, as for a snapshot, and reads it while writes go on. The leader compares
-// (verify.go).
-
 // digest is the sum of a partition's content after an entry.
 type digest struct {
 	keys    uint64
@@ -31,12 +25,12 @@ type digest struct {
 
 // Verifier compares the replicas of partitions. It observes their checkpoints.
 type Verifier struct {
-	host     *host.Host
-	leaders  *host.Leaders
-	replicas []*replica.Replica
-	tasks    host.Tasks
-	number   atomic.Uint64 // of the last comparison
-	found    atomic.Uint64 // see Divergences
+	host       *host.Host
+	leaders    *host.Leaders
+	replicas   []*replica.Replica
+	tasks      host.Tasks
+	lastNumber atomic.Uint64 // of the last comparison
+	found      atomic.Uint64 // see Divergences
 
 	mu    sync.Mutex
 	asked map[uint64]chan digestAnswer // guarded by mu; the comparisons in flight
@@ -152,6 +146,3 @@ func (vf *Verifier) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) 
 	}
 	vf.tasks.Go(func() { vf.replicas[p].Rebuild(number) })
 }
-
-// verifyLooks is how often a leader tries to propose a digest while others propose.
-const verifyLooks = time.Millisecond

@@ -19,11 +19,11 @@ const (
 
 // VerifyPeriodically gives partitions their turns until the log is closed.
 func (vf *Verifier) VerifyPeriodically(every time.Duration) {
-	every = cmp.Or(every, compareEvery)
-	turn := time.NewTicker(max(every/time.Duration(vf.host.Layout().Count()), time.Millisecond))
+	n := vf.host.Layout().Count()
+	turn := time.NewTicker(max(cmp.Or(every, compareEvery)/time.Duration(n), time.Millisecond))
 	defer turn.Stop()
-	compared := make([]uint64, vf.host.Layout().Count()) // index of the last entry that the replicas were compared at
-	for p := int(vf.host.Origin() % uint64(vf.host.Layout().Count())); ; p = (p + 1) % vf.host.Layout().Count() {
+	compared := make([]uint64, n) // index of the last entry that the replicas were compared at
+	for p := int(vf.host.Origin() % uint64(n)); ; p = (p + 1) % n {
 		select {
 		case <-vf.host.Quit:
 			return

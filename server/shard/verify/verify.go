@@ -46,12 +46,11 @@ const (
 )
 
 const (
-	verifyFor = 2 * time.Minute // a comparison, at most
-	// verifyPatience is how long others are waited for once the first has told.
-	verifyPatience = 5 * time.Second
-	// copyPause is between two attempts while a replica is being copied.
-	copyPause = 100 * time.Millisecond
-	copyTries = 20
+	verifyFor      = 2 * time.Minute
+	verifyPatience = 5 * time.Second        // for the other digests, once the first has arrived
+	verifyLooks    = time.Millisecond       // while the queue is busy
+	copyPause      = 100 * time.Millisecond // while a replica cannot take a snapshot
+	copyTries      = 20
 )
 
 // VerifyAll has the replicas of all partitions compared, those of one leader one after
@@ -147,7 +146,7 @@ func (vf *Verifier) verify(ctx context.Context, p int) Verification {
 
 func (vf *Verifier) compare(ctx context.Context, p int) Verification {
 	began := time.Now()
-	c := &comparison{verifier: vf, p: p, number: vf.host.Origin() ^ vf.number.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
+	c := &comparison{Verifier: vf, p: p, number: vf.host.Origin() ^ vf.lastNumber.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
 	c.v = Verification{Partition: p, Leader: vf.host.Cluster.ID(), State: Unfinished}
 	c.expect()
 	c.collect(ctx)
@@ -158,18 +157,18 @@ func (vf *Verifier) compare(ctx context.Context, p int) Verification {
 
 // comparison is one in flight.
 type comparison struct {
-	verifier *Verifier
-	p        int
-	number   uint64
-	voters   []cluster.NodeID
-	there    int // voters that are thought to be alive
-	heard    map[cluster.NodeID]digestAnswer
-	v        Verification
+	*Verifier
+	p      int
+	number uint64
+	voters []cluster.NodeID
+	there  int // voters that are thought to be alive
+	heard  map[cluster.NodeID]digestAnswer
+	v      Verification
 }
 
 // expect finds out who is to answer.
 func (c *comparison) expect() {
-	t := c.verifier.host.Cluster.Topology()
+	t := c.host.Cluster.Topology()
 	if c.p >= len(t.Partitions) {
 		return
 	}
@@ -178,7 +177,7 @@ func (c *comparison) expect() {
 			continue
 		}
 		c.voters = append(c.voters, peer.Node)
-		if n, known := t.Node(peer.Node); peer.Node == c.verifier.host.Cluster.ID() || !known || n.Alive {
+		if n, known := t.Node(peer.Node); peer.Node == c.host.Cluster.ID() || !known || n.Alive {
 			c.there++
 		}
 	}
@@ -186,7 +185,7 @@ func (c *comparison) expect() {
 
 // collect proposes the entry, and hears what the replicas tell.
 func (c *comparison) collect(ctx context.Context) {
-	vf, in := c.verifier, make(chan digestAnswer, 16)
+	vf, in := c.Verifier, make(chan digestAnswer, 16)
 	vf.mu.Lock()
 	vf.asked[c.number] = in
 	vf.mu.Unlock()
@@ -196,15 +195,14 @@ func (c *comparison) collect(ctx context.Context) {
 		vf.mu.Unlock()
 	}()
 	failed := make(chan error, 1)
-	if !c.propose(ctx, func(err error) { failed <- err }) {
-		return
+	if c.propose(ctx, func(err error) { failed <- err }) {
+		c.hear(ctx, in, failed)
 	}
-	c.hear(ctx, in, failed)
 }
 
 // propose waits for a moment in which the entry can be proposed.
 func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
-	r := c.verifier.replicas[c.p]
+	r := c.replicas[c.p]
 	for r.Leads() {
 		if r.ProposeCheckpoint(c.number, failed) {
 			return true
@@ -213,7 +211,7 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 		case <-ctx.Done():
 			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
 			return false
-		case <-c.verifier.host.Quit:
+		case <-c.host.Quit:
 			return false
 		case <-time.After(verifyLooks):
 		}
@@ -239,7 +237,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			return
 		case <-patience.C:
 			return
-		case <-c.verifier.host.Quit:
+		case <-c.host.Quit:
 			return
 		case <-ctx.Done():
 			return
@@ -258,7 +256,7 @@ func (c *comparison) judge() {
 	}
 	var right digest
 	for sum, n := range votes {
-		if n > votes[right] || n == votes[right] && c.heard[c.verifier.host.Cluster.ID()].sum == sum {
+		if n > votes[right] || n == votes[right] && c.heard[c.host.Cluster.ID()].sum == sum {
 			right = sum
 		}
 	}
@@ -299,27 +297,25 @@ func (d digest) other(have digest) string {
 
 // rebuild has a node's replica made anew: one in a comparison, for a majority must be left.
 func (c *comparison) rebuild(node cluster.NodeID) bool {
-	for _, r := range c.v.Replicas {
-		if r.Anew {
-			return false
-		}
+	if slices.ContainsFunc(c.v.Replicas, func(r VerifiedReplica) bool { return r.Anew }) {
+		return false
 	}
-	if node == c.verifier.host.Cluster.ID() {
-		c.verifier.replicas[c.p].Rebuild(c.number)
+	if node == c.host.Cluster.ID() {
+		c.replicas[c.p].Rebuild(c.number)
 		return true
 	}
-	c.verifier.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
+	c.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
 	return true
 }
 
 // reportDivergence tells loudly that a replica differs.
 func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
-	c.verifier.found.Add(1)
+	c.found.Add(1)
 	remedy := "resyncing the replica"
 	if !r.Anew {
 		remedy = "not resyncing this replica now: no majority agrees on the correct data, or another resync is running"
 	}
-	c.verifier.host.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
+	c.host.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 
