@@ -45,8 +45,7 @@ func (st *State) MarkCall(e *wire.Entry, c *engine.Call, held bool) {
 	}
 }
 
-// MarkEffects marks what an entry's effects have changed, whether they were replayed or were there
-// already. d reads them.
+// MarkEffects marks the keys changed by the effects in d, whether they were replayed or speculated.
 func (st *State) MarkEffects(db *store.DB, e *wire.Entry, d pack.Reader) {
 	if !st.marked.Load() {
 		return
@@ -55,7 +54,7 @@ func (st *State) MarkEffects(db *store.DB, e *wire.Entry, d pack.Reader) {
 	for d.More() {
 		was, err := protocol.DecodeEntry(d.Bytes())
 		if err != nil {
-			return // redo has looked at it
+			return // the replica has already validated the effects
 		}
 		m.db.Select(int(was.DB))
 		m.db.Begin(e.Now, true)
@@ -150,13 +149,13 @@ func (m marker) keepMark(ch command.Change, mark store.Mark) {
 		expireAt := v.ExpireAt()
 		until := m.markExpiry(ch, mark.Order, expireAt)
 		mark.Outlives = until != expireAt
-		if until != 0 && until < m.now+deletedFor && !ch.Fill && (!m.listed || m.mirroredAs(ch.Key, true)) {
+		if until != 0 && until < m.now+tombstoneTTL && !ch.Fill && (!m.listed || m.mirroredAs(ch.Key, true)) {
 			m.shortLived.note(mark.Order, until)
 		}
 		m.db.SetMark(ch.Key, mark, until)
 	case m.addTombstone(ch.Key):
 		mark.Outlives = true
-		m.db.SetMark(ch.Key, mark, m.now+deletedFor)
+		m.db.SetMark(ch.Key, mark, m.now+tombstoneTTL)
 	default:
 		m.lost.Store(mark.Order)
 		m.db.DropMark(ch.Key)
@@ -164,17 +163,16 @@ func (m marker) keepMark(ch command.Change, mark store.Mark) {
 	m.announce(ch.Key, mark)
 }
 
-// markExpiry is when the mark of a key expires that was changed and expires at expireAt. As a rule it is
-// the same time. But a change that shortens a key's life is like a deletion: until it is sent the copy
-// would outlive the key. So the mark stays as long as that copy, and no longer than that of a deleted key.
-// A key that existed without a mark is older than its mirror, and its copy may have any TTL.
+// markExpiry returns when the mark of a changed key expires, which is normally with the key at expireAt. If the change
+// shortens the TTL, the remote copy outlives the key until the change is sent. The mark then lasts as long as that
+// copy, up to tombstoneTTL. A key without a mark is older than its mirror, so its copy may have any TTL.
 func (m marker) markExpiry(ch command.Change, order uint64, expireAt int64) int64 {
-	if expireAt == 0 || expireAt >= m.now+deletedFor {
+	if expireAt == 0 || expireAt >= m.now+tombstoneTTL {
 		return expireAt
 	}
 	was, until, there := m.db.MarkWithExpiry(ch.Key)
-	if until == 0 || until > m.now+deletedFor {
-		until = m.now + deletedFor
+	if until == 0 || until > m.now+tombstoneTTL {
+		until = m.now + tombstoneTTL
 	}
 	switch {
 	case !there && (ch.Created || !m.listed), until <= expireAt:
@@ -186,7 +184,7 @@ func (m marker) markExpiry(ch command.Change, order uint64, expireAt int64) int6
 	return expireAt
 }
 
-// markTags marks those tags that this partition is to tell of: every partition hears of all.
+// markTags marks the tags that hash to this partition. Every partition receives all tags.
 func (m marker) markTags(tags [][]byte) {
 	if m.mirrors.Load() == nil {
 		return
@@ -201,7 +199,7 @@ func (m marker) markTags(tags [][]byte) {
 		was, _ := m.db.Mark(tag)
 		mark := m.nextMark(was)
 		if m.addTombstone(tag) {
-			m.db.SetMark(tag, mark, m.now+deletedFor)
+			m.db.SetMark(tag, mark, m.now+tombstoneTTL)
 		} else {
 			m.lost.Store(mark.Order)
 		}

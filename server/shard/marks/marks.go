@@ -15,33 +15,29 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// Keys that other clusters have a copy of are marked when an entry that changes them is applied
-// (store.Mark): on every replica alike, so that whoever leads next knows what is still to be sent.
-// Package mirror sends it. What is mirrored is said by the cluster's metadata, and comes into a
-// partition's state by an entry of its own (wire.KindMirrors), as does how far each mirror has come.
-
 // Mirror is another cluster that gets a copy of the keys with some prefixes.
 type Mirror struct {
 	Name     string
-	Version  uint64 // after a change all keys are sent again
+	Version  uint64 // a new version resends all keys
 	Prefixes []string
-	Names    bool   // it hears which keys have changed, and gets no values
+	Names    bool   // it receives the names of changed keys, but no values
 	Cursor   Cursor // of the partition
 }
 
-// Cursor is how far a mirror has come in a partition.
+// Cursor is the progress of a mirror in a partition.
 type Cursor struct {
 	Order uint64 // changes up to this one are confirmed; 0: all keys are still to be sent
-	Time  int64  // ms; when there was nothing else to be sent
-	Peer  uint64 // the life of the cluster that has them
+	Time  int64  // ms; when the mirror was last caught up
+	Peer  uint64 // the incarnation of the receiving cluster
 }
 
-// Covers tells whether the mirror gets a copy of a key.
+// Covers reports whether the mirror gets a copy of a key.
 func (m *Mirror) Covers(key []byte) bool {
 	return slices.ContainsFunc(m.Prefixes, func(prefix string) bool { return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix })
 }
 
-// State is what a partition's state has of mirrors beside the marks.
+// State is a partition's replicated mirror state, apart from the marks (store.Mark). The mirrors come from the
+// cluster's metadata. They and their cursors change only through wire.KindMirrors entries.
 type State struct {
 	// OnMark is called for each new mark, with the key's stripe locked.
 	OnMark func(db int, key []byte, m store.Mark)
@@ -52,14 +48,14 @@ type State struct {
 
 	mirrors atomic.Pointer[[]Mirror]       // by name; nil: there are none
 	changes atomic.Uint64                  // order of the last change that was marked
-	lost    atomic.Uint64                  // of a key deleted up to this change no mark may be left
+	lost    atomic.Uint64                  // deletions up to this order may have no tombstone
 	emptied atomic.Uint64                  // order of the last change that may have emptied any database
 	flushed atomic.Pointer[map[int]uint64] // by database, the order of the last change that emptied only that one
 	marked  atomic.Bool                    // a key may have a mark; changed under applyMu
 	others  atomic.Bool                    // so may one that no mirror of this cluster covers
 
-	deletes         deletedMarks  // under applyMu
-	fewerTombstones atomic.Uint32 // how far the limit on deletes is below mostDeleted
+	deletes         tombstoneCounter // under applyMu
+	fewerTombstones atomic.Uint32    // how far the limit on deletes is below maxTombstones
 
 	shortLived shortLivedMarks
 }
@@ -109,7 +105,7 @@ func (st *State) StartMarking() {
 	}
 }
 
-// mirrored tells whether any mirror covers a key.
+// mirrored reports whether any mirror covers a key.
 func (st *State) mirrored(key []byte) bool {
 	return slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool { return m.Covers(key) })
 }
@@ -119,7 +115,7 @@ func (st *State) mirroredAs(key []byte, names bool) bool {
 	return slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool { return m.Names == names && m.Covers(key) })
 }
 
-// flushedDatabases returns markState.flushed, which must not be modified.
+// flushedDatabases returns st.flushed, which must not be modified.
 func (st *State) flushedDatabases() map[int]uint64 {
 	if flushed := st.flushed.Load(); flushed != nil {
 		return *flushed
@@ -127,19 +123,19 @@ func (st *State) flushedDatabases() map[int]uint64 {
 	return nil
 }
 
-// entry wire.KindMirrors has one of these.
+// The first byte of a wire.KindMirrors entry selects the update.
 const (
-	mirrorsAre       = 1 // how many, (name, version, names, how many, prefix*)*: others are none any more
-	mirrorHasCome    = 2 // name, order, time, peer
-	mirrorTombstones = 3 // markState.fewerTombstones; since meta.FeatureRelease6
+	updateMirrors    = 1 // count, (name, version, names, count, prefix*)*; replaces all mirrors
+	updateCursor     = 2 // name, order, time, peer
+	updateTombstones = 3 // State.fewerTombstones; since meta.FeatureRelease6
 )
 
-// Apply takes in what an entry says of mirrors.
+// Apply applies the body of a wire.KindMirrors entry.
 func (st *State) Apply(d *pack.Reader) {
 	was := st.mirrorList()
 	named := func(name string) int { return slices.IndexFunc(was, func(m Mirror) bool { return m.Name == name }) }
 	switch d.Byte() {
-	case mirrorsAre:
+	case updateMirrors:
 		var now []Mirror
 		for range d.Uvarint() {
 			m := readMirror(d)
@@ -152,7 +148,7 @@ func (st *State) Apply(d *pack.Reader) {
 			now = append(now, m)
 		}
 		st.setMirrors(now)
-	case mirrorHasCome:
+	case updateCursor:
 		name, c := d.Text(), Cursor{Order: d.Uvarint(), Time: int64(d.Uvarint()), Peer: d.U64()}
 		if i := named(name); i >= 0 && !d.Bad {
 			was = slices.Clone(was)
@@ -161,8 +157,8 @@ func (st *State) Apply(d *pack.Reader) {
 			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
 			st.shortLived.confirm(slowest.Cursor.Order)
 		}
-	case mirrorTombstones:
-		st.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
+	case updateTombstones:
+		st.fewerTombstones.Store(uint32(min(d.Uvarint(), maxTombstones)))
 	}
 }
 
@@ -208,7 +204,7 @@ func (c *Cursor) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, c.Peer)
 }
 
-// Append encodes the state but for the marks themselves; nothing, if there was never any mirror:
+// Append encodes the state without the marks. It appends nothing if there has never been a mirror:
 //
 //	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
 //	fewer tombstones | (flushed database, order)*
@@ -246,7 +242,7 @@ func (st *State) Decode(d *pack.Reader) error {
 	st.changes.Store(d.Uvarint())
 	st.lost.Store(d.Uvarint())
 	st.emptied.Store(d.Uvarint())
-	st.deletes = deletedMarks{minute: int64(d.Uvarint())}
+	st.deletes = tombstoneCounter{minute: int64(d.Uvarint())}
 	for i := range st.deletes.byAge {
 		n := uint32(d.Uvarint())
 		st.deletes.byAge[i] = n
@@ -262,7 +258,7 @@ func (st *State) Decode(d *pack.Reader) error {
 		list = append(list, m)
 	}
 	if d.More() {
-		st.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
+		st.fewerTombstones.Store(uint32(min(d.Uvarint(), maxTombstones)))
 	}
 	flushed := map[int]uint64{}
 	for d.More() && !d.Bad {
@@ -278,7 +274,7 @@ func (st *State) Decode(d *pack.Reader) error {
 	return nil
 }
 
-// Reset makes the state one without mirrors.
+// Reset clears the state.
 func (st *State) Reset() {
 	st.mirrors.Store(nil)
 	st.changes.Store(0)
@@ -289,5 +285,5 @@ func (st *State) Reset() {
 	st.shortLived.confirm(math.MaxUint64)
 	st.others.Store(false)
 	st.marked.Store(false)
-	st.deletes = deletedMarks{}
+	st.deletes = tombstoneCounter{}
 }

@@ -18,28 +18,28 @@ func (st *State) MirrorsUpdate(want *[]Mirror) []byte {
 	if slices.EqualFunc(st.mirrorList(), *want, same) {
 		return nil
 	}
-	body := binary.AppendUvarint([]byte{mirrorsAre}, uint64(len(*want)))
+	body := binary.AppendUvarint([]byte{updateMirrors}, uint64(len(*want)))
 	for i := range *want {
 		body = (*want)[i].append(body)
 	}
 	return body
 }
 
-// MirrorState is what a partition's state has of a mirror.
+// MirrorState describes one mirror in one partition.
 type MirrorState struct {
-	Term    uint64 // of our leadership; 0: we do not lead the partition
-	Known   bool   // the partition has heard of the mirror; else the rest says nothing
+	Term    uint64 // 0 if this node does not lead the partition
+	Known   bool   // the partition has the mirror; otherwise the fields below are zero
 	Epoch   uint64 // of the partition; terms and orders start again in a new one
 	Cursor  Cursor
 	Changes uint64         // order of the last change
-	Lost    uint64         // of a key deleted up to this change no mark may be left
+	Lost    uint64         // deletions up to this order may have no tombstone
 	Expired uint64         // the mark of a change up to this one may have expired before it was sent; see shortlived.go
 	Emptied uint64         // order of the last change that may have emptied any database
 	Flushed map[int]uint64 // by database, the order of the last change that emptied only that one; read-only
 	Time    int64          // ms; the partition's
 }
 
-// Progress tells how far a mirror of a version has come in a partition.
+// Progress returns the state of the mirror with the given name and version.
 func (st *State) Progress(name string, version, term uint64, now int64) MirrorState {
 	list := st.mirrorList()
 	i := slices.IndexFunc(list, func(m Mirror) bool { return m.Name == name && m.Version == version })
@@ -58,8 +58,8 @@ func (st *State) Progress(name string, version, term uint64, now int64) MirrorSt
 
 // CursorUpdate returns the update that records a mirror's progress.
 func CursorUpdate(name string, c Cursor) []byte {
-	return c.append(pack.AppendBytes([]byte{mirrorHasCome}, name))
+	return c.append(pack.AppendBytes([]byte{updateCursor}, name))
 }
 
 // ChangesMirrors reports whether an update may add a mirror.
-func ChangesMirrors(update []byte) bool { return len(update) > 0 && update[0] == mirrorsAre }
+func ChangesMirrors(update []byte) bool { return len(update) > 0 && update[0] == updateMirrors }

@@ -10,25 +10,24 @@ import (
 // A tombstone is a mark that outlives its key. Tombstones cannot be evicted, so their number is limited.
 
 const (
-	// deletedFor is how long the mark of a deleted key stays: an older write of another cluster that
-	// comes later does not bring the key back.
-	deletedFor = 3600 * 1000 // ms
-	// mostDeleted is the highest limit on the tombstones of a partition.
-	mostDeleted = 1 << 16
+	// tombstoneTTL is how long a tombstone keeps a delayed write of another cluster from restoring its key.
+	tombstoneTTL = 3600 * 1000 // ms
+	// maxTombstones is the highest limit on the tombstones of a partition.
+	maxTombstones = 1 << 16
 
 	tombstoneBytes = 128 // approximate size of a tombstone
 	markOverhead   = 70  // bytes of a mark beside its key
 )
 
-// deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
-type deletedMarks struct {
+// tombstoneCounter counts tombstones per minute. It never undercounts.
+type tombstoneCounter struct {
 	minute  int64 // of the newest count
-	byAge   [deletedFor/60000 + 1]uint32
+	byAge   [tombstoneTTL/60000 + 1]uint32
 	present uint32 // their sum
 }
 
 // add counts n more, unless the count would exceed limit.
-func (d *deletedMarks) add(now int64, n, limit uint32) bool {
+func (d *tombstoneCounter) add(now int64, n, limit uint32) bool {
 	minute := now / 60000
 	for d.minute < minute {
 		if minute-d.minute > int64(len(d.byAge)) {
@@ -54,7 +53,7 @@ func (m marker) addTombstone(key []byte) bool {
 	if m.listed {
 		n += uint32((markOverhead + len(key) - 1) / tombstoneBytes)
 	}
-	return m.deletes.add(m.now, n, mostDeleted-m.fewerTombstones.Load())
+	return m.deletes.add(m.now, n, maxTombstones-m.fewerTombstones.Load())
 }
 
 // TombstoneUpdate returns the update for the limit that follows from the leader's maxmemory, or nil. It is logged
@@ -63,12 +62,12 @@ func (st *State) TombstoneUpdate() []byte {
 	if st.mirrors.Load() == nil && !st.others.Load() || !st.host.Supports(meta.FeatureRelease6) {
 		return nil
 	}
-	limit := int64(mostDeleted)
+	limit := int64(maxTombstones)
 	if memory := st.host.Keyspace.MaxMemory(); memory > 0 {
 		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(st.host.Layout().Count()))
 	}
-	if fewer := uint32(mostDeleted - limit); fewer != st.fewerTombstones.Load() {
-		return binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer))
+	if fewer := uint32(maxTombstones - limit); fewer != st.fewerTombstones.Load() {
+		return binary.AppendUvarint([]byte{updateTombstones}, uint64(fewer))
 	}
 	return nil
 }

@@ -11,19 +11,15 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Most transactions are a few plain commands on one slot, without WATCH. Nothing of them depends on who runs
-// them, so they need not be run ahead: they are an atomic batch, which travels as any other, and which each
-// replica runs under one hold of the partition's stripes. Many are in flight, and no read waits for them.
-//
-// Such a batch begins with a command of one empty word, which no client can send. Its reply is the head of
-// EXEC's array, or the error that the whole batch was refused with.
-
-// beginAtomic is that command, encoded.
+// beginAtomic is the encoded first command of an atomic batch: one empty word, which no client can send. Its reply is
+// the header of EXEC's array, or the error that refuses the whole batch.
 const beginAtomic = "\x01\x00"
 
+// IsAtomic reports whether the batch is a transaction of plain commands on one slot, without WATCH. It is
+// deterministic, so it needs no speculation and delays no read: each replica runs it with all stripes locked.
 func (b *Request) IsAtomic() bool { return bytes.HasPrefix(b.Body, []byte(beginAtomic)) }
 
-// replayAtomic is runBatch of an atomic batch.
+// replayAtomic is runBatch for an atomic batch.
 func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byte {
 	ex.prefetch.skip(b.Count)
 	ex.call.DB.LockAll()
@@ -37,7 +33,7 @@ func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byt
 	})
 }
 
-// speculateAtomic is runBatchHere of an atomic batch. Those who wait for its keys are served when all of it is done.
+// speculateAtomic runs an atomic batch speculatively. Blocked calls are served after its last command.
 func (ex *executor) speculateAtomic(e *wire.Entry, b *Request, kept *[]byte) {
 	ex.host.Engine.SpeculateBatch(&engine.Batch{DB: ex.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
 		b.Answer = ex.runAtomic(e, b, b.Answer[:0], tx.RunHere)

@@ -54,15 +54,14 @@ func (r *Replica) Rebuild(number uint64) {
 	if same {
 		r.diverge(errDiffers)
 	}
-	r.advance() // somebody may have found applyMu held
+	r.advance() // another goroutine may have found applyMu held
 	r.shared.rounds.Start()
 }
 
-// errDiffers is why a replica is made anew.
 var errDiffers = errors.New("its data differs from the other replicas")
 
-// outline is what a reply cache's verdicts depend on. Answers do not count: elements of a
-// set may stand in another order in them.
+// outline appends the state that the cache's verdicts depend on. It omits the answers, because the order of a set's
+// elements may differ between replicas.
 func (w *replyCache) outline(dst []byte) []byte {
 	for _, o := range w.origins {
 		dst = binary.LittleEndian.AppendUint64(dst, o.origin)

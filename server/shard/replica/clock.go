@@ -13,7 +13,8 @@ import (
 const (
 	// futureAfter is how far, in ms, a partition's time may be ahead of the node's before it is
 	// repaired. The times of two healthy nodes differ by less.
-	futureAfter  = 2 * ClockBoundMs
+	futureAfter = 2 * ClockBoundMs
+	// ClockBoundMs is clock.Bound in milliseconds.
 	ClockBoundMs = int64(clock.Bound / time.Millisecond)
 
 	// followerHold is how long, in ms, a follower keeps its earlier time while it waits for the leader's entry.
@@ -55,7 +56,7 @@ type heldTime struct {
 // Committed returns the highest time of a committed entry.
 func (clk *Clock) Committed() int64 { return clk.latestEntryTime.Load() }
 
-// Now is the partition's time.
+// Now returns the partition's time.
 func (clk *Clock) Now() int64 { return max(clk.clockTime(), clk.latestTime()) }
 
 // latestTime is the highest Now of an entry or a run.
@@ -102,7 +103,7 @@ func (clk *Clock) Ahead() time.Duration {
 	return 0
 }
 
-// Hold is called before the node's time steps to next.
+// Hold keeps the partition on its current time if necessary. It is called before the node's time steps to next.
 func (clk *Clock) Hold(next int64, leads bool) {
 	clk.timeMu.Lock()
 	defer clk.timeMu.Unlock()
@@ -160,8 +161,8 @@ func (clk *Clock) mayMeetUncommittedExpiry(now int64) bool {
 	return max(clk.host.Keyspace.DueIn(clk.p), clk.Committed()) < now
 }
 
-// HasExpired reports whether something may have expired by the partition's time. In the millisecond
-// of its expiry a key still lives by the rules of newer entries.
+// HasExpired reports whether data may have expired by the committed time. In newer entry versions, a key still exists
+// in the millisecond of its deadline.
 func (clk *Clock) HasExpired() bool {
 	return clk.host.Keyspace.DueIn(clk.p) < clk.Committed()
 }

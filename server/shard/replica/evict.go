@@ -10,12 +10,9 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Evictions. When its turn in the queue has come, the leader's policy chooses the victims, and an entry of
-// effects names them. Every replica deletes them when it applies that entry, the leader too. So an eviction is in
-// flight beside writes and other evictions, and no read waits for it.
-//
-// A key that an entry in flight names is no victim: the write may take its TTL away, and with it the policy's
-// right to evict it.
+// The leader chooses the victims of an eviction and logs them as effects. Every replica, including the leader, deletes
+// them when it applies the entry, so evictions are pipelined with writes and delay no read. A key that an entry in
+// flight names is never a victim, because the write may remove the TTL that makes it evictable.
 
 // evictKeys is the maximum number of victims in one entry.
 const evictKeys = 512
@@ -38,7 +35,7 @@ func (r *Replica) publishEvictions() {
 	}
 }
 
-// proposeEviction chooses the victims of a proposal of one eviction, and gives it to the log.
+// proposeEviction chooses the victims of an eviction and proposes their deletion.
 func (r *Replica) proposeEviction(pr *proposal) {
 	b := pr.requests[0]
 	named, known := r.keysInFlight(pr)
@@ -71,7 +68,7 @@ func (r *Replica) proposeEviction(pr *proposal) {
 	r.propose(pr, nil)
 }
 
-// keysInFlight returns the keys that the entries before a proposal name. Not known: one of them may change any key.
+// keysInFlight returns the keys that the entries before last may change. known is false if that may be any key.
 func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool) {
 	r.mu.Lock()
 	before := slices.Clone(r.inflight)
@@ -85,7 +82,7 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 		if pr.effects {
 			return nil, false
 		}
-		if pr == last || len(pr.requests) == 0 { // a tick or the like, whose entry another goroutine makes
+		if pr == last || len(pr.requests) == 0 { // another goroutine encodes an unqueued entry
 			continue
 		}
 		e, err := wire.ReadEntry(pr.entry)
@@ -102,7 +99,7 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 	return keys, true
 }
 
-// runEvict is an eviction in a speculative run.
+// runEvict evicts keys in a speculative run.
 func (ex *executor) runEvict(x *memory.Eviction, kept *[]byte) {
 	db := ex.call.DB
 	db.Begin(ex.call.Now, true)

@@ -32,10 +32,10 @@ type executor struct {
 	unread           bool          // nobody waits for the answers of the current entry
 	lastEntryVersion atomic.Uint32 // 0 before the first entry; may be read without applyMu
 
-	// mine is given, with the limits of the current entry.
-	limits wire.Limits
-	given  *command.Settings
-	mine   command.Settings
+	// entrySettings is nodeSettings with the limits of the current entry.
+	limits        wire.Limits
+	nodeSettings  *command.Settings
+	entrySettings command.Settings
 
 	// These are scratch space.
 	args    [][]byte
@@ -61,28 +61,25 @@ func (ex *executor) begin(e *wire.Entry) {
 	c.Origin, c.Node = 0, 0
 }
 
-// settings are those of an entry: this node's, with the limits that the entry names.
+// settings returns this node's settings with the limits of an entry.
 func (ex *executor) settings(lim wire.Limits) *command.Settings {
-	if now := ex.host.Settings(); now != ex.given || lim != ex.limits {
-		ex.given, ex.limits = now, lim
-		ex.mine = *now
-		ex.mine.MaxString, ex.mine.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
+	if now := ex.host.Settings(); now != ex.nodeSettings || lim != ex.limits {
+		ex.nodeSettings, ex.limits = now, lim
+		ex.entrySettings = *now
+		ex.entrySettings.MaxString, ex.entrySettings.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
 	}
-	return &ex.mine
+	return &ex.entrySettings
 }
 
-// lifeBits of a ledger's epoch hold the cluster's own number, the others the
-// partition's epoch in it.
-const lifeBits = 40
+// clusterBits is the number of low bits of a ledger epoch that identify the cluster. The rest is the partition's epoch.
+const clusterBits = 40
 
-// beginLeaseEpoch begins a new life of the partition's leases if an entry, or what is run
-// ahead for one, is the first of a newer epoch of the partition. What is in a ledger's
-// epoch was never in another: the partition's epoch grows when it is made anew, and
-// each cluster has a seed of its own. All replicas come to the same, since the epoch
-// stands in the entry and the ledger is part of the partition's state.
+// beginLeaseEpoch starts a new lease ledger at the first entry or run of a newer partition epoch. Ledger epochs never
+// repeat, because recreating a partition raises its epoch and each cluster has its own seed. All replicas agree,
+// because the entry carries the epoch and the ledger is replicated.
 func (ex *executor) beginLeaseEpoch(epoch uint64) {
-	if epoch > ex.host.Keyspace.LedgerEpoch(ex.p)>>lifeBits {
-		ex.host.Keyspace.BeginLife(ex.p, epoch<<lifeBits|ex.host.ClusterNumber()>>(64-lifeBits))
+	if epoch > ex.host.Keyspace.LedgerEpoch(ex.p)>>clusterBits {
+		ex.host.Keyspace.BeginLife(ex.p, epoch<<clusterBits|ex.host.ClusterNumber()>>(64-clusterBits))
 	}
 }
 
@@ -105,7 +102,7 @@ func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
 	e.Seed += host.SeedStep * uint64(b.Count)
 }
 
-// replay runs a batch, unless it was run before. Its answer is good until the next.
+// replay runs a batch, unless it was already applied. The answer is valid until the next call.
 func (ex *executor) replay(e *wire.Entry, b *Request) {
 	var w *originReplies
 	if b.Seq != 0 {
@@ -135,9 +132,8 @@ func (ex *executor) replay(e *wire.Entry, b *Request) {
 	}
 }
 
-// runBatch runs the commands of a batch and appends their replies. Where the partition is
-// one stripe it is held for many commands; of several each command takes those of its keys,
-// so that reads of others need not wait.
+// runBatch runs the commands of a batch and appends their replies. A partition with one stripe stays locked across
+// commands. Otherwise each command locks only its own stripes, so that other reads need not wait.
 func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 	if b.IsAtomic() {
 		return ex.replayAtomic(e, b, answer)
@@ -187,7 +183,7 @@ func (ex *executor) setClient(b *Request) {
 	ex.out.SetProto(protoOf(b))
 }
 
-// runCommand runs the command in pt.args and appends its reply.
+// runCommand runs the command in ex.args and appends its reply.
 func (ex *executor) runCommand(e *wire.Entry, c *engine.Call, b *Request, answer []byte) []byte {
 	cmd, err := ex.resolve(b)
 	if err != nil {
@@ -207,7 +203,7 @@ func (ex *executor) runCommand(e *wire.Entry, c *engine.Call, b *Request, answer
 	return flatten(&ex.out, answer)
 }
 
-// resolve finds the command in pt.args, unless it is to be refused.
+// resolve returns the command in ex.args, or the error that refuses it.
 func (ex *executor) resolve(b *Request) (*command.Command, error) {
 	if err := refusalError(ex.args); err != nil {
 		return nil, err
@@ -227,7 +223,7 @@ func (ex *executor) resolve(b *Request) (*command.Command, error) {
 // answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
 const answerMargin = 64 << 10
 
-// flatten moves what a writer holds behind an answer, as one reply.
+// flatten moves the contents of out to the end of answer, as one reply.
 func flatten(out *protocol.Writer, answer []byte) []byte {
 	b, whole := out.Bytes()
 	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
@@ -248,7 +244,7 @@ func flatten(out *protocol.Writer, answer []byte) []byte {
 	return answer
 }
 
-// remember keeps the answers that effects come with.
+// remember adds the answers of an effects entry to the reply cache.
 func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
 	eachAnswer(d, func(origin, seq uint64, answer []byte) {
 		if seq != 0 {
@@ -257,7 +253,7 @@ func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
 	})
 }
 
-// eachAnswer reads the answers that stand before effects.
+// eachAnswer reads the answers that precede an entry's effects.
 func eachAnswer(d *pack.Reader, visit func(origin, seq uint64, answer []byte)) {
 	for range d.Uvarint() {
 		origin, seq, answer := d.U64(), d.Uvarint(), d.Bytes()
@@ -276,23 +272,23 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 	if ex.observers.hold() {
 		defer ex.observers.release(true)
 	}
-	var was protocol.Entry
+	var effect protocol.Entry
 	held := 0 // effects since the stripes were locked
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {
 			break
 		}
-		if err := was.Decode(raw); err != nil {
+		if err := effect.Decode(raw); err != nil {
 			panic(fmt.Errorf("internal error: partition %d: %w", ex.p, err))
 		}
-		c.DB.Select(int(was.DB))
-		c.DB.SetVersion(was.Version)
+		c.DB.Select(int(effect.DB))
+		c.DB.SetVersion(effect.Version)
 		if held == 0 {
 			c.DB.LockAll()
 		}
-		for _, args := range was.Commands {
-			if was.Now == 0 { // chosen by the leader's policy
+		for _, args := range effect.Commands {
+			if effect.Now == 0 { // chosen by the leader's policy
 				c.DB.Begin(e.Now, true)
 				c.DB.Evicted(args[1])
 				continue
@@ -301,7 +297,7 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 			if err != nil || cmd.Run == nil {
 				continue
 			}
-			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
+			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, effect.Now, command.NewRand(effect.Seed)
 			ex.marks.ExpectMark(cmd, args)
 			ex.host.Engine.Replay(c)
 			ex.out.Truncate(0)

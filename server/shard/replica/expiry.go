@@ -52,8 +52,8 @@ func (r *Replica) ExpiryLags(grace int64) bool {
 	return r.host.Keyspace.DueIn(r.p) < r.Clock.Now()-grace && r.gate.Load()&1 == 0 && (r.Leads() || r.Clock.HasExpired())
 }
 
-// CheckExpiry starts the deletion of what has expired. If something is due by the node's time
-// but not yet by the partition's, the leader proposes that time passes.
+// CheckExpiry starts deleting expired data. If a deadline has passed by the node's time but not by the committed time,
+// the leader proposes a tick.
 func (r *Replica) CheckExpiry() {
 	switch {
 	case r.host.Keyspace.DueIn(r.p) >= r.Clock.Now():
@@ -64,14 +64,14 @@ func (r *Replica) CheckExpiry() {
 	}
 }
 
-// ExpireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
-// clear of runs and rollbacks. It does not wait for an open gate: steady scripts keep it shut.
+// ExpireSome deletes a limited amount of expired data, and reports whether more remains. During a speculation it
+// excludes runs and rollbacks instead of waiting for the gate, which a stream of scripts keeps shut.
 func (r *Replica) ExpireSome(limit int) (more bool) {
 	if r.gate.Load()&1 != 0 {
 		if !r.applyMu.TryLock() {
 			return false
 		}
-		defer r.advanceLater() // somebody may have found applyMu held
+		defer r.advanceLater() // another goroutine may have found applyMu held
 		defer r.applyMu.Unlock()
 	}
 	r.Clock.expiryMu.Lock()

@@ -21,7 +21,7 @@ type heldEvents struct {
 // allRuns is the argument of releaseEvents for a speculation that is committed completely.
 const allRuns = math.MaxInt
 
-// Publish passes the keyspace event of a key to Options.Publish, once its change is committed.
+// Publish passes the keyspace event of a key to Hooks.Publish, once its change is committed.
 func (r *Replica) Publish(ev *command.Event) {
 	if !r.events.hold(ev) {
 		r.shared.Publish(ev)

@@ -19,11 +19,13 @@ type KeySet struct {
 	all    bool // the commands may use any key
 }
 
+// EveryKey is the set of all keys.
 var EveryKey = KeySet{all: true}
 
-// HashKey never returns 0, which marks an empty slot of a KeyTable.
+// HashKey returns the hash of a key. It is never 0, which marks an empty slot of a KeyTable.
 func HashKey(key []byte) uint64 { return xxhash.Sum64(key) | 1<<63 }
 
+// KeySetOf returns the set of the given keys.
 func KeySetOf(keys ...[]byte) (s KeySet) {
 	for _, key := range keys {
 		s.hashes = append(s.hashes, HashKey(key))
@@ -31,10 +33,12 @@ func KeySetOf(keys ...[]byte) (s KeySet) {
 	return s
 }
 
+// NamesItsKeys reports whether a command has key arguments and uses no other keys.
 func NamesItsKeys(cmd *command.Command) bool {
 	return cmd.Flags&(command.AllKeys|command.AtOnce) == 0 && cmd.HasKeys()
 }
 
+// Reset empties the set.
 func (s *KeySet) Reset() { s.hashes, s.all = emptied(s.hashes), false }
 
 // has reports whether the set includes a key. The hashes must be sorted.

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// lookFor is how long Look waits for a majority, if the lease of a quiet partition has run out.
-	lookFor = 2 * time.Second
-	// lookWait is how long it waits for runs to be committed. Its caller has other partitions to look at.
-	lookWait = 100 * time.Millisecond
+	lookLeaderTimeout = 2 * time.Second        // for a majority, if the lease of an idle partition has expired
+	lookCommitTimeout = 100 * time.Millisecond // for runs to commit; short, because the caller has other partitions to read
 )
 
+// Look calls look to read keys through db, which holds no lock. It returns false if this node does not lead or the data
+// may be uncommitted. look may be called twice and on another goroutine; the last call counts.
 func (r *Replica) Look(db *store.DB, keys KeySet, look func()) bool {
 	try := func() bool {
 		gate, admitted := r.admitKeys(keys, false)
@@ -25,19 +25,19 @@ func (r *Replica) Look(db *store.DB, keys KeySet, look func()) bool {
 		look()
 		return r.gate.Load() == gate
 	}
-	if !try() && (r.Undecided() || !r.tryBehindRuns(keys, try)) {
+	if !try() && (r.Undecided() || !r.tryWhenReadable(keys, try)) {
 		return false
 	}
 	if r.host.Cluster.LeaseHolds(r.p) {
 		return true
 	}
-	ctx, stop := context.WithTimeout(context.Background(), lookFor)
+	ctx, stop := context.WithTimeout(context.Background(), lookLeaderTimeout)
 	defer stop()
 	return r.host.ConfirmLeader(ctx, r.p) == nil
 }
 
-// tryBehindRuns calls try when keys hold committed values, unless that takes longer than lookWait.
-func (r *Replica) tryBehindRuns(keys KeySet, try func() bool) bool {
+// tryWhenReadable calls try when keys hold committed values, unless that takes longer than lookCommitTimeout.
+func (r *Replica) tryWhenReadable(keys KeySet, try func() bool) bool {
 	var claimed atomic.Bool
 	tried := make(chan bool, 1)
 	r.whenReadable(keys, false, func() {
@@ -45,7 +45,7 @@ func (r *Replica) tryBehindRuns(keys KeySet, try func() bool) bool {
 			tried <- try()
 		}
 	})
-	late := time.NewTimer(lookWait)
+	late := time.NewTimer(lookCommitTimeout)
 	defer late.Stop()
 	select {
 	case ok := <-tried:

@@ -9,9 +9,10 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// Observer receives what a replica has committed, in log order. Feeds, mirrors and verification are observers.
+// Observer receives a replica's committed changes in log order. Feeds, mirrors and verification are observers.
 type Observer interface {
-	// Observe is called with the partition's locks held, so it must not wait or call the replica.
+	// Observe is called with the mutex of Observers held, and often with applyMu and stripes too. It must not block, lock a
+	// stripe or call the replica.
 	Observe(Change)
 }
 
@@ -84,7 +85,7 @@ func (o *Observers) Remove(observer Observer) {
 // Recording reports whether an observer wants Written.
 func (o *Observers) Recording() bool { return o.recording.Load() }
 
-// Record takes a write from the engine. nil stands for one that is too large.
+// Record receives a write from the engine. A nil write is too large to report, and ends the subscriptions.
 func (o *Observers) Record(write []byte) {
 	if !o.Recording() { // the engine reports the writes of all partitions while any of them has a subscriber
 		return
@@ -103,7 +104,7 @@ func (o *Observers) Record(write []byte) {
 	}
 }
 
-// notify reports whether any observer has received the change.
+// notify delivers a change, and reports whether any observer received it.
 func (o *Observers) notify(c Change) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

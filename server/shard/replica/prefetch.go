@@ -6,12 +6,11 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// keyPrefetch has the memory of the keys of an entry's commands fetched some at a time,
-// before the first of them runs: each replica has only this one moment for it.
+// keyPrefetch loads the keys of an entry's next commands into the CPU cache before they run.
 type keyPrefetch struct {
-	batches pack.Reader // of the entry, behind the batch that is read
-	calls   pack.Reader // of that batch, behind the commands that were read
-	left    int         // commands whose keys are warm, still to run
+	batches pack.Reader // the entry's remaining batches
+	calls   pack.Reader // the current batch's remaining commands
+	left    int         // prefetched commands that have not run yet
 	keys    [store.MaxPrefetch][]byte
 }
 
@@ -20,7 +19,7 @@ func (w *keyPrefetch) begin(batches pack.Reader) {
 	w.batches, w.calls, w.left = batches, pack.Reader{}, 0
 }
 
-// skip is told that a batch's commands are not run.
+// skip passes over n commands that will not run.
 func (w *keyPrefetch) skip(n int) {
 	for w.left < n && w.next() != nil {
 		w.left++
@@ -28,7 +27,7 @@ func (w *keyPrefetch) skip(n int) {
 	w.left -= n
 }
 
-// fetchKeys is called before a command, with no stripe locked.
+// fetchKeys prefetches the next keys. No stripe may be locked.
 func (ex *executor) fetchKeys() {
 	w := &ex.prefetch
 	n := 0
@@ -46,7 +45,7 @@ func (ex *executor) fetchKeys() {
 	clear(w.keys[:n])
 }
 
-// next returns what is likely the key of the next command, not nil, or nil: there is none.
+// next returns the probable key of the next command. It returns nil only after the last command.
 func (w *keyPrefetch) next() []byte {
 	for !w.calls.More() {
 		if !w.batches.More() {

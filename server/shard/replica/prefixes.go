@@ -8,20 +8,17 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// What is said of prefixes is part of each partition's state, for fills depend on it, and
-// goes there as any write that is about all keys. A partition that is made anew, empty, has
-// heard none of it, nor has one that had no leader when something was said. So the cluster
-// keeps it, too, as it keeps its settings (SetRules), and whoever leads a partition tells
-// it what it lacks: before anything else when its leadership begins, and then every second.
+// Prefix rules are replicated state of each partition, because fills depend on them. A recreated partition lacks them,
+// and so does one that had no leader when they changed. The cluster's metadata therefore holds them too, and a leader
+// logs the missing rules at the start of its term and then every second.
 
-// Rule is what was said last of a prefix: see command.SaidOf.
+// Rule is the current configuration of a prefix, as encoded by command.SaidOf.
 type Rule struct{ Prefix, Said string }
 
-// SetRules tells what holds in the cluster, by prefix.
+// SetRules sets the cluster's rules, which must be sorted by prefix.
 func (s *Shared) SetRules(rules []Rule) { s.rules.Store(&rules) }
 
-// storedRules are the rules that a partition's state has. Those of an earlier life of the
-// partition go on in it.
+// storedRules returns the partition's rules, including those from an earlier epoch.
 func (r *Replica) storedRules() (rules []Rule) {
 	for _, p := range r.host.Keyspace.PrefixesIn(r.p) {
 		rules = append(rules, Rule{p.Name, command.SaidOf(&p)})
@@ -29,7 +26,7 @@ func (r *Replica) storedRules() (rules []Rule) {
 	return rules
 }
 
-// missingRules is what a partition has to be told; nil: nothing.
+// missingRules returns a request that logs the rules that the partition lacks, or nil.
 func (r *Replica) missingRules(rules []Rule) (b *Request) {
 	have := r.storedRules()
 	for _, rule := range rules {

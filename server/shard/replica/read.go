@@ -15,7 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// reader runs batches that change nothing. Any number may be at work.
+// reader runs read-only batches. Several readers may run concurrently.
 type reader struct {
 	call engine.Call
 	out  protocol.Writer
@@ -30,8 +30,7 @@ func newReader(ks *store.Keyspace) *reader {
 	return rd
 }
 
-// read runs a batch that changes nothing, as soon as it may see all that was
-// acknowledged.
+// read runs a read-only batch as soon as it can see all acknowledged writes.
 func (r *Replica) read(b *Request) {
 	gate, admitted := r.admitBatch(b)
 	if !admitted {
@@ -117,7 +116,7 @@ func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool
 	return true
 }
 
-// awaitGate puts a read behind what is speculated.
+// awaitGate makes a read wait for the uncommitted changes that affect it.
 func (r *Replica) awaitGate(b *Request) {
 	b.ReadKeys(r.host.Table)
 	r.mu.Lock()
@@ -134,13 +133,13 @@ func (r *Replica) awaitGate(b *Request) {
 	r.read(b)
 }
 
-// whenReadable calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
-// may never find it open, since the next run shuts it at once.
+// whenReadable calls then once, when a read of keys would be answered or refused. Polling the gate could starve,
+// because the next run shuts it immediately.
 func (r *Replica) whenReadable(keys KeySet, passTx bool, then func()) {
 	r.awaitGate(&Request{keys: keys, awaitsTx: !passTx, Deadline: r.host.Deadline(), Done: func(error) { then() }})
 }
 
-// prepare makes a reader's call one of a batch.
+// prepare sets up the reader's call for a batch.
 func (rd *reader) prepare(clk *Clock, b *Request) {
 	c := &rd.call
 	c.Now, c.Settings = clk.Now(), clk.host.Settings()
@@ -230,7 +229,7 @@ func (r *Replica) retryRead(b *Request) {
 	}
 }
 
-// answerQuickly answers a batch of one call in the same way. False: it has to be speculated.
+// answerQuickly tries to answer a single call with its command's Quick function. If it fails, the call is speculated.
 func (r *Replica) answerQuickly(b *Request) bool {
 	if b.Count != 1 || !r.Leads() || b.Has(wire.FlagNoLease) {
 		return false

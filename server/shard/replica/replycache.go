@@ -9,38 +9,34 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// replyCache remembers the answers of batches that were applied lately, so that one that
-// arrives again is answered and not run again. It is part of the partition's state:
-// what it does with a batch depends on the entries alone.
+// replyCache holds the answers of recently applied batches, so that a retry is not applied twice. It is replicated
+// state, and depends only on the log.
 //
-// An origin numbers its batches for a partition from 1 on, and has none in flight
-// that is ReplyCacheSize or more behind another: so what is overwritten here was answered.
-// A number below is refused all the same, for a message may be late by hours.
+// An origin numbers its batches for a partition from 1, and those in flight span less than ReplyCacheSize, so an
+// overwritten batch has been answered. Its number is still refused, because a message may be hours late.
 type replyCache struct {
 	origins []*originReplies // in order of appearance
 }
 
-// originReplies is the batches of one incarnation of a node.
+// originReplies holds the replies for one incarnation of a node.
 type originReplies struct {
 	origin       uint64
-	used         int64 // Now of its last entry: the longest silent goes when there are too many
+	used         int64 // time of its last entry
 	slots        []cachedReply
-	transactions []cachedReply // the same, of transactions
-	long         []cachedReply // of blocking calls, the highest numbers
-	floor        uint64        // of blocking calls: whether one up to this was applied, nobody remembers
+	transactions []cachedReply // like slots, for transactions
+	long         []cachedReply // the blocking calls with the highest numbers
+	floor        uint64        // the outcome of blocking calls up to this number is forgotten
 }
 
-// cachedReply is the last batch whose number fell on it.
+// cachedReply is the answer of the last batch whose number maps to a slot.
 type cachedReply struct {
 	seq    uint64
 	answer []byte
 	lost   bool // the answer was too long to be kept
 }
 
-// Numbers of their own, marked by a bit: transactions are kept like that of
-// batches. Blocking calls may be in flight for hours while others are answered: the
-// last longSize that had effects are remembered. So that none is refused that was never
-// run, one that was surely not run gets a new number when it is sent again.
+// These bits select separate sequences. A blocking call may be in flight for hours, so the cache keeps the last
+// longSize that had effects. A call that certainly has not run is resent with a new number, to avoid a refusal.
 const (
 	BlockingSeq    = 1 << 62
 	TransactionSeq = 1 << 61
@@ -51,6 +47,7 @@ const (
 // MaxCachedReply is the size of the largest reply that the retry of a transaction can get.
 const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
 
+// Limits of the reply cache.
 const (
 	ReplyCacheSize = 256
 	longSize       = 1024
@@ -76,8 +73,8 @@ type verdict uint8
 
 const (
 	fresh          verdict = iota
-	alreadyApplied         // it was applied; the answer is here
-	unknown                // it was applied, or may have been: nobody remembers
+	alreadyApplied         // the answer is cached
+	unknown                // it may have been applied, and no answer is cached
 )
 
 // find returns the replies of an origin, or nil.
@@ -152,8 +149,7 @@ func (o *originReplies) findLong(seq uint64) (i int, there bool) {
 	return slices.BinarySearchFunc(o.long, seq, func(s cachedReply, seq uint64) int { return cmp.Compare(s.seq, seq) })
 }
 
-// keep remembers a batch's answer. None at all, where there must be one, is one that
-// nobody could keep.
+// keep stores the answer of a batch, or records that it is lost.
 func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if seq&BlockingSeq != 0 {
 		o.keepLong(seq, answer, limit)
@@ -247,7 +243,7 @@ func (s *cachedReply) read(d *pack.Reader) {
 	}
 }
 
-// read decodes one.
+// read decodes the cache.
 func (w *replyCache) read(d *pack.Reader) {
 	w.origins = nil
 	for range min(d.Uvarint(), maxOrigins) {

@@ -19,10 +19,9 @@ import (
 //
 //	"CPS" version u8 | length u32 | highest Now u64 | replies | transactions | marks | an RDB file of the keys
 //
-// where length is that of what stands before the file. Version 2 has nothing of transactions over several
-// partitions (appendTx) and of mirrors (Append), version 3 nothing of mirrors: they are written where there is
-// nothing. In version 4 a length stands before the transactions. It is carried in frames that have a
-// sum (package group), so the file has none of its own: CRC64 was a third of a fill.
+// length covers the fields before the RDB file. Version 2 omits transactions and marks, version 3 omits marks, and
+// version 4 prefixes the transactions with their length. The lowest sufficient version is written. The file has no
+// checksum, because package group checksums its frames and CRC64 would take a third of a resync.
 
 const (
 	snapshotVersion      = 2
@@ -39,13 +38,11 @@ type snapshot struct {
 	ages store.KeyAges
 }
 
-// Snapshot marks a partition's state. It is read while others change it.
-//
-// What was speculated is rolled back for it, and done again when its entry comes: the replica
-// that is to be filled may be the one that the entry needs for its majority.
+// Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
+// waiting for it, because the commit may depend on the replica that needs the snapshot.
 func (r *Replica) Snapshot() (cluster.Snapshot, error) {
 	s, err := r.snapshot()
-	r.advanceLater() // somebody may have found applyMu held
+	r.advanceLater() // another goroutine may have found applyMu held
 	if err != nil && !errors.Is(err, store.ErrBusy) {
 		r.diverge(err)
 	}
@@ -76,9 +73,8 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p)}, nil
 }
 
-// snapshotCommitted marks what is committed of the partition's keys: what was speculated is rolled
-// back before. Called with applyMu held.
-func (r *Replica) snapshotCommitted(mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+// snapshotCommitted rolls back any speculation and calls take. It must be called with applyMu held.
+func (r *Replica) snapshotCommitted(take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	if s := r.speculated.Load(); s != nil {
 		if err := r.rollBackTo(s); err != nil {
 			return nil, err
@@ -86,10 +82,10 @@ func (r *Replica) snapshotCommitted(mark func() (*store.Snapshot, error)) (*stor
 		r.hideUnapplied()
 		r.openGate(speculating)
 	}
-	return mark()
+	return take()
 }
 
-// snapshotKeys marks the partition's state, marks of mirrored keys included.
+// snapshotKeys takes a snapshot of the keys and their mirror marks.
 func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
 	sn, err := r.host.Keyspace.SnapshotOf(r.p)
 	if err != nil {
@@ -192,7 +188,7 @@ func (r *Replica) Restore(from io.Reader) error {
 	return nil
 }
 
-// readExtensions reads what a snapshot of a version has of transactions and mirrors.
+// readExtensions decodes the transactions and mirrors, if the snapshot's version has them.
 func (r *Replica) readExtensions(d *pack.Reader, version uint8) error {
 	switch version {
 	case snapshotVersionTx:
@@ -232,7 +228,7 @@ func (ex *executor) load(in io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := ex.hasDatabase(e.DB); err != nil {
+		if err := ex.checkDatabase(e.DB); err != nil {
 			return err
 		}
 		l.DB.Select(e.DB)
@@ -241,23 +237,23 @@ func (ex *executor) load(in io.Reader) error {
 			return err
 		}
 		if n%1024 == 0 {
-			ex.host.Keyspace.Maintain(4) // what was there before goes back to the system meanwhile
+			ex.host.Keyspace.Maintain(4) // frees the memory of the previous data
 		}
 	}
 }
 
-// hasDatabase refuses a database that this node does not have.
-func (ex *executor) hasDatabase(n int) error {
+// checkDatabase refuses a database that this node does not have.
+func (ex *executor) checkDatabase(n int) error {
 	if n >= ex.db.Databases() {
 		return fmt.Errorf("a key is in database %d, but this node has only %d databases; raise the databases setting", n, ex.db.Databases())
 	}
 	return nil
 }
 
-// loadHidden takes a key that only the read-through family sees.
+// loadHidden restores a key that only the read-through commands see.
 func (ex *executor) loadHidden(n int, key, payload []byte) error {
 	db := ex.db
-	if err := ex.hasDatabase(n); err != nil {
+	if err := ex.checkDatabase(n); err != nil {
 		return err
 	}
 	db.Select(n)
@@ -279,11 +275,11 @@ func (ex *executor) loadStage(name, piece []byte, first bool, expireAt int64) er
 	return nil
 }
 
-// loadMark takes a mark of a snapshot.
+// loadMark restores a mirror mark.
 func (ex *executor) loadMark(n int, key []byte, m store.Mark, expireAt int64) error {
 	db := ex.db
-	if n > db.Databases() { // the last is that of tags
-		return ex.hasDatabase(n)
+	if n > db.Databases() { // one extra database holds the marks of tags
+		return ex.checkDatabase(n)
 	}
 	db.Select(n)
 	db.Begin(0, false)

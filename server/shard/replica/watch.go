@@ -7,8 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// Watch guards a key of a partition that this node leads, and calls done once; with nil if it could not. While the
-// key has an uncommitted change it waits as a read does.
+// Watch guards a key on the leader and calls done once, with nil on failure. Like a read, it waits while the key has an
+// uncommitted change.
 func (r *Replica) Watch(db *store.DB, key []byte, done func(*engine.Guard)) {
 	keys := KeySetOf(key)
 	if g := r.watchNow(db, key, keys); g != nil {
@@ -22,7 +22,7 @@ func (r *Replica) Watch(db *store.DB, key []byte, done func(*engine.Guard)) {
 // guardTerm identifies this node's leadership. It includes the epoch, because terms start again in a new one.
 func (r *Replica) guardTerm() uint64 { return r.host.Cluster.Epoch(r.p)<<40 + r.Term() }
 
-// watchNow is watch that does not wait.
+// watchNow is like Watch, but returns nil instead of waiting.
 func (r *Replica) watchNow(db *store.DB, key []byte, keys KeySet) *engine.Guard {
 	gate, admitted := r.admitKeys(keys, true)
 	term := r.guardTerm()

@@ -16,7 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// digest is the sum of a partition's content after an entry.
+// digest holds the checksums of a replica's checkpoint.
 type digest struct {
 	keys    uint64
 	content uint64 // of the keys and their values
@@ -55,12 +55,12 @@ func (vf *Verifier) Join(c host.Cluster) {
 // Close waits for the digests that are being computed.
 func (vf *Verifier) Close() { vf.tasks.Close() }
 
-// digestAnswer is what a replica answers.
+// digestAnswer is a replica's reply to a digest entry.
 type digestAnswer struct {
 	node  cluster.NodeID
 	index uint64
 	sum   digest
-	ok    bool // false: it could not read its state, for that is being copied
+	ok    bool // false if the replica could not take or read a snapshot
 }
 
 // Observe computes the digest of a checkpoint in the background, and sends it to the node that asked.
@@ -69,7 +69,7 @@ func (vf *Verifier) Observe(change replica.Change) {
 	started := vf.tasks.Go(func() {
 		answer := digestAnswer{index: c.Index}
 		if c.Snapshot != nil {
-			sum, err := sumUp(c.Snapshot, c.Cutoff, c.State)
+			sum, err := computeDigest(c.Snapshot, c.Cutoff, c.State)
 			c.Snapshot.Close() // first, because the next checkpoint may follow the answer immediately
 			answer.sum, answer.ok = sum, err == nil
 		}
@@ -80,12 +80,12 @@ func (vf *Verifier) Observe(change replica.Change) {
 	}
 }
 
-// sumUp reads a snapshot, without what has expired until past.
-func sumUp(sn *store.Snapshot, past int64, head []byte) (digest, error) {
+// computeDigest returns the digest of a snapshot and of head, ignoring data that has expired by cutoff.
+func computeDigest(sn *store.Snapshot, cutoff int64, head []byte) (digest, error) {
 	rest := xxhash.New()
 	rest.Write(head) //nolint:errcheck // never fails
 	sn.EachLedger(func(state []byte) { rest.Write(state) })
-	d := rdb.Digest{Now: past}
+	d := rdb.Digest{Now: cutoff}
 	for n := 0; ; n++ {
 		r, err := sn.Next()
 		if err != nil {
@@ -98,12 +98,12 @@ func sumUp(sn *store.Snapshot, past int64, head []byte) (digest, error) {
 			d.Add(r)
 		}
 		if n%256 == 255 {
-			runtime.Gosched() // who has work goes first
+			runtime.Gosched() // yield to client requests
 		}
 	}
 }
 
-// sendDigest brings a sum to whoever asked for it.
+// sendDigest sends an answer to the node that asked for it.
 func (vf *Verifier) sendDigest(asker cluster.NodeID, number uint64, t digestAnswer) {
 	if asker == vf.host.Cluster.ID() {
 		t.node = asker
@@ -128,12 +128,12 @@ func (vf *Verifier) serveDigest(from cluster.NodeID, body []byte, _ func([]byte)
 	}
 }
 
-// addDigest takes in what a replica tells.
+// addDigest passes an answer to its comparison.
 func (vf *Verifier) addDigest(number uint64, t digestAnswer) {
 	vf.mu.Lock()
 	defer vf.mu.Unlock()
 	select {
-	case vf.asked[number] <- t: // nobody waits any more: no channel
+	case vf.asked[number] <- t: // the channel is nil if the comparison has ended
 	default:
 	}
 }

@@ -6,21 +6,16 @@ import (
 	"time"
 )
 
-// Replicas are compared now and then without anybody asking: as NODE VERIFY does, by one entry
-// after which all tell a digest of their state. Each partition's turn comes once in an hour,
-// spread evenly, so that a node works on one at a time; only its leader has it compared, and
-// only if something was written since the last time, so that quiet groups stay quiet. What
-// differs is told loudly, and made anew if a majority agrees.
-
 const (
-	compareEvery = time.Hour
-	comparesFor  = 10 * time.Second // a comparison, at most: a partition that is busy all the time has its turn later
+	defaultInterval = time.Hour
+	periodicTimeout = 10 * time.Second // a partition that stays busy is skipped until its next turn
 )
 
-// VerifyPeriodically gives partitions their turns until the log is closed.
+// VerifyPeriodically verifies each partition that this node leads once per interval, until the host closes. It spreads
+// the partitions over the interval, and skips those without new entries so that idle groups stay idle.
 func (vf *Verifier) VerifyPeriodically(every time.Duration) {
 	n := vf.host.Layout().Count()
-	turn := time.NewTicker(max(cmp.Or(every, compareEvery)/time.Duration(n), time.Millisecond))
+	turn := time.NewTicker(max(cmp.Or(every, defaultInterval)/time.Duration(n), time.Millisecond))
 	defer turn.Stop()
 	compared := make([]uint64, n) // index of the last entry that the replicas were compared at
 	for p := int(vf.host.Origin() % uint64(n)); ; p = (p + 1) % n {
@@ -32,7 +27,7 @@ func (vf *Verifier) VerifyPeriodically(every time.Duration) {
 		if !vf.leaders.Leads(p) || vf.host.Cluster.Applied(p) <= compared[p] {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), comparesFor)
+		ctx, cancel := context.WithTimeout(context.Background(), periodicTimeout)
 		if v := vf.verify(ctx, p); v.State != Unfinished {
 			compared[p] = v.Index
 		}

@@ -19,7 +19,7 @@ import (
 // Verification is the comparison of a partition's replicas after one entry.
 type Verification struct {
 	Partition int               `json:"partition"`
-	Leader    cluster.NodeID    `json:"leader"` // who compared; "" if nobody leads
+	Leader    cluster.NodeID    `json:"leader"` // empty if the partition has no leader
 	Index     uint64            `json:"index"`  // of the entry
 	Keys      uint64            `json:"keys"`
 	State     string            `json:"state"` // see the constants
@@ -28,35 +28,34 @@ type Verification struct {
 	Took      float64           `json:"seconds"`
 }
 
-// VerifiedReplica is one of them.
+// VerifiedReplica is the result for one replica.
 type VerifiedReplica struct {
 	Node  cluster.NodeID `json:"node"`
 	State string         `json:"state"`          // same, differs, silent, busy
-	What  string         `json:"what,omitempty"` // differs
-	Anew  bool           `json:"anew,omitempty"` // it is made anew
+	What  string         `json:"what,omitempty"` // describes the difference
+	Anew  bool           `json:"anew,omitempty"` // a resync was requested
 }
 
-// What a comparison and a replica's part in it come to.
+// The states of a Verification and of a VerifiedReplica.
 const (
-	Same       = "same"       // all replicas answered, and have the same content
-	Differs    = "differs"    // one has another
-	Unfinished = "unfinished" // those that answered are the same, but not all did, or nobody could ask
-	unheard    = "silent"
-	copied     = "busy"
+	Same        = "same"       // all replicas answered, and have the same content
+	Differs     = "differs"    // a replica has different content
+	Unfinished  = "unfinished" // no difference was found, but not all replicas answered
+	unreachable = "silent"
+	busy        = "busy"
 )
 
 const (
-	verifyFor      = 2 * time.Minute
-	verifyPatience = 5 * time.Second        // for the other digests, once the first has arrived
-	verifyLooks    = time.Millisecond       // while the queue is busy
-	copyPause      = 100 * time.Millisecond // while a replica cannot take a snapshot
-	copyTries      = 20
+	verifyTimeout    = 2 * time.Minute
+	stragglerTimeout = 5 * time.Second        // for the other digests, once the first has arrived
+	proposeRetry     = time.Millisecond       // while the queue is busy
+	busyRetry        = 100 * time.Millisecond // while a replica cannot take a snapshot
+	maxBusyRetries   = 20
 )
 
-// VerifyAll has the replicas of all partitions compared, those of one leader one after
-// the other.
+// VerifyAll compares the replicas of all partitions. Each leader verifies one partition at a time.
 func (vf *Verifier) VerifyAll(ctx context.Context) []Verification {
-	ctx, cancel := context.WithTimeout(ctx, verifyFor)
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 	all := make([]Verification, vf.host.Layout().Count())
 	led := map[cluster.NodeID][]int{}
@@ -115,7 +114,7 @@ func (vf *Verifier) serveVerify(_ cluster.NodeID, body []byte, reply func([]byte
 		return
 	}
 	work := func() {
-		ctx, cancel := context.WithTimeout(context.Background(), verifyFor)
+		ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
 		defer cancel()
 		b, _ := json.Marshal(vf.verify(ctx, int(p))) //nolint:errcheck // plain fields only
 		reply(b)
@@ -125,17 +124,16 @@ func (vf *Verifier) serveVerify(_ cluster.NodeID, body []byte, reply func([]byte
 	}
 }
 
-// verify compares the replicas of a partition that this node leads, and has one that
-// differs from a majority made anew.
+// verify compares the replicas of a partition that this node leads, and retries while one of them is busy.
 func (vf *Verifier) verify(ctx context.Context, p int) Verification {
 	for tries := 0; ; tries++ {
 		v := vf.compare(ctx, p)
-		copied := func(r VerifiedReplica) bool { return r.State == copied }
-		if v.State != Unfinished || tries == copyTries || !slices.ContainsFunc(v.Replicas, copied) {
+		isBusy := func(r VerifiedReplica) bool { return r.State == busy }
+		if v.State != Unfinished || tries == maxBusyRetries || !slices.ContainsFunc(v.Replicas, isBusy) {
 			return v
 		}
-		select { // the copy, or what is marked, may be done soon
-		case <-time.After(copyPause):
+		select { // the other snapshot may be closed soon
+		case <-time.After(busyRetry):
 		case <-ctx.Done():
 			return v
 		case <-vf.host.Quit:
@@ -146,28 +144,28 @@ func (vf *Verifier) verify(ctx context.Context, p int) Verification {
 
 func (vf *Verifier) compare(ctx context.Context, p int) Verification {
 	began := time.Now()
-	c := &comparison{Verifier: vf, p: p, number: vf.host.Origin() ^ vf.lastNumber.Add(1)<<1, heard: map[cluster.NodeID]digestAnswer{}}
+	c := &comparison{Verifier: vf, p: p, number: vf.host.Origin() ^ vf.lastNumber.Add(1)<<1, answers: map[cluster.NodeID]digestAnswer{}}
 	c.v = Verification{Partition: p, Leader: vf.host.Cluster.ID(), State: Unfinished}
-	c.expect()
+	c.findVoters()
 	c.collect(ctx)
 	c.judge()
 	c.v.Took = time.Since(began).Seconds()
 	return c.v
 }
 
-// comparison is one in flight.
+// comparison is one attempt to verify a partition.
 type comparison struct {
 	*Verifier
-	p      int
-	number uint64
-	voters []cluster.NodeID
-	there  int // voters that are thought to be alive
-	heard  map[cluster.NodeID]digestAnswer
-	v      Verification
+	p       int
+	number  uint64
+	voters  []cluster.NodeID
+	alive   int // voters that are thought to be alive
+	answers map[cluster.NodeID]digestAnswer
+	v       Verification
 }
 
-// expect finds out who is to answer.
-func (c *comparison) expect() {
+// findVoters lists the replicas that should answer.
+func (c *comparison) findVoters() {
 	t := c.host.Cluster.Topology()
 	if c.p >= len(t.Partitions) {
 		return
@@ -178,12 +176,12 @@ func (c *comparison) expect() {
 		}
 		c.voters = append(c.voters, peer.Node)
 		if n, known := t.Node(peer.Node); peer.Node == c.host.Cluster.ID() || !known || n.Alive {
-			c.there++
+			c.alive++
 		}
 	}
 }
 
-// collect proposes the entry, and hears what the replicas tell.
+// collect proposes the digest entry and gathers the answers.
 func (c *comparison) collect(ctx context.Context) {
 	vf, in := c.Verifier, make(chan digestAnswer, 16)
 	vf.mu.Lock()
@@ -196,11 +194,11 @@ func (c *comparison) collect(ctx context.Context) {
 	}()
 	failed := make(chan error, 1)
 	if c.propose(ctx, func(err error) { failed <- err }) {
-		c.hear(ctx, in, failed)
+		c.awaitAnswers(ctx, in, failed)
 	}
 }
 
-// propose waits for a moment in which the entry can be proposed.
+// propose retries until the entry is proposed, and reports whether it was.
 func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 	r := c.replicas[c.p]
 	for r.Leads() {
@@ -213,29 +211,29 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 			return false
 		case <-c.host.Quit:
 			return false
-		case <-time.After(verifyLooks):
+		case <-time.After(proposeRetry):
 		}
 	}
 	c.v.Why = "the partition's leader changed during the comparison"
 	return false
 }
 
-// hear waits until all have told who are there, or have been waited for.
-func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan error) {
+// awaitAnswers waits until all live voters have answered, or a timeout expires.
+func (c *comparison) awaitAnswers(ctx context.Context, in chan digestAnswer, failed chan error) {
 	began := time.Now()
-	patience := time.NewTimer(verifyFor)
-	defer patience.Stop()
-	for len(c.heard) < max(c.there, 1) {
+	timeout := time.NewTimer(verifyTimeout)
+	defer timeout.Stop()
+	for len(c.answers) < max(c.alive, 1) {
 		select {
 		case t := <-in:
-			if len(c.heard) == 0 {
-				patience.Reset(verifyPatience + 2*time.Since(began))
+			if len(c.answers) == 0 {
+				timeout.Reset(stragglerTimeout + 2*time.Since(began))
 			}
-			c.heard[t.node] = t
+			c.answers[t.node] = t
 		case err := <-failed:
 			c.v.Why = fmt.Sprintf("cannot request the replicas' checksums: %v", err)
 			return
-		case <-patience.C:
+		case <-timeout.C:
 			return
 		case <-c.host.Quit:
 			return
@@ -245,32 +243,31 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 	}
 }
 
-// judge says who differs: from a majority of all that vote, if there is one, else
-// nobody can be said to be right.
+// judge compares each answer with the most common digest. It resyncs a replica only if a majority has that digest.
 func (c *comparison) judge() {
 	votes := map[digest]int{}
-	for _, t := range c.heard {
+	for _, t := range c.answers {
 		if t.ok && slices.Contains(c.voters, t.node) {
 			votes[t.sum]++
 		}
 	}
 	var right digest
 	for sum, n := range votes {
-		if n > votes[right] || n == votes[right] && c.heard[c.host.Cluster.ID()].sum == sum {
+		if n > votes[right] || n == votes[right] && c.answers[c.host.Cluster.ID()].sum == sum {
 			right = sum
 		}
 	}
 	all, sure := true, votes[right] > len(c.voters)/2
 	for _, node := range c.voters {
-		t, answered := c.heard[node]
+		t, answered := c.answers[node]
 		r := VerifiedReplica{Node: node, State: Same}
 		switch {
 		case !answered:
-			r.State, all = unheard, false
+			r.State, all = unreachable, false
 		case !t.ok:
-			r.State, all = copied, false
+			r.State, all = busy, false
 		case t.sum != right:
-			r.State, r.What = Differs, right.other(t.sum)
+			r.State, r.What = Differs, right.describeDifference(t.sum)
 			c.v.State = Differs
 			r.Anew = sure && c.rebuild(node)
 			c.reportDivergence(&r, t)
@@ -284,8 +281,8 @@ func (c *comparison) judge() {
 	}
 }
 
-// other says what of a replica is not what it should be.
-func (d digest) other(have digest) string {
+// describeDifference explains how have differs from d.
+func (d digest) describeDifference(have digest) string {
 	switch {
 	case d.keys != have.keys:
 		return fmt.Sprintf("it has %d keys, but the other replicas have %d", have.keys, d.keys)
@@ -295,7 +292,7 @@ func (d digest) other(have digest) string {
 	return "it has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
 }
 
-// rebuild has a node's replica made anew: one in a comparison, for a majority must be left.
+// rebuild requests the resync of a replica. It does so once per comparison, because a majority must remain.
 func (c *comparison) rebuild(node cluster.NodeID) bool {
 	if slices.ContainsFunc(c.v.Replicas, func(r VerifiedReplica) bool { return r.Anew }) {
 		return false
@@ -308,7 +305,7 @@ func (c *comparison) rebuild(node cluster.NodeID) bool {
 	return true
 }
 
-// reportDivergence tells loudly that a replica differs.
+// reportDivergence counts and logs a replica that differs.
 func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	c.found.Add(1)
 	remedy := "resyncing the replica"
@@ -319,5 +316,5 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 
-// Divergences counts the replicas that were found to differ, of partitions led here.
+// Divergences returns how many differing replicas this node has found as a leader.
 func (vf *Verifier) Divergences() uint64 { return vf.found.Load() }
