@@ -119,7 +119,7 @@ func New(o Options) *Log {
 			replicas[p].Observers.Add(replica.Marked, o.Mirrors)
 		}
 	}
-	l.Machine = machine.New(h, l.rounds, shared, replicas, machine.Config{Unknown: o.Unknown, Joining: o.Joining, Elected: func() { l.Hurry() }})
+	l.Machine = machine.New(h, l.rounds, shared, replicas, machine.Config{Unknown: o.Unknown, Joining: o.Joining})
 	l.Reader, l.Verifier, l.Cuts = localread.New(h, leaders, l.Demand, replicas), verify.New(h, leaders, replicas), l.txns.Cuts()
 	l.Router = route.New(h, route.Services{
 		Leaders: leaders, Demand: l.Demand, Rounds: l.rounds, Replicas: replicas, Reads: l.Reader, Transactions: l.txns, Memory: l.Memory(), Run: o.Run,
@@ -163,6 +163,14 @@ func (l *Log) Close() {
 		l.Memory().Close()
 		l.Verifier.Close()
 		l.work.Wait()
+	}
+}
+
+// Lead implements cluster.Machine. Requests that wait for a leader are retried as soon as this node is elected.
+func (l *Log) Lead(p int, term uint64, leads bool) {
+	l.Machine.Lead(p, term, leads)
+	if leads {
+		l.Hurry()
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 type Config struct {
 	Unknown func([]replica.Rule)
 	Joining func() bool
-	Elected func() // called when a replica has become a leader
 }
 
 // Machine is the cluster.Machine of a node. It passes the events of each Raft group to its replica, and schedules
@@ -101,11 +100,7 @@ func (m *Machine) Drop(p int) { m.replicas[p].Drop() }
 func (m *Machine) Room(p int) { m.replicas[p].Room() }
 
 // Lead implements cluster.Machine.
-func (m *Machine) Lead(p int, term uint64, leads bool) {
-	if m.replicas[p].Lead(term, leads); leads && m.config.Elected != nil {
-		m.config.Elected()
-	}
-}
+func (m *Machine) Lead(p int, term uint64, leads bool) { m.replicas[p].Lead(term, leads) }
 
 // Drain calls Replica.Drain.
 func (m *Machine) Drain(ctx context.Context, p int) error { return m.replicas[p].Drain(ctx) }
