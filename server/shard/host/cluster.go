@@ -3,6 +3,7 @@ package host
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -53,11 +54,7 @@ func (h *Host) ClusterNumber() uint64 { return h.clusterNumber.Load() }
 
 // clusterNumberOf is the cluster's number in its ledgers' epochs; its seed stays a secret.
 func clusterNumberOf(seed uint64) uint64 {
-	var b [8]byte
-	for i := range b {
-		b[i] = byte(seed >> (8 * i))
-	}
-	return xxhash.Sum64(append(b[:], "epoch"...))
+	return xxhash.Sum64(append(binary.LittleEndian.AppendUint64(nil, seed), "epoch"...))
 }
 
 // Life tells apart lives of the cluster's partitions: it is another once one of them was rebuilt.

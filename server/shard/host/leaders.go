@@ -1,6 +1,7 @@
 package host
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -182,11 +183,7 @@ func (l *Leaders) probe(now int64) (silent map[cluster.NodeID]bool) {
 			}
 		}
 	}
-	for node := range silent { // order: each by itself
-		if l.host.Cluster.Responds(node) {
-			delete(silent, node)
-		}
-	}
+	maps.DeleteFunc(silent, func(node cluster.NodeID, _ bool) bool { return l.host.Cluster.Responds(node) })
 	if len(silent) == 0 {
 		l.remote.silent.Store(nil)
 	} else {
@@ -212,7 +209,6 @@ func (l *Leaders) HasLeader(p int) bool { return l.Leads(p) || l.RemoteLeader(p)
 // not respond.
 func (l *Leaders) EndOverdue() {
 	now := clock.Steady()
-
 	silent := l.probe(now)
 	ended := l.remote.overdue(func(node cluster.NodeID, part *Part) bool {
 		leader := l.Leader(part.Partition)

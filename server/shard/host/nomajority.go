@@ -24,7 +24,7 @@ func (l *Leaders) FindLeaderless() {
 	topo, responds := l.host.Cluster.Topology(), map[cluster.NodeID]bool{}
 	reachesMost := sync.OnceValue(func() bool { return l.reachesMostNodes(topo) })
 	for p := range min(l.host.Layout().Count(), len(topo.Partitions)) {
-		if l.Leads(p) || l.RemoteLeader(p) != "" {
+		if l.HasLeader(p) {
 			l.withoutMajority[p].Store(0)
 			continue
 		}

@@ -262,8 +262,8 @@ func (r *Rounds) hold(now time.Time) bool {
 	if r.openProposals > 0 {
 		till = r.began.Add(r.maxWait())
 	}
-	if (r.openProposals == 0 || r.latencyBound()) && r.queued() < r.want {
-		till = later(till, r.ended.Add(r.gatherTime()))
+	if gathered := r.ended.Add(r.gatherTime()); gathered.After(till) && (r.openProposals == 0 || r.latencyBound()) && r.queued() < r.want {
+		till = gathered
 	}
 	if !till.After(now) || r.alarm == nil {
 		return false
@@ -285,14 +285,6 @@ func (r *Rounds) setTimer(d time.Duration) {
 	r.alarm.Reset(d)
 }
 
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
-}
-
-// onTimer is what the alarm does.
 func (r *Rounds) onTimer() {
 	r.mu.Lock()
 	r.armed = false
@@ -301,12 +293,7 @@ func (r *Rounds) onTimer() {
 }
 
 // Soon has a round begun when whoever runs now has done what it has at hand.
-func (r *Rounds) Soon() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *Rounds) Soon() { Signal(r.wake) }
 
 func (r *Rounds) Open(synced bool) { r.wake, r.synced = make(chan struct{}, 1), synced }
 

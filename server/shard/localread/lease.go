@@ -70,8 +70,8 @@ func (r *Reader) ReturnReadLeases() {
 // LeaseReads returns how many linearizable reads this node has served as a follower. A read counts once
 // for each of its partitions.
 func (r *Reader) LeaseReads() (n int64) {
-	for p := range r.sources {
-		n += r.sources[p].demand.served.Load()
+	for _, src := range r.sources {
+		n += src.demand.served.Load()
 	}
 	return n
 }
@@ -96,8 +96,7 @@ func (r *Reader) asksForLeases() bool {
 func (r *Reader) RenewReadLeases() {
 	allowed := r.asksForLeases()
 	var wanted []int
-	for p := range r.sources {
-		f := r.sources[p]
+	for p, f := range r.sources {
 		t, applied, turn := f.pending.Load(), r.host.Cluster.Applied(p), f.Generation()
 		if !f.demand.update(applied, t != nil) || !allowed || applied == 0 || turn&1 != 0 || r.leaders.Leads(p) {
 			f.pending.Store(nil)

@@ -3,6 +3,7 @@ package localread
 import (
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -23,12 +24,12 @@ import (
 
 // Reader serves reads from the replicas of one node.
 type Reader struct {
-	host      *host.Host
-	leaders   *host.Leaders
-	demand    *host.Demand
-	sources   []*source
-	questions questions
-	leases    leaseSwitch
+	host    *host.Host
+	leaders *host.Leaders
+	demand  *host.Demand
+	sources []*source
+	asking  sync.Map // the set of nodes with a CallApplied in flight
+	leases  leaseSwitch
 }
 
 // New returns the reader of a node's replicas.
@@ -310,16 +311,12 @@ func (r *Reader) ReadLocal(c *engine.Call) (done bool) {
 		c.Budget = budget
 		return false
 	}
-	r.countLocalRead(c, r.host.Layout().OfKeys(c.Keys))
-	return true
-}
-
-// countLocalRead counts a read as the transaction that it replaces, so that its partitions keep one leader.
-func (r *Reader) countLocalRead(c *engine.Call, list []int) {
+	// The read counts as the transaction that it replaces, so that its partitions keep one leader.
 	if c.Node == 0 { // otherwise the client's node has counted it
 		r.demand.CountTransaction(&engine.Batch{Keys: c.Keys})
 	}
-	r.demand.CountLinks(list, 1)
+	r.demand.CountLinks(r.host.Layout().OfKeys(c.Keys), 1)
+	return true
 }
 
 // AnswerNoOp replies to a write whose keys are all in partition p, if it changes nothing and this node

@@ -1,7 +1,6 @@
 package localread
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
@@ -55,12 +54,6 @@ func (src *source) latestIndex() *readIndex {
 		return m
 	}
 	return nil
-}
-
-// questions are the leaders that are being asked.
-type questions struct {
-	mu    sync.Mutex
-	asked map[cluster.NodeID]bool // guarded by mu
 }
 
 // ReadStale runs a read of what this node has, if the call may see that. False: it has
@@ -186,15 +179,7 @@ func (r *Reader) askApplied(partitions ...int) {
 
 // askLeader sends CallApplied. If the request is not empty, the answer starts with the grants and their length.
 func (r *Reader) askLeader(node cluster.NodeID) {
-	q := &r.questions
-	q.mu.Lock()
-	if q.asked == nil {
-		q.asked = map[cluster.NodeID]bool{}
-	}
-	busy := q.asked[node]
-	q.asked[node] = true
-	q.mu.Unlock()
-	if busy {
+	if _, busy := r.asking.LoadOrStore(node, nil); busy {
 		return
 	}
 	at := r.host.Cluster.Now()
@@ -206,9 +191,7 @@ func (r *Reader) askLeader(node cluster.NodeID) {
 			}
 			r.onApplied(at, d.Rest)
 		}
-		q.mu.Lock()
-		delete(q.asked, node)
-		q.mu.Unlock()
+		r.asking.Delete(node)
 	})
 }
 
@@ -248,9 +231,7 @@ func (r *Reader) serveApplied(from cluster.NodeID, request []byte, reply func([]
 }
 
 func (r *Reader) appendApplied(b []byte, p int) []byte {
-	b = binary.AppendUvarint(b, uint64(p))
-	b = binary.AppendUvarint(b, r.host.Cluster.Epoch(p))
-	return binary.AppendUvarint(b, max(r.host.Cluster.Applied(p), r.sources[p].LastIndex()))
+	return pack.AppendUvarints(b, uint64(p), r.host.Cluster.Epoch(p), max(r.host.Cluster.Applied(p), r.sources[p].LastIndex()))
 }
 
 // confirmApplied is serveApplied where no lease is trusted: a majority confirms each

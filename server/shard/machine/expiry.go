@@ -32,17 +32,17 @@ type expirer struct {
 	urgent       atomic.Bool  // a mass expiry waits for the partitions' time
 }
 
-// expireAll deletes expired data in rounds until none is left, and then sleeps until it is woken.
-func (e *expirer) expireAll() {
+// ExpireAll deletes expired data in rounds until the host is closed. It sleeps while there is none.
+func (m *Machine) ExpireAll() {
 	var next <-chan time.Time
 	for {
 		select {
-		case <-e.host.Quit:
+		case <-m.host.Quit:
 			return
-		case <-e.wake:
+		case <-m.expirer.wake:
 		case <-next:
 		}
-		if next = nil; e.expireRound() {
+		if next = nil; m.expirer.expireRound() {
 			next = time.After(expireRest)
 		}
 	}
@@ -51,8 +51,7 @@ func (e *expirer) expireAll() {
 // expireRound deletes some expired data of every partition, and reports whether more is left.
 func (e *expirer) expireRound() (more bool) {
 	freed, urgent := false, e.urgent.Swap(false)
-	for p := range e.replicas {
-		r := e.replicas[p]
+	for p, r := range e.replicas {
 		if !r.Clock.HasExpired() {
 			if urgent || r.ExpiryLags(expireGrace) {
 				r.CheckExpiry()

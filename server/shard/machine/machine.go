@@ -57,9 +57,6 @@ func (m *Machine) Join(c host.Cluster) {
 // Memory returns the node's memory controller.
 func (m *Machine) Memory() *memory.Controller { return m.memory }
 
-// ExpireAll deletes expired data until the host is closed.
-func (m *Machine) ExpireAll() { m.expirer.expireAll() }
-
 // Tick does the periodic work of the n-th tick.
 func (m *Machine) Tick(n int) {
 	var unknown []replica.Rule
@@ -128,8 +125,8 @@ const ruleEvery = 10
 // clockSteps keeps the partitions on their present time while the node's clock steps.
 func (m *Machine) clockSteps(by time.Duration, apply func()) {
 	step := func() {
-		for p := range m.replicas {
-			m.replicas[p].Clock.Hold(m.host.Clock.Millis()+by.Milliseconds(), m.replicas[p].Leads())
+		for _, r := range m.replicas {
+			r.Clock.Hold(m.host.Clock.Millis()+by.Milliseconds(), r.Leads())
 		}
 		apply()
 	}

@@ -6,8 +6,6 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// What package mirror needs of the partitions that this node leads.
-
 // SetMirrors tells what the cluster's metadata says of mirrors, by name.
 func (m *Machine) SetMirrors(list []marks.Mirror) { m.mirrors.Store(&list) }
 

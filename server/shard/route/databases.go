@@ -113,9 +113,7 @@ func (rt *Router) serveCount(_ cluster.NodeID, body []byte, reply func([]byte)) 
 	answer := []byte{1}
 	for n, db := range sum {
 		if db.Keys > 0 {
-			for _, figure := range []uint64{uint64(n), uint64(db.Keys), uint64(db.Expires), uint64(db.Expiries)} {
-				answer = binary.AppendUvarint(answer, figure)
-			}
+			answer = pack.AppendUvarints(answer, uint64(n), uint64(db.Keys), uint64(db.Expires), uint64(db.Expiries))
 		}
 	}
 	reply(answer)

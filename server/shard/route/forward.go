@@ -26,20 +26,16 @@ const (
 	endDeferred           // the answer is the size of the reply; since meta.FeatureRelease8
 )
 
-// heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.
-func heldMarks(kind uint8, answer []byte, n int) []byte {
+// whyNotLogged returns the error of the i-th of n batches, which ended as endMoved. The results in an answer may be
+// followed by one mark per batch.
+func whyNotLogged(kind uint8, answer []byte, i, n int) error {
 	d := pack.Reader{Rest: answer}
 	for range n {
 		if d.Byte(); kind == host.CallBatches {
 			d.Bytes()
 		}
 	}
-	return d.Rest
-}
-
-// whyNotLogged returns the error of the i-th batch of an answer, which ended as endMoved.
-func whyNotLogged(marks []byte, i int) error {
-	if i < len(marks) && marks[i] == endHeld {
+	if i < len(d.Rest) && d.Rest[i] == endHeld {
 		return host.ErrLogFull
 	}
 	return host.ErrNotLogged
@@ -182,7 +178,7 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 				size, _ := binary.Uvarint(reply)
 				b.Done(host.DeferredError(size))
 			case endMoved:
-				b.Done(whyNotLogged(heldMarks(kind, answer, len(list)), i))
+				b.Done(whyNotLogged(kind, answer, i, len(list)))
 			case endBusy:
 				b.Done(protocol.ErrBusy)
 			case endNeedsScripts:

@@ -49,10 +49,6 @@ type replySlot struct {
 	repeatable bool
 }
 
-func newInflight(rt *Router) *inflight {
-	return &inflight{router: rt, now: new(protocol.Writer)}
-}
-
 // NewInflight returns no calls yet.
 func (rt *Router) NewInflight() engine.Inflight { return rt.inflights.Get().(*inflight) }
 

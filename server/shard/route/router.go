@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/localread"
 	"github.com/cachedserver/cached/server/shard/memory"
@@ -62,7 +63,7 @@ func New(h *host.Host, s Services) *Router {
 		memory: s.Memory, run: s.Run, targets: make([]target, len(s.Replicas)), moved: make(chan struct{}, 1),
 		retries: retries{host: h, wake: make(chan struct{}, 1), news: make(chan struct{}, 1)},
 	}
-	rt.inflights.New = func() any { return newInflight(rt) }
+	rt.inflights.New = func() any { return &inflight{router: rt, now: new(protocol.Writer)} }
 	return rt
 }
 

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/cluster"
@@ -43,7 +44,7 @@ func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
 	for q := p; q < end; q++ {
 		args := c.Args
 		if q > p {
-			args = append([][]byte(nil), c.Args...)
+			args = slices.Clone(c.Args)
 			args[1] = scatter.CursorAt(rt.host.Layout(), rt.host.Keyspace, c.Cmd, q)
 		}
 		b, i := f.put(c, q, args, false)
@@ -67,18 +68,19 @@ func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bo
 	p := rt.host.Keyspace.PartitionAt(cursor)
 	if master := rt.master(c); ok && c.Home && p < rt.host.Layout().Count() && rt.leaders.Leader(p) != master {
 		if p = rt.nextLedBy(master, p); p < rt.host.Layout().Count() {
-			return rt.beginScan(f, c, p, rt.host.Keyspace.CursorOf(p))
+			args := slices.Clone(c.Args)
+			args[1] = strconv.AppendUint(nil, rt.host.Keyspace.CursorOf(p), 10)
+			f.add(c, p, args, false)
+			return false
 		}
 	}
-	if !ok || !rt.host.Layout().Has(p) {
-		p = 0
-		if ok {
-			out := c.Out
-			out.Array(2)
-			out.BulkString("0")
-			out.Array(0)
-			return true
-		}
+	if !ok {
+		p = 0 // its leader reports the invalid cursor
+	} else if !rt.host.Layout().Has(p) {
+		c.Out.Array(2)
+		c.Out.BulkString("0")
+		c.Out.Array(0)
+		return true
 	}
 	if end := rt.scanEnd(c, p); ok && !c.Home && end > p+1 {
 		rt.beginScans(f, c, p, end)
@@ -94,12 +96,4 @@ func (rt *Router) nextLedBy(node cluster.NodeID, p int) int {
 		p++
 	}
 	return p
-}
-
-// beginScan takes SCAN to a partition, from another cursor than it names.
-func (rt *Router) beginScan(f *inflight, c *engine.Call, p int, cursor uint64) (done bool) {
-	args := append([][]byte(nil), c.Args...)
-	args[1] = strconv.AppendUint(nil, cursor, 10)
-	f.add(c, p, args, false)
-	return false
 }

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"encoding/binary"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -39,8 +38,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 }
 
 func (rt *Router) watchThere(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
-	body := binary.AppendUvarint(nil, uint64(p))
-	body = binary.AppendUvarint(body, uint64(db))
+	body := pack.AppendUvarints(nil, uint64(p), uint64(db))
 	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
 	if len(answer) == 0 {
 		return g, false
