@@ -21,41 +21,39 @@ import (
 	"github.com/cachedserver/cached/server/transfer"
 )
 
-// Options are what a Log stands on.
+// Options holds the dependencies and settings of a Log.
 type Options struct {
 	Engine   *engine.Engine // over a keyspace with Partitions
 	Table    *command.Table
-	Settings func() *command.Settings // in force on this node
+	Settings func() *command.Settings // returns this node's current settings
 	Entropy  func() uint64
 	Logger   *slog.Logger
-	Clock    *clock.Clock // the node's time; nil: a new one
-	// Run runs what a batch's Encode described on another node, by its number there, in the partition that it was
-	// sent to if it names no keys.
+	Clock    *clock.Clock // the node's time; defaults to a new clock
+	// Run executes a transaction that another node has encoded with Batch.Encode. origin and seq identify it, and home is
+	// its partition if it names no keys.
 	Run func(what []byte, home int, origin, seq uint64) (reply []byte, err error)
 
-	// Steps runs a call of a transaction whose keys lie in several partitions by calls that
-	// have theirs in one each, and replies in its writer. False: there is no such way, and nothing
-	// was run. nil: there is none for any call. makeRoom, if not nil, reserves memory for copying large values.
-	// transfers, if not nil, moves large values in pieces.
+	// Steps, if set, runs a cross-partition call as a series of single-partition calls. It returns false, having run
+	// nothing, if the call cannot be split. makeRoom, if not nil, reserves memory for copying large values. transfers, if
+	// not nil, moves large values in pieces.
 	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool)
 	// Publish sends a keyspace event to subscribers. Only callers of Log.Publish need to set it.
 	Publish func(*command.Event)
-	// StepCommand is a command that only Steps calls, by its name; nil: it is one of Table.
+	// StepCommand looks up an internal command of Steps. It returns nil for the commands in Table.
 	StepCommand func(name []byte) *command.Command
 
-	// Led is told of our leadership of partitions: before anything is run in it, and when
-	// nothing is any more. nil: nobody is.
+	// Led, if set, is called before this node runs anything as a partition's leader, and after it has stopped.
 	Led func(p int, term uint64, leads bool)
 
 	// Mirrors, if set, observes the changes to mirrored keys in the partitions that this node leads.
 	Mirrors replica.Observer
 
-	// Unknown is shown rules of partitions that SetRules did not name. nil: nobody is.
+	// Unknown, if set, receives the prefix rules that partitions store but SetRules did not list.
 	Unknown func([]replica.Rule)
 
-	CompareEvery time.Duration // how often a partition's replicas are compared, if it is written to; 0: an hour
+	CompareEvery time.Duration // interval between verifications of a partition that has writes; defaults to an hour
 
-	// Busy is how long a transaction may take before others are refused; 0: for ever.
+	// Busy returns how long a transaction may run before other requests are refused, or 0 for no limit.
 	Busy func() time.Duration
 	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
 	Joining func() bool
@@ -66,13 +64,13 @@ type Options struct {
 	// DiskFailed, if set, reports whether a member cannot write its WAL.
 	DiskFailed func(cluster.NodeID) bool
 
-	Timeout    time.Duration // how long a call may take; 0: 10 s
-	Waits      bool          // they take it also where no leader can come soon
-	Forming    time.Duration // calls may take until so long after the start while the cluster is forming
-	Strict     bool          // reads trust no lease, unless the call says so
-	Contention int           // from how many transactions over several partitions on, under way for clients of this node, these share a home; 0: 4
-	Exact      bool          // the system's timers may be used: time is not virtual
-	Synced     bool          // entries are on disk before they are answered for
+	Timeout    time.Duration // request timeout; defaults to 10 s
+	Waits      bool          // requests wait for their timeout even without a reachable majority
+	Forming    time.Duration // time after Start during which requests wait for the first elections
+	Strict     bool          // reads use leases only if the client asks for it
+	Contention int           // number of concurrent cross-partition transactions from which they share a home; defaults to 4
+	Exact      bool          // use the operating system's timers; must be false in virtual time
+	Synced     bool          // entries are synced to disk before they are acknowledged
 }
 
 // Log combines the components of a cluster node. It is the node's engine.Log and its cluster.Machine.
@@ -98,8 +96,7 @@ var (
 	_ cluster.LogObserver = (*Log)(nil)
 )
 
-// New makes a log for the partitions of the engine's keyspace. Join must follow
-// before it is used.
+// New returns a Log for the partitions of the engine's keyspace. Call Join and Start before using it.
 func New(o Options) *Log {
 	if o.Clock == nil {
 		o.Clock = clock.New(nil)
@@ -127,7 +124,7 @@ func New(o Options) *Log {
 	return l
 }
 
-// Join has the log work with a cluster's node, which has not started yet.
+// Join attaches a cluster node that has not started yet.
 func (l *Log) Join(c host.Cluster) {
 	l.Host.Join(c)
 	l.Machine.Join(c)
@@ -137,7 +134,7 @@ func (l *Log) Join(c host.Cluster) {
 	l.Router.Join(c)
 }
 
-// Start begins the work in the background. The node has started.
+// Start starts the background goroutines. The cluster node must have started.
 func (l *Log) Start() {
 	l.Memory().Start()
 	l.Host.Start(l.LeadersChanged)
@@ -156,8 +153,7 @@ func (l *Log) Start() {
 	})
 }
 
-// Close ends the work in the background; calls in flight are answered with an error
-// when the cluster's node ends.
+// Close stops the background goroutines. Requests in flight fail when the cluster node stops.
 func (l *Log) Close() {
 	if l.Host.Close() {
 		l.Memory().Close()

@@ -16,6 +16,7 @@ type Activity struct {
 	ticksLeft atomic.Int32
 }
 
+// Note records a request.
 func (a *Activity) Note() {
 	if a.ticksLeft.Load() != activeTicks {
 		a.ticksLeft.Store(activeTicks)

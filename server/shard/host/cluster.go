@@ -17,7 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 )
 
-// Epoch is that of a partition, as far as it is known.
+// Epoch returns the epoch of a partition according to the topology, or 0 if it is unknown.
 func (h *Host) Epoch(p int) uint64 {
 	if t := h.Cluster.Topology(); p < len(t.Partitions) {
 		return t.Partitions[p].Epoch
@@ -25,9 +25,8 @@ func (h *Host) Epoch(p int) uint64 {
 	return 0
 }
 
-// AdoptSeed has the keyspace hash as all nodes of the cluster do, before it gets its
-// first key. An error: how is not known yet, and a key would not be found again by
-// those who look for it later.
+// AdoptSeed gives the keyspace the cluster's hash seed, and fails if that is not known yet. It must succeed before the
+// first key is stored, because a key that was hashed with another seed could not be found.
 func (h *Host) AdoptSeed() error {
 	if h.seeded.Load() {
 		return nil
@@ -49,15 +48,15 @@ func (h *Host) AdoptSeed() error {
 
 var errNoSeed = errors.New("data arrived before this node had loaded the cluster metadata")
 
-// ClusterNumber is the cluster in its marks.
+// ClusterNumber returns the number that identifies this cluster in marks and lease epochs.
 func (h *Host) ClusterNumber() uint64 { return h.clusterNumber.Load() }
 
-// clusterNumberOf is the cluster's number in its ledgers' epochs; its seed stays a secret.
+// clusterNumberOf derives the cluster's number without revealing its seed.
 func clusterNumberOf(seed uint64) uint64 {
 	return xxhash.Sum64(append(binary.LittleEndian.AppendUint64(nil, seed), "epoch"...))
 }
 
-// Life tells apart lives of the cluster's partitions: it is another once one of them was rebuilt.
+// Life returns a nonzero number that changes whenever a partition is recreated.
 func (h *Host) Life() uint64 {
 	sum := h.ClusterNumber()
 	for _, p := range h.Cluster.Topology().Partitions {
@@ -66,7 +65,7 @@ func (h *Host) Life() uint64 {
 	return sum | 1
 }
 
-// EntryVersion is that of entries which all members know.
+// EntryVersion returns the newest entry version that all members can apply.
 func (h *Host) EntryVersion() uint8 {
 	v := h.Keyspace.Version()
 	if v == protocol.LatestEntryVersion {
@@ -134,8 +133,8 @@ func (h *Host) Barrier(p int, done func(error)) {
 	})
 }
 
-// ConfirmLeader returns when a majority has confirmed that this node leads the partition: it
-// has applied by then what was acknowledged before.
+// ConfirmLeader waits until a majority has confirmed that this node leads the partition. All writes that were
+// acknowledged before the call have then been applied here.
 func (h *Host) ConfirmLeader(ctx context.Context, p int) error {
 	confirmed := make(chan error, 1)
 	h.Cluster.Barrier(p, func(err error) { confirmed <- err })
@@ -156,20 +155,20 @@ func (h *Host) MayRetime() bool {
 // Kinds of messages between nodes.
 const (
 	CallBatches       = cluster.KindUser + iota // batches for partitions that the receiver leads
-	CastCancel                                  // nobody waits any more for a blocking call
-	CastMemory                                  // how many bytes the sender may still take
+	CastCancel                                  // cancels a blocking call
+	CastMemory                                  // the sender's free memory
 	CallTransact                                // a transaction or script
-	CallWatch                                   // a guard is to be taken
-	CallApplied                                 // how far are the partitions that you lead?
-	CastDigest                                  // what a replica sums up to
-	CastDiffers                                 // your replica is to be made anew
-	CallVerify                                  // compare the replicas of a partition that you lead
-	CastAccessSamples                           // what was read of late where the sender leads
-	CallCount                                   // how many keys are in partitions that you lead?
-	CallTx                                      // of a transaction over several partitions: wire/tx.go
+	CallWatch                                   // takes a guard for WATCH
+	CallApplied                                 // requests read indexes and read leases
+	CastDigest                                  // the digest of a replica
+	CastDiffers                                 // the receiver's replica has diverged and must resync
+	CallVerify                                  // verifies a partition that the receiver leads
+	CastAccessSamples                           // samples of recently read keys
+	CallCount                                   // counts the keys of partitions that the receiver leads
+	CallTx                                      // a step of two-phase commit; see wire/tx.go
 	CastUsage                                   // a report of package budget; replaces CastMemory since meta.FeatureRelease6
 	callReserve                                 // see reservations.go; since meta.FeatureRelease6
-	CallInvalidating                            // see twophase_tags.go; since meta.FeatureRelease8
+	CallInvalidating                            // see txn/tags.go; since meta.FeatureRelease8
 )
 
 // Retain returns a message or a log entry that stays valid after its handler has returned.

@@ -31,7 +31,7 @@ type Demand struct {
 	requests uint64 // numbers the sampled requests
 	loads    []partitionLoad
 	links    map[[2]int]int64
-	leased   []int64 // by partition, leaseDemand.served at the end of the previous interval
+	leased   []int64 // by partition, the total reads that leases had served when the interval began
 }
 
 // NewDemand returns a counter for h's partitions.

@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-// What clients are told.
+// Replies to requests that found no leader, lost it, or timed out.
 const (
 	ErrDown           = protocol.Error("CLUSTERDOWN The partition of the key has no leader" + unchanged)
 	ErrLocked         = protocol.Error("TRYAGAIN Timeout locking the partitions that hold the keys. One partition has no leader or is locked by another transaction" + unchanged)
@@ -23,16 +23,15 @@ const errUnknownDisks = protocol.Error("UNKNOWNOUTCOME The write may or may not 
 
 const errDownDisks = protocol.Error("CLUSTERDOWN The partition of the key has no leader, and too many nodes cannot write to the WAL to elect one. Free up disk space" + unchanged)
 
-// ErrNeedsScripts is the result of Options.Run for a batch that names a script which this node has not cached.
-// The batch is sent again with engine.Batch.SendScripts.
+// ErrNeedsScripts is the result of a forwarded batch that names a script which the leader has not cached. The batch is
+// sent again with engine.Batch.SendScripts.
 var ErrNeedsScripts = errors.New("the leader has not cached the script")
 
 // IsLockTimeout reports whether an error message says that a request has changed nothing because it could not
 // lock its partitions in time.
 func IsLockTimeout(message string) bool { return strings.HasPrefix(message, string(ErrLocked)) }
 
-// SeveralSlots adds to a refusal of keys in several slots what a client can do that does
-// not know slots. keys: the command names some.
+// SeveralSlots adds advice for non-cluster clients to a cross-slot error. keys is true if the command names keys.
 func SeveralSlots(refusal error, keys bool) protocol.Error {
 	way := "use a cluster with --partitions 1."
 	if keys {
@@ -41,13 +40,13 @@ func SeveralSlots(refusal error, keys bool) protocol.Error {
 	return protocol.Error(strings.TrimSuffix(refusal.Error(), ".") + "; " + way)
 }
 
-// unchanged ends what refuses a write that no partition has done.
+// unchanged is the suffix of errors for writes that no partition has applied.
 const unchanged = "; nothing was changed"
 
-// UnknownOutcomePrefix is what the error of a write begins with that may have been applied.
+// UnknownOutcomePrefix starts the error reply to a write that may have been applied.
 var UnknownOutcomePrefix = []byte("-UNKNOWNOUTCOME ")
 
-// ErrPartialWrite is of a write that some partitions have done, though another answers with a refusal.
+// ErrPartialWrite returns the error for a write that some partitions applied and another refused.
 func ErrPartialWrite(refusal protocol.Error) protocol.Error {
 	why, _ := strings.CutSuffix(string(refusal), unchanged)
 	return protocol.Error("UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: " + why)
@@ -55,10 +54,10 @@ func ErrPartialWrite(refusal protocol.Error) protocol.Error {
 
 const textLongWrite = "ERR A write of "
 
-// IsLongWrite tells whether a write was refused for its length.
+// IsLongWrite reports whether an error message comes from ErrLongWrite.
 func IsLongWrite(text string) bool { return strings.HasPrefix(text, textLongWrite) }
 
-// ErrLongWrite is of a write over the bound that SetLargestWrite has set.
+// ErrLongWrite returns the error for a write that exceeds the limit of SetLargestWrite.
 func ErrLongWrite(bytes, bound int64) protocol.Error {
 	return protocol.Error(fmt.Sprintf(textLongWrite+"%d bytes is longer than the %d bytes that cluster-max-write allows"+unchanged, bytes, bound))
 }
@@ -69,6 +68,7 @@ func ErrNoRoom(needs, room int64) protocol.Error {
 		string(protocol.ErrOOM), needs, room))
 }
 
+// ErrNotLogged is the result of an attempt that had no effect and can be retried.
 var ErrNotLogged = errors.New("the write was not added to the replication log")
 
 // ErrLogFull ends a write that has waited too long for space in the log, or that finds too many others waiting.
@@ -83,6 +83,7 @@ const ErrFenced = protocol.Error("READONLY The cluster refuses writes because of
 // DeferredError is the result of a request that has had no effect, and needs a turn for that many bytes.
 type DeferredError int64
 
+// Error implements error.
 func (DeferredError) Error() string { return "the reply is waiting for memory" }
 
 // DeferredBytes returns the size in a DeferredError, or 0 for any other error.

@@ -17,7 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// Cluster is what is needed of a cluster.Node.
+// Cluster is the part of cluster.Node that the shard packages use.
 type Cluster interface {
 	ID() cluster.NodeID
 	Propose(p int, entry []byte, done func(error))
@@ -86,7 +86,7 @@ func New(c Config, entropy func() uint64) *Host {
 	h := &Host{Config: c, Keyspace: ks, origin: entropy() | 1,
 		Quit: make(chan struct{}), peerMemory: reserve.NewLeases(ks.Reservations())}
 	h.seed.Store(entropy())
-	h.largest.Store(largestDefault)
+	h.largest.Store(defaultMaxWrite)
 	return h
 }
 
@@ -148,7 +148,7 @@ func (h *Host) NewID() uint64 { return h.origin + h.lastID.Add(1) }
 // Deadline returns when a request that begins now times out, by clock.Steady.
 func (h *Host) Deadline() int64 { return clock.Steady() + h.Timeout().Milliseconds() }
 
-// Timeout is how long a call that begins now may take.
+// Timeout returns the timeout of a request that begins now.
 func (h *Host) Timeout() time.Duration {
 	if h.formed.Load() {
 		return h.RequestTimeout
@@ -156,8 +156,8 @@ func (h *Host) Timeout() time.Duration {
 	return max(h.RequestTimeout, h.Forming-time.Since(h.started))
 }
 
-// Wait returns when nothing of the log works on the keyspace any more, and nothing will.
-// It follows on Close and the end of the cluster's node, which ends what is in flight.
+// Wait waits for the background tasks, after which nothing uses the keyspace. Call it after Close, and after stopping
+// the cluster node, which fails the requests in flight.
 func (h *Host) Wait() {
 	h.background.Close()
 	h.peerMemory.ReleaseAll()
@@ -173,7 +173,7 @@ func (h *Host) SetFenced(fenced bool) { h.fenced.Store(fenced) }
 // Fenced reports whether this node refuses writes.
 func (h *Host) Fenced() bool { return h.fenced.Load() }
 
-// Signal leaves a word in a channel of one place.
+// Signal sends to a channel of capacity 1 without blocking.
 func Signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -181,4 +181,5 @@ func Signal(c chan struct{}) {
 	}
 }
 
+// TickInterval is the period of a node's maintenance work.
 const TickInterval = 100 * time.Millisecond

@@ -65,39 +65,37 @@ func (l *Leaders) Ask(p int, kind uint8, body []byte, deadline int64) <-chan []b
 	return result
 }
 
-// remoteCalls are the calls to other nodes whose answers are awaited. A node that hangs, or
-// is cut off, keeps its connections and says nothing, so what waits for it does not wait for
-// them: each part of a call ends when another node is known to lead its partition, and at its
-// deadline if the node does not respond. It may have been handled then, or may still be; its
-// number makes it safe to send it again. One that responds is at work, which may take long.
+// remoteCalls lists the unanswered calls to other nodes. A hung or unreachable node keeps its connections open, so each
+// part of a call ends when its partition gets another leader, or at its deadline if the node is unresponsive. The part
+// may still run there, but its sequence number makes a retry safe. Calls to responsive nodes never time out here.
 //
-// To a node that does not respond nothing is sent: what was not sent surely changes nothing.
+// Nothing is sent to an unresponsive node, so that new requests fail with a known outcome.
 type remoteCalls struct {
-	mu     sync.Mutex
-	first  *remoteCall                             // guarded by mu
-	silent atomic.Pointer[map[cluster.NodeID]bool] // nodes that do not respond; nil: none
+	mu           sync.Mutex
+	first        *remoteCall                             // guarded by mu
+	unresponsive atomic.Pointer[map[cluster.NodeID]bool] // nil if all nodes respond
 }
 
-// remoteCall is one of them. Its parts are batches for partitions, or one question. The
-// answer counts for the parts that have not ended until then.
+// remoteCall is one message. Its answer applies only to the parts that have not ended.
 type remoteCall struct {
 	node  cluster.NodeID
 	parts []Part
-	end   func(i int, err error) // is told that part i is not awaited any more
+	end   func(i int, err error) // called if part i ends before the answer arrives
 
 	begun      int64       // ms
 	open       int         // guarded by remoteCalls.mu; parts that have not ended
 	prev, next *remoteCall // guarded by remoteCalls.mu
 }
 
+// Part is the share of one partition in a call to another node.
 type Part struct {
 	Partition int
-	Deadline  int64 // ms; 0: none
-	Ended     bool  // guarded by remoteCalls.mu until the answer is there
+	Deadline  int64 // ms, by clock.Steady; 0 for none
+	Ended     bool  // guarded by remoteCalls.mu until the answer arrives
 }
 
-// askAfter is how long an answer is awaited before it is looked whether the node responds.
-const askAfter = 300 // ms
+// probeAfter is how long a call may be unanswered before its node is probed.
+const probeAfter = 300 // ms
 
 // begin notes a call that is about to be sent.
 func (r *remoteCalls) begin(c *remoteCall) {
@@ -110,7 +108,7 @@ func (r *remoteCalls) begin(c *remoteCall) {
 	r.first = c
 }
 
-// answered takes a call off the list: which parts have not ended is certain from now on.
+// answered removes a call from the list. Part.Ended does not change afterwards.
 func (r *remoteCalls) answered(c *remoteCall) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,13 +130,13 @@ func (r *remoteCalls) remove(c *remoteCall) {
 	c.prev, c.next, c.open = nil, nil, 0
 }
 
-// endedPart is a part that is to be told of its end.
+// endedPart is a part whose end callback is due.
 type endedPart struct {
 	call *remoteCall
 	i    int
 }
 
-// overdue ends the parts that over names.
+// overdue ends and returns the parts for which over is true.
 func (r *remoteCalls) overdue(over func(cluster.NodeID, *Part) bool) (ended []endedPart) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,7 +157,7 @@ func (r *remoteCalls) overdue(over func(cluster.NodeID, *Part) bool) (ended []en
 	return ended
 }
 
-// awaited lists the nodes whose answers are awaited since a time.
+// awaited returns the nodes with an unanswered call that began no later than since.
 func (r *remoteCalls) awaited(since int64) map[cluster.NodeID]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,31 +170,29 @@ func (r *remoteCalls) awaited(since int64) map[cluster.NodeID]bool {
 	return nodes
 }
 
-// probe finds out which nodes do not respond, of those that have not answered for a while. It
-// looks at these again as long as they lead anything.
-func (l *Leaders) probe(now int64) (silent map[cluster.NodeID]bool) {
-	silent = l.remote.awaited(now - askAfter)
-	if before := l.remote.silent.Load(); before != nil {
+// probe updates and returns the set of unresponsive nodes. They are probed again for as long as they lead a partition.
+func (l *Leaders) probe(now int64) (unresponsive map[cluster.NodeID]bool) {
+	unresponsive = l.remote.awaited(now - probeAfter)
+	if before := l.remote.unresponsive.Load(); before != nil {
 		for p := range l.host.Layout().Count() {
 			if leader := l.Leader(p); (*before)[leader] {
-				silent[leader] = true
+				unresponsive[leader] = true
 			}
 		}
 	}
-	maps.DeleteFunc(silent, func(node cluster.NodeID, _ bool) bool { return l.host.Cluster.Responds(node) })
-	if len(silent) == 0 {
-		l.remote.silent.Store(nil)
+	maps.DeleteFunc(unresponsive, func(node cluster.NodeID, _ bool) bool { return l.host.Cluster.Responds(node) })
+	if len(unresponsive) == 0 {
+		l.remote.unresponsive.Store(nil)
 	} else {
-		l.remote.silent.Store(&silent)
+		l.remote.unresponsive.Store(&unresponsive)
 	}
-	return silent
+	return unresponsive
 }
 
-// RemoteLeader is the other node that leads a partition; "": none is known to, or it does not
-// respond.
+// RemoteLeader returns the leader of a partition, or "" if it is this node, unknown or unresponsive.
 func (l *Leaders) RemoteLeader(p int) cluster.NodeID {
 	node := l.Leader(p)
-	if silent := l.remote.silent.Load(); node == l.host.Cluster.ID() || silent != nil && (*silent)[node] {
+	if unresponsive := l.remote.unresponsive.Load(); node == l.host.Cluster.ID() || unresponsive != nil && (*unresponsive)[node] {
 		return ""
 	}
 	return node
@@ -205,14 +201,13 @@ func (l *Leaders) RemoteLeader(p int) cluster.NodeID {
 // HasLeader reports whether this node or a responsive other node leads a partition.
 func (l *Leaders) HasLeader(p int) bool { return l.Leads(p) || l.RemoteLeader(p) != "" }
 
-// EndOverdue ends what waits for nodes that were replaced, or for too long for one that does
-// not respond.
+// EndOverdue ends the parts whose leader was replaced, and the overdue parts whose leader is unresponsive.
 func (l *Leaders) EndOverdue() {
 	now := clock.Steady()
-	silent := l.probe(now)
+	unresponsive := l.probe(now)
 	ended := l.remote.overdue(func(node cluster.NodeID, part *Part) bool {
 		leader := l.Leader(part.Partition)
-		hopeless := silent[node] || l.host.Abandoned()
+		hopeless := unresponsive[node] || l.host.Abandoned()
 		return leader != "" && leader != node || hopeless && part.Deadline != 0 && (part.Deadline <= now || l.NoMajority(part.Partition))
 	})
 	for _, e := range ended {

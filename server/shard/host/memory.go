@@ -10,16 +10,13 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// largestDefault is the bound of a write if SetLargestWrite names none.
-const largestDefault = 64 << 20
+const defaultMaxWrite = 64 << 20
 
-// SetLargestWrite bounds the bytes that one write, or one transaction, may bring. A write is one
-// entry of its partition's log. Every node copies it several times, and a durable one writes
-// and syncs it while the logs of all other partitions wait; much longer than this and leaders
-// are taken for dead.
+// SetLargestWrite limits the size of one write or transaction. Every node copies its log entry several times, and
+// syncing it blocks the logs of all partitions, so a much larger write would trigger elections.
 func (h *Host) SetLargestWrite(bytes int64) { h.largest.Store(bytes) }
 
-// fits refuses a write over the bound before anything is done for it; nil: it may go on.
+// CheckWriteSize returns an error if a write exceeds the limit of SetLargestWrite.
 func (h *Host) CheckWriteSize(bytes int64) error {
 	if bound := h.LargestWrite(); bytes > bound {
 		return ErrLongWrite(bytes, bound)

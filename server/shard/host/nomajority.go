@@ -8,15 +8,12 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-// A partition without a leader gets one soon if a majority of its replicas can talk to each
-// other. Where this node does not reach a majority, because it is cut off or they are gone,
-// calls are answered at once and need not wait for their deadline.
+// Requests for a leaderless partition fail immediately if this node cannot reach a majority of its replicas.
 
-// noMajorityAfter is how many looks in a row, 100 ms apart, must find no majority: one may find
-// a machine that was busy.
+// noMajorityAfter is how many consecutive ticks must find no majority. A single tick could just find a busy node.
 const noMajorityAfter = 3
 
-// FindLeaderless finds out which partitions cannot have a leader soon, as far as this node knows.
+// FindLeaderless updates the result of NoMajority. It is called every tick.
 func (l *Leaders) FindLeaderless() {
 	if l.host.Waits || !l.host.formed.Load() {
 		return
@@ -28,7 +25,7 @@ func (l *Leaders) FindLeaderless() {
 			l.withoutMajority[p].Store(0)
 			continue
 		}
-		voters, there := 0, 0
+		voters, reachable := 0, 0
 		for _, r := range topo.Partitions[p].Replicas {
 			if r.Role != meta.Voter && r.Role != meta.Leaving {
 				continue
@@ -37,10 +34,10 @@ func (l *Leaders) FindLeaderless() {
 				responds[r.Node] = r.Node == l.host.Cluster.ID() || l.host.Cluster.Responds(r.Node)
 			}
 			if voters++; responds[r.Node] {
-				there++
+				reachable++
 			}
 		}
-		if there*2 > voters || there > 0 && topo.Arbitrates && reachesMost() {
+		if reachable*2 > voters || reachable > 0 && topo.Arbitrates && reachesMost() {
 			l.withoutMajority[p].Store(0)
 		} else {
 			l.withoutMajority[p].Add(1)
@@ -60,7 +57,7 @@ func (l *Leaders) reachesMostNodes(topo *cluster.Topology) bool {
 	return reached*2 >= len(topo.Nodes)
 }
 
-// NoMajority tells whether a partition can have no leader soon.
+// NoMajority reports whether a partition is unlikely to get a reachable leader soon.
 func (l *Leaders) NoMajority(p int) bool {
 	return l.withoutMajority[p].Load() >= noMajorityAfter || l.host.Abandoned()
 }

@@ -8,56 +8,45 @@ import (
 	"github.com/cachedserver/cached/cluster/alarm"
 )
 
-// Rounds has the partitions that this node leads propose together. What comes while a
-// round of entries is in flight waits, whatever its partition, and makes up the next
-// round: so messages to a follower, its answers and the wake-ups on the way are shared
-// by all entries of a round. (50 connections over 16 partitions, else: an entry for
-// every one or two writes, each with four wake-ups on three nodes.)
+// Rounds implements group commit across the partitions that this node leads. Writes that arrive while a round is in
+// flight form the next round, whose entries share their messages and wake-ups. Otherwise, 50 connections over 16
+// partitions would need an entry for every one or two writes.
 //
-// When a round is through, its clients hear of it and send again, one after the other.
-// The first of them would make up a small round, which all others wait for; so it is
-// held back until about as many have come as there were, but never for long, and not
-// at all where processors are idle.
+// After a round, its clients send their next writes one by one. The next round is delayed briefly until most have
+// arrived, because the rest would have to wait behind a small round. There is no delay while CPUs are idle.
 //
-// A round that lasts longer than maxWait holds up nobody: the next one begins beside
-// it. So where the round trip is long several are in flight, and a partition that has
-// lost its majority delays the others once, and not for long.
+// If a round takes longer than maxWait, the next one overlaps it. A slow network therefore has several rounds in flight,
+// and a partition without a majority delays the others only once.
 //
-//	left is 0, or the round of number n is in flight: so many of its proposals are not
-//	through, and 1 while it is being started
-//	older[n%len(older)] is the same of round n, when another was begun beside it
-//
-// A write touches its own partition alone. What is here is written once a round and partition, and once an
-// iteration of a loop.
-//
-// mu is a leaf; a partition's mu may be held when it is taken.
+// To avoid contention, the fields are written once per round and partition or per event loop iteration, never per write.
+// mu is a leaf lock, and may be taken while a replica's mu is held.
 type Rounds struct {
 	submitted atomic.Bool   // there was a submission since the last Flush
 	enlisted  atomic.Bool   // len(waiting) > 0; loops that only read take no lock to see it
-	flushed   atomic.Uint64 // Flushes that found one
+	flushed   atomic.Uint64 // calls of Flush that found a submission
 
 	mu            sync.Mutex
-	n             uint64
-	openProposals int
-	committed     bool // an entry of the round has been committed
+	n             uint64 // number of the current round
+	openProposals int    // its unfinished proposals, plus 1 while it is starting
+	committed     bool   // an entry of the round has been committed
 	began         time.Time
-	older         [16]olderRound
-	beside        int // rounds in a row that had a younger one beside them
+	older         [16]olderRound // indexed by round number, modulo the length
+	overlapped    int            // consecutive rounds that a later round overlapped
 	ended         time.Time
 	size          int           // batches of the round
-	want          int           // batches that make it worth while to begin the next one
-	usual         time.Duration // how long rounds take, on average
-	recentMin     time.Duration // how long short ones took of late
-	longTermMin   time.Duration // how long the shortest of the last thousands took
-	waiting       []RoundMember // their queues are not empty; each once
+	want          int           // batches for which the next round waits
+	usual         time.Duration // moving average of the round time
+	recentMin     time.Duration // recent minimum of the round time
+	longTermMin   time.Duration // minimum over thousands of rounds
+	waiting       []RoundMember // members with queued batches, without duplicates
 	spare         []RoundMember
-	alarm         *time.Timer   // nil: not running, so nothing is held back
-	exact         *alarm.Alarm  // instead, where the way is long; nil in virtual time
-	rings         time.Time     // if armed
-	armed         bool          // alarm will ring
-	starting      bool          // somebody starts a round
-	wake          chan struct{} // of whoever starts rounds for those that do not
-	synced        bool          // disks are waited for
+	alarm         *time.Timer   // nil unless Run is active; no round is delayed without it
+	exact         *alarm.Alarm  // replaces alarm if latencyBound; nil in virtual time
+	timerDue      time.Time     // if armed
+	armed         bool          // a timer is set
+	starting      bool          // a goroutine is starting a round
+	wake          chan struct{} // wakes Run
+	synced        bool          // commits wait for fsync
 }
 
 // RoundMember is a queue that proposes in rounds.
@@ -68,7 +57,7 @@ type RoundMember interface {
 	JoinRound()
 }
 
-// olderRound is a round that lasts, and has a younger one beside it.
+// olderRound is an unfinished round that a later round overlaps.
 type olderRound struct {
 	n     uint64
 	left  int
@@ -77,38 +66,35 @@ type olderRound struct {
 }
 
 const (
-	// farAway is how long the shortest of very many rounds takes where it is the way that takes
-	// time. On one machine it is 70 to 100 us, however busy that is.
+	// farAway is the minimum round time from which network latency dominates. On one machine, the minimum is 70 to 100 µs
+	// under any load.
 	farAway = 250 * time.Microsecond
-	// farOnDisk is the same where rounds wait for disks, which are shared as messages are.
+	// farOnDisk replaces farAway if commits wait for fsync, which a round also shares.
 	farOnDisk     = 1500 * time.Microsecond
 	nearPatience  = 2 * time.Millisecond
-	leastPatience = 200 * time.Microsecond
+	minWait       = 200 * time.Microsecond
 	mostGathering = 500 * time.Microsecond
-	noneThrough   = 8 // rounds in a row: it is the way that is long, and no accident
+	minOverlapped = 8 // consecutive overlapped rounds that indicate a slow network
 	longest       = 100 * time.Millisecond
 
 	farFuture = 1 << 62
 )
 
-// latencyBound tells whether it is the way to the followers that takes time, and not work: rounds beside
-// each other would make more of that.
+// latencyBound reports whether network latency dominates the round time. Otherwise overlapping rounds only add CPU load.
 func (r *Rounds) latencyBound() bool {
 	return r.longTermMin >= farOnDisk || r.longTermMin >= farAway && !r.synced
 }
 
-// maxWait is how long a round is waited for.
+// maxWait returns how long a round in flight may delay the next.
 func (r *Rounds) maxWait() time.Duration {
 	if r.latencyBound() {
-		return max(leastPatience, r.usual/8)
+		return max(minWait, r.usual/8)
 	}
 	return nearPatience
 }
 
-// gatherTime is how long those are waited for who had answers from the round before. It
-// is worth while where there is more work than processors: rounds take longer then than
-// they need. Where it is the way that takes time it adds to that: there, those who had their
-// answers together are to come together again, and to wait for no more than that takes.
+// gatherTime returns how long to wait for the clients of the previous round. Waiting pays when CPUs are saturated, which
+// shows as rounds that exceed their minimum time. On a slow network it adds latency, so it is kept short.
 func (r *Rounds) gatherTime() time.Duration {
 	if r.latencyBound() {
 		return min(r.usual/16, mostGathering)
@@ -116,7 +102,7 @@ func (r *Rounds) gatherTime() time.Duration {
 	return min(r.usual-r.recentMin, mostGathering)
 }
 
-// queued is how many batches wait for the next round. It must be called with mu held.
+// queued returns the number of batches that wait for the next round. mu must be held.
 func (r *Rounds) queued() (n int) {
 	for _, member := range r.waiting {
 		n += member.Queued()
@@ -131,7 +117,7 @@ func (r *Rounds) NoteSubmitted() {
 	}
 }
 
-// Enlist has a partition propose with the next round.
+// Enlist adds a member to the next round.
 func (r *Rounds) Enlist(member RoundMember) {
 	r.mu.Lock()
 	r.waiting = append(r.waiting, member)
@@ -139,7 +125,7 @@ func (r *Rounds) Enlist(member RoundMember) {
 	r.mu.Unlock()
 }
 
-// Join adds a proposal of so many batches to the round in flight, whose number it returns.
+// Join adds a proposal to the current round, and returns the round's number.
 func (r *Rounds) Join(batches int) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,10 +134,10 @@ func (r *Rounds) Join(batches int) uint64 {
 	return r.n
 }
 
-// Leave takes a committed proposal off its round; 0 is of none.
+// Leave removes a committed proposal from round n. It does nothing if n is 0.
 func (r *Rounds) Leave(n uint64) { r.end(n, true) }
 
-// Withdraw is leave for a proposal that was not committed, whose duration says nothing about the round trip.
+// Withdraw is like Leave for an uncommitted proposal, whose duration says nothing about the round trip.
 func (r *Rounds) Withdraw(n uint64) { r.end(n, false) }
 
 func (r *Rounds) end(n uint64, committed bool) {
@@ -173,8 +159,7 @@ func (r *Rounds) end(n uint64, committed bool) {
 	}
 }
 
-// leaveOlder is leave of a round that has a younger one beside it. Where the way is
-// longer than maxWait these are all there are to learn from.
+// leaveOlder removes a proposal from an overlapped round. If the round trip exceeds maxWait, only such rounds can be timed.
 func (r *Rounds) leaveOlder(n uint64, committed bool) {
 	o := &r.older[n%uint64(len(r.older))]
 	if o.n != n || o.left == 0 {
@@ -183,29 +168,27 @@ func (r *Rounds) leaveOlder(n uint64, committed bool) {
 	if o.left--; o.left > 0 || !committed {
 		return
 	}
-	if r.beside >= noneThrough {
+	if r.overlapped >= minOverlapped {
 		r.addRoundTime(time.Since(o.began))
 	}
 	r.expect(o.size, time.Now())
 }
 
-// roundDone learns from a round. Whoever waited for it may come again, beside those who
-// wait already.
+// roundDone updates the statistics after the current round has committed.
 func (r *Rounds) roundDone(now time.Time) {
 	r.addRoundTime(now.Sub(r.began))
-	r.beside = 0
+	r.overlapped = 0
 	r.expect(r.size, now)
 }
 
-// expect notes that so many batches were answered, whose clients may send the next ones now.
+// expect sets the target size of the next round after size batches were answered.
 func (r *Rounds) expect(size int, now time.Time) {
 	r.ended = now
 	r.want = size + r.queued()
 	r.want -= r.want / 8
 }
 
-// addRoundTime takes note of how long a round took. One that lasted for ever, as for a partition
-// without a majority, must not have others wait as long.
+// addRoundTime records the duration of a round. It caps outliers, so that a stalled partition does not slow the others.
 func (r *Rounds) addRoundTime(took time.Duration) {
 	if r.recentMin == 0 {
 		r.usual, r.recentMin, r.longTermMin = took, took, took
@@ -233,12 +216,12 @@ func (r *Rounds) Start() {
 	}
 }
 
-// next takes the partitions of the round that begins now; nil: none does.
+// next begins a round and returns its members, or nil if no round is due.
 func (r *Rounds) next() (list []RoundMember, n uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waiting) == 0 || r.starting {
-		return nil, 0 // who starts looks again
+		return nil, 0 // the goroutine that is starting a round checks again
 	}
 	now := time.Now()
 	if r.hold(now) {
@@ -248,7 +231,7 @@ func (r *Rounds) next() (list []RoundMember, n uint64) {
 	r.enlisted.Store(false)
 	if r.openProposals > 0 {
 		r.older[r.n%uint64(len(r.older))] = olderRound{r.n, r.openProposals, r.size, r.began}
-		r.beside++
+		r.overlapped++
 	}
 	r.n++
 	r.committed = false
@@ -256,7 +239,7 @@ func (r *Rounds) next() (list []RoundMember, n uint64) {
 	return list, r.n
 }
 
-// hold tells whether the next round is not to begin yet; then the alarm rings when it is.
+// hold reports whether the next round must wait, and sets the timer if so.
 func (r *Rounds) hold(now time.Time) bool {
 	var till time.Time
 	if r.openProposals > 0 {
@@ -268,15 +251,14 @@ func (r *Rounds) hold(now time.Time) bool {
 	if !till.After(now) || r.alarm == nil {
 		return false
 	}
-	if !r.armed || till.Before(r.rings) {
-		r.armed, r.rings = true, till
+	if !r.armed || till.Before(r.timerDue) {
+		r.armed, r.timerDue = true, till
 		r.setTimer(till.Sub(now))
 	}
 	return true
 }
 
-// setTimer has onTimer called after a time. A runtime's timer may come a millisecond late: that is nothing
-// beside the work of a round, but half of a short way.
+// setTimer schedules onTimer. Go's timers can be a millisecond late, which matters only if latency dominates.
 func (r *Rounds) setTimer(d time.Duration) {
 	if r.exact != nil && r.latencyBound() {
 		r.exact.Set(d)
@@ -292,12 +274,13 @@ func (r *Rounds) onTimer() {
 	r.Start()
 }
 
-// Soon has a round begun when whoever runs now has done what it has at hand.
+// Soon makes Run call Start.
 func (r *Rounds) Soon() { Signal(r.wake) }
 
+// Open initializes r. synced is true if commits wait for fsync.
 func (r *Rounds) Open(synced bool) { r.wake, r.synced = make(chan struct{}, 1), synced }
 
-// Run starts rounds for those that have no iterations.
+// Run starts the rounds that no event loop starts, until h is closed. exact allows the operating system's timers.
 func (r *Rounds) Run(h *Host, exact bool) {
 	var ringing sync.WaitGroup
 	defer ringing.Wait()
@@ -331,8 +314,8 @@ func (r *Rounds) Run(h *Host, exact bool) {
 	}
 }
 
-// Flush proposes what was submitted in this iteration of a thread. It returns a number that grows
-// while there are submissions, which others than sessions' threads complete.
+// Flush proposes the submissions of an event loop iteration. It returns a counter that grows while sessions submit
+// calls, which other threads complete.
 func (r *Rounds) Flush() (submitted uint64) {
 	if r.submitted.Load() && r.submitted.Swap(false) {
 		r.flushed.Add(1)

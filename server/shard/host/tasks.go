@@ -7,17 +7,16 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// Tasks is work beside the loops: of timers, and of goroutines that were begun for one
-// thing. It may touch the keyspace, so whoever closes that must wait for it.
+// Tasks tracks background goroutines and timer callbacks. They may use the keyspace, so it must be closed after them.
 type Tasks struct {
 	mu     sync.Mutex
 	closed bool           // guarded by mu
 	work   sync.WaitGroup // added to under mu
 
-	workers *engine.Workers // made by the first task; as many as there are tasks, which may wait for each other
+	workers *engine.Workers // created lazily; unlimited, because tasks may wait for each other
 }
 
-// Go has a goroutine run that close waits for; false: it is too late.
+// Go calls f on another goroutine. After Close, it returns false instead.
 func (ts *Tasks) Go(f func()) bool {
 	if !ts.enter() {
 		return false
@@ -29,7 +28,7 @@ func (ts *Tasks) Go(f func()) bool {
 	return true
 }
 
-// run is begin on the caller's goroutine, as a timer's.
+// run is like Go, but uses the caller's goroutine.
 func (ts *Tasks) run(f func()) {
 	if ts.enter() {
 		defer ts.work.Done()
@@ -50,7 +49,7 @@ func (ts *Tasks) enter() bool {
 	return true
 }
 
-// Close waits for what has begun; nothing begins after it.
+// Close refuses new tasks and waits for the running ones.
 func (ts *Tasks) Close() {
 	ts.mu.Lock()
 	ts.closed = true

@@ -10,8 +10,8 @@ import (
 	"github.com/cachedserver/cached/server/shard/replica"
 )
 
-// This file decides which read leases a follower wants, and exchanges them with the leaders as a part of
-// CallApplied (followerread.go). localread.go uses them. The rules are in cluster/group/READS.md.
+// This file decides which read leases a follower wants, and exchanges them with the leaders as a part of CallApplied
+// (stale.go). read.go uses them. The rules are in cluster/group/READS.md.
 
 // readLease is a grant as the follower keeps it.
 type readLease struct {
@@ -35,7 +35,7 @@ const (
 type leaseDemand struct {
 	served, forwarded atomic.Int64 // linearizable reads by this node's clients while it was a follower
 
-	// Only tick uses the remaining fields.
+	// Only update uses the remaining fields.
 	reads   int64
 	index   uint64
 	balance int64

@@ -11,7 +11,7 @@ import (
 // replica, and is then replaced.
 type leaseState struct {
 	epoch, term uint64
-	turn        uint64 // of source
+	turn        uint64 // Replica.Generation
 
 	uncommitted replica.KeyTable // by log index; a key above the applied index is unreadable here
 	scratch     replica.KeySet   // used by Stored

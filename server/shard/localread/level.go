@@ -8,12 +8,10 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// A read whose client has not chosen how old its answer may be is of the level that is
-// said of its keys' prefix: see PREFIX SET. Of a partition that this node does not
-// have it knows no prefix, and the leader answers, which is good for any level.
+// Unless the client has chosen a consistency level, a read uses that of its keys' prefix (PREFIX SET). A node without a
+// replica knows no prefixes and forwards the read to the leader, which satisfies every level.
 
-// ApplyPrefixLevel gives a read the age that its keys' prefixes allow: of several keys the one that
-// suits all, which is the newest unless all say the same. What it returns takes that back.
+// ApplyPrefixLevel sets c.Age to the level of its keys' prefixes, if they all agree. The returned function restores it.
 func (r *Reader) ApplyPrefixLevel(c *engine.Call) (back func()) {
 	was := c.Age
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
@@ -34,8 +32,8 @@ func fillsNearCache(args [][]byte) bool {
 	return slices.ContainsFunc(args[2:], func(arg []byte) bool { return bytes.EqualFold(arg, []byte("TAGS")) })
 }
 
-// QuickStale answers a call that may write, if it changes nothing and may see what this node
-// has: LEASE of a value that is fresh here. False: it has left no trace.
+// QuickStale serves a potential write that changes nothing, such as LEASE of a fresh value, as a stale read. If it
+// returns false, it has had no effect.
 func (r *Reader) QuickStale(c *engine.Call) bool {
 	if r.host.Keyspace.Leveled() && !c.Chosen && !fillsNearCache(c.Args) {
 		defer r.ApplyPrefixLevel(c)()

@@ -6,8 +6,8 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// A stale read must see the earlier writes of its connection. The local replica has them if it has reached a mark
-// (followerread.go) that was requested after their acknowledgement. Otherwise the read goes to the leader.
+// A stale read must see the earlier writes of its connection. The local replica has them if it has reached a readIndex
+// that was requested after their acknowledgement. Otherwise the read goes to the leader.
 
 // lacksOwnWrite reports whether a stale read of key in partition p must go to the leader for that reason.
 // Without a leader, only reads in the pipeline of a write do so, because LOCAL reads must stay available.
@@ -20,7 +20,7 @@ func (r *Reader) lacksOwnWrite(c *engine.Call, p int, key []byte) bool {
 }
 
 // hasWritesUntil reports whether the local replica is known to have all writes that were acknowledged until at.
-// If necessary, it requests a mark for later calls.
+// If necessary, it requests a read index for later calls.
 func (r *Reader) hasWritesUntil(p int, at time.Duration) bool {
 	if r.leaders.Leads(p) {
 		return r.host.Cluster.Readable(p) && !r.sources[p].Undecided()

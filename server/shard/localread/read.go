@@ -14,8 +14,8 @@ import (
 // A read runs as a single call on this node's replicas if each of them can prove that it is recent enough:
 //
 //   - a leader by its gate and its lease;
-//   - a follower by a read lease (readlease.go);
-//   - any replica by a mark, if the client accepts stale data (followerread.go).
+//   - a follower by a read lease (lease.go);
+//   - any replica by a read index, if the client accepts stale data (stale.go).
 //
 // The read is optimistic. It notes the state of each replica, runs, and is discarded if a proof no longer holds.
 //
@@ -288,11 +288,10 @@ func endLocalRead(c *engine.Call) (finished bool) {
 	return false
 }
 
-// ReadHere runs a read of a partition on the spot. False: it was not to be, and has
-// left no trace.
+// ReadHere serves a linearizable read from the local replica of p. If it returns false, it has had no effect.
 func (r *Reader) ReadHere(c *engine.Call, p int) bool { return r.lookHere(c, p, readOrUnwind) }
 
-// QuickHere answers a call that may write, if it changes nothing, on the spot.
+// QuickHere is like ReadHere for a potential write that turns out to change nothing.
 func (r *Reader) QuickHere(c *engine.Call, p int) bool {
 	return r.lookHere(c, p, (*engine.Engine).Quick)
 }

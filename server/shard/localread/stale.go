@@ -15,40 +15,34 @@ import (
 	"github.com/cachedserver/cached/server/shard/replica"
 )
 
-// Reads of what this node has, though another leads.
-//
-// A bounded read must see all that was acknowledged up to its bound before it. The
-// proof is a mark: this node asked the leader, at a time by its own clock, how far the
-// partition has got, and the leader said an index while it surely led. Whatever was
-// acknowledged before the question has at most that index. So once the entry of that
-// index is applied here, the state is at most as old as the question. No clock of
-// another node takes part, and a question or answer that was long on its way only
-// makes the mark older. Nobody asks while nobody reads: the first read goes to the
-// leader, and has the question asked.
+// A read with bounded staleness must see every write that was acknowledged more than its bound ago. To prove that, this
+// node asks the leader for its applied index. Once the local replica reaches that index, its state is no older than the
+// request. Only the local clock is used, and a delayed message only makes the proof older. Indexes are requested on
+// demand, so the first read goes to the leader.
 
-// readIndex says that up to at, nothing was acknowledged beyond index.
+// readIndex states that no entry beyond index was acknowledged before at.
 type readIndex struct {
-	generation uint64        // of the local replica when the mark arrived
-	at         time.Duration // when the leader was asked; on the cluster's clock here
+	generation uint64        // of the local replica when the answer arrived
+	at         time.Duration // when the leader was asked, by Cluster.Now
 	epoch      uint64        // of the partition's state that index belongs to
 	index      uint64
 }
 
-// source is what a partition needs for reads where another node leads.
+// source is a local replica together with the proofs of its freshness.
 type source struct {
 	*replica.Replica
 	host *host.Host
 	p    int
 
-	latest atomic.Pointer[readIndex] // the newest that was met by what is applied here, or the newest
-	// Under constant writes, a replica may never reach the newest mark. hasWritesUntil therefore keeps older ones.
+	latest atomic.Pointer[readIndex] // use latestIndex to read it
+	// Under constant writes, a replica may never reach the newest index. hasWritesUntil therefore keeps older ones.
 	awaited, reached atomic.Pointer[readIndex]
 
 	pending atomic.Pointer[leaseState] // nil unless a read lease is wanted
 	demand  leaseDemand
 }
 
-// latestIndex returns the newest mark, or nil if the replica's data has been replaced since.
+// latestIndex returns the newest index, or nil if the replica's data has been replaced since.
 func (src *source) latestIndex() *readIndex {
 	if m := src.latest.Load(); m != nil && m.generation == src.Generation() {
 		return m
@@ -56,8 +50,7 @@ func (src *source) latestIndex() *readIndex {
 	return nil
 }
 
-// ReadStale runs a read of what this node has, if the call may see that. False: it has
-// left no trace.
+// ReadStale serves a read from the local replicas if c.Age allows it. If it returns false, it has had no effect.
 func (r *Reader) ReadStale(c *engine.Call) bool {
 	if c.Age == command.Newest || c.Age == command.ByLease || c.Cmd.Is(command.AllKeys) || c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0 {
 		return false
@@ -71,7 +64,7 @@ func (r *Reader) ReadStale(c *engine.Call) bool {
 	})
 }
 
-// lookStale is ReadStale by the given way of the engine's, which may say no itself.
+// lookStale runs look on the local replicas if they are recent enough for c.Age.
 func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	if len(c.Keys) == 0 {
@@ -116,7 +109,7 @@ func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	})
 }
 
-// mayReadStale tells whether a read of the given age may see this node's state.
+// mayReadStale is like MayRead, and also returns the replica's Stamp.
 func (r *Reader) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
 	src := r.sources[p]
 	state = src.Stamp()
@@ -134,15 +127,14 @@ func (r *Reader) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
 	return state, m != nil && m.at > now-bound && m.epoch == r.host.Cluster.Epoch(p) && r.host.Cluster.Applied(p) >= m.index
 }
 
-// MayRead tells whether a read of the given age may be answered by what this node has
-// of a partition.
+// MayRead reports whether the local replica of p is recent enough for a read of the given age.
 func (r *Reader) MayRead(p int, age command.Age) bool {
 	_, ok := r.mayReadStale(p, age)
 	return ok
 }
 
-// CatchUp waits until this node has all that was acknowledged before the call, in all
-// partitions that it holds, but not for longer than limit. It tells whether it has.
+// CatchUp waits until the local replicas have all writes that were acknowledged before the call. It returns false if
+// that takes longer than limit.
 func (r *Reader) CatchUp(limit time.Duration) bool {
 	begun := r.host.Cluster.Now()
 	for p := range r.sources {
@@ -157,7 +149,7 @@ func (r *Reader) CatchUp(limit time.Duration) bool {
 	return true
 }
 
-// caughtUp tells whether all is applied here that a partition's leader had at a time.
+// caughtUp reports whether the local replica has applied everything that its leader had at the given time.
 func (r *Reader) caughtUp(p int, at time.Duration) bool {
 	if r.leaders.Leads(p) || !r.host.Up() || r.host.Cluster.Applied(p) == 0 { // 0: this node does not hold it
 		return true
@@ -166,7 +158,7 @@ func (r *Reader) caughtUp(p int, at time.Duration) bool {
 	return m != nil && m.at >= at && r.host.Cluster.Applied(p) >= m.index
 }
 
-// askApplied asks the leaders of the partitions how far all that they lead has got, and for read leases.
+// askApplied requests read indexes and read leases from the leaders of the partitions.
 func (r *Reader) askApplied(partitions ...int) {
 	var asked []cluster.NodeID
 	for _, p := range partitions {
@@ -195,7 +187,7 @@ func (r *Reader) askLeader(node cluster.NodeID) {
 	})
 }
 
-// onApplied takes in a leader's answer: partition, epoch, index of each that it leads.
+// onApplied stores the read indexes in a leader's answer, which has the form (partition, epoch, index)*.
 func (r *Reader) onApplied(at time.Duration, answer []byte) {
 	for d := (pack.Reader{Rest: answer}); d.More(); {
 		p, m := int(d.Uvarint()), &readIndex{at: at, epoch: d.Uvarint(), index: d.Uvarint()}
@@ -207,8 +199,7 @@ func (r *Reader) onApplied(at time.Duration, answer []byte) {
 	}
 }
 
-// serveApplied tells how far the partitions have got that this node surely leads: all
-// that was acknowledged is applied here.
+// serveApplied replies with the read index of each partition that this node provably leads.
 func (r *Reader) serveApplied(from cluster.NodeID, request []byte, reply func([]byte)) {
 	var answer []byte
 	if len(request) > 0 {
@@ -234,8 +225,7 @@ func (r *Reader) appendApplied(b []byte, p int) []byte {
 	return pack.AppendUvarints(b, uint64(p), r.host.Cluster.Epoch(p), max(r.host.Cluster.Applied(p), r.sources[p].LastIndex()))
 }
 
-// confirmApplied is serveApplied where no lease is trusted: a majority confirms each
-// partition's leader.
+// confirmApplied is the strict variant of serveApplied. A majority confirms each leadership instead of a lease.
 func (r *Reader) confirmApplied(answer []byte, reply func([]byte)) {
 	var mu sync.Mutex
 	left := int32(1)

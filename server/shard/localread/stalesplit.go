@@ -10,7 +10,7 @@ import (
 )
 
 // A node's replicas apply their shares of a transaction independently. A stale read of several of
-// them sees whole transactions if each replica has caught up with a mark (followerread.go) that is
+// them sees whole transactions if each replica has caught up with a readIndex that is
 // newer than the last transaction on the keys. Otherwise the read goes to the leaders.
 
 // completeUntil returns a time such that the local replicas of the partitions have applied every

@@ -9,10 +9,9 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// Only the leader chooses what to evict, by what it knows of accesses. Others see the
-// writes; of the reads it tells them some, so that who leads next does not begin with
-// the keys that are wanted most. Followers tell the leader of the reads that they have served,
-// under any policy, because the leader also answers OBJECT IDLETIME.
+// The leader chooses the keys to evict. It sends samples of its reads to the followers, so that its successor does not
+// evict the hottest keys. Followers report their reads under any policy, because the leader also answers OBJECT
+// IDLETIME.
 
 // roomySampleTicks is the interval between samples while nothing is about to be evicted.
 const roomySampleTicks = 10
@@ -50,7 +49,7 @@ func (m *Machine) sendAccessSamples() {
 			}
 		}
 	}
-	// order: each goes by itself.
+	// order: the messages are independent.
 	for node, body := range bodies {
 		m.host.Cluster.Cast(node, host.CastAccessSamples, body)
 	}

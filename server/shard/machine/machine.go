@@ -119,7 +119,7 @@ func (m *Machine) SetRules(rules []replica.Rule) { m.shared.SetRules(rules) }
 // TimeAhead returns how far the time of a partition is in the future, or 0 if it needs no repair.
 func (m *Machine) TimeAhead(p int) time.Duration { return m.replicas[p].Clock.Ahead() }
 
-// ruleEvery is after how many ticks a leader looks whether its partitions have all rules.
+// ruleEvery is the number of ticks between checks for missing prefix rules.
 const ruleEvery = 10
 
 // clockSteps keeps the partitions on their present time while the node's clock steps.

@@ -35,15 +35,15 @@ func (m *Machine) PrepareResync(ctx context.Context, p int, to cluster.NodeID) e
 	return m.memory.PrepareResync(ctx, p, to)
 }
 
-// PerformEvictions leaves it to the leaders of partitions to make room, before they propose.
+// PerformEvictions does nothing, because leaders evict before they propose.
 func (m *Machine) PerformEvictions(int64) engine.EvictStatus { return engine.EvictOK }
 
-// EnforceQuotas leaves quotas to the leaders, too.
+// EnforceQuotas does nothing, because leaders enforce quotas before they propose.
 func (m *Machine) EnforceQuotas(int64, *command.Command, [][]byte) (engine.EvictStatus, string) {
 	return engine.EvictOK, ""
 }
 
-// Expire does nothing: see expireAll.
+// Expire does nothing, because ExpireAll deletes expired data.
 func (m *Machine) Expire(int64) (more bool) { return false }
 
 // Maintain compacts and releases abandoned captures, and evicts nothing.

@@ -6,11 +6,10 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// SetMirrors tells what the cluster's metadata says of mirrors, by name.
+// SetMirrors sets the mirrors from the cluster's metadata, sorted by name.
 func (m *Machine) SetMirrors(list []marks.Mirror) { m.mirrors.Store(&list) }
 
-// SetCursor notes in a partition that we lead how far a mirror has come. What is lost on the way is
-// sent again.
+// SetCursor logs a mirror's progress in a partition that this node leads. The update may be lost, so callers repeat it.
 func (m *Machine) SetCursor(p int, name string, c marks.Cursor) {
 	m.replicas[p].ProposeMirrors(marks.CursorUpdate(name, c))
 }
@@ -23,9 +22,8 @@ func (m *Machine) MirrorState(p int, name string, version uint64) marks.MirrorSt
 	return marks.MirrorState{}
 }
 
-// Look has look read a partition through a view, which holds no lock. False: we do not lead the
-// partition, or what was read may not be committed. look may be called twice, and on another goroutine; the
-// last call counts.
+// Look calls look to read a partition through db, which must hold no lock. It returns false if this node is not the
+// leader or the data may be uncommitted. look may run twice, and on another goroutine; the last call counts.
 func (m *Machine) Look(db *store.DB, p int, look func()) bool {
 	return m.replicas[p].Look(db, replica.EveryKey, look)
 }

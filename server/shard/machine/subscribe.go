@@ -66,9 +66,8 @@ func (m *Machine) Streaming() bool {
 	return m.hasSubscribers() || m.host.Keyspace.Pacer().Active() // a cut is open
 }
 
-// Mark marks the keys of a partition that this node leads, for a backup. All writes that were
-// acknowledged before the call are in it, and nothing that is not committed. The caller closes
-// the snapshot.
+// Mark takes a snapshot of a partition that this node leads. It contains all writes that were acknowledged before the
+// call, and no uncommitted ones. The caller must close it.
 func (m *Machine) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
 	return m.replicas[p].WithCommitted(ctx, func() (*store.Snapshot, error) { return m.host.Keyspace.NewSnapshotSet().Add(p) })
 }

@@ -8,9 +8,8 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// ProposeAtomic is Propose of calls that happen at one instant; c says whose they are. Their Inflight must be empty. It
-// gets a reply for the head of the array and, unless that is an error, one for each call. False: it takes
-// Transact to run them, and nothing was done.
+// ProposeAtomic proposes calls of c's client as one atomic batch. c.Inflight must be empty. It receives the array header
+// and, unless that is an error, one reply per call. ProposeAtomic returns false if the calls need Transact instead.
 func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	p, flags, ok := rt.planAtomic(calls)
 	if !ok {
@@ -32,8 +31,8 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	return true
 }
 
-// planAtomic returns the partition and the flags of an atomic batch of these calls, if they can be one. It
-// has MaxLockedCommands commands at most, since whoever reads the stripe waits for all.
+// planAtomic returns the partition and flags of an atomic batch, if the calls can form one. Their number is limited
+// because readers of the stripe wait for all of them.
 func (rt *Router) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 	if len(calls) > replica.MaxLockedCommands || !rt.host.Up() || !rt.host.Supports(meta.FeatureRelease5) {
 		return 0, 0, false
@@ -59,7 +58,7 @@ func (rt *Router) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 	return rt.host.Layout().Of(keys[0]), flags, true
 }
 
-// isPlainCall tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
+// isPlainCall reports whether a call is short and deterministic, and touches only the keys that it names.
 func isPlainCall(cmd *command.Command, args [][]byte) bool {
 	const others = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking
 	return cmd.Run != nil && cmd.HasKeys() && cmd.Flags&others == 0 && cmd.Apart == nil && !speculates(cmd, args)

@@ -46,7 +46,7 @@ func newBatch() *batch {
 	return b
 }
 
-// free gives a batch back that nobody has any more.
+// free recycles a batch that is no longer referenced.
 func (b *batch) free() {
 	b.endInvalidations() // in case it was never sent
 	if cap(b.Answer) > replica.MaxKeptBuffer {
@@ -60,8 +60,7 @@ func (b *batch) free() {
 	batches.Put(b)
 }
 
-// speculates tells whether a command's effects depend on how its value lies in
-// memory, so that they must be replicated and not the command.
+// speculates reports whether a command must be replicated by its effects, which may depend on a value's memory layout.
 func speculates(cmd *command.Command, args [][]byte) bool {
 	if cmd.Flags&(command.Chooses|command.Blocking) == 0 && (cmd.Flags&command.AtOnce == 0 || !cmd.HasKeys()) {
 		return false

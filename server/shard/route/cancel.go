@@ -10,16 +10,16 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// awayCalls are the blocking calls that this node has sent to other nodes.
-type awayCalls struct {
-	mu       sync.Mutex
-	away     map[*batch]cluster.NodeID // guarded by mu
-	unwanted atomic.Bool               // some may have been cancelled
+// remoteBlocked are the blocking calls that this node has sent to other nodes.
+type remoteBlocked struct {
+	mu        sync.Mutex
+	away      map[*batch]cluster.NodeID // guarded by mu
+	cancelled atomic.Bool               // some may have been cancelled
 }
 
 type blockedID struct{ origin, seq uint64 }
 
-// blockedAt notes where a blocking call of ours went.
+// blockedAt records the node to which a blocking call was sent.
 func (rt *Router) blockedAt(b *batch, node cluster.NodeID) {
 	rt.blocked.mu.Lock()
 	defer rt.blocked.mu.Unlock()
@@ -28,11 +28,11 @@ func (rt *Router) blockedAt(b *batch, node cluster.NodeID) {
 	}
 	rt.blocked.away[b] = node
 	if b.Cancelled.Load() {
-		rt.blocked.unwanted.Store(true)
+		rt.blocked.cancelled.Store(true)
 	}
 }
 
-// renumber gives a blocking call a number of now, so that it is above what is forgotten.
+// renumber gives a blocking call a new sequence number, above those that the reply cache has dropped.
 func (rt *Router) renumber(b *batch) {
 	rt.blocked.mu.Lock()
 	defer rt.blocked.mu.Unlock()
@@ -46,8 +46,7 @@ func (rt *Router) unblocked(b *batch) {
 	delete(rt.blocked.away, b)
 }
 
-// cancel ends a blocking call of this node's, wherever it is: one that is on its way there
-// ends when it has arrived.
+// cancel cancels a blocking call of a local client. A call in transit is cancelled after it arrives.
 func (rt *Router) cancel(b *batch) {
 	b.Cancelled.Store(true)
 	rt.blocked.mu.Lock()
@@ -55,7 +54,7 @@ func (rt *Router) cancel(b *batch) {
 	node, away := rt.blocked.away[b]
 	rt.blocked.mu.Unlock()
 	if !rt.replicas[p].Cancel(id.origin, id.seq) && away {
-		rt.blocked.unwanted.Store(true)
+		rt.blocked.cancelled.Store(true)
 		rt.castCancel(node, id)
 	}
 }
@@ -65,22 +64,21 @@ func (rt *Router) castCancel(node cluster.NodeID, id blockedID) {
 	rt.host.Cluster.Cast(node, host.CastCancel, binary.LittleEndian.AppendUint64(body, id.seq))
 }
 
-// resendCancels cancels the calls that are still away though nobody waits for them: a message
-// was lost, or came before its call.
+// resendCancels repeats pending cancellations, because a message may be lost or overtake its call.
 func (rt *Router) resendCancels() {
-	if !rt.blocked.unwanted.Swap(false) {
+	if !rt.blocked.cancelled.Swap(false) {
 		return
 	}
 	ids := map[blockedID]cluster.NodeID{}
 	rt.blocked.mu.Lock()
-	for b, node := range rt.blocked.away { // order: each by itself
+	for b, node := range rt.blocked.away { // order: the calls are independent
 		if b.Cancelled.Load() {
 			ids[blockedID{b.Origin, b.Seq}] = node
 		}
 	}
 	rt.blocked.mu.Unlock()
 	for id, node := range ids { // order: as above
-		rt.blocked.unwanted.Store(true)
+		rt.blocked.cancelled.Store(true)
 		rt.castCancel(node, id)
 	}
 }

@@ -11,47 +11,45 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// countWithin is how long Databases waits for other nodes: it is asked also when the
-// cluster is in trouble.
-const countWithin = 3 * time.Second
+// countTimeout limits how long Databases waits for other nodes, because it is also used during outages.
+const countTimeout = 3 * time.Second
 
-// Databases are the figures of all databases as the leaders of the partitions have them,
-// with each write that was acknowledged. If master is set, they cover only this node's copies of the
-// partitions that master leads.
-// Where no leader answers in time, this node's replica counts. A node that is replaying its logs
-// after a restart does not wait for leaders to take office, because that lasts as long as the replay.
+// Databases returns the statistics of all databases according to the leaders, including every acknowledged write. If
+// master is set, they cover only the local replicas of the partitions that master leads. The local replica also stands
+// in for a leader that does not reply in time. A recovering node does not wait for elections, which last as long as its
+// replay.
 func (rt *Router) Databases(master cluster.NodeID) []store.DBStats {
 	sum := make([]store.DBStats, rt.host.Keyspace.Databases())
-	var away []int
+	var remote []int
 	for p := range rt.replicas {
 		if master == "" && rt.leaders.Leads(p) || master != "" && rt.leaders.Leader(p) == master {
 			rt.count(sum, p)
 		} else if master == "" {
-			away = append(away, p)
+			remote = append(remote, p)
 		}
 	}
 	if rt.host.Up() && rt.host.Supports(meta.FeatureRelease2) {
-		end := time.Now().Add(countWithin)
-		for away = rt.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end) && !rt.host.Cluster.Recovering(); away = rt.countAway(sum, away, end) {
+		end := time.Now().Add(countTimeout)
+		for remote = rt.countRemote(sum, remote, end); len(remote) > 0 && time.Now().Before(end) && !rt.host.Cluster.Recovering(); remote = rt.countRemote(sum, remote, end) {
 			time.Sleep(retryEvery)
 		}
 	}
-	for _, p := range away {
+	for _, p := range remote {
 		rt.count(sum, p)
 	}
 	return sum
 }
 
-// count adds what this node has of a partition.
+// count adds the statistics of a local replica to sum.
 func (rt *Router) count(sum []store.DBStats, p int) {
 	for n, db := range rt.host.Keyspace.PartitionStats(p) {
 		sum[n].Add(db)
 	}
 }
 
-// countAway asks the leaders of partitions once, all at the same time, and returns the
+// countRemote asks the leaders of partitions once, all at the same time, and returns the
 // partitions that are still to be counted.
-func (rt *Router) countAway(sum []store.DBStats, list []int, end time.Time) (left []int) {
+func (rt *Router) countRemote(sum []store.DBStats, list []int, end time.Time) (left []int) {
 	leaders := map[cluster.NodeID][]int{}
 	for _, p := range list {
 		switch node := rt.leaders.RemoteLeader(p); {
@@ -74,7 +72,7 @@ func (rt *Router) countAway(sum []store.DBStats, list []int, end time.Time) (lef
 			body = binary.AppendUvarint(body, uint64(p))
 		}
 		rt.host.Cluster.CallAsync(node, host.CallCount, body, func(b []byte, _ error) {
-			answers <- answer{node, append([]byte(nil), b...)} // what came is used again
+			answers <- answer{node, append([]byte(nil), b...)} // the bus reuses b
 		})
 	}
 	late := time.After(time.Until(end))
@@ -95,7 +93,7 @@ func (rt *Router) countAway(sum []store.DBStats, list []int, end time.Time) (lef
 	return left
 }
 
-// serveCount answers with the figures of partitions that this node leads, all together:
+// serveCount answers with the statistics of partitions that this node leads, all together:
 //
 //	1 | (database, keys, those that expire, sum of the times of expiry)*
 //
@@ -119,7 +117,7 @@ func (rt *Router) serveCount(_ cluster.NodeID, body []byte, reply func([]byte)) 
 	reply(answer)
 }
 
-// addCounts adds an answer of serveCount; false: there is none.
+// addCounts adds an answer of serveCount to sum, and reports whether it was valid.
 func addCounts(sum []store.DBStats, answer []byte) bool {
 	d := pack.Reader{Rest: answer}
 	if d.Byte() != 1 {

@@ -15,12 +15,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// How a forwarded batch ended.
+// Results of a forwarded batch.
 const (
 	endDone         uint8 = iota
-	endMoved              // it was surely not logged
-	endUnknown            // it may be
-	endBusy               // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
+	endMoved              // it was not logged
+	endUnknown            // it may have been logged
+	endBusy               // refused because another transaction has run too long; the first release treats it as endDone
 	endHeld               // the log is full; sent as endMoved followed by a mark that earlier releases ignore
 	endNeedsScripts       // see ErrNeedsScripts; since meta.FeatureRelease8
 	endDeferred           // the answer is the size of the reply; since meta.FeatureRelease8
@@ -44,8 +44,8 @@ func whyNotLogged(kind uint8, answer []byte, i, n int) error {
 // traffic counts the commands that went from node to node.
 type traffic struct{ sent, taken atomic.Int64 }
 
-// Forwarded is how many commands were sent on to other nodes that lead their keys, and
-// how many were taken from others, tries again and all; a transaction or script is one.
+// Forwarded returns how many commands this node has forwarded and received, including retries. A transaction or script
+// counts as one.
 func (rt *Router) Forwarded() (sent, taken int64) {
 	return rt.traffic.sent.Load(), rt.traffic.taken.Load()
 }
@@ -161,7 +161,7 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 		for i, b := range list {
 			end, reply := readResult(kind, &d, err)
 			if parts[i].Ended {
-				continue // the batch is on its way elsewhere, or free
+				continue // the batch has been retried or freed
 			}
 			if len(reply) > cluster.RecycleLimit || b.tx != nil {
 				b.Answer = slices.Clip(host.Retain(reply))

@@ -15,13 +15,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// inflight is the calls that a session submits together: a batch for each partition that
-// they go to, and a slot for each call, in order.
+// inflight holds the calls that a session submits together, with one batch per partition and one reply slot per call.
 type inflight struct {
 	router  *Router
 	slots   []replySlot
 	batches []*batch
-	now     *protocol.Writer   // replies behind the last slot
+	now     *protocol.Writer   // immediate replies that follow the last slot
 	spare   []*protocol.Writer // empty ones
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
@@ -40,25 +39,24 @@ type inflight struct {
 type replySlot struct {
 	b      *batch
 	i      int              // command of the batch
-	gather *scatter.Gather  // instead: many commands that are one call
-	behind *protocol.Writer // replies of calls that were done at once; nil: none
+	gather *scatter.Gather  // replaces b and i for a call that was split
+	behind *protocol.Writer // immediate replies that follow this one, or nil
 
-	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
+	elements int // for the header of an atomic batch, the number of following slots, which are skipped after an error
 
 	// repeatable marks a split read, or a later read of its hash slots, which must not return older data.
 	repeatable bool
 }
 
-// NewInflight returns no calls yet.
+// NewInflight returns an empty set of calls.
 func (rt *Router) NewInflight() engine.Inflight { return rt.inflights.Get().(*inflight) }
 
-// Out is where calls reply that are done at once.
+// Out returns the writer for calls that complete immediately.
 func (f *inflight) Out() *protocol.Writer { return f.now }
 
-// Taken is how many calls are in flight.
+// Taken returns the number of calls in flight.
 func (f *inflight) Taken() int { return len(f.slots) }
 
-// addSlot adds a slot.
 func (f *inflight) addSlot(s replySlot) {
 	if !f.now.Empty() {
 		f.slots[len(f.slots)-1].behind = f.now
@@ -73,7 +71,7 @@ func (f *inflight) addSlot(s replySlot) {
 	f.slots = append(f.slots, s)
 }
 
-// open is the batch for a partition that still takes commands; nil if there is none.
+// open returns the batch for partition p, or nil.
 func (f *inflight) open(p int) *batch {
 	for i := len(f.batches) - 1; i >= 0; i-- {
 		if b := f.batches[i]; b.Partition == p {
@@ -83,7 +81,7 @@ func (f *inflight) open(p int) *batch {
 	return nil
 }
 
-// batch is open, made if it is not there.
+// batch returns the batch for partition p, and creates it if necessary.
 func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
 	if b := f.open(p); b != nil {
 		return b
@@ -100,8 +98,7 @@ func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
 	return b
 }
 
-// Submit numbers the batches and gives each to the queue of its partition: here, or on the
-// node that leads it. Those that go to one node go together.
+// Submit numbers the batches and passes them to their leaders, in one message per node.
 func (f *inflight) Submit(completed func()) {
 	rt := f.router
 	f.completed = completed
@@ -114,7 +111,7 @@ func (f *inflight) Submit(completed func()) {
 	for _, b := range f.batches {
 		b.Deadline, b.waits, b.Done = deadline, now, b.answered
 		switch r := rt.replicas[b.Partition]; {
-		case !rt.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
+		case !rt.number(b): // finish routes it when a number becomes free
 		case b.unresolved != nil:
 			rt.resolveLastIDs(b)
 		case r.Leads():
@@ -140,7 +137,7 @@ func (f *inflight) batchDone() {
 	}
 }
 
-// Abandon tells that nobody waits any more: blocking calls end.
+// Abandon cancels the blocking calls.
 func (f *inflight) Abandon() {
 	for _, b := range f.batches {
 		if b.Has(wire.FlagBlocks) {
@@ -187,7 +184,7 @@ func (f *inflight) replyBytes() int {
 	return n
 }
 
-// write writes the reply of a slot, and tells whether a batch has answered with an error.
+// write writes the reply of a slot, and reports whether its batch returned an error.
 func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 	if s.gather != nil {
 		s.gather.Write(out)
@@ -230,7 +227,7 @@ func (f *inflight) clear() {
 	f.now.Reset(nil)
 }
 
-// Reply returns that of command i; they are asked for in order.
+// Reply returns the reply to command i. Successive calls must have increasing i.
 func (b *batch) Reply(i int) (reply []byte) {
 	if b.read == 0 {
 		b.rest = b.Result()

@@ -21,11 +21,10 @@ import (
 // any other attempt ends at its deadline. Such a batch gets a new timeout to find the next leader.
 const heldPastDeadline = 500
 
-// retryEvery is how long batches wait before they are sent again, if nothing is heard.
+// retryEvery is the interval between attempts while no leader changes.
 const retryEvery = 10 * time.Millisecond
 
-// handoverGrace is how long a node may still answer for a partition that another leads: one
-// that has handed it over does, and then knows what a repetition may not (see replyCache).
+// handoverGrace is how long to wait for the answer of a former leader, because the reply cache may not have it for a retry.
 const handoverGrace = 50 * time.Millisecond
 
 // answered takes the result of an attempt, and finishes or retries the batch.
@@ -179,11 +178,11 @@ func (rt *Router) RunRetries() {
 	}
 }
 
-// retryAll sends what waits; false: nothing did.
+// retryAll starts the waiting attempts, and reports whether there were any.
 func (rt *Router) retryAll() bool {
 	list := rt.retries.take()
 	for _, b := range list {
-		if b.Cancelled.Load() && !b.maybeLogged { // nobody would be told what is taken for it
+		if b.Cancelled.Load() && !b.maybeLogged { // a popped element would reach no client
 			b.AnswerNothing()
 			rt.finish(b)
 			continue
@@ -196,8 +195,7 @@ func (rt *Router) retryAll() bool {
 	return len(list) > 0
 }
 
-// spendTimeout takes the time that a blocking call has waited off its timeout, before the next
-// leader begins to count.
+// spendTimeout subtracts the time that a blocking call has waited from its timeout, because each leader starts a new timer.
 func (b *batch) spendTimeout(table *command.Table) {
 	now := clock.Steady()
 	d := pack.Reader{Rest: bytes.Clone(b.Body)}
@@ -211,7 +209,7 @@ func (b *batch) spendTimeout(table *command.Table) {
 	b.Add(args)
 }
 
-// WatchLeaders ends what waits for a node soon after another is known to lead.
+// WatchLeaders ends the attempts that wait for a replaced leader, until the host is closed.
 func (rt *Router) WatchLeaders() {
 	for {
 		select {

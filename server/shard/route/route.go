@@ -28,8 +28,7 @@ func (rt *Router) Propose(c *engine.Call) (done bool) {
 	return rt.addInflight(c, true)
 }
 
-// Read runs a read here, if this node leads its partition and the call's Inflight has
-// no write of it; else it is added there.
+// Read serves a read from the local replicas if possible. Otherwise it adds it to the call's Inflight, or waits for it.
 func (rt *Router) Read(c *engine.Call) (done bool) {
 	if rt.refuseOtherSlots(c) {
 		return true
@@ -53,13 +52,13 @@ func (rt *Router) refuseOtherSlots(c *engine.Call) bool {
 		return false
 	}
 	err := c.Cmd.Apart(c.Args)
-	if err != nil { // at the cluster port it was refused before
+	if err != nil { // the cluster port has already refused such calls
 		c.Out.Error(host.SeveralSlots(err, c.Cmd.HasKeys()))
 	}
 	return err != nil
 }
 
-// partitionOfOneKey is the partition of a call that has just one key.
+// partitionOfOneKey returns the partition of a single-key command.
 func (rt *Router) partitionOfOneKey(c *engine.Call) (p int, one bool) {
 	i := c.Cmd.OneKey()
 	if i == 0 {
@@ -68,7 +67,7 @@ func (rt *Router) partitionOfOneKey(c *engine.Call) (p int, one bool) {
 	return rt.host.Layout().Of(c.Args[i]), true
 }
 
-// addInflight adds a call to those in flight.
+// addInflight adds a call to its Inflight. If it has none, addInflight waits for the reply.
 func (rt *Router) addInflight(c *engine.Call, writes bool) (done bool) {
 	if !rt.host.Up() {
 		c.Out.Error(host.ErrDown)
@@ -96,7 +95,7 @@ func (rt *Router) awaitInflight(f *inflight, out *protocol.Writer) {
 	f.Complete(out, func(int, *protocol.Writer, int) {})
 }
 
-// begin puts a call among inflight calls; true: there is no need, it was answered.
+// begin adds a call to f, or answers it immediately and returns true.
 func (rt *Router) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if p, one := rt.partitionOfOneKey(c); one {
 		return rt.beginIn(f, c, p, writes)
@@ -140,7 +139,7 @@ func (rt *Router) beginIn(f *inflight, c *engine.Call, p int, writes bool) (done
 	return false
 }
 
-// add takes a whole call.
+// add adds a call that is not split.
 func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
 	b, i := f.put(c, p, args, writes)
 	f.addSlot(replySlot{b: b, i: i, repeatable: !writes && !c.Cmd.Is(command.AllKeys) && f.followsSplitRead(c.Cmd, args)})

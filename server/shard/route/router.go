@@ -31,7 +31,7 @@ type Router struct {
 	lastBlocking  atomic.Uint64 // number of the last blocking call
 	largeReplies  atomic.Bool   // see transactionBits
 	inflights     sync.Pool     // *inflight
-	blocked       awayCalls
+	blocked       remoteBlocked
 	retries       retries
 	moved         chan struct{} // a partition may have another leader
 	deferredReads deferredReads

@@ -10,13 +10,11 @@ import (
 	"github.com/cachedserver/cached/server/shard/scatter"
 )
 
-// SCAN goes partition by partition. Where they hold few keys, as this node's copies
-// tell, one call asks several at once: as many as hold what COUNT asks for. It is a
-// guess, and need not be right: what comes behind a partition that was not read to its
-// end is dropped, and read by the next call.
+// SCAN visits the partitions in order. If the local replicas suggest that they hold fewer keys than COUNT, one call
+// scans several in parallel. A wrong estimate is harmless, because results after an unfinished partition are dropped.
 
-// scanAtOnce bounds how many partitions a call asks.
-const scanAtOnce = 64
+// maxScanPartitions limits the partitions that one call scans.
+const maxScanPartitions = 64
 
 // beginClusterScan takes CLUSTERSCAN to the partition of its cursor's slot.
 func (rt *Router) beginClusterScan(f *inflight, c *engine.Call) {
@@ -28,17 +26,16 @@ func (rt *Router) beginClusterScan(f *inflight, c *engine.Call) {
 	f.add(c, p, c.Args, false)
 }
 
-// scanEnd is the partition before which a call that begins at p should end.
+// scanEnd returns the exclusive end of the range of partitions for a scan that starts in p.
 func (rt *Router) scanEnd(c *engine.Call, p int) (end int) {
 	want := scatter.ScanCount(c.Args)
-	for end = p; end < rt.host.Layout().Count() && end-p < scanAtOnce && want > 0; end++ {
+	for end = p; end < rt.host.Layout().Count() && end-p < maxScanPartitions && want > 0; end++ {
 		want -= rt.host.Keyspace.PartitionKeys(end)
 	}
 	return end
 }
 
-// beginScans takes SCAN to the partitions from p up to end, from the first's cursor and
-// the others' beginnings.
+// beginScans scans the partitions in [p, end). The call's cursor applies to the first.
 func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
 	g := scatter.NewScan(rt.host.Layout(), rt.host.Keyspace, c.Cmd)
 	for q := p; q < end; q++ {
@@ -53,8 +50,7 @@ func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
 	f.addSlot(replySlot{gather: g})
 }
 
-// beginCursor takes SCAN to the partition that its cursor names. A write of this kind
-// happens everywhere at one instant: with several partitions it runs as a transaction (Spans).
+// beginCursor routes SCAN by its cursor. Writes to all keys get here only with a single partition; see Spans.
 func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if writes {
 		f.add(c, 0, c.Args, writes)

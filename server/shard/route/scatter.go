@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/slots"
 )
 
-// scatter sends a call apart to its partitions, unless it can be answered immediately.
+// scatter splits a call by partition, unless it can be answered immediately.
 func (rt *Router) scatter(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if !writes && rt.reads.ReadUnsplit(c) {
 		return true

@@ -8,8 +8,8 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// sequencer gives the batches that go from this node to a partition their numbers. No
-// two that are in flight are ReplyCacheSize or more apart: who would be first is to wait.
+// sequencer numbers the batches from this node to one partition. Numbers in flight are distinct modulo ReplyCacheSize,
+// so that the reply cache can answer every retry.
 type sequencer struct {
 	mu      sync.Mutex
 	last    uint64                              // guarded by mu
@@ -17,7 +17,7 @@ type sequencer struct {
 	waiting []*batch                            // guarded by mu
 }
 
-// next numbers a batch; false: it will be sent by whoever makes room.
+// next numbers a batch, or queues it for release and returns false.
 func (n *sequencer) next(b *batch) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -39,7 +39,7 @@ func (n *sequencer) number(b *batch) bool {
 	return true
 }
 
-// release takes a number back, and returns a batch that has got one now.
+// release frees a number, and returns the queued batches that were numbered as a result.
 func (n *sequencer) release(seq uint64) (next []*batch) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -75,7 +75,6 @@ func (rt *Router) transactionBits() uint64 {
 	return replica.TransactionSeq | replica.LargeReplySeq
 }
 
-// nextBlockingSeq is the next one of a blocking call.
 func (rt *Router) nextBlockingSeq() uint64 { return replica.BlockingSeq | rt.lastBlocking.Add(1) }
 
 // number gives a write the sequence number that identifies its retries. It returns false if the batch must wait for one.

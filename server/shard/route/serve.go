@@ -16,7 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// forwardedBatches is batches that another node has sent.
+// forwardedBatches holds the batches of one message from another node.
 type forwardedBatches struct {
 	router *Router
 	reply  func([]byte)
@@ -70,7 +70,7 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 		s.list[0].Adopt(body)
 	}
 	s.left.Store(int32(n))
-	till := rt.host.Deadline() // in a queue that stands still
+	till := rt.host.Deadline() // in case the queue stalls
 	for i, b := range s.list {
 		b.Done = func(err error) {
 			rt.checkRead(b)
@@ -88,8 +88,8 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 	}
 }
 
-// unknownToSome tells whether a batch has a call that nodes of an earlier release do not know. They
-// pass on what they do not understand, as SET with a newer option: replicas get its effect then.
+// unknownToSome reports whether a batch has a call that some members cannot apply, such as SET with a newer option.
+// Older nodes forward such calls, which must then be replicated by their effects.
 func (rt *Router) unknownToSome(b *batch) bool {
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
@@ -101,7 +101,7 @@ func (rt *Router) unknownToSome(b *batch) bool {
 	return false
 }
 
-// end notes how a batch ended; the last one has the answer sent.
+// end records the result of batch i, and sends the answer once all have finished.
 func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
@@ -197,7 +197,7 @@ func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]b
 			w.Error(err)
 			text, _ := w.Bytes()
 			end := endDone
-			if strings.HasSuffix(err.Error(), protocol.ErrBusy.Error()) { // EXEC says more before it
+			if strings.HasSuffix(err.Error(), protocol.ErrBusy.Error()) { // EXEC adds a prefix
 				end = endBusy
 			}
 			reply(append([]byte{end}, text...))

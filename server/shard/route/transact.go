@@ -17,8 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Transact runs a batch on the node that leads the partition of its keys, when its
-// turn comes, and waits for it.
+// Transact runs a batch on the leader of its home partition, and waits for the result.
 func (rt *Router) Transact(t *engine.Batch) {
 	rt.demand.CountTransaction(t)
 	keys := t.Keys
@@ -54,8 +53,8 @@ func (rt *Router) Transact(t *engine.Batch) {
 	}
 }
 
-// transactKeyless runs a batch that names no keys: here, unless it is found to touch some. Then the first of them
-// says where it is run. A wide batch runs in partition 0, so that it locks the others in ascending order.
+// transactKeyless runs a batch that declares no keys locally. If it touches a key, it restarts in that key's partition.
+// A wide batch runs in partition 0, so that it locks the others in ascending order.
 func (rt *Router) transactKeyless(t *engine.Batch) {
 	if !t.All {
 		t.Attempt.OnShortage = command.Block
@@ -107,8 +106,7 @@ func (rt *Router) runWithoutPartition(t *engine.Batch) {
 	}
 }
 
-// Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
-// it then. Calls that may be taken apart, as MGET outside of transactions, are none.
+// Spans reports whether a call needs Transact because it uses several partitions atomically and, unlike MGET, cannot be split.
 func (rt *Router) Spans(cmd *command.Command, args [][]byte) bool {
 	if cmd.OneKey() != 0 && cmd.Apart == nil || rt.host.Layout().Single() || scatter.Splits(cmd) {
 		return false
@@ -154,7 +152,7 @@ func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
 	case len(b.Answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
 		t.Elsewhere = true
 		wire.AdoptBuffer(t.Out, b.Answer)
-		t.Out.Raw(b.Answer)
+		t.Out.Raw(b.Answer) // not RawOwned, because the server strips a trailer from the writer's buffer
 	case errors.Is(b.err, host.ErrDown) && (len(others) > 0 || rt.txns.MayFindKeys(t) && (t.Wide || rt.leaders.HasLeader(p))):
 		t.Err = host.ErrLocked
 	case b.err != nil:
@@ -201,5 +199,5 @@ func encodeTransaction(b *batch) []byte {
 	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
 }
 
-// MayBlock is true: a transaction waits for a majority.
+// MayBlock returns true, because a transaction waits for a majority.
 func (rt *Router) MayBlock() bool { return true }

@@ -25,7 +25,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 				return *g, nil
 			}
 		}
-		if g, ok := rt.watchThere(db.Index(), p, key, end); ok {
+		if g, ok := rt.watchRemote(db.Index(), p, key, end); ok {
 			return g, nil
 		}
 		if time.Now().After(end) && rt.leaders.HasLeader(p) {
@@ -37,7 +37,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 	}
 }
 
-func (rt *Router) watchThere(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
+func (rt *Router) watchRemote(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
 	body := pack.AppendUvarints(nil, uint64(p), uint64(db))
 	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
 	if len(answer) == 0 {
@@ -67,7 +67,7 @@ func (rt *Router) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) 
 	})
 }
 
-// Unwatch gives guards back that were taken here; those of others end by themselves.
+// Unwatch releases the guards that were taken on this node. Those on other nodes expire.
 func (rt *Router) Unwatch(list []engine.Guard) {
 	n := 0
 	for i := range list {
