@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -73,7 +74,7 @@ func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 		return false
 	}
 	if d.add(co.manager.calls.callOf(c, c.Args), listed); d.keys >= maxDeferredKeys || d.bytes >= maxDeferredBytes {
-		co.send(h, nil, false)
+		co.send(h, nil, nil)
 	}
 	return true
 }
@@ -94,7 +95,7 @@ func (d *deferredDeletes) takeListed(db int, key []byte) bool {
 func (co *coordinator) sendDeferred() bool {
 	for _, h := range co.held {
 		if len(h.deletes.calls) > 0 && !co.failed() {
-			co.send(h, nil, false)
+			co.send(h, nil, nil)
 		}
 	}
 	return !co.failed()
@@ -102,7 +103,7 @@ func (co *coordinator) sendDeferred() bool {
 
 // send runs a partition's deferred deletes and then call, unless it is nil. It returns the encoded
 // result of call. If ok is false, the transaction has failed.
-func (co *coordinator) send(h *heldPartition, call *wire.TxCall, readOnly bool) (result pack.Reader, ok bool) {
+func (co *coordinator) send(h *heldPartition, call *wire.TxCall, caller *engine.Call) (result pack.Reader, ok bool) {
 	d := &h.deletes
 	calls, deletes := slices.Grow(h.prefetched.takeReads(), len(d.calls)+2), d.calls
 	for i := range deletes {
@@ -114,7 +115,11 @@ func (co *coordinator) send(h *heldPartition, call *wire.TxCall, readOnly bool) 
 			co.manager.host.CollectBeforeApply(call.Longest())
 		}
 	}
-	answer := co.ask(h, request{calls: calls, readOnly: readOnly && len(deletes) == 0})
+	r := request{calls: calls}
+	if caller != nil {
+		r.budget, r.readOnly = &caller.Budget, len(deletes) == 0 && replica.IsPlainRead(caller.Cmd)
+	}
+	answer := co.ask(h, r)
 	if result = answer.results(); !co.check(answer) || !co.confirmReads(h, &result) {
 		return result, false
 	}

@@ -50,7 +50,7 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	default:
 		reply := co.readPrefetched(p, c)
 		if c.Changes = 0; reply == nil {
-			c.Changes, reply = co.call(p, co.manager.calls.callOf(c, c.Args), replica.IsPlainRead(c.Cmd))
+			c.Changes, reply = co.call(p, co.manager.calls.callOf(c, c.Args), c)
 			wire.AdoptBuffer(c.Out, reply)
 		}
 		wire.RelayReply(c.Out, reply)
@@ -59,8 +59,10 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	return true
 }
 
-// call runs a call in a partition other than the home. If that fails, the whole group aborts.
-func (co *coordinator) call(p int, x wire.TxCall, readOnly bool) (changes int, reply []byte) {
+// call runs a call in a partition other than the home. If that fails, the whole group aborts. caller is the
+// client's call, or nil if x is only a part of it.
+func (co *coordinator) call(p int, x wire.TxCall, caller *engine.Call) (changes int, reply []byte) {
+	co.reachLocal(p) // a call that is sent with the lock would not share the budget and the time
 	if co.failed() || co.heldAs(p) == nil && !co.reach(p, x) {
 		return 0, wire.ErrorReply(host.ErrDown)
 	}
@@ -70,7 +72,7 @@ func (co *coordinator) call(p int, x wire.TxCall, readOnly bool) (changes int, r
 	case co.group[0].plan != nil: // the body has departed from the plan
 		co.err = host.ErrNotLogged
 	default:
-		if results, ok := co.send(h, &x, readOnly); ok {
+		if results, ok := co.send(h, &x, caller); ok {
 			return nextResult(&results)
 		}
 	}
@@ -89,11 +91,11 @@ func (h *heldPartition) takeResult() (changes int, reply []byte) {
 // runIn runs a call in the partition of its keys, at home or elsewhere.
 func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, reply []byte) {
 	if p != co.id.Home || co.failed() {
-		return co.call(p, x, false)
+		return co.call(p, x, nil)
 	}
 	db := co.batch.DB.Index()
 	defer co.batch.DB.Select(db)
-	d := pack.Reader{Rest: co.manager.calls.runTxCall(tx.RunHere, co.batch, x, nil)}
+	d := pack.Reader{Rest: co.manager.calls.runTxCall(tx.RunHere, co.batch, x, nil, nil)}
 	return nextResult(&d)
 }
 
@@ -173,10 +175,7 @@ func (co *coordinator) storeInPlace(tx *engine.Tx, list []int, target int, x wir
 func (co *coordinator) withOperands(list []int, target int, now int64, run func()) bool {
 	list = slices.DeleteFunc(list, func(p int) bool { return p == co.id.Home })
 	for _, p := range list {
-		if co.failed() || co.group[0].plan != nil || co.heldAs(p) == nil && !(co.manager.leaders.Leads(p) && co.reach(p)) {
-			return false
-		}
-		if h := co.heldAs(p); h.local == nil || !co.sendDeferred() {
+		if !co.reachLocal(p) || !co.sendDeferred() {
 			return false
 		}
 	}

@@ -106,6 +106,15 @@ func (co *coordinator) reach(p int, first ...wire.TxCall) bool {
 	return !co.failed()
 }
 
+// reachLocal locks partition p if this node leads it, and reports whether calls can run there in-process.
+func (co *coordinator) reachLocal(p int) bool {
+	if co.failed() || co.group[0].plan != nil {
+		return false
+	}
+	locked := co.heldAs(p) != nil || co.manager.leaders.Leads(p) && co.reach(p)
+	return locked && co.heldAs(p).local != nil
+}
+
 // join locks a partition and runs the share's calls there. After a failure, the partition stays in held and gets
 // the outcome, because only its response may have been lost.
 func (co *coordinator) join(s share, op wire.TxOp) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -31,6 +32,7 @@ type request struct {
 	// These are hints that are not encoded.
 	now      int64 // the time in the home, or 0
 	readOnly bool
+	budget   *command.Budget // of the client's call, or nil; only try may use it
 }
 
 func (r request) encode(id wire.TxID, p int) []byte {
