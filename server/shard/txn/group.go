@@ -157,7 +157,7 @@ func (co *coordinator) extendLocal() bool {
 // next command cannot take their elements. It returns false if the group has failed or has a remote participant.
 func (co *coordinator) NextStep() bool {
 	return !co.failed() && !slices.ContainsFunc(co.held, func(h *heldPartition) bool {
-		return h.local == nil || h.local.waiters && !co.within(h, true, (*engine.Tx).ServeWaiters)
+		return h.local == nil || h.ended || h.local.waiters && !co.within(h, true, (*engine.Tx).ServeWaiters)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -40,6 +41,7 @@ type localParticipant struct {
 	inbox   chan pendingRequest
 	aborted context.Context
 	abort   func()
+	started atomic.Bool // it has got its turn
 
 	// These are used by the goroutine that has the run.
 	run         *replica.Run
@@ -48,10 +50,10 @@ type localParticipant struct {
 	staysLocked bool // see unlock.go
 	waiters     bool // the run has blocked clients to serve
 
-	mu             sync.Mutex  // guards the fields below; taken before the replica's locks
-	idle           *engine.Tx  // set while it waits for a request
-	patience       *time.Timer // limits the wait for its turn
-	started, ended bool
+	mu       sync.Mutex  // guards the fields below; taken before the replica's locks
+	idle     *engine.Tx  // set while it waits for a request
+	patience *time.Timer // limits the wait for its turn
+	ended    bool
 }
 
 type pendingRequest struct {
@@ -77,7 +79,7 @@ func (x *localParticipant) try(r request) (answer response, done bool) {
 }
 
 func (x *localParticipant) send(r request) <-chan []byte {
-	if len(r.calls) > 0 { // copy the arguments, because the coordinator may stop waiting
+	if len(r.calls) > 0 || len(r.guards) > 0 { // copy the arguments and keys, because the coordinator may stop waiting
 		r, _, _ = decodeRequest(r.encode(x.id, x.p))
 	}
 	answered := make(chan []byte, 1)
@@ -135,7 +137,7 @@ func (x *localParticipant) limitWait(op wire.TxOp, began time.Time) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.started || x.ended {
+	if x.started.Load() || x.ended {
 		return
 	}
 	x.patience = time.AfterFunc(limit, func() {
@@ -149,6 +151,7 @@ func (x *localParticipant) limitWait(op wire.TxOp, began time.Time) {
 }
 
 func (x *localParticipant) hold(run *replica.Run) {
+	x.started.Store(true)
 	x.run = run
 	if run.Execute(&x.turn); run.Size() > 0 || x.staysLocked {
 		run.Prepare(x.id)
@@ -184,7 +187,7 @@ func (x *localParticipant) serveRequests(tx *engine.Tx) {
 func (x *localParticipant) setIdle(tx *engine.Tx) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.idle, x.started = tx, true
+	x.idle = tx
 }
 
 // runCalls returns nil if the run must abort.
