@@ -186,6 +186,7 @@ func (e *Engine) transact(b *Batch, kept *[]byte) {
 	b.DatasetBefore = e.ks.Dataset()
 	b.Body(tx)
 	tx.ServeWaiters()
+	tx.ready.batch = nil // kept may point into the log's run, which a reused batch must not keep alive
 }
 
 // HasWaiters reports whether the calls so far have changed a key for which a client is blocked.
