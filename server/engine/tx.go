@@ -6,113 +6,81 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// Batch is several calls that seem to happen at one instant: EXEC, or a script
-// with all that it calls. Body runs them, one after the other, by [Tx.Run], and
-// touches nothing but the keys that the batch names.
+// Batch is a sequence of calls that run atomically, such as EXEC or a script. The caller describes it and passes it
+// to the log, which may run Body several times or on another node.
 type Batch struct {
-	DB   *store.DB // the view of all the calls; holds no lock
-	Now  int64     // ms
-	Keys [][]byte  // of all the calls
-	All  bool      // any key may be touched: all stripes are taken
+	// Set by the caller: the work. The log may adjust these fields for an attempt.
 
-	Guards []Guard // the body runs only if none of them was broken
-	Broken bool    // set if one was
-	Err    error   // set if the body did not run, or nobody knows whether it counts
+	Body   func(*Tx)        // makes the calls with [Tx.Run]
+	DB     *store.DB        // the view for all calls; holds no lock
+	Now    int64            // ms; the log replaces it with the time of the attempt
+	Out    *protocol.Writer // receives the reply; the log truncates it before a retry
+	Keys   [][]byte         // the declared keys of all calls
+	Guards []Guard          // Body runs only if none of these watched keys has changed
 
-	// Within tells which keys the batch may touch, where the log cares; nil: those
-	// that it names, or any if All.
-	Within func(key []byte) bool
+	All       bool // Body may use any key, so all stripes are locked
+	Wide      bool // a call may use any partition, like SCAN or SORT BY; also set when Body makes such a call
+	OneSlot   bool // keys in several slots are refused, as in Redis Cluster
+	HasWrites bool // a call is a write command, so a fenced cluster refuses the batch
 
-	// Undeclared is set when the body was refused a key outside of Within. It may be set before,
-	// of a body that is known to touch such.
-	Undeclared bool
-	// Touched is the first such key.
-	Touched []byte
-	// Wide is set if the body has a call whose keys may be in any partition, such as SCAN or SORT BY.
-	// The log sets AllowWide while it can run such calls.
-	Wide, AllowWide bool
-	// Probe says that the body is run to see whether it touches any key: it is to do nothing else either.
-	Probe bool
-	// Committed is what the body has left to do after a speculative run has committed; see Tx.AfterCommit.
-	Committed []func()
+	Command *command.Command // for diagnostics; nil for EXEC
+	Script  string           // for diagnostics; the SHA1 of a script or the name of a function
 
-	Body func(*Tx)
+	// Set by the caller: memory.
 
-	// Command and Script identify the batch in diagnostics. Command is nil for EXEC. Script is the SHA1 of
-	// a script or the name of a function.
-	Command *command.Command
-	Script  string
+	Needs       int64           // estimated bytes
+	OutOfMemory func() error    // called before Body if Needs is not available; an error refuses the batch
+	Attempt     command.Attempt // holds the reservation for the memory that Body uses
+	Writes      []Write         // the calls that count against prefix quotas
 
-	// OneSlot says that the caller goes by the rule of Redis Cluster: keys of several slots are
-	// refused, also where the log could lock them together.
-	OneSlot bool
-	// Queue is the arguments of all calls of the body, in order, which it makes as Caller says, if they
-	// are known before: the log may then run some together. nil: they are not.
-	Queue  [][][]byte
-	Caller *Call
-	// Prefetcher is optional, and must be nil if Queue is set.
-	Prefetcher Prefetcher
-	// Remote is set by the log if the batch may use other partitions.
-	Remote Remote
-	// LockLazily locks the partition of a key only when the body uses that key.
-	LockLazily bool
+	// Set by the caller: optional hints for scheduling and locking.
 
-	// Needs is about how many bytes of memory the batch may take. Where a log finds that
-	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
-	Needs       int64
-	OutOfMemory func() error
-	// Attempt holds the reservation for the memory that the body uses while it runs.
-	Attempt command.Attempt
-	// RemoteMemory is the sum of Tx.Memory in the other partitions that the batch has locked.
-	RemoteMemory int64
-	// DatasetBefore is the size of the dataset when the body began.
-	DatasetBefore int64
-	// HasWrites is set if a call of the body is a write command. A fenced cluster refuses such a batch.
-	HasWrites bool
-	// Writes are the calls that count against prefix quotas. The log sums them up in Quotas. If a
-	// quota has no room, it sets Err and does not run Body.
-	Writes []Write
-	Quotas []QuotaNeed
+	Queue      [][][]byte // the arguments of all calls in order, if they are known, so that they can be sent ahead
+	Caller     *Call      // has the client's database and options for the calls in Queue
+	Prefetcher Prefetcher // must be nil if Queue is set
+	LockLazily bool       // a partition is locked only when Body uses one of its keys
+	MayRunLong bool       // Body may be slow, so finished requests must not wait to share its entry
+	WasBrief   bool       // Body is a script whose previous run was short
 
-	// MaxEffects bounds the bytes that the batch's effects have in the log; 0: nothing does. A
-	// write beyond it is refused, and TooLong says how many there were: nothing of the batch
-	// is to count.
-	MaxEffects, TooLong int
-	// OverBudget is set with TooLong if the batch exceeded its memory budget instead.
-	OverBudget error
-	// Savepoint, if the log sets it, keeps the values that a rollback of the batch would restore.
-	Savepoint *store.Snapshot
+	// Set by the caller: forwarding. The log sets Origin, Seq and Home unless the batch came from another node.
 
-	// Out is where the body replies; the log may drop what it wrote and have it run
-	// again, or run elsewhere.
-	Out *protocol.Writer
-	// Encode describes the batch, for another node to run it; nil: it cannot.
-	Encode func() []byte
-	// SendScripts tells Encode that the other node needs the source of the scripts.
-	SendScripts bool
-	// Uncertain is set if an attempt may have committed although the result is an error.
-	Uncertain bool
-	// MayRunLong says that the body may take long: nobody is to wait for it whose own work is done.
-	MayRunLong bool
-	// WasBrief is set if the body is a script whose previous run was short.
-	WasBrief bool
-	// Lends says that the log keeps everybody else out by other means: stripes are held
-	// for a call at a time, so that nobody who came too early waits for the whole.
-	LockPerCall bool
-	// Elsewhere is set if another node ran it; its reply is in Out.
-	Elsewhere bool
-	// Partial is set by a body whose reply is not all written when it ends.
-	Partial bool
-	// Cut is set by a body that was ended before its time, for the node closes: a log
-	// that can has nothing of the batch count. Nothing of it is kept on disk.
-	Cut bool
-	// Origin and Seq are by what the log knows a batch that came from another node.
-	Origin, Seq uint64
-	// Home is the partition that such a batch was sent to, which names no keys. Once a batch
-	// is queued, it is the partition that runs it.
-	Home int
+	Encode      func() []byte // serializes the batch for another node; nil if it cannot be forwarded
+	Origin, Seq uint64        // identify the batch in the reply cache
+	Home        int           // the partition that it was sent to and, once it is queued, the one that runs it
 
-	tx Tx // what Body is given
+	// Set by the log for an attempt.
+
+	Within      func(key []byte) bool // reports whether Body may use a key; if nil, Keys and All decide
+	Remote      Remote                // nil unless Body may use other partitions
+	Savepoint   *store.Snapshot       // has the values that a rollback restores; nil if there can be no rollback
+	AllowWide   bool                  // wide calls can run
+	Probe       bool                  // Body runs only to find its first key, and must have no side effects
+	LockPerCall bool                  // the log excludes other clients, so stripes are locked for one call at a time
+	SendScripts bool                  // Encode must include the source of the scripts
+
+	Quotas        []QuotaNeed // the sums of Writes; a full quota sets Err, and Body does not run
+	MaxEffects    int         // limits the bytes of logged effects; 0 is unlimited
+	RemoteMemory  int64       // the sum of Tx.Memory in the other locked partitions
+	DatasetBefore int64       // the size of the dataset when Body began
+
+	// Results of an attempt, for the log.
+
+	Committed  []func() // to be called once a speculative run has committed; see [Tx.AfterCommit]
+	TooLong    int      // the bytes of effects if they exceeded MaxEffects; the batch is then rolled back
+	OverBudget error    // set with TooLong if the batch exceeded its memory budget instead
+	Touched    []byte   // the first key that Within has refused
+	Undeclared bool     // Body needs keys outside Within; the caller may set it in advance
+	Partial    bool     // the reply is incomplete when Body returns
+	Cut        bool     // Body was interrupted; its writes are not persisted, and are rolled back if possible
+
+	// Results for the caller.
+
+	Err       error // the batch was refused, or its outcome is unknown
+	Broken    bool  // a key of Guards has changed, so Body did not run
+	Elsewhere bool  // the reply in Out is from another node or from the reply cache
+	Uncertain bool  // an attempt may have committed although the result is an error
+
+	tx Tx // the argument of Body
 }
 
 // Remote runs the parts of a batch that lie outside its home partition.
