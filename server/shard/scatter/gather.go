@@ -12,12 +12,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Gather is a call that went to several partitions, and how its replies become one.
+// Gather joins the replies of a call that runs in several partitions.
 type Gather struct {
 	Parts []Part
 	join  func(g *Gather, out *protocol.Writer)
-	n     int    // keys in all
-	wrote bool   // it was a write
+	n     int    // number of keys
+	wrote bool   // the call is a write
 	pick  uint64 // a random number
 }
 
@@ -45,36 +45,35 @@ func (p *Part) write(out *protocol.Writer, piece []byte) {
 	}
 }
 
-// Write writes the reply of the whole. One error speaks for all partitions: a write is
-// unknown if it is in one of them, and refused only if none has done it.
+// Write writes the joined reply, or a single error if any part has failed. The outcome of a write is unknown
+// if that of any part is, and the write counts as refused only if all parts were refused.
 func (g *Gather) Write(out *protocol.Writer) {
-	var fault []byte
-	faults := 0
+	var failure []byte
+	failures := 0
 	for i := range g.Parts {
 		p := &g.Parts[i]
 		if p.Source != nil {
 			p.Reply = p.Source.Reply(p.Index)
 		}
-		r := p.Reply
-		if len(r) > 0 && r[0] == '-' {
-			faults++
-			if fault == nil || bytes.HasPrefix(r, host.UnknownOutcomePrefix) {
-				fault = r
+		if r := p.Reply; wire.IsError(r) {
+			failures++
+			if failure == nil || bytes.HasPrefix(r, host.UnknownOutcomePrefix) {
+				failure = r
 			}
 		}
 	}
-	if faults == 0 {
+	if failures == 0 {
 		g.join(g, out)
 		return
 	}
-	err := protocol.Error(bytes.TrimRight(fault[1:], "\r\n"))
-	if g.wrote && faults < len(g.Parts) && !bytes.HasPrefix(fault, host.UnknownOutcomePrefix) {
+	err := protocol.Error(bytes.TrimRight(failure[1:], "\r\n"))
+	if g.wrote && failures < len(g.Parts) && !bytes.HasPrefix(failure, host.UnknownOutcomePrefix) {
 		err = host.ErrPartialWrite(err)
 	}
 	out.Error(err)
 }
 
-// The policies by which replies are joined, as the tips of commands name them.
+// These command tips define how a call is split and how its replies are joined.
 const (
 	multiShard = "request_policy:multi_shard"
 	allShards  = "request_policy:all_shards"
@@ -84,9 +83,8 @@ const (
 	specialOf  = "response_policy:special"
 )
 
-// gatherOf is how the replies of a command that goes to several partitions are joined;
-// nil: it must not. A command that must be atomic has its own policy.
-func gatherOf(cmd *command.Command) func(*Gather, *protocol.Writer) {
+// joinerOf returns the function that joins the replies of a command, or nil if the command must not be split.
+func joinerOf(cmd *command.Command) func(*Gather, *protocol.Writer) {
 	switch {
 	case !slices.Contains(cmd.Tips, multiShard):
 		return nil
@@ -108,7 +106,6 @@ func (g *Gather) sum(out *protocol.Writer) {
 	out.Int(n)
 }
 
-// least is the smallest of numbers.
 func (g *Gather) least(out *protocol.Writer) {
 	least := int64(math.MaxInt64)
 	for _, p := range g.Parts {
@@ -119,7 +116,7 @@ func (g *Gather) least(out *protocol.Writer) {
 
 func (g *Gather) ok(out *protocol.Writer) { out.OK() }
 
-// elements puts those of the parts' arrays where their keys stand in the call.
+// elements merges the parts' arrays in the order of the call's keys.
 func (g *Gather) elements(out *protocol.Writer) {
 	type answer struct {
 		from  *Part
@@ -169,7 +166,7 @@ func (g *Gather) any(out *protocol.Writer) {
 	out.Raw(found[g.pick%uint64(len(found))])
 }
 
-// usualKeys is the number of keys for which takeApart keeps its scratch space on the stack.
+// usualKeys is the number of keys for which Split keeps its scratch space on the stack.
 const usualKeys = 32
 
 // Split returns the parts of a call that Splits, and their arguments. It returns nil if the handler would refuse
@@ -184,12 +181,12 @@ func Split(l layout.Layout, cmd *command.Command, call [][]byte, writes bool) (g
 		step = refs[1].Pos - refs[0].Pos
 	}
 	if first := refs[0].Pos; len(call) != first+step*len(refs) {
-		return nil, nil // an argument too few
+		return nil, nil // an argument is missing
 	}
-	g = &Gather{join: gatherOf(cmd), n: len(refs), wrote: writes}
+	g = &Gather{join: joinerOf(cmd), n: len(refs), wrote: writes}
 	g.Parts = make([]Part, 0, min(len(refs), l.Count()))
 	partOfKey, counts := make([]int, 0, usualKeys), make([]int, 0, usualKeys)
-	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.Count())...) // by partition: 1 + index in g.parts
+	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.Count())...) // by partition: 1 + index in g.Parts
 	for _, r := range refs {
 		p := l.Of(call[r.Pos])
 		if numbers[p] == 0 {
@@ -236,12 +233,12 @@ func All(c *command.Call) *Gather {
 }
 
 // Splits reports whether a command on several keys may run separately in each partition.
-func Splits(cmd *command.Command) bool { return gatherOf(cmd) != nil }
+func Splits(cmd *command.Command) bool { return joinerOf(cmd) != nil }
 
 // RunsEverywhere reports whether a command runs in every partition.
 func RunsEverywhere(cmd *command.Command) bool { return slices.Contains(cmd.Tips, allShards) }
 
 // ReadsAllAtOnce reports whether a command's reply describes the whole keyspace, as for KEYS and DBSIZE.
 func ReadsAllAtOnce(cmd *command.Command) bool {
-	return slices.Contains(cmd.Tips, allShards) && !slices.Contains(cmd.Tips, specialOf)
+	return RunsEverywhere(cmd) && !slices.Contains(cmd.Tips, specialOf)
 }

@@ -19,8 +19,7 @@ func NewScan(l layout.Layout, ks *store.Keyspace, cmd *command.Command) *Gather 
 	return &Gather{join: func(g *Gather, out *protocol.Writer) { g.scan(out, readAll) }}
 }
 
-// scan joins what partitions were read, up to the first that was not read to its end;
-// readAll tells that by the cursor it answered.
+// scan joins the pages of the partitions, up to the first one whose cursor shows that it has more keys.
 func (g *Gather) scan(out *protocol.Writer, readAll func(p int, next []byte) bool) {
 	var cursor []byte
 	var found [][]byte
@@ -42,7 +41,7 @@ func (g *Gather) scan(out *protocol.Writer, readAll func(p int, next []byte) boo
 	}
 }
 
-// CursorAt is where a call of SCAN or CLUSTERSCAN begins to read a partition.
+// CursorAt returns the SCAN or CLUSTERSCAN cursor for the start of partition p.
 func CursorAt(l layout.Layout, ks *store.Keyspace, cmd *command.Command, p int) []byte {
 	if cmd.HasKeys() {
 		return []byte(command.CursorOfSlot(l.FirstSlot(p)).String())
@@ -52,11 +51,11 @@ func CursorAt(l layout.Layout, ks *store.Keyspace, cmd *command.Command, p int) 
 
 // ClusterScanPartition returns the partition of a CLUSTERSCAN cursor.
 func ClusterScanPartition(l layout.Layout, cursor []byte) int {
-	at, _ := command.ReadClusterCursor(cursor) // the handler refuses a faulty one, anywhere
+	at, _ := command.ReadClusterCursor(cursor) // any partition rejects an invalid cursor
 	return l.OfSlot(at.Slot())
 }
 
-// ScanCount is COUNT, as far as it can be read.
+// ScanCount returns the COUNT option of a scan, or its default. It does not validate the arguments.
 func ScanCount(args [][]byte) int {
 	for i := len(args) - 2; i >= 2; i -= 2 { // every option has one argument, and the last COUNT applies
 		if bytes.EqualFold(args[i], []byte("COUNT")) {

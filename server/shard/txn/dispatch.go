@@ -63,7 +63,7 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 // client's call, or nil if x is only a part of it.
 func (co *coordinator) call(p int, x wire.TxCall, caller *engine.Call) (changes int, reply []byte) {
 	co.reachLocal(p) // a call that is sent with the lock would not share the budget and the time
-	if co.failed() || co.heldAs(p) == nil && !co.reach(p, x) {
+	if co.failed() || !co.reach(p, x) {
 		return 0, wire.ErrorReply(host.ErrDown)
 	}
 	switch h := co.heldAs(p); {

@@ -110,7 +110,8 @@ func (co *coordinator) gatherPlanned() {
 	if first.plan == nil {
 		return
 	}
-	for first.groupsByPlan() && len(co.group) < maxPlannedGroup && co.recruit((*attempt).groupsByPlan, maxGroupNeeds-co.needs()) {
+	for more := first.groupsByPlan(); more && len(co.group) < maxPlannedGroup; {
+		more = co.recruit((*attempt).groupsByPlan, maxGroupNeeds-co.needs())
 	}
 	var shares []share
 	var homeWrites replica.KeySet

@@ -35,9 +35,11 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 // runEverywhere runs a call in every partition and joins the replies.
 func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 	// Rolling back a flush reloads the partition, so a write starts only when it has all locks.
-	if c.Cmd.Is(command.Write) && !co.lockRemaining() {
-		c.Out.Error(host.ErrDown)
-		return
+	for p := range co.manager.replicas {
+		if c.Cmd.Is(command.Write) && p != co.id.Home && !co.reach(p) {
+			c.Out.Error(host.ErrDown)
+			return
+		}
 	}
 	g, call := scatter.All(&c.Call), co.manager.calls.callOf(c, c.Args)
 	size, limit := int64(0), c.Budget.ReplyLimit()
@@ -58,16 +60,6 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 		g.Parts = append(g.Parts, scatter.Part{Reply: reply})
 	}
 	g.Write(c.Out)
-}
-
-// lockRemaining locks every partition that the transaction does not hold yet, and reports success.
-func (co *coordinator) lockRemaining() bool {
-	for _, p := range co.manager.host.Layout().AllExcept(co.id.Home) {
-		if co.heldAs(p) == nil && !co.reach(p) {
-			return false
-		}
-	}
-	return true
 }
 
 // scan runs SCAN. It continues in the next partition if one ends before COUNT keys are found.

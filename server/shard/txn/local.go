@@ -50,10 +50,10 @@ type localParticipant struct {
 	staysLocked bool // see unlock.go
 	waiters     bool // the run has blocked clients to serve
 
-	mu       sync.Mutex  // guards the fields below; taken before the replica's locks
-	idle     *engine.Tx  // set while it waits for a request
-	patience *time.Timer // limits the wait for its turn
-	ended    bool
+	mu        sync.Mutex  // guards the fields below; taken before the replica's locks
+	idle      *engine.Tx  // set while it waits for a request
+	lockTimer *time.Timer // limits the wait for its turn
+	ended     bool
 }
 
 type pendingRequest struct {
@@ -113,7 +113,7 @@ func (x *localParticipant) handle(r request, reply func([]byte)) {
 	}
 }
 
-// join queues the participant's turn.
+// join queues the participant's turn. It must not block, because the bus calls it.
 func (x *localParticipant) join(r pendingRequest) {
 	h := x.calls.host
 	if x.current = r; !x.replica.Leads() || h.Closed() {
@@ -140,7 +140,7 @@ func (x *localParticipant) limitWait(op wire.TxOp, began time.Time) {
 	if x.started.Load() || x.ended {
 		return
 	}
-	x.patience = time.AfterFunc(limit, func() {
+	x.lockTimer = time.AfterFunc(limit, func() {
 		safe := (op&wire.TxParallel != 0 || op&wire.TxTry != 0 && x.replica.Undecided()) && !x.replica.MayBeWaiting()
 		if safe && time.Since(began) < turnWithin || !x.replica.Withdraw(&x.turn) { // it may be between admission and the queue
 			x.limitWait(op, began)
@@ -247,11 +247,11 @@ func (x *localParticipant) awaitRequest() bool {
 	}
 }
 
-// end answers the last request once the turn has ended.
+// end answers the last request once the turn has ended. It must not block, because the apply goroutine calls it.
 func (x *localParticipant) end(err error) {
 	x.mu.Lock()
-	if x.ended = true; x.patience != nil {
-		x.patience.Stop()
+	if x.ended = true; x.lockTimer != nil {
+		x.lockTimer.Stop()
 	}
 	x.mu.Unlock()
 	if x.unregister != nil {

@@ -21,7 +21,7 @@ func (co *coordinator) lockMember(x *attempt) bool {
 		return true
 	}
 	for _, s := range x.shares {
-		if co.heldAs(s.p) == nil && !co.reach(s.p) {
+		if !co.reach(s.p) {
 			return false
 		}
 	}
@@ -93,9 +93,12 @@ func (co *coordinator) restart() {
 	co.id, co.held = co.manager.Outcomes.begin(co.id.Home), nil
 }
 
-// reach locks a partition at the transaction's first call there. To avoid deadlock, it waits only briefly
+// reach locks a partition unless the group already holds it. To avoid deadlock, it waits only briefly
 // for a partition below one that is already locked, or while it holds the variables of the function libraries.
 func (co *coordinator) reach(p int, first ...wire.TxCall) bool {
+	if co.heldAs(p) != nil {
+		return true
+	}
 	s := share{p: p, calls: first}
 	if p > slices.Max(co.partitions()) && !co.batch.Attempt.HoldsResource() {
 		return co.join(s, 0)

@@ -56,8 +56,8 @@ func (m *Manager) Join(c host.Cluster) {
 	c.Handle(host.CallInvalidating, m.serveInvalidating)
 }
 
-// MayLockSeveral tells whether all members know transactions over several partitions. A node that has not
-// heard of its cluster yet has such a transaction wait for that, as any.
+// MayLockSeveral reports whether all members support cross-partition transactions. It is also true until the
+// topology is known, so that such a transaction waits for a leader like any other request.
 func (m *Manager) MayLockSeveral() bool {
 	return m.host.Supports(meta.FeatureRelease3) || len(m.host.Cluster.Topology().Partitions) == 0
 }
@@ -65,13 +65,12 @@ func (m *Manager) MayLockSeveral() bool {
 // AllowsWide reports whether all members can run wide transactions (engine.Batch.Wide).
 func (m *Manager) AllowsWide() bool { return m.host.Supports(meta.FeatureRelease6) }
 
-// MayFindKeys tells whether a batch may touch keys that it does not name: their partitions are locked when it comes
-// to them.
+// MayFindKeys reports whether a batch may use undeclared keys, whose partitions are locked on first use.
 func (m *Manager) MayFindKeys(t *engine.Batch) bool {
 	return t.All && !t.OneSlot && !m.host.Layout().Single() && m.MayLockSeveral()
 }
 
-// findsKeys tells whether a batch does.
+// findsKeys reports whether a batch is known to use undeclared keys, and may do so.
 func (m *Manager) findsKeys(t *engine.Batch) bool {
 	return (t.Undeclared || t.Wide) && m.MayFindKeys(t)
 }

@@ -142,26 +142,21 @@ func (co *coordinator) copyReserver(c *engine.Call) func(valueBytes int64) {
 
 // Senders records the origin of each node that has forwarded a transaction.
 type Senders struct {
-	mu      sync.Mutex
-	origins map[cluster.NodeID]uint64
+	origins sync.Map // cluster.NodeID to uint64
 }
 
+// Note records the current origin of a node.
 func (s *Senders) Note(node cluster.NodeID, origin uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.origins == nil {
-		s.origins = map[cluster.NodeID]uint64{}
+	if known, _ := s.origins.Load(node); known != origin {
+		s.origins.Store(node, origin)
 	}
-	s.origins[node] = origin
 }
 
 // nodeOf returns the node with the given origin, or "" if that is this node.
 func (s *Senders) nodeOf(origin uint64) cluster.NodeID {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for node, o := range s.origins {
+	for node, o := range s.origins.Range {
 		if o == origin {
-			return node
+			return node.(cluster.NodeID)
 		}
 	}
 	return ""

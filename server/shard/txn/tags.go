@@ -20,8 +20,8 @@ import (
 // not reached to one that it has passed. Such an invalidation cannot finish while the transaction locks the source,
 // so the coordinator finds it by asking all members for their invalidations in flight.
 
-// tagsAnswerWithin is how long a transaction waits for the members' answers.
-const tagsAnswerWithin = 2 * time.Second
+// tagsTimeout is how long a transaction waits for the members' answers.
+const tagsTimeout = 2 * time.Second
 
 // Invalidation is a call of this node that invalidates tags and that some partitions have not answered.
 type Invalidation struct {
@@ -30,6 +30,7 @@ type Invalidation struct {
 	left atomic.Int32
 }
 
+// Invalidations is the set of this node's invalidations in flight. The zero value is ready to use.
 type Invalidations struct {
 	mu  sync.Mutex
 	all map[*Invalidation]struct{} // guarded by mu
@@ -75,7 +76,7 @@ func (s *Invalidations) hasAny(tags []byte) bool {
 	return false
 }
 
-// serveInvalidating answers CallInvalidating.
+// serveInvalidating answers host.CallInvalidating.
 func (m *Manager) serveInvalidating(_ cluster.NodeID, tags []byte, reply func([]byte)) {
 	reply(pack.AppendFlag(nil, m.Invalidations.hasAny(tags)))
 }
@@ -96,7 +97,7 @@ func (m *Manager) tagsSettled(tags []byte) bool {
 			})
 		}
 	}
-	late := time.NewTimer(tagsAnswerWithin)
+	late := time.NewTimer(tagsTimeout)
 	defer late.Stop()
 	for range nodes {
 		select {

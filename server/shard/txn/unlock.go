@@ -16,7 +16,7 @@ import (
 //
 // If such a follower may exist, the partition logs an empty prepare and stays locked until the outcome.
 // A lock without an entry would not be enough, because it is lost when the leader changes.
-// A cluster with a WAL always does this, because a leader whose disks fill serves the old values too (readonly.go).
+// A cluster with a WAL always does this, because a leader whose disks fill serves the old values too (replica/readonly.go).
 //
 // The same applies to the uncommitted writes of others that the transaction has read. Only an eager transaction runs on
 // top of such writes. It is in-process, so that its coordinator can see them, and it expects to log entries anyway.

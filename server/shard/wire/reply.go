@@ -12,15 +12,9 @@ import (
 // MaxEntry is the size at which an entry takes no further batch. Larger buffers are handed over instead of copied.
 const MaxEntry = 256 << 10
 
-// Refuse is an answer that gives n commands an error.
+// Refuse returns an answer that has the same error reply for n commands.
 func Refuse(n int, err protocol.Error) (answer []byte) {
-	var w protocol.Writer
-	w.Error(err)
-	text, _ := w.Bytes()
-	for range n {
-		answer = pack.AppendBytes(answer, text)
-	}
-	return answer
+	return bytes.Repeat(pack.AppendBytes(nil, ErrorReply(err)), n)
 }
 
 // ErrorReply encodes an error reply.
@@ -30,6 +24,7 @@ func ErrorReply(err protocol.Error) []byte {
 	return out.Drain()
 }
 
+// IsError reports whether an encoded reply is an error.
 func IsError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
 
 // RelayReply writes a partition's reply so that out counts it if it is an error.
@@ -64,7 +59,7 @@ func ArrayOf(b []byte) (n int, rest []byte) {
 	return max(n, 0), b[i+1:]
 }
 
-// NextElement cuts off the first of some scalars.
+// NextElement splits a sequence of encoded scalars after the first one.
 func NextElement(b []byte) (e, rest []byte) {
 	i := bytes.IndexByte(b, '\n')
 	if i < 0 {
@@ -78,7 +73,7 @@ func NextElement(b []byte) (e, rest []byte) {
 	return b[:end], b[end:]
 }
 
-// BulkOf is what an encoded bulk string holds.
+// BulkOf returns the content of an encoded bulk string.
 func BulkOf(b []byte) []byte {
 	i := bytes.IndexByte(b, '\n')
 	if i < 0 || len(b) < i+3 {
@@ -87,7 +82,7 @@ func BulkOf(b []byte) []byte {
 	return b[i+1 : len(b)-2]
 }
 
-// ArgBytes is how many bytes arguments have.
+// ArgBytes returns the total length of args.
 func ArgBytes(args [][]byte) (n int64) {
 	for _, a := range args {
 		n += int64(len(a))
