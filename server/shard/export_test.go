@@ -83,15 +83,6 @@ func (l *Log) ProposeIn(p int, words ...string) {
 	l.replicas[p].Enqueue(b, false)
 }
 
-// Needs returns the memory that the leader of partition p reserves for a batch of calls.
-func (l *Log) Needs(p int, calls [][][]byte) int64 {
-	var b replica.Request
-	for _, args := range calls {
-		b.Add(args)
-	}
-	return l.replicas[p].Needs(&b)
-}
-
 // Transfer runs one command of package transfer.
 func (l *Log) Transfer(words ...string) protocol.Reply {
 	args := make([][]byte, len(words))
