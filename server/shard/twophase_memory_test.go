@@ -2,7 +2,10 @@ package shard_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // A transaction that locks out of order can deadlock unless it gives up quickly.
@@ -29,8 +32,15 @@ func TestParticipantDoesNotWaitForEviction(t *testing.T) {
 			t.Errorf("TryLock = %v after %s, want an immediate overdraft", locked, time.Since(start))
 		}
 		time.Sleep(time.Second) // the lock times out
+
+		// A stalled backup pauses the evictions, which would otherwise reduce the shortage before the lock arrives.
+		stalled := reserve.Reader{Copies: func() int64 { return fullMemory }, Limit: func() int64 { return 1 }, Timeout: time.Minute, Abort: func() {}}
+		for _, n := range f.nodes {
+			t.Cleanup(n.ks.Pacer().Add(stalled))
+		}
 		f.leader(1).ks.SetMaxMemory(fullMemory / 4)
 		log.BoundChanged()
+		synctest.Wait()
 		start = time.Now()
 		if locked := log.TryLock(2, 1, 1000); locked || time.Since(start) > 0 {
 			t.Errorf("far above maxmemory, TryLock = %v after %s, want an immediate failure", locked, time.Since(start))
