@@ -33,3 +33,16 @@ func TestLocalCallsShareTheBudgetOfTheirTransaction(t *testing.T) {
 		}
 	})
 }
+
+func TestLocalCallsSendLargeStringsWithoutACopy(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const size = 1 << 20
+		f, keys := newOneLeader(t)
+		f.client(0).do("SET", keys[1], strings.Repeat("x", size))
+		out := new(protocol.Writer)
+		f.nodes[0].exec(&engine.Batch{Out: out}, []string{"GET " + keys[0], "GET " + keys[1]})
+		if pinned, reply := out.Pinned(), out.Drain(); pinned < size {
+			t.Errorf("%d of %d bytes refer to the stored value", pinned, len(reply))
+		}
+	})
+}

@@ -115,9 +115,3 @@ func (a *admission) defersWrite(b *Request) bool {
 	b.Done(host.DeferredError(size))
 	return true
 }
-
-// Needs returns the memory that the leader would reserve for a request.
-func (r *Replica) Needs(b *Request) int64 {
-	r.admission.forecast(b)
-	return b.needs()
-}

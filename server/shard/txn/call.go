@@ -61,8 +61,8 @@ func (s *txCallState) release() {
 }
 
 // runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
-// answer. The call has a budget of its own if shared is nil.
-func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, shared *command.Budget, answer []byte) []byte {
+// answer.
+func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
 	if string(x.Args[0]) == renewGuardsCall {
 		return cr.renewGuards(x.Args[1:], answer)
 	}
@@ -75,14 +75,7 @@ func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.
 		Settings: cr.host.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
 	c.Origin, c.Node = x.Client, x.Node
-	if shared != nil {
-		c.Budget = *shared
-		c.Budget.Copied = true
-		defer func() { // the coordinator counts the reply when it relays it
-			c.Budget.Held, c.Budget.Copied = shared.Held, shared.Copied
-			*shared = c.Budget
-		}()
-	} else if c.Budget = cr.host.NewBudget(len(answer)); c.Scripted { // its writes are limited together
+	if c.Budget = cr.host.NewBudget(len(answer)); c.Scripted { // its writes are limited together
 		c.Budget.ResumeBatch(b.DatasetBefore)
 	}
 	cmd, err := cr.resolveStep(x.Args)
@@ -94,9 +87,7 @@ func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.
 	default:
 		b.DB.Select(x.DB)
 		c.Cmd = cmd
-		if shared == nil { // no reservation covers the arguments
-			cr.host.CollectBeforeApply(x.Longest())
-		}
+		cr.host.CollectBeforeApply(x.Longest())
 		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}

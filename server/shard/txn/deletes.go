@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -74,7 +73,7 @@ func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 		return false
 	}
 	if d.add(co.manager.calls.callOf(c, c.Args), listed); d.keys >= maxDeferredKeys || d.bytes >= maxDeferredBytes {
-		co.send(h, nil, nil)
+		co.send(h, nil)
 	}
 	return true
 }
@@ -95,7 +94,7 @@ func (d *deferredDeletes) takeListed(db int, key []byte) bool {
 func (co *coordinator) sendDeferred() bool {
 	for _, h := range co.held {
 		if len(h.deletes.calls) > 0 && !co.failed() {
-			co.send(h, nil, nil)
+			co.send(h, nil)
 		}
 	}
 	return !co.failed()
@@ -103,7 +102,7 @@ func (co *coordinator) sendDeferred() bool {
 
 // send runs a partition's deferred deletes and then call, unless it is nil. It returns the encoded
 // result of call. If ok is false, the transaction has failed.
-func (co *coordinator) send(h *heldPartition, call *wire.TxCall, caller *engine.Call) (result pack.Reader, ok bool) {
+func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Reader, ok bool) {
 	d := &h.deletes
 	calls, deletes := slices.Grow(h.prefetched.takeReads(), len(d.calls)+2), d.calls
 	for i := range deletes {
@@ -115,11 +114,7 @@ func (co *coordinator) send(h *heldPartition, call *wire.TxCall, caller *engine.
 			co.manager.host.CollectBeforeApply(call.Longest())
 		}
 	}
-	r := request{calls: calls}
-	if caller != nil {
-		r.budget, r.readOnly = &caller.Budget, len(deletes) == 0 && replica.IsPlainRead(caller.Cmd)
-	}
-	answer := co.ask(h, r)
+	answer := co.ask(h, request{calls: calls})
 	if result = answer.results(); !co.check(answer) || !co.confirmReads(h, &result) {
 		return result, false
 	}

@@ -47,10 +47,13 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	case co.deferDelete(p, c):
 		c.Changes = 1
 		c.Out.Int(1)
+	case co.reachLocal(p):
+		co.runDirectly(co.heldAs(p), c)
+		return true
 	default:
 		reply := co.readPrefetched(p, c)
 		if c.Changes = 0; reply == nil {
-			c.Changes, reply = co.call(p, co.manager.calls.callOf(c, c.Args), c)
+			c.Changes, reply = co.call(p, co.manager.calls.callOf(c, c.Args))
 			wire.AdoptBuffer(c.Out, reply)
 		}
 		wire.RelayReply(c.Out, reply)
@@ -59,10 +62,26 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	return true
 }
 
-// call runs a call in a partition other than the home. If that fails, the whole group aborts. caller is the
-// client's call, or nil if x is only a part of it.
-func (co *coordinator) call(p int, x wire.TxCall, caller *engine.Call) (changes int, reply []byte) {
-	co.reachLocal(p) // a call that is sent with the lock would not share the budget and the time
+// runDirectly runs a call in a local participant with the client's own writer and memory budget. A large string is
+// then sent without a copy, and does not count against the reply limit.
+func (co *coordinator) runDirectly(h *heldPartition, c *engine.Call) {
+	if h.deletes.listed = nil; len(h.deletes.calls) > 0 {
+		co.send(h, nil)
+	}
+	db, now := c.DB, c.Now
+	ran := !co.failed() && co.within(h, !replica.IsPlainRead(c.Cmd), func(tx *engine.Tx) {
+		c.DB, c.Now = h.local.batch.DB, h.local.batch.Now
+		c.DB.Select(db.Index())
+		tx.RunHere(c)
+	})
+	if c.DB, c.Now = db, now; !ran {
+		c.Out.Error(host.ErrDown)
+	}
+}
+
+// call runs a call in a partition other than the home. If that fails, the whole group aborts.
+func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
+	co.reachLocal(p) // a call that is sent with the lock would not have the home's time
 	if co.failed() || !co.reach(p, x) {
 		return 0, wire.ErrorReply(host.ErrDown)
 	}
@@ -72,7 +91,7 @@ func (co *coordinator) call(p int, x wire.TxCall, caller *engine.Call) (changes 
 	case co.group[0].plan != nil: // the body has departed from the plan
 		co.err = host.ErrNotLogged
 	default:
-		if results, ok := co.send(h, &x, caller); ok {
+		if results, ok := co.send(h, &x); ok {
 			return nextResult(&results)
 		}
 	}
@@ -91,11 +110,11 @@ func (h *heldPartition) takeResult() (changes int, reply []byte) {
 // runIn runs a call in the partition of its keys, at home or elsewhere.
 func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, reply []byte) {
 	if p != co.id.Home || co.failed() {
-		return co.call(p, x, nil)
+		return co.call(p, x)
 	}
 	db := co.batch.DB.Index()
 	defer co.batch.DB.Select(db)
-	d := pack.Reader{Rest: co.manager.calls.runTxCall(tx.RunHere, co.batch, x, nil, nil)}
+	d := pack.Reader{Rest: co.manager.calls.runTxCall(tx.RunHere, co.batch, x, nil)}
 	return nextResult(&d)
 }
 

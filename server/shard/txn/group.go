@@ -164,7 +164,12 @@ func (co *coordinator) NextStep() bool {
 
 // within calls f in the run of a local participant, or fails the group and returns false.
 func (co *coordinator) within(h *heldPartition, writes bool, f func(*engine.Tx)) bool {
-	if h.local == nil || !h.local.within(co.now, writes, f) {
+	measured := func(tx *engine.Tx) {
+		if f(tx); writes {
+			co.setUsage(h, tx.Memory())
+		}
+	}
+	if h.local == nil || !h.local.within(co.now, writes, measured) {
 		co.err = host.ErrNotLogged
 		return false
 	}

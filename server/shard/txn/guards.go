@@ -33,7 +33,7 @@ func (co *coordinator) renewGuards(x *attempt) {
 		for _, g := range s.guards {
 			args = append(args, g.Append(nil))
 		}
-		_, reply := co.call(s.p, wire.TxCall{Args: args}, nil)
+		_, reply := co.call(s.p, wire.TxCall{Args: args})
 		for d := (pack.Reader{Rest: reply}); d.More() && !co.failed(); {
 			renewed = append(renewed, engine.ReadGuard(&d))
 		}

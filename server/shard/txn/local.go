@@ -74,7 +74,7 @@ func (x *localParticipant) try(r request) (answer response, done bool) {
 	if r.op != 0 {
 		return nil, false
 	}
-	x.within(r.now, !r.readOnly, func(tx *engine.Tx) { answer = x.runCalls(tx, r) })
+	x.within(r.now, true, func(tx *engine.Tx) { answer = x.runCalls(tx, r.calls) })
 	return answer, true
 }
 
@@ -167,7 +167,7 @@ func (x *localParticipant) RunBody(run *replica.Run) (repeats bool) {
 // serveRequests is the body of the turn. It returns when the coordinator requests the prepare.
 func (x *localParticipant) serveRequests(tx *engine.Tx) {
 	for more := true; more && !x.replica.AwaitsRetime(); {
-		if x.answer, x.current.calls = x.runCalls(tx, x.current.request), nil; x.answer == nil {
+		if x.answer, x.current.calls = x.runCalls(tx, x.current.calls), nil; x.answer == nil {
 			break
 		}
 		if x.current.op&wire.TxPrepare != 0 {
@@ -191,9 +191,9 @@ func (x *localParticipant) setIdle(tx *engine.Tx) {
 }
 
 // runCalls returns nil if the run must abort.
-func (x *localParticipant) runCalls(tx *engine.Tx, r request) response {
+func (x *localParticipant) runCalls(tx *engine.Tx, calls []wire.TxCall) response {
 	answer := append(make([]byte, 0, 64), byte(wire.TxDone), 0)
-	for _, call := range r.calls {
+	for _, call := range calls {
 		switch {
 		case call.Flags&wire.CallBlockReads != 0: // a coordinator of release 0.3 publishes messages before it commits
 			x.run.Hide(replica.EveryKey)
@@ -202,7 +202,7 @@ func (x *localParticipant) runCalls(tx *engine.Tx, r request) response {
 		case call.Flags&wire.CallUsage != 0:
 			answer = binary.LittleEndian.AppendUint64(answer, uint64(tx.Memory()))
 		case call.Flags&wire.CallCut == 0:
-			answer = x.calls.runTxCall(tx.RunHere, &x.batch, call, r.budget, answer)
+			answer = x.calls.runTxCall(tx.RunHere, &x.batch, call, answer)
 		case x.calls.cuts.add(call.Client, x.p):
 			answer = append(answer, x.calls.host.Cluster.ID()...)
 		default:

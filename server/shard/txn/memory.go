@@ -38,9 +38,13 @@ func (co *coordinator) ask(h *heldPartition, r request) response {
 	if !measures || answer.status() != wire.TxDone || at < responseHeader {
 		return answer
 	}
-	used := int64(binary.LittleEndian.Uint64(answer[at:]))
-	co.batch.RemoteMemory, h.memory = co.batch.RemoteMemory+used-h.memory, used
+	co.setUsage(h, int64(binary.LittleEndian.Uint64(answer[at:])))
 	return answer[:at]
+}
+
+func (co *coordinator) setUsage(h *heldPartition, bytes int64) {
+	co.batch.RemoteMemory += bytes - h.memory
+	h.memory = bytes
 }
 
 // needs returns the memory that the group may need.

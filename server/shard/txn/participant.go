@@ -6,7 +6,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -29,10 +28,8 @@ type request struct {
 	guards []engine.Guard // with wire.TxJoin
 	calls  []wire.TxCall
 
-	// These are hints that are not encoded.
-	now      int64 // the time in the home, or 0
-	readOnly bool
-	budget   *command.Budget // of the client's call, or nil; only try may use it
+	// This is not encoded.
+	now int64 // the time in the home, or 0
 }
 
 func (r request) encode(id wire.TxID, p int) []byte {

@@ -66,7 +66,7 @@ func (f *prefetchedKeys) receive(h *heldPartition) {
 // readPrefetched returns the reply of a call from a copy, or nil if it must be sent to partition p.
 func (co *coordinator) readPrefetched(p int, c *engine.Call) []byte {
 	h := co.heldAs(p)
-	if h == nil || h.local != nil || co.failed() || co.batch.Prefetcher == nil || len(h.deletes.calls) > 0 {
+	if h == nil || co.failed() || co.batch.Prefetcher == nil || len(h.deletes.calls) > 0 {
 		return nil
 	}
 	f := &h.prefetched
