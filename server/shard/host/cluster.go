@@ -41,7 +41,7 @@ func (h *Host) AdoptSeed() error {
 		return errNoSeed
 	}
 	h.Keyspace.Reseed(seed)
-	h.clusterNumber.Store(clusterNumberOf(seed))
+	h.clusterNumber.Store(xxhash.Sum64(append(binary.LittleEndian.AppendUint64(nil, seed), "epoch"...))) // does not reveal the seed
 	h.seeded.Store(true)
 	return nil
 }
@@ -50,11 +50,6 @@ var errNoSeed = errors.New("data arrived before this node had loaded the cluster
 
 // ClusterNumber returns the number that identifies this cluster in marks and lease epochs.
 func (h *Host) ClusterNumber() uint64 { return h.clusterNumber.Load() }
-
-// clusterNumberOf derives the cluster's number without revealing its seed.
-func clusterNumberOf(seed uint64) uint64 {
-	return xxhash.Sum64(append(binary.LittleEndian.AppendUint64(nil, seed), "epoch"...))
-}
 
 // Life returns a nonzero number that changes whenever a partition is recreated.
 func (h *Host) Life() uint64 {

@@ -82,9 +82,10 @@ type remoteCall struct {
 	parts []Part
 	end   func(i int, err error) // called if part i ends before the answer arrives
 
-	begun      int64       // ms
-	open       int         // guarded by remoteCalls.mu; parts that have not ended
-	prev, next *remoteCall // guarded by remoteCalls.mu
+	begun int64        // ms
+	open  int          // guarded by remoteCalls.mu; parts that have not ended
+	next  *remoteCall  // guarded by remoteCalls.mu
+	link  **remoteCall // guarded by remoteCalls.mu; the list's pointer to this call
 }
 
 // Part is the share of one partition in a call to another node.
@@ -103,9 +104,9 @@ func (r *remoteCalls) begin(c *remoteCall) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.next = r.first; c.next != nil {
-		c.next.prev = c
+		c.next.link = &c.next
 	}
-	r.first = c
+	r.first, c.link = c, &r.first
 }
 
 // answered removes a call from the list. Part.Ended does not change afterwards.
@@ -113,44 +114,34 @@ func (r *remoteCalls) answered(c *remoteCall) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.open > 0 {
-		r.remove(c)
+		c.unlink()
 	}
 }
 
-// remove is called with mu held.
-func (r *remoteCalls) remove(c *remoteCall) {
-	if c.prev != nil {
-		c.prev.next = c.next
-	} else {
-		r.first = c.next
-	}
+// unlink is called with remoteCalls.mu held.
+func (c *remoteCall) unlink() {
+	*c.link = c.next
 	if c.next != nil {
-		c.next.prev = c.prev
+		c.next.link = c.link
 	}
-	c.prev, c.next, c.open = nil, nil, 0
+	c.link, c.next, c.open = nil, nil, 0
 }
 
-// endedPart is a part whose end callback is due.
-type endedPart struct {
-	call *remoteCall
-	i    int
-}
-
-// overdue ends and returns the parts for which over is true.
-func (r *remoteCalls) overdue(over func(cluster.NodeID, *Part) bool) (ended []endedPart) {
+// overdue ends the parts for which over is true, and returns their callbacks, which must run without mu.
+func (r *remoteCalls) overdue(over func(cluster.NodeID, *Part) bool) (ended []func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for c := r.first; c != nil; {
-		next := c.next
+		next, end := c.next, c.end
 		for i := range c.parts {
 			if part := &c.parts[i]; !part.Ended && over(c.node, part) {
 				part.Ended = true
-				ended = append(ended, endedPart{c, i})
+				ended = append(ended, func() { end(i, cluster.ErrUnknown) })
 				c.open--
 			}
 		}
 		if c.open == 0 {
-			r.remove(c)
+			c.unlink()
 		}
 		c = next
 	}
@@ -210,7 +201,7 @@ func (l *Leaders) EndOverdue() {
 		hopeless := unresponsive[node] || l.host.Abandoned()
 		return leader != "" && leader != node || hopeless && part.Deadline != 0 && (part.Deadline <= now || l.NoMajority(part.Partition))
 	})
-	for _, e := range ended {
-		e.call.end(e.i, cluster.ErrUnknown)
+	for _, end := range ended {
+		end()
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Requests for a leaderless partition fail immediately if this node cannot reach a majority of its replicas.
-
 // noMajorityAfter is how many consecutive ticks must find no majority. A single tick could just find a busy node.
 const noMajorityAfter = 3
 

@@ -6,10 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// A stale read must see the earlier writes of its connection. The local replica has them if it has reached a readIndex
-// that was requested after their acknowledgement. Otherwise the read goes to the leader.
-
-// lacksOwnWrite reports whether a stale read of key in partition p must go to the leader for that reason.
+// lacksOwnWrite reports whether a stale read of key in partition p must go to the leader to see its connection's writes.
 // Without a leader, only reads in the pipeline of a write do so, because LOCAL reads must stay available.
 func (r *Reader) lacksOwnWrite(c *engine.Call, p int, key []byte) bool {
 	if c.Writes == nil {

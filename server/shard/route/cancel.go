@@ -23,9 +23,6 @@ type blockedID struct{ origin, seq uint64 }
 func (rt *Router) blockedAt(b *batch, node cluster.NodeID) {
 	rt.blocked.mu.Lock()
 	defer rt.blocked.mu.Unlock()
-	if rt.blocked.away == nil {
-		rt.blocked.away = map[*batch]cluster.NodeID{}
-	}
 	rt.blocked.away[b] = node
 	if b.Cancelled.Load() {
 		rt.blocked.cancelled.Store(true)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -41,13 +40,10 @@ func whyNotLogged(kind uint8, answer []byte, i, n int) error {
 	return host.ErrNotLogged
 }
 
-// traffic counts the commands that went from node to node.
-type traffic struct{ sent, taken atomic.Int64 }
-
 // Forwarded returns how many commands this node has forwarded and received, including retries. A transaction or script
 // counts as one.
 func (rt *Router) Forwarded() (sent, taken int64) {
-	return rt.traffic.sent.Load(), rt.traffic.taken.Load()
+	return rt.sent.Load(), rt.taken.Load()
 }
 
 // route starts an attempt of one batch.
@@ -91,18 +87,21 @@ func (rt *Router) forward(list []*batch) {
 // messageBuffers hold messages that are short enough for the bus to copy.
 var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]byte) }}
 
-// encodeBatches returns the body of a CallBatches message, in scratch if it fits:
+// encodeMessage encodes one transaction, or plain batches. A CallBatches message uses scratch if it fits:
 //
 //	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
-func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
+func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
+	if list[0].tx != nil {
+		return host.CallTransact, encodeTransaction(list[0])
+	}
 	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
-		return b.Enclose(binary.AppendUvarint([]byte{1}, b.address()), binary.AppendUvarint(nil, b.Client))
+		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, b.address()), binary.AppendUvarint(nil, b.Client))
 	}
 	size := 8
 	for _, b := range list {
 		size += b.Size() + 8 + checkSize
 	}
-	body := binary.AppendUvarint(slices.Grow(scratch[:0], size), uint64(len(list)))
+	body = binary.AppendUvarint(slices.Grow(scratch[:0], size), uint64(len(list)))
 	for _, b := range list {
 		body = b.Append(binary.AppendUvarint(body, b.address()))
 	}
@@ -114,15 +113,7 @@ func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
 			body = b.check.appendRequest(body)
 		}
 	}
-	return body
-}
-
-// encodeMessage encodes plain batches, or one transaction.
-func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
-	if list[0].tx != nil {
-		return host.CallTransact, encodeTransaction(list[0])
-	}
-	return host.CallBatches, encodeBatches(scratch, list)
+	return host.CallBatches, body
 }
 
 // readResult decodes the result of the next batch from the answer to a message.
@@ -149,7 +140,7 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 	parts := make([]host.Part, len(list))
 	for i, b := range list {
 		parts[i] = host.Part{Partition: b.Partition, Deadline: b.Deadline}
-		rt.traffic.sent.Add(int64(b.Count))
+		rt.sent.Add(int64(b.Count))
 		if b.Has(wire.FlagBlocks) {
 			parts[i].Deadline = 0 // it waits for as long as the leader stays
 			rt.blockedAt(b, node)

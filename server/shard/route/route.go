@@ -196,3 +196,13 @@ func (f *inflight) adoptArguments(c *engine.Call) {
 	c.Args, c.Keys = wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), nil
 	c.ReleaseArgs()
 }
+
+// mayBeNoOp reports whether a write is worth checking with AnswerNoOp. Only the client's node may do so, before the write
+// has a sequence number: a forwarded write may be a retry whose first copy is committed before or after it.
+func (rt *Router) mayBeNoOp(c *engine.Call) bool {
+	if c.Cmd.NoOp == command.NeverNoOp || c.Cmd.NoOpIf(c.Args) == command.NeverNoOp {
+		return false
+	}
+	// Like Redis, a full cluster refuses a command that may need memory, even if it would change nothing.
+	return !c.Cmd.Is(command.DenyOOM) || !rt.host.Keyspace.Bounded() && !rt.memory.AnyFull()
+}

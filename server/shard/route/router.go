@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/localread"
@@ -35,7 +36,7 @@ type Router struct {
 	retries       retries
 	moved         chan struct{} // a partition may have another leader
 	deferredReads deferredReads
-	traffic       traffic
+	sent, taken   atomic.Int64 // see Forwarded
 }
 
 // target is what a sender keeps about one partition.
@@ -61,7 +62,9 @@ func New(h *host.Host, s Services) *Router {
 	rt := &Router{
 		host: h, leaders: s.Leaders, demand: s.Demand, rounds: s.Rounds, replicas: s.Replicas, reads: s.Reads, txns: s.Transactions,
 		memory: s.Memory, run: s.Run, targets: make([]target, len(s.Replicas)), moved: make(chan struct{}, 1),
-		retries: retries{host: h, wake: make(chan struct{}, 1), news: make(chan struct{}, 1)},
+		blocked:       remoteBlocked{away: map[*batch]cluster.NodeID{}},
+		deferredReads: deferredReads{groups: map[readKey]map[*deferredRead]struct{}{}},
+		retries:       retries{host: h, wake: make(chan struct{}, 1), news: make(chan struct{}, 1)},
 	}
 	rt.inflights.New = func() any { return &inflight{router: rt, now: new(protocol.Writer)} }
 	return rt

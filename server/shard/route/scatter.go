@@ -72,3 +72,18 @@ func (b *batch) endInvalidations() {
 	}
 	b.invalidations = nil
 }
+
+// dropNoOpParts removes the parts of a split write that change nothing, and returns the arguments of the
+// others. Each removed part would have added 0 to the reply.
+func (rt *Router) dropNoOpParts(c *engine.Call, g *scatter.Gather, args [][][]byte) [][][]byte {
+	whole, mark, n := c.Args, c.Out.Mark(), 0
+	for at, part := range g.Parts {
+		if c.Args = args[at]; !rt.reads.AnswerNoOp(c, part.Partition) {
+			g.Parts[n], args[n] = part, args[at]
+			n++
+		}
+		c.Out.Truncate(mark)
+	}
+	c.Args, g.Parts = whole, g.Parts[:n]
+	return args[:n]
+}

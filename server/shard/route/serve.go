@@ -55,7 +55,7 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			return
 		}
 		s.list = append(s.list, b)
-		rt.traffic.taken.Add(int64(b.Count))
+		rt.taken.Add(int64(b.Count))
 	}
 	for _, b := range s.list {
 		b.Client = d.Uvarint()
@@ -168,7 +168,7 @@ func (s *forwardedBatches) end(i int, err error) {
 
 // serveTransact runs a batch for another node.
 func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)) {
-	rt.traffic.taken.Add(1)
+	rt.taken.Add(1)
 	d := pack.Reader{Rest: body}
 	p, origin, seq := int(d.Uvarint()), d.U64(), d.Uvarint()
 	if d.Bad || !rt.host.Layout().Has(p) || !rt.leaders.Leads(p) || rt.run == nil {

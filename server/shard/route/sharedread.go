@@ -58,9 +58,6 @@ func (d *deferredReads) add(r *deferredRead) {
 	if r.taken || r.key == (readKey{}) {
 		return
 	}
-	if d.groups == nil {
-		d.groups = map[readKey]map[*deferredRead]struct{}{}
-	}
 	if d.groups[r.key] == nil {
 		d.groups[r.key] = map[*deferredRead]struct{}{}
 	}

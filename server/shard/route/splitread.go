@@ -15,11 +15,7 @@ import (
 
 // A split read, such as MGET, runs in each partition at a different moment and takes no locks. This
 // file detects whether it may have seen only part of a transaction; reread.go then repeats it.
-//
-// A transaction that committed before the read began is visible to all of its parts, because each
-// leader hides the changed keys until it has applied the outcome. So each part carries a version of
-// its leader's History that this node knew before the read began. The leader reports a conflict if
-// a later transaction changed the part's keys.
+// DESIGN.md explains the check. It relies on each leader hiding the changed keys until it has applied the outcome.
 
 // readCheck is the state of that check for one batch.
 type readCheck struct {

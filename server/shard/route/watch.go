@@ -40,9 +40,6 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 func (rt *Router) watchRemote(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
 	body := pack.AppendUvarints(nil, uint64(p), uint64(db))
 	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
-	if len(answer) == 0 {
-		return g, false
-	}
 	in := pack.Reader{Rest: answer}
 	g = engine.ReadGuard(&in)
 	return g, !in.Bad

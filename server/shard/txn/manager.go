@@ -44,8 +44,10 @@ type Manager struct {
 func New(h *host.Host, leaders *host.Leaders, demand *host.Demand, replicas []*replica.Replica, c Commands, contention int) *Manager {
 	return &Manager{
 		host: h, leaders: leaders, demand: demand, replicas: replicas, contention: cmp.Or(contention, defaultContention),
-		calls:    &callRunner{Commands: c, host: h, cuts: &Cuts{host: h, unclaimed: map[uint64]*LocalCut{}}},
-		Outcomes: &Outcomes{host: h, leaders: leaders, replicas: replicas, homes: make([]undecidedSet, len(replicas))},
+		calls:         &callRunner{Commands: c, host: h, cuts: &Cuts{host: h, unclaimed: map[uint64]*LocalCut{}}},
+		messageOrder:  messageOrder{last: map[int]chan struct{}{}},
+		Invalidations: Invalidations{all: map[*Invalidation]struct{}{}},
+		Outcomes:      &Outcomes{host: h, leaders: leaders, replicas: replicas, homes: make([]undecidedSet, len(replicas))},
 	}
 }
 

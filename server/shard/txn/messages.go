@@ -32,9 +32,6 @@ func (x *attempt) holdMessages() {
 	o := &x.manager.messageOrder
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.last == nil {
-		o.last = map[int]chan struct{}{}
-	}
 	for _, p := range partitions {
 		if earlier := o.last[p]; earlier != nil && earlier != held.done {
 			held.earlier = append(held.earlier, earlier)

@@ -30,7 +30,7 @@ type Invalidation struct {
 	left atomic.Int32
 }
 
-// Invalidations is the set of this node's invalidations in flight. The zero value is ready to use.
+// Invalidations is the set of this node's invalidations in flight.
 type Invalidations struct {
 	mu  sync.Mutex
 	all map[*Invalidation]struct{} // guarded by mu
@@ -46,9 +46,6 @@ func (s *Invalidations) Begin(tags [][]byte, parts int) *Invalidation {
 	x.left.Store(int32(parts))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all == nil {
-		s.all = map[*Invalidation]struct{}{}
-	}
 	s.all[x] = struct{}{}
 	return x
 }
@@ -97,15 +94,14 @@ func (m *Manager) tagsSettled(tags []byte) bool {
 			})
 		}
 	}
-	late := time.NewTimer(tagsTimeout)
-	defer late.Stop()
+	late := time.After(tagsTimeout)
 	for range nodes {
 		select {
 		case settled := <-answers:
 			if !settled {
 				return false
 			}
-		case <-late.C:
+		case <-late:
 			return false
 		}
 	}
