@@ -10,9 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/replica"
 )
 
-// Each replica deletes what has expired by its partition's time, which no entry can bring back. Only
-// the passage of time is replicated, so the pace of deletion is a local choice.
-
 const (
 	expireSlice  = 256                  // keys or fields that are deleted under one hold of a partition's locks
 	expireSlices = 8                    // in a partition and a round: one or two milliseconds of work

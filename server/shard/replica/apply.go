@@ -184,15 +184,15 @@ func (r *Replica) Drop() {
 	r.setLeading(0, false)
 	r.applyMu.Lock()
 	defer r.applyMu.Unlock()
-	r.generation.Or(1)
-	r.dropSpeculation(r.speculated.Load())
-	r.host.Keyspace.Clear(r.p)
 	r.reset()
 	r.generation.Add(1)
 }
 
-// reset clears the state other than the keys. It must be called with applyMu held.
+// reset clears the keys and all other state, and leaves the generation odd. It must be called with applyMu held.
 func (r *Replica) reset() {
+	r.generation.Or(1)
+	r.dropSpeculation(r.speculated.Load())
+	r.host.Keyspace.Clear(r.p)
 	r.exec.replies = replyCache{}
 	r.duty.clear()
 	r.Clock.forgetTime()

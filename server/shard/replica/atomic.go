@@ -5,9 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -33,33 +31,19 @@ func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byt
 	})
 }
 
-// speculateAtomic runs an atomic batch speculatively. Blocked calls are served after its last command.
-func (ex *executor) speculateAtomic(e *wire.Entry, b *Request, kept *[]byte) {
-	ex.host.Engine.SpeculateBatch(&engine.Batch{DB: ex.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
-		b.Answer = ex.runAtomic(e, b, b.Answer[:0], tx.RunHere)
-	}}, kept)
-}
-
 // runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
 func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func(*engine.Call)) []byte {
 	if b.Has(wire.FlagNoMemory) {
 		return append(answer, wire.Refuse(b.Count, protocol.ErrOOM)...)
 	}
-	c := &ex.call
 	ex.setClient(b)
 	ex.out.Array(b.Count - 1)
 	answer = flatten(&ex.out, answer)
 	for d := (pack.Reader{Rest: b.Body[len(beginAtomic):]}); d.More(); {
 		ex.args = wire.ReadArgs(&d, ex.args)
-		c.Rand = command.NewRand(e.Seed)
-		e.Seed += host.SeedStep
-		if cmd, err := ex.resolve(b); err != nil {
-			ex.out.Error(err)
-		} else {
-			c.Cmd, c.Args = cmd, ex.args
-			forkRand(&c.Call)
+		if cmd := ex.prepareCall(e, b); cmd != nil {
 			ex.marks.ExpectMark(cmd, ex.args)
-			run(c)
+			run(&ex.call)
 		}
 		answer = flatten(&ex.out, answer)
 	}

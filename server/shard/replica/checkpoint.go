@@ -54,8 +54,7 @@ func (r *Replica) Rebuild(number uint64) {
 	if same {
 		r.diverge(errDiffers)
 	}
-	r.advance() // another goroutine may have found applyMu held
-	r.shared.rounds.Start()
+	r.advanceAndFlush() // another goroutine may have found applyMu held
 }
 
 var errDiffers = errors.New("its data differs from the other replicas")

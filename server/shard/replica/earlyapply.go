@@ -8,10 +8,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A run must see the writes that precede it in the log. Instead of waiting for their commit, the leader applies
-// the plain entries in flight early, under the run's savepoint. They then belong to the speculation like runs.
-// Such entries are deterministic, so followers get the same result when they apply them at commit.
-
 // earlyEntry is the state of a plain entry that may be applied early.
 type earlyEntry struct {
 	keys    KeySet
@@ -46,7 +42,8 @@ func (r *Replica) mayApplyEarly(pr *proposal) bool {
 	return !pr.early.keys.all
 }
 
-// applyEarly adds the plain entries in flight to a speculation. It must be called with applyMu held.
+// applyEarly adds the plain entries in flight to a speculation, because a run must see the writes that precede it.
+// They are deterministic, so followers get the same result at commit. It must be called with applyMu held.
 func (r *Replica) applyEarly(s *speculation) {
 	for pr := r.claimPlain(s); pr != nil; pr = r.claimPlain(s) {
 		e := ownEntry(pr.entry)

@@ -101,10 +101,9 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 
 // runEvict evicts keys in a speculative run.
 func (ex *executor) runEvict(x *memory.Eviction, kept *[]byte) {
-	db := ex.call.DB
-	db.Begin(ex.call.Now, true)
-	freed := db.EvictIn(ex.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) {
-		*kept = appendEvicted(*kept, db.Version(), n, key)
+	ex.db.Begin(ex.call.Now, true)
+	freed := ex.db.EvictIn(ex.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) {
+		*kept = appendEvicted(*kept, ex.db.Version(), n, key)
 	})
 	x.Chosen(freed)
 }

@@ -155,9 +155,16 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 		if whole && held == 0 {
 			c.DB.LockAll()
 		}
-		c.Rand = command.NewRand(e.Seed)
-		e.Seed += host.SeedStep
-		answer = ex.runCommand(e, c, b, answer)
+		if cmd := ex.prepareCall(e, b); cmd != nil {
+			if whole {
+				ex.host.Engine.Replay(c)
+			} else {
+				ex.host.Engine.LockAndReplay(c)
+			}
+			ex.marks.ExpectMark(cmd, ex.args)
+			ex.marks.MarkCall(e, c, whole)
+		}
+		answer = flatten(&ex.out, answer)
 		if !whole {
 			continue
 		}
@@ -183,24 +190,23 @@ func (ex *executor) setClient(b *Request) {
 	ex.out.SetProto(protoOf(b))
 }
 
-// runCommand runs the command in ex.args and appends its reply.
-func (ex *executor) runCommand(e *wire.Entry, c *engine.Call, b *Request, answer []byte) []byte {
+// prepareCall sets up the call for the command in ex.args. If that is refused, it writes the error and returns nil.
+func (ex *executor) prepareCall(e *wire.Entry, b *Request) *command.Command {
+	c := &ex.call
+	c.Rand = command.NewRand(e.Seed)
+	e.Seed += host.SeedStep
 	cmd, err := ex.resolve(b)
 	if err != nil {
 		ex.out.Error(err)
-	} else {
-		c.Cmd, c.Args = cmd, ex.args
-		forkRand(&c.Call)
-		several := ex.host.Keyspace.MultiStripe()
-		if several {
-			ex.host.Engine.LockAndReplay(c)
-		} else {
-			ex.host.Engine.Replay(c)
-		}
-		ex.marks.ExpectMark(cmd, ex.args)
-		ex.marks.MarkCall(e, c, !several)
+		return nil
 	}
-	return flatten(&ex.out, answer)
+	c.Cmd, c.Args = cmd, ex.args
+	// A command gets an independent sequence, unless all replicas must draw the same numbers for it.
+	// Such writes draw at most one number per key, so they are unbiased without a fork.
+	if !cmd.Is(command.Write) || cmd.Is(command.Chooses) { // SPOP is logged as its effects
+		c.Rand = c.Rand.Fork()
+	}
+	return cmd
 }
 
 // resolve returns the command in ex.args, or the error that refuses it.
@@ -328,12 +334,4 @@ func emptied[T any](scratch []T) []T {
 	}
 	clear(scratch[:cap(scratch)])
 	return scratch[:0]
-}
-
-// forkRand gives a command of an entry an independent sequence, unless all replicas must draw the same numbers
-// for it. Such writes draw at most one number per key, so they are unbiased without a fork.
-func forkRand(c *command.Call) {
-	if !c.Cmd.Is(command.Write) || c.Cmd.Is(command.Chooses) { // SPOP is logged as its effects
-		c.Rand = c.Rand.Fork()
-	}
 }

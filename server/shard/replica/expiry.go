@@ -10,11 +10,8 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A read reports that data has expired only if a committed entry has a time after the deadline. Until then,
-// the data can be renewed by an entry in flight, or under a later leader whose clock is slightly behind.
-// tests/model/expiry.pml checks these rules.
-
 // commitTime logs an empty batch, and then runs the read b at the committed time.
+// ../machine/DESIGN.md explains why, and tests/model/expiry.pml checks the rules.
 func (r *Replica) commitTime(b *Request) {
 	var ended atomic.Bool // see takeHeldReads
 	r.push(&Request{

@@ -9,10 +9,7 @@ import (
 
 // gateReason is a set of reasons why the gate is shut. The gate is a counter that is odd while the keyspace has
 // changes that clients must not see yet. Readers check it before and after a read.
-//
-// While runs are in flight and none is executing, the keys that they have not changed hold committed values.
-// Reads of these pass the shut gate. A read of a changed key runs too, but its reply is held until that change
-// commits. A run or a rollback adds two to it, so such a read notices them.
+// A run or a rollback adds two to it, so a read that passes the shut gate notices them.
 type gateReason uint8
 
 const (

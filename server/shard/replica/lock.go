@@ -8,10 +8,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A cross-partition transaction locks a partition by keeping a run open (Turn.Hold). That can last for seconds,
-// mostly in Yield. Meanwhile, the keys that it has not changed hold committed values, and reads of them pass the
-// gate. Expiry counts as a change, because the transaction keeps its earlier time and may still find the key.
-
 // Execute runs a turn that holds the run or was taken into it.
 func (run *Run) Execute(x *Turn) { run.runRequest(x.request) }
 
@@ -34,7 +30,7 @@ func (run *Run) Take(match func(*Turn) bool) *Turn {
 // HasReply reports whether a turn has run in an earlier entry, so that Execute will not run it.
 func (run *Run) HasReply(x *Turn) bool {
 	known, _ := run.replica.exec.lookUpReply(run.s, x.request)
-	return x.request.Seq != 0 && known != fresh
+	return known != fresh
 }
 
 // Yield releases applyMu while it calls wait. An operation that needs the committed state may roll the run back

@@ -16,7 +16,7 @@ func (r *Replica) reportedKeyAges() store.KeyAges {
 	return r.host.Keyspace.EstimateKeyAges(bytes, coldness, r.host.Clock.Millis())
 }
 
-// memoryPartition implements memory.Partition.
+// memoryPartition implements memory.Partition, and memory.Queue while mu is held.
 type memoryPartition struct{ r *Replica }
 
 func (m memoryPartition) Leads() bool              { return m.r.Leads() }
@@ -31,24 +31,21 @@ func (m memoryPartition) CanEvict(now int64) bool {
 
 func (m memoryPartition) LockQueue() memory.Queue {
 	m.r.mu.Lock()
-	return lockedQueue(m)
+	return m
 }
 
-// lockedQueue implements memory.Queue for a partition whose mu is held.
-type lockedQueue struct{ r *Replica }
+func (m memoryPartition) Unlock() { m.r.mu.Unlock() }
 
-func (q lockedQueue) Unlock() { q.r.mu.Unlock() }
-
-func (q lockedQueue) SizeBeforeTx() (bytes int64, running bool) {
-	if s := q.r.speculated.Load(); s != nil && s.locked {
+func (m memoryPartition) SizeBeforeTx() (bytes int64, running bool) {
+	if s := m.r.speculated.Load(); s != nil && s.locked {
 		return s.sizeBefore, true
 	}
 	return 0, false
 }
 
-func (q lockedQueue) Pending(prefix string) (waiting, applying int64) {
-	waiting = pendingBytes(q.r.queued, prefix)
-	for _, pr := range q.r.inflight {
+func (m memoryPartition) Pending(prefix string) (waiting, applying int64) {
+	waiting = pendingBytes(m.r.queued, prefix)
+	for _, pr := range m.r.inflight {
 		switch {
 		case pr.speculation != nil: // the keyspace already has them
 		case pr.applying:

@@ -16,8 +16,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// This file holds a partition's state of two-phase commit, and applies the entries that change it.
-
 // txLedger is a partition's state of cross-partition transactions.
 type txLedger struct {
 	// prepared is the transaction that is prepared here and not finished, or nil. It is part of the replicated

@@ -10,10 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A partition's time never decreases, except by a retime entry. That entry sets the time and shifts all
-// deadlines, so keys keep their remaining TTLs and expired keys stay expired. The leader proposes it
-// when the partition's time is in the future, or when the node's clock has stepped.
-
 // checkTime asks the queue for a retime entry if the partition needs one. now is the node's time.
 func (r *Replica) checkTime(now int64) {
 	if r.Clock.awaitsClock.Swap(false) {
@@ -59,7 +55,8 @@ func (r *Replica) proposeRetime(pr *proposal) {
 	r.propose(pr, nil)
 }
 
-// retime applies the entry. It must be called with applyMu held.
+// retime sets the time and shifts all deadlines, so keys keep their remaining TTLs and expired keys stay expired.
+// It must be called with applyMu held.
 func (r *Replica) retime(e *wire.Entry, d *pack.Reader) {
 	shift, n := binary.Varint(d.Rest)
 	if n <= 0 {

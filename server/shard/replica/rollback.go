@@ -17,21 +17,18 @@ import (
 // rollBack rolls back s, unless it has already ended.
 func (r *Replica) rollBack(s *speculation, why error) {
 	r.applyMu.Lock()
-	if r.speculated.Load() != s || r.host.Closed() {
-		r.applyMu.Unlock()
-		r.advanceAndFlush() // take may have found applyMu held
-		return
-	}
-	err := r.rollBackTo(s)
-	if err == nil {
-		r.openGate(speculating)
+	var err error
+	if r.speculated.Load() == s && !r.host.Closed() {
+		if err = r.rollBackTo(s); err == nil {
+			r.openGate(speculating)
+		}
 	}
 	r.applyMu.Unlock()
 	if err != nil {
 		r.diverge(fmt.Errorf("%w; %w", why, err))
 		return
 	}
-	r.advanceAndFlush()
+	r.advanceAndFlush() // take may have found applyMu held
 }
 
 // errNoRollback means that the replica needs a resync.

@@ -7,14 +7,10 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
-
-// A run shuts the gate, executes requests on top of the entries in flight (speculation.go, earlyapply.go), and logs
-// their effects. Clients see neither the changes nor the replies until that entry commits.
 
 // speculate runs a proposal's requests and proposes their effects. It unlocks applyMu, which take has locked.
 func (r *Replica) speculate(pr *proposal) {
@@ -251,9 +247,6 @@ func (r *Replica) beginRun(pr *proposal) *speculation {
 
 // answerKnown answers a batch that has run before, in a committed entry or in the speculation.
 func (ex *executor) answerKnown(s *speculation, b *Request) bool {
-	if b.Seq == 0 {
-		return false
-	}
 	switch known, answer := ex.lookUpReply(s, b); known {
 	case alreadyApplied:
 		b.Answer = append(b.Answer[:0], answer...)
@@ -266,6 +259,9 @@ func (ex *executor) answerKnown(s *speculation, b *Request) bool {
 }
 
 func (ex *executor) lookUpReply(s *speculation, b *Request) (verdict, []byte) {
+	if b.Seq == 0 {
+		return fresh, nil
+	}
 	if known, answer := s.replies.look(batchID{b.Origin, b.Seq}); known != fresh {
 		return known, answer
 	}
@@ -297,8 +293,10 @@ func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
 
 // runBatchHere runs the commands of a request. It returns false if the request has blocked.
 func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool {
-	if b.IsAtomic() {
-		r.exec.speculateAtomic(e, b, effects)
+	if b.IsAtomic() { // blocked calls are served after its last command
+		r.host.Engine.SpeculateBatch(&engine.Batch{DB: r.exec.db, Now: e.Now, Body: func(tx *engine.Tx) {
+			b.Answer = r.exec.runAtomic(e, b, b.Answer[:0], tx.RunHere)
+		}}, effects)
 		return true
 	}
 	c := &r.exec.call
@@ -307,14 +305,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool 
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		r.exec.args = wire.ReadArgs(&d, r.exec.args)
-		c.Rand = command.NewRand(e.Seed)
-		e.Seed += host.SeedStep
-		cmd, err := r.exec.resolve(b)
-		if err != nil {
-			r.exec.out.Error(err)
-		} else {
-			c.Cmd, c.Args = cmd, r.exec.args
-			forkRand(&c.Call)
+		if cmd := r.exec.prepareCall(e, b); cmd != nil {
 			r.Marks.ExpectMark(cmd, r.exec.args)
 			r.host.Engine.Speculate(c, effects)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {

@@ -2,11 +2,13 @@ package replica
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -24,12 +26,11 @@ import (
 // checksum, because package group checksums its frames and CRC64 would take a third of a resync.
 
 const (
+	snapshotMagic        = "CPS"
 	snapshotVersion      = 2
 	snapshotVersionTx    = 3
 	snapshotVersionMarks = 4
 )
-
-var snapshotMagic = [4]byte{'C', 'P', 'S', snapshotVersion}
 
 // snapshot implements cluster.Snapshot.
 type snapshot struct {
@@ -56,8 +57,7 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	head := append([]byte(nil), snapshotMagic[:]...)
-	head = append(head, 0, 0, 0, 0)
+	head := append([]byte(snapshotMagic), snapshotVersion, 0, 0, 0, 0)
 	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
 	head = r.exec.replies.append(head)
 	tx, marks := r.ledger.appendTx(nil), r.Marks.Append(nil)
@@ -149,9 +149,6 @@ func (r *Replica) Restore(from io.Reader) error {
 	r.applyMu.Lock()
 	defer r.applyMu.Unlock()
 	r.Observers.interrupt(errResynced)
-	r.generation.Or(1)
-	r.dropSpeculation(r.speculated.Load())
-	r.host.Keyspace.Clear(r.p)
 	r.reset()
 	in := bufio.NewReaderSize(from, 1<<16)
 	var fixed [8]byte
@@ -159,7 +156,7 @@ func (r *Replica) Restore(from io.Reader) error {
 		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
 	}
 	version := fixed[3]
-	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion {
+	if string(fixed[:3]) != snapshotMagic || version < snapshotVersion {
 		return fmt.Errorf("the snapshot of partition %d has an invalid header", r.p)
 	}
 	if version > snapshotVersionMarks {
@@ -252,15 +249,14 @@ func (ex *executor) checkDatabase(n int) error {
 
 // loadHidden restores a key that only the read-through commands see.
 func (ex *executor) loadHidden(n int, key, payload []byte) error {
-	db := ex.db
 	if err := ex.checkDatabase(n); err != nil {
 		return err
 	}
-	db.Select(n)
-	db.Begin(0, false)
-	db.LockKey(key)
-	defer db.Unlock()
-	db.RestoreLeased(key, payload)
+	ex.db.Select(n)
+	ex.db.Begin(0, false)
+	ex.db.LockKey(key)
+	defer ex.db.Unlock()
+	ex.db.RestoreLeased(key, payload)
 	return nil
 }
 
@@ -291,4 +287,44 @@ func (ex *executor) loadMark(n int, key []byte, m store.Mark, expireAt int64) er
 		ex.marks.NoteMark(key)
 	}
 	return nil
+}
+
+// snapshotRetry is the retry interval while a partition has a prepared transaction or too many snapshots.
+const snapshotRetry = 20 * time.Millisecond
+
+// WithCommitted calls take while the leader's keyspace holds exactly the committed writes, and retries if take returns
+// store.ErrBusy. It waits for a prepared transaction, unless reads may bypass that transaction too.
+func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+	if err := r.host.ConfirmLeader(ctx, r.p); err != nil {
+		return nil, err
+	}
+	for {
+		sn, err := r.snapshotForBackup(r.passablePrepared(ctx), take)
+		switch {
+		case err == nil:
+			if !r.Leads() { // take may have added an observer after the leadership ended
+				r.Observers.interrupt(errLeadershipLost)
+			}
+			return sn, nil
+		case !errors.Is(err, store.ErrBusy):
+			r.diverge(err)
+			return nil, err
+		}
+		select {
+		case <-time.After(snapshotRetry):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+func (r *Replica) snapshotForBackup(passed *preparedTx, take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+	r.applyMu.Lock()
+	sn, err := (*store.Snapshot)(nil), store.ErrBusy
+	if x := r.ledger.prepared.Load(); x == nil || x == passed { // otherwise writes that the home has committed may be missing
+		sn, err = r.snapshotCommitted(take)
+	}
+	r.applyMu.Unlock()
+	r.advanceAndFlush() // another goroutine may have found applyMu held
+	return sn, err
 }
