@@ -14,8 +14,6 @@
 package multikey
 
 import (
-	"strconv"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
@@ -224,28 +222,4 @@ func (c *call) neighbours() (all [][]int) {
 		all[len(all)-1] = append(all[len(all)-1], i)
 	}
 	return all
-}
-
-// part is the call for some of its keys, which are all of one specification.
-func (c *call) part(keys []int) [][]byte {
-	spec := &c.Cmd.Keys[0]
-	first, last, step := c.refs[0].Pos, c.refs[len(c.refs)-1].Pos, spec.Step
-	if spec.Limit > 1 {
-		step = 1
-	}
-	args := append([][]byte(nil), c.Args[:first]...)
-	if spec.Counted {
-		args[spec.Index+spec.CountAt] = strconv.AppendInt(nil, int64(len(keys)), 10)
-	}
-	for _, k := range keys {
-		pos := c.refs[k].Pos
-		args = append(args, c.Args[pos:pos+step]...)
-	}
-	if ofStreams(c.Cmd) { // an ID for each key stands behind all keys
-		for _, k := range keys {
-			args = append(args, c.Args[last+1+k])
-		}
-		return args
-	}
-	return append(args, c.Args[last+step:]...)
 }

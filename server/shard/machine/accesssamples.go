@@ -9,10 +9,6 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// The leader chooses the keys to evict. It sends samples of its reads to the followers, so that its successor does not
-// evict the hottest keys. Followers report their reads under any policy, because the leader also answers OBJECT
-// IDLETIME.
-
 // roomySampleTicks is the interval between samples while nothing is about to be evicted.
 const roomySampleTicks = 10
 
@@ -21,7 +17,8 @@ func (m *Machine) mayEvictSoon() bool {
 	return m.host.Keyspace.Evicts() && (m.memory.Limited() || limit > 0 && m.host.Keyspace.Dataset() > reserve.HalfFull.Of(limit))
 }
 
-// sendAccessSamples sends these samples, in one message per node:
+// sendAccessSamples sends samples of a leader's reads, so that its successor does not evict the hottest keys. Followers
+// report theirs under any policy, because the leader also answers OBJECT IDLETIME. Each node gets one message:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*
 func (m *Machine) sendAccessSamples() {

@@ -262,12 +262,8 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
 	}
-	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && r.wakes(b)
-}
-
-// wakes reports whether a request may change a key on which a client is blocked.
-func (r *Replica) wakes(b *Request) bool {
-	return !r.eachChanged(b, func(key []byte) bool { return !r.host.Engine.Waited(key) })
+	wakesNobody := func(key []byte) bool { return !r.host.Engine.Waited(key) }
+	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && !r.eachChanged(b, wakesNobody)
 }
 
 // eachChanged visits the keys that a request may change. It returns false if visit does, or if any key may change.

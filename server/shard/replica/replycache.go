@@ -135,14 +135,13 @@ func (s *cachedReply) look(seq uint64) (verdict, []byte) {
 }
 
 func (o *originReplies) lookLong(seq uint64) (verdict, []byte) {
-	i, there := o.findLong(seq)
-	switch {
-	case !there && seq > o.floor:
-		return fresh, nil
-	case !there || o.long[i].lost:
-		return unknown, nil
+	if i, there := o.findLong(seq); there {
+		return o.long[i].look(seq)
 	}
-	return alreadyApplied, o.long[i].answer
+	if seq > o.floor {
+		return fresh, nil
+	}
+	return unknown, nil
 }
 
 func (o *originReplies) findLong(seq uint64) (i int, there bool) {

@@ -10,10 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A rollback restores the savepoint and replays the runs that have committed since, so a leader change needs no
-// resync. It happens when another leader's entry arrives first, when Raft rejects a run's entry, on re-election, and
-// before a snapshot. If the entry commits after all, it is applied as on a follower.
-
 // rollBack rolls back s, unless it has already ended.
 func (r *Replica) rollBack(s *speculation, why error) {
 	r.applyMu.Lock()

@@ -299,7 +299,14 @@ func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapsho
 		return nil, err
 	}
 	for {
-		sn, err := r.snapshotForBackup(r.passablePrepared(ctx), take)
+		passed := r.passablePrepared(ctx)
+		r.applyMu.Lock()
+		sn, err := (*store.Snapshot)(nil), store.ErrBusy
+		if x := r.ledger.prepared.Load(); x == nil || x == passed { // otherwise writes that the home has committed may be missing
+			sn, err = r.snapshotCommitted(take)
+		}
+		r.applyMu.Unlock()
+		r.advanceAndFlush() // another goroutine may have found applyMu held
 		switch {
 		case err == nil:
 			if !r.Leads() { // take may have added an observer after the leadership ended
@@ -316,15 +323,4 @@ func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapsho
 			return nil, err
 		}
 	}
-}
-
-func (r *Replica) snapshotForBackup(passed *preparedTx, take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
-	r.applyMu.Lock()
-	sn, err := (*store.Snapshot)(nil), store.ErrBusy
-	if x := r.ledger.prepared.Load(); x == nil || x == passed { // otherwise writes that the home has committed may be missing
-		sn, err = r.snapshotCommitted(take)
-	}
-	r.applyMu.Unlock()
-	r.advanceAndFlush() // another goroutine may have found applyMu held
-	return sn, err
 }

@@ -182,7 +182,7 @@ func (c *comparison) findVoters() {
 	}
 }
 
-// collect proposes the digest entry and gathers the answers.
+// collect proposes the digest entry, and waits until all live voters have answered or a timeout expires.
 func (c *comparison) collect(ctx context.Context) {
 	vf, in := c.Verifier, make(chan digestAnswer, 16)
 	vf.mu.Lock()
@@ -194,33 +194,9 @@ func (c *comparison) collect(ctx context.Context) {
 		vf.mu.Unlock()
 	}()
 	failed := make(chan error, 1)
-	if c.propose(ctx, func(err error) { failed <- err }) {
-		c.awaitAnswers(ctx, in, failed)
+	if !c.propose(ctx, func(err error) { failed <- err }) {
+		return
 	}
-}
-
-// propose retries until the entry is proposed, and reports whether it was.
-func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
-	r := c.replicas[c.p]
-	for r.Leads() {
-		if r.ProposeCheckpoint(c.number, failed) {
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
-			return false
-		case <-c.host.Quit:
-			return false
-		case <-time.After(proposeRetry):
-		}
-	}
-	c.v.Why = "the partition's leader changed during the comparison"
-	return false
-}
-
-// awaitAnswers waits until all live voters have answered, or a timeout expires.
-func (c *comparison) awaitAnswers(ctx context.Context, in chan digestAnswer, failed chan error) {
 	began := time.Now()
 	timeout := time.NewTimer(verifyTimeout)
 	defer timeout.Stop()
@@ -242,6 +218,26 @@ func (c *comparison) awaitAnswers(ctx context.Context, in chan digestAnswer, fai
 			return
 		}
 	}
+}
+
+// propose retries until the entry is proposed, and reports whether it was.
+func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
+	r := c.replicas[c.p]
+	for r.Leads() {
+		if r.ProposeCheckpoint(c.number, failed) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
+			return false
+		case <-c.host.Quit:
+			return false
+		case <-time.After(proposeRetry):
+		}
+	}
+	c.v.Why = "the partition's leader changed during the comparison"
+	return false
 }
 
 // judge compares each answer with the most common digest. It resyncs a replica only if a majority has that digest.
