@@ -35,7 +35,7 @@ func (n *fakeNode) RecordLibraries()              { n.recorded++ }
 func (*fakeNode) CheckDir() error                 { return nil }
 func (*fakeNode) SetImporting(bool)               {}
 func (*fakeNode) Up() bool                        { return false }
-func (*fakeNode) Begin(func()) bool               { return false }
+func (*fakeNode) Go(func()) bool                  { return false }
 func (n *fakeNode) SetRules(rules []replica.Rule) { n.rules = rules }
 func (*fakeNode) SetFenced(bool)                  {}
 func (*fakeNode) Joining() bool                   { return false }
