@@ -22,7 +22,7 @@ import (
 //	prepare   transaction | term | answers and effects as above
 //	decide    transaction | partitions (count, number*) | answers and effects as above
 //	finish    transaction | committed u8
-//	mirrors   see marks.go in package shard
+//	mirrors   see package marks
 //	retime    shift in ms (signed varint)
 type Entry struct {
 	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
