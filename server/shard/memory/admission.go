@@ -159,12 +159,17 @@ func (c *Controller) settle(w *waiter) bool {
 	return false
 }
 
-// awaitsDeletion reports whether a write that does not fit should wait for the deletion of expired keys, or of
-// flushed keys that a snapshot holds or that still count against a quota.
+// routineCopies is the size of the old values that short transactions may hold at any time.
+const routineCopies = 64 << 10
+
+// awaitsDeletion reports whether a write that does not fit should wait for the deletion of expired keys, of
+// flushed or evicted keys that a snapshot holds, or of flushed keys that still count against a quota.
 func (c *Controller) awaitsDeletion(w *waiter) bool {
 	now := nowMs()
 	flushed := c.ks.FlushedInSnapshots() > w.need.Bytes || len(w.need.Prefixes) > 0 && c.ks.HasGarbage()
-	return now-w.since < c.o.MaxWait.Milliseconds() && (flushed || c.o.Host.ExpiryFreesMemory(now))
+	evicted := c.ks.Evicts() && w.need.Bytes > c.planner.MaxWrite(w.need.Partition, "") &&
+		c.ks.ChargedTo(reserve.Snapshots) > w.need.Bytes+routineCopies
+	return now-w.since < c.o.MaxWait.Milliseconds() && (flushed || evicted || c.o.Host.ExpiryFreesMemory(now))
 }
 
 // slowEvictionFactor multiplies MaxWait for a small write that only waits for evictions.

@@ -355,3 +355,22 @@ func TestAnyFullMeasuresAgainBeforeRefusing(t *testing.T) {
 		}
 	})
 }
+
+func TestWriteWaitsForASnapshotThatHoldsItsMemory(t *testing.T) {
+	for _, ends := range []bool{true, false} {
+		withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+			n.ks.Charge(reserve.Snapshots, maxMemory)
+			n.c.Broadcast()
+			w := n.hold(t, 100)
+			if len(w.resumed) > 0 {
+				t.Fatalf("the write did not wait: %+v", <-w.resumed)
+			}
+			if ends {
+				n.ks.Charge(reserve.Snapshots, -maxMemory)
+			}
+			if v := <-w.resumed; v.Refused == ends {
+				t.Errorf("the snapshot has ended: %v, verdict = %+v", ends, v)
+			}
+		})
+	}
+}
