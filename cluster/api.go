@@ -61,6 +61,7 @@ type Topology struct {
 	HashSeed   uint64 // secret: of the key hash
 	Replicas   int    // copies wanted of each partition
 	Arbitrates bool   // a partition can continue with one of two replicas
+	SplitEpoch uint64 // the epoch in which a split has created the partitions, or 0
 	Partitions []Partition
 	Nodes      []NodeInfo // in order of ID
 	index      map[NodeID]int
@@ -117,6 +118,14 @@ func (t *Topology) Node(id NodeID) (*NodeInfo, bool) {
 
 // Layout returns the mapping of keys to partitions. It has none until the cluster has formed.
 func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)) }
+
+// Partition returns partition p, or the zero value if it does not exist yet.
+func (t *Topology) Partition(p int) Partition {
+	if p >= len(t.Partitions) {
+		return Partition{}
+	}
+	return t.Partitions[p]
+}
 
 // PartitionOf maps a slot (0..16383) to its partition.
 func (t *Topology) PartitionOf(slot int) int { return t.Layout().OfSlot(slot) }

@@ -51,6 +51,9 @@ func (n *Node) bootstrap(heard []hello) error {
 		if h.Partitions != 0 && h.Partitions != n.options.Partitions {
 			return fmt.Errorf("node %s at %s was started with %d partitions, but this node was started with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
 		}
+		if h.Unsplit != n.options.StartUnsplit {
+			return fmt.Errorf("only one of this node and node %s at %s was started with partitions auto: use the same --partitions on all nodes", h.Node, h.addr)
+		}
 		ids[h.Node] = h
 	}
 	if len(ids)+1 < expect {

@@ -37,7 +37,8 @@ type controller struct {
 	gatherer    meta.Gatherer
 	gatherCalls []gatherCall
 
-	held votelessLog // its own goroutine's
+	partitions int         // its own goroutine's; see noteLayout
+	held       votelessLog // its own goroutine's
 }
 
 // orderTarget identifies a sequence of orders that are sent one at a time.
@@ -174,6 +175,7 @@ func (c *controller) run() {
 func (c *controller) plan() {
 	term := c.node.metadata.group.Load().Leads() // before observe; see meta.State.CheckTerm
 	state := c.node.Meta()
+	c.noteLayout(state)
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
 	c.followTraffic(state, seen)
@@ -213,6 +215,14 @@ func (c *controller) plan() {
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
 	}
+}
+
+// noteLayout discards all observations after a split, so that the new partitions do not seem to have long been leaderless.
+func (c *controller) noteLayout(s *meta.State) {
+	if c.partitions == 1 && len(s.Partitions) > 1 {
+		c.leadershipChanged(c.node.metadata.leads())
+	}
+	c.partitions = len(s.Partitions)
 }
 
 // observe is the planner's view of what was heard.

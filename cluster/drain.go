@@ -144,7 +144,7 @@ func (r *replica) anchorServer() group.ServerID {
 	state := r.node.Meta()
 	for _, s := range r.report().Servers {
 		if s.Node == state.Anchor(r.p) && s.Generation != r.generation && s.Voter && s.Contact && !state.IsStopped(s.Node) {
-			if replica := state.Partitions[r.p].Find(s.Node); replica != nil {
+			if replica := state.Partition(r.p).Find(s.Node); replica != nil {
 				return serverID(*replica)
 			}
 		}

@@ -185,7 +185,7 @@ func (n *Node) checkLog(w *wal.WAL) error {
 			return errForeign
 		}
 		for _, k := range w.Keys() {
-			if k.Group == sealGroup {
+			if k.Group == sealGroup || w.Store(k).Dropped() || followsSealedLog(w, k) {
 				continue
 			}
 			if _, err := recoverableLog(w, k).Whole(); err != nil {
@@ -232,7 +232,7 @@ func (n *Node) disk(p int, generation uint64) *group.Disk {
 	if n.wal == nil {
 		return nil
 	}
-	k := wal.Key{Group: uint64(p) + 1, Generation: generation}
+	k := logKey(p, generation)
 	return &group.Disk{Log: n.wal.Store(k), Stable: n.wal.Store(k), Snapshots: n.wal.Snapshots(k)}
 }
 
@@ -241,7 +241,7 @@ func (n *Node) forget(p int, generation uint64) {
 	if n.wal == nil {
 		return
 	}
-	k := wal.Key{Group: uint64(p) + 1, Generation: generation}
+	k := logKey(p, generation)
 	if n.Meta().WasReset(generation) {
 		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
 		if err := n.wal.MoveAside(k, dir); err != nil {
@@ -257,14 +257,13 @@ func (n *Node) forget(p int, generation uint64) {
 }
 
 // sweep drops what is kept of replicas that left while the node was down.
-func (n *Node) sweep() {
+func (n *Node) sweep(s *meta.State) {
 	if n.wal == nil {
 		return
 	}
-	s := n.Meta()
 	for _, k := range n.wal.Keys() {
 		p := int(k.Group) - 1
-		if p < 0 || p >= len(s.Partitions) {
+		if p < 0 || p >= len(s.Partitions) || k.Generation == s.Split.Parent(n.me.Node) { // settleSplit deletes the parent
 			continue
 		}
 		r := s.Partitions[p].Find(n.me.Node)

@@ -65,7 +65,7 @@ func (r *replica) takeOver(ctx context.Context, o order) error {
 // Such a peer must be fenced before it is removed, or it could be chosen as the survivor itself.
 func (r *replica) needsFence(voters []uint64) bool {
 	s := r.node.Meta()
-	return s.Arbitrates() && slices.ContainsFunc(s.Partitions[r.p].Replicas, func(peer meta.Replica) bool {
+	return s.Arbitrates() && slices.ContainsFunc(s.Partition(r.p).Replicas, func(peer meta.Replica) bool {
 		return peer.Generation != r.generation && slices.Contains(voters, peer.Generation) && !s.Dead(&peer)
 	})
 }

@@ -175,12 +175,14 @@ func (g *statusBuilder) judgeImport() {
 	g.problem(true, remedy, "node %s has not finished importing its standalone data into the cluster. Until it finishes, commands fail with LOADING", id)
 }
 
-func pollUntil(ctx context.Context, done func() bool) error {
+func pollUntil(ctx context.Context, done func() bool) error { return pollEvery(ctx, importPoll, done) }
+
+func pollEvery(ctx context.Context, interval time.Duration, done func() bool) error {
 	for !done() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(importPoll):
+		case <-time.After(interval):
 		}
 	}
 	return nil

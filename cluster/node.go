@@ -60,6 +60,8 @@ type Node struct {
 	handlers  [256]func(from NodeID, body []byte, reply func([]byte))
 	noTimeout [256]bool // by kind; see Await
 
+	split splitState
+
 	diskState
 	healthState
 	savedState
@@ -291,14 +293,18 @@ func (n *Node) reconcileLoop() {
 // reconcile is one round of the reconcile loop's. The topology comes before the replicas, of the same
 // metadata: a machine asks it for what it must know before it gets the first key.
 func (n *Node) reconcile() {
-	n.publishMetadata()
 	s := n.Meta()
+	if !n.followLayout(s) {
+		return
+	}
+	n.publishMetadata(s)
 	n.publish(s)
 	barred := n.checkClockSoon()
 	n.reconcileReplicas(s)
 	if barred != n.clockIsOff() { // a replica that was being opened may have missed the change
 		n.applyMayLead()
 	}
+	n.settleSplit(s)
 	n.logLosses()
 	n.removeRecoverableLogs()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/cluster/wal"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Options is what a node is told at its start, a field for each setting. Zero fields take the defaults
@@ -47,6 +48,11 @@ type Options struct {
 
 	Partitions int // 16; a power of two, 16 to 4096; fixed at birth
 	Replicas   int // 3; copies of each partition
+
+	// StartUnsplit makes a cluster that this node creates start with one partition. Partitions must be layout.SplitCount.
+	StartUnsplit bool
+	// Splitter changes the Machine's layout. Every member of such a cluster needs one.
+	Splitter Splitter
 
 	Durable bool         // groups keep log and snapshots in Dir
 	LogFS   wal.FS       // holds them; nil: the operating system's. Tests have one that fails
@@ -132,6 +138,7 @@ func (o *Options) validate() error {
 	fault(o.Machine == nil, "no state machine")
 	fault(o.Partitions > 4096 || bits.OnesCount(uint(o.Partitions)) != 1,
 		"the \"partitions\" setting is %d, but must be a power of two up to 4096", o.Partitions) // the setting wants 1, or 16 and more: few are for simulations
+	fault(o.StartUnsplit && (o.Splitter == nil || o.Partitions != layout.SplitCount), "the state machine cannot be split")
 	fault(o.Replicas < 1 || o.Replicas > 7, "the \"replicas\" setting is %d, but must be between 1 and 7", o.Replicas)
 	fault(o.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", o.Heartbeat)
 	fault(o.BootstrapExpect > 0 && len(o.Join) == 0, "bootstrap-expect requires a join list")

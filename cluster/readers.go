@@ -24,10 +24,9 @@ func (n *Node) AwaitMetadata(version uint64, done func()) {
 }
 
 // publishMetadata tells the readers of a newer metadata.
-func (n *Node) publishMetadata() {
+func (n *Node) publishMetadata(s *meta.State) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := n.Meta()
 	if s.Version == n.told {
 		return
 	}

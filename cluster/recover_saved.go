@@ -94,7 +94,7 @@ func (g *statusBuilder) judgeSaved() {
 func (n *Node) warnOfSaved() {
 	s := n.Meta()
 	n.each(func(r *replica) {
-		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
+		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partition(r.p), []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
 			n.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. Do not kill -9 this node: it has loaded these keys and deleted their files", "remedy", savedRemedy)
 		}

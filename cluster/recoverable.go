@@ -41,7 +41,7 @@ var seededKey = []byte("seeded")
 
 var errNoRecoverableLog = errors.New("this node does not have the data needed to recover the partition")
 
-// oldWAL is a WAL that was moved aside. It does not change after it has been opened.
+// oldWAL is a WAL that was moved aside. Only a split changes it, before any replica is opened.
 type oldWAL struct {
 	dir     string
 	lineage uint64   // 0 if unknown
@@ -140,9 +140,14 @@ func (n *Node) openOldWAL(dir string) *oldWAL {
 		n.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
 		return old
 	}
-	old.wal = w
+	old.wal, old.logs = w, n.listLogs(w, dir)
+	return old
+}
+
+// listLogs describes the logs in an old WAL.
+func (n *Node) listLogs(w *wal.WAL, dir string) (logs []recoverableReport) {
 	for _, k := range w.Keys() {
-		if k.Group == sealGroup {
+		if k.Group == sealGroup || w.Store(k).Dropped() {
 			continue
 		}
 		term, index, err := recoverableLog(w, k).End()
@@ -150,10 +155,10 @@ func (n *Node) openOldWAL(dir string) *oldWAL {
 			n.log.Warn("cannot read a partition from the old WAL", "dir", dir, "partition", k.Group-1, "error", err)
 		}
 		if err != nil || index > 0 {
-			old.logs = append(old.logs, recoverableReport{Partition: int(k.Group) - 1, Generation: k.Generation, Term: term, Index: index})
+			logs = append(logs, recoverableReport{Partition: int(k.Group) - 1, Generation: k.Generation, Term: term, Index: index})
 		}
 	}
-	return old
+	return logs
 }
 
 func recoverableLog(w *wal.WAL, k wal.Key) group.Disk {
@@ -242,7 +247,7 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 // operator if one of its partitions has restarted empty. The reconcile loop calls it.
 func (n *Node) removeRecoverableLogs() {
 	s := n.Meta()
-	if !s.Born() || !n.isMember() || s.Partitions[0].Epoch == 0 {
+	if !s.Born() || !n.isMember() || !n.hasLayoutOf(s) || s.Partitions[0].Epoch == 0 {
 		return
 	}
 	n.tidyMeta()
@@ -309,7 +314,7 @@ func (old *oldWAL) emptiedPartition(s *meta.State) int {
 		if k.Partition >= len(s.Partitions) {
 			continue
 		}
-		if part := s.Partitions[k.Partition]; part.Epoch > 1 && part.SeedGeneration == 0 && part.Founders[0].Generation > k.Generation {
+		if part := s.Partitions[k.Partition]; part.Epoch > 1 && part.Epoch != s.SplitEpoch() && part.SeedGeneration == 0 && part.Founders[0].Generation > k.Generation {
 			return k.Partition
 		}
 	}

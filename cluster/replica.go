@@ -23,6 +23,7 @@ type replicaPlace struct {
 	newest uint64 // generation that was opened last; the reconcile loop's own
 
 	suspended *group.Suspended // the saved state of generation newest, between loading and opening it
+	inherited *inheritance     // the state that a split has left in the machine, until its replica opens
 }
 
 // replica is one hosted copy of a partition: the group and its way to the Machine.
@@ -45,6 +46,13 @@ func serverID(r meta.Replica) group.ServerID {
 	return group.ServerID(bus.ServerID(r.Node, strconv.FormatUint(r.Lineage, 16), r.Generation))
 }
 
+func serverIDs(replicas []meta.Replica) (ids []group.ServerID) {
+	for _, r := range replicas {
+		ids = append(ids, serverID(r))
+	}
+	return ids
+}
+
 // serverOf is the other way; generations are never given twice, so that they
 // name a replica alone.
 func serverOf(id group.ServerID) (NodeID, uint64) {
@@ -62,16 +70,22 @@ func (n *Node) replicaOf(p int) *replica {
 	return (*slots)[p].open.Load()
 }
 
+// places returns the places of all partitions, and creates them at the first call.
+func (n *Node) places(s *meta.State) []replicaPlace {
+	if n.replicas.Load() == nil {
+		slots := make([]replicaPlace, s.MaxPartitions())
+		n.replicas.Store(&slots)
+	}
+	return *n.replicas.Load()
+}
+
 // reconcileReplicas opens and closes replicas as the metadata says.
 func (n *Node) reconcileReplicas(s *meta.State) {
 	if !s.Born() {
 		return
 	}
 	n.sendLeadersToNew(s)
-	if n.replicas.Load() == nil {
-		slots := make([]replicaPlace, len(s.Partitions))
-		n.replicas.Store(&slots)
-	}
+	places := n.places(s)
 	self := s.Nodes[n.me.Node]
 	// Before this incarnation's own entry was applied, what the log says of this
 	// node is history.
@@ -84,14 +98,14 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 	}
 	if current && !n.swept {
 		n.swept = true
-		n.sweep()
+		n.sweep(s)
 		n.reportNow() // a recovery may be waiting for the first report as a member
 		n.askWhoLeads()
 	}
 	var changes sync.WaitGroup
 	defer n.awaitReplicaChanges(&changes)
 	for p, part := range s.Partitions {
-		place := &(*n.replicas.Load())[p]
+		place := &places[p]
 		var want *meta.Replica
 		if r := part.Find(n.me.Node); current && r != nil && r.Lineage == n.lineage {
 			want = r
@@ -100,7 +114,7 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 		if have != nil && want != nil && have.generation == want.Generation {
 			continue
 		}
-		if have != nil || want != nil {
+		if have != nil || want != nil || current && place.inherited != nil {
 			changes.Add(1)
 			go func() {
 				defer changes.Done()
@@ -144,8 +158,10 @@ func (n *Node) awaitReplicaChanges(changes *sync.WaitGroup) {
 			return
 		case <-n.reconcileNow:
 			n.sleepOrStop(reconcileDelay)
-			n.publishMetadata()
-			n.publish(n.Meta())
+			if s := n.Meta(); n.hasLayoutOf(s) {
+				n.publishMetadata(s)
+				n.publish(s)
+			}
 			defer n.reconcileSoon() // the replicas are looked at again
 		}
 	}
@@ -153,14 +169,20 @@ func (n *Node) awaitReplicaChanges(changes *sync.WaitGroup) {
 
 // change closes what is open and opens what is wanted.
 func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *meta.Replica) {
+	if place.inherited != nil && n.openChild(p, place, part, want) {
+		return
+	}
 	have := place.open.Load()
 	begins := have != nil && want != nil && part.SeedGeneration == have.generation // the partition goes on from this copy
 	var seed *group.Seed
 	if have != nil {
 		place.open.Store(nil)
-		if begins && n.wal == nil {
+		switch {
+		case begins && n.wal == nil:
 			seed = have.finish()
-		} else {
+		case begins && have.needsParent():
+			have.finishOnDisk()
+		default:
 			have.close()
 		}
 		if seed == nil {
@@ -236,11 +258,10 @@ func (n *Node) askAgain() {
 
 func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.Seed, suspended *group.Suspended) error {
 	n := r.node
-	var founders []group.ServerID
-	for _, f := range part.Founders {
-		founders = append(founders, serverID(f))
+	if seed == nil && suspended == nil && r.needsParent() {
+		return errEmptied
 	}
-	local := serverID(want)
+	founders, local := serverIDs(part.Founders), serverID(want)
 	if !contains(part.Founders, want.Generation) || suspended != nil {
 		founders = nil
 	}
@@ -256,7 +277,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		}
 	}
 	disk := n.disk(r.p, want.Generation)
-	if disk != nil && suspended == nil && want.Generation <= n.openedGeneration && want.Role != meta.Learner {
+	if disk != nil && suspended == nil && seed == nil && want.Generation <= n.openedGeneration && want.Role != meta.Learner {
 		if _, last, err := disk.End(); err != nil || last == 0 {
 			return cmp.Or(err, errEmptied)
 		}

@@ -134,7 +134,7 @@ func (n *Node) serveReport(r bus.Request) {
 func (n *Node) report() (r *report, changing bool) {
 	self := n.record()
 	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), LastResort: n.isLastResort()}
-	r.Joining = !n.isMember()
+	r.Joining = !n.isMember() || !n.hasLayoutOf(n.Meta())
 	state := n.Meta()
 	r.Recoverable = n.reportRecoverable(state)
 	if state.Feature >= meta.FeatureRelease6 {

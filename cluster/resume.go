@@ -116,8 +116,8 @@ func (n *Node) loadSaved(s *meta.State) bool {
 }
 
 func (n *Node) loadReplicas(s *meta.State) error {
-	if len(n.saved.Generations) != len(s.Partitions) {
-		return fmt.Errorf("the saved data has %d partitions according to its manifest, but the cluster has %d", len(n.saved.Generations), len(s.Partitions))
+	if len(n.saved.Generations) != s.MaxPartitions() {
+		return fmt.Errorf("the saved data has %d partitions according to its manifest, but the cluster has %d", len(n.saved.Generations), s.MaxPartitions())
 	}
 	errs := make([]error, len(s.Partitions))
 	turns := make(chan struct{}, runtime.GOMAXPROCS(0))

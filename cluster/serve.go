@@ -26,6 +26,7 @@ const (
 	kindHealth                   // here is my health; what is yours? (meta.FeatureRelease7)
 	kindExtendLease              // extend my node lease (meta.FeatureRelease7)
 	kindGather                   // gather the leaders of these partitions (meta.FeatureRelease8)
+	kindSplit                    // take this step of a split (meta.FeatureRelease8)
 )
 
 // KindUser is the first kind that packages above the cluster may use.
@@ -41,6 +42,7 @@ func (n *Node) serve() {
 	n.bus.Handle(kindReport, n.serveReport)
 	n.bus.Handle(kindOrder, n.serveOrder)
 	n.bus.Handle(kindGather, n.serveGather)
+	n.bus.Handle(kindSplit, n.serveSplit)
 	n.bus.Handle(kindClock, n.serveClock)
 	n.bus.Handle(kindAccount, n.serveAccount)
 	n.bus.Handle(kindHealth, n.serveHealth)

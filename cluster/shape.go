@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 )
 
-// How many partitions a cluster has is fixed at its birth, and a node's machine is made
+// How many partitions a cluster can have is fixed at its birth, and a node's machine is made
 // for so many. So a node asks before it makes one: its dir, and then the cluster that
 // it is to join. One that was made for another number is not admitted.
 
@@ -70,7 +70,7 @@ var errOtherShape = errors.New("restart it to use the cluster's partition count"
 // fits tells whether a node that was made for so many partitions can be one of the
 // cluster; 0: it did not say.
 func (n *Node) fits(id NodeID, partitions int) error {
-	if have := len(n.Meta().Partitions); partitions != 0 && have != partitions {
+	if have := n.Meta().MaxPartitions(); partitions != 0 && have != partitions {
 		return fmt.Errorf("node %s was started with %d partitions, but the cluster has %d; %w", id, partitions, have, errOtherShape)
 	}
 	return nil

@@ -29,6 +29,10 @@ type wait struct {
 	at     int64                      // ms since the epoch when it began; of one with a waiter
 	alarm  atomic.Pointer[time.Timer] // nil: waits for ever, or in a cluster
 	err    protocol.Error             // instead of the reply of a wait that found nothing
+
+	// These belong to the session's thread.
+	givenUp    bool        // in a cluster
+	withdrawal *withdrawal // nil unless a split has interrupted the wait
 }
 
 // blockedCount counts the sessions that wait.
@@ -118,7 +122,7 @@ func (w *wait) giveUpInCluster(err protocol.Error) {
 	s := w.of.session
 	s.conn.Post(func(*network.Conn) {
 		if s.blockedIn() == w {
-			w.err = err
+			w.err, w.givenUp = err, true
 			w.of.answers.Abandon()
 		}
 	})

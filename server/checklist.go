@@ -101,6 +101,11 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 	}
 
 	// The cluster.
+	if srv.splitPause.On() && at == fromClient {
+		if err := s.checkSplit(cmd); err != nil {
+			return err
+		}
+	}
 	if srv.throttle.Full() && at == fromClient {
 		if err := s.checkTurn(l, cmd); err != nil {
 			return err

@@ -16,11 +16,17 @@ import (
 
 // putBack puts back what a blocking call took, by its reply.
 func (m *clusterMode) putBack(db int, cmd *command.Command, args [][]byte, reply *protocol.Writer) {
-	srv := m.srv
-	call := undoOf(cmd, args, reply.Drain())
-	if call == nil {
-		return
+	switch call := undoOf(cmd, args, reply.Drain()); {
+	case call == nil:
+	case m.srv.splitPause.On(): // an event loop must not wait for the split
+		m.shards.Go(func() { m.submitUndo(db, call) })
+	default:
+		m.submitUndo(db, call)
 	}
+}
+
+func (m *clusterMode) submitUndo(db int, call [][]byte) {
+	srv := m.srv
 	c := &engine.Call{Call: command.Call{Args: call, DB: srv.ks.View(), Now: srv.clock.Millis(), Settings: srv.settings.Load()}}
 	c.Cmd, _ = srv.table.Resolve(call)
 	c.DB.Select(db)

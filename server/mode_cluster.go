@@ -128,9 +128,9 @@ func (m *clusterMode) checkQueueable(cmd *command.Command) error {
 
 func (*clusterMode) hasCluster() bool { return true }
 
-// sharded treats a cluster with one partition as a single node, except on the cluster port.
+// sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
 func (m *clusterMode) sharded(s *session) bool {
-	return s.onClusterPort || m.shards.Layout().Count() > 1
+	return s.onClusterPort || m.shards.Layout().MaxCount() > 1
 }
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {

@@ -38,6 +38,9 @@ func (s *session) suspend(p *pending) {
 // finish has the replies take their place behind those before them, and the rest of the pipeline
 // go on, unless the call has only moved: from a worker to those that block.
 func (p *pending) finish(c *network.Conn) {
+	if p.wait != nil && p.wait.withdrawal.suspend() {
+		return
+	}
 	s := p.session
 	s.pending.Store(nil)
 	s.reservation.Release()

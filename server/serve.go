@@ -185,6 +185,7 @@ func (s *session) close(error) {
 		s.srv.monitors.Remove(s.conn)
 	}
 	s.srv.pauses.Remove(pausedSession{s})
+	s.srv.splitPause.Remove(heldSession{s})
 	s.srv.admission.remove(s)
 	s.releaseTurn()
 	s.reply.closed.Store(true)

@@ -120,6 +120,7 @@ type Server struct {
 	scriptHosts sync.Pool     // of *scriptHost
 	blocked     blockedCount  // sessions in blocking commands
 	pauses      pause.Gate    // sessions suspended by CLIENT PAUSE
+	splitPause  pause.Hold    // see cluster_split.go
 	admission   admission     // sessions that wait until the node has joined its cluster
 	throttle    throttle.Gate // sessions that wait because too much work is in flight
 

@@ -29,6 +29,7 @@ func (m *clusterMode) clusterOptions() (cluster.Options, error) {
 	}
 	o.TLSPort = portOf(srv.AddrTLS())
 	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Layout().Count(), Version
+	o.Splitter = splitter{m}
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
 	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions

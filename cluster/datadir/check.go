@@ -204,7 +204,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 		return me.loadWithoutIdentity(log, errors.New(MetaFile+" does not list this node as a member"))
 	}
 	*me = Identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
-		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
+		Partitions: state.MaxPartitions(), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
 	me.last = me.Incarnation
 	problem := "missing"
 	if moved != "" {

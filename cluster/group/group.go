@@ -147,7 +147,7 @@ func (g *Group) start() error {
 	go g.fastPath.run()
 	if g.opts.Disk != nil {
 		g.background.Add(1)
-		go g.snapshotLoop()
+		go g.snapshotLoop(g.opts.Seed != nil && !g.opts.Disk.HasSnapshot())
 	}
 	return nil
 }
@@ -171,18 +171,15 @@ func (g *Group) bootstrap(stable raft.StableStore) (fresh bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	var c raft.Configuration
-	for _, id := range g.opts.Founders {
-		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
-	}
+	c := votersOf(g.opts.Founders...)
 	switch {
-	case has && g.opts.Seed != nil: // SeedFromMachine has written the snapshot
+	case g.opts.Seed != nil && (g.opts.Disk == nil || !g.opts.Disk.HasSnapshot()):
+		return true, g.applySeed(*g.opts.Seed, c)
+	case g.opts.Seed != nil: // SeedFromMachine has written the snapshot
 		g.applier.startAt(*g.opts.Seed, c)
 		return true, nil
 	case has:
 		return false, g.bootstrapAgain(stable, c)
-	case g.opts.Seed != nil:
-		return true, g.applySeed(*g.opts.Seed)
 	case len(c.Servers) == 0:
 		return true, nil
 	}

@@ -102,7 +102,7 @@ type Options struct {
 	// Founders are the voters of a fresh group, the same list on all of them; it
 	// is ignored where the log is not empty. Empty: the replica waits to be added.
 	Founders []ServerID
-	Seed     *Seed               // a fresh group of one begins with what the machine holds (with Disk, after SeedFromMachine); nil: empty
+	Seed     *Seed               // a fresh group begins with what the machine holds, and writes a missing snapshot in the background; nil: empty
 	Resume   *Suspended          // the state in which the replica stopped, with the machine already restored; may be nil
 	Strict   bool                // clocks are never trusted: LeaseHolds is false
 	Permit   func() bool         // while it returns false, the replica neither leads nor communicates; nil permits always

@@ -42,6 +42,7 @@ type proposals struct {
 	refused  int64       // bytes of the smallest entry refused since Events.Room; 0: none was
 	reaping  bool        // reap runs
 	paused   bool        // leadership is being transferred
+	sealed   bool        // see Group.Seal
 	large    bool        // the last entry was at least largeEntry
 	closed   bool
 	timer    *time.Timer // wakes reap; nil before the first proposal
@@ -114,7 +115,7 @@ func (p *proposals) add(n *proposal) error {
 
 // takes reports whether an entry of so many bytes can be given to Raft now.
 func (p *proposals) takes(size int64) bool {
-	return !p.paused && len(p.inflight) < maxInflight && p.group.log.fits(size+entryOverhead)
+	return !p.paused && !p.sealed && len(p.inflight) < maxInflight && p.group.log.fits(size+entryOverhead)
 }
 
 // room tells whoever was refused that it is worth trying again.

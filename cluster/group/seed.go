@@ -59,16 +59,31 @@ func (a *applier) applyRest() error {
 	return nil
 }
 
-// applySeed begins a group of one in memory with what its machine holds. Terms and indexes go on
+// applySeed begins a group with what its machine holds. Terms and indexes go on
 // from those of the seed, since the machine may have kept some.
-func (g *Group) applySeed(s Seed) error {
+func (g *Group) applySeed(s Seed, c raft.Configuration) error {
 	if err := g.stable.SetUint64([]byte("CurrentTerm"), s.Term); err != nil {
 		return err
 	}
-	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(g.opts.Local), Address: raft.ServerAddress(g.opts.Local)}}}
+	if len(c.Servers) == 0 {
+		c = votersOf(g.opts.Local)
+	}
 	g.applier.startAt(s, c)
 	g.snapshots.forced = &raft.SnapshotMeta{Version: 1, ID: nowID, Index: s.Index, Term: s.Term, Configuration: c, ConfigurationIndex: s.Index}
 	return g.log.installed(position{s.Index, s.Term})
+}
+
+func votersOf(ids ...ServerID) (c raft.Configuration) {
+	for _, id := range ids {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+	}
+	return c
+}
+
+// HasSnapshot reports whether the disk has a readable snapshot.
+func (d Disk) HasSnapshot() bool {
+	metas, err := d.Snapshots.List()
+	return err == nil && len(metas) > 0
 }
 
 // startAt records that the machine already holds the state at s.

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -23,15 +24,31 @@ func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 // SeedFromMachine writes the machine's state to fresh as the first snapshot of a new group with one voter.
 // The snapshot has term 1 and index 1. Given that position as Options.Seed, Open does not reload it.
 func SeedFromMachine(m Machine, fresh Disk, local ServerID) error {
+	return writeSnapshot(m, fresh, Seed{Term: 1, Index: 1}, votersOf(local))
+}
+
+// WriteSeed gives a disk without a snapshot the machine's state, which must be that of the given position.
+// It keeps the log and the vote.
+func (d Disk) WriteSeed(m Machine, at Seed, voters []ServerID) error {
+	if term, _ := d.Stable.GetUint64(keyCurrentTerm); term < at.Term { //nolint:errcheck // it fails if no term was set
+		if err := d.Stable.SetUint64(keyCurrentTerm, at.Term); err != nil {
+			return err
+		}
+	}
+	return writeSnapshot(m, d, at, votersOf(voters...))
+}
+
+func writeSnapshot(m Machine, fresh Disk, at Seed, c raft.Configuration) error {
 	s, err := m.Snapshot()
 	if err != nil {
 		return fmt.Errorf("cannot take the initial snapshot of the new replica: %w", err)
 	}
 	defer s.Close()
-	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(local), Address: raft.ServerAddress(local)}}}
-	sink, err := fresh.Snapshots.Create(1, 1, 1, c, 1, nil)
+	sink, err := fresh.Snapshots.Create(1, at.Index, at.Term, c, at.Index, nil)
 	if err == nil {
-		err = persistable{s}.Persist(sink)
+		if err = (persistable{s}).Persist(sink); err != nil {
+			err = errors.Join(err, sink.Cancel())
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the first snapshot: %w", err)

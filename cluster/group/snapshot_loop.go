@@ -10,10 +10,16 @@ import (
 // snapshotLoop takes snapshots of a durable group: whenever its log on disk has grown
 // by as much as the last snapshot is long, and at least by Disk.SnapshotBytes, so
 // that the state is written at most as often as the log. One group of a node at a time.
-func (g *Group) snapshotLoop() {
+// A group that lacks its first snapshot writes it without waiting for the log to grow.
+func (g *Group) snapshotLoop(lacksFirst bool) {
 	defer g.background.Done()
 	for {
+		var due <-chan time.Time
+		if lacksFirst = lacksFirst && !g.opts.Disk.HasSnapshot(); lacksFirst {
+			due = time.After(persistAgain)
+		}
 		select {
+		case <-due:
 		case <-g.log.grown:
 		case <-g.stopped:
 			return

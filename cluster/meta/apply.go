@@ -32,6 +32,7 @@ func Apply(s *State, cmd Command) (*State, error) {
 	}
 	next.settle()
 	next.cancelOrphanedImport()
+	next.abortDisturbedSplit(s)
 	next.numberNodes()
 	next.Version++
 	return next, nil
@@ -86,6 +87,8 @@ func (s *State) apply(c *Command) error {
 		return s.applySentinel(c)
 	case SetAnchors:
 		return s.setAnchors(c.Anchors)
+	case BeginSplit, AbortSplit, CommitSplit:
+		return s.applySplit(c)
 	case SetMemory:
 		return s.setMemory(c)
 	case Assign:
@@ -181,6 +184,9 @@ func (s *State) born(b *Birth) error {
 		s.Import = &Import{Node: b.Importer}
 	}
 	s.Partitions = make([]*Partition, b.Partitions)
+	if b.Unsplit {
+		s.Partitions, s.Split, s.Feature = s.Partitions[:1], &Split{}, FeatureRelease8
+	}
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{}
 	}

@@ -43,6 +43,7 @@ type Command struct {
 	Term       uint64            `json:"term,omitempty"`      // of the metadata leader that planned it; since FeatureRelease7
 	Fallbacks  []Replica         `json:"fallbacks,omitempty"` // of the epoch that Recreate begins; since FeatureRelease7
 	Anchors    []NodeID          `json:"anchors,omitempty"`
+	Attempt    uint64            `json:"attempt,omitempty"`
 }
 
 // Kind says what a command does.
@@ -93,6 +94,9 @@ const (
 	SetMemory        Kind = "memory"       // ID, Generation (its incarnation), Memory; since FeatureRelease6
 	Designate        Kind = "designate"    // ID, Generation (its incarnation), Epoch (the old): Sentinel clients are sent there; since FeatureRelease6
 	SetAnchors       Kind = "anchors"      // Anchors: replaces State.Anchors; since FeatureRelease8
+	BeginSplit       Kind = "beginsplit"   // Attempt (the next one); since FeatureRelease8
+	AbortSplit       Kind = "abortsplit"   // Attempt; since FeatureRelease8
+	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas); since FeatureRelease8
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 
@@ -107,6 +111,7 @@ type Birth struct {
 	Secret     string `json:"secret,omitempty"`      // that connections prove from the start, by ID
 	SecretText string `json:"secret_text,omitempty"` // of the same, if the cluster made it itself
 	Importer   NodeID `json:"importer,omitempty"`    // the node whose standalone data the cluster starts with
+	Unsplit    bool   `json:"unsplit,omitempty"`     // the cluster starts with one partition, and has Partitions after a split
 }
 
 const commandFormat = 1

@@ -155,6 +155,9 @@ type State struct {
 	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
+	// Split is nil if the partition count is fixed. Since FeatureRelease8.
+	Split *Split `json:"split,omitempty"`
+
 	// Anchors is indexed by partition, or nil if no leaders are gathered; see Anchor. Since FeatureRelease8.
 	Anchors []NodeID `json:"anchors,omitempty"`
 
@@ -194,6 +197,14 @@ func (s *State) Born() bool { return s.ClusterID != "" }
 
 // NodeIDs returns the members in order.
 func (s *State) NodeIDs() []NodeID { return slices.Sorted(maps.Keys(s.Nodes)) }
+
+// Partition returns partition p, or an empty one if s precedes the split that creates it.
+func (s *State) Partition(p int) *Partition {
+	if p >= len(s.Partitions) {
+		return &Partition{}
+	}
+	return s.Partitions[p]
+}
 
 // Carries counts the replicas of any role on a node.
 func (s *State) Carries(id NodeID) int {

@@ -237,17 +237,27 @@ func (s *Store) settle() error {
 
 // Set implements raft.StableStore. It is synced in every mode: a vote that is forgotten is given twice.
 func (s *Store) Set(key, val []byte) error {
-	name, kept := string(key), append([]byte(nil), val...)
-	b := appendValue(nil, s.key, name, val)
-	placed := func(p place) {
-		p.size = p.segment.stored(int64(len(b)))
-		s.set(name, kept, p)
-	}
-	err := s.wal.append(b, atOnce, placed)
+	err := s.write(string(key), val)
 	if spare := s.wal.opts.Spare; errors.Is(err, syscall.ENOSPC) && spare != nil && spare() {
-		err = s.wal.append(b, atOnce, placed)
+		err = s.write(string(key), val)
 	}
 	return err
+}
+
+func (s *Store) write(name string, val []byte) error {
+	b, kept := appendValue(nil, s.key, name, val), append([]byte(nil), val...)
+	return s.wal.append(b, atOnce, func(p place) {
+		p.size = p.segment.stored(int64(len(b)))
+		s.set(name, kept, p)
+	})
+}
+
+const droppedKey = "dropped"
+
+// Dropped reports whether WAL.Drop was interrupted, so that the log may lack its snapshot.
+func (s *Store) Dropped() bool {
+	_, err := s.Get([]byte(droppedKey))
+	return err == nil
 }
 
 func (s *Store) set(name string, val []byte, p place) {

@@ -9,13 +9,33 @@ import (
 
 // Layout divides the hash slots into equal, consecutive ranges, one per partition. It is immutable.
 // The zero value has no partitions, and stands for a standalone node.
-type Layout struct{ count int }
+type Layout struct {
+	count   int
+	unsplit bool
+}
+
+// SplitCount is the number of partitions that a split creates.
+const SplitCount = 16
+
+// Unsplit returns the layout of one partition that can be split.
+func Unsplit() Layout { return Layout{count: 1, unsplit: true} }
 
 // New returns the layout of count partitions, which must be 0 or a power of two.
-func New(count int) Layout { return Layout{count} }
+func New(count int) Layout { return Layout{count: count} }
 
 // Count returns the number of partitions.
 func (l Layout) Count() int { return l.count }
+
+// CanSplit reports whether this is the Unsplit layout.
+func (l Layout) CanSplit() bool { return l.unsplit }
+
+// MaxCount returns the number of partitions after any split. Tables that are indexed by partition need this size.
+func (l Layout) MaxCount() int {
+	if l.unsplit {
+		return SplitCount
+	}
+	return l.count
+}
 
 // Partitioned reports whether there are partitions, as on every node of a cluster.
 func (l Layout) Partitioned() bool { return l.count > 0 }

@@ -20,9 +20,8 @@ import (
 //
 // Order of locks: stripes, a publisher; mu is a leaf.
 type Broker struct {
-	o      Options
-	layout layout.Layout // a copy, because tracked reads and writes need it for every key
-	node   atomic.Pointer[cluster.Node]
+	o    Options
+	node atomic.Pointer[cluster.Node]
 
 	parts []publisher
 	wants atomic.Uint32 // what anybody wants to know, this node included
@@ -126,7 +125,7 @@ type Shards interface {
 func New(o Options) *Broker {
 	l := o.Shards.Layout()
 	return &Broker{
-		o: o, layout: l, parts: make([]publisher, l.Count()), subs: subscriptions{parts: make([]subscription, l.Count())},
+		o: o, parts: make([]publisher, l.Count()), subs: subscriptions{parts: make([]subscription, l.Count())},
 		subscribers: map[cluster.NodeID]subscriber{},
 		rush:        make(chan struct{}, 1), ask: make(chan struct{}, 1), quit: make(chan struct{}),
 	}
@@ -173,7 +172,7 @@ func (b *Broker) Led(p int, term uint64, leads bool) {
 func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event) {
 	p := -1
 	if ev.Key != nil {
-		p = b.layout.Of(ev.Key)
+		p = b.o.Shards.Layout().Of(ev.Key)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}

@@ -160,10 +160,11 @@ func (h *subscriptions) subscribeSelf(b *Broker, p int, term uint64, leads bool)
 func (b *Broker) leadersChanged(t *cluster.Topology) {
 	var lost []int
 	b.subs.mu.Lock()
+	formed := b.subs.parts[0].partitionEpoch != 0 // a partition that appears later comes from a split
 	for p := range min(len(b.subs.parts), len(t.Partitions)) {
 		e, part := &b.subs.parts[p], &t.Partitions[p]
 		mine := e.next == 0
-		if e.partitionEpoch != 0 && e.partitionEpoch != part.Epoch { // even reads without a leader are outdated
+		if formed && e.partitionEpoch != part.Epoch { // even reads without a leader are outdated
 			e.live = e.live && mine
 			lost = append(lost, p)
 		}
@@ -189,7 +190,7 @@ func (b *Broker) invalidate(lost []int) {
 	for _, p := range lost {
 		gone[p] = true
 	}
-	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[b.layout.Of(key)] })
+	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[b.o.Shards.Layout().Of(key)] })
 	b.o.Stale.Doubt()
 }
 
@@ -289,7 +290,7 @@ type Noted struct {
 // Note notes the keys that a tracking client is about to read, before they are read.
 func (b *Broker) Note(list []Noted, client uint64, cmd *command.Command, args [][]byte) []Noted {
 	for _, key := range cmd.KeysOf(args, nil) {
-		p := b.layout.Of(key)
+		p := b.o.Shards.Layout().Of(key)
 		b.o.Tracking.Remember(key, client)
 		list = append(list, Noted{string(key), p, b.subs.epoch(b, p)})
 	}
@@ -342,7 +343,7 @@ func (b *Broker) Settled() bool {
 	if b.ownWants()&^b.wants.Load() != 0 {
 		b.updateWants() // from now on we tell ourselves
 	}
-	for p := range b.parts {
+	for p := range b.o.Shards.Layout().Count() {
 		if b.subs.epoch(b, p) == 0 {
 			return false
 		}
@@ -354,13 +355,13 @@ func (b *Broker) Settled() bool {
 // the changes that were published already, so nobody may keep it.
 func (b *Broker) Read(key []byte, by *command.Caller) {
 	if t := b.o.Tracking.Broadcaster(by.Origin); t != nil {
-		if !by.Leased && !b.o.Shards.Leads(b.layout.Of(key)) {
+		if !by.Leased && !b.o.Shards.Leads(b.o.Shards.Layout().Of(key)) {
 			t.Invalidate(key)
 		}
 		return
 	}
 	b.o.Tracking.Remember(key, by.Origin)
-	if p := b.layout.Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
+	if p := b.o.Shards.Layout().Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
 		b.o.Shards.Go(func() { b.o.Tracking.Forget(own) })
 	}

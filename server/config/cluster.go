@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func clusterSettings() []Setting {
@@ -16,8 +17,8 @@ func clusterSettings() []Setting {
 			Doc: "Number of nodes to wait for before creating a new cluster. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
 			Doc: "Number of nodes that store each partition (a shard of the keyspace). For example, 3 means one leader and two followers. Use CONFIG SET to change the number in a running cluster. When the number changes, the cluster adds or removes replicas in the background."},
-		{Name: "partitions", Kind: Int(1, 4096), Default: "16", Fixed: true, Ours: true,
-			Doc: "Number of partitions (shards) that the keyspace is divided into. Use 1, or a power of two from 16 to 4096. The number of partitions cannot change after the cluster is created. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU overhead on the nodes that hold it. Keep the default unless the cluster will have more than about 16 nodes. For such a large cluster, use 64 to 1024 partitions."},
+		{Name: "partitions", Kind: partitionsKind{}, Default: "16", Fixed: true, Ours: true,
+			Doc: "Number of partitions (shards) that the keyspace is divided into. With \"auto\", a new cluster starts with one partition, and splits into 16 when it has more nodes than replicas. Otherwise use 1, or a power of two from 16 to 4096; such a number cannot change after the cluster is created. Nodes that join a cluster need no setting. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU overhead on the nodes that hold it. Use \"auto\" or the default unless the cluster will have more than about 16 nodes. For such a large cluster, use 64 to 1024 partitions."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
@@ -66,4 +67,16 @@ func (clusterSecret) parse(words []string, _ env) (*Value, error) {
 		return nil, selfExplanatory{err}
 	}
 	return &Value{text: r.Text(), written: r.Text()}, nil
+}
+
+// partitionsKind is a partition count. The numeric value of "auto" is the count after the split.
+type partitionsKind struct{}
+
+func (partitionsKind) Name() string    { return "integer or auto" }
+func (partitionsKind) Allowed() string { return "1 to 4096, or auto" }
+func (partitionsKind) parse(words []string, e env) (*Value, error) {
+	if len(words) == 1 && strings.EqualFold(words[0], "auto") {
+		return &Value{text: "auto", written: "auto", num: layout.SplitCount}, nil
+	}
+	return Int(1, 4096).parse(words, e)
 }

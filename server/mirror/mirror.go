@@ -102,7 +102,7 @@ const (
 
 // New returns a mirror that sends nothing before Run.
 func New(o Options) *Mirror {
-	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Keyspace.Layout().Count())}
+	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Keyspace.Layout().MaxCount())}
 	for p := range m.parts {
 		m.parts[p].p = p
 	}
@@ -282,8 +282,8 @@ func (m *Mirror) Figures() Figures {
 		f.Fault = *why
 	}
 	now, leads := time.Now(), false
-	led := bytes.Repeat([]byte{'0'}, len(m.parts))
-	for p := range m.parts {
+	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Count())
+	for p := range led {
 		s := m.o.Source.MirrorState(p, m.o.Name, m.o.Version)
 		if s.Term == 0 {
 			continue

@@ -127,11 +127,11 @@ func New(o Options) *Log {
 // Join attaches a cluster node that has not started yet.
 func (l *Log) Join(c host.Cluster) {
 	l.Host.Join(c)
-	l.Machine.Join(c)
-	l.Reader.Join(c)
-	l.Verifier.Join(c)
-	l.txns.Join(c)
-	l.Router.Join(c)
+	l.Machine.Join()
+	l.Reader.Join()
+	l.Verifier.Join()
+	l.txns.Join()
+	l.Router.Join()
 }
 
 // Start starts the background goroutines. The cluster node must have started.

@@ -104,7 +104,8 @@ func (ks *Keyspace) FollowerReads(p int, to []uint32) []uint32 {
 }
 
 func (ks *Keyspace) appendSamples(p int, to []uint32, take func(*stripe, func(frag uint32))) []uint32 {
-	part, n := ks.of(p), bits.TrailingZeros(uint(ks.stripesPerPartition))
+	part := ks.of(p)
+	n := bits.TrailingZeros(uint(len(part)))
 	for i := range part {
 		if s := &part[i]; s.mu.TryLock() {
 			take(s, func(frag uint32) { to = append(to, uint32(uint64(i)<<(32-n))|frag>>n) })
@@ -122,7 +123,11 @@ func (ks *Keyspace) ApplyAccessSamples(p int, list []uint32, now int64) {
 
 // TryAccessSamples is ApplyAccessSamples that returns the samples of the busy stripes.
 func (ks *Keyspace) TryAccessSamples(p int, list []uint32, now int64) (left []uint32) {
-	part, n := ks.of(p), bits.TrailingZeros(uint(ks.stripesPerPartition))
+	part := ks.of(p)
+	n := bits.TrailingZeros(uint(len(part)))
+	if len(part) == 0 {
+		return nil
+	}
 	for _, id := range list {
 		s := &part[uint64(id)>>(32-n)]
 		if s.mu.TryLock() {

@@ -62,7 +62,7 @@ func (ks *Keyspace) stepLimit(g *prefixGroup, first uint64) uint64 {
 		perMs = 1
 	}
 	now, at := uint64(ks.rankedAt.Load())*perMs, ^first
-	if ks.layout.Count() <= 1 || at >= now {
+	if ks.Layout().Count() <= 1 || at >= now {
 		return 0
 	}
 	return ^(at + (now-at)/2 + stepSlack*perMs)

@@ -64,20 +64,21 @@ const (
 // Keyspace is all databases of a node. Its methods may be called by any
 // goroutine.
 type Keyspace struct {
-	o                   Options
-	layout              layout.Layout
-	hash                hasher
-	bits                uint // log2 of the number of stripes
-	stripes             []stripe
-	taps                taps
-	stripesPerPartition int // stripes of a partition
-	arena               *heap.Arena
-	pageBytes           int
-	pins                pins
-	buffers             buffers
-	captures            captures
-	retired             retiredHeaps
-	freed               atomic.Int64 // keys whose memory was freed in steps
+	o            Options
+	layout       layout.Layout // as opened; Layout returns the current one
+	unsplit      atomic.Bool   // see SetUnsplit
+	hash         hasher
+	bits         uint // log2 of the number of stripes
+	stripes      []stripe
+	taps         taps
+	fixedStripes int // stripes of a partition in layout
+	arena        *heap.Arena
+	pageBytes    int
+	pins         pins
+	buffers      buffers
+	captures     captures
+	retired      retiredHeaps
+	freed        atomic.Int64 // keys whose memory was freed in steps
 
 	expiring func(db int, key []byte, fields iter.Seq[[]byte]) // see Expiring
 
@@ -189,7 +190,7 @@ func Open(o Options) (*Keyspace, error) {
 		stripes: make([]stripe, o.Stripes), arena: heap.NewArena(), pageBytes: largePages,
 	}
 	ks.reservations = reserve.NewPool(ks)
-	ks.stripesPerPartition = o.Stripes / max(o.Partitions, 1)
+	ks.fixedStripes = o.Stripes / max(o.Partitions, 1)
 	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
 	ks.partitionSaved = make([]atomic.Int64, len(ks.partitionSizes))
 	if o.Stripes == 1 && o.MaxMemory > 0 {

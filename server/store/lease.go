@@ -43,8 +43,8 @@ func (s *stripe) hidden(e entry, now int64) bool {
 
 // current tells whether no tag of a payload was invalidated since it was filled.
 func (s *stripe) current(b []byte) bool {
-	return s.ledger.tags.Load() == nil || value.EachTag(b, func(tag uint32, born uint64) bool {
-		return s.ledger.Since(tag) <= born
+	return s.ledger.Load().tags.Load() == nil || value.EachTag(b, func(tag uint32, born uint64) bool {
+		return s.ledger.Load().Since(tag) <= born
 	})
 }
 

@@ -192,14 +192,14 @@ func (l *Ledger) Read(b []byte, epoch bool) error {
 
 // LedgerOf is the Ledger of a key's partition.
 func (db *DB) LedgerOf(key []byte) *Ledger {
-	return db.v.ks.stripe(db.v.hashOf(key)).ledger
+	return db.v.ks.stripe(db.v.hashOf(key)).ledger.Load()
 }
 
 // EachLedger calls f for the Ledgers of what the view sees: see Only.
 func (db *DB) EachLedger(f func(*Ledger)) {
 	var last *Ledger
 	for i := db.v.lo; i < db.v.hi; i++ {
-		if l := db.v.ks.stripes[i].ledger; l != last {
+		if l := db.v.ks.stripes[i].ledger.Load(); l != last {
 			f(l)
 			last = l
 		}
@@ -210,10 +210,10 @@ func (db *DB) EachLedger(f func(*Ledger)) {
 func (ks *Keyspace) openLedgers() {
 	var l *Ledger
 	for i := range ks.stripes {
-		if i%ks.stripesPerPartition == 0 {
+		if i%ks.stripesPerPartition() == 0 {
 			l = NewLedger(ks.layout.Count())
 		}
-		ks.stripes[i].ledger = l
+		ks.stripes[i].ledger.Store(l)
 	}
 }
 
@@ -224,7 +224,7 @@ func (ks *Keyspace) SetEpochs(epoch uint64) {
 		return
 	}
 	for i := range ks.stripes {
-		ks.stripes[i].ledger.SetEpoch(epoch)
+		ks.stripes[i].ledger.Load().SetEpoch(epoch)
 	}
 }
 
@@ -232,7 +232,7 @@ func (ks *Keyspace) SetEpochs(epoch uint64) {
 func (ks *Keyspace) Ledgers() []*Ledger {
 	var all []*Ledger
 	for i := range ks.stripes {
-		if l := ks.stripes[i].ledger; !slices.Contains(all[max(len(all)-1, 0):], l) {
+		if l := ks.stripes[i].ledger.Load(); !slices.Contains(all[max(len(all)-1, 0):], l) {
 			all = append(all, l)
 		}
 	}
@@ -255,7 +255,7 @@ func (ks *Keyspace) AdoptLedger(state []byte) error {
 // LedgerState is the Ledger of a partition as a snapshot of it carries.
 func (ks *Keyspace) LedgerState(p int) []byte { return ks.ledger(p).Append(nil) }
 
-func (ks *Keyspace) ledger(p int) *Ledger { return ks.stripes[p*ks.stripesPerPartition].ledger }
+func (ks *Keyspace) ledger(p int) *Ledger { return ks.stripes[ks.firstStripe(p)].ledger.Load() }
 
 // RestoreLedger replaces a partition's Ledger by what LedgerState gave.
 func (ks *Keyspace) RestoreLedger(p int, b []byte) error {

@@ -112,8 +112,8 @@ func (sn *Snapshot) markLedgers() {
 	var last *ledgerMark
 	for i := range sn.views {
 		p := &sn.views[i]
-		if last == nil || last.l != p.s.ledger {
-			last = p.s.ledger.mark()
+		if last == nil || last.l != p.s.ledger.Load() {
+			last = p.s.ledger.Load().mark()
 			sn.ledgers = append(sn.ledgers, last)
 		}
 		p.ledger = last

@@ -24,37 +24,64 @@ func stripesOf(partitions int) int {
 	return partitions
 }
 
-// of returns the stripes of a partition.
-func (ks *Keyspace) of(p int) []stripe {
-	return ks.stripes[p*ks.stripesPerPartition : (p+1)*ks.stripesPerPartition]
+// stripesPerPartition returns the number of stripes in each partition.
+func (ks *Keyspace) stripesPerPartition() int {
+	if ks.unsplit.Load() {
+		return len(ks.stripes)
+	}
+	return ks.fixedStripes
 }
 
+// bounds returns the range of a partition's stripes. It is empty for a partition that only a split will create.
+func (ks *Keyspace) bounds(p int) (lo, hi int) {
+	each := ks.stripesPerPartition()
+	return min(p*each, len(ks.stripes)), min((p+1)*each, len(ks.stripes))
+}
+
+// of returns the stripes of a partition.
+func (ks *Keyspace) of(p int) []stripe {
+	lo, hi := ks.bounds(p)
+	return ks.stripes[lo:hi]
+}
+
+// firstStripe returns the stripe that holds a partition's shared state, or that will after the split.
+func (ks *Keyspace) firstStripe(p int) int { return p * ks.fixedStripes }
+
 // MultiStripe tells whether a partition has several stripes.
-func (ks *Keyspace) MultiStripe() bool { return ks.layout.Partitioned() && ks.stripesPerPartition > 1 }
+func (ks *Keyspace) MultiStripe() bool {
+	return ks.layout.Partitioned() && ks.stripesPerPartition() > 1
+}
 
 // CursorOf is the cursor at which a SCAN of a partition begins.
-func (ks *Keyspace) CursorOf(p int) uint64 { return uint64(p*ks.stripesPerPartition) << 32 }
+func (ks *Keyspace) CursorOf(p int) uint64 { return uint64(p*ks.stripesPerPartition()) << 32 }
 
 // PartitionAt is the partition of a cursor of SCAN; there may be none of that number.
-func (ks *Keyspace) PartitionAt(cursor uint64) int { return int(cursor>>32) / ks.stripesPerPartition }
+func (ks *Keyspace) PartitionAt(cursor uint64) int { return int(cursor>>32) / ks.stripesPerPartition() }
 
 // FirstSlot is the first slot of a cursor's partition.
 func (ks *Keyspace) FirstSlot(cursor uint64) int {
 	if ks.layout.Count() <= 1 {
 		return 0
 	}
-	return ks.layout.FirstSlot(ks.PartitionAt(cursor))
+	return ks.layout.FirstSlot(int(cursor>>32) / ks.fixedStripes)
 }
 
 // SlotCursor is the cursor at which a SCAN of a slot's partition begins.
-func (ks *Keyspace) SlotCursor(slot int) uint64 { return ks.CursorOf(ks.layout.OfSlot(slot)) }
+func (ks *Keyspace) SlotCursor(slot int) uint64 {
+	return uint64(ks.firstStripe(ks.layout.OfSlot(slot))) << 32
+}
 
 // Order tells orders of keys apart: cursors mean the same only in keyspaces that have the same. It gives away
 // little of the hash's secret.
 func (ks *Keyspace) Order() uint16 { return uint16(mix(ks.hash.k[0], ks.hash.k[3]) >> 48) }
 
 // Layout returns the node's partitions. A standalone node has none.
-func (ks *Keyspace) Layout() layout.Layout { return ks.layout }
+func (ks *Keyspace) Layout() layout.Layout {
+	if ks.unsplit.Load() {
+		return layout.Unsplit()
+	}
+	return ks.layout
+}
 
 // Reseed gives a keyspace that never held a key another seed of its hash. Nobody
 // may use it meanwhile.
@@ -67,8 +94,9 @@ func (ks *Keyspace) Reseed(seed uint64) {
 // RestrictTo has the whole-database methods of the view, LockAll and Scan see nothing but
 // one partition; -1 ends that.
 func (db *DB) RestrictTo(p int) {
-	v, each := db.v, db.v.ks.stripesPerPartition
-	v.only, v.lo, v.hi = p, p*each, (p+1)*each
+	v := db.v
+	v.only = p
+	v.lo, v.hi = v.ks.bounds(p)
 	if p < 0 {
 		v.lo, v.hi = 0, len(v.ks.stripes)
 	}
@@ -131,9 +159,9 @@ func (db *DB) InSlot(slot uint16, visit func(key []byte) bool) {
 // InSlots does so for the slots of one partition from first to last.
 func (db *DB) InSlots(first, last int, visit func(slot uint16, key []byte) bool) {
 	v := db.v
-	stripes := v.ks.layout.OfSlot(first) * v.ks.stripesPerPartition
+	stripes := v.ks.layout.OfSlot(first) * v.ks.fixedStripes
 	more := true
-	for i := stripes; more && i < stripes+v.ks.stripesPerPartition; i++ {
+	for i := stripes; more && i < (v.ks.layout.OfSlot(last)+1)*v.ks.fixedStripes; i++ {
 		for from := uint64(0); more && from < 1<<32; {
 			left := stepEntries
 			v.step(i, func(s *stripe) {

@@ -48,7 +48,7 @@ func (ks *Keyspace) PartitionPrefixUses(p int) (uses []PrefixUse) {
 
 // partitionQuota returns a partition's equal share of a quota. The shares of a quota in bytes add up exactly.
 func (ks *Keyspace) partitionQuota(g *prefixGroup, p int) int64 {
-	n := int64(max(ks.layout.Count(), 1))
+	n := int64(max(ks.Layout().Count(), 1))
 	if g.rule.Load().percent != 0 {
 		n = min(max(ks.hosted.Load(), 1), n)
 	}

@@ -32,7 +32,7 @@ func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
 
 // localQuota returns the part of a group's quota that evenly spread keys take on this node.
 func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
-	if n := int64(ks.layout.Count()); n > 0 && g.rule.Load().percent == 0 {
+	if n := int64(ks.Layout().Count()); n > 0 && g.rule.Load().percent == 0 {
 		return ks.quotaOf(g) * min(max(ks.hosted.Load(), 1), n) / n
 	}
 	return ks.quotaOf(g)
@@ -42,13 +42,14 @@ func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
 // cluster knows the size of the prefix in other partitions. stored is the PrefixBytes that room is based on.
 func (ks *Keyspace) SetPrefixRoom(p int, name string, stored, room int64) {
 	if g := ks.groups.now.Load().find(name); g != nil {
-		g.parts[p*ks.stripesPerPartition].elsewhere.Store(ks.quotaOf(g) - stored - room)
+		g.parts[ks.firstStripe(p)].elsewhere.Store(ks.quotaOf(g) - stored - room)
 	}
 }
 
 // bytesIn is what a group has in a partition.
 func (ks *Keyspace) bytesIn(g *prefixGroup, p int) (n int64) {
-	parts := g.parts[p*ks.stripesPerPartition : (p+1)*ks.stripesPerPartition]
+	lo, hi := ks.bounds(p)
+	parts := g.parts[lo:hi]
 	for i := range parts {
 		n += parts[i].bytes.Load()
 	}
@@ -70,7 +71,7 @@ func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 }
 
 func (s *stripe) quotaRule(key []byte) *Prefix {
-	if p := s.ledger.PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) {
+	if p := s.ledger.Load().PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) {
 		return p
 	}
 	return nil
@@ -79,7 +80,7 @@ func (s *stripe) quotaRule(key []byte) *Prefix {
 // QuotaPrefix returns the prefix whose quota limits a key, by the rules of the given partition. That
 // need not be the key's partition, whose replica on this node may lag or be missing. It takes no lock.
 func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
-	if p := ks.stripes[partition*ks.stripesPerPartition].quotaRule(key); p != nil {
+	if p := ks.stripes[ks.firstStripe(partition)].quotaRule(key); p != nil {
 		return p.Name
 	}
 	return ""
@@ -103,8 +104,8 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 		return Fits, ""
 	}
 	limit, held := ks.quotaOf(g), g.bytes.Load()
-	if p := stripe / ks.stripesPerPartition; ks.layout.Partitioned() {
-		held = ks.bytesIn(g, p) + g.parts[p*ks.stripesPerPartition].elsewhere.Load()
+	if p := stripe / ks.stripesPerPartition(); ks.layout.Partitioned() {
+		held = ks.bytesIn(g, p) + g.parts[ks.firstStripe(p)].elsewhere.Load()
 	}
 	switch sc := ks.schemeOf(g); {
 	case limit == 0 || held+bytes <= limit:

@@ -16,7 +16,7 @@ func (ks *Keyspace) Evictable() int64 {
 	stored := ks.Dataset()
 	uncompressed, protected := stored+ks.Saved(), int64(0)
 	for _, g := range ks.Groups() {
-		for p := range max(ks.layout.Count(), 1) {
+		for p := range max(ks.Layout().Count(), 1) {
 			protected += ks.Protected(p, g.Prefix)
 		}
 	}

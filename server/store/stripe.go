@@ -82,7 +82,7 @@ type stripeFigures struct {
 
 // prefixState is what a stripe knows of prefixes, and of the read-through family.
 type prefixState struct {
-	ledger         *Ledger // of its partition; never changes
+	ledger         atomic.Pointer[Ledger] // of its partition; never changes
 	prefixes       stripePrefixes
 	slots          slots       // of entries in policies of prefixes
 	prefixPolicies bool        // a prefix has a policy of its own
@@ -477,7 +477,7 @@ func (s *stripe) used() int64 {
 func (s *stripe) tell() {
 	u := s.used()
 	s.ks.used.Add(u - s.toldUsed)
-	p, grown, saved := s.number/s.ks.stripesPerPartition, s.dataset-s.toldDataset, s.saved-s.toldSaved
+	p, grown, saved := s.number/s.ks.stripesPerPartition(), s.dataset-s.toldDataset, s.saved-s.toldSaved
 	s.ks.dataset.Add(grown - saved)
 	s.ks.overhead.Add(u - s.toldUsed - (grown - saved))
 	s.ks.partitionSizes[p].Add(grown)

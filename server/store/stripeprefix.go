@@ -95,7 +95,7 @@ func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 // known to the policies that they belong to. No entry is lost, and those that stay where
 // they are keep their place there. The stripe is locked; others see the groups by regroup.
 func (s *stripe) adoptPrefixes() {
-	if s.prefixes == nil && len(s.ledger.Prefixes()) == 0 {
+	if s.prefixes == nil && len(s.ledger.Load().Prefixes()) == 0 {
 		return
 	}
 	s.noteLevels()
@@ -117,7 +117,7 @@ func (s *stripe) adoptPrefixes() {
 // noteLevels counts the stripe among those with levels of consistency.
 func (s *stripe) noteLevels() {
 	was := s.leveled
-	s.leveled = slices.ContainsFunc(s.ledger.Prefixes(), func(p Prefix) bool { return p.Leveled })
+	s.leveled = slices.ContainsFunc(s.ledger.Load().Prefixes(), func(p Prefix) bool { return p.Leveled })
 	switch {
 	case s.leveled && !was:
 		s.ks.leveled.Add(1)
@@ -128,7 +128,7 @@ func (s *stripe) noteLevels() {
 
 // newPrefixes makes those of the Ledger's prefixes, which take over what stays the same.
 func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
-	all := s.ledger.Prefixes()
+	all := s.ledger.Load().Prefixes()
 	for i := range all {
 		p := &all[i]
 		h := stripePrefix{PrefixUse: PrefixUse{Name: p.Name}, follow: p.Policy == ""}

@@ -46,7 +46,7 @@ func (db *DB) hold(kind AccessKind, hash uint64, key []byte) *Access {
 	if v.measureWrites(); len(h.list) >= maxHeldAccesses || len(h.keys) >= maxHeldKeyBytes {
 		v.releaseAccesses(true)
 	}
-	partition := v.ks.stripe(hash).number / v.ks.stripesPerPartition
+	partition := v.ks.stripe(hash).number / v.ks.stripesPerPartition()
 	a := Access{Kind: kind, Hash: hash, Time: v.now, DB: int32(db.n), Partition: int16(partition)}
 	h.list = append(h.list, heldAccess{a, len(h.keys), len(h.keys) + len(key)})
 	h.keys = append(h.keys, key...)

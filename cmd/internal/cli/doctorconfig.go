@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/diskspace"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -74,7 +75,7 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 	if !isHere(info) || value["save"] == "" && value["appendonly"] != "yes" {
 		return
 	}
-	free, known := freeSpace(value["dir"])
+	free, known := diskspace.Free(value["dir"])
 	switch need := number(info["used_memory"]); {
 	case !known:
 	case free < need:

@@ -48,6 +48,9 @@ func (s *Settings) SetNoTouch(on bool) { s.set(noTouch, on) }
 // It runs for every command. It does not call has, which would make its caller too costly to inline.
 func (s *Settings) MayMute() bool { return s.bits.Load()&(replyOff|replySkip|replySkipNext) != 0 }
 
+// MuteAgain makes Mute drop the reply of a muted command that is being repeated.
+func (s *Settings) MuteAgain() { s.set(replySkip, true) }
+
 // Mute reports whether the current command's reply must be dropped. Call it once per command,
 // because it advances CLIENT REPLY SKIP.
 func (s *Settings) Mute() bool {

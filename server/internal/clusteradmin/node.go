@@ -109,6 +109,12 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRotateSecret},
 			{Command: command.Command{
+				Name: "SPLIT", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of connections",
+				Summary: "Splits the only partition of a cluster with \"partitions auto\" into 16.",
+				Notes:   []string{"A split cannot be undone. Use cached split, which shows the consequences first."},
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeSplit},
+			{Command: command.Command{
 				Name: "STATUS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Returns the cluster's status as JSON.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,

@@ -134,6 +134,7 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 		o.ReplicaPort = cmp.Or(announced, replicaPort)
 	}
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
+	o.StartUnsplit = cfg.String("partitions") == "auto"
 	o.Durable, o.Sync = cfg.Bool("appendonly"), cfg.String("appendfsync")
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)
 	o.UsableMemory = func() int64 { return UsableMemory(cfg) }

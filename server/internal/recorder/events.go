@@ -115,6 +115,9 @@ func noteTopology(events *activity.Events, at time.Time, was, now *cluster.Topol
 		events.Add(at, "this node joined the cluster (members: %d)", len(now.Nodes))
 		return
 	}
+	if len(now.Partitions) != len(was.Partitions) {
+		events.Add(at, "the cluster was split into %s", partitions(len(now.Partitions)))
+	}
 	noteNodes(events, at, was, now)
 	noteLeaders(events, at, was, now)
 }
@@ -149,7 +152,7 @@ func noteLeaders(events *activity.Events, at time.Time, was, now *cluster.Topolo
 	type change struct{ from, to cluster.NodeID }
 	moved := map[change]int{}
 	for p := range now.Partitions {
-		from, to := was.Partitions[p].Leader, now.Partitions[p].Leader // their number never changes
+		from, to := was.Partition(p).Leader, now.Partitions[p].Leader
 		if to != "" && from != to {
 			moved[change{from, to}]++
 		}

@@ -18,7 +18,7 @@ func (r *Recorder) countRemovals(was, now *counters) {
 		return
 	}
 	if r.partitions == nil {
-		r.partitions = make([]store.PartitionCounters, r.o.Keyspace.Layout().Count())
+		r.partitions = make([]store.PartitionCounters, r.o.Keyspace.Layout().MaxCount())
 	}
 	placement := node.Topology().Partitions
 	for p, old := range r.partitions {

@@ -67,6 +67,14 @@ func New(self cluster.NodeID, origin uint64, partitions int) *Planner {
 	return &Planner{self: n, nodes: []*node{n}, parts: make([]partition, partitions)}
 }
 
+// SetPartitions changes the number of partitions, and forgets their sizes. Update must follow.
+func (pl *Planner) SetPartitions(count int) {
+	pl.parts, pl.limits, pl.sent.partitions, pl.mustReport = make([]partition, count), nil, nil, true
+	for _, n := range pl.nodes {
+		n.partitions, n.savings.Replicas = nil, nil
+	}
+}
+
 // node returns the state of a member, and creates it if necessary.
 func (pl *Planner) node(id cluster.NodeID) *node {
 	i, found := slices.BinarySearchFunc(pl.nodes, id, func(n *node, id cluster.NodeID) int { return cmp.Compare(n.id, id) })

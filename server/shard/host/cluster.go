@@ -51,10 +51,14 @@ var errNoSeed = errors.New("data arrived before this node had loaded the cluster
 // ClusterNumber returns the number that identifies this cluster in marks and lease epochs.
 func (h *Host) ClusterNumber() uint64 { return h.clusterNumber.Load() }
 
-// Life returns a nonzero number that changes whenever a partition is recreated.
+// Life returns a nonzero number that changes whenever a partition is recreated. A split does not change it.
 func (h *Host) Life() uint64 {
-	sum := h.ClusterNumber()
-	for _, p := range h.Cluster.Topology().Partitions {
+	t := h.Cluster.Topology()
+	sum, parts := h.ClusterNumber(), t.Partitions
+	if t.SplitEpoch != 0 && !slices.ContainsFunc(parts, func(p cluster.Partition) bool { return p.Epoch != t.SplitEpoch }) {
+		parts = []cluster.Partition{{Epoch: t.SplitEpoch - 1}}
+	}
+	for _, p := range parts {
 		sum = (sum ^ p.Epoch) * 0x9e3779b97f4a7c15
 	}
 	return sum | 1
@@ -104,7 +108,7 @@ func (h *Host) SameReplicas(home, p int) bool {
 
 // Stores reports whether this node has a replica of the key's partition.
 func (h *Host) Stores(key []byte) bool {
-	return h.Up() && slices.ContainsFunc(h.Cluster.Topology().Partitions[h.Layout().Of(key)].Replicas,
+	return h.Up() && slices.ContainsFunc(h.Cluster.Topology().Partition(h.Layout().Of(key)).Replicas,
 		func(r cluster.Replica) bool { return r.Node == h.Cluster.ID() })
 }
 

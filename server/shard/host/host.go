@@ -67,7 +67,8 @@ type Host struct {
 
 	started                       time.Time
 	up, closed, abandoned, fenced atomic.Bool
-	formed                        atomic.Bool // every partition has had a leader
+	formed                        atomic.Bool  // every partition has had a leader
+	requests                      atomic.Int64 // see Enter
 	background                    Tasks
 
 	seeding       sync.Mutex

@@ -40,7 +40,7 @@ func (l *Leaders) Leader(p int) cluster.NodeID {
 func (l *Leaders) CallParts(node cluster.NodeID, kind uint8, body []byte, parts []Part, ended func(i int, err error), answered func([]byte, error)) {
 	call := &remoteCall{node: node, parts: parts, end: ended}
 	l.remote.begin(call)
-	l.host.Cluster.CallAsync(node, kind, body, func(answer []byte, err error) {
+	l.host.CallAsync(node, kind, body, func(answer []byte, err error) {
 		l.remote.answered(call)
 		answered(answer, err)
 	})

@@ -67,6 +67,13 @@ func (r *Reader) ReturnReadLeases() {
 	}
 }
 
+// DropReadLeases stops using the leases that this node holds.
+func (r *Reader) DropReadLeases() {
+	for _, src := range r.sources {
+		src.pending.Store(nil)
+	}
+}
+
 // LeaseReads returns how many linearizable reads this node has served as a follower. A read counts once
 // for each of its partitions.
 func (r *Reader) LeaseReads() (n int64) {
@@ -96,7 +103,7 @@ func (r *Reader) asksForLeases() bool {
 func (r *Reader) RenewReadLeases() {
 	allowed := r.asksForLeases()
 	var wanted []int
-	for p, f := range r.sources {
+	for p, f := range r.sources[:r.host.Layout().Count()] {
 		t, applied, turn := f.pending.Load(), r.host.Cluster.Applied(p), f.Generation()
 		if !f.demand.update(applied, t != nil) || !allowed || applied == 0 || turn&1 != 0 || r.leaders.Leads(p) {
 			f.pending.Store(nil)

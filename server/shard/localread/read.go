@@ -42,7 +42,7 @@ func New(h *host.Host, leaders *host.Leaders, demand *host.Demand, replicas []*r
 }
 
 // Join registers the reader's message.
-func (r *Reader) Join(c host.Cluster) { c.Handle(host.CallApplied, r.serveApplied) }
+func (r *Reader) Join() { r.host.Handle(host.CallApplied, r.serveApplied) }
 
 // maxLocalReadKeys limits how long one read locks several partitions.
 const maxLocalReadKeys = 512

@@ -176,7 +176,7 @@ func (r *Reader) askLeader(node cluster.NodeID) {
 	}
 	at := r.host.Cluster.Now()
 	request, tables := r.leaseRequest(node)
-	r.host.Cluster.CallAsync(node, host.CallApplied, request, func(answer []byte, err error) {
+	r.host.CallAsync(node, host.CallApplied, request, func(answer []byte, err error) {
 		if d := (pack.Reader{Rest: answer}); err == nil {
 			if request != nil {
 				r.acceptLeases(at, tables, d.Bytes())

@@ -48,7 +48,7 @@ func (m *Machine) sendAccessSamples() {
 	}
 	// order: the messages are independent.
 	for node, body := range bodies {
-		m.host.Cluster.Cast(node, host.CastAccessSamples, body)
+		m.host.Cast(node, host.CastAccessSamples, body)
 	}
 }
 

@@ -48,7 +48,7 @@ func (m *Machine) ExpireAll() {
 // expireRound deletes some expired data of every partition, and reports whether more is left.
 func (e *expirer) expireRound() (more bool) {
 	freed, urgent := false, e.urgent.Swap(false)
-	for p, r := range e.replicas {
+	for p, r := range e.replicas[:e.host.Layout().Count()] {
 		if !r.Clock.HasExpired() {
 			if urgent || r.ExpiryLags(expireGrace) {
 				r.CheckExpiry()

@@ -47,11 +47,11 @@ func New(h *host.Host, rounds *host.Rounds, shared *replica.Shared, replicas []*
 }
 
 // Join registers the machine's messages.
-func (m *Machine) Join(c host.Cluster) {
-	m.memory.Join(c)
-	c.Handle(host.CastMemory, m.memory.ServeLegacyReport)
-	c.Handle(host.CastUsage, m.memory.ServeReport)
-	c.Handle(host.CastAccessSamples, m.serveAccessSamples)
+func (m *Machine) Join() {
+	m.memory.Join(m.host.Cluster)
+	m.host.Handle(host.CastMemory, m.memory.ServeLegacyReport)
+	m.host.Handle(host.CastUsage, m.memory.ServeReport)
+	m.host.Handle(host.CastAccessSamples, m.serveAccessSamples)
 }
 
 // Memory returns the node's memory controller.
@@ -61,7 +61,7 @@ func (m *Machine) Memory() *memory.Controller { return m.memory }
 func (m *Machine) Tick(n int) {
 	var unknown []replica.Rule
 	now := m.host.Clock.Millis()
-	for _, r := range m.replicas {
+	for _, r := range m.replicas[:m.host.Layout().Count()] {
 		if r.Tick(now); r.Leads() {
 			r.ProposeMirrors(r.Marks.MirrorsUpdate(m.mirrors.Load()))
 			r.ProposeMirrors(r.Marks.TombstoneUpdate())

@@ -202,7 +202,7 @@ func (c *Controller) AnyFull() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	full := func() bool {
-		for p := range c.accounts {
+		for p := range c.ks.Layout().Count() {
 			if c.planner.MaxWrite(p, "") <= 0 {
 				return true
 			}

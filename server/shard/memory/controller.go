@@ -120,6 +120,22 @@ func (c *Controller) SetMaxMemory(bytes int64) {
 	c.Broadcast()
 }
 
+// SuspendForLayout calls change, which changes the keyspace's layout and returns the kind of the reports in the new one.
+// It then discards the partition sizes of the previous layout. This node must lead no partition.
+func (c *Controller) SuspendForLayout(change func() (reportKind uint8)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.o.ReportKind = change()
+	c.planner.SetPartitions(c.ks.Layout().Count())
+	for p := range c.accounts {
+		c.accounts[p].usage = nil
+	}
+	c.updates.Add(1)
+	if c.started.Load() {
+		c.updatePlanner()
+	}
+}
+
 // Account returns the account of partition p.
 func (c *Controller) Account(p int) *Account { return &c.accounts[p] }
 
@@ -164,9 +180,10 @@ func (c *Controller) balance() (unfinished bool) {
 		begun = c.accounts[x.Partition].BeginEviction(x.Bytes, x.Prefix) // before maxmemory can change
 	}
 	unfinished = len(c.waiting) > 0 || c.planner.Short()
+	kind := c.o.ReportKind
 	c.mu.Unlock()
 
-	c.send(c.o.ReportKind, reports)
+	c.send(kind, reports)
 	if begun != nil {
 		begun.account.part.Evict(begun)
 	}

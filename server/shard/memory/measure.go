@@ -99,7 +99,7 @@ func (c *Controller) measureSavings() budget.Savings {
 	// A node that does not know the setting yet must not make the leaders evict for uncompressed replicas.
 	joining := c.o.Joining != nil && c.o.Joining()
 	s := budget.Savings{Enabled: joining || c.ks.Compression() != store.CompressionOff}
-	for p := range c.accounts {
+	for p := range c.ks.Layout().Count() {
 		// The saving is read first, so that a partition that is being cleared never seems full and uncompressed.
 		saved, size := c.ks.PartitionSaved(p), c.ks.PartitionSize(p)
 		if a := &c.accounts[p]; a.saved.Load() != saved {

@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -11,8 +12,10 @@ import (
 // ProposeAtomic proposes calls of c's client as one atomic batch. c.Inflight must be empty. It receives the array header
 // and, unless that is an error, one reply per call. ProposeAtomic returns false if the calls need Transact instead.
 func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
+	pass, entered := rt.host.Enter()
+	defer pass.Leave()
 	p, flags, ok := rt.planAtomic(calls)
-	if !ok {
+	if !ok || !entered {
 		return false
 	}
 	rt.demand.CountIn(p, c.Home)
@@ -20,6 +23,9 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	if f == nil {
 		f = rt.inflights.Get().(*inflight)
 		defer rt.awaitInflight(f, c.Out)
+	}
+	if len(f.slots) == 0 {
+		f.pass, pass = pass, host.Pass{}
 	}
 	b, head := f.put(c, p, [][]byte{{}}, false)
 	b.Flags |= flags

@@ -58,7 +58,7 @@ func (rt *Router) cancel(b *batch) {
 
 func (rt *Router) castCancel(node cluster.NodeID, id blockedID) {
 	body := binary.LittleEndian.AppendUint64(nil, id.origin)
-	rt.host.Cluster.Cast(node, host.CastCancel, binary.LittleEndian.AppendUint64(body, id.seq))
+	rt.host.Cast(node, host.CastCancel, binary.LittleEndian.AppendUint64(body, id.seq))
 }
 
 // resendCancels repeats pending cancellations, because a message may be lost or overtake its call.

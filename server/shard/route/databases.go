@@ -19,9 +19,18 @@ const countTimeout = 3 * time.Second
 // in for a leader that does not reply in time. A recovering node does not wait for elections, which last as long as its
 // replay.
 func (rt *Router) Databases(master cluster.NodeID) []store.DBStats {
+	for {
+		l := rt.host.Layout()
+		if sum := rt.countAll(l.Count(), master); rt.host.Layout() == l { // otherwise a split has intervened
+			return sum
+		}
+	}
+}
+
+func (rt *Router) countAll(partitions int, master cluster.NodeID) []store.DBStats {
 	sum := make([]store.DBStats, rt.host.Keyspace.Databases())
 	var remote []int
-	for p := range rt.replicas {
+	for p := range partitions {
 		if master == "" && rt.leaders.Leads(p) || master != "" && rt.leaders.Leader(p) == master {
 			rt.count(sum, p)
 		} else if master == "" {
@@ -71,7 +80,7 @@ func (rt *Router) countRemote(sum []store.DBStats, list []int, end time.Time) (l
 		for _, p := range list {
 			body = binary.AppendUvarint(body, uint64(p))
 		}
-		rt.host.Cluster.CallAsync(node, host.CallCount, body, func(b []byte, _ error) {
+		rt.host.CallAsync(node, host.CallCount, body, func(b []byte, _ error) {
 			answers <- answer{node, append([]byte(nil), b...)} // the bus reuses b
 		})
 	}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"bytes"
 	"slices"
 	"sync/atomic"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/dedup"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -25,6 +28,7 @@ type inflight struct {
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
+	pass      host.Pass         // held from the first slot until all are answered
 	recipient command.Recipient // may be nil
 	sharers   []*inflight       // see sharedread.go
 
@@ -137,6 +141,28 @@ func (f *inflight) batchDone() {
 	}
 }
 
+// notify tells the submitter that all calls are answered.
+func (f *inflight) notify() {
+	f.pass.Leave()
+	f.completed()
+}
+
+// Unserved returns the arguments with which an answered blocking call can be repeated, or nil if the call was
+// served or has failed. They have the remaining timeout, and stream IDs instead of "$".
+func (rt *Router) Unserved(calls engine.Inflight) [][]byte {
+	f, ok := calls.(*inflight)
+	if !ok || len(f.slots) != 1 || len(f.batches) != 1 {
+		return nil
+	}
+	b := f.batches[0]
+	nothing := replica.Request{Batch: wire.Batch{Flags: b.Flags}}
+	if nothing.AnswerNothing(); !b.Has(wire.FlagBlocks) || !bytes.Equal(b.Result(), nothing.Answer) {
+		return nil
+	}
+	b.spendTimeout(rt.host.Table)
+	return wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil)
+}
+
 // Abandon cancels the blocking calls.
 func (f *inflight) Abandon() {
 	for _, b := range f.batches {
@@ -213,6 +239,7 @@ func (b *batch) WriteReply(out *protocol.Writer, reply []byte) {
 }
 
 func (f *inflight) clear() {
+	f.pass.Leave()
 	for _, b := range f.batches {
 		b.free()
 	}

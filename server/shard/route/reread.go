@@ -18,7 +18,7 @@ import (
 func (f *inflight) reread() {
 	rt, list := f.router, f.detachReads()
 	started := rt.host.Go(func() {
-		defer f.completed()
+		defer f.notify()
 		for range maxRereads {
 			if rt.readUnlocked(list); !f.mayBeTorn() || f.lockFree || rt.readLocked(list) {
 				return
@@ -28,7 +28,7 @@ func (f *inflight) reread() {
 	})
 	if !started {
 		refuseAll(list, host.ErrDown)
-		f.completed()
+		f.notify()
 	}
 }
 

@@ -97,6 +97,24 @@ func (rt *Router) awaitInflight(f *inflight, out *protocol.Writer) {
 
 // begin adds a call to f, or answers it immediately and returns true.
 func (rt *Router) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
+	if len(f.slots) == 0 && !rt.enter(f) {
+		c.Out.Error(host.ErrDown)
+		return true
+	}
+	if done = rt.plan(f, c, writes); len(f.slots) == 0 {
+		f.pass.Leave()
+	}
+	return done
+}
+
+// enter keeps the layout unchanged until the calls of f are answered.
+func (rt *Router) enter(f *inflight) (ok bool) {
+	f.pass, ok = rt.host.Enter()
+	return ok
+}
+
+// plan chooses the partitions of a call.
+func (rt *Router) plan(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if p, one := rt.partitionOfOneKey(c); one {
 		return rt.beginIn(f, c, p, writes)
 	}

@@ -71,13 +71,13 @@ func New(h *host.Host, s Services) *Router {
 }
 
 // Join registers the router's messages.
-func (rt *Router) Join(c host.Cluster) {
-	c.Handle(host.CallBatches, rt.serveBatches)
-	c.Handle(host.CallTransact, rt.serveTransact)
-	c.Await(host.CallTransact) // it has no timeout on the bus; see host.Leaders
-	c.Handle(host.CallWatch, rt.serveWatch)
-	c.Handle(host.CastCancel, rt.serveCancel)
-	c.Handle(host.CallCount, rt.serveCount)
+func (rt *Router) Join() {
+	rt.host.Handle(host.CallBatches, rt.serveBatches)
+	rt.host.Handle(host.CallTransact, rt.serveTransact)
+	rt.host.Await(host.CallTransact) // it has no timeout on the bus; see host.Leaders
+	rt.host.Handle(host.CallWatch, rt.serveWatch)
+	rt.host.Handle(host.CastCancel, rt.serveCancel)
+	rt.host.Handle(host.CallCount, rt.serveCount)
 }
 
 // Tick does the periodic work.

@@ -39,7 +39,7 @@ func (rt *Router) beginAll(f *inflight, c *engine.Call, writes bool) (done bool)
 	}
 	g := scatter.All(&c.Call)
 	home, master := c.Home && !c.Cmd.Is(command.Everywhere), rt.master(c)
-	for p := range rt.replicas {
+	for p := range rt.host.Layout().Count() {
 		if home && rt.leaders.Leader(p) != master {
 			continue
 		}

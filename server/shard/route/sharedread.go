@@ -98,9 +98,9 @@ func (f *inflight) completeWithSharers() {
 			} else {
 				b.Answer = bytes.Clone(answer)
 			}
-			other.completed()
+			other.notify()
 		}
 		f.sharers = nil
 	}
-	f.completed()
+	f.notify()
 }

@@ -25,8 +25,10 @@ func (rt *Router) Transact(t *engine.Batch) {
 		keys = append(keys, t.Guards[i].Key)
 	}
 	tooLong := rt.host.CheckWriteSize(t.Needs)
+	pass, entered := rt.host.Enter()
+	defer pass.Leave()
 	switch {
-	case !rt.host.Up():
+	case !rt.host.Up() || !entered:
 		t.Err = host.ErrDown
 	case tooLong != nil:
 		t.Err = tooLong

@@ -13,7 +13,9 @@ import (
 
 // Watch guards a key on the node that leads its partition.
 func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
-	if !rt.host.Up() {
+	pass, entered := rt.host.Enter()
+	defer pass.Leave()
+	if !rt.host.Up() || !entered {
 		return engine.Guard{}, host.ErrDown
 	}
 	p := rt.host.Layout().Of(key)

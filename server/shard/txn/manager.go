@@ -52,10 +52,10 @@ func New(h *host.Host, leaders *host.Leaders, demand *host.Demand, replicas []*r
 }
 
 // Join registers the manager's messages.
-func (m *Manager) Join(c host.Cluster) {
-	c.Handle(host.CallTx, m.serve)
-	c.Await(host.CallTx)
-	c.Handle(host.CallInvalidating, m.serveInvalidating)
+func (m *Manager) Join() {
+	m.host.Handle(host.CallTx, m.serve)
+	m.host.Await(host.CallTx)
+	m.host.Handle(host.CallInvalidating, m.serveInvalidating)
 }
 
 // MayLockSeveral reports whether all members support cross-partition transactions. It is also true until the

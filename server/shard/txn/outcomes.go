@@ -62,7 +62,7 @@ func (o *Outcomes) Ask(id wire.TxID, p int, told func(wire.TxStatus)) {
 	case node == "":
 		told(wire.TxMoved)
 	default:
-		o.host.Cluster.CallAsync(node, host.CallTx, wire.TxHead(wire.TxAsk, id, p), func(answer []byte, err error) {
+		o.host.CallAsync(node, host.CallTx, wire.TxHead(wire.TxAsk, id, p), func(answer []byte, err error) {
 			if err != nil {
 				answer = nil
 			}

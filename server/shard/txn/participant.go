@@ -130,7 +130,7 @@ func (x remoteParticipant) finish(committed bool) {
 		op = wire.TxCommit
 	}
 	if node := x.leaders.Leader(x.p); node != "" {
-		x.host.Cluster.Cast(node, host.CallTx, wire.TxHead(op, x.id, x.p))
+		x.host.Cast(node, host.CallTx, wire.TxHead(op, x.id, x.p))
 	}
 }
 

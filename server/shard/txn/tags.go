@@ -89,7 +89,7 @@ func (m *Manager) tagsSettled(tags []byte) bool {
 		case !m.host.Cluster.Responds(n.ID):
 			return false
 		default:
-			m.host.Cluster.CallAsync(n.ID, host.CallInvalidating, tags, func(b []byte, err error) {
+			m.host.CallAsync(n.ID, host.CallInvalidating, tags, func(b []byte, err error) {
 				answers <- err == nil && len(b) == 1 && b[0] == 0
 			})
 		}

@@ -46,10 +46,10 @@ func New(h *host.Host, leaders *host.Leaders, replicas []*replica.Replica) *Veri
 }
 
 // Join registers the verifier's messages.
-func (vf *Verifier) Join(c host.Cluster) {
-	c.Handle(host.CastDigest, vf.serveDigest)
-	c.Handle(host.CastDiffers, vf.serveDiffers)
-	c.Handle(host.CallVerify, vf.serveVerify)
+func (vf *Verifier) Join() {
+	vf.host.Handle(host.CastDigest, vf.serveDigest)
+	vf.host.Handle(host.CastDiffers, vf.serveDiffers)
+	vf.host.Handle(host.CallVerify, vf.serveVerify)
 }
 
 // Close waits for the digests that are being computed.
@@ -116,7 +116,7 @@ func (vf *Verifier) sendDigest(asker cluster.NodeID, number uint64, t digestAnsw
 	for _, n := range []uint64{t.sum.keys, t.sum.content, t.sum.rest} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	vf.host.Cluster.Cast(asker, host.CastDigest, b)
+	vf.host.Cast(asker, host.CastDigest, b)
 }
 
 func (vf *Verifier) serveDigest(from cluster.NodeID, body []byte, _ func([]byte)) {

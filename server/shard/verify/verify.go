@@ -85,7 +85,7 @@ func (vf *Verifier) verifyAt(ctx context.Context, leader cluster.NodeID, p int) 
 		return vf.verify(ctx, p)
 	}
 	answer := make(chan Verification, 1)
-	vf.host.Cluster.CallAsync(leader, host.CallVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
+	vf.host.CallAsync(leader, host.CallVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
 		v := Verification{Partition: p, Leader: leader, State: Unfinished}
 		if err == nil && len(b) == 0 {
 			err = errors.New("it may be shutting down")
@@ -298,7 +298,7 @@ func (c *comparison) rebuild(node cluster.NodeID) bool {
 		c.replicas[c.p].Rebuild(c.number)
 		return true
 	}
-	c.host.Cluster.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
+	c.host.Cast(node, host.CastDiffers, binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(c.p)), c.number))
 	return true
 }
 

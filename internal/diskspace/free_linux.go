@@ -1,9 +1,9 @@
-package cli
+package diskspace
 
 import "golang.org/x/sys/unix"
 
-// freeSpace is what this user may still write below a folder.
-func freeSpace(folder string) (bytes int64, known bool) {
+// Free is what this user may still write below a folder.
+func Free(folder string) (bytes int64, known bool) {
 	var s unix.Statfs_t
 	if unix.Statfs(folder, &s) != nil {
 		return 0, false

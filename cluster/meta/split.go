@@ -1,0 +1,147 @@
+package meta
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// Split is the progress of a cluster from one partition, the parent, to layout.SplitCount children. See ../SPLIT.md.
+type Split struct {
+	Attempt uint64 `json:"attempt,omitempty"` // the number of the latest attempt
+	Pending bool   `json:"pending,omitempty"` // that attempt is undecided
+
+	// These fields are set by CommitSplit.
+	Epoch      uint64    `json:"epoch,omitempty"` // the first of the children
+	Term       uint64    `json:"term,omitempty"`  // with Index, the parent's last entry, after which the children's logs begin
+	Index      uint64    `json:"index,omitempty"`
+	Leader     NodeID    `json:"leader,omitempty"` // of the parent
+	Parents    []Replica `json:"parents,omitempty"`
+	Generation uint64    `json:"generation,omitempty"` // the last one before those of the children
+}
+
+// CanSplit reports whether the cluster has one partition that can be split.
+func (s *State) CanSplit() bool { return s.Split != nil && s.Split.Epoch == 0 }
+
+// Splitting reports whether an attempt to split is undecided.
+func (s *State) Splitting() bool { return s.Split != nil && s.Split.Pending }
+
+// SplitEpoch returns the epoch in which the split has created the partitions, or 0 if there was no split.
+func (s *State) SplitEpoch() uint64 {
+	if s.Split == nil {
+		return 0
+	}
+	return s.Split.Epoch
+}
+
+// MaxPartitions returns the number of partitions after any split.
+func (s *State) MaxPartitions() int {
+	if s.Split != nil {
+		return layout.SplitCount
+	}
+	return len(s.Partitions)
+}
+
+// Founders returns the replicas with which partition p began, in the order of Parents.
+func (x *Split) Founders(p int) []Replica {
+	list := slices.Clone(x.Parents)
+	for i := range list {
+		list[i].Generation = x.Generation + uint64(p*len(list)+i+1)
+	}
+	return list
+}
+
+// Parent returns the generation of a node's replica of the parent, or 0. x may be nil.
+func (x *Split) Parent(id NodeID) uint64 {
+	if x == nil {
+		return 0
+	}
+	return generationOn(x.Parents, id)
+}
+
+// Child returns the generation of a node's first replica of partition p, or 0. x may be nil.
+func (x *Split) Child(p int, id NodeID) uint64 {
+	if x == nil {
+		return 0
+	}
+	return generationOn(x.Founders(p), id)
+}
+
+func generationOn(list []Replica, id NodeID) uint64 {
+	if r := (&Partition{Replicas: list}).Find(id); r != nil {
+		return r.Generation
+	}
+	return 0
+}
+
+// CheckSplit returns the reason why the metadata does not allow a split now, or nil.
+func (s *State) CheckSplit() error {
+	switch {
+	case s.Split == nil:
+		return errtext.Reword(ErrRefused, "the cluster was not created with partitions auto; use cached migrate to move its data to one that was")
+	case !s.CanSplit():
+		return errtext.Reword(ErrRefused, "the cluster has already been split")
+	case s.Importing() || s.Partitions[0].Epoch == 0:
+		return errtext.Reword(ErrRefused, "the cluster is still being created")
+	}
+	parent := s.Partitions[0]
+	if !parent.resting() || len(parent.Fallbacks) > 0 || slices.ContainsFunc(parent.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
+		return errtext.Reword(ErrRefused, "a replica is being moved or resynced")
+	}
+	for _, id := range s.NodeIDs() {
+		if n := s.Nodes[id]; n.Silent || n.Stopped || n.FullStop {
+			return errtext.Reword(ErrRefused, "node %s is down or stopping; restart it, or remove it from the cluster", id)
+		}
+	}
+	return nil
+}
+
+func (s *State) applySplit(c *Command) error {
+	if c.Kind == BeginSplit {
+		if err := s.CheckSplit(); err != nil {
+			return err
+		}
+		if s.Split.Pending || c.Attempt != s.Split.Attempt+1 {
+			return errtext.Reword(ErrStale, "another split is in progress")
+		}
+		s.Split = &Split{Attempt: c.Attempt, Pending: true}
+		return nil
+	}
+	if !s.Splitting() || c.Attempt != s.Split.Attempt {
+		return errtext.Reword(ErrStale, "the attempt took too long, or the cluster changed during it")
+	}
+	if c.Kind == AbortSplit {
+		s.Split = &Split{Attempt: c.Attempt}
+		return nil
+	}
+	return s.commitSplit(c)
+}
+
+func (s *State) commitSplit(c *Command) error {
+	parent := s.Partitions[0]
+	for _, r := range parent.Replicas {
+		if !slices.ContainsFunc(c.LogEnds, func(end LogEnd) bool {
+			return end.Generation == r.Generation && end.Index != 0 && end.Index == c.LogEnds[0].Index && end.Term == c.LogEnds[0].Term
+		}) {
+			return errtext.Reword(ErrRefused, "the replica on node %s is not in sync with the leader", r.Node)
+		}
+	}
+	s.Split = &Split{Attempt: c.Attempt, Epoch: parent.Epoch + 1, Term: c.LogEnds[0].Term, Index: c.LogEnds[0].Index,
+		Leader: c.ID, Parents: parent.Replicas, Generation: s.Generation}
+	s.Partitions, s.Anchors = make([]*Partition, layout.SplitCount), nil
+	for p := range s.Partitions {
+		s.Partitions[p] = &Partition{Epoch: s.Split.Epoch, Founders: s.Split.Founders(p), Replicas: s.Split.Founders(p)}
+		s.Generation += uint64(len(parent.Replicas))
+	}
+	return nil
+}
+
+// abortDisturbedSplit aborts an attempt if the last command has changed the processes or replicas that take part in it.
+func (s *State) abortDisturbedSplit(before *State) {
+	sameProcess := func(a, b *Node) bool { return a.Incarnation == b.Incarnation && a.State == b.State }
+	if s.Splitting() && (s.Partitions[0] != before.Partitions[0] || !maps.EqualFunc(s.Nodes, before.Nodes, sameProcess) || s.CheckSplit() != nil) {
+		s.Split = &Split{Attempt: s.Split.Attempt}
+	}
+}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// This file coordinates a split. SPLIT.md has the protocol and its safety argument.
+
+// Splitter is the part of a node that depends on the number of partitions. Its Machine starts with layout.SplitCount
+// partitions. Only CheckSplit may be called concurrently with another method.
+type Splitter interface {
+	// CheckSplit returns the reason why a split must wait, or nil. It is called again after Seal.
+	CheckSplit() error
+	// Pause suspends new commands until Resume, and waits for those in progress.
+	Pause(ctx context.Context) error
+	// Seal refuses the requests of other nodes until Resume or SetUnsplit, and waits for those in progress.
+	Seal(ctx context.Context) error
+	// Resume undoes Pause and Seal, whether or not they have succeeded.
+	Resume()
+	// SetUnsplit gives an empty Machine one partition, or splits that partition. No replica is open. After an error,
+	// the layout has changed too, but the partitions must be dropped.
+	SetUnsplit(unsplit bool) error
+}
+
+const (
+	// drainTimeout is how long a node may take to finish its commands, and then to seal its replica.
+	drainTimeout = 500 * time.Millisecond
+	// splitTimeout is how long an attempt may stay undecided.
+	splitTimeout = 2 * time.Second
+	splitPoll    = time.Millisecond
+)
+
+// CheckSplit returns the reason why the cluster cannot be split now, or nil. It asks every member.
+func (n *Node) CheckSplit(ctx context.Context) error {
+	s := n.Meta()
+	if err := s.CheckSplit(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
+	defer cancel()
+	_, err := n.askAllToSplit(ctx, s.NodeIDs(), splitRequest{Step: stepCheck})
+	return err
+}
+
+// Split makes one attempt to split the cluster's only partition. Any member can call it. After ErrUnknown, the
+// metadata shows the outcome. After any other error, this attempt has changed nothing.
+func (n *Node) Split(ctx context.Context) error {
+	if err := n.CheckSplit(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
+	defer cancel()
+	attempt := n.Meta().Split.Attempt + 1
+	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.BeginSplit, Attempt: attempt}); err != nil {
+		return err
+	}
+	commit, err := n.prepareSplit(ctx, attempt)
+	if err == nil {
+		err = n.proposeMeta(ctx, commit)
+	}
+	if err != nil {
+		n.abortSplit(attempt)
+	}
+	return err
+}
+
+// prepareSplit pauses and seals all members, and returns the command that commits the attempt.
+func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Command, err error) {
+	members, leader := n.Meta().NodeIDs(), n.Topology().Partition(0).Leader
+	if leader == "" {
+		return commit, errors.New("the partition has no leader")
+	}
+	if _, err = n.askAllToSplit(ctx, members, splitRequest{Step: stepPause, Attempt: attempt}); err != nil {
+		return commit, err
+	}
+	end, err := n.askToSplit(ctx, leader, splitRequest{Step: stepSeal, Attempt: attempt})
+	if err != nil {
+		return commit, err
+	}
+	others := slices.DeleteFunc(members, func(id NodeID) bool { return id == leader })
+	ends, err := n.askAllToSplit(ctx, others, splitRequest{Step: stepSeal, Attempt: attempt, Index: end.Index})
+	return meta.Command{Kind: meta.CommitSplit, Attempt: attempt, ID: leader, LogEnds: slices.Insert(ends, 0, end)}, err
+}
+
+// abortSplit proposes to abort an attempt. If the proposal is lost, every member repeats it after splitTimeout.
+func (n *Node) abortSplit(attempt uint64) {
+	n.ProposeMeta(meta.Command{Kind: meta.AbortSplit, Attempt: attempt}, func(error) {})
+}
+
+// askAllToSplit sends a request to several nodes concurrently, and stops at the first error.
+func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest) ([]meta.LogEnd, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ends, failures := make([]meta.LogEnd, len(nodes)), make(chan error, len(nodes))
+	var asked sync.WaitGroup
+	for i, id := range nodes {
+		asked.Go(func() {
+			var err error
+			if ends[i], err = n.askToSplit(ctx, id, r); err != nil {
+				failures <- err
+				cancel()
+			}
+		})
+	}
+	asked.Wait()
+	close(failures)
+	return ends, <-failures
+}
+
+func (n *Node) askToSplit(ctx context.Context, id NodeID, r splitRequest) (meta.LogEnd, error) {
+	var a splitAnswer
+	if id == n.me.Node {
+		a = n.takeSplitStep(ctx, r)
+	} else if b, err := n.bus.Call(ctx, id, kindSplit, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
+		return a.End, fmt.Errorf("node %s does not respond", id)
+	}
+	if a.Refusal != "" {
+		return a.End, fmt.Errorf("node %s: %s", id, a.Refusal)
+	}
+	return a.End, nil
+}

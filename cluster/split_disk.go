@@ -1,0 +1,229 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/wal"
+	"github.com/cachedserver/cached/internal/diskspace"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// A child's log on disk continues the parent's until the child has written a snapshot. A node that restarts before
+// then replays the parent, splits it and writes the missing snapshots, before it opens any replica.
+
+// sealedKey is set in the store of a replica that may have become a parent.
+var sealedKey = []byte("sealed")
+
+func logKey(p int, generation uint64) wal.Key {
+	return wal.Key{Group: uint64(p) + 1, Generation: generation}
+}
+
+// checkRoomForChildren reports whether the disk can hold the children's snapshots beside the parent's.
+func (n *Node) checkRoomForChildren() error {
+	if n.wal == nil || n.options.Size == nil {
+		return nil
+	}
+	if err := n.wal.Fault(); err != nil {
+		return fmt.Errorf("cannot write the WAL: %w", err)
+	}
+	needed, _ := n.options.Size(0)
+	if free, known := diskspace.Free(n.me.Dir()); known && free < needed {
+		return fmt.Errorf("the split needs %d MiB of disk space, but only %d MiB are free", needed>>20+1, free>>20)
+	}
+	return nil
+}
+
+// syncParent makes the whole log of a sealed replica durable, whatever appendfsync says.
+func (n *Node) syncParent(generation uint64) error {
+	if n.wal == nil || generation == 0 {
+		return nil
+	}
+	return n.wal.Store(logKey(0, generation)).SetUint64(sealedKey, 1)
+}
+
+// followsSealedLog reports whether a log has no snapshot, and may be the child of another log in the WAL.
+func followsSealedLog(w *wal.WAL, k wal.Key) bool {
+	hasParent := slices.ContainsFunc(w.Keys(), func(other wal.Key) bool {
+		_, err := w.Store(other).Get(sealedKey)
+		return err == nil && other.Generation < k.Generation && !w.Store(other).Dropped()
+	})
+	return hasParent && !recoverableLog(w, k).HasSnapshot()
+}
+
+func holdsParent(w *wal.WAL, s *meta.State, id NodeID) bool {
+	return slices.Contains(w.Keys(), logKey(0, s.Split.Parent(id)))
+}
+
+// needsParent reports whether the replica was created by a split, and has no snapshot on disk.
+func (r *replica) needsParent() bool {
+	n := r.node
+	return r.generation == n.Meta().Split.Child(r.p, n.me.Node) && (n.wal == nil || !n.disk(r.p, r.generation).HasSnapshot())
+}
+
+// childrenNeedParent reports whether a restart would need the parent's log.
+func (n *Node) childrenNeedParent(s *meta.State) bool {
+	if n.wal == nil {
+		return false
+	}
+	keys := n.wal.Keys()
+	for p := range layout.SplitCount {
+		k := logKey(p, s.Split.Child(p, n.me.Node))
+		if n.places(s)[p].inherited != nil || slices.Contains(keys, k) && !recoverableLog(n.wal, k).HasSnapshot() {
+			return true
+		}
+	}
+	return false
+}
+
+// finishOnDisk closes a child that has no snapshot, and writes one so that its partition can recover from its disk.
+func (r *replica) finishOnDisk() {
+	end, err := r.group.Finish()
+	if err == nil {
+		err = r.node.disk(r.p, r.generation).WriteSeed(r, end, serverIDs(r.node.Meta().Split.Founders(r.p)))
+	}
+	if err != nil {
+		r.node.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
+	}
+}
+
+// recoverChildren finishes a split that a restart has interrupted. It returns false if it must be called again.
+// It must be called with split.mu held.
+func (n *Node) recoverChildren(s *meta.State) bool {
+	if s.Split.Parent(n.me.Node) == 0 {
+		return true
+	}
+	if !n.split.failedAt.IsZero() && time.Since(n.split.failedAt) < seedRetryDelay {
+		return false
+	}
+	err := errors.Join(n.recoverFromSaved(s), n.recoverFromWAL(s, n.wal), n.recoverFromOldWALs(s))
+	if err == nil {
+		n.loadFault.Store(nil)
+		return true
+	}
+	n.dropAll()
+	fault := "cannot finish the partition split: " + err.Error()
+	n.loadFault.Store(&fault)
+	n.split.failedAt = time.Now()
+	n.log.Error("cannot finish the partition split; will retry", "error", err, "remedy", "free up disk space or fix the disk")
+	return false
+}
+
+func (n *Node) recoverFromSaved(s *meta.State) error {
+	if n.saved == nil || len(n.saved.Generations) == 0 || n.saved.Generations[0] != s.Split.Parent(n.me.Node) {
+		return nil
+	}
+	name := n.saved.fileName(0)
+	if err := n.readSaved(name, group.VerifySuspended); damage(err) {
+		n.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", 0, "error", err)
+		return nil
+	}
+	err := n.loadAndSplit(s, func(parent group.Machine) error {
+		return n.readSaved(name, func(r io.Reader) error {
+			_, err := group.ReadSuspended(r, parent) // a sealed replica has applied all its commands
+			return err
+		})
+	})
+	switch {
+	case err != nil:
+		return err
+	case n.wal != nil:
+		return n.writeChildren(s, n.wal)
+	}
+	n.bequeath(s, true)
+	return nil
+}
+
+func (n *Node) recoverFromWAL(s *meta.State, w *wal.WAL) error {
+	k := logKey(0, s.Split.Parent(n.me.Node))
+	if w == nil || !holdsParent(w, s, n.me.Node) || w.Store(k).Dropped() || len(n.unwrittenChildren(s, w)) == 0 {
+		return nil
+	}
+	parent := recoverableLog(w, k)
+	if _, last, err := parent.End(); err != nil || last < s.Split.Index {
+		return cmp.Or(err, group.ErrIncomplete)
+	}
+	if err := n.loadAndSplit(s, parent.Replay); err != nil {
+		return err
+	}
+	return n.writeChildren(s, w)
+}
+
+// recoverFromOldWALs completes the children in a WAL that was moved aside. If the parent is damaged, it reports them
+// as unreadable, so that their partitions do not restart empty.
+func (n *Node) recoverFromOldWALs(s *meta.State) error {
+	for _, old := range n.oldWALs.all() {
+		if old.wal == nil || !holdsParent(old.wal, s, n.me.Node) {
+			continue
+		}
+		var unreadable []recoverableReport
+		if err := n.recoverFromWAL(s, old.wal); damage(err) {
+			n.log.Warn("cannot read a partition from the old WAL", "dir", old.dir, "partition", 0, "error", err)
+			n.dropAll()
+			for _, p := range n.unwrittenChildren(s, old.wal) {
+				unreadable = append(unreadable, recoverableReport{Partition: p, Generation: s.Split.Child(p, n.me.Node)})
+			}
+		} else if err != nil {
+			return err
+		}
+		logs := append(n.listLogs(old.wal, old.dir), unreadable...)
+		n.oldWALs.mu.Lock()
+		old.logs = logs
+		n.oldWALs.mu.Unlock()
+	}
+	return nil
+}
+
+// loadAndSplit loads the parent into the Machine and splits it. Loading needs the cluster's settings and hash seed.
+// Publishing them admits clients, which therefore stay paused until the children are open.
+func (n *Node) loadAndSplit(s *meta.State, load func(parent group.Machine) error) error {
+	n.log.Info("finishing a partition split that a restart has interrupted")
+	if n.split.paused == 0 {
+		n.split.paused, n.split.pausedAt = s.Split.Attempt, time.Now()
+		if err := n.options.Splitter.Pause(n.ctx); err != nil {
+			return err
+		}
+	}
+	if err := n.setUnsplit(true); err != nil {
+		return err
+	}
+	before := *s
+	before.Partitions = []*meta.Partition{{}}
+	n.publishMetadata(s)
+	n.publish(&before)
+	if err := load(&replica{node: n}); err != nil {
+		return err
+	}
+	return n.setUnsplit(false)
+}
+
+// unwrittenChildren returns the partitions whose first replica on this node has no snapshot in w, but could use one.
+func (n *Node) unwrittenChildren(s *meta.State, w *wal.WAL) (list []int) {
+	for p := range layout.SplitCount {
+		disk := recoverableLog(w, logKey(p, s.Split.Child(p, n.me.Node)))
+		if first, err := disk.Log.FirstIndex(); err == nil && first <= s.Split.Index+1 {
+			if metas, err := disk.Snapshots.List(); err == nil && len(metas) == 0 {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+// writeChildren moves the children's initial state from the Machine to w.
+func (n *Node) writeChildren(s *meta.State, w *wal.WAL) error {
+	defer n.dropAll()
+	for _, p := range n.unwrittenChildren(s, w) {
+		disk := recoverableLog(w, logKey(p, s.Split.Child(p, n.me.Node)))
+		if err := disk.WriteSeed(&replica{node: n, p: p}, seedOf(s.Split), serverIDs(s.Split.Founders(p))); err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
+		}
+	}
+	return nil
+}

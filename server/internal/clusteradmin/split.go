@@ -1,0 +1,25 @@
+package clusteradmin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+func (h Handler) nodeSplit(c *engine.Call) {
+	node, ok := h.joined(c)
+	if !ok {
+		return
+	}
+	switch err := node.Split(context.Background()); {
+	case err == nil:
+		c.Out.OK()
+	case errors.Is(err, cluster.ErrUnknown):
+		c.Out.Error(protocol.Error("UNKNOWNOUTCOME The split was not confirmed; cached status shows whether it took effect"))
+	default:
+		c.Out.Error(protocol.Error("ERR cannot split: " + err.Error()))
+	}
+}

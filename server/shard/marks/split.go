@@ -1,0 +1,30 @@
+package marks
+
+// Split distributes the state of the unsplit partition, which is all[0]. The marks stay with their keys, so every
+// partition continues with the same orders and cursors. The tombstone count is divided evenly, because replicas
+// expire tombstones at different moments and would not agree on a recount.
+func Split(all []*State) {
+	parent, n := all[0], uint32(len(all))
+	share := tombstoneCounter{minute: parent.deletes.minute}
+	for i, count := range parent.deletes.byAge {
+		share.byAge[i] = (count + n - 1) / n
+		share.present += share.byAge[i]
+	}
+	parent.shortLived.mu.Lock()
+	older, newer := parent.shortLived.older, parent.shortLived.newer
+	parent.shortLived.mu.Unlock()
+	for _, st := range all {
+		st.mirrors.Store(parent.mirrors.Load())
+		st.changes.Store(parent.changes.Load())
+		st.lost.Store(parent.lost.Load())
+		st.emptied.Store(parent.emptied.Load())
+		st.flushed.Store(parent.flushed.Load())
+		st.marked.Store(parent.marked.Load())
+		st.others.Store(parent.others.Load())
+		st.fewerTombstones.Store(parent.fewerTombstones.Load())
+		st.deletes = share
+		st.shortLived.mu.Lock()
+		st.shortLived.older, st.shortLived.newer = older, newer
+		st.shortLived.mu.Unlock()
+	}
+}
