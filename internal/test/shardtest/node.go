@@ -73,7 +73,7 @@ func New(t *testing.T, id cluster.NodeID) *Node {
 	}
 	n.Machine = machine.New(h, n.Rounds, shared, n.Replicas, machine.Config{})
 	h.Join(n.Cluster)
-	n.Machine.Join(n.Cluster)
+	n.Machine.Join()
 	n.Machine.Memory().Start()
 	h.Start(func() {})
 	for p := range Partitions {

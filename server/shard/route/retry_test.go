@@ -51,7 +51,7 @@ func newRouter(n *shardtest.Node) (rt *route.Router) {
 			return b.Out.Drain(), b.Err
 		},
 	})
-	rt.Join(n.Cluster)
+	rt.Join()
 	go rt.RunRetries()
 	return rt
 }

@@ -22,7 +22,7 @@ type scenario struct {
 
 func newManager(n *shardtest.Node) *txn.Manager {
 	m := txn.New(n.Host, n.Leaders, n.Demand, n.Replicas, txn.Commands{}, 0)
-	m.Join(n.Cluster)
+	m.Join()
 	n.Homes = m.Outcomes
 	return m
 }

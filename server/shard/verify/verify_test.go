@@ -56,7 +56,7 @@ func newNodes(t *testing.T, values []string) (nodes []*shardtest.Node, leader *v
 		shardtest.Elect(0, shardtest.A, n)
 		shardtest.Elect(1, "", n)
 		v := verify.New(n.Host, n.Leaders, n.Replicas)
-		v.Join(n.Cluster)
+		v.Join()
 		t.Cleanup(v.Close)
 		nodes, leader = append(nodes, n), cmp.Or(leader, v)
 	}
