@@ -36,6 +36,7 @@ type controller struct {
 
 	gatherer    meta.Gatherer
 	gatherCalls []gatherCall
+	split       autoSplit
 
 	partitions int         // its own goroutine's; see noteLayout
 	held       votelessLog // its own goroutine's
@@ -67,6 +68,7 @@ type heardNode struct {
 	incarnation uint64 // that reported recoverable
 	recoverable []recoverableReport
 	traffic     trafficReport
+	usage       *meta.Usage
 }
 
 const (
@@ -82,6 +84,7 @@ func newController(n *Node) *controller { return &controller{node: n, wake: make
 func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
 	c.since, c.gatherer, c.gatherCalls = time.Time{}, meta.Gatherer{}, nil
+	c.split = autoSplit{running: c.split.running}
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
@@ -117,7 +120,7 @@ func (c *controller) addReport(from NodeID, r *report) {
 		heard.mayLead = r.MayLead
 	}
 	if r.Incarnation != 0 { // a whole report
-		heard.traffic, heard.lastResort = r.Traffic, r.LastResort
+		heard.traffic, heard.lastResort, heard.usage = r.Traffic, r.LastResort, r.Usage
 		if !r.Joining {
 			heard.incarnation, heard.recoverable = r.Incarnation, r.Recoverable
 		}
@@ -179,6 +182,7 @@ func (c *controller) plan() {
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
 	c.followTraffic(state, seen)
+	c.considerSplit(state, seen)
 	if c.updateAnchors(state, seen) {
 		c.planSoon()
 		return

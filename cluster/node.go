@@ -60,7 +60,9 @@ type Node struct {
 	handlers  [256]func(from NodeID, body []byte, reply func([]byte))
 	noTimeout [256]bool // by kind; see Await
 
-	split splitState
+	split     splitState
+	mix       mixAverage
+	restarted bool // the node belonged to a cluster before this start
 
 	diskState
 	healthState
@@ -140,7 +142,7 @@ func New(o Options) (*Node, error) {
 	n := &Node{
 		options: o, log: o.Logger.With("node", me.Node), me: me, lineage: me.Incarnation,
 		budget: group.NewBudget(o.LogBytes), leaders: newLeaderTable(),
-		reportDue: make(chan struct{}, 1), started: time.Now(),
+		reportDue: make(chan struct{}, 1), started: time.Now(), restarted: me.Cluster != "",
 	}
 	n.boot, n.reconcileNow = cmp.Or(o.BootID, bootID()), make(chan struct{}, 1)
 	if n.before, err = datadir.TakeProgress(o.Dir); err != nil {

@@ -53,6 +53,9 @@ type Options struct {
 	StartUnsplit bool
 	// Splitter changes the Machine's layout. Every member of such a cluster needs one.
 	Splitter Splitter
+	// SplitDelay is how long a cluster with data must have more nodes than replicas before it splits. The default is
+	// 10 minutes. With a negative value, this node never starts a split by itself.
+	SplitDelay time.Duration
 
 	Durable bool         // groups keep log and snapshots in Dir
 	LogFS   wal.FS       // holds them; nil: the operating system's. Tests have one that fails
@@ -106,6 +109,7 @@ func (o *Options) defaults() {
 	set(&o.DeadAfter, 5*time.Minute)
 	set(&o.DrainTimeout, 30*time.Second)
 	set(&o.TrafficWindow, 10*time.Second)
+	set(&o.SplitDelay, 10*time.Minute)
 	set(&o.LogBytes, 64<<20)
 	set(&o.Sync, "everysec")
 	set(&o.Protocol, protocolVersion)

@@ -25,6 +25,7 @@ type report struct {
 	Joining     bool                `json:"j,omitempty"` // the node has not applied its own join, so Recoverable may be incomplete
 	Room        roomReport          `json:"room,omitzero"`
 	Traffic     trafficReport       `json:"t,omitzero"`
+	Usage       *meta.Usage         `json:"usage,omitempty"`
 }
 
 // leaderlessReport is what a replica knows that sees no leader.
@@ -75,6 +76,7 @@ func (n *Node) reportLoop() {
 	for n.ctx.Err() == nil {
 		r, changing := n.report()
 		r.Traffic = n.reportTraffic(&meter)
+		r.Usage = n.reportUsage()
 		n.sendReport(r)
 		if time.Since(lastRound) >= n.reportEvery()*9/10 {
 			lastRound = time.Now()

@@ -44,6 +44,7 @@ func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
 		m.since, m.counts = time.Now(), source.TakeTraffic()
 		m.counts.Seconds = elapsed.Seconds()
 		m.counts.CPU = n.cpuShare(m, elapsed)
+		n.mix.add(m.counts.Mix, elapsed)
 	}
 	switch {
 	case n.Feature() < meta.FeatureRelease6:

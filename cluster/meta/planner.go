@@ -242,7 +242,11 @@ func (pl *planner) place() [][]NodeID {
 			}
 		}
 	}
-	return ring.Place(len(s.Partitions), s.Replicas, pl.members(), current)
+	nodes := pl.members()
+	if s.CanSplit() {
+		keepParentInPlace(nodes, current[0])
+	}
+	return ring.Place(len(s.Partitions), s.Replicas, nodes, current)
 }
 
 // Desired is where the ring wants the partitions' replicas.

@@ -7,6 +7,7 @@ type Traffic struct {
 	Loads   []Load  `json:"l,omitempty"`
 	Links   []Link  `json:"k,omitempty"`
 	CPU     float64 `json:"c,omitempty"` // the share of its cores that the node used; since FeatureRelease8
+	Mix     Mix     `json:"-"`           // counted until the split, and reported in Usage
 }
 
 // Load counts the requests that needed a partition's leader or a read lease.

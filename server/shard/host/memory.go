@@ -72,6 +72,9 @@ func (h *Host) Capacity() (capacity, ceiling int64) {
 	return max(capacity-budget.Margin(limit, buffers, h.Keyspace.Evicts()), 1), max(capacity+buffers, 1)
 }
 
+// StoredBytes returns the approximate size of partition p. It takes no lock.
+func (h *Host) StoredBytes(p int) int64 { return h.Keyspace.PartitionSize(p) }
+
 // Pinned returns the bytes of partition p that its eviction policies may not evict, after compression.
 func (h *Host) Pinned(p int) (bytes int64) {
 	for _, g := range h.Keyspace.Groups() {
