@@ -44,6 +44,9 @@ type nodeAccount struct {
 	Room    roomReport `json:"room,omitzero"`
 	Joining bool       `json:"joining,omitempty"` // it has not applied its own join yet
 
+	Rates meta.Mix    `json:"rates,omitzero"`
+	Split SplitStatus `json:"split,omitzero"` // see controller.splitStatus
+
 	Misannounced map[NodeID]misannounced `json:"misannounced,omitempty"`
 
 	Clock  clock.Condition       `json:"clock,omitempty"`
@@ -110,6 +113,9 @@ func (n *Node) account() nodeAccount {
 		a.Costly = n.costs.costly(time.Now())
 	}
 	a.Unanswered, a.Overload = n.lacksReplies(clockStatus), n.cpuOverload()
+	if n.Meta().CanSplit() {
+		a.Rates, a.Split = n.mix.rates(), n.controller.splitStatus()
+	}
 	if n.metadata.leads() {
 		a.Voters, a.Learners = n.metaMembers()
 		a.Preferred = n.controller.preferredLeaders()

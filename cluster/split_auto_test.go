@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/overload"
 )
 
 func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
@@ -42,5 +43,14 @@ func TestTransactionsAreRememberedThroughShortPauses(t *testing.T) {
 	}
 	if a.add(meta.Mix{}, 10*time.Minute); a.rates().ManyTransactions() {
 		t.Errorf("after 11 minutes: %+v", a.rates())
+	}
+}
+
+func TestSplitIsSuggestedOnlyIfItRelievesTheLeader(t *testing.T) {
+	for source, want := range map[overload.Source]bool{overload.None: false, overload.Handshakes: false, overload.Commands: true} {
+		x := SplitStatus{Reason: meta.SplitNoSpare}
+		if x.adviseOnCPU("a", source); (x.Advice != "") != want {
+			t.Errorf("overload %q: advice %q", source, x.Advice)
+		}
 	}
 }

@@ -32,6 +32,7 @@ type Status struct {
 	Capacity   *Capacity         `json:"capacity,omitempty"`          // nil until all nodes report their memory
 	Fenced     bool              `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
 	Costly     []CostlyWorkload  `json:"costly_workloads,omitempty"`
+	Split      *SplitStatus      `json:"split,omitempty"` // nil if the number of partitions is fixed
 	Partitions []PartitionStatus `json:"-"`
 }
 

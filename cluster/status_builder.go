@@ -47,6 +47,7 @@ func (n *Node) Status(ctx context.Context) *Status {
 	g.nodes()
 	g.judge()
 	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
+	g.out.Split = g.split()
 	return g.out
 }
 
@@ -183,7 +184,7 @@ func (g *statusBuilder) move(part *meta.Partition, r *meta.Replica, st *Partitio
 }
 
 func (g *statusBuilder) nodes() {
-	wanted := g.wanted()
+	wanted := countReplicas(meta.Desired(g.state))
 	for _, id := range g.state.NodeIDs() {
 		info := g.node.describe(g.state.Nodes[id])
 		st := NodeStatus{
@@ -231,10 +232,10 @@ func (g *statusBuilder) metaRole(id NodeID) string {
 	return "learner"
 }
 
-// wanted counts the replicas that the ring wants on each node.
-func (g *statusBuilder) wanted() map[NodeID]int {
+// countReplicas counts the replicas that a placement puts on each node.
+func countReplicas(table [][]NodeID) map[NodeID]int {
 	count := map[NodeID]int{}
-	for _, row := range meta.Desired(g.state) {
+	for _, row := range table {
 		for _, id := range row {
 			count[id]++
 		}

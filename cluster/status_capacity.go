@@ -15,13 +15,18 @@ type Capacity struct {
 }
 
 // capacity returns nil if the memory of a node with replicas is unknown.
-func (g *statusBuilder) capacity() (c *Capacity) {
+func (g *statusBuilder) capacity() *Capacity {
+	return g.capacityWith(int64(len(g.state.Partitions)), g.state.Carries)
+}
+
+// capacityWith is capacity for any placement. carries returns the number of replicas on a node.
+func (g *statusBuilder) capacityWith(partitions int64, carries func(NodeID) int) (c *Capacity) {
 	for _, id := range g.state.NodeIDs() {
-		n, replicas := g.state.Nodes[id], int64(g.state.Carries(id))
+		n, replicas := g.state.Nodes[id], int64(carries(id))
 		if replicas == 0 || n.Silent || n.State == meta.Removed {
 			continue
 		}
-		memory, partitions := cmp.Or(g.accounts[id].Memory, n.Memory), int64(len(g.state.Partitions))
+		memory := cmp.Or(g.accounts[id].Memory, n.Memory)
 		switch bytes := min(memory/replicas, math.MaxInt64/partitions) * partitions; {
 		case memory == 0:
 			return nil

@@ -210,7 +210,7 @@ func (g *statusBuilder) copiesOf(p int) (n int) {
 
 // noteMemory tells whose memory bounds a cluster with one partition.
 func (g *statusBuilder) noteMemory() {
-	if g.out.Count != 1 {
+	if g.out.Count != 1 || g.state.CanSplit() {
 		return
 	}
 	var least *NodeStatus

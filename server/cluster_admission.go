@@ -99,6 +99,7 @@ func (srv *Server) unsure(err error) error {
 
 // learnMetadata applies new metadata, and admits clients once it contains this incarnation of the node.
 func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
+	m.srv.clusterSetup().AdoptLayout(s)
 	m.replicated.Adopt(s)
 	m.srv.clients.AdoptNodeNumber(node, s)
 	a := &m.srv.admission

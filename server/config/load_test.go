@@ -244,7 +244,7 @@ func TestFaultsOfFlagsAndEnvironment(t *testing.T) {
 		{[]string{"/a", "/b"}, nil, "/b: only one configuration file is allowed; to load more files, add include lines to /a\n/a: cannot be read: no such file or directory; check the path\n/b: cannot be read: no such file or directory; check the path"},
 		{nil, []string{"CACHED_MAXMEMROY=1gb"}, "CACHED_MAXMEMROY: no such setting; did you mean CACHED_MAXMEMORY?"},
 		{[]string{"--cluster-enabled", "--partitions", "48", "--port", "0"}, nil, `--port: "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket
---partitions: "48": must be 1 or a power of two of at least 16; use 1, or 16, 32, 64 ... 4096`},
+--partitions: "48": must be 1 or a power of two of at least 16; use auto, 1, or 16, 32, 64 ... 4096`},
 		{nil, []string{"CACHED_HZ=fast"}, `CACHED_HZ: "fast": argument couldn't be parsed into an integer; allowed: 0 or more`},
 		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: the _FILE suffix works only for secrets, such as passwords; set CACHED_PORT directly instead of using a file"},
 		{nil, []string{"CACHED_REQUIREPASS_FILE=/not/there"}, "CACHED_REQUIREPASS_FILE: /not/there: cannot be read: no such file or directory; check the path"},

@@ -183,7 +183,7 @@ func clusterNeeds(v view) Faults {
 	}
 	var faults Faults
 	if n := v.int("partitions"); n&(n-1) != 0 || n > 1 && n < 16 {
-		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use 1, or 16, 32, 64 ... 4096"))
+		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use auto, 1, or 16, 32, 64 ... 4096"))
 	}
 	if v.int("bootstrap-expect") > 0 && v.string("join") == "" {
 		faults = append(faults, v.fault("bootstrap-expect", "needs the addresses of the nodes, but the join setting is empty", "list the same addresses in the join setting of every node"))

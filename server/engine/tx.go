@@ -52,6 +52,7 @@ type Batch struct {
 
 	Within      func(key []byte) bool // reports whether Body may use a key; if nil, Keys and All decide
 	Remote      Remote                // nil unless Body may use other partitions
+	Observer    BatchObserver         // nil unless the batch is sampled
 	Savepoint   *store.Snapshot       // has the values that a rollback restores; nil if there can be no rollback
 	AllowWide   bool                  // wide calls can run
 	Probe       bool                  // Body runs only to find its first key, and must have no side effects
@@ -89,6 +90,16 @@ type Remote interface {
 	Run(*Tx, *Call) (ran bool)
 	// NextStep is Tx.NextStep for the other partitions.
 	NextStep() bool
+}
+
+// BatchObserver follows the calls of a batch.
+type BatchObserver interface {
+	// Begin precedes each run of Body.
+	Begin(*Batch)
+	// Call precedes each call.
+	Call(*Call)
+	// EndStep is called by Tx.NextStep.
+	EndStep()
 }
 
 // Tx is a batch under way.
@@ -152,6 +163,9 @@ func (e *Engine) transact(b *Batch, kept *[]byte) {
 	tx.copiesBefore = tx.savepointCopies()
 	b.Attempt.Begin(b.Needs)
 	b.DatasetBefore = e.ks.Dataset()
+	if b.Observer != nil {
+		b.Observer.Begin(b)
+	}
 	b.Body(tx)
 	tx.ServeWaiters()
 	tx.ready.batch = nil // kept may point into the log's run, which a reused batch must not keep alive
@@ -182,6 +196,9 @@ func (tx *Tx) NextStep() bool {
 	}
 	if b.Remote != nil && !b.Remote.NextStep() {
 		return false
+	}
+	if b.Observer != nil {
+		b.Observer.EndStep()
 	}
 	tx.admitted = nil
 	tx.ServeWaiters()
@@ -337,6 +354,9 @@ type Step func(db int, args ...[]byte) (reply []byte)
 // those of the batch. The call waits for nothing: what blocks elsewhere finds
 // nothing here. If the attempt unwinds, the call may have no reply.
 func (tx *Tx) Run(c *Call) {
+	if o := tx.batch.Observer; o != nil {
+		o.Call(c)
+	}
 	if tx.Speculative() && !tx.coverEffects(c) {
 		c.Changes = 0
 		return

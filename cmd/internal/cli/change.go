@@ -29,9 +29,10 @@ type change struct {
 
 // outcome is what a tool has changed.
 type outcome struct {
-	State  string  `json:"state"` // "drained", "carrying", "removed", "recovered", "begun", ...
-	Node   string  `json:"node,omitempty"`
-	Losses *losses `json:"losses,omitempty"`
+	State  string               `json:"state"` // "drained", "carrying", "removed", "recovered", "begun", ...
+	Node   string               `json:"node,omitempty"`
+	Losses *losses              `json:"losses,omitempty"`
+	Split  *cluster.SplitStatus `json:"split,omitempty"` // of a dry run
 	text   string
 }
 

@@ -188,6 +188,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}
 	d.tolerance(s.Tolerance)
+	d.split(s.Split)
 	for _, w := range s.Costly {
 		d.costly(w)
 	}

@@ -59,6 +59,7 @@ func newRootCommand() *cobra.Command {
 		newDoctorCommand(),
 		newSupportBundleCommand(),
 		newBenchCommand(),
+		newSplitCommand(),
 		newDrainCommand(),
 		newRemoveCommand(),
 		newPrepareStopCommand(),

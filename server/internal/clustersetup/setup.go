@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/certs"
@@ -89,12 +90,38 @@ func (s *Setup) Partitions() int {
 	if !known || actual == configured {
 		return configured
 	}
-	s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %d partitions", actual),
+	s.ignorePartitions(actual)
+	return actual
+}
+
+// AdoptLayout corrects the partitions setting from the metadata. Partitions cannot distinguish 16 from auto.
+func (s *Setup) AdoptLayout(state *meta.State) {
+	switch auto := s.cfg.String("partitions") == "auto"; {
+	case !state.Born() || auto == (state.Split != nil):
+	case auto:
+		s.ignorePartitions(len(state.Partitions))
+	case s.cfg.Given("partitions"):
+		s.ignorePartitions("auto")
+	default:
+		s.setPartitions("auto")
+	}
+}
+
+// ignorePartitions replaces the configured value with actual, which is a number or "auto".
+func (s *Setup) ignorePartitions(actual any) {
+	var configured any = s.cfg.Int("partitions")
+	if s.cfg.String("partitions") == "auto" {
+		configured = "auto"
+	}
+	s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %v partitions", actual),
 		"partitions", actual, "configured", configured)
-	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
+	s.setPartitions(fmt.Sprint(actual))
+}
+
+func (s *Setup) setPartitions(actual string) {
+	if err := s.cfg.Infer("partitions", "the cluster", actual); err != nil {
 		s.logger.Error("internal error: CONFIG GET partitions may return a wrong value on this node; use cached status instead", "err", err)
 	}
-	return actual
 }
 
 // Advertised returns the host under which the node is to be announced, or "" if none is configured.

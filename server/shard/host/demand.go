@@ -1,7 +1,6 @@
 package host
 
 import (
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 
@@ -22,8 +21,9 @@ const (
 // Demand counts requests by partition, so that leaders can follow the traffic. Each interval
 // starts with exact counts and samples ever fewer requests, so the cost grows with the logarithm of the load.
 type Demand struct {
+	sampler
 	host     *Host
-	skipMask atomic.Uint32 // one in skipMask+1 requests is counted
+	mix      mixCounter
 	disabled atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
@@ -45,20 +45,11 @@ type partitionLoad struct {
 	lastRequest uint64 // a request with several keys in the partition counts once
 }
 
-// sample returns how many requests the current one stands for, or 0 if it is not counted.
-func (d *Demand) sample() int64 {
-	mask := d.skipMask.Load()
-	if mask != 0 && rand.Uint32()&mask != 0 {
-		return 0
-	}
-	return int64(mask) + 1
-}
-
 // addSamples must be called with mu held.
 func (d *Demand) addSamples(n int) {
 	if d.samples += min(n, len(d.loads)); d.samples >= max(samplesPerStep, 32*len(d.loads)) {
 		d.samples = 0
-		d.skipMask.Store(d.skipMask.Load()<<1 | 1)
+		d.halve()
 	}
 }
 
@@ -147,7 +138,7 @@ func (d *Demand) CountLinks(partitions []int, transactions int) {
 
 // Take ends an interval and returns its counts. leased returns the total reads that a read lease has served in a partition.
 func (d *Demand) Take(leased func(p int) int64) *meta.Traffic {
-	t := new(meta.Traffic)
+	t := &meta.Traffic{Mix: d.mix.take()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p, load := range d.loads {

@@ -14,11 +14,15 @@ import (
 func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	pass, entered := rt.host.Enter()
 	defer pass.Leave()
-	p, flags, ok := rt.planAtomic(calls)
+	keys, flags, ok := rt.planAtomic(calls)
 	if !ok || !entered {
 		return false
 	}
+	p := rt.host.Layout().Of(keys[0])
 	rt.demand.CountIn(p, c.Home)
+	if weight := rt.demand.SampleMix(); weight != 0 {
+		rt.demand.CountMix(footprint(0).withKeys(keys...).mix(true), weight)
+	}
 	f, _ := c.Inflight.(*inflight)
 	if f == nil {
 		f = rt.inflights.Get().(*inflight)
@@ -37,18 +41,17 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	return true
 }
 
-// planAtomic returns the partition and flags of an atomic batch, if the calls can form one. Their number is limited
+// planAtomic returns the keys and flags of an atomic batch, if the calls can form one. Their number is limited
 // because readers of the stripe wait for all of them.
-func (rt *Router) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
+func (rt *Router) planAtomic(calls [][][]byte) (keys [][]byte, flags uint8, ok bool) {
 	if len(calls) > replica.MaxLockedCommands || !rt.host.Up() || !rt.host.Supports(meta.FeatureRelease5) {
-		return 0, 0, false
+		return nil, 0, false
 	}
-	var keys [][]byte
 	var size int64
 	for _, args := range calls {
 		cmd, err := rt.host.Table.Resolve(args)
 		if err != nil || !isPlainCall(cmd, args) {
-			return 0, 0, false
+			return nil, 0, false
 		}
 		if cmd.Is(command.Write) {
 			flags |= wire.FlagWrites
@@ -59,9 +62,9 @@ func (rt *Router) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 		keys, size = cmd.KeysOf(args, keys), size+wire.ArgBytes(args)
 	}
 	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !rt.host.Layout().Together(keys) || size > wire.MaxEntry || rt.host.CheckWriteSize(size) != nil {
-		return 0, 0, false
+		return nil, 0, false
 	}
-	return rt.host.Layout().Of(keys[0]), flags, true
+	return keys, flags, true
 }
 
 // isPlainCall reports whether a call is short and deterministic, and touches only the keys that it names.

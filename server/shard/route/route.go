@@ -21,7 +21,7 @@ func (rt *Router) Propose(c *engine.Call) (done bool) {
 		c.Out.Error(err)
 		return true
 	}
-	rt.demand.CountCall(c)
+	rt.countCall(c)
 	if c.Cmd.Quick != nil && rt.host.Up() && (rt.reads.QuickHere(c, rt.host.Layout().Of(c.Args[c.Cmd.OneKey()])) || rt.reads.QuickStale(c)) {
 		return true
 	}
@@ -36,7 +36,7 @@ func (rt *Router) Read(c *engine.Call) (done bool) {
 	if rt.host.Keyspace.Leveled() && !c.Chosen {
 		defer rt.reads.ApplyPrefixLevel(c)()
 	}
-	rt.demand.CountCall(c)
+	rt.countCall(c)
 	if p, one := rt.partitionOfOneKey(c); one && rt.host.Up() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && rt.reads.ReadHere(c, p) {
 		return true
 	}

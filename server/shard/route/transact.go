@@ -20,6 +20,9 @@ import (
 // Transact runs a batch on the leader of its home partition, and waits for the result.
 func (rt *Router) Transact(t *engine.Batch) {
 	rt.demand.CountTransaction(t)
+	if weight := rt.demand.SampleMix(); weight != 0 {
+		defer rt.observe(t, weight)()
+	}
 	keys := t.Keys
 	for i := range t.Guards {
 		keys = append(keys, t.Guards[i].Key)

@@ -1,0 +1,47 @@
+package operations
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+func TestTransactionsPostponeTheSplitUntilItIsRequested(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(1, "--partitions", "auto", "--replicas", "1", "--leaders-follow-traffic", "no"))
+	client := c.Node(0).Client(t)
+	for range 5000 { // keeps the average above the threshold for minutes
+		_, err := client.Do("EVAL", "return redis.call('EXISTS', KEYS[1]) + redis.call('EXISTS', 'b')", "1", "a")
+		noError(t, err)
+	}
+	noError(t, c.Node(0).AwaitStatus("the scripts are counted", time.Minute, func(s *cluster.Status) bool { return s.Split.Rates.ManyTransactions() }))
+	spare, err := c.Add("--partitions", "16")
+	noError(t, err)
+	noError(t, spare.AwaitReady(time.Minute))
+	noError(t, spare.AwaitStatus("the cluster waits", time.Minute, func(s *cluster.Status) bool {
+		return s.Split != nil && s.Split.Reason == meta.SplitTransactions
+	}))
+	if got, err := spare.Do("CONFIG", "GET", "partitions"); !strings.Contains(fmt.Sprintf("%s", got), "auto") {
+		t.Errorf("CONFIG GET partitions: %v, %v", got, err)
+	}
+	for _, step := range []struct {
+		args, want string
+		exit       int
+	}{
+		{"split --dry-run --yes", "capacity  grows", 0},
+		{"split", "no changes were made", 1},
+		{"split --yes --timeout 2m", "now has 16 partitions", 0},
+		{"split", "already been split", 0},
+	} {
+		if exit, out := tool(t, append(strings.Fields(step.args), "--addr", c.Node(0).Addr())...); exit != step.exit || !strings.Contains(out, step.want) {
+			t.Fatalf("%s: exit code %d: %s", step.args, exit, out)
+		}
+	}
+}
