@@ -216,7 +216,7 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"certificate", "tls-port 6380\ntls-auth-clients no", "F:1: tls-port \"6380\": needs tls-cert-file; set tls-cert-file, or set tls-port 0\nF:1: tls-port \"6380\": needs tls-key-file; set tls-key-file, or set tls-port 0"},
 		{"authority", "tls-port 6380\ntls-cert-file c\ntls-key-file k", `F:1: tls-port "6380": needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates; provide a CA certificate, or set tls-auth-clients no`},
 		{"half a pair", "tls-cluster yes\ntls-cluster-cert-file c\ntls-ca-cert-file a", `F:2: tls-cluster-cert-file "c": needs tls-cluster-key-file; set both or neither`},
-		{"all at once", "port x\nfoo 1\nhz y\npartitions 5000", "F:1: port \"x\": argument couldn't be parsed into an integer; allowed: 0 to 65535\nF:2: foo: no such setting\nF:3: hz \"y\": argument couldn't be parsed into an integer; allowed: 0 or more\nF:4: partitions \"5000\": argument must be between 1 and 4096 inclusive; allowed: 1 to 4096"},
+		{"all at once", "port x\nfoo 1\nhz y\npartitions 5000", "F:1: port \"x\": argument couldn't be parsed into an integer; allowed: 0 to 65535\nF:2: foo: no such setting\nF:3: hz \"y\": argument couldn't be parsed into an integer; allowed: 0 or more\nF:4: partitions \"5000\": argument must be between 1 and 4096 inclusive; allowed: 1 to 4096, or auto"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			file := write(t, "F", tt.text)
