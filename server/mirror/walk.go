@@ -64,7 +64,7 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 	case !s.Known:
 		pt.restart()
 		return false
-	case s.Term != pt.term, pt.refused.needsWalk():
+	case s.Term != pt.term, s.Epoch != pt.owner.epoch, pt.refused.needsWalk():
 		m.begin(pt, s, l.life)
 	}
 	m.retryRefused(pt, l)
@@ -194,7 +194,7 @@ func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 		l.invalidateKey(pt, c)
 		return true
 	}
-	v, ok := m.read(pt.p, c.db, c.key)
+	v, ok := m.read(c.db, c.key)
 	if !ok {
 		return false
 	}
@@ -216,7 +216,7 @@ func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 		return true
 	}
 	if v.leased {
-		m.tagged = append(m.tagged, sentValue{p: pt.p, db: c.db, key: c.key, mark: v.mark, at: time.Now()})
+		m.tagged = append(m.tagged, sentValue{db: c.db, key: c.key, mark: v.mark, at: time.Now()})
 	}
 	l.apply(pt, c, &v)
 	return true
@@ -231,25 +231,26 @@ type keyValue struct {
 	leased  bool // payload is one of the read-through family
 }
 
-func (m *Mirror) read(p, db int, name string) (v keyValue, ok bool) {
-	key := []byte(name)
-	ok = m.o.Source.LookAtKey(m.db, p, key, func() {
+// read reads a key in its current partition, which a split may have changed since the key was queued.
+func (m *Mirror) read(db int, name string) (v keyValue, ok bool) {
+	key, l := []byte(name), m.o.Keyspace.Layout()
+	ok = m.o.Source.LookAtKey(m.db, l.Of(key), key, func() {
 		m.db.Select(db)
 		m.db.LockKey(key)
 		defer m.db.Unlock()
 		v.mark, v.marked = m.db.Mark(key)
 		v.payload, v.expires, v.leased = command.Payload(m.db, key)
 	})
-	return v, ok
+	return v, ok && l == m.o.Keyspace.Layout()
 }
 
 // sentValue is a value with tags that was sent. The invalidation of a tag goes another way, and may have
 // been there before it: so it is looked at once more.
 type sentValue struct {
-	p, db int
-	key   string
-	mark  store.Mark
-	at    time.Time
+	db   int
+	key  string
+	mark store.Mark
+	at   time.Time
 }
 
 // recheckAfter is by when all partitions have heard of a tag that any has heard of.
@@ -260,11 +261,11 @@ func (m *Mirror) recheck(l *link) {
 	n := 0
 	for ; n < len(m.tagged) && time.Since(m.tagged[n].at) > recheckAfter; n++ {
 		t := &m.tagged[n]
-		v, ok := m.read(t.p, t.db, t.key)
+		v, ok := m.read(t.db, t.key)
 		if ok && v.payload == nil && (!v.marked || v.mark == t.mark) {
 			v.mark = t.mark
 			v.mark.Stamp++
-			l.apply(&m.parts[t.p], change{db: t.db, key: t.key}, &v)
+			l.apply(&m.parts[m.o.Keyspace.Layout().Of([]byte(t.key))], change{db: t.db, key: t.key}, &v)
 		}
 	}
 	m.tagged = m.tagged[n:]
