@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -26,6 +27,7 @@ const (
 
 // scan is the result of visiting all keys of some partitions.
 type scan struct {
+	layout     layout.Layout
 	partitions []int
 	counters   []store.PartitionCounters // of each partition, before the scan
 	rules      []string
@@ -49,8 +51,8 @@ type censusCache struct {
 	running chan struct{} // closed when the census in progress ends; nil if there is none
 }
 
-func (c *census) covers(partitions []int, rules []string) bool {
-	return c != nil && slices.Equal(c.partitions, partitions) && slices.Equal(c.rules, rules)
+func (c *census) covers(l layout.Layout, partitions []int, rules []string) bool {
+	return c != nil && c.layout == l && slices.Equal(c.partitions, partitions) && slices.Equal(c.rules, rules)
 }
 
 // census returns the latest census of some partitions, or nil. It starts a new one if that is due.
@@ -58,7 +60,7 @@ func (r *Reporter) census(cache *censusCache, partitions []int, rules []string) 
 	await(r.refresh(cache, partitions, rules), censusWait)
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if !cache.last.covers(partitions, rules) {
+	if !cache.last.covers(r.o.Keyspace.Layout(), partitions, rules) {
 		return nil, true
 	}
 	return cache.last, cache.running != nil
@@ -67,15 +69,15 @@ func (r *Reporter) census(cache *censusCache, partitions []int, rules []string) 
 func (r *Reporter) refresh(cache *censusCache, partitions []int, rules []string) <-chan struct{} {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	last := cache.last
-	usable := last.covers(partitions, rules)
+	last, l := cache.last, r.o.Keyspace.Layout()
+	usable := last.covers(l, partitions, rules)
 	if cache.running != nil || usable && time.Since(last.finished) < time.Duration(last.keys)*reusePerKey {
 		return cache.running
 	}
 	done := make(chan struct{})
 	started := r.start(func() {
 		defer close(done)
-		next := &census{scan: &scan{partitions: partitions, rules: rules}}
+		next := &census{scan: &scan{layout: l, partitions: partitions, rules: rules}}
 		for _, p := range partitions {
 			next.counters = append(next.counters, r.o.Keyspace.PartitionCounters(p))
 		}

@@ -58,6 +58,19 @@ const (
 func (vf *Verifier) VerifyAll(ctx context.Context) []Verification {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
+	all := vf.verifyEach(ctx)
+	pass, decided := vf.host.Enter() // waits for a split in progress
+	pass.Leave()
+	switch {
+	case !decided:
+		return []Verification{{State: Unfinished, Why: "the partition is being split"}}
+	case len(all) != vf.host.Layout().Count(): // the result may cover only the first of the new partitions
+		return vf.verifyEach(ctx)
+	}
+	return all
+}
+
+func (vf *Verifier) verifyEach(ctx context.Context) []Verification {
 	all := make([]Verification, vf.host.Layout().Count())
 	led := map[cluster.NodeID][]int{}
 	for p := range all {
@@ -324,7 +337,7 @@ const (
 // VerifyPeriodically verifies each partition that this node leads once per interval, until the host closes. It spreads
 // the partitions over the interval, and skips those without new entries so that idle groups stay idle.
 func (vf *Verifier) VerifyPeriodically(every time.Duration) {
-	n := vf.host.Layout().Count()
+	n := vf.host.Layout().MaxCount()
 	turn := time.NewTicker(max(cmp.Or(every, defaultInterval)/time.Duration(n), time.Millisecond))
 	defer turn.Stop()
 	compared := make([]uint64, n) // index of the last entry that the replicas were compared at
