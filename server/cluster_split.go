@@ -21,7 +21,7 @@ const errSplitting = protocol.Error("CLUSTERDOWN This node is waiting for a part
 type splitter struct{ *clusterMode }
 
 func (m splitter) CheckSplit() error {
-	if m.shards.Streaming() {
+	if m.shards.Streaming() || m.srv.backups.Active() {
 		return errors.New("a backup, migration or change feed is running")
 	}
 	return nil

@@ -13,6 +13,7 @@ type Shared struct {
 	Cluster    string   `json:"cluster,omitempty"`
 	Partitions int      `json:"partitions"`
 	Members    []string `json:"members,omitempty"` // host:port of the nodes of the cluster
+	Auto       bool     `json:"auto,omitempty"`    // the cluster has "partitions auto", so BACKUP BEGIN needs the count
 
 	Settings  map[string]string `json:"settings,omitempty"`  // as CONFIG SET takes them
 	Users     []Text            `json:"users,omitempty"`     // as ACL LIST shows them

@@ -22,7 +22,7 @@ func (s *Source) copyPointInTime(ctx context.Context, to Writer) (files []File, 
 	defer c.close()
 	err = c.retry(ctx, "the backup", func() (begun bool, err error) {
 		var streams []backup.Stream
-		if err := c.begin(ctx, "ALL", &streams); err != nil {
+		if err := c.begin(ctx, &streams, "ALL"); err != nil {
 			return false, err
 		}
 		c.close()
@@ -47,7 +47,7 @@ func isOlderRelease(err error) bool {
 }
 
 // begin sends BACKUP BEGIN and decodes the reply.
-func (c *copying) begin(ctx context.Context, partition string, reply any) (err error) {
+func (c *copying) begin(ctx context.Context, reply any, args ...string) (err error) {
 	if c.node == nil {
 		if c.node, err = c.connect(c.addrs[c.at%len(c.addrs)]); err != nil {
 			return err
@@ -55,7 +55,7 @@ func (c *copying) begin(ctx context.Context, partition string, reply any) (err e
 	}
 	n := c.node
 	defer context.AfterFunc(ctx, func() { n.Close() })()
-	r, err := n.ask("BACKUP", "BEGIN", partition)
+	r, err := n.ask(append([]string{"BACKUP", "BEGIN"}, args...)...)
 	if err != nil {
 		return err
 	}

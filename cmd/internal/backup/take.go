@@ -44,6 +44,17 @@ const (
 // Take makes a backup. It is a point-in-time snapshot of all keys, unless PerPartition is set or
 // a node runs an older release.
 func (s *Source) Take(ctx context.Context, to Writer) (*Manifest, error) {
+	m, err := s.take(ctx, to)
+	if r := (refusal{}); s.shared.Partitions == 1 && errors.As(err, &r) && strings.HasPrefix(r.text, "TRYAGAIN ") { // no file has been kept yet
+		s.Notice("starting again, because the cluster has been split")
+		s.Progress.reset()
+		s.shared = backup.Shared{}
+		return s.take(ctx, to)
+	}
+	return m, err
+}
+
+func (s *Source) take(ctx context.Context, to Writer) (*Manifest, error) {
 	m := &Manifest{Format: Format, Began: time.Now().UTC().Truncate(time.Millisecond)}
 	if err := s.describe(); err != nil {
 		return nil, err
@@ -104,7 +115,7 @@ func (s *Source) describe() error {
 }
 
 func (s *Source) keepShared(to Writer) (File, error) {
-	s.shared.Members = nil // of that cluster alone
+	s.shared.Members, s.shared.Auto = nil, false // of that cluster alone
 	b, err := json.MarshalIndent(&s.shared, "", "  ")
 	if err != nil {
 		return File{}, err
@@ -210,7 +221,11 @@ func (c *copying) retry(ctx context.Context, what string, try func() (begun bool
 // try copies a partition once. begun: its leader had begun to.
 func (c *copying) try(ctx context.Context, p int) (as File, begun bool, err error) {
 	var mark backup.Mark
-	if err := c.begin(ctx, strconv.Itoa(p), &mark); err != nil {
+	args := []string{strconv.Itoa(p)}
+	if c.shared.Auto {
+		args = append(args, strconv.Itoa(c.shared.Partitions))
+	}
+	if err := c.begin(ctx, &mark, args...); err != nil {
 		return as, false, err
 	}
 	asked := c.node

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
@@ -24,6 +25,8 @@ type fleet struct {
 	mu    sync.Mutex
 	begun map[string]int // guarded by mu; how often a copy of a partition was begun
 
+	// unsplit makes the fleet report one partition, and split before it serves BACKUP BEGIN.
+	unsplit atomic.Bool
 	// refuseAll is the reply to BACKUP BEGIN ALL.
 	refuseAll protocol.Error
 	// begin answers the n-th BACKUP BEGIN of a partition; "": it is copied.
@@ -64,12 +67,20 @@ func (f *fleet) serve(c net.Conn) {
 		case "END":
 			out.OK()
 		case "SHARED":
-			b, _ := json.Marshal(backup.Shared{Release: "1", Cluster: "c", Partitions: 3, Members: f.addrs}) //nolint:errcheck // plain fields only
+			shared := backup.Shared{Release: "1", Cluster: "c", Partitions: 3, Members: f.addrs}
+			if f.unsplit.Swap(false) {
+				shared.Partitions, shared.Auto = 1, true
+			}
+			b, _ := json.Marshal(shared) //nolint:errcheck // plain fields only
 			out.Bulk(b)
 		case "BEGIN":
 			partition, piece = string(r.Elems[2].Str), 0
 			if partition == "ALL" {
 				out.Error(f.refuseAll)
+				break
+			}
+			if len(r.Elems) > 3 && string(r.Elems[3].Str) != "3" {
+				out.Error(protocol.Error("TRYAGAIN the partition count is now 3"))
 				break
 			}
 			f.mu.Lock()
@@ -226,5 +237,13 @@ func TestAManifestOfANewerFormatIsRefused(t *testing.T) {
 	text := fmt.Appendf(nil, `{"format": %d, "release": "9.0"}`, Format+1)
 	if _, err := readManifest(text); err == nil || !strings.Contains(err.Error(), "cached 9.0") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestBackupStartsAgainAfterASplit(t *testing.T) {
+	f := startFleet(t, 1)
+	f.unsplit.Store(true)
+	if m, _, err := f.take(filepath.Join(t.TempDir(), "b"), 1); err != nil || m.Partitions != 3 || m.Keys != 6 {
+		t.Errorf("got %+v, %v; want 6 keys in 3 partitions", m, err)
 	}
 }

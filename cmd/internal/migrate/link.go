@@ -25,6 +25,7 @@ import (
 type shard struct {
 	node      *node
 	partition string                         // number in a cached cluster; otherwise ""
+	request   []string                       // starts the stream; nil for PSYNC
 	link      atomic.Pointer[replicate.Link] // nil: not opened yet
 	stopAt    atomic.Pointer[int64]          // the offset at which the link waits; see recopy.go
 	ledger    *store.Ledger                  // see ledgerOf
@@ -52,11 +53,8 @@ func (a *attempt) openLinks() {
 	for _, sh := range a.source.shards {
 		f := &follower{attempt: a, shard: sh}
 		o := replicate.Options{
-			Dial: f.dial, To: f, Observer: true, Log: slog.New(slog.DiscardHandler),
+			Dial: f.dial, To: f, Observer: true, Request: sh.request, Log: slog.New(slog.DiscardHandler),
 			Timeout: func() time.Duration { return linkTimeout }, Limits: protocol.Limits{MaxCount: math.MaxInt32},
-		}
-		if sh.partition != "" {
-			o.Request = []string{"FEED", "SYNC", sh.partition}
 		}
 		sh.link.Store(replicate.Follow(o, replicate.Position{}))
 		for sh.partition != "" && !sh.loaded() {

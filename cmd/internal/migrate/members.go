@@ -22,6 +22,7 @@ type members struct {
 	Asked string // ID of the node that replied
 
 	Partitions int
+	Feature    uint32 // the cluster protocol that all nodes support
 
 	encrypted bool // connections use TLS
 	tlsOffset int  // added to the port of a node that announces no TLS port

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -117,7 +118,12 @@ func (s *source) discoverPartitions(cluster members) error {
 			return fmt.Errorf("partition %d has no leader. Run cached status --addr %s to see why", i, s.Addr)
 		}
 		addr := cluster.addr(string(p.Elems[2].Str), int(p.Elems[3].Int))
-		s.shards = append(s.shards, &shard{node: s.node(addr), partition: strconv.Itoa(i)})
+		sh := &shard{node: s.node(addr), partition: strconv.Itoa(i)}
+		sh.request = []string{"FEED", "SYNC", sh.partition}
+		if cluster.Feature >= meta.FeatureRelease8 { // the count makes the request fail after a split
+			sh.request = append(sh.request, strconv.Itoa(len(r.Elems)))
+		}
+		s.shards = append(s.shards, sh)
 	}
 	return err
 }

@@ -149,9 +149,15 @@ func (c clusterCopier) serve(_ cluster.NodeID, body []byte, reply func([]byte)) 
 
 func (c clusterCopier) handle(op uint8, n uint64) ([]byte, error) {
 	switch op {
-	case opBegin:
-		return jsonReply(c.beginLocal(int(n)))
-	case opCut:
+	case opBegin, opCut:
+		pass, ok := c.shards.Enter() // until the open snapshot postpones a split
+		if !ok {
+			return nil, errNoLeader(0)
+		}
+		defer pass.Leave()
+		if op == opBegin {
+			return jsonReply(c.beginLocal(int(n)))
+		}
 		nodes, err := c.shards.Cut(n)
 		if err != nil {
 			return nil, errCopy(err)
@@ -197,15 +203,22 @@ func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
 	}
 	sn := c.o.Disk.SnapshotOfPart(c.partitionLabel(p))
 	sn.Past = c.o.Now().UnixMilli()
+	c.streams.Add(1)
 	number, err := c.copies.Begin(func(ctx context.Context, out io.Writer) error {
+		defer c.streams.Add(-1)
 		_, err := sn.StreamMarked(ctx, marked, out)
 		return err
 	})
 	if err != nil {
 		marked.Close()
+		c.streams.Add(-1)
 		return backup.Mark{}, errCopy(err)
 	}
-	return backup.Mark{Node: c.member.Node().ID(), Copy: number, Partition: p, Keys: int64(marked.Keys()), Time: sn.Past}, nil
+	mark := backup.Mark{Node: c.member.Node().ID(), Copy: number, Partition: p, Keys: int64(marked.Keys()), Time: sn.Past}
+	if c.member.Node().Meta().Split != nil {
+		mark.Partitions = c.partitions()
+	}
+	return mark, nil
 }
 
 // describe adds the cluster metadata and the addresses of the members.
@@ -215,7 +228,7 @@ func (c clusterCopier) describe(b *backup.Shared, encrypted bool) {
 		return
 	}
 	s := node.Meta()
-	b.Cluster, b.Settings = s.Name, map[string]string{}
+	b.Cluster, b.Auto, b.Settings = s.Name, s.Split != nil, map[string]string{}
 	for name, value := range s.Settings { // order: the result is a map
 		if !c.o.Config.Secret(name) {
 			b.Settings[name] = value

@@ -6,15 +6,18 @@
 package backupsource
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/reserve"
@@ -39,9 +42,10 @@ type Options struct {
 
 // Source takes snapshots for backups and hands out their chunks.
 type Source struct {
-	o      Options
-	copies *backup.Copies
-	copier copier
+	o       Options
+	copies  *backup.Copies
+	copier  copier
+	streams atomic.Int32 // see Active
 }
 
 // copier is the behavior that differs between standalone and cluster nodes.
@@ -76,6 +80,22 @@ func (s *Source) Register(node *cluster.Node) {
 
 // Begin starts a snapshot of partition p, which must exist.
 func (s *Source) Begin(p int) (backup.Mark, error) { return s.copier.begin(p) }
+
+// beginChecked is Begin for a client that expects a partition count. It checks the snapshot instead of this node's
+// layout, because a split can overtake the request on its way to the leader.
+func (s *Source) beginChecked(p int, count admin.PartitionCount) (backup.Mark, error) {
+	mark, err := s.Begin(p)
+	if err != nil {
+		return mark, err
+	}
+	if err = count.Check(p, cmp.Or(mark.Partitions, s.copier.partitions()), mark.Partitions != 0); err != nil {
+		s.End(mark.Node, mark.Copy)
+	}
+	return mark, err
+}
+
+// Active reports whether this cluster node is streaming a snapshot of a single partition.
+func (s *Source) Active() bool { return s.streams.Load() > 0 }
 
 // Read returns the next chunk of a snapshot that the given node holds, or nil after the last chunk.
 func (s *Source) Read(node string, number uint64) ([]byte, error) { return s.copier.read(node, number) }

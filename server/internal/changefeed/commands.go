@@ -47,10 +47,11 @@ func Commands() []admin.Command[Handler] {
 		}, Run: Handler.partitions},
 		{Command: command.Command{
 			Name: "SYNC", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the partition",
-			Syntax:  "partition",
+			Syntax:  "partition [count]",
 			Summary: "Streams a snapshot of a partition, followed by every later change.",
-			Notes:   []string{"Send this command to the partition's leader."},
-			Flags:   flags,
+			Notes: []string{"Send this command to the partition's leader.",
+				"The command fails unless count is the current number of partitions. After a split, count is required for partition 0."},
+			Flags: flags,
 		}, Run: Handler.sync},
 		{Command: command.Command{
 			Name: "UNFENCE", Group: "server", Since: "7.2.0", Complexity: "O(1)",
@@ -109,12 +110,20 @@ func (h Handler) sync(c *engine.Call) {
 	if !ok {
 		return
 	}
+	count, err := admin.ParsePartitionCount(c.Args[3:])
+	if err == nil {
+		err = h.Source.checkCount(p, count)
+	}
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
 	if !h.Source.o.Shards.Leads(p) {
 		c.Out.Error(errNotLeader(p))
 		return
 	}
 	if r := h.Replica(); !r.Started() { // a repeated request is ignored, as with PSYNC
-		r.Stream(func(ctx context.Context) error { return h.Source.serve(ctx, p, r) })
+		r.Stream(func(ctx context.Context) error { return h.Source.serve(ctx, p, count, r) })
 	}
 }
 

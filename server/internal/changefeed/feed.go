@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/replica"
@@ -47,16 +48,14 @@ type feed struct {
 }
 
 // serve sends a feed to a client until the feed or ctx ends. It returns nil if the client was told why.
-func (s *Source) serve(ctx context.Context, partition int, client Client) error {
+func (s *Source) serve(ctx context.Context, partition int, count admin.PartitionCount, client Client) error {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
 	f := s.newFeed(ctx, abort, partition)
 	defer f.close()
-	marking, cancel := context.WithTimeout(ctx, waitTimeout)
-	defer cancel()
-	sn, err := s.o.Shards.Subscribe(marking, partition, f)
+	sn, err := s.subscribe(ctx, f, count)
 	if err != nil {
-		return client.Send(ctx, errorLine(errUnavailable(partition)))
+		return client.Send(ctx, errorLine(err))
 	}
 	s.o.Logger.Info("started streaming a partition's changes to a client (FEED SYNC)", "partition", partition, "keys", sn.Keys())
 	if err = f.sendSnapshot(sn, client); err == nil {
@@ -65,6 +64,29 @@ func (s *Source) serve(ctx context.Context, partition int, client Client) error 
 	f.End(err)
 	s.o.Logger.Info("stopped streaming a partition's changes to a client (FEED SYNC)", "partition", partition, "why", f.reason())
 	return err
+}
+
+// subscribe starts a feed in the layout that its client expects. From then on, the subscription postpones a split.
+func (s *Source) subscribe(ctx context.Context, f *feed, count admin.PartitionCount) (*store.Snapshot, error) {
+	pass, ok := s.o.Shards.Enter()
+	if !ok {
+		return nil, errUnavailable(f.partition)
+	}
+	defer pass.Leave()
+	if err := s.checkCount(f.partition, count); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	sn, err := s.o.Shards.Subscribe(ctx, f.partition, f)
+	if err != nil {
+		return nil, errUnavailable(f.partition)
+	}
+	return sn, nil
+}
+
+func (s *Source) checkCount(partition int, count admin.PartitionCount) error {
+	return count.Check(partition, s.o.Shards.Layout().Count(), s.o.Member.Node().Meta().Split != nil)
 }
 
 func (s *Source) newFeed(ctx context.Context, abort func(), partition int) *feed {

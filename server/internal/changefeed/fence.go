@@ -36,6 +36,11 @@ func (s *Source) Register(node *cluster.Node) {
 
 // fence makes the cluster refuse writes, and returns when the outcome of all earlier writes is decided.
 func (s *Source) fence(node *cluster.Node) error {
+	pass, ok := s.o.Shards.Enter() // a split would add leaders that were not asked
+	if !ok {
+		return errNotDrained(0)
+	}
+	defer pass.Leave()
 	if err := s.propose(node, meta.Fence); err != nil {
 		return err
 	}
