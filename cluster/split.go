@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // This file coordinates a split. SPLIT.md has the protocol and its safety argument.
@@ -81,13 +82,21 @@ func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Co
 	if _, err = n.askAllToSplit(ctx, members, splitRequest{Step: stepPause, Attempt: attempt}); err != nil {
 		return commit, err
 	}
-	end, err := n.askToSplit(ctx, leader, splitRequest{Step: stepSeal, Attempt: attempt})
+	first, err := n.askToSplit(ctx, leader, splitRequest{Step: stepSeal, Attempt: attempt})
 	if err != nil {
 		return commit, err
 	}
 	others := slices.DeleteFunc(members, func(id NodeID) bool { return id == leader })
-	ends, err := n.askAllToSplit(ctx, others, splitRequest{Step: stepSeal, Attempt: attempt, Index: end.Index})
-	return meta.Command{Kind: meta.CommitSplit, Attempt: attempt, ID: leader, LogEnds: slices.Insert(ends, 0, end)}, err
+	answers, err := n.askAllToSplit(ctx, others, splitRequest{Step: stepSeal, Attempt: attempt, Index: first.End.Index})
+	commit = meta.Command{Kind: meta.CommitSplit, Attempt: attempt, ID: leader}
+	var transactions float64
+	for _, a := range slices.Insert(answers, 0, first) {
+		commit.LogEnds, transactions = append(commit.LogEnds, a.End), transactions+a.Transactions
+	}
+	if transactions >= meta.GatherRate { // the leaders would be spread, only to gather again
+		commit.Anchors = slices.Repeat([]NodeID{leader}, layout.SplitCount)
+	}
+	return commit, err
 }
 
 // abortSplit proposes to abort an attempt. If the proposal is lost, every member repeats it after splitTimeout.
@@ -96,15 +105,15 @@ func (n *Node) abortSplit(attempt uint64) {
 }
 
 // askAllToSplit sends a request to several nodes concurrently, and stops at the first error.
-func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest) ([]meta.LogEnd, error) {
+func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest) ([]splitAnswer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ends, failures := make([]meta.LogEnd, len(nodes)), make(chan error, len(nodes))
+	answers, failures := make([]splitAnswer, len(nodes)), make(chan error, len(nodes))
 	var asked sync.WaitGroup
 	for i, id := range nodes {
 		asked.Go(func() {
 			var err error
-			if ends[i], err = n.askToSplit(ctx, id, r); err != nil {
+			if answers[i], err = n.askToSplit(ctx, id, r); err != nil {
 				failures <- err
 				cancel()
 			}
@@ -112,18 +121,18 @@ func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest
 	}
 	asked.Wait()
 	close(failures)
-	return ends, <-failures
+	return answers, <-failures
 }
 
-func (n *Node) askToSplit(ctx context.Context, id NodeID, r splitRequest) (meta.LogEnd, error) {
+func (n *Node) askToSplit(ctx context.Context, id NodeID, r splitRequest) (splitAnswer, error) {
 	var a splitAnswer
 	if id == n.me.Node {
 		a = n.takeSplitStep(ctx, r)
 	} else if b, err := n.bus.Call(ctx, id, kindSplit, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
-		return a.End, fmt.Errorf("node %s does not respond", id)
+		return a, fmt.Errorf("node %s does not respond", id)
 	}
 	if a.Refusal != "" {
-		return a.End, fmt.Errorf("node %s: %s", id, a.Refusal)
+		return a, fmt.Errorf("node %s: %s", id, a.Refusal)
 	}
-	return a.End, nil
+	return a, nil
 }

@@ -31,8 +31,9 @@ type splitRequest struct {
 }
 
 type splitAnswer struct {
-	End     meta.LogEnd `json:"end,omitzero"` // of the sealed replica, if the node has one
-	Refusal string      `json:"refusal,omitempty"`
+	End          meta.LogEnd `json:"end,omitzero"`           // of the sealed replica, if the node has one
+	Transactions float64     `json:"transactions,omitempty"` // per second; see meta.Mix
+	Refusal      string      `json:"refusal,omitempty"`
 }
 
 // splitState is a node's part in a split.
@@ -78,6 +79,7 @@ func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer
 	case r.Step == stepPause:
 		err = n.pauseForSplit(ctx, r.Attempt)
 	case r.Step == stepSeal:
+		a.Transactions = n.mix.rates().Transactions
 		if a.End, err = n.sealForSplit(ctx, r); err == nil {
 			err = n.syncParent(a.End.Generation)
 		}

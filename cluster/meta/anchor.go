@@ -11,6 +11,8 @@ const (
 	// GatherCount is how many transactions within gatherWithin make leaders gather.
 	GatherCount  = 4
 	gatherWithin = 2500 * time.Millisecond
+	// GatherRate is the same threshold per second.
+	GatherRate = GatherCount * float64(time.Second) / float64(gatherWithin)
 	// GatherSpan is the time that they must span, so that one short burst of retries moves nothing.
 	GatherSpan = 250 * time.Millisecond
 

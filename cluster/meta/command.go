@@ -96,7 +96,7 @@ const (
 	SetAnchors       Kind = "anchors"      // Anchors: replaces State.Anchors; since FeatureRelease8
 	BeginSplit       Kind = "beginsplit"   // Attempt (the next one); since FeatureRelease8
 	AbortSplit       Kind = "abortsplit"   // Attempt; since FeatureRelease8
-	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas); since FeatureRelease8
+	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas), Anchors; since FeatureRelease8
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

@@ -130,12 +130,12 @@ func (s *State) commitSplit(c *Command) error {
 	}
 	s.Split = &Split{Attempt: c.Attempt, Epoch: parent.Epoch + 1, Term: c.LogEnds[0].Term, Index: c.LogEnds[0].Index,
 		Leader: c.ID, Parents: parent.Replicas, Generation: s.Generation}
-	s.Partitions, s.Anchors = make([]*Partition, layout.SplitCount), nil
+	s.Partitions = make([]*Partition, layout.SplitCount)
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{Epoch: s.Split.Epoch, Founders: s.Split.Founders(p), Replicas: s.Split.Founders(p)}
 		s.Generation += uint64(len(parent.Replicas))
 	}
-	return nil
+	return s.setAnchors(c.Anchors)
 }
 
 // abortDisturbedSplit aborts an attempt if the last command has changed the processes or replicas that take part in it.

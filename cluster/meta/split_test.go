@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -28,6 +29,7 @@ func sealedState(t *testing.T) (*State, Command) {
 
 func TestSplitGivesEveryChildNewReplicasOnTheSameNodes(t *testing.T) {
 	before, commit := sealedState(t)
+	commit.Anchors = slices.Repeat([]NodeID{"a"}, 16)
 	s, err := Apply(before, Command{Kind: Many, Batch: []Command{{Kind: SetScripts, Names: map[string]string{"sha": "return 1"}}, commit}})
 	if err != nil || len(s.Partitions) != 16 || s.CanSplit() || s.Splitting() {
 		t.Fatalf("%d partitions, split %+v, error %v", len(s.Partitions), s.Split, err)
@@ -36,7 +38,7 @@ func TestSplitGivesEveryChildNewReplicasOnTheSameNodes(t *testing.T) {
 	for p, part := range s.Partitions {
 		for _, parent := range before.Partitions[0].Replicas {
 			r := part.Find(parent.Node)
-			if r == nil || part.Epoch != 2 || s.Dead(r) || used[r.Generation] || r.Generation <= before.Generation ||
+			if r == nil || part.Epoch != 2 || s.Anchor(p) != "a" || s.Dead(r) || used[r.Generation] || r.Generation <= before.Generation ||
 				r.Generation > s.Generation || r.Generation != s.Split.Child(p, r.Node) {
 				t.Fatalf("partition %d: %+v", p, part)
 			}

@@ -43,3 +43,8 @@ func errUnknownNode(id []byte) error {
 func errSlotOrder(first, last int64) error {
 	return protocol.Errorf("ERR Start slot number %d is greater than end slot number %d", first, last)
 }
+
+const errSplitUnknown = protocol.Error("UNKNOWNOUTCOME The split was not confirmed; cached status shows whether it took effect")
+
+// errCannotSplit starts with a text that makes `cached split` retry.
+func errCannotSplit(why error) error { return protocol.Errorf("ERR cannot split: %s", why) }

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
 
@@ -18,8 +17,8 @@ func (h Handler) nodeSplit(c *engine.Call) {
 	case err == nil:
 		c.Out.OK()
 	case errors.Is(err, cluster.ErrUnknown):
-		c.Out.Error(protocol.Error("UNKNOWNOUTCOME The split was not confirmed; cached status shows whether it took effect"))
+		c.Out.Error(errSplitUnknown)
 	default:
-		c.Out.Error(protocol.Error("ERR cannot split: " + err.Error()))
+		c.Out.Error(errCannotSplit(err))
 	}
 }
