@@ -54,8 +54,8 @@ type State struct {
 	marked  atomic.Bool                    // a key may have a mark; changed under applyMu
 	others  atomic.Bool                    // so may one that no mirror of this cluster covers
 
-	deletes         tombstoneCounter // under applyMu
-	fewerTombstones atomic.Uint32    // how far the limit on deletes is below maxTombstones
+	deletes        tombstoneCounter // under applyMu
+	tombstoneLimit atomic.Uint32    // of deletes; see encodeLimit
 
 	shortLived shortLivedMarks
 }
@@ -127,7 +127,7 @@ func (st *State) flushedDatabases() map[int]uint64 {
 const (
 	updateMirrors    = 1 // count, (name, version, names, count, prefix*)*; replaces all mirrors
 	updateCursor     = 2 // name, order, time, peer
-	updateTombstones = 3 // State.fewerTombstones; since meta.FeatureRelease6
+	updateTombstones = 3 // State.tombstoneLimit; since meta.FeatureRelease6
 )
 
 // Apply applies the body of a wire.KindMirrors entry.
@@ -158,7 +158,7 @@ func (st *State) Apply(d *pack.Reader) {
 			st.shortLived.confirm(slowest.Cursor.Order)
 		}
 	case updateTombstones:
-		st.fewerTombstones.Store(uint32(min(d.Uvarint(), maxTombstones)))
+		st.tombstoneLimit.Store(uint32(min(d.Uvarint(), maxTombstonesSingle)))
 	}
 }
 
@@ -207,13 +207,13 @@ func (c *Cursor) append(b []byte) []byte {
 // Append encodes the state without the marks. It appends nothing if there has never been a mirror:
 //
 //	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
-//	fewer tombstones | (flushed database, order)*
+//	tombstone limit | (flushed database, order)*
 //
 // The second line is omitted if it holds nothing, as it always does before meta.FeatureRelease6.
 func (st *State) Append(b []byte) []byte {
 	list := st.mirrorList()
-	fewer, flushed := st.fewerTombstones.Load(), st.flushedDatabases()
-	if list == nil && st.changes.Load() == 0 && fewer == 0 {
+	limit, flushed := st.tombstoneLimit.Load(), st.flushedDatabases()
+	if list == nil && st.changes.Load() == 0 && limit == 0 {
 		return b
 	}
 	b = binary.AppendUvarint(b, st.changes.Load())
@@ -227,10 +227,10 @@ func (st *State) Append(b []byte) []byte {
 	for i := range list {
 		b = list[i].Cursor.append(list[i].append(b))
 	}
-	if fewer == 0 && len(flushed) == 0 {
+	if limit == 0 && len(flushed) == 0 {
 		return b
 	}
-	b = binary.AppendUvarint(b, uint64(fewer))
+	b = binary.AppendUvarint(b, uint64(limit))
 	for _, db := range slices.Sorted(maps.Keys(flushed)) {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(db)), flushed[db])
 	}
@@ -258,7 +258,7 @@ func (st *State) Decode(d *pack.Reader) error {
 		list = append(list, m)
 	}
 	if d.More() {
-		st.fewerTombstones.Store(uint32(min(d.Uvarint(), maxTombstones)))
+		st.tombstoneLimit.Store(uint32(min(d.Uvarint(), maxTombstonesSingle)))
 	}
 	flushed := map[int]uint64{}
 	for d.More() && !d.Bad {
@@ -281,7 +281,7 @@ func (st *State) Reset() {
 	st.lost.Store(0)
 	st.emptied.Store(0)
 	st.flushed.Store(nil)
-	st.fewerTombstones.Store(0)
+	st.tombstoneLimit.Store(0)
 	st.shortLived.confirm(math.MaxUint64)
 	st.others.Store(false)
 	st.marked.Store(false)

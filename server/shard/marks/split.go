@@ -21,7 +21,7 @@ func Split(all []*State) {
 		st.flushed.Store(parent.flushed.Load())
 		st.marked.Store(parent.marked.Load())
 		st.others.Store(parent.others.Load())
-		st.fewerTombstones.Store(parent.fewerTombstones.Load())
+		st.tombstoneLimit.Store(parent.tombstoneLimit.Load())
 		st.deletes = share
 		st.shortLived.mu.Lock()
 		st.shortLived.older, st.shortLived.newer = older, newer

@@ -14,10 +14,24 @@ const (
 	tombstoneTTL = 3600 * 1000 // ms
 	// maxTombstones is the highest limit on the tombstones of a partition.
 	maxTombstones = 1 << 16
+	// maxTombstonesSingle replaces it for the only partition, from meta.FeatureRelease8.
+	maxTombstonesSingle = 1 << 20
 
 	tombstoneBytes = 128 // approximate size of a tombstone
 	markOverhead   = 70  // bytes of a mark beside its key
 )
+
+// encodeLimit returns the stored form of a limit. As in earlier releases, a limit of up to maxTombstones is stored as
+// its distance from maxTombstones.
+func encodeLimit(limit uint32) uint32 {
+	if limit > maxTombstones {
+		return limit
+	}
+	return maxTombstones - limit
+}
+
+// decodeLimit reverses encodeLimit, which is its own inverse.
+func decodeLimit(encoded uint32) uint32 { return encodeLimit(encoded) }
 
 // tombstoneCounter counts tombstones per minute. It never undercounts.
 type tombstoneCounter struct {
@@ -53,7 +67,7 @@ func (m marker) addTombstone(key []byte) bool {
 	if m.listed {
 		n += uint32((markOverhead + len(key) - 1) / tombstoneBytes)
 	}
-	return m.deletes.add(m.now, n, maxTombstones-m.fewerTombstones.Load())
+	return m.deletes.add(m.now, n, decodeLimit(m.tombstoneLimit.Load()))
 }
 
 // TombstoneUpdate returns the update for the limit that follows from the leader's maxmemory, or nil. It is logged
@@ -63,11 +77,14 @@ func (st *State) TombstoneUpdate() []byte {
 		return nil
 	}
 	limit := int64(maxTombstones)
+	if st.host.Layout().Single() && st.host.Supports(meta.FeatureRelease8) {
+		limit = maxTombstonesSingle
+	}
 	if memory := st.host.Keyspace.MaxMemory(); memory > 0 {
 		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(st.host.Layout().Count()))
 	}
-	if fewer := uint32(maxTombstones - limit); fewer != st.fewerTombstones.Load() {
-		return binary.AppendUvarint([]byte{updateTombstones}, uint64(fewer))
+	if encoded := encodeLimit(uint32(limit)); encoded != st.tombstoneLimit.Load() {
+		return binary.AppendUvarint([]byte{updateTombstones}, uint64(encoded))
 	}
 	return nil
 }
