@@ -131,7 +131,7 @@ func (ex *executor) rememberRun(pr *proposal) {
 		if x.seq == 0 {
 			continue
 		}
-		if replies := ex.replies.of(x.origin, e.Now); x.ran {
+		if replies := ex.replies.of(x.origin, x.seq, e.Now); x.ran {
 			replies.keep(x.seq, x.answer, maxAnswer)
 		}
 	}

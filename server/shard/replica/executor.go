@@ -106,7 +106,7 @@ func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
 func (ex *executor) replay(e *wire.Entry, b *Request) {
 	var w *originReplies
 	if b.Seq != 0 {
-		w = ex.replies.of(b.Origin, e.Now)
+		w = ex.replies.of(b.Origin, b.Seq, e.Now)
 		if known, answer := w.look(b.Seq); known != fresh {
 			if known == unknown {
 				answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
@@ -254,7 +254,7 @@ func flatten(out *protocol.Writer, answer []byte) []byte {
 func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
 	eachAnswer(d, func(origin, seq uint64, answer []byte) {
 		if seq != 0 {
-			ex.replies.of(origin, e.Now).keep(seq, answer, answerLimit(seq, e))
+			ex.replies.of(origin, seq, e.Now).keep(seq, answer, answerLimit(seq, e))
 		}
 	})
 }

@@ -18,7 +18,7 @@ type replyCache struct {
 	origins []*originReplies // in order of appearance
 }
 
-// originReplies holds the replies for one incarnation of a node.
+// originReplies holds the replies for one lane of one incarnation of a node.
 type originReplies struct {
 	origin       uint64
 	used         int64 // time of its last entry
@@ -43,6 +43,20 @@ const (
 	// LargeReplySeq marks a transaction whose reply is kept like that of a blocking pop.
 	LargeReplySeq = 1 << 60
 )
+
+// From meta.FeatureRelease8, a node has up to Lanes independent sequences for the only partition. The lane is a part
+// of the number. The cache treats each lane as an origin, so lane 0 and snapshots have the format of earlier releases.
+const (
+	Lanes     = 16
+	LaneShift = 52
+	laneMask  = (Lanes - 1) << LaneShift
+	// MaxLaneNodes is the size of the largest cluster that uses lanes. It leaves room for restarted nodes, because the
+	// cache must not evict an origin that may still retry.
+	MaxLaneNodes = maxOrigins / Lanes / 4
+)
+
+// laneOrigin returns the origin under which the cache keeps a batch. Origins are random, so the results do not collide.
+func laneOrigin(origin, seq uint64) uint64 { return origin ^ seq&laneMask }
 
 // MaxCachedReply is the size of the largest reply that the retry of a transaction can get.
 const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
@@ -87,8 +101,9 @@ func (w *replyCache) find(origin uint64) *originReplies {
 	return nil
 }
 
-// of returns the replies of an origin. A new origin may evict the least recently used one.
-func (w *replyCache) of(origin uint64, now int64) *originReplies {
+// of returns the replies of a batch's origin and lane. A new origin may evict the least recently used one.
+func (w *replyCache) of(origin, seq uint64, now int64) *originReplies {
+	origin = laneOrigin(origin, seq)
 	if o := w.find(origin); o != nil {
 		o.used = now
 		return o
@@ -104,7 +119,7 @@ func (w *replyCache) of(origin uint64, now int64) *originReplies {
 
 // look returns the status and the answer of a batch. It changes nothing, because only entries may change the cache.
 func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
-	if o := w.find(origin); o != nil {
+	if o := w.find(laneOrigin(origin, seq)); o != nil {
 		return o.look(seq)
 	}
 	return fresh, nil
@@ -161,11 +176,13 @@ func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if *slots == nil {
 		*slots = make([]cachedReply, ReplyCacheSize)
 	}
-	i := seq % ReplyCacheSize
 	if len(answer) > maxAnswer && len(answer) <= limit {
-		trimLarge((*slots)[i+1:], trimLarge((*slots)[:i], largePopBytes-len(answer)))
+		// Batches arrive in any order, so this one need not be the newest.
+		newest := slices.MaxFunc(*slots, func(a, b cachedReply) int { return cmp.Compare(a.seq, b.seq) })
+		end := newest.seq%ReplyCacheSize + 1
+		trimLarge((*slots)[end:], trimLarge((*slots)[:end], largePopBytes-len(answer)))
 	}
-	(*slots)[i].set(seq, answer, limit)
+	(*slots)[seq%ReplyCacheSize].set(seq, answer, limit)
 }
 
 func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
@@ -275,7 +292,7 @@ type uncommittedReplies map[batchID]cachedReply
 // slot returns the ID that all batches share which replace each other in the reply cache.
 func (id batchID) slot() batchID {
 	if id.seq&BlockingSeq == 0 {
-		id.seq = id.seq&TransactionSeq | id.seq%ReplyCacheSize
+		id.seq = id.seq&(TransactionSeq|laneMask) | id.seq%ReplyCacheSize
 	}
 	return id
 }

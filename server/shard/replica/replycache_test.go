@@ -9,7 +9,7 @@ import (
 
 func TestForgottenRepliesAreRefused(t *testing.T) {
 	var w replyCache
-	o := w.of(7, 1)
+	o := w.of(7, 0, 1)
 	for _, mark := range []uint64{0, TransactionSeq, BlockingSeq} {
 		size := uint64(ReplyCacheSize)
 		if mark == BlockingSeq {
@@ -36,7 +36,7 @@ func TestForgottenRepliesAreRefused(t *testing.T) {
 		t.Error("the window changes on its way through a snapshot")
 	}
 	for _, seq := range []uint64{3, TransactionSeq | 3, BlockingSeq | 3} {
-		if v, _ := back.of(7, 1).look(seq); v != unknown {
+		if v, _ := back.of(7, 0, 1).look(seq); v != unknown {
 			t.Errorf("after the snapshot: %x is %v", seq, v)
 		}
 	}
@@ -55,5 +55,37 @@ func TestLargePopRepliesAreLimitedAndWaitForTheEntryVersion(t *testing.T) {
 		if oldest, _ := o.look(BlockingSeq | 1); kept != want || oldest != unknown {
 			t.Errorf("entry version %d: %d bytes are kept, want %d; the oldest reply is %v", e.Version, kept, want, oldest)
 		}
+	}
+}
+
+func TestLanesDoNotReplaceEachOthersReplies(t *testing.T) {
+	for _, kind := range []uint64{0, TransactionSeq, BlockingSeq} {
+		var w, restored replyCache
+		uncommitted := uncommittedReplies{}
+		keep := func(seq uint64) {
+			w.of(7, seq, 1).keep(seq, []byte("reply"), maxAnswer)
+			uncommitted.keep(batchID{7, seq}, []byte("reply"), maxAnswer)
+		}
+		keep(kind | 1)
+		for n := range uint64(longSize + 1) {
+			keep(kind | 1<<LaneShift | (n + 1))
+		}
+		restored.read(&pack.Reader{Rest: w.append(nil)})
+		for seq, want := range map[uint64]verdict{1: alreadyApplied, 2: fresh, 1<<LaneShift | longSize: alreadyApplied} {
+			after, _ := restored.look(7, kind|seq)
+			if before, _ := uncommitted.look(batchID{7, kind | seq}); before != want || after != want {
+				t.Errorf("%x is %v before its commit and %v after it, want %v", kind|seq, before, after, want)
+			}
+		}
+	}
+}
+
+func TestLateTransactionKeepsTheLargeRepliesOfNewerOnes(t *testing.T) {
+	var o originReplies
+	for n := range uint64(20) {
+		o.keep(TransactionSeq|(n^1+1), make([]byte, maxPopAnswer), maxPopAnswer) // 2, 1, 4, 3, ...
+	}
+	if v, _ := o.look(TransactionSeq | 20); v != alreadyApplied {
+		t.Errorf("the newest reply is %v", v)
 	}
 }

@@ -8,19 +8,29 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// sequencer numbers the batches from this node to one partition. Numbers in flight are distinct modulo ReplyCacheSize,
-// so that the reply cache can answer every retry.
+// sequencer numbers the batches from this node to one partition. The numbers in flight in a lane are distinct modulo
+// ReplyCacheSize, so that the reply cache can answer every retry.
 type sequencer struct {
-	mu      sync.Mutex
-	last    uint64                              // guarded by mu
-	busy    [replica.ReplyCacheSize / 64]uint64 // guarded by mu; numbers in flight, modulo ReplyCacheSize
-	waiting []*batch                            // guarded by mu
+	mu      sync.Mutex // guards the fields below
+	lanes   []lane
+	usable  int // how many lanes take new batches
+	first   int // the lane that is tried first
+	waiting []*batch
 }
 
-// next numbers a batch, or queues it for release and returns false.
-func (n *sequencer) next(b *batch) bool {
+// lane is one sequence of numbers.
+type lane struct {
+	last uint64
+	busy [replica.ReplyCacheSize / 64]uint64 // numbers in flight, modulo ReplyCacheSize
+}
+
+// next numbers a batch in one of the first lanes, or queues it for release and returns false.
+func (n *sequencer) next(b *batch, lanes int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	for n.usable = lanes; len(n.lanes) < lanes; {
+		n.lanes = append(n.lanes, lane{last: uint64(len(n.lanes)) << replica.LaneShift})
+	}
 	if len(n.waiting) > 0 || !n.number(b) {
 		n.waiting = append(n.waiting, b)
 		return false
@@ -28,15 +38,22 @@ func (n *sequencer) next(b *batch) bool {
 	return true
 }
 
+// number gives a plain batch the lowest free lane, which keeps the reply cache small. Transactions rotate through
+// the lanes, because the cache limits the bytes of their long replies per lane.
 func (n *sequencer) number(b *batch) bool {
-	i := (n.last + 1) % replica.ReplyCacheSize
-	if n.busy[i/64]>>(i%64)&1 != 0 {
-		return false
+	if b.tx != nil {
+		n.first = (n.first + 1) % n.usable
 	}
-	n.last++
-	n.busy[i/64] |= 1 << (i % 64)
-	b.Seq = n.last
-	return true
+	for k := range n.usable {
+		l := &n.lanes[(n.first+k)%n.usable]
+		if i := (l.last + 1) % replica.ReplyCacheSize; l.busy[i/64]>>(i%64)&1 == 0 {
+			l.last++
+			l.busy[i/64] |= 1 << (i % 64)
+			b.Seq = l.last
+			return true
+		}
+	}
+	return false
 }
 
 // release frees a number, and returns the queued batches that were numbered as a result.
@@ -44,7 +61,7 @@ func (n *sequencer) release(seq uint64) (next []*batch) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	i := seq % replica.ReplyCacheSize
-	n.busy[i/64] &^= 1 << (i % 64)
+	n.lanes[seq>>replica.LaneShift].busy[i/64] &^= 1 << (i % 64)
 	for len(n.waiting) > 0 && n.number(n.waiting[0]) {
 		next = append(next, n.waiting[0])
 		n.waiting[0], n.waiting = nil, n.waiting[1:]
@@ -75,7 +92,18 @@ func (rt *Router) transactionBits() uint64 {
 	return replica.TransactionSeq | replica.LargeReplySeq
 }
 
-func (rt *Router) nextBlockingSeq() uint64 { return replica.BlockingSeq | rt.lastBlocking.Add(1) }
+// lanes returns the number of lanes for new batches.
+func (rt *Router) lanes() int {
+	if h := rt.host; h.Layout().Single() && h.Supports(meta.FeatureRelease8) && len(h.Cluster.Topology().Nodes) <= replica.MaxLaneNodes {
+		return replica.Lanes
+	}
+	return 1
+}
+
+func (rt *Router) nextBlockingSeq() uint64 {
+	n := rt.lastBlocking.Add(1)
+	return replica.BlockingSeq | (n%uint64(rt.lanes()))<<replica.LaneShift | n
+}
 
 // number gives a write the sequence number that identifies its retries. It returns false if the batch must wait for one.
 func (rt *Router) number(b *batch) bool {
@@ -87,7 +115,7 @@ func (rt *Router) number(b *batch) bool {
 		b.Seq = rt.nextBlockingSeq()
 		return true
 	}
-	return rt.sequencerOf(b).next(b)
+	return rt.sequencerOf(b).next(b, rt.lanes())
 }
 
 func (rt *Router) sequencerOf(b *batch) *sequencer {

@@ -3,12 +3,19 @@ package route
 import (
 	"testing"
 
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
-	rt := new(Router)
+	ks, err := store.Open(store.Options{Partitions: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	rt := &Router{host: &host.Host{Keyspace: ks}}
 	b := &batch{Request: replica.Request{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: rt.nextBlockingSeq()}}}
 	was := b.Seq
 	rt.renumber(b)
@@ -17,13 +24,32 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	}
 }
 
+func TestOnlyTransactionsRotateThroughTheLanes(t *testing.T) {
+	for want, tx := range map[int]*transaction{1: nil, replica.Lanes: {}} {
+		var n sequencer
+		used := map[uint64]bool{}
+		b := new(batch)
+		b.tx = tx
+		for range replica.Lanes {
+			n.next(b, replica.Lanes)
+			used[b.Seq>>replica.LaneShift] = true
+		}
+		if len(used) != want {
+			t.Errorf("%d lanes are used, want %d", len(used), want)
+		}
+		if !n.next(b, 1) || b.Seq>>replica.LaneShift != 0 {
+			t.Errorf("a batch gets the number %x after a split", b.Seq)
+		}
+	}
+}
+
 func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
 	for range replica.ReplyCacheSize {
-		n.next(new(batch))
+		n.next(new(batch), 1)
 	}
 	last := new(batch)
-	if n.next(last) || len(n.release(2)) != 0 {
+	if n.next(last, 1) || len(n.release(2)) != 0 {
 		t.Error("a batch would replace the reply of one in flight")
 	}
 	if next := n.release(1); len(next) != 1 || last.Seq != replica.ReplyCacheSize+1 {
