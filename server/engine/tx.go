@@ -59,6 +59,10 @@ type Batch struct {
 	LockPerCall bool                  // the log excludes other clients, so stripes are locked for one call at a time
 	SendScripts bool                  // Encode must include the source of the scripts
 
+	// BeforeChange, if set, is called before each call that may write, with no stripe locked if LockPerCall is set.
+	// Its argument is nil before blocked clients are served, which may change any key.
+	BeforeChange func(*Call)
+
 	Quotas        []QuotaNeed // the sums of Writes; a full quota sets Err, and Body does not run
 	MaxEffects    int         // limits the bytes of logged effects; 0 is unlimited
 	RemoteMemory  int64       // the sum of Tx.Memory in the other locked partitions
@@ -177,6 +181,9 @@ func (tx *Tx) HasWaiters() bool { return len(tx.ready.list) > 0 }
 // ServeWaiters serves those clients as part of the batch.
 func (tx *Tx) ServeWaiters() {
 	if b := tx.batch; tx.HasWaiters() && !b.Cut && !b.Attempt.Unwound() {
+		if b.BeforeChange != nil {
+			b.BeforeChange(nil)
+		}
 		defer b.borrow()()
 		tx.engine.serve(b.DB, b.Now, &tx.ready)
 		tx.ready = readyKeys{batch: tx.ready.batch}
@@ -374,6 +381,9 @@ func (tx *Tx) RunHere(c *Call) {
 			c.Out.Error(err)
 			return
 		}
+	}
+	if tx.batch.BeforeChange != nil && c.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
+		tx.batch.BeforeChange(c)
 	}
 	c.NoWait, c.Budget.QuotaAdmitted = true, !c.Scripted
 	if tx.batch.LockPerCall && lock(c) {

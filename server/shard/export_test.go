@@ -106,3 +106,6 @@ func (l *Log) TryLock(n uint64, p int, needs int64) bool {
 	})
 	return <-locked
 }
+
+// MayStartReadLease calls that method of a replica.
+func (l *Log) MayStartReadLease(p int) bool { return l.replicas[p].MayStartReadLease() }

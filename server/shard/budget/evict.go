@@ -13,6 +13,10 @@ type Eviction struct {
 	Bytes     int64
 }
 
+// MaxSteps is the number of steps that one eviction of the only partition may combine if it has fallen behind. A
+// partition chooses the victims of one eviction at a time, between the runs of the scripts that cause it.
+const MaxSteps = 16
+
 // shortfall returns how many bytes must be evicted under a limit. It covers only the largest
 // announced write, because announced writes are admitted one at a time.
 func (pl *Planner) shortfall(l *limit) int64 {
@@ -84,6 +88,9 @@ func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*nod
 	missing := pl.shortfall(l)
 	for threshold := int64(0); missing > threshold; threshold = l.reserve / 2 {
 		x, leader := pl.coldest(l, colder)
+		if len(pl.parts) == 1 {
+			x.Bytes = max(x.Bytes, min(missing, MaxSteps*x.Bytes))
+		}
 		if leader == nil || leader == pl.self {
 			return x, leader != nil, colder
 		}

@@ -138,3 +138,15 @@ func FuzzReport(f *testing.F) {
 		c.planners[0].NextEviction()
 	})
 }
+
+func TestOnlyPartitionEvictsItsShortfallInOneStep(t *testing.T) {
+	pl, usage := New("a", 1, 1), []Usage{{Stored: testMemory, Evictable: testMemory, Coldness: 1}}
+	local := Local{Now: 1000, MaxMemory: testMemory, Capacity: testMemory, Groups: []store.Group{{Evicts: true}}, Led: []Partition{{0, usage}},
+		Topology: &cluster.Topology{Nodes: []cluster.NodeInfo{{ID: "a"}}, Partitions: []cluster.Partition{{Leader: "a", Replicas: []cluster.Replica{{Node: "a"}}}}}}
+	pl.Update(local)
+	x, _ := pl.NextEviction()
+	usage[0].Stored -= x.Bytes
+	if pl.Update(local); pl.Short() {
+		t.Errorf("memory is still short after an eviction of %d bytes", x.Bytes)
+	}
+}

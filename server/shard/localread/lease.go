@@ -153,7 +153,7 @@ func (r *Reader) grantLeases(to cluster.NodeID, request []byte) (grants []byte) 
 		if !src.Leads() {
 			continue
 		}
-		if g, ok := r.host.Cluster.GrantReadLease(src.p, to, epoch, term, src.GateIsOpen); ok {
+		if g, ok := r.host.Cluster.GrantReadLease(src.p, to, epoch, term, src.MayStartReadLease); ok {
 			grants = pack.AppendUvarints(grants, p, uint64(g.Duration), g.Start, g.Last, uint64(src.Clock.Now()))
 		}
 	}

@@ -38,7 +38,11 @@ func (r *Reader) Stored(p int, index uint64, raw []byte) {
 		t.latest.Store(e.Now)
 	}
 	applied := max(src.LastIndex(), 1) - 1
-	t.uncommitted.Mark(t.scratch, index, applied, replica.MaxStoredKeys)
+	limit := replica.MaxStoredKeys
+	if r.host.Layout().Single() {
+		limit = replica.MaxStoredKeysSingle
+	}
+	t.uncommitted.Mark(t.scratch, index, applied, limit)
 }
 
 // changes reports whether an entry after applied may change the key.

@@ -2,6 +2,7 @@ package localread
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
@@ -10,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
@@ -17,6 +19,11 @@ func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ks, err := store.Open(store.Options{Partitions: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
 	batch := func(lines ...string) []byte {
 		var b wire.Batch
 		for _, line := range lines {
@@ -35,6 +42,8 @@ func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
 		"two batches":         {wire.KindBatches, append(batch("DEL a"), batch("INCR b")...), true, true},
 		"a transaction":       {wire.KindBatches, batch("", "SET a 1"), true, false},
 		"a destination":       {wire.KindBatches, batch("SUNIONSTORE b c"), false, true},
+		"many keys":           {wire.KindBatches, batch("DEL" + strings.Repeat(" a", 10_000)), true, false},
+		"too many keys":       {wire.KindBatches, batch("DEL" + strings.Repeat(" a", 40_000)), true, true},
 		"a flush":             {wire.KindBatches, batch("FLUSHDB"), true, true},
 		"a truncated batch":   {wire.KindBatches, batch("SET a 1")[:14], true, true},
 		"effects":             {wire.KindEffects, effects, true, false},
@@ -45,7 +54,7 @@ func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
 		"a change of time":    {wire.KindRetime, []byte{2}, true, true},
 		"a new list of peers": {wire.KindMirrors, []byte{1, 0}, true, true},
 	} {
-		r, pending := &Reader{host: &host.Host{Config: host.Config{Table: table}}, sources: []*source{{Replica: new(replica.Replica)}}}, new(leaseState)
+		r, pending := &Reader{host: &host.Host{Config: host.Config{Table: table}, Keyspace: ks}, sources: []*source{{Replica: new(replica.Replica)}}}, new(leaseState)
 		r.sources[0].pending.Store(pending)
 		e := wire.Entry{Version: 3, Kind: c.kind, Now: 1234}
 		r.Stored(0, 7, append(e.AppendHead(nil), c.body...))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -14,8 +15,14 @@ import (
 // them when it applies the entry, so evictions are pipelined with writes and delay no read. A key that an entry in
 // flight names is never a victim, because the write may remove the TTL that makes it evictable.
 
-// evictKeys is the maximum number of victims in one entry.
-const evictKeys = 512
+// maxVictims returns the maximum number of victims of one eviction.
+func (ex *executor) maxVictims() int {
+	const perStep = 512
+	if ex.host.Layout().Single() {
+		return perStep * budget.MaxSteps
+	}
+	return perStep
+}
 
 // Evict queues an eviction, and calls done when it has ended.
 func (r *Replica) Evict(x *memory.Eviction, done func(error)) {
@@ -50,7 +57,7 @@ func (r *Replica) proposeEviction(pr *proposal) {
 	db := r.host.Keyspace.View()
 	db.RestrictTo(r.p)
 	db.LockAll()
-	freed := db.ChooseVictims(r.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) bool {
+	freed := db.ChooseVictims(r.p, x.Prefix, x.Due(), r.exec.maxVictims(), func(n int, key []byte) bool {
 		if named[string(key)] {
 			return false
 		}
@@ -102,7 +109,7 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 // runEvict evicts keys in a speculative run.
 func (ex *executor) runEvict(x *memory.Eviction, kept *[]byte) {
 	ex.db.Begin(ex.call.Now, true)
-	freed := ex.db.EvictIn(ex.p, x.Prefix, x.Due(), evictKeys, func(n int, key []byte) {
+	freed := ex.db.EvictIn(ex.p, x.Prefix, x.Due(), ex.maxVictims(), func(n int, key []byte) {
 		*kept = appendEvicted(*kept, ex.db.Version(), n, key)
 	})
 	x.Chosen(freed)
@@ -124,7 +131,7 @@ func (r *Replica) ApplyAccessSamples(frags []uint32) {
 	} else if left := r.host.Keyspace.TryAccessSamples(r.p, frags, r.host.Clock.Millis()); len(left) > 0 {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		room := maxLateSamples/r.host.Layout().Count() - len(r.lateSamples)
+		room := max(maxLateSamples/r.host.Layout().Count()-len(r.lateSamples), 0) // a split lowers the limit
 		r.lateSamples = append(r.lateSamples, left[:min(len(left), room)]...)
 	}
 }

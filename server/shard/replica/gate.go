@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
@@ -61,7 +62,7 @@ func (r *Replica) lastChange(keys KeySet) (pr *proposal, readable bool) {
 	if r.state.get().hidden == 0 || r.preparedWith(viewOutcome) != nil {
 		return nil, true
 	}
-	s := r.idleSpeculation()
+	s := cmp.Or(r.idleSpeculation(), r.bypassedSpeculation(keys))
 	if s == nil {
 		return nil, false
 	}
@@ -125,14 +126,16 @@ func (r *Replica) holdReply(b *Request) {
 	}
 }
 
-// admitWaiting runs the waiting reads that the gate now admits.
-func (r *Replica) admitWaiting() {
+// admitWaiting runs the waiting reads that the gate now admits, and returns the number of the others.
+func (r *Replica) admitWaiting() (left int) {
 	r.mu.Lock()
 	readers := extractRequests(&r.waitingReads, r.mayRead)
+	left = len(r.waitingReads)
 	r.mu.Unlock()
 	for _, b := range readers {
 		r.read(b)
 	}
+	return left
 }
 
 // spares reports whether s is held by a cross-partition transaction, and the keys were committed when it last
@@ -182,11 +185,12 @@ func (r *Replica) Stamp() uint64 {
 	return (gate+generation)<<1 | (gate|generation)&1
 }
 
-// GateIsOpen reports whether all keys may be read.
-func (r *Replica) GateIsOpen() bool { return r.gate.Load()&1 == 0 }
+// MayStartReadLease reports whether a follower without a read lease may get one now. A cross-partition transaction
+// relies on FollowersRead. The only partition has none, and a stream of scripts would keep its gate shut.
+func (r *Replica) MayStartReadLease() bool { return r.host.Layout().Single() || r.gate.Load()&1 == 0 }
 
-// FollowersRead reports whether a follower may serve reads of a partition that this node leads. If the gate
-// is shut and the result is false, it stays false until the gate opens.
+// FollowersRead reports whether a follower may serve reads of a partition that this node leads. If it returns false
+// during a cross-partition transaction, the result stays false until the gate opens.
 func (r *Replica) FollowersRead() bool { return r.host.Cluster.HasReadLeases(r.p) }
 
 // Gate returns the gate's counter. A read is valid only if it is the same afterwards.

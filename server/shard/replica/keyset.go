@@ -42,8 +42,10 @@ func NamesItsKeys(cmd *command.Command) bool {
 func (s *KeySet) Reset() { s.hashes, s.all = emptied(s.hashes), false }
 
 // has reports whether the set includes a key. The hashes must be sorted.
-func (s *KeySet) has(key []byte) bool {
-	_, found := slices.BinarySearch(s.hashes, HashKey(key))
+func (s *KeySet) has(key []byte) bool { return s.hasHash(HashKey(key)) }
+
+func (s *KeySet) hasHash(hash uint64) bool {
+	_, found := slices.BinarySearch(s.hashes, hash)
 	return found || s.all
 }
 

@@ -22,9 +22,10 @@ type keySlot struct{ hash, position atomic.Uint64 }
 
 // These limits bound the memory of a table. An entry that exceeds one counts as a change of every key.
 const (
-	maxUncommittedKeys = 1 << 17 // on a leader, where one script can hold a partition for seconds
-	MaxStoredKeys      = 1 << 11 // on a follower
-	maxHistoryKeys     = 1 << 10
+	maxUncommittedKeys  = 1 << 17 // on a leader, where one script can hold a partition for seconds
+	MaxStoredKeys       = 1 << 11 // on a follower
+	MaxStoredKeysSingle = 1 << 15 // on a follower of the only partition
+	maxHistoryKeys      = 1 << 10
 )
 
 const minKeySlots = 16

@@ -167,7 +167,7 @@ func (r *Replica) JoinRound() {
 func (r *Replica) Enqueue(b *Request, later bool) {
 	switch {
 	case !b.Has(wire.FlagWrites):
-		b.interrupted = false
+		b.interruptions = 0
 		r.read(b)
 	case r.admission.defersWrite(b):
 	case b.Has(wire.FlagBlocks) && r.answerQuickly(b):
@@ -196,7 +196,7 @@ func (r *Replica) push(b *Request, later bool) {
 	}
 }
 
-// add appends a request to the queue. idle is true if the caller must advance the queue.
+// add adds a request to the queue. idle is true if the caller must advance the queue.
 func (r *Replica) add(b *Request) (idle bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -209,7 +209,14 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 	if r.host.Fenced() {
 		r.admission.refuseFencedCommands(b)
 	}
-	r.queued = append(r.queued, b)
+	at := len(r.queued)
+	if b.evict != nil && r.host.Layout().Single() {
+		// Scripts may store much more than they were admitted for, and no other partition can evict meanwhile.
+		if i := slices.IndexFunc(r.queued, func(q *Request) bool { return q.turn != nil }); i >= 0 {
+			at = i
+		}
+	}
+	r.queued = slices.Insert(r.queued, at, b)
 	r.count(1, b.Size())
 	return !r.working && !r.awaitsRound, nil
 }

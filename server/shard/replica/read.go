@@ -104,7 +104,7 @@ func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool
 	case valid:
 		r.finishRead(b)
 	case !stable:
-		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
+		b.interruptions, b.awaitsTx = b.interruptions+1, b.awaitsTx || sawExpiry
 		r.awaitGate(b)
 	case uncommitted && refusal != nil:
 		b.Done(refusal)
@@ -120,7 +120,8 @@ func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool
 func (r *Replica) awaitGate(b *Request) {
 	b.ReadKeys(r.host.Table)
 	r.mu.Lock()
-	if r.state.get().hidden != 0 && (b.interrupted || !r.mayRead(b)) && r.Leads() {
+	retries := b.interruptions == 0 || b.interruptions < maxInterruptions && r.script.speculation != nil
+	if r.state.get().hidden != 0 && (!retries || !r.mayRead(b)) && r.Leads() {
 		r.waitingReads = append(r.waitingReads, b)
 		r.mu.Unlock()
 		return

@@ -66,6 +66,7 @@ type Replica struct {
 	compared      uint64                      // guarded by applyMu; number of the last checkpoint of this data
 	speculated    atomic.Pointer[speculation] // nil if the keyspace has only committed changes
 	events        heldEvents
+	script        runningScript
 	runningSince  atomic.Int64 // ms; when the running transaction began, or 0
 
 	// Readers check these counters before and after a read.

@@ -41,7 +41,7 @@ type Request struct {
 
 	// These belong to a read.
 	keys          KeySet      // see ReadKeys
-	interrupted   bool        // a run has invalidated an attempt
+	interruptions int         // how many attempts runs have invalidated
 	awaitsTx      bool        // it may not pass a cross-partition transaction, for example because it met an expired key
 	timeCommitted bool        // the committed time is no earlier than its arrival
 	after         *proposal   // the uncommitted entry whose changes it has read, or nil

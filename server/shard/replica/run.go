@@ -57,6 +57,8 @@ type Run struct {
 	hidden   int // bytes of effects whose keys are marked as uncommitted
 	answered []*Request
 
+	readsLeft int // the waiting reads that openBypass could not admit
+
 	stripes   bool // see holdStripes
 	grouped   bool // Take has added turns
 	aborted   bool // it must be rolled back
@@ -83,8 +85,10 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 		defer r.ledger.unprepared.Store(false)
 		pr.requests[0].turn.Hold(run)
 	} else {
-		for _, b := range pr.requests {
-			run.holdStripes(b.turn == nil)
+		for i, b := range pr.requests {
+			if run.holdStripes(b.turn == nil); b.turn != nil && len(run.effects) >= maxRunEffects && r.postpone(pr, i) {
+				break
+			}
 			run.runRequest(b)
 			r.runningSince.Store(0)
 		}
@@ -93,6 +97,27 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 	r.runningSince.Store(0)
 	done, r.servedBlocked = append(run.answered, r.servedBlocked...), nil
 	return run.end(pr, done)
+}
+
+// maxRunEffects is the size of the effects from which a run starts no further turn. The size of a script's request
+// does not predict them, and the entry of a thousand scripts would need many megabytes of unreserved memory.
+const maxRunEffects = wire.MaxEntry / 2
+
+// postpone returns the requests of a run from index i on to the head of the queue, behind an eviction that waits there.
+// It refuses if the leadership has ended, or if there are several partitions, whose runs are shorter.
+func (r *Replica) postpone(pr *proposal, i int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.Leads() || !r.host.Layout().Single() {
+		return false
+	}
+	var evictions []*Request
+	if len(r.queued) > 0 && r.queued[0].evict != nil {
+		evictions = r.dequeue(1)
+	}
+	r.pushFront(append(evictions, pr.requests[i:]...))
+	pr.requests, r.inRound = pr.requests[:i], true
+	return true
 }
 
 // holdStripes locks or unlocks all stripes of the partition. That is expensive, so consecutive plain requests share it.

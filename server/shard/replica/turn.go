@@ -96,7 +96,7 @@ func (run *Run) runTurn(x *Turn) {
 	t.DB.SetVersion(run.entry.Version)
 	defer t.DB.SetVersion(0)
 	t.LockPerCall, t.Savepoint = true, run.s.savepoint
-	defer func() { t.LockPerCall, t.Savepoint = false, nil }()
+	defer func() { t.LockPerCall, t.Savepoint, t.BeforeChange = false, nil, nil }()
 	run.beginExpiryWatch(t.DB)
 	defer run.endExpiryWatch(t.DB)
 
@@ -104,7 +104,9 @@ func (run *Run) runTurn(x *Turn) {
 	t.MaxEffects, t.TooLong, t.OverBudget = int(r.host.LargestWrite()), 0, nil
 	r.runningSince.Store(clock.Steady())
 	t.DB.BeginLookups()
+	run.openBypass(t)
 	repeats := x.Runner.RunBody(run)
+	r.closeBypass()
 	run.aborted = run.aborted || t.Cut || t.TooLong > 0 || repeats && len(run.effects) > size
 	t.DB.EndLookups(!repeats && !run.aborted)
 	if repeats || t.Broken { // there is no reply to cache
