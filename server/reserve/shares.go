@@ -80,6 +80,8 @@ var (
 	MirrorQueues = Share{divisor: 32}
 	// Tombstones limits the records of deleted keys that mirrors need.
 	Tombstones = Share{divisor: 10}
+	// ForwardedTransactions limits the scripts and transactions that a node has in flight to the only partition.
+	ForwardedTransactions = Share{divisor: 64}
 	// LogEntries limits the Raft logs of all partitions.
 	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
 	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -11,12 +12,22 @@ import (
 // sequencer numbers the batches from this node to one partition. The numbers in flight in a lane are distinct modulo
 // ReplyCacheSize, so that the reply cache can answer every retry.
 type sequencer struct {
-	mu      sync.Mutex // guards the fields below
-	lanes   []lane
-	usable  int // how many lanes take new batches
-	first   int // the lane that is tried first
-	waiting []*batch
+	mu       sync.Mutex // guards the fields below
+	lanes    []lane
+	window   window
+	inFlight int
+	first    int // the lane that is tried first
+	waiting  []*batch
 }
+
+// window limits the batches in flight.
+type window struct {
+	lanes   int // that take new batches
+	batches int // in all lanes together
+}
+
+// transactionBytes estimates the goroutine and the session that a transaction in flight takes on the leader.
+const transactionBytes = 16 << 10
 
 // lane is one sequence of numbers.
 type lane struct {
@@ -24,11 +35,11 @@ type lane struct {
 	busy [replica.ReplyCacheSize / 64]uint64 // numbers in flight, modulo ReplyCacheSize
 }
 
-// next numbers a batch in one of the first lanes, or queues it for release and returns false.
-func (n *sequencer) next(b *batch, lanes int) bool {
+// next numbers a batch, or queues it for release and returns false.
+func (n *sequencer) next(b *batch, w window) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for n.usable = lanes; len(n.lanes) < lanes; {
+	for n.window = w; len(n.lanes) < w.lanes; {
 		n.lanes = append(n.lanes, lane{last: uint64(len(n.lanes)) << replica.LaneShift})
 	}
 	if len(n.waiting) > 0 || !n.number(b) {
@@ -41,13 +52,17 @@ func (n *sequencer) next(b *batch, lanes int) bool {
 // number gives a plain batch the lowest free lane, which keeps the reply cache small. Transactions rotate through
 // the lanes, because the cache limits the bytes of their long replies per lane.
 func (n *sequencer) number(b *batch) bool {
-	if b.tx != nil {
-		n.first = (n.first + 1) % n.usable
+	if n.inFlight >= n.window.batches {
+		return false
 	}
-	for k := range n.usable {
-		l := &n.lanes[(n.first+k)%n.usable]
+	if b.tx != nil {
+		n.first = (n.first + 1) % n.window.lanes
+	}
+	for k := range n.window.lanes {
+		l := &n.lanes[(n.first+k)%n.window.lanes]
 		if i := (l.last + 1) % replica.ReplyCacheSize; l.busy[i/64]>>(i%64)&1 == 0 {
 			l.last++
+			n.inFlight++
 			l.busy[i/64] |= 1 << (i % 64)
 			b.Seq = l.last
 			return true
@@ -60,6 +75,7 @@ func (n *sequencer) number(b *batch) bool {
 func (n *sequencer) release(seq uint64) (next []*batch) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.inFlight--
 	i := seq % replica.ReplyCacheSize
 	n.lanes[seq>>replica.LaneShift].busy[i/64] &^= 1 << (i % 64)
 	for len(n.waiting) > 0 && n.number(n.waiting[0]) {
@@ -115,7 +131,11 @@ func (rt *Router) number(b *batch) bool {
 		b.Seq = rt.nextBlockingSeq()
 		return true
 	}
-	return rt.sequencerOf(b).next(b, rt.lanes())
+	w := window{lanes: rt.lanes(), batches: replica.Lanes * replica.ReplyCacheSize}
+	if memory := rt.host.Keyspace.MaxMemory(); b.tx != nil && memory > 0 {
+		w.batches = max(replica.ReplyCacheSize, int(reserve.ForwardedTransactions.Of(memory)/transactionBytes))
+	}
+	return rt.sequencerOf(b).next(b, w)
 }
 
 func (rt *Router) sequencerOf(b *batch) *sequencer {

@@ -31,25 +31,33 @@ func TestOnlyTransactionsRotateThroughTheLanes(t *testing.T) {
 		b := new(batch)
 		b.tx = tx
 		for range replica.Lanes {
-			n.next(b, replica.Lanes)
+			n.next(b, window{replica.Lanes, 1000})
 			used[b.Seq>>replica.LaneShift] = true
 		}
 		if len(used) != want {
 			t.Errorf("%d lanes are used, want %d", len(used), want)
 		}
-		if !n.next(b, 1) || b.Seq>>replica.LaneShift != 0 {
+		if !n.next(b, window{1, 1000}) || b.Seq>>replica.LaneShift != 0 {
 			t.Errorf("a batch gets the number %x after a split", b.Seq)
 		}
+	}
+}
+
+func TestWindowLimitsTheBatchesOfAllLanes(t *testing.T) {
+	var n sequencer
+	first, w := new(batch), window{lanes: replica.Lanes, batches: 1}
+	if !n.next(first, w) || n.next(new(batch), w) || len(n.release(first.Seq)) != 1 {
+		t.Error("the second batch does not wait for the first")
 	}
 }
 
 func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
 	for range replica.ReplyCacheSize {
-		n.next(new(batch), 1)
+		n.next(new(batch), window{1, 1000})
 	}
 	last := new(batch)
-	if n.next(last, 1) || len(n.release(2)) != 0 {
+	if n.next(last, window{1, 1000}) || len(n.release(2)) != 0 {
 		t.Error("a batch would replace the reply of one in flight")
 	}
 	if next := n.release(1); len(next) != 1 || last.Seq != replica.ReplyCacheSize+1 {
