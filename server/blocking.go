@@ -30,6 +30,8 @@ type wait struct {
 	alarm  atomic.Pointer[time.Timer] // nil: waits for ever, or in a cluster
 	err    protocol.Error             // instead of the reply of a wait that found nothing
 
+	claimed atomic.Bool // in a cluster: it was given up, or replaced after a withdrawal
+
 	// These belong to the session's thread.
 	givenUp    bool        // in a cluster
 	withdrawal *withdrawal // nil unless a split has interrupted the wait
@@ -107,8 +109,7 @@ func (w *wait) ring() {
 // ended before. Any goroutine may call it.
 func (w *wait) giveUp(err protocol.Error) bool {
 	if w.waiter == nil {
-		w.giveUpInCluster(err)
-		return true
+		return w.giveUpInCluster(err)
 	}
 	if !w.waiter.Cancel() {
 		return false
@@ -118,14 +119,22 @@ func (w *wait) giveUp(err protocol.Error) bool {
 	return true
 }
 
-func (w *wait) giveUpInCluster(err protocol.Error) {
+func (w *wait) giveUpInCluster(err protocol.Error) bool {
+	if w.claimed.Swap(true) {
+		return false
+	}
 	s := w.of.session
-	s.conn.Post(func(*network.Conn) {
-		if s.blockedIn() == w {
-			w.err, w.givenUp = err, true
+	s.conn.Post(func(c *network.Conn) {
+		if s.blockedIn() != w {
+			return
+		}
+		if w.err, w.givenUp = err, true; w.withdrawal != nil && w.withdrawal.suspended {
+			w.of.finish(c)
+		} else {
 			w.of.answers.Abandon()
 		}
 	})
+	return true
 }
 
 // settle puts the reason in the place of the reply, if the wait ended unserved for one.

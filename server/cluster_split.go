@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -29,26 +29,39 @@ func (m splitter) CheckSplit() error {
 
 func (m splitter) Pause(ctx context.Context) error {
 	m.srv.splitPause.Begin(m.srv.callTimeout())
-	idle := map[*session]*atomic.Bool{}
+	var busy []*draining
 	for _, s := range m.srv.sessions() { // later sessions see the pause
-		idle[s] = new(atomic.Bool)
+		busy = append(busy, &draining{session: m.session(s)})
 	}
 	for wait := time.Millisecond; ; wait = min(2*wait, 8*time.Millisecond) {
-		busy := 0
-		for _, s := range m.srv.sessions() {
-			if done := idle[s]; done != nil && !done.Load() {
-				busy++
-				s.conn.Post(func(*network.Conn) { done.Store(m.session(s).drain()) })
-			}
-		}
-		if busy == 0 {
+		if busy = slices.DeleteFunc(busy, (*draining).poll); len(busy) == 0 {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("commands were still running on %d connections", busy)
+			return fmt.Errorf("commands were still running on %d connections", len(busy))
 		}
 		time.Sleep(wait)
 	}
+}
+
+// draining is a session that Pause waits for.
+type draining struct {
+	session     clusterSession
+	asked, idle atomic.Bool
+}
+
+// poll reports whether the session is idle or closed. It keeps at most one question in the mailbox of a busy thread.
+func (d *draining) poll() bool {
+	if d.idle.Load() || d.session.reply.closed.Load() {
+		return true
+	}
+	if !d.asked.Swap(true) {
+		d.session.conn.Post(func(*network.Conn) {
+			d.idle.Store(d.session.drain())
+			d.asked.Store(false)
+		})
+	}
+	return false
 }
 
 func (m splitter) Seal(ctx context.Context) error { return m.shards.Seal(ctx) }
@@ -67,7 +80,8 @@ func (s *session) checkSplit(cmd *command.Command) error {
 	if !s.srv.splitPause.Add(heldSession{s}) {
 		return errSplitting
 	}
-	s.congested = true // the command still runs if the client hangs up
+	// The command still runs if the client hangs up, unless it would take an element for nobody.
+	s.congested = !cmd.Is(command.Blocking) || s.inMulti()
 	s.conn.Park()
 	return errWait
 }
@@ -88,66 +102,9 @@ func (s clusterSession) drain() (idle bool) {
 	if p == nil {
 		return true
 	}
-	if w := p.wait; w != nil {
-		if calls, ok := w.of.answers.(engine.Inflight); ok && w.withdrawal == nil {
-			w.withdrawal = &withdrawal{session: s, wait: w, calls: calls}
-			calls.Abandon()
-		}
-		return w.withdrawal != nil && w.withdrawal.args != nil
+	if p.wait != nil {
+		return s.withdraw(p.wait)
 	}
 	w, onWorker := p.work.(*workerCall)
 	return onWorker && w.pipeline == nil && !s.usesKeys(s.last.Load())
-}
-
-// withdrawal is a blocking call that was cancelled for a split. Unless it was served first, it is dispatched again
-// afterwards, because its keys may then be in several partitions. The session's thread owns it.
-type withdrawal struct {
-	session clusterSession
-	wait    *wait
-	calls   engine.Inflight
-	args    [][]byte // nil until the leader has confirmed the cancellation
-}
-
-// suspend is called with the call's answer, and reports whether the call will be repeated instead. x may be nil.
-func (x *withdrawal) suspend() bool {
-	if x == nil || x.wait.givenUp {
-		return false
-	}
-	if x.args = x.session.cluster.shards.Unserved(x.calls); x.args == nil {
-		return false
-	}
-	x.session.srv.splitPause.AddUntilEnd(x)
-	return true
-}
-
-// Resume implements pause.Waiter.
-func (x *withdrawal) Resume() { x.session.conn.Post(x.repeat) }
-
-func (x *withdrawal) repeat(c *network.Conn) {
-	s, w := x.session, x.wait
-	if w.givenUp || s.srv.splitPause.On() {
-		w.of.finish(c)
-		return
-	}
-	s.pending.Store(nil)
-	w.end()
-	if w.of.calls[0].muted {
-		s.settings.MuteAgain()
-	}
-	l := s.srv.enter(c)
-	defer s.srv.leave(c, l)
-	l.begin(s.session, c.Out(), s.srv.clock.Millis())
-	l.openInflight(s.srv.log)
-	if l.evictFirst = false; s.spans(w.cmd, x.args) {
-		s.runOnWorker(l, w.cmd, x.args)
-	} else {
-		s.execute(l, w.cmd, x.args)
-	}
-	s.endRun(l)
-	s.submit(l)
-	s.cluster.flush()
-	if s.pending.Load() == nil {
-		s.reservation.Release()
-		c.Unpark()
-	}
 }

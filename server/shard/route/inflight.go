@@ -148,19 +148,21 @@ func (f *inflight) notify() {
 }
 
 // Unserved returns the arguments with which an answered blocking call can be repeated, or nil if the call was
-// served or has failed. They have the remaining timeout, and stream IDs instead of "$".
-func (rt *Router) Unserved(calls engine.Inflight) [][]byte {
+// served or has failed. They have the remaining timeout, and stream IDs instead of "$". busy reports that
+// a slow script kept the call from running.
+func (rt *Router) Unserved(calls engine.Inflight) (args [][]byte, busy bool) {
 	f, ok := calls.(*inflight)
-	if !ok || len(f.slots) != 1 || len(f.batches) != 1 {
-		return nil
+	if !ok || len(f.slots) != 1 || len(f.batches) != 1 || !f.batches[0].Has(wire.FlagBlocks) {
+		return nil, false
 	}
 	b := f.batches[0]
 	nothing := replica.Request{Batch: wire.Batch{Flags: b.Flags}}
-	if nothing.AnswerNothing(); !b.Has(wire.FlagBlocks) || !bytes.Equal(b.Result(), nothing.Answer) {
-		return nil
+	nothing.AnswerNothing()
+	if busy = b.RefusedBusy(); !busy && !bytes.Equal(b.Result(), nothing.Answer) {
+		return nil, false
 	}
 	b.spendTimeout(rt.host.Table)
-	return wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil)
+	return wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), busy
 }
 
 // Abandon cancels the blocking calls.
