@@ -162,8 +162,10 @@ type pipedClient struct {
 }
 
 // dial connects to the node order[i].
-func (g *faultyCluster) dial(i int) *pipedClient {
-	p := &pipedClient{client: newClient(g.t, g.ports[g.order[i]].dial()), g: g, in: make(chan protocol.Reply, 1024)}
+func (g *faultyCluster) dial(i int) *pipedClient { return g.dialPort(g.ports[g.order[i]]) }
+
+func (g *faultyCluster) dialPort(port *pipeListener) *pipedClient {
+	p := &pipedClient{client: newClient(g.t, port.dial()), g: g, in: make(chan protocol.Reply, 1024)}
 	go func() {
 		defer close(p.in)
 		for r, err := p.dec.Read(); err == nil; r, err = p.dec.Read() {

@@ -104,6 +104,10 @@ func (v *virtualNodes) startNode(i int) {
 	if err := srv.OpenCluster(); err != nil {
 		v.t.Fatal(err)
 	}
+	if o.listen == nil { // adjust has chosen real sockets
+		v.clients[i] = dial(v.t, srv)
+		return
+	}
 	plain := slices.IndexFunc(ports, func(l *pipeListener) bool { return l.Addr().String() == srv.Addr() })
 	v.ports[i] = ports[plain]
 	v.clients[i] = newClient(v.t, ports[plain].dial())
