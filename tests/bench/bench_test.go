@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bufio"
-	"cmp"
 	"compress/gzip"
-	"fmt"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -63,132 +61,92 @@ func TestTracesAreReadWithAndWithoutFurtherColumns(t *testing.T) {
 	}
 }
 
-func TestMemcachedRepliesAreRead(t *testing.T) {
-	r := bufio.NewReader(strings.NewReader("VALUE k 0 3\r\nabc\r\nEND\r\nEND\r\nSERVER_ERROR out of memory storing object\r\nEND\r\nERROR\r\n"))
-	for i, want := range []bool{true, false, false} {
-		if found, err := readValue(r); err != nil || found != want {
-			t.Errorf("reply %d: %v, %v", i, found, err)
+func TestEachChapterIsDescribedAndHasASection(t *testing.T) {
+	workloads := readText(t, "WORKLOADS.md")
+	for _, c := range chapters() {
+		if !strings.Contains(workloads, "\n## "+c.name+"\n") {
+			t.Errorf("WORKLOADS.md does not describe chapter %s", c.name)
 		}
-	}
-	if _, err := readValue(r); err == nil {
-		t.Error("ERROR is no reply to get")
+		if shown := slices.ContainsFunc(sections, func(s section) bool { return slices.Contains(s.chapters, c.name) }); shown != (c.group != "") {
+			t.Errorf("chapter %s: group %q, on the page: %v", c.name, c.group, shown)
+		}
 	}
 }
 
-func TestTheTableNamesEachChapterOnce(t *testing.T) {
-	r := report{Took: took{"idle": "3s"}, Rows: []row{
-		{Chapter: "idle", What: "connections", Unit: "B each", Ours: 500, Peer: 10_000, Ratio: 0.05, Target: "<= 1024", Met: "yes"},
-		{Chapter: "idle", What: "idle 2", Unit: "B each", Ours: 2000, Target: "<= 1024", Met: "no"},
-		{Chapter: "trace", What: "oltp", Unit: "hit %", Ours: 69, Peer: 74, PeerIs: "memcached", Ratio: 0.932},
-	}, Skipped: []string{"trace p3: no file"}}
-	text := r.markdown()
-	for _, want := range []string{"## Memory per key", "| connections | 500.0 vs 10,000 | B each |", "| oltp *vs memcached* | 69.0 vs 74.0 | hit % |", "| idle 2 | 2,000 | B each |", "- trace p3: no file"} {
-		if strings.Count(text, want) != 1 {
-			t.Errorf("%q is not once in\n%s", want, text)
-		}
-	}
-	workloads, err := os.ReadFile("WORKLOADS.md")
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range chapters() {
-		if !strings.Contains(string(workloads), "\n## "+c.name+"\n") {
-			t.Errorf("WORKLOADS.md does not describe chapter %s", c.name)
+	return string(text)
+}
+
+func TestAChapterIsReplacedCompletelyOrNotAtAll(t *testing.T) {
+	b := bench{out: filepath.Join(t.TempDir(), "page.md"), commit: "old"}
+	adding := func(name string, err error) chapter {
+		return chapter{name: name, group: speedGroup, run: func(b *bench) error {
+			b.report.add(row{Chapter: name, What: b.commit + " " + name, Unit: "B", Ours: 1, Peer: 2})
+			b.report.skip("%s: %s", name, b.commit)
+			return err
+		}}
+	}
+	b.runChapters([]chapter{adding(oneAddressChapter, nil), adding(spreadChapter, nil)})
+	b.commit = "new"
+	b.runChapters([]chapter{adding(oneAddressChapter, errors.New("broken")), adding(spreadChapter, nil)})
+	if len(b.violations) != 1 {
+		t.Errorf("violations: %q", b.violations)
+	}
+	page := readText(t, b.out)
+	for _, want := range []string{
+		"-:|\n| old oneaddress | 1.00 vs 2.00 | B |\n\n*Commit old,",
+		"-:|\n| new spread | 1.00 vs 2.00 | B |\n\n*Commit new,",
+		"\n\n- oneaddress: old\n- spread: new\n\n",
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
-	}
-}
-
-func TestAPauseIsAsManySlowRepliesAsItHeldUp(t *testing.T) {
-	var p probed
-	p.add(300 * time.Microsecond)
-	p.add(5 * time.Millisecond)
-	if len(p.took) != 6 || p.took[1] != 5*time.Millisecond || p.took[5] != time.Millisecond {
-		t.Errorf("%v", p.took)
-	}
-}
-
-func TestAPartialRunKeepsTheOtherChapters(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "benchmarks.md")
-	old := `{"Rows": [{"Chapter": "idle", "What": "old"}, {"Chapter": "drift", "What": "old"}], "Took": {"drift": "1s", "idle": "2s"}, "Skipped": ["b"], "Note": "quiet", "Notes": {"drift": "odd", "idle": "old"},
-		"Machine": {"Cores": 2}, "Machines": {"drift": {"Cores": 4}}}`
-	if err := os.WriteFile(rawFile(out), []byte(old), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r := report{Took: took{"idle": "3s"}, Rows: []row{{Chapter: "idle", What: "new"}}, Skipped: []string{"a", "b"}, Note: "busy", Machine: machine{Cores: 8}}
-	if err := r.keepOthers(out, "idle"); err != nil {
-		t.Fatal(err)
-	}
-	if len(r.Rows) != 2 || r.Rows[0].What != "new" || r.Rows[1].Chapter != "drift" || r.Took["drift"] != "1s" || r.Took["idle"] != "3s" || len(r.Skipped) != 2 || r.Note != "quiet" || r.Notes["idle"] != "busy" || r.Notes["drift"] != "odd" {
-		t.Errorf("%+v", r)
-	}
-	if r.Machine.Cores != 2 || r.Machines["drift"].Cores != 4 || r.Machines["idle"].Cores != 8 {
-		t.Errorf("the page's machine is %+v, those of chapters %+v", r.Machine, r.Machines)
-	}
-	if err := r.keepOthers(out+"x", "idle"); err != nil {
-		t.Errorf("without a last report: %v", err)
 	}
 }
 
 func TestThePagesShowWhatWasMeasured(t *testing.T) {
-	raw, err := os.ReadFile("../../docs/reference/performance.json")
+	r, err := loadReport("../../" + manualPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := read(raw)
+	readme := readText(t, "../../README.md")
+	want, err := r.withHeadline(readme)
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/reference/performance.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	readme, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := r.withHeadline(string(readme))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(page) != r.markdown() || string(readme) != want {
+	if readText(t, "../../"+manualPage) != r.markdown() || readme != want {
 		t.Error("docs/reference/performance.md or README.md is stale: go run ./tests/bench -render")
 	}
-	for path, want := range r.charts() {
-		if chart, err := os.ReadFile("../../docs/reference/" + path); err != nil || string(chart) != want {
-			t.Errorf("docs/reference/%s is stale: go run ./tests/bench -render", path)
+	for _, c := range chapters() {
+		if c.group != "" && (r.Runs[c.name].Commit == "" || r.tables(c.name) == "") {
+			t.Errorf("chapter %s has not been measured", c.name)
 		}
 	}
-	explained := map[string]bool{}
-	for _, s := range sections {
-		for _, e := range s.excerpts {
-			explained[e.chapter] = s.notes != ""
-			if !s.optional && r.summary(e.chapter) == "" && len(r.excerptRows(e)) == 0 {
-				t.Errorf("section %q selects no row of chapter %s", s.title, e.chapter)
-			}
-		}
-	}
-	for _, w := range r.Rows {
-		if (w.Met == "no" || w.Met == "accepted") && !explained[w.Chapter] {
-			t.Errorf("%s misses its target, and sections.go states no limitation for chapter %s", w.What, w.Chapter)
-		}
-	}
-	_, limits, _ := strings.Cut(string(readme), "\n## Limits\n")
-	for _, chapter := range []string{oneAddressChapter, spreadChapter, "distance"} {
-		rates := slices.DeleteFunc(r.rowsOf(chapter), func(w row) bool { return w.Unit != units[rateMetric] })
-		weakest := slices.MinFunc(rates, func(a, b row) int { return cmp.Compare(a.Ratio, b.Ratio) })
-		if ratio := fmt.Sprintf("%.2f×", weakest.Ratio); !strings.Contains(limits, ratio) || !strings.Contains(string(page), cell(weakest)) {
-			t.Errorf("the README's limits or the page omit the weakest result of chapter %s: %s at %s", chapter, weakest.What, ratio)
+	first := r.Runs[headlines[0].chapter]
+	for _, h := range headlines {
+		if run := r.Runs[h.chapter]; run.Commit != first.Commit || run.Machine != first.Machine || !strings.Contains(want, h.title) {
+			t.Errorf("the README's row %q is missing, or is from another build or machine than the first", h.title)
 		}
 	}
 }
 
-func TestHeadlineShowsPairedRatios(t *testing.T) {
-	r := report{Rows: []row{
-		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[rateMetric], Ours: 1120, Peer: 1000, Ratio: 1.04},
-		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[cpuMetric], Ours: 10, Peer: 10, Ratio: 0.98},
-	}}
+func TestHeadlineShowsTheWeakestResultOfEachLayout(t *testing.T) {
+	var r report
+	for _, w := range []row{{What: "a", Ratio: 0.3}, {What: "a", Ratio: 0.2}, {What: "b", Ratio: 0.6}} {
+		r.Rows = append(r.Rows,
+			row{Chapter: librariesChapter, What: w.What + shapeSeparator + autoPartitions, Unit: units[rateMetric], Ratio: w.Ratio},
+			row{Chapter: librariesChapter, What: w.What + shapeSeparator + sixNodes, Unit: units[rateMetric], Ratio: w.Ratio / 100},
+			row{Chapter: tlsChapter, What: w.What, Unit: units[cpuMetric], Ratio: w.Ratio})
+	}
 	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds + weakestBegins + "stale" + weakestEnds)
-	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| Three nodes, one address: GET | 1,120 | 1.04× | 0.98× |") {
-		t.Errorf("error %v, README:\n%s", err, got)
+	for _, want := range []string{"auto`: throughput | 0.40× | 0.20× | a |", "TLS, one node: CPU time | 0.45× | 0.60× | b |", "*a* runs at 0.002×"} {
+		if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, want) {
+			t.Errorf("error %v; want %q in:\n%s", err, want, got)
+		}
 	}
 }

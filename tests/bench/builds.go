@@ -71,7 +71,7 @@ func (b *bench) compareBuilds(beside, only string) error {
 	}
 	if chosen(only, "ordering") {
 		fmt.Println("== ordering")
-		return b.compareOrdering(orderingLoads, other, anotherBuild)
+		return b.compareOrdering(other, anotherBuild)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (b *bench) compareWebTiers(other *bench) error {
 	var servers lineup
 	defer servers.close()
 	for _, build := range []*bench{b, other} {
-		started, err := build.startWebTier(ampleMemory, nil)
+		started, err := build.startWebTier(ampleMemory, clusterShapes[:1], nil)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ type capacityOptions struct {
 
 func (o *capacityOptions) registerFlags() {
 	flag.StringVar(&o.corpus, "corpus", "", "capacity: `directories` with HTML files, package.json files and uncompressed Debian Packages files, separated as in PATH")
-	flag.IntVar(&o.ramMiB, "ram", 384, "capacity: total RSS of each deployment, in `MiB`")
+	flag.IntVar(&o.ramMiB, "ram", 1650, "capacity: total RSS of each deployment, in `MiB`")
 }
 
 // capacityReport compares deployments that have the same total RAM.
@@ -58,12 +58,7 @@ func (b *bench) capacity() error {
 		return err
 	}
 	w := newCorpusWorkload(c, workingSetFactor*int64(b.equalRAM.ramMiB)<<20)
-	results := []capacityResult{{}}
-	for _, compression := range []bool{false, true} {
-		for replicas := 3; replicas > 0; replicas-- {
-			results = append(results, capacityResult{Replicas: replicas, Compression: compression})
-		}
-	}
+	results := []capacityResult{{}, {Replicas: 3}, {Replicas: 2}, {Replicas: 2, Compression: true}}
 	errs, slots := make([]error, len(results)), make(chan struct{}, max(1, b.full.parallel))
 	var running sync.WaitGroup
 	for i := len(results) - 1; i >= 0; i-- { // the slowest runs start first

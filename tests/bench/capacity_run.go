@@ -14,7 +14,6 @@ const (
 	periodRounds    = 10
 	capacityDepth   = 1000
 	maxWarmPeriods  = 300
-	measuredPeriods = 3
 	rssTolerance    = 0.03
 )
 
@@ -46,7 +45,7 @@ func (b *bench) measureCapacity(w corpusWorkload, result *capacityResult) (err e
 	}
 	result.WarmUpGets = r.client.gets
 	r.client.takeHitPercent()
-	if err := r.replay(measuredPeriods * periodRounds); err != nil {
+	if err := r.replay(periodRounds); err != nil {
 		return err
 	}
 	result.MaxmemoryMiB, result.RSSMiB = mebibytes(r.maxmemory), mebibytes(r.peakRSS)

@@ -12,42 +12,11 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// target is the set of processes that one side of a comparison measures: cached, Redis or relays.
+// target is the set of processes that one side of a comparison measures: cached or a baseline.
 type target struct {
 	nodes   []*peer.Process
 	cluster *testcluster.Cluster // nil unless the nodes are a cached cluster
 	close   func()
-}
-
-func (b *bench) cluster() error {
-	near := []way{ // few keys first, while there are no others
-		newWay("set", 50, 16, 300_000).of(fewKeys),
-		newWay("set", 50, 1, 40_000).besideRelay(),
-		newWay("set", 50, 16, 300_000),
-		newWay("get", 50, 1, 60_000),
-		newWay("set", 1, 1, 5_000).besideRelay(),
-	}
-	return b.clusterTable(near, 0)
-}
-
-// distance is cluster with a delay between the nodes.
-func (b *bench) distance() error {
-	for _, far := range []struct {
-		delay time.Duration
-		ways  []way
-	}{
-		{time.Millisecond, []way{
-			newWay("set", 50, 1, 20_000).besideRelay(), newWay("set", 50, 16, 200_000).besideRelay(), newWay("set", 1, 1, 400),
-			newWay("exec", 50, 1, 10_000), newWay("eval", 50, 1, 10_000), newWay("blpop", 50, 1, 10_000),
-		}},
-		{200 * time.Microsecond, []way{newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 200_000), newWay("set", 1, 1, 1_000)}},
-		{5 * time.Millisecond, []way{newWay("set", 50, 1, 4_000), newWay("set", 50, 16, 40_000), newWay("set", 1, 1, 80), newWay("eval", 50, 1, 3_000)}},
-	} {
-		if err := b.clusterTable(far.ways, far.delay); err != nil {
-			return err
-		}
-	}
-	return b.fullMemory()
 }
 
 // scaled has as many requests as a run of this benchmark takes.
@@ -58,88 +27,8 @@ func (b *bench) scaled(w way) way {
 	return w
 }
 
-// clusterTable measures ways to use a cluster beside a Redis primary with two replicas, with
-// further settings of both.
-func (b *bench) clusterTable(ways []way, delay time.Duration, settings ...string) error {
-	p, err := b.startBoth(delay, settings...)
-	if err != nil {
-		return err
-	}
-	defer p.close()
-	for _, w := range ways {
-		w.delay = delay
-		if err := b.compareWay(w, p); err != nil {
-			return err
-		}
-	}
-	if delay != 0 || len(settings) > 0 {
-		return nil
-	}
-	if err := b.onePartition(p.ours, p.leads); err != nil {
-		return err
-	}
-	return b.secured(p.ours, p.leads)
-}
-
-// both are a cluster and its peer.
-type both struct {
-	ours, theirs target
-	leads        map[string]func(slot int) bool
-}
-
-func (p both) close() {
-	p.ours.close()
-	p.theirs.close()
-}
-
-func (b *bench) startBoth(delay time.Duration, settings ...string) (p both, err error) {
-	if p.ours, err = b.threeNodes(delay, settings...); err != nil {
-		return p, err
-	}
-	if p.theirs, err = b.primary(delay, settings...); err != nil {
-		p.ours.close()
-		return p, err
-	}
-	if p.leads, err = leaders(p.ours); err != nil {
-		p.close()
-	}
-	return p, err
-}
-
-func (b *bench) compareWay(w way, p both) error {
-	w = b.scaled(w)
-	sides := b.contenders(w, p.ours, p.theirs, p.leads)
-	if w.relayed {
-		relays, err := threeRelays(w.delay)
-		if err != nil {
-			return err
-		}
-		defer relays.close()
-		sides = append(sides, &contender{name: relayPeer, t: relays, run: byDrive(aloneDrive(w, relays.nodes[2].Addr))})
-	}
-	return b.pairRows(w, sides)
-}
-
 // fullSettings leave no room for manyKeys values of a kilobyte.
 var fullSettings = []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"}
-
-// fullMemory measures writes for which other keys are evicted.
-func (b *bench) fullMemory() error {
-	p, err := b.startBoth(time.Millisecond, fullSettings...)
-	if err != nil {
-		return err
-	}
-	defer p.close()
-	fill := newWay("large", 50, 16, 2*manyKeys)
-	for _, d := range []*drive{clusterDrive(fill, p.leads), redisDrive(fill, p.theirs.nodes[0].Addr, "redis")} {
-		if _, err := d.run(); err != nil {
-			return fmt.Errorf("fill the memory: %w", err)
-		}
-	}
-	w := newWay("large", 50, 1, 10_000)
-	w.delay = time.Millisecond
-	return b.compareWay(w, p)
-}
 
 // openNetwork makes a network if there is a delay; else n is nil. It sets t.close, which ends servers and network.
 func (t *target) openNetwork(servers int, delay time.Duration) (n *delaynet.Network, err error) {
@@ -207,11 +96,6 @@ func (b *bench) startCluster(nodes int, delay time.Duration, settings ...string)
 		t.nodes = append(t.nodes, n.Process())
 	}
 	return t, nil
-}
-
-// primary starts Redis with two replicas, with further settings.
-func (b *bench) primary(delay time.Duration, settings ...string) (target, error) {
-	return b.redis.replicated(2, delay, settings...)
 }
 
 // replicated starts a primary and its replicas.

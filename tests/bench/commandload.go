@@ -57,7 +57,9 @@ func (l commandLoad) name() string {
 	if l.depth > 1 {
 		name += fmt.Sprintf(", pipeline %d", l.depth)
 	}
-	if l.conns > 0 {
+	if l.conns == 1 {
+		name += ", one connection"
+	} else if l.conns > 1 {
 		name += fmt.Sprintf(", %d connections", l.conns)
 	}
 	return name + l.suffix

@@ -13,16 +13,6 @@ const (
 // commands measures every data command on a standalone node.
 func (b *bench) commands() error { return b.compareStandalone(commandsChapter, commandLoads()) }
 
-func (b *bench) compareStandalone(chapter string, loads []commandLoad) error {
-	var servers lineup
-	defer servers.close()
-	if err := servers.addStandalone(b.standaloneSpecs()); err != nil {
-		return err
-	}
-	b.compareLoads(chapter, loads, servers)
-	return nil
-}
-
 // keysFromSize, as the number of keys, runs perKey as many times as the size.
 const keysFromSize = -1
 

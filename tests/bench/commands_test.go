@@ -1,10 +1,7 @@
 package main
 
 import (
-	"errors"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -71,49 +68,5 @@ func TestEachMetricUsesItsBestBaseline(t *testing.T) {
 	rate, cpu := bestRow("", "", rateMetric, sides), bestRow("", "", cpuMetric, sides)
 	if rate.Best != "fast" || rate.Ratio != 0.5 || cpu.Best != "frugal" || cpu.Ratio != 1.5 {
 		t.Errorf("interleaved: %+v, %+v", rate, cpu)
-	}
-	pass := func(ratio float64, met string) []row {
-		return []row{{PeerIs: "redis", Unit: units[rateMetric], Ratio: ratio}, {PeerIs: "redis", Unit: units[cpuMetric], Ratio: ratio}, {Met: met}}
-	}
-	kept := keepLeastFavorable(keepLeastFavorable(nil, pass(1, "yes"), "fast"), pass(2, "no"), "frugal")
-	if len(kept) != 3 || kept[0].Best != "fast" || kept[1].Best != "frugal" || kept[2].Met != "no" {
-		t.Errorf("repeated: %+v", kept)
-	}
-}
-
-func TestAFailedChapterKeepsItsResultsAndDoesNotStopTheRun(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "benchmarks.md")
-	old := report{Rows: []row{{Chapter: "idle", What: "old"}}, Skipped: []string{"drift: a row failed"}}
-	if err := old.save(out); err != nil {
-		t.Fatal(err)
-	}
-	adding := func(name string, err error) chapter {
-		return chapter{name: name, run: func(b *bench) error {
-			b.report.add(row{Chapter: name, What: "new"})
-			return err
-		}}
-	}
-	b := bench{out: out, report: report{Took: took{}}}
-	if err := b.runChapters([]chapter{adding("idle", errors.New("broken")), adding("drift", nil)}); err != nil {
-		t.Fatal(err)
-	}
-	raw, err := os.ReadFile(rawFile(out))
-	if err != nil {
-		t.Fatal(err)
-	}
-	saved, err := read(raw)
-	_, kept := saved.find("idle", "old", "")
-	_, added := saved.find("drift", "new", "")
-	if err != nil || !kept || !added || len(saved.Rows) != 2 || len(saved.Skipped) != 0 || len(b.violations) != 1 {
-		t.Errorf("error %v, violations %q, saved %+v", err, b.violations, saved)
-	}
-}
-
-func TestEachHeadlineNamesAWorkload(t *testing.T) {
-	loads := map[string][]commandLoad{throughputChapter: throughputLoads(), oneAddressChapter: oneAddressLoads()}
-	for _, h := range headlines {
-		if !slices.ContainsFunc(loads[h.chapter], func(l commandLoad) bool { return l.name() == h.what }) {
-			t.Errorf("chapter %s has no workload %q", h.chapter, h.what)
-		}
 	}
 }

@@ -14,7 +14,6 @@ type drive struct {
 	distinct int                            // requests prepared for a server
 	request  func(server, i int) [][]string // of a number below distinct; its commands count as one
 	replies  int                            // to a request, as loadgen.Counter counts; 0: one to each of its commands
-	then     []string                       // sent when a request has been answered; both count as one
 	conns    int
 	depth    int
 	total    int

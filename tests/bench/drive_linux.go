@@ -23,9 +23,6 @@ func (d *drive) run() (driven, error) {
 	}
 	defer fds.close()
 	w := &driveWorkload{drive: d, replies: cmp.Or(d.replies, len(d.request(0, 0))), left: d.total, sent: make([]time.Time, d.conns)}
-	if len(d.then) > 0 {
-		w.then = appendCommand(nil, d.then)
-	}
 	if err := fds.send(w); err != nil {
 		return driven{}, fmt.Errorf("drive: %w", err)
 	}
@@ -91,12 +88,11 @@ func dial(addr string) (fd int, err error) {
 	return fd, nil
 }
 
-// driveWorkload is the loadgen.Workload of a drive. The Tag of a batch is 1 while its follow-up command is in flight.
+// driveWorkload is the loadgen.Workload of a drive.
 type driveWorkload struct {
 	driven
 	drive   *drive
 	replies int         // to one request
-	then    []byte      // the encoded follow-up command, or nil
 	left    int         // the number of requests still to send
 	start   time.Time   // when the first batch was sent
 	sent    []time.Time // when the current batch was sent, by connection
@@ -121,12 +117,8 @@ func (w *driveWorkload) Next(b *loadgen.Batch) bool {
 	return true
 }
 
-// Answered sends the follow-up command if one is due, and otherwise records the latency.
+// Answered records the latency.
 func (w *driveWorkload) Answered(b *loadgen.Batch) {
-	if w.then != nil && b.Tag == 0 {
-		b.Out, b.Expect, b.Tag = append(b.Out[:0], w.then...), 1, 1
-		return
-	}
 	sent := w.sent[b.Conn]
 	latency := time.Since(sent)
 	w.latencies = append(w.latencies, latency)

@@ -15,9 +15,6 @@ func (d *drive) run() (driven, error) {
 	return driven{}, fmt.Errorf("drive: %w but on Linux", errors.ErrUnsupported)
 }
 
-// runRelay needs Linux's epoll.
-func runRelay([]string) error { return fmt.Errorf("relay: %w but on Linux", errors.ErrUnsupported) }
-
 // sockets needs Linux's epoll.
 type sockets []int
 

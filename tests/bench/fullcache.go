@@ -8,13 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// The deployments that the steady and failover chapters compare.
+// The deployments that the steady chapter compares.
 const (
 	singleNode   = "single"
 	threeNodes   = "cluster"
@@ -25,36 +24,32 @@ const (
 const (
 	minTurnovers    = 10
 	maxSteadyGap    = 1.5 // points of hit ratio that a cluster may be below a single node
-	maxFailoverGap  = 3.0 // the same, in any interval after a node is killed
 	rssAllowanceMiB = 24  // above maxmemory
 )
 
 const defaultPolicy = "adaptive"
 
-// fullCacheOptions holds the flags of the steady and failover chapters.
+// fullCacheOptions holds the flags of the steady chapter.
 type fullCacheOptions struct {
 	maxmemoryMiB                                int
 	workloads, servers, policies, redisPolicies string
-	duration                                    time.Duration
-	rate, parallel                              int
+	parallel                                    int
 }
 
 func (o *fullCacheOptions) registerFlags() {
 	o.maxmemoryMiB = 128
-	flag.Func("maxmemory", "steady, failover: memory `limit` per node (default 128mb)", func(s string) (err error) {
+	flag.Func("maxmemory", "steady: memory `limit` per node (default 128mb)", func(s string) (err error) {
 		digits, ok := strings.CutSuffix(s, "mb")
 		if o.maxmemoryMiB, err = strconv.Atoi(digits); err != nil || !ok || o.maxmemoryMiB < 1 {
 			return errors.New("expected a size such as 256mb")
 		}
 		return nil
 	})
-	flag.StringVar(&o.workloads, "workloads", "oltp,scarab-recs,zipf", "steady: comma-separated trace `names`, or zipf; failover uses the first")
+	flag.StringVar(&o.workloads, "workloads", "oltp,zipf", "steady: comma-separated trace `names`, or zipf")
 	flag.StringVar(&o.servers, "servers", "single,cluster,redis", "steady: `deployments` to measure")
-	flag.StringVar(&o.policies, "policies", "adaptive,lru,lfu,fifo", "steady: cached's allkeys `policies`; failover uses the first")
-	flag.StringVar(&o.redisPolicies, "redis-policies", "lru,lfu", "steady, failover: Redis's allkeys `policies`")
+	flag.StringVar(&o.policies, "policies", defaultPolicy, "steady: cached's allkeys `policies`")
+	flag.StringVar(&o.redisPolicies, "redis-policies", "lru,lfu", "steady: Redis's allkeys `policies`")
 	flag.IntVar(&o.parallel, "parallel", 2, "steady, capacity: `number` of deployments to measure at the same time")
-	flag.DurationVar(&o.duration, "duration", 20*time.Minute, "failover: length of the run")
-	flag.IntVar(&o.rate, "rate", 2000, "failover: `GETs` per second to each deployment")
 }
 
 func (o *fullCacheOptions) maxmemory() int64 { return int64(o.maxmemoryMiB) << 20 }
@@ -70,7 +65,7 @@ type cacheSetup struct {
 // cacheResult is the outcome of a replay against one deployment.
 type cacheResult struct {
 	cacheSetup
-	Label      string // the deployment's name in tables and charts
+	Label      string // the deployment's name in tables
 	HitPercent float64
 	Turnovers  float64 // bytes written before the measurement, divided by maxmemory
 	DataMiB    float64 // used_memory_dataset at the end, on the node with the least
@@ -129,8 +124,8 @@ func (b *bench) deploy(w workload, server, policy string) (d *deployment, err er
 		d.result.Label = "one node"
 		d.servers, err = startStandalone(peer.Cached(b.cached, settings...))
 	case threeNodes:
-		d.result.Label = "three nodes"
-		d.servers, err = b.threeNodes(0, settings...)
+		d.result.Label = "three nodes, " + autoPartitions
+		d.servers, err = b.threeNodes(0, append(settings, "--partitions", "auto")...)
 	case currentRedis:
 		var bin string
 		if bin, d.result.Label, err = findCurrent("Redis"); err == nil {

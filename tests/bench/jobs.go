@@ -36,10 +36,10 @@ var (
 func (b *bench) jobs() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addShapes(&servers, clusterShapes[:2]); err != nil {
+	if err := b.addShapes(&servers, clusterShapes[:2], libraryDelay); err != nil {
 		return err
 	}
-	if err := servers.addStandalone(each(b.rivalsOf(chapter{baselines: allProducts}), func(r rival) peer.Spec { return r.spec() })); err != nil {
+	if err := servers.addStandalone(each(b.rivals, func(r rival) peer.Spec { return r.spec() })); err != nil {
 		return err
 	}
 	for _, q := range []jobQueue{bullMQ, sidekiq} {

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -15,13 +14,21 @@ const (
 	libraryRun       = 700 * time.Millisecond
 )
 
-// clusterShape is a cluster that the chapters libraries and jobs measure.
+// clusterShape is a cluster that is measured in turns with others.
 type clusterShape struct {
-	name              string
-	nodes, partitions int
+	name       string
+	nodes      int
+	partitions string
 }
 
-var clusterShapes = []clusterShape{{"16 partitions", 3, 16}, {"One partition", 3, 1}, {"Six nodes", 6, 16}}
+// The names of the shapes.
+const (
+	sixteenPartitions = "16 partitions"
+	autoPartitions    = "`partitions auto`"
+	sixNodes          = "Six nodes"
+)
+
+var clusterShapes = []clusterShape{{sixteenPartitions, 3, "16"}, {autoPartitions, 3, "auto"}, {sixNodes, 6, "16"}}
 
 // shapeGoals holds the lowest acceptable ratio for each of clusterShapes, or 0 for none.
 type shapeGoals [3]float64
@@ -30,17 +37,11 @@ type shapeGoals [3]float64
 func (b *bench) libraries() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addShapes(&servers, clusterShapes); err != nil {
+	if err := b.addShapes(&servers, clusterShapes, libraryDelay); err != nil {
 		return err
 	}
-	for _, r := range b.rivalsOf(chapter{baselines: allProducts}) {
-		t, err := r.replicated(2, libraryDelay)
-		if err != nil {
-			return err
-		}
-		if err := servers.add(r.label, t, 1); err != nil {
-			return err
-		}
+	if err := b.addPrimaries(&servers, libraryDelay); err != nil {
+		return err
 	}
 	patterns := libraryPatterns()
 	if err := warmUpClusters(servers, patterns[0], 5*b.timed.warmUp); err != nil {
@@ -68,12 +69,9 @@ func warmUpClusters(servers lineup, l libraryPattern, d time.Duration) error {
 	return nil
 }
 
-func (b *bench) addShapes(servers *lineup, shapes []clusterShape) error {
-	if len(b.rivalsOf(chapter{baselines: allProducts})) == 0 {
-		return fmt.Errorf("-peers %q matches no baseline without I/O threads; change it", b.peers)
-	}
+func (b *bench) addShapes(servers *lineup, shapes []clusterShape, delay time.Duration, settings ...string) error {
 	for _, s := range shapes {
-		t, err := b.startCluster(s.nodes, libraryDelay, "--partitions", strconv.Itoa(s.partitions))
+		t, err := b.startCluster(s.nodes, delay, append([]string{"--partitions", s.partitions}, settings...)...)
 		if err != nil {
 			return err
 		}
@@ -89,7 +87,7 @@ const shapeSeparator = " / "
 
 // compareShapes interleaves all servers, and adds a row for each pair of a cluster and a baseline.
 func (b *bench) compareShapes(chapter, what string, goals shapeGoals, servers lineup, measure func(*endpoint) (outcome, error)) error {
-	sides, err := b.interleave(chapter, servers, measure)
+	sides, err := b.interleave(servers, measure)
 	if err != nil {
 		return err
 	}
@@ -116,7 +114,7 @@ func shapesTable(rows []row) string {
 	for _, w := range rows {
 		what, shape, _ := strings.Cut(w.What, shapeSeparator)
 		byBaseline := slices.DeleteFunc(slices.Clone(rows), func(other row) bool { return other.What != w.What })
-		relative := each(byBaseline, func(r row) string { return fmt.Sprintf("%.2f×", r.Ratio) })
+		relative := each(byBaseline, func(r row) string { return times(r.Ratio) })
 		t.set(what, shape, fmt.Sprintf("%s (%s)", number(w.Ours), strings.Join(relative, ", ")))
 		if weakest := slices.MinFunc(byBaseline, byRatio); weakest.Target != "" {
 			t.set(what, "Goal, "+strings.ToLower(shape), strings.TrimPrefix(weakest.verdict(), w.Unit+" "))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -150,3 +151,6 @@ func (l *lookaside) takeHitPercent() float64 {
 	l.gets, l.hits = 0, 0
 	return percent
 }
+
+// filler is what values are cut from.
+var filler = strings.Repeat("v", 1<<20)

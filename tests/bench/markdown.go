@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,22 +11,15 @@ import (
 // markdown returns the performance page.
 func (r *report) markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\nMachine: %s.\n", pageIntro, r.machineOf(throughputChapter))
+	b.WriteString(pageIntro)
 	for _, s := range sections {
-		r.writeSection(&b, s)
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.title, s.method)
+		for _, chapter := range s.chapters {
+			fmt.Fprintf(&b, "%s\n*%s*\n", r.tables(chapter), r.Runs[chapter])
+		}
+		fmt.Fprintf(&b, "\n%s\n", s.notes)
 	}
 	return b.String() + r.skipped() + pageCommands + "\n" + traceCredits
-}
-
-// allResults returns the tables of all chapters that were measured, without omitting rows.
-func (r *report) allResults() string {
-	var b strings.Builder
-	for _, c := range chapters() {
-		if text := r.summary(c.name) + rowTables(r.rowsOf(c.name)); text != "" {
-			fmt.Fprintf(&b, "\n## %s\n%s", c.name, text)
-		}
-	}
-	return b.String() + r.skipped()
 }
 
 func (r *report) skipped() string {
@@ -42,145 +33,39 @@ func (m machine) String() string {
 	return fmt.Sprintf("%s, %d cores, %d GB of RAM, %s, %s", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go)
 }
 
-var measurementDate = regexp.MustCompile(`\d{4}-\d\d-\d\d`)
-
-// provenance states when and against which baselines a section was measured. It names the
-// machine only if that differs from the one at the top of the page.
-func (r *report) provenance(s section) string {
-	var dates, baselines, quick, remarks []string
-	for _, e := range s.excerpts {
-		conditions, m, note := r.Took[e.chapter], r.machineOf(e.chapter), r.Notes[e.chapter]
-		dates = append(dates, measurementDate.FindAllString(conditions, 1)...)
-		if _, names, ok := strings.Cut(conditions, "Baselines: "); ok {
-			baselines = append(baselines, strings.Split(names, ", ")...)
-		}
-		if rows := r.rowsOf(e.chapter); e.chapter == earlierChapter && len(rows) > 0 {
-			baselines = append(baselines, rows[0].Best)
-		}
-		if e.chapter == "trace" {
-			baselines = append(baselines, "memcached "+m.Mem)
-		}
-		if strings.Contains(conditions, "quick mode") {
-			quick = append(quick, e.chapter)
-		}
-		if m != r.machineOf(throughputChapter) {
-			remarks = append(remarks, fmt.Sprintf(" The chapter %s ran on: %s.", e.chapter, m))
-		}
-		if m == r.Machine {
-			note = cmp.Or(note, r.Note)
-		}
-		if note != "" {
-			remarks = append(remarks, fmt.Sprintf(" Chapter %s: %s.", e.chapter, strings.TrimSuffix(note, ".")))
-		}
-	}
-	text := "*Measured in an incomplete run"
-	if len(dates) > 0 {
-		text = "*Measured on " + strings.Join(distinct(dates), " and ")
-	}
-	switch {
-	case len(quick) == len(s.excerpts):
-		text += ", in quick mode"
-	case len(quick) > 0:
-		text += ", partly in quick mode"
-	}
-	if len(baselines) > 0 {
-		text += ". Baselines: " + strings.Join(distinct(baselines), ", ")
-	}
-	return text + "." + strings.Join(remarks, "") + r.remeasurements(s) + "*"
-}
-
-func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
-
-func (r *report) machineOf(chapter string) machine { return cmp.Or(r.Machines[chapter], r.Machine) }
-
 func (r *report) rowsOf(chapter string) []row {
 	return slices.DeleteFunc(slices.Clone(r.Rows), func(w row) bool { return w.Chapter != chapter })
 }
 
-// excerptRows returns the rows that e selects, under the names that the page gives them.
-func (r *report) excerptRows(e excerpt) (rows []row) {
-	selected := regexp.MustCompile(e.rows)
-	weakest, _ := r.weakest(e.chapter)
-	for _, w := range r.rowsOf(e.chapter) {
-		if selected.MatchString(w.What+"; "+w.PeerIs) || w.What == weakest.What && w.PeerIs == weakest.PeerIs {
-			if w.What += e.suffix; w.Remeasured != nil {
-				w.What += " " + remeasuredMark
-			}
-			if e.goals {
-				w.goal = w.verdict()
-			}
-			rows = append(rows, w)
-		}
+func (c chapterRun) String() string {
+	if c.Date == "" {
+		return "Not measured."
 	}
-	return rows
+	text := fmt.Sprintf("Commit %s, measured on %s (%s).", c.Commit, c.Date, c.Machine)
+	if len(c.Baselines) > 0 {
+		text += " Baselines: " + strings.Join(c.Baselines, ", ") + "."
+	}
+	return text
 }
 
-func (r *report) writeSection(b *strings.Builder, s section) {
-	var summaries string
-	var rows []row
-	for _, e := range s.excerpts {
-		if text := r.summary(e.chapter); text != "" {
-			summaries += text
-		} else {
-			rows = append(rows, r.excerptRows(e)...)
-		}
-	}
-	if s.optional && summaries == "" && len(rows) == 0 {
-		return
-	}
-	fmt.Fprintf(b, "\n## %s\n\n%s\n", s.title, s.method)
-	if summaries == "" && len(rows) == 0 {
-		b.WriteString("\n*No results are recorded for this section.*\n")
-		return
-	}
-	fmt.Fprintf(b, "%s%s\n%s\n\n%s\n", summaries, rowTables(rows), s.notes, r.provenance(s))
-}
-
-// summary returns the results of a chapter that the page does not show row by row. It returns
-// "" for all other chapters, and for a chapter that has not been measured.
-func (r *report) summary(chapter string) string {
+// tables renders all results of a chapter. Chapters never share a table, because they can be from different runs.
+func (r *report) tables(chapter string) string {
+	rows := r.rowsOf(chapter)
 	switch chapter {
-	case commandsChapter:
-		return commandSummary(r.rowsOf(chapter))
 	case webTierChapter:
-		return webTierTable(r.rowsOf(chapter))
+		return webTierTable(rows)
 	case librariesChapter, jobsChapter:
-		return shapesTable(r.rowsOf(chapter))
-	case earlierChapter:
-		return goalRatios(r.rowsOf(chapter))
-	case "steady":
+		return shapesTable(rows)
+	case steadyChapter:
 		return steadyTable(r.Steady)
 	case capacityChapter:
 		return r.Capacity.markdown()
-	case "failover":
-		return r.Failover.markdown()
-	}
-	return ""
-}
-
-// goalRatios renders only the ratios that have a goal, because other sections give the results of these workloads.
-func goalRatios(rows []row) (table string) {
-	for _, w := range rows {
-		if verdict := w.verdict(); verdict != "" {
-			table += fmt.Sprintf("| %s | %.2f× | %s |\n", w.What, w.Ratio, verdict)
+	case tlsChapter, oneAddressChapter, spreadChapter:
+		for i := range rows {
+			rows[i].goal = rows[i].verdict()
 		}
 	}
-	if table == "" {
-		return ""
-	}
-	return "\n| Workload | Relative CPU time | Goal |\n|---|--:|--:|\n" + table
-}
-
-// chartPath returns the path of a chapter's chart, relative to the page.
-func chartPath(chapter string) string { return "bench-" + chapter + ".svg" }
-
-// charts returns the page's SVG images by path.
-func (r *report) charts() map[string]string {
-	charts := map[string]string{}
-	if r.Failover != nil {
-		charts[chartPath("failover")] = r.Failover.chart()
-	}
-	return charts
+	return rowTables(rows)
 }
 
 // rowTables renders workloads that have several results as tables with one column per unit, and
@@ -202,9 +87,6 @@ func rowTables(rows []row) string {
 			}
 			gridOf[key].set(name, w.Unit, cell(w))
 			continue
-		}
-		if w.Note != "" {
-			name += " (" + w.Note + ")"
 		}
 		single.set(name, "Result", cell(w))
 		single.set(name, "Unit", w.Unit)
@@ -229,8 +111,10 @@ func (r *row) label() string {
 	if r.PeerIs == "" || r.PeerIs == "redis" {
 		return r.What
 	}
-	return r.What + " *vs " + strings.Replace(r.PeerIs, "redis", "baseline", 1) + "*"
+	return r.What + " *vs " + r.PeerIs + "*"
 }
+
+var verdicts = map[string]string{"yes": "met", "accepted": "partly met", "no": "**missed**"}
 
 // verdict returns the row's goal and whether it was met, or "" if it has none.
 func (r *row) verdict() string {
@@ -242,7 +126,7 @@ func (r *row) verdict() string {
 		metric = "CPU"
 	}
 	target := strings.NewReplacer("<=", "≤", ">=", "≥").Replace(r.Target)
-	return fmt.Sprintf("%s %s×: %s", metric, target, map[string]string{"yes": "met", "accepted": "partly met", "no": "**missed**"}[r.Met])
+	return fmt.Sprintf("%s %s×: %s", metric, target, verdicts[r.Met])
 }
 
 func cell(w row) string {
@@ -250,9 +134,17 @@ func cell(w row) string {
 	case w.Peer == 0:
 		return number(w.Ours)
 	case len(w.RawOurs) > 1:
-		return fmt.Sprintf("%s (%.2f×)", number(w.Ours), w.Ratio)
+		return fmt.Sprintf("%s (%s)", number(w.Ours), times(w.Ratio))
 	}
 	return number(w.Ours) + " vs " + number(w.Peer)
+}
+
+// times formats a ratio, without rounding a small one to zero.
+func times(ratio float64) string {
+	if ratio < 0.01 {
+		return fmt.Sprintf("%.1g×", ratio)
+	}
+	return fmt.Sprintf("%.2f×", ratio)
 }
 
 func number(v float64) string {

@@ -47,18 +47,17 @@ func (b *bench) oneAddress() error {
 	if err := b.addCluster(&servers, "cached", 3, 1); err != nil {
 		return err
 	}
-	if err := b.addPrimaries(&servers); err != nil {
+	if err := b.addPrimaries(&servers, 0); err != nil {
 		return err
 	}
 	servers[0].convergeTimeout = b.timed.converge
 	b.compareLoads(oneAddressChapter, oneAddressLoads(), servers)
-	b.measureRow(oneAddressChapter, bulkDeleteRow, func() error { return b.compareBulkDelete(servers) })
 	b.measureRow(oneAddressChapter, bullMQRow, func() error { return b.compareBullMQ(servers) })
 	return nil
 }
 
-func (b *bench) addCluster(servers *lineup, name string, nodes, entryNodes int) error {
-	t, err := b.startCluster(nodes, 0)
+func (b *bench) addCluster(servers *lineup, name string, nodes, entryNodes int, settings ...string) error {
+	t, err := b.startCluster(nodes, 0, settings...)
 	if err != nil {
 		return err
 	}
@@ -66,9 +65,9 @@ func (b *bench) addCluster(servers *lineup, name string, nodes, entryNodes int) 
 }
 
 // addPrimaries adds a primary with two replicas for each rival.
-func (b *bench) addPrimaries(servers *lineup) error {
+func (b *bench) addPrimaries(servers *lineup, delay time.Duration, settings ...string) error {
 	for _, r := range b.rivals {
-		t, err := (&bench{redis: r}).primary(0)
+		t, err := r.replicated(2, delay, settings...)
 		if err != nil {
 			return err
 		}
@@ -120,4 +119,22 @@ func (p *endpoint) followedRanges() (n int, err error) {
 		}
 	}
 	return n, err
+}
+
+const bullMQRow = "BullMQ jobs without hash tags"
+
+func (b *bench) compareBullMQ(servers lineup) error {
+	jobs := max(int(b.timed.runTime(oneAddressChapter)/(200*time.Microsecond)), 20)
+	sides, err := b.interleave(servers, func(p *endpoint) (outcome, error) {
+		return p.measure(jobs, func() (outcome, error) { return bullMQ.run(p.addrs[0], jobs, 20) })
+	})
+	if err != nil {
+		return err
+	}
+	rate, cpu := bestRow(oneAddressChapter, bullMQRow, rateMetric, sides), bestRow(oneAddressChapter, bullMQRow, cpuMetric, sides)
+	rate.Target, rate.Met = floor(rate.Ratio, 0.334, 0)
+	rate.Caveat, cpu.Caveat = servers[0].caveat(), servers[0].caveat()
+	b.report.add(rate)
+	b.report.add(cpu)
+	return nil
 }

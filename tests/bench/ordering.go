@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -43,16 +42,11 @@ func (o orderingLoad) request(_, i int) (calls [][]string) {
 
 // ordering measures the cost of strict-order.
 func (b *bench) ordering() error {
-	// Pipelines of other single-key writes cost the same as those of SET.
-	loads := slices.DeleteFunc(slices.Clone(orderingLoads), func(o orderingLoad) bool {
-		name, _, _ := strings.Cut(o.commands, " ")
-		return o.depth > 1 && name != "SET" && name != "GET"
-	})
-	return b.compareOrdering(loads, b, "strict-order no", "--strict-order", "yes")
+	return b.compareOrdering(b, "strict-order no", "--strict-order", "yes")
 }
 
 // compareOrdering compares a cluster that has the given settings with a default cluster of the baseline's build.
-func (b *bench) compareOrdering(loads []orderingLoad, baseline *bench, baselineName string, settings ...string) error {
+func (b *bench) compareOrdering(baseline *bench, baselineName string, settings ...string) error {
 	ours, err := b.threeNodes(0, settings...)
 	if err != nil {
 		return err
@@ -63,8 +57,11 @@ func (b *bench) compareOrdering(loads []orderingLoad, baseline *bench, baselineN
 		return err
 	}
 	defer theirs.close()
-	for _, o := range loads {
+	for _, o := range orderingLoads {
 		w := b.scaled(way{chapter: "ordering", what: o.what, conns: 50, depth: o.depth, total: o.total})
+		if !b.timed.selects(w.name()) {
+			continue
+		}
 		sides := []*contender{{t: ours}, {t: theirs, name: baselineName}}
 		for _, side := range sides {
 			d := &drive{distinct: fewKeys, request: o.request, replies: o.replies, conns: w.conns, depth: w.depth}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,12 +20,9 @@ const (
 // withHeadline replaces the generated parts of the README's text.
 func (r *report) withHeadline(readme string) (string, error) {
 	for _, part := range []struct{ begins, ends, text string }{
-		{headlineBegins, headlineEnds, r.webTierHeadline() + r.headlineTable()},
+		{headlineBegins, headlineEnds, r.headlineTable()},
 		{weakestBegins, weakestEnds, r.weakestResults()},
 	} {
-		if part.text == "" {
-			continue
-		}
 		before, rest, begins := strings.Cut(readme, part.begins)
 		_, after, ends := strings.Cut(rest, part.ends)
 		if !begins || !ends {
@@ -37,20 +33,11 @@ func (r *report) withHeadline(readme string) (string, error) {
 	return readme, nil
 }
 
-// pages writes the page to out, with its charts next to it. If the page is part of the manual,
+// pages writes the page to out. If the page is part of the manual,
 // pages also updates the headline figures in the README.
 func (r *report) pages(out string) error {
 	if err := os.WriteFile(out, []byte(r.markdown()), 0o644); err != nil {
 		return err
-	}
-	for name, chart := range r.charts() {
-		path := filepath.Join(filepath.Dir(out), name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(path, []byte(chart), 0o644); err != nil {
-			return err
-		}
 	}
 	root, inManual := strings.CutSuffix(filepath.ToSlash(out), manualPage)
 	if !inManual {
@@ -68,7 +55,7 @@ func (r *report) pages(out string) error {
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 
-// renderAgain writes the pages from what was measured last, with the present goals of the rows of clusters.
+// renderAgain writes the pages from the saved results.
 func renderAgain(out string) error {
 	root, err := peer.Root()
 	if err != nil {
@@ -77,21 +64,9 @@ func renderAgain(out string) error {
 	if !filepath.IsAbs(out) {
 		out = filepath.Join(root, out)
 	}
-	raw, err := os.ReadFile(rawFile(out))
+	r, err := loadReport(out)
 	if err != nil {
 		return err
 	}
-	r, err := read(raw)
-	if err != nil {
-		return err
-	}
-	for i := range r.Rows {
-		r.Rows[i].aim()
-	}
-	return r.save(out)
-}
-
-func read(raw []byte) (r report, err error) {
-	err = json.Unmarshal(raw, &r)
-	return r, err
+	return r.pages(out)
 }

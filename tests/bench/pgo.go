@@ -111,7 +111,7 @@ func (b *bench) profileCluster() ([][]byte, error) {
 // profileWebTier profiles one node of a cluster that is far from saturation, with ample and with full memory.
 func (b *bench) profileWebTier() (profiles [][]byte, err error) {
 	for _, s := range []webSetting{ampleMemory, fullMemory} {
-		servers, err := b.startWebTier(s, nil)
+		servers, err := b.startWebTier(s, clusterShapes[:1], nil)
 		if err != nil {
 			return nil, err
 		}
@@ -179,4 +179,16 @@ func fetchProfile(door int) ([]byte, error) {
 		return nil, fmt.Errorf("http: %s", resp.Status)
 	}
 	return io.ReadAll(resp.Body)
+}
+
+// order is a document of a kilobyte, as shops keep them; no two are the same.
+func order(i int) string {
+	return fmt.Sprintf(`{"id":"ord-%08d","created":"2026-03-14T09:%02d:%02dZ","status":"shipped","currency":"EUR","total":%d.5,"paid":true,`+
+		`"customer":{"id":%d,"name":"Maria Keller","email":"maria.keller.%d@example.com","phone":"+49 511 555 0142","language":"de","company":null},`+
+		`"shipping":{"street":"Lange Straße 14","city":"Hannover","postcode":"30159","country":"DE","carrier":"parcel service","tracking":"JD%012d"},`+
+		`"items":[{"sku":"KB-2201","name":"Keyboard with 88 keys, backlit","quantity":1,"price":89.9,"tags":["input","usb"]},`+
+		`{"sku":"CB-0107","name":"Cable, two metres, braided","quantity":%d,"price":7.25,"tags":["cable"]},`+
+		`{"sku":"MS-4410","name":"Mouse for the left hand","quantity":1,"price":45,"tags":["input","usb","ergonomic"]}],`+
+		`"note":"Please ring at the back door, since the bell in front does not work. If nobody is in, leave it with the neighbours on the second floor, and send a message that says so."}`,
+		i, i/60%60, i%60, i%900+100, i+1, i, i*7919, i%9+1)
 }

@@ -2,13 +2,9 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -27,10 +23,7 @@ type row struct {
 	Ratio   float64 `json:",omitempty"` // median of the pairs' ratios, or ours / peer
 	Target  string  `json:",omitempty"`
 	Met     string  `json:",omitempty"` // "yes", "accepted", "no"
-	Note    string  `json:",omitempty"`
 	Caveat  string  `json:",omitempty"` // shown after the name of the workload
-
-	Remeasured *remeasurement `json:",omitempty"` // set if the row is newer than the rest of its chapter
 
 	RawOurs, RawPeer []float64 `json:",omitempty"`
 
@@ -39,20 +32,19 @@ type row struct {
 
 // report collects the rows of a run.
 type report struct {
-	Machine machine
-	// Machines are those of the chapters that were run on another one.
-	Machines map[string]machine `json:",omitempty"`
-	Note     string             `json:",omitempty"`
-	Notes    took               `json:",omitempty"` // of chapters that were run apart from the others
-	Took     took               // by chapter: its duration, a space, and the conditions of the measurement
+	Runs     map[string]chapterRun // by chapter
 	Rows     []row
 	Steady   []cacheResult   `json:",omitempty"`
-	Failover *failoverResult `json:",omitempty"`
 	Capacity *capacityReport `json:",omitempty"`
-	Skipped  []string
+	Skipped  []string        `json:",omitempty"` // each starts with a chapter and a colon
 }
 
-type took map[string]string
+// chapterRun describes the run that produced all results of a chapter.
+type chapterRun struct {
+	Commit, Date, Took string
+	Machine            machine
+	Baselines          []string `json:",omitempty"`
+}
 
 func (r *report) add(w row) {
 	if w.PeerIs == "" && w.Peer != 0 {
@@ -106,14 +98,12 @@ type machine struct {
 	MemoryGB int
 	Kernel   string
 	Go       string
-	Mem      string `json:"Memcached"`
 }
 
-func (b *bench) machine() machine {
+func thisMachine() machine {
 	return machine{
 		CPU: firstLine("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(),
 		MemoryGB: memoryGB(), Kernel: kernel(), Go: runtime.Version(),
-		Mem: version(b.memcached, "--version"),
 	}
 }
 
@@ -146,88 +136,34 @@ func kernel() string {
 	return "Linux " + release
 }
 
-func version(bin, flag string) string {
-	out, err := exec.Command(bin, flag).Output()
-	if err != nil {
-		return "unknown"
+// replaceChapter replaces all results of a chapter with those of one run.
+// It also drops results whose run is not recorded.
+func (r *report) replaceChapter(name string, run chapterRun, measured *report) {
+	stale := func(chapter string) bool { return chapter == name || r.Runs[chapter].Date == "" }
+	r.Rows = append(slices.DeleteFunc(r.Rows, func(w row) bool { return stale(w.Chapter) }), measured.Rows...)
+	r.Skipped = append(slices.DeleteFunc(r.Skipped, func(text string) bool {
+		chapter, _, _ := strings.Cut(text, ":")
+		return stale(chapter)
+	}), measured.Skipped...)
+	if stale(steadyChapter) {
+		r.Steady = measured.Steady
 	}
-	for _, word := range strings.Fields(string(out)) {
-		if v := strings.TrimPrefix(word, "v="); v[0] >= '0' && v[0] <= '9' {
-			return v
-		}
+	if stale(capacityChapter) {
+		r.Capacity = measured.Capacity
 	}
-	return strings.TrimSpace(string(out))
+	if r.Runs == nil {
+		r.Runs = map[string]chapterRun{}
+	}
+	r.Runs[name] = run
 }
 
-// keepOthers takes over from the last report the chapters that were not run now.
-func (r *report) keepOthers(out, only string) error {
+// loadReport reads the results that belong to a page.
+func loadReport(out string) (r report, err error) {
 	raw, err := os.ReadFile(rawFile(out))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	if err == nil {
+		err = json.Unmarshal(raw, &r)
 	}
-	if err != nil {
-		return err
-	}
-	old, err := read(raw)
-	if err != nil {
-		return err
-	}
-	now := strings.FieldsFunc(only, func(c rune) bool { return c == ',' })
-	for _, w := range old.Rows {
-		if !slices.Contains(now, w.Chapter) {
-			r.Rows = append(r.Rows, w)
-		}
-	}
-	for name, duration := range old.Took {
-		if !slices.Contains(now, name) {
-			r.Took[name] = duration
-		}
-	}
-	r.Steady, r.Failover = mergeResults(old.Steady, r.Steady), cmp.Or(r.Failover, old.Failover)
-	r.Capacity = cmp.Or(r.Capacity, old.Capacity)
-	r.Notes = took{}
-	for name, note := range old.Notes {
-		r.Notes[name] = note
-	}
-	for _, name := range now {
-		if delete(r.Notes, name); r.Note != "" {
-			r.Notes[name] = r.Note
-		}
-	}
-	r.Note = old.Note
-	r.keepMachines(&old, now)
-	for _, text := range old.Skipped {
-		if chapter, _, _ := strings.Cut(text, " "); !slices.Contains(now, strings.TrimSuffix(chapter, ":")) {
-			r.Skipped = append(r.Skipped, text)
-		}
-	}
-	slices.Sort(r.Skipped)
-	r.Skipped = slices.Compact(r.Skipped)
-	return nil
-}
-
-// mergeResults adds new results to the saved ones, replacing those of the same setup.
-func mergeResults(saved, measured []cacheResult) []cacheResult {
-	for _, r := range measured {
-		if i := slices.IndexFunc(saved, func(s cacheResult) bool { return s.cacheSetup == r.cacheSetup }); i >= 0 {
-			saved[i] = r
-		} else {
-			saved = append(saved, r)
-		}
-	}
-	return saved
-}
-
-// keepMachines keeps the machine of the last report, and notes ours for the chapters that were run now if it is another.
-func (r *report) keepMachines(old *report, now []string) {
-	ours := r.Machine
-	r.Machine, r.Machines = old.Machine, map[string]machine{}
-	maps.Copy(r.Machines, old.Machines)
-	for _, name := range now {
-		if delete(r.Machines, name); ours != old.Machine {
-			r.Machines[name] = ours
-		}
-	}
+	return r, err
 }
 
 // rawFile is the JSON beside a page.

@@ -44,8 +44,8 @@ func (r rival) spec(settings ...string) peer.Spec {
 }
 
 // standaloneSpecs returns cached followed by the rivals, each with an eviction policy and ample memory.
-func (b *bench) standaloneSpecs() []peer.Spec {
-	settings := []string{"--maxmemory", "4gb"}
+func (b *bench) standaloneSpecs(more ...string) []peer.Spec {
+	settings := slices.Clip(append([]string{"--maxmemory", "4gb"}, more...))
 	specs := []peer.Spec{b.ours(ourPolicy, settings...)}
 	for _, r := range b.rivals {
 		specs = append(specs, r.spec(append(settings, "--maxmemory-policy", redisPolicy)...))

@@ -52,10 +52,7 @@ func (f footprint) growthPerKey() float64 { return float64(f.total[2]-f.total[0]
 
 // small measures the fixed overhead and the cost per key of small values.
 func (b *bench) small() error {
-	specs := []peer.Spec{b.ours(ourPolicy, "--maxmemory", "4gb")}
-	for _, r := range b.rivalsOf(chapter{baselines: eachProduct}) {
-		specs = append(specs, r.spec("--maxmemory", "4gb", "--maxmemory-policy", redisPolicy))
-	}
+	specs := b.standaloneSpecs()
 	for _, v := range smallValues {
 		results, errs := make([]footprint, len(specs)), make([]error, len(specs))
 		var running sync.WaitGroup

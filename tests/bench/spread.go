@@ -8,9 +8,15 @@ const spreadChapter = "spread"
 type layout struct {
 	name              string
 	nodes, entryNodes int
+	partitions        string
 }
 
-var layouts = []layout{{"three addresses", 3, 3}, {"six nodes, six addresses", 6, 6}, {"six nodes, one address", 6, 1}}
+var layouts = []layout{
+	{"three addresses", 3, 3, "16"},
+	{"three addresses, `partitions auto`", 3, 3, "auto"},
+	{"six nodes, six addresses", 6, 6, "16"},
+	{"six nodes, one address", 6, 1, "16"},
+}
 
 func (l layout) loads() []commandLoad {
 	single := keyspace.getAndSet(1)
@@ -23,11 +29,11 @@ func (l layout) loads() []commandLoad {
 	return withSuffix(slices.Concat(single, keyspace.getAndSet(16), mget, []commandLoad{script}), ", "+l.name)
 }
 
-// spread measures the layouts in which no node can lead all partitions for all clients.
+// spread measures the layouts in which nodes must forward requests.
 func (b *bench) spread() error {
 	var primaries lineup
 	defer primaries.close()
-	if err := b.addPrimaries(&primaries); err != nil {
+	if err := b.addPrimaries(&primaries, 0); err != nil {
 		return err
 	}
 	return b.compareLayouts(primaries, nil)
@@ -36,6 +42,9 @@ func (b *bench) spread() error {
 // compareLayouts compares each layout with the baselines, and with the same layout of another build unless that is nil.
 func (b *bench) compareLayouts(baselines lineup, other *bench) error {
 	for _, l := range layouts {
+		if other != nil && l.partitions == "auto" {
+			continue // the other build may not have this setting
+		}
 		if !slices.ContainsFunc(l.loads(), func(c commandLoad) bool { return b.timed.selects(c.name()) }) {
 			continue
 		}
@@ -49,11 +58,11 @@ func (b *bench) compareLayouts(baselines lineup, other *bench) error {
 func (b *bench) compareLayout(l layout, baselines lineup, other *bench) error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addCluster(&servers, "cached", l.nodes, l.entryNodes); err != nil {
+	if err := b.addCluster(&servers, "cached", l.nodes, l.entryNodes, "--partitions", l.partitions); err != nil {
 		return err
 	}
 	if other != nil {
-		if err := other.addCluster(&servers, anotherBuild, l.nodes, l.entryNodes); err != nil {
+		if err := other.addCluster(&servers, anotherBuild, l.nodes, l.entryNodes, "--partitions", l.partitions); err != nil {
 			return err
 		}
 	}

@@ -45,3 +45,5 @@ func mean(values []float64) float64 {
 	}
 	return sum / float64(len(values))
 }
+
+func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -2,11 +2,14 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 )
+
+const steadyChapter = "steady"
 
 // The warm-up and the measurement are given in turnovers of an ideal FIFO cache. Better policies
 // miss less and therefore turn over more slowly, so the warm-up is longer than minTurnovers.
@@ -15,7 +18,7 @@ const (
 	measuredTurnovers = 3
 )
 
-// steady measures the hit ratio of full caches, and saves results as they complete.
+// steady measures the hit ratio of full caches.
 func (b *bench) steady() error {
 	for name := range strings.SplitSeq(b.full.workloads, ",") {
 		w, err := loadWorkload(name, b.traces, b.full.maxmemory())
@@ -48,12 +51,8 @@ func (b *bench) steadyWorkload(w workload) error {
 				running.Go(func() { results[i], errs[i] = b.steadyResult(w, server, policy, warmUp, measured) })
 			}
 			running.Wait()
-			for i, r := range results {
-				if errs[i] == nil {
-					b.report.Steady = append(b.report.Steady, r)
-				}
-			}
-			if err := errors.Join(append(errs, b.checkpoint())...); err != nil {
+			b.report.Steady = append(b.report.Steady, results...)
+			if err := errors.Join(errs...); err != nil {
 				return err
 			}
 		}
@@ -89,4 +88,20 @@ func (d *deployment) measureSteadyState(warmUp, measured int) error {
 	}
 	d.result.HitPercent = d.client.takeHitPercent()
 	return d.collect()
+}
+
+// steadyTable renders the hit ratios, and compares each cluster with one node.
+func steadyTable(results []cacheResult) string {
+	t := table{corner: "Workload, deployment and policy"}
+	for _, r := range results {
+		t.set(r.name(), "Hit ratio, %", fmt.Sprintf("%.1f", r.HitPercent))
+		t.set(r.name(), "Peak RSS per node, MiB", fmt.Sprintf("%.0f", r.PeakRSSMiB))
+		for _, single := range results {
+			if r.Server == threeNodes && single.cacheSetup == (cacheSetup{r.Workload, r.MaxmemoryMiB, singleNode, r.Policy}) {
+				_, met := limit(single.HitPercent-r.HitPercent, maxSteadyGap, 0)
+				t.addGoal(r.name(), fmt.Sprintf("≤ %g points below one node: %s", maxSteadyGap, verdicts[met]))
+			}
+		}
+	}
+	return t.markdown()
 }

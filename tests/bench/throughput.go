@@ -11,6 +11,11 @@ func (l commandLoad) getAndSet(depth int) []commandLoad {
 	return l.pipelined(depth).with("GET key:$k", "SET key:$k $v")
 }
 
+// plainSet returns a workload of unpipelined SETs that starts without keys.
+func plainSet() []commandLoad {
+	return commandLoad{size: 100, unit: "B", keys: manyKeys, depth: 1}.with("SET key:$k $v")
+}
+
 func throughputLoads() []commandLoad {
 	pipelined, crowded := keyspace.withGoal(0.8), keyspace
 	large := pipelined
@@ -25,16 +30,4 @@ func throughputLoads() []commandLoad {
 }
 
 // throughput measures the most common commands on a standalone node.
-func (b *bench) throughput() error {
-	var servers lineup
-	defer servers.close()
-	if err := servers.addStandalone(b.standaloneSpecs()); err != nil {
-		return err
-	}
-	b.compareLoads(throughputChapter, throughputLoads(), servers)
-	if _, err := servers[0].do("CONFIG", "SET", "io-coalescing", "yes"); err != nil {
-		return err
-	}
-	b.compareLoads(throughputChapter, withSuffix(keyspace.getAndSet(1), ", with `io-coalescing yes`"), servers)
-	return nil
-}
+func (b *bench) throughput() error { return b.compareStandalone(throughputChapter, throughputLoads()) }

@@ -23,7 +23,7 @@ type timedOptions struct {
 }
 
 func (o *timedOptions) registerFlags() {
-	flag.Func("rows", "calibrated chapters: measure only the rows that match this `regexp`, and save nothing", func(s string) (err error) {
+	flag.Func("rows", "measure the rows that match this `regexp` instead of those of the page, and save nothing", func(s string) (err error) {
 		o.rows, err = regexp.Compile(s)
 		return err
 	})
@@ -31,7 +31,7 @@ func (o *timedOptions) registerFlags() {
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "webtier: `duration` of a run")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
-	flag.IntVar(&o.tlsConns, "tls-conns", 10_000, "tls: the larger `number` of connections, which also scales the runs")
+	flag.IntVar(&o.tlsConns, "tls-conns", 5000, "tls: the larger `number` of connections, which also scales the runs")
 	flag.DurationVar(&o.adapt, "adapt", 15*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
 }
 
@@ -56,6 +56,30 @@ func (b *bench) measureRow(chapter, name string, measure func() error) {
 		b.report.skip("%s: the workload \"%s\" failed.", chapter, name)
 		b.violations = append(b.violations, fmt.Sprintf("%s: %s: %v", chapter, name, err))
 	}
+}
+
+func (b *bench) compareStandalone(chapter string, loads []commandLoad, settings ...string) error {
+	var servers lineup
+	defer servers.close()
+	if err := servers.addStandalone(b.standaloneSpecs(settings...)); err != nil {
+		return err
+	}
+	b.compareLoads(chapter, loads, servers)
+	return nil
+}
+
+// compareReplicated compares a three-node cluster, whose clients use all nodes, with a primary and two replicas.
+func (b *bench) compareReplicated(chapter string, loads []commandLoad, delay time.Duration, settings ...string) error {
+	var servers lineup
+	defer servers.close()
+	if err := b.addShapes(&servers, clusterShapes[:1], delay, settings...); err != nil {
+		return err
+	}
+	if err := b.addPrimaries(&servers, delay, settings...); err != nil {
+		return err
+	}
+	b.compareLoads(chapter, loads, servers)
+	return nil
 }
 
 func (b *bench) compareLoads(chapter string, loads []commandLoad, servers lineup) {
@@ -90,7 +114,7 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 			}
 		}
 	}
-	sides, err := b.interleave(chapter, capable, func(p *endpoint) (outcome, error) {
+	sides, err := b.interleave(capable, func(p *endpoint) (outcome, error) {
 		if chapter == spreadChapter {
 			if err := p.warmUp(e, b.timed.warmUp); err != nil {
 				return outcome{}, err
@@ -107,22 +131,11 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 		if metric == cpuMetric && l.goal > 0 {
 			r.Target, r.Met = limit(r.Ratio, l.goal, 0)
 		}
-		if metric == cpuMetric || chapter != commandsChapter && chapter != patternsChapter {
+		if metric == cpuMetric || chapter != commandsChapter {
 			b.report.add(r)
 		}
 	}
 	return nil
-}
-
-// rounds returns how often a chapter measures each server.
-func (b *bench) rounds(chapter string) int {
-	if chapter == earlierChapter {
-		return max(b.pairs, earlierRounds)
-	}
-	if chapter == tlsChapter {
-		return min(b.pairs, tlsMaxRounds)
-	}
-	return b.pairs
 }
 
 // inTurns measures every server once per round, and rotates their order. It returns the results by server.
@@ -145,8 +158,8 @@ func inTurns[T any](rounds int, servers lineup, measure func(*endpoint) (T, erro
 }
 
 // interleave is inTurns for the closed-loop workloads of a chapter.
-func (b *bench) interleave(chapter string, servers lineup, measure func(*endpoint) (outcome, error)) (sides []*contender, err error) {
-	results, err := inTurns(b.rounds(chapter), servers, measure)
+func (b *bench) interleave(servers lineup, measure func(*endpoint) (outcome, error)) (sides []*contender, err error) {
+	results, err := inTurns(b.pairs, servers, measure)
 	for i, outcomes := range results {
 		sides = append(sides, &contender{name: servers[i].name})
 		for _, o := range outcomes {
@@ -180,4 +193,10 @@ func bestRow(chapter, what string, metric int, sides []*contender) row {
 	r := pairedRow(chapter, what, units[metric], [2][]float64{sides[0].got[metric], best.got[metric]})
 	r.Best = best.name
 	return r
+}
+
+// pairedRow is the row of a figure that was taken of both sides in turn: ours first.
+func pairedRow(chapter, what, unit string, got [2][]float64) row {
+	return row{Chapter: chapter, What: what, Unit: unit, RawOurs: got[0], RawPeer: got[1],
+		Ours: median(got[0]), Peer: median(got[1]), Ratio: median(ratios(got[0], got[1]))}
 }

@@ -26,7 +26,6 @@ const (
 	tlsKeys       = 10_000
 	tlsFewConns   = 60
 	tlsLargeValue = 20_000
-	tlsMaxRounds  = 3
 	// tlsRequestsPerConn is the length of a run with all connections. A run with few has the same total.
 	tlsRequestsPerConn = 3
 )
@@ -48,11 +47,8 @@ func (b *bench) tlsClients() error {
 	config := &tls.Config{RootCAs: roots, ServerName: "localhost", CurvePreferences: []tls.CurveID{tls.X25519}, DynamicRecordSizingDisabled: true}
 	many := max(b.timed.tlsConns, 2*tlsFewConns)
 	specs := []peer.Spec{b.ours(ourPolicy)}
-	for _, r := range b.rivalsOf(chapter{baselines: allProducts}) {
+	for _, r := range b.rivals {
 		specs = append(specs, r.spec("--maxmemory-policy", redisPolicy))
-	}
-	if len(specs) == 1 {
-		return errors.New("-peers selects no baseline without I/O threads")
 	}
 	var servers []*tlsServer
 	for _, spec := range specs {
@@ -100,7 +96,7 @@ func (b *bench) tlsCPU(servers []*tlsServer, conns, many int) error {
 			sides[command] = append(sides[command], &contender{name: s.name})
 		}
 	}
-	for turn := range b.rounds(tlsChapter) * len(servers) {
+	for turn := range b.pairs * len(servers) {
 		i := (turn + turn/len(servers)) % len(servers)
 		for _, command := range commands {
 			o, err := servers[i].run(command, conns, many*tlsRequestsPerConn/conns)
@@ -109,7 +105,6 @@ func (b *bench) tlsCPU(servers []*tlsServer, conns, many int) error {
 			}
 			sides[command][i].record(o)
 		}
-		servers[i].disconnect() // the open file limit may not allow the connections to all servers
 	}
 	for _, command := range commands {
 		what := fmt.Sprintf("%s, 100 B, %s TLS connections", command, grouped(strconv.Itoa(conns)))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -57,13 +56,12 @@ var kilobyte, twentyKilobytes = strings.Repeat("x", 1000), strings.Repeat("x", 2
 
 // way is one of the loads that both sides of a row get.
 type way struct {
-	chapter             string // "": cluster
+	chapter             string
 	op                  string // of operations
 	what                string // names a workload that is not in operations
 	conns, depth, total int
 	keys                int
 	delay               time.Duration // between nodes
-	relayed             bool          // a relay is among the peers
 	where               string        // end of the row's name
 }
 
@@ -76,16 +74,6 @@ func newWay(op string, conns, depth, total int) way {
 	return way{op: op, conns: conns, depth: depth, total: total, keys: manyKeys}
 }
 
-func (w way) of(keys int) way {
-	w.keys = keys
-	return w
-}
-
-func (w way) besideRelay() way {
-	w.relayed = true
-	return w
-}
-
 // name is that of the way's rows.
 func (w way) name() string {
 	op := operations[w.op]
@@ -96,9 +84,6 @@ func (w way) name() string {
 	}
 	if w.depth > 1 {
 		s += fmt.Sprintf(", pipeline %d", w.depth)
-	}
-	if w.keys == fewKeys {
-		s += ", " + grouped(strconv.Itoa(w.keys)) + " keys"
 	}
 	s += op.suffix
 	if w.delay > 0 {
@@ -129,35 +114,4 @@ func clusterDrive(w way, leads map[string]func(int) bool) *drive {
 	op := operations[w.op]
 	return &drive{servers: addrs, conns: w.conns, depth: w.depth, total: w.total, distinct: w.keys, replies: op.replies,
 		request: func(s, i int) [][]string { return op.request(keys[s][i%len(keys[s])]) }}
-}
-
-// aloneDrive is the same against one server.
-func aloneDrive(w way, addr string) *drive { return redisDrive(w, addr, "") }
-
-// The ways to write to Redis beside the asynchronous one.
-const (
-	thenWait = "redis, then WAIT 1"      // when the SET has been answered
-	withWait = "redis, pipelined WAIT 1" // in the same write
-)
-
-func waits(how string) bool { return how == thenWait || how == withWait }
-
-// redisDrive is the same against a Redis primary.
-func redisDrive(w way, addr, how string) *drive {
-	wait := []string{"WAIT", "1", "0"}
-	op := operations[w.op]
-	d := &drive{servers: []string{addr}, conns: w.conns, depth: w.depth, total: w.total, distinct: w.keys, replies: op.replies,
-		request: func(_, i int) [][]string {
-			if how == withWait {
-				return append(op.request(numbered(i)), wait)
-			}
-			return op.request(numbered(i))
-		}}
-	if how == withWait && op.replies > 0 {
-		d.replies++
-	}
-	if how == thenWait {
-		d.then = wait
-	}
-	return d
 }

@@ -57,25 +57,22 @@ var (
 	distantNodes = webSetting{suffix: ", 1 ms between nodes", delay: time.Millisecond, loads: mixedLoads()}
 )
 
-// webGoals limits the ratios to the best baseline. A ratio of up to firstStep meets a goal in part.
+// webGoals limits the ratios to the best baseline, for each shape. With 16 partitions, a ratio of up to firstStep
+// meets a goal in part.
 var webGoals = []struct {
-	what, unit      string
-	most, firstStep float64
+	what, unit               string
+	sixteen, firstStep, auto float64
 }{
-	{"1,000 per second, 10 % SET", coresUnit, 1.5, 2},
-	{"5,000 per second, 10 % SET", coresUnit, 1.5, 2},
-	{"15,000 per second, 10 % SET", coresUnit, 1.5, 2},
-	{"5,000 per second, 10 % SET", getMedianUnit, 1.2, 0},
-	{"5,000 per second, 10 % SET", getTailUnit, 2, 0},
-	{"5,000 per second, SET only", coresUnit, 2, 0},
+	{"1,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
+	{"5,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
+	{"15,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
+	{"5,000 per second, 10 % SET", getMedianUnit, 1.2, 0, 1.2},
+	{"5,000 per second, 10 % SET", getTailUnit, 2, 0, 2},
+	{"5,000 per second, SET only", coresUnit, 2, 0, 2},
 }
 
 // webTier measures unsaturated servers whose clients are spread over all nodes.
 func (b *bench) webTier() error {
-	rivals := b.rivalsOf(chapter{baselines: allProducts})
-	if len(rivals) == 0 {
-		return fmt.Errorf("-peers %q matches no baseline without I/O threads; change it", b.peers)
-	}
 	if b.timed.webRun <= 0 {
 		return fmt.Errorf("-web-run is %s; set a positive duration", b.timed.webRun)
 	}
@@ -83,7 +80,7 @@ func (b *bench) webTier() error {
 		if !slices.ContainsFunc(s.loads, func(l webLoad) bool { return b.timed.selects(l.name() + s.suffix) }) {
 			continue
 		}
-		servers, err := b.startWebTier(s, rivals)
+		servers, err := b.startWebTier(s, clusterShapes[:2], b.rivals)
 		if err != nil {
 			return fmt.Errorf("start the servers%s: %w", s.suffix, err)
 		}
@@ -95,8 +92,8 @@ func (b *bench) webTier() error {
 	return nil
 }
 
-// startWebTier starts and fills a three-node cluster, and a primary with two replicas for each rival.
-func (b *bench) startWebTier(s webSetting, rivals []rival) (servers lineup, err error) {
+// startWebTier starts and fills a cluster of each shape, and a primary with two replicas for each rival.
+func (b *bench) startWebTier(s webSetting, shapes []clusterShape, rivals []rival) (servers lineup, err error) {
 	defer func() {
 		if err != nil {
 			servers.close()
@@ -106,20 +103,11 @@ func (b *bench) startWebTier(s webSetting, rivals []rival) (servers lineup, err 
 	if s.full {
 		settings = fullSettings
 	}
-	t, err := b.threeNodes(s.delay, settings...)
-	if err != nil {
+	if err := b.addShapes(&servers, shapes, s.delay, settings...); err != nil {
 		return servers, err
 	}
-	if err := servers.add("cached", t, 3); err != nil {
+	if err := (&bench{rivals: rivals}).addPrimaries(&servers, s.delay, settings...); err != nil {
 		return servers, err
-	}
-	for _, r := range rivals {
-		if t, err = r.replicated(2, s.delay, settings...); err != nil {
-			return servers, err
-		}
-		if err := servers.add(r.label, t, 1); err != nil {
-			return servers, err
-		}
 	}
 	for _, p := range servers {
 		if err := p.prepareWeb(s); err != nil {
@@ -145,8 +133,11 @@ func (b *bench) compareWebLoad(s webSetting, l webLoad, servers lineup) error {
 	if err != nil {
 		return err
 	}
-	for _, w := range webRows(l.name()+s.suffix, servers, results) {
-		b.report.add(w)
+	clusters := max(1, slices.IndexFunc(servers, func(p *endpoint) bool { return p.cluster == nil })) // with -beside, the baseline is a cluster
+	for i := range clusters {
+		for _, w := range webRows(l.name()+s.suffix, slices.Concat(servers[i:i+1], servers[clusters:]), slices.Concat(results[i:i+1], results[clusters:])) {
+			b.report.add(w)
+		}
 	}
 	return nil
 }
@@ -168,11 +159,14 @@ func webRows(what string, servers lineup, results [][]webResult) (rows []row) {
 		})
 		medians := each(values[1:], median)
 		best := 1 + slices.Index(medians, slices.Min(medians))
-		w := pairedRow(webTierChapter, what, unit, [2][]float64{values[0], values[best]})
+		w := pairedRow(webTierChapter, what+shapeSeparator+servers[0].name, unit, [2][]float64{values[0], values[best]})
 		w.Best, w.Caveat = servers[best].name, caveat
 		for _, g := range webGoals {
 			if g.what == what && g.unit == unit && w.Best != anotherBuild {
-				w.Target, w.Met = limit(w.Ratio, g.most, g.firstStep)
+				w.Target, w.Met = limit(w.Ratio, g.sixteen, g.firstStep)
+				if servers[0].name == autoPartitions {
+					w.Target, w.Met = limit(w.Ratio, g.auto, 0)
+				}
 			}
 		}
 		rows = append(rows, w)

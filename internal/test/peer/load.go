@@ -11,7 +11,6 @@ type Loader struct {
 	Value func(i int) string
 	TTL   func(i int) time.Duration // nil or 0: none
 	Depth int                       // commands in flight; 0: 256
-	Pace  int                       // commands a second; 0: as fast as it goes
 }
 
 // Keys20 is a key of 20 bytes.
@@ -38,7 +37,6 @@ func (l Loader) Load(addr string, from, to int) error {
 	if depth == 0 {
 		depth = 256
 	}
-	start := time.Now()
 	for i := from; i < to; i += depth {
 		end := min(i+depth, to)
 		for k := i; k < end; k++ {
@@ -51,9 +49,6 @@ func (l Loader) Load(addr string, from, to int) error {
 			if _, err := c.Skip(); err != nil {
 				return err
 			}
-		}
-		if l.Pace > 0 {
-			time.Sleep(time.Until(start.Add(time.Duration(end-from) * time.Second / time.Duration(l.Pace))))
 		}
 	}
 	return nil

@@ -67,13 +67,6 @@ func Cached(bin string, settings ...string) Spec {
 	return Spec{Name: "cached", Bin: bin, Args: args, port: redisPort}
 }
 
-// Subcommand is a server that a program runs when its first argument is name. It takes --bind and --port.
-func Subcommand(bin, name string) Spec {
-	return Spec{Name: name, Bin: bin, Args: []string{"--bind", "127.0.0.1"}, port: func(p int) []string {
-		return append([]string{name}, redisPort(p)...)
-	}}
-}
-
 // WithFile has the server read a configuration file, which its settings go over.
 func (s Spec) WithFile(path string) Spec {
 	port := s.port
@@ -95,12 +88,6 @@ func (s Spec) command() *exec.Cmd {
 		return exec.Command(s.Bin, s.Args...)
 	}
 	return exec.Command("nsenter", append([]string{"--net=" + s.namespace, s.Bin}, s.Args...)...)
-}
-
-// Memcached is a memcached with a bound in MiB.
-func Memcached(bin string, mib int) Spec {
-	args := []string{"-l", "127.0.0.1", "-m", strconv.Itoa(mib), "-u", "nobody", "-U", "0", "-t", "2"}
-	return Spec{Name: "memcached", Bin: bin, Args: args, port: func(p int) []string { return []string{"-p", strconv.Itoa(p)} }}
 }
 
 func redisPort(p int) []string { return []string{"--port", strconv.Itoa(p)} }
