@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -24,14 +25,24 @@ type nodes struct {
 	fillers, resets int
 }
 
-func startOnePartition(t *testing.T, redis *conn) *target {
-	return startNodes(t, "--partitions", "1").target(redis)
+// onEither returns a function that starts a cluster with the partitions setting that the seed chooses.
+func onEither(seed uint64, odd, even string, start func(*testing.T, *conn, ...string) *target) func(*testing.T, *conn) *target {
+	return func(t *testing.T, redis *conn) *target {
+		partitions := suite.PartitionsBySeed(t, seed, odd, even)
+		target := start(t, redis, "--partitions", partitions)
+		target.env = " TEST_PARTITIONS=" + partitions
+		return target
+	}
 }
 
-// startSixteenPartitions protects the compared keys from eviction, so that they match Redis exactly
+func startCluster(t *testing.T, redis *conn, flags ...string) *target {
+	return startNodes(t, flags...).target(redis)
+}
+
+// startFullCluster protects the compared keys from eviction, so that they match Redis exactly
 // while other keys are evicted.
-func startSixteenPartitions(t *testing.T, redis *conn) *target {
-	n := startNodes(t, "--partitions", "16", "--maxmemory", "48mb")
+func startFullCluster(t *testing.T, redis *conn, flags ...string) *target {
+	n := startNodes(t, append(flags, "--maxmemory", "48mb")...)
 	n.conns[0].must("PREFIX", "SET", keyPrefix, "POLICY", "noeviction")
 	target := n.target(redis)
 	target.fill = n.fill

@@ -9,6 +9,6 @@ func startCompressed(t *testing.T, redis *conn) *target {
 	return standaloneTarget(redis, dial(t, startNode(t, forceCompression...)))
 }
 
-func startCompressedCluster(t *testing.T, redis *conn) *target {
-	return startNodes(t, forceCompression...).target(redis)
+func startCompressedCluster(t *testing.T, redis *conn, flags ...string) *target {
+	return startCluster(t, redis, append(flags, forceCompression...)...)
 }

@@ -26,6 +26,7 @@ type target struct {
 	redis      *conn
 	partitions int      // 0 unless the target is a cluster
 	replica    *replica // nil unless the target replicates from Redis
+	env        string   // further variables that reproduce a failure
 
 	route func(keys []string) *conn // returns the connection for calls with these keys
 	reset func()                    // empties databases 0 and 1 on both sides
@@ -44,6 +45,10 @@ func TestMain(m *testing.M) {
 }
 
 func TestAgainstRedis(t *testing.T) {
+	seed := uint64(1)
+	if duration(t) > 0 {
+		seed = suite.Seed(t)
+	}
 	targets := []struct {
 		name   string
 		start  func(*testing.T, *conn) *target
@@ -51,19 +56,16 @@ func TestAgainstRedis(t *testing.T) {
 	}{
 		{"standalone", startStandalone, suite.Generated(3, 5)},
 		{"replica", startReplica, suite.Generated(1, 3)},
-		{"1-partition", startOnePartition, suite.Rounds(0, 2)},
-		{"16-partitions", startSixteenPartitions, suite.Rounds(0, 1)},
+		{"1-partition", onEither(seed, "auto", "1", startCluster), suite.Rounds(0, 2)},
+		{"full-cluster", onEither(seed, "16", "auto", startFullCluster), suite.Rounds(0, 1)},
 		{"compressed", startCompressed, suite.Generated(1, 2)},
-		{"compressed-cluster", startCompressedCluster, 0},
+		{"compressed-cluster", onEither(seed, "auto", "16", startCompressedCluster), 0},
 	}
 	deadline := time.Now().Add(duration(t))
 	for _, tc := range targets {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			seed := uint64(1)
-			if duration(t) > 0 {
-				seed = suite.Seed(t)
-			} else if tc.rounds == 0 {
+			if duration(t) == 0 && tc.rounds == 0 {
 				t.Skip("takes long: make differential runs it")
 			}
 			c := &comparison{target: tc.start(t, startRedis(t)), succeeded: map[string]bool{}, allowedCounts: map[string]int{}}
@@ -117,7 +119,7 @@ func (c *comparison) runRound(t *testing.T, seed uint64, reported map[string]boo
 			m = again
 			return true
 		})
-		t.Errorf("DURATION=1ns TEST_SEED=%d, minimal sequence:\n%s%v", seed, format(sequence), m)
+		t.Errorf("DURATION=1ns TEST_SEED=%d%s, minimal sequence:\n%s%v", seed, c.env, format(sequence), m)
 	}
 }
 

@@ -5,8 +5,9 @@
 // databases. The suite compares every reply, and all data at the end of each sequence. A failing
 // sequence is shrunk before it is printed.
 //
-// The targets are a standalone node, a cluster with one partition, a cluster with 16 partitions
-// and full memory, and a replica of the Redis server. Clusters get each command through a node
+// The targets are a standalone node, a cluster with one partition, a cluster with full memory,
+// and a replica of the Redis server. The first seed, or TEST_PARTITIONS, chooses which clusters
+// have partitions auto. Clusters get each command through a node
 // that does not lead its first key, and change leaders between commands.
 //
 // The allowed differences are listed in allowed_test.go. Results that differ even between two

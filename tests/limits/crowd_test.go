@@ -103,7 +103,11 @@ func startCrowd(t *testing.T, nodes, maxMemory int) *crowd {
 	}}
 	if nodes > 1 {
 		o.Mode, o.SpreadLeaders = testcluster.Bootstrap, true
-		o.Args = append(o.Args, "--partitions", fmt.Sprint(envInt(t, "CROWD_PARTITIONS", 16)), "--replicas", fmt.Sprint(envInt(t, "CROWD_REPLICAS", 3)))
+		partitions := os.Getenv("CROWD_PARTITIONS")
+		if partitions == "" {
+			partitions = suite.Partitions(t, "16", "auto")
+		}
+		o.Args = append(o.Args, "--partitions", partitions, "--replicas", fmt.Sprint(envInt(t, "CROWD_REPLICAS", 3)))
 	}
 	o.Setup = func(n *testcluster.Node) error {
 		c.tlsAddrs = append(c.tlsAddrs, port.Addr(t))

@@ -70,7 +70,8 @@ func TestValueThatCannotFitBesideProtectedKeysEvictsNothing(t *testing.T) {
 
 func TestConcurrentLargeWritesDoNotEmptyCluster(t *testing.T) {
 	suite.Long(t)
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap, Args: []string{"--maxmemory", "128mb"}}).Nodes()
+	args := []string{"--partitions", suite.Partitions(t, "16", "auto"), "--maxmemory", "128mb"}
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap, Args: args}).Nodes()
 	value := strings.Repeat("v", 500_000)
 	var writers sync.WaitGroup
 	for w := range 50 {

@@ -18,7 +18,8 @@ import (
 func TestALargeRequestReleasesFreedPagesWhileItArrives(t *testing.T) {
 	suite.Long(t)
 	const maxMemory, size = 64 << 20, 6 << 20
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory), "--enable-debug-command", "yes"}})
+	args := []string{"--partitions", suite.Partitions(t, "auto", "16"), "--maxmemory", fmt.Sprint(maxMemory), "--enable-debug-command", "yes"}
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: args})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

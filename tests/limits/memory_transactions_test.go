@@ -144,7 +144,8 @@ func TestLargeWritesAfterALargeDeletionStayWithinMaxMemory(t *testing.T) {
 		t.Skip("reads the peak RSS from /proc")
 	}
 	const maxMemory = 64 << 20
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	args := []string{"--partitions", suite.Partitions(t, "auto", "16"), "--maxmemory", fmt.Sprint(maxMemory)}
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: args})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func TestProtectedJobsAndSessionsSurviveCacheTraffic(t *testing.T) {
 func TestProtectedJobsAndSessionsSurviveCacheTrafficAndAFailover(t *testing.T) {
 	suite.Long(t)
 	nodes := testcluster.Run(t, testcluster.Options{
-		Nodes: 3, Args: []string{"--partitions", "16", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"},
+		Nodes: 3, Args: []string{"--partitions", suite.Partitions(t, "auto", "16"), "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"},
 	})
 	var addrs []string
 	for _, n := range nodes.Nodes() {
