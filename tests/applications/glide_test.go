@@ -19,7 +19,7 @@ func TestGlide(t *testing.T) {
 		t.Skip("the test needs at least three nodes")
 	}
 	env := []string{nodePath(t)}
-	s := newScenario(t, 0, 16, true, append([]string{"--leaders-follow-traffic", "no"}, fullMemory...)...)
+	s := newScenario(t, 0, "16", true, append([]string{"--leaders-follow-traffic", "no"}, fullMemory...)...)
 	var seeds []string
 	for _, n := range s.nodes {
 		seeds = append(seeds, n.Addr())

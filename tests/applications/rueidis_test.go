@@ -15,7 +15,7 @@ func TestRueidis(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	app := buildCompat(t, "./rueidisapp")
-	newDeployment(t, "--port-mode", "standalone").run(t.TempDir(), nil, app)
+	newDeployment(t, suite.Partitions(t, "16", "auto"), "--port-mode", "standalone").run(t.TempDir(), nil, app)
 }
 
 // buildCompat builds a package or a Go file with the compat module's dependencies, and returns the binary's path.

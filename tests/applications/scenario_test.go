@@ -55,16 +55,16 @@ func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
 func onEachNetwork(t *testing.T, delay time.Duration, run func(t *testing.T, s *scenario, cut bool)) {
 	for _, x := range []struct {
 		name  string
-		parts int
+		parts [2]string // see suite.Partitions
 		cut   bool
 	}{
-		{"connected to the leader", 1, true},
-		{"connected to a follower", 1, false},
-		{"16 partitions on the node that dies", 16, true},
-		{"16 partitions on another node", 16, false},
+		{"connected to the leader", [2]string{"1", "auto"}, true},
+		{"connected to a follower", [2]string{"auto", "1"}, false},
+		{"16 partitions on the node that dies", [2]string{"16", "16"}, true},
+		{"16 partitions on another node", [2]string{"16", "16"}, false},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			if nodes == 1 && (!x.cut || x.parts > 1) {
+			if nodes == 1 && (!x.cut || x.parts[0] == "16") {
 				t.Skip("there is a single node")
 			}
 			t.Parallel()
@@ -72,7 +72,7 @@ func onEachNetwork(t *testing.T, delay time.Duration, run func(t *testing.T, s *
 			if !x.cut { // otherwise the application's node becomes the leader, and no other leader is left to kill
 				flags = []string{"--leaders-follow-traffic", "no"}
 			}
-			s := newScenario(t, delay, x.parts, x.cut, flags...)
+			s := newScenario(t, delay, suite.Partitions(t, x.parts[0], x.parts[1]), x.cut, flags...)
 			run(t, s, x.cut)
 			if n := s.cut.Load(); !x.cut && n > 0 {
 				t.Errorf("%d connections were cut", n)
@@ -83,13 +83,13 @@ func onEachNetwork(t *testing.T, delay time.Duration, run func(t *testing.T, s *
 
 // newScenario starts a cluster and a forwarder. The victim leads the first partition. The forwarder
 // prefers the victim if viaVictim is set, and otherwise another node. The flags override the defaults.
-func newScenario(t *testing.T, delay time.Duration, partitions int, viaVictim bool, flags ...string) *scenario {
+func newScenario(t *testing.T, delay time.Duration, partitions string, viaVictim bool, flags ...string) *scenario {
 	t.Helper()
 	o := testcluster.Options{Nodes: nodes, Args: []string{"--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}}
 	if nodes == 1 {
 		o.Mode, o.Args = testcluster.Standalone, append(o.Args, "--appendonly", "yes", "--appendfsync", "always")
 	} else {
-		o.Args = append(o.Args, "--partitions", strconv.Itoa(partitions))
+		o.Args = append(o.Args, "--partitions", partitions)
 	}
 	o.Args = append(o.Args, flags...)
 	o.Setup = newNetwork(t, delay).PlaceNode

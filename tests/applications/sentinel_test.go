@@ -71,7 +71,7 @@ func TestSentinelClients(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	clients, env := sentinelClients(t)
-	startCachedSentinels(t, nil, "16").suffer(t, sentinelFaults[0], clients, env)
+	startCachedSentinels(t, nil, suite.Partitions(t, "16", "auto")).suffer(t, sentinelFaults[0], clients, env)
 }
 
 // TestSentinelFaults runs every fault on new servers, and logs the measurements for docs/reference/reliability.md.

@@ -12,5 +12,5 @@ func TestSocketIO(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	env := []string{nodePath(t)}
-	newDeployment(t).run(folder(t, "deployment.cjs", "socketio_app.cjs"), env, "node", "socketio_app.cjs")
+	newDeployment(t, suite.Partitions(t, "16", "auto")).run(folder(t, "deployment.cjs", "socketio_app.cjs"), env, "node", "socketio_app.cjs")
 }

@@ -15,6 +15,6 @@ func TestSymfony(t *testing.T) {
 	if out, err := exec.Command("php", "-r", `require "Symfony/Component/Cache/autoload.php"; new Redis();`).CombinedOutput(); err != nil {
 		missing(t, "Debian's php-cli, php-redis and php-symfony-cache are required: %v: %s", err, out)
 	}
-	d := newDeployment(t, "--maxmemory-policy", "volatile-adaptive")
+	d := newDeployment(t, suite.Partitions(t, "auto", "16"), "--maxmemory-policy", "volatile-adaptive")
 	d.run(folder(t, "symfony_app.php"), nil, "php", "symfony_app.php")
 }
