@@ -10,7 +10,8 @@ x-node: &node
   image: cached
   pull_policy: never # node-1 builds the image for all nodes
   # All nodes use the same command and can start in any order.
-  command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3"]
+  # --partitions applies only to a new cluster. Existing volumes keep their layout.
+  command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3", "--partitions", "auto"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}
     CACHED_MAXMEMORY: 75% # of mem_limit; the rest is for the kernel and for commands such as cached backup

@@ -31,6 +31,7 @@ var foreign = []string{
 	"down-after-milliseconds", "failover-timeout", // Redis Sentinel
 	"rdb", "replica", "functions-rdb", "pattern", "askpass", "bigkeys", "memkeys", // flags of redis-cli
 	"redis-benchmark",                             // a tool of Redis
+	"set",                                         // a flag of helm
 	"to",                                          // what --addr was called, and still may be
 	"help",                                        // declared by cobra
 	"availability-zone", "lua-replicate-commands", // settings of Valkey, of old Redis

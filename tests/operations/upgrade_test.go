@@ -103,11 +103,14 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			for i, step := range tc.steps {
 				n := c.Node(step.node)
 				n.Binary = peer.Binary(t)
+				var flags []string
 				if step.rollback {
 					n.Binary = released[tc.from]
+				} else if step.node < 2 {
+					flags = []string{"--partitions", "auto"} // as in compose.yaml; an existing cluster ignores it
 				}
 				app.avoid(n)
-				noError(t, n.Restart())
+				noError(t, n.Restart(flags...))
 				app.avoid(nil)
 				if tc.full {
 					next = fillUntilEviction(t, n, next)

@@ -87,6 +87,12 @@ func (c chart) command(n *testcluster.Node, join string) []string {
 
 func TestRenderedChartStartsACluster(t *testing.T) {
 	suite.Long(t)
+	page, err := os.ReadFile(filepath.Join(root, "deploy/README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, installFlags, _ := strings.Cut(string(page), "`helm install cache deploy/helm/cached")
+	installFlags, _, _ = strings.Cut(installFlags, "`")
 	rendered := renderChart(t, `
 auth: {password: 123456789}
 settings:
@@ -99,7 +105,7 @@ settings:
   latency-tracking-info-percentiles: [50, 99.9]
   save: ""
   timeout: null
-`)
+`, strings.Fields(installFlags)...)
 	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Password: "123456789"})
 	for _, n := range c.Nodes() {
 		n.Wrap = func([]string) []string {
@@ -112,9 +118,12 @@ settings:
 	if err := c.AwaitHealthy(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}
+	if partitions, err := c.Node(0).Partitions(); len(partitions) != 1 {
+		t.Errorf("the install example creates %d partitions, want 1: %v", len(partitions), err)
+	}
 	for name, want := range map[string]string{
 		"appendonly": "yes", "appendfsync": "no", "maxmemory": "536870912", "slowlog-log-slower-than": "-1",
-		"slowlog-max-len": "0", "tls-auth-clients-user": "off", "latency-tracking-info-percentiles": "50 99.9",
+		"slowlog-max-len": "0", "tls-auth-clients-user": "off", "latency-tracking-info-percentiles": "50 99.9", "partitions": "auto",
 	} {
 		if got, err := c.Node(0).Do("CONFIG", "GET", name); err != nil || fmt.Sprint(got) != "["+name+" "+want+"]" {
 			t.Errorf("CONFIG GET %s = %v, %v; want %s", name, got, err, want)
@@ -153,7 +162,7 @@ func TestChartPodOptions(t *testing.T) {
 		has, lacks []string
 	}{
 		{"", []string{"runAsUser: 65532", "fsGroup: 65532", "readOnlyRootFilesystem: true", "{name: tmp, mountPath: /tmp}", "{name: tmp, emptyDir: {}}"},
-			[]string{"imagePullSecrets", "--tls", "--aclfile", "HTTPS"}},
+			[]string{"imagePullSecrets", "--tls", "--aclfile", "HTTPS", "--partitions"}},
 		{"podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}",
 			[]string{"runAsNonRoot: true", "RuntimeDefault"}, []string{"runAsUser", "runAsGroup", "fsGroup:"}},
 		{"{podSecurityContext: null, securityContext: null}", nil, []string{"securityContext"}},

@@ -33,6 +33,7 @@ tls:
     existingSecret: ""
 
 # Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}
+# For a new cluster, add partitions: auto. An existing cluster keeps its layout.
 settings: {}
 
 resources:
