@@ -26,6 +26,9 @@ import (
 // patience is how long a line may take to succeed.
 const patience = time.Minute
 
+// clientPorts are the ports of the nodes in the documents. Each bus port is 10000 higher.
+var clientPorts = []string{"6379", "6380", "6381", "6382", "6383", "6384"}
+
 // session is a reader with a shell in an empty folder.
 type session struct {
 	t     *testing.T
@@ -44,12 +47,8 @@ type job struct {
 
 func open(t *testing.T, root string) *session {
 	s := &session{t: t, root: root, dir: t.TempDir(), bin: peer.Binary(t), ports: map[string]string{}}
-	for _, p := range []string{"6379", "6380", "6381", "16379", "16380", "16381"} {
-		_, free, err := net.SplitHostPort(port.Addr(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.ports[p] = free
+	for _, p := range clientPorts {
+		s.ports[p], s.ports["1"+p] = port.Of(port.Addr(t)), port.Of(port.Addr(t))
 	}
 	s.trace("requests.csv.gz")
 	return s
@@ -236,7 +235,7 @@ func serves(args []string) bool { return len(args) == 0 || strings.HasPrefix(arg
 // own are the flags that keep a node to ports of the test's.
 func (s *session) own(args []string) []string {
 	client, bus := s.ports["6379"], s.ports["16379"]
-	for _, n := range []string{"6380", "6381"} {
+	for _, n := range clientPorts[1:] {
 		if slices.Contains(args, s.ports[n]) {
 			client, bus = s.ports[n], s.ports["1"+n]
 		}
