@@ -26,6 +26,7 @@ type plan struct {
 	disk   bool
 	lazy   bool // appendfsync everysec
 	one    bool // partition: transactions may combine any keys
+	auto   bool // partitions auto, with a split before one of the faults
 
 	spread      bool // leaders do not follow the traffic, so transactions span nodes
 	tls         bool // on the bus, and for the workers that use the client port
@@ -59,6 +60,8 @@ func planOf(seed uint64, rounds int) plan {
 	}
 	if p.one {
 		p.args = []string{"--partitions", "1", "--databases", fmt.Sprint(databases)}
+	} else if p.auto = seed%3 == 2; p.auto {
+		p.args = []string{"--partitions", "auto"}
 	}
 	if rnd.IntN(3) == 0 {
 		p.nodes = 5
@@ -82,7 +85,7 @@ func planOf(seed uint64, rounds int) plan {
 	}
 	p.tls = number("CHAOS_TLS", int(seed/4%2)) == 1
 	p.faults[rounds-1] = []string{"reconnects", "overload", "", ""}[seed%4]
-	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
+	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has partitions auto
 		return p.withFullMemory()
 	}
 	return p
@@ -131,8 +134,11 @@ func play(t *testing.T, p plan) {
 		defer stop()
 		defer n.auditor.watch()()
 		found := p.underReads(t, f, notes, func() {
-			for _, name := range p.faults {
+			for round, name := range p.faults {
 				n.between(100*time.Millisecond, time.Second)
+				if p.auto && round == int(p.seed/3)%len(p.faults) {
+					n.splitPartition(t)
+				}
 				if name == "" {
 					name = n.choose()
 				}
@@ -173,6 +179,25 @@ func play(t *testing.T, p plan) {
 		t.Error(x)
 	}
 	t.Errorf("seed %d: notes are in %s", p.seed, filepath.Join(dir, "history.jsonl"))
+}
+
+// splitPartition splits the only partition, unless the cluster has already done so.
+func (n *nemesis) splitPartition(t *testing.T) {
+	n.notes.fault("split the partition")
+	var last string
+	for end := time.Now().Add(90 * time.Second); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		c, err := dial(n.cluster.Running()[0].Addr())
+		if err != nil {
+			last = err.Error()
+			continue
+		}
+		r, err := c.do("NODE", "SPLIT")
+		c.close()
+		if last = fmt.Sprint(text(r), " ", err); judge(r, err) == done || strings.Contains(last, "already been split") {
+			return
+		}
+	}
+	t.Errorf("cannot split the partition: %s", last)
 }
 
 // struck are the names of the faults that there were.

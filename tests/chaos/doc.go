@@ -34,6 +34,9 @@
 //	MULTI/EXEC, with WATCH or without, EVAL that names no keys, BLPOP of several lists,
 //	RENAME, MSETNX, MOVE, SWAPDB, LMOVE, SMOVE, SINTERSTORE
 //
+// Another third start with partitions auto, and split before one of the faults. So do half of the random
+// simulations with 16 partitions. TestSplitSurvivesFaults injects faults at chosen points of a split.
+//
 // A fifth of the runs and simulations use full-memory mode, in which the cluster evicts and expires
 // keys during the faults (see tests/METHODS.md). In these runs, clients also combine keys of
 // several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.

@@ -29,6 +29,7 @@ type machine struct {
 	diskThawed  atomic.Pointer[chan struct{}]
 	diskSlow    atomic.Bool
 	diskFull    atomic.Bool
+	onDiskOp    func(op, path string) error // may be nil
 }
 
 var _ sim.Process = (*machine)(nil)
@@ -49,6 +50,9 @@ func (m *machine) DiskOp(op, path string) error {
 	// The metadata store overwrites its pages, which needs no space.
 	if m.diskFull.Load() && (op == "append" || op == "write" && filepath.Ext(path) == ".wal") {
 		return syscall.ENOSPC
+	}
+	if m.onDiskOp != nil {
+		return m.onDiskOp(op, path)
 	}
 	return nil
 }
@@ -108,6 +112,9 @@ func (w *world) hasSimulatedDisks() bool { return w.durable && !w.everySecond }
 
 // logFS returns nil for the operating system's file system.
 func (w *world) logFS(i int) wal.FS {
+	if w.trial != nil {
+		return tracedFS{w.disk(i), w.trial, i}
+	}
 	if !w.hasSimulatedDisks() {
 		return nil
 	}
@@ -121,7 +128,7 @@ func (w *world) request(i int, words ...string) (protocol.Reply, outcome) {
 }
 
 func (w *world) status(i int) (s *cluster.Status) {
-	_, o := w.at(i, func(n *simulated, out *protocol.Writer) {
+	_, o := w.ask(i, func(n *simulated, out *protocol.Writer) {
 		s = n.node.Status(context.Background())
 		out.OK()
 	})
@@ -133,7 +140,7 @@ func (w *world) status(i int) (s *cluster.Status) {
 
 func (w *world) changeMetadata(i int) bool {
 	result := make(chan error, 1)
-	w.at(i, func(n *simulated, _ *protocol.Writer) {
+	w.ask(i, func(n *simulated, _ *protocol.Writer) {
 		n.node.ProposeMeta(meta.Command{Kind: meta.SetSettings, Names: map[string]string{"audit": "yes"}}, func(err error) { result <- err })
 	})
 	select {

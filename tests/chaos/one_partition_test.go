@@ -37,7 +37,7 @@ func TestTransactionsOverPartitions(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w, d := combined(t, uint64(seed), shares, false, func(w *world, d *diary) {
 				w.storm(3, 8, func(id int, stop chan struct{}) { w.combine(d, id, stop) })
-			}, (*world).chooseReadMode)
+			}, (*world).chooseReadMode, (*world).chooseLayout)
 			d.judge(w)
 		})
 	}
@@ -55,7 +55,7 @@ func TestShortHistoriesOverPartitions(t *testing.T) {
 			}
 			w, d := combined(t, uint64(seed), parts, true, func(w *world, d *diary) {
 				w.storm(1, 8, func(id int, stop chan struct{}) { w.combine(d, id, stop) })
-			}, (*world).chooseReadMode)
+			}, (*world).chooseReadMode, (*world).chooseLayout)
 			d.judge(w)
 		})
 	}

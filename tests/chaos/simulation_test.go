@@ -63,6 +63,9 @@ type world struct {
 
 	pipelining bool // set during a storm; see maybePipeline
 
+	auto  bool   // partitions auto
+	trial *trial // nil unless faults are injected at chosen points of a split
+
 	leaderMode leaderMode
 	shifting   atomic.Bool // see shiftingTraffic
 
@@ -96,9 +99,13 @@ type simulated struct {
 	parts *multikey.Pool
 	calls sync.WaitGroup // those that use the keyspace; time goes on while they are waited for
 
+	sessions *sessions
+
 	mu   sync.Mutex
 	dead bool // guarded by mu
 }
+
+const writeTimeout = 2 * time.Second
 
 var plainSettings = &command.Settings{MaxString: 512 << 20, SparseHLL: 3000,
 	Hash: &value.Limits{Entries: 16, Bytes: 64}, Set: &value.Limits{Entries: 16, Bytes: 64, Ints: 16},
@@ -130,11 +137,13 @@ func (w *world) boot(i int) {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))
 	}
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
-		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention, Clock: n.clock,
+		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: writeTimeout, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention, Clock: n.clock,
 		Unwritable: func(p int) bool { return n.node.Unwritable(p) }})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open, Clock: n.clock, TimeAhead: n.log.TimeAhead,
 		Replicas: w.replicas, ResetOnLoss: w.resets,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, LogBytes: w.logBytes}
+	n.sessions = &sessions{node: n, index: i}
+	o.StartUnsplit, o.Splitter, o.SplitDelay = w.auto, n.sessions, -1
 	w.configureTraffic(&o, i, n.log)
 	w.configureMachine(&o, i)
 	for j := range w.nodes {
@@ -262,8 +271,13 @@ func (w *world) do(i int, seed uint64, words ...string) (r protocol.Reply, o out
 	return r, o
 }
 
-// at has a client ask node i for something.
-func (w *world) at(i int, ask func(*simulated, *protocol.Writer)) (r protocol.Reply, o outcome) {
+// at runs a client's command on node i.
+func (w *world) at(i int, command func(*simulated, *protocol.Writer)) (protocol.Reply, outcome) {
+	return w.ask(i, func(n *simulated, out *protocol.Writer) { n.sessions.run(out, command) })
+}
+
+// ask is like at for a request that a split does not pause.
+func (w *world) ask(i int, ask func(*simulated, *protocol.Writer)) (r protocol.Reply, o outcome) {
 	n := w.node(i)
 	if n == nil || !n.enter() {
 		return r, nothing
@@ -642,8 +656,9 @@ func (w *world) injectFaults(rounds int) {
 	if w.brief {
 		calm = 300
 	}
-	for range rounds {
+	for round := range rounds {
 		time.Sleep(time.Duration(w.rnd.IntN(calm)) * time.Millisecond)
+		w.maybeSplit(rounds - round)
 		if w.trouble(); w.t.Failed() {
 			break
 		}
@@ -658,6 +673,7 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 		w.chooseMemoryMode()
 		w.chooseLeaderMode()
 		w.chooseReadMode()
+		w.chooseLayout()
 		defer w.end()
 		w.start()
 		w.storm(rounds, 6, w.visitor)
@@ -739,6 +755,9 @@ func (w *world) conclude(history any) {
 	}
 	if w.readMostly != nil {
 		mode += "; " + w.readMostly.String()
+	}
+	if w.auto {
+		mode += fmt.Sprint("; partitions auto, now ", len(w.node(w.running()[0]).node.Meta().Partitions))
 	}
 	if w.auditor != nil {
 		mode += "; " + w.auditor.String()

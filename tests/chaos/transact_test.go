@@ -194,7 +194,7 @@ func (v *visit) watch(db int, keys []string) outcome {
 // forget gives the guards back, if their node still runs.
 func (v *visit) forget() {
 	if n := v.of; n != nil {
-		v.w.at(v.node, func(now *simulated, _ *protocol.Writer) {
+		v.w.ask(v.node, func(now *simulated, _ *protocol.Writer) {
 			if now == n {
 				n.log.Unwatch(v.guards)
 			}

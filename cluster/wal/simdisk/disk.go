@@ -299,6 +299,16 @@ func (d *Disk) SyncDir(dir string) error {
 	return nil
 }
 
+// Export copies the files to the same paths in the operating system's file system.
+func (d *Disk) Export() (err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name, n := range d.names {
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, n.data, 0o600))
+	}
+	return err
+}
+
 // String lists the files, for a test that fails.
 func (d *Disk) String() string {
 	d.mu.Lock()
