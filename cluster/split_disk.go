@@ -82,6 +82,21 @@ func (n *Node) childrenNeedParent(s *meta.State) bool {
 	return false
 }
 
+// deleteParent deletes the parent's files, if there are any. It returns false if it must be called again.
+func (n *Node) deleteParent(s *meta.State) bool {
+	if n.wal == nil || !holdsParent(n.wal, s, n.me.Node) {
+		return true
+	}
+	for p := range layout.SplitCount { // a snapshot is visible before its name is durable
+		if err := n.wal.Snapshots(logKey(p, s.Split.Child(p, n.me.Node))).Sync(); err != nil {
+			n.log.Warn("cannot delete the WAL entries of a removed replica", "partition", 0, "error", err)
+			return false
+		}
+	}
+	n.forget(0, s.Split.Parent(n.me.Node))
+	return true
+}
+
 // finishOnDisk closes a child that has no snapshot, and writes one so that its partition can recover from its disk.
 func (r *replica) finishOnDisk() {
 	end, err := r.group.Finish()

@@ -124,9 +124,7 @@ func (n *Node) settleSplit(s *meta.State) {
 		n.loop(n.resumeAfterSplit)
 	}
 	if !n.split.settled && !n.childrenNeedParent(s) {
-		if n.split.settled = true; n.wal != nil && holdsParent(n.wal, s, n.me.Node) {
-			n.forget(0, s.Split.Parent(n.me.Node))
-		}
+		n.split.settled = n.deleteParent(s)
 	}
 }
 

@@ -73,6 +73,14 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 	return k, nil
 }
 
+// Sync makes the snapshots that List returns durable. Without it, that holds only after their sinks were closed successfully.
+func (s *Snapshots) Sync() error {
+	if err := s.fs.SyncDir(s.dir); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // create makes a file that is no snapshot yet.
 func (s *Snapshots) create(meta raft.SnapshotMeta) (*snapshotSink, error) {
 	name := filepath.Join(s.dir, fmt.Sprint(unfinished, s.begun.Add(1)))

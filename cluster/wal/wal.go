@@ -140,7 +140,7 @@ func (w *WAL) Keys() []Key {
 // Drop forgets a replica, with its snapshots. These go first: nobody would find them again.
 // After a crash in between, the store reports Dropped.
 func (w *WAL) Drop(k Key) error {
-	if first, _ := w.Store(k).FirstIndex(); first > 1 { //nolint:errcheck // it reads only memory
+	if first, _ := w.Store(k).FirstIndex(); first != 1 { //nolint:errcheck // it reads only memory
 		w.Store(k).write(droppedKey, []byte{1}) //nolint:errcheck // a full disk must not prevent the deletion
 	}
 	if err := w.opts.FS.RemoveAll(w.snapshotDir(k)); err != nil {
