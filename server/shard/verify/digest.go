@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -69,7 +70,7 @@ func (vf *Verifier) Observe(change replica.Change) {
 	started := vf.tasks.Go(func() {
 		answer := digestAnswer{index: c.Index}
 		if c.Snapshot != nil {
-			sum, err := computeDigest(c.Snapshot, c.Cutoff, c.State)
+			sum, err := computeDigest(c.Snapshot, c.Cutoff, c.State, vf.host.Supports(meta.FeatureRelease8))
 			c.Snapshot.Close() // first, because the next checkpoint may follow the answer immediately
 			answer.sum, answer.ok = sum, err == nil
 		}
@@ -81,7 +82,8 @@ func (vf *Verifier) Observe(change replica.Change) {
 }
 
 // computeDigest returns the digest of a snapshot and of head, ignoring data that has expired by cutoff.
-func computeDigest(sn *store.Snapshot, cutoff int64, head []byte) (digest, error) {
+// If normalize is set, it also ignores the internal deadlines of read-through values without a TTL, which differ after a resync.
+func computeDigest(sn *store.Snapshot, cutoff int64, head []byte, normalize bool) (digest, error) {
 	rest := xxhash.New()
 	rest.Write(head) //nolint:errcheck // never fails
 	sn.EachLedger(func(state []byte) { rest.Write(state) })
@@ -93,6 +95,9 @@ func computeDigest(sn *store.Snapshot, cutoff int64, head []byte) (digest, error
 		}
 		if r == nil {
 			return digest{d.Keys, d.Sum, rest.Sum64()}, nil
+		}
+		if leased, _ := r.Leased(); leased && normalize {
+			r.ExpireAt = min(r.ExpireAt, store.FarOff) // the payload has any real deadline
 		}
 		if !sn.IsStage(r) { // an incomplete value cannot be read
 			d.Add(r)
