@@ -181,7 +181,9 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 		case begins && n.wal == nil:
 			seed = have.finish()
 		case begins && have.needsParent():
-			have.finishOnDisk()
+			if !have.finishOnDisk() {
+				return
+			}
 		default:
 			have.close()
 		}

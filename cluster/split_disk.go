@@ -98,14 +98,22 @@ func (n *Node) deleteParent(s *meta.State) bool {
 }
 
 // finishOnDisk closes a child that has no snapshot, and writes one so that its partition can recover from its disk.
-func (r *replica) finishOnDisk() {
-	end, err := r.group.Finish()
-	if err == nil {
-		err = r.node.disk(r.p, r.generation).WriteSeed(r, end, serverIDs(r.node.Meta().Split.Founders(r.p)))
+// It retries after a disk error, because the Machine may hold the best copy. It returns false if the node stops first.
+func (r *replica) finishOnDisk() bool {
+	n := r.node
+	end, broken := r.group.Finish()
+	for err := broken; n.ctx.Err() == nil; n.sleepOrStop(saveRetry) {
+		if broken == nil && r.needsParent() {
+			err = n.disk(r.p, r.generation).WriteSeed(r, end, serverIDs(n.Meta().Split.Founders(r.p)))
+		}
+		if err != nil {
+			n.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
+		}
+		if broken != nil || !r.needsParent() {
+			return true
+		}
 	}
-	if err != nil {
-		r.node.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
-	}
+	return false
 }
 
 // recoverChildren finishes a split that a restart has interrupted. It returns false if it must be called again.
