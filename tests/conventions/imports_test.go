@@ -67,7 +67,7 @@ server/broadcast:     cluster server/tracking server/invalidations server/comman
 server/script:   server/command +server/command
 cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
 cluster:         internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
-server/shard/wire:   protocol
+server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
 server/shard/host: internal/bufpool server/shard/wire server/shard/budget server/engine cluster cluster/clock +server/engine

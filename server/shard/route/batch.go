@@ -53,7 +53,7 @@ func (b *batch) free() {
 		bufpool.Put(b.Answer)
 		b.Answer = nil
 	}
-	if cap(b.Body) > replica.MaxKeptBuffer {
+	if b.Recycle(); cap(b.Body) > replica.MaxKeptBuffer {
 		return
 	}
 	*b = batch{Request: replica.Request{Batch: wire.Batch{Body: b.Body[:0]}, Answer: b.Answer[:0]}, answered: b.answered}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -21,6 +22,7 @@ type Batch struct {
 	Count  int    // number of commands
 	Body   []byte // the encoded commands
 	frame  []byte // Body with its unused margins, or nil; see frame.go
+	pooled []byte // the buffer that Add has taken from bufpool, or nil
 }
 
 // The flags of a batch.
@@ -40,12 +42,16 @@ func (b *Batch) Has(flags uint8) bool { return b.Flags&flags != 0 }
 
 // Add appends a command.
 func (b *Batch) Add(args [][]byte) {
-	if b.Count == 0 {
-		size := binary.MaxVarintLen32 * (1 + len(args))
-		for _, a := range args {
-			size += len(a)
-		}
+	size := binary.MaxVarintLen32 * (1 + len(args))
+	for _, a := range args {
+		size += len(a)
+	}
+	if total := len(b.Body) + size; b.Count == 0 {
 		b.Reserve(size)
+	} else if total > max(cap(b.Body), bufpool.Smallest) && total <= maxPooled && b.frame == nil && size < largeBatch {
+		grown := append(bufpool.Get(total), b.Body...)
+		b.Recycle()
+		b.Body, b.pooled = grown, grown
 	}
 	b.Body = binary.AppendUvarint(b.Body, uint64(len(args)))
 	for _, a := range args {
@@ -53,6 +59,18 @@ func (b *Batch) Add(args [][]byte) {
 		b.Body = pack.AppendLong(b.Body, a)
 	}
 	b.Count++
+}
+
+// maxPooled is the size up to which the commands of a pipeline use recycled buffers. With one partition they form a
+// single batch, whose growth would otherwise make a full cache collect garbage continuously.
+const maxPooled = bufpool.Largest
+
+// Recycle releases the commands if they are in a recycled buffer. Nothing may refer to them.
+func (b *Batch) Recycle() {
+	if b.pooled != nil {
+		bufpool.Put(b.pooled)
+		b.Body, b.pooled = nil, nil
+	}
 }
 
 // ReplaceCommands takes over the commands of another batch, which must have the same Count.
