@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/keyuse"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -178,8 +179,9 @@ func (l *execContext) showHot(c *engine.Call) {
 		l.hotRate.Note(c.Now)
 	}
 	l.until = uint32(c.Rand.Seed()>>32) % (2*l.hotRate.Every() - 1) // Every()-1 on average
+	write := c.Cmd.Is(command.Write) && !keyuse.Of(c.Cmd.Name).Kind.IsRead()
 	for _, key := range l.hotKeys {
-		l.hot.Note(key, c.DB.Index(), c.Cmd.Is(command.Write), stands, c.Now)
+		l.hot.Note(key, c.DB.Index(), write, stands, c.Now)
 	}
 	clear(l.hotKeys) // they are the client's bytes
 }

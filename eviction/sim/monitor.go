@@ -20,6 +20,13 @@ type monitorLog struct {
 	args    [][]byte
 	ignored map[string]int // by command name
 	damaged error          // of the previous line; an interrupted recording ends with such a line
+
+	tagged         map[string]map[uint32]*contents // by tag and key: the value that was stored with the tag
+	hasCollections bool
+}
+
+func newMonitorLog(b *builder) *monitorLog {
+	return &monitorLog{traffic: newTraffic(b), ignored: map[string]int{}, tagged: map[string]map[uint32]*contents{}}
 }
 
 var monitorPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d\.\d+ \[\d+ [^"\n]*\] \\?"`) })
@@ -114,6 +121,9 @@ func (m *monitorLog) end() {
 	}
 	if unknown, mean := m.complete(); unknown > 0 {
 		m.note("%d of %d keys are never written. MONITOR shows no replies, so they are assumed to exist, with %d bytes each.", unknown, len(m.history), mean)
+	}
+	if m.hasCollections {
+		m.note("Collections are sized by the elements that the trace writes. If they also have older elements, the hit ratios are too high.")
 	}
 	if len(m.ignored) > 0 {
 		names := slices.Sorted(maps.Keys(m.ignored))

@@ -3,89 +3,141 @@ package sim
 import (
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/keyuse"
 )
 
 // command adds the requests of one command.
 func (m *monitorLog) command(name string, args [][]byte) {
+	class := keyuse.Of(name)
+	switch class.Kind {
+	case keyuse.Other:
+		m.ignored[name]++
+	case keyuse.Flush:
+		m.flushCommand(name, args)
+	}
+	for i := range class.Keys(args) {
+		if key := m.key(args[i]); class.Kind == keyuse.Replace {
+			m.replace(name, key, args, i)
+		} else {
+			m.use(class.Kind, name, key, args[i+1:])
+		}
+	}
+}
+
+func (m *monitorLog) flushCommand(name string, args [][]byte) {
 	switch name {
 	case "FLUSHALL":
 		m.flush(keyScope{-1, -1})
 	case "FLUSHDB":
 		m.flush(keyScope{m.scope.db, -1})
-	case "EVAL", "EVALSHA", "EVAL_RO", "EVALSHA_RO", "FCALL", "FCALL_RO": // their commands have lines of their own
-	case "AUTH", "CLIENT", "CLUSTER", "COMMAND", "DBSIZE", "DISCARD", "ECHO", "EXEC", "HELLO", "INFO", "KEYS", "MULTI",
-		"PING", "PUBLISH", "QUIT", "SCAN", "SCRIPT", "SELECT", "SUBSCRIBE", "TIME", "UNWATCH", "WATCH":
-	default:
-		if len(args) == 0 || !m.readCommand(name, args) && !m.writeCommand(name, args) {
-			m.ignored[name]++
+	case "INVALIDATETAG":
+		for _, tag := range args {
+			m.invalidateTag(string(tag))
 		}
 	}
 }
 
-// readCommand reports whether it knows the command. args is not empty.
-func (m *monitorLog) readCommand(name string, args [][]byte) bool {
-	switch name {
-	case "GET", "GETRANGE", "GETBIT", "BITCOUNT", "STRLEN", "JSON.GET", "BF.EXISTS", "GEOPOS", "GEOSEARCH",
-		"HGET", "HMGET", "HGETALL", "HEXISTS", "HKEYS", "HVALS", "HLEN", "HSCAN", "LINDEX", "LLEN", "LRANGE",
-		"SCARD", "SISMEMBER", "SMISMEMBER", "SMEMBERS", "SRANDMEMBER", "SSCAN", "XLEN", "XRANGE", "XREVRANGE",
-		"ZCARD", "ZCOUNT", "ZRANGE", "ZRANGEBYSCORE", "ZRANK", "ZREVRANGE", "ZREVRANGEBYSCORE", "ZREVRANK", "ZSCAN", "ZSCORE", "ZMSCORE":
-		m.read(m.key(args[0]), OpDefault, true)
-	case "MGET", "TOUCH", "SINTER", "SUNION", "SDIFF", "PFCOUNT":
-		for _, key := range args {
-			m.read(m.key(key), OpDefault, true)
-		}
-	case "EXISTS", "TYPE", "TTL", "PTTL":
-		for _, key := range args {
-			m.read(m.key(key), OpPeek, false)
-		}
-	case "GETEX":
-		key := m.key(args[0])
-		if len(args) > 1 {
-			m.expire(key, m.ttlOption(key, args[1:]))
+// use adds the requests for one key. args are the arguments after that key.
+func (m *monitorLog) use(kind keyuse.Kind, name string, key uint32, args [][]byte) {
+	switch kind {
+	case keyuse.Read:
+		if name == "GETEX" && len(args) > 0 {
+			m.expire(key, m.ttlOption(key, args))
 		}
 		m.read(key, OpDefault, true)
-	case "GETDEL":
-		m.read(m.key(args[0]), OpLookup, false)
-		m.emit(m.key(args[0]), OpDelete, false)
-	default:
-		return false
+	case keyuse.Peek:
+		m.read(key, OpPeek, false)
+	case keyuse.Take:
+		m.read(key, OpLookup, false)
+		m.emit(key, OpDelete, false)
+	case keyuse.Delete:
+		m.emit(key, OpDelete, false)
+	case keyuse.Expire:
+		if name == "PERSIST" {
+			m.expire(key, 0)
+		} else if ms := m.millisLeft(name, cell(args, 0)); ms > 0 {
+			m.expire(key, ttlSeconds(ms))
+		} else {
+			m.emit(key, OpDelete, false)
+		}
+	case keyuse.Modify: // the largest write stands for the size of the complete value
+		if ttl := m.remainingTTL(key); name == "INCREX" && ttl == 0 {
+			m.set(key, 1, m.ttlOption(key, args))
+		} else {
+			m.write(key, max(m.history[key].size, unescapedSize(args...)), ttl)
+		}
+	case keyuse.Put, keyuse.Remove, keyuse.Push, keyuse.Trim:
+		m.changeCollection(kind, name, key, args)
 	}
-	return true
 }
 
-// writeCommand is like readCommand.
-func (m *monitorLog) writeCommand(name string, args [][]byte) bool {
-	arg := func(i int) []byte { return cell(args, i) }
+// replace adds a write of the key at args[i].
+func (m *monitorLog) replace(name string, key uint32, args [][]byte, i int) {
+	value, ttl := cell(args, i+1), uint32(0)
 	switch name {
-	case "SET", "SETNX", "GETSET":
-		key := m.key(args[0])
-		m.set(key, unescapedSize(arg(1)), m.ttlOption(key, args[min(2, len(args)):]))
+	case "LEASEFILL":
+		m.fill(key, args[1:])
+		return
+	case "SET":
+		ttl = m.ttlOption(key, tail(args, 2))
 	case "SETEX", "PSETEX":
-		m.set(m.key(args[0]), unescapedSize(arg(2)), ttlSeconds(m.millisLeft(name, arg(1))))
-	case "MSET", "MSETNX":
-		for i := 0; i < len(args); i += 2 {
-			m.set(m.key(args[i]), unescapedSize(arg(i+1)), 0)
-		}
-	case "INCR", "INCRBY", "INCRBYFLOAT", "DECR", "DECRBY", "APPEND", "SETRANGE", "SETBIT", "JSON.SET", "BF.ADD", "PFADD", "GEOADD",
-		"HSET", "HMSET", "HSETNX", "HINCRBY", "HINCRBYFLOAT", "LPUSH", "RPUSH", "SADD", "XADD", "ZADD", "ZINCRBY":
-		key := m.key(args[0]) // the largest write stands for the size of the whole value
-		m.write(key, max(m.history[key].size, unescapedSize(args[1:]...)), m.remainingTTL(key))
-	case "DEL", "UNLINK":
-		for _, key := range args {
-			m.emit(m.key(key), OpDelete, false)
-		}
-	case "EXPIRE", "PEXPIRE", "EXPIREAT", "PEXPIREAT":
-		if ms := m.millisLeft(name, arg(1)); ms > 0 {
-			m.expire(m.key(args[0]), ttlSeconds(ms))
-		} else {
-			m.emit(m.key(args[0]), OpDelete, false)
-		}
-	case "PERSIST":
-		m.expire(m.key(args[0]), 0)
-	default:
-		return false
+		value, ttl = cell(args, 2), ttlSeconds(m.millisLeft(name, value))
+	case "MSETEX":
+		ttl = m.ttlOption(key, tail(args, 1+2*int(min(integer(args[0]), int64(len(args))))))
 	}
-	return true
+	m.set(key, unescapedSize(value), ttl)
+}
+
+func (m *monitorLog) changeCollection(kind keyuse.Kind, name string, key uint32, args [][]byte) {
+	h := &m.history[key]
+	if h.ttl != 0 && h.expires != 0 && h.expires <= m.clock.now {
+		h.contents, h.stored, h.expires = nil, false, 0
+	}
+	created := h.contents == nil
+	if created {
+		if kind == keyuse.Remove || kind == keyuse.Trim {
+			return // the elements are unknown
+		}
+		h.contents, m.hasCollections = &contents{}, true
+		if name == "APPEND" && h.stored {
+			h.contents.bytes, h.contents.count, created = int64(h.size), 1, false
+		}
+	}
+	c := h.contents
+	switch kind {
+	case keyuse.Put:
+		c.put(name, args)
+	case keyuse.Push:
+		c.push(name, args, h.read != 0)
+		created = created || c.count == int64(len(args))
+	case keyuse.Remove:
+		c.remove(args...)
+	case keyuse.Trim:
+		c.trim(name, args)
+	}
+	if c.count == 0 {
+		m.emit(key, OpDelete, false)
+	} else {
+		m.writePart(key, c.size(), created)
+	}
+}
+
+// writePart adds a write to a collection that now has the given size. A refill can consist of several
+// such writes. A write that resizes an older collection is never a refill, because a cache that still
+// has the key must see the new size.
+func (m *monitorLog) writePart(key, size uint32, created bool) {
+	h := &m.history[key]
+	if h.read != 0 {
+		h.rebuilding = created
+	}
+	h.read = max(h.read, h.refill)
+	if size != h.size && !h.rebuilding {
+		h.read = 0
+	}
+	if read := h.read; m.write(key, size, m.remainingTTL(key)) {
+		h.refill = read
+	}
 }
 
 // set adds a write that replaces the TTL. An apparent refill may be an update after a hit, so it does too.
@@ -94,7 +146,8 @@ func (m *monitorLog) set(key, size, ttl uint32) {
 	if m.write(key, size, ttl) && (hadTTL || ttl != 0) {
 		m.expire(key, ttl)
 	}
-	m.history[key].expires = m.clock.now + int64(ttl)*1000
+	h := &m.history[key]
+	h.contents, h.stored, h.expires = nil, true, m.clock.now+int64(ttl)*1000
 }
 
 func (m *monitorLog) remainingTTL(key uint32) uint32 {
@@ -117,9 +170,18 @@ func (m *monitorLog) ttlOption(key uint32, options [][]byte) uint32 {
 	return 0
 }
 
+// integer returns 0 for an invalid number. It saturates, so a conversion to milliseconds cannot overflow.
+func integer(arg []byte) int64 {
+	n, _ := strconv.ParseInt(string(arg), 10, 50)
+	return n
+}
+
+// tail returns the arguments from position i on, if there are any.
+func tail(args [][]byte, i int) [][]byte { return args[min(i, len(args)):] }
+
 // millisLeft converts the argument of a command or option such as EXPIRE or PXAT into a TTL.
 func (m *monitorLog) millisLeft(word string, arg []byte) int64 {
-	n, _ := strconv.ParseInt(string(arg), 10, 50) // saturates, so the product cannot overflow
+	n := integer(arg)
 	if word[0] != 'P' {
 		n *= 1000
 	}

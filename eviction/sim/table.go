@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/keyuse"
 )
 
 // table is a trace with a request a line, in columns or as a key alone.
@@ -219,11 +221,15 @@ func isWrite(op []byte) (bool, error) {
 	case "s":
 		return true, nil
 	}
-	switch strings.ToLower(string(op)) {
-	case "g", "get", "gets", "getex", "r", "read":
+	name := strings.ToUpper(string(op))
+	switch name { // abbreviations, and commands of memcached
+	case "G", "R", "READ", "GETS":
 		return false, nil
-	case "s", "set", "setex", "psetex", "setnx", "add", "replace", "cas", "w", "write":
+	case "S", "W", "WRITE", "ADD", "REPLACE", "CAS":
 		return true, nil
+	}
+	if kind := keyuse.Of(name).Kind; kind == keyuse.Read || kind == keyuse.Replace {
+		return kind == keyuse.Replace, nil
 	}
 	return false, fmt.Errorf("unknown op %q: use g or get for a read, s or set for a write", op)
 }

@@ -79,7 +79,7 @@ func TestReadRefusesWhatWouldBeMisread(t *testing.T) {
 		"a,1\n,5\n":                            "line 2: missing key",
 		"a,1\n1.23457E+17,5\n":                 "line 2: key \"1.23457E+17\" looks like a long number rounded by a spreadsheet",
 		"a,1\n\"b,5\n":                         "line 2: unclosed quote",
-		"a,1,1,smembers\n":                     `op "smembers"`,
+		"a,1,1,sadd\n":                         `op "sadd"`,
 		"key,Size (KB)\na,1\n":                 `line 1: column "Size (KB)"`,
 		"PK\x03\x04 and so on":                 "save the sheet as CSV",
 		"\x28\xb5\x2f\xfd and so on":           "decompress the file",

@@ -9,7 +9,7 @@ import (
 )
 
 // timeUnits maps the endings of a time column's title to milliseconds.
-var timeUnits = map[string]float64{"": 0, "s": 1e3, "sec": 1e3, "seconds": 1e3, "ms": 1, "millis": 1, "us": 1e-3, "ns": 1e-6}
+var timeUnits = map[string]float64{"": 0, "d": 864e5, "days": 864e5, "s": 1e3, "sec": 1e3, "seconds": 1e3, "ms": 1, "millis": 1, "us": 1e-3, "ns": 1e-6}
 
 // timeColumn returns the index of the time column, or -1, and the unit that its title names, or 0.
 func timeColumn(titles []string) (index int, unit float64) {
@@ -49,6 +49,26 @@ func (c *traceClock) set(field []byte) error {
 		return errors.New("the timestamp is more than 10 seconds before an earlier line's: sort the lines by time")
 	}
 	c.now = max(c.now, at-c.first)
+	return nil
+}
+
+// checkGuessedUnit rejects timestamps that were read as seconds, but may be the serial dates of a
+// spreadsheet. These count days since 1900, and the numbers alone cannot tell the two units apart.
+func (b *builder) checkGuessedUnit() error {
+	const (
+		year1970, year2100 = 25569, 73051
+		maxDays            = 366
+	)
+	if b.clock.unit != 1e3 {
+		return nil
+	}
+	first, span := float64(b.clock.first)/1e3, float64(b.clock.now)/1e3
+	if year1970 <= first && first < year2100 && span < maxDays {
+		return fmt.Errorf(`timestamps such as %v look like a spreadsheet's serial dates: rename the column to "time (days)", or to "time (s)" if it holds seconds`, first)
+	}
+	if first+span < 1 && b.trace.TTLs != nil {
+		b.note(`All timestamps are below one second, so no key expires. If they are a spreadsheet's times of day, rename the column to "time (days)".`)
+	}
 	return nil
 }
 

@@ -105,7 +105,7 @@ func Read(r io.Reader) (*Trace, error) {
 	}
 	limit := maxLine
 	if hasMonitorLine(head) {
-		b.form, limit = &monitorLog{traffic: newTraffic(&b), ignored: map[string]int{}}, maxMonitorLine
+		b.form, limit = newMonitorLog(&b), maxMonitorLine
 	}
 	lines, n := bufio.NewScanner(in), 0
 	lines.Buffer(make([]byte, 0, 1<<16), limit)
@@ -125,6 +125,11 @@ func Read(r io.Reader) (*Trace, error) {
 	}
 	if len(b.trace.Keys) == 0 {
 		return nil, errors.New("the trace contains no requests")
+	}
+	if t, ok := b.form.(*table); ok && t.timeUnit == 0 {
+		if err := b.checkGuessedUnit(); err != nil {
+			return nil, err
+		}
 	}
 	if f, ok := b.form.(interface{ end() }); ok {
 		f.end()

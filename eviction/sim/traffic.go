@@ -28,6 +28,12 @@ type keyHistory struct {
 	expires   int64  // by the trace's clock
 	read      int    // 1 + the index of the read that a write would refill, or 0
 	listed    bool   // in traffic.present
+
+	// The remaining fields are used only for MONITOR.
+	stored     bool      // the key holds a string of this size
+	rebuilding bool      // the last refill started with an empty collection
+	refill     int       // like read, for a refill that further writes to the collection continue
+	contents   *contents // of the current value, if it is a collection or has tags
 }
 
 // refillWindow is the longest time between a miss and its refill, in milliseconds.
@@ -54,7 +60,10 @@ func (f *traffic) emit(key uint32, op Op, write bool) {
 	t, h := f.trace, &f.history[key]
 	t.Keys, t.Sizes, t.TTLs = append(t.Keys, key), append(t.Sizes, h.size), append(t.TTLs, h.ttl)
 	t.Ops, t.Writes, t.Times = append(t.Ops, op), append(t.Writes, write), append(t.Times, f.clock.now)
-	h.read = 0
+	h.read, h.refill = 0, 0
+	if op == OpDelete {
+		h.contents, h.stored, h.expires = nil, false, 0
+	}
 }
 
 // read adds a read. If it may have missed, the next write can be its refill.

@@ -40,6 +40,26 @@ func TestPrefixMetricsRequireHotKeysPermission(t *testing.T) {
 	}
 }
 
+func TestHotKeysCountLeasesAsReads(t *testing.T) {
+	t.Parallel()
+	c, addr := startWithHTTP(t)
+	harness.Must(t, c, "LEASEFILL", "written", "*", "VALUE", "v")
+	harness.Must(t, c, "LEASE", "one")
+	harness.Must(t, c, "MLEASE", "5000", "many")
+	var r activity.Keys
+	_, body := harness.HTTPGet(t, "http://"+addr+"/api/v1/keys")
+	if err := json.Unmarshal([]byte(body), &r); err != nil {
+		t.Fatal(err)
+	}
+	writes := map[string]float64{}
+	for _, k := range r.HotKeys {
+		writes[k.Key] = k.Writes
+	}
+	if want := map[string]float64{"written": 1, "one": 0, "many": 0}; !maps.Equal(writes, want) {
+		t.Errorf("shares of writes: %v, want %v", writes, want)
+	}
+}
+
 func TestKeyStatisticsCoverTheCluster(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
