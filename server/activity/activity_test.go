@@ -54,6 +54,7 @@ func TestKeysAreGroupedWhereTheyBeginToDiffer(t *testing.T) {
 		"none":                     {nil, nil},
 		"largest first, rest last": {slices.Concat(sample(10, "a:%d", 1), sample(5, "b:%d", 10), sample(5, "%d", 100)), []Prefix{{"b:", 50, 500}, {"a:", 100, 100}, {"", 50, 5000}}},
 		"below one that all have":  {slices.Concat(sample(10, "app:a:%d", 1), sample(10, "app:b:%d", 2)), []Prefix{{"app:b:", 100, 200}, {"app:a:", 100, 100}}},
+		"versions and hash tags":   {slices.Concat(sample(10, ":1:a:%d", 2), sample(10, "{%d}:b:c", 1)), []Prefix{{":1:a:", 100, 200}, {"{*}:b:", 100, 100}}},
 		"a key each":               {sample(20, "%d:x", 1), []Prefix{{"", 200, 200}}},
 		"all alike":                {sample(20, "app:%d", 1), []Prefix{{"app:", 200, 200}}},
 		"bytes that are no text":   {sample(20, "\xff:%d", 1), []Prefix{{`\xff:`, 200, 200}}},

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/cachedserver/cached/server/internal/keyname"
 )
 
 // Sample is a key that was drawn at random, and its size.
@@ -29,7 +31,7 @@ func LargestPrefixes(drawn []Sample, keys, bytes int64) []Prefix {
 	for begin := ""; ; {
 		clear(groups)
 		for _, d := range drawn {
-			name := prefixOf(d.Key, begin)
+			name := prefixOf(string(keyname.MaskTag(nil, []byte(d.Key))), begin)
 			if groups[name] == nil {
 				groups[name] = &Prefix{Prefix: name}
 			}
@@ -51,11 +53,12 @@ func LargestPrefixes(drawn []Sample, keys, bytes int64) []Prefix {
 	return largest(groups, float64(keys)/float64(len(drawn)), float64(bytes)/float64(max(sum, 1)))
 }
 
-// prefixOf is the part of a key up to its first colon behind begin; "" where it has none.
+// prefixOf returns a key up to the first colon after begin and after the key's lead.
 func prefixOf(key, begin string) string {
 	if !strings.HasPrefix(key, begin) {
 		begin = ""
 	}
+	begin = key[:max(len(begin), keyname.LeadLen(key))]
 	at := strings.IndexByte(key[len(begin):], ':')
 	if at < 0 {
 		return begin

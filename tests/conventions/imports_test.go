@@ -50,7 +50,8 @@ cluster/atrest:  internal/textfile
 cluster/syncdir:
 server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
-server/activity:
+server/internal/keyname:
+server/activity: server/internal/keyname
 server/reserve:
 server/advice:
 server/store:    server/reserve eviction protocol server/value internal/prefetch
@@ -108,7 +109,7 @@ server/internal/clustersetup: server/reserve server/internal/certs server/acl se
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
-server/internal/keystats: server/internal/membership cluster server/activity server/stats server/store
+server/internal/keystats: server/internal/keyname server/internal/membership cluster server/activity server/stats server/store
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol

@@ -57,9 +57,20 @@ func TestPrefixOf(t *testing.T) {
 	for key, want := range map[string]string{
 		"": "", "plain": "", "user:42:name": "user:", "app:v2:user:x:y": "app:v2:user:", "user_42": "user_",
 		"/img/1.png": "/img/", "3fa85f64-5717": "", "s:3fa85f64:x": "s:", "::": "::", strings.Repeat("x", 99) + ":": "",
+		":1:user:42": ":1:user:", ":1:views.cache.x": ":1:views.", ":12:name": ":12:", "shop:1:user_42": "shop:1:user_",
+		"{42}:cart": "{*}:cart", "{user:42}:cart:7": "{user:*}:cart:", "{user42}.seen": "{user*}.seen", "{fa85-57}:9": "{*}:",
+		"{mail}:jobs": "{mail}:", "{42": "", "{}": "", "{7}": "{*}",
 	} {
-		if got := string(prefixOf([]byte(key))); got != want {
+		if got := string(prefixOf(nil, []byte(key))); got != want {
 			t.Errorf("%q: %q, want %q", key, got, want)
+		}
+	}
+}
+
+func TestCutAtColon(t *testing.T) {
+	for prefix, want := range map[string]string{"user_": "user_", "a:b:c:": "a:b:c:", ":1:a:b:": ":1:a:", "{*}:cart": "{*}:"} {
+		if got := cutAtColon(prefix); got != want {
+			t.Errorf("%q: %q, want %q", prefix, got, want)
 		}
 	}
 }
@@ -69,6 +80,10 @@ func TestGrouping(t *testing.T) {
 		"a:=20 b:=10 ":                {"a:x:%s": 20, "b:%s": 10},
 		"app:a:=200 app:b:=100 z:=1 ": {"app:a:%s": 200, "app:b:%s": 100, "z:%s": 1},
 		"user:=5000 rare:=2 ":         {"user:%s:name": 5000, "rare:%s": 2},
+		":1:a:=40 :1:b_=20 z:=10 ":    {":1:a:%s": 40, ":1:b_%s": 20, "z:%s": 10},
+		"s:1:a:=40 s:1:b:=20 ":        {"s:1:a:%s": 40, "s:1:b:%s": 20},
+		"user:=60 ":                   {"user:1:a:%s": 40, "user:2:a:%s": 20},
+		"{*}:cart=900 {u:*}:a:=400 ":  {"{1%s}:cart": 900, "{u:%s}:a:1": 400},
 		"page:=500 =5000 ":            {"%s:x": 5000, "page:%s": 500},
 	} {
 		f, got := newFixture(t), ""

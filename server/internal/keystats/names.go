@@ -3,6 +3,8 @@ package keystats
 import (
 	"bytes"
 	"strings"
+
+	"github.com/cachedserver/cached/server/internal/keyname"
 )
 
 const (
@@ -11,21 +13,34 @@ const (
 )
 
 // prefixOf returns the leading segments of a key, up to the first one that looks like an ID. Segments end
-// with a colon. The prefix of a key without a colon is its first word, as in "user_42".
-func prefixOf(key []byte) []byte {
-	key = key[:min(len(key), maxPrefixLen)]
-	end := 0
-	for depth := range maxDepth {
+// with a colon, and a lead (see package keyname) is one segment. A name without a colon contributes its
+// first word, as in "user_42" or ":1:user_42". The result is a part of key or of buf.
+func prefixOf(buf, key []byte) []byte {
+	key = keyname.MaskTag(buf, key[:min(len(key), maxPrefixLen)])
+	lead := keyname.LeadLen(key)
+	name, end := lead, lead
+	for depth := min(lead, 1); depth < maxDepth; depth++ {
 		n := bytes.IndexByte(key[end:], ':')
-		if n < 0 || depth > 0 && isID(key[end:end+n]) {
+		if n == 1 && endsWithVersion(key[:end+2]) {
+			name = end + 2
+		} else if n < 0 || depth > 0 && isID(key[end:end+n]) {
 			break
 		}
 		end += n + 1
 	}
-	if end == 0 {
-		return firstWord(key)
+	if end > name {
+		return key[:end]
 	}
-	return key[:end]
+	if lead > 0 && key[0] == '{' && !bytes.ContainsAny(key[end:], "0123456789") {
+		return key // the only ID is in the tag, as in "{42}:cart"
+	}
+	return key[:end+len(firstWord(key[end:]))]
+}
+
+// endsWithVersion reports whether a prefix may be Django's KEY_PREFIX and version, as in "shop:1:".
+func endsWithVersion(prefix []byte) bool {
+	n := bytes.IndexByte(prefix, ':')
+	return n > 0 && prefix[0] != '{' && len(prefix) == n+3 && prefix[n+2] == ':' && isID(prefix[n+1:n+2])
 }
 
 func firstWord(key []byte) []byte {
@@ -52,15 +67,32 @@ func isID(segment []byte) bool {
 	return digits > 2 || digits > 0 && digits == len(segment)
 }
 
+// cutAtColon shortens a prefix for nodes that run 0.4.0. They take the number of colons for its depth,
+// and can recurse forever if a prefix is as deep as its parent.
+func cutAtColon(prefix string) string {
+	if segments := strings.SplitAfterN(prefix, ":", maxDepth+1); len(segments) > 1 {
+		return strings.Join(segments[:len(segments)-1], "")
+	}
+	return prefix
+}
+
 // parentOf returns a prefix without its last segment.
-func parentOf(prefix string) string {
-	return prefix[:strings.LastIndexByte(strings.TrimSuffix(prefix, ":"), ':')+1]
+func parentOf[T string | []byte](prefix T) T {
+	lead := keyname.LeadLen(prefix)
+	if lead == len(prefix) {
+		return prefix[:0]
+	}
+	end := len(prefix) - 1
+	for end > lead && prefix[end-1] != ':' {
+		end--
+	}
+	return prefix[:end]
 }
 
 // depthOf returns the number of segments of a prefix.
-func depthOf(prefix string) int {
-	if prefix == "" {
-		return 0
+func depthOf[T string | []byte](prefix T) (depth int) {
+	for ; len(prefix) > 0 && depth < maxDepth; depth++ {
+		prefix = parentOf(prefix)
 	}
-	return min(max(strings.Count(prefix, ":"), 1), maxDepth)
+	return depth
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -27,7 +28,15 @@ func (r *Reporter) answerQuery(request []byte) []byte {
 	if json.Unmarshal(request, &q) != nil {
 		return nil
 	}
-	reply, _ := json.Marshal(r.part(q)) // an empty reply counts as a missing node
+	p := r.part(q)
+	if !r.o.Member.Supports(meta.FeatureRelease8) {
+		for i := range p.Prefixes {
+			if row := &p.Prefixes[i]; !row.Rule {
+				row.Prefix = cutAtColon(row.Prefix)
+			}
+		}
+	}
+	reply, _ := json.Marshal(p) // an empty reply counts as a missing node
 	return reply
 }
 

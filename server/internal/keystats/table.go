@@ -1,11 +1,11 @@
 package keystats
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/keyname"
 )
 
 const (
@@ -49,6 +49,7 @@ type table struct {
 	atDepth   [maxDepth + 1]int // rows without a rule
 	newcomers [maxDepth + 1]int
 	free      []*row
+	masked    [maxPrefixLen + 1]byte // buffer for prefixOf
 }
 
 // ofKey returns the row in which a key of some size counts. It is valid until the next row is added.
@@ -56,11 +57,11 @@ type table struct {
 // Keys such as "user:alice:name" each have their own prefix, and a row for each would slow a scan down
 // severalfold. A depth that is half full therefore admits only some newcomers. A common prefix soon gets in.
 func (t *table) ofKey(key []byte, size int64) *row {
-	for prefix := prefixOf(key); ; prefix = prefix[:bytes.LastIndexByte(prefix[:len(prefix)-1], ':')+1] {
+	for prefix := prefixOf(t.masked[:], key); ; prefix = parentOf(prefix) {
 		if r := t.rows[string(prefix)]; r != nil {
 			return r
 		}
-		depth := depthOf(string(prefix))
+		depth := depthOf(prefix)
 		if t.newcomers[depth]++; t.atDepth[depth] < rowsPerDepth/2 || t.newcomers[depth]%admitEvery == 0 || size >= admitSize {
 			return t.insert(string(prefix))
 		}
@@ -147,9 +148,14 @@ func (t *table) summarize() {
 			below[p] += r.Keys
 		}
 	}
+	dominant := func(prefix string) bool { return float64(below[prefix]) > dominantShare*float64(total.Keys) }
 	for depth := maxDepth; depth > 1; depth-- {
 		for _, r := range t.ranked(depth, depth) {
-			split := float64(below[parentOf(r.Prefix)]) > dominantShare*float64(total.Keys)
+			parent := parentOf(r.Prefix)
+			split := dominant(parent) || keyname.LeadLen(parent) == len(parent)
+			if endsWithVersion([]byte(r.Prefix)) { // the number is an ID unless nearly all keys share it
+				split = dominant(r.Prefix)
+			}
 			if !split || r.Keys == 1 || r.weight(total) < minSplitShare {
 				t.fold(r)
 			}
