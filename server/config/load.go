@@ -120,6 +120,10 @@ func (c *Config) warnOf(r *Ref) {
 // higher precedence has set it already. where and shown are for faults. mu is
 // held.
 func (c *Config) assign(where, shown, name string, words []string, from source) Faults {
+	if isObsolete(name) {
+		c.warnings = append(c.warnings, where+": "+name+" has no effect: it is obsolete, and Redis ignores it too")
+		return nil
+	}
 	r := c.lookup(name)
 	if r == nil {
 		return Faults{c.unknown(where, shown, name, spelling(from))}

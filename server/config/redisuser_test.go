@@ -74,3 +74,18 @@ func TestASentinelFileIsAnsweredWithEquivalentSettings(t *testing.T) {
 		t.Errorf("--sentinel: %v", flag)
 	}
 }
+
+func TestObsoleteDirectivesAreIgnoredWithAWarning(t *testing.T) {
+	for name, value := range map[string]string{
+		"list-max-ziplist-entries": "512", "LIST-MAX-ZIPLIST-VALUE": "64", "lua-replicate-commands": "no",
+		"io-threads-do-reads": "yes", "dynamic-hz": "no", "events-per-io-thread": "0",
+	} {
+		for _, args := range [][]string{{write(t, "a.conf", name+" "+value+"\n")}, {"--" + name, value}} {
+			cfg := fresh(t)
+			err := cfg.Load(args, nil, nil)
+			if warnings := strings.Join(cfg.Warnings(), "\n"); err != nil || !strings.Contains(warnings, name+" has no effect") {
+				t.Errorf("%s in %q: error %v, warnings %q", name, args, err, warnings)
+			}
+		}
+	}
+}

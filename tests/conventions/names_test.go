@@ -35,6 +35,7 @@ var foreign = []string{
 	"to",                                          // what --addr was called, and still may be
 	"help",                                        // declared by cobra
 	"availability-zone", "lua-replicate-commands", // settings of Valkey, of old Redis
+	"list-max-ziplist-entries", "list-max-ziplist-value", // settings of old Redis
 	"ASK", "ARSET", "XNACK", // of Redis alone
 	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", "DisableIdentity", // go-redis
 	"GlideClient", "GlideClusterClient", "JedisSentineled", // other clients
