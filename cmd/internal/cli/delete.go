@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,8 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // deletion is a run of cached delete.
@@ -23,7 +26,7 @@ type deletion struct {
 	target        target
 	pattern, kind string
 	db, count     int
-	dryRun        bool
+	dryRun, yes   bool
 
 	keys int64 // deleted so far, or listed by a dry run
 }
@@ -37,13 +40,17 @@ func newDeleteCommand() *cobra.Command {
 cluster. Quote the pattern so that the shell does not expand it.
 
 The keys are deleted in small steps with RM while clients continue to run. Keys that are written
-in the meantime may remain. It is safe to interrupt the command and to run it again.`,
+in the meantime may remain. It is safe to interrupt the command and to run it again.
+
+If the pattern matches every key, and both input and output are a terminal, the command asks for
+confirmation first.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&d.dryRun, "dry-run", false, "list the matching keys and delete nothing")
-	f.StringVar(&d.kind, "type", "", "delete only keys of this `type`, as the TYPE command names it")
+	f.StringVar(&d.kind, "type", "", "delete only keys of this `type`: "+strings.Join(keyTypes(), ", "))
 	f.IntVar(&d.db, "db", 0, "`number` of the database (default: the one in the URL, or 0)")
 	f.IntVar(&d.count, "count", 1000, "`number` of keys to examine per step, at most 4096")
+	f.BoolVar(&d.yes, "yes", false, "skip the confirmation prompt")
 	d.target.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 || args[0] == "" {
@@ -52,15 +59,49 @@ in the meantime may remain. It is safe to interrupt the command and to run it ag
 		if d.count < 1 || d.count > 4096 {
 			return usageError("--count must be between 1 and 4096")
 		}
+		if d.kind != "" && !slices.ContainsFunc(keyTypes(), func(name string) bool { return strings.EqualFold(name, d.kind) }) {
+			return usageError(fmt.Sprintf("unknown --type %q; the types are %s", d.kind, strings.Join(keyTypes(), ", ")))
+		}
 		d.pattern = args[0]
 		if !f.Changed("db") {
 			d.db = int(d.target.endpoint.database)
+		}
+		if err := d.confirm(streamsOf(cmd)); err != nil {
+			return err
 		}
 		ctx, stop := interruptible(cmd.Context())
 		defer stop()
 		return d.run(ctx, streamsOf(cmd))
 	}
 	return cmd
+}
+
+// keyTypes returns the names that TYPE can report for an existing key.
+func keyTypes() (names []string) {
+	for kind := range store.None {
+		names = append(names, kind.String())
+	}
+	return names
+}
+
+// matchesEveryKey reports whether a pattern, such as * or ?*, has only wildcards and matches every non-empty name.
+func matchesEveryKey(pattern string) bool {
+	rest := strings.Trim(pattern, "*")
+	return rest != pattern && (rest == "" || rest == "?")
+}
+
+// confirm asks a user at a terminal before every key is deleted.
+func (d *deletion) confirm(std streams) error {
+	in, isFile := std.in.(*os.File)
+	if d.yes || d.dryRun || !matchesEveryKey(d.pattern) || !isFile || !node.IsTerminal(in) || !node.IsTerminal(std.out) {
+		return nil
+	}
+	keys := "ALL keys"
+	if d.kind != "" {
+		keys += " of type " + d.kind
+	}
+	fmt.Fprintf(std.out, "This deletes %s in database %d of %s, and of its whole cluster if it has one.\n", keys, d.db, d.target.addr)
+	return (&change{std: std}).confirm("delete")
 }
 
 // interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal ends the process.

@@ -41,6 +41,7 @@ func TestDeleteRemovesOnlyMatchingKeys(t *testing.T) {
 	mustAsk(t, a, "SET a:1 kept", "SELECT 2", "MSET a:1 v a:2 v b:\x1b v", "HSET a:3 f v")
 	for _, step := range [][2]string{
 		{"b:* --dry-run", `b:\x1b`},
+		{"* --type rejson-rl", "Deleted 0 keys."},
 		{"a:* --type hash", "Deleted 1 key."},
 		{"a:* --count 1", "Deleted 2 keys."},
 		{"* --dry-run", `b:\x1b`},
@@ -49,6 +50,11 @@ func TestDeleteRemovesOnlyMatchingKeys(t *testing.T) {
 		if got := said(t, strings.Fields("delete -u redis://"+a.addr+"/2 "+step[0])...); got != step[1]+"\n" {
 			t.Errorf("delete %s printed %q, want %q", step[0], got, step[1])
 		}
+	}
+	var out strings.Builder
+	exit := run([]string{"delete", "*", "--type", "strings", "--addr", a.addr}, streams{nil, &out, &out})
+	if exit == 0 || !strings.Contains(out.String(), "the types are string, list") {
+		t.Errorf("delete --type strings: exit status %d: %s", exit, &out)
 	}
 	expectRefusal(t, a, "RM 0 MATCH", "syntax error")
 	expectRefusal(t, a, "RM 0 COUNT 0", "syntax error")
