@@ -93,6 +93,7 @@ func (m *clusterMode) join() error {
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
+	node.Handle(membership.CallACLLog, authPeers{srv}.serve)
 	node.Handle(membership.CallTurn, m.serveTurn)
 	node.Handle(membership.CallSample, srv.advisor.ServeSample)
 	srv.keyStats.Register(node)

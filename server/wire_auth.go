@@ -1,13 +1,17 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -25,7 +29,11 @@ func (srv *Server) openAuth() (err error) {
 
 func aclCommands() []local {
 	return adminRows(auth.Commands(), func(s *session) auth.Handler {
-		return auth.Handler{Authority: s.srv.auth, Committer: s.srv.shared, Caller: authConn{s}}
+		h := auth.Handler{Authority: s.srv.auth, Committer: s.srv.shared, Caller: authConn{s}}
+		if s.onStandalonePort() && s.srv.member.Supports(meta.FeatureRelease8) {
+			h.Peers = authPeers{s.srv}
+		}
+		return h
 	})
 }
 
@@ -57,6 +65,24 @@ func (srv *Server) RightsOf(from, name, password string) func(command string) bo
 // has the permissions of the default user, if that user needs no password.
 func (srv *Server) RightsOfNobody(from string, direct bool) func(command string) bool {
 	return srv.auth.AnonymousHTTPPermissions(from, direct)
+}
+
+// authPeers implements auth.Peers.
+type authPeers struct{ srv *Server }
+
+func (p authPeers) IDBase() uint64 { return p.srv.clients.IDBase() }
+
+func (p authPeers) Ask(request []byte, take func([]byte)) {
+	p.srv.member.AskPeers(membership.CallACLLog, request, func(reply []byte) bool {
+		take(reply)
+		return false
+	})
+}
+
+// serve handles membership.CallACLLog on its own goroutine, because encoding a long log would stall the bus.
+func (p authPeers) serve(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	request := bytes.Clone(body)
+	go func() { reply(p.srv.auth.ServeLog(request, p.IDBase())) }()
 }
 
 // authSessions implements auth.Sessions.

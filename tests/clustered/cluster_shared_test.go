@@ -46,6 +46,7 @@ func TestThreeNodes(t *testing.T) {
 		{"StandalonePortHidesTheCluster", standalonePortHidesTheCluster},
 		{"StandalonePortListsClientsOfAllNodes", standalonePortListsClientsOfAllNodes},
 		{"StandalonePortKillsAndUnblocksClientsOfAllNodes", standalonePortKillsAndUnblocksClientsOfAllNodes},
+		{"StandalonePortShowsDenialsOfAllNodes", standalonePortShowsDenialsOfAllNodes},
 		{"EachNodeIsAMaster", eachNodeIsAMaster},
 		{"JavaClientsCompleteTheirHandshakes", javaClientsCompleteTheirHandshakes},
 		{"LettuceFindsEachNodeInItsOwnReply", lettuceFindsEachNodeInItsOwnReply},

@@ -145,3 +145,48 @@ func standalonePortKillsAndUnblocksClientsOfAllNodes(t *testing.T, c *testcluste
 	harness.Expect(t, mailers[0], "PING", "PONG")
 	kill(mailers[2].Conn.LocalAddr().String(), "OK", mailers[2])
 }
+
+func standalonePortShowsDenialsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+	for i, node := range []int{1, 0, 2} {
+		w := harness.DialWire(t, c.Nodes[node].Addr())
+		harness.Expect(t, w, "ACL LOG RESET", "OK")
+		w.Do(t, fmt.Sprintf("AUTH stranger%d wrong", i))
+		denied := c.Nodes[node].Now().UnixMilli()
+		for _, n := range c.Nodes {
+			c.Await("the next entry will be newer", func() bool { return n.Now().UnixMilli() > denied+10 })
+		}
+	}
+	wantUsers := func(w *harness.Wire, command, want string) {
+		t.Helper()
+		reply := w.Do(t, command)
+		got := strings.Join(regexp.MustCompile(`stranger\d`).FindAllString(reply, -1), " ")
+		if got != want || strings.Contains(reply, "(error)") {
+			t.Errorf("%s lists %q, want %q:\n%s", command, got, want, reply)
+		}
+	}
+	wantUsers(harness.DialWire(t, c.Nodes[0].Addr()), "ACL LOG", "stranger1")
+
+	const all = "stranger2 stranger1 stranger0"
+	admin, slots := useStandalonePort(t, c), harness.DialWire(t, c.Nodes[2].AddrCluster())
+	wantUsers(admin, "ACL LOG", all)
+	wantUsers(admin, "ACL LOG 9223372036854775807", all)
+	wantUsers(admin, "ACL LOG 2", "stranger2 stranger1")
+	wantUsers(admin, "ACL LOG -1", "")
+	ids := map[string]bool{}
+	for _, id := range regexp.MustCompile(`"entry-id"\s.*`).FindAllString(admin.Do(t, "ACL LOG"), -1) {
+		ids[id] = true
+	}
+	if len(ids) != 3 {
+		t.Errorf("want three different entry IDs: %v", ids)
+	}
+	for _, other := range []string{"PING", "DEL " + keyLedBy(c, 0, "own"), "DEL " + keyLedBy(c, 1, "foreign")} {
+		harness.Expect(t, admin, "MULTI", "OK", "ACL LOG", "QUEUED", other, "QUEUED")
+		wantUsers(admin, "EXEC", all)
+	}
+
+	wantUsers(slots, "ACL LOG", "stranger2")
+	harness.Expect(t, slots, "ACL LOG RESET", "OK")
+	wantUsers(admin, "ACL LOG", "stranger1 stranger0")
+	harness.Expect(t, admin, "ACL LOG RESET", "OK")
+	wantUsers(admin, "ACL LOG", "")
+}

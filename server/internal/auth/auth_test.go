@@ -68,7 +68,7 @@ func (f *fixture) connect(user string) *fakeSession {
 // expect runs an ACL command and checks that its reply contains want.
 func (f *fixture) expect(caller Session, line, want string) {
 	f.t.Helper()
-	if got := admintest.Run(f.t, Commands(), Handler{f.Authority, f, caller}, line); !strings.Contains(got, want) {
+	if got := admintest.Run(f.t, Commands(), Handler{f.Authority, f, caller, nil}, line); !strings.Contains(got, want) {
 		f.t.Errorf("%s = %q, want %q", line, got, want)
 	}
 }

@@ -17,6 +17,7 @@ type Handler struct {
 	Authority *Authority
 	Committer Committer
 	Caller    Session
+	Peers     Peers // nil if ACL LOG covers only this node
 }
 
 // Commands returns the ACL command.
@@ -71,8 +72,8 @@ func Commands() []admin.Command[Handler] {
 				Name: "LOG", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "[count | RESET]",
 				Summary: "Lists recently denied commands and failed logins.",
-				Flags:   admin.Flags,
-			}, Run: Handler.showLog},
+				Flags:   admin.Flags | command.Unbounded,
+			}, Traits: admin.AllNodes, Run: Handler.showLog},
 			{Command: command.Command{
 				Name: "SAVE", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Writes the users to the ACL file.",
@@ -272,51 +273,4 @@ func (h Handler) setUser(c *engine.Call) {
 		return
 	}
 	c.Out.OK()
-}
-
-func (h Handler) showLog(c *engine.Call) {
-	count := int64(10)
-	switch {
-	case len(c.Args) > 3:
-		c.Out.Error(admin.ErrSubcommand(c))
-		return
-	case len(c.Args) == 3 && argv.Is(c.Args[2], "RESET"):
-		h.Authority.denials.Reset()
-		c.Out.OK()
-		return
-	case len(c.Args) == 3:
-		var ok bool
-		if count, ok = protocol.ParseInt(c.Args[2]); !ok {
-			c.Out.Error(protocol.ErrNotInteger)
-			return
-		}
-	}
-	entries := h.Authority.denials.Last(int(max(count, 0)))
-	c.Out.Array(len(entries))
-	for _, e := range entries {
-		writeDenial(c.Out, e, c.Now)
-	}
-}
-
-func writeDenial(out *protocol.Writer, e *acl.Entry, now int64) {
-	text := func(name, value string) {
-		out.BulkString(name)
-		out.BulkString(value)
-	}
-	number := func(name string, n int64) {
-		out.BulkString(name)
-		out.Int(n)
-	}
-	out.Map(10)
-	number("count", e.Count)
-	text("reason", e.Reason.String())
-	text("context", e.Context)
-	text("object", e.Object)
-	text("username", e.Username)
-	out.BulkString("age-seconds")
-	out.Double(float64(now-e.Updated) / 1000)
-	text("client-info", e.Client)
-	number("entry-id", e.ID)
-	number("timestamp-created", e.Created)
-	number("timestamp-last-updated", e.Updated)
 }

@@ -23,6 +23,9 @@ func (r *Registry) AdoptNodeNumber(node *cluster.Node, s *meta.State) {
 	}
 }
 
+// IDBase returns the start of the node's range of cluster-wide IDs, or 0 if the node has no number.
+func (r *Registry) IDBase() uint64 { return r.idBase.Load() }
+
 // publicIDBase returns the offset that replies add to local IDs. It is always 0 on a standalone node.
 func (r *Registry) publicIDBase() uint64 {
 	if r.o.Config.String("port-mode") != "standalone" {

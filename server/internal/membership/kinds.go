@@ -18,6 +18,7 @@ const (
 	CastLookups     = cluster.KindUser + 47 // a node's hits and misses
 	CallSample      = cluster.KindUser + 66 // a node's sampled accesses, for the advisor; since meta.FeatureRelease7
 	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
+	CallACLLog      = cluster.KindUser + 59 // reads or resets the ACL log; since meta.FeatureRelease8
 	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
 	CallDrain       = cluster.KindUser + 60 // waits for the writes that began before a fence; since meta.FeatureRelease6
 	CallKeys        = cluster.KindUser + 70 // a node's part of the key statistics; since meta.FeatureRelease7
