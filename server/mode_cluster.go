@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
@@ -48,14 +49,16 @@ func (m *clusterMode) session(s *session) clusterSession { return clusterSession
 
 func (m *clusterMode) followConfig() {
 	cfg := m.srv.config
-	cfg.OnChanges([]string{"bind", "port", "tls-port"}, func() error { return errDoorsOfMember })
+	for _, name := range []string{"bind", "port", "tls-port"} {
+		cfg.OnCheck(name, func(_, _ *config.Value) error { return errDoorsOfMember })
+	}
 	cfg.OnChanges([]string{"appendfsync"}, m.adoptWALSync)
 	cfg.OnChanges([]string{"fill-rate"}, m.adoptFillRate)
 	cfg.OnChanges([]string{"cluster-max-write"}, m.adoptLargestWrite)
 	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
 	cfg.OnChanges([]string{"read-leases"}, m.adoptReadLeases)
 	cfg.OnChanges([]string{"save"}, m.warnOfSave)
-	cfg.OnChanges([]string{"appendonly"}, func() error { return errLogOfMember })
+	cfg.OnCheck("appendonly", func(_, _ *config.Value) error { return errLogOfMember })
 	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
@@ -58,10 +59,17 @@ func (c clusterSettings) Joining() bool { return c.srv.admission.joining.Load() 
 
 func (c clusterSettings) Settings() map[string]string { return c.srv.shared.ClusterSettings() }
 
+func (c clusterSettings) Preview(pairs []string, local bool) (config.Preview, error) {
+	return c.srv.shared.Preview(pairs, local)
+}
+
+func (c clusterSettings) Save(names []string) error { return c.srv.shared.Save(names) }
+
 // clusterAdminConn implements clusteradmin.Conn.
 type clusterAdminConn struct{ s *session }
 
 func (c clusterAdminConn) SeesCluster() bool        { return c.s.mayDiscoverCluster() }
+func (c clusterAdminConn) Local() bool              { return c.s.onThisMachine() }
 func (c clusterAdminConn) OnClusterPort() bool      { return c.s.onClusterPort }
 func (c clusterAdminConn) OnReplicaPort() bool      { return c.s.onReplicaPort }
 func (c clusterAdminConn) Master() cluster.NodeID   { return c.s.master() }

@@ -63,12 +63,18 @@ func sameLines(a, b *Value) bool {
 // reread returns the values that a restart would load, in the order of refs. It reads files
 // without holding mu, so that a stalled file system does not block readers.
 func (c *Config) reread() ([]*Value, error) {
+	next, err := c.restarted()
+	return next.loaded, err
+}
+
+// restarted returns the configuration that a restart would load.
+func (c *Config) restarted() (*Config, error) {
 	c.mu.Lock()
 	args, environ, stdin := c.placed(), c.sources.environ, c.sources.stdin.Bytes()
 	c.mu.Unlock()
 	now := newConfig(c.env.memory)
 	err := now.Load(args, environ, bytes.NewReader(stdin))
-	return now.loaded, err
+	return now, err
 }
 
 // noteRewritten records the values that Rewrite has stored, so that the next Reload

@@ -15,7 +15,7 @@ func TestRewriteDoesNotBlockReaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan error)
-	go func() { done <- c.rewriteFile(nil) }()
+	go func() { done <- c.rewriteFile(c.refs, nil) }()
 	pipe, err := os.OpenFile(c.file, os.O_WRONLY, 0) // returns once the rewrite has opened the file
 	if err != nil {
 		t.Fatal(err)

@@ -68,7 +68,7 @@ func FuzzARewrittenFileReadsBack(f *testing.F) {
 		}
 		_ = c.Set([]string{name, value}, true)
 		c.file = "/nonexistent/fuzz.conf"
-		next := c.rewritten(text)
+		next := c.rewritten(text, c.refs)
 		again := newConfig(10 * gib)
 		if faults := again.readText("next", next, fromFile, nil); len(faults) > 0 {
 			t.Fatalf("%q became %q: %v", text, next, faults)
@@ -78,7 +78,7 @@ func FuzzARewrittenFileReadsBack(f *testing.F) {
 				t.Errorf("%q became %q: %s is %q, want %q", text, next, r.set.Name, got.String(), r.String())
 			}
 		}
-		if third := c.rewritten(next); third != next {
+		if third := c.rewritten(next, c.refs); third != next {
 			t.Errorf("%q was rewritten once more into %q", next, third)
 		}
 	})

@@ -60,6 +60,10 @@ type SharedConfig interface {
 	Joining() bool
 	// Settings returns the settings that the cluster stores. The caller must not modify the map.
 	Settings() map[string]string
+	// Preview validates the arguments of CONFIG SET. Its error is a reply.
+	Preview(pairs []string, local bool) (config.Preview, error)
+	// Save writes the named settings to the configuration file. Its error is a reply.
+	Save(names []string) error
 }
 
 // Conn is the calling connection.
@@ -76,6 +80,8 @@ type Conn interface {
 	Master() cluster.NodeID
 	// OnThisHost reports whether the client runs on the same host as the node.
 	OnThisHost() bool
+	// Local reports whether the client counts as local for enable-protected-configs.
+	Local() bool
 	// MayRun reports whether the client's user may run a command that has no keys.
 	MayRun(command string) bool
 	// SetReadAge sets how stale the connection's reads may be, starting with the given call.

@@ -48,3 +48,8 @@ const errSplitUnknown = protocol.Error("UNKNOWNOUTCOME The split was not confirm
 
 // errCannotSplit starts with a text that makes `cached split` retry.
 func errCannotSplit(why error) error { return protocol.Errorf("ERR cannot split: %s", why) }
+
+const (
+	errMayNotSet  = protocol.Error("NOPERM changing a setting requires permission to run CONFIG SET")
+	errMayNotSave = protocol.Error("NOPERM saving a setting requires permission to run CONFIG REWRITE")
+)

@@ -41,9 +41,15 @@ func NodeCommands() []admin.Command[Handler] {
 			}, Run: Handler.nodeAdvice},
 			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
+				Syntax:  "[RESTART | CHECK parameter value [parameter value ...] | SAVE parameter [parameter ...]]",
 				Summary: "Returns this node's settings as JSON, including where each value came from.",
-				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
-			}, Run: Handler.nodeConfig},
+				Notes: []string{
+					"RESTART returns the settings that a restart would change.",
+					"CHECK validates values without applying them, and requires permission to run CONFIG SET.",
+					"SAVE writes the named settings to the configuration file, and requires permission to run CONFIG REWRITE.",
+				},
+				Flags: admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeConfig, Secret: Handler.isSecretSetting, Subjects: Handler.savedSettings},
 			{Command: command.Command{
 				Name: "DRAIN", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node",
@@ -165,18 +171,6 @@ func (h Handler) nodeActivity(c *engine.Call) { replyJSON(c, h.reports.Activity(
 func (h Handler) nodeHistory(c *engine.Call) { replyJSON(c, h.reports.History()) }
 
 func (h Handler) nodeAdvice(c *engine.Call) { replyJSON(c, h.reports.Advice()) }
-
-// nodeConfig lists each setting with the source of its value. The source of a value that CONFIG SET
-// has stored in the cluster's metadata is "cluster".
-func (h Handler) nodeConfig(c *engine.Call) {
-	origins, shared := h.config.Origins(), h.shared.Settings()
-	for i := range origins {
-		if _, ok := shared[origins[i].Name]; ok {
-			origins[i].From = "cluster"
-		}
-	}
-	replyJSON(c, origins)
-}
 
 func (h Handler) nodeStatus(c *engine.Call) {
 	h.showStatus(c, func(st *cluster.Status) any { return st })

@@ -51,6 +51,18 @@ func (r *Replicated) set(pairs []string, local bool) error {
 	return cfg.Set(lowered, local)
 }
 
+func (r *Replicated) preview(pairs []string, local bool) (config.Preview, error) {
+	p, err := r.o.Config.Preview(pairs, local)
+	if err != nil {
+		return p, err
+	}
+	_, shared, err := splitSettings(r.o.Config, pairs)
+	if err != nil {
+		return p, err
+	}
+	return p, r.checkUpgraded(shared)
+}
+
 // cutLowerMaxMemory separates the pair that lowers maxmemory, if there is one, from the other pairs.
 func cutLowerMaxMemory(cfg *config.Config, pairs []string) (rest, lowered []string) {
 	for pair := range slices.Chunk(pairs, 2) {

@@ -54,6 +54,8 @@ type backend interface {
 	commit(caller auth.Session, plan func() (change, error)) error
 	// set changes settings, as described at Store.set.
 	set(pairs []string, local bool) error
+	// preview validates settings, as described at Store.Preview.
+	preview(pairs []string, local bool) (config.Preview, error)
 	clusterSettings() map[string]string
 }
 
@@ -85,6 +87,14 @@ func (b *standalone) set(pairs []string, local bool) error {
 	return b.store.o.Config.Set(pairs, local)
 }
 
+func (b *standalone) preview(pairs []string, local bool) (config.Preview, error) {
+	p, err := b.store.o.Config.Preview(pairs, local)
+	for i := range p.Steps {
+		p.Steps[i].Shared = false
+	}
+	return p, err
+}
+
 func (*standalone) clusterSettings() map[string]string { return nil }
 
 // ChangeUsers implements auth.Committer.
@@ -98,6 +108,34 @@ func (s *Store) ChangeUsers(caller auth.Session, plan func() (auth.Change, error
 // set changes the settings in pairs, which alternates names and values. Settings that are not cluster-wide
 // change only on this node. local reports whether the request comes from this machine.
 func (s *Store) set(pairs []string, local bool) error { return s.backend.set(pairs, local) }
+
+// Preview validates the arguments of CONFIG SET and describes their effect. Its error is a reply.
+func (s *Store) Preview(pairs []string, local bool) (config.Preview, error) {
+	p, err := s.backend.preview(pairs, local)
+	if err != nil {
+		return p, errConfigSet(err)
+	}
+	return p, nil
+}
+
+// Save writes the named settings to the configuration file. Its error is a reply.
+func (s *Store) Save(names []string) error {
+	var kept []config.Kept
+	for _, name := range names {
+		switch strings.ToLower(name) {
+		case "dir":
+			if err := s.o.Disk.CheckDir(); err != nil {
+				return errConfigSet(err)
+			}
+		case "requirepass": // a "user default" line would restore the old password
+			kept = []config.Kept{{Name: "user", Lines: s.o.Users.ConfigLines()}}
+		}
+	}
+	if err := s.o.Config.Save(names, kept...); err != nil {
+		return errConfigSet(err)
+	}
+	return nil
+}
 
 // ClusterSettings returns the settings that the cluster stores, or nil on a standalone node. The caller
 // must not modify the map.

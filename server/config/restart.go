@@ -1,0 +1,89 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"strings"
+)
+
+// Restart describes how a restart with the same flags and environment would change the settings.
+type Restart struct {
+	File    string  `json:"file,omitempty"`    // the configuration file
+	Invalid string  `json:"invalid,omitempty"` // where the errors are that would prevent the start
+	Changes []Drift `json:"changes"`
+}
+
+// Drift is a setting that a restart would change. Secrets are redacted.
+type Drift struct {
+	Name  string `json:"setting"`
+	Value string `json:"value"`
+	Next  string `json:"after_restart"`
+	From  string `json:"from"` // the source of Next, as in Origin
+}
+
+// Restart rereads the configuration and compares it with the values in effect.
+func (c *Config) Restart() Restart {
+	result := Restart{File: c.File(), Changes: []Drift{}}
+	if info, err := os.Stat(result.File); err == nil && !info.Mode().IsRegular() {
+		return result // a pipe cannot be read twice
+	}
+	next, err := c.restarted()
+	if err != nil {
+		result.Invalid = faultPlaces(err)
+		return result
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, r := range c.refs {
+		now, then := r.Value(), next.refs[i]
+		if r.set.FileOnly && c.loaded != nil {
+			now = c.loaded[i] // Rewrite updates only this copy
+		}
+		if r.derived() || sameEffect(r.set, now, then.Value()) {
+			continue
+		}
+		d := Drift{Name: r.set.Name, Value: shownAsWritten(r.set, now), Next: shownAsWritten(r.set, then.Value()), From: then.where}
+		if then.from == fromDefault {
+			d.From = "default"
+		}
+		result.Changes = append(result.Changes, d)
+	}
+	return result
+}
+
+func sameEffect(s *Setting, a, b *Value) bool {
+	noMaster := func(v *Value) bool { return v.text == "" || strings.EqualFold(v.text, "no one") }
+	if s.FileOnly {
+		return sameLines(a, b)
+	}
+	return same(a, b) || s.Name == "replicaof" && noMaster(a) && noMaster(b)
+}
+
+// derived reports whether the node chose the value itself, as it will again after a restart.
+func (r *Ref) derived() bool {
+	return r.from == fromSet && r.where != "CONFIG SET" && r.set.Name != "replicaof"
+}
+
+// faultPlaces omits the faults' texts, because a misspelled line may contain a password.
+func faultPlaces(err error) string {
+	var faults Faults
+	errors.As(err, &faults)
+	var places []string
+	for _, f := range faults {
+		if f.Where != "" {
+			places = append(places, f.Where)
+		}
+	}
+	if len(places) == 0 {
+		return "the settings"
+	}
+	return strings.Join(places, ", ")
+}
+
+// shownAsWritten is like shown, but keeps units.
+func shownAsWritten(s *Setting, v *Value) string {
+	if s.Secret || s.Private {
+		return shown(s, v)
+	}
+	return v.written
+}
