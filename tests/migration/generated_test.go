@@ -383,7 +383,7 @@ func (tr *trial) judge(targetAddr string) (outcome string) {
 	return outcomeRepaired
 }
 
-var printedCommand = regexp.MustCompile(`(?m)^\s+redis-cli -h (\S+) -p (\d+) (.*)$`)
+var printedCommand = regexp.MustCompile(`(?m)^\s+redis-cli (?:--.* )?-h (\S+) -p (\d+) (.*)$`)
 
 func (tr *trial) runPrintedCommands() {
 	for _, line := range printedCommand.FindAllStringSubmatch(tr.m.printed(), -1) {

@@ -213,7 +213,7 @@ func (m *migration) cutOver() {
 
 // undo runs the commands that the cutover printed.
 func (m *migration) undo() {
-	for _, line := range regexp.MustCompile(`redis-cli -h (\S+) -p (\d+) (.*)`).FindAllStringSubmatch(m.printed(), -1) {
+	for _, line := range regexp.MustCompile(`redis-cli (?:--.* )?-h (\S+) -p (\d+) (.*)`).FindAllStringSubmatch(m.printed(), -1) {
 		dial(m.t, line[1]+":"+line[2]).run("%s", line[3])
 	}
 }

@@ -105,12 +105,11 @@ func (f addressFlag) Set(text string) error {
 
 // resolveTarget applies --port and reduces a subcommand's address to host:port, which is safe to print.
 func resolveTarget(cmd *cobra.Command, _ []string) error {
-	flag := cmd.Flags().Lookup("addr")
-	if flag == nil {
+	t := targetOf(cmd)
+	if t == nil {
 		return nil
 	}
-	t := flag.Value.(addressFlag).target
-	if !flag.Changed && !cmd.Flags().Changed("uri") {
+	if !cmd.Flags().Changed("addr") && !cmd.Flags().Changed("uri") {
 		t.addr = ""
 	}
 	e, err := parseEndpoint(t.addr)
@@ -125,6 +124,18 @@ func resolveTarget(cmd *cobra.Command, _ []string) error {
 		e.port = strconv.Itoa(int(t.port))
 	}
 	t.setEndpoint(e)
+	t.root = cmd.Root()
+	if t.askPass {
+		t.pass, err = readPassword(streamsOf(cmd))
+	}
+	return err
+}
+
+// targetOf returns the node that a subcommand connects to, or nil if it has no connection flags.
+func targetOf(cmd *cobra.Command) *target {
+	if flag := cmd.Flags().Lookup("addr"); flag != nil {
+		return flag.Value.(addressFlag).target
+	}
 	return nil
 }
 

@@ -39,6 +39,10 @@ output gives that reason instead of a prediction.`,
 		if err := a.view(&r, "NODE", "ADVICE"); err != nil {
 			return err
 		}
+		r.Note = t.runnable(r.Note)
+		for i := range r.Advice {
+			r.Advice[i].Command = t.runnable(r.Advice[i].Command)
+		}
 		if *asJSON {
 			output.value = "json"
 		}

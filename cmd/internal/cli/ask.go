@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster"
@@ -32,6 +33,9 @@ type target struct {
 	endpoint                 endpoint // the address as the user gave it; flags override its credentials
 	ignoreEnvironment        bool     // the password is never taken from environment variables
 	side                     string   // "from" or "to" in a migration; otherwise ""
+
+	askPass bool
+	root    *cobra.Command // for recognizing suggested commands; see runnable
 }
 
 // ofConnection marks the flags that all tools have in common.
@@ -52,6 +56,7 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 	c.Var(addressFlag{t}, "addr", "`host:port` or URL of the node (any node of a cluster)")
 	c.Uint16VarP(&t.port, "port", "p", 0, "`port` of the node; overrides the port in --addr")
 	c.StringVarP(&t.pass, "pass", "a", "", "`password` to authenticate with; other users of this machine can see it in the process list")
+	c.BoolVar(&t.askPass, "askpass", false, "prompt for the password, or read it from standard input")
 	c.StringVar(&t.user, "user", "", "`name` of the user to authenticate as")
 	c.StringVar(&t.passwordFile, "password-file", "", "`file` containing the password")
 	c.BoolVar(&t.tls, "tls", false, "connect with TLS (to the node's tls-port)")

@@ -29,11 +29,13 @@ type change struct {
 
 // outcome is what a tool has changed.
 type outcome struct {
-	State  string               `json:"state"` // "drained", "carrying", "removed", "recovered", "begun", ...
-	Node   string               `json:"node,omitempty"`
-	Losses *losses              `json:"losses,omitempty"`
-	Split  *cluster.SplitStatus `json:"split,omitempty"` // of a dry run
-	text   string
+	State   string               `json:"state"` // "drained", "carrying", "removed", "recovered", "begun", ...
+	Node    string               `json:"node,omitempty"`
+	Losses  *losses              `json:"losses,omitempty"`
+	Split   *cluster.SplitStatus `json:"split,omitempty"` // of a dry run
+	Nodes   []*nodePlan          `json:"nodes,omitempty"` // of config set
+	Skipped []string             `json:"skipped,omitempty"`
+	text    string
 }
 
 func (o outcome) writeTable(w io.Writer, _ style) error {
@@ -195,7 +197,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 	c.outcome.State = state
 	if c.noWait {
 		c.outcome.State = "begun"
-		fmt.Fprintf(c.std.out, "started; follow the progress with cached status --watch\n")
+		c.suggest("started; follow the progress with cached status --watch")
 		return nil
 	}
 	look := style{terminal: node.IsTerminal(c.std.out)}
@@ -212,7 +214,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 			}
 			fmt.Fprintf(c.std.out, "%s %s\n", id, done)
 			if state == "drained" {
-				fmt.Fprintln(c.std.out, stopAdvice(s, id))
+				c.suggest(stopAdvice(s, id))
 			}
 			return nil
 		}
@@ -243,6 +245,9 @@ func stuck(s *cluster.Status, id string) error {
 	}
 	return nil
 }
+
+// suggest prints a line that contains a command.
+func (c *change) suggest(line string) { fmt.Fprintln(c.std.out, c.runnable(line)) }
 
 func (c *change) tell(look style, line string) {
 	if look.terminal {

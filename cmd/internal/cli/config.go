@@ -14,11 +14,11 @@ import (
 func newConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Inspect settings",
+		Short: "Inspect, compare and change settings",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newConfigShowCommand())
+	cmd.AddCommand(newConfigShowCommand(), newConfigSetCommand(), newConfigDiffCommand())
 	return cmd
 }
 

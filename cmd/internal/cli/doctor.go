@@ -22,8 +22,8 @@ func newDoctorCommand() *cobra.Command {
 		Short: "Check the machine, configuration and cluster for problems",
 		Long: `Check a running node's machine, configuration and cluster, and suggest a fix for each problem.
 The machine checks cover memory, swap, open files, the clock, CPUs and container limits. The
-cluster checks cover releases, replicas, zones, clocks and unreachable ports.
-This command changes nothing.
+cluster checks cover releases, replicas, zones, clocks and unreachable ports. It also warns about
+settings that a restart would change on any node. This command changes nothing.
 
 The machine checks are skipped unless you run the command on the node's machine. The command
 connects only to the ports that the nodes announce.
@@ -38,6 +38,10 @@ service is partly unavailable or is at risk of an outage.`,
 	t.addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		d := examine(&t)
+		for i := range d.Findings {
+			f := &d.Findings[i]
+			f.What, f.Remedy = t.runnable(f.What), t.runnable(f.Remedy)
+		}
 		if err := output.print(cmd.OutOrStdout(), d); err != nil {
 			return err
 		}
@@ -132,6 +136,7 @@ func examine(t *target) *diagnosis {
 	} else {
 		d.configuration(settings, info)
 	}
+	d.restart(a)
 	if hint := a.sizeHint(); hint != "" {
 		d.warn("configuration", "run cached advise for the predictions and the command to apply them", "%s", hint)
 	}
@@ -181,7 +186,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	switch {
 	case s.Copies == 0: // the node has not joined a cluster
 	case s.Copies == 1:
-		d.warn(about, "run at least 3 nodes, then send CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
+		d.warn(about, "run at least 3 nodes, then run cached config set replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
 		d.warn(about, fmt.Sprintf("add nodes with --join until the cluster has %d nodes", s.Copies), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
 	case len(s.Problems) == 0:

@@ -13,10 +13,6 @@ func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]s
 		if o.Name == "dir" {
 			dir = o.Value
 		}
-		if (o.Name == "save" || o.Name == "appendonly") && o.From == "CONFIG SET" {
-			d.warn(about, "set the same value in the node's configuration file or flags, then run cached check-config",
-				"%s was changed with CONFIG SET, but a restart resets it to the value in the configuration file or flags. If that value differs, the node may not load its current data", o.Name)
-		}
 	}
 	// With port-mode standalone, INFO hides the cluster.
 	clustered := info["cluster_enabled"] == "1" || cfg.Bool("cluster-enabled") || cfg.String("join") != ""

@@ -10,7 +10,7 @@ import (
 // warnOfDrain prints the consequence of moving all replicas off n, if there is one.
 func (c *change) warnOfDrain(s *cluster.Status, n *cluster.NodeStatus) {
 	if text := drainWarning(s, n); text != "" {
-		fmt.Fprintln(c.std.err, "warning:", text)
+		fmt.Fprintln(c.std.err, "warning:", c.runnable(text))
 	}
 }
 

@@ -122,7 +122,11 @@ func execute(root *cobra.Command, args []string, stderr io.Writer) (exit int) {
 	case errors.As(err, &status):
 		return int(status)
 	case began && !errors.As(err, &misuse):
-		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), redactURLs(err))
+		message := redactURLs(err)
+		if t := targetOf(cmd); t != nil {
+			message = t.runnable(message)
+		}
+		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), message)
 		return exitFailed
 	}
 	fmt.Fprintf(stderr, "%s: %v\n\n", cmd.CommandPath(), redactURLs(err))

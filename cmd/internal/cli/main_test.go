@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -164,12 +165,18 @@ type process struct {
 
 func startProcess(t *testing.T, args ...string) *process {
 	t.Helper()
+	return startProcessWithFile(t, nil, args...)
+}
+
+// startProcessWithFile puts file, which has at most one element, before all flags.
+func startProcessWithFile(t *testing.T, file []string, args ...string) *process {
+	t.Helper()
 	free, err := port.Free()
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &process{t: t, out: new(bytes.Buffer), port: strconv.Itoa(free)}
-	p.cmd = suite.EndWithParent(exec.Command(os.Args[0], append([]string{"--port", p.port, "--bind", "127.0.0.1", "--maxmemory", "64mb"}, args...)...))
+	p.cmd = suite.EndWithParent(exec.Command(os.Args[0], slices.Concat(file, []string{"--port", p.port, "--bind", "127.0.0.1", "--maxmemory", "64mb"}, args)...))
 	p.cmd.Env = append(os.Environ(), "TEST_AS_MAIN=1")
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	if err := p.cmd.Start(); err != nil {

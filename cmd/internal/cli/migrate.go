@@ -66,7 +66,8 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 		if o.To, err = to.resolve(); err != nil {
 			return err
 		}
-		return runMigration(o, streamsOf(cmd))
+		from.root = cmd.Root()
+		return runMigration(o, &from.target, streamsOf(cmd))
 	}
 	return cmd
 }
@@ -117,20 +118,24 @@ func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 	return nil, errors.New(err.Error())
 }
 
-func runMigration(o migrate.Options, std streams) error {
+func runMigration(o migrate.Options, source *target, std streams) error {
 	outliveReader()
 	changing := new(sync.Mutex)
 	o.Changing = changing
 	ctx, stop := cancelOnSignal(changing)
 	defer stop()
 	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
-	o.Print, o.Progress = screen.print, screen.progress
+	o.Print = func(line string) { screen.print(source.runnable(line)) }
+	o.Progress = screen.progress
 	if !o.Scan && !o.AutoCutover {
 		requests := make(chan migrate.Request)
 		o.Requests = requests
 		go readRequests(ctx, std.in, requests, screen) // a read of standard input cannot be interrupted
 	}
-	return migrate.Run(ctx, o)
+	if err := migrate.Run(ctx, o); err != nil {
+		return errors.New(source.runnable(err.Error()))
+	}
+	return nil
 }
 
 // cancelOnSignal returns a context that the first terminating signal cancels. A later signal ends

@@ -104,7 +104,7 @@ func (c *change) recover(names []string) error {
 		return err
 	}
 	c.led(to)
-	fmt.Fprintln(c.std.out, "Recovered. Start replacement nodes with --join, and follow the resync with cached status --watch.")
+	c.suggest("Recovered. Start replacement nodes with --join, and follow the resync with cached status --watch.")
 	return nil
 }
 

@@ -48,7 +48,7 @@ func (c *change) recoverSaved(action string) error {
 	}
 	c.led(a)
 	c.outcome = outcome{State: "recovered", Losses: loss}
-	fmt.Fprintln(c.std.out, "Recovered. Follow the resync with cached status --watch.")
+	c.suggest("Recovered. Follow the resync with cached status --watch.")
 	return nil
 }
 

@@ -73,7 +73,7 @@ func (c *change) split(dryRun bool, timeout time.Duration) error {
 		return err
 	}
 	c.outcome.State = "split"
-	fmt.Fprintf(c.std.out, "The cluster now has %d partitions. Follow their moves with cached status --watch.\n", layout.SplitCount)
+	c.suggest(fmt.Sprintf("The cluster now has %d partitions. Follow their moves with cached status --watch.", layout.SplitCount))
 	return nil
 }
 
@@ -94,7 +94,7 @@ func (c *change) retrySplit(a *asked, deadline time.Time) error {
 		if !time.Now().Before(deadline) {
 			return errors.New(reason)
 		}
-		fmt.Fprintf(c.std.err, "%s (retrying)\n", reason)
+		fmt.Fprintf(c.std.err, "%s (retrying)\n", c.runnable(reason))
 		time.Sleep(min(wait, time.Until(deadline)))
 	}
 }

@@ -120,12 +120,12 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 		if watch && look.terminal {
 			page.WriteString(clearScreen)
 		}
-		if state, err = s.write(&page, reply, look); err != nil {
+		if state, err = s.write(&page, t.runnableJSON(reply), look); err != nil {
 			return "", fmt.Errorf("cannot parse the reply from %s: %w", a.addr, err)
 		}
 		if s.hints {
 			if hint := a.sizeHint(); hint != "" {
-				fmt.Fprintf(&page, "\nnote: %s Run cached advise for details.\n", hint)
+				fmt.Fprintf(&page, "\nnote: %s %s\n", hint, t.runnable("Run cached advise for details."))
 			}
 		}
 		if _, err := out.Write(page.Bytes()); err != nil || !watch {

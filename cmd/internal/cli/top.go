@@ -114,6 +114,7 @@ func (s *topSource) ask(addr string, into any, words ...string) error {
 // look takes one snapshot.
 func (s *topSource) look() (*topView, error) {
 	v := &topView{Time: time.Now().UnixMilli(), Figures: map[string]float64{}, Silent: []string{}}
+	v.statusCommand = s.target.runnable("cached status")
 	var nodes []cluster.NodeStatus
 	var err error
 	if !s.alone {
@@ -225,6 +226,8 @@ type topView struct {
 
 	// PerReplica is set if an eviction or expiration counts on every replica, because a node runs an older release.
 	PerReplica bool `json:"removals_per_replica,omitempty"`
+
+	statusCommand string // cached status with the connection options
 
 	hasOldNode bool
 	uses       float64 // of all keys, a second

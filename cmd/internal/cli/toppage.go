@@ -173,7 +173,7 @@ func (v *topView) summary() []line {
 		{fmt.Sprintf("%s %d   evicted/s%s %.0f   expired/s%s %.0f   %s   cpu %.0f %%", keys, v.Memory.Keys, scope, f["evicted_per_second"], scope, f["expired_per_second"], v.Memory.Policy, 100*f["processors"]), plain},
 	}
 	if n := f["partitions_leaderless"]; n > 0 {
-		page = append(page, line{fmt.Sprintf("%.0f partitions have no leader; run cached status for details", n), red})
+		page = append(page, line{fmt.Sprintf("%.0f partitions have no leader; run %s for details", n, v.statusCommand), red})
 	}
 	for _, s := range v.Silent {
 		page = append(page, line{s, red})

@@ -119,7 +119,8 @@ func (n *fencedNode) release() error {
 	})
 }
 
-// undoCommands returns the shell commands that make the servers accept writes.
+// undoCommands returns the shell commands that make the servers accept writes. Package cli adds
+// the options for TLS and authentication.
 func undoCommands(nodes []*fencedNode) string {
 	var lines []string
 	for _, n := range nodes {
@@ -129,5 +130,5 @@ func undoCommands(nodes []*fencedNode) string {
 			lines = append(lines, cli+"CONFIG REWRITE")
 		}
 	}
-	return strings.Join(lines, "\n") + "\nIf the source requires a password or TLS, add the redis-cli flags (such as --askpass or --tls) before -h."
+	return strings.Join(lines, "\n") + "\nOn another machine, adjust any file names in the redis-cli flags."
 }

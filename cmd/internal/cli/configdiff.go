@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/cachedserver/cached/server/config"
+)
+
+func newConfigDiffCommand() *cobra.Command {
+	var t target
+	cmd := &cobra.Command{
+		Use:   "diff",
+		Short: "Show settings that differ between nodes, or that a restart would change",
+		Long: `Compare the settings of all nodes with each other, and with the values that each node would load
+from its file, environment and flags at a restart. Secrets are masked, so the comparison between
+nodes shows only whether they are set.
+
+The exit code is 0 if nothing differs, 4 if something does, and 1 if a node could not be checked.`,
+		Args: cobra.NoArgs,
+	}
+	withIdentity := cmd.Flags().Bool("all", false, "also compare names, addresses and paths between nodes")
+	output := addOutput(cmd.Flags(), "table", "json")
+	t.addFlags(cmd.Flags())
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		a, err := t.dial()
+		if err != nil {
+			return err
+		}
+		defer a.close()
+		all, err := a.configNodes(nil)
+		if err != nil {
+			return err
+		}
+		defer all.close()
+		d := all.diff(*withIdentity)
+		return cmp.Or(output.print(cmd.OutOrStdout(), d), d.exit())
+	}
+	return cmd
+}
+
+// identitySetting matches the settings that are expected to differ between nodes.
+var identitySetting = regexp.MustCompile(`(^|-)(port|bind|dir)$|file$|filename$|announce|^advertise|^(node-id|zone|join|include|unixsocket|cluster-enabled|bootstrap-expect|partitions)$`)
+
+type configDiff struct {
+	Between   map[string]map[string]string `json:"between_nodes"` // values by setting and node
+	Restart   []restartFinding             `json:"restart"`
+	Unchecked map[string]string            `json:"unchecked"` // reasons by node
+}
+
+// restartFinding is a setting that a restart would change, or an error that would prevent the restart.
+type restartFinding struct {
+	Node          string `json:"node"`
+	*config.Drift        // nil for an error
+	What          string `json:"what"`
+	Remedy        string `json:"remedy"`
+}
+
+func (c *configNodes) diff(withIdentity bool) *configDiff {
+	d := &configDiff{map[string]map[string]string{}, []restartFinding{}, map[string]string{}}
+	for _, n := range c.nodes {
+		var settings origins
+		if n.conn != nil {
+			n.err = cmp.Or(n.conn.view(&settings, "NODE", "CONFIG"), n.err)
+		}
+		if errors.Is(n.err, errOldRelease) {
+			d.Unchecked[n.name] = "its release does not report what a restart would change"
+		} else if n.err != nil {
+			d.Unchecked[n.name] = n.err.Error()
+		}
+		d.Restart = append(d.Restart, n.restartFindings()...)
+		for _, o := range settings {
+			if d.Between[o.Name] == nil {
+				d.Between[o.Name] = map[string]string{}
+			}
+			d.Between[o.Name][n.name] = o.Value
+		}
+	}
+	maps.DeleteFunc(d.Between, func(name string, values map[string]string) bool {
+		return len(slices.Compact(slices.Sorted(maps.Values(values)))) == 1 || !withIdentity && identitySetting.MatchString(name)
+	})
+	return d
+}
+
+func (n *configNode) restartFindings() (list []restartFinding) {
+	if where := n.restart.Invalid; where != "" {
+		return []restartFinding{{n.name, nil, "a restart of " + n.name + " would fail because its configuration is invalid",
+			"correct " + where + "; cached check-config on the node's machine explains the errors"}}
+	}
+	for _, d := range n.restart.Changes {
+		what := fmt.Sprintf("a restart of %s would change %s from %s to %s (%s)", n.name, d.Name, cmp.Or(d.Value, `""`), cmp.Or(d.Next, `""`), d.From)
+		if d.Name == "save" || d.Name == "appendonly" || d.Name == "dir" {
+			what += ", so the node may not load its current data"
+		}
+		file := d.From
+		if file == "default" {
+			file = n.restart.File
+		}
+		list = append(list, restartFinding{n.name, &d, what, "to keep the current value, " + cmp.Or(n.overrideFix(d), "set it in "+file)})
+	}
+	return list
+}
+
+func (d *configDiff) exit() error {
+	switch {
+	case len(d.Unchecked) > 0:
+		return exitStatus(exitFailed)
+	case len(d.Between)+len(d.Restart) > 0:
+		return exitStatus(exitDegraded)
+	}
+	return nil
+}
+
+func (d *configDiff) writeTable(w io.Writer, _ style) error {
+	t := table(w)
+	if d.exit() == nil {
+		fmt.Fprintln(t, "No setting differs between nodes, and a restart would change none.")
+	}
+	if len(d.Between) > 0 {
+		fmt.Fprintln(t, "SETTING\tNODE\tVALUE")
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Between)) {
+		for _, node := range slices.Sorted(maps.Keys(d.Between[name])) {
+			fmt.Fprintf(t, "%s\t%s\t%s\n", name, node, orDash(d.Between[name][node]))
+		}
+	}
+	for _, f := range d.Restart {
+		fmt.Fprintf(t, "warning: %s\n  fix: %s\n", f.What, f.Remedy)
+	}
+	for _, node := range slices.Sorted(maps.Keys(d.Unchecked)) {
+		fmt.Fprintf(t, "not checked: %s: %s\n", node, d.Unchecked[node])
+	}
+	return t.Flush()
+}
