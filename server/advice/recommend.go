@@ -3,6 +3,7 @@ package advice
 import (
 	"fmt"
 	"math"
+	"net"
 	"strings"
 )
 
@@ -36,7 +37,7 @@ func (r *Report) Recommend(nodes []Node) {
 		r.add("", "More memory would make little difference to the hit ratio.")
 	}
 	if disposable {
-		r.recommendPolicy(own, nodes[0])
+		r.recommendPolicy(own)
 	}
 	r.explainMisses()
 }
@@ -72,7 +73,7 @@ func (r *Report) recommendLess(own *Curve, nodes []Node) bool {
 	return false
 }
 
-func (r *Report) recommendPolicy(own *Curve, node Node) {
+func (r *Report) recommendPolicy(own *Curve) {
 	best := *own
 	for _, c := range r.Curves {
 		if c.Points[Current].HitRatio > best.Points[Current].HitRatio {
@@ -80,7 +81,7 @@ func (r *Report) recommendPolicy(own *Curve, node Node) {
 		}
 	}
 	if from, to := own.Points[Current].HitRatio, best.Points[Current].HitRatio; to-from >= minPolicyGain {
-		r.add(node.set("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, to))
+		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, to))
 	}
 }
 
@@ -100,25 +101,28 @@ func effect(from, to float64) string {
 	return fmt.Sprintf("raise the hit ratio from %.1f %% to %.1f %%, so %.0f %% fewer reads would reach the database", 100*from, 100*to, 100*(to-from)/(1-from))
 }
 
-// resize returns one command for each node, because nodes do not share maxmemory.
+// resize returns the command that multiplies each node's maxmemory by factor. Nodes of different
+// sizes need one command per size.
 func resize(nodes []Node, factor float64) string {
 	var commands []string
+	addrs := map[string][]string{}
 	for _, n := range nodes {
-		commands = append(commands, n.set("maxmemory", Size(int64(factor*float64(n.MaxMemory)))))
+		command := setCommand("maxmemory", Size(int64(factor*float64(n.MaxMemory))))
+		if addrs[command] == nil {
+			commands = append(commands, command)
+		}
+		addrs[command] = append(addrs[command], net.JoinHostPort(n.Host, fmt.Sprint(n.Port)))
+	}
+	if len(commands) > 1 {
+		for i, command := range commands {
+			commands[i] += " --node '" + strings.Join(addrs[command], ",") + "'"
+		}
 	}
 	return strings.Join(commands, " && ")
 }
 
-func (n Node) set(name, value string) string {
-	command := "redis-cli"
-	if n.Host != "" && n.Host != "127.0.0.1" {
-		command += " -h " + n.Host
-	}
-	if n.Port != 0 && n.Port != 6379 {
-		command += fmt.Sprint(" -p ", n.Port)
-	}
-	return command + " CONFIG SET " + name + " " + value
-}
+// setCommand returns a command without connection options, which cached advise adds.
+func setCommand(name, value string) string { return "cached config set " + name + " " + value }
 
 // Size formats bytes as a value of maxmemory, rounded up to a megabyte.
 func Size(bytes int64) string {

@@ -29,7 +29,7 @@ func TestRecommendedCommands(t *testing.T) {
 			got += a.Command
 		}
 		if c.want != "" {
-			c.want = "redis-cli -h a -p 7000 CONFIG SET " + c.want
+			c.want = "cached config set " + c.want
 		}
 		if got != c.want || r.TooSmall != c.tooSmall {
 			t.Errorf("%+v: got %q, too small: %v", c, got, r.TooSmall)

@@ -109,7 +109,7 @@ func TestAdviceCoversTheClusterAndSurvivesAFailover(t *testing.T) {
 	if _, body := first.Get("/metrics"); !strings.Contains(body, `cached_predicted_hit_ratio{memory="0.25",policy="allkeys-lru"} 0`) {
 		t.Error("the metrics have no prediction")
 	}
-	for tool, want := range map[string]string{"advise": "CONFIG SET maxmemory", "status": "too small", "doctor": "too small"} {
+	for tool, want := range map[string]string{"advise": "cached config set maxmemory", "status": "too small", "doctor": "too small"} {
 		out, _ := exec.Command(first.Binary, tool, "--addr", first.Addr()).CombinedOutput() // doctor exits with its findings
 		if !strings.Contains(string(out), want) {
 			t.Errorf("cached %s does not print %q:\n%s", tool, want, out)
