@@ -392,7 +392,7 @@ func (c *Client) dialOne(ctx context.Context, first *opening, addr string, d *ne
 	if t == nil {
 		return first.bind(c.polite(conn)), nil
 	}
-	if c.target.verifyNodeHost && t.ServerName == "" {
+	if t.ServerName == "" && (c.target.verifyNodeHost || !t.InsecureSkipVerify) {
 		t = t.Clone()
 		t.ServerName, _, _ = net.SplitHostPort(addr)
 	}

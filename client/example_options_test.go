@@ -80,7 +80,7 @@ func ExampleWithTLS() {
 
 	roots := x509.NewCertPool()
 	roots.AddCert(own.Certificate())
-	c, err := client.Dial(context.Background(), "redis://"+l.Addr().String(), client.WithTLS(&tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}))
+	c, err := client.Dial(context.Background(), "redis://"+l.Addr().String(), client.WithTLS(&tls.Config{RootCAs: roots}))
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -48,7 +48,8 @@ func defaults() options {
 }
 
 // WithTLS has connections made over TLS. A rediss:// URL alone does so with the
-// system's roots.
+// system's roots. If c has no ServerName, each node's certificate must be valid for
+// the host that the client dials.
 func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
 
 // WithCredentials has each new connection ask who it is, so that passwords can
