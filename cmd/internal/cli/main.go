@@ -40,6 +40,7 @@ func newRootCommand() *cobra.Command {
 	root.SetHelpCommand(newHelpCommand())
 	root.AddCommand(
 		newServeCommand(),
+		newInitCommand(),
 		newCheckConfigCommand(),
 		newConfigCommand(),
 		newStatusCommand(),

@@ -1,0 +1,63 @@
+package provision
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/secret"
+)
+
+// users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX.
+var users = []struct{ name, rules string }{
+	{"app", "~* &* +@all -@dangerous +info +prefix|list +prefix|set"},
+	{"backup", "%R~* +ping +backup"},
+	{"metrics", "+ping +info +node|status"},
+	{"operator", "~* &* +@all"},
+}
+
+// PasswordFile returns the file that holds a user's password.
+func PasswordFile(dir, user string) string { return filepath.Join(dir, "passwords", user) }
+
+// access holds the credentials that are the same in every node's configuration.
+type access struct {
+	secret    string
+	userLines []string
+}
+
+func (r *run) loadAccess() (a access, err error) {
+	if a.secret, err = r.loadSecret(r.path(secretFile), secret.New().Text()); err != nil {
+		return a, err
+	}
+	if _, err := secret.ParseRing(a.secret); err != nil {
+		return a, fmt.Errorf("%s: %w", r.path(secretFile), err)
+	}
+	for _, u := range users {
+		password, err := r.loadSecret(PasswordFile(r.Dir, u.name), rand.Text())
+		if err != nil {
+			return a, err
+		}
+		a.userLines = append(a.userLines, fmt.Sprintf("user %s on #%x %s", u.name, sha256.Sum256([]byte(password)), u.rules))
+	}
+	return a, nil
+}
+
+// loadSecret returns the secret in a file. The first run stores and returns initial instead.
+func (r *run) loadSecret(path, initial string) (string, error) {
+	if r.first {
+		r.add(path, []byte(initial+"\n"), private)
+		return initial, nil
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("a new node needs the secrets of the existing nodes: %w", err)
+	}
+	text := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n")
+	if text == "" || strings.Contains(text, "\n") {
+		return "", fmt.Errorf("%s must contain exactly one line", path)
+	}
+	return text, nil
+}

@@ -1,0 +1,77 @@
+package provision
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	defaultPort = 6379
+	busOffset   = 10000
+	maxPort     = 65535 - busOffset
+)
+
+// Ports are the ports of every node.
+type Ports struct{ Client, Cluster, Replica, HTTP, Bus int }
+
+// portsFrom uses the server's default offsets. The configuration names each port, because a node
+// would start without a default port that is taken.
+func portsFrom(client int) Ports {
+	return Ports{client, client + 1000, client + 2000, client + 2742, client + busOffset}
+}
+
+const configFormat = `# Start the node in this directory, because paths are relative: cached cached.conf
+# Keep this file private. It contains the cluster secret.
+
+# The addresses to listen on, and the address that clients and other nodes use.
+bind %s
+advertise %s
+
+# Every port requires TLS. Clients log in with a password, and need no certificate.
+port 0
+tls-port %d
+cluster-port %d
+cluster-replica-port %d
+http-port %d
+http-tls yes
+http-auth yes
+tls-cert-file node.crt
+tls-key-file node.key
+tls-ca-cert-file ca.crt
+tls-auth-clients no
+
+# The secret authenticates and encrypts the traffic between nodes.
+bus-port %d
+cluster-secret %q
+join %s
+%s
+# Use one partition until the cluster grows, and look like one Redis server on tls-port.
+partitions auto
+port-mode standalone
+
+# Keys are evicted at maxmemory. Set "appendonly yes" to keep them when all nodes stop.
+maxmemory 50%%
+appendonly no
+dir .
+
+# The passwords are SHA-256 hashes.
+user default off
+%s
+`
+
+func (r *run) nodeConfig(host string, peers []string, a access) []byte {
+	p := r.result.Ports
+	var join []string
+	for _, peer := range peers {
+		join = append(join, net.JoinHostPort(peer, strconv.Itoa(p.Bus)))
+	}
+	bootstrap := "" // hosts that are added later must never form a second cluster
+	if slices.Contains(r.manifest.BootstrapHosts, host) {
+		bootstrap = fmt.Sprintf("bootstrap-expect %d\n", len(r.manifest.BootstrapHosts))
+	}
+	return fmt.Appendf(nil, configFormat, bindOf(host), host, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus,
+		a.secret, strings.Join(join, ","), bootstrap, strings.Join(a.userLines, "\n"))
+}

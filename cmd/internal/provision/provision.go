@@ -1,0 +1,213 @@
+// Package provision writes the configuration, certificates and secrets of a cluster for cached init.
+//
+// A run prepares all files in memory before it writes any, so invalid input changes nothing. Only the
+// first run generates the shared secrets. Later runs read them, and fail if one is missing.
+package provision
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Names in the output directory and in the directory of a node.
+const (
+	CACertFile   = "ca.crt"
+	ConfigFile   = "cached.conf"
+	NodeCertFile = "node.crt"
+
+	caKeyFile    = "ca.key"
+	nodeKeyFile  = "node.key"
+	secretFile   = "cluster-secret"
+	manifestFile = "cluster.json"
+	nodesDir     = "nodes"
+)
+
+// Options are the arguments of cached init.
+type Options struct {
+	Dir           string
+	Hosts         []string
+	Names         []string // additional names in the certificates
+	Port          int      // 0 selects the port of the first run, or 6379
+	CACert, CAKey string   // files of the user's own CA
+	Days          int      // lifetime of node certificates
+	Renew         bool
+}
+
+// Result describes a successful run.
+type Result struct {
+	Written []string // hosts with a new directory or a renewed certificate
+	Kept    []string // hosts whose directory already existed
+	Ports   Ports
+	Expires time.Time // of the new certificates
+}
+
+// manifest records the choices of the first run.
+type manifest struct {
+	Port           int      `json:"port"`
+	BootstrapHosts []string `json:"bootstrap_hosts"`
+	Names          []string `json:"names,omitempty"`
+}
+
+// run is the state of one call of Run.
+type run struct {
+	Options
+	manifest manifest
+	first    bool
+	ca       *authority
+	files    []file
+	result   Result
+}
+
+// Run creates a directory for each host that has none, or renews certificates.
+func Run(o Options) (Result, error) {
+	r := &run{Options: o}
+	prepare := r.addNodes
+	if o.Renew {
+		prepare = r.renewNodes
+	}
+	for _, step := range []func() error{r.validate, r.loadManifest, r.loadAuthority, prepare} {
+		if err := step(); err != nil {
+			return Result{}, err
+		}
+	}
+	return r.result, writeFiles(r.files)
+}
+
+func (r *run) path(name string) string { return filepath.Join(r.Dir, name) }
+
+func (r *run) validate() (err error) {
+	switch {
+	case r.Port < 0 || r.Port > maxPort:
+		return fmt.Errorf("--port must be between 1 and %d, because the bus port is %d higher", maxPort, busOffset)
+	case r.Days < 1 || r.Days > caDays:
+		return fmt.Errorf("--days must be between 1 and %d", caDays)
+	}
+	if r.Hosts, err = parseHosts("--hosts", r.Hosts); err != nil {
+		return err
+	}
+	r.Names, err = parseHosts("--names", r.Names)
+	return err
+}
+
+func (r *run) loadManifest() error {
+	path := r.path(manifestFile)
+	text, err := os.ReadFile(path)
+	switch r.first = errors.Is(err, fs.ErrNotExist); {
+	case r.first && r.Renew:
+		return fmt.Errorf("cannot renew certificates: %s was not created by cached init", r.Dir)
+	case r.first:
+		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names}
+		text, err = json.MarshalIndent(r.manifest, "", "  ")
+		r.add(path, append(text, '\n'), public)
+	case err == nil:
+		if json.Unmarshal(text, &r.manifest) != nil || r.manifest.Port < 1 || r.manifest.Port > maxPort {
+			return fmt.Errorf("%s is damaged or was not written by cached init", path)
+		}
+		if r.Port != 0 && r.Port != r.manifest.Port {
+			return fmt.Errorf("the cluster in %s uses port %d; omit --port", r.Dir, r.manifest.Port)
+		}
+	}
+	r.result.Ports = portsFrom(r.manifest.Port)
+	return err
+}
+
+// NodeDir returns the directory of a host. Colons are replaced because scp and Windows reserve them.
+func NodeDir(dir, host string) string {
+	return filepath.Join(dir, nodesDir, strings.ReplaceAll(host, ":", "_"))
+}
+
+// existingHosts returns the hosts that have a directory from an earlier run.
+func (r *run) existingHosts() (hosts []string, err error) {
+	entries, err := os.ReadDir(r.path(nodesDir))
+	if r.first || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		host, ok := parseHost(strings.ReplaceAll(e.Name(), "_", ":"))
+		if ok && exists(filepath.Join(NodeDir(r.Dir, host), ConfigFile)) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts, err
+}
+
+func (r *run) addNodes() error {
+	existing, err := r.existingHosts()
+	if err != nil {
+		return err
+	}
+	access, err := r.loadAccess()
+	if err != nil {
+		return err
+	}
+	peers := union(r.manifest.BootstrapHosts, existing, r.Hosts)
+	if slices.ContainsFunc(peers, func(h string) bool { return isLoopback(h) != isLoopback(peers[0]) }) {
+		return errors.New("--hosts: a cluster cannot mix loopback and other addresses, because its nodes could not reach each other")
+	}
+	for _, host := range r.Hosts {
+		if slices.Contains(existing, host) {
+			r.result.Kept = append(r.result.Kept, host)
+			continue
+		}
+		key, keyPEM, err := newKey()
+		if err != nil {
+			return err
+		}
+		// The certificate names all peers, because some cluster clients verify every node against the host in their URL.
+		cert, err := r.issue(host, key.Public(), union(peers, r.manifest.Names))
+		if err != nil {
+			return err
+		}
+		dir := NodeDir(r.Dir, host)
+		r.add(filepath.Join(dir, nodeKeyFile), keyPEM, private)
+		r.add(filepath.Join(dir, NodeCertFile), cert, public)
+		r.add(filepath.Join(dir, CACertFile), encodeCerts(r.ca.chain), public)
+		r.add(filepath.Join(dir, ConfigFile), r.nodeConfig(host, peers, access), private) // last, because it marks the directory as complete
+		r.result.Written = append(r.result.Written, host)
+	}
+	return nil
+}
+
+// renewNodes certifies the existing keys again. Only one file changes, so a running node never loads a mismatched pair.
+func (r *run) renewNodes() error {
+	existing, err := r.existingHosts()
+	if err != nil {
+		return err
+	}
+	hosts := r.Hosts
+	if len(hosts) == 0 {
+		hosts = existing
+	}
+	if len(hosts) == 0 {
+		return fmt.Errorf("cannot renew certificates: %s contains no nodes", r.path(nodesDir))
+	}
+	for _, host := range hosts {
+		path := filepath.Join(NodeDir(r.Dir, host), NodeCertFile)
+		old, err := readCerts(path)
+		if err != nil {
+			return fmt.Errorf("cannot renew the certificate of %s: %w", host, err)
+		}
+		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), existing))
+		if err != nil {
+			return err
+		}
+		r.add(unusedName(path), encodeCerts(old), public)
+		r.files = append(r.files, file{path: path + ".new", data: cert, mode: public, renameTo: path})
+	}
+	r.result.Written = hosts
+	return nil
+}
+
+func union(lists ...[]string) []string {
+	all := slices.Concat(lists...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
