@@ -96,6 +96,7 @@ func (m *clusterMode) join() error {
 	node.Handle(membership.CallACLLog, authPeers{srv}.serve)
 	node.Handle(membership.CallTurn, m.serveTurn)
 	node.Handle(membership.CallSample, srv.advisor.ServeSample)
+	node.Handle(membership.CallSampleRules, srv.advisor.ServeSampleRules)
 	srv.keyStats.Register(node)
 	srv.backups.Register(node)
 	srv.feeds.Register(node)

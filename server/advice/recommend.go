@@ -15,28 +15,29 @@ type Node struct {
 }
 
 const (
-	minGain       = 0.01  // of the hit ratio, for which more memory is recommended
-	minSaving     = 0.1   // of the misses, likewise
-	clearGain     = 0.05  // of the hit ratio, from which a cache is too small
-	minPolicyGain = 0.02  // the expected error of a prediction
-	harmlessLoss  = 0.005 // of the hit ratio
-	smallestLimit = 32 << 20
+	minGain       = 0.01 // of the hit ratio, for which more memory is recommended
+	minSaving     = 0.1  // of the misses, likewise
+	clearGain     = 0.05 // of the hit ratio, from which a cache is too small
+	minPolicyGain = 0.02 // the expected error of a prediction
+	maxExempt     = 0.05 // ExemptShare up to which the simulations can compare policies
 )
 
-// Recommend sets Advice and TooSmall from the curves. nodes must not be empty.
+// Recommend sets Advice and TooSmall from the curves and Shrink. nodes must not be empty.
 func (r *Report) Recommend(nodes []Node) {
 	// Under other policies, some keys may be data that the application cannot reload.
 	disposable := strings.HasPrefix(r.Policy, "allkeys-")
 	own := r.Curve(r.Policy)
 	switch {
 	case r.recommendMore(own, nodes):
-	case own.Points[Double].Warming || own.Points[Quadruple].Warming:
-		r.add("", "More memory would have made little difference so far. New keys are still arriving, so check again later.")
 	case disposable && r.recommendLess(own, nodes):
+		r.explainMisses()
+		return // the smaller size was checked only with the current policy
+	case own.Points[Double].Warming || own.Points[Quadruple].Warming:
+		r.add("", "More memory would have made little difference so far. New keys are still arriving, so check again later.%s", r.whyNotLess())
 	default:
-		r.add("", "More memory would make little difference to the hit ratio.")
+		r.add("", "More memory would make little difference to the hit ratio.%s", r.whyNotLess())
 	}
-	if disposable {
+	if disposable && r.ExemptShare <= maxExempt {
 		r.recommendPolicy(own)
 	}
 	r.explainMisses()
@@ -52,7 +53,7 @@ func (r *Report) recommendMore(own *Curve, nodes []Node) bool {
 		p := own.Points[Double+i]
 		if gain := p.HitRatio - now; gain >= minGain && gain >= minSaving*(1-now) {
 			r.TooSmall = gain >= clearGain
-			r.add(resize(nodes, p.Memory), "%s maxmemory to %s would %s. Check that each machine has the RAM.", verb, Size(p.MaxMemory), effect(now, p.HitRatio))
+			r.add(resize(nodes, p.Memory), "%s maxmemory to %s would %s. Check that each machine has the RAM.", verb, Size(p.MaxMemory), effect(now, p))
 			return true
 		}
 	}
@@ -60,28 +61,42 @@ func (r *Report) recommendMore(own *Curve, nodes []Node) bool {
 }
 
 func (r *Report) recommendLess(own *Curve, nodes []Node) bool {
-	now := own.Points[Current].HitRatio
 	for i, part := range []string{"A quarter", "Half"} {
-		p := own.Points[Quarter+i]
-		// At a high hit ratio, even a small loss multiplies the load on the database.
-		if now-p.HitRatio <= min(harmlessLoss, minSaving*(1-now)) && !p.Warming && p.MaxMemory >= smallestLimit {
-			r.add(resize(nodes, p.Memory), "%s of the memory (%s) would serve the recent reads as well, with a hit ratio of %.1f %%. Keys that do not fit would be evicted.",
-				part, Size(p.MaxMemory), 100*p.HitRatio)
+		if s, p := r.Shrink, own.Points[Quarter+i]; s != nil && s.Memory == p.Memory {
+			r.add(resize(nodes, p.Memory), "%s of the memory (%s) would have served the last %s as well, with a hit ratio of %.1f %% at the busiest time. %s",
+				part, Size(p.MaxMemory), Period(s.ObservedSeconds), 100*s.HitRatio, s.evictions())
 			return true
 		}
 	}
 	return false
 }
 
+func (s *Shrink) evictions() string {
+	if s.PeakEvictedKeys == 0 {
+		return "No keys would be evicted."
+	}
+	return fmt.Sprintf("About %d keys would be evicted now, and %d when the cache is fullest.", s.EvictedKeys, s.PeakEvictedKeys)
+}
+
+func (r *Report) whyNotLess() string {
+	if r.Shrink == nil || r.Shrink.Obstacle == "" {
+		return ""
+	}
+	return " Less memory is not recommended, because " + r.Shrink.Obstacle + "."
+}
+
 func (r *Report) recommendPolicy(own *Curve) {
 	best := *own
 	for _, c := range r.Curves {
-		if c.Points[Current].HitRatio > best.Points[Current].HitRatio {
+		p := c.Points[Current]
+		mayLose := p.Range != Range{} && p.Range.Low < own.Points[Current].HitRatio
+		// The curves may include an earlier policy such as noeviction, under which writes would fail.
+		if p.HitRatio > best.Points[Current].HitRatio && !mayLose && strings.HasPrefix(c.Policy, "allkeys-") {
 			best = c
 		}
 	}
 	if from, to := own.Points[Current].HitRatio, best.Points[Current].HitRatio; to-from >= minPolicyGain {
-		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, to))
+		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, best.Points[Current]))
 	}
 }
 
@@ -97,7 +112,11 @@ func (r *Report) explainMisses() {
 	}
 }
 
-func effect(from, to float64) string {
+func effect(from float64, p Point) string {
+	if p.Range != (Range{}) {
+		return fmt.Sprintf("raise the hit ratio from %.1f %% to between %.0f %% and %.0f %%", 100*from, 100*p.Range.Low, 100*p.Range.High)
+	}
+	to := p.HitRatio
 	return fmt.Sprintf("raise the hit ratio from %.1f %% to %.1f %%, so %.0f %% fewer reads would reach the database", 100*from, 100*to, 100*(to-from)/(1-from))
 }
 
@@ -131,4 +150,17 @@ func Size(bytes int64) string {
 		return fmt.Sprint(mb/1024, "gb")
 	}
 	return fmt.Sprint(mb, "mb")
+}
+
+// Period formats a number of seconds, rounded down to a convenient unit.
+func Period(seconds int64) string {
+	switch {
+	case seconds >= 2*86400:
+		return fmt.Sprint(seconds/86400, " days")
+	case seconds >= 2*3600:
+		return fmt.Sprint(seconds/3600, " hours")
+	case seconds >= 2*60:
+		return fmt.Sprint(seconds/60, " minutes")
+	}
+	return fmt.Sprint(seconds, " s")
 }

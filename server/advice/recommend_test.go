@@ -13,7 +13,7 @@ func TestRecommendedCommands(t *testing.T) {
 	}{
 		{"allkeys-lru", ratios{.2, .3, .5, .75, .9}, 0, "maxmemory 1gb", true},
 		{"allkeys-lru", ratios{0, 0, 0, 0, .9}, 0, "maxmemory 2gb", true},
-		{"allkeys-lru", ratios{.5, .9, .9, .9, .9}, 0, "maxmemory 256mb", false},
+		{"allkeys-lru", ratios{.5, .9, .9, .9, .9}, 0, "", false},
 		{"allkeys-lru", ratios{.9, .995, .999, 1, 1}, 0, "", false},
 		{"allkeys-lru", ratios{.3, .4, .5, .5, .5}, .6, "maxmemory-policy allkeys-lfu", false},
 		{"noeviction", ratios{.9, .9, .9, .9, .9}, 1, "", false},

@@ -38,6 +38,21 @@ type Report struct {
 	Misses       *Misses  `json:"misses,omitempty"`
 	Advice       []Advice `json:"advice"`
 	MissingNodes []string `json:"missing_nodes,omitempty"`
+
+	PeriodSeconds int64   `json:"period_seconds"` // in which the Reads arrived
+	ExemptShare   float64 `json:"exempt_share"`   // of the capacity, taken by keys that Policy does not evict
+	Shrink        *Shrink `json:"shrink,omitempty"`
+}
+
+// Shrink reports whether less memory would be safe. Unlike the curves, it covers up to a week.
+type Shrink struct {
+	ObservedSeconds int64  `json:"observed_seconds"`   // without a gap
+	Obstacle        string `json:"obstacle,omitempty"` // why no smaller size is safe; the following fields are then 0
+
+	Memory          float64 `json:"memory"`            // the smallest safe one of Factors
+	HitRatio        float64 `json:"hit_ratio"`         // at that size, in the ten minutes with the most reads
+	EvictedKeys     int64   `json:"evicted_keys"`      // estimate of the keys that do not fit now
+	PeakEvictedKeys int64   `json:"peak_evicted_keys"` // the highest EvictedKeys observed
 }
 
 // Curve holds the predictions for one policy, in the order of Factors.
@@ -52,6 +67,15 @@ type Point struct {
 	MaxMemory int64   `json:"maxmemory"`
 	HitRatio  float64 `json:"hit_ratio"`
 	Warming   bool    `json:"warming,omitempty"` // a cache of this size would still be filling
+
+	EvictedKeys int64 `json:"evicted_keys"`   // estimate of the present keys that a change to this size would evict
+	Range       Range `json:"range,omitzero"` // set only where the curve is too steep for a precise HitRatio
+}
+
+// Range holds the likely limits of a hit ratio.
+type Range struct {
+	Low  float64 `json:"low"`
+	High float64 `json:"high"`
 }
 
 // Misses holds the share of the misses that each cause has.

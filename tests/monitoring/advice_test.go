@@ -105,6 +105,8 @@ func TestAdviceCoversTheClusterAndSurvivesAFailover(t *testing.T) {
 	first := c.Node(0)
 	if r := adviceOf(t, first); r.Reads > int64(len(app.hits)) {
 		t.Errorf("the report covers %d reads, but only %d were sent", r.Reads, len(app.hits))
+	} else if r.State == advice.Ready && (r.PeriodSeconds == 0 || r.Curves[0].Points[advice.Quarter].EvictedKeys == 0 || !strings.Contains(r.Shrink.Obstacle, "256mb")) {
+		t.Errorf("the report lacks the period, the keys to evict or the minimum: %+v, %+v", r, r.Shrink)
 	}
 	if _, body := first.Get("/metrics"); !strings.Contains(body, `cached_predicted_hit_ratio{memory="0.25",policy="allkeys-lru"} 0`) {
 		t.Error("the metrics have no prediction")

@@ -82,8 +82,10 @@ func browse(t *testing.T, url string) string {
 }
 
 const readyAdvice = `{"state": "ready", "policy": "allkeys-lru", "hit_ratio": 0.52, "missing_nodes": ["n3"],
+	"period_seconds": 600, "shrink": {"observed_seconds": 90000},
 	"curves": [{"policy": "allkeys-lru", "points": [
-		{"memory": 0.5, "maxmemory": 33554432, "hit_ratio": 0.3}, {"memory": 2, "maxmemory": 134217728, "hit_ratio": 0.7, "warming": true}]}],
+		{"memory": 0.5, "maxmemory": 33554432, "hit_ratio": 0.3, "evicted_keys": 4321, "range": {"low": 0.25, "high": 0.4}},
+		{"memory": 2, "maxmemory": 134217728, "hit_ratio": 0.7, "evicted_keys": 0, "warming": true}]}],
 	"misses": {"never_stored": 0.1, "expired": 0.05, "evicted": 0.8, "invalidated": 0.05},
 	"advice": [{"text": "Double it.", "command": "CONFIG SET maxmemory 128mb"}]}`
 
@@ -132,6 +134,7 @@ func TestTheConsoleInABrowser(t *testing.T) {
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
 	page = browse(t, front.URL+"/console/")
 	expectAll(t, page, `<circle cx="75%" cy="0%"`, `<circle cx="25%" cy="100%"`, ">128 MiB<", "measured 52.0 %", "≥ 70.0", "80.0 %",
+		"Observed 10 min", "25 h", "25–40", ">4321<",
 		"Double it.", "<code>CONFIG SET maxmemory 128mb</code>", "No data from n3.")
 	if strings.Contains(page, "onerror") || !strings.Contains(page, `<a href="/login">`) {
 		t.Errorf("without the password the page shows %s", page)

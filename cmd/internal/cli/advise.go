@@ -65,6 +65,9 @@ type adviceReport struct{ advice.Report }
 
 func (r *adviceReport) writeTable(w io.Writer, look style) error {
 	fmt.Fprintf(w, "prediction  %s\n", r.State)
+	if s := r.Shrink; s != nil {
+		fmt.Fprintf(w, "observed    %s for the hit ratios, %s for advice to use less memory\n", advice.Period(r.PeriodSeconds), advice.Period(s.ObservedSeconds))
+	}
 	if r.Reads > 0 {
 		fmt.Fprintf(w, "hit ratio   %.1f %% of the last %d reads, with %s and %s\n", 100*r.HitRatio, r.Reads, advice.Size(r.MaxMemory), r.Policy)
 	}

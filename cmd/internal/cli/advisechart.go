@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/server/advice"
@@ -38,6 +39,13 @@ func (r *adviceReport) writeChart(w io.Writer) {
 	fmt.Fprintf(w, "%*s%s\n", curveMargin, "+", strings.Repeat("-", curveColumn*len(advice.Factors)))
 }
 
+func rangeCell(p advice.Point) string {
+	if p.Range == (advice.Range{}) {
+		return ""
+	}
+	return fmt.Sprintf("%.0f-%.0f %%", 100*p.Range.Low, 100*p.Range.High)
+}
+
 // writePoints writes the chart's axis, legend and values.
 func (r *adviceReport) writePoints(w io.Writer, look style) {
 	row := func(label string, c advice.Curve, cell func(advice.Point) string) string {
@@ -61,6 +69,12 @@ func (r *adviceReport) writePoints(w io.Writer, look style) {
 			line = look.paint(bold, line)
 		}
 		fmt.Fprintln(w, line)
+		if slices.ContainsFunc(c.Points[:], func(p advice.Point) bool { return rangeCell(p) != "" }) {
+			fmt.Fprintln(w, strings.TrimRight(row("    likely range", c, rangeCell), " "))
+		}
+	}
+	if r.Shrink != nil { // 0.4.0 does not count the keys
+		fmt.Fprintln(w, row("keys to evict", r.Curves[0], func(p advice.Point) string { return fmt.Sprint(p.EvictedKeys) }))
 	}
 	if warming {
 		fmt.Fprintln(w, "* This simulation is still filling, so its hit ratio may rise.")

@@ -1,6 +1,6 @@
 // The view of /api/v1/advice: predicted hit ratios, the reasons for misses, and advice.
 
-import { percent, roundBytes } from './format.js';
+import { count, percent, roundBytes, span } from './format.js';
 import { $, bar, fill, make, mark, paint, svg } from './page.js';
 
 const otherColours = ['#d97706', '#6d7fe0', '#c2589b', 'var(--grey)'];
@@ -49,6 +49,11 @@ function curve({ points, colour, current }, y) {
   return group;
 }
 
+function prediction(p) {
+  const value = p.range ? `${Math.round(100 * p.range.low)}–${Math.round(100 * p.range.high)}` : (100 * p.hit_ratio).toFixed(1);
+  return `${p.warming ? '≥ ' : ''}${value}`;
+}
+
 function drawCurves(a) {
   const curves = [
     ...a.curves.filter((c) => c.policy === a.policy).map((c) => ({ ...c, current: true, colour: 'var(--accent)' })),
@@ -59,10 +64,11 @@ function drawCurves(a) {
   $('curves').replaceChildren(...axes(curves[0].points, scale), ...curves.map((c) => curve(c, scale.y)).reverse(),
     svg('circle', { class: 'measured', cx: x(1), cy: scale.y(a.hit_ratio), r: 6 }),
     withText('text', { class: 'strong', x: x(1), y: scale.y(a.hit_ratio), dx: -8, dy: -11, 'text-anchor': 'end' }, `measured ${percent(a.hit_ratio)}`));
+  const evictions = a.shrink ? [['keys to evict', ...curves[0].points.map((p) => count(p.evicted_keys))]] : [];
   fill('predictions', curves.map((c) => [
     make('span', {}, paint(make('i'), { background: c.colour }), c.policy, c.current ? mark(' in use', 'soft wide') : ''),
-    ...c.points.map((p) => `${p.warming ? '≥ ' : ''}${(100 * p.hit_ratio).toFixed(1)}`),
-  ]));
+    ...c.points.map(prediction),
+  ]).concat(evictions));
   $('warming').hidden = !points.some((p) => p.warming);
 }
 
@@ -86,7 +92,8 @@ export function draw(a) {
   if (!a) return;
   document.querySelector('#sizing h2 small').textContent = states[a.state] ?? 'predicted from live traffic';
   const unnamed = (a.missing_nodes ?? []).filter((node) => !a.note?.includes(node));
-  $('sizingNote').textContent = [a.note, unnamed.length ? `No data from ${unnamed.join(', ')}.` : ''].join(' ').trim();
+  const observed = a.shrink ? `Observed ${span(a.period_seconds)} for the hit ratios, and ${span(a.shrink.observed_seconds)} for advice to use less memory.` : '';
+  $('sizingNote').textContent = [observed, a.note, unnamed.length ? `No data from ${unnamed.join(', ')}.` : ''].join(' ').trim();
   $('prediction').hidden = !a.curves?.length;
   if (a.curves?.length) drawCurves(a);
   $('misses').parentElement.hidden = !a.misses;

@@ -5,6 +5,7 @@ package advisor
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -87,6 +88,9 @@ func (a *Advisor) Report() *advice.Report {
 	if time.Since(latest.at) > staleAfter || json.Unmarshal(latest.json, r) != nil {
 		return advice.NewReport(advice.Unavailable, "This node has no recent prediction. If this persists, run cached status.")
 	}
+	if r.Shrink == nil { // a leader on 0.4.0 recommends less memory from the recent reads alone
+		r.Advice = slices.DeleteFunc(r.Advice, func(a advice.Advice) bool { return strings.Contains(a.Text, "would serve the recent reads") })
+	}
 	return r
 }
 
@@ -167,12 +171,16 @@ func (a *Advisor) runRound(ctx context.Context) (busy bool) {
 		a.publish(advice.NewReport(advice.Off, "Prediction needs a maxmemory of at least "+advice.Size(minMaxMemory)+"."))
 		return false
 	}
+	r.partial, r.late = p.legacy || len(p.missing) > 0, time.Since(a.lastRound) > staleAfter
 	r.elapsed, a.lastRound = min(time.Since(a.lastRound), staleAfter), time.Now()
 	previous := a.predictor.model
 	if old := a.predictor.cache; previous != nil && !coverAll(p.samples, a.o.Keyspace.Layout().Count()) {
-		c = old
+		c, r.partial = old, true
 	}
 	c.policy, c.budget = a.o.Keyspace.Policy(), reserve.Advice.Of(c.maxMemory)
+	if c.minimum = standaloneMinimum; a.o.Clustered {
+		c.minimum = clusterMinimum
+	}
 	a.predictor.observe(c, r)
 	a.bytes.Store(a.predictor.model.bytes())
 

@@ -64,8 +64,11 @@ func describe(samples []sample) (c cache) {
 	for _, s := range samples {
 		keys, bytes, largest = keys+float64(s.Keys), bytes+float64(s.Dataset), max(largest, float64(s.Dataset))
 		c.dataset += float64(s.Led)
+		c.totalMemory += s.MaxMemory
+		c.rules.add(s.rules)
 	}
 	c.dataset, c.meanSize = max(c.dataset, largest), assumedSize
+	c.keys = keys * (c.dataset / max(bytes, 1))
 	if bytes >= measurable || keys >= minSampledKeys {
 		c.meanSize = max(bytes/max(keys, 1), 1)
 	}

@@ -20,6 +20,8 @@ type key struct {
 	expire  int64
 	ttl     uint32 // of the last write; 0 if it is unknown or does not fit
 	lacking uint32 // a bit for each simulation that lacked the key when it last changed
+	size    uint32
+	used    uint32 // model.uses at the last access
 
 	partition int16
 	db        uint16
@@ -133,6 +135,6 @@ func (t *keyTable) all(yield func(uint16, *key) bool) {
 }
 
 func (t *keyTable) bytes() int {
-	const record, mapEntry = 40, 36
+	const record, mapEntry = 48, 36
 	return record*cap(t.list) + mapEntry*len(t.list) + 2*cap(t.free) + 8*len(t.retired)
 }

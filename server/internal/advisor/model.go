@@ -14,7 +14,7 @@ var standardPolicies = [...]string{"allkeys-adaptive", "allkeys-lru", "allkeys-l
 
 const (
 	numSizes = len(advice.Factors)
-	maxSims  = (len(standardPolicies) + 1) * numSizes
+	maxSims  = (len(standardPolicies)+1)*numSizes + smallerSizes
 
 	// learningInstances makes the adaptive policy learn faster, because a miniature sees few evictions.
 	// With still larger steps, its hit ratio on a loop differs by ten points between samples.
@@ -24,12 +24,15 @@ const (
 // model holds the simulations of one sample of the keys. It reads no clock.
 type model struct {
 	policies []string
-	sims     []*sim.Miniature // by policy, then by size
+	sims     []*sim.Miniature // by policy, then by size; the guards follow
 	keys     keyTable
 	maxKeys  int
 	rate     float64
 	capacity [numSizes]float64 // of the whole cache, in uncompressed bytes
 	now      int64             // of the latest access
+	uses     uint32            // counts the accesses, and may wrap around
+
+	guardCapacity [smallerSizes]float64
 
 	// Decaying counts of the misses of formerly stored keys, and of the writes that followed them.
 	refillable, refilled float64
@@ -46,15 +49,20 @@ func policiesWith(policy string) []string {
 
 func newModel(policy string, rate float64) *model {
 	m := &model{policies: policiesWith(policy), rate: rate, keys: keyTable{ids: map[uint64]uint16{}}}
-	hashOf := func(id uint16) uint64 { return mix(m.keys.list[id].hash) }
-	for i := range len(m.policies) * numSizes {
-		s, err := sim.NewMiniature(m.policies[i/numSizes], eviction.Options{Instances: learningInstances}, hashOf)
-		if err != nil {
-			panic(err) // the keyspace uses this policy
-		}
-		m.sims = append(m.sims, s)
+	for i := range m.firstGuard() {
+		m.addSim(m.policies[i/numSizes])
 	}
+	m.resetGuards(policy)
 	return m
+}
+
+func (m *model) addSim(policy string) {
+	hashOf := func(id uint16) uint64 { return mix(m.keys.list[id].hash) }
+	s, err := sim.NewMiniature(policy, eviction.Options{Instances: learningInstances}, hashOf)
+	if err != nil {
+		panic(err) // the keyspace uses this policy
+	}
+	m.sims = append(m.sims, s)
 }
 
 // baseline returns the index of the simulation of a policy at the current size.
@@ -63,7 +71,10 @@ func (m *model) baseline(policy string) int {
 }
 
 func (m *model) resize() {
-	for i, s := range m.sims {
+	for i, s := range m.guards() {
+		s.Resize(int64(m.rate*m.guardCapacity[i]), m.now)
+	}
+	for i, s := range m.sims[:m.firstGuard()] {
 		s.Resize(int64(m.rate*m.capacity[i%numSizes]), m.now)
 	}
 }

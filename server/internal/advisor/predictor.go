@@ -17,20 +17,30 @@ type cache struct {
 	capacity  [numSizes]float64
 	dataset   float64
 	meanSize  float64 // of an entry
+
+	totalMemory int64 // of all nodes
+	minimum     int64 // the smallest maxmemory to recommend
+	keys        float64
+	rules       ruleUsage
 }
+
+// evictedKeys returns the number of keys that do not fit into a smaller size.
+func (c *cache) evictedKeys(size int) float64 { return c.keys * c.rules.Evicted[size] }
 
 // round is the traffic of all nodes since the previous round.
 type round struct {
 	elapsed            time.Duration
 	hits, misses, lost int64
 	accesses           []store.Access
+	partial            bool // lacks a node, or the nodes' ruleUsage
+	late               bool // more time has passed than elapsed
 }
 
 const (
 	// The memory of a model is about fixedBytes, plus bytesPerEntry for each policy and each
 	// entry that a simulation of the current size holds.
 	fixedBytes    = 256 << 10
-	bytesPerEntry = 480
+	bytesPerEntry = 510
 	keysPerEntry  = 7 // records in the key table
 
 	// The rate keeps within cheapRate and cheapAccesses, unless the cache would have too small a sample when full.
@@ -46,10 +56,11 @@ const (
 
 // predictor fits a model to the cache's size and traffic.
 type predictor struct {
-	model  *model
-	cache  cache
-	peak   float64 // accesses per second; decays slowly
-	sparse int     // consecutive busy rounds in which the rate was too low
+	model   *model
+	cache   cache
+	history history
+	peak    float64 // accesses per second; decays slowly
+	sparse  int     // consecutive busy rounds in which the rate was too low
 }
 
 // entries returns the number of entries that the budget allows at the current size.
@@ -69,6 +80,9 @@ func (p *predictor) wantedRate() float64 {
 // observe advances the model by one round. The next round must be sampled at p.model.rate.
 func (p *predictor) observe(c cache, r round) {
 	reconfigured := c.policy != p.cache.policy || c.maxMemory != p.cache.maxMemory
+	if p.model != nil && c.policy != p.cache.policy {
+		p.model.resetGuards(c.policy)
+	}
 	p.cache = c
 	if m := p.model; m != nil && r.elapsed > 0 {
 		accesses := max(float64(r.hits+r.misses), float64(int64(len(r.accesses))+r.lost)/m.rate)
@@ -84,10 +98,13 @@ func (p *predictor) observe(c cache, r round) {
 	if rate < 0.9*m.rate {
 		m.lowerRate(rate)
 	}
+	for i := range m.guardCapacity {
+		m.guardCapacity[i] = c.guardCapacity(i, m.rate)
+	}
 	baseline := m.sims[m.baseline(c.policy)]
 	filled := baseline.Filled()
 	m.resize()
-	m.replay(r.accesses)
+	p.history.record(&c, r, m.judge(r, c.policy))
 	if restart || reconfigured || baseline.Filled() != filled {
 		m.window = window{} // the earlier reads describe another cache
 		return

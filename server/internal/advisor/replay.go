@@ -47,7 +47,8 @@ func (m *model) apply(a *store.Access) {
 	if !ok {
 		id = m.keys.add(key{hash: hash, db: uint16(a.DB), partition: a.Partition})
 	}
-	switch k := &m.keys.list[id]; a.Kind {
+	k := &m.keys.list[id]
+	switch a.Kind {
 	case store.AccessHit:
 		m.hit(id, k, a)
 	case store.AccessMiss:
@@ -59,6 +60,10 @@ func (m *model) apply(a *store.Access) {
 	case store.AccessDelete:
 		m.invalidate(id, k)
 	}
+	m.uses++
+	if k.used = m.uses; a.Size != 0 {
+		k.size = a.Size
+	}
 }
 
 // refills reports whether the application stores a key after a miss. It is true until shown otherwise.
@@ -67,6 +72,7 @@ func (m *model) refills() bool { return 2*m.refilled+20 >= m.refillable }
 // read looks a key up in all simulations, and returns those that miss.
 func (m *model) read(id uint16, k *key, a *store.Access) (lacking uint32) {
 	m.window.open.sampled++
+	m.probe(k)
 	hash := mix(k.hash)
 	for i, s := range m.sims {
 		if !s.Holds(id, m.now) {
@@ -94,6 +100,7 @@ func (m *model) hit(id uint16, k *key, a *store.Access) {
 	case k.last == missed || k.fate == invalidated: // the write is late or lost
 		m.put(lacking, id, a.Size, expire)
 	case k.fate == neverStored: // the key is older than the sample, so a cache with room would hold it
+		m.window.open.firstHits += 1 / m.rate
 		for i, s := range m.sims {
 			if s.Filled() {
 				m.window.open.addMisses(lacking&(1<<i), 1/m.rate)

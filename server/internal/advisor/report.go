@@ -21,13 +21,12 @@ const (
 func (p *predictor) report() *advice.Report {
 	m, c, sum := p.model, &p.cache, p.model.window.sum()
 	reads, baseline := float64(max(sum.reads(), 1)), m.baseline(c.policy)
-	var realMisses float64
-	for _, n := range sum.causes {
-		realMisses += n
-	}
+	realMisses := sum.realMisses()
 	r := advice.NewReport(advice.Collecting, "")
 	r.Policy, r.MaxMemory, r.SampleRate, r.SampledKeys = c.policy, c.maxMemory, m.rate, len(m.keys.ids)
 	r.Reads, r.HitRatio = sum.reads(), rounded(float64(sum.hits)/reads)
+	r.PeriodSeconds, r.Shrink = int64(math.Ceil(sum.elapsed.Seconds())), p.history.shrink(c)
+	r.ExemptShare = rounded(min(c.rules.Protected+c.rules.Separate, 1))
 	r.ModelError = rounded((realMisses - sum.simMisses[baseline]) / reads)
 
 	// If the data fits into the smallest size, the curves are flat however small the sample is.
@@ -64,7 +63,7 @@ func (p *predictor) report() *advice.Report {
 func (p *predictor) curves(sum *counts) []advice.Curve {
 	m, reads := p.model, float64(sum.reads())
 	curves, baseline := make([]advice.Curve, len(m.policies)), m.baseline(p.cache.policy)
-	for i := range m.sims {
+	for i := range m.firstGuard() {
 		curve, size := &curves[i/numSizes], i%numSizes
 		hits := float64(sum.hits) + sum.simMisses[baseline] - sum.simMisses[i]
 		if m.capacity[size] == 0 { // the node's overhead would take all memory
@@ -76,7 +75,11 @@ func (p *predictor) curves(sum *counts) []advice.Curve {
 			HitRatio: rounded(min(max(hits/reads, 0), 1)),
 			Warming:  sum.growth[i] > warmingGrowth*reads && (!m.sims[i].Filled() || sum.growth[i]*m.rate > float64(m.sims[i].Len())/5),
 		}
+		if size < smallerSizes {
+			curve.Points[size].EvictedKeys = int64(math.Ceil(p.cache.evictedKeys(size)))
+		}
 	}
+	m.addRanges(curves, sum, baseline)
 	return curves
 }
 

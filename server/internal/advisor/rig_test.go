@@ -67,7 +67,7 @@ func (r *rig) endRound() {
 	for i, factor := range advice.Factors { // a bare keyspace has no Go heap that grows with it
 		u.Capacity[i] = (&sizer{float64(mem.External)}).capacities(int64(factor*float64(r.memory)), mem, false)[advice.Current]
 	}
-	c := describe([]sample{{usage: u}})
+	c := describe([]sample{{usage: u, rules: measureRules(r.ks, u)}})
 	c.policy, c.budget = r.policy, r.budget
 	r.round.accesses, r.round.lost = r.tap.Take(nil)
 	r.predictor.observe(c, r.round)
@@ -75,15 +75,24 @@ func (r *rig) endRound() {
 	r.round = round{elapsed: 100 * time.Millisecond}
 }
 
-// request runs f on a locked key.
-func (r *rig) request(key uint32, f func(name []byte)) {
+func (r *rig) evict() {
+	for r.ks.EvictCrowded(r.now()) || r.ks.Over() > 0 && r.ks.Evict(r.now()) {
+	}
+}
+
+// access runs f on a locked key.
+func (r *rig) access(key uint32, f func(name []byte)) {
 	r.name = strconv.AppendUint(r.name[:0], uint64(key), 10)
 	r.db.LockKey(r.name)
 	r.db.Begin(r.now(), false)
 	f(r.name)
 	r.db.Unlock()
-	for r.ks.Over() > 0 && r.ks.Evict(r.now()) {
-	}
+	r.evict()
+}
+
+// request is an access that advances the time.
+func (r *rig) request(key uint32, f func(name []byte)) {
+	r.access(key, f)
 	if r.requests++; r.requests%100 == 0 {
 		r.ks.ExpireIn(0, r.now()-1, 1000)
 	}

@@ -24,6 +24,7 @@ type usage struct {
 type sample struct {
 	usage
 	accesses []store.Access
+	rules    ruleUsage
 }
 
 // maxRepeats limits the accesses to one key in a sample. Every simulation keeps a key that is this hot.
@@ -68,7 +69,7 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 		s.list, u.Lost = s.tap.Take(s.list)
 	}
 	s.hits, s.misses = stats.Hits, stats.Misses
-	taken := sample{u, s.list}
+	taken := sample{u, s.list, measureRules(s.ks, u)}
 	if buffer := bufferFor(u.MaxMemory); s.tap == nil || buffer != s.buffer {
 		s.stop()
 		s.tap, s.buffer = s.ks.OpenTap(store.TapOptions{Buffer: buffer, Repeats: maxRepeats}), buffer

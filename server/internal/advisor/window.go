@@ -16,9 +16,19 @@ type counts struct {
 	causes    [numCauses]float64 // real misses
 	simMisses [maxSims]float64
 	growth    [maxSims]float64 // in keys
+
+	firstHits                float64           // of keys that are older than the sample
+	narrowHits, narrowMisses [numSizes]float64 // see probe
 }
 
 func (c *counts) reads() int64 { return c.hits + c.misses }
+
+func (c *counts) realMisses() (sum float64) {
+	for _, n := range c.causes {
+		sum += n
+	}
+	return sum
+}
 
 func (c *counts) addMisses(sims uint32, weight float64) {
 	for ; sims != 0; sims &= sims - 1 {
@@ -55,6 +65,7 @@ func (w *window) advance(sampled int64) {
 func (w *window) sum() counts {
 	sum := w.open
 	for _, c := range w.closed {
+		sum.elapsed += c.elapsed
 		sum.hits += c.hits
 		sum.misses += c.misses
 		sum.sampled += c.sampled
@@ -62,6 +73,11 @@ func (w *window) sum() counts {
 		sum.lost += c.lost
 		for i, n := range c.causes {
 			sum.causes[i] += n
+		}
+		sum.firstHits += c.firstHits
+		for i := range numSizes {
+			sum.narrowHits[i] += c.narrowHits[i]
+			sum.narrowMisses[i] += c.narrowMisses[i]
 		}
 		for i := range maxSims {
 			sum.simMisses[i] += c.simMisses[i]

@@ -17,6 +17,7 @@ const (
 	CallMirrors     = cluster.KindUser + 46 // the statistics of a node's mirrors
 	CastLookups     = cluster.KindUser + 47 // a node's hits and misses
 	CallSample      = cluster.KindUser + 66 // a node's sampled accesses, for the advisor; since meta.FeatureRelease7
+	CallSampleRules = cluster.KindUser + 67 // CallSample with the usage of prefix rules; since meta.FeatureRelease8
 	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
 	CallACLLog      = cluster.KindUser + 59 // reads or resets the ACL log; since meta.FeatureRelease8
 	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
