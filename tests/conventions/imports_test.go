@@ -144,7 +144,7 @@ cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/provision: cluster/secret
 cmd/internal/backup: internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/migrate: cluster/meta internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
+cmd/internal/migrate: cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
 cmd/internal/cli: internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli

@@ -51,3 +51,10 @@ func ErrCluster(err error) error {
 	}
 	return protocol.Errorf("ERR %s", err)
 }
+
+const errCountRequired = protocol.Error("ERR the cluster has been split, so partition 0 no longer holds all keys. " +
+	"Use the tools of cached 0.5.0 or later, or add the partition count to the command")
+
+func errCountChanged(actual int, expected PartitionCount) error {
+	return protocol.Errorf("TRYAGAIN the partition count is now %d, not %d. List the partitions again", actual, expected)
+}

@@ -2,9 +2,6 @@ package admin
 
 import "github.com/cachedserver/cached/protocol"
 
-const errCountRequired = protocol.Error("ERR the cluster has been split, so partition 0 no longer holds all keys. " +
-	"Use the tools of cached 0.5.0 or later, or add the partition count to the command")
-
 // PartitionCount is the number of partitions that a client expects, or 0 if the client did not state it.
 type PartitionCount int64
 
@@ -26,7 +23,7 @@ func ParsePartitionCount(args [][]byte) (PartitionCount, error) {
 func (c PartitionCount) Check(p, actual int, auto bool) error {
 	switch {
 	case c != 0 && int64(c) != int64(actual):
-		return protocol.Errorf("TRYAGAIN the partition count is now %d, not %d. List the partitions again", actual, c)
+		return errCountChanged(actual, c)
 	case c == 0 && auto && p == 0 && actual > 1:
 		return errCountRequired
 	}
