@@ -113,11 +113,11 @@ func (r *Report) explainMisses() {
 }
 
 func effect(from float64, p Point) string {
+	to, likely := p.HitRatio, ""
 	if p.Range != (Range{}) {
-		return fmt.Sprintf("raise the hit ratio from %.1f %% to between %.0f %% and %.0f %%", 100*from, 100*p.Range.Low, 100*p.Range.High)
+		likely = fmt.Sprintf(" (between %.0f %% and %.0f %%)", 100*p.Range.Low, 100*p.Range.High)
 	}
-	to := p.HitRatio
-	return fmt.Sprintf("raise the hit ratio from %.1f %% to %.1f %%, so %.0f %% fewer reads would reach the database", 100*from, 100*to, 100*(to-from)/(1-from))
+	return fmt.Sprintf("raise the hit ratio from %.1f %% to %.1f %%%s, so %.0f %% fewer reads would reach the database", 100*from, 100*to, likely, 100*(to-from)/(1-from))
 }
 
 // resize returns the command that multiplies each node's maxmemory by factor. Nodes of different

@@ -60,7 +60,7 @@ func (m *model) addRanges(curves []advice.Curve, sum *counts, baseline int) {
 			steep = max(2*(ratio-below), above-ratio, 0) * sizeError(float64(s.Len()), m.rate)
 		}
 		down, up := sum.narrowHits[size]/reads, sum.narrowMisses[size]/reads
-		if cliff := down + up; cliff > 2*max(steep, maxModelError) { // a policy need not drop exactly where LRU does
+		if cliff := down + up; cliff > max(4*steep, 2*maxModelError) { // a policy need not drop exactly where LRU does
 			down, up = cliff, cliff
 		}
 		low, high := max(ratio-max(down, steep), 0), min(ratio+max(up, steep), 1)

@@ -54,15 +54,23 @@ func newSite(t *testing.T, seed uint64) *site {
 			t.Fatal(err)
 		}
 	}
-	for i := range random.IntN(3) {
+	for range random.IntN(3) {
 		rule := pick(random, store.Prefix{}, store.Prefix{Percent: 10}, store.Prefix{Percent: 40}, store.Prefix{Quota: 6 << 20})
-		rule.Name, rule.Policy = fmt.Sprint(i+2), pick(random, "noeviction", "noeviction", "volatile-lru", "allkeys-fifo", "")
-		s.tenants = append(s.tenants, tenant{rule: rule, keys: pick(random, 20, 150, 600), idle: random.IntN(2) == 0})
-		s.db.LockAll()
-		s.db.SetPrefix(rule)
-		s.db.Unlock()
+		rule.Policy = pick(random, "noeviction", "noeviction", "volatile-lru", "allkeys-fifo", "")
+		s.add(tenant{rule: rule, keys: pick(random, 20, 150, 600), idle: random.IntN(2) == 0})
+	}
+	if seed%6 == 2 { // the manual's rule for sessions, whose quota shrinks with maxmemory
+		s.add(tenant{rule: store.Prefix{Policy: "noeviction", Percent: 10}, keys: 60 + random.IntN(120), idle: true})
 	}
 	return s
+}
+
+func (s *site) add(t tenant) {
+	t.rule.Name = fmt.Sprint(len(s.tenants) + 1)
+	s.tenants = append(s.tenants, t)
+	s.db.LockAll()
+	defer s.db.Unlock()
+	s.db.SetPrefix(t.rule)
 }
 
 // write admits a write as the engine does.
