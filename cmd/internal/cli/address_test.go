@@ -108,7 +108,7 @@ func serveEmptyStatusOverTLS(t *testing.T, template *x509.Certificate) (port, ca
 			if err != nil {
 				return
 			}
-			io.WriteString(conn, "$2\r\n{}\r\n")
+			io.WriteString(conn, strings.Repeat("$2\r\n{}\r\n", 2)) // NODE STATUS and NODE ADVICE
 			io.Copy(io.Discard, conn)
 			conn.Close()
 		}
