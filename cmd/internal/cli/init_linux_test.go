@@ -41,6 +41,8 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	manual := c.read("../../../docs/operate/security.md")
 	t.Chdir(t.TempDir())
 	t.Setenv("TEST_AS_MAIN", "1")
+	t.Setenv("CACHED_TRACES", "")         // restores it after the test
+	c.check(os.Unsetenv("CACHED_TRACES")) // a node would warn that it is no setting
 	var err error
 	c.port, err = port.Free()
 	c.check(err)
