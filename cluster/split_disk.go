@@ -94,7 +94,7 @@ func (n *Node) deleteParent(s *meta.State) bool {
 		}
 	}
 	n.forget(0, s.Split.Parent(n.me.Node))
-	return true
+	return !holdsParent(n.wal, s, n.me.Node)
 }
 
 // finishOnDisk closes a child that has no snapshot, and writes one so that its partition can recover from its disk.

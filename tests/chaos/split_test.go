@@ -19,6 +19,7 @@ type splitScenario struct {
 	phases      string
 	after       []splitFault // earlier faults, whose recovery the fault interrupts
 	abortsFirst bool
+	always      []point // regression cases, which run in addition to the sample
 }
 
 const allPhases = "step syncParent openChild log snapshot settleSplit"
@@ -34,7 +35,8 @@ var (
 var splitScenarios = []splitScenario{
 	{name: "crash in memory", kind: processCrash, phases: "step"},
 	{name: "power cut with always", appendfsync: "always", kind: powerLoss, phases: allPhases},
-	{name: "disk error", appendfsync: "always", kind: diskError, phases: "syncParent openChild snapshot settleSplit"},
+	{name: "disk error", appendfsync: "always", kind: diskError, phases: "syncParent openChild snapshot settleSplit",
+		always: []point{{"coordinator", "settleSplit remove", 1}}},
 	{name: "power cut in recovery of an old WAL", appendfsync: "everysec", kind: powerLoss, phases: "recoverChildren", after: []splitFault{{amidSnapshots, powerLoss}}},
 	{name: "network cut", kind: networkCut, phases: "step", abortsFirst: true},
 	{name: "crash of the survivor", appendfsync: "everysec", kind: processCrash, phases: "finishOnDisk", after: []splitFault{{point{"majority", "step open", 1}, powerLoss}}},
@@ -106,7 +108,8 @@ func TestSplitSurvivesFaults(t *testing.T) {
 		s := splitScenarios[(seed-1)%uint64(len(splitScenarios))]
 		t.Run(fmt.Sprint("seed ", seed, " ", s.name), func(t *testing.T) {
 			points := interleave(s.points(t, seed), rand.New(rand.NewPCG(seed, 10)))
-			for _, p := range points[:min(len(points), number("SPLIT_POINTS", suite.Nightly(1, len(points))))] {
+			sample := points[:min(len(points), number("SPLIT_POINTS", suite.Nightly(1, len(points))))]
+			for _, p := range slices.Concat(s.always, sample) {
 				t.Run(p.String(), func(t *testing.T) { s.play(t, seed, splitFault{p, s.kind}) })
 			}
 		})
