@@ -12,6 +12,11 @@ import (
 const (
 	capacityError = 0.03 // relative error of a node's estimated capacity
 	keysPerRead   = 128  // records that probe visits per sampled read, on average
+
+	// A policy that leads LRU by this much keeps part of a recurring scan. In TestSurvey, its
+	// simulation underestimates that part by almost the same amount.
+	scanLead = 0.10
+	lruCurve = 1 // index in standardPolicies
 )
 
 // sizeError returns the relative error of a size that is estimated from a number of sampled keys.
@@ -62,6 +67,9 @@ func (m *model) addRanges(curves []advice.Curve, sum *counts, baseline int) {
 		down, up := sum.narrowHits[size]/reads, sum.narrowMisses[size]/reads
 		if cliff := down + up; cliff > max(4*steep, 2*maxModelError) { // a policy need not drop exactly where LRU does
 			down, up = cliff, cliff
+		}
+		if ratio-curves[lruCurve].Points[size].HitRatio > scanLead {
+			up = max(up, scanLead)
 		}
 		low, high := max(ratio-max(down, steep), 0), min(ratio+max(up, steep), 1)
 		if max(ratio-low, high-ratio) > maxModelError {

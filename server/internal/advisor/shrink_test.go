@@ -294,3 +294,21 @@ func TestRangeCoversTheHitRatioNearACliff(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeCoversAScanThatPartlyFits(t *testing.T) {
+	suite.Long(t)
+	zipf, trace := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.01, 1, 100_000), new(sim.Trace)
+	size := func(key uint32) uint32 { return 32 << (mix(uint64(key)) % 6) }
+	for i := range uint32(250_000) {
+		popular, scanned := uint32(zipf.Uint64()), 200_000+i%60_000
+		trace.Keys, trace.Sizes = append(trace.Keys, popular, scanned), append(trace.Sizes, size(popular), size(scanned))
+	}
+	s := setup{policy: "allkeys-adaptive", memory: 4 << 20, budget: 8 << 20}
+	report := newRig(t, s).play(trace).predictor.report()
+	p := report.Curve(s.policy).Points[advice.Quadruple]
+	want := s.resized(t, trace, s.policy, advice.Quadruple).hitRatio(report.Reads)
+	t.Logf("measured %.3f, predicted %+v", want, p)
+	if want < p.Range.Low-maxModelError || want > p.Range.High {
+		t.Error("the range does not cover the measured hit ratio")
+	}
+}
