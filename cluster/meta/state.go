@@ -269,3 +269,6 @@ const FeatureRelease7 = FeatureRelease6 + 1
 
 // FeatureRelease8 is the protocol version of cached 0.5.0, whose metadata records where leaders are gathered.
 const FeatureRelease8 = FeatureRelease7 + 1
+
+// FeatureRelease9 is the protocol version of cached 0.6.0, whose replicas keep a reply until it is collected.
+const FeatureRelease9 = FeatureRelease8 + 1
