@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -38,7 +39,8 @@ type Waiter struct {
 	done func() // guarded by mu
 	when func(again int64)
 
-	places []place // in the queues; set before it can be found
+	arrival uint64  // its rank in the queues
+	places  []place // in the queues; set before it can be found
 }
 
 // place is where a waiter stands in a key's queue.
@@ -78,6 +80,19 @@ func (w *Waiter) Cancel() bool {
 	return true
 }
 
+// Reinstate returns a served waiter to its place in the queues, because the write that served it will be rolled back.
+// No call may change its keys meanwhile.
+func (w *Waiter) Reinstate() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.over = false
+	w.engine.hearing.waiting.Add(1)
+	w.engine.waiters.enter(w)
+}
+
+// Arrival returns a number that is higher for a waiter that arrived later.
+func (w *Waiter) Arrival() uint64 { return w.arrival }
+
 // Abandon is Cancel for whoever wants no answer.
 func (w *Waiter) Abandon() { w.Cancel() }
 
@@ -115,7 +130,7 @@ func newWaiter(e *Engine, c *Call) *Waiter {
 	if c.Wait.Args != nil {
 		args = c.Wait.Args
 	}
-	w := &Waiter{engine: e, db: c.DB.Index(), wait: *c.Wait}
+	w := &Waiter{engine: e, db: c.DB.Index(), wait: *c.Wait, arrival: e.waiters.arrivals.Add(1)}
 	w.call = Call{Call: command.Call{Cmd: c.Cmd, Args: copyArgs(args), Settings: c.Settings, NoTouch: c.NoTouch, Rand: c.Rand, Out: &w.out}, Caller: command.Caller{Origin: c.Origin, Node: c.Node, Tracked: c.Tracked}}
 	w.wait.Args = nil
 	w.out.SetProto(c.Out.Proto())
@@ -146,8 +161,9 @@ const waitShards = 64
 
 // waiters are the queues of all keys that somebody waits for.
 type waiters struct {
-	shards  [waitShards]waitShard
-	replies dedup.Recent
+	shards   [waitShards]waitShard
+	replies  dedup.Recent
+	arrivals atomic.Uint64
 }
 
 type waitShard struct {
@@ -164,6 +180,16 @@ type queue struct {
 	kinds [store.None + 1]int // how many wait for each kind of value
 	gone  int                 // how many want to know when the key goes, too
 	wide  int                 // how many take other stripes
+}
+
+// insert adds a waiter in order of arrival.
+func (q *queue) insert(w *Waiter) *list.Element {
+	for e := q.Back(); e != nil; e = e.Prev() {
+		if e.Value.(*Waiter).arrival < w.arrival {
+			return q.InsertAfter(w, e)
+		}
+	}
+	return q.PushFront(w)
 }
 
 // count records that a waiter enters (n is 1) or leaves (-1) a queue of the shard.
@@ -196,7 +222,7 @@ func (t *waiters) enter(w *Waiter) {
 			q = new(queue)
 			s.queues[p.key] = q
 		}
-		p.spot = q.PushBack(w)
+		p.spot = q.insert(w)
 		s.count(q, w, 1)
 		s.mu.Unlock()
 	}

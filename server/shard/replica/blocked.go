@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"sync"
@@ -22,6 +23,7 @@ type blockedCall struct {
 	waiter  *engine.Waiter
 	timer   *time.Timer  // may be nil
 	shift   atomic.Int64 // ms by which retime entries have moved its timeout
+	run     uint64       // guarded by applyMu; the last run that began or changed its wait
 }
 
 // till returns when the call times out by the partition's time, or 0 if it never does.
@@ -49,7 +51,8 @@ type blockedCalls struct {
 func (w *blockedCalls) add(x *blockedCall) (cancelled bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.list, w.byID[x.id] = append(w.list, x), x
+	i, _ := slices.BinarySearchFunc(w.list, x, func(a, b *blockedCall) int { return cmp.Compare(a.waiter.Arrival(), b.waiter.Arrival()) })
+	w.list, w.byID[x.id] = slices.Insert(w.list, i, x), x
 	return x.request.Cancelled.Load()
 }
 
@@ -146,7 +149,7 @@ func (r *Replica) queueRerun(x *blockedCall) {
 
 // park registers a call that has blocked.
 func (r *Replica) park(b *Request, w *engine.Waiter) {
-	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, waiter: w}
+	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, waiter: w, run: r.lastRun}
 	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
 		if n := w.Out().Len(); n < wire.MaxEntry {
@@ -154,10 +157,18 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 		}
 		b.Answer = flatten(w.Out(), b.Answer[:0])
 		b.ShareAnswer(r.host)
-		r.servedBlocked = append(r.servedBlocked, b)
+		r.servedBlocked = append(r.servedBlocked, x)
 	})
-	w.OnAgain(func(again int64) { r.arm(x, again) })
-	again := w.Again()
+	w.OnAgain(func(again int64) {
+		x.run = r.lastRun
+		r.arm(x, again)
+	})
+	r.beginWait(x)
+}
+
+// beginWait lists a blocked call and starts its timer.
+func (r *Replica) beginWait(x *blockedCall) {
+	again := x.waiter.Again()
 	cancelled := r.blocked.add(x)
 	if r.arm(x, again); cancelled {
 		r.host.Go(func() { r.Cancel(x.id.origin, x.id.seq) })
@@ -173,6 +184,39 @@ func (r *Replica) runAgain(e *wire.Entry, x *blockedCall, effects *[]byte) {
 	}
 	if r.blocked.withdraw(x) {
 		x.request.AnswerNothing()
-		r.servedBlocked = append(r.servedBlocked, x.request)
+		r.servedBlocked = append(r.servedBlocked, x)
 	}
+}
+
+// settleServed returns the requests of the blocked calls that the run has served. If the run is aborted, the calls
+// resume waiting instead, because a retry would queue them behind later clients.
+func (run *Run) settleServed() (served []*Request) {
+	r := run.replica
+	resume := run.aborted && len(run.effects) > 0 && run.s.savepoint != nil && !run.s.readOnly
+	for _, x := range r.servedBlocked {
+		if !resume {
+			served = append(served, x.request)
+			continue
+		}
+		x.request.Answer, x.request.SharedAnswer = nil, nil
+		x.waiter.Reinstate()
+		r.beginWait(x)
+	}
+	r.servedBlocked = nil
+	return served
+}
+
+// retryUncommittedWaits redirects the calls that blocked on uncommitted data of s, because its rollback may restore
+// the elements that they wait for. Earlier calls keep their places. It must be called with applyMu held.
+func (r *Replica) retryUncommittedWaits(s *speculation) {
+	first := s.firstRun
+	for _, pr := range s.committed {
+		first = max(first, pr.run+1)
+	}
+	calls := slices.DeleteFunc(r.blocked.all(), func(x *blockedCall) bool { return x.run < first })
+	r.host.Go(func() {
+		for _, x := range calls {
+			r.blocked.redirect(x)
+		}
+	})
 }

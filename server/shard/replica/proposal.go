@@ -13,6 +13,7 @@ import (
 type proposal struct {
 	ends         event // fired when it leaves inflight
 	proposalID   uint64
+	run          uint64 // number of its run, or 0
 	entry        []byte
 	requests     []*Request
 	effects      bool      // it is a run, so the keyspace already has its changes

@@ -62,7 +62,8 @@ type Replica struct {
 	// applyMu serializes applying, speculating and restoring. An event loop never waits for it.
 	applyMu       sync.Mutex
 	exec          executor                    // guarded by applyMu
-	servedBlocked []*Request                  // guarded by applyMu; the blocking calls that the open run has served
+	lastRun       uint64                      // guarded by applyMu; number of the latest run
+	servedBlocked []*blockedCall              // guarded by applyMu; the blocking calls that the open run has served
 	compared      uint64                      // guarded by applyMu; number of the last checkpoint of this data
 	speculated    atomic.Pointer[speculation] // nil if the keyspace has only committed changes
 	events        heldEvents

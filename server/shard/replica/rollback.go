@@ -48,8 +48,7 @@ func (r *Replica) rollBackTo(s *speculation) error {
 	}
 	r.exec.call.Silent = false
 	r.speculated.Store(nil)
-	// The rollback may have restored elements that blocked calls wait for.
-	r.host.Go(r.blocked.redirectAll)
+	r.retryUncommittedWaits(s)
 	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
 		r.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", r.p)
 	}

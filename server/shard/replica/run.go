@@ -79,7 +79,6 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
 	r.Clock.latestRunTime.Store(run.entry.Now)
 	r.exec.begin(&run.entry)
-	r.servedBlocked = nil
 	if s.locked {
 		r.ledger.unprepared.Store(true)
 		defer r.ledger.unprepared.Store(false)
@@ -95,8 +94,7 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 		run.holdStripes(false)
 	}
 	r.runningSince.Store(0)
-	done, r.servedBlocked = append(run.answered, r.servedBlocked...), nil
-	return run.end(pr, done)
+	return run.end(pr, append(run.answered, run.settleServed()...))
 }
 
 // maxRunEffects is the size of the effects from which a run starts no further turn. The size of a script's request
@@ -246,6 +244,8 @@ func (run *Run) encode(pr *proposal) {
 
 // beginRun returns the speculation for a run, and starts one if necessary. It must be called with applyMu held.
 func (r *Replica) beginRun(pr *proposal) *speculation {
+	r.lastRun++
+	pr.run = r.lastRun
 	s := pr.speculation
 	if s == nil {
 		r.mu.Lock()
@@ -253,7 +253,7 @@ func (r *Replica) beginRun(pr *proposal) *speculation {
 		r.mu.Unlock()
 		r.events.begin()
 		r.shared.Speculations.BeginSpeculation(r.p)
-		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, open: true, running: true}
+		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, firstRun: pr.run, open: true, running: true}
 		pr.speculation = s
 		r.Observers.hold()
 	}
@@ -300,8 +300,8 @@ func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
 		return false
 	}
 	if b.Has(wire.FlagBlocks) {
-		if i := slices.IndexFunc(r.servedBlocked, b.same); i >= 0 {
-			b.Answer = append(b.Answer[:0], r.servedBlocked[i].Result()...)
+		if i := slices.IndexFunc(r.servedBlocked, func(x *blockedCall) bool { return b.same(x.request) }); i >= 0 {
+			b.Answer = append(b.Answer[:0], r.servedBlocked[i].request.Result()...)
 			return true
 		}
 		if x := r.blocked.find(batchID{b.Origin, b.Seq}); r.blocked.withdraw(x) {

@@ -19,7 +19,8 @@ import (
 //
 // An entry is committed without applyMu unless it is the last, so nobody waits for the script that follows.
 type speculation struct {
-	readOnly bool // its only run began in read-only mode, and is never logged
+	readOnly bool   // its only run began in read-only mode, and is never logged
+	firstRun uint64 // number of its first run
 
 	// These are guarded by applyMu.
 	savepoint  *store.Snapshot // nil once it has ended
