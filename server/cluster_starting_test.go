@@ -3,8 +3,11 @@ package server
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
 )
 
 func TestAStartingClusterNodeIsNeverCalledStandalone(t *testing.T) {
@@ -19,4 +22,27 @@ func TestAStartingClusterNodeIsNeverCalledStandalone(t *testing.T) {
 	if _, err := c.Do("NODE", "RECOVER"); err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN") {
 		t.Errorf("NODE RECOVER: %v", err)
 	}
+}
+
+func TestEarlyCommandsNeedNoPartitions(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		v := newVirtual(t, 2)
+		v.startNode(1) // the node that it joins never starts
+		v.servers, v.clients = v.servers[1:], v.clients[1:]
+		defer v.close()
+		time.Sleep(time.Second)
+		srv, c := v.servers[0], v.clients[0]
+		srv.admission.endWaiting()
+		for _, cmd := range srv.table.All() {
+			if !srv.locals[cmd.ID()].early || cmd.Group == "connection" || cmd.Name == "SHUTDOWN" {
+				continue
+			}
+			for _, args := range []string{"", " 0", " 0 1", " everything", " SLOTSRANGE 0 16383", " ORDERBY key-count"} {
+				line := strings.ReplaceAll(cmd.FullName(), "|", " ") + args
+				if c.text(line) == string(protocol.ErrInternalPanic) {
+					t.Errorf("%s panicked", line)
+				}
+			}
+		}
+	})
 }

@@ -124,7 +124,7 @@ func hasReplica(p *cluster.Partition, id cluster.NodeID) bool {
 // slotsBetween returns the metrics of the slots that this node leads. On the client port, where
 // every node serves every key, it includes all slots of which the node has a replica.
 func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (list []slotUsage) {
-	if !h.partitions.Up() {
+	if !h.partitions.Up() || len(h.member.Node().Topology().Partitions) == 0 {
 		return nil
 	}
 	keys := make([]int64, protocol.Slots)
