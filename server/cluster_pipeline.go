@@ -203,7 +203,7 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 // fits reports whether a command can be the next step.
 func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	s := p.session
-	if tx := s.tx.Load(); len(p.steps) == maxPipelineSteps || s.inMulti() && (len(tx.guards) > 0 || tx.long != nil) {
+	if tx := s.tx.Load(); len(p.steps) == maxPipelineSteps || s.inMulti() && (!tx.unconditional() || tx.long != nil) {
 		return false
 	}
 	var keys [][]byte

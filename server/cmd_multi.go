@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -53,16 +54,17 @@ func multiCommands() []local {
 // transaction is what WATCH and MULTI have gathered. It belongs to whoever takes
 // it out of the session: EXEC, which may be on a worker, or the end.
 type transaction struct {
-	guards []engine.Guard
-	known  map[watched]struct{} // guards, once there are many: a client may watch a million
-	lent   bool                 // the guards are those of a session of another node: they end by themselves
-	queue  []queued
-	long   []*longCommand // that arguments in the queue are of
-	failed bool           // a command was refused when it was to be queued
-	flags  command.Flags  // that any in the queue has
-	lacks  command.Flags  // that any in the queue has not
-	bytes  atomic.Int64   // of the queue and the guards, as charged
-	n      atomic.Int32   // len(queue); -1 before MULTI
+	guards    []engine.Guard
+	known     map[watched]struct{} // guards, once there are many: a client may watch a million
+	lent      bool                 // the guards are those of a session of another node: they end by themselves
+	queue     []queued
+	long      []*longCommand // that arguments in the queue are of
+	failed    bool           // a command was refused when it was to be queued
+	unguarded bool           // a WATCH has failed, so EXEC must abort
+	flags     command.Flags  // that any in the queue has
+	lacks     command.Flags  // that any in the queue has not
+	bytes     atomic.Int64   // of the queue and the guards, as charged
+	n         atomic.Int32   // len(queue); -1 before MULTI
 
 	results int64 // the forecast for which EXEC has reserved memory
 }
@@ -165,8 +167,22 @@ func (s *session) failTransaction(cmd *command.Command, err error) error {
 	}
 	if s.inMulti() {
 		s.tx.Load().failed = true
+	} else if cmd != nil && cmd.Name == "WATCH" && s.is(authenticated) && !isMoved(err) {
+		s.transaction().unguarded = true
 	}
 	return err
+}
+
+// isMoved reports whether err is a MOVED redirect. The client then continues on another connection, and does not
+// send UNWATCH on this one.
+func isMoved(err error) bool {
+	var reply protocol.Error
+	return errors.As(err, &reply) && reply.Code() == "MOVED"
+}
+
+// unconditional reports whether EXEC may run the queue without the checks of session.exec.
+func (tx *transaction) unconditional() bool {
+	return !tx.failed && !tx.unguarded && len(tx.guards) == 0
 }
 
 func (s *session) multi(c *engine.Call) {
@@ -203,6 +219,7 @@ func (s *session) watch(c *engine.Call) {
 			}
 			g, err := s.srv.log.Watch(c.DB, c.Now, key)
 			if err != nil {
+				tx.unguarded = true
 				c.Out.Error(err)
 				return
 			}
@@ -271,6 +288,10 @@ func (s *session) exec(c *engine.Call) {
 	defer s.srv.dropTransaction(tx)
 	if tx.failed {
 		c.Out.Error(protocol.ErrExecAbort)
+		return
+	}
+	if tx.unguarded {
+		c.Out.NullArray()
 		return
 	}
 	s.execLen.Store(tx.n.Load() + 1)

@@ -31,7 +31,7 @@ func TestGuaranteesInVirtualTime(t *testing.T) {
 					staleReadsSeeOwnWrites, prefixesSetTheLevel, undeclaredReadsAreInvalidated, redirectsFollowReplies,
 					writesHoldNoPushes, expiredKeysStayExpired, followersReportReads, leaderBecomesUnreachable,
 					blockedClientsKeepTheirOrder, unreachableClientsLoseTheirTurn, remoteNamesUseMemory,
-					strictWritesAreAtomic, strictReadsSeeOneInstant, powerFails, clocksStep, quorumIsLost,
+					strictWritesAreAtomic, strictReadsSeeOneInstant, failedGuardsAbort, powerFails, clocksStep, quorumIsLost,
 				} {
 					g.prepare()
 					part(g)

@@ -197,12 +197,12 @@ func (w *workerCall) perform() {
 		defer w.lockOutLoops()()
 	}
 	if l.evictFirst && !s.srv.evictToLimit(l.call.Now) {
-		l.out.Error(protocol.ErrOOM)
+		l.out.Error(s.failTransaction(l.call.Cmd, protocol.ErrOOM))
 		return
 	}
 	if l.evictFirst {
 		if full := s.srv.enforceQuotas(l.call.Now, l.call.Cmd, l.call.Args); full != nil {
-			l.out.Error(full)
+			l.out.Error(s.failTransaction(l.call.Cmd, full))
 			return
 		}
 	}

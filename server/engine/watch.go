@@ -119,6 +119,15 @@ func (e *Engine) RenewGuard(g *Guard) {
 	g.index, g.swaps = e.watches.slot(g.DB, g.Key).Load(), e.swapsOf(g.DB, g.Key)
 }
 
+// BreakGuards breaks all guards. Call it when keys are loaded, because loading reports no modifications.
+func (e *Engine) BreakGuards() {
+	if indexes := e.watches.index.Load(); indexes != nil {
+		for i := range indexes {
+			indexes[i].Add(1)
+		}
+	}
+}
+
 // Unwatch gives n guards back.
 func (e *Engine) Unwatch(n int) { e.watches.live.Add(-int64(n)) }
 

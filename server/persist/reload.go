@@ -14,6 +14,7 @@ func (d *Disk) Replace(ctx context.Context, in io.Reader, clear func(), room fun
 		return Origin{}, ErrLoading
 	}
 	defer d.loading.end()
+	defer d.o.Engine.BreakGuards()
 	d.loading.fromMaster.Store(true)
 	defer d.loading.fromMaster.Store(false)
 	d.suspendAOF()
@@ -38,6 +39,7 @@ func (d *Disk) Reload(save, flush bool) error {
 		return ErrLoading
 	}
 	defer d.loading.end()
+	defer d.o.Engine.BreakGuards()
 	if save {
 		sn, err := d.beginSave()
 		if err == nil {
@@ -67,6 +69,7 @@ func (d *Disk) ReloadAOF() error {
 		return ErrLoading
 	}
 	defer d.loading.end()
+	defer d.o.Engine.BreakGuards()
 	d.o.Engine.Exclusive(func() { d.o.Engine.RemoveJournal(f) })
 	err := f.Close()
 	d.aof.Store(nil)
