@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestACopyIsReadInPieces(t *testing.T) {
@@ -118,4 +120,26 @@ func TestAnyBytesComeThroughJSON(t *testing.T) {
 			t.Errorf("%q is %s, and then %q (%v)", want, b, got, err)
 		}
 	}
+}
+
+func TestCopyEndsWhenItsReaderFails(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		var charged atomic.Int64
+		c := New(0, func(n int64) { charged.Add(n) })
+		defer c.Close()
+		number, err := c.Begin(func(_ context.Context, out io.Writer) error {
+			_, err := out.Write(make([]byte, 20*PieceSize))
+			return err
+		})
+		if err == nil {
+			_, err = c.Next(number)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(31 * time.Second)
+		if _, err := c.Next(number); !errors.Is(err, ErrGone) || charged.Load() != 0 {
+			t.Errorf("got error %v with %d bytes still charged", err, charged.Load())
+		}
+	})
 }
