@@ -51,12 +51,17 @@ var askForBothClocks = []byte{1}
 // askAfterJump also tells the peer that a forward step may be coming, which its own wall clock may not show.
 var askAfterJump = []byte{2}
 
+// clockMayStep reports whether this node knows that a forward step may be coming.
+func (n *Node) clockMayStep() bool {
+	return n.options.Clock.StepPending() || n.options.Clock.Jumped(time.Now())
+}
+
 func (n *Node) serveClock(r bus.Request) {
 	if len(r.Body) == 0 {
 		r.Reply(binary.LittleEndian.AppendUint64(nil, uint64(n.options.Clock.Now().UnixNano())))
 		return
 	}
-	if slices.Equal(r.Body, askAfterJump) && !n.options.Clock.Jumped(time.Now()) {
+	if slices.Equal(r.Body, askAfterJump) && !n.clockMayStep() {
 		n.options.Clock.RequestUpdate()
 	}
 	r.Reply(encodeReading(n.options.Clock.Read()))
@@ -115,7 +120,7 @@ func (n *Node) askClocks() {
 		ids = append(ids, unreachable...)[:clockPanel-1]
 	}
 	request := askForBothClocks
-	if n.options.Clock.Jumped(time.Now()) && n.Feature() >= meta.FeatureRelease8 {
+	if n.clockMayStep() && n.Feature() >= meta.FeatureRelease8 {
 		request = askAfterJump
 	}
 	for _, id := range ids {

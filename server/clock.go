@@ -1,12 +1,12 @@
 package server
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/server/command"
 )
 
 // now returns the node's time, by which commands run and keys expire. See package clock.
@@ -21,13 +21,10 @@ func (srv *Server) Advance(d time.Duration) { srv.clock.Advance(d) }
 // distrustFor is how long after a backward step a call may still carry a time from before the step.
 const distrustFor = time.Minute
 
-// stepPoll is how often a waiting write checks whether the deadlines have been shifted.
-const stepPoll = 10 * time.Millisecond
-
 // standaloneClock makes the time of a standalone node follow its wall clock.
 type standaloneClock struct {
-	srv      *Server
-	mayShift atomic.Bool // a forward step would shift the deadlines
+	srv  *Server
+	owed atomic.Int64 // ms by which a forward step would shift the deadlines, at most
 
 	mu      sync.Mutex // guards the remaining fields
 	setback clock.Setback
@@ -43,26 +40,26 @@ func newStandaloneClock(srv *Server) *standaloneClock {
 
 // millisAt returns the time for an iteration of an event loop, and notices a forward jump of the wall clock.
 func (c *standaloneClock) millisAt(t time.Time) int64 {
-	if c.srv.clock.Jumped(t) {
+	if c.srv.clock.WallAhead(t) > clock.Bound {
 		c.srv.jumpedClock.Store(c)
 	}
 	return c.srv.clock.MillisAt(t)
 }
 
-// stepBefore takes a forward step before a command that may set a TTL. It returns false if the session must wait.
-func (c *standaloneClock) stepBefore(s *session, cmd *command.Command) (ready bool) {
-	if !cmd.Is(command.Write) && !runsScript(cmd) && cmd.Name != "EXEC" || c.srv.loads() {
-		return true
+// ttlLead returns by how many milliseconds the coming forward step of a standalone node would shorten a new TTL.
+func (srv *Server) ttlLead() int64 {
+	c := srv.jumpedClock.Load()
+	if c == nil || srv.loads() {
+		return 0
 	}
-	if c.srv.clock.Hurry(); !c.mayShift.Load() {
-		c.tick()
-		return true
+	lead := srv.clock.WallAhead(time.Now()).Round(time.Millisecond).Milliseconds()
+	if !srv.isReplica() {
+		lead -= c.owed.Load()
 	}
-	c.srv.cron.wakeNow() // an event loop must not wait for all stripes
-	s.congested = true   // the command still runs if the client hangs up
-	s.conn.Park()
-	time.AfterFunc(stepPoll, s.conn.Wake)
-	return false
+	if lead < clock.Bound.Milliseconds() {
+		return 0
+	}
+	return lead
 }
 
 func (c *standaloneClock) tick() {
@@ -72,13 +69,12 @@ func (c *standaloneClock) tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if step := c.srv.clock.Update(clock.Alone); step != 0 {
-		c.srv.ks.NoteTime(c.srv.clock.Millis()) // the event loops still have the earlier time
 		c.srv.logger.Warn("the system clock has stepped; this node now follows it", "by", step.Round(time.Millisecond))
 	}
-	if !c.srv.clock.Jumped(time.Now()) {
+	if c.srv.clock.WallAhead(time.Now()) <= clock.Bound {
 		c.srv.jumpedClock.Store(nil)
 	}
-	c.mayShift.Store(c.setback.Shift(1) > 0)
+	c.owed.Store(c.setback.Shift(math.MaxInt64))
 	if !c.shifted.IsZero() && time.Since(c.shifted) > distrustFor {
 		c.shifted = time.Time{}
 		c.srv.ks.DistrustTimes(false)
@@ -89,18 +85,20 @@ func (c *standaloneClock) tick() {
 func (c *standaloneClock) step(by time.Duration, apply func()) {
 	// Rounding down keeps every expired key expired.
 	shift := c.setback.Shift((by - time.Millisecond).Milliseconds())
-	if shift == 0 || c.srv.isReplica() {
-		apply()
+	shifts := shift != 0 && !c.srv.isReplica()
+	db := c.srv.ks.View()
+	db.LockAll() // no call may combine the earlier time with the later result of ttlLead
+	if shifts {
+		db.ShiftDeadlines(shift)
+		c.srv.ks.DistrustTimes(true)
+		c.setback.Record(shift)
+	}
+	apply()
+	c.srv.ks.NoteTime(c.srv.clock.Millis()) // the event loops still have the earlier time
+	db.Unlock()
+	if !shifts {
 		return
 	}
-	c.mayShift.Store(true)
-	db := c.srv.ks.View()
-	db.LockAll()
-	db.ShiftDeadlines(shift)
-	c.srv.ks.DistrustTimes(true)
-	apply()
-	db.Unlock()
-	c.setback.Record(shift)
 	c.shifted = time.Now()
 	if c.srv.disk.AppendOnly() {
 		if _, err := c.srv.disk.Rewrite(); err != nil {

@@ -14,9 +14,6 @@ import (
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.table.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
-		if c := s.srv.jumpedClock.Load(); c != nil && !c.stepBefore(s, cmd) {
-			return false
-		}
 		if s.tracker.Load() != nil {
 			s.orderPushes(cmd)
 		}

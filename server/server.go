@@ -234,6 +234,7 @@ func (srv *Server) build() (err error) {
 func (srv *Server) storeOptions() store.Options {
 	o := store.Options{
 		Clock:     srv.clock.Millis,
+		TTLLead:   srv.ttlLead,
 		Databases: int(srv.config.Int("databases")),
 		MaxMemory: srv.config.Int("maxmemory"),
 		Policy:    srv.config.String("maxmemory-policy"),

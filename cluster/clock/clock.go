@@ -3,7 +3,7 @@
 // That time starts at the wall clock and then advances by the monotonic clock. The wall clocks of
 // the cluster's members, including this node's, only vote on corrections. A difference of up to
 // [Bound] from the majority is slewed away. A larger one is applied as a step, once the majority has
-// held it for several seconds. A write ends that delay for a forward step (jump.go). A standalone node
+// held it for several seconds. New TTLs allow for a pending forward step (jump.go). A standalone node
 // is a majority of one.
 //
 // The rules are a pure state machine in tracker.go and agreement.go. The caller exchanges the
@@ -27,9 +27,8 @@ type Clock struct {
 	status   atomic.Pointer[Status]
 	advanced atomic.Int64 // ns; see Advance
 
-	customWall bool         // wall is not time.Now
-	jumpLimit  atomic.Int64 // ns; see tracker.jumpLimit
-	hurried    atomic.Bool
+	customWall bool                     // wall is not time.Now
+	judged     atomic.Pointer[interval] // see tracker.judgedOffsets
 	requests   chan struct{}
 
 	updating sync.Mutex // serializes Update, and guards onStep
@@ -45,7 +44,7 @@ func New(wall func() time.Time) *Clock {
 	if wall == nil {
 		c.wall = time.Now
 	}
-	c.jumpLimit.Store(int64(neverJumped))
+	c.judged.Store(&anyOffset)
 	own := c.readWall()
 	start := line{from: own.received, at: own.wall}
 	c.tracker.line = start
@@ -123,19 +122,16 @@ func (c *Clock) Update(q Quorum) (step time.Duration) {
 	c.updating.Lock()
 	defer c.updating.Unlock()
 	c.mu.Lock()
-	c.tracker.hurried = c.hurried.Load()
 	status, step := c.tracker.update(c.readWall(), q)
-	next, limit := c.tracker.line, c.tracker.jumpLimit()
+	next, judged := c.tracker.line, c.tracker.judgedOffsets()
 	c.mu.Unlock()
 	if step > Bound {
-		c.jumpLimit.Store(int64(alwaysJumped)) // onStep may wait before it applies the step
+		c.judged.Store(&noOffset) // onStep may wait before it applies the step
 	}
 	apply := func() {
 		c.line.Store(&next)
 		c.status.Store(&status)
-		if c.jumpLimit.Store(int64(limit)); limit != alwaysJumped {
-			c.hurried.Store(false)
-		}
+		c.judged.Store(&judged)
 	}
 	if step != 0 && c.onStep != nil && c.Status().established {
 		c.onStep(step, apply)

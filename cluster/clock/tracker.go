@@ -77,6 +77,7 @@ func (s Status) Condition() Condition {
 type line struct {
 	from, at time.Duration // at monotonic time from, the node's time is at
 	slew     time.Duration // the correction to apply gradually after from
+	lead     time.Duration // the pending forward step, or 0
 }
 
 func (l *line) time(mono time.Duration) time.Duration {
@@ -200,6 +201,7 @@ func (t *tracker) correct(own sample, q Quorum) (step time.Duration) {
 	// A peer that has taken the step has already waited.
 	taken := slices.ContainsFunc(v.times, func(i interval) bool { return i.distance(step) <= Bound && i.distance(0) > Bound })
 	if !taken && !t.confirmed(own, q) {
+		t.line.lead = max(step, 0)
 		return 0
 	}
 	t.pending = nil
@@ -209,9 +211,6 @@ func (t *tracker) correct(own sample, q Quorum) (step time.Duration) {
 // confirmed reports whether a majority still proposes the pending step in readings taken after stepDelay.
 func (t *tracker) confirmed(own sample, q Quorum) bool {
 	due := t.pending.since + stepDelay
-	if t.hurried && t.pending.by > 0 {
-		due = t.pending.since
-	}
 	size, median := agreement(t.view(own, due).walls)
 	return own.sent >= due && size >= q.Majority && median.distance(t.pending.by) <= Bound
 }

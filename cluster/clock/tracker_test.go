@@ -310,14 +310,18 @@ func TestWritesWaitUntilAForwardJumpIsJudged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 1, 0, 0, 0)
 			w.run(time.Second, nil)
-			hasFinalTime := w.within(jump(w), 5*time.Millisecond)
+			ahead := jump(w)
+			waits := func(m *machine) bool {
+				offset, judged := m.wall-w.error(m), m.judgedOffsets()
+				return offset < judged.lo || offset > judged.hi
+			}
 			w.run(3*tick, func(m *machine) {
-				if m.hurried = m.wall-w.error(m) > m.jumpLimit(); !m.hurried {
-					hasFinalTime(m)
+				if !waits(m) { // new TTLs count from the final time
+					w.within(ahead-m.line.lead, 5*time.Millisecond)(m)
 				}
 			})
 			for i, m := range w.machines {
-				if m.hurried {
+				if waits(m) {
 					t.Errorf("writes still wait on node %d", i)
 				}
 			}

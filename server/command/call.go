@@ -44,6 +44,8 @@ type Call struct {
 	Instead [][]byte
 	Behind  [][][]byte
 
+	Lengthened [][]byte // Args with a longer TTL, or nil; valid only if Kept is set
+
 	followed uint8 // the newest entry version whose rules the result depends on; see follows
 
 	// Wait is set by Block: the call found nothing and is to be run again. NoWait

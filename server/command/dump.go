@@ -176,7 +176,7 @@ func readRestoreOptions(c *Call) (r restoreOptions, ok bool) {
 func (r *restoreOptions) restore(c *Call, p rdb.Payload, ttl int64, taken bool) error {
 	key := c.Args[1]
 	if ttl > 0 && !r.absolute {
-		ttl += c.Now
+		ttl = c.lengthen(px, ttl, 2) + c.Now
 	}
 	if ttl > 0 && ttl <= c.Now || ttl < 0 && c.follows(3) { // a time that overflows is in the past, as in Redis
 		if taken {

@@ -72,7 +72,7 @@ func expireIn(u timeUnit) func(*Call) {
 		if !ok {
 			return
 		}
-		at, ok := u.at(n, c.Now)
+		at, ok := u.at(c.lengthen(u, n, 2), c.Now)
 		if !ok {
 			c.Out.Error(c.errExpire())
 			return

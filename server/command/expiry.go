@@ -27,6 +27,7 @@ func (u timeUnit) relative() bool { return u == ex || u == px }
 type expiry struct {
 	unit timeUnit
 	arg  []byte
+	pos  int // index of arg
 }
 
 func (e *expiry) given() bool { return e.unit != noUnit }
@@ -37,6 +38,7 @@ func (e *expiry) read(o *options) bool {
 	for u := ex; u <= pxat; u++ {
 		if (e.unit == noUnit || e.unit == u) && o.is(unitWords[u]) {
 			e.unit, e.arg = u, o.arg()
+			e.pos = o.pos
 			return true
 		}
 	}
@@ -53,7 +55,7 @@ func (e *expiry) at(c *Call) (int64, protocol.Error) {
 	if !ok {
 		return 0, ErrNotInteger
 	}
-	at, ok := e.unit.at(n, c.Now)
+	at, ok := e.unit.at(c.lengthen(e.unit, n, e.pos), c.Now)
 	if !ok || n <= 0 {
 		return 0, c.errExpire()
 	}

@@ -127,7 +127,7 @@ func (f *fieldOptions) readTTL(o *options, alternative string, chosen *bool, con
 	default:
 		var e expiry
 		e.read(o)
-		at, err := o.c.fieldTime(e.unit, e.arg)
+		at, err := o.c.fieldTime(e.unit, e.pos)
 		o.fail(err)
 		f.at = max(at, 1)
 		if string(e.arg) == "0" {
@@ -169,7 +169,7 @@ func (f *fieldOptions) record(c *Call, fixed, width int) {
 	if !c.Kept || f.tooNew == "" && !f.nx && !f.xx {
 		return
 	}
-	args := append(c.Args[:fixed:fixed], f.flags()...)
+	args := append(c.KeptArgs()[:fixed:fixed], f.flags()...)
 	if f.at != 0 {
 		args = append(args, []byte("PXAT"), strconv.AppendInt(nil, f.at, 10))
 	}

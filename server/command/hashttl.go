@@ -104,7 +104,7 @@ func hexpireIn(u timeUnit) func(*Call) {
 		if !ok {
 			return
 		}
-		at, err := c.fieldTime(u, c.Args[2])
+		at, err := c.fieldTime(u, 2)
 		if err != "" {
 			c.Out.Error(err)
 			return
@@ -128,15 +128,15 @@ func hexpireIn(u timeUnit) func(*Call) {
 }
 
 // fieldTime reads when fields end, in ms since the epoch.
-func (c *Call) fieldTime(u timeUnit, arg []byte) (int64, protocol.Error) {
-	n, ok := ParseInt(arg)
+func (c *Call) fieldTime(u timeUnit, pos int) (int64, protocol.Error) {
+	n, ok := ParseInt(c.Args[pos])
 	if !ok {
 		return 0, ErrNotInteger
 	}
 	if n < 0 {
 		return 0, ErrExpireNegative
 	}
-	at, ok := u.at(n, c.Now)
+	at, ok := u.at(c.lengthen(u, n, pos), c.Now)
 	if !ok || at > maxFieldTime {
 		return 0, c.errExpire()
 	}

@@ -229,7 +229,7 @@ func (c *Call) claim(l *leased, a *answer, lasts int64) {
 	}
 	usable := l.current && (l.Fresh == 0 || c.Now < max(l.Fresh, l.Stale))
 	l.Epoch, l.Number = l.ledger.Epoch(), l.ledger.Next()
-	l.Till, l.Quiet = c.Now+lasts, 0
+	l.Till, l.Quiet = c.deadlineIn(lasts), 0
 	a.state, a.ms = stateLoad, lasts
 	if usable {
 		a.state = stateRefresh

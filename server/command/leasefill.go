@@ -145,13 +145,14 @@ func (f *fill) settle(c *Call, fresh int64) {
 		l.Delay = 0
 		return
 	}
-	ttl := fresh - c.Now
+	start := min(c.deadlineIn(0), fresh)
+	ttl := fresh - start
 	if f.jitter > 0 {
 		share := ttl/100*f.jitter + ttl%100*f.jitter/100 // ttl*jitter may be too large
 		cut, _ := bits.Mul64(uint64(share), c.Rand.Uint64())
 		ttl -= int64(cut) // less than share
 	}
-	l.Fresh = min(c.Now+ttl, value.MaxMs)
+	l.Fresh = min(start+ttl, value.MaxMs)
 	if l.Form == value.Negative {
 		l.Delay = 0
 		return
@@ -233,7 +234,7 @@ func leaseExtend(c *Call) {
 		c.Out.Int(0)
 		return
 	}
-	l.Till = c.Now + ms
+	l.Till = c.deadlineIn(ms)
 	c.put(&l)
 	c.Out.Int(1)
 }

@@ -229,7 +229,7 @@ func (f *fill) defaults(c *Call, l *leased, at int64) int64 {
 		p = &store.Prefix{}
 	}
 	if at == 0 && p.TTL > 0 {
-		at = c.Now + p.TTL
+		at = c.deadlineIn(p.TTL)
 	}
 	if f.stale < 0 {
 		f.stale = p.Stale

@@ -350,7 +350,7 @@ func (c *Call) storePairs() {
 
 // storeFor is "key time value", with the time in a unit.
 func (c *Call) storeFor(u timeUnit) {
-	life := expiry{unit: u, arg: c.Args[2]}
+	life := expiry{unit: u, arg: c.Args[2], pos: 2}
 	at, err := life.at(c)
 	if err != "" {
 		c.Out.Error(err)

@@ -97,12 +97,16 @@ func leaseHold(c *Call) {
 		c.Out.Error(ErrLeaseTime)
 		return
 	}
-	n := 0
+	n, end := 0, c.deadlineIn(ms)
 	for _, key := range c.Args[2:] {
 		if c.invalidate(key) {
 			n++
 		}
-		c.DB.PutLeased(key, &value.Lease{Form: value.Held, Filled: c.Now, Fresh: c.Now + ms}, nil)
+		c.DB.PutLeased(key, &value.Lease{Form: value.Held, Filled: c.Now, Fresh: end}, nil)
+		if c.Kept && end != c.Now+ms { // the longer duration may exceed leaseMost
+			payload, _ := c.DB.FindLeased(key, false)
+			c.Behind = append(c.Behind, [][]byte{[]byte("LEASERESTORE"), key, append([]byte(nil), payload...)})
+		}
 	}
 	c.Out.Int(int64(n))
 }

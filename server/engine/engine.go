@@ -100,7 +100,7 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 		notifyRemovedHidden(c)
 		return
 	}
-	c.Kept, c.Instead, c.Behind = true, nil, nil
+	c.Kept, c.Instead, c.Behind, c.Lengthened = true, nil, nil, nil
 	seed := c.Rand.Seed()
 	c.Execute()
 	notifyRemovedHidden(c)

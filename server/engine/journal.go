@@ -85,7 +85,7 @@ func (j *journals) append(record []byte) {
 // record keeps a call that changed something: itself, with its time and seed, or
 // what its handler said to keep instead. j may be nil if there is a batch.
 func (j *journals) record(c *Call, seed uint64, batch *[]byte) {
-	args := c.Args
+	args := c.KeptArgs()
 	if c.Instead != nil {
 		args = c.Instead
 	}

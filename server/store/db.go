@@ -28,12 +28,13 @@ type view struct {
 	other DB
 	marks DB // see Mark
 	instant
-	version uint8 // see SetVersion
-	noTouch bool
-	loading bool // see SetLoading
-	wrote   bool
-	lookups lookupState
-	sampled heldAccesses
+	ttlStart int64 // see SetTTLStart
+	version  uint8 // see SetVersion
+	noTouch  bool
+	loading  bool // see SetLoading
+	wrote    bool
+	lookups  lookupState
+	sampled  heldAccesses
 
 	follower followerRead
 	expiry   expiryWatch

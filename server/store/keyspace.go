@@ -31,6 +31,9 @@ type Options struct {
 	// Clock, if set, returns the current time in ms. Loading and replication run at time 0, so that no
 	// key expires. They take the time of a key's last use from Clock, which affects only Value.Idle.
 	Clock func() int64
+
+	// TTLLead, if set, supplies DB.TTLLead for clients' calls. It is called with a stripe locked.
+	TTLLead func() int64
 	// Removed, if set, is told of each key that expires, is evicted or loses
 	// expired fields, under its stripe's lock: it must be quick, and keep no
 	// slice of key.

@@ -112,3 +112,16 @@ func (ks *Keyspace) Current(now int64) int64 {
 }
 
 func (ks *Keyspace) notAfterClock(now int64) int64 { return min(now, ks.o.Clock()) }
+
+// SetTTLStart makes new TTLs in this view count from a time, if that is later than the call's. 0 turns this off.
+func (db *DB) SetTTLStart(at int64) { db.v.ttlStart = at }
+
+// TTLLead returns how many milliseconds a new TTL needs in addition, because the time may be about to step forward.
+func (db *DB) TTLLead() int64 {
+	v := db.v
+	replayed := v.now == 0 || v.version != 0
+	if lead := v.ks.o.TTLLead; lead != nil && !replayed {
+		return lead()
+	}
+	return max(v.ttlStart-v.now, 0)
+}

@@ -194,6 +194,9 @@ func (a *auditor) strike(f *machineFault, nodes []int, d time.Duration, rnd *ran
 	}
 	time.Sleep(d)
 	if f.cause == clockCause {
+		if len(nodes) > 1 { // a lock that is set while a step is pending lasts until the nodes take the step
+			time.Sleep(6*time.Second - d)
+		}
 		a.checkExpiry(sessions)
 	}
 	healthy := slices.DeleteFunc(a.bed.running(), func(i int) bool { return slices.Contains(nodes, i) })

@@ -19,8 +19,6 @@ const (
 
 	// followerHold is how long, in ms, a follower keeps its earlier time while it waits for the leader's entry.
 	followerHold = 10_000
-	// writerHold is how long, in ms, writes wait for a retime entry that would shorten their TTLs.
-	writerHold = 2000
 )
 
 // Clock bridges the interval between a step of the node's clock and the partition's retime entry.
@@ -50,7 +48,6 @@ type Clock struct {
 // heldTime says that the partition's time was at when clock.Steady returned since.
 type heldTime struct {
 	at, since int64
-	shortens  bool // the retime entry will move the time further than the deadlines
 }
 
 // Committed returns the highest time of a committed entry.
@@ -112,22 +109,42 @@ func (clk *Clock) Hold(next int64, leads bool) {
 	back := at-next > ClockBoundMs && (leads || clk.inStep.Load() || clk.Committed()-next > ClockBoundMs)
 	undoesSetback := next-at > ClockBoundMs && clk.setback.Shift(next-at) > 0
 	if back || undoesSetback {
-		clk.held.Store(&heldTime{at: at, since: clock.Steady(), shortens: next-at-clk.setback.Shift(next-at) > futureAfter})
+		clk.held.Store(&heldTime{at: at, since: clock.Steady()})
 	} else {
 		clk.held.Store(nil)
 	}
 }
 
-// waitsForClock reports whether writes must wait, because a forward step would shorten the TTLs that they set.
+// waitsForClock reports whether writes must wait, because it is unknown whether a forward step is pending.
 // checkTime then retries.
 func (clk *Clock) waitsForClock() bool {
-	if c := clk.host.Clock; c.Jumped(time.Now()) {
-		c.Hurry()
-	} else if h := clk.held.Load(); h == nil || !h.shortens || clock.Steady()-h.since > writerHold {
+	if !clk.host.Clock.Jumped(time.Now()) {
 		return false
 	}
-	clk.awaitsClock.Store(true)
+	if !clk.awaitsClock.Swap(true) {
+		clk.host.Clock.RequestUpdate()
+	}
 	return true
+}
+
+// ttlStart returns the time from which a TTL that is set at the partition's time now must count to outlast a coming
+// forward step. It returns 0 if no step would shorten the TTL.
+func (clk *Clock) ttlStart(now int64) int64 {
+	step := clk.host.Clock.MillisAfterStep() - now
+	if step < ClockBoundMs {
+		return 0
+	}
+	clk.timeMu.Lock()
+	defer clk.timeMu.Unlock()
+	if lead := step - clk.setback.Shift(step); lead >= ClockBoundMs {
+		return now + lead
+	}
+	return 0
+}
+
+// lengthensTTLs reports whether ttlStart applies to new writes.
+func (clk *Clock) lengthensTTLs() bool {
+	return (clk.host.Clock.StepPending() || clk.held.Load() != nil) && clk.ttlStart(clk.Now()) != 0
 }
 
 func (clk *Clock) noteInStep() {

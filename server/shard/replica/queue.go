@@ -79,8 +79,9 @@ func (r *Replica) takesEntry() bool {
 func (r *Replica) take() *proposal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	waits := len(r.queued) > 0 && r.Clock.waitsForClock() // first, because next depends on the clock's verdict
 	switch s := r.next(); {
-	case (s == stepPropose || s == stepSpeculate) && r.Clock.waitsForClock():
+	case (s == stepPropose || s == stepSpeculate) && waits:
 	case s == stepPropose:
 		pr := r.track(r.dequeue(r.entryEnd()))
 		pr.round = r.shared.rounds.Join(len(pr.requests))
@@ -267,6 +268,9 @@ func (r *Replica) speculationEnd() (n int) {
 // mustSpeculate reports whether a request must run on the leader before it is logged.
 func (r *Replica) mustSpeculate(b *Request) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
+		return true
+	}
+	if b.Has(wire.FlagWrites) && len(b.Body) > 0 && r.Clock.lengthensTTLs() { // only the leader knows by how much
 		return true
 	}
 	wakesNobody := func(key []byte) bool { return !r.host.Engine.Waited(key) }

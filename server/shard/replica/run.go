@@ -52,6 +52,7 @@ type Run struct {
 	replica  *Replica
 	s        *speculation
 	entry    wire.Entry
+	ttlStart int64  // see Clock.ttlStart
 	header   []byte // precedes the answers in a prepare or decide entry
 	effects  []byte
 	hidden   int // bytes of effects whose keys are marked as uncommitted
@@ -78,6 +79,7 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 	run := &Run{replica: r, s: s, entry: r.head(wire.KindEffects, 0)}
 	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
 	r.Clock.latestRunTime.Store(run.entry.Now)
+	run.ttlStart = r.Clock.ttlStart(run.entry.Now)
 	r.exec.begin(&run.entry)
 	if s.locked {
 		r.ledger.unprepared.Store(true)
@@ -178,6 +180,8 @@ func (run *Run) runRequest(b *Request) {
 // runPlain runs a request other than a turn, with the stripes locked. It returns false if the request has blocked.
 func (run *Run) runPlain(b *Request) (answered bool) {
 	r := run.replica
+	r.exec.db.SetTTLStart(run.ttlStart)
+	defer r.exec.db.SetTTLStart(0)
 	run.beginExpiryWatch(r.exec.db)
 	defer run.endExpiryWatch(r.exec.db)
 	switch {

@@ -95,6 +95,8 @@ func (run *Run) runTurn(x *Turn) {
 	defer t.DB.RestrictTo(-1)
 	t.DB.SetVersion(run.entry.Version)
 	defer t.DB.SetVersion(0)
+	t.DB.SetTTLStart(run.ttlStart)
+	defer t.DB.SetTTLStart(0)
 	t.LockPerCall, t.Savepoint = true, run.s.savepoint
 	defer func() { t.LockPerCall, t.Savepoint, t.BeforeChange = false, nil, nil }()
 	run.beginExpiryWatch(t.DB)
