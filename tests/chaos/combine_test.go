@@ -54,6 +54,9 @@ func (w *worker) watch(db int, keys []string) outcome {
 		return nothing
 	}
 	_, o := w.here(append([]string{"WATCH"}, keys...)...)
+	if o != done {
+		w.here("UNWATCH") // otherwise the next EXEC aborts
+	}
 	return o
 }
 

@@ -117,6 +117,7 @@ func (w *worker) plain(c call, words ...string) {
 // watched is a CAS by WATCH, GET, MULTI and EXEC.
 func (w *worker) watched(c call, value string) {
 	if _, o := w.do("WATCH", c.Key); o != done {
+		w.here("UNWATCH")
 		return
 	}
 	c.Node = w.node
