@@ -81,21 +81,56 @@ func (c *Call) TimeoutMs(arg []byte) (till int64, ok bool) {
 // to wait for the rest. A millisecond stays: the call has to be run once more to know that it
 // finds nothing.
 func (c *Command) SpendTimeout(args [][]byte, ms int64) {
-	switch first, last := c.args[0].Name, c.args[len(c.args)-1].Name; "timeout" {
-	case first:
-		args[1] = lessSeconds(args[1], ms)
-		return
-	case last:
-		args[len(args)-1] = lessSeconds(args[len(args)-1], ms)
-		return
+	if i, seconds := c.timeoutArg(args); seconds {
+		args[i] = lessSeconds(args[i], ms)
+	} else if n, ok := ParseInt(args[i]); ok && n > 0 {
+		args[i] = strconv.AppendInt(nil, max(n-ms, 1), 10)
 	}
-	from := max(c.Keys[0].From, c.Keys[0].Index+1) // options stand behind the group, or the key
-	for i := from; i < len(args)-1 && !equalFold(args[i], "STREAMS"); i++ {
-		if n, ok := ParseInt(args[i+1]); ok && n > 0 && (equalFold(args[i], "BLOCK") || equalFold(args[i], "WAIT")) {
-			args[i+1] = strconv.AppendInt(nil, max(n-ms, 1), 10)
-			return
+}
+
+// Forever is the result of MaxWait for a call that waits without a timeout. A time can be added to it without overflow.
+const Forever = 1 << 61
+
+// MaxWait returns how many milliseconds a call of a blocking command may wait. It returns 0 if the call does not ask
+// to wait, or if its timeout is invalid.
+func (c *Command) MaxWait(args [][]byte) int64 {
+	i, seconds := c.timeoutArg(args)
+	n, ok := ParseInt(args[i])
+	ms := float64(n)
+	if seconds && ok {
+		ms *= 1000
+	} else if seconds {
+		fraction, valid := protocol.ParseLongDouble(args[i])
+		if ok = valid; ok {
+			ms = math.Ceil(fraction.Float64() * 1000)
 		}
 	}
+	switch {
+	case !ok || ms < 0 || ms > math.MaxInt64:
+		return 0
+	case ms == 0:
+		return Forever
+	}
+	return int64(min(ms, Forever))
+}
+
+// timeoutArg returns the index of a blocking call's timeout, and whether its unit is seconds instead of milliseconds.
+// Without a timeout it returns 0, the index of the command's name, which is never a number.
+func (c *Command) timeoutArg(args [][]byte) (index int, seconds bool) {
+	switch first, last := c.args[0].Name, c.args[len(c.args)-1].Name; "timeout" {
+	case first:
+		return 1, true
+	case last:
+		return len(args) - 1, true
+	}
+	for i := c.OneKey() + 1; i < len(args)-1 && !equalFold(args[i], "STREAMS"); i++ {
+		if equalFold(args[i], "GROUP") {
+			i += 2
+		} else if equalFold(args[i], "BLOCK") || equalFold(args[i], "WAIT") {
+			index = i + 1
+		}
+	}
+	return index, false
 }
 
 func lessSeconds(arg []byte, ms int64) []byte {

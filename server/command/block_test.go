@@ -46,3 +46,25 @@ func TestAnotherNodeWaitsForTheRestOfATimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestMaxWait(t *testing.T) {
+	table, err := NewTable(Data(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]int64{
+		"BRPOP k 2": 2000, "BRPOP k 0.25": 250, "BRPOP k 0": Forever, "BRPOP k 0.0": Forever, "BRPOP k -1": 0, "BRPOP k x": 0, "BRPOP k inf": 0,
+		"BLMPOP 3 1 k LEFT": 3000, "LEASE k": 0, "LEASE WAIT FOR 5": 0, "LEASE GROUP WAIT 5": 5,
+		"XREAD STREAMS BLOCK 5": 0, "XREAD BLOCK 0 STREAMS s $": Forever, "XREAD BLOCK 1 BLOCK 7 STREAMS s $": 7,
+		"XREADGROUP GROUP BLOCK 5 STREAMS s >": 0, "XREADGROUP BLOCK 5 GROUP g c STREAMS s >": 5,
+	} {
+		args := bytes.Fields([]byte(line))
+		cmd, err := table.Resolve(args)
+		if err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		if got := cmd.MaxWait(args); got != want {
+			t.Errorf("%s: got %d ms, want %d", line, got, want)
+		}
+	}
+}

@@ -31,6 +31,7 @@ type sending struct {
 	returnsData bool  // a reply may be large
 	deferred    int64 // size of the replies if they exceed the allowance
 
+	blocking      blockingCall        // zero without wire.FlagBlocks
 	unresolved    []command.StreamArg // see resolveLastIDs
 	invalidations []*txn.Invalidation
 }

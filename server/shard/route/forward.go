@@ -142,7 +142,7 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 		parts[i] = host.Part{Partition: b.Partition, Deadline: b.Deadline}
 		rt.sent.Add(int64(b.Count))
 		if b.Has(wire.FlagBlocks) {
-			parts[i].Deadline = 0 // it waits for as long as the leader stays
+			parts[i].Deadline = max(b.Deadline, b.blocking.until)
 			rt.blockedAt(b, node)
 		}
 	}

@@ -34,6 +34,9 @@ func (rt *Router) answered(b *batch, err error) {
 	case busy && b.maybeLogged: // the reply of the earlier attempt is available once the partition is free
 		b.Deadline = rt.host.Deadline()
 		rt.retry(b, host.ErrNotLogged)
+	case err == nil && b.blocking.read && hasUnknownOutcome(b): // a read can run again under a new number
+		b.maybeLogged = false
+		rt.retry(b, host.ErrNotLogged)
 	case err == nil && b.tx == nil:
 		rt.checkRead(b)
 		b.inflight.limitAnswer(b)
@@ -50,6 +53,12 @@ func (rt *Router) answered(b *batch, err error) {
 	}
 }
 
+// hasUnknownOutcome reports whether the leader could not find the reply of an earlier attempt.
+func hasUnknownOutcome(b *batch) bool {
+	d := pack.Reader{Rest: b.Result()}
+	return bytes.HasPrefix(d.Bytes(), host.UnknownOutcomePrefix)
+}
+
 // retry schedules another attempt after one has failed with err, unless it is too late.
 func (rt *Router) retry(b *batch, err error) {
 	unknown := !errors.Is(err, host.ErrNotLogged) && !errors.Is(err, cluster.ErrNotLeader)
@@ -60,12 +69,13 @@ func (rt *Router) retry(b *batch, err error) {
 		b.Allowance = 0
 	}
 	now, timeout := clock.Steady(), rt.host.Timeout().Milliseconds()
+	waiting := rt.extendWait(b, now)
 	full, held := errors.Is(err, host.ErrLogFull) && !b.maybeLogged, now > b.Deadline+heldPastDeadline
-	if held && b.tries == 0 || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover
+	if held && (b.tries == 0 || b.blocking.until != 0) || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover
 		b.Deadline = now + timeout
 	}
 	switch b.tries++; {
-	case (b.Has(wire.FlagBlocks) || !full && rt.mayRetry(b, now)) && rt.retries.add(b):
+	case (waiting || !full && rt.mayRetry(b, now)) && rt.retries.add(b):
 	case b.maybeLogged && b.Has(wire.FlagWrites):
 		rt.fail(b, host.ErrUnknownOutcome)
 	case b.maybeLogged && held && !rt.host.Closed() && rt.leaders.HasLeader(b.Partition): // the bus timed out
@@ -93,9 +103,27 @@ func (rt *Router) mayRetry(b *batch, now int64) bool {
 
 // fail finishes a batch with an error for its client.
 func (rt *Router) fail(b *batch, err protocol.Error) {
-	err = rt.leaders.BlameDisks(b.Partition, err)
-	b.Answer, b.err = wire.Refuse(b.Count, err), err
+	reply := rt.leaders.BlameDisks(b.Partition, err)
+	b.Answer, b.err = wire.Refuse(b.Count, reply), reply
+	if err == host.ErrUnknownOutcome && b.tx == nil && !b.IsAtomic() {
+		b.Answer = rt.refuseByKind(b, rt.leaders.BlameDisks(b.Partition, host.ErrLost), reply)
+	}
 	rt.finish(b)
+}
+
+// refuseByKind returns an answer with one error for the reads of a batch, and another for its writes.
+func (rt *Router) refuseByKind(b *batch, ofRead, ofWrite protocol.Error) (answer []byte) {
+	read, write := wire.Refuse(1, ofRead), wire.Refuse(1, ofWrite)
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
+		if cmd, err := rt.host.Table.Resolve(args); err == nil && cmd.Is(command.Read) {
+			answer = append(answer, read...)
+		} else {
+			answer = append(answer, write...)
+		}
+	}
+	return answer
 }
 
 // finish releases the sequence number of a batch that has its result, and notifies its session.

@@ -180,6 +180,7 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 		}
 		if c.Cmd.Is(command.Blocking) && !c.NoWait {
 			b.Flags |= wire.FlagBlocks
+			b.blocking = newBlockingCall(c.Cmd, args)
 			b.unresolved = command.UnresolvedIDs(&c.Call)
 		}
 	}
