@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -76,7 +77,7 @@ func (rt *Router) retry(b *batch, err error) {
 	}
 	switch b.tries++; {
 	case (waiting || !full && rt.mayRetry(b, now)) && rt.retries.add(b):
-	case b.maybeLogged && b.Has(wire.FlagWrites):
+	case b.maybeLogged && b.Has(wire.FlagWrites) && (b.tx == nil || !rt.onlyReads(b.tx)):
 		rt.fail(b, host.ErrUnknownOutcome)
 	case b.maybeLogged && held && !rt.host.Closed() && rt.leaders.HasLeader(b.Partition): // the bus timed out
 		rt.fail(b, host.ErrLocked)
@@ -117,13 +118,26 @@ func (rt *Router) refuseByKind(b *batch, ofRead, ofWrite protocol.Error) (answer
 	var args [][]byte
 	for d := (pack.Reader{Rest: b.Body}); d.More(); {
 		args = wire.ReadArgs(&d, args)
-		if cmd, err := rt.host.Table.Resolve(args); err == nil && cmd.Is(command.Read) {
+		if rt.isRead(args) {
 			answer = append(answer, read...)
 		} else {
 			answer = append(answer, write...)
 		}
 	}
 	return answer
+}
+
+// onlyReads reports whether a transaction is known to consist of reads.
+func (rt *Router) onlyReads(t *transaction) bool {
+	if t.Command != nil {
+		return t.Command.Is(command.Read)
+	}
+	return len(t.Queue) > 0 && !slices.ContainsFunc(t.Queue, func(args [][]byte) bool { return !rt.isRead(args) })
+}
+
+func (rt *Router) isRead(args [][]byte) bool {
+	cmd, err := rt.host.Table.Resolve(args)
+	return err == nil && cmd.Is(command.Read)
 }
 
 // finish releases the sequence number of a batch that has its result, and notifies its session.
