@@ -28,6 +28,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	defer l.iteration.Add(1)
 	defer d.srv.leave(c, l)
 	l.begin(s, c.Out(), c.Now())
+	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
 	l.probesStripes = d.srv.net.Stalled()
 	l.openInflight(d.srv.log)
 	l.call.Budget.Own.Recipient = recipient{s}
