@@ -290,7 +290,7 @@ func (c *Client) behind(ctx context.Context, rc rueidis.Client) bool {
 	for range nodes {
 		select {
 		case err := <-answers:
-			if err == nil {
+			if reply, ok := rueidis.IsRedisErr(err); err == nil || ok && reply.IsClusterDown() { // an isolated node fails PING
 				return false
 			}
 		case <-ctx.Done():

@@ -88,6 +88,10 @@ func userOfAuth(args [][]byte) []byte {
 func (s *session) echo(c *engine.Call) { c.Out.Bulk(c.Args[1]) }
 
 func (s *session) ping(c *engine.Call) {
+	if s.failsPing() {
+		c.Out.Error(errIsolated)
+		return
+	}
 	if len(c.Args) < 3 && s.subscribed() && c.Out.Proto() == 2 {
 		s.pingAmongMessages(c)
 		return

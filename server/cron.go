@@ -84,6 +84,7 @@ func (c *cron) work(now time.Time) (more bool) {
 	more = c.compression.run(c.srv) || more || c.srv.ks.Reservations().Pending() > 0
 	c.srv.evictClients()
 	c.srv.outages.Tick()
+	c.srv.checkIsolation(now)
 	c.srv.replicas.Tick(now)
 	c.srv.disk.Tick(now)
 	c.srv.certs.Tick(now)

@@ -49,9 +49,7 @@ func (p *pending) finish(c *network.Conn) {
 	}
 	mark := c.Out().Mark()
 	p.work.reply(c)
-	if s.srv.sentinel.Enabled() {
-		s.closeIfIsolated(mark)
-	}
+	s.checkIsolatedReply(mark)
 	s.handOverReplies(c.Out(), mark)
 	if !s.turn.active || s.pending.Load() != nil { // otherwise Serve continues the turn
 		s.releaseTurn()

@@ -147,6 +147,7 @@ type Server struct {
 	mirrors      *mirroring.Mirrors
 	member       membership.Membership
 	outages      *outage.Tracker
+	isolation    outage.Isolation
 	clusterAdmin *clusteradmin.Cluster
 }
 

@@ -96,6 +96,8 @@ const (
 	closing  // nothing more is read; closed when replies are out
 	reported // the audit log has told that it sends commands and has not logged in
 	slowed   // suspended before a password is looked at, or just woken from it
+
+	failedCutOff // a command has failed while the node was cut off
 )
 
 func (s *session) is(bits uint32) bool { return s.state.Load()&bits != 0 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/network"
 )
@@ -47,41 +46,19 @@ func (n sentinelNode) CloseClients(how sentinel.Closing) {
 // closeForSentinel closes the connection if how selects it.
 func (s *session) closeForSentinel(how sentinel.Closing) {
 	last := s.last.Load()
-	if s.viaSentinel.toldRole() && (how == sentinel.CloseOutdated || how == sentinel.CloseAfterReply) {
+	if s.viaSentinel.toldRole() {
 		if s.viaSentinel.phase == s.srv.sentinelRole() {
 			return
 		}
 		how, last = sentinel.CloseAfterReply, nil // its periodic INFO does not make it an operator's connection
 	}
 	switch p := s.pending.Load(); {
-	case how == sentinel.CloseOutdated, administers(last):
-	case how == sentinel.CloseActive && (last == nil || last.Group == "connection"):
-	case how == sentinel.CloseAfterReply && s.onClusterPort:
-	case how != sentinel.CloseAfterReply || p != nil && p.blocks():
+	case how == sentinel.CloseOutdated, administers(last), s.onClusterPort:
+	case p != nil && p.blocks():
 		s.conn.Kill(errRedirected)
 	case p != nil:
 		s.set(closing)
 	default:
 		s.conn.CloseAfterFlush()
 	}
-}
-
-// closeIfIsolated closes the connection instead of sending the error reply that starts at mark, if the
-// node cannot reach the majority. Commands fail before the node counts as cut off, and some clients,
-// such as Celery's worker, exit on CLUSTERDOWN but survive a connection error.
-func (s *session) closeIfIsolated(mark int) {
-	out := s.conn.Out()
-	if reply, _ := out.Since(mark); len(reply) == 0 || reply[0] != '-' || s.remote != nil || administers(s.last.Load()) {
-		return
-	}
-	if node := s.srv.Node(); node != nil && !node.ReachesMajority() {
-		out.Truncate(mark)
-		s.conn.CloseAfterFlush()
-	}
-}
-
-// administers reports whether a connection's last command, which may be nil, marks it as an operator's.
-// Such connections stay open, so that a node that is cut off can be inspected and recovered.
-func administers(last *command.Command) bool {
-	return last != nil && (last.Group == "server" || last.Group == "cluster" || last.Group == "mirror")
 }

@@ -31,16 +31,18 @@ func startHAProxy(t *testing.T, nodes []*testcluster.Node) *haproxy {
 	noError(t, err)
 
 	h := &haproxy{addr: port.Addr(t)}
-	config := regexp.MustCompile(`(?m)^ +server cache-.*\n`).ReplaceAllString(string(shipped), "")
+	config := regexp.MustCompile(`(?m)(^ +server cache-.*\n)+`).ReplaceAllString(string(shipped), "NODES")
 	config = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(config, func(addr string) string {
 		if addr == "127.0.0.1:7479" {
 			return h.addr
 		}
 		return port.Addr(t) // the web tier is not used
 	})
-	for _, n := range nodes { // the file ends with their backend
-		config += fmt.Sprintf("    server %s %s port %s\n", n.ID, n.Addr(), port.Of(n.HTTPAddr()))
+	servers := ""
+	for _, n := range nodes {
+		servers += fmt.Sprintf("    server %s %s port %s\n", n.ID, n.Addr(), port.Of(n.HTTPAddr()))
 	}
+	config = strings.ReplaceAll(config, "NODES", servers)
 	dir := t.TempDir()
 	noError(t, os.WriteFile(filepath.Join(dir, "haproxy.cfg"), []byte(config), 0o600))
 	h.process, err = peer.Launch(peer.Spec{Name: "haproxy", Bin: program, Args: []string{"-db", "-f", "haproxy.cfg"}, Dir: dir}, h.addr)

@@ -103,7 +103,7 @@ func (t *target) dialAny(addr string) (net.Conn, error) {
 		return nil, err
 	}
 	// What is wrong with the port, or the password, is told here, with what helps.
-	if _, err := a.ask("PING"); err != nil && !strings.Contains(err.Error(), "NOPERM") {
+	if _, err := a.ask("PING"); err != nil && !strings.Contains(err.Error(), "NOPERM") && !strings.Contains(err.Error(), "CLUSTERDOWN") {
 		a.close()
 		return nil, err
 	}

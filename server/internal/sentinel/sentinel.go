@@ -44,12 +44,8 @@ type Node interface {
 type Closing int
 
 const (
-	// CloseAll closes all connections immediately.
-	CloseAll Closing = iota
-	// CloseActive is like CloseAll, but spares connections that have only logged in so far.
-	CloseActive
 	// CloseAfterReply lets running commands finish, and spares the clients of the cluster port.
-	CloseAfterReply
+	CloseAfterReply Closing = iota
 	// CloseOutdated is like CloseAfterReply, but closes only the connections that were told a role
 	// that differs from Service.IsMaster.
 	CloseOutdated

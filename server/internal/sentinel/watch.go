@@ -34,7 +34,6 @@ type watcher struct {
 	misses     int              // consecutive checks that the designated node has failed
 	demoteIn   int              // checks until the clients are closed; 0 if that is not planned
 	namedFor   int              // consecutive checks at which the view has named this node
-	cutOff     bool
 }
 
 // Start begins to follow the cluster, if the port is enabled. The cluster node must have started.
@@ -96,7 +95,8 @@ func (w *watcher) check() {
 	}
 	w.trackDesignated(state.Designated)
 	defer w.trackRole()
-	if w.checkCutOff() {
+	if w.o.Node.CutOff() { // the node closes the clients of its data ports
+		w.show(nil)
 		return
 	}
 	leaving := w.o.Node.Leaving()
@@ -126,22 +126,6 @@ func (w *watcher) trackDesignated(d meta.Designation) {
 	} else {
 		w.misses++
 	}
-}
-
-// checkCutOff closes the clients of an isolated node, because an error reply would not make them look for
-// another master. It repeats that for clients that reconnect before the majority has replaced this node.
-func (w *watcher) checkCutOff() bool {
-	was := w.cutOff
-	w.cutOff = w.o.Node.CutOff()
-	switch {
-	case w.cutOff && was:
-		w.o.Node.CloseClients(CloseActive)
-	case w.cutOff:
-		w.o.Logger.Warn("this node is cut off from its cluster; closing client connections so that Sentinel clients move to another node")
-		w.show(nil)
-		w.o.Node.CloseClients(CloseAll)
-	}
-	return w.cutOff
 }
 
 // demote moves the clients that ignore events to the successor. A shutdown closes them by itself.
