@@ -48,7 +48,7 @@ func (s *session) closeForIsolation(c *network.Conn) {
 	loggingIn := (last == nil || last.Group == "connection") && !s.subscribed() && time.Since(c.Opened()) < s.srv.isolation.Duration()
 	readsLocalPrefix := s.srv.ks.Leveled() && last != nil && last.Is(command.Read)
 	switch p := s.pending.Load(); {
-	case !s.srv.isolation.Active(), administers(last):
+	case !s.srv.isolation.Active(), administers(last), configures(last):
 	case p != nil && p.blocks():
 		c.Kill(errClosedIsolated)
 	case s.readsWhileCutOff(), (loggingIn || readsLocalPrefix) && !s.is(failedCutOff):
@@ -98,4 +98,12 @@ func (s *session) checkIsolatedReply(mark int) {
 // Such connections stay open, so that a node that is cut off can be inspected and recovered.
 func administers(last *command.Command) bool {
 	return last != nil && (last.Group == "server" || last.Group == "cluster" || last.Group == "mirror")
+}
+
+// configures reports whether a command, which may be nil, is an operator's although its group is not.
+func configures(cmd *command.Command) bool {
+	if cmd == nil || cmd.Parent() == nil {
+		return false
+	}
+	return cmd.Is(command.Admin) || cmd.Parent().Name == "FUNCTION" || cmd.Parent().Name == "PREFIX"
 }

@@ -159,6 +159,7 @@ func TestIsolatedNodeClosesApplications(t *testing.T) {
 		applications := []*pipedClient{connect("PING"), connect("PING"), connect("GET $a"), connect("SUBSCRIBE c; PING"), connect("READONLY; GET $a")}
 		applications[0].send("BRPOP $aidle 0")
 		operator, local, bounded := connect("CLUSTER INFO"), connect("CLIENT CONSISTENCY LOCAL; GET $a"), connect("CLIENT CONSISTENCY BOUNDED 60000; GET $b")
+		operators := []*pipedClient{connect("CLIENT LIST"), connect("FUNCTION LIST"), connect("PREFIX LIST")}
 		worker, poller := g.dial(1), g.dial(2)
 		worker.send("BRPOP $aq 0")
 		poller.send("BRPOP $aq 0.3")
@@ -174,6 +175,9 @@ func TestIsolatedNodeClosesApplications(t *testing.T) {
 			if !p.closed() {
 				g.t.Errorf("application %d is still connected", i)
 			}
+		}
+		if slices.ContainsFunc(operators, (*pipedClient).closed) {
+			g.t.Error("an operator was disconnected")
 		}
 		operator.expect("PING; CONFIG GET appendonly", "CLUSTERDOWN; appendonly yes")
 		local.expect("PING; GET $a", "PONG; old")
