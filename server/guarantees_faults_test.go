@@ -47,7 +47,8 @@ func quorumIsLost(g *faultyCluster) {
 	g.configure("strict-order", "yes")
 	defer g.configure("strict-order", "no")
 	conns, publishers := g.dialAll("PING"), g.dialAll("PING")
-	local, bounded := g.dialAll("CLIENT CONSISTENCY LOCAL; SET $a old"), g.dialAll("READONLY; GET $a")
+	local := g.dialAll("CLIENT CONSISTENCY LOCAL; SET $a old")
+	g.dialAll("READONLY; GET $a")
 	g.acquireLeases()
 	g.isolate(0)
 	g.isolate(1)
@@ -62,18 +63,20 @@ func quorumIsLost(g *faultyCluster) {
 			g.t.Errorf("node %d: PUBLISH without the ordering node: %s", i, got)
 		}
 	}
-	time.Sleep(2 * time.Second)
-	for i, p := range conns {
+	g.await("the nodes to close their clients", func() bool {
+		return !slices.ContainsFunc(conns, func(p *pipedClient) bool { return !p.closed() })
+	})
+	bounded := g.dialAll("READONLY")
+	for i, p := range g.dialAll("PING") {
 		began := time.Now()
-		p.expect("SET $a new; GET $b; MULTI; SET $b new; SET $c new; EXEC; PING", "CLUSTERDOWN; CLUSTERDOWN; OK; QUEUED; QUEUED; "+g.execRefusal()+"; PONG")
+		p.expect("SET $a new; GET $b; MULTI; SET $b new; SET $c new; EXEC; ECHO end", "CLUSTERDOWN; CLUSTERDOWN; OK; QUEUED; QUEUED; "+g.execRefusal()+"; end")
 		if took := time.Since(began); took >= 2*time.Second {
 			g.t.Errorf("node %d waited %v for an impossible election", i, took)
 		}
 		local[i].expect("GET $a; MGET $b $c", "old; old old")
 		bounded[i].expect("GET $a; GET $b", "CLUSTERDOWN; CLUSTERDOWN")
 	}
-	g.network.HealAll()
-	for i, p := range conns {
+	for i, p := range g.healAndRedial() {
 		p.await("GET $a; GET $b; GET $c", "old; old; old")
 		unknown, applied := strings.Count(outcomes[i], "UNKNOWNOUTCOME"), 0
 		g.await("a write", func() bool {
@@ -146,10 +149,16 @@ func otherPartitionsKeepWorking(g *faultyCluster) {
 		p.expect(commands+"; SET "+keys[0]+" new", want+"; CLUSTERDOWN")
 		p.expect("MULTI; DEL "+strings.Join(working, " ")+"; EXEC", fmt.Sprint("OK; QUEUED; ", len(working)))
 	}
-	g.network.HealAll()
-	for _, p := range conns {
+	for _, p := range g.healAndRedial() {
 		p.await("GET "+keys[0], "old")
 	}
+}
+
+// healAndRedial returns new connections to a healed cluster, because isolated nodes have closed the old ones.
+func (g *faultyCluster) healAndRedial() []*pipedClient {
+	g.network.HealAll()
+	g.await("a healthy cluster", g.healthy)
+	return g.dialAll("PING")
 }
 
 // execRefusal returns the error of a transaction on $b and $c that finds no leader.
