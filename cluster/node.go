@@ -57,8 +57,9 @@ type Node struct {
 	started   time.Time
 	elections atomic.Uint64 // won since the start
 
-	handlers  [256]func(from NodeID, body []byte, reply func([]byte))
-	noTimeout [256]bool // by kind; see Await
+	handlers     [256]func(from NodeID, body []byte, reply func([]byte))
+	noTimeout    [256]bool      // by kind; see Await
+	disconnected []func(NodeID) // see OnDisconnect
 
 	split     splitState
 	mix       mixAverage

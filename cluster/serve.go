@@ -49,6 +49,11 @@ func (n *Node) serve() {
 	n.bus.Handle(kindExtendLease, n.serveExtendLease)
 	n.bus.Handle(kindLeave, n.serveLeave)
 	n.bus.Handle(kindWhoLeads, func(r bus.Request) { r.Reply(n.leaders.encode("")) })
+	n.bus.OnDisconnect(func(from NodeID) {
+		for _, f := range n.disconnected {
+			f(from)
+		}
+	})
 	for kind, f := range n.handlers {
 		if f != nil {
 			n.bus.Handle(uint8(kind), func(r bus.Request) { f(r.From, r.Body, r.Reply) })
@@ -66,6 +71,10 @@ func (n *Node) Handle(kind uint8, f func(from NodeID, body []byte, reply func([]
 // Await has answers to calls of a kind awaited as long as the connection stands, before Start:
 // whoever calls finds out itself whether the other node still responds.
 func (n *Node) Await(kind uint8) { n.noTimeout[kind] = true }
+
+// OnDisconnect registers f, before Start. It is called when the connection that carries a node's calls has closed,
+// so that the replies to its pending calls cannot be delivered. It must not block.
+func (n *Node) OnDisconnect(f func(NodeID)) { n.disconnected = append(n.disconnected, f) }
 
 // CopyLimit is the length up to which the body of a call or reply is copied, so that its buffer can be reused.
 const CopyLimit = bus.CopyLimit

@@ -81,6 +81,16 @@ func (w *Writer) Since(mark int) (b []byte, ok bool) {
 	return w.buf[mark:], true
 }
 
+// AppendSince appends the bytes written after mark to dst, pinned values included. The writer keeps them.
+func (w *Writer) AppendSince(dst []byte, mark int) []byte {
+	for _, p := range w.pins[w.head:] {
+		if p.at >= mark {
+			dst, mark = append(append(dst, w.buf[mark:p.at]...), p.p.Bytes()...), p.at
+		}
+	}
+	return append(dst, w.buf[mark:]...)
+}
+
 // SizeSince returns how many bytes were written after mark, pinned values included.
 func (w *Writer) SizeSince(mark int) (n int) {
 	for i := len(w.pins) - 1; i >= w.head && w.pins[i].at >= mark; i-- {

@@ -11,7 +11,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -23,8 +22,8 @@ import (
 const (
 	// maxPipelineRun limits how long one connection holds its partitions.
 	maxPipelineRun = 10 * time.Millisecond
-	// maxPipelineResult leaves room for one more step, so that a retry finds the result in the reply cache.
-	maxPipelineResult = replica.MaxCachedReply * 3 / 4
+	// maxPipelineResult leaves nearly all of command.MaxRetriedReply to the last step.
+	maxPipelineResult = 12 << 10
 	lengthSize        = 8
 )
 
@@ -81,10 +80,14 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 		if !errors.As(b.Err, &cause) || cause.Code() != host.ErrUnknownOutcome.Code() {
 			cause = host.ErrUnknownOutcome
 		}
-		c.Out.Error(cause)
-		result = c.Out.Drain()
 		for i := range steps {
-			steps[i].reply, steps[i].failure = result, codeOf(result)
+			if slices.ContainsFunc(steps[i].calls(), func(q queued) bool { return !q.cmd.Is(command.Read) }) {
+				c.Out.Error(cause)
+			} else {
+				c.Out.Error(host.ErrReplyLost)
+			}
+			reply := c.Out.Drain()
+			steps[i].reply, steps[i].failure = reply, codeOf(reply)
 		}
 		return len(steps)
 	}

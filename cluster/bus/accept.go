@@ -184,6 +184,9 @@ func (b *Bus) framesAccepted(nc net.Conn, peer Peer, h hello) {
 		c.fail(ErrClosed)
 	}
 	err := c.read()
+	if f := b.disconnected.Load(); f != nil && h.purpose == purposeFrames {
+		(*f)(peer.Node)
+	}
 	close(c.readEnded)
 	c.fail(err)
 	b.removeAccepted(c)

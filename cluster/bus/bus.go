@@ -31,15 +31,16 @@ type Bus struct {
 	membership membership
 	handshakes handshakes
 
-	id       atomic.Pointer[string]
-	resolve  atomic.Pointer[func(NodeID) string]
-	admit    atomic.Pointer[func(Peer) error]
-	handlers [256]atomic.Pointer[handler]
-	relays   atomic.Bool // see SetRelay
-	onRelay  atomic.Pointer[func(NodeID)]
-	relaying atomic.Int64                     // calls of others that wait for a third node's answer
-	serial   atomic.Uint64                    // of connections dialled
-	peers    atomic.Pointer[map[NodeID]*peer] // copied when it changes, under mu
+	id           atomic.Pointer[string]
+	resolve      atomic.Pointer[func(NodeID) string]
+	admit        atomic.Pointer[func(Peer) error]
+	handlers     [256]atomic.Pointer[handler]
+	disconnected atomic.Pointer[func(NodeID)] // see OnDisconnect
+	relays       atomic.Bool                  // see SetRelay
+	onRelay      atomic.Pointer[func(NodeID)]
+	relaying     atomic.Int64                     // calls of others that wait for a third node's answer
+	serial       atomic.Uint64                    // of connections dialled
+	peers        atomic.Pointer[map[NodeID]*peer] // copied when it changes, under mu
 
 	groupsMu sync.RWMutex
 	groups   map[uint64][]*Transport // the replicas here; two of a group while one replaces the other

@@ -91,6 +91,10 @@ func (b *Bus) HandleStranger(kind uint8, h func(Request)) {
 	b.handlers[kind].Store(&handler{handle: h, strangers: true})
 }
 
+// OnDisconnect sets a function that is called when a peer's connection for calls has ended: after the last call from
+// that connection was handled, and before any from the next one. It must not block.
+func (b *Bus) OnDisconnect(f func(NodeID)) { b.disconnected.Store(&f) }
+
 func (b *Bus) called(r Request, kind uint8) {
 	h := b.handlers[kind].Load()
 	switch {

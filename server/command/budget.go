@@ -25,7 +25,7 @@ type Budget struct {
 	Copied    bool            // the reply will be copied, so its pinned values count too
 	ToScript  bool            // the reply becomes Lua values, which share its buffer if it is long
 	Committed bool            // the call comes from the log, and its write cannot be refused
-	Unread    bool            // no client receives the replies, so long ones need not be built
+	Unread    bool            // only a retry receives the replies, so they end at MaxRetriedReply
 	Cut       bool            // set if such a reply is incomplete
 
 	Own    Attempt  // of a call that runs by itself
@@ -307,10 +307,13 @@ func (m *replyMeter) Admit(n int, pinned bool) bool {
 	return (*Call)(m).countString(n, pinned)
 }
 
+// MaxRetriedReply is the size of the longest reply that a cluster keeps for the retry of a write.
+const MaxRetriedReply = 2 << 20
+
 // countString adds a string of n bytes to the size of the reply, and reports whether to write it.
 func (c *Call) countString(n int, pinned bool) bool {
 	b := &c.Budget
-	if b.Unread && (b.Cut || b.Held+int64(c.Out.Mark()-b.mark+n) > unmetered) {
+	if b.Unread && (b.Cut || c.Out.SizeSince(b.mark)+n > MaxRetriedReply) {
 		if b.Cut = true; b.readOnly {
 			panic(overBudget{protocol.ErrOOM})
 		}
@@ -370,7 +373,9 @@ func (c *Call) expectPopped(key []byte, n, total int) {
 func (c *Call) growForPopped() {
 	b := &c.Budget
 	if size := b.popped; size > unmetered {
-		b.popped = 0
+		if b.popped = 0; b.Unread {
+			size = min(size, MaxRetriedReply)
+		}
 		b.coverCall(size, size)
 		c.Out.Grow(int(size))
 	}

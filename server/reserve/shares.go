@@ -82,6 +82,8 @@ var (
 	Tombstones = Share{divisor: 10}
 	// ForwardedTransactions limits the scripts and transactions that a node has in flight to the only partition.
 	ForwardedTransactions = Share{divisor: 64}
+	// HeldReplies limits the replies that replicas hold for the retries of one node.
+	HeldReplies = Share{divisor: 64, min: mib, max: 64 * mib}
 	// LogEntries limits the Raft logs of all partitions.
 	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
 	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.

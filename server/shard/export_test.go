@@ -109,3 +109,6 @@ func (l *Log) TryLock(n uint64, p int, needs int64) bool {
 
 // MayStartReadLease calls that method of a replica.
 func (l *Log) MayStartReadLease(p int) bool { return l.replicas[p].MayStartReadLease() }
+
+// HeldReplies calls that method of a replica.
+func (l *Log) HeldReplies(p int) (count, size int) { return l.replicas[p].HeldReplies() }

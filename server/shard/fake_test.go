@@ -103,6 +103,8 @@ type node struct {
 	stale   atomic.Pointer[cluster.Topology] // if set, every fifth lookup returns it
 	lookups atomic.Int64
 
+	disconnected func(cluster.NodeID)
+
 	replyDelay atomic.Int64 // how long its replies take to arrive
 	published  atomic.Int32 // see countExpiry
 	cutOff     atomic.Bool  // it has no lease, and its barriers never end
@@ -394,7 +396,8 @@ func (n *node) OnTopology(f func(*cluster.Topology)) {
 func (n *node) Cast(to cluster.NodeID, k uint8, b []byte) {
 	n.CallAsync(to, k, b, func([]byte, error) {})
 }
-func (n *node) Await(uint8) {}
+func (n *node) OnDisconnect(f func(cluster.NodeID)) { n.disconnected = f }
+func (n *node) Await(uint8)                         {}
 func (n *node) Handle(kind uint8, f func(cluster.NodeID, []byte, func([]byte))) {
 	n.handlers[kind] = f
 }

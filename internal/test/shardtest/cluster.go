@@ -130,6 +130,9 @@ func (c *Cluster) Responds(cluster.NodeID) bool { return true }
 // Await implements host.Cluster.
 func (c *Cluster) Await(uint8) {}
 
+// OnDisconnect implements host.Cluster.
+func (c *Cluster) OnDisconnect(func(cluster.NodeID)) {}
+
 // Now implements host.Cluster.
 func (c *Cluster) Now() time.Duration { return time.Since(c.started) }
 
@@ -140,7 +143,7 @@ func (c *Cluster) Applied(p int) uint64 { return c.applied[p].Load() }
 func (c *Cluster) Epoch(int) uint64 { return 1 }
 
 // Feature implements host.Cluster.
-func (c *Cluster) Feature() uint32 { return meta.FeatureRelease8 }
+func (c *Cluster) Feature() uint32 { return meta.FeatureRelease9 }
 
 // Recovering implements host.Cluster.
 func (c *Cluster) Recovering() bool { return false }

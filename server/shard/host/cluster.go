@@ -168,6 +168,7 @@ const (
 	CastUsage                                   // a report of package budget; replaces CastMemory since meta.FeatureRelease6
 	callReserve                                 // see reservations.go; since meta.FeatureRelease6
 	CallInvalidating                            // see txn/tags.go; since meta.FeatureRelease8
+	CallReceipt                                 // see route/receipts.go; since meta.FeatureRelease9
 )
 
 // Retain returns a message or a log entry that stays valid after its handler has returned.

@@ -16,6 +16,9 @@ const (
 	ErrLost           = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
 
+// ErrReplyLost is the reply to a read that shared a batch with writes, if a retry cannot get its result.
+const ErrReplyLost = protocol.Error("TRYAGAIN The reply to this read was lost with the partition's leader; retry it")
+
 // ErrDisksFull is the reply to a request that was refused because the WAL cannot be written.
 const ErrDisksFull = protocol.Error("MISCONF Errors writing to the WAL on a majority of nodes, so writes are disabled. Free up disk space; cached status names the nodes")
 

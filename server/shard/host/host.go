@@ -33,6 +33,7 @@ type Cluster interface {
 	Cast(node cluster.NodeID, kind uint8, body []byte)
 	Handle(kind uint8, f func(from cluster.NodeID, body []byte, reply func([]byte)))
 	Await(kind uint8)
+	OnDisconnect(f func(cluster.NodeID))
 	Now() time.Duration
 	Applied(p int) uint64
 	Epoch(p int) uint64

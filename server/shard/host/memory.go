@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"runtime/debug"
 
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -59,6 +60,14 @@ func (h *Host) Share(buf []byte) []byte {
 		bufpool.Put(buf)
 	}
 	return shared
+}
+
+// ShareCopy is like Share, but leaves buf to the caller.
+func (h *Host) ShareCopy(buf []byte) []byte {
+	if shared := h.recentAnswers.Find(buf); shared != nil {
+		return shared
+	}
+	return h.Share(bytes.Clone(buf))
 }
 
 // Capacity returns the bytes of data that this node can hold with its present buffers, and without any

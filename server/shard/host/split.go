@@ -96,13 +96,13 @@ func (h *Host) Handle(kind uint8, serve func(from cluster.NodeID, body []byte, r
 		}
 		serve(from, body, reply)
 	})
-	namesKeys := kind == CallBatches || kind == CallTransact || kind == CallWatch
+	isRequest := kind == CallBatches || kind == CallTransact || kind == CallWatch || kind == CallReceipt
 	h.Cluster.Handle(kind+unsplitKind, func(from cluster.NodeID, body []byte, reply func([]byte)) {
 		switch pass, ok := h.tryEnter(); {
 		case !ok || !h.Layout().CanSplit():
 			pass.Leave()
 			reply(nil)
-		case namesKeys:
+		case isRequest:
 			serve(from, body, func(answer []byte) {
 				h.requests.Add(-1)
 				reply(answer)

@@ -129,7 +129,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 			r.exec.replay(e, b)
 			switch {
 			case pr == nil:
-			case len(b.Answer) > max(MaxKeptBuffer, maxPopAnswer): // neither the executor nor the reply cache holds it
+			case len(b.Answer) > MaxKeptBuffer: // neither the executor nor the reply cache holds it
 				pr.requests[i].Answer = b.Answer
 			default:
 				pr.requests[i].Answer = append(pr.requests[i].Answer[:0], b.Answer...)
@@ -193,7 +193,7 @@ func (r *Replica) reset() {
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
 	r.host.Keyspace.Clear(r.p)
-	r.exec.replies = replyCache{}
+	r.exec.replies.clear()
 	r.duty.clear()
 	r.Clock.forgetTime()
 	r.lastIndex.Store(0)

@@ -45,7 +45,7 @@ func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func
 			ex.marks.ExpectMark(cmd, ex.args)
 			run(&ex.call)
 		}
-		answer = flatten(&ex.out, answer)
+		answer = ex.appendReply(answer)
 	}
 	return answer
 }

@@ -20,6 +20,7 @@ import (
 type blockedCall struct {
 	request *Request // owned by the goroutine that ends the wait
 	id      batchID
+	link    *Link
 	waiter  *engine.Waiter
 	timer   *time.Timer  // may be nil
 	shift   atomic.Int64 // ms by which retime entries have moved its timeout
@@ -116,7 +117,7 @@ func (b *Request) AnswerNothing() {
 	var out protocol.Writer
 	out.SetProto(protoOf(b))
 	out.NullArray()
-	b.Answer = pack.AppendBytes(b.Answer[:0], out.Drain())
+	b.Answer, b.changed = pack.AppendBytes(b.Answer[:0], out.Drain()), false
 }
 
 // arm sets a call's timer for its timeout or for the time again, whichever comes first. 0 stands for never.
@@ -149,7 +150,7 @@ func (r *Replica) queueRerun(x *blockedCall) {
 
 // park registers a call that has blocked.
 func (r *Replica) park(b *Request, w *engine.Waiter) {
-	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, waiter: w, run: r.lastRun}
+	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, link: b.Link, waiter: w, run: r.lastRun}
 	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
 		if n := w.Out().Len(); n < wire.MaxEntry {
@@ -157,6 +158,7 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 		}
 		b.Answer = flatten(w.Out(), b.Answer[:0])
 		b.ShareAnswer(r.host)
+		b.changed = w.Call().Changes > 0
 		r.servedBlocked = append(r.servedBlocked, x)
 	})
 	w.OnAgain(func(again int64) {
@@ -170,7 +172,9 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 func (r *Replica) beginWait(x *blockedCall) {
 	again := x.waiter.Again()
 	cancelled := r.blocked.add(x)
-	if r.arm(x, again); cancelled {
+	if r.arm(x, again); x.link.isClosed() {
+		r.blocked.redirect(x)
+	} else if cancelled {
 		r.host.Go(func() { r.Cancel(x.id.origin, x.id.seq) })
 	}
 }

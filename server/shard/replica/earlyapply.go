@@ -83,8 +83,8 @@ func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
 		x := &pr.early.batches[i]
 		if b.Client, x.ran = x.client, !r.exec.answerKnown(s, b); x.ran {
 			b.Answer = r.exec.runBatch(e, b, nil)
-			x.answer = bytes.Clone(b.Answer[:min(len(b.Answer), maxAnswer+1)])
-			s.replies.keep(x.batchID, x.answer, maxAnswer)
+			x.answer = bytes.Clone(cacheable(x.seq, e, b.Answer))
+			s.replies.keep(x.batchID, x.answer, wire.ShortAnswer)
 		} else {
 			r.exec.skipBatch(e, b)
 		}
@@ -104,7 +104,7 @@ func (ex *executor) replayRun(pr *proposal) {
 	e := ownEntry(pr.entry)
 	if e.Kind != wire.KindBatches {
 		d := answersOf(&e)
-		eachAnswer(&d, func(uint64, uint64, []byte) {})
+		wire.SkipAnswers(&d)
 		ex.begin(&e)
 		ex.replayEffects(&e, &d)
 		return
@@ -131,8 +131,10 @@ func (ex *executor) rememberRun(pr *proposal) {
 		if x.seq == 0 {
 			continue
 		}
-		if replies := ex.replies.of(x.origin, x.seq, e.Now); x.ran {
-			replies.keep(x.seq, x.answer, maxAnswer)
+		if x.ran {
+			ex.replies.keep(&e, x.origin, x.seq, x.answer)
+		} else {
+			ex.replies.of(x.origin, x.seq, e.Now) // a retry counts as a use
 		}
 	}
 }

@@ -42,6 +42,7 @@ type executor struct {
 	answer  []byte
 	decoded Request
 	changed KeySet
+	logged  wire.Answers
 }
 
 // MaxLockedCommands is how many commands are applied under one hold of a partition's only stripe.
@@ -104,28 +105,27 @@ func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
 
 // replay runs a batch, unless it was already applied. The answer is valid until the next call.
 func (ex *executor) replay(e *wire.Entry, b *Request) {
-	var w *originReplies
 	if b.Seq != 0 {
-		w = ex.replies.of(b.Origin, b.Seq, e.Now)
-		if known, answer := w.look(b.Seq); known != fresh {
+		if known, answer := ex.replies.look(b.Origin, b.Seq); known != fresh {
 			if known == unknown {
 				answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
 			}
-			ex.skipBatch(e, b)
-			b.Answer = answer
+			ex.replies.of(b.Origin, b.Seq, e.Now) // a retry counts as a use
+			if ex.skipBatch(e, b); !ex.unread {
+				b.Answer = slices.Clone(answer)
+			}
 			return
 		}
 	}
-	ex.call.Changes, ex.call.Budget.Cut = 0, false
-	if b.Answer = ex.runBatch(e, b, ex.answer[:0]); ex.call.Budget.Cut {
-		b.Answer = make([]byte, maxPopAnswer+1) // too long for the reply cache, like the complete answer
-	}
+	ex.call.Changes = 0
+	b.Answer = ex.runBatch(e, b, ex.answer[:0])
 	if b.Has(wire.FlagBlocks) && ex.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
+		ex.replies.of(b.Origin, b.Seq, e.Now)
 		b.Answer = nil
 		return
 	}
-	if w != nil {
-		w.keep(b.Seq, b.Answer, answerLimit(b.Seq, e))
+	if b.Seq != 0 {
+		ex.cacheReplayed(e, b)
 	}
 	if ex.answer = b.Answer; cap(ex.answer) > MaxKeptBuffer {
 		ex.answer = nil
@@ -137,6 +137,10 @@ func (ex *executor) replay(e *wire.Entry, b *Request) {
 func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 	if b.IsAtomic() {
 		return ex.replayAtomic(e, b, answer)
+	}
+	if b.isReceipt() {
+		ex.applyReceipt(b)
+		return answer
 	}
 	c := &ex.call
 	ex.setClient(b)
@@ -164,7 +168,7 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 			ex.marks.ExpectMark(cmd, ex.args)
 			ex.marks.MarkCall(e, c, whole)
 		}
-		answer = flatten(&ex.out, answer)
+		answer = ex.appendReply(answer)
 		if !whole {
 			continue
 		}
@@ -226,6 +230,16 @@ func (ex *executor) resolve(b *Request) (*command.Command, error) {
 	return cmd, nil
 }
 
+// appendReply moves the reply of the last command to the end of answer.
+func (ex *executor) appendReply(answer []byte) []byte {
+	if b := &ex.call.Budget; b.Cut {
+		b.Cut = false
+		ex.out.Truncate(0)
+		ex.out.Error(host.ErrUnknownOutcome)
+	}
+	return flatten(&ex.out, answer)
+}
+
 // answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
 const answerMargin = 64 << 10
 
@@ -248,26 +262,6 @@ func flatten(out *protocol.Writer, answer []byte) []byte {
 	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
 	out.Shrink(wire.MaxEntry)
 	return answer
-}
-
-// remember adds the answers of an effects entry to the reply cache.
-func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
-	eachAnswer(d, func(origin, seq uint64, answer []byte) {
-		if seq != 0 {
-			ex.replies.of(origin, seq, e.Now).keep(seq, answer, answerLimit(seq, e))
-		}
-	})
-}
-
-// eachAnswer reads the answers that precede an entry's effects.
-func eachAnswer(d *pack.Reader, visit func(origin, seq uint64, answer []byte)) {
-	for range d.Uvarint() {
-		origin, seq, answer := d.U64(), d.Uvarint(), d.Bytes()
-		if d.Bad {
-			return
-		}
-		visit(origin, seq, answer)
-	}
 }
 
 // replayEffects runs the commands of effects.

@@ -86,7 +86,7 @@ func (s *KeySet) addEffects(table *command.Table, effects []byte) {
 
 // addLoggedEffects is addEffects for an entry whose reader is at the answers. It does not decode a large entry.
 func (s *KeySet) addLoggedEffects(table *command.Table, d pack.Reader) {
-	eachAnswer(&d, func(uint64, uint64, []byte) {})
+	wire.SkipAnswers(&d)
 	s.all = s.all || d.Bad || len(d.Rest) > wire.MaxEntry
 	s.addEffects(table, d.Rest)
 }

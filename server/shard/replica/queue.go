@@ -202,7 +202,7 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case !r.Leads():
+	case !r.Leads() || b.Link.isClosed():
 		return false, host.ErrNotLogged
 	case r.state.get().log != logWritable && r.shared.queuedBytes() > maxHeld:
 		return false, host.ErrLogFull
@@ -259,7 +259,7 @@ func (r *Replica) speculationEnd() (n int) {
 	if r.queued[0].locksPartition() {
 		return 1
 	}
-	for size := 0; n == 0 || n < len(r.queued) && size < wire.MaxEntry && !r.queued[n].long() && !r.queued[n].commitsTime; n++ {
+	for size := 0; n == 0 || n < len(r.queued) && size < wire.MaxEntry && !r.queued[n].long() && !r.queued[n].needsPlainEntry(); n++ {
 		size += r.queued[n].Size()
 	}
 	return n

@@ -114,6 +114,9 @@ func (r *Replica) Tick(now int64) {
 	r.checkStalledReads(steady)
 	r.publishEvictions()
 	r.retryAccessSamples()
+	if r.host.Cluster.Topology().Partition(r.p).Leader != "" {
+		r.exec.replies.held.age()
+	}
 }
 
 // LastIndex returns the index of the last entry, which may still be being applied.

@@ -9,13 +9,20 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// replyCache holds the answers of recently applied batches, so that a retry is not applied twice. It is replicated
-// state, and depends only on the log.
+// replyCache holds the answers of recently applied batches, so that a retry is not applied twice. Whether a
+// batch in an entry runs depends only on the log.
 //
 // An origin numbers its batches for a partition from 1, and those in flight span less than ReplyCacheSize, so an
 // overwritten batch has been answered. Its number is still refused, because a message may be hours late.
+// A slot has room for a short answer. Longer ones, and blocking calls, which have no such window, need a receipt.
 type replyCache struct {
 	origins []*originReplies // in order of appearance
+	held    heldReplies
+}
+
+func (w *replyCache) clear() {
+	w.origins = nil
+	w.held.clear()
 }
 
 // originReplies holds the replies for one lane of one incarnation of a node.
@@ -24,7 +31,7 @@ type originReplies struct {
 	used         int64 // time of its last entry
 	slots        []cachedReply
 	transactions []cachedReply // like slots, for transactions
-	long         []cachedReply // the blocking calls with the highest numbers
+	long         []cachedReply // the blocking calls without HeldSeq that have the highest numbers
 	floor        uint64        // the outcome of blocking calls up to this number is forgotten
 }
 
@@ -32,16 +39,17 @@ type originReplies struct {
 type cachedReply struct {
 	seq    uint64
 	answer []byte
-	lost   bool // the answer was too long to be kept
+	lost   bool // the answer is not in the slot
 }
 
-// These bits select separate sequences. A blocking call may be in flight for hours, so the cache keeps the last
-// longSize that had effects. A call that certainly has not run is resent with a new number, to avoid a refusal.
+// These bits select separate sequences.
 const (
 	BlockingSeq    = 1 << 62
 	TransactionSeq = 1 << 61
-	// LargeReplySeq marks a transaction whose reply is kept like that of a blocking pop.
+	// LargeReplySeq marks all transactions from meta.FeatureRelease8; see answerLimit.
 	LargeReplySeq = 1 << 60
+	// HeldSeq marks all batches from meta.FeatureRelease9, whose origins send receipts.
+	HeldSeq = 1 << 59
 )
 
 // From meta.FeatureRelease8, a node has up to Lanes independent sequences for the only partition. The lane is a part
@@ -58,30 +66,11 @@ const (
 // laneOrigin returns the origin under which the cache keeps a batch. Origins are random, so the results do not collide.
 func laneOrigin(origin, seq uint64) uint64 { return origin ^ seq&laneMask }
 
-// MaxCachedReply is the size of the largest reply that the retry of a transaction can get.
-const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
-
 // Limits of the reply cache.
 const (
 	ReplyCacheSize = 256
-	longSize       = 1024
 	maxOrigins     = 1024
-	maxAnswer      = 1 << 10 // longer answers are not kept
-
-	// The reply of a blocking pop is the only copy of a job, and jobs often exceed maxAnswer. From entry
-	// version largePopsFrom, the latest of these replies are kept too, up to largePopBytes per origin.
-	largePopsFrom = 3
-	maxPopAnswer  = 16 << 10
-	largePopBytes = 128 << 10
 )
-
-// answerLimit returns the size of the longest answer that an entry keeps for a batch.
-func answerLimit(seq uint64, e *wire.Entry) int {
-	if seq&(BlockingSeq|LargeReplySeq) != 0 && e.Version >= largePopsFrom {
-		return maxPopAnswer
-	}
-	return maxAnswer
-}
 
 type verdict uint8
 
@@ -119,11 +108,33 @@ func (w *replyCache) of(origin, seq uint64, now int64) *originReplies {
 
 // look returns the status and the answer of a batch. It changes nothing, because only entries may change the cache.
 func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
-	if o := w.find(laneOrigin(origin, seq)); o != nil {
-		return o.look(seq)
+	if isHeldBlocking(seq) {
+		return w.held.look(origin, seq)
 	}
-	return fresh, nil
+	o := w.find(laneOrigin(origin, seq))
+	if o == nil {
+		return fresh, nil
+	}
+	known, answer := o.look(seq)
+	if known == unknown {
+		if _, answer = w.held.look(origin, seq); answer != nil {
+			known = alreadyApplied
+		}
+	}
+	return known, answer
 }
+
+// keep stores the answer of a batch in entry e. It takes over an answer above wire.ShortAnswer.
+func (w *replyCache) keep(e *wire.Entry, origin, seq uint64, answer []byte) {
+	if NeedsReceipt(seq, len(answer)) {
+		w.held.keep(origin, seq, answer)
+	}
+	if !isHeldBlocking(seq) {
+		w.of(origin, seq, e.Now).keep(seq, answer, answerLimit(seq, e))
+	}
+}
+
+func isHeldBlocking(seq uint64) bool { return seq&(HeldSeq|BlockingSeq) == HeldSeq|BlockingSeq }
 
 func (o *originReplies) look(seq uint64) (verdict, []byte) {
 	slots := o.slots
@@ -149,20 +160,6 @@ func (s *cachedReply) look(seq uint64) (verdict, []byte) {
 	return alreadyApplied, s.answer
 }
 
-func (o *originReplies) lookLong(seq uint64) (verdict, []byte) {
-	if i, there := o.findLong(seq); there {
-		return o.long[i].look(seq)
-	}
-	if seq > o.floor {
-		return fresh, nil
-	}
-	return unknown, nil
-}
-
-func (o *originReplies) findLong(seq uint64) (i int, there bool) {
-	return slices.BinarySearchFunc(o.long, seq, func(s cachedReply, seq uint64) int { return cmp.Compare(s.seq, seq) })
-}
-
 // keep stores the answer of a batch, or records that it is lost.
 func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if seq&BlockingSeq != 0 {
@@ -176,40 +173,13 @@ func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if *slots == nil {
 		*slots = make([]cachedReply, ReplyCacheSize)
 	}
-	if len(answer) > maxAnswer && len(answer) <= limit {
+	if len(answer) > wire.ShortAnswer && len(answer) <= limit {
 		// Batches arrive in any order, so this one need not be the newest.
 		newest := slices.MaxFunc(*slots, func(a, b cachedReply) int { return cmp.Compare(a.seq, b.seq) })
 		end := newest.seq%ReplyCacheSize + 1
 		trimLarge((*slots)[end:], trimLarge((*slots)[:end], largePopBytes-len(answer)))
 	}
 	(*slots)[seq%ReplyCacheSize].set(seq, answer, limit)
-}
-
-func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
-	i, there := o.findLong(seq)
-	if !there {
-		o.long = slices.Insert(o.long, i, cachedReply{})
-	}
-	if len(answer) > maxAnswer && len(answer) <= limit {
-		trimLarge(o.long, largePopBytes-len(answer))
-	}
-	o.long[i].set(seq, answer, limit)
-	if len(o.long) > longSize {
-		o.floor = o.long[0].seq
-		o.long = append(o.long[:0], o.long[1:]...)
-	}
-}
-
-// trimLarge drops the oldest answers above maxAnswer, until the rest fit into room. It returns the room that is left.
-func trimLarge(replies []cachedReply, room int) int {
-	for i := len(replies) - 1; i >= 0; i-- {
-		if s := &replies[i]; len(s.answer) > maxAnswer {
-			if room -= len(s.answer); room < 0 {
-				s.answer, s.lost = nil, true
-			}
-		}
-	}
-	return room
 }
 
 // isLost reports whether a retry cannot get an answer, because it is too long or was not recorded.
@@ -219,7 +189,7 @@ func isLost(seq uint64, answer []byte, limit int) bool {
 
 func (s *cachedReply) set(seq uint64, answer []byte, limit int) {
 	s.seq, s.lost = seq, isLost(seq, answer, limit)
-	if s.lost || len(s.answer) > maxAnswer {
+	if s.lost || len(s.answer) > wire.ShortAnswer {
 		s.answer = nil
 	}
 	if !s.lost {
@@ -227,7 +197,7 @@ func (s *cachedReply) set(seq uint64, answer []byte, limit int) {
 	}
 }
 
-// append encodes the cache.
+// append encodes the slots.
 func (w *replyCache) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(w.origins)))
 	for _, o := range w.origins {
@@ -259,7 +229,7 @@ func (s *cachedReply) read(d *pack.Reader) {
 	}
 }
 
-// read decodes the cache.
+// read decodes the slots.
 func (w *replyCache) read(d *pack.Reader) {
 	w.origins = nil
 	for range min(d.Uvarint(), maxOrigins) {
@@ -299,6 +269,9 @@ func (id batchID) slot() batchID {
 
 // keep records an answer without copying it.
 func (u uncommittedReplies) keep(id batchID, answer []byte, limit int) {
+	if id.seq&HeldSeq != 0 {
+		limit = len(answer)
+	}
 	if id.seq != 0 {
 		u[id.slot()] = cachedReply{seq: id.seq, answer: answer, lost: isLost(id.seq, answer, limit)}
 	}

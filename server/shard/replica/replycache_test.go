@@ -19,7 +19,7 @@ func TestForgottenRepliesAreRefused(t *testing.T) {
 			t.Errorf("%x: nothing was applied, but %v", mark, v)
 		}
 		for seq := uint64(1); seq <= size+3; seq++ {
-			o.keep(mark|seq, []byte{byte(seq)}, maxAnswer)
+			o.keep(mark|seq, []byte{byte(seq)}, wire.ShortAnswer)
 		}
 		for seq, want := range map[uint64]verdict{1: unknown, 3: unknown, 4: alreadyApplied, size + 3: alreadyApplied, size + 4: fresh} {
 			if v, answer := o.look(mark | seq); v != want || v == alreadyApplied && answer[0] != byte(seq) {
@@ -63,8 +63,8 @@ func TestLanesDoNotReplaceEachOthersReplies(t *testing.T) {
 		var w, restored replyCache
 		uncommitted := uncommittedReplies{}
 		keep := func(seq uint64) {
-			w.of(7, seq, 1).keep(seq, []byte("reply"), maxAnswer)
-			uncommitted.keep(batchID{7, seq}, []byte("reply"), maxAnswer)
+			w.of(7, seq, 1).keep(seq, []byte("reply"), wire.ShortAnswer)
+			uncommitted.keep(batchID{7, seq}, []byte("reply"), wire.ShortAnswer)
 		}
 		keep(kind | 1)
 		for n := range uint64(longSize + 1) {

@@ -16,6 +16,7 @@ type Request struct {
 	wire.Batch
 	Partition int
 	From      cluster.NodeID // the sender, or "" for this node
+	Link      *Link          // nil unless it is a forwarded batch of plain commands
 	Client    uint64         // on the node of origin; 0 if unknown
 	Deadline  int64          // ms, by clock.Steady
 	Allowance int64          // see command.Attempt.Allowance
@@ -35,6 +36,7 @@ type Request struct {
 
 	// These belong to a write.
 	repeated bool         // it has run before, so the reply cache needs no answer for it
+	changed  bool         // its latest run may have had effects
 	growth   int64        // estimated size of its results beyond the arguments
 	admitted budget.Write // the memory that the planner has set aside for it
 	admitter *Replica
@@ -64,10 +66,9 @@ func (b *Request) needs() int64 {
 	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
 }
 
-// ShareAnswer moves the answer of a blocking call to SharedAnswer, where equal answers use the same memory. It does so
-// only if the answer is too long for the reply cache, which treats an empty answer in the same way.
+// ShareAnswer moves a long answer of a blocking call to SharedAnswer, where equal answers use the same memory.
 func (b *Request) ShareAnswer(h *host.Host) {
-	if len(b.Answer) > maxPopAnswer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&BlockingSeq != 0) {
+	if len(b.Answer) > MaxKeptBuffer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&BlockingSeq != 0) {
 		b.SharedAnswer, b.Answer = h.Share(b.Answer), nil
 	}
 }
@@ -98,6 +99,9 @@ func (b *Request) slow() bool { return b.turn != nil && b.turn.Slow() }
 func (b *Request) mayBlock() bool {
 	return b.turn != nil || b.growth >= host.LargeWrite && b.Has(wire.FlagSpeculate)
 }
+
+// needsPlainEntry reports whether a batch must be logged although it has no effects.
+func (b *Request) needsPlainEntry() bool { return b.commitsTime || b.isReceipt() }
 
 func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
 

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
@@ -57,6 +56,7 @@ type Run struct {
 	effects  []byte
 	hidden   int // bytes of effects whose keys are marked as uncommitted
 	answered []*Request
+	replies  int // bytes of their answers that the entry will carry
 
 	readsLeft int // the waiting reads that openBypass could not admit
 
@@ -87,7 +87,7 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 		pr.requests[0].turn.Hold(run)
 	} else {
 		for i, b := range pr.requests {
-			if run.holdStripes(b.turn == nil); b.turn != nil && len(run.effects) >= maxRunEffects && r.postpone(pr, i) {
+			if run.holdStripes(b.turn == nil); run.isFull(b) && r.postpone(pr, i) {
 				break
 			}
 			run.runRequest(b)
@@ -103,12 +103,20 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 // does not predict them, and the entry of a thousand scripts would need many megabytes of unreserved memory.
 const maxRunEffects = wire.MaxEntry / 2
 
+// isFull reports whether a request should wait for the next run. With several partitions, runs have fewer turns.
+func (run *Run) isFull(next *Request) bool {
+	return run.HasLongReplies() || next.turn != nil && len(run.effects) >= maxRunEffects && run.replica.host.Layout().Single()
+}
+
+// HasLongReplies reports whether the answers fill the run's entry, so that no further request should join it.
+func (run *Run) HasLongReplies() bool { return run.replies >= wire.MaxEntry }
+
 // postpone returns the requests of a run from index i on to the head of the queue, behind an eviction that waits there.
-// It refuses if the leadership has ended, or if there are several partitions, whose runs are shorter.
+// It refuses if the leadership has ended.
 func (r *Replica) postpone(pr *proposal, i int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.Leads() || !r.host.Layout().Single() {
+	if !r.Leads() {
 		return false
 	}
 	var evictions []*Request
@@ -158,7 +166,7 @@ func (run *Run) end(pr *proposal, done []*Request) ([]*Request, error) {
 	run.encode(pr)
 	logged := ownEntry(pr.entry)
 	answers := answersOf(&logged)
-	eachAnswer(&answers, func(origin, seq uint64, answer []byte) {
+	wire.ReadAnswers(&answers, false, func(origin, seq uint64, answer []byte) {
 		s.replies.keep(batchID{origin, seq}, answer, answerLimit(seq, &logged))
 	})
 	r.addEntry(pr, true)
@@ -167,12 +175,18 @@ func (run *Run) end(pr *proposal, done []*Request) ([]*Request, error) {
 
 // runRequest runs one request, unless it is the retry of one that has run.
 func (run *Run) runRequest(b *Request) {
+	size := len(run.effects)
 	switch b.repeated = run.replica.exec.answerKnown(run.s, b) || run.replica.answerDuplicate(b, run.answered); {
 	case b.repeated:
 	case b.turn != nil:
 		run.runTurn(b.turn)
 	case !run.runPlain(b):
 		return
+	default:
+		b.changed = len(run.effects) > size
+	}
+	if b.logsAnswer() && b.Seq&HeldSeq != 0 {
+		run.replies += len(b.Result())
 	}
 	run.answered = append(run.answered, b)
 }
@@ -223,22 +237,13 @@ func (run *Run) encode(pr *proposal) {
 	}
 	r.mu.Unlock()
 	e.ProposalID = pr.proposalID
-	size, large := len(run.header)+128, len(effects) >= host.LargeWrite
+	answers := run.listAnswers(pr.requests)
+	size, large := len(run.header)+64+answers.Size(), len(effects) >= host.LargeWrite
 	if !large {
 		size += len(effects)
 	}
 	b := append(e.AppendHead(make([]byte, 0, size)), run.header...)
-	b = binary.AppendUvarint(b, uint64(len(pr.requests)))
-	for _, d := range pr.requests {
-		b = binary.LittleEndian.AppendUint64(b, d.Origin)
-		seq, answer := d.Seq, d.Answer[:min(len(d.Answer), answerLimit(d.Seq, e)+1)] // a longer one is not kept
-		if d.repeated {
-			seq, answer = 0, nil
-		} else if len(answer) > answerLimit(seq, e) && isLost(seq, nil, 0) {
-			answer = nil
-		}
-		b = pack.AppendBytes(binary.AppendUvarint(b, seq), answer)
-	}
+	b = answers.Append(b)
 	if large && cap(effects)-len(effects) >= len(b) {
 		pr.entry = slices.Insert(effects, 0, b...) // in place
 		return
@@ -278,7 +283,11 @@ func (r *Replica) beginRun(pr *proposal) *speculation {
 func (ex *executor) answerKnown(s *speculation, b *Request) bool {
 	switch known, answer := ex.lookUpReply(s, b); known {
 	case alreadyApplied:
-		b.Answer = append(b.Answer[:0], answer...)
+		if isHeldBlocking(b.Seq) && len(answer) > MaxKeptBuffer { // thousands of retries may have the same answer
+			b.Answer, b.SharedAnswer = nil, ex.host.ShareCopy(answer)
+		} else {
+			b.Answer = append(b.Answer[:0], answer...)
+		}
 		return true
 	case unknown:
 		b.Answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)

@@ -24,12 +24,15 @@ import (
 // length covers the fields before the RDB file. Version 2 omits transactions and marks, version 3 omits marks, and
 // version 4 prefixes the transactions with their length. The lowest sufficient version is written. The file has no
 // checksum, because package group checksums its frames and CRC64 would take a third of a resync.
+//
+// Version 5 follows the replies with the held replies, and with the version u8 that describes the remaining fields.
 
 const (
 	snapshotMagic        = "CPS"
 	snapshotVersion      = 2
 	snapshotVersionTx    = 3
 	snapshotVersionMarks = 4
+	snapshotVersionHeld  = 5
 )
 
 // snapshot implements cluster.Snapshot.
@@ -60,14 +63,19 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	head := append([]byte(snapshotMagic), snapshotVersion, 0, 0, 0, 0)
 	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
 	head = r.exec.replies.append(head)
+	versionAt := len(snapshotMagic)
+	if held := r.exec.replies.held.encode(); held != nil {
+		head = append(append(head, held...), snapshotVersion)
+		head[versionAt], versionAt = snapshotVersionHeld, len(head)-1
+	}
 	tx, marks := r.ledger.appendTx(nil), r.Marks.Append(nil)
 	switch {
 	case len(marks) > 0:
 		head = append(pack.AppendBytes(head, tx), marks...)
-		head[3] = snapshotVersionMarks
+		head[versionAt] = snapshotVersionMarks
 	case len(tx) > 0:
 		head = append(head, tx...)
-		head[3] = snapshotVersionTx
+		head[versionAt] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
 	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p)}, nil
@@ -159,8 +167,8 @@ func (r *Replica) Restore(from io.Reader) error {
 	if string(fixed[:3]) != snapshotMagic || version < snapshotVersion {
 		return fmt.Errorf("the snapshot of partition %d has an invalid header", r.p)
 	}
-	if version > snapshotVersionMarks {
-		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionMarks)
+	if version > snapshotVersionHeld {
+		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionHeld)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -168,7 +176,10 @@ func (r *Replica) Restore(from io.Reader) error {
 	}
 	d := pack.Reader{Rest: head}
 	high := int64(d.U64())
-	r.exec.replies.read(&d)
+	if r.exec.replies.read(&d); version == snapshotVersionHeld {
+		r.exec.replies.held.read(&d)
+		version = d.Byte()
+	}
 	if d.Bad {
 		return wire.ErrMalformed
 	}

@@ -9,7 +9,7 @@ import (
 
 var errUnsplittable = errors.New("this node's replica may be inconsistent")
 
-// ReleaseBlocked makes the senders of all blocked calls retry them, which ends the calls of nodes that have died.
+// ReleaseBlocked makes the senders of all blocked calls retry them.
 func (r *Replica) ReleaseBlocked() { r.blocked.redirectAll() }
 
 // ChangeLayout calls change, which changes the keyspace's layout, and then gives every replica the state of the first.
@@ -54,7 +54,8 @@ func (r *Replica) idle() bool {
 // across a split. r may be the parent.
 func (r *Replica) inherit(parent *Replica) {
 	r.generation.Add(2)
-	r.exec.replies, r.compared = replyCache{}, 0
+	r.exec.replies.clear()
+	r.compared = 0
 	r.exec.lastEntryVersion.Store(parent.exec.lastEntryVersion.Load())
 	r.lastIndex.Store(parent.lastIndex.Load())
 

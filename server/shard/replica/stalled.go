@@ -76,7 +76,7 @@ func (r *Replica) refuseWhileBusy() {
 		return
 	}
 	for _, b := range r.takeWaiting(threshold) {
-		if b.turn != nil || b.commitsTime {
+		if b.turn != nil || b.needsPlainEntry() {
 			b.Done(protocol.ErrBusy)
 			continue
 		}
@@ -94,8 +94,10 @@ func (r *Replica) takeWaiting(threshold int64) []*Request {
 		return b.awaitsTx || !s.spares(b.keys) || s.running && now-s.resumed >= threshold
 	})
 	r.mu.Unlock()
-	return append(readers, r.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.commitsTime })...)
+	return append(readers, r.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.needsPlainEntry() })...)
 }
 
 // RefusedBusy reports whether refuseWhileBusy has answered a batch of one command.
-func (b *Request) RefusedBusy() bool { return bytes.Equal(b.Answer, wire.Refuse(1, protocol.ErrBusy)) }
+func (b *Request) RefusedBusy() bool {
+	return bytes.Equal(b.Answer, wire.Refuse(b.Count, protocol.ErrBusy))
+}

@@ -115,16 +115,13 @@ func (run *Run) runTurn(x *Turn) {
 		b.Seq = 0
 	}
 	r.admission.account.NoteSize()
-	switch reply, whole := t.Out.Since(mark); {
-	case t.Attempt.Deferred() > 0: // the other turns of the run may build such a reply too
+	if t.Attempt.Deferred() > 0 { // the other turns of the run may build such a reply too
 		t.Out.Truncate(mark)
 		t.Out.Shrink(MaxKeptBuffer)
-	case !whole || t.Partial:
-	case len(reply) > wire.MaxEntry: // only a retry reads the answer, and the reply cache would not keep this one
-		b.Answer = wire.Refuse(1, host.ErrUnknownOutcome)
-	default:
-		b.Answer = pack.AppendBytes(nil, reply)
+		return
 	}
+	b.changed = len(run.effects) > size || run.s.locked
+	x.recordReply(mark)
 }
 
 // refuses reports whether a turn must not run, and records the reason.

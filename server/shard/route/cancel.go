@@ -34,13 +34,15 @@ func (rt *Router) renumber(b *batch) {
 	rt.blocked.mu.Lock()
 	defer rt.blocked.mu.Unlock()
 	delete(rt.blocked.away, b)
-	b.Seq = rt.nextBlockingSeq()
+	rt.targets[b.Partition].blocking.release(b.Seq)
+	b.Seq = rt.nextBlockingSeq(b.Partition)
 }
 
 func (rt *Router) unblocked(b *batch) {
 	rt.blocked.mu.Lock()
 	defer rt.blocked.mu.Unlock()
 	delete(rt.blocked.away, b)
+	rt.targets[b.Partition].blocking.release(b.Seq)
 }
 
 // cancel cancels a blocking call of a local client. A call in transit is cancelled after it arrives.

@@ -147,6 +147,8 @@ func (f *inflight) reserveReplies(list []*batch) {
 		case !hasWrites(b) || b.deferred < reserve.Slack:
 		case b.Has(wire.FlagSpeculate): // its log entry and undo records may repeat the reply
 			bytes, nodes = bytes+reserve.Replicated.Copies()*b.deferred, append(nodes, rt.host.PeersOf(b.Partition)...)
+		case b.Count > 1: // the followers build each reply that a retry may need
+			bytes, nodes = bytes+b.deferred, append(nodes, rt.host.PeersOf(b.Partition)...)
 		default:
 			bytes, nodes = bytes+b.deferred, append(nodes, rt.leaders.RemoteLeader(b.Partition))
 		}

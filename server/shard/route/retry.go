@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +29,7 @@ const handoverGrace = 50 * time.Millisecond
 
 // answered takes the result of an attempt, and finishes or retries the batch.
 func (rt *Router) answered(b *batch, err error) {
-	busy := errors.Is(err, protocol.ErrBusy) || err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.RefusedBusy()
+	busy := errors.Is(err, protocol.ErrBusy) || err == nil && hasWrites(b) && b.maybeLogged && b.RefusedBusy()
 	switch b.deferred = host.DeferredBytes(err); {
 	case busy && b.maybeLogged: // the reply of the earlier attempt is available once the partition is free
 		b.Deadline = rt.host.Deadline()
@@ -40,6 +39,7 @@ func (rt *Router) answered(b *batch, err error) {
 		rt.retry(b, host.ErrNotLogged)
 	case err == nil && b.tx == nil:
 		rt.checkRead(b)
+		rt.excuseReads(b, host.ErrReplyLost)
 		b.inflight.limitAnswer(b)
 		b.ShareAnswer(rt.host)
 		rt.finish(b)
@@ -52,12 +52,6 @@ func (rt *Router) answered(b *batch, err error) {
 	default:
 		rt.retry(b, err)
 	}
-}
-
-// hasUnknownOutcome reports whether the leader could not find the reply of an earlier attempt.
-func hasUnknownOutcome(b *batch) bool {
-	d := pack.Reader{Rest: b.Result()}
-	return bytes.HasPrefix(d.Bytes(), host.UnknownOutcomePrefix)
 }
 
 // retry schedules another attempt after one has failed with err, unless it is too late.
@@ -104,40 +98,10 @@ func (rt *Router) mayRetry(b *batch, now int64) bool {
 
 // fail finishes a batch with an error for its client.
 func (rt *Router) fail(b *batch, err protocol.Error) {
-	reply := rt.leaders.BlameDisks(b.Partition, err)
-	b.Answer, b.err = wire.Refuse(b.Count, reply), reply
-	if err == host.ErrUnknownOutcome && b.tx == nil && !b.IsAtomic() {
-		b.Answer = rt.refuseByKind(b, rt.leaders.BlameDisks(b.Partition, host.ErrLost), reply)
-	}
+	err = rt.leaders.BlameDisks(b.Partition, err)
+	b.Answer, b.err = wire.Refuse(b.Count, err), err
+	rt.excuseReads(b, rt.leaders.BlameDisks(b.Partition, host.ErrLost))
 	rt.finish(b)
-}
-
-// refuseByKind returns an answer with one error for the reads of a batch, and another for its writes.
-func (rt *Router) refuseByKind(b *batch, ofRead, ofWrite protocol.Error) (answer []byte) {
-	read, write := wire.Refuse(1, ofRead), wire.Refuse(1, ofWrite)
-	var args [][]byte
-	for d := (pack.Reader{Rest: b.Body}); d.More(); {
-		args = wire.ReadArgs(&d, args)
-		if rt.isRead(args) {
-			answer = append(answer, read...)
-		} else {
-			answer = append(answer, write...)
-		}
-	}
-	return answer
-}
-
-// onlyReads reports whether a transaction is known to consist of reads.
-func (rt *Router) onlyReads(t *transaction) bool {
-	if t.Command != nil {
-		return t.Command.Is(command.Read)
-	}
-	return len(t.Queue) > 0 && !slices.ContainsFunc(t.Queue, func(args [][]byte) bool { return !rt.isRead(args) })
-}
-
-func (rt *Router) isRead(args [][]byte) bool {
-	cmd, err := rt.host.Table.Resolve(args)
-	return err == nil && cmd.Is(command.Read)
 }
 
 // finish releases the sequence number of a batch that has its result, and notifies its session.
@@ -149,6 +113,9 @@ func (rt *Router) finish(b *batch) {
 		for _, next := range rt.sequencerOf(b).release(b.Seq) {
 			rt.route(next)
 		}
+	}
+	if hasWrites(b) {
+		rt.collect(b)
 	}
 	if b.tx != nil {
 		close(b.tx.due)
@@ -224,17 +191,22 @@ func (rt *Router) RunRetries() {
 func (rt *Router) retryAll() bool {
 	list := rt.retries.take()
 	for _, b := range list {
-		if b.Cancelled.Load() && !b.maybeLogged { // a popped element would reach no client
-			b.AnswerNothing()
-			rt.finish(b)
-			continue
-		}
-		if b.Has(wire.FlagBlocks) {
-			b.spendTimeout(rt.host.Table)
-		}
-		rt.route(b)
+		rt.resend(b)
 	}
 	return len(list) > 0
+}
+
+// resend starts an attempt of a batch that has waited on this node.
+func (rt *Router) resend(b *batch) {
+	if b.Cancelled.Load() && !b.maybeLogged { // a popped element would reach no client
+		b.AnswerNothing()
+		rt.finish(b)
+		return
+	}
+	if b.Has(wire.FlagBlocks) {
+		b.spendTimeout(rt.host.Table)
+	}
+	rt.route(b)
 }
 
 // spendTimeout subtracts the time that a blocking call has waited from its timeout, because each leader starts a new timer.
@@ -276,13 +248,20 @@ func (rt *Router) endOverdue() {
 	rt.leaders.EndOverdue()
 }
 
-// endUnnumbered refuses the overdue batches that wait for a sequence number while their partition has no leader.
+// endUnnumbered refuses the overdue batches that wait for a number or a replyWindow while their partition has no leader.
 func (rt *Router) endUnnumbered(p int, now int64) {
 	if rt.leaders.HasLeader(p) && !rt.host.Abandoned() {
 		return
 	}
 	if rt.leaders.NoMajority(p) {
 		now = math.MaxInt64
+	}
+	for _, b := range rt.targets[p].replies.takeOverdue(now) {
+		if b.Has(wire.FlagBlocks) { // its own timeout may be longer
+			rt.retry(b, host.ErrNotLogged)
+		} else {
+			rt.fail(b, host.ErrDown)
+		}
 	}
 	for _, b := range append(rt.targets[p].sequencer.takeOverdue(now), rt.targets[p].transactions.takeOverdue(now)...) {
 		rt.fail(b, host.ErrDown)

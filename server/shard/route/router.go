@@ -29,9 +29,10 @@ type Router struct {
 	run      RunFunc
 
 	targets       []target      // by partition
-	lastBlocking  atomic.Uint64 // number of the last blocking call
-	largeReplies  atomic.Bool   // see transactionBits
-	inflights     sync.Pool     // *inflight
+	usedMarks     atomic.Uint64 // see marks
+	ticks         int
+	callers       callers
+	inflights     sync.Pool // *inflight
 	blocked       remoteBlocked
 	retries       retries
 	moved         chan struct{} // a partition may have another leader
@@ -42,6 +43,8 @@ type Router struct {
 // target is what a sender keeps about one partition.
 type target struct {
 	sequencer, transactions sequencer
+	blocking                blockingSequence
+	replies                 replyWindow
 	leaderVersion           atomic.Uint64 // of the remote leader's history, as last reported
 }
 
@@ -78,6 +81,8 @@ func (rt *Router) Join() {
 	rt.host.Handle(host.CallWatch, rt.serveWatch)
 	rt.host.Handle(host.CastCancel, rt.serveCancel)
 	rt.host.Handle(host.CallCount, rt.serveCount)
+	rt.host.Handle(host.CallReceipt, rt.serveReceipt)
+	rt.host.Cluster.OnDisconnect(rt.dropCaller)
 }
 
 // Tick does the periodic work.
@@ -85,4 +90,10 @@ func (rt *Router) Tick() {
 	rt.leaders.FindLeaderless()
 	rt.endOverdue()
 	rt.resendCancels()
+	rt.checkCallers()
+	if rt.ticks++; rt.ticks%receiptTicks == 0 {
+		for p := range rt.targets {
+			rt.startReceipt(p, true)
+		}
+	}
 }

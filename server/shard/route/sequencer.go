@@ -1,6 +1,8 @@
 package route
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -22,8 +24,9 @@ type sequencer struct {
 
 // window limits the batches in flight.
 type window struct {
-	lanes   int // that take new batches
-	batches int // in all lanes together
+	lanes   int    // that take new batches
+	batches int    // in all lanes together
+	mark    uint64 // replica.HeldSeq or 0
 }
 
 // transactionBytes estimates the goroutine and the session that a transaction in flight takes on the leader.
@@ -35,10 +38,16 @@ type lane struct {
 	busy [replica.ReplyCacheSize / 64]uint64 // numbers in flight, modulo ReplyCacheSize
 }
 
+func (l *lane) isBusy(seq uint64) bool {
+	i := seq % replica.ReplyCacheSize
+	return l.busy[i/64]>>(i%64)&1 != 0
+}
+
 // next numbers a batch, or queues it for release and returns false.
 func (n *sequencer) next(b *batch, w window) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	w.mark |= n.window.mark
 	for n.window = w; len(n.lanes) < w.lanes; {
 		n.lanes = append(n.lanes, lane{last: uint64(len(n.lanes)) << replica.LaneShift})
 	}
@@ -49,22 +58,22 @@ func (n *sequencer) next(b *batch, w window) bool {
 	return true
 }
 
-// number gives a plain batch the lowest free lane, which keeps the reply cache small. Transactions rotate through
-// the lanes, because the cache limits the bytes of their long replies per lane.
+// number gives a batch the first free lane, which keeps the reply cache small. Without receipts, transactions rotate
+// through the lanes, because the cache then limits the bytes of their long replies per lane.
 func (n *sequencer) number(b *batch) bool {
 	if n.inFlight >= n.window.batches {
 		return false
 	}
-	if b.tx != nil {
+	if b.tx != nil && n.window.mark == 0 {
 		n.first = (n.first + 1) % n.window.lanes
 	}
 	for k := range n.window.lanes {
 		l := &n.lanes[(n.first+k)%n.window.lanes]
-		if i := (l.last + 1) % replica.ReplyCacheSize; l.busy[i/64]>>(i%64)&1 == 0 {
+		if i := (l.last + 1) % replica.ReplyCacheSize; !l.isBusy(i) {
 			l.last++
 			n.inFlight++
 			l.busy[i/64] |= 1 << (i % 64)
-			b.Seq = l.last
+			b.Seq = n.window.mark | l.last
 			return true
 		}
 	}
@@ -77,7 +86,7 @@ func (n *sequencer) release(seq uint64) (next []*batch) {
 	defer n.mu.Unlock()
 	n.inFlight--
 	i := seq % replica.ReplyCacheSize
-	n.lanes[seq>>replica.LaneShift].busy[i/64] &^= 1 << (i % 64)
+	n.lanes[seq>>replica.LaneShift%replica.Lanes].busy[i/64] &^= 1 << (i % 64)
 	for len(n.waiting) > 0 && n.number(n.waiting[0]) {
 		next = append(next, n.waiting[0])
 		n.waiting[0], n.waiting = nil, n.waiting[1:]
@@ -96,16 +105,77 @@ func (n *sequencer) takeOverdue(now int64) (list []*batch) {
 	return list
 }
 
-// transactionBits returns the marks of a new transaction's number. The numbers must never decrease, so
-// LargeReplySeq stays once it has been used.
-func (rt *Router) transactionBits() uint64 {
-	if !rt.largeReplies.Load() {
-		if !rt.host.Supports(meta.FeatureRelease8) {
-			return replica.TransactionSeq
+// receipt returns the numbers that are no longer in flight, with the given marks.
+func (n *sequencer) receipt(marks uint64) (r wire.Receipt) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	marks |= replica.HeldSeq
+	for k, l := range n.lanes {
+		all := wire.Span{First: marks | uint64(k)<<replica.LaneShift + 1, Last: marks | l.last}
+		var open []uint64
+		for seq := max(all.First, all.Last-replica.ReplyCacheSize+1); seq <= all.Last; seq++ {
+			if l.isBusy(seq) {
+				open = append(open, seq)
+			}
 		}
-		rt.largeReplies.Store(true)
+		r = append(r, wire.ReceiptExcept(all, open)...)
 	}
-	return replica.TransactionSeq | replica.LargeReplySeq
+	return r
+}
+
+// blockingSequence numbers the blocking calls from this node to one partition. Any number of them may be in flight.
+type blockingSequence struct {
+	mu   sync.Mutex // a leaf lock; guards the fields below
+	last uint64
+	open map[uint64]struct{}
+}
+
+const heldBlocking = replica.BlockingSeq | replica.HeldSeq
+
+// next returns a new number with the given marks.
+func (n *blockingSequence) next(marks uint64, lanes int) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.last++; marks&replica.HeldSeq == 0 { // the reply cache limits these calls per lane
+		return replica.BlockingSeq | (n.last%uint64(lanes))<<replica.LaneShift | n.last
+	}
+	if n.open == nil {
+		n.open = map[uint64]struct{}{}
+	}
+	n.open[heldBlocking|n.last] = struct{}{}
+	return heldBlocking | n.last
+}
+
+func (n *blockingSequence) release(seq uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.open, seq)
+}
+
+// receipt returns the numbers that are no longer in flight.
+func (n *blockingSequence) receipt() wire.Receipt {
+	n.mu.Lock()
+	all, open := wire.Span{First: heldBlocking | 1, Last: heldBlocking | n.last}, slices.Collect(maps.Keys(n.open))
+	n.mu.Unlock()
+	return wire.ReceiptExcept(all, open)
+}
+
+// marks returns the bits of sequence numbers that the cluster's feature level allows. The numbers must never
+// decrease, so a bit stays once it has been used.
+func (rt *Router) marks() uint64 {
+	switch {
+	case rt.usedMarks.Load()&replica.HeldSeq != 0:
+	case rt.host.Supports(meta.FeatureRelease9):
+		rt.usedMarks.Or(replica.LargeReplySeq | replica.HeldSeq)
+	case rt.host.Supports(meta.FeatureRelease8):
+		rt.usedMarks.Or(replica.LargeReplySeq)
+	}
+	return rt.usedMarks.Load()
+}
+
+// transactionBits returns the marks that a transaction adds to the number of its batch.
+func (rt *Router) transactionBits() uint64 {
+	return replica.TransactionSeq | rt.marks()&replica.LargeReplySeq
 }
 
 // lanes returns the number of lanes for new batches.
@@ -116,22 +186,29 @@ func (rt *Router) lanes() int {
 	return 1
 }
 
-func (rt *Router) nextBlockingSeq() uint64 {
-	n := rt.lastBlocking.Add(1)
-	return replica.BlockingSeq | (n%uint64(rt.lanes()))<<replica.LaneShift | n
+func (rt *Router) nextBlockingSeq(p int) uint64 {
+	return rt.targets[p].blocking.next(rt.marks(), rt.lanes())
 }
 
-// number gives a write the sequence number that identifies its retries. It returns false if the batch must wait for one.
+// number gives a write the sequence number that identifies its retries. It returns false if the batch must wait,
+// and the batch is then routed later.
 func (rt *Router) number(b *batch) bool {
 	if !b.Has(wire.FlagWrites) {
 		return true
 	}
 	b.Origin = rt.host.Origin()
 	if b.Has(wire.FlagBlocks) {
-		b.Seq = rt.nextBlockingSeq()
-		return true
+		b.Seq = rt.nextBlockingSeq(b.Partition)
 	}
-	w := window{lanes: rt.lanes(), batches: replica.Lanes * replica.ReplyCacheSize}
+	if b.mayHaveLongReply() && !rt.targets[b.Partition].replies.admit(b, rt.replyLimit()) {
+		return false
+	}
+	return b.Has(wire.FlagBlocks) || rt.sequence(b)
+}
+
+// sequence is number for a batch that does not block, and has passed its replyWindow.
+func (rt *Router) sequence(b *batch) bool {
+	w := window{lanes: rt.lanes(), batches: replica.Lanes * replica.ReplyCacheSize, mark: rt.marks() & replica.HeldSeq}
 	if memory := rt.host.Keyspace.MaxMemory(); b.tx != nil && memory > 0 {
 		w.batches = max(replica.ReplyCacheSize, int(reserve.ForwardedTransactions.Of(memory)/transactionBytes))
 	}

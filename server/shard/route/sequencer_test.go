@@ -15,8 +15,9 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ks.Close()
-	rt := &Router{host: &host.Host{Keyspace: ks}}
-	b := &batch{Request: replica.Request{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: rt.nextBlockingSeq()}}}
+	rt := &Router{host: &host.Host{Keyspace: ks}, targets: make([]target, 2)}
+	rt.usedMarks.Store(replica.HeldSeq)
+	b := &batch{Request: replica.Request{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: rt.nextBlockingSeq(0)}}}
 	was := b.Seq
 	rt.renumber(b)
 	if b.Seq <= was || b.Seq&replica.BlockingSeq == 0 {
@@ -31,13 +32,13 @@ func TestOnlyTransactionsRotateThroughTheLanes(t *testing.T) {
 		b := new(batch)
 		b.tx = tx
 		for range replica.Lanes {
-			n.next(b, window{replica.Lanes, 1000})
+			n.next(b, window{lanes: replica.Lanes, batches: 1000})
 			used[b.Seq>>replica.LaneShift] = true
 		}
 		if len(used) != want {
 			t.Errorf("%d lanes are used, want %d", len(used), want)
 		}
-		if !n.next(b, window{1, 1000}) || b.Seq>>replica.LaneShift != 0 {
+		if !n.next(b, window{lanes: 1, batches: 1000}) || b.Seq>>replica.LaneShift != 0 {
 			t.Errorf("a batch gets the number %x after a split", b.Seq)
 		}
 	}
@@ -54,10 +55,10 @@ func TestWindowLimitsTheBatchesOfAllLanes(t *testing.T) {
 func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
 	for range replica.ReplyCacheSize {
-		n.next(new(batch), window{1, 1000})
+		n.next(new(batch), window{lanes: 1, batches: 1000})
 	}
 	last := new(batch)
-	if n.next(last, window{1, 1000}) || len(n.release(2)) != 0 {
+	if n.next(last, window{lanes: 1, batches: 1000}) || len(n.release(2)) != 0 {
 		t.Error("a batch would replace the reply of one in flight")
 	}
 	if next := n.release(1); len(next) != 1 || last.Seq != replica.ReplyCacheSize+1 {

@@ -19,6 +19,7 @@ import (
 // forwardedBatches holds the batches of one message from another node.
 type forwardedBatches struct {
 	router *Router
+	caller *caller
 	reply  func([]byte)
 	list   []*batch
 	ends   []uint8
@@ -37,7 +38,7 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 		return
 	}
 	owned := n == 1 && len(body) > cluster.BorrowLimit
-	s := &forwardedBatches{router: rt, reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
+	s := &forwardedBatches{router: rt, caller: rt.callers.of(from), reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
 		marksHeld: rt.host.Supports(meta.FeatureRelease6)}
 	for range n {
 		b := newBatch()
@@ -76,7 +77,10 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			rt.checkRead(b)
 			s.end(i, err)
 		}
-		b.From, b.Deadline = from, till
+		b.From, b.Link, b.Deadline = from, &s.caller.link, till
+		if b.Has(wire.FlagBlocks) {
+			s.caller.blocking.Add(1)
+		}
 		if !rt.leaders.Leads(b.Partition) {
 			b.Done(host.ErrNotLogged)
 			continue
@@ -116,6 +120,9 @@ func (s *forwardedBatches) end(i int, err error) {
 	}
 	if err != nil {
 		s.list[i].SharedAnswer = nil
+	}
+	if s.list[i].Has(wire.FlagBlocks) {
+		s.caller.blocking.Add(-1)
 	}
 	if s.left.Add(-1) != 0 {
 		return

@@ -133,6 +133,7 @@ type transaction struct {
 	// attempt, because running or encoding a transaction may block.
 	due   chan struct{}
 	begun int64 // ms; the start of the current attempt
+	size  int   // of the reply of a local attempt
 }
 
 // submitTransaction sends t to the leader of p like any other batch, and waits for the result. others are the
@@ -164,7 +165,9 @@ func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
 		t.Err = b.err
 	}
 	if reply, _ := t.Out.Since(mark); bytes.HasPrefix(reply, host.UnknownOutcomePrefix) { // from the reply cache
-		t.Uncertain = true
+		if t.Uncertain = true; rt.onlyReads(b.tx) {
+			t.Err = host.ErrReplyLost
+		}
 	}
 	if t.Err != nil { // a participant can refuse after the body has replied
 		t.Out.Truncate(mark)
@@ -186,7 +189,10 @@ func (rt *Router) attempt(b *batch, others []int) {
 	}
 	switch {
 	case rt.leaders.Leads(b.Partition):
-		b.Done(rt.txns.Execute(t.Batch, b.Partition, others, rt))
+		mark := t.Out.Mark()
+		err := rt.txns.Execute(t.Batch, b.Partition, others, rt)
+		t.size = t.Out.SizeSince(mark)
+		b.Done(err)
 	case t.Encode == nil:
 		b.Done(host.ErrNotLogged)
 	default:

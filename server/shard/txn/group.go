@@ -141,7 +141,7 @@ func (co *coordinator) gatherPlanned() {
 // extendLocal recruits the next local attempt, and reports whether there was one.
 func (co *coordinator) extendLocal() bool {
 	first := co.group[0]
-	if !co.ran || co.closed || co.run.Aborted() || len(co.group) == maxLocalGroup || !first.groupsLocally() || !co.NextStep() {
+	if !co.ran || co.closed || co.run.Aborted() || co.run.HasLongReplies() || len(co.group) == maxLocalGroup || !first.groupsLocally() || !co.NextStep() {
 		return false
 	}
 	room := int64(maxLocalGroupBytes - co.run.Size())

@@ -16,7 +16,7 @@ import (
 // The body depends on the kind:
 //
 //	batches   batch*
-//	effects   answers, (origin u64 | seq | answer)*, (length, protocol.Entry)*
+//	effects   answers (see Answers), (length, protocol.Entry)*
 //	tick      empty
 //	digest    (length, node) | number u64
 //	prepare   transaction | term | answers and effects as above

@@ -1,0 +1,135 @@
+package route
+
+import (
+	"bytes"
+	"encoding/binary"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// Replicas hold long replies, and the replies of blocking calls, until this node sends a receipt. A receipt lists all
+// numbers that are no longer in flight, so it replaces any earlier receipt that was lost. A CallReceipt message is:
+//
+//	partition | origin u64 | receipt
+
+const (
+	receiptTicks   = 10        // between the receipts for a window that is less than half full
+	heldOverhead   = 64        // bytes per held reply
+	minReplyWindow = 256 << 10 // bytes per partition
+)
+
+// replyLimit returns the size of a partition's replyWindow.
+func (rt *Router) replyLimit() int64 {
+	total := reserve.HeldReplies.Max()
+	if memory := rt.host.Keyspace.MaxMemory(); memory > 0 {
+		total = reserve.HeldReplies.Of(memory)
+	}
+	return max(total/int64(rt.host.Layout().Count()), minReplyWindow)
+}
+
+func (b *batch) mayHaveLongReply() bool { return b.returnsData || b.tx != nil }
+
+// collect accounts for the answer of a write whose sequence number has been released.
+func (rt *Router) collect(b *batch) {
+	size := len(b.Result())
+	if b.tx != nil { // the cache adds the length to its reply
+		size = max(size, b.tx.size) + binary.MaxVarintLen32
+	}
+	var held int64
+	unseen := b.Seq&replica.HeldSeq != 0 && b.maybeLogged && b.err != nil
+	if unseen || replica.NeedsReceipt(b.Seq, size) && !isDeferred(b) && !b.foundNothing() {
+		held = int64(size) + heldOverhead
+	} else if !b.mayHaveLongReply() {
+		return
+	}
+	next := rt.targets[b.Partition].replies.settle(b, held, rt.replyLimit())
+	if held > 0 {
+		rt.startReceipt(b.Partition, false)
+	}
+	rt.resume(next)
+}
+
+// foundNothing reports whether a blocking call has a null reply.
+func (b *batch) foundNothing() bool {
+	reply := (&pack.Reader{Rest: b.Result()}).Bytes()
+	return b.Has(wire.FlagBlocks) && (string(reply) == "*-1\r\n" || string(reply) == "_\r\n")
+}
+
+// resume sends the batches that have waited for their replyWindow.
+func (rt *Router) resume(list []*batch) {
+	for _, b := range list {
+		if rt.leaders.HasLeader(b.Partition) { // the wait was only a queue
+			b.Deadline = rt.host.Deadline()
+		}
+		if b.Has(wire.FlagBlocks) {
+			rt.resend(b)
+		} else if rt.sequence(b) {
+			rt.route(b)
+		}
+	}
+}
+
+// startReceipt sends a receipt to partition p if one is due.
+func (rt *Router) startReceipt(p int, periodic bool) {
+	w := &rt.targets[p].replies
+	covered, ok := w.beginReceipt(periodic)
+	if !ok {
+		return
+	}
+	send := func() {
+		rt.resume(w.endReceipt(covered, !rt.host.Closed() && rt.sendReceipt(p)))
+		rt.startReceipt(p, false)
+	}
+	if !rt.host.Go(send) {
+		send()
+	}
+}
+
+// sendReceipt waits until the leader of p has taken a receipt, and reports whether it has.
+func (rt *Router) sendReceipt(p int) bool {
+	pass, entered := rt.host.Enter()
+	defer pass.Leave()
+	if !entered {
+		return false
+	}
+	t := &rt.targets[p]
+	receipt := t.sequencer.receipt(0).Union(t.transactions.receipt(rt.transactionBits())).Union(t.blocking.receipt())
+	body := receipt.Append(binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(p)), rt.host.Origin()))
+	var result <-chan []byte
+	if rt.leaders.Leads(p) {
+		local := make(chan []byte, 1)
+		rt.serveReceipt("", body, func(answer []byte) { local <- answer })
+		result = local
+	} else {
+		result = rt.leaders.Ask(p, host.CallReceipt, body, rt.host.Deadline())
+	}
+	select {
+	case answer := <-result:
+		return bytes.Equal(answer, []byte{endDone})
+	case <-time.After(rt.host.Timeout()):
+	case <-rt.host.Quit:
+	}
+	return false
+}
+
+func (rt *Router) serveReceipt(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
+	p, origin, receipt := int(d.Uvarint()), d.U64(), wire.ReadReceipt(&d)
+	if d.Bad || !rt.host.Layout().Has(p) {
+		reply([]byte{endMoved})
+		return
+	}
+	rt.replicas[p].Collect(origin, receipt, func(err error) {
+		if err != nil {
+			reply([]byte{endMoved})
+			return
+		}
+		reply([]byte{endDone})
+	})
+}
