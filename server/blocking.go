@@ -27,7 +27,7 @@ type wait struct {
 	waiter *engine.Waiter // nil: the call waits in a cluster
 	began  time.Time
 	at     int64                      // ms since the epoch when it began; of one with a waiter
-	alarm  atomic.Pointer[time.Timer] // nil: waits for ever, or in a cluster
+	alarm  atomic.Pointer[time.Timer] // the timeout, if any; in a cluster, only that of a cancellation
 	err    protocol.Error             // instead of the reply of a wait that found nothing
 
 	claimed atomic.Bool // in a cluster: it was given up, or replaced after a withdrawal
@@ -41,6 +41,8 @@ type wait struct {
 type blockedCount struct {
 	n     atomic.Int64
 	timed atomic.Int64 // with an alarm
+
+	popped atomic.Bool // a client has sent a blocking pop
 }
 
 // await suspends the session until its blocking call, which has just found nothing on this node,
@@ -148,6 +150,10 @@ func (w *wait) settle(out *protocol.Writer, mark int) (served bool) {
 	}
 	if w.err != "" {
 		out.Truncate(mark)
+	}
+	if w.err == errCancelled {
+		w.of.session.conn.CloseAfterFlush()
+	} else if w.err != "" {
 		out.Error(w.err)
 	}
 	return false
@@ -188,15 +194,6 @@ func (srv *Server) unblockAll() {
 	for _, s := range srv.sessions() {
 		if w := s.blockedIn(); w != nil {
 			w.giveUp(errNowReplica)
-		}
-	}
-}
-
-// closeBlocked closes the sessions that wait, so that the node can close.
-func (srv *Server) closeBlocked() {
-	for _, s := range srv.sessions() {
-		if s.blockedIn() != nil {
-			s.conn.Kill(network.ErrKilled)
 		}
 	}
 }

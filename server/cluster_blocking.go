@@ -199,6 +199,9 @@ func (w *spanningWait) Complete(out *protocol.Writer, each func(i int, out *prot
 	if w.out.Empty() {
 		out.NullArray()
 	} else {
+		if w.session.needsReceipt(w.cmd) {
+			w.out.Raw(w.session.awaitReceipt(w.cmd, w.args, w.out.AppendTo(nil)))
+		}
 		w.out.MoveTo(out)
 	}
 	each(0, out, mark)

@@ -32,7 +32,6 @@ type pipeline struct {
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
 	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
-	hungUp  bool            // the client has left; the session's thread owns it
 	early   protocol.Writer // the replies that were known immediately, such as QUEUED
 }
 
@@ -273,10 +272,8 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 			if st.reply == nil || isNullReply(st.reply) {
 				break
 			}
-			if s.answered = int32(p.popSize); p.hungUp {
-				p.putBack()
-				c.CloseAfterFlush()
-				break
+			if s.answered = int32(p.popSize); s.needsReceipt(st.cmd) {
+				s.awaitReceipt(st.cmd, st.args, st.reply)
 			}
 		}
 		out.Raw(early[written:st.earlyEnd])

@@ -20,6 +20,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		l.skipsCommit = l.skipsCommit && ignoresData(cmd)
 		l.flags, l.evictFirst = cmd.Flags, false
 		err = s.check(fromClient, checkState{loop: l}, cmd, args)
+		if cmd.Is(command.Blocking) && (err == nil || err == errWorker) && !s.admitsBlocking(l, cmd) {
+			return false
+		}
 	}
 	switch err {
 	case nil:

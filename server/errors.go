@@ -113,3 +113,6 @@ func errWriteCannotFit(size, room int64) protocol.Error {
 var errImporting = errors.New("the cluster is loading its data")
 
 const errPublishUnknown = protocol.Error("UNKNOWNOUTCOME The message may or may not be delivered: the node that orders messages did not reply")
+
+// errCancelled marks a wait that cancelBlocking has ended. No client receives it.
+const errCancelled = protocol.Error("ERR the blocking command was cancelled")

@@ -9,8 +9,8 @@ import "github.com/cachedserver/cached/server/network"
 // The session's thread owns it: it alone changes session.pending and writes the reply. Whoever
 // completes the call, on any goroutine, posts finish to that thread. What else may end it:
 //
-//	the client goes            its session closes and abandons the call: nobody gets the reply
-//	the node closes            sessions that block are closed, the others are waited for
+//	the connection fails       its session closes and abandons the call: nobody gets the reply
+//	a shutdown, a half-close   cancel a wait, and the session waits for the answer (blocking_cancel.go)
 //	a leader is lost           the log asks the next one, or answers that the outcome is unknown
 //	a timeout, CLIENT UNBLOCK  end a wait, as do REPLICAOF and the loss of rights (wait.giveUp)
 type pending struct {
@@ -33,6 +33,9 @@ type pendingWork interface {
 func (s *session) suspend(p *pending) {
 	s.pending.Store(p)
 	s.conn.Park()
+	if p.wait != nil && (s.hungUp || s.srv.isClosing()) {
+		s.conn.Post(s.cancelBlocking)
+	}
 }
 
 // finish has the replies take their place behind those before them, and the rest of the pipeline
@@ -64,16 +67,6 @@ func (p *pending) finish(c *network.Conn) {
 func (p *pending) blocks() bool {
 	w, worker := p.work.(*workerCall)
 	return p.wait != nil || worker && w.blocks
-}
-
-// noteHangUp tells a batch that its client has stopped sending. p may be nil.
-func (p *pending) noteHangUp() {
-	if p == nil {
-		return
-	}
-	if w, ok := p.work.(*workerCall); ok && w.pipeline != nil {
-		w.pipeline.hungUp = true
-	}
 }
 
 // abandon is called when the session closes.

@@ -55,19 +55,18 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	return used
 }
 
-// HungUp keeps a connection whose command is running: its reply is on the way. One that blocks would take
-// something for nobody.
+// HungUp keeps a connection whose command is running, because its reply is on the way. It cancels a blocking command.
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
+	s.hungUp = true
+	s.cancelBlocking(c)
 	if s.turn.queuedAt != 0 {
 		return s.deferTurn()
 	}
 	if s.congested {
 		return true
 	}
-	p := s.pending.Load()
-	p.noteHangUp()
-	return p != nil && !p.blocks() || p == nil && (s.reservation.Held() || s.reply.parked) ||
+	return s.pending.Load() != nil || s.reservation.Held() || s.reply.parked ||
 		s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }
 
@@ -181,7 +180,7 @@ func (s *session) detach() {
 }
 
 // close forgets what the server holds for the session.
-func (s *session) close(error) {
+func (s *session) close(err error) {
 	if s.is(monitoring) {
 		s.srv.monitors.Remove(s.conn)
 	}
@@ -205,6 +204,9 @@ func (s *session) close(error) {
 		r.Left()
 	}
 	if p := s.pending.Load(); p != nil {
+		if r, ok := p.work.(*receipt); ok {
+			r.closed(err)
+		}
 		p.abandon()
 	}
 }

@@ -300,9 +300,11 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.master.Close()
 	srv.pauses.End()
 	srv.admission.endWaiting()
-	srv.closeBlocked()
+	srv.net.StopListening()
+	srv.cancelBlocked()
+	srv.awaitClaims()
 	srv.stale.Close()
-	err := srv.net.Close(ctx) // clients add jobs for the workers until it returns
+	err := srv.closeClients(ctx) // clients add jobs for the workers until it returns
 	srv.mode.abandonRequests()
 	srv.scripts.Close()
 	srv.readers.Wait()

@@ -56,6 +56,7 @@ type session struct {
 	consistency
 	viaSentinel  sentinelClient
 	congested    bool  // see awaitBuffers
+	hungUp       bool  // the client has closed its sending side
 	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
 	sendsBatches bool  // it has sent a script, a transaction or a pipelined pop to a cluster

@@ -37,6 +37,24 @@ func (srv *Server) Leave(ctx context.Context) error {
 	return nil
 }
 
+// stopsGracefully reports whether the current shutdown may wait for clients.
+func (srv *Server) stopsGracefully() bool {
+	return srv.shutdown.Leaving() && !srv.Hurried() && srv.config.Int("drain-timeout") > 0
+}
+
+// replyGrace is the least time that a graceful shutdown allows for the replies of commands in flight.
+const replyGrace = 3 * time.Second
+
+// closeClients delivers the outstanding replies and closes all connections. Leave may have used up ctx.
+func (srv *Server) closeClients(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok && srv.stopsGracefully() && time.Until(deadline) < replyGrace {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), replyGrace)
+		defer cancel()
+	}
+	return srv.net.Close(ctx)
+}
+
 // Responds reports whether the node serves requests within the given time. It is meant for a watchdog.
 func (srv *Server) Responds(patience time.Duration) bool { return srv.net.Responds(patience) }
 

@@ -252,6 +252,9 @@ func (w *workerCall) reply(c *network.Conn) {
 		s.noteLargeReply(l, l.call.Cmd, l.call.Args, w.out.Len())
 	}
 	s.endCachingOption(l.call.Cmd)
+	if s.needsReceipt(l.call.Cmd) {
+		w.out.Raw(s.awaitReceipt(l.call.Cmd, l.call.Args, w.out.AppendTo(nil)))
+	}
 	mark := c.Out().Mark()
 	w.out.MoveTo(c.Out())
 	if s.mutes(l.call.Cmd) {

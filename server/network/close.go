@@ -2,8 +2,19 @@ package network
 
 import (
 	"context"
+	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
+)
+
+const (
+	// closeInputTime is how long Close continues to read commands. A client that always has another command on
+	// its way would otherwise be served until the timeout, and would then lose the replies in flight.
+	closeInputTime = time.Second
+	// lingerTimeout limits how long a socket stays open after its last reply was written.
+	lingerTimeout = 5 * time.Second
+	// lingerQuiet is the time without input after which a client is assumed to have stopped sending.
+	lingerQuiet = 100 * time.Millisecond
 )
 
 // Close stops accepting, lets every connection finish the commands it has
@@ -17,7 +28,6 @@ func (s *Server) Close(ctx context.Context) error {
 		return ErrClosed
 	}
 	s.closing = true
-	doors := s.endpoints
 	for sock := range s.handshaking {
 		_ = sock.Close()
 	}
@@ -25,9 +35,9 @@ func (s *Server) Close(ctx context.Context) error {
 		close(s.empty)
 	}
 	s.mu.Unlock()
-	for _, d := range doors {
-		d.stop()
-	}
+	s.StopListening()
+	defer time.AfterFunc(closeInputTime, func() { s.discardsInput.Store(true) }).Stop()
+	defer context.AfterFunc(ctx, func() { s.closeExpired.Store(true) })()
 	s.drain()
 	err := s.awaitEmpty(ctx)
 	close(s.stopping)
@@ -36,6 +46,18 @@ func (s *Server) Close(ctx context.Context) error {
 	}
 	s.running.Wait()
 	return err
+}
+
+// StopListening begins a shutdown by closing all endpoints. Existing connections are served until Close.
+func (s *Server) StopListening() {
+	s.stopsListening.Store(true)
+	s.mu.Lock()
+	endpoints := s.endpoints
+	s.endpoints = nil
+	s.mu.Unlock()
+	for _, e := range endpoints {
+		e.stop()
+	}
 }
 
 // drain closes the connections that have nothing to do, now or when that is

@@ -75,8 +75,7 @@ func (l *loop) reportClosures() {
 }
 
 func (l *loop) freeSlot(c *Conn) {
-	c.tls.notifyClose(c.fd)
-	unix.Close(int(c.fd))
+	l.closeSocket(c)
 	l.conns[c.slot.index] = nil
 	l.free = append(l.free, slot{c.slot.index, c.slot.use + 1})
 }

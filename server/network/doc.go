@@ -53,9 +53,14 @@
 //   - A Wake may be late or stray; the session looks again whether its wait is over.
 //   - The peer's hang-up arrives as EPOLLRDHUP though nothing is read. The handler's HungUp says whether to
 //     keep the connection until the answer is out (a write on its way: printf 'SET a b\r\n' | nc gets its
-//     reply) or to close (BLPOP).
+//     reply) or to close.
 //   - Send and Post come between two replies, never inside one; consecutive Sends to a connection are
 //     flushed together, and connections share their memory (messages.go).
+//
+// # Shutdown
+//
+// Close ends each connection as soon as it has no command in flight and no unsent reply. After one second, further
+// input is discarded. A socket then stays open until its client has received the replies (linger_linux.go).
 //
 // # Stalls
 //

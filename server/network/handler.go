@@ -37,7 +37,7 @@ type BacklogHandler interface {
 // sending side. Handlers without it have such connections closed at once.
 type HangUpHandler interface {
 	// HungUp reports whether to keep the connection until the answer it waits
-	// for is written: true for a write on its way, false for a client that
-	// blocks until something happens.
+	// for is written: the handler must then make sure that the wait ends.
+	// Earlier replies are sent in either case. It may be called repeatedly, and must not wait.
 	HungUp(c *Conn) (keep bool)
 }

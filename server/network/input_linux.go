@@ -39,8 +39,7 @@ func (l *loop) input(c *Conn) {
 	if c.tls != nil && c.state&(parked|hungUp) == parked {
 		l.checkCloseNotify(c)
 	}
-	if c.state&(parked|hungUp|awaitsCommit) == parked|hungUp && !c.keepHungUp() {
-		l.close(c, io.EOF)
+	if c.state&(parked|hungUp|awaitsCommit) == parked|hungUp && !c.keepHungUp() && !l.endOfInput(c) {
 		return
 	}
 	l.returnWriter(c)
@@ -90,6 +89,9 @@ func (l *loop) read(c *Conn) bool {
 	l.traffic.received(n)
 	l.spent += n >> 10
 	c.active.Store(l.nowMs)
+	if l.srv.discardsInput.Load() {
+		return true
+	}
 	if own {
 		c.in = c.in[:have+n]
 		return l.serveKept(c) && l.bounded(c)

@@ -39,6 +39,10 @@ type Server struct {
 	processors   atomic.Int32 // see SetProcessors
 	stalledCalls atomic.Int32
 
+	stopsListening atomic.Bool // a shutdown has begun, so sockets linger
+	discardsInput  atomic.Bool // Close has run for closeInputTime
+	closeExpired   atomic.Bool // the context of Close has ended
+
 	httpWarning sync.Once // see KillIfHTTP
 
 	counts  counts

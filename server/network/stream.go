@@ -28,6 +28,9 @@ type stream struct {
 	draining bool     // close when there is nothing to do
 	nowMs    int64
 
+	lingering *time.Timer // see finish
+	lingerEnd time.Time
+
 	endOnce sync.Once
 	ended   error // why; set before sock is closed
 }
@@ -146,7 +149,7 @@ func (st *stream) readBusy() bool {
 func (st *stream) received(b []byte, err error) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if len(b) > 0 {
+	if len(b) > 0 && !st.discardsInput() {
 		st.srv.counts.received(len(b))
 		st.beginIteration()
 		st.c.active.Store(st.nowMs)
@@ -260,7 +263,7 @@ func (st *stream) returnWriter() {
 	st.writer.Shrink(0)
 	c.publishOutput()
 	if c.state&closing != 0 {
-		st.end(ErrDone)
+		st.finish()
 	}
 }
 
@@ -268,7 +271,7 @@ func (st *stream) returnWriter() {
 // is left of its input is no whole command.
 func (st *stream) closeIfDone() {
 	if st.draining && st.c.state&parked == 0 {
-		st.end(ErrDone)
+		st.finish()
 	}
 }
 

@@ -60,7 +60,7 @@ func (l *loop) checkCloseNotify(c *Conn) {
 	const lookahead = 1 << 10
 	if c.state&readable != 0 && !c.hasBacklog() && len(c.in) < lookahead && !c.recordNeedsTurn() {
 		n, more, errno := l.readSocket(c, l.scratch[:lookahead])
-		if n > 0 {
+		if n > 0 && !l.srv.discardsInput.Load() {
 			l.traffic.received(n)
 			c.active.Store(l.nowMs)
 			c.in = append(c.in, l.scratch[:n]...)

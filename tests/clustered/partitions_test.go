@@ -128,10 +128,12 @@ func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) 
 		}
 		c.Await("the call", there)
 		gone.Conn.(*net.TCPConn).CloseWrite()
+		gone.Conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 		reply, _ := io.ReadAll(gone.Conn)
-		c.Await("the end of its client", func() bool { return !there() })
+		gone.Conn.Close()
 		harness.Expect(t, w, "SCRIPT KILL", "OK")
 		busy.Reply(t)
+		c.Await("the end of its client", func() bool { return !there() })
 		if len(reply) > 0 { // it was served before the script held the partition
 			return true
 		}
