@@ -17,6 +17,9 @@ type forwarder struct {
 	addr  string
 	nodes []*testcluster.Node
 	cut   atomic.Int32 // connections that a node ended
+
+	sticky atomic.Bool  // it keeps to a node until that one fails
+	first  atomic.Int32 // the index at which the search starts
 }
 
 func forward(t *testing.T, nodes []*testcluster.Node) *forwarder {
@@ -63,11 +66,17 @@ func (f *forwarder) serve(client net.Conn) {
 // dial connects to a node that replies, or gives up after some seconds.
 func (f *forwarder) dial() net.Conn {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		for _, n := range f.nodes {
+		first := int(f.first.Load())
+		for step := range f.nodes {
+			i := (first + step) % len(f.nodes)
+			n := f.nodes[i]
 			if !answers(n.Addr()) {
 				continue
 			}
 			if c, err := net.Dial("tcp", n.Addr()); err == nil {
+				if f.sticky.Load() {
+					f.first.Store(int32(i))
+				}
 				return c
 			}
 		}

@@ -55,6 +55,9 @@
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
 //
+// TestJobsSurviveNodeFailures, TestJobsSurviveRestartsAndHalfCloses and TestSimulatedJobsSurviveNodeFailures check
+// what the workers of job queues receive (see package jobledger). CHAOS_NODES sets the cluster size of the first two.
+//
 // Every run with random faults also checks that status tells the truth: see auditor.
 //
 // A third of the faults are machine faults, which the simulation and the process suite share:

@@ -47,6 +47,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{".", "TestTwoReplicasKeepTransactionsSerializable", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestResetNeverBringsBackOldValues", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestWhatAPartialFailureCosts", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 5)},
+		{".", "TestSimulatedJobsSurviveNodeFailures", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestMachineFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, len(machineFaults))},
 		{".", "TestDegradedNodes", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/100, len(degradedScenarios))},
 		{".", "TestSplitSurvivesFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", min(max(seeds/20, 8), len(splitScenarios))},

@@ -51,6 +51,7 @@ type world struct {
 	ended chan struct{} // nil unless links are lossy
 
 	deadAfter time.Duration // 0: a minute
+	timeout   time.Duration // cluster-write-timeout; 0: writeTimeout
 	replicas  int           // 0: three
 	resets    bool          // partition-loss-policy reset
 	maxMemory int64         // of each node; 0: unlimited
@@ -137,7 +138,7 @@ func (w *world) boot(i int) {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))
 	}
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
-		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: writeTimeout, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention, Clock: n.clock,
+		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: cmp.Or(w.timeout, writeTimeout), Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention, Clock: n.clock,
 		Unwritable: func(p int) bool { return n.node.Unwritable(p) }})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open, Clock: n.clock, TimeAhead: n.log.TimeAhead,
 		Replicas: w.replicas, ResetOnLoss: w.resets,
@@ -289,8 +290,7 @@ func (w *world) ask(i int, ask func(*simulated, *protocol.Writer)) (r protocol.R
 	if n.isDead() { // a dead process says nothing
 		return r, unknown
 	}
-	b, _ := out.Bytes()
-	r, err := protocol.NewDecoder(newReader(b)).Read()
+	r, err := protocol.NewDecoder(newReader(out.Drain())).Read()
 	if w.timedOutForMemory(r, time.Since(began)) {
 		return r, nothing
 	}
