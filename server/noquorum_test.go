@@ -14,7 +14,6 @@ import (
 
 // inBothLayouts runs a test on three nodes in virtual time.
 func inBothLayouts(t *testing.T, test func(*faultyCluster)) {
-	suite.Long(t)
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
 			suite.Virtual(t, func(t *testing.T) {
@@ -113,6 +112,7 @@ func (g *faultyCluster) expectTimelyReply(replies *sync.WaitGroup, when, line st
 }
 
 func TestEveryCommandEndsWithoutQuorum(t *testing.T) {
+	suite.Long(t)
 	inBothLayouts(t, func(g *faultyCluster) {
 		calls := sampleCalls(g.servers[0].table)
 		lines := slices.Sorted(maps.Keys(calls))
@@ -150,6 +150,7 @@ func (p *pipedClient) closed() bool {
 }
 
 func TestIsolatedNodeClosesApplications(t *testing.T) {
+	suite.Long(t)
 	inBothLayouts(t, func(g *faultyCluster) {
 		connect := func(commands string) *pipedClient {
 			p := g.dial(0)
