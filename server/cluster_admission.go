@@ -82,6 +82,7 @@ func (s *session) checkMember(cmd *command.Command) error {
 		return nil
 	case a.park(s):
 		return errWait
+	case cmd.Name == "MULTI" || cmd.Name == "DISCARD": // after a refused MULTI, pipelined commands could run unqueued
 	case a.joining.Load():
 		return admin.ErrNotJoined
 	}

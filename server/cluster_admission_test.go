@@ -18,7 +18,7 @@ func outsider(t *testing.T) *Server {
 func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 	srv := outsider(t)
 	early, c := dial(t, srv), dial(t, srv)
-	early.send("GET k", "MULTI")
+	early.send("GET k", "DEL k")
 	for _, line := range []string{"PING", "CLIENT ID", "CLUSTER KEYSLOT k", "COMMAND COUNT", "INFO server", "TIME"} {
 		if got := c.text(line); strings.HasPrefix(got, "CLUSTERDOWN") {
 			t.Errorf("%s: %s", line, got)
@@ -31,13 +31,26 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 			t.Errorf("who came early: %s", got)
 		}
 	}
-	for _, line := range []string{"SET k v", "CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "EVAL 'return 1' 0", "SUBSCRIBE c", "MULTI", "MONITOR", "AUTH secret"} {
+	for _, line := range []string{"SET k v", "CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "EVAL 'return 1' 0", "SUBSCRIBE c", "MONITOR", "AUTH secret"} {
 		if got := c.text(line); !strings.HasPrefix(got, why) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
 	if got := c.text("NOSUCH"); !strings.Contains(got, "unknown command") {
 		t.Errorf("a command that is none: %s", got)
+	}
+}
+
+func TestTransactionAbortsIfItsNodeJoinsHalfway(t *testing.T) {
+	srv := outsider(t)
+	srv.admission.endWaiting()
+	c := dial(t, srv)
+	c.expect("MULTI", "OK")
+	c.text("DECR a")
+	srv.admission.admit()
+	c.expect("INCR b", "QUEUED")
+	if got := c.text("EXEC"); !strings.HasPrefix(got, "EXECABORT") {
+		t.Errorf("EXEC returned %s", got)
 	}
 }
 
