@@ -107,6 +107,10 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		{name: "monitor-unread", join: call("MONITOR"), trigger: numbered(flood, "ECHO", whole), fewer: 20},
 
 		{name: "woken-readers", block: []string{"XREAD", "BLOCK", "0", "STREAMS", k, "0"}, trigger: call("XADD", k, "*", "f", whole), want: size},
+		{
+			name: "woken-groups", prepare: numbered(clients, "XGROUP", "CREATE", k, "g#", "$", "MKSTREAM"), want: size,
+			block: []string{"XREADGROUP", "GROUP", "g#", "c", "BLOCK", "0", "STREAMS", k, ">"}, trigger: call("XADD", k, "*", "f", whole),
+		},
 		{name: "woken-workers", block: []string{"BLPOP", k, "0"}, trigger: slices.Repeat(call("RPUSH", k, whole), clients), want: size},
 		{
 			name: "woken-leases", prepare: call("LEASE", k, "FOR", "600000"), block: []string{"LEASE", k, "WAIT", "0"},

@@ -34,7 +34,7 @@ const (
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
 var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|unexpected-(mixed|rotate)|message-(large|remote)|combined|` +
-	`keyspace|prefix|^monitor$|feed|woken-(readers|leases)|upload-string`)
+	`keyspace|prefix|^monitor$|feed|woken-(readers|groups|leases)|upload-string`)
 
 // nightlyOnly selects the sources that a brief run leaves out.
 var nightlyOnly = regexp.MustCompile(`unexpected-(watch|script|exec-script|getset|batched|move|pop|blocking-pop|pending)|reply-old-value`)
@@ -248,7 +248,7 @@ func (c *crowd) connect(s source, entry, clients int, encrypted bool) (conns []n
 			c.readSnapshot(w, entry)
 		}
 		if s.block != nil {
-			w.Send(s.block...)
+			w.Send(numbered(i+1, s.block...)[i]...)
 		}
 		conns = append(conns, w.Conn)
 	}
