@@ -273,7 +273,7 @@ func (srv *Server) networkOptions() network.Options {
 
 // Version is the version of this release. It is a constant, so every kind of build reports it.
 // deploy/release.sh reads this line to name the archives and packages.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 // names are the commands' full names by ID, for the figures.
 func (srv *Server) names() []string {

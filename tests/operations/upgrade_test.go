@@ -14,10 +14,10 @@ import (
 )
 
 // lastRelease is the version that users upgrade from.
-const lastRelease = "0.4.0"
+const lastRelease = "0.5.0"
 
 // releaseCommits maps each released version to its commit.
-var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184"}
+var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315"}
 
 // earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
 // If the git history lacks the release, the test is skipped, or fails if CI is set.
@@ -52,6 +52,8 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	suite.Long(t)
 	evicting := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"}
 	durable := []string{"--appendonly", "yes"}
+	auto := []string{"--partitions", "auto"}
+	const splitCase = "appendonly after a split"
 	type step struct {
 		node     int
 		rollback bool
@@ -65,12 +67,13 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 		full  bool
 		steps []step
 	}{
-		{"full memory", lastRelease, evicting, true, withRollback},
-		{"appendonly", lastRelease, durable, false, withRollback},
+		{"full memory before a split", lastRelease, slices.Concat(auto, evicting), true, withRollback},
+		{splitCase, lastRelease, slices.Concat(auto, durable), false, withRollback},
 		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), true, direct},
-		{"skipping a release", "0.3.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping a release", "0.4.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping two releases", "0.3.0", slices.Concat(durable, evicting), true, direct},
 		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
-		{"skipping two releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping three releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
 	}
 	cases = cases[:suite.Nightly(2, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
@@ -88,6 +91,11 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			c := testcluster.Run(t, o)
 			for _, prefix := range []string{"set:", "count:", "app:"} { // the keys that the load checks
 				must(t, c.Node(0).Client(t), "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
+			}
+			if tc.name == splitCase {
+				noError(t, c.AwaitHealthy(testcluster.Timeout))
+				must(t, c.Node(0).Client(t), "NODE", "SPLIT")
+				noError(t, c.AwaitHealthy(testcluster.Timeout))
 			}
 			next := 0
 			if tc.full {
