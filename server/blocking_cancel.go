@@ -9,9 +9,10 @@ import (
 	"github.com/cachedserver/cached/server/network"
 )
 
-// A blocking call must end when its node shuts down or its client stops sending. An element may already have been
-// popped for it, so the session cancels the call and waits for the answer. It delivers the reply of a call that was
-// served. Otherwise it closes without a reply, because a null would report a timeout that has not occurred.
+// A blocking call must end when its node shuts down, Sentinel mode redirects its client, or its client stops sending.
+// An element may already have been popped for it, so the session cancels the call and waits for the answer.
+// It delivers the reply of a call that was served. Otherwise it closes without a reply, because a null
+// would report a timeout that has not occurred.
 
 // cancelBlocked cancels the blocking calls of all sessions. session.suspend cancels those that start later.
 func (srv *Server) cancelBlocked() {

@@ -33,7 +33,7 @@ type pendingWork interface {
 func (s *session) suspend(p *pending) {
 	s.pending.Store(p)
 	s.conn.Park()
-	if p.wait != nil && (s.hungUp || s.srv.isClosing()) {
+	if p.wait != nil && (s.hungUp || s.is(closing) || s.srv.isClosing()) {
 		s.conn.Post(s.cancelBlocking)
 	}
 }

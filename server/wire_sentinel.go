@@ -2,13 +2,10 @@ package server
 
 import (
 	"cmp"
-	"errors"
 
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/network"
 )
-
-var errRedirected = errors.New("disconnected the client so that it asks Sentinel for the current master")
 
 func (srv *Server) openSentinel() {
 	o := sentinel.Options{
@@ -52,13 +49,13 @@ func (s *session) closeForSentinel(how sentinel.Closing) {
 		}
 		how, last = sentinel.CloseAfterReply, nil // its periodic INFO does not make it an operator's connection
 	}
-	switch p := s.pending.Load(); {
-	case how == sentinel.CloseOutdated, administers(last), s.onClusterPort:
-	case p != nil && p.blocks():
-		s.conn.Kill(errRedirected)
-	case p != nil:
-		s.set(closing)
-	default:
-		s.conn.CloseAfterFlush()
+	if how == sentinel.CloseOutdated || administers(last) || s.onClusterPort {
+		return
 	}
+	if s.conn.Linger(); s.pending.Load() == nil {
+		s.conn.CloseAfterFlush()
+		return
+	}
+	s.set(closing)
+	s.cancelBlocking(s.conn)
 }

@@ -93,6 +93,7 @@ const (
 	awaitsCommit                     // its output is held; see holdOutput
 	needsCommit                      // its next output must wait for Options.Commit
 	skipsCommit                      // see SkipCommit
+	lingers                          // see Linger
 	closed
 )
 
@@ -231,6 +232,11 @@ func (c *Conn) SendParts(head, body []byte) {
 // CloseAfterFlush ends the connection when the replies written so far are
 // sent. Nothing more of its input is served.
 func (c *Conn) CloseAfterFlush() { c.state |= closing }
+
+// Linger makes a later close keep the socket open until the client has received its replies, as a shutdown does.
+func (c *Conn) Linger() { c.state |= lingers }
+
+func (c *Conn) mustLinger() bool { return c.state&lingers != 0 || c.srv.stopsListening.Load() }
 
 // Kill closes the connection immediately, dropping unsent replies and commands that have not
 // started. Any goroutine may call it; Closed gets the reason, on the connection's thread.

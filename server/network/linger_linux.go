@@ -15,12 +15,12 @@ const lingerPoll = 5 * time.Millisecond
 
 // closeSocket closes c's socket. In an orderly close, the client still receives all replies that were written.
 func (l *loop) closeSocket(c *Conn) {
-	fd, shutdown := c.fd, l.srv.stopsListening.Load()
-	orderly := !c.gone.Load() && (shutdown || c.state&hungUp != 0)
+	fd := c.fd
+	orderly := !c.gone.Load() && (c.mustLinger() || c.state&hungUp != 0)
 	sending := orderly && (len(c.in) > 0 || hasInput(fd))
-	lingers := sending || orderly && shutdown && hasOutput(fd)
+	atRisk := sending || orderly && c.mustLinger() && hasOutput(fd)
 	c.tls.notifyClose(fd)
-	if !lingers {
+	if !atRisk {
 		unix.Close(int(fd))
 		return
 	}

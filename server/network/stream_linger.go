@@ -2,7 +2,7 @@ package network
 
 import "time"
 
-// finish closes a connection whose replies have all been written. During a shutdown, it first ends the output and
+// finish closes a connection whose replies have all been written. If it must linger, it first ends the output and
 // discards the input, because input at a closed socket causes a reset, which drops the replies in the send buffer.
 // That buffer cannot be inspected portably, so a stream waits until its client closes or lingerTimeout has passed.
 // It waits only for lingerQuiet if no input arrives in that time.
@@ -11,7 +11,7 @@ func (st *stream) finish() {
 		return
 	}
 	half, ok := st.sock.(interface{ CloseWrite() error })
-	if !st.srv.stopsListening.Load() || !ok || half.CloseWrite() != nil {
+	if !st.c.mustLinger() || !ok || half.CloseWrite() != nil {
 		st.end(ErrDone)
 		return
 	}

@@ -25,10 +25,16 @@ type jobCluster struct {
 }
 
 // startJobs starts a standalone node or a cluster with the given partitions. Half of the connections use TLS.
-func startJobs(t *testing.T, layout string) *jobCluster {
+func startJobs(t *testing.T, layout string, setup ...func(*testcluster.Node) error) *jobCluster {
 	o := testcluster.Options{Nodes: number("CHAOS_NODES", 3), SpreadLeaders: true,
-		Args:  append(tlsArgs(t, t.TempDir()), "--maxmemory", "512mb", "--maxmemory-policy", "noeviction"),
-		Setup: func(n *testcluster.Node) error { return addTLSPort(n, false) }}
+		Args: append(tlsArgs(t, t.TempDir()), "--maxmemory", "512mb", "--maxmemory-policy", "noeviction"),
+		Setup: func(n *testcluster.Node) error {
+			err := addTLSPort(n, false)
+			for _, step := range setup {
+				err = errors.Join(err, step(n))
+			}
+			return err
+		}}
 	if layout == "standalone" {
 		o.Nodes, o.Mode, o.Args = 1, testcluster.Standalone, append(o.Args, "--appendonly", "yes")
 	} else {
@@ -48,11 +54,31 @@ func TestJobsSurviveRestartsAndHalfCloses(t *testing.T) {
 			c := startJobs(t, layout)
 			c.halfCloses.Store(true)
 			c.Busy(func() { c.halfCloses.Store(false) })
-			c.injectAll(jobFault{name: "restart", graceful: true, end: c.restart,
-				begin: func(i int) { c.must(c.cluster.Node(i).Stop(time.Minute)) }})
+			c.injectAll(c.gracefulRestart())
 			t.Log(c.check())
 		})
 	}
+}
+
+func TestJobsSurviveSentinelRedirects(t *testing.T) {
+	suite.Long(t)
+	c := startJobs(t, "auto", testcluster.EnableSentinel)
+	for node := range c.nodes {
+		c.ledger.Outage(node, true) // any node closes its connections when it stops being the master
+	}
+	leaders, err := c.cluster.Leaders()
+	c.must(err)
+	witness, err := c.connect(leaders[0].Index)
+	c.must(err)
+	defer witness.close()
+	c.Busy(func() {
+		c.must(c.cluster.Drain(leaders[0]))
+		if r, err := witness.do("BLPOP", "empty", "60"); err == nil {
+			t.Errorf("the former master replied %s instead of closing the connection", text(r))
+		}
+	})
+	c.must(c.cluster.Undrain(leaders[0]))
+	t.Log(c.check())
 }
 
 func TestJobsSurviveNodeFailures(t *testing.T) {
@@ -75,6 +101,10 @@ func (c *jobCluster) injectAll(f jobFault) {
 		c.must(err)
 		c.inject(f, (leaders[0].Index+1-round%2)%c.nodes)
 	}
+}
+
+func (c *jobCluster) gracefulRestart() jobFault {
+	return jobFault{name: "restart", graceful: true, begin: func(i int) { c.must(c.cluster.Node(i).Stop(time.Minute)) }, end: c.restart}
 }
 
 func (c *jobCluster) restart(i int) {

@@ -63,9 +63,8 @@ func (w *world) jobFaults() []jobFault {
 		{name: "crash", begin: w.crash, end: restart},
 		{name: "crash and immediate restart", begin: func(i int) { w.crash(i); w.open(i) }, end: heal},
 		{name: "crash during a drain", end: restart, begin: func(i int) {
-			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
-			defer cancel()
-			_ = w.node(i).node.Drain(ctx) // it may time out
+			go w.node(i).node.Drain(context.Background()) //nolint:errcheck // the crash interrupts it
+			time.Sleep(time.Duration(w.rnd.IntN(30)) * time.Millisecond)
 			w.crash(i)
 		}},
 		{name: "isolation", end: heal, begin: func(i int) {

@@ -7,6 +7,7 @@ package jobledger
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -103,12 +104,12 @@ func (l *Ledger) Fail(f Failure) {
 	l.failures = append(l.failures, f)
 }
 
-// Outage records that a node is about to fail or to shut down. The caller must call end when the node has recovered.
+// Outage records that a node is about to fail or to shut down. The outage lasts until end is called.
 // A graceful outage permits disconnections and refusals, but no loss.
 func (l *Ledger) Outage(node int, graceful bool) (end func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	o := &outage{node: node, from: l.Now(), graceful: graceful}
+	o := &outage{node: node, from: l.Now(), to: math.MaxInt64, graceful: graceful}
 	l.outages = append(l.outages, o)
 	return func() {
 		l.mu.Lock()
