@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/cluster/secret"
 )
 
@@ -26,15 +27,15 @@ type controller struct {
 	nodes      map[NodeID]heardNode
 	arrivals   arrivals
 	memory     memoryReports
-	room       meta.Memory
+	room       placement.Memory
 	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
 	renewals   map[NodeID]seenRenewal
 	conflicts  map[string]time.Time
 	leaderless map[int]map[NodeID]heardLeaderless // of leaderless groups, by partition
-	affinities []meta.Affinity                    // by partition
+	affinities []placement.Affinity               // by partition
 	followedAt time.Time                          // when the affinities were updated
 
-	gatherer    meta.Gatherer
+	gatherer    placement.Gatherer
 	gatherCalls []gatherCall
 	split       autoSplit
 
@@ -48,10 +49,12 @@ type orderTarget struct {
 	takeOver  bool // a takeover must not wait for an order to the failed leader
 }
 
-func targetOf(s meta.Step) orderTarget { return orderTarget{s.Partition, s.Action == meta.TakeOver} }
+func targetOf(s placement.Step) orderTarget {
+	return orderTarget{s.Partition, s.Action == placement.TakeOver}
+}
 
 type heardGroup struct {
-	group  meta.Group
+	group  placement.Group
 	at     time.Time
 	lastOK time.Time // a leader was there
 }
@@ -68,7 +71,7 @@ type heardNode struct {
 	incarnation uint64 // that reported recoverable
 	recoverable []recoverableReport
 	traffic     trafficReport
-	usage       *meta.Usage
+	usage       *placement.Usage
 }
 
 const (
@@ -83,7 +86,7 @@ func newController(n *Node) *controller { return &controller{node: n, wake: make
 // leadershipChanged begins or ends this node's turn.
 func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
-	c.since, c.gatherer, c.gatherCalls = time.Time{}, meta.Gatherer{}, nil
+	c.since, c.gatherer, c.gatherCalls = time.Time{}, placement.Gatherer{}, nil
 	c.split = autoSplit{running: c.split.running}
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
@@ -138,9 +141,9 @@ func (c *controller) addReport(from NodeID, r *report) {
 		if known && have.group.Leader != from && have.group.Epoch == g.Epoch && have.group.Term > g.Term {
 			continue
 		}
-		next := meta.Group{Leader: from, Epoch: g.Epoch, Term: g.Term, Config: g.Config}
+		next := placement.Group{Leader: from, Epoch: g.Epoch, Term: g.Term, Config: g.Config}
 		for _, s := range g.Servers {
-			next.Servers = append(next.Servers, meta.Server(s))
+			next.Servers = append(next.Servers, placement.Server(s))
 		}
 		c.groups[g.Partition] = heardGroup{next, now, now}
 	}
@@ -187,11 +190,11 @@ func (c *controller) plan() {
 		c.planSoon()
 		return
 	}
-	steps := append(meta.Plan(state, seen), c.memorySteps(state)...)
+	steps := append(placement.Plan(state, seen), c.memorySteps(state)...)
 	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command
 	for _, s := range steps {
-		if s.Action == meta.Commit {
+		if s.Action == placement.Commit {
 			c.node.log.Info(describePlacement(s.Command), "do", string(s.Command.Kind), "partition", s.Partition,
 				"replica", s.Command.ID, "instead", s.Command.Replaces, "why", s.Why)
 			batch = append(batch, s.Command)
@@ -230,12 +233,12 @@ func (c *controller) noteLayout(s *meta.State) {
 }
 
 // observe is the planner's view of what was heard.
-func (c *controller) observe(s *meta.State) *meta.Observations {
+func (c *controller) observe(s *meta.State) *placement.Observations {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	o := &meta.Observations{
-		Nodes: map[NodeID]meta.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]meta.Group, len(s.Partitions)), DeadAfter: c.node.options.DeadAfter,
+	o := &placement.Observations{
+		Nodes: map[NodeID]placement.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]placement.Group, len(s.Partitions)), DeadAfter: c.node.options.DeadAfter,
 	}
 	if o.ResetAfter = c.node.resetPeriod(); o.ResetAfter > 0 && !c.since.IsZero() {
 		o.Expired = c.expiredLeases(s, now)
@@ -261,9 +264,9 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 		g, known := c.groups[p]
 		switch {
 		case !known || g.group.Epoch != s.Partitions[p].Epoch:
-			o.Partitions[p] = meta.Group{Epoch: s.Partitions[p].Epoch, Leaderless: now.Sub(c.since)}
+			o.Partitions[p] = placement.Group{Epoch: s.Partitions[p].Epoch, Leaderless: now.Sub(c.since)}
 		case now.Sub(g.at) > 3*c.node.reportEvery():
-			o.Partitions[p] = meta.Group{Epoch: g.group.Epoch, Leaderless: now.Sub(g.lastOK)}
+			o.Partitions[p] = placement.Group{Epoch: g.group.Epoch, Leaderless: now.Sub(g.lastOK)}
 		default:
 			o.Partitions[p] = g.group
 		}
@@ -278,9 +281,9 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 // known to live, and is silent since the turn began; or since gossip lost it, if it has
 // had its time to report: else a node would never be silent for long enough where the
 // meta group's leader changes more often than that.
-func (c *controller) health(id NodeID, now time.Time) meta.Health {
+func (c *controller) health(id NodeID, now time.Time) placement.Health {
 	if id == c.node.me.Node {
-		return meta.Health{Alive: true, MayLead: c.node.mayLead()}
+		return placement.Health{Alive: true, MayLead: c.node.mayLead()}
 	}
 	h, heard := c.nodes[id]
 	if !heard {
@@ -291,11 +294,11 @@ func (c *controller) health(id NodeID, now time.Time) meta.Health {
 	}
 	silence := now.Sub(h.at)
 	if c.node.gossipAlive(id) {
-		return meta.Health{Alive: true, MayLead: h.mayLead}
+		return placement.Health{Alive: true, MayLead: h.mayLead}
 	}
 	exited := c.node.Meta().IsStopped(id) // it announced its shutdown, and gossip has lost it
 	deadFor := min(silence, now.Sub(c.arrivals[id].at))
-	return meta.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: deadFor, MayLead: h.mayLead}
+	return placement.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: deadFor, MayLead: h.mayLead}
 }
 
 // witnesses are what was reported lately of a group without a leader.
@@ -310,7 +313,7 @@ func (c *controller) witnesses(p int, epoch uint64, now time.Time) (all []meta.L
 }
 
 // order sends a step to the partition's leader, one at a time for a partition.
-func (c *controller) order(s meta.Step) {
+func (c *controller) order(s placement.Step) {
 	c.mu.Lock()
 	if time.Now().Before(c.orders[targetOf(s)]) {
 		c.mu.Unlock()
@@ -335,7 +338,7 @@ func (c *controller) order(s meta.Step) {
 	})
 }
 
-func (c *controller) orderDone(s meta.Step, err error) {
+func (c *controller) orderDone(s placement.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // This file detects stalled partitions and carries out takeovers. See ARBITRATION.md.
@@ -36,12 +37,12 @@ func (r *replica) stalledFor() time.Duration {
 
 // stalledReplicas returns the current reports of leaderless replicas by partition. Such replicas
 // report every reportSoon. The caller must hold c.mu.
-func (c *controller) stalledReplicas(now time.Time) map[int][]meta.Stalled {
-	stalled := map[int][]meta.Stalled{}
+func (c *controller) stalledReplicas(now time.Time) map[int][]placement.Stalled {
+	stalled := map[int][]placement.Stalled{}
 	for p, reports := range c.leaderless {
 		for _, r := range reports { // order: looked up by generation
 			if now.Sub(r.at) < reportSoon+c.node.options.Heartbeat {
-				stalled[p] = append(stalled[p], meta.Stalled{LogEnd: r.LogEnd, For: r.Stalled})
+				stalled[p] = append(stalled[p], placement.Stalled{LogEnd: r.LogEnd, For: r.Stalled})
 			}
 		}
 	}

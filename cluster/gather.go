@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 const (
@@ -37,11 +38,11 @@ func (l *gatherLimits) allow(urgent bool) bool {
 	if urgent {
 		return time.Since(l.failedAt) >= gatherBackoff
 	}
-	if time.Since(l.since) >= meta.GatherSpan/2 {
+	if time.Since(l.since) >= placement.GatherSpan/2 {
 		l.since, l.sent = time.Now(), 0
 	}
 	l.sent++
-	return l.sent <= meta.GatherCount
+	return l.sent <= placement.GatherCount
 }
 
 func (l *gatherLimits) fail() {
@@ -57,7 +58,7 @@ func (n *Node) NoteTransaction(partitions []int) {
 	anchor := s.Anchor(partitions[0])
 	gathered := anchor != "" && !slices.ContainsFunc(partitions, func(p int) bool { return s.Anchor(p) != anchor })
 	if !gathered && n.mayGather(partitions) && n.gatherLimits.allow(false) {
-		n.requestAnchor(meta.GatherRequest{Partitions: slices.Clone(partitions)}, func(NodeID) {})
+		n.requestAnchor(placement.GatherRequest{Partitions: slices.Clone(partitions)}, func(NodeID) {})
 	}
 }
 
@@ -68,7 +69,7 @@ func (n *Node) Gather(partitions []int) bool {
 		return false
 	}
 	granted := make(chan NodeID, 1)
-	n.requestAnchor(meta.GatherRequest{Partitions: partitions, Urgent: true}, func(anchor NodeID) { granted <- anchor })
+	n.requestAnchor(placement.GatherRequest{Partitions: partitions, Urgent: true}, func(anchor NodeID) { granted <- anchor })
 	select {
 	case anchor := <-granted:
 		return anchor != ""
@@ -106,7 +107,7 @@ func (n *Node) mayGather(partitions []int) bool {
 }
 
 // requestAnchor sends a request to the controller. It calls done at most once, with "" for a refusal.
-func (n *Node) requestAnchor(r meta.GatherRequest, done func(NodeID)) {
+func (n *Node) requestAnchor(r placement.GatherRequest, done func(NodeID)) {
 	switch leader := n.metadata.leader(); leader {
 	case "":
 		done("")
@@ -142,7 +143,7 @@ func (n *Node) awaitNewAnchor(ctx context.Context) {
 
 // gatherCall is a request that waits for the controller's next plan.
 type gatherCall struct {
-	request meta.GatherRequest
+	request placement.GatherRequest
 	done    func(anchor NodeID)
 }
 
@@ -161,11 +162,11 @@ func (c *controller) addGatherCall(call gatherCall) {
 }
 
 // updateAnchors commits the next anchors and replies to the waiting requests. It reports whether the metadata has changed.
-func (c *controller) updateAnchors(s *meta.State, o *meta.Observations) (changed bool) {
+func (c *controller) updateAnchors(s *meta.State, o *placement.Observations) (changed bool) {
 	c.mu.Lock()
 	calls := c.gatherCalls
 	c.gatherCalls = nil
-	requests := make([]meta.GatherRequest, len(calls))
+	requests := make([]placement.GatherRequest, len(calls))
 	for i := range calls {
 		requests[i] = calls[i].request
 	}

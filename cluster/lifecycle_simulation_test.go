@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
@@ -218,7 +219,7 @@ func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
 }
 
 func (w *lifecycleWorld) checkReplicasVote(n *peer, s *meta.State) {
-	for p, desired := range meta.Desired(s) {
+	for p, desired := range placement.Desired(s) {
 		r := s.Partitions[p].Find(n.ID())
 		if slices.Contains(desired, n.ID()) && (r == nil || s.Dead(r) || r.Role < meta.Voter) {
 			w.t.Errorf("%s became ready while its replica of partition %d was %+v", n.ID(), p, r)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 const (
@@ -48,7 +49,7 @@ func (m *memoryReports) add(from NodeID, r *report, now time.Time) {
 }
 
 // due returns the steps that update the metadata. It returns the changes of all members together.
-func (m *memoryReports) due(s *meta.State, now time.Time) (steps []meta.Step) {
+func (m *memoryReports) due(s *meta.State, now time.Time) (steps []placement.Step) {
 	quiet := memoryQuiet
 	for _, id := range s.NodeIDs() {
 		n, r := s.Nodes[id], m.latest[id]
@@ -58,7 +59,7 @@ func (m *memoryReports) due(s *meta.State, now time.Time) (steps []meta.Step) {
 		if n.Memory == 0 {
 			quiet = firstMemoryQuiet
 		}
-		steps = append(steps, meta.Step{Action: meta.Commit, Partition: -1, Why: "the node reported a new memory size",
+		steps = append(steps, placement.Step{Action: placement.Commit, Partition: -1, Why: "the node reported a new memory size",
 			Command: meta.Command{Kind: meta.SetMemory, ID: id, Generation: n.Incarnation, Memory: r.bytes}})
 	}
 	if len(steps) == 0 {
@@ -74,7 +75,7 @@ func (m *memoryReports) due(s *meta.State, now time.Time) (steps []meta.Step) {
 	return steps
 }
 
-func (c *controller) memorySteps(s *meta.State) []meta.Step {
+func (c *controller) memorySteps(s *meta.State) []placement.Step {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.memory.due(s, time.Now())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 func applyToState(t *testing.T, s *meta.State, commands ...meta.Command) *meta.State {
@@ -28,7 +29,7 @@ func placedState(t *testing.T, version uint32, replicas int, memory ...int64) *m
 	for i, bytes := range memory {
 		s = applyToState(t, s, joinWithMemory(fmt.Sprint("n", i), 1, version, bytes))
 	}
-	return applyToState(t, s, meta.Command{Kind: meta.CreatePartitions, Table: meta.Desired(s)})
+	return applyToState(t, s, meta.Command{Kind: meta.CreatePartitions, Table: placement.Desired(s)})
 }
 
 func TestMemoryIsRecordedOnlyAfterTheUpgrade(t *testing.T) {

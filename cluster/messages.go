@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 const restoreAdvice = "To restore the lost keys from the output of cached backup, run cached restore PATH --missing --keys-only"
@@ -50,21 +51,21 @@ func describePlacement(c meta.Command) string {
 }
 
 // describeOrder returns a verb phrase for a step that is sent to a partition's replica.
-func describeOrder(s meta.Step) string {
+func describeOrder(s placement.Step) string {
 	switch p, node := s.Partition, s.Replica.Node; s.Action {
-	case meta.AddLearner:
+	case placement.AddLearner:
 		return fmt.Sprintf("start copying partition %d to %s", p, node)
-	case meta.Promote:
+	case placement.Promote:
 		return fmt.Sprintf("promote the replica of partition %d on %s to a voting member", p, node)
-	case meta.TakeOver:
+	case placement.TakeOver:
 		return fmt.Sprintf("fail over partition %d from its unreachable replica on %s", p, node)
-	case meta.Demote:
+	case placement.Demote:
 		return fmt.Sprintf("make the replica of partition %d on %s a non-voting member", p, node)
-	case meta.Expel:
+	case placement.Expel:
 		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
-	case meta.Transfer:
+	case placement.Transfer:
 		return fmt.Sprintf("transfer leadership of partition %d to %s", p, node)
-	case meta.Salvage:
+	case placement.Salvage:
 		return fmt.Sprintf("recover partition %d from its replica on %s", p, node)
 	}
 	return fmt.Sprintf("change the replicas of partition %d", s.Partition)

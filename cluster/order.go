@@ -8,20 +8,21 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // order is one step of the planner's, for the leader of a partition. It holds
 // only for the configuration that it was made for.
 type order struct {
-	Action    meta.Action  `json:"action"`
-	Partition int          `json:"partition"`
-	Epoch     uint64       `json:"epoch"`
-	Config    uint64       `json:"config"`
-	Replica   meta.Replica `json:"replica"`
+	Action    placement.Action `json:"action"`
+	Partition int              `json:"partition"`
+	Epoch     uint64           `json:"epoch"`
+	Config    uint64           `json:"config"`
+	Replica   meta.Replica     `json:"replica"`
 
-	Optional  bool           `json:"optional,omitempty"`  // see meta.Step
-	Survivors []meta.Replica `json:"survivors,omitempty"` // see meta.Step
+	Optional  bool           `json:"optional,omitempty"`  // see placement.Step
+	Survivors []meta.Replica `json:"survivors,omitempty"` // see placement.Step
 }
 
 type orderAnswer struct {
@@ -70,20 +71,20 @@ type resyncPreparer interface {
 func (r *replica) step(ctx context.Context, o order) (err error) {
 	id := serverID(o.Replica)
 	switch o.Action {
-	case meta.AddLearner:
+	case placement.AddLearner:
 		if m, ok := r.node.options.Machine.(resyncPreparer); ok {
 			if err := m.PrepareResync(ctx, r.p, o.Replica.Node); err != nil {
 				return err
 			}
 		}
 		_, err = r.group.AddLearner(ctx, id, o.Config)
-	case meta.Promote:
+	case placement.Promote:
 		_, err = r.group.Promote(ctx, id, o.Config)
-	case meta.Demote:
+	case placement.Demote:
 		_, err = r.group.Demote(ctx, id, o.Config)
-	case meta.Expel:
+	case placement.Expel:
 		_, err = r.removeServer(ctx, o)
-	case meta.Transfer:
+	case placement.Transfer:
 		if o.Optional && r.node.streaming() { // it began after the last report
 			return errStreaming
 		}
@@ -91,9 +92,9 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 			return errors.New("too many of the partition's disks are failing for a new leader to take over")
 		}
 		err = r.group.TransferLeadership(ctx, id)
-	case meta.TakeOver:
+	case placement.TakeOver:
 		err = r.takeOver(ctx, o)
-	case meta.Salvage:
+	case placement.Salvage:
 		err = r.forceConfiguration(o)
 	default:
 		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request; upgrade that node", r.node.me.Node)

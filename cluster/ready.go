@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // Readiness has two users. A rolling restart must know that a starting node has restored
@@ -113,7 +114,7 @@ func (n *Node) startupLoop() {
 // allVote reports whether every replica that this node has or will get is a caught-up voter.
 func (n *Node) allVote(s *meta.State) (bool, string) {
 	waiting, total, elsewhere := 0, 0, 0
-	for p, desired := range meta.Desired(s) {
+	for p, desired := range placement.Desired(s) {
 		r, wanted := s.Partitions[p].Find(n.me.Node), slices.Contains(desired, n.me.Node)
 		if full := s.Partitions[p].NoRoom; r == nil && full != "" {
 			// A rolling restart must not continue without the replica. With a node missing, this one is needed to serve.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // A partition waits for an operator if its only surviving replicas were saved at a shutdown.
@@ -47,7 +48,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 
 // savedRecoveries returns a command for each partition of which only saved replicas survive.
 func savedRecoveries(s *meta.State, accounts map[NodeID]nodeAccount, keep bool) (batch []meta.Command) {
-	desired := meta.Desired(s)
+	desired := placement.Desired(s)
 	for p, part := range s.Partitions {
 		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: logEnds(accounts, p, part.Epoch)}
 		switch best := s.SavedCopy(part, c.LogEnds); {

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // report is what a node tells the meta group's leader: that it lives, and how
@@ -25,7 +26,7 @@ type report struct {
 	Joining     bool                `json:"j,omitempty"` // the node has not applied its own join, so Recoverable may be incomplete
 	Room        roomReport          `json:"room,omitzero"`
 	Traffic     trafficReport       `json:"t,omitzero"`
-	Usage       *meta.Usage         `json:"usage,omitempty"`
+	Usage       *placement.Usage    `json:"usage,omitempty"`
 }
 
 // leaderlessReport is what a replica knows that sees no leader.

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // This file carries the measurements with which the planner checks that a new replica fits (meta/room.go).
 
 // roomMeter is a Machine whose data is subject to a memory limit.
 type roomMeter interface {
-	// Capacity returns the fields of meta.Room.
+	// Capacity returns the fields of placement.Room.
 	Capacity() (capacity, ceiling int64)
 	// Pinned returns the bytes of partition p that cannot be evicted.
 	Pinned(p int) int64
@@ -18,7 +19,7 @@ type roomMeter interface {
 
 // roomReport is a node's room, and the pinned bytes of the partitions that it leads.
 type roomReport struct {
-	meta.Room
+	placement.Room
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
 }
 
@@ -50,7 +51,7 @@ func (c *controller) addRoom(from NodeID, r *report) {
 
 // observeRoom returns a copy of the measurements. It omits nodes that have restarted since they reported,
 // possibly with another maxmemory. The caller must hold c.mu.
-func (c *controller) observeRoom(s *meta.State) meta.Memory {
+func (c *controller) observeRoom(s *meta.State) placement.Memory {
 	m := newMemory()
 	for id, room := range c.room.Room {
 		if n := s.Nodes[id]; n != nil && n.Incarnation == c.nodes[id].incarnation {
@@ -65,8 +66,8 @@ func (c *controller) observeRoom(s *meta.State) meta.Memory {
 	return m
 }
 
-func newMemory() meta.Memory {
-	return meta.Memory{Room: map[NodeID]meta.Room{}, Pinned: map[int]int64{}}
+func newMemory() placement.Memory {
+	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}}
 }
 
 // lacksRoom reports whether a partition needs another replica, for which no node has room.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -93,7 +94,7 @@ func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Co
 	for _, a := range slices.Insert(answers, 0, first) {
 		commit.LogEnds, transactions = append(commit.LogEnds, a.End), transactions+a.Transactions
 	}
-	if transactions >= meta.GatherRate { // the leaders would be spread, only to gather again
+	if transactions >= placement.GatherRate { // the leaders would be spread, only to gather again
 		commit.Anchors = slices.Repeat([]NodeID{leader}, layout.SplitCount)
 	}
 	return commit, err

@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
-// This file feeds meta.DecideSplit, and acts on its decision.
+// This file feeds placement.DecideSplit, and acts on its decision.
 
 const (
 	// mixWindow is the time constant of the average of a node's commands.
@@ -45,11 +46,11 @@ type sizeMeter interface {
 }
 
 // reportUsage returns nil unless the cluster can split and this node has loaded its replica.
-func (n *Node) reportUsage() *meta.Usage {
+func (n *Node) reportUsage() *placement.Usage {
 	if !n.Meta().CanSplit() || n.Starting() {
 		return nil
 	}
-	u := &meta.Usage{Rates: n.mix.rates(), Early: n.restarted && time.Since(n.started) < min(reconnectTime, n.options.SplitDelay)}
+	u := &placement.Usage{Rates: n.mix.rates(), Early: n.restarted && time.Since(n.started) < min(reconnectTime, n.options.SplitDelay)}
 	if meter, ok := n.options.Machine.(sizeMeter); ok {
 		u.Bytes = meter.StoredBytes(0)
 	}
@@ -58,23 +59,23 @@ func (n *Node) reportUsage() *meta.Usage {
 
 // autoSplit is the controller's progress towards a split. controller.mu guards it.
 type autoSplit struct {
-	reason   meta.SplitReason // "" before the first decision
-	dueAt    time.Time        // the end of the delay
-	attempts uint64           // as last seen in the metadata
+	reason   placement.SplitReason // "" before the first decision
+	dueAt    time.Time             // the end of the delay
+	attempts uint64                // as last seen in the metadata
 	retryAt  time.Time
 	running  bool
 	failure  string // of the last attempt
 }
 
 // decide updates the decision, and reports whether to start an attempt.
-func (a *autoSplit) decide(s *meta.State, o *meta.Observations, usage map[NodeID]meta.Usage, now time.Time, delay time.Duration) bool {
-	if a.reason == "" || a.reason == meta.SplitNoSpare {
+func (a *autoSplit) decide(s *meta.State, o *placement.Observations, usage map[NodeID]placement.Usage, now time.Time, delay time.Duration) bool {
+	if a.reason == "" || a.reason == placement.SplitNoSpare {
 		a.dueAt = now.Add(delay)
 	}
 	if s.Splitting() || a.attempts != s.Split.Attempt { // also those of an operator or an earlier controller
-		a.attempts, a.retryAt = s.Split.Attempt, now.Add(meta.SplitBackoff(s.Split.Attempt))
+		a.attempts, a.retryAt = s.Split.Attempt, now.Add(placement.SplitBackoff(s.Split.Attempt))
 	}
-	if a.reason = meta.DecideSplit(s, o, usage, !now.Before(a.dueAt)); !a.reason.Due() {
+	if a.reason = placement.DecideSplit(s, o, usage, !now.Before(a.dueAt)); !a.reason.Due() {
 		a.failure = ""
 		return false
 	}
@@ -86,14 +87,14 @@ func (a *autoSplit) decide(s *meta.State, o *meta.Observations, usage map[NodeID
 }
 
 // considerSplit starts an attempt in the background if one is due.
-func (c *controller) considerSplit(s *meta.State, o *meta.Observations) {
+func (c *controller) considerSplit(s *meta.State, o *placement.Observations) {
 	n := c.node
 	if !s.CanSplit() || n.options.SplitDelay < 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	usage := map[NodeID]meta.Usage{}
+	usage := map[NodeID]placement.Usage{}
 	for id, h := range c.nodes {
 		if m := s.Nodes[id]; h.usage != nil && m != nil && m.Incarnation == h.incarnation && time.Since(h.at) <= 3*n.reportEvery() {
 			usage[id] = *h.usage
@@ -105,7 +106,7 @@ func (c *controller) considerSplit(s *meta.State, o *meta.Observations) {
 	case reason == before:
 	case reason.Due():
 		n.log.Info("splitting the partition, because the cluster has more nodes than replicas", "why", string(reason))
-	case reason == meta.SplitDelayed || reason == meta.SplitTransactions:
+	case reason == placement.SplitDelayed || reason == placement.SplitTransactions:
 		n.log.Info("the cluster has more nodes than replicas, but does not split yet; see cached status", "why", string(reason))
 	}
 	if start {

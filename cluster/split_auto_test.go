@@ -6,16 +6,17 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
 	s := &meta.State{Replicas: 1, Split: &meta.Split{}, Nodes: map[NodeID]*meta.Node{"a": {}, "b": {}},
 		Partitions: []*meta.Partition{{Replicas: []meta.Replica{{Node: "a"}}}}}
-	o := &meta.Observations{Nodes: map[NodeID]meta.Health{"a": {Alive: true}, "b": {Alive: true}}, Partitions: []meta.Group{{Leader: "a"}}}
+	o := &placement.Observations{Nodes: map[NodeID]placement.Health{"a": {Alive: true}, "b": {Alive: true}}, Partitions: []placement.Group{{Leader: "a"}}}
 	var a autoSplit
 	expect := func(second int64, want bool) {
 		t.Helper()
-		if got := a.decide(s, o, map[NodeID]meta.Usage{"a": {Bytes: 1 << 30}, "b": {}}, time.Unix(second, 0), 100*time.Second); got != want {
+		if got := a.decide(s, o, map[NodeID]placement.Usage{"a": {Bytes: 1 << 30}, "b": {}}, time.Unix(second, 0), 100*time.Second); got != want {
 			t.Fatalf("at %d s: got %v with %+v", second, got, a)
 		}
 	}
@@ -48,7 +49,7 @@ func TestTransactionsAreRememberedThroughShortPauses(t *testing.T) {
 
 func TestSplitIsSuggestedOnlyIfItRelievesTheLeader(t *testing.T) {
 	for source, want := range map[overload.Source]bool{overload.None: false, overload.Handshakes: false, overload.Commands: true} {
-		x := SplitStatus{Reason: meta.SplitNoSpare}
+		x := SplitStatus{Reason: placement.SplitNoSpare}
 		if x.adviseOnCPU("a", source); (x.Advice != "") != want {
 			t.Errorf("overload %q: advice %q", source, x.Advice)
 		}

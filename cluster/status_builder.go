@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -184,7 +185,7 @@ func (g *statusBuilder) move(part *meta.Partition, r *meta.Replica, st *Partitio
 }
 
 func (g *statusBuilder) nodes() {
-	wanted := countReplicas(meta.Desired(g.state))
+	wanted := countReplicas(placement.Desired(g.state))
 	for _, id := range g.state.NodeIDs() {
 		info := g.node.describe(g.state.Nodes[id])
 		st := NodeStatus{

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // This file reports on partitions that cannot get their replicas back yet.
@@ -54,7 +55,7 @@ func (g *statusBuilder) nodesWithoutRoom(id NodeID) []NodeID {
 	for p, l := range g.led {
 		m.Pinned[p] = g.accounts[l.node].Room.Pinned[p]
 	}
-	return meta.NodesWithoutRoom(g.state, m, id)
+	return placement.NodesWithoutRoom(g.state, m, id)
 }
 
 // replacementRemedy is for an unreachable node whose replicas other nodes can take over.

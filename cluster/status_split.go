@@ -7,19 +7,20 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
 // SplitStatus describes a cluster that was created with partitions auto. After the split, only Done is set.
 type SplitStatus struct {
-	Done        bool             `json:"done"`
-	Reason      meta.SplitReason `json:"reason,omitempty"`
-	Seconds     int64            `json:"seconds_left,omitempty"` // of the delay
-	Obstacle    string           `json:"obstacle,omitempty"`     // prevents a split that is due
-	Explanation string           `json:"explanation,omitempty"`
-	Advice      string           `json:"advice,omitempty"` // set if an operator should decide or act
-	Rates       meta.Mix         `json:"per_second,omitzero"`
-	Capacity    *Capacity        `json:"capacity_after,omitempty"`
+	Done        bool                  `json:"done"`
+	Reason      placement.SplitReason `json:"reason,omitempty"`
+	Seconds     int64                 `json:"seconds_left,omitempty"` // of the delay
+	Obstacle    string                `json:"obstacle,omitempty"`     // prevents a split that is due
+	Explanation string                `json:"explanation,omitempty"`
+	Advice      string                `json:"advice,omitempty"` // set if an operator should decide or act
+	Rates       meta.Mix              `json:"per_second,omitzero"`
+	Capacity    *Capacity             `json:"capacity_after,omitempty"`
 }
 
 // splitStatus returns the controller's decision.
@@ -27,7 +28,7 @@ func (c *controller) splitStatus() SplitStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x := SplitStatus{Reason: c.split.reason, Obstacle: c.split.failure}
-	if x.Reason == meta.SplitDelayed {
+	if x.Reason == placement.SplitDelayed {
 		x.Seconds = max(int64(time.Until(c.split.dueAt).Seconds()), 1)
 	}
 	return x
@@ -42,11 +43,11 @@ func (g *statusBuilder) split() *SplitStatus {
 		return &SplitStatus{Done: true}
 	}
 	x := g.accounts[g.out.Meta.Leader].Split
-	x.Reason = cmp.Or(x.Reason, meta.SplitMeasuring)
+	x.Reason = cmp.Or(x.Reason, placement.SplitMeasuring)
 	for _, a := range g.accounts {
 		x.Rates = x.Rates.Plus(a.Rates, 1)
 	}
-	after := countReplicas(meta.DesiredAfterSplit(g.state))
+	after := countReplicas(placement.DesiredAfterSplit(g.state))
 	x.Capacity = g.capacityWith(layout.SplitCount, func(id NodeID) int { return after[id] })
 	x.explain(g.state.Replicas)
 	for _, n := range g.out.Nodes {
@@ -59,17 +60,17 @@ func (g *statusBuilder) split() *SplitStatus {
 
 func (x *SplitStatus) explain(replicas int) {
 	switch {
-	case x.Reason == meta.SplitNoSpare:
+	case x.Reason == placement.SplitNoSpare:
 		x.Explanation = fmt.Sprintf("the partition will be split into %d when there are more active nodes than replicas (%d)", layout.SplitCount, replicas)
-	case x.Reason == meta.SplitDelayed:
+	case x.Reason == placement.SplitDelayed:
 		x.Explanation = fmt.Sprintf("the partition will be split in %s, unless the extra nodes only replace others. To use them now, run cached split", time.Duration(x.Seconds)*time.Second)
-	case x.Reason == meta.SplitTransactions:
+	case x.Reason == placement.SplitTransactions:
 		x.Explanation = fmt.Sprintf("the extra nodes hold no keys, because a split would slow down %.0f transactions, scripts or blocking pops per second", x.Rates.Transactions)
 		x.Advice = "give keys that are used together the same hash tag, or run cached split if capacity matters more than their speed"
 	case x.Obstacle != "":
 		x.Explanation = "the partition should be split, but the last attempt failed: " + x.Obstacle
 		x.Advice = "the cluster retries by itself. To retry now, run cached split"
-	case x.Reason == meta.SplitFull:
+	case x.Reason == placement.SplitFull:
 		x.Explanation = "the partition is about to be split, because it is nearly full of keys that cannot be evicted"
 	case x.Reason.Due():
 		x.Explanation = "the partition is about to be split, because there are more active nodes than replicas"

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // TrafficSource measures the traffic that leaders follow.
@@ -70,7 +71,7 @@ func (n *Node) cpuShare(m *trafficMeter, elapsed time.Duration) float64 {
 func (n *Node) streaming() bool { return n.options.Traffic != nil && n.options.Traffic.Streaming() }
 
 // followTraffic updates the affinities from the recent reports, and adds them to o.
-func (c *controller) followTraffic(s *meta.State, o *meta.Observations) {
+func (c *controller) followTraffic(s *meta.State, o *placement.Observations) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -83,7 +84,7 @@ func (c *controller) followTraffic(s *meta.State, o *meta.Observations) {
 		}
 	}
 	elapsed := min(now.Sub(c.followedAt), 2*planEvery) // a stall is no evidence of sustained traffic
-	o.Affinities = meta.FollowTraffic(s, o, elapsed, c.node.options.TrafficWindow)
+	o.Affinities = placement.FollowTraffic(s, o, elapsed, c.node.options.TrafficWindow)
 	c.affinities, c.followedAt = o.Affinities, now
 }
 

@@ -155,7 +155,7 @@ func (s *State) apply(c *Command) error {
 		s.SecretText, s.FormerText = c.Secret, s.SecretText
 		return nil
 	case RequireSecret:
-		if c.Secret == "" || s.commonSecret() != c.Secret {
+		if c.Secret == "" || s.CommonSecret() != c.Secret {
 			return errtext.Reword(ErrStale, "cannot require authentication between nodes until all nodes have the same cluster secret")
 		}
 		s.Secret, s.FormerText = c.Secret, ""
@@ -332,8 +332,8 @@ func (s *State) WantsSecret() bool {
 	return len(s.Nodes) > 0
 }
 
-// commonSecret is the secret that all nodes know, "": there is none.
-func (s *State) commonSecret() (id string) {
+// CommonSecret is the secret that all nodes know, "": there is none.
+func (s *State) CommonSecret() (id string) {
 	if s.Feature < FeatureRelease2 {
 		return ""
 	}

@@ -1,10 +1,6 @@
 package meta
 
-import (
-	"slices"
-	"testing"
-	"time"
-)
+import "testing"
 
 // stateWithRoles returns a cluster of the nodes a to d. Its one partition has replicas with the given
 // roles on the first nodes, and their generations start at 1.
@@ -77,19 +73,5 @@ func TestFencedReplicaNeverContinuesInTheSameEpoch(t *testing.T) {
 	ends := []LogEnd{{Node: "a", Generation: 1, Voters: []uint64{1, 2}, Term: 2, Index: 9}}
 	if _, err := Apply(s, Command{Kind: PromoteSurvivor, Epoch: 1, ID: "a", Generation: 1, LogEnds: ends}); err == nil {
 		t.Error("the fenced replica became the survivor")
-	}
-}
-
-func TestFullStopPostponesFencingUntilDeadAfter(t *testing.T) {
-	for _, x := range []struct{ fullStop, silent, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
-		s := stateWithRoles(2, Voter, Voter)
-		s.Nodes["a"].FullStop, s.Nodes["a"].Silent = x.fullStop, x.silent
-		report := Stalled{LogEnd{Node: "b", Generation: 2, Voters: []uint64{1, 2}, Term: 2, Index: 9}, time.Second}
-		steps := Plan(s, &Observations{
-			Nodes: map[NodeID]Health{"b": {Alive: true, MayLead: true}}, Stalled: map[int][]Stalled{0: {report}}, FenceAfter: time.Second,
-		})
-		if fenced := slices.ContainsFunc(steps, func(s Step) bool { return s.Command.Kind == FenceReplica }); fenced != x.want {
-			t.Errorf("%+v: steps %+v", x, steps)
-		}
 	}
 }

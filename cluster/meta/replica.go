@@ -144,10 +144,10 @@ func (s *State) recreate(c *Command) error {
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
 		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	}
-	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
+	if s.SoleLives(p) || s.Survivor(p, c.LogEnds) != nil {
 		return errtext.Reword(ErrRefused, "partition %d was not recreated, because it still has a complete replica", c.Partition)
 	}
-	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
+	if !s.QuorumLost(p) && !s.QuorumLostBy(p, c.LogEnds) {
 		return errtext.Reword(ErrRefused, "partition %d was not recreated, because most of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
@@ -155,7 +155,7 @@ func (s *State) recreate(c *Command) error {
 		if r == nil || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
 			return errtext.Reword(ErrStale, "node %s has no usable replica of partition %d", c.ID, c.Partition)
 		}
-	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
+	} else if s.Feature >= FeatureRelease2 && s.CopyMayLive(p, c.LogEnds, c.Discard) {
 		return errtext.Reword(ErrRefused, "partition %d was not reset, because a replica may still have its data", c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
@@ -173,14 +173,14 @@ func (s *State) recordLoss(loss Loss) {
 	s.Lost = append(slices.Clone(s.Lost[max(0, len(s.Lost)-MaxPartitions+1):]), loss)
 }
 
-// copyMayLive says whether a replica may have data that is not proven dead: one that has not
+// CopyMayLive says whether a replica may have data that is not proven dead: one that has not
 // said that it has none. Without its node's answer that stays open, however long it is silent.
 // With ignoreSuperseded, a superseded replica counts as empty.
-func (s *State) copyMayLive(p *Partition, witnesses []LogEnd, ignoreSuperseded bool) bool {
+func (s *State) CopyMayLive(p *Partition, witnesses []LogEnd, ignoreSuperseded bool) bool {
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
 		empty := func(w LogEnd) bool {
-			return w.Node == r.Node && w.Generation == r.Generation && (w.Index == 0 || ignoreSuperseded && s.superseded(p, w))
+			return w.Node == r.Node && w.Generation == r.Generation && (w.Index == 0 || ignoreSuperseded && s.Superseded(p, w))
 		}
 		if !s.Dead(r) && !slices.ContainsFunc(witnesses, empty) {
 			return true
@@ -190,21 +190,21 @@ func (s *State) copyMayLive(p *Partition, witnesses []LogEnd, ignoreSuperseded b
 }
 
 // promoteSurvivor decides that a survivor goes on alone. It is committed before the
-// survivor is told, so that the partition is not recreated meanwhile.
+// Survivor is told, so that the partition is not recreated meanwhile.
 func (s *State) promoteSurvivor(c *Command) error {
 	p, r, err := s.replica(c)
 	if err != nil {
 		return err
 	}
-	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
+	if w := s.Survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
 		return errtext.Reword(ErrRefused, "cannot recover partition %d from node %s: another node may have newer data", c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil
 }
 
-// soleLives says that a survivor was told to go on alone and is not proven dead.
-func (s *State) soleLives(p *Partition) bool {
+// SoleLives says that a survivor was told to go on alone and is not proven dead.
+func (s *State) SoleLives(p *Partition) bool {
 	for i := range p.Replicas {
 		if r := &p.Replicas[i]; p.Sole != 0 && r.Generation == p.Sole {
 			return !s.Dead(r)
@@ -268,7 +268,7 @@ func (s *State) heard(p *Partition, witnesses []LogEnd) []*LogEnd {
 func (x *LogEnd) votes(all []*LogEnd) int {
 	n := 0
 	for _, w := range all {
-		if slices.Contains(x.Voters, w.Generation) && w.votesFor(x) {
+		if slices.Contains(x.Voters, w.Generation) && w.VotesFor(x) {
 			n++
 		}
 	}
@@ -286,11 +286,11 @@ func (x *LogEnd) living(all []*LogEnd) int {
 	return n
 }
 
-// quorumLostBy says what QuorumLost does where the table leaves it open: every
+// QuorumLostBy says what QuorumLost does where the table leaves it open: every
 // replica that may live and may vote has told what its log ends with and which
 // configuration is the newest in it, and none of them can win an election by
 // that. A leader can only come from them.
-func (s *State) quorumLostBy(p *Partition, witnesses []LogEnd) bool {
+func (s *State) QuorumLostBy(p *Partition, witnesses []LogEnd) bool {
 	all := s.heard(p, witnesses)
 	for _, x := range all {
 		if x.votes(all) >= len(x.Voters)/2+1 {
@@ -300,15 +300,15 @@ func (s *State) quorumLostBy(p *Partition, witnesses []LogEnd) bool {
 	return len(all) > 0
 }
 
-// survivor is the replica that may go on alone: of two voters the other is proven
+// Survivor is the replica that may go on alone: of two voters the other is proven
 // dead, so that no election can be won, and all that was ever acknowledged is in
 // the log of this one.
-func (s *State) survivor(p *Partition, witnesses []LogEnd) *LogEnd {
+func (s *State) Survivor(p *Partition, witnesses []LogEnd) *LogEnd {
 	all := s.heard(p, witnesses)
 	var best *LogEnd
 	for _, x := range all {
 		r := p.Find(x.Node)
-		if (r.Role == Voter || r.Role == Leaving) && slices.Contains(x.Voters, x.Generation) && (best == nil || best.votesFor(x)) {
+		if (r.Role == Voter || r.Role == Leaving) && slices.Contains(x.Voters, x.Generation) && (best == nil || best.VotesFor(x)) {
 			best = x
 		}
 	}
@@ -316,7 +316,7 @@ func (s *State) survivor(p *Partition, witnesses []LogEnd) *LogEnd {
 		return nil
 	}
 	for _, x := range all {
-		if !x.votesFor(best) && !slices.Equal(x.Voters, best.Voters) {
+		if !x.VotesFor(best) && !slices.Equal(x.Voters, best.Voters) {
 			return nil
 		}
 	}
@@ -355,4 +355,14 @@ func (s *State) changedUnseen(p *Partition, x *LogEnd) bool {
 		}
 	}
 	return false
+}
+
+// Resting says that no change of the partition is under way.
+func (p *Partition) Resting() bool {
+	for _, r := range p.Replicas {
+		if r.Role != Voter {
+			return false
+		}
+	}
+	return true
 }

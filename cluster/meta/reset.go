@@ -27,9 +27,9 @@ func (s *State) renewLease(c *Command) error {
 	return nil
 }
 
-// mayReset reports whether all nodes of p allow a reset, and p cannot form a majority without the
+// MayReset reports whether all nodes of p allow a reset, and p cannot form a majority without the
 // nodes whose last renewal is listed in expired.
-func (s *State) mayReset(p *Partition, expired map[NodeID]uint64) bool {
+func (s *State) MayReset(p *Partition, expired map[NodeID]uint64) bool {
 	running, stopped := 0, 0
 	for _, r := range p.Replicas {
 		n := s.Nodes[r.Node]
@@ -38,7 +38,7 @@ func (s *State) mayReset(p *Partition, expired map[NodeID]uint64) bool {
 			return false
 		case r.Role == Learner:
 		case s.Dead(&r) || expired[r.Node] == n.Lease.Renewal:
-			if r.certainlyVotes() {
+			if r.CertainlyVotes() {
 				stopped++
 			}
 		case r.Generation == p.Sole:
@@ -55,7 +55,7 @@ func (s *State) reset(c *Command) error {
 	if err != nil {
 		return err
 	}
-	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
+	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.MayReset(p, c.Expired) {
 		return errtext.Reword(ErrStale, "partition %d was not reset, because it may still have a quorum", c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
@@ -80,16 +80,4 @@ func (s *State) CheckTerm(c *Command, term uint64) error {
 // WasReset reports whether the replica of the given generation was discarded by a reset.
 func (s *State) WasReset(generation uint64) bool {
 	return slices.ContainsFunc(s.Lost, func(l Loss) bool { return slices.Contains(l.Reset, generation) })
-}
-
-// reset restarts a leaderless partition empty if the policy allows it.
-func (pl *planner) reset(p int, part *Partition, g *Group) (Step, bool) {
-	seen := pl.seen
-	if seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.mayReset(part, seen.Expired) {
-		return Step{}, false
-	}
-	nodes := slices.DeleteFunc(slices.Clone(pl.desired[p]), func(id NodeID) bool { return !seen.Nodes[id].Alive || seen.Expired[id] != 0 })
-	const why = "the partition had no majority for longer than the dead-after timeout, and partition-loss-policy is set to reset"
-	c := Command{Kind: Reset, Partition: p, Epoch: part.Epoch, Table: [][]NodeID{nodes}, Expired: seen.Expired, Why: why}
-	return Step{Action: Commit, Command: c, Why: why}, len(nodes) > 0
 }

@@ -87,7 +87,7 @@ func (s *State) CheckSplit() error {
 		return errtext.Reword(ErrRefused, "the cluster is still being created")
 	}
 	parent := s.Partitions[0]
-	if !parent.resting() || len(parent.Fallbacks) > 0 || slices.ContainsFunc(parent.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
+	if !parent.Resting() || len(parent.Fallbacks) > 0 || slices.ContainsFunc(parent.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
 		return errtext.Reword(ErrRefused, "a replica is being moved or resynced")
 	}
 	for _, id := range s.NodeIDs() {

@@ -1,7 +1,5 @@
 package meta
 
-import "slices"
-
 // With two replicas, a partition cannot commit while one of its voters restarts, and fencing that voter
 // would discard its log. So a node that shuts down with a WAL stands by: its replicas become learners
 // before it exits, and are promoted again when they have caught up. See ../ARBITRATION.md.
@@ -27,29 +25,5 @@ func (s *State) AwaitsDemotion(p *Partition, id NodeID) bool {
 	if r == nil || s.Dead(r) || p.Fenced != 0 || !s.StandsBy(id) {
 		return false
 	}
-	return r.Generation == p.Demoting || len(p.Replicas) == 2 && p.resting()
-}
-
-// standby turns the voter of a node that stands by into a learner.
-func (v *view) standby() (Step, bool) {
-	const why = "the replica's node is restarting"
-	i := slices.IndexFunc(v.part.Replicas, func(r Replica) bool { return r.Generation == v.part.Demoting })
-	if i < 0 {
-		i = slices.IndexFunc(v.part.Replicas, func(r Replica) bool { return v.state.AwaitsDemotion(v.part, r.Node) })
-	}
-	if i < 0 || v.part.Fenced != 0 {
-		return Step{}, false
-	}
-	r := &v.part.Replicas[i]
-	switch s := v.server(r); {
-	case s == nil || r.Node == v.group.Leader || !v.quorumWithout(r.Node, r.Generation):
-		return Step{}, false
-	case r.Role == Voter:
-		step, ok := v.commit(SetRole, r, Expelling, why)
-		step.Command.Demote = true
-		return step, ok
-	case s.Voter:
-		return v.order(Demote, *r, why)
-	}
-	return v.commit(SetRole, r, Learner, why)
+	return r.Generation == p.Demoting || len(p.Replicas) == 2 && p.Resting()
 }

@@ -2,16 +2,14 @@
 // member, which node carries which partition, the settings, users and functions
 // that all nodes share. Commands come through the meta group's log; Apply turns
 // a state and a command into the next state, the same on every node, and looks
-// at no clock. The planner (planner.go) reads a state and what is observed, and
+// at no clock. Package placement reads a state and what is observed, and
 // names the next safe steps. Committing commands and executing steps is left to
 // package cluster.
 //
 // # Design
 //
 // A pure state machine: Apply(state, command) -> next state, no clock, no I/O, no order of maps; a
-// state never changes, so that readers hold one as long as they like. Plan(state, observations) ->
-// steps is pure too: tests throw thousands of random histories at both (world_test.go is a model
-// of groups, deaths and late orders).
+// state never changes, so that readers hold one as long as they like.
 //
 //   - Commands are a format byte and JSON: rare, small, readable in a dump. New kinds: see "Versions"
 //     in ../DESIGN.md.

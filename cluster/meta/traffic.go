@@ -26,47 +26,22 @@ type Link struct {
 	Count int64 `json:"n"`
 }
 
-// demand is the traffic of all nodes for one partition, per second.
-type demand struct {
-	requests float64
-	spanning float64
-	leased   float64
-	plain    map[NodeID]float64 // requests by the node at which they entered
-	links    map[int]float64    // transactions by the other partition
+// Mix classifies commands by how a split would affect them. Each field is a subset of the previous one.
+// A transaction or script counts as one command.
+type Mix struct {
+	Commands     float64 `json:"commands"`
+	Spanning     float64 `json:"spanning"`     // would use several partitions
+	Transactions float64 `json:"transactions"` // would lock several partitions
 }
 
-// sumTraffic returns the demand for each partition, and the highest rate that a single sample stands for.
-func sumTraffic(s *State, traffic map[NodeID]*Traffic) (all []demand, sampleRate float64) {
-	all = make([]demand, len(s.Partitions))
-	exists := func(p int) bool { return p >= 0 && p < len(all) }
-	for _, id := range s.NodeIDs() {
-		t := traffic[id]
-		if t == nil || t.Seconds <= 0 {
-			continue
-		}
-		sampleRate = max(sampleRate, float64(t.Weight)/t.Seconds)
-		for _, l := range t.Loads {
-			if exists(l.Partition) {
-				d := &all[l.Partition]
-				d.requests += float64(l.Plain+l.Routed) / t.Seconds
-				d.leased += float64(l.Leased) / t.Seconds
-				d.spanning += float64(l.Spanning) / t.Seconds
-				addRate(&d.plain, id, float64(l.Plain)/t.Seconds)
-			}
-		}
-		for _, l := range t.Links {
-			if exists(l.Home) && exists(l.Other) {
-				addRate(&all[l.Home].links, l.Other, float64(l.Count)/t.Seconds)
-				addRate(&all[l.Other].links, l.Home, float64(l.Count)/t.Seconds)
-			}
-		}
-	}
-	return all, sampleRate
+// Plus returns m + factor * other.
+func (m Mix) Plus(other Mix, factor float64) Mix {
+	return Mix{m.Commands + factor*other.Commands, m.Spanning + factor*other.Spanning, m.Transactions + factor*other.Transactions}
 }
 
-func addRate[K comparable](rates *map[K]float64, key K, rate float64) {
-	if *rates == nil {
-		*rates = map[K]float64{}
-	}
-	(*rates)[key] += rate
-}
+// ManyTransactions reports whether these rates per second postpone an automatic split.
+func (m Mix) ManyTransactions() bool { return m.Transactions >= manyTransactions }
+
+// manyTransactions is a rate per second. It is not a share of the traffic, because each transaction
+// between nodes locks its partitions for several round trips, whatever the other commands are.
+const manyTransactions = 10

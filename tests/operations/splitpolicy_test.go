@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -26,7 +26,7 @@ func TestTransactionsPostponeTheSplitUntilItIsRequested(t *testing.T) {
 	noError(t, err)
 	noError(t, spare.AwaitReady(time.Minute))
 	noError(t, spare.AwaitStatus("the cluster waits", time.Minute, func(s *cluster.Status) bool {
-		return s.Split != nil && s.Split.Reason == meta.SplitTransactions
+		return s.Split != nil && s.Split.Reason == placement.SplitTransactions
 	}))
 	if got, err := spare.Do("CONFIG", "GET", "partitions"); !strings.Contains(fmt.Sprintf("%s", got), "auto") {
 		t.Errorf("CONFIG GET partitions: %v, %v", got, err)

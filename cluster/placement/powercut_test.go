@@ -1,34 +1,36 @@
-package meta
+package placement
 
 import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // outage is a leaderless partition on the nodes a, b and c, whose replicas have the generations 1 to 3.
 type outage struct {
 	t     *testing.T
-	state *State
+	state *meta.State
 	seen  *Observations
 }
 
 func newOutage(t *testing.T) *outage {
-	o := &outage{t: t, state: New(), seen: &Observations{
-		Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]LogEnd{}, DeadAfter: time.Minute,
+	o := &outage{t: t, state: meta.New(), seen: &Observations{
+		Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, DeadAfter: time.Minute,
 		Partitions: []Group{{Leaderless: time.Hour}},
 	}}
-	o.apply(Command{Kind: Born, Birth: &Birth{ClusterID: "c", Partitions: 1, Replicas: 3}})
+	o.apply(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: 1, Replicas: 3}})
 	o.reboot("a", "b", "c")
-	o.apply(Command{Kind: CreatePartitions, Table: [][]NodeID{{"a", "b", "c"}}})
+	o.apply(meta.Command{Kind: meta.CreatePartitions, Table: [][]NodeID{{"a", "b", "c"}}})
 	o.reboot("a", "b", "c")
 	return o
 }
 
-func (o *outage) apply(c Command) {
+func (o *outage) apply(c meta.Command) {
 	o.t.Helper()
 	var err error
-	if o.state, err = Apply(o.state, c); err != nil {
+	if o.state, err = meta.Apply(o.state, c); err != nil {
 		o.t.Fatal(err)
 	}
 }
@@ -37,17 +39,17 @@ func (o *outage) apply(c Command) {
 func (o *outage) reboot(ids ...NodeID) {
 	for _, id := range ids {
 		next := o.state.Version + 1
-		o.apply(Command{Kind: Join, Node: &Node{ID: id, Incarnation: next, Lineage: next, Version: FeatureRelease7}})
-		o.apply(Command{Kind: RenewLease, ID: id, Generation: next, Period: time.Second})
+		o.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: next, Lineage: next, Version: meta.FeatureRelease7}})
+		o.apply(meta.Command{Kind: meta.RenewLease, ID: id, Generation: next, Period: time.Second})
 		o.seen.Nodes[id], o.seen.Told[id] = Health{Alive: true, MayLead: true}, false
-		o.seen.RecoverableLogs[0] = slices.DeleteFunc(o.seen.RecoverableLogs[0], func(w LogEnd) bool { return w.Node == id })
+		o.seen.RecoverableLogs[0] = slices.DeleteFunc(o.seen.RecoverableLogs[0], func(w meta.LogEnd) bool { return w.Node == id })
 	}
 }
 
 // report has a node report the log of its first replica, or no log if index is 0.
 func (o *outage) report(id NodeID, index uint64) {
 	if o.seen.Told[id] = true; index > 0 {
-		o.seen.RecoverableLogs[0] = append(o.seen.RecoverableLogs[0], LogEnd{Node: id, Generation: uint64(id[0]-'a') + 1, Term: 2, Index: index})
+		o.seen.RecoverableLogs[0] = append(o.seen.RecoverableLogs[0], meta.LogEnd{Node: id, Generation: uint64(id[0]-'a') + 1, Term: 2, Index: index})
 	}
 }
 
@@ -102,7 +104,7 @@ func TestTheOnlyLogIsUsedWhateverTheStateOfItsNode(t *testing.T) {
 	o.seen.Nodes["c"] = Health{DeadFor: time.Hour}
 	o.expect("waits")
 	o.seen.Nodes["c"] = Health{Alive: true}
-	o.apply(Command{Kind: Drain, ID: "c"})
+	o.apply(meta.Command{Kind: meta.Drain, ID: "c"})
 	o.expect("c")
 }
 
@@ -121,6 +123,6 @@ func TestInterruptedRecoveryUsesTheFallbacks(t *testing.T) {
 	if got := len(o.state.Partitions[0].Fallbacks); got != 3 {
 		t.Errorf("the partition has %d fallbacks, want 3", got)
 	}
-	o.apply(Command{Kind: GiveUp, ID: "b"})
+	o.apply(meta.Command{Kind: meta.GiveUp, ID: "b"})
 	o.expect("c")
 }

@@ -1,16 +1,20 @@
-package meta
+package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 // view is one partition under the planner's eyes, whose leader reports.
 type view struct {
 	*planner
 	p     int
-	part  *Partition
+	part  *meta.Partition
 	group *Group
 }
 
-func (v *view) server(r *Replica) *Server {
+func (v *view) server(r *meta.Replica) *Server {
 	for i := range v.group.Servers {
 		s := &v.group.Servers[i]
 		if s.Node == r.Node && s.Generation == r.Generation {
@@ -20,12 +24,12 @@ func (v *view) server(r *Replica) *Server {
 	return nil
 }
 
-func (v *view) order(a Action, r Replica, why string) (Step, bool) {
+func (v *view) order(a Action, r meta.Replica, why string) (Step, bool) {
 	return Step{Action: a, Replica: r, Why: why}, true
 }
 
-func (v *view) commit(k Kind, r *Replica, role Role, why string) (Step, bool) {
-	return Step{Action: Commit, Replica: *r, Why: why, Command: Command{
+func (v *view) commit(k meta.Kind, r *meta.Replica, role meta.Role, why string) (Step, bool) {
+	return Step{Action: Commit, Replica: *r, Why: why, Command: meta.Command{
 		Kind: k, Partition: v.p, ID: r.Node, Generation: r.Generation, From: r.Role, Role: role, Config: v.group.Config,
 	}}, true
 }
@@ -39,7 +43,7 @@ func (v *view) strangers() (Step, bool) {
 			continue
 		}
 		if !s.Voter || v.quorumWithout(s.Node, s.Generation) {
-			return v.order(Expel, Replica{Node: s.Node, Generation: s.Generation}, "the replica is not listed in the cluster metadata")
+			return v.order(Expel, meta.Replica{Node: s.Node, Generation: s.Generation}, "the replica is not listed in the cluster metadata")
 		}
 	}
 	return Step{}, false
@@ -49,16 +53,16 @@ func (v *view) strangers() (Step, bool) {
 func (v *view) dead() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if !v.state.Dead(r) || r.Role == Expelling {
+		if !v.state.Dead(r) || r.Role == meta.Expelling {
 			continue
 		}
 		switch s := v.server(r); {
-		case r.Role != Learner:
+		case r.Role != meta.Learner:
 			if v.quorumWithout(r.Node, r.Generation) {
-				return v.commit(SetRole, r, Expelling, "the replica is permanently lost")
+				return v.commit(meta.SetRole, r, meta.Expelling, "the replica is permanently lost")
 			}
 		case s == nil:
-			return v.commit(Unassign, r, 0, "the replica is permanently lost")
+			return v.commit(meta.Unassign, r, 0, "the replica is permanently lost")
 		default:
 			return v.order(Expel, *r, "the replica is permanently lost")
 		}
@@ -70,8 +74,8 @@ func (v *view) dead() (Step, bool) {
 func (v *view) absent() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role != Learner && r.Role != Expelling && v.server(r) == nil {
-			return v.commit(SetRole, r, Expelling, "the replica is no longer in the Raft group")
+		if r.Role != meta.Learner && r.Role != meta.Expelling && v.server(r) == nil {
+			return v.commit(meta.SetRole, r, meta.Expelling, "the replica is no longer in the Raft group")
 		}
 	}
 	return Step{}, false
@@ -81,15 +85,15 @@ func (v *view) absent() (Step, bool) {
 func (v *view) expelling() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role != Expelling {
+		if r.Role != meta.Expelling {
 			continue
 		}
 		s := v.server(r)
 		switch {
 		case s == nil:
-			return v.commit(Unassign, r, 0, "the replica was removed from the Raft group")
+			return v.commit(meta.Unassign, r, 0, "the replica was removed from the Raft group")
 		case v.onlyVoter(s) && !v.state.Dead(r):
-			return v.commit(SetRole, r, Voter, "no other replica has survived")
+			return v.commit(meta.SetRole, r, meta.Voter, "no other replica has survived")
 		case s.Voter && !v.mayGo(r):
 			continue
 		case r.Node == v.group.Leader:
@@ -115,9 +119,9 @@ func (v *view) onlyVoter(s *Server) bool {
 }
 
 // mayGo says whether a voter may leave the group now.
-func (v *view) mayGo(r *Replica) bool {
+func (v *view) mayGo(r *meta.Replica) bool {
 	needed := v.needed(r)
-	if r.Role == Expelling && slices.Contains(v.desired[v.p], r.Node) {
+	if r.Role == meta.Expelling && slices.Contains(v.desired[v.p], r.Node) {
 		// There is no way back into the group but out of it and in again: it
 		// does not wait for its own substitute.
 		needed = min(needed, max(1, v.possible()-1))
@@ -128,27 +132,27 @@ func (v *view) mayGo(r *Replica) bool {
 func (v *view) learners() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role != Learner && r.Role != Promoting {
+		if r.Role != meta.Learner && r.Role != meta.Promoting {
 			continue
 		}
 		s := v.server(r)
 		gone := v.abandoned(r)
 		switch {
-		case r.Role == Promoting && s != nil && s.Voter:
-			return v.commit(SetRole, r, Voter, "the replica now counts towards quorum")
-		case r.Role == Promoting && (gone || s == nil):
-			return v.commit(SetRole, r, Expelling, "the replica's node cannot complete the resync")
+		case r.Role == meta.Promoting && s != nil && s.Voter:
+			return v.commit(meta.SetRole, r, meta.Voter, "the replica now counts towards quorum")
+		case r.Role == meta.Promoting && (gone || s == nil):
+			return v.commit(meta.SetRole, r, meta.Expelling, "the replica's node cannot complete the resync")
 		case gone && s != nil:
 			return v.order(Expel, *r, "the replica's node cannot complete the resync")
 		case gone:
-			return v.commit(Unassign, r, 0, "the replica's node cannot complete the resync")
+			return v.commit(meta.Unassign, r, 0, "the replica's node cannot complete the resync")
 		case s == nil:
 			return v.order(AddLearner, *r, "the partition was assigned a new replica")
-		case !s.CaughtUp || !s.Contact || r.Role == Learner && v.state.StandsBy(r.Node):
+		case !s.CaughtUp || !s.Contact || r.Role == meta.Learner && v.state.StandsBy(r.Node):
 		case !v.mayPromote():
 			v.waits(r)
-		case r.Role == Learner:
-			return v.commit(SetRole, r, Promoting, "the replica has caught up with the leader")
+		case r.Role == meta.Learner:
+			return v.commit(meta.SetRole, r, meta.Promoting, "the replica has caught up with the leader")
 		default:
 			return v.order(Promote, *r, "the replica has caught up with the leader")
 		}
@@ -177,7 +181,7 @@ func (v *view) mayPromote() bool {
 }
 
 // waits tells why a copy that could vote does not.
-func (v *view) waits(r *Replica) {
+func (v *view) waits(r *meta.Replica) {
 	if v.seen.Waits == nil {
 		return
 	}
@@ -204,23 +208,23 @@ func (v *view) replacement() (Step, bool) {
 	voters := 0
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if s := v.server(r); s != nil && s.Voter && r.Role != Expelling {
+		if s := v.server(r); s != nil && s.Voter && r.Role != meta.Expelling {
 			voters++
 		}
 	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		s := v.server(r)
-		if (r.Role == Voter || r.Role == Leaving) && s != nil && s.Voter && voters > v.state.Replicas &&
+		if (r.Role == meta.Voter || r.Role == meta.Leaving) && s != nil && s.Voter && voters > v.state.Replicas &&
 			v.silent(s) && v.quorumWithout(r.Node, r.Generation) {
-			return v.commit(SetRole, r, Expelling, "the replica is unreachable, and another replica has replaced it")
+			return v.commit(meta.SetRole, r, meta.Expelling, "the replica is unreachable, and another replica has replaced it")
 		}
 	}
 	return Step{}, false
 }
 
 // abandoned says that a learner's node is no place for it any more.
-func (v *view) abandoned(r *Replica) bool {
+func (v *view) abandoned(r *meta.Replica) bool {
 	h, known := v.seen.Nodes[r.Node]
 	return !v.mayCarry(r.Node) || v.evacuates(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience && !v.state.StandsBy(r.Node))
 }
@@ -229,11 +233,11 @@ func (v *view) abandoned(r *Replica) bool {
 func (v *view) leaving() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role != Leaving || !v.mayGo(r) {
+		if r.Role != meta.Leaving || !v.mayGo(r) {
 			continue
 		}
 		if r.Node != v.group.Leader {
-			return v.commit(SetRole, r, Expelling, "the replica has moved to another node")
+			return v.commit(meta.SetRole, r, meta.Expelling, "the replica has moved to another node")
 		}
 		if to := v.successor(r.Node); to != nil {
 			return v.order(Transfer, *to, "the leader's replica is being moved")
@@ -244,8 +248,8 @@ func (v *view) leaving() (Step, bool) {
 
 // needed is how many caught-up voters must be there besides before a replica
 // that may be alive goes.
-func (v *view) needed(r *Replica) int {
-	if n := v.state.Nodes[r.Node]; n == nil || n.State == Active {
+func (v *view) needed(r *meta.Replica) int {
+	if n := v.state.Nodes[r.Node]; n == nil || n.State == meta.Active {
 		return v.state.Replicas
 	}
 	return max(1, v.possible())
@@ -255,7 +259,7 @@ func (v *view) needed(r *Replica) int {
 func (v *view) possible() int {
 	active := 0
 	for _, n := range v.state.Nodes {
-		if n.State == Active {
+		if n.State == meta.Active {
 			active++
 		}
 	}
@@ -264,11 +268,11 @@ func (v *view) possible() int {
 
 // healthyOthers counts the caught-up voters that stay. While one is being expelled all
 // others do, also those that are to go: a group expels one at a time.
-func (v *view) healthyOthers(except *Replica) int {
+func (v *view) healthyOthers(except *meta.Replica) int {
 	n := 0
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		stays := r.Role == Voter || except.Role == Expelling && (r.Role == Leaving || r.Role == Expelling)
+		stays := r.Role == meta.Voter || except.Role == meta.Expelling && (r.Role == meta.Leaving || r.Role == meta.Expelling)
 		if !stays || r == except || v.state.Dead(r) {
 			continue
 		}
@@ -297,12 +301,12 @@ func (v *view) quorumWithout(node NodeID, generation uint64) bool {
 
 // successor picks who could lead instead: a caught-up voter that stays, of the
 // fittest node.
-func (v *view) successor(not NodeID) *Replica {
-	var best *Replica
+func (v *view) successor(not NodeID) *meta.Replica {
+	var best *meta.Replica
 	led := v.led()
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Node == not || r.Role != Voter || v.state.Dead(r) || !v.mayLead(r.Node) {
+		if r.Node == not || r.Role != meta.Voter || v.state.Dead(r) || !v.mayLead(r.Node) {
 			continue
 		}
 		s := v.server(r)
@@ -329,14 +333,14 @@ func (v *view) begin() (Step, bool) {
 		switch r := v.part.Find(id); {
 		case r == nil:
 			return v.assign(id, want)
-		case r.Role == Leaving:
-			return v.commit(SetRole, r, Voter, "the replica's move was canceled")
+		case r.Role == meta.Leaving:
+			return v.commit(meta.SetRole, r, meta.Voter, "the replica's move was canceled")
 		}
 	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role == Voter && !slices.Contains(want, r.Node) && v.healthyOthers(r) >= v.needed(r) {
-			return v.commit(SetRole, r, Leaving, "the replica is moving to another node")
+		if r.Role == meta.Voter && !slices.Contains(want, r.Node) && v.healthyOthers(r) >= v.needed(r) {
+			return v.commit(meta.SetRole, r, meta.Leaving, "the replica is moving to another node")
 		}
 	}
 	return v.noteNoRoom("")
@@ -350,7 +354,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		return Step{}, false
 	}
 	for i := range v.part.Replicas { // one change a partition at a time
-		if role := v.part.Replicas[i].Role; role == Learner || role == Promoting {
+		if role := v.part.Replicas[i].Role; role == meta.Learner || role == meta.Promoting {
 			return Step{}, false
 		}
 	}
@@ -361,7 +365,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 	if target == "" {
 		return v.noteNoRoom(id)
 	}
-	c := Command{Kind: Assign, Partition: v.p, Epoch: v.part.Epoch, ID: target}
+	c := meta.Command{Kind: meta.Assign, Partition: v.p, Epoch: v.part.Epoch, ID: target}
 	if len(v.part.Replicas) >= v.state.Replicas {
 		c.Replaces = v.replaced(want)
 	}
@@ -378,13 +382,13 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 func (v *view) replaced(want []NodeID) NodeID {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role == Leaving || r.Role == Expelling {
+		if r.Role == meta.Leaving || r.Role == meta.Expelling {
 			return ""
 		}
 	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		if r.Role == Voter && !slices.Contains(want, r.Node) {
+		if r.Role == meta.Voter && !slices.Contains(want, r.Node) {
 			return r.Node
 		}
 	}

@@ -1,9 +1,11 @@
-package meta
+package placement
 
 import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // anchorLab is a trafficLab that also runs a Gatherer, in ticks of half a second.
@@ -15,12 +17,12 @@ type anchorLab struct {
 
 func newAnchorLab(t *testing.T, nodes int) *anchorLab {
 	l := &anchorLab{trafficLab: newTrafficLab(t, nodes, 16), now: time.Unix(1, 0)}
-	l.state.Feature = FeatureRelease8
+	l.state.Feature = meta.FeatureRelease8
 	return l
 }
 
 // tick makes the requests in each tick, and returns the last replies.
-func (l *anchorLab) tick(ticks int, traffic map[NodeID]*Traffic, requests ...GatherRequest) (granted []NodeID) {
+func (l *anchorLab) tick(ticks int, traffic map[NodeID]*meta.Traffic, requests ...GatherRequest) (granted []NodeID) {
 	for range ticks {
 		l.now, l.seen.Traffic = l.now.Add(time.Second/2), traffic
 		l.state.Anchors, granted = l.gatherer.Next(l.state, &l.seen, requests, l.now, 10*time.Second)
@@ -52,7 +54,7 @@ func TestGatheredLeadersOutlastOtherTrafficAndControllers(t *testing.T) {
 func TestLeadersDoNotGather(t *testing.T) {
 	for name, run := range map[string]func(*anchorLab){
 		"for one burst":     func(l *anchorLab) { l.tick(1, nil, slices.Repeat([]GatherRequest{pairRequest}, 20)...) },
-		"during an upgrade": func(l *anchorLab) { l.state.Feature = FeatureRelease7; l.tick(9, nil, pairRequest) },
+		"during an upgrade": func(l *anchorLab) { l.state.Feature = meta.FeatureRelease7; l.tick(9, nil, pairRequest) },
 		"during a backup":   func(l *anchorLab) { l.seen.Streaming = true; l.tick(9, nil, pairRequest) },
 		"for invalid requests": func(l *anchorLab) {
 			l.tick(9, nil, GatherRequest{}, GatherRequest{Partitions: []int{-1, 2}}, GatherRequest{Partitions: []int{1, 16}})
@@ -80,7 +82,7 @@ func TestGatheredLeadersMoveTogether(t *testing.T) {
 	delete(l.seen.Nodes, first)
 	l.tick(30, nil)
 	l.wantLeads(first, 0, 0)
-	entry := map[NodeID]*Traffic{first: l.plain(1000)["n0"]}
+	entry := map[NodeID]*meta.Traffic{first: l.plain(1000)["n0"]}
 	l.tick(19, entry)
 	l.wantLeads(second, 16, 16)
 	l.tick(2, entry)
@@ -90,11 +92,11 @@ func TestGatheredLeadersMoveTogether(t *testing.T) {
 func TestCPUShortageSpreadsLeadersUnlessTransactionsNeedThem(t *testing.T) {
 	l := newAnchorLab(t, 3)
 	node := l.gather()
-	saturated := func(traffic map[NodeID]*Traffic) map[NodeID]*Traffic {
+	saturated := func(traffic map[NodeID]*meta.Traffic) map[NodeID]*meta.Traffic {
 		traffic[node].CPU = 1
 		return traffic
 	}
-	for _, traffic := range []map[NodeID]*Traffic{l.spreadTransactions(3000, 0), l.spreadTransactions(20, 0), l.plain(1, 1, 1)} {
+	for _, traffic := range []map[NodeID]*meta.Traffic{l.spreadTransactions(3000, 0), l.spreadTransactions(20, 0), l.plain(1, 1, 1)} {
 		l.tick(40, saturated(traffic))
 		l.wantLeads(node, 16, 16)
 	}

@@ -1,8 +1,10 @@
-package meta
+package placement
 
 import (
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // TestReplicaIsAssignedOnlyIfItFits has two partitions of 100 pinned bytes, which each have one replica on a.
@@ -22,9 +24,9 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		"a full node returns":                {Room{190, 220}, 100, true, 2},
 		"a node returns with less maxmemory": {Room{50, 60}, 100, true, 0},
 	} {
-		s := stateWithRoles(2, Voter)
-		s.Feature, s.Generation = FeatureRelease7, 2
-		s.Partitions = append(s.Partitions, &Partition{Epoch: 1, Replicas: []Replica{{Node: "a", Lineage: 1, Generation: 2, Role: Voter}}})
+		s := stateWithRoles(2, meta.Voter)
+		s.Feature, s.Generation = meta.FeatureRelease7, 2
+		s.Partitions = append(s.Partitions, &meta.Partition{Epoch: 1, Replicas: []meta.Replica{{Node: "a", Lineage: 1, Generation: 2, Role: meta.Voter}}})
 		delete(s.Nodes, "d")
 		if s.Nodes["c"].Silent = true; x.complete {
 			delete(s.Nodes, "c")
@@ -36,7 +38,7 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		plan := func() (blocked int) {
 			for _, step := range Plan(s, o) {
 				if step.Action == Commit {
-					s, _ = Apply(s, step.Command)
+					s, _ = meta.Apply(s, step.Command)
 				}
 			}
 			for _, p := range s.Partitions {

@@ -1,4 +1,4 @@
-package meta
+package placement
 
 import (
 	"fmt"
@@ -6,26 +6,28 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // trafficLab runs FollowTraffic and Plan once per second on a healthy cluster, and carries out the transfers.
 type trafficLab struct {
 	*testing.T
-	state *State
+	state *meta.State
 	seen  Observations
 }
 
 func newTrafficLab(t *testing.T, nodes, partitions int) *trafficLab {
-	l := &trafficLab{T: t, state: New(), seen: Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Hour}}
-	apply := func(c Command) {
+	l := &trafficLab{T: t, state: meta.New(), seen: Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Hour}}
+	apply := func(c meta.Command) {
 		var err error
-		if l.state, err = Apply(l.state, c); err != nil {
+		if l.state, err = meta.Apply(l.state, c); err != nil {
 			t.Fatal(err)
 		}
 	}
-	apply(Command{Kind: Born, Birth: &Birth{ClusterID: "c", Partitions: partitions, Replicas: 3, Expect: nodes}})
+	apply(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: 3, Expect: nodes}})
 	for i := range nodes {
-		apply(Command{Kind: Join, Node: &Node{ID: fmt.Sprint("n", i), Incarnation: 1, Lineage: 1, Version: FeatureRelease6}})
+		apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: fmt.Sprint("n", i), Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease6}})
 	}
 	apply(Plan(l.state, &l.seen)[0].Command)
 	for _, part := range l.state.Partitions {
@@ -39,7 +41,7 @@ func newTrafficLab(t *testing.T, nodes, partitions int) *trafficLab {
 	return l
 }
 
-func (l *trafficLab) run(seconds int, traffic map[NodeID]*Traffic) (transfers int) {
+func (l *trafficLab) run(seconds int, traffic map[NodeID]*meta.Traffic) (transfers int) {
 	l.seen.Traffic = traffic
 	for range seconds {
 		l.seen.Affinities = FollowTraffic(l.state, &l.seen, time.Second, 10*time.Second)
@@ -54,24 +56,24 @@ func (l *trafficLab) run(seconds int, traffic map[NodeID]*Traffic) (transfers in
 }
 
 // plain returns traffic in which node i receives rates[i] requests for each partition.
-func (l *trafficLab) plain(rates ...int64) map[NodeID]*Traffic {
-	traffic := map[NodeID]*Traffic{}
+func (l *trafficLab) plain(rates ...int64) map[NodeID]*meta.Traffic {
+	traffic := map[NodeID]*meta.Traffic{}
 	for i, rate := range rates {
-		t := &Traffic{Seconds: 1}
+		t := &meta.Traffic{Seconds: 1}
 		for p := range l.state.Partitions {
-			t.Loads = append(t.Loads, Load{Partition: p, Plain: rate})
+			t.Loads = append(t.Loads, meta.Load{Partition: p, Plain: rate})
 		}
 		traffic[fmt.Sprint("n", i)] = t
 	}
 	return traffic
 }
 
-func withTransactions(traffic map[NodeID]*Traffic, rate int64, partitions ...int) map[NodeID]*Traffic {
+func withTransactions(traffic map[NodeID]*meta.Traffic, rate int64, partitions ...int) map[NodeID]*meta.Traffic {
 	t := traffic["n0"]
 	for i, p := range partitions {
 		t.Loads[p].Spanning += rate
 		if i > 0 {
-			t.Links = append(t.Links, Link{Home: partitions[0], Other: p, Count: rate})
+			t.Links = append(t.Links, meta.Link{Home: partitions[0], Other: p, Count: rate})
 		}
 	}
 	return traffic
@@ -84,7 +86,7 @@ func (l *trafficLab) wantLeads(node NodeID, least, most int) {
 	}
 }
 
-func (l *trafficLab) wantStable(seconds int, traffic map[NodeID]*Traffic) {
+func (l *trafficLab) wantStable(seconds int, traffic map[NodeID]*meta.Traffic) {
 	l.Helper()
 	if n := l.run(seconds, traffic); n > 0 {
 		l.Fatalf("%d leaders moved, want none", n)
@@ -114,7 +116,7 @@ func TestLeadersStaySpread(t *testing.T) {
 	}
 	sampled := l.plain(100, 0)
 	sampled["n0"].Weight, sampled["n1"].Loads[0].Routed = 100, 1e6
-	for name, phases := range map[string][2]map[NodeID]*Traffic{
+	for name, phases := range map[string][2]map[NodeID]*meta.Traffic{
 		"light use":         {l.plain(30), l.plain(30)},
 		"single samples":    {sampled, sampled},
 		"even traffic":      {l.plain(900, 900, 900), l.plain(900, 900, 900)},
@@ -179,11 +181,11 @@ func TestTrafficDoesNotMoveLeadersWhileStreaming(t *testing.T) {
 
 func TestTrafficIsIgnored(t *testing.T) {
 	for name, prepare := range map[string]func(l *trafficLab, node NodeID){
-		"during an upgrade":  func(l *trafficLab, _ NodeID) { l.state.Feature = FeatureRelease5 },
+		"during an upgrade":  func(l *trafficLab, _ NodeID) { l.state.Feature = meta.FeatureRelease5 },
 		"with Sentinel":      func(l *trafficLab, _ NodeID) { l.state.Designated.Node = "n1" },
-		"at a draining node": func(l *trafficLab, node NodeID) { l.state.Nodes[node].State = Draining },
+		"at a draining node": func(l *trafficLab, node NodeID) { l.state.Nodes[node].State = meta.Draining },
 		"at a stopping node": func(l *trafficLab, node NodeID) { l.seen.Nodes[node] = Health{Alive: true} },
-		"at a learner":       func(l *trafficLab, node NodeID) { l.state.Partitions[0].Find(node).Role = Learner },
+		"at a learner":       func(l *trafficLab, node NodeID) { l.state.Partitions[0].Find(node).Role = meta.Learner },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newTrafficLab(t, 3, 1)
@@ -214,7 +216,7 @@ func TestLinkedPartitionsGetOneLeader(t *testing.T) {
 
 // spreadTransactions returns traffic in which each of three nodes receives 1,000 requests per partition, of
 // which its followers serve leased. All partitions take part in transactions at the given rate.
-func (l *trafficLab) spreadTransactions(rate, leased int64) map[NodeID]*Traffic {
+func (l *trafficLab) spreadTransactions(rate, leased int64) map[NodeID]*meta.Traffic {
 	traffic := l.plain(1000, 1000, 1000)
 	var all []int
 	for p := range l.state.Partitions {
@@ -268,7 +270,7 @@ func TestLeasedReadsDoNotOutweighTransactions(t *testing.T) {
 func TestRandomTransactionsNearTheThresholdCauseFewTransfers(t *testing.T) {
 	for _, perSecond := range []int{64, 80, 96, 160} { // minSpanning corresponds to about 85
 		l, rnd, transfers := newTrafficLab(t, 3, 16), rand.New(rand.NewPCG(1, 1)), 0
-		l.state.Feature = FeatureRelease7
+		l.state.Feature = meta.FeatureRelease7
 		for range 150 {
 			traffic := l.plain(30, 30, 30)
 			traffic["n0"].Seconds, traffic["n0"].Weight = 2, 64

@@ -1,13 +1,15 @@
-package meta
+package placement
 
 import (
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 func TestDecideSplit(t *testing.T) {
 	var (
-		s         *State
+		s         *meta.State
 		o         *Observations
 		usage     map[NodeID]Usage
 		delayOver bool
@@ -15,7 +17,7 @@ func TestDecideSplit(t *testing.T) {
 	late := func() { delayOver = true }
 	data := func() { usage["a"] = Usage{Bytes: 6 << 20} }
 	full := func() { o.Memory.Pinned[0] = 86 << 20 }
-	transactions := func(id NodeID) func() { return func() { usage[id] = Usage{Rates: Mix{1000, 500, 6}} } }
+	transactions := func(id NodeID) func() { return func() { usage[id] = Usage{Rates: meta.Mix{1000, 500, 6}} } }
 	for name, c := range map[string]struct {
 		want    SplitReason
 		changes []func()
@@ -30,7 +32,7 @@ func TestDecideSplit(t *testing.T) {
 		"a node has restarted":    {SplitMeasuring, []func(){func() { usage["c"] = Usage{Early: true} }}},
 		"full without a spare":    {SplitNoSpare, []func(){full, func() { s.Replicas = 4 }}},
 		"a node is unreachable":   {SplitNoSpare, []func(){func() { o.Nodes["c"] = Health{} }}},
-		"a node is draining":      {SplitNoSpare, []func(){func() { s.Nodes["c"].State = Draining }}},
+		"a node is draining":      {SplitNoSpare, []func(){func() { s.Nodes["c"].State = meta.Draining }}},
 		"a node is shutting down": {SplitNoSpare, []func(){func() { s.Nodes["c"].Stopped = true }}},
 	} {
 		s, _ = sealedState(t)
@@ -57,8 +59,27 @@ func TestParentMovesToALargerSpareOnlyToReplaceANode(t *testing.T) {
 	if got := slices.Concat(DesiredAfterSplit(s)...); len(got) != 48 || !slices.Contains(got, "spare") {
 		t.Errorf("after a split: %v", got)
 	}
-	s.Nodes["a"].State = Draining
+	s.Nodes["a"].State = meta.Draining
 	if got := Desired(s)[0]; !slices.Contains(got, "spare") {
 		t.Errorf("while a node drains: %v", got)
 	}
+}
+
+// sealedState returns three replicas and a spare node during attempt 1, and the command that commits the attempt.
+func sealedState(t *testing.T) (*meta.State, meta.Command) {
+	t.Helper()
+	setup := []meta.Command{{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: 16, Replicas: 3, Unsplit: true}}}
+	for _, id := range []NodeID{"a", "b", "c", "spare"} {
+		setup = append(setup, meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease8}})
+	}
+	s, err := meta.Apply(meta.New(), meta.Command{Kind: meta.Many, Batch: append(setup,
+		meta.Command{Kind: meta.CreatePartitions, Table: [][]NodeID{{"a", "b", "c"}}}, meta.Command{Kind: meta.BeginSplit, Attempt: 1})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	commit := meta.Command{Kind: meta.CommitSplit, Attempt: 1, ID: "a"}
+	for _, r := range s.Partitions[0].Replicas {
+		commit.LogEnds = append(commit.LogEnds, meta.LogEnd{Node: r.Node, Generation: r.Generation, Term: 2, Index: 90})
+	}
+	return s, commit
 }

@@ -1,4 +1,4 @@
-package meta
+package placement
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -57,7 +58,7 @@ func TestANewcomerLeadsWhenItIsFilled(t *testing.T) {
 		for range 60 {
 			have := 0
 			for _, part := range w.state.Partitions {
-				if r := part.Find("n03"); r != nil && r.Role == Voter {
+				if r := part.Find("n03"); r != nil && r.Role == meta.Voter {
 					have++
 				}
 			}
@@ -75,15 +76,15 @@ func TestANewcomerLeadsWhenItIsFilled(t *testing.T) {
 // TestLeadersStayUntilAllHaveReported: a planner that has just begun has heard a's report,
 // and not yet b's.
 func TestLeadersStayUntilAllHaveReported(t *testing.T) {
-	s := New()
+	s := meta.New()
 	s.Replicas, s.ClusterID = 2, "c"
 	seen := &Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Minute}
 	for _, id := range []NodeID{"a", "b"} {
-		s.Nodes[id] = &Node{ID: id, State: Active}
+		s.Nodes[id] = &meta.Node{ID: id, State: meta.Active}
 		seen.Nodes[id] = Health{Alive: true, MayLead: true}
 	}
 	for p := range 8 {
-		s.Partitions = append(s.Partitions, &Partition{Epoch: 1, Replicas: []Replica{{Node: "a", Generation: 1, Role: Voter}, {Node: "b", Generation: 2, Role: Voter}}})
+		s.Partitions = append(s.Partitions, &meta.Partition{Epoch: 1, Replicas: []meta.Replica{{Node: "a", Generation: 1, Role: meta.Voter}, {Node: "b", Generation: 2, Role: meta.Voter}}})
 		g := Group{Epoch: 1, Term: 1}
 		if p < 4 {
 			g.Leader = "a"
@@ -128,21 +129,21 @@ func (w *world) settle(rounds int) {
 // TestALearnerWithoutVoteHasAReason: the third voter is not heard by its leader, though others
 // hear it; a fourth vote would let the newcomer's loss take the majority.
 func TestALearnerWithoutVoteHasAReason(t *testing.T) {
-	s := New()
-	part := &Partition{Epoch: 1}
+	s := meta.New()
+	part := &meta.Partition{Epoch: 1}
 	g := &Group{Leader: "a", Epoch: 1, Term: 1}
 	seen := &Observations{Nodes: map[NodeID]Health{}}
 	for i, id := range []NodeID{"a", "b", "c", "d"} {
-		s.Nodes[id] = &Node{ID: id, State: Active}
-		role := Voter
+		s.Nodes[id] = &meta.Node{ID: id, State: meta.Active}
+		role := meta.Voter
 		if id == "d" {
-			role = Learner
+			role = meta.Learner
 		}
-		part.Replicas = append(part.Replicas, Replica{Node: id, Generation: uint64(i + 1), Role: role})
+		part.Replicas = append(part.Replicas, meta.Replica{Node: id, Generation: uint64(i + 1), Role: role})
 		g.Servers = append(g.Servers, Server{Node: id, Generation: uint64(i + 1), Voter: id != "d", CaughtUp: id != "c", Contact: id != "c"})
 		seen.Nodes[id] = Health{Alive: true}
 	}
-	s.Replicas, s.Partitions = 3, []*Partition{part}
+	s.Replicas, s.Partitions = 3, []*meta.Partition{part}
 	var heard []NodeID
 	seen.Waits = func(p int, copy NodeID, voters []NodeID) { heard = append(append(heard, copy), voters...) }
 	v := &view{planner: &planner{state: s, seen: seen, desired: [][]NodeID{{"a", "b", "d"}}}, part: part, group: g}
@@ -157,7 +158,7 @@ func TestALearnerWithoutVoteHasAReason(t *testing.T) {
 		t.Errorf("with a reachable voter that lags: step %+v, reported %q", step, heard)
 	}
 	g.Servers[2].CaughtUp, g.Servers[2].Contact, heard = true, true, nil
-	if step, ok := v.learners(); !ok || step.Command.Role != Promoting || heard != nil {
+	if step, ok := v.learners(); !ok || step.Command.Role != meta.Promoting || heard != nil {
 		t.Errorf("when it is heard again: %+v, %q", step, heard)
 	}
 }

@@ -1,4 +1,4 @@
-package meta
+package placement
 
 import (
 	"fmt"
@@ -6,18 +6,20 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // world is a model of a cluster around the planner: nodes that die and come
 // back empty, groups that change as real ones would, reports that may be old.
 type world struct {
 	t      *rapid.T
-	state  *State
+	state  *meta.State
 	nodes  map[NodeID]*simNode
 	group  []*simGroup
 	now    time.Duration
 	inc    uint64
-	before []*Partition
+	before []*meta.Partition
 	late   bool // the step is of an older plan
 }
 
@@ -52,8 +54,8 @@ type simServer struct {
 }
 
 func newWorld(t *rapid.T, nodes, partitions, replicas int) *world {
-	w := &world{t: t, state: New(), nodes: map[NodeID]*simNode{}, group: make([]*simGroup, partitions)}
-	w.must(Command{Kind: Born, Birth: &Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas, Expect: nodes}})
+	w := &world{t: t, state: meta.New(), nodes: map[NodeID]*simNode{}, group: make([]*simGroup, partitions)}
+	w.must(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas, Expect: nodes}})
 	for range nodes {
 		w.join("")
 	}
@@ -63,21 +65,21 @@ func newWorld(t *rapid.T, nodes, partitions, replicas int) *world {
 	return w
 }
 
-func (w *world) must(c Command) {
+func (w *world) must(c meta.Command) {
 	w.t.Helper()
 	if err := w.commit(c); err != nil {
 		w.t.Fatalf("%+v: %v", c, err)
 	}
 }
 
-func (w *world) commit(c Command) error {
+func (w *world) commit(c meta.Command) error {
 	w.before = w.state.Partitions
 	b := c.Encode()
-	decoded, err := Decode(b)
+	decoded, err := meta.Decode(b)
 	if err != nil {
 		w.t.Fatalf("decode: %v", err)
 	}
-	next, err := Apply(w.state, decoded)
+	next, err := meta.Apply(w.state, decoded)
 	w.state = next
 	return err
 }
@@ -90,7 +92,7 @@ func (w *world) join(id NodeID) {
 	}
 	n := &simNode{id: id, inc: w.inc, up: true, changed: w.now, clock: true}
 	w.nodes[id] = n
-	w.must(Command{Kind: Join, Node: &Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: FeatureRelease2}})
+	w.must(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: meta.FeatureRelease2}})
 }
 
 func (w *world) lives(s *simServer) bool {
@@ -136,7 +138,7 @@ func (g *simGroup) voters() (all []uint64) {
 	return all
 }
 
-func (g *simGroup) founders(p *Partition) (all []uint64) {
+func (g *simGroup) founders(p *meta.Partition) (all []uint64) {
 	for _, f := range p.Founders {
 		all = append(all, f.Generation)
 	}
@@ -179,7 +181,7 @@ func (w *world) elect(p int, g *simGroup) {
 // checkAnew holds invariants 11 and 23: only what can never have a majority again is made
 // anew, from the most complete copy that is left, and empty only if there is none. It
 // returns what the new group begins with.
-func (w *world) checkAnew(p int, g *simGroup, next *Partition) (had uint64) {
+func (w *world) checkAnew(p int, g *simGroup, next *meta.Partition) (had uint64) {
 	if g.epoch == 0 {
 		return 0
 	}
@@ -212,7 +214,7 @@ func (w *world) checkAnew(p int, g *simGroup, next *Partition) (had uint64) {
 
 func (w *world) givenUp(id NodeID) bool {
 	n := w.state.Nodes[id]
-	return n == nil || n.State == Removed
+	return n == nil || n.State == meta.Removed
 }
 
 func (w *world) observe(deadAfter time.Duration, fresh func() bool) *Observations {
@@ -242,7 +244,7 @@ func (w *world) observe(deadAfter time.Duration, fresh func() bool) *Observation
 }
 
 // witnesses are the replicas that live, also those that no leader has added yet.
-func (w *world) witnesses(g *simGroup, part *Partition) (all []LogEnd) {
+func (w *world) witnesses(g *simGroup, part *meta.Partition) (all []meta.LogEnd) {
 	known := append(slices.Clone(g.servers), g.out...)
 	for _, r := range part.Replicas {
 		if !slices.ContainsFunc(known, func(s *simServer) bool { return s.generation == r.Generation }) {
@@ -251,7 +253,7 @@ func (w *world) witnesses(g *simGroup, part *Partition) (all []LogEnd) {
 	}
 	for _, s := range known {
 		if w.lives(s) {
-			all = append(all, LogEnd{Node: s.node, Generation: s.generation, Voters: s.voters, Term: s.term, Index: s.have})
+			all = append(all, meta.LogEnd{Node: s.node, Generation: s.generation, Voters: s.voters, Term: s.term, Index: s.have})
 		}
 	}
 	return all
@@ -317,7 +319,7 @@ func (w *world) checkExpel(s Step, g *simGroup, out *simServer) bool {
 		return false
 	}
 	proven := w.nodes[out.node].inc != out.lineage || w.givenUp(out.node)
-	if n := w.state.Nodes[out.node]; !proven && !w.late && n.State == Active && healthy < w.wanted(s.Partition) {
+	if n := w.state.Nodes[out.node]; !proven && !w.late && n.State == meta.Active && healthy < w.wanted(s.Partition) {
 		w.t.Fatalf("%+v takes a replica that may live; %d caught-up voters stay, %d are wanted", s, healthy, w.state.Replicas)
 	}
 	return true
@@ -353,12 +355,12 @@ func (w *world) salvage(s Step) {
 func (w *world) wanted(p int) int {
 	active := 0
 	for _, n := range w.state.Nodes {
-		if n.State == Active {
+		if n.State == meta.Active {
 			active++
 		}
 	}
 	for _, r := range w.state.Partitions[p].Replicas {
-		if n := w.state.Nodes[r.Node]; r.Role == Expelling && n != nil && n.State == Active {
+		if n := w.state.Nodes[r.Node]; r.Role == meta.Expelling && n != nil && n.State == meta.Active {
 			return min(w.state.Replicas, active) - 1
 		}
 	}

@@ -1,8 +1,10 @@
-package meta
+package placement
 
 import (
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 func TestPlanForUnhealthyNodes(t *testing.T) {
@@ -21,7 +23,7 @@ func TestPlanForUnhealthyNodes(t *testing.T) {
 		"the last healthy node does not fence":   {2, "bcd", "", ""},
 		"two unhealthy replicas both keep going": {2, "ab", "", ""},
 	} {
-		s := stateWithRoles(x.replicas, slices.Repeat([]Role{Voter}, x.replicas)...)
+		s := stateWithRoles(x.replicas, slices.Repeat([]meta.Role{meta.Voter}, x.replicas)...)
 		g := Group{Leader: "a", Epoch: 1, Term: 2}
 		for _, r := range s.Partitions[0].Replicas {
 			g.Servers = append(g.Servers, Server{Node: r.Node, Generation: r.Generation, Voter: true, CaughtUp: true, Contact: true})
@@ -34,7 +36,7 @@ func TestPlanForUnhealthyNodes(t *testing.T) {
 		for _, step := range Plan(s, o) {
 			if step.Action == Transfer {
 				transfer = step.Replica.Node
-			} else if step.Command.Kind == FenceReplica {
+			} else if step.Command.Kind == meta.FenceReplica {
 				fence = step.Command.ID
 			}
 		}

@@ -1,8 +1,9 @@
-package meta
+package placement
 
 import (
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/ring"
 )
 
@@ -15,8 +16,8 @@ type Observations struct {
 	MetaVoters []NodeID
 	Paused     bool // no new moves, what is begun is finished
 
-	Told            map[NodeID]bool  // nodes whose current incarnation has reported its recoverable logs
-	RecoverableLogs map[int][]LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
+	Told            map[NodeID]bool       // nodes whose current incarnation has reported its recoverable logs
+	RecoverableLogs map[int][]meta.LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
 
 	Memory Memory
 
@@ -26,10 +27,10 @@ type Observations struct {
 	ResetAfter time.Duration     // how long a partition is leaderless before it is reset; 0 means never
 	Expired    map[NodeID]uint64 // the last renewals of the leases that have expired
 
-	Traffic       map[NodeID]*Traffic // from recent reports
-	IgnoreTraffic bool                // a node is configured to keep leaders spread
-	Streaming     bool                // a change feed or a backup is open, so optional transfers must wait
-	Affinities    []Affinity          // by partition, or nil; see FollowTraffic
+	Traffic       map[NodeID]*meta.Traffic // from recent reports
+	IgnoreTraffic bool                     // a node is configured to keep leaders spread
+	Streaming     bool                     // a change feed or a backup is open, so optional transfers must wait
+	Affinities    []Affinity               // by partition, or nil; see FollowTraffic
 
 	// Waits, if it is not nil, is told of a copy that is caught up and yet gets no vote, and
 	// of the voters that it waits for.
@@ -54,25 +55,7 @@ type Group struct {
 	Term       uint64
 	Config     uint64 // index of the configuration, which is committed
 	Servers    []Server
-	LogEnds    []LogEnd // while leaderless
-}
-
-// LogEnd is what a replica says that sees no leader: who votes by the newest
-// configuration in its log, committed or not.
-type LogEnd struct {
-	Node       NodeID   `json:"node"`
-	Generation uint64   `json:"generation"`
-	Voters     []uint64 `json:"voters"` // generations
-	Term       uint64   `json:"term"`   // of the last entry in its log
-	Index      uint64   `json:"index"`  // of the last entry in its log
-
-	// Resumed is set if the replica was loaded from a save and has not caught up since (FeatureRelease6).
-	Resumed bool `json:"resumed,omitempty"`
-}
-
-// votesFor says whether w may vote for x, by Raft's rule.
-func (w *LogEnd) votesFor(x *LogEnd) bool {
-	return x.Term > w.Term || (x.Term == w.Term && x.Index >= w.Index)
+	LogEnds    []meta.LogEnd // while leaderless
 }
 
 // Server is one member of a group's configuration.
@@ -108,13 +91,13 @@ func (a Action) String() string {
 // Step is one thing to do next.
 type Step struct {
 	Action    Action
-	Command   Command // of Commit
+	Command   meta.Command // of Commit
 	Partition int
 	Epoch     uint64
 	Leader    NodeID // who is ordered
 	Config    uint64 // the configuration the order was made for
-	Replica   Replica
-	Survivors []Replica // of TakeOver
+	Replica   meta.Replica
+	Survivors []meta.Replica // of TakeOver
 	Why       string
 
 	Optional bool // the Transfer only improves performance, so it can wait for a feed or backup
@@ -132,7 +115,7 @@ const (
 
 // Plan names the next steps, at most one a partition; carrying out any subset of
 // them, in any order, at any time while they are still valid, is safe.
-func Plan(s *State, o *Observations) []Step {
+func Plan(s *meta.State, o *Observations) []Step {
 	if !s.Born() || s.AwaitsSeed() || s.Splitting() {
 		return nil
 	}
@@ -140,12 +123,12 @@ func Plan(s *State, o *Observations) []Step {
 	if s.Partitions[0].Epoch == 0 {
 		return pl.found()
 	}
-	if id := s.commonSecret(); id != s.Secret && id != "" {
-		pl.steps = append(pl.steps, Step{Command: Command{Kind: RequireSecret, Secret: id}, Why: "all nodes have the cluster secret"})
+	if id := s.CommonSecret(); id != s.Secret && id != "" {
+		pl.steps = append(pl.steps, Step{Command: meta.Command{Kind: meta.RequireSecret, Secret: id}, Why: "all nodes have the cluster secret"})
 	}
 	for _, p := range s.Partitions {
 		for _, r := range p.Replicas {
-			if r.Role == Learner || r.Role == Promoting {
+			if r.Role == meta.Learner || r.Role == meta.Promoting {
 				pl.fills[r.Node]++
 			}
 		}
@@ -166,7 +149,7 @@ func Plan(s *State, o *Observations) []Step {
 }
 
 type planner struct {
-	state    *State
+	state    *meta.State
 	seen     *Observations
 	desired  [][]NodeID
 	fills    map[NodeID]int
@@ -180,7 +163,7 @@ type planner struct {
 // to stay and was not silent for too long.
 func (pl *planner) mayCarry(id NodeID) bool {
 	n := pl.state.Nodes[id]
-	if n == nil || n.State != Active {
+	if n == nil || n.State != meta.Active {
 		return false
 	}
 	h, known := pl.seen.Nodes[id]
@@ -193,17 +176,17 @@ func (pl *planner) silences() {
 	for _, id := range pl.state.NodeIDs() {
 		n := pl.state.Nodes[id]
 		h, known := pl.seen.Nodes[id]
-		kind, why := Kind(""), ""
+		kind, why := meta.Kind(""), ""
 		switch {
-		case !known || n.State == Removed:
+		case !known || n.State == meta.Removed:
 		case n.Silent && h.Alive:
-			kind, why = Heard, "the node has responded"
+			kind, why = meta.Heard, "the node has responded"
 		case !n.Silent && !h.Alive && h.DeadFor >= pl.seen.DeadAfter:
-			kind, why = Silence, "the node has been unreachable for longer than the dead-after timeout"
+			kind, why = meta.Silence, "the node has been unreachable for longer than the dead-after timeout"
 		}
 		if kind != "" {
 			pl.steps = append(pl.steps, Step{Action: Commit, Partition: -1, Why: why,
-				Command: Command{Kind: kind, ID: id, Generation: n.Incarnation}})
+				Command: meta.Command{Kind: kind, ID: id, Generation: n.Incarnation}})
 		}
 	}
 }
@@ -224,7 +207,7 @@ func (pl *planner) found() []Step {
 		return nil
 	}
 	table := ring.Place(len(pl.state.Partitions), pl.state.Replicas, nodes, nil)
-	return []Step{{Action: Commit, Command: Command{Kind: CreatePartitions, Table: table}, Why: "initial placement"}}
+	return []Step{{Action: Commit, Command: meta.Command{Kind: meta.CreatePartitions, Table: table}, Why: "initial placement"}}
 }
 
 // place asks the ring, which keeps what is first in each row: replicas that are
@@ -236,7 +219,7 @@ func (pl *planner) place() [][]NodeID {
 		for _, leaving := range []bool{false, true} {
 			for i := range part.Replicas {
 				r := &part.Replicas[i]
-				if (r.Role == Leaving) == leaving && r.Role != Expelling {
+				if (r.Role == meta.Leaving) == leaving && r.Role != meta.Expelling {
 					current[p] = append(current[p], r.Node)
 				}
 			}
@@ -250,7 +233,7 @@ func (pl *planner) place() [][]NodeID {
 }
 
 // Desired is where the ring wants the partitions' replicas.
-func Desired(s *State) [][]NodeID {
+func Desired(s *meta.State) [][]NodeID {
 	if !s.Born() {
 		return nil
 	}
@@ -298,27 +281,27 @@ func (pl *planner) group(p int) *Group {
 	return g
 }
 
-func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bool) {
+func (pl *planner) recoverLeaderless(p int, part *meta.Partition, g *Group) (Step, bool) {
 	if g.Leaderless < leaderlessForAnew || len(pl.desired[p]) == 0 {
 		return Step{}, false
 	}
-	if pl.state.soleLives(part) {
+	if pl.state.SoleLives(part) {
 		return pl.orderSurvivor(part)
 	}
-	if w := pl.state.survivor(part, g.LogEnds); w != nil {
+	if w := pl.state.Survivor(part, g.LogEnds); w != nil {
 		why := "one of the two replicas is permanently lost"
-		return Step{Action: Commit, Why: why, Command: Command{
-			Kind: PromoteSurvivor, Partition: p, Epoch: part.Epoch, ID: w.Node, Generation: w.Generation, LogEnds: g.LogEnds, Why: why,
+		return Step{Action: Commit, Why: why, Command: meta.Command{
+			Kind: meta.PromoteSurvivor, Partition: p, Epoch: part.Epoch, ID: w.Node, Generation: w.Generation, LogEnds: g.LogEnds, Why: why,
 		}}, true
 	}
-	if !pl.state.QuorumLost(part) && !pl.state.quorumLostBy(part, g.LogEnds) {
+	if !pl.state.QuorumLost(part) && !pl.state.QuorumLostBy(part, g.LogEnds) {
 		return Step{}, false
 	}
 	return pl.recreate(p, part, g)
 }
 
 // orderSurvivor tells the survivor.
-func (pl *planner) orderSurvivor(part *Partition) (Step, bool) {
+func (pl *planner) orderSurvivor(part *meta.Partition) (Step, bool) {
 	for _, r := range part.Replicas {
 		if r.Generation == part.Sole {
 			return Step{Action: Salvage, Leader: r.Node, Replica: r, Why: "continuing with the only surviving replica"}, true

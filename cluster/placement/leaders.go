@@ -1,11 +1,15 @@
-package meta
+package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 func (pl *planner) mayLead(id NodeID) bool {
 	n := pl.state.Nodes[id]
 	h, known := pl.seen.Nodes[id]
-	return n != nil && n.State == Active && (!known || (h.Alive && h.MayLead && !h.Unhealthy))
+	return n != nil && n.State == meta.Active && (!known || (h.Alive && h.MayLead && !h.Unhealthy))
 }
 
 // led counts the partitions that each node leads.
@@ -24,7 +28,7 @@ func (pl *planner) incoming() map[NodeID]int {
 	taking := map[NodeID]int{}
 	for p, part := range pl.state.Partitions {
 		for _, id := range pl.desired[p] {
-			if r := part.Find(id); r == nil && part.NoRoom == "" || r != nil && (r.Role == Learner || r.Role == Promoting) {
+			if r := part.Find(id); r == nil && part.NoRoom == "" || r != nil && (r.Role == meta.Learner || r.Role == meta.Promoting) {
 				taking[id]++
 			}
 		}
@@ -64,7 +68,7 @@ func (pl *planner) balanceLeaders() {
 		if pl.state.Anchor(p) != "" {
 			limit = gathersAtOnce
 		}
-		if g.Leader == "" || busy[p] || given >= limit || !part.resting() {
+		if g.Leader == "" || busy[p] || given >= limit || !part.Resting() {
 			continue
 		}
 		v := &view{pl, p, part, g}
@@ -85,7 +89,7 @@ func (pl *planner) balanceLeaders() {
 }
 
 // nextLeader returns the replica that should take over the leadership now, or nil.
-func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *Replica, forTraffic bool) {
+func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *meta.Replica, forTraffic bool) {
 	leader, anchor := v.group.Leader, v.state.Anchor(v.p)
 	if to = v.part.Find(anchor); to != nil && v.canTakeOver(to) && (!v.seen.Streaming || !v.mayLead(leader)) {
 		return to, true
@@ -111,14 +115,14 @@ func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *Replica, forTra
 }
 
 // canTakeOver reports whether r is a follower that can become the leader without delay.
-func (v *view) canTakeOver(r *Replica) bool {
+func (v *view) canTakeOver(r *meta.Replica) bool {
 	s := v.server(r)
 	return r.Node != v.group.Leader && s != nil && s.Voter && s.CaughtUp && s.Contact && !v.state.Dead(r) && v.mayLead(r.Node)
 }
 
 // lighter is the replica whose node is the fittest by the counts given.
-func (v *view) lighter(led map[NodeID]int) *Replica {
-	var best *Replica
+func (v *view) lighter(led map[NodeID]int) *meta.Replica {
+	var best *meta.Replica
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		if !v.canTakeOver(r) {
@@ -129,14 +133,4 @@ func (v *view) lighter(led map[NodeID]int) *Replica {
 		}
 	}
 	return best
-}
-
-// resting says that no change of the partition is under way.
-func (p *Partition) resting() bool {
-	for _, r := range p.Replicas {
-		if r.Role != Voter {
-			return false
-		}
-	}
-	return true
 }

@@ -1,8 +1,10 @@
-package meta
+package placement
 
 import (
 	"cmp"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // idleWindows is how many windows an affinity outlasts its traffic.
@@ -28,10 +30,10 @@ func (a Affinity) Preferred(leader NodeID) NodeID {
 
 // FollowTraffic returns the successors of o.Affinities after the elapsed time. An affinity changes
 // when traffic has favored the same outcome for a whole window. The arguments are not modified.
-func FollowTraffic(s *State, o *Observations, elapsed, window time.Duration) []Affinity {
+func FollowTraffic(s *meta.State, o *Observations, elapsed, window time.Duration) []Affinity {
 	// With one partition, a new leader is a Sentinel failover, which closes client connections.
 	sentinel := len(s.Partitions) == 1 && s.Designated.Node != ""
-	if s.Feature < FeatureRelease6 || sentinel || o.IgnoreTraffic && !o.Streaming {
+	if s.Feature < meta.FeatureRelease6 || sentinel || o.IgnoreTraffic && !o.Streaming {
 		return nil
 	}
 	next := make([]Affinity, len(s.Partitions))

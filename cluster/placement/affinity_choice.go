@@ -1,6 +1,10 @@
-package meta
+package placement
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 // Thresholds for following the traffic. Rates are per partition and second.
 const (
@@ -27,7 +31,7 @@ type leaderChooser struct {
 	affinities []Affinity
 }
 
-func newLeaderChooser(s *State, o *Observations, affinities []Affinity) *leaderChooser {
+func newLeaderChooser(s *meta.State, o *Observations, affinities []Affinity) *leaderChooser {
 	c := &leaderChooser{planner: &planner{state: s, seen: o}, affinities: affinities}
 	c.demand, c.sampleRate = sumTraffic(s, o.Traffic)
 	return c
@@ -93,7 +97,7 @@ func (c *leaderChooser) busy(p int) bool {
 func (c *leaderChooser) transactional(p int) bool {
 	d := &c.demand[p]
 	rate := d.spanning * c.margin(p)
-	if c.state.Feature < FeatureRelease7 && rate < minSamples*c.sampleRate { // older nodes sample transactions too
+	if c.state.Feature < meta.FeatureRelease7 && rate < minSamples*c.sampleRate { // older nodes sample transactions too
 		return false
 	}
 	return rate >= minSpanning && rate*spanningCost >= d.requests-d.leased
@@ -101,7 +105,7 @@ func (c *leaderChooser) transactional(p int) bool {
 
 func (c *leaderChooser) eligible(p int, node NodeID) bool {
 	r := c.state.Partitions[p].Find(node)
-	return r != nil && r.Role == Voter && !c.state.Dead(r) && c.mayLead(node)
+	return r != nil && r.Role == meta.Voter && !c.state.Dead(r) && c.mayLead(node)
 }
 
 // linkedSet returns, in ascending order, first and the partitions without a favored node that transactions connect to it.

@@ -1,0 +1,223 @@
+package placement
+
+import (
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+const (
+	// GatherCount is how many transactions within gatherWithin make leaders gather.
+	GatherCount  = 4
+	gatherWithin = 2500 * time.Millisecond
+	// GatherRate is the same threshold per second.
+	GatherRate = GatherCount * float64(time.Second) / float64(gatherWithin)
+	// GatherSpan is the time that they must span, so that one short burst of retries moves nothing.
+	GatherSpan = 250 * time.Millisecond
+
+	// contactGrace is how long an anchor may be out of contact, because a new leader reports before its followers reply.
+	contactGrace = 300 * time.Millisecond
+	// successorWait is how long partitions keep a failed anchor if no other node can lead them all.
+	successorWait = 5 * time.Second
+	// activeFor is how long after its last transaction a partition must move with the others of its anchor.
+	activeFor = time.Minute
+)
+
+// GatherRequest reports the partitions of one transaction to the controller.
+type GatherRequest struct {
+	Partitions []int `json:"p"`
+	Urgent     bool  `json:"u,omitempty"` // the transaction is waiting for the leaders to gather
+}
+
+// Gatherer is the controller's memory for choosing anchors. The anchors themselves are in the State,
+// so a new controller starts with the zero value.
+type Gatherer struct {
+	recent   []pastRequest // those of the last gatherWithin
+	lastUsed []time.Time   // by partition, when a transaction was last reported
+
+	failing    onsets // anchors that cannot lead their partitions
+	overloaded onsets // anchors that are short of CPU
+	entry      onsets // the node that receives most requests
+
+	overloadRate float64   // the cluster's request rate when an anchor ran short of CPU, or 0
+	loadedAt     time.Time // when the rate last exceeded half of overloadRate
+}
+
+type pastRequest struct {
+	partitions []int
+	at         time.Time
+}
+
+// onsets records since when a condition has held for each node.
+type onsets map[NodeID]time.Time
+
+// update records that the condition holds for exactly the given nodes.
+func (o *onsets) update(nodes []NodeID, now time.Time) {
+	next := onsets{}
+	for _, id := range nodes {
+		if next[id] = (*o)[id]; next[id].IsZero() {
+			next[id] = now
+		}
+	}
+	*o = next
+}
+
+// gathering is one call of Gatherer.Next.
+type gathering struct {
+	*Gatherer
+	*leaderChooser
+	anchors []NodeID // the result so far
+	all     []int    // every partition
+	now     time.Time
+	window  time.Duration
+}
+
+// Next returns the successor of s.Anchors, and for each request the node on which its leaders will
+// gather, or "". The window is how long load must last before it changes an anchor.
+func (m *Gatherer) Next(s *meta.State, o *Observations, requests []GatherRequest, now time.Time, window time.Duration) (anchors, granted []NodeID) {
+	granted = make([]NodeID, len(requests))
+	if s.Feature < meta.FeatureRelease8 || o.IgnoreTraffic {
+		*m = Gatherer{}
+		return nil, granted
+	}
+	g := m.begin(s, o, now, window)
+	g.replaceFailed()
+	if !o.Streaming {
+		g.shedLoad()
+		g.followEntry()
+		g.followAffinities()
+		for i, r := range requests {
+			granted[i] = g.grant(r)
+		}
+	}
+	if len(g.nodes()) == 0 {
+		return nil, granted
+	}
+	return g.anchors, granted
+}
+
+func (m *Gatherer) begin(s *meta.State, o *Observations, now time.Time, window time.Duration) *gathering {
+	count := len(s.Partitions)
+	affinities := make([]Affinity, count)
+	copy(affinities, o.Affinities)
+	g := &gathering{Gatherer: m, leaderChooser: newLeaderChooser(s, o, affinities), anchors: make([]NodeID, count), now: now, window: window}
+	copy(g.anchors, s.Anchors)
+	if len(m.lastUsed) != count {
+		m.lastUsed = slices.Repeat([]time.Time{now}, count)
+	}
+	for p := range count {
+		if g.all = append(g.all, p); g.demand[p].spanning > 0 {
+			m.lastUsed[p] = now
+		}
+	}
+	m.recent = slices.DeleteFunc(m.recent, func(r pastRequest) bool { return now.Sub(r.at) > gatherWithin })
+	return g
+}
+
+// nodes returns the distinct anchors.
+func (g *gathering) nodes() []NodeID {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(g.anchors))), func(id NodeID) bool { return id == "" })
+}
+
+func (g *gathering) anchoredAt(node NodeID) []int {
+	return slices.DeleteFunc(slices.Clone(g.all), func(p int) bool { return g.anchors[p] != node })
+}
+
+func (g *gathering) anchor(set []int, node NodeID) {
+	for _, p := range set {
+		g.anchors[p] = node
+	}
+}
+
+// canLead reports whether the node may lead all the partitions, and no leader has lost contact with it.
+// Leaders notice a crash several seconds before the controller does.
+func (g *gathering) canLead(node NodeID, set []int) bool {
+	return !slices.ContainsFunc(set, func(p int) bool {
+		return !g.eligible(p, node) || slices.ContainsFunc(g.group(p).Servers, func(s Server) bool { return s.Node == node && !s.Contact })
+	})
+}
+
+// bestAnchor returns the node that should lead all the partitions, or "" if none can.
+func (g *gathering) bestAnchor(set []int) (best NodeID) {
+	var bestRank []int
+	for _, node := range g.replicaNodes(set) {
+		if !g.canLead(node, set) {
+			continue
+		}
+		var anchored, led int
+		for _, p := range set {
+			anchored += oneIf(g.anchors[p] == node)
+			led += oneIf(g.group(p).Leader == node)
+		}
+		if rank := []int{anchored, oneIf(g.receivesMost(node, set)), led}; slices.Compare(rank, bestRank) > 0 {
+			best, bestRank = node, rank
+		}
+	}
+	return best
+}
+
+// replaceFailed moves the partitions of each failed anchor to one other node.
+func (g *gathering) replaceFailed() {
+	failed := slices.DeleteFunc(g.nodes(), func(id NodeID) bool { return g.canLead(id, g.anchoredAt(id)) })
+	g.failing.update(failed, g.now)
+	for _, node := range failed {
+		set, lasted := g.anchoredAt(node), g.now.Sub(g.failing[node])
+		if g.mayLead(node) && lasted < contactGrace {
+			continue
+		}
+		if next := g.bestAnchor(set); next != "" || lasted >= successorWait {
+			g.anchor(set, next)
+		}
+	}
+}
+
+// grant anchors the partitions of a request if that is due and possible. It returns their anchor, or "".
+func (g *gathering) grant(r GatherRequest) NodeID {
+	set := slices.Compact(slices.Sorted(slices.Values(r.Partitions)))
+	if len(set) < 2 || set[0] < 0 || set[len(set)-1] >= len(g.all) {
+		return ""
+	}
+	for _, p := range set {
+		g.lastUsed[p] = g.now
+	}
+	switch {
+	case g.overloadRate == 0 && g.state.ShareNode(g.all):
+		set = g.all // later transactions may use any keys
+	case g.overloadRate > 0 && !r.Urgent && slices.ContainsFunc(set, g.canSpread):
+		return ""
+	}
+	if !r.Urgent && !g.recurs(set) {
+		return ""
+	}
+	set = g.withActivePeers(set)
+	node := g.bestAnchor(set)
+	if node == "" || slices.ContainsFunc(set, func(p int) bool { return g.claimedElsewhere(p, node) }) {
+		return ""
+	}
+	g.anchor(set, node)
+	if slices.ContainsFunc(set, func(p int) bool { return g.group(p).Leader != node && !g.state.Partitions[p].Resting() }) {
+		return "" // a resync delays the transfer, so the transaction should not wait
+	}
+	return node
+}
+
+// recurs records a transaction on the partitions, and reports whether they have had enough to gather.
+func (g *gathering) recurs(set []int) bool {
+	g.recent = append(g.recent, pastRequest{set, g.now})
+	same := slices.DeleteFunc(slices.Clone(g.recent), func(r pastRequest) bool { return !slices.Equal(r.partitions, set) })
+	return len(same) >= GatherCount && g.now.Sub(same[0].at) >= GatherSpan
+}
+
+// withActivePeers adds the recently used partitions that share an anchor with the set. Two workloads
+// would otherwise keep taking a common partition from each other.
+func (g *gathering) withActivePeers(set []int) []int {
+	shared := map[NodeID]bool{}
+	for _, p := range set {
+		shared[g.anchors[p]] = g.anchors[p] != ""
+	}
+	return slices.DeleteFunc(slices.Clone(g.all), func(p int) bool {
+		_, requested := slices.BinarySearch(set, p)
+		return !requested && (!shared[g.anchors[p]] || g.now.Sub(g.lastUsed[p]) > activeFor)
+	})
+}

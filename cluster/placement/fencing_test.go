@@ -1,0 +1,38 @@
+package placement
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+func TestFullStopPostponesFencingUntilDeadAfter(t *testing.T) {
+	for _, x := range []struct{ fullStop, silent, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
+		s := stateWithRoles(2, meta.Voter, meta.Voter)
+		s.Nodes["a"].FullStop, s.Nodes["a"].Silent = x.fullStop, x.silent
+		report := Stalled{meta.LogEnd{Node: "b", Generation: 2, Voters: []uint64{1, 2}, Term: 2, Index: 9}, time.Second}
+		steps := Plan(s, &Observations{
+			Nodes: map[NodeID]Health{"b": {Alive: true, MayLead: true}}, Stalled: map[int][]Stalled{0: {report}}, FenceAfter: time.Second,
+		})
+		if fenced := slices.ContainsFunc(steps, func(s Step) bool { return s.Command.Kind == meta.FenceReplica }); fenced != x.want {
+			t.Errorf("%+v: steps %+v", x, steps)
+		}
+	}
+}
+
+// stateWithRoles returns a cluster of the nodes a to d. Its one partition has replicas with the given
+// roles on the first nodes, and their generations start at 1.
+func stateWithRoles(replicas int, roles ...meta.Role) *meta.State {
+	s := meta.New()
+	s.ClusterID, s.Replicas, s.Feature, s.Generation = "c", replicas, meta.FeatureRelease6, uint64(len(roles))
+	s.Partitions = []*meta.Partition{{Epoch: 1}}
+	for i, id := range []NodeID{"a", "b", "c", "d"} {
+		s.Nodes[id] = &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease6}
+		if i < len(roles) {
+			s.Partitions[0].Replicas = append(s.Partitions[0].Replicas, meta.Replica{Node: id, Lineage: 1, Generation: uint64(i + 1), Role: roles[i]})
+		}
+	}
+	return s
+}
