@@ -30,6 +30,7 @@ type addressBook struct {
 type toldAddress struct {
 	incarnation uint64
 	addr        string
+	gossiped    bool // addr comes from gossip, which cannot carry a name
 }
 
 func newAddressBook(n *Node) *addressBook {
@@ -69,6 +70,9 @@ func addressOf(m *meta.Node) string {
 	return net.JoinHostPort(m.Host, strconv.Itoa(m.BusPort))
 }
 
+// isName reports whether a host is a name, which each machine may resolve differently.
+func isName(host string) bool { return host != "" && net.ParseIP(host) == nil }
+
 // lookup is the bus's resolver.
 func (b *addressBook) lookup(id NodeID) string {
 	b.mu.Lock()
@@ -76,6 +80,8 @@ func (b *addressBook) lookup(id NodeID) string {
 	b.mu.Unlock()
 	m := b.node.Meta().Nodes[id]
 	switch {
+	case said.gossiped && m != nil && isName(m.Host):
+		return addressOf(m)
 	case said.addr != "" && (m == nil || said.incarnation >= m.Incarnation):
 		return said.addr
 	case m != nil && addressOf(m) != "":
@@ -88,21 +94,28 @@ func (b *addressBook) lookup(id NodeID) string {
 // listens on all addresses and knows none. An incarnation does not move, though it may be
 // told of by several names: connections to it stay.
 func (b *addressBook) heard(id NodeID, incarnation uint64, addr string) {
+	b.note(id, toldAddress{incarnation: incarnation, addr: addr})
+}
+
+// note is heard for an address from any source.
+func (b *addressBook) note(id NodeID, told toldAddress) {
+	m := b.node.Meta().Nodes[id]
+	byIP := m != nil && !isName(m.Host)
 	b.mu.Lock()
 	was := b.said[id]
-	if incarnation < was.incarnation {
+	if told.incarnation < was.incarnation {
 		b.mu.Unlock()
 		return
 	}
 	b.seen[id] = time.Now()
 	delete(b.lost, id)
-	newer := incarnation > was.incarnation
-	if addr == "" && !newer {
-		addr = was.addr
+	newer := told.incarnation > was.incarnation
+	if !newer && (told.addr == "" || told.gossiped && was.addr != "" && !byIP) {
+		told = was
 	}
-	b.said[id] = toldAddress{incarnation, addr}
+	b.said[id] = told
 	b.mu.Unlock()
-	if newer && was.addr != "" && was.addr != addr {
+	if newer && was.addr != "" && was.addr != told.addr {
 		b.node.bus.Forget(id)
 	}
 }

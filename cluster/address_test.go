@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 func TestChooseAddress(t *testing.T) {
@@ -30,6 +32,26 @@ func TestChooseAddress(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", tc.name, got, tc.want)
 		}
 	}
+}
+
+// A node of 0.5.0 gossips the address that its name has on its own machine, and its peers save that address.
+func TestAdvertisedNameOverridesGossipedAndSavedAddresses(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		a := start(t, Options{Partitions: 1, NodeID: "a"})
+		eventually(t, time.Minute, "one node", formed(1, a))
+		named := &meta.Node{ID: "b", Incarnation: 1, Lineage: 1, Host: "cache2", BusPort: 16379, Version: protocolVersion}
+		if err := a.proposeMeta(t.Context(), meta.Command{Kind: meta.Join, Node: named}); err != nil {
+			t.Fatal(err)
+		}
+		book := newAddressBook(a.Node)
+		book.saved["b"] = "127.0.1.1:16379"
+		for incarnation := range uint64(3) {
+			book.note("b", toldAddress{incarnation: incarnation, addr: "127.0.1.1:16379", gossiped: true})
+			if got := book.lookup("b"); got != "cache2:16379" {
+				t.Errorf("incarnation %d is dialed at %s", incarnation, got)
+			}
+		}
+	})
 }
 
 // Two of five nodes cannot change the metadata, so it keeps the old address.

@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/gossip"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // gossipLoop keeps this node in the gossip of its cluster. Halves of a cluster that
@@ -77,14 +79,21 @@ func (n *Node) openPool() (*gossip.Pool, error) {
 	})
 }
 
-// gossipIP returns this node's host as an IP address, because gossip cannot announce a name.
+// gossipIP returns the IP address that memberlist requires. If this node advertises a name, its peers resolve that
+// name themselves, and only peers up to 0.5.0 use the result. It is never a loopback address that the name has only
+// here, such as Debian's 127.0.1.1.
 func (n *Node) gossipIP() string {
 	host := n.ownHost()
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
 		return ip.String()
 	}
-	if ips, err := net.LookupIP(host); err == nil && len(ips) > 0 && !ips[0].IsUnspecified() {
-		return ips[0].String()
+	if n.Feature() < meta.FeatureRelease9 {
+		if ips, err := net.LookupIP(host); err == nil && len(ips) > 0 && ips[0].IsGlobalUnicast() {
+			return ips[0].String()
+		}
+	}
+	if bound, err := netip.ParseAddrPort(n.bus.Addr()); err == nil && !bound.Addr().IsUnspecified() {
+		return bound.Addr().String()
 	}
 	return n.machineHost()
 }
@@ -93,7 +102,7 @@ func (n *Node) memberChanged(m gossip.Member, alive bool) {
 	switch {
 	case m.ID == n.me.Node:
 	case alive:
-		n.book.heard(m.ID, m.Incarnation, m.Addr)
+		n.book.note(m.ID, toldAddress{incarnation: m.Incarnation, addr: m.Addr, gossiped: true})
 	default:
 		n.book.missed(m.ID, m.Incarnation)
 	}

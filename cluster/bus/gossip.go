@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -88,7 +89,7 @@ func (g *gossip) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, e
 	head := g.bus.packetHead()
 	packet := append(append(make([]byte, 0, len(head)+len(b)), head[:]...), b...)
 	now := time.Now()
-	if g.bus.encrypted() {
+	if g.bus.encrypted() || g.destination(addr) != addr.Addr { // a connection needs no DNS lookup per packet
 		return now, g.castTo(addr, packet)
 	}
 	to, err := g.bus.opts.Network.ResolvePacket(addr.Addr)
@@ -98,6 +99,15 @@ func (g *gossip) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, e
 	g.bus.stats.packetsOut.Add(1)
 	_, err = g.bus.packets.WriteTo(packet, to)
 	return now, err
+}
+
+// destination returns the address of a member. The resolver knows better than memberlist, which has only an IP
+// address that the member has chosen itself.
+func (g *gossip) destination(addr memberlist.Address) string {
+	if addr.Name == "" {
+		return addr.Addr
+	}
+	return cmp.Or(g.bus.lookup(NodeOf(raft.ServerID(addr.Name))), addr.Addr)
 }
 
 // castTo sends a packet on the connection to a node, which TLS protects. Names in
@@ -204,7 +214,7 @@ func (g *gossip) DialTimeout(addr string, timeout time.Duration) (net.Conn, erro
 func (g *gossip) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	nc, _, err := g.bus.dial(ctx, addr.Addr, purposeGossip, "")
+	nc, _, err := g.bus.dial(ctx, g.destination(addr), purposeGossip, "")
 	if err != nil {
 		return nil, err
 	}
