@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,9 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 )
-
-// imageBase is where a program that was not linked to be moved begins.
-const imageBase = 0x400000
 
 // trimEvery is how often the pages of the program are given back. Touching again
 // what is in use costs some hundred faults of less than a microsecond.
@@ -81,6 +79,9 @@ func programParts() ([]part, error) {
 	if err != nil {
 		return nil, err
 	}
+	if fixed, err := hasFixedAddress("/proc/self/exe"); !fixed {
+		return nil, err
+	}
 	f, err := os.Open("/proc/self/maps")
 	if err != nil {
 		return nil, err
@@ -89,13 +90,25 @@ func programParts() ([]part, error) {
 	return partsIn(f, exe), nil
 }
 
+// hasFixedAddress reports whether an ELF file is loaded without relocation. The address depends on the architecture.
+func hasFixedAddress(path string) (bool, error) {
+	const typeOffset, typeExec = 16, 2 // e_type and ET_EXEC
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	var field [2]byte
+	_, err = f.ReadAt(field[:], typeOffset)
+	return binary.NativeEndian.Uint16(field[:]) == typeExec, err
+}
+
 func partsIn(maps io.Reader, exe string) (parts []part) {
-	first := true
-	for s := bufio.NewScanner(maps); s.Scan(); first = false {
+	for s := bufio.NewScanner(maps); s.Scan(); {
 		var p part
 		var rights string
 		n, _ := fmt.Sscanf(s.Text(), "%x-%x %s", &p.from, &p.to, &rights)
-		if n != 3 || first && p.from != imageBase {
+		if n != 3 {
 			return nil
 		}
 		if strings.HasSuffix(s.Text(), exe) && !strings.Contains(rights, "w") {

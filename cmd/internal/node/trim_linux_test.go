@@ -2,6 +2,8 @@ package node
 
 import (
 	"bufio"
+	"debug/elf"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -93,7 +95,20 @@ func TestPartsAreTheProgramsOwn(t *testing.T) {
 	if fmt.Sprintf("%x", got) != "[{400000 d1d000} {d1d000 16e8000}]" {
 		t.Errorf("%x", got)
 	}
-	if got := partsIn(strings.NewReader(strings.ReplaceAll(maps, "00400000-", "55400000-")), "/bin/cached"); got != nil {
-		t.Errorf("%x of a program that was moved", got)
+	if got := partsIn(strings.NewReader(strings.ReplaceAll(maps, "00400000-", "00010000-")), "/bin/cached"); len(got) != 2 {
+		t.Errorf("%x at the load address of arm64", got)
+	}
+}
+
+func TestRelocatedExecutablesAreNotTrimmed(t *testing.T) {
+	for kind, want := range map[elf.Type]bool{elf.ET_EXEC: true, elf.ET_DYN: false} {
+		path := filepath.Join(t.TempDir(), "cached")
+		header, _ := binary.Append(nil, binary.NativeEndian, elf.Header64{Type: uint16(kind)})
+		if err := os.WriteFile(path, header, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := hasFixedAddress(path); got != want || err != nil {
+			t.Errorf("%s: got %t, %v", kind, got, err)
+		}
 	}
 }
