@@ -61,8 +61,10 @@ const (
 )
 
 // NewArena returns an arena that holds nothing yet.
-func NewArena() *Arena {
-	a := &Arena{page: os.Getpagesize(), span: mostSpan / os.Getpagesize()}
+func NewArena() *Arena { return newArena(os.Getpagesize()) }
+
+func newArena(page int) *Arena {
+	a := &Arena{page: page, span: mostSpan / page}
 	a.spanBits = uint(bits.TrailingZeros(uint(a.span)))
 	a.spans.Store(&[]*span{})
 	return a

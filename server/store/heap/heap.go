@@ -47,6 +47,8 @@ type Heap struct {
 	live  int64
 	count int64 // pages in use
 
+	maxBlock int // see MaxBlock
+
 	// Tight, when set and true, makes Alloc compact before it takes a page.
 	Tight *atomic.Bool
 	// Quiet forbids that, while a caller holds bytes of other blocks.
@@ -104,12 +106,16 @@ func New(a *Arena, pageBytes int) *Heap {
 	for h.shift = 0; h.pageBytes() < pageBytes; h.shift++ {
 	}
 	h.mask = 1<<h.shift - 1
+	if h.maxBlock = pageBytes/4 - headerLen; a.PageSize() > 4<<10 {
+		h.maxBlock = pageBytes/2 - leastLen<<unitBits - headerLen
+	}
 	return h
 }
 
 // MaxBlock is the longest payload that Alloc takes; what is longer should be a
 // run of the arena. A quarter of a page, so that page ends waste little.
-func (h *Heap) MaxBlock() int { return h.pageBytes()/4 - headerLen }
+// If system pages are larger than 4 KiB, rounding up a run wastes more, so the limit is two blocks per page.
+func (h *Heap) MaxBlock() int { return h.maxBlock }
 
 func (h *Heap) pageBytes() int { return 1 << unitBits << h.shift }
 

@@ -133,6 +133,22 @@ func TestBlocksAreRoundedToFourBytes(t *testing.T) {
 	}
 }
 
+func TestMediumValuesShareLargeSystemPages(t *testing.T) {
+	a := newArena(64 << 10)
+	defer a.Close()
+	for _, c := range []struct{ size, perPage int }{{20_000, 3}, {New(a, 4<<10).MaxBlock(), 2}} {
+		h := New(a, 4<<10)
+		for range 10 * c.perPage {
+			h.Alloc(c.size)
+		}
+		if c.size > h.MaxBlock() || h.PageBytes() != 10*64<<10 {
+			t.Errorf("blocks of %d bytes take %d bytes, and the limit is %d", c.size, h.PageBytes(), h.MaxBlock())
+		}
+	}
+	h := New(a, 4<<10)
+	play(t, h, rand.New(rand.NewPCG(1, 2)), 1000, h.MaxBlock())
+}
+
 func FuzzHeap(f *testing.F) {
 	f.Add(uint64(1), uint16(100))
 	f.Add(uint64(2), uint16(9000))
