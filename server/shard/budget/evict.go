@@ -4,6 +4,9 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // Eviction tells the leader of a partition to evict the coldest keys of a group.
@@ -104,13 +107,50 @@ func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*nod
 // coldest returns the coldest group under a limit and its leader, which is nil if there is none.
 func (pl *Planner) coldest(l *limit, skipped []*node) (x Eviction, leader *node) {
 	candidates := pl.candidates(l, skipped)
-	pool, most := pl.drawPool(candidates), uint64(0)
+	pool, floor, most := pl.drawPool(candidates), pl.floor(l, skipped), uint64(0)
 	for p, u := range candidates {
-		if u.Coldness > most && pl.poolOf(u.Prefix) == pool {
+		if u.Coldness > most && pl.poolOf(u.Prefix) == pool && (floor == 0 || pl.partitionSize(p) > floor) {
 			x, leader, most = Eviction{p, u.Prefix, l.step()}, pl.parts[p].leader, u.Coldness
 		}
 	}
+	if floor > 0 && leader != nil {
+		x.Bytes = min(x.Bytes, pl.partitionSize(x.Partition)-floor)
+	}
 	return x, leader
+}
+
+// floor returns the size below which no partition evicts in place of a slow one, or 0. It applies while a node
+// makes room for new replicas. That memory is not in use yet, and the excess may be larger than a whole partition, so
+// the fastest leader would otherwise lose its hot keys while the slow ones keep their cold keys.
+func (pl *Planner) floor(l *limit, skipped []*node) int64 {
+	if l.node == "" || l.total.Size()-l.size <= l.reserve {
+		return 0
+	}
+	var count, largestSlow int64
+	var resyncs bool
+	for id, part := range pl.local.Topology.Partitions {
+		if !l.covers[id] {
+			continue
+		}
+		count++
+		resyncs = resyncs || slices.ContainsFunc(part.Replicas, func(r cluster.Replica) bool { return r.Node == l.node && r.Role == meta.Learner })
+		p := &pl.parts[id]
+		slow := func(u Usage) bool { return u.Evictable > 0 && (u.Coldness == 0 || slices.Contains(skipped, p.leader)) }
+		if p.leader != nil && slices.ContainsFunc(p.groups, slow) {
+			largestSlow = max(largestSlow, pl.partitionSize(id))
+		}
+	}
+	if !resyncs || largestSlow <= l.size/count {
+		return 0
+	}
+	return max(l.size/count, 0)
+}
+
+func (pl *Planner) partitionSize(p int) (bytes int64) {
+	for _, u := range pl.parts[p].groups {
+		bytes += u.Size()
+	}
+	return bytes
 }
 
 // candidates yields the groups that can evict under a limit, with their partitions.

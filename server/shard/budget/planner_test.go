@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -17,10 +18,11 @@ type pair struct {
 	usage    [2]Usage
 	savings  [2]Savings
 	now      int64
+	role     meta.Role // of all replicas
 }
 
 func newPair(stored int64) *pair {
-	c := &pair{planners: [2]*Planner{New("a", 1, 2), New("b", 2, 2)}, now: 1000}
+	c := &pair{planners: [2]*Planner{New("a", 1, 2), New("b", 2, 2)}, now: 1000, role: meta.Voter}
 	for i := range c.usage {
 		c.usage[i] = Usage{Stored: stored, Evictable: stored, Coldness: uint64(1 + i)}
 	}
@@ -29,7 +31,7 @@ func newPair(stored int64) *pair {
 }
 
 func (c *pair) update(i int) {
-	replicas := []cluster.Replica{{Node: "a"}, {Node: "b"}}
+	replicas := []cluster.Replica{{Node: "a", Role: c.role}, {Node: "b", Role: c.role}}
 	c.planners[i].Update(Local{Now: c.now, MaxMemory: testMemory, Capacity: testMemory, Groups: []store.Group{{Evicts: true}},
 		Led: []Partition{{i, []Usage{c.usage[i]}}}, Savings: c.savings[i],
 		Topology: &cluster.Topology{Nodes: []cluster.NodeInfo{{ID: "a"}, {ID: "b"}},
@@ -65,6 +67,27 @@ func TestOnlyTheColdestLeaderEvictsUntilItTimesOut(t *testing.T) {
 	c.update(0)
 	if x, ours := c.planners[0].NextEviction(); !ours || x.Partition != 0 {
 		t.Errorf("after the timeout: %+v, %v", x, ours)
+	}
+}
+
+func TestFastLeaderKeepsItsShareWhileASlowOneMakesRoomForAResync(t *testing.T) {
+	for role, want := range map[meta.Role]int64{meta.Learner: testMemory / 2, meta.Voter: 0} {
+		c := newPair(testMemory)
+		c.role = role
+		c.planners[0].NextEviction()
+		c.now += peerTimeout + 1
+		for u := &c.usage[0]; ; {
+			c.update(0)
+			x, ours := c.planners[0].NextEviction()
+			if !ours {
+				break
+			}
+			u.Stored = max(u.Stored-x.Bytes, 0)
+			u.Evictable = u.Stored
+		}
+		if got := c.usage[0].Stored; got != want {
+			t.Errorf("%v: the fast leader keeps %d bytes, want %d", role, got, want)
+		}
 	}
 }
 
