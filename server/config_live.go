@@ -63,6 +63,15 @@ func (srv *Server) followConfig() {
 	_ = srv.adoptStrictOrder() // it cannot fail
 }
 
+// followMachine adapts a percentage in maxmemory when the container is resized.
+func (srv *Server) followMachine() {
+	if changed, err := srv.config.FollowMachine(); err != nil {
+		srv.logger.Warn("cannot adapt maxmemory to the new memory limit", "limit", srv.config.Machine(), "error", err)
+	} else if changed {
+		srv.logger.Info("the memory limit of the machine or container has changed", "limit", srv.config.Machine(), "maxmemory", srv.config.Int("maxmemory"))
+	}
+}
+
 // adoptEviction applies maxmemory and its policy. The policy changes while the higher of the two limits is in
 // effect, so that no key is evicted under a combination that the user did not ask for.
 func (srv *Server) adoptEviction() error {

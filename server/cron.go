@@ -95,6 +95,7 @@ func (c *cron) work(now time.Time) (more bool) {
 	}
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
 		c.srv.mode.tick()
+		c.srv.followMachine()
 		c.srv.recorder.Record()
 		c.recorded = second
 	}

@@ -96,7 +96,7 @@ func collectClients(srv *Server, s *info.Snapshot) {
 
 func collectMemory(srv *Server, s *info.Snapshot) {
 	m := &s.Memory
-	m.Machine, m.Max, m.Policy = srv.samples.machineMemory(s.Uptime()), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
+	m.Machine, m.Max, m.Policy = srv.config.Machine(), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
 	m.ClientBuffers = srv.clientBytes()
 	m.Scripts, m.ScriptBytes, _ = srv.scripts.Count()
 	for _, lib := range srv.scripts.Libraries() {

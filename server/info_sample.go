@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/process"
 )
 
@@ -14,9 +13,7 @@ type samples struct {
 	peakBytes    atomic.Int64 // the largest use of memory seen
 	startupBytes int64        // memory in use before the first client
 
-	machineBytes  atomic.Int64
-	machineExpiry atomic.Int64 // the uptime, in seconds, at which machineBytes is read again
-	process       atomic.Pointer[processSample]
+	process atomic.Pointer[processSample]
 }
 
 type processSample struct {
@@ -32,15 +29,6 @@ func (s *samples) processUsage(now time.Time) process.Usage {
 		s.process.Store(last)
 	}
 	return last.usage
-}
-
-// machineMemory returns config.MachineMemory, cached for ten seconds because it reads several files.
-func (s *samples) machineMemory(uptime int64) int64 {
-	if uptime >= s.machineExpiry.Load() {
-		s.machineBytes.Store(config.MachineMemory())
-		s.machineExpiry.Store(uptime + 10)
-	}
-	return s.machineBytes.Load()
 }
 
 // The counters whose growth INFO shows per second.

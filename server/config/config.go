@@ -37,9 +37,9 @@ const (
 
 // Config holds the value of every setting. Reads may come from any goroutine.
 type Config struct {
-	env   env
-	refs  []*Ref          // in the order of the chapters
-	index map[string]*Ref // lower-case names and aliases
+	machine atomic.Int64    // see Machine
+	refs    []*Ref          // in the order of the chapters
+	index   map[string]*Ref // lower-case names and aliases
 
 	formerPort atomic.Int64 // see KeepBasePort
 
@@ -64,7 +64,8 @@ type Config struct {
 func New() *Config { return newConfig(MachineMemory()) }
 
 func newConfig(memory int64) *Config {
-	c := &Config{env: env{memory: memory}, index: make(map[string]*Ref, 320)}
+	c := &Config{index: make(map[string]*Ref, 320)}
+	c.machine.Store(memory)
 	for _, chapter := range Chapters() {
 		for i := range chapter.Settings {
 			c.declare(&chapter.Settings[i])
@@ -76,9 +77,9 @@ func newConfig(memory int64) *Config {
 // declare adds s at its default. A default that does not parse is a mistake of
 // the table.
 func (c *Config) declare(s *Setting) {
-	v, err := s.Kind.parse(splitDefault(s), c.env)
-	if err != nil && c.env.memory == 0 {
-		v, err = s.Kind.parse([]string{"0"}, c.env) // a share of an unknown memory: no bound
+	v, err := s.Kind.parse(splitDefault(s), c.env())
+	if err != nil && c.Machine() == 0 {
+		v, err = s.Kind.parse([]string{"0"}, c.env()) // a share of an unknown memory: no bound
 	}
 	if err != nil {
 		panic(fmt.Sprintf("internal error: the default value of %s is invalid: %v", s.Name, err))

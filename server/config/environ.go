@@ -69,7 +69,7 @@ func (c *Config) envRef(dashed string) *Ref {
 // assignEnv takes an empty variable as not given, where an empty value means
 // nothing: CACHED_MAXMEMORY=${UNSET} is common in compose files.
 func (c *Config) assignEnv(name string, r *Ref, value string) Faults {
-	if _, err := r.set.Kind.parse([]string{""}, c.env); value == "" && err != nil {
+	if _, err := r.set.Kind.parse([]string{""}, c.env()); value == "" && err != nil {
 		return nil
 	}
 	return c.assign(name, "", r.set.Name, []string{value}, fromEnv)

@@ -65,7 +65,7 @@ func (c *Config) Changed() []Pair {
 	for _, r := range c.refs {
 		v := r.Value()
 		switch {
-		case v.text == r.set.initial.text && v.num == r.set.initial.num:
+		case same(v, r.set.initial) || sameWritten(v, r.set.initial):
 		case r.set.Secret:
 			pairs = append(pairs, Pair{r.set.Name, redacted})
 		default:

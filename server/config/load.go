@@ -163,11 +163,11 @@ func (c *Config) parse(r *Ref, words []string, from source) (*Value, error) {
 	k, adds := r.set.Kind.(adder)
 	switch {
 	case !adds:
-		return r.set.Kind.parse(words, c.env)
+		return r.set.Kind.parse(words, c.env())
 	case (r.from != from || from == fromSet) && !isOutput(r.set.Kind):
-		return k.add(&Value{}, words, c.env)
+		return k.add(&Value{}, words, c.env())
 	}
-	return k.add(r.v.Load(), words, c.env)
+	return k.add(r.v.Load(), words, c.env())
 }
 
 // isList tells kinds of which "a b" in one word is two.

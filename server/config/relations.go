@@ -147,7 +147,7 @@ func ownCertificate(v view, setting, without string) (faults Faults) {
 // cautions returns what is allowed and probably not meant.
 func cautions(v view) []string {
 	var list []string
-	bound, machine := v.int("maxmemory"), v.c.env.memory
+	bound, machine := v.int("maxmemory"), v.c.Machine()
 	if machine > 0 && bound > machine {
 		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d MiB available to the machine or container; the process may be OOM-killed unless you lower maxmemory", v.value("maxmemory").written, machine>>20))
 	}

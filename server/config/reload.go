@@ -72,7 +72,7 @@ func (c *Config) restarted() (*Config, error) {
 	c.mu.Lock()
 	args, environ, stdin := c.placed(), c.sources.environ, c.sources.stdin.Bytes()
 	c.mu.Unlock()
-	now := newConfig(c.env.memory)
+	now := newConfig(c.Machine())
 	err := now.Load(args, environ, bytes.NewReader(stdin))
 	return now, err
 }

@@ -110,7 +110,7 @@ func (c *Config) rewritten(old string, refs []*Ref, kept ...Kept) string {
 // the file may have been edited since it was loaded. A file of Redis that does not say save
 // differs whatever is in force, for what it means depends on who has written into it.
 func (c *Config) differing(text string, refs []*Ref) []*Ref {
-	read := newConfig(c.env.memory)
+	read := newConfig(c.Machine())
 	file := c.File()
 	real, err := target(file)
 	if err != nil {
@@ -139,7 +139,10 @@ func (s *Setting) pins(old, new *Value) bool { return s.Pinnable && !old.Given()
 // sameWritten is same, but 50% differs from the bytes that it is today.
 func sameWritten(a, b *Value) bool {
 	share := func(v *Value) bool { return strings.HasSuffix(v.written, "%") }
-	return same(a, b) && (a.written == b.written || !share(a) && !share(b))
+	if share(a) || share(b) {
+		return a.written == b.written
+	}
+	return same(a, b)
 }
 
 // render returns the lines that set s to v, without line ends.

@@ -145,7 +145,7 @@ func (c *Config) LowersMaxMemory(name, value string) bool {
 	if c.lookup(name) != r {
 		return false
 	}
-	v, err := r.set.Kind.parse([]string{value}, c.env)
+	v, err := r.set.Kind.parse([]string{value}, c.env())
 	return err == nil && LowerLimit(v.num, r.Int())
 }
 
@@ -170,7 +170,7 @@ func (c *Config) ForAllReleases(name, value string) string {
 func (c *Config) Complete(name, value string) string {
 	r := c.lookup(name)
 	if k, ok := r.set.Kind.(outputKind); ok {
-		if v, err := k.add(r.Value(), strings.Fields(value), c.env); err == nil {
+		if v, err := k.add(r.Value(), strings.Fields(value), c.env()); err == nil {
 			return v.written
 		}
 	}

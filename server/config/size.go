@@ -130,7 +130,7 @@ func percent(w string) (n int64, ok bool, err error) {
 type shareKind struct{}
 
 // MachineShare is a memory value or a percentage of the memory that the
-// machine or its container has; it is resolved when it is read.
+// machine or its container has; see Config.FollowMachine.
 func MachineShare() Kind { return shareKind{} }
 
 func (shareKind) Name() string { return "memory or percent" }

@@ -1,23 +1,18 @@
 package clustersetup
 
 import (
-	"sync"
-
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
 const fixedOverhead = 8 << 20 // buffers and Go heap of a cluster node
 
-// machineMemory is cached, because it reads files and every report to the metadata leader needs it.
-var machineMemory = sync.OnceValue(config.MachineMemory)
-
 // UsableMemory estimates the bytes of data that a cluster node can hold. It is a formula instead of a
 // measurement, so that equal settings give equal weights and client load never moves replicas.
 func UsableMemory(cfg *config.Config) int64 {
 	limit := cfg.Int("maxmemory")
 	if limit == 0 {
-		limit = machineMemory()
+		limit = cfg.Machine()
 	}
 	return max(limit-reserve.PlacementOverhead.Of(limit)-LogBytes(cfg)-fixedOverhead, reserve.PlacementFloor.Of(limit), min(limit, 1))
 }
