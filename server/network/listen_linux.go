@@ -60,6 +60,10 @@ func (s *Server) bind(spec Endpoint, a address) (_ int, name string, err error) 
 	return fd, nameOf(fd, spec), nil
 }
 
+// maxUnsent limits the output that waits in each accepted socket. The kernel charges it to the container, where
+// maxmemory does not see it. Bytes in flight do not count, so distant clients keep their bandwidth.
+const maxUnsent = 64 << 10
+
 func (s *Server) bindPort(fd, family int, sa unix.Sockaddr) error {
 	if family == unix.AF_INET6 {
 		// As Redis: "*" and "::*" are two sockets of the same port.
@@ -75,6 +79,7 @@ func (s *Server) bindPort(fd, family int, sa unix.Sockaddr) error {
 		}
 	}
 	setKeepAlive(fd, s.limits.Load().KeepAlive)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) // some sandboxes lack the option
 	return os.NewSyscallError("bind", unix.Bind(fd, sa))
 }
 
