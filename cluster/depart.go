@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
@@ -28,6 +29,8 @@ import (
 
 // departure is what a node on its way out has come to.
 type departure struct {
+	progress atomic.Int64 // see Node.DrainProgress
+
 	mu      sync.Mutex // guards what follows
 	leaving bool
 	decided bool // it goes now
@@ -263,7 +266,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 	copies := copiesWanted(s)
 	for p, part := range s.Partitions {
 		mine := part.Find(without)
-		if mine == nil || mine.Role == meta.Learner && !replacesRetired(s, part, without) || s.Dead(mine) {
+		if mine == nil || mine.Role == meta.Learner && !replacesMissingVoter(s, part, without, there) || s.Dead(mine) {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
@@ -273,10 +276,14 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 	return ""
 }
 
-// replacesRetired reports whether a node's learner is due to take over the vote of a retired node.
+// replacesMissingVoter reports whether a node's learner may take over the vote of a node that is retired or down.
 // Such a learner must count itself as a voter, because it can still be promoted just after it exits.
-func replacesRetired(s *meta.State, part *meta.Partition, learner NodeID) bool {
-	return !s.IsRetired(learner) && slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool { return s.IsRetired(r.Node) })
+func replacesMissingVoter(s *meta.State, part *meta.Partition, learner NodeID, there map[NodeID]uint64) bool {
+	return !s.IsRetired(learner) && slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
+		lineage, answers := there[r.Node]
+		down := r.Role != meta.Learner && (!answers || lineage != r.Lineage)
+		return s.IsRetired(r.Node) || down && !s.StandsBy(learner)
+	})
 }
 
 // tally counts who votes in a partition, and who of them is there without a node. Unsure

@@ -51,13 +51,15 @@ func TestLeavingWaitsForAMajorityOfTheOthers(t *testing.T) {
 }
 
 // The learner on a replaces the voter on d. If both exited and a was then promoted, only two of four voters would be running.
-func TestLearnerThatReplacesARetiredNodeCountsAsAVoter(t *testing.T) {
+func TestLearnerThatReplacesAMissingVoterCountsAsAVoter(t *testing.T) {
 	for name, x := range map[string]struct {
 		retired, running []NodeID
 		mayGo            bool
 	}{
 		"the retired node has exited": {[]NodeID{"d"}, []NodeID{"b", "c"}, false},
 		"the retired node is running": {[]NodeID{"d"}, []NodeID{"b", "c", "d"}, true},
+		"the voter has crashed":       {nil, []NodeID{"b", "c"}, false},
+		"all voters are running":      {nil, []NodeID{"b", "c", "d"}, true},
 		"the learner is also retired": {[]NodeID{"a", "d"}, []NodeID{"b", "c"}, true},
 	} {
 		part := &meta.Partition{Epoch: 1}

@@ -33,6 +33,8 @@ const (
 // Drain makes this node ready to go: it leads nothing any more, and leaving
 // takes no partition's live majority. It waits for that until ctx ends, then
 // says what was in the way. If all members leave there is nothing to wait for.
+//
+// If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout.
 func (n *Node) Drain(ctx context.Context) error {
 	n.draining.Store(true)
 	n.departure.begin()
@@ -40,6 +42,18 @@ func (n *Node) Drain(ctx context.Context) error {
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
 	scale := n.newScaleDown(ctx)
+	if _, limited := ctx.Deadline(); !limited && n.bus != nil {
+		var giveUp context.CancelFunc
+		ctx, giveUp = context.WithCancel(ctx)
+		defer giveUp()
+		stalled := time.AfterFunc(n.options.DrainTimeout, giveUp)
+		defer stalled.Stop()
+		defer watchResyncs(n, func() {
+			stalled.Reset(n.options.DrainTimeout)
+			scale.restartTimeout()
+			n.departure.progress.Add(1)
+		})()
+	}
 	n.awaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
 	for {
@@ -49,7 +63,7 @@ func (n *Node) Drain(ctx context.Context) error {
 		}
 		if now := time.Now(); now.After(logAt) && ctx.Err() == nil {
 			logAt = now.Add(drainLogEvery)
-			n.log.Info("waiting to shut down, for at most drain-timeout; a second signal stops the node immediately", "why", why)
+			n.log.Info("waiting to shut down; a second signal stops the node immediately", "why", why)
 		}
 		select {
 		case <-ctx.Done():
@@ -64,6 +78,9 @@ func (n *Node) Drain(ctx context.Context) error {
 		}
 	}
 }
+
+// DrainProgress returns a counter that grows whenever a resync extends the timeout of Drain.
+func (n *Node) DrainProgress() int64 { return n.departure.progress.Load() }
 
 // handOver transfers what is led here and returns what still holds the node, or "".
 func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {

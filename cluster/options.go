@@ -66,7 +66,7 @@ type Options struct {
 	Heartbeat    time.Duration // 500 ms: a follower that hears nothing for so long asks for votes
 	DeadAfter    time.Duration // 5 min: a node silent for so long is replaced
 	ResetOnLoss  bool          // a partition without a majority restarts empty after DeadAfter
-	DrainTimeout time.Duration // 30 s: Close waits so long for a safe moment to go
+	DrainTimeout time.Duration // 30 s: how long Drain waits without progress, if its context has no deadline
 	Strict       bool          // reads never trust clocks: LeaseHolds is always false
 	FillRate     int64         // bytes a second to fill copies on other nodes with, all together; 0: no limit
 	LogBytes     int64         // 64 MiB: bound of the log in memory, all partitions of this node together

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -19,6 +20,13 @@ import (
 // startupCheckEvery is how often a starting node checks its replicas.
 const startupCheckEvery = 100 * time.Millisecond
 
+const (
+	// startupJoinTimeout is how long AwaitResync waits for a node to join its cluster.
+	startupJoinTimeout = 5 * time.Second
+	// startupStallTimeout is how long AwaitResync waits for a resync to begin or to advance.
+	startupStallTimeout = 15 * time.Second
+)
+
 // startup is the progress of a node towards its first readiness.
 type startup struct {
 	joinedAt atomic.Pointer[time.Time] // when the replicas were first checked
@@ -29,6 +37,31 @@ type startup struct {
 func (n *Node) Ready() (bool, string) {
 	why := n.unreadyReason()
 	return why == "", why
+}
+
+// AwaitResync waits until a started node is ready, or ctx ends. It also returns if the node cannot join or
+// no resync advances, because the node may depend on others that a supervisor starts only afterwards.
+func (n *Node) AwaitResync(ctx context.Context) {
+	began, loaded := time.Now(), n.SaveProgress()
+	stalled := time.NewTimer(startupStallTimeout)
+	defer stalled.Stop()
+	defer watchResyncs(n, func() { stalled.Reset(startupStallTimeout) })()
+	for n.Starting() {
+		if ready, _ := n.Ready(); ready || !n.isMember() && time.Since(began) >= startupJoinTimeout {
+			return
+		}
+		if now := n.SaveProgress(); now != loaded {
+			loaded = now
+			stalled.Reset(startupStallTimeout)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-stalled.C:
+			return
+		case <-time.After(startupCheckEvery):
+		}
+	}
 }
 
 // Starting reports whether this node's replicas have yet to catch up for the first time.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -31,7 +32,8 @@ type scaleDown struct {
 	node     *Node
 	began    time.Time
 	retireAt time.Time // a node that is still blocked starts the scale-down
-	hurryAt  time.Time // keeping a majority takes priority over keeping all replicas
+	timeout  time.Duration
+	hurryAt  atomic.Pointer[time.Time]
 }
 
 func (n *Node) newScaleDown(ctx context.Context) *scaleDown {
@@ -39,8 +41,19 @@ func (n *Node) newScaleDown(ctx context.Context) *scaleDown {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = deadline.Sub(now)
 	}
-	return &scaleDown{node: n, began: now, retireAt: now.Add(min(scaleDownDelay, timeout/4)), hurryAt: now.Add(timeout / 3 * 2)}
+	d := &scaleDown{node: n, began: now, retireAt: now.Add(min(scaleDownDelay, timeout/4)), timeout: timeout}
+	d.restartTimeout()
+	return d
 }
+
+// restartTimeout counts the timeout from now. It may be called concurrently with step.
+func (d *scaleDown) restartTimeout() {
+	at := time.Now().Add(d.timeout / 3 * 2)
+	d.hurryAt.Store(&at)
+}
+
+// hurried reports whether time is so short that keeping a majority takes priority over keeping all replicas.
+func (d *scaleDown) hurried() bool { return !time.Now().Before(*d.hurryAt.Load()) }
 
 // step advances the scale-down, if there is one. It returns why the node must keep running, or "".
 func (d *scaleDown) step(ctx context.Context) string {
@@ -70,7 +83,7 @@ func (d *scaleDown) step(ctx context.Context) string {
 		return "waiting to see whether the cluster is being scaled down"
 	}
 	awaitsDemotion := func(p *meta.Partition) bool { return s.AwaitsDemotion(p, n.me.Node) }
-	if p := slices.IndexFunc(s.Partitions, awaitsDemotion); p >= 0 && time.Since(d.began) < demotionTimeout && time.Now().Before(d.hurryAt) {
+	if p := slices.IndexFunc(s.Partitions, awaitsDemotion); p >= 0 && time.Since(d.began) < demotionTimeout && !d.hurried() {
 		return fmt.Sprintf("partition %d has not yet taken this node's vote, which lets the node keep its replica", p)
 	}
 	return ""
@@ -110,7 +123,7 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 	if !otherStays {
 		return
 	}
-	keep, lastResort := s.MinNodes(), otherStopped && time.Now().After(d.hurryAt)
+	keep, lastResort := s.MinNodes(), otherStopped && d.hurried()
 	if lastResort {
 		keep = 1
 	}
@@ -139,7 +152,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
 		return fmt.Sprintf("the quorum of partition %d still depends on nodes that are shutting down", p)
 	}
-	if time.Now().After(d.hurryAt) {
+	if d.hurried() {
 		return ""
 	}
 	for _, id := range s.NodeIDs() {

@@ -53,7 +53,7 @@ func clusterSettings() []Setting {
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
 			Doc: "Maximum number of bytes per second that a node sends when it copies partitions to other nodes (a resync). 0 means no limit. Several nodes can send to a joining node at the same time. The joining node receives at most twice this rate in total."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
+			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. By default, the timeout starts again whenever a resync makes progress. A value that you set, even 30s, is a fixed limit and can cost data. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
 	}
 }
 

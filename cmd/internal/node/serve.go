@@ -56,7 +56,7 @@ func run(args []string, std Streams) (err error) {
 		return err
 	}
 	defer closeLog()
-	parts := closers{logger: logger, stacks: std.Err, progress: func() int64 { return 0 }}
+	parts := closers{logger: logger, stacks: std.Err, progress: noProgress, drainProgress: noProgress}
 	defer func() { err = errtext.Join(err, parts.close()) }()
 	slog.SetDefault(logger)
 	for _, w := range append(cfg.Warnings(), warnings...) {
@@ -84,9 +84,9 @@ func run(args []string, std Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	boss, ready := newSupervisor(cfg, logger), make(chan struct{})
+	boss, ready, resynced := newSupervisor(cfg, logger), make(chan struct{}), make(chan struct{})
 	parts.progress, parts.supervisor = srv.SaveProgress, boss
-	parts.add("stop systemd notifications", boss.attend(srv, ready))
+	parts.add("stop systemd notifications", boss.attend(srv, resynced))
 	// Trimming covers the loading and the final save, which both run with full memory.
 	parts.add("stop memory trimming", keepTrim(logger, ready, trimRequests))
 	parts.add("close the server", srv.Close)
@@ -123,7 +123,15 @@ func run(args []string, std Streams) (err error) {
 
 	// First of all when it ends: no new clients, and others lead, while the http
 	// port still tells so.
-	parts.add("drain", srv.Leave)
+	parts.add("drain", func(ctx context.Context) error {
+		if !cfg.Given("drain-timeout") && !srv.Hurried() {
+			ctx = context.WithoutCancel(ctx) // the node stays while a resync advances
+		}
+		return srv.Leave(ctx)
+	})
+	if node := srv.Node(); node != nil {
+		parts.drainProgress = node.DrainProgress
+	}
 
 	// Its process id, for those who look for it in a file.
 	writePID(cfg.String("pidfile"), &parts, logger)
@@ -131,7 +139,10 @@ func run(args []string, std Streams) (err error) {
 	parts.add("finish the configuration reload", reloadAt(reloads, srv, boss))
 	announce(cfg, srv, httpPort.Addr(), logger, time.Since(began))
 	close(ready)
+	running, stop := context.WithCancel(context.Background())
+	go boss.awaitResync(running, srv, resynced)
 	parts.patience = wait(cfg, srv, signals, logger)
+	stop()
 	boss.tell(stopping(parts.patience))
 	return nil
 }

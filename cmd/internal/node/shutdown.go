@@ -9,6 +9,7 @@ import (
 	"runtime/pprof"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
@@ -36,6 +37,16 @@ type closers struct {
 	supervisor *supervisor
 	logger     *slog.Logger
 	stacks     io.Writer // receives the goroutine stacks if the deadline passes
+
+	drainProgress func() int64 // changes when the timeout for draining starts again; must not block
+	drainDeadline atomic.Pointer[time.Time]
+}
+
+func noProgress() int64 { return 0 }
+
+func (c *closers) restartDrainTimeout() {
+	deadline := time.Now().Add(c.patience)
+	c.drainDeadline.Store(&deadline)
 }
 
 type closeStep struct {
@@ -50,14 +61,17 @@ func (c *closers) add(name string, run func(context.Context) error) {
 // close runs the steps in reverse order. If the deadline passes, it leaves the current step
 // running and returns errShutdownDeadline. The process must then exit.
 func (c *closers) close() (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
-	defer cancel()
+	c.restartDrainTimeout()
 	expired, stop := make(chan struct{}), make(chan struct{})
 	defer close(stop)
 	go c.watch(expired, stop)
 	for _, step := range slices.Backward(c.steps) {
 		done := make(chan error, 1)
-		go func() { done <- step.run(ctx) }()
+		go func() {
+			ctx, cancel := context.WithDeadline(context.Background(), *c.drainDeadline.Load())
+			defer cancel()
+			done <- step.run(ctx)
+		}()
 		select {
 		case e := <-done:
 			if !onlyTimedOut(e) {
@@ -85,13 +99,18 @@ func onlyTimedOut(err error) bool {
 // watch closes expired when the deadline passes. It counts intervals instead of reading the
 // clock, so that time spent suspended does not count against the process.
 func (c *closers) watch(expired chan<- struct{}, stop <-chan struct{}) {
-	seen := c.progress()
+	seen, drained := c.progress(), c.drainProgress()
 	for left := c.patience + shutdownGrace; left > 0; {
 		select {
 		case <-stop:
 			return
 		case <-time.After(progressInterval):
 			left -= progressInterval
+		}
+		if now := c.drainProgress(); now != drained {
+			drained, left = now, c.patience+shutdownGrace
+			c.restartDrainTimeout()
+			c.supervisor.tell(stopping(left))
 		}
 		if now := c.progress(); now != seen {
 			seen, left = now, max(left, shutdownGrace)

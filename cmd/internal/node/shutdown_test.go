@@ -28,7 +28,7 @@ func TestShutdownDeadline(t *testing.T) {
 			suite.Virtual(t, func(t *testing.T) {
 				var log, stacks strings.Builder
 				var written atomic.Int64
-				c := closers{patience: tc.drain, progress: written.Load, logger: slog.New(slog.NewTextHandler(&log, nil)), stacks: &stacks}
+				c := closers{patience: tc.drain, progress: written.Load, drainProgress: noProgress, logger: slog.New(slog.NewTextHandler(&log, nil)), stacks: &stacks}
 				start := time.Now()
 				c.add("save", func(context.Context) error {
 					for time.Since(start) < tc.save {
@@ -50,6 +50,29 @@ func TestShutdownDeadline(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestResyncProgressRestartsTheDrainTimeout(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		var sent atomic.Int64
+		c := closers{patience: time.Minute, progress: noProgress, drainProgress: sent.Load, logger: slog.New(slog.DiscardHandler), stacks: new(strings.Builder)}
+		c.add("reply to clients", func(ctx context.Context) error {
+			if ctx.Err() != nil {
+				t.Error("the resync used up the timeout of the next step")
+			}
+			return nil
+		})
+		c.add("drain", func(context.Context) error {
+			for range 10 {
+				sent.Add(1)
+				time.Sleep(50 * time.Second)
+			}
+			return nil
+		})
+		if err := c.close(); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestADrainTimeoutDoesNotHideAFailedSave(t *testing.T) {

@@ -107,6 +107,16 @@ func (s *supervisor) attend(srv *server.Server, ready <-chan struct{}) (stop fun
 	}
 }
 
+// awaitResync closes resynced when the supervisor may go on to restart another node, unless ctx ends first.
+func (s *supervisor) awaitResync(ctx context.Context, srv *server.Server, resynced chan<- struct{}) {
+	if node := srv.Node(); s != nil && node != nil {
+		node.AwaitResync(ctx)
+	}
+	if ctx.Err() == nil {
+		close(resynced)
+	}
+}
+
 // stopping tells that the node ends, and asks for the time that handing over may take:
 // drain-timeout may be longer than the unit's TimeoutStopSec.
 func stopping(patience time.Duration) string {

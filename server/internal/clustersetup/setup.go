@@ -167,7 +167,6 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	o.UsableMemory = func() int64 { return UsableMemory(cfg) }
 	o.DeadAfter = time.Duration(cfg.Int("dead-after")) * time.Second
 	o.ResetOnLoss = cfg.String("partition-loss-policy") == "reset"
-	o.DrainTimeout = time.Duration(cfg.Int("drain-timeout")) * time.Second
 	if s.test != nil {
 		o.Dir, o.Protocol, o.Heartbeat = s.test.Dir, s.test.Protocol, s.test.Heartbeat
 	} else {
