@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/errtext"
 )
@@ -147,44 +145,10 @@ func (r *replica) handOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if anchor := r.anchorServer(); anchor != "" && r.group.TransferLeadership(ctx, anchor) == nil {
-		return ""
-	}
-	if err := r.node.transferLeadership(ctx, r.group); err != nil {
+	if err := r.node.transferLeadership(ctx, r.group, r.node.Meta().Anchor(r.p)); err != nil {
 		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
 	}
 	return ""
-}
-
-// anchorServer returns the replica on the partition's anchor, if that is another node that can take over.
-func (r *replica) anchorServer() group.ServerID {
-	state := r.node.Meta()
-	for _, s := range r.report().Servers {
-		if s.Node == state.Anchor(r.p) && s.Generation != r.generation && s.Voter && s.Contact && !state.IsStopped(s.Node) {
-			if replica := state.Partition(r.p).Find(s.Node); replica != nil {
-				return serverID(*replica)
-			}
-		}
-	}
-	return ""
-}
-
-// transferLeadership passes a group's leadership to a voter that is not shutting down. A voter
-// that is shutting down would decline, and writes would wait until the transfer timed out.
-func (n *Node) transferLeadership(ctx context.Context, g *group.Group) error {
-	var targets []group.ServerID
-	for _, s := range g.Configuration().Servers {
-		if node, _ := serverOf(s.ID); s.Voter && node != n.me.Node && !n.Meta().IsStopped(node) {
-			targets = append(targets, s.ID)
-		}
-	}
-	if len(targets) == 0 {
-		return errors.New("all nodes that could take over are also shutting down")
-	}
-	if healthy := slices.DeleteFunc(slices.Clone(targets), n.avoids); len(healthy) > 0 {
-		targets = healthy
-	}
-	return g.TransferLeadership(ctx, targets...)
 }
 
 // alone is what stands against leaving with the only copy: a move that would
@@ -214,7 +178,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := n.transferLeadership(ctx, g); err != nil {
+	if err := n.transferLeadership(ctx, g, ""); err != nil {
 		return "cannot transfer leadership of the cluster metadata: " + err.Error()
 	}
 	return ""

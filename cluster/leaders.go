@@ -202,11 +202,12 @@ func (n *Node) askSomeWhoLeads(peers []NodeID) {
 // announcement, and their clients would wait for one.
 func (n *Node) sendLeadersToNew(s *meta.State) {
 	for id, m := range s.Nodes {
-		if id == n.me.Node || n.leaders.greeted[id] == m.Incarnation {
+		if n.leaders.greeted[id] == m.Incarnation {
 			continue
 		}
 		n.leaders.greeted[id] = m.Incarnation
-		if led := n.leaders.encode(n.me.Node); led != nil {
+		n.reportNow() // the planner needs current sizes before it moves replicas to the member
+		if led := n.leaders.encode(n.me.Node); led != nil && id != n.me.Node {
 			n.bus.Cast(id, kindLeads, led)
 		}
 	}

@@ -71,7 +71,7 @@ func describeOrder(s placement.Step) string {
 	return fmt.Sprintf("change the replicas of partition %d", s.Partition)
 }
 
-// describeMetaStep returns a verb phrase for a step named by metaStep.
+// describeMetaStep returns a verb phrase for the text of a placement.VoteStep.
 func describeMetaStep(step string) string {
 	const metaGroup = "the Raft group that stores cluster metadata"
 	verb, id, _ := strings.Cut(step, " ")

@@ -154,3 +154,29 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }
+
+// transferLeadership passes a group's leadership to a successor that the planner names. desired may be "".
+func (n *Node) transferLeadership(ctx context.Context, g *group.Group, desired NodeID) error {
+	contact := map[group.ServerID]bool{}
+	for _, p := range g.Progress() {
+		contact[p.ID] = heardLately(p.Contact, n.options.Heartbeat)
+	}
+	voters, servers := map[NodeID]placement.Health{}, map[NodeID][]group.ServerID{}
+	for _, s := range g.Configuration().Servers {
+		if node, _ := serverOf(s.ID); s.Voter && node != n.me.Node {
+			voters[node] = placement.Health{Alive: voters[node].Alive || contact[s.ID], MayLead: true, Unhealthy: n.avoids(s.ID)}
+			servers[node] = append(servers[node], s.ID) // a node with a new disk is briefly listed twice
+		}
+	}
+	err := errors.New("all nodes that could take over are also shutting down")
+	for _, nodes := range placement.Successors(n.Meta(), voters, desired) {
+		var targets []group.ServerID
+		for _, node := range nodes {
+			targets = append(targets, servers[node]...)
+		}
+		if err = g.TransferLeadership(ctx, targets...); err == nil {
+			break
+		}
+	}
+	return err
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/placement"
 )
 
-// This file carries the measurements with which the planner checks that a new replica fits (meta/room.go).
+// This file carries the measurements with which the planner checks that a new replica fits (placement/space.go).
 
 // roomMeter is a Machine whose data is subject to a memory limit.
 type roomMeter interface {
@@ -15,12 +15,15 @@ type roomMeter interface {
 	Capacity() (capacity, ceiling int64)
 	// Pinned returns the bytes of partition p that cannot be evicted.
 	Pinned(p int) int64
+	// Occupied returns the bytes of partition p, including its evictable keys.
+	Occupied(p int) int64
 }
 
-// roomReport is a node's room, and the pinned bytes of the partitions that it leads.
+// roomReport is a node's room, and the sizes of the partitions that it leads.
 type roomReport struct {
 	placement.Room
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
+	Stored map[int]int64 `json:"stored,omitempty"` // likewise; since meta.FeatureRelease9
 }
 
 func (n *Node) reportRoom(led []int) (r roomReport) {
@@ -29,8 +32,11 @@ func (n *Node) reportRoom(led []int) (r roomReport) {
 		return r
 	}
 	r.Capacity, r.Ceiling = meter.Capacity()
-	r.Pinned = map[int]int64{}
+	r.Pinned, r.Stored = map[int]int64{}, map[int]int64{}
 	for _, p := range led {
+		if bytes := meter.Occupied(p); bytes > 0 && n.Feature() >= meta.FeatureRelease9 {
+			r.Stored[p] = bytes
+		}
 		if bytes := meter.Pinned(p); bytes > 0 {
 			r.Pinned[p] = bytes
 		}
@@ -46,6 +52,7 @@ func (c *controller) addRoom(from NodeID, r *report) {
 	c.room.Room[from] = r.Room.Room
 	for _, g := range r.Groups {
 		c.room.Pinned[g.Partition] = r.Room.Pinned[g.Partition]
+		c.room.Stored[g.Partition] = r.Room.Stored[g.Partition]
 	}
 }
 
@@ -60,14 +67,14 @@ func (c *controller) observeRoom(s *meta.State) placement.Memory {
 	}
 	for p, bytes := range c.room.Pinned {
 		if p < len(s.Partitions) {
-			m.Pinned[p] = bytes
+			m.Pinned[p], m.Stored[p] = bytes, c.room.Stored[p]
 		}
 	}
 	return m
 }
 
 func newMemory() placement.Memory {
-	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}}
+	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}}
 }
 
 // lacksRoom reports whether a partition needs another replica, for which no node has room.

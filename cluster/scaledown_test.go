@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -32,7 +33,7 @@ func awaitMembers(t *testing.T, nodes []*peer) {
 	t.Helper()
 	eventually(t, time.Minute, "the cluster settles", func() string {
 		s, voters := nodes[0].Meta(), nodes[0].metadata.electorate()
-		if len(s.Nodes) != len(nodes) || len(voters) != metaVoters(len(nodes)) {
+		if len(s.Nodes) != len(nodes) || len(voters) != placement.VotesWanted(s, func(NodeID) bool { return true }) {
 			return fmt.Sprintf("members %v, voters %v", s.NodeIDs(), voters)
 		}
 		for _, n := range nodes {

@@ -30,6 +30,7 @@ type Status struct {
 	Data       *DataStatus       `json:"data,omitempty"`              // nil if no partition has a leader
 	Tolerance  *Tolerance        `json:"tolerance,omitempty"`         // nil from older releases
 	Capacity   *Capacity         `json:"capacity,omitempty"`          // nil until all nodes report their memory
+	Zones      []ZoneStatus      `json:"zones,omitempty"`             // empty if no node has a zone
 	Fenced     bool              `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
 	Costly     []CostlyWorkload  `json:"costly_workloads,omitempty"`
 	Split      *SplitStatus      `json:"split,omitempty"` // nil if the number of partitions is fixed

@@ -48,7 +48,7 @@ func (n *Node) Status(ctx context.Context) *Status {
 	g.nodes()
 	g.judge()
 	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
-	g.out.Split = g.split()
+	g.out.Split, g.out.Zones = g.split(), g.zones()
 	return g.out
 }
 

@@ -3,8 +3,10 @@ package cluster
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // Capacity estimates how much data the cluster can hold with its current placement, if the keys are
@@ -37,4 +39,15 @@ func (g *statusBuilder) capacityWith(partitions int64, carries func(NodeID) int)
 		}
 	}
 	return c
+}
+
+// noteNewestNode reports if the member that joined last adds no capacity.
+func (g *statusBuilder) noteNewestNode() {
+	if len(g.state.Nodes) == 0 {
+		return
+	}
+	newest := slices.MaxFunc(g.state.NodeIDs(), func(a, b NodeID) int { return cmp.Compare(g.state.Nodes[a].Number, g.state.Nodes[b].Number) })
+	if why := placement.WhyNoCapacity(g.state, g.memory(), newest); why != "" {
+		g.note("node %s adds no capacity, because %s", newest, why)
+	}
 }

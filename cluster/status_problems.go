@@ -226,6 +226,7 @@ func (g *statusBuilder) noteMemory() {
 
 func (g *statusBuilder) notes() {
 	g.noteMemory()
+	g.noteNewestNode()
 	protocols := map[uint32]bool{}
 	for _, n := range g.out.Nodes {
 		protocols[n.Protocol] = true

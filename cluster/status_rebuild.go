@@ -27,8 +27,25 @@ func (g *statusBuilder) judgeRoom() {
 			len(blocked), g.out.Count, ranges(blocked), nameNodes(sortedIDs(full)))
 	}
 	if len(unbalanced) > 0 {
-		g.note("%d of %d partitions (%s) are not moved to other nodes, because their keys cannot be evicted and do not fit there", len(unbalanced), g.out.Count, ranges(unbalanced))
+		g.note("%d of %d partitions (%s) are not moved to other nodes, because their keys do not fit there%s", len(unbalanced), g.out.Count, ranges(unbalanced), g.missingRoom())
 	}
+}
+
+// missingRoom returns the continuation of a note that says how much memory the postponed moves need, or "".
+func (g *statusBuilder) missingRoom() string {
+	var needs []string
+	where := ""
+	for _, s := range placement.Shortages(g.state, g.memory()) {
+		node := s.Node
+		if zone := g.state.Nodes[node].Zone; zone != "" {
+			node, where = node+" in zone "+zone, " to the same zone"
+		}
+		needs = append(needs, fmt.Sprintf("node %s needs room for %d MB more data", node, s.Bytes>>20+1))
+	}
+	if len(needs) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(needs, ", ") + ". Raise maxmemory there, or add nodes" + where + ". The moves resume when there is room"
 }
 
 // roomRemedy returns the ways to make room for the missing replicas, or "" if none lacks room.
@@ -48,14 +65,20 @@ func (g *statusBuilder) nodesWithoutRoom(id NodeID) []NodeID {
 	if g.state.Feature < meta.FeatureRelease7 {
 		return nil
 	}
+	return placement.NodesWithoutRoom(g.state, g.memory(), id)
+}
+
+// memory returns the measurements of the nodes that have replied.
+func (g *statusBuilder) memory() placement.Memory {
 	m := newMemory()
 	for node, a := range g.accounts {
 		m.Room[node] = a.Room.Room
 	}
 	for p, l := range g.led {
 		m.Pinned[p] = g.accounts[l.node].Room.Pinned[p]
+		m.Stored[p] = g.accounts[l.node].Room.Stored[p]
 	}
-	return placement.NodesWithoutRoom(g.state, m, id)
+	return m
 }
 
 // replacementRemedy is for an unreachable node whose replicas other nodes can take over.

@@ -39,7 +39,7 @@ func (g *statusBuilder) tolerance() *Tolerance {
 		return &Tolerance{Why: "one node of a two-node cluster is not a majority", Remedy: g.addNodesRemedy(1)}
 	case g.state.Replicas == 1:
 		return &Tolerance{Why: "each partition has only one replica", Remedy: "run CONFIG SET replicas 3"}
-	case g.state.Replicas == 2 && !g.survivorContinues():
+	case g.state.Replicas == 2 && !g.state.Arbitrates():
 		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
 	case g.state.Replicas == 2 && g.inFullStop():
 		return &Tolerance{Why: "an unreachable replica is not fenced while cached prepare-stop is in effect", Remedy: "run cached prepare-stop --undo"}
@@ -98,25 +98,21 @@ func (g *statusBuilder) fragileCause() string {
 	return ""
 }
 
-// survivorContinues reports whether the metadata group lets one of two replicas continue without the other.
-func (g *statusBuilder) survivorContinues() bool {
-	return g.state.Replicas == 2 && g.state.Feature >= meta.FeatureRelease6
-}
-
-// spareReplicas returns how many more replicas a partition can lose and remain available.
-func (g *statusBuilder) spareReplicas(p int) int {
+// spareReplicas returns how many more replicas a partition can lose and remain available, after the given nodes have failed.
+func (g *statusBuilder) spareReplicas(p int, lost ...NodeID) int {
 	voters, healthy := 0, 0
 	for i, r := range g.out.Partitions[p].Replicas {
 		role := g.state.Partitions[p].Replicas[i].Role
-		if role == meta.Learner || role == meta.Promoting || role == meta.Expelling && !r.Known {
+		fails := slices.Contains(lost, r.Node)
+		if role == meta.Learner || role == meta.Promoting && !fails || role == meta.Expelling && !r.Known {
 			continue
 		}
 		voters++
-		if g.replicaFault(r) == "" {
+		if g.replicaFault(r) == "" && !fails {
 			healthy++
 		}
 	}
-	if voters == 2 && g.survivorContinues() && !g.inFullStop() {
+	if voters == 2 && g.state.Arbitrates() && !g.inFullStop() {
 		return healthy - 1
 	}
 	return healthy - (voters/2 + 1)

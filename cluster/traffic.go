@@ -97,8 +97,8 @@ func (c *controller) preferredLeaders() map[int]NodeID {
 		return nil
 	}
 	preferred, s := map[int]NodeID{}, c.node.Meta()
-	for p, a := range c.affinities {
-		if node := cmp.Or(s.Anchor(p), a.Node); node != "" {
+	for p := range c.affinities {
+		if node := placement.DesiredLeader(s, c.affinities, p, ""); node != "" {
 			preferred[p] = node
 		}
 	}

@@ -120,6 +120,9 @@ func (s *State) unassign(c *Command) error {
 	}
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(r Replica) bool { return r.Node == c.ID })
 	p.Config = max(p.Config, c.Config)
+	if s.Feature >= FeatureRelease9 {
+		p.NoRoom = "" // a postponed move does not mean that the replacement lacks room
+	}
 	return nil
 }
 

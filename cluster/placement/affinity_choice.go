@@ -104,8 +104,7 @@ func (c *leaderChooser) transactional(p int) bool {
 }
 
 func (c *leaderChooser) eligible(p int, node NodeID) bool {
-	r := c.state.Partitions[p].Find(node)
-	return r != nil && r.Role == meta.Voter && !c.state.Dead(r) && c.mayLead(node)
+	return c.eligibility(p, node) >= suitable
 }
 
 // linkedSet returns, in ascending order, first and the partitions without a favored node that transactions connect to it.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +21,7 @@ const (
 	contactGrace = 300 * time.Millisecond
 	// successorWait is how long partitions keep a failed anchor if no other node can lead them all.
 	successorWait = 5 * time.Second
-	// activeFor is how long after its last transaction a partition must move with the others of its anchor.
+	// activeFor is how long after its last transaction a partition moves with the others of its anchor, if it can.
 	activeFor = time.Minute
 )
 
@@ -34,6 +35,7 @@ type GatherRequest struct {
 // so a new controller starts with the zero value.
 type Gatherer struct {
 	recent   []pastRequest // those of the last gatherWithin
+	granted  []pastRequest // likewise; the traffic reports may not show their transactions yet
 	lastUsed []time.Time   // by partition, when a transaction was last reported
 
 	failing    onsets // anchors that cannot lead their partitions
@@ -111,7 +113,8 @@ func (m *Gatherer) begin(s *meta.State, o *Observations, now time.Time, window t
 			m.lastUsed[p] = now
 		}
 	}
-	m.recent = slices.DeleteFunc(m.recent, func(r pastRequest) bool { return now.Sub(r.at) > gatherWithin })
+	expired := func(r pastRequest) bool { return now.Sub(r.at) > gatherWithin }
+	m.recent, m.granted = slices.DeleteFunc(m.recent, expired), slices.DeleteFunc(m.granted, expired)
 	return g
 }
 
@@ -131,10 +134,9 @@ func (g *gathering) anchor(set []int, node NodeID) {
 }
 
 // canLead reports whether the node may lead all the partitions, and no leader has lost contact with it.
-// Leaders notice a crash several seconds before the controller does.
 func (g *gathering) canLead(node NodeID, set []int) bool {
 	return !slices.ContainsFunc(set, func(p int) bool {
-		return !g.eligible(p, node) || slices.ContainsFunc(g.group(p).Servers, func(s Server) bool { return s.Node == node && !s.Contact })
+		return g.eligibility(p, node) < reachable
 	})
 }
 
@@ -145,12 +147,13 @@ func (g *gathering) bestAnchor(set []int) (best NodeID) {
 		if !g.canLead(node, set) {
 			continue
 		}
-		var anchored, led int
+		var claimed, anchored, led int
 		for _, p := range set {
+			claimed += oneIf(g.claimedElsewhere(p, node))
 			anchored += oneIf(g.anchors[p] == node)
 			led += oneIf(g.group(p).Leader == node)
 		}
-		if rank := []int{anchored, oneIf(g.receivesMost(node, set)), led}; slices.Compare(rank, bestRank) > 0 {
+		if rank := []int{-claimed, anchored, oneIf(g.receivesMost(node, set)), led}; slices.Compare(rank, bestRank) > 0 {
 			best, bestRank = node, rank
 		}
 	}
@@ -190,13 +193,15 @@ func (g *gathering) grant(r GatherRequest) NodeID {
 	if !r.Urgent && !g.recurs(set) {
 		return ""
 	}
-	set = g.withActivePeers(set)
-	node := g.bestAnchor(set)
-	if node == "" || slices.ContainsFunc(set, func(p int) bool { return g.claimedElsewhere(p, node) }) {
+	node := g.gather(g.withActivePeers(set))
+	if node == "" {
+		node = g.gather(g.withLinkedPeers(set))
+	}
+	if node == "" {
 		return ""
 	}
-	g.anchor(set, node)
-	if slices.ContainsFunc(set, func(p int) bool { return g.group(p).Leader != node && !g.state.Partitions[p].Resting() }) {
+	g.granted = append(g.granted, pastRequest{set, g.now})
+	if slices.ContainsFunc(g.anchoredAt(node), func(p int) bool { return g.group(p).Leader != node && !g.state.Partitions[p].Resting() }) {
 		return "" // a resync delays the transfer, so the transaction should not wait
 	}
 	return node
@@ -209,8 +214,8 @@ func (g *gathering) recurs(set []int) bool {
 	return len(same) >= GatherCount && g.now.Sub(same[0].at) >= GatherSpan
 }
 
-// withActivePeers adds the recently used partitions that share an anchor with the set. Two workloads
-// would otherwise keep taking a common partition from each other.
+// withActivePeers adds the recently used partitions that share an anchor with the set. Moving them
+// too keeps a workload gathered while it pauses.
 func (g *gathering) withActivePeers(set []int) []int {
 	shared := map[NodeID]bool{}
 	for _, p := range set {
@@ -220,4 +225,35 @@ func (g *gathering) withActivePeers(set []int) []int {
 		_, requested := slices.BinarySearch(set, p)
 		return !requested && (!shared[g.anchors[p]] || g.now.Sub(g.lastUsed[p]) > activeFor)
 	})
+}
+
+// withLinkedPeers adds the partitions that running transactions use together with the set, under the same anchor.
+// Two workloads would otherwise keep taking a common partition from each other.
+func (g *gathering) withLinkedPeers(set []int) []int {
+	set = slices.Clone(set)
+	for i := 0; i < len(set); i++ {
+		p := set[i]
+		peers := slices.Sorted(maps.Keys(g.demand[p].links))
+		for _, r := range g.granted {
+			if slices.Contains(r.partitions, p) {
+				peers = append(peers, r.partitions...)
+			}
+		}
+		for _, q := range peers {
+			if g.anchors[p] != "" && g.anchors[q] == g.anchors[p] && !slices.Contains(set, q) {
+				set = append(set, q)
+			}
+		}
+	}
+	return set
+}
+
+// gather anchors the partitions on one node and returns it. It returns "" if no node may lead them all.
+func (g *gathering) gather(set []int) NodeID {
+	node := g.bestAnchor(set)
+	if node == "" || slices.ContainsFunc(set, func(p int) bool { return g.claimedElsewhere(p, node) }) {
+		return ""
+	}
+	g.anchor(set, node)
+	return node
 }

@@ -111,14 +111,7 @@ func TestCPUShortageSpreadsLeadersUnlessTransactionsNeedThem(t *testing.T) {
 
 func TestCompetingWorkloadsDoNotTakeLeadersFromEachOther(t *testing.T) {
 	l := newAnchorLab(t, 6)
-	requests := make([]GatherRequest, 2)
-	for p, part := range l.state.Partitions { // both sets have partition 0
-		for i := range requests {
-			if part.Find(l.state.Partitions[0].Replicas[i].Node) != nil {
-				requests[i].Partitions = append(requests[i].Partitions, p)
-			}
-		}
-	}
+	requests := l.competingRequests()
 	both := GatherRequest{Partitions: slices.Concat(requests[0].Partitions, requests[1].Partitions), Urgent: true}
 	if got := l.tick(1, nil, both); got[0] != "" {
 		t.Fatalf("%s cannot lead %v", got[0], both.Partitions)
@@ -131,4 +124,32 @@ func TestCompetingWorkloadsDoNotTakeLeadersFromEachOther(t *testing.T) {
 	busy := withTransactions(l.plain(100, 100, 100), 200, requests[1].Partitions...)
 	l.tick(30, busy, requests...)
 	l.wantLeads(l.state.Partitions[0].Replicas[1].Node, 8, 8)
+}
+
+// competingRequests returns two overlapping sets of partitions that no node stores together.
+func (l *anchorLab) competingRequests() []GatherRequest {
+	requests := make([]GatherRequest, 2)
+	for p, part := range l.state.Partitions { // both sets have partition 0
+		for i := range requests {
+			if part.Find(l.state.Partitions[0].Replicas[i].Node) != nil {
+				requests[i].Partitions = append(requests[i].Partitions, p)
+			}
+		}
+	}
+	return requests
+}
+
+func TestOnlyARunningWorkloadDelaysGathering(t *testing.T) {
+	for _, running := range []bool{false, true} {
+		l := newAnchorLab(t, 6)
+		requests := l.competingRequests()
+		traffic := withTransactions(l.plain(1, 1, 1), 5, requests[0].Partitions...)
+		l.tick(4, traffic, requests[0])
+		if l.tick(30, traffic); !running {
+			traffic = withTransactions(l.plain(1, 1, 1), 5, requests[1].Partitions...)
+		}
+		if got := l.tick(GatherCount, traffic, requests[1]); (got[0] == "") != running {
+			t.Errorf("first workload running: %v; the second one gets the anchor %q", running, got[0])
+		}
+	}
 }

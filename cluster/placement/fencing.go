@@ -96,10 +96,8 @@ func (v *view) fenced() (Step, bool) {
 	case r.Node != v.group.Leader:
 		return v.order(Expel, *r, why)
 	default:
-		for _, to := range v.part.VotersExcept(r.Generation) {
-			if s := v.server(&to); s != nil && s.Voter && v.seen.Nodes[to.Node].MayLead {
-				return v.order(Transfer, to, why)
-			}
+		if to := v.successor(v.led(), lastResort); to != nil {
+			return v.order(Transfer, *to, why)
 		}
 	}
 	return Step{}, false
@@ -130,7 +128,7 @@ func (v *view) unhealthy() (Step, bool) {
 			continue
 		}
 		if r.Node == v.group.Leader {
-			if to := v.successor(r.Node); to != nil {
+			if to := v.successor(v.led(), ready); to != nil {
 				return v.order(Transfer, *to, whyUnhealthy)
 			}
 		} else if v.mayLead(v.group.Leader) && v.quorumWithout(r.Node, r.Generation) {

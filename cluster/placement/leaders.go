@@ -6,12 +6,6 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
-func (pl *planner) mayLead(id NodeID) bool {
-	n := pl.state.Nodes[id]
-	h, known := pl.seen.Nodes[id]
-	return n != nil && n.State == meta.Active && (!known || (h.Alive && h.MayLead && !h.Unhealthy))
-}
-
 // led counts the partitions that each node leads.
 func (pl *planner) led() map[NodeID]int {
 	led := map[NodeID]int{}
@@ -34,15 +28,6 @@ func (pl *planner) incoming() map[NodeID]int {
 		}
 	}
 	return taking
-}
-
-// fitter says whether a should lead rather than b: a node that is being filled is busy
-// with that, and clients would wait for it; of others, the one that leads less.
-func (pl *planner) fitter(a, b NodeID, led map[NodeID]int) bool {
-	if x, y := pl.taking[a] > 0, pl.taking[b] > 0; x != y {
-		return y
-	}
-	return led[a] < led[b]
 }
 
 // counted says whether it is known who leads what. Of a leader that was not heard of lately
@@ -72,13 +57,9 @@ func (pl *planner) balanceLeaders() {
 			continue
 		}
 		v := &view{pl, p, part, g}
-		to, forTraffic := v.nextLeader(led, counted)
+		to, why := v.nextLeader(led, counted)
 		if to == nil {
 			continue
-		}
-		why := "balancing leaders"
-		if forTraffic {
-			why = "following the traffic"
 		}
 		led[g.Leader]--
 		led[to.Node]++
@@ -88,49 +69,28 @@ func (pl *planner) balanceLeaders() {
 	}
 }
 
+// DesiredLeader returns the node on which the traffic wants the leader of partition p, or "" if the
+// leader is free to be balanced. current is the present leader, or "" to ignore it.
+func DesiredLeader(s *meta.State, affinities []Affinity, p int, current NodeID) NodeID {
+	if anchor := s.Anchor(p); anchor != "" || p >= len(affinities) {
+		return anchor
+	}
+	return affinities[p].Preferred(current)
+}
+
 // nextLeader returns the replica that should take over the leadership now, or nil.
-func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *meta.Replica, forTraffic bool) {
-	leader, anchor := v.group.Leader, v.state.Anchor(v.p)
-	if to = v.part.Find(anchor); to != nil && v.canTakeOver(to) && (!v.seen.Streaming || !v.mayLead(leader)) {
-		return to, true
+func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *meta.Replica, why string) {
+	leader := v.group.Leader
+	desired := DesiredLeader(v.state, v.seen.Affinities, v.p, leader)
+	switch to = v.successor(led, ready); {
+	case to == nil:
+	case !v.mayLead(leader):
+		return to, "the leader's node must not lead"
+	case v.seen.Streaming || v.awaitsReplicas(to.Node):
+	case to.Node == desired:
+		return to, "following the traffic"
+	case desired == "" && counted && led[leader]-led[to.Node] >= 2:
+		return to, "balancing leaders"
 	}
-	if !v.mayLead(leader) {
-		return v.lighter(led), false
-	}
-	if v.seen.Streaming || anchor != "" {
-		return nil, false
-	}
-	if v.p < len(v.seen.Affinities) {
-		if node := v.seen.Affinities[v.p].Preferred(leader); node != "" {
-			if to = v.part.Find(node); to == nil || !v.canTakeOver(to) || v.taking[node] > 0 {
-				return nil, false
-			}
-			return to, true
-		}
-	}
-	if to = v.lighter(led); to == nil || !counted || led[leader]-led[to.Node] < 2 || v.taking[to.Node] > 0 {
-		return nil, false
-	}
-	return to, false
-}
-
-// canTakeOver reports whether r is a follower that can become the leader without delay.
-func (v *view) canTakeOver(r *meta.Replica) bool {
-	s := v.server(r)
-	return r.Node != v.group.Leader && s != nil && s.Voter && s.CaughtUp && s.Contact && !v.state.Dead(r) && v.mayLead(r.Node)
-}
-
-// lighter is the replica whose node is the fittest by the counts given.
-func (v *view) lighter(led map[NodeID]int) *meta.Replica {
-	var best *meta.Replica
-	for i := range v.part.Replicas {
-		r := &v.part.Replicas[i]
-		if !v.canTakeOver(r) {
-			continue
-		}
-		if best == nil || v.fitter(r.Node, best.Node, led) {
-			best = r
-		}
-	}
-	return best
+	return nil, ""
 }

@@ -133,7 +133,7 @@ func Plan(s *meta.State, o *Observations) []Step {
 			}
 		}
 	}
-	pl.desired = pl.place()
+	pl.placeWithinRoom()
 	pl.taking = pl.incoming()
 	pl.urgent = pl.hasUrgentMoves()
 	pl.silences()
@@ -151,7 +151,9 @@ func Plan(s *meta.State, o *Observations) []Step {
 type planner struct {
 	state    *meta.State
 	seen     *Observations
-	desired  [][]NodeID
+	ideal    [][]NodeID // the placement if all replicas fit
+	desired  [][]NodeID // the placement within the limits
+	limits   ring.Limits
 	fills    map[NodeID]int
 	taking   map[NodeID]int // replicas that are still to come to a node, or are being filled
 	assigned map[int]NodeID // the new replicas of this plan, by partition
@@ -212,7 +214,7 @@ func (pl *planner) found() []Step {
 
 // place asks the ring, which keeps what is first in each row: replicas that are
 // meant to stay, then those meant to leave, which come back if their substitutes failed.
-func (pl *planner) place() [][]NodeID {
+func (pl *planner) place(limits ring.Limits) [][]NodeID {
 	s := pl.state
 	current := make([][]NodeID, len(s.Partitions))
 	for p, part := range s.Partitions {
@@ -229,15 +231,16 @@ func (pl *planner) place() [][]NodeID {
 	if s.CanSplit() {
 		keepParentInPlace(nodes, current[0])
 	}
-	return ring.Place(len(s.Partitions), s.Replicas, nodes, current)
+	return ring.PlaceWithin(len(s.Partitions), s.Replicas, nodes, current, limits)
 }
 
-// Desired is where the ring wants the partitions' replicas.
+// Desired is where the ring wants the partitions' replicas if all of them fit. It depends only on the
+// metadata, so all nodes agree on it. Partition.NoRoom marks the partitions that stay elsewhere.
 func Desired(s *meta.State) [][]NodeID {
 	if !s.Born() {
 		return nil
 	}
-	return (&planner{state: s, seen: &Observations{}}).place()
+	return (&planner{state: s, seen: &Observations{}}).place(ring.Limits{})
 }
 
 // partition finds the next step of one partition: what is safest and most

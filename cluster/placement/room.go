@@ -4,10 +4,11 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/ring"
 )
 
-// This file keeps a new replica off a node that has no room for it. Eviction makes room for all other
-// data, so only pinned bytes count: those that the eviction policies may not evict.
+// This file keeps a new replica off a node that cannot hold it even after evictions. Only pinned bytes
+// count here: those that the eviction policies may not evict. space.go avoids the evictions.
 
 // headroomShare: a node that cannot take all of its replicas keeps 1/headroomShare of its capacity
 // free for writes. Filling it would stop the writes without making the cluster fully redundant.
@@ -23,12 +24,13 @@ type Room struct {
 type Memory struct {
 	Room   map[NodeID]Room // of the nodes that have reported
 	Pinned map[int]int64   // by partition, from its last leader
+	Stored map[int]int64   // like Pinned, but including the evictable keys; since meta.FeatureRelease9
 }
 
 // NodesWithoutRoom returns the nodes that could not hold their share of the replicas if the given node were replaced.
 func NodesWithoutRoom(s *meta.State, m Memory, replaced NodeID) []NodeID {
 	pl := &planner{state: s, seen: &Observations{Memory: m, Nodes: map[NodeID]Health{replaced: {}}}}
-	pl.desired = pl.place()
+	pl.desired = pl.place(ring.Limits{})
 	return slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return !pl.mayCarry(id) || pl.shareFits(id) })
 }
 
@@ -36,7 +38,7 @@ func NodesWithoutRoom(s *meta.State, m Memory, replaced NodeID) []NodeID {
 // those of the further replicas that the ring wants on it.
 func (pl *planner) pinnedOn(id NodeID) (held, wanted int64) {
 	for p, bytes := range pl.seen.Memory.Pinned { // order: summed
-		if r := pl.state.Partitions[p].Find(id); r != nil && !pl.state.Dead(r) || pl.assigned[p] == id {
+		if pl.holds(p, id) {
 			held += bytes
 		} else if slices.Contains(pl.desired[p], id) {
 			wanted += bytes
@@ -80,6 +82,14 @@ func (v *view) fitsWithHeadroom(id NodeID) bool {
 // roomFor returns the node that gets the replica which the ring wants on id, or "" if none has room.
 // It returns false while reports are missing.
 func (v *view) roomFor(id NodeID, want []NodeID) (target NodeID, known bool) {
+	if v.measuresSpace() && v.hasAllReplicas(v.p) {
+		if _, reported := v.seen.Memory.Room[id]; !reported || len(v.seen.Memory.Stored) < len(v.state.Partitions) && !v.counted() {
+			return "", false
+		}
+		if room, limited := v.limits.Room[id]; limited && v.storedOn(id)+v.limits.Sizes[v.p] > room {
+			return "", true // other replicas must leave the node first
+		}
+	}
 	// Retired nodes exit at their deadline, and the partition would lose its majority.
 	if v.state.Feature < meta.FeatureRelease7 || v.seen.Memory.Pinned[v.p] == 0 || v.state.PartitionNeedsRetired(v.part) {
 		return id, true
@@ -90,7 +100,7 @@ func (v *view) roomFor(id NodeID, want []NodeID) (target NodeID, known bool) {
 	if v.shareFits(id) {
 		return id, true
 	}
-	staying := slices.DeleteFunc(slices.Clone(v.part.Replicas), func(r meta.Replica) bool { return !v.mayCarry(r.Node) || v.state.Dead(&r) })
+	staying := v.staying(v.p)
 	if len(staying) >= len(want) { // the move would only balance the nodes
 		return "", true
 	}
@@ -108,9 +118,9 @@ func (v *view) roomFor(id NodeID, want []NodeID) (target NodeID, known bool) {
 
 // noteNoRoom records the node that has no room for the partition's next replica, or "" if there is none.
 func (v *view) noteNoRoom(id NodeID) (Step, bool) {
-	why := "the partition's keys cannot be evicted, and do not fit into the node's maxmemory"
+	why := "the partition's keys do not fit into the node's maxmemory"
 	if id == "" {
-		why = "the partition no longer waits for a replica"
+		why = "the partition no longer waits for room"
 	}
 	return Step{Action: Commit, Why: why, Command: meta.Command{Kind: meta.SetNoRoom, Partition: v.p, Epoch: v.part.Epoch, ID: id}}, v.part.NoRoom != id
 }

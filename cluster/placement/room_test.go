@@ -31,7 +31,7 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		if s.Nodes["c"].Silent = true; x.complete {
 			delete(s.Nodes, "c")
 		}
-		o := &Observations{DeadAfter: time.Minute, Memory: Memory{map[NodeID]Room{"b": x.room}, map[int]int64{0: x.pinned, 1: x.pinned}}}
+		o := &Observations{DeadAfter: time.Minute, Memory: Memory{Room: map[NodeID]Room{"b": x.room}, Pinned: map[int]int64{0: x.pinned, 1: x.pinned}}}
 		for p := range uint64(2) {
 			o.Partitions = append(o.Partitions, Group{Leader: "a", Epoch: 1, Servers: []Server{{"a", p + 1, true, true, true}}})
 		}

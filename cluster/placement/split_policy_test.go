@@ -36,7 +36,7 @@ func TestDecideSplit(t *testing.T) {
 		"a node is shutting down": {SplitNoSpare, []func(){func() { s.Nodes["c"].Stopped = true }}},
 	} {
 		s, _ = sealedState(t)
-		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: []Group{{Leader: "a"}}, Memory: Memory{map[NodeID]Room{}, map[int]int64{}}}
+		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: []Group{{Leader: "a"}}, Memory: Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}}}
 		usage, delayOver = map[NodeID]Usage{}, false
 		for _, id := range s.NodeIDs() {
 			o.Nodes[id], o.Memory.Room[id], usage[id] = Health{Alive: true}, Room{90 << 20, 100 << 20}, Usage{}

@@ -97,7 +97,7 @@ func (v *view) expelling() (Step, bool) {
 		case s.Voter && !v.mayGo(r):
 			continue
 		case r.Node == v.group.Leader:
-			if to := v.successor(r.Node); to != nil {
+			if to := v.successor(v.led(), ready); to != nil {
 				return v.order(Transfer, *to, "the leader's replica is being moved")
 			}
 		default:
@@ -239,7 +239,7 @@ func (v *view) leaving() (Step, bool) {
 		if r.Node != v.group.Leader {
 			return v.commit(meta.SetRole, r, meta.Expelling, "the replica has moved to another node")
 		}
-		if to := v.successor(r.Node); to != nil {
+		if to := v.successor(v.led(), ready); to != nil {
 			return v.order(Transfer, *to, "the leader's replica is being moved")
 		}
 	}
@@ -299,35 +299,14 @@ func (v *view) quorumWithout(node NodeID, generation uint64) bool {
 	return voters > 0 && healthy >= voters/2+1
 }
 
-// successor picks who could lead instead: a caught-up voter that stays, of the
-// fittest node.
-func (v *view) successor(not NodeID) *meta.Replica {
-	var best *meta.Replica
-	led := v.led()
-	for i := range v.part.Replicas {
-		r := &v.part.Replicas[i]
-		if r.Node == not || r.Role != meta.Voter || v.state.Dead(r) || !v.mayLead(r.Node) {
-			continue
-		}
-		s := v.server(r)
-		if s == nil || !s.Voter || !s.CaughtUp || !s.Contact {
-			continue
-		}
-		if r.Node == v.state.Anchor(v.p) {
-			return r
-		}
-		if best == nil || v.fitter(r.Node, best.Node, led) {
-			best = r
-		}
-	}
-	return best
-}
-
 // begin starts a change towards the desired place, if the group is at rest.
 func (v *view) begin() (Step, bool) {
 	want := v.desired[v.p]
 	if len(want) == 0 || v.seen.Paused {
 		return Step{}, false
+	}
+	if pinned, reported := v.seen.Memory.Pinned[v.p]; v.part.NoRoom != "" && reported && pinned == 0 && !v.hasAllReplicas(v.p) {
+		return v.noteNoRoom("") // the move is no longer optional, and evictions can make room
 	}
 	for _, id := range want {
 		switch r := v.part.Find(id); {
@@ -343,7 +322,7 @@ func (v *view) begin() (Step, bool) {
 			return v.commit(meta.SetRole, r, meta.Leaving, "the replica is moving to another node")
 		}
 	}
-	return v.noteNoRoom("")
+	return v.noteNoRoom(v.postponed())
 }
 
 func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
@@ -367,7 +346,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 	}
 	c := meta.Command{Kind: meta.Assign, Partition: v.p, Epoch: v.part.Epoch, ID: target}
 	if len(v.part.Replicas) >= v.state.Replicas {
-		c.Replaces = v.replaced(want)
+		c.Replaces = v.replaced(want, target)
 	}
 	v.fills[target]++
 	v.assigned[v.p] = target
@@ -378,19 +357,29 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 	return Step{Action: Commit, Command: c, Why: why}, true
 }
 
-// replaced names the voter that a new replica stands in for, or "".
-func (v *view) replaced(want []NodeID) NodeID {
-	for i := range v.part.Replicas {
-		r := &v.part.Replicas[i]
+// replaced returns the voter that a new replica on target replaces, or "". The partition's next move may have
+// to wait for room, so this one frees a node that must be vacated, or else the most crowded zone.
+func (v *view) replaced(want []NodeID, target NodeID) (node NodeID) {
+	zones := map[string]int{zoneOf(v.state, target): 1}
+	for _, r := range v.part.Replicas {
 		if r.Role == meta.Leaving || r.Role == meta.Expelling {
 			return ""
 		}
+		zones[zoneOf(v.state, r.Node)]++
 	}
-	for i := range v.part.Replicas {
-		r := &v.part.Replicas[i]
-		if r.Role == meta.Voter && !slices.Contains(want, r.Node) {
-			return r.Node
+	var best []int
+	for _, r := range v.part.Replicas {
+		rank := []int{oneIf(!v.mayCarry(r.Node)), zones[zoneOf(v.state, r.Node)]}
+		if r.Role == meta.Voter && !slices.Contains(want, r.Node) && slices.Compare(rank, best) > 0 {
+			node, best = r.Node, rank
 		}
+	}
+	return node
+}
+
+func zoneOf(s *meta.State, id NodeID) string {
+	if n := s.Nodes[id]; n != nil {
+		return n.Zone
 	}
 	return ""
 }

@@ -64,7 +64,7 @@ func (pl *placement) relieve(taker int) bool {
 func (pl *placement) gift(giver, taker int) int {
 	best, bestHash := -1, uint64(0)
 	for _, p := range pl.carried[giver] {
-		if slices.Contains(pl.table[p], taker) || !pl.mayMove(p, giver, taker) {
+		if slices.Contains(pl.table[p], taker) || !pl.mayMove(p, giver, taker) || !pl.fits(p, taker) {
 			continue
 		}
 		if h := hash(pl.nodes[taker].ID, uint64(p)<<1|1); best < 0 || h > bestHash {

@@ -43,6 +43,7 @@ type placement struct {
 	nodes   []Node // in order of ID
 	zone    []int  // of each node
 	zones   int
+	limits  Limits
 	table   [][]int // partition -> nodes
 	carried [][]int // node -> partitions
 	points  []point // sorted
@@ -53,15 +54,22 @@ type placement struct {
 // len(nodes)) of them. current is what is, most wanted first, or nil; nodes that
 // are no members are left out of it.
 func Place(partitions, replicas int, nodes []Node, current [][]NodeID) [][]NodeID {
+	return PlaceWithin(partitions, replicas, nodes, current, Limits{})
+}
+
+// PlaceWithin is Place for nodes with limited room. It moves a replica only to a node that has room for it.
+// A missing replica goes to a node without room only if no node has any.
+func PlaceWithin(partitions, replicas int, nodes []Node, current [][]NodeID, limits Limits) [][]NodeID {
 	replicas = min(replicas, len(nodes))
 	if replicas == 0 {
 		return make([][]NodeID, partitions)
 	}
 	pl := newPlacement(partitions, replicas, nodes)
+	pl.limits = limits
 	pl.keep(replicas, current)
 	for p := range pl.table {
 		for len(pl.table[p]) < replicas {
-			pl.add(p, pl.walk(p))
+			pl.add(p, pl.walk(p, pl.candidates(p)))
 		}
 	}
 	pl.spread()
@@ -147,15 +155,15 @@ func (pl *placement) inZone(p, zone int) int {
 
 // walk picks a node for one more copy of p: of the least crowded zone, the
 // first clockwise that has room, else the least loaded.
-func (pl *placement) walk(p int) int {
-	crowd := pl.leastCrowd(p)
+func (pl *placement) walk(p int, allowed filter) int {
+	crowd := pl.leastCrowd(p, allowed)
 	fallback := -1
 	start, _ := slices.BinarySearchFunc(pl.points, hash("partition", uint64(p)), func(a point, h uint64) int {
 		return cmp.Compare(a.hash, h)
 	})
 	for i := range pl.points {
 		n := pl.points[(start+i)%len(pl.points)].node
-		if slices.Contains(pl.table[p], n) || pl.inZone(p, pl.zone[n]) > crowd {
+		if slices.Contains(pl.table[p], n) || pl.inZone(p, pl.zone[n]) > crowd || !allowed(p, n) {
 			continue
 		}
 		if len(pl.carried[n]) < pl.share[n] {
@@ -168,12 +176,12 @@ func (pl *placement) walk(p int) int {
 	return fallback
 }
 
-// leastCrowd is the smallest number of p's copies in any zone that still has a
-// node without one.
-func (pl *placement) leastCrowd(p int) int {
+// leastCrowd is the smallest number of p's copies in any zone that still has an
+// allowed node without one. It is len(pl.nodes) if there is no such node.
+func (pl *placement) leastCrowd(p int, allowed filter) int {
 	least := len(pl.nodes)
 	for n, zone := range pl.zone {
-		if !slices.Contains(pl.table[p], n) {
+		if !slices.Contains(pl.table[p], n) && allowed(p, n) {
 			least = min(least, pl.inZone(p, zone))
 		}
 	}
@@ -199,9 +207,9 @@ func (pl *placement) spreadOne(p int) bool {
 			crowded, most = n, c
 		}
 	}
-	if pl.leastCrowd(p)+1 >= most {
+	if pl.leastCrowd(p, pl.accepts)+1 >= most {
 		return false
 	}
-	pl.move(p, crowded, pl.walk(p))
+	pl.move(p, crowded, pl.walk(p, pl.accepts))
 	return true
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -255,12 +256,14 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 		d.warn("cluster", "finish the upgrade; new features are enabled once all nodes support them", "nodes are running %d different releases", len(releases))
 	}
 	switch {
+	case nowhere > 0 && len(zones) > 1 && s.Feature < meta.FeatureRelease9:
+		d.warn("cluster", zoneRemedy(s, len(zones)), "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case nowhere > 0 && len(zones) > 1:
 		d.warn("cluster", "add --zone NAME to each node that has no zone. Restart one node at a time, and only while cached status reports that the cluster tolerates a node failure", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
-	case len(zones) > 1 && len(zones) < s.Copies:
-		d.warn("cluster", "set --zone on each node, and use at least as many zones as there are replicas per partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
+	case len(zones) > 1 && len(zones) < s.Copies && s.Zones == nil: // an older release
+		d.warn("cluster", zoneRemedy(s, len(zones)), "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:
-		d.ok("cluster", "%d zones", len(zones))
+		d.zones(s, len(zones))
 	}
 }
 

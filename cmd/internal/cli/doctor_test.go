@@ -7,6 +7,7 @@ import (
 	"testing/fstest"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -85,12 +86,17 @@ func TestAClusterIsJudged(t *testing.T) {
 		reached func(string) error
 		want    []string
 	}{
-		"healthy":      {func(*cluster.Status) {}, open, nil},
-		"clock":        {func(s *cluster.Status) { s.Nodes[1].ClockOff = -0.3 }, open, []string{"the clock of nb is off by -300ms"}},
-		"releases":     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 different releases"}},
-		"zones":        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
-		"copies":       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
-		"own problems": {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
+		"healthy":                      {func(*cluster.Status) {}, open, nil},
+		"clock":                        {func(s *cluster.Status) { s.Nodes[1].ClockOff = -0.3 }, open, []string{"the clock of nb is off by -300ms"}},
+		"releases":                     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 different releases"}},
+		"zones":                        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
+		"copies":                       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
+		"own problems":                 {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
+		"two zones before the upgrade": {func(s *cluster.Status) { s.Nodes[2].Zone = "a" }, open, []string{"upgrade all nodes before you change the zones"}},
+		"two zones": {func(s *cluster.Status) {
+			s.Nodes[2].Zone, s.Feature = "a", meta.FeatureRelease9
+			s.Zones = []cluster.ZoneStatus{{Zone: "a", Why: "x"}, {Zone: "b", Survives: true}}
+		}, open, []string{"does not survive the loss of zone a, because x | add nodes with --zone NAME in a third zone"}},
 		"costly workloads": {func(s *cluster.Status) {
 			s.Costly = []cluster.CostlyWorkload{
 				{Workload: cluster.Workload{Kind: "script", Name: "0a1b"}, Partitions: 16},

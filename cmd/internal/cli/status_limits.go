@@ -5,12 +5,16 @@ import (
 	"io"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // writeLimits writes the failure tolerance and the capacity. Older releases report neither.
 func writeLimits(w io.Writer, s *cluster.Status) {
 	if s.Tolerance != nil {
 		fmt.Fprintf(w, "failures    %s\n", describeTolerance(s.Tolerance))
+	}
+	for _, z := range s.Zones {
+		fmt.Fprintf(w, "zone        %s\n", describeZone(z))
 	}
 	if c := s.Capacity; c != nil && len(c.LimitedBy) > 0 {
 		limit := "node " + c.LimitedBy[0]
@@ -43,5 +47,45 @@ func (d *diagnosis) tolerance(t *cluster.Tolerance) {
 		d.warn("cluster", t.Remedy, "%s", describeTolerance(t))
 	default:
 		d.ok("cluster", "%s", describeTolerance(t))
+	}
+}
+
+func describeZone(z cluster.ZoneStatus) string {
+	name := "zone " + z.Zone
+	if z.Zone == "" {
+		name = "the nodes without a zone"
+	}
+	if z.Survives {
+		return "the cluster survives the loss of " + name
+	}
+	return "the cluster does not survive the loss of " + name + ", because " + z.Why
+}
+
+// zoneRemedy returns the steps after which a cluster survives the loss of any zone.
+func zoneRemedy(s *cluster.Status, zones int) string {
+	switch {
+	case s.Feature < meta.FeatureRelease9:
+		return "upgrade all nodes before you change the zones, because older releases evict keys to fill a new zone. Then run cached doctor again"
+	case zones < 3:
+		return "add nodes with --zone NAME in a third zone, until each zone has enough total maxmemory for its share of the data (docs/operate/sizing.md). Replicas move only when they fit"
+	case s.Copies == 1:
+		return "make sure that the nodes have room for three copies of the data, and then run CONFIG SET replicas 3"
+	case s.Copies == 4 && zones == 3:
+		return "add nodes in a fourth zone, or run CONFIG SET replicas 3"
+	}
+	return "fix the problems that cached status lists, and wait for its moves to finish. If the warning remains, add nodes to the smaller zones"
+}
+
+// zones warns about each zone whose loss would cause an outage.
+func (d *diagnosis) zones(s *cluster.Status, count int) {
+	survives := true
+	for _, z := range s.Zones {
+		if !z.Survives {
+			survives = false
+			d.warn("cluster", zoneRemedy(s, count), "%s", describeZone(z))
+		}
+	}
+	if survives {
+		d.ok("cluster", "%d zones", count)
 	}
 }

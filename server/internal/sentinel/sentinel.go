@@ -1,7 +1,7 @@
 // Package sentinel answers Redis Sentinel clients on sentinel-port.
 //
 // Every node serves every key, so any ready node could be called the master. Clients drop their connections
-// when the answer changes, however, so the cluster metadata records one designated node (designate.go).
+// when the answer changes, however, so the cluster metadata records one designated node (placement.SentinelView).
 // A goroutine derives a view from the metadata and publishes its changes (watch.go). Connections are
 // answered from that view without waiting (conn.go, commands.go).
 //

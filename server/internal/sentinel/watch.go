@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/slots"
 )
@@ -76,8 +77,8 @@ func (s *Service) awaitsSuccessor() bool {
 		return false
 	}
 	node := s.o.Member.Node()
-	now := situation{state: node.Meta(), responds: func(id cluster.NodeID) bool { return id != node.ID() && node.Responds(id) }}
-	return v.master.id == s.id() && now.firstCandidate() != ""
+	now := placement.SentinelView{State: node.Meta(), Responds: func(id cluster.NodeID) bool { return id != node.ID() && node.Responds(id) }}
+	return v.master.id == s.id() && now.FirstCandidate() != ""
 }
 
 // id returns the ID under which other nodes list this one.
@@ -150,12 +151,12 @@ func (w *watcher) announce(state *meta.State, ready bool) {
 }
 
 func (w *watcher) decide(state *meta.State) {
-	now := situation{state: state, metaLeader: w.node.MetaLeader(), failed: w.misses >= failedAfter, responds: w.node.Responds}
-	now.demoted = func(id cluster.NodeID) bool { return w.node.Health(id).Demoted }
+	now := placement.SentinelView{State: state, MetaLeader: w.node.MetaLeader(), Failed: w.misses >= failedAfter, Responds: w.node.Responds}
+	now.Demoted = func(id cluster.NodeID) bool { return w.node.Health(id).Demoted }
 	if partitions := w.node.Topology().Partitions; len(partitions) == 1 {
-		now.soleLeader = partitions[0].Leader
+		now.SoleLeader = partitions[0].Leader
 	}
-	if next := now.choice(); next != state.Designated.Node && now.decider() == w.node.ID() && w.node.ReachesMajority() {
+	if next := now.Choice(); next != state.Designated.Node && now.Decider() == w.node.ID() && w.node.ReachesMajority() {
 		w.propose(meta.Command{Kind: meta.Designate, ID: next, Generation: state.Nodes[next].Incarnation, Epoch: state.Designated.Epoch})
 	}
 }

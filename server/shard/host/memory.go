@@ -84,6 +84,11 @@ func (h *Host) Capacity() (capacity, ceiling int64) {
 // StoredBytes returns the approximate size of partition p. It takes no lock.
 func (h *Host) StoredBytes(p int) int64 { return h.Keyspace.PartitionSize(p) }
 
+// Occupied returns the bytes of partition p after compression.
+func (h *Host) Occupied(p int) int64 {
+	return max(h.Keyspace.PartitionSize(p)-h.Keyspace.PartitionSaved(p), 0)
+}
+
 // Pinned returns the bytes of partition p that its eviction policies may not evict, after compression.
 func (h *Host) Pinned(p int) (bytes int64) {
 	for _, g := range h.Keyspace.Groups() {
