@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"syscall"
 )
 
 // ClusterFolder begins the name of the folder in dir where a node of a cluster keeps who it is;
@@ -55,14 +57,7 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 		if o.path == "" || o.path[0] == '@' || err == nil { // Linux has sockets that are no files
 			continue
 		}
-		remedy := "set " + o.setting + " to another path" // for a file system that is read-only, a file where a folder should be
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			remedy = "create the directory, or " + remedy
-		case errors.Is(err, fs.ErrPermission):
-			remedy = fmt.Sprintf("give user ID %d write permission, or %s", os.Geteuid(), remedy)
-		}
-		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v", o.what, place, cause(err)), remedy)
+		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v", o.what, place, cause(err)), v.writeRemedy(o, err))
 		f.Value = "" // the problem names the path
 		if o.vital {
 			faults = append(faults, f)
@@ -71,6 +66,38 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 		}
 	}
 	return faults, warnings
+}
+
+// writeRemedy returns the fix for an output that cannot be written because of err.
+func (v view) writeRemedy(o output, err error) string {
+	var steps []string
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		steps = append(steps, "create the directory")
+	case errors.Is(err, fs.ErrPermission):
+		steps = append(steps, fmt.Sprintf("give user ID %d write permission", os.Geteuid()))
+	}
+	// The kernel reports a missing directory or permission first, even if the mount is also read-only.
+	if v.underSystemd() && (len(steps) > 0 || errors.Is(err, syscall.EROFS)) {
+		dir := filepath.Dir(o.path)
+		if o.setting == "dir" {
+			dir = v.string("dir")
+		}
+		if abs, err := filepath.Abs(dir); err == nil {
+			dir = abs
+		}
+		steps = append(steps, "make sure that the systemd unit has ReadWritePaths="+dir+" (systemctl edit; the directory must exist)")
+	}
+	move := "set " + o.setting + " to another path"
+	if len(steps) == 0 {
+		return move
+	}
+	return strings.Join(steps, " and ") + ", or " + move
+}
+
+func (v view) underSystemd() bool {
+	how := v.string("supervised")
+	return how == "systemd" || how == "auto" && os.Getenv("NOTIFY_SOCKET") != ""
 }
 
 // unwritable is the file or folder that is in the way, and why; nil: none is.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -42,6 +43,24 @@ func TestPlacesThatCannotBeWrittenAreTold(t *testing.T) {
 		for _, got := range [][2]string{{faults.Error(), tt.fault}, {strings.Join(warnings, "\n"), tt.warned}} {
 			if !strings.Contains(got[0], got[1]) || (got[0] == "") != (got[1] == "") {
 				t.Errorf("%v: %q, want %q", tt.args, got[0], got[1])
+			}
+		}
+	}
+}
+
+func TestWriteRemedyNamesReadWritePathsUnderSystemd(t *testing.T) {
+	dir := t.TempDir()
+	for supervised, want := range map[string]bool{"systemd": true, "no": false} {
+		c := fresh(t)
+		args := []string{"--supervised", supervised, "--dir", dir, "--appendonly", "yes", "--logfile", filepath.Join(dir, "log")}
+		if err := c.Load(args, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range c.view().outputs() {
+			for _, err := range []error{syscall.EROFS, os.ErrPermission} {
+				if got := c.view().writeRemedy(o, err); o.path != "" && strings.Contains(got, "ReadWritePaths="+dir+" ") != want {
+					t.Errorf("supervised %s, %s, %v: the remedy is %q", supervised, o.setting, err, got)
+				}
 			}
 		}
 	}

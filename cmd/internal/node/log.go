@@ -46,7 +46,11 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 		return nil
 	})
 	format := cfg.String("log-format")
+	journal := isJournal(out)
 	lines := func(out io.Writer) slog.Handler {
+		if journal {
+			out = journalWriter{out}
+		}
 		options := &slog.HandlerOptions{Level: level}
 		if format == "text" || format == "auto" && terminal {
 			return slog.NewTextHandler(out, options)
@@ -61,10 +65,14 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 	return slog.New(queue.Handler(withUniqueKeys(lines(queue)))), func() { queue.Close(lastLines) }, nil
 }
 
-// say writes a line to an output that may be stuck.
+// say writes an error message to an output that may be stuck.
 func say(out io.Writer, args ...any) {
 	q := logqueue.New(out, nil)
-	fmt.Fprintln(q, args...)
+	text := fmt.Appendln(nil, args...)
+	if isJournal(out) {
+		text = withPriority(priorityError, text)
+	}
+	_, _ = q.Write(text) // a Queue never fails
 	q.Close(lastLines)
 }
 
