@@ -3,7 +3,9 @@
 #   CACHED_PASSWORD=secret docker compose -f deploy/docker/compose.yaml up --build
 #   redis-cli -p 6380 -a secret PING
 #
-# Each node may use 512 MiB, so the cluster needs 1.5 GiB. For another limit per node, set NODE_MEMORY=2g.
+# Each node may use 512 MiB, so the cluster needs 1.5 GiB. For another limit per node, set NODE_MEMORY=2g
+# before the first start. After any change, "up" recreates all nodes together, which empties the cache.
+# deploy/README.md shows how to keep the keys.
 name: cached
 
 x-node: &node
@@ -17,7 +19,7 @@ x-node: &node
     CACHED_MAXMEMORY: 75% # of mem_limit; the rest is for the kernel and for commands such as cached backup
   mem_limit: ${NODE_MEMORY:-512m}
   restart: unless-stopped
-  stop_grace_period: 60s # longer than drain-timeout
+  stop_grace_period: 30m # a node exits by itself, and must not be killed while it hands over its data
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -62,12 +62,13 @@ func renderChart(t *testing.T, values string, flags ...string) chart {
 		t.Fatal(err)
 	}
 	c := chart{password: string(password), podTemplate: find(`\n  template:\n((?:    .*\n)+)`)}
+	expect := find(`\n  expect: "(.*)"`)
 	for line := range strings.Lines(find(` args:\n((?: +- .*\n)+)`)) {
 		arg := strings.TrimPrefix(strings.TrimSpace(line), "- ")
 		if unquoted, err := strconv.Unquote(arg); err == nil {
 			arg = unquoted
 		}
-		c.args = append(c.args, arg)
+		c.args = append(c.args, strings.ReplaceAll(arg, "$(BOOTSTRAP_EXPECT)", expect))
 	}
 	return c
 }
@@ -143,6 +144,48 @@ func TestChartRestartsPodsWhenThePasswordChanges(t *testing.T) {
 	}
 	if changed.podTemplate == installed.podTemplate {
 		t.Error("a new password does not change the pod template")
+	}
+}
+
+func TestChartScalesWithoutChangingThePodTemplate(t *testing.T) {
+	suite.Long(t)
+	want := renderChart(t, "auth: {password: secret}").podTemplate
+	for nodes, expect := range map[string]string{"1": "1", "2": "2", "6": "3"} {
+		got := renderChart(t, "auth: {password: secret}", "--set", "nodes="+nodes)
+		if got.podTemplate != want {
+			t.Errorf("nodes=%s changes the pod template", nodes)
+		}
+		if !slices.Contains(got.args, "--bootstrap-expect="+expect) {
+			t.Errorf("nodes=%s: the arguments are %q, want bootstrap-expect %s", nodes, got.args, expect)
+		}
+	}
+}
+
+func TestChartGracePeriodFollowsTheMemoryLimit(t *testing.T) {
+	suite.Long(t)
+	for values, drain := range map[string]int{
+		"":                                          60,
+		"resources: {limits: {memory: 16Gi}}":       510,
+		"resources: {limits: {memory: 1.5Gi}}":      75,
+		"resources: {limits: {memory: 8000M}}":      254,
+		"resources: {limits: {memory: 4294967296}}": 150,
+		"resources: null":                           600,
+		"drainSeconds: 0":                           0,
+		"settings: {drain-timeout: 900}":            900,
+	} {
+		got := renderChart(t, values, "--kube-version", "1.30.0")
+		if !slices.Contains(got.args, fmt.Sprint("--drain-timeout=", drain)) || !strings.Contains(got.podTemplate, fmt.Sprintln("terminationGracePeriodSeconds:", drain+35)) {
+			t.Errorf("%q: want a drain-timeout of %d s and a grace period that is 35 s longer:\n%s", values, drain, got.podTemplate)
+		}
+	}
+}
+
+func TestChartUsesTheSleepHookOnlyWhereItExists(t *testing.T) {
+	suite.Long(t)
+	for version, want := range map[string]bool{"1.27.0": false, "1.29.9": false, "1.30.0-eks-1": true} {
+		if got := strings.Contains(renderChart(t, "", "--kube-version", version).podTemplate, "preStop"); got != want {
+			t.Errorf("Kubernetes %s: the pod has a preStop hook: %t, want %t", version, got, want)
+		}
 	}
 }
 

@@ -45,10 +45,13 @@ storage:
   size: 2Gi
   className: "" # defaults to the cluster's default storage class
 
-# Time allowed for a stopping node to hand over its partitions.
-drainSeconds: 30
-# Time a stopping pod keeps serving while it is removed from the Service. Set to 0 before Kubernetes 1.30.
+# The longest time that a stopping node stays while the cluster needs its data or its vote.
+# auto is 30 s plus 30 s per GiB of the memory limit, or 600 s without a limit.
+drainSeconds: auto
+# Time a stopping pod keeps serving while it is removed from the Service. Ignored before Kubernetes 1.30.
 stopDelaySeconds: 5
+# Let helm upgrade restart pods while others are unready or being removed. This can cost quorum and data.
+forceRollout: false
 
 service:
   type: ClusterIP

@@ -1,0 +1,51 @@
+{{/*
+cached.drainSeconds is the node's drain-timeout. The chart always sets it, because a pod cannot extend its
+grace period, and because the node should also wait for an unready pod that is not receiving data yet.
+*/}}
+{{- define "cached.drainSeconds" -}}
+{{- $setting := include "cached.value" (get (.Values.settings | default dict) "drain-timeout") }}
+{{- $seconds := $setting | default (include "cached.value" .Values.drainSeconds) | default "auto" }}
+{{- $limit := include "cached.value" ((.Values.resources).limits).memory }}
+{{- if ne $seconds "auto" }}
+  {{- $seconds }}
+{{- else if $limit }}
+  {{- $units := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
+  {{- $unit := regexFind "[A-Za-z]+$" $limit }}
+  {{- $bytes := mulf (trimSuffix $unit $limit) (get $units $unit | default 1) }}
+  {{- divf $bytes $units.Gi | mulf 30 | ceil | add 30 }}
+{{- else }}
+  {{- 600 }}
+{{- end }}
+{{- end }}
+
+{{/*
+cached.checkRollout fails if a new pod template would restart a ready pod while another pod is unavailable.
+The controller updates pods from the highest ordinal down, and waits only for those that it has updated.
+The argument is a list of the root context and the checksum of the new template.
+*/}}
+{{- define "cached.checkRollout" -}}
+{{- $root := first . }}
+{{- $name := include "cached.name" $root }}
+{{- $nodes := int $root.Values.nodes }}
+{{- $live := lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name }}
+{{- if and $live (ne (dig "metadata" "annotations" "checksum/pod" "" $live) (last .)) }}
+  {{- $replicas := int $live.spec.replicas }}
+  {{- $obstacle := "" }}
+  {{- if lt $nodes (int (max $replicas (dig "status" "replicas" 0 $live))) }}
+    {{- $obstacle = "other pods are being removed. Reduce nodes in a separate upgrade, and wait for the surplus pods to exit" }}
+  {{- end }}
+  {{- range until (int (min $nodes $replicas)) }}
+    {{- $podName := printf "%s-%d" $name . }}
+    {{- $pod := lookup "v1" "Pod" $root.Release.Namespace $podName }}
+    {{- $ready := false }}
+    {{- range dig "status" "conditions" list $pod }}
+      {{- if and (eq .type "Ready") (eq .status "True") }}{{ $ready = not $pod.metadata.deletionTimestamp }}{{ end }}
+    {{- end }}
+    {{- if not $ready }}
+      {{- $obstacle = printf "%s is not ready. Wait for that pod, or repair it" $podName }}
+    {{- else if $obstacle }}
+      {{- fail (printf "this upgrade could cost quorum, because it would restart %s while %s. To accept the risk of data loss, set forceRollout=true" $podName $obstacle) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
