@@ -1,8 +1,8 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run check test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
+.PHONY: help build release run check test test-long test-apptier test-root test-platform platform-tools race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
 
 help: ## Show this list
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
 
 # The profile is not named default.pgo, because go would then compile every package twice for ./...
 PROFILE = cmd/cached/cpu.pgo
@@ -35,6 +35,9 @@ test-apptier: ## Run the tests of the example application, including the long on
 test-root: ## Run the network partition tests (requires root)
 	$(SOME) root -timeout 30m
 
+test-platform: $(if $(BINARY),,build) ## Test the package, Compose, a memory limit and the chart under real supervisors (requires root; RUN=pattern, BINARY=path)
+	TESTS=platform BINARY="$(abspath $(or $(BINARY),bin/cached))" $(SOME) -count 1 -timeout 90m -run '$(or $(RUN),.)' -v ./tests/platform
+
 race: ## Run the tests with the race detector
 	go test -race -timeout 20m ./...
 
@@ -63,6 +66,10 @@ peers: ## Install the servers and applications used by tests and benchmarks (Deb
 	( mkdir -p "$(PEERS_DIR)/npm" && cp tests/applications/testdata/package*.json "$(PEERS_DIR)/npm" && cd "$(PEERS_DIR)/npm" && \
 	  npm ci --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
 	test -z "$$failed" || { echo "installation failed; tests that need these packages will be skipped:$$failed"; exit 1; }
+
+platform-tools: ## Install the programs that test-platform needs (Debian, micromamba)
+	apt-get update -qq && apt-get install -y -qq --no-install-recommends mmdebstrap debian-archive-keyring qemu-system-x86 e2fsprogs >/dev/null
+	micromamba create -y -q -p "$(PEERS_DIR)/kubernetes" -c conda-forge etcd kubernetes-server=1.34 kubernetes-helm >/dev/null
 
 bench: ## Benchmark against other servers and update docs/reference/performance.md (requires root)
 	go run ./tests/bench

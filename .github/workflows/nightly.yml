@@ -38,6 +38,16 @@ jobs:
         with: {go-version: "1.26", check-latest: true}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME env "PATH=$PATH" NIGHTLY=1 .ci/run ${{ matrix.part }}
+  platform:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the chart is upgraded from the last release
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo --preserve-env=HOME env "PATH=$PATH" make platform-tools test-platform
   govulncheck:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: build.sh VERSION ARCHITECTURE FILES OUT
 # Builds a Debian package in OUT from the manual and the release files in the directory FILES.
-# SOURCE_DATE_EPOCH sets the timestamps.
+# SOURCE_DATE_EPOCH sets the timestamps, and COMPRESSION replaces xz.
 set -euo pipefail
 version="$1" arch="$2" files="$3" out="$4"
 here="$(cd "$(dirname "$0")" && pwd)"
@@ -42,4 +42,4 @@ sed -e "s/@VERSION@/$version/" -e "s/@ARCHITECTURE@/$arch/" \
   -e "s/@SIZE@/$(du -sk --apparent-size --exclude=DEBIAN "$tree" | cut -f1)/" "$here/control" >"$tree/DEBIAN/control"
 (cd "$tree" && find . -type f ! -path './DEBIAN/*' ! -path './etc/*' -printf '%P\n' | sort | xargs md5sum) >"$tree/DEBIAN/md5sums"
 find "$tree" -newermt "@$SOURCE_DATE_EPOCH" -exec touch --no-dereference --date="@$SOURCE_DATE_EPOCH" {} +
-dpkg-deb --root-owner-group -Zxz --build "$tree" "$out/cached_${version}_$arch.deb" >/dev/null
+dpkg-deb --root-owner-group -Z"${COMPRESSION:-xz}" --build "$tree" "$out/cached_${version}_$arch.deb" >/dev/null
