@@ -171,7 +171,7 @@ func TestChartGracePeriodFollowsTheMemoryLimit(t *testing.T) {
 		"resources: {limits: {memory: 4294967296}}": 150,
 		"resources: null":                           600,
 		"drainSeconds: 0":                           0,
-		"settings: {drain-timeout: 900}":            900,
+		"settings: {drain-timeout: 15m}":            900,
 	} {
 		got := renderChart(t, values, "--kube-version", "1.30.0")
 		if !slices.Contains(got.args, fmt.Sprint("--drain-timeout=", drain)) || !strings.Contains(got.podTemplate, fmt.Sprintln("terminationGracePeriodSeconds:", drain+35)) {

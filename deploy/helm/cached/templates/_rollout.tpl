@@ -6,8 +6,12 @@ grace period, and because the node should also wait for an unready pod that is n
 {{- $setting := include "cached.value" (get (.Values.settings | default dict) "drain-timeout") }}
 {{- $seconds := $setting | default (include "cached.value" .Values.drainSeconds) | default "auto" }}
 {{- $limit := include "cached.value" ((.Values.resources).limits).memory }}
-{{- if ne $seconds "auto" }}
+{{- if regexMatch "^[0-9]+$" $seconds }}
   {{- $seconds }}
+{{- else if ne $seconds "auto" }}
+  {{- /* Only the date functions can parse a duration such as 5m. */}}
+  {{- $now := now }}
+  {{- sub (mustDateModify $seconds $now | unixEpoch) (unixEpoch $now) }}
 {{- else if $limit }}
   {{- $units := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
   {{- $unit := regexFind "[A-Za-z]+$" $limit }}
