@@ -39,7 +39,9 @@ var foreign = []string{
 	"ASK", "ARSET", "XNACK", // of Redis alone
 	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", "DisableIdentity", // go-redis
 	"GlideClient", "GlideClusterClient", "JedisSentineled", // other clients
-	"CACHE_URL", // read by the connection examples
+	"CACHE_URL",                                                    // read by the connection examples
+	"NODE_MEMORY", "wait", "memory", "memory-swap", "reuse-values", // Compose, Docker and Helm
+	"ExecStart", "ExecReload", "ReadWritePaths", // systemd
 }
 
 const self = "tests/conventions/names_test.go" // has names that must not exist
@@ -56,7 +58,7 @@ var (
 	qualified = regexp.MustCompile(`\b(client|cachetest|eviction|protocol)\.([A-Z]\w*)`)
 	capitals  = regexp.MustCompile(`^[A-Z][A-Z_]+$`)
 	notWord   = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
-	makeOf    = regexp.MustCompile(`(?:^|[\s;&])make ([a-z]+)`)
+	makeOf    = regexp.MustCompile(`(?:^|[\s;&])make ([a-z][a-z-]*)`)
 	toolOf    = regexp.MustCompile(`(?m:^|[\s/])cached ([a-z][a-z-]*)(?:\s|$)`)
 	testName  = regexp.MustCompile(`\b(Test[A-Z]\w*)`)
 )
