@@ -18,9 +18,11 @@ func WhyNoCapacity(s *meta.State, m Memory, id NodeID) string {
 		return ""
 	}
 	pl.placeWithinRoom()
-	others := slices.DeleteFunc(slices.Clone(nodes), func(n ring.Node) bool { return n.ID == id })
+	reduced := &planner{state: s, seen: &Observations{Memory: m, Nodes: map[NodeID]Health{id: {}}}}
+	reduced.placeWithinRoom()
+	others := reduced.members()
 	partitions := len(s.Partitions)
-	with, without := findBottleneck(nodes, pl.desired), findBottleneck(others, ring.Place(partitions, s.Replicas, others, pl.desired))
+	with, without := findBottleneck(nodes, pl.desired), findBottleneck(others, reduced.desired)
 	if with.bytes > without.bytes {
 		return ""
 	}

@@ -27,3 +27,13 @@ func TestWhyNoCapacity(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatCompletesASmallZoneAddsNoCapacity(t *testing.T) {
+	f := newFleet(t, 16, 3, "ababab", 1120)
+	f.start("", "c", 1120)
+	id := f.start("", "c", 1120)
+	f.settle()
+	if got := WhyNoCapacity(f.state, f.seen.Memory, id); !strings.Contains(got, `zone "c"`) {
+		t.Errorf("got %q", got)
+	}
+}
