@@ -62,6 +62,8 @@ type world struct {
 
 	readMostly *readMostly // nil unless the seed runs in read-mostly mode
 
+	configure func(i int, n *simulated, o *cluster.Options) // adjusts a node before it starts; may be nil
+
 	pipelining bool // set during a storm; see maybePipeline
 
 	auto  bool   // partitions auto
@@ -147,6 +149,9 @@ func (w *world) boot(i int) {
 	o.StartUnsplit, o.Splitter, o.SplitDelay = w.auto, n.sessions, -1
 	w.configureTraffic(&o, i, n.log)
 	w.configureMachine(&o, i)
+	if w.configure != nil {
+		w.configure(i, n, &o)
+	}
 	for j := range w.nodes {
 		if j != i {
 			o.Join = append(o.Join, w.net.Addr(string(name(j))))
