@@ -47,6 +47,8 @@ type nodeAccount struct {
 	Rates meta.Mix    `json:"rates,omitzero"`
 	Split SplitStatus `json:"split,omitzero"` // see controller.splitStatus
 
+	Received uint64 `json:"received,omitempty"` // bytes of snapshots since the node started
+
 	Misannounced map[NodeID]misannounced `json:"misannounced,omitempty"`
 
 	Clock  clock.Condition       `json:"clock,omitempty"`
@@ -86,6 +88,7 @@ func (n *Node) account() nodeAccount {
 	clockStatus := n.options.Clock.Status()
 	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
 	a.Ready, a.Why = n.Ready()
+	a.Received = n.bus.Stats().StreamBytesIn
 	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
 	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()

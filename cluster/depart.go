@@ -269,7 +269,13 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 		if mine == nil || mine.Role == meta.Learner && !replacesMissingVoter(s, part, without, there) || s.Dead(mine) {
 			continue
 		}
-		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
+		voters, others, unsure := tally(s, part, without, there)
+		if voters+unsure == 1 { // it may not lead yet, for example just after a recovery
+			if why := onlyReplica(s, p, without); why != "" {
+				return why
+			}
+		}
+		if voters+unsure > 1 && others < neededOf(voters, copies) {
 			return fmt.Sprintf("without this node, partition %d has no quorum: only %d of %d replicas remain", p, others, voters+unsure)
 		}
 	}

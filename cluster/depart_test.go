@@ -35,6 +35,7 @@ func TestLeavingWaitsForAMajorityOfTheOthers(t *testing.T) {
 		"one is on its way out without a stand-in":  {[]NodeID{"a", "b", "c"}, 1, []meta.Replica{voter("a"), voter("b"), as(meta.Expelling, "c")}, map[NodeID]uint64{"b": 1, "c": 1}, false},
 		"of two nodes one waits for the other":      {[]NodeID{"a", "b"}, 0, []meta.Replica{voter("a"), voter("b")}, map[NodeID]uint64{"b": 1}, true},
 		"of two nodes the other is not there":       {[]NodeID{"a", "b"}, 0, []meta.Replica{voter("a"), voter("b")}, nil, false},
+		"it has the only replica":                   {[]NodeID{"a", "b", "c"}, 2, []meta.Replica{voter("a"), learner}, map[NodeID]uint64{"b": 1, "c": 2}, false},
 		"it has no vote, so nothing depends on it":  {[]NodeID{"a", "b", "c"}, 1, []meta.Replica{voter("b"), voter("c")}, nil, true},
 	} {
 		s := &meta.State{Replicas: 3, Nodes: map[NodeID]*meta.Node{}, Partitions: []*meta.Partition{{Epoch: 1, Replicas: x.copies}}}

@@ -54,10 +54,13 @@ func (n *Node) Drain(ctx context.Context) error {
 	}
 	n.awaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
-	for {
-		why := n.handOver(ctx, scale)
-		if why == "" {
+	for why := ""; ; {
+		latest := n.handOver(ctx, scale)
+		if latest == "" {
 			return nil
+		}
+		if why == "" || ctx.Err() == nil { // after the timeout, all other nodes seem unreachable
+			why = latest
 		}
 		if now := time.Now(); now.After(logAt) && ctx.Err() == nil {
 			logAt = now.Add(drainLogEvery)
@@ -139,7 +142,7 @@ func (r *replica) handOver(ctx context.Context) string {
 	needed := neededOf(voters, copiesWanted(r.node.Meta()))
 	switch {
 	case voters == 1:
-		return r.alone()
+		return onlyReplica(r.node.Meta(), r.p, r.node.me.Node)
 	case healthy < needed:
 		return fmt.Sprintf("without this node, partition %d has only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
 	}
@@ -151,20 +154,18 @@ func (r *replica) handOver(ctx context.Context) string {
 	return ""
 }
 
-// alone is what stands against leaving with the only copy: a move that would
-// bring others.
-func (r *replica) alone() string {
-	s := r.node.Meta()
+// onlyReplica returns why the only voter of partition p must stay, or "" if no other replica will be built.
+func onlyReplica(s *meta.State, p int, voter NodeID) string {
 	active := 0
 	for _, m := range s.Nodes {
-		if m.State == meta.Active && m.ID != r.node.me.Node {
+		if m.State == meta.Active && m.ID != voter {
 			active++
 		}
 	}
 	if active == 0 || s.Replicas == 1 {
 		return ""
 	}
-	return fmt.Sprintf("this node has the only replica of partition %d", r.p)
+	return fmt.Sprintf("this node has the only replica of partition %d", p)
 }
 
 // handMetaOver leaves the meta group's leadership.

@@ -21,7 +21,7 @@ func watchResyncs(n *Node, progressed func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		seen := resyncs{}
+		seen, previous := resyncs{}, map[NodeID]nodeAccount{}
 		for {
 			select {
 			case <-ctx.Done():
@@ -35,12 +35,32 @@ func watchResyncs(n *Node, progressed func()) (stop func()) {
 			poll, endPoll := context.WithTimeout(ctx, accountPatience)
 			accounts, _ := n.accounts(poll, s)
 			endPoll()
-			if seen.update(s, accounts) {
+			if seen.update(s, accounts) || restoresQuorum(s, previous, accounts) {
 				progressed()
 			}
+			previous = accounts
 		}
 	}()
 	return func() { cancel(); <-done }
+}
+
+// restoresQuorum reports whether a node has received more of a snapshot while one of its partitions is not
+// served. No leader reports on such a resync, although the partition's quorum may depend on it.
+func restoresQuorum(s *meta.State, before, now map[NodeID]nodeAccount) bool {
+	served := map[int]bool{}
+	for _, a := range now { // order: used as a set
+		for _, g := range a.Led {
+			served[g.Partition] = true
+		}
+	}
+	for p, part := range s.Partitions {
+		for _, r := range part.Replicas {
+			if old, known := before[r.Node]; known && !served[p] && now[r.Node].Received > old.Received {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // resyncs holds the last known position of each replica that was behind its leader.

@@ -11,11 +11,12 @@ import (
 )
 
 // fill writes the initial data, which is incompressible.
-func (f *fleet) fill() {
+func (f *fleet) fill(node int) {
 	value, random := make([]byte, 16_000), rand.NewChaCha8([32]byte{})
 	for i := range f.dataBytes() / len(value) {
 		_, _ = random.Read(value) // it cannot fail
-		f.await("the initial write succeeds", time.Minute, func() bool { return f.set(0, fmt.Sprint("data:", i), string(value)) })
+		f.await("the initial write succeeds", time.Minute, func() bool { return f.set(node, fmt.Sprint("data:", i), string(value)) })
+		time.Sleep(10 * time.Millisecond) // followers keep up
 	}
 }
 

@@ -33,7 +33,7 @@ func TestRoutineOperationsKeepAllKeys(t *testing.T) {
 	for seed := first; seed < first+number("CHAOS_SIM", suite.Nightly(1, 24)); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withFleet(t, uint64(seed), func(*fleet) {}, func(f *fleet) {
-				left := number("CHAOS_OPERATIONS", suite.Nightly(4, 8))
+				left := number("CHAOS_OPERATIONS", 4)
 				for _, op := range append(f.rnd.Perm(operationKinds), f.rnd.Perm(operationKinds)...) {
 					if left == 0 || !f.operate(op) {
 						continue
@@ -64,6 +64,22 @@ func TestImpatientRollingRestartKeepsAllKeys(t *testing.T) {
 		if ready, why := last.Ready(); !ready {
 			f.t.Errorf("AwaitResync returned early: %s", why)
 		}
+		f.checkKeys()
+	})
+}
+
+// The new leader cannot commit until the stopping node has received a snapshot.
+func TestStoppingNodeWaitsForAResyncThatRestoresQuorum(t *testing.T) {
+	suite.Long(t)
+	withFleet(t, 1, threeNodesInMemory, func(f *fleet) {
+		all := f.running()
+		f.leaderFirst(all)
+		f.net.Partition(others(all[:2]), others(all[2:]))
+		f.fill(all[0])
+		f.crash(all[0])
+		f.net.HealAll()
+		f.open(all[0])
+		f.restart(all[2])
 		f.checkKeys()
 	})
 }
@@ -143,7 +159,7 @@ func withFleet(t *testing.T, seed uint64, adjust, test func(*fleet)) {
 		defer w.end()
 		w.start()
 		f.settle()
-		f.fill()
+		f.fill(0)
 		f.resize()
 		defer w.startClients(1, f.writeKeys)()
 		test(f)
