@@ -27,6 +27,7 @@ const (
 
 // TestRoutineOperationsKeepAllKeys applies random operations from the manual to a cluster with traffic and slow
 // resyncs. No key may be lost or evicted, and the cluster must survive each failure that its status claims to tolerate.
+// CHAOS_SIM_SEED sets the first seed, CHAOS_SIM the number of seeds, and CHAOS_OPERATIONS the operations per seed.
 func TestRoutineOperationsKeepAllKeys(t *testing.T) {
 	suite.Long(t)
 	first := number("CHAOS_SIM_SEED", 1)
