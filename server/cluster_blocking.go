@@ -199,8 +199,8 @@ func (w *spanningWait) Complete(out *protocol.Writer, each func(i int, out *prot
 	if w.out.Empty() {
 		out.NullArray()
 	} else {
-		if w.session.needsReceipt(w.cmd) {
-			w.out.Raw(w.session.awaitReceipt(w.cmd, w.args, w.out.AppendTo(nil)))
+		if w.session.checksDelivery(w.cmd) {
+			w.out.Raw(w.session.awaitDelivery(w.cmd, w.args, w.out.AppendTo(nil)))
 		}
 		w.out.MoveTo(out)
 	}

@@ -272,8 +272,8 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 			if st.reply == nil || isNullReply(st.reply) {
 				break
 			}
-			if s.answered = int32(p.popSize); s.needsReceipt(st.cmd) {
-				s.awaitReceipt(st.cmd, st.args, st.reply)
+			if s.answered = int32(p.popSize); s.checksDelivery(st.cmd) {
+				s.awaitDelivery(st.cmd, st.args, st.reply)
 			}
 		}
 		out.Raw(early[written:st.earlyEnd])

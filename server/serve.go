@@ -204,7 +204,7 @@ func (s *session) close(err error) {
 		r.Left()
 	}
 	if p := s.pending.Load(); p != nil {
-		if r, ok := p.work.(*receipt); ok {
+		if r, ok := p.work.(*popDelivery); ok {
 			r.closed(err)
 		}
 		p.abandon()

@@ -252,8 +252,8 @@ func (w *workerCall) reply(c *network.Conn) {
 		s.noteLargeReply(l, l.call.Cmd, l.call.Args, w.out.Len())
 	}
 	s.endCachingOption(l.call.Cmd)
-	if s.needsReceipt(l.call.Cmd) {
-		w.out.Raw(s.awaitReceipt(l.call.Cmd, l.call.Args, w.out.AppendTo(nil)))
+	if s.checksDelivery(l.call.Cmd) {
+		w.out.Raw(s.awaitDelivery(l.call.Cmd, l.call.Args, w.out.AppendTo(nil)))
 	}
 	mark := c.Out().Mark()
 	w.out.MoveTo(c.Out())
