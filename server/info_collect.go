@@ -40,6 +40,7 @@ func (srv *Server) heapOwners() reserve.Balances {
 	owners[reserve.Advisor] = srv.advisor.Bytes()
 	if node := srv.member.Node(); node != nil {
 		owners[reserve.RaftLogs] = node.LogBytes()
+		owners[reserve.Replies] = srv.mode.heldReplyBytes()
 	}
 	return owners
 }

@@ -34,6 +34,8 @@ type modeLifecycle interface {
 	join() error
 	// followConfig subscribes to the settings whose effect depends on the mode.
 	followConfig()
+	// heldReplyBytes returns the size of the replies that are kept for retries.
+	heldReplyBytes() int64
 	adoptMaxMemory()
 	// tick is called by the cron goroutine once per second.
 	tick()

@@ -107,3 +107,6 @@ func (m *clusterMode) partitionInfo() (list []info.Partition) {
 	}
 	return list
 }
+
+func (*standaloneMode) heldReplyBytes() int64 { return 0 }
+func (m *clusterMode) heldReplyBytes() int64  { return m.shards.HeldReplyBytes() }

@@ -18,6 +18,7 @@ const (
 	Pinned                   // deleted values that are still being sent
 	Compression              // dictionaries and samples
 	Advisor                  // the simulations that predict hit ratios; charged as Heap
+	Replies                  // replies that replicas hold for a retry; charged as Heap
 	Heap                     // the rest of the Go heap
 
 	numClasses
@@ -26,6 +27,7 @@ const (
 var classNames = [numClasses]string{
 	Requests: "requests", Clients: "clients", TLS: "tls", Tracking: "tracking", Feeds: "feeds", Snapshots: "snapshots",
 	Resyncs: "resyncs", RaftLogs: "raft_logs", Pinned: "pinned", Compression: "compression", Advisor: "advisor", Heap: "heap",
+	Replies: "replies",
 }
 
 // String returns the name of the class in INFO and in metrics.

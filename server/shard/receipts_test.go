@@ -159,6 +159,7 @@ func TestSnapshotCarriesEqualRepliesOnce(t *testing.T) {
 		}
 		f.client(0).do("XADD s 1-1 f " + value)
 		f.allHold(t, len(groups))
+		shardtest.Equal(t, f.nodes[1].log.HeldReplyBytes()/int64(len(value)), 1)
 		sn, err := f.nodes[2].log.Snapshot(0)
 		shardtest.Equal(t, err, nil)
 		var file bytes.Buffer

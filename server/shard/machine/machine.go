@@ -119,6 +119,15 @@ func (m *Machine) SetRules(rules []replica.Rule) { m.shared.SetRules(rules) }
 // TimeAhead returns how far the time of a partition is in the future, or 0 if it needs no repair.
 func (m *Machine) TimeAhead(p int) time.Duration { return m.replicas[p].Clock.Ahead() }
 
+// HeldReplyBytes returns the size of the replies that await a receipt.
+func (m *Machine) HeldReplyBytes() (total int64) {
+	for _, r := range m.replicas {
+		_, size := r.HeldReplies()
+		total += int64(size)
+	}
+	return total
+}
+
 // ruleEvery is the number of ticks between checks for missing prefix rules.
 const ruleEvery = 10
 

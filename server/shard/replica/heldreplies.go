@@ -161,14 +161,19 @@ func (h *heldReplies) read(d *pack.Reader) {
 	wire.ReadAnswers(d, true, h.keep)
 }
 
-// HeldReplies returns the number and the total size of the answers that await a receipt.
+// HeldReplies returns the number and the total size of the answers that await a receipt. Shared bytes count once.
 func (r *Replica) HeldReplies() (count, size int) {
 	h := &r.exec.replies.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	seen := map[*byte]bool{}
 	for _, o := range h.origins { // order: a sum
 		for _, answer := range o.answers { // order: a sum
-			count, size = count+1, size+len(answer)
+			if count++; len(answer) <= wire.ShortAnswer {
+				size += len(answer)
+			} else if !seen[&answer[0]] {
+				seen[&answer[0]], size = true, size+len(answer)
+			}
 		}
 	}
 	return count, size
