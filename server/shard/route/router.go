@@ -29,6 +29,7 @@ type Router struct {
 	run      RunFunc
 
 	targets       []target      // by partition
+	lastBlocking  atomic.Uint64 // number of the last blocking call
 	usedMarks     atomic.Uint64 // see marks
 	ticks         int
 	callers       callers

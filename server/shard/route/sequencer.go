@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/reserve"
@@ -132,11 +133,11 @@ type blockingSequence struct {
 
 const heldBlocking = replica.BlockingSeq | replica.HeldSeq
 
-// next returns a new number with the given marks.
-func (n *blockingSequence) next(marks uint64, lanes int) uint64 {
+// next returns a new number with the given marks. All partitions share the counter, because a cancellation names no partition.
+func (n *blockingSequence) next(counter *atomic.Uint64, marks uint64, lanes int) uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.last++; marks&replica.HeldSeq == 0 { // the reply cache limits these calls per lane
+	if n.last = counter.Add(1); marks&replica.HeldSeq == 0 { // the reply cache limits these calls per lane
 		return replica.BlockingSeq | (n.last%uint64(lanes))<<replica.LaneShift | n.last
 	}
 	if n.open == nil {
@@ -187,7 +188,7 @@ func (rt *Router) lanes() int {
 }
 
 func (rt *Router) nextBlockingSeq(p int) uint64 {
-	return rt.targets[p].blocking.next(rt.marks(), rt.lanes())
+	return rt.targets[p].blocking.next(&rt.lastBlocking, rt.marks(), rt.lanes())
 }
 
 // number gives a write the sequence number that identifies its retries. It returns false if the batch must wait,

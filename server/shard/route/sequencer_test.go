@@ -25,6 +25,21 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	}
 }
 
+// A leader applies a cancellation to all of its partitions.
+func TestBlockingCallsOfDifferentPartitionsHaveDifferentNumbers(t *testing.T) {
+	ks, err := store.Open(store.Options{Partitions: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	rt := &Router{host: &host.Host{Keyspace: ks}, targets: make([]target, 2)}
+	rt.usedMarks.Store(replica.HeldSeq)
+	first, second := rt.nextBlockingSeq(0), rt.nextBlockingSeq(1)
+	if first == second || rt.targets[0].blocking.receipt().Covers(first) || rt.targets[1].blocking.receipt().Covers(second) {
+		t.Errorf("the calls in flight, %x and %x, are equal or have a receipt", first, second)
+	}
+}
+
 func TestOnlyTransactionsRotateThroughTheLanes(t *testing.T) {
 	for want, tx := range map[int]*transaction{1: nil, replica.Lanes: {}} {
 		var n sequencer
