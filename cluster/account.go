@@ -88,7 +88,9 @@ func (n *Node) account() nodeAccount {
 	clockStatus := n.options.Clock.Status()
 	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
 	a.Ready, a.Why = n.Ready()
-	a.Received = n.bus.Stats().StreamBytesIn
+	if n.Feature() >= meta.FeatureRelease9 {
+		a.Received = n.bus.Stats().StreamBytesIn
+	}
 	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
 	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()
