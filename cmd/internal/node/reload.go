@@ -12,14 +12,19 @@ import (
 // reloadAt has the node read its files again at each SIGHUP: logrotate, a renewed
 // certificate, a changed setting. The log file needs no signal: see logqueue.File.
 // When it ends SIGHUP does nothing: a closed terminal must not cut a shutdown short.
-func reloadAt(signals chan os.Signal, srv *server.Server, boss *supervisor) (end func(context.Context) error) {
+func reloadAt(signals chan os.Signal, srv *server.Server, boss *supervisor, started <-chan struct{}) (end func(context.Context) error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for range signals {
-			boss.tell(reloading())
-			srv.Reload()
-			boss.tell("READY=1")
+			select {
+			case <-started:
+				boss.tell(reloading())
+				srv.Reload()
+				boss.tell("READY=1")
+			default: // READY=1 would end the startup before the resync has finished
+				srv.Reload()
+			}
 		}
 	}()
 	return func(context.Context) error {

@@ -136,7 +136,7 @@ func run(args []string, std Streams) (err error) {
 	// Its process id, for those who look for it in a file.
 	writePID(cfg.String("pidfile"), &parts, logger)
 
-	parts.add("finish the configuration reload", reloadAt(reloads, srv, boss))
+	parts.add("finish the configuration reload", reloadAt(reloads, srv, boss, resynced))
 	announce(cfg, srv, httpPort.Addr(), logger, time.Since(began))
 	close(ready)
 	running, stop := context.WithCancel(context.Background())
