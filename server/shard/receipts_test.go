@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -202,6 +203,18 @@ func TestShortRepliesAndTimeoutsNeedNoReceipts(t *testing.T) {
 		receives(t, f.pipeline(2, "BLPOP l 1"), "*-1")
 		time.Sleep(3 * time.Second)
 		shardtest.Equal(t, f.nodes[0].Applied(0), before)
+	})
+}
+
+// All other writes are speculated while a step is pending, but a receipt has no effects that a run could log.
+func TestReceiptsAreLoggedWhileAClockStepIsPending(t *testing.T) {
+	withReceipts(t, func(t *testing.T, f *fake) {
+		f.stepClocks(0)
+		f.client(0).do("RPUSH l job")
+		f.wall.Store(int64(time.Hour))
+		f.nodes[0].clock.Update(clock.Alone)
+		shardtest.Equal(t, f.nodes[0].clock.StepPending(), true)
+		receives(t, f.pipeline(2, "BLPOP l 0"), "*2 $1 l $3 job")
 	})
 }
 

@@ -270,7 +270,7 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
 	}
-	if b.Has(wire.FlagWrites) && len(b.Body) > 0 && r.Clock.lengthensTTLs() { // only the leader knows by how much
+	if b.Has(wire.FlagWrites) && len(b.Body) > 0 && r.Clock.lengthensTTLs() && !b.isReceipt() { // only the leader knows by how much
 		return true
 	}
 	wakesNobody := func(key []byte) bool { return !r.host.Engine.Waited(key) }
