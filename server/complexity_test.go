@@ -449,6 +449,10 @@ func (d *sizedDeployment) measure(call *sizedCall, r round, pipeline [][]string)
 			w[k] = max(w[k], after[k]-before[i][k])
 		}
 	}
+	// The followers need one copy of the reply of a transaction that writes, so that it survives a failover.
+	if len(pipeline) > 1 && pipeline[1][0] == "INCR" || pipeline[0][0] == "EVAL" && strings.Contains(pipeline[0][1], "'INCR'") {
+		w[logged] -= int64(len(d.servers)-1) * stringBytes(reply)
+	}
 	if len(pipeline) > 1 && len(reply.Elems) == 2 {
 		reply = reply.Elems[1]
 	}
@@ -456,6 +460,14 @@ func (d *sizedDeployment) measure(call *sizedCall, r round, pipeline [][]string)
 		d.t.Errorf("%s on a %s of %d elements (%s) replied %.200s", call.text, call.fixture.name, d.elements, r, protocol.Format(reply))
 	}
 	return w
+}
+
+func stringBytes(r protocol.Reply) int64 {
+	n := int64(len(r.Str))
+	for _, element := range r.Elems {
+		n += stringBytes(element)
+	}
+	return n
 }
 
 // finishEarlierCalls completes the work that the next write would otherwise be charged for. Followers apply an
