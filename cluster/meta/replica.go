@@ -360,7 +360,7 @@ func (s *State) changedUnseen(p *Partition, x *LogEnd) bool {
 	return false
 }
 
-// Resting says that no change of the partition is under way.
+// Resting reports whether all replicas are voters, so that no membership change is in progress.
 func (p *Partition) Resting() bool {
 	for _, r := range p.Replicas {
 		if r.Role != Voter {

@@ -17,7 +17,9 @@ func TestDecideSplit(t *testing.T) {
 	late := func() { delayOver = true }
 	data := func() { usage["a"] = Usage{Bytes: 6 << 20} }
 	full := func() { o.Memory.Pinned[0] = 86 << 20 }
-	transactions := func(id NodeID) func() { return func() { usage[id] = Usage{Rates: meta.Mix{1000, 500, 6}} } }
+	transactions := func(id NodeID) func() {
+		return func() { usage[id] = Usage{Rates: meta.Mix{Commands: 1000, Spanning: 500, Transactions: 6}} }
+	}
 	for name, c := range map[string]struct {
 		want    SplitReason
 		changes []func()
