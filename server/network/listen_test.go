@@ -157,8 +157,8 @@ func TestTLSOnGoroutines(t *testing.T) {
 	c := w.wrap(sock)
 	c.ping()
 	conn := w.only()
-	if conn.TLS() == nil || conn.TLS().Version != tls.VersionTLS13 || conn.Loop() < w.srv.Loops() {
-		t.Errorf("TLS state %v, shard %d", conn.TLS(), conn.Loop())
+	if conn.TLS() == nil || conn.TLS().Version != tls.VersionTLS13 || conn.thread.index() < w.srv.Loops() {
+		t.Errorf("TLS state %v, shard %d", conn.TLS(), conn.thread.index())
 	}
 	go c.push("%s", strings.Repeat("FILL 1000\r\n", 10000))
 	for range 10000 {

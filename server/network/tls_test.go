@@ -64,7 +64,7 @@ func TestTLSRecordsMayArriveInPieces(t *testing.T) {
 		c.want("+PONG")
 	}
 	w.srv.Each(func(c *Conn) {
-		if runtime.GOOS == "linux" && c.Loop() != 0 {
+		if runtime.GOOS == "linux" && c.thread.index() != 0 { // only the connection's thread may call Loop
 			t.Errorf("connection %d is not on the loop", c.ID())
 		}
 	})
