@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -21,12 +22,10 @@ import (
 // what is in use costs some hundred faults of less than a microsecond.
 const trimEvery = 20 * time.Second
 
-// piece is how much of the program comes back at most when one page of it is needed.
-// The kernel maps sixteen pages around each that is touched, so that of code and of the
-// tables which Go's collector looks into one megabyte in use came back as six. It stays
-// within a mapping, though, so the program's mappings are cut into pieces. That costs
-// the kernel 200 bytes each, some 600 KB for this program.
-var piece = uintptr(max(8<<10, os.Getpagesize()))
+// piece is the size of the mappings into which the binary is divided. On a page fault, the kernel also maps the
+// neighbouring pages of the same mapping, so only mappings of one page keep RSS to the pages in use. Even two pages
+// add 2 MiB to a busy cluster node. Each mapping costs the kernel about 200 bytes, or 1.5 MB for the whole binary.
+var piece = uintptr(os.Getpagesize())
 
 // keepTrim gives back, now and then, the pages of the program's own file that were
 // needed once: tables of initialisers, flags, usage texts, and what lay beside. They are
@@ -111,11 +110,18 @@ func partsIn(maps io.Reader, exe string) (parts []part) {
 		if n != 3 {
 			return nil
 		}
-		if strings.HasSuffix(s.Text(), exe) && !strings.Contains(rights, "w") {
+		if strings.HasSuffix(s.Text(), exe) && !strings.Contains(rights, "w") || rights == "r-xp" && isCLibrary(s.Text()) {
 			parts = append(parts, p)
 		}
 	}
 	return parts
+}
+
+// isCLibrary reports whether a line of /proc/self/maps names the C library or its loader, which a build with cgo
+// maps and never unloads. Only their code may be released, because the loader has written to their read-only data.
+func isCLibrary(line string) bool {
+	name := filepath.Base(line)
+	return strings.HasPrefix(name, "libc.so") || strings.HasPrefix(name, "ld-linux")
 }
 
 func (p part) giveBack() error { return advise(p, unix.MADV_DONTNEED) }

@@ -80,7 +80,7 @@ func TestOnePieceComesBackForOnePage(t *testing.T) {
 	if b[300<<10] != 'c' {
 		t.Error("what was given back came back as something else")
 	}
-	if n := resident(t, p); n > int(piece) {
+	if n := resident(t, p); n > os.Getpagesize() {
 		t.Errorf("%d bytes came back for one page", n)
 	}
 }
@@ -89,7 +89,7 @@ func TestPartsAreTheProgramsOwn(t *testing.T) {
 	const maps = `00400000-00d1d000 r-xp 00000000 fe:00 1 /bin/cached
 00d1d000-016e8000 r--p 0091d000 fe:00 1 /bin/cached
 016e8000-017d0000 rw-p 012e8000 fe:00 1 /bin/cached
-7f0000000000-7f0000001000 r-xp 00000000 fe:00 2 /lib/libc.so
+7f0000000000-7f0000001000 r-xp 00000000 fe:00 2 /lib/libnss_dns.so.2
 `
 	got := partsIn(strings.NewReader(maps), "/bin/cached")
 	if fmt.Sprintf("%x", got) != "[{400000 d1d000} {d1d000 16e8000}]" {
@@ -97,6 +97,19 @@ func TestPartsAreTheProgramsOwn(t *testing.T) {
 	}
 	if got := partsIn(strings.NewReader(strings.ReplaceAll(maps, "00400000-", "00010000-")), "/bin/cached"); len(got) != 2 {
 		t.Errorf("%x at the load address of arm64", got)
+	}
+}
+
+func TestOnlyTheCodeOfTheCLibraryIsReleased(t *testing.T) {
+	const maps = `1000-2000 r-xp 00026000 fe:00 2 /lib/libc.so.6
+2000-3000 r--p 001ce000 fe:00 2 /lib/libc.so.6
+3000-4000 rw-p 001d2000 fe:00 2 /lib/libc.so.6
+4000-5000 r-xp 00000000 00:00 0 [vdso]
+5000-6000 r-xp 00001000 fe:00 3 /lib/ld-linux-x86-64.so.2
+`
+	const want = "[{1000 2000} {5000 6000}]"
+	if got := fmt.Sprintf("%x", partsIn(strings.NewReader(maps), "/bin/cached")); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

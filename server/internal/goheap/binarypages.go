@@ -6,14 +6,15 @@ import (
 )
 
 // The binary's resident pages are the largest part of the 24 MiB by which RSS may exceed maxmemory. A page stays
-// resident after a single use, so startup, elections and resyncs can together map 15 MiB within seconds. Unlike the
+// resident after a single use, so startup, elections and resyncs can together map 10 MiB within seconds. Unlike the
 // Go heap, these pages can be released at any time without evicting keys. The pages in use then fault back in.
 const (
 	rssAllowance = 24 << 20
-	// rssLead is how far below the limit the pages are released. The Go heap can grow by this much between two samples.
-	rssLead = 2 * reserve.Slack
+	// rssLead is how far below the limit the pages are released. Between two samples, the Go heap can grow by
+	// twice reserve.Slack, and a collection or a rarely used command can map 2 MiB more of the binary.
+	rssLead = 2*reserve.Slack + 2<<20
 	// minBinaryPages is less than a node's working set, so releasing that little would only cause page faults.
-	minBinaryPages = 6 << 20
+	minBinaryPages = 5 << 20
 )
 
 // binaryPages decides when the resident pages of the binary are released.

@@ -11,6 +11,7 @@ func TestBinaryPagesAreReleasedOnlyNearTheRSSLimit(t *testing.T) {
 		{"half full", 40, 40, 15, false},
 		{"full", 70, 70, 12, false},
 		{"full, many pages", 70, 70, 15, true},
+		{"full, with a heap that nothing is evicted for", 75, 75, 8, true},
 		{"loading quickly", 35, 50, 15, true},
 		{"shrinking", 80, 72, 15, true},
 		{"over the limit, few pages", 100, 100, 5, false},
