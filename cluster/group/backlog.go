@@ -37,7 +37,8 @@ const (
 )
 
 // callerPurpose identifies the caller of GetLog, because the LogStore interface does not say why an entry is read.
-// If the library renames the functions, entries keep their data. Only GetLog may call it.
+// If the library renames the functions, entries keep their data; see "Call stack inspection" in DESIGN.md.
+// Only GetLog may call it.
 func callerPurpose() readPurpose {
 	var pc [1]uintptr
 	runtime.Callers(3, pc[:]) // skips Callers, this function and GetLog
