@@ -343,6 +343,9 @@ func check(root, line string) error {
 	if out, err := output(root, "bash", "-n", "-c", line); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
+	if arrayAssignment.MatchString(line) {
+		return nil
+	}
 	if inner, in := strings.CutPrefix(line, "("); in { // (umask 077; command > file)
 		_, line, _ = strings.Cut(inner, "; ")
 		line, _, _ = strings.Cut(line, ")")
@@ -396,6 +399,9 @@ func checkPackages(root string, args []string) error {
 	}
 	return fmt.Errorf("%s has no test %s", dir, args[i+1])
 }
+
+// arrayAssignment matches a line that only sets a shell array, and so runs no program.
+var arrayAssignment = regexp.MustCompile(`^\w+=\([^()]*\)$`)
 
 var word = regexp.MustCompile(`(?:[^\s"']|"[^"]*"|'[^']*')+`)
 
