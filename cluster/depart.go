@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -193,18 +194,20 @@ func (n *Node) serveLeave(r bus.Request) {
 // leave decides to go if the others suffice; else it says what is in the way.
 func (n *Node) leave(ctx context.Context) string {
 	round := n.departure.enter()
-	there := n.present(ctx)
-	s := n.Meta() // replicas may have moved while present waited for a node that is down
-	if why := short(s, n.me.Node, there); why != "" {
-		return why
-	}
-	if why := shortOfVotes(n.metadata.electorate(), n.me.Node, there); why != "" {
+	if why := n.quorumAtRisk(ctx); why != "" {
 		return why
 	}
 	if !n.departure.decide(round) {
 		return "another node is about to shut down"
 	}
 	return ""
+}
+
+// quorumAtRisk describes a group that has no quorum without this node, or returns "".
+func (n *Node) quorumAtRisk(ctx context.Context) string {
+	there := n.present(ctx)
+	s := n.Meta() // replicas may have moved while present waited for a node that is down
+	return cmp.Or(short(s, n.me.Node, there), shortOfVotes(n.metadata.electorate(), n.me.Node, there))
 }
 
 // present are the lineages of the members that will be there when this node is gone.

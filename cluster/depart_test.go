@@ -159,3 +159,20 @@ func TestLastLiveNodesStopWithoutWaiting(t *testing.T) {
 		}
 	})
 }
+
+func TestKeepQuorumHoldsAStoppingNodeUntilItsPeerReturns(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := trio(t, fast(Options{DeadAfter: 20 * time.Second, DrainTimeout: 5 * time.Second, KeepQuorum: true}))
+		all[2].Close()
+		drained := make(chan error, 1)
+		go func() { drained <- all[0].Drain(t.Context()) }()
+		if time.Sleep(30 * time.Second); len(drained) > 0 {
+			t.Fatalf("the node left while the quorum needed it: %v", <-drained)
+		}
+		fill(t, all[:2])
+		again(t, all[2], all[1])
+		if err := <-drained; err != nil {
+			t.Errorf("after the peer returned: %v", err)
+		}
+	})
+}

@@ -32,24 +32,28 @@ const (
 // takes no partition's live majority. It waits for that until ctx ends, then
 // says what was in the way. If all members leave there is nothing to wait for.
 //
-// If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout.
+// If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout. With
+// Options.KeepQuorum, it does not give up while a quorum depends on this node.
 func (n *Node) Drain(ctx context.Context) error {
 	n.draining.Store(true)
 	n.departure.begin()
 	n.applyMayLead()
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
-	scale := n.newScaleDown(ctx)
+	scale, extend := n.newScaleDown(ctx), func() {}
 	if _, limited := ctx.Deadline(); !limited && n.bus != nil {
 		var giveUp context.CancelFunc
 		ctx, giveUp = context.WithCancel(ctx)
 		defer giveUp()
 		stalled := time.AfterFunc(n.options.DrainTimeout, giveUp)
 		defer stalled.Stop()
-		defer watchResyncs(n, func() {
+		extend = func() {
 			stalled.Reset(n.options.DrainTimeout)
-			scale.restartTimeout()
 			n.departure.progress.Add(1)
+		}
+		defer watchResyncs(n, func() {
+			scale.restartTimeout()
+			extend()
 		})()
 	}
 	n.awaitNewAnchor(ctx)
@@ -58,6 +62,9 @@ func (n *Node) Drain(ctx context.Context) error {
 		latest := n.handOver(ctx, scale)
 		if latest == "" {
 			return nil
+		}
+		if n.options.KeepQuorum && n.quorumAtRisk(ctx) != "" && ctx.Err() == nil {
+			extend()
 		}
 		if why == "" || ctx.Err() == nil { // after the timeout, all other nodes seem unreachable
 			why = latest
@@ -80,7 +87,7 @@ func (n *Node) Drain(ctx context.Context) error {
 	}
 }
 
-// DrainProgress returns a counter that grows whenever a resync extends the timeout of Drain.
+// DrainProgress returns a counter that grows whenever the timeout of Drain is extended.
 func (n *Node) DrainProgress() int64 { return n.departure.progress.Load() }
 
 // handOver transfers what is led here and returns what still holds the node, or "".

@@ -54,6 +54,8 @@ func clusterSettings() []Setting {
 			Doc: "Maximum number of bytes per second that a node sends when it copies partitions to other nodes (a resync). 0 means no limit. Several nodes can send to a joining node at the same time. The joining node receives at most twice this rate in total."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
 			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. By default, the timeout starts again whenever a resync makes progress. A value that you set, even 30s, is a fixed limit and can cost data. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
+		{Name: "drain-keep-quorum", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
+			Doc: "Keeps a stopping node running for as long as a quorum depends on it, even if no resync makes progress. Use it with a supervisor that restarts nodes while others are down, as Kubernetes does. The node still exits when all other nodes are down or stopping, after a second signal, or at a drain-timeout that you set."},
 	}
 }
 

@@ -161,17 +161,19 @@ func TestChartScalesWithoutChangingThePodTemplate(t *testing.T) {
 	}
 }
 
-func TestChartGracePeriodFollowsTheMemoryLimit(t *testing.T) {
+func TestChartLetsAStoppingPodStayWhileItIsNeeded(t *testing.T) {
+	suite.Long(t)
+	pod := renderChart(t, "").podTemplate
+	if strings.Contains(pod, "--drain-timeout") || !strings.Contains(pod, "CACHED_DRAIN_KEEP_QUORUM") || !strings.Contains(pod, "terminationGracePeriodSeconds: 31536000\n") {
+		t.Errorf("want drain-keep-quorum, no drain-timeout and a grace period of a year:\n%s", pod)
+	}
+}
+
+func TestChartGracePeriodCoversAnExplicitDrainTimeout(t *testing.T) {
 	suite.Long(t)
 	for values, drain := range map[string]int{
-		"":                                          60,
-		"resources: {limits: {memory: 16Gi}}":       510,
-		"resources: {limits: {memory: 1.5Gi}}":      75,
-		"resources: {limits: {memory: 8000M}}":      254,
-		"resources: {limits: {memory: 4294967296}}": 150,
-		"resources: null":                           600,
-		"drainSeconds: 0":                           0,
-		"settings: {drain-timeout: 15m}":            900,
+		"drainSeconds: 0":                0,
+		"settings: {drain-timeout: 15m}": 900,
 	} {
 		got := renderChart(t, values, "--kube-version", "1.30.0")
 		if !slices.Contains(got.args, fmt.Sprint("--drain-timeout=", drain)) || !strings.Contains(got.podTemplate, fmt.Sprintln("terminationGracePeriodSeconds:", drain+35)) {

@@ -46,7 +46,7 @@ storage:
   className: "" # defaults to the cluster's default storage class
 
 # The longest time that a stopping node stays while the cluster needs its data or its vote.
-# auto is 30 s plus 30 s per GiB of the memory limit, or 600 s without a limit.
+# auto is as long as a quorum depends on the node, or a transfer of its data makes progress.
 drainSeconds: auto
 # Time a stopping pod keeps serving while it is removed from the Service. Ignored before Kubernetes 1.30.
 stopDelaySeconds: 5

@@ -166,6 +166,7 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)
 	o.UsableMemory = func() int64 { return UsableMemory(cfg) }
 	o.DeadAfter = time.Duration(cfg.Int("dead-after")) * time.Second
+	o.KeepQuorum = cfg.Bool("drain-keep-quorum")
 	o.ResetOnLoss = cfg.String("partition-loss-policy") == "reset"
 	if s.test != nil {
 		o.Dir, o.Protocol, o.Heartbeat = s.test.Dir, s.test.Protocol, s.test.Heartbeat

@@ -19,7 +19,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  terminationGracePeriodSeconds: {{ add $drain $stopDelay 30 }}
+  # A pod cannot extend its grace period. The default is a year, and the node exits as soon as that is safe.
+  terminationGracePeriodSeconds: {{ if $drain }}{{ add $drain $stopDelay 30 }}{{ else }}31536000{{ end }}
   {{- with .Values.podSecurityContext }}
   securityContext: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -46,7 +47,9 @@ spec:
         - --zone=$(ZONE)
         - --join={{ include "cached.name" . }}-nodes
         - --bootstrap-expect=$(BOOTSTRAP_EXPECT)
+        {{- if $drain }}
         - --drain-timeout={{ $drain }}
+        {{- end }}
         - --http-auth=yes
         {{- if $tls }}
         - --port=0
@@ -81,6 +84,8 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
         - name: CACHED_PASSWORD # for cached status and its like, by kubectl exec
           valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
+        - name: CACHED_DRAIN_KEEP_QUORUM # an older image would refuse the flag
+          value: "yes"
         - name: BOOTSTRAP_EXPECT
           valueFrom: {configMapKeyRef: {name: {{ include "cached.name" . }}-bootstrap, key: expect}}
         - name: POD_NAME
@@ -101,10 +106,12 @@ spec:
         httpGet: {path: /livez, port: http{{ $scheme }}}
         periodSeconds: 5
         failureThreshold: 720
+        terminationGracePeriodSeconds: 60
       livenessProbe:
         httpGet: {path: /livez, port: http{{ $scheme }}}
         timeoutSeconds: 5
         failureThreshold: 6
+        terminationGracePeriodSeconds: 60 # a hung node is killed without the grace period of the pod
       readinessProbe:
         httpGet: {path: /readyz, port: http{{ $scheme }}}
         periodSeconds: 2

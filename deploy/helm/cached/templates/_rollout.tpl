@@ -1,24 +1,15 @@
 {{/*
-cached.drainSeconds is the node's drain-timeout. The chart always sets it, because a pod cannot extend its
-grace period, and because the node should also wait for an unready pod that is not receiving data yet.
+cached.drainSeconds is the node's drain-timeout, or empty if the node stays for as long as it is needed.
 */}}
 {{- define "cached.drainSeconds" -}}
 {{- $setting := include "cached.value" (get (.Values.settings | default dict) "drain-timeout") }}
 {{- $seconds := $setting | default (include "cached.value" .Values.drainSeconds) | default "auto" }}
-{{- $limit := include "cached.value" ((.Values.resources).limits).memory }}
 {{- if regexMatch "^[0-9]+$" $seconds }}
   {{- $seconds }}
 {{- else if ne $seconds "auto" }}
   {{- /* Only the date functions can parse a duration such as 5m. */}}
   {{- $now := now }}
   {{- sub (mustDateModify $seconds $now | unixEpoch) (unixEpoch $now) }}
-{{- else if $limit }}
-  {{- $units := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 }}
-  {{- $unit := regexFind "[A-Za-z]+$" $limit }}
-  {{- $bytes := mulf (trimSuffix $unit $limit) (get $units $unit | default 1) }}
-  {{- divf $bytes $units.Gi | mulf 30 | ceil | add 30 }}
-{{- else }}
-  {{- 600 }}
 {{- end }}
 {{- end }}
 
