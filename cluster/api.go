@@ -62,6 +62,7 @@ type Topology struct {
 	Replicas   int    // copies wanted of each partition
 	Arbitrates bool   // a partition can continue with one of two replicas
 	SplitEpoch uint64 // the epoch in which a split has created the partitions, or 0
+	Colocated  *layout.Rules
 	Partitions []Partition
 	Nodes      []NodeInfo // in order of ID
 	index      map[NodeID]int
@@ -117,7 +118,7 @@ func (t *Topology) Node(id NodeID) (*NodeInfo, bool) {
 }
 
 // Layout returns the mapping of keys to partitions. It has none until the cluster has formed.
-func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)) }
+func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)).With(t.Colocated) }
 
 // Partition returns partition p, or the zero value if it does not exist yet.
 func (t *Topology) Partition(p int) Partition {

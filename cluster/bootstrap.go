@@ -54,6 +54,9 @@ func (n *Node) bootstrap(heard []hello) error {
 		if h.Unsplit != n.options.StartUnsplit {
 			return fmt.Errorf("only one of this node and node %s at %s was started with partitions auto: use the same --partitions on all nodes", h.Node, h.addr)
 		}
+		if own := n.options.Colocate.String(); h.Colocate != own {
+			return fmt.Errorf("node %s at %s colocates %q, but this node colocates %q: use the same --colocate on all nodes", h.Node, h.addr, h.Colocate, own)
+		}
 		ids[h.Node] = h
 	}
 	if len(ids)+1 < expect {

@@ -25,8 +25,9 @@ type hello struct {
 	Incarnation uint64 `json:"incarnation"`
 	Cluster     string `json:"cluster"` // "" when it belongs to none yet
 	Expect      int    `json:"expect"`
-	Partitions  int    `json:"partitions"`         // of its cluster, or that it would begin one with
-	Unsplit     bool   `json:"unsplit,omitempty"`  // see Options.StartUnsplit
+	Partitions  int    `json:"partitions"`        // of its cluster, or that it would begin one with
+	Unsplit     bool   `json:"unsplit,omitempty"` // see Options.StartUnsplit
+	Colocate    string `json:"colocate,omitempty"`
 	Knows       uint64 `json:"knows"`              // the newest incarnation that it knows of the node that asks; 0: none
 	HasData     bool   `json:"has_data,omitempty"` // it would import standalone data as the founder
 	addr        string // where it answered
@@ -273,7 +274,7 @@ func (n *Node) joinAsLeader() error {
 		birth := &meta.Birth{
 			ClusterID: n.me.Cluster, Name: n.options.Name, Partitions: n.options.Partitions,
 			Replicas: n.options.Replicas, HashSeed: randomUint64(), Expect: n.options.BootstrapExpect,
-			Secret: n.secretID(), SecretText: n.me.OwnSecret, Importer: n.importer(), Unsplit: n.options.StartUnsplit,
+			Secret: n.secretID(), SecretText: n.me.OwnSecret, Importer: n.importer(), Unsplit: n.options.StartUnsplit, Colocated: n.options.Colocate,
 		}
 		if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Born, Birth: birth}); err != nil {
 			return err
@@ -368,7 +369,8 @@ func (n *Node) hello(addr string) (h hello, err error) {
 }
 
 func (n *Node) serveHello(r bus.Request) {
-	h := hello{Node: n.me.Node, Incarnation: n.me.Incarnation, Expect: n.options.BootstrapExpect, Partitions: n.options.Partitions, Unsplit: n.options.StartUnsplit, HasData: n.importer() != ""}
+	h := hello{Node: n.me.Node, Incarnation: n.me.Incarnation, Expect: n.options.BootstrapExpect, Partitions: n.options.Partitions, Unsplit: n.options.StartUnsplit,
+		Colocate: n.options.Colocate.String(), HasData: n.importer() != ""}
 	if s := n.Meta(); s.Born() {
 		h.Cluster, h.Partitions = s.ClusterID, s.MaxPartitions()
 		if asks := s.Nodes[r.From]; asks != nil {

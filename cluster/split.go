@@ -69,7 +69,7 @@ func (n *Node) Split(ctx context.Context) error {
 		err = n.proposeMeta(ctx, commit)
 	}
 	if err != nil {
-		n.abortSplit(attempt)
+		n.abortAttempt(attemptID{number: attempt})
 	}
 	return err
 }
@@ -100,9 +100,13 @@ func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Co
 	return commit, err
 }
 
-// abortSplit proposes to abort an attempt. If the proposal is lost, every member repeats it after splitTimeout.
-func (n *Node) abortSplit(attempt uint64) {
-	n.ProposeMeta(meta.Command{Kind: meta.AbortSplit, Attempt: attempt}, func(error) {})
+// abortAttempt proposes to abort an attempt. If the proposal is lost, every member repeats it after the timeout.
+func (n *Node) abortAttempt(id attemptID) {
+	kind := meta.AbortSplit
+	if id.move {
+		kind = meta.AbortColocation
+	}
+	n.ProposeMeta(meta.Command{Kind: kind, Attempt: id.number}, func(error) {})
 }
 
 // askAllToSplit sends a request to several nodes concurrently, and stops at the first error.

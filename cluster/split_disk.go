@@ -207,8 +207,8 @@ func (n *Node) recoverFromOldWALs(s *meta.State) error {
 // Publishing them admits clients, which therefore stay paused until the children are open.
 func (n *Node) loadAndSplit(s *meta.State, load func(parent group.Machine) error) error {
 	n.log.Info("finishing a partition split that a restart has interrupted")
-	if n.split.paused == 0 {
-		n.split.paused, n.split.pausedAt = s.Split.Attempt, time.Now()
+	if n.split.paused.number == 0 {
+		n.split.paused, n.split.pausedAt = attemptID{number: s.Split.Attempt}, time.Now()
 		if err := n.options.Splitter.Pause(n.ctx); err != nil {
 			return err
 		}

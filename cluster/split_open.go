@@ -21,22 +21,23 @@ type inheritance struct {
 	saved      bool // it comes from a saved replica, so the child may have gone on without it
 }
 
-// hasLayoutOf reports whether the Machine has the partitions of s. Only then may s be published.
+// hasLayoutOf reports whether the Machine has the partitions and rules of s. Only then may s be published.
 func (n *Node) hasLayoutOf(s *meta.State) bool {
-	return s.Split == nil || int(n.split.partitions.Load()) == len(s.Partitions)
+	return n.split.rulesVersion.Load() == s.Colocation.Version && (s.Split == nil || int(n.split.partitions.Load()) == len(s.Partitions))
 }
 
-// followLayout gives the Machine the partitions of s. It returns false if that must be retried.
+// followLayout gives the Machine the partitions and rules of s. It returns false if that must be retried.
 func (n *Node) followLayout(s *meta.State) bool {
+	if !n.followColocation(s.Colocation) {
+		return false
+	}
 	if !n.hasLayoutOf(s) {
 		if !n.changeLayout(s) {
 			return false
 		}
 		n.split.partitions.Store(int32(len(s.Partitions)))
 	}
-	if s.CanSplit() {
-		n.followAttempt(s)
-	}
+	n.followAttempt(s)
 	return true
 }
 
@@ -144,17 +145,17 @@ func (n *Node) leadChildren(x *meta.Split) {
 
 // resumeAfterSplit ends the pause when all children have leaders, so that no client is told of an outage.
 func (n *Node) resumeAfterSplit() {
-	x := &n.split
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.paused == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(n.ctx, splitTimeout)
 	defer cancel()
 	pollEvery(ctx, splitPoll, func() bool { //nolint:errcheck // after a timeout, requests wait for their own leaders
 		return !slices.ContainsFunc(n.Topology().Partitions, func(p Partition) bool { return p.Leader == "" })
 	})
+	x := &n.split
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.paused.number == 0 || x.paused.move {
+		return
+	}
 	n.endPause()
 	n.log.Info("the partition was split", "partitions", layout.SplitCount, "paused", time.Since(x.pausedAt).Round(time.Millisecond).String())
 }

@@ -11,9 +11,10 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
-// This file has a member's part in an attempt to split, up to the decision.
+// This file has a member's part in an attempt to split or to move keys, up to the decision.
 
 type splitStep string
 
@@ -27,13 +28,56 @@ const (
 type splitRequest struct {
 	Step    splitStep `json:"step"`
 	Attempt uint64    `json:"attempt,omitempty"`
-	Index   uint64    `json:"index,omitempty"` // at which the leader has sealed
+	Index   uint64    `json:"index,omitempty"` // at which the leader has sealed, or which covers the copies of a move
+
+	// These fields belong to a move. Since meta.FeatureRelease9.
+	Move    bool          `json:"move,omitempty"`
+	Rules   *layout.Rules `json:"rules,omitempty"`
+	Leaders []NodeID      `json:"leaders,omitempty"` // by partition; each takes the step for its partitions
+}
+
+func (r splitRequest) at(step splitStep) splitRequest {
+	r.Step = step
+	return r
+}
+
+func (r splitRequest) id() attemptID { return attemptID{r.Move, r.Attempt} }
+
+// attemptID identifies an attempt. Splits and moves are numbered separately, from 1.
+type attemptID struct {
+	move   bool
+	number uint64
+}
+
+// pendingAttempt returns the undecided attempt and its timeout, or zero values.
+func pendingAttempt(s *meta.State) (attemptID, time.Duration) {
+	switch {
+	case s.Splitting():
+		return attemptID{number: s.Split.Attempt}, splitTimeout
+	case s.Colocating():
+		return attemptID{true, s.Colocation.Decided + 1}, s.Colocation.Timeout
+	}
+	return attemptID{}, 0
+}
+
+func (id attemptID) pendingIn(s *meta.State) bool {
+	pending, _ := pendingAttempt(s)
+	return id == pending
+}
+
+func (id attemptID) decidedIn(s *meta.State) bool {
+	if id.move {
+		return s.Colocation.Decided >= id.number
+	}
+	return s.Split != nil && s.Split.Attempt >= id.number && !id.pendingIn(s)
 }
 
 type splitAnswer struct {
 	End          meta.LogEnd `json:"end,omitzero"`           // of the sealed replica, if the node has one
 	Transactions float64     `json:"transactions,omitempty"` // per second; see meta.Mix
 	Refusal      string      `json:"refusal,omitempty"`
+
+	Sizes map[string]KeySize `json:"sizes,omitempty"` // of stepMeasure
 }
 
 // splitState is a node's part in a split.
@@ -41,14 +85,16 @@ type splitState struct {
 	partitions atomic.Int32 // the count that the Machine has adopted, or 0
 	opened     atomic.Bool  // see stepOpened
 
+	decided, rulesVersion atomic.Uint64 // of the meta.Colocation that the Machine has adopted
+
 	mu       sync.Mutex // serializes the calls of the Splitter, and guards the next fields
-	paused   uint64     // the attempt for which clients are paused, or 0
+	paused   attemptID  // the attempt for which clients are paused, or zero
 	pausedAt time.Time
 	sealed   bool // only a decision can end the pause
 
 	// These belong to the reconcile loop.
-	unsplit   bool   // the Machine's layout, which differs from partitions during a recovery
-	pending   uint64 // the last undecided attempt that was seen
+	unsplit   bool      // the Machine's layout, which differs from partitions during a recovery
+	pending   attemptID // the last undecided attempt that was seen
 	pendingAt time.Time
 	failedAt  time.Time // when the children could last not be recovered
 	settled   bool      // the parent's files are gone
@@ -66,18 +112,30 @@ func (n *Node) serveSplit(r bus.Request) {
 }
 
 func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer) {
+	var err error
+	if r.Step == stepMeasure || r.Step == stepCopy || r.Step == stepSync || r.Step == stepSettled {
+		a, err = n.takeMoveStep(ctx, r)
+	} else {
+		a, err = n.takePauseStep(ctx, r)
+	}
+	if err != nil {
+		a.Refusal = err.Error()
+	}
+	return a
+}
+
+func (n *Node) takePauseStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	var err error
 	switch {
 	case r.Step == stepOpened:
 		err = pollEvery(ctx, splitPoll, n.split.opened.Load)
-	case !n.isMember() || n.split.partitions.Load() != 1:
+	case !n.isMember() || n.options.Splitter == nil || !r.Move && n.split.partitions.Load() != 1:
 		err = errors.New("it is still starting")
 	case r.Step == stepCheck:
-		err = n.checkOwnSplit()
+		err = n.checkOwnSplit(r.Move)
 	case r.Step == stepPause:
-		err = n.pauseForSplit(ctx, r.Attempt)
+		err = n.pauseForSplit(ctx, r.id())
 	case r.Step == stepSeal:
 		a.Transactions = n.mix.rates().Transactions
 		if a.End, err = n.sealForSplit(ctx, r); err == nil {
@@ -86,13 +144,10 @@ func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer
 	default:
 		err = fmt.Errorf("unknown step %q", r.Step)
 	}
-	if err != nil {
-		a.Refusal = err.Error()
-	}
-	return a
+	return a, err
 }
 
-func (n *Node) checkOwnSplit() error {
+func (n *Node) checkOwnSplit(move bool) error {
 	switch r := n.replicaOf(0); {
 	case n.draining.Load():
 		return errors.New("it is shutting down")
@@ -100,7 +155,9 @@ func (n *Node) checkOwnSplit() error {
 		return errors.New("it is still starting")
 	case len(n.futurePartitions()) > 0:
 		return errors.New("its clock is being corrected")
-	case r != nil:
+	case n.diskFault() != "" && move:
+		return errors.New("it cannot write its WAL")
+	case r != nil && !move:
 		if age, known := r.group.Fresh(); !known || age > n.silentAfter() {
 			return errors.New("its replica is behind the leader")
 		}
@@ -111,19 +168,16 @@ func (n *Node) checkOwnSplit() error {
 	return n.options.Splitter.CheckSplit()
 }
 
-// isPending reports whether an attempt is undecided according to this node's metadata.
-func (n *Node) isPending(attempt uint64) bool {
-	s := n.Meta()
-	return s.Splitting() && s.Split.Attempt == attempt
-}
-
-func (n *Node) pauseForSplit(ctx context.Context, attempt uint64) error {
-	if pollEvery(ctx, splitPoll, func() bool { return n.Meta().Split.Attempt >= attempt }) != nil {
+func (n *Node) pauseForSplit(ctx context.Context, attempt attemptID) error {
+	if pollEvery(ctx, splitPoll, func() bool {
+		s := n.Meta()
+		return attempt.decidedIn(s) || attempt.pendingIn(s) && n.hasLayoutOf(s) && n.split.decided.Load() == s.Colocation.Decided
+	}) != nil {
 		return errors.New("its copy of the cluster metadata is behind")
 	}
 	n.split.mu.Lock()
 	defer n.split.mu.Unlock()
-	if !n.isPending(attempt) || n.split.paused == attempt {
+	if !attempt.pendingIn(n.Meta()) || n.split.paused == attempt {
 		return errAttemptOver
 	}
 	n.endPause() // of an earlier attempt
@@ -138,13 +192,13 @@ func (n *Node) pauseForSplit(ctx context.Context, attempt uint64) error {
 func (n *Node) sealForSplit(ctx context.Context, request splitRequest) (end meta.LogEnd, err error) {
 	n.split.mu.Lock()
 	defer n.split.mu.Unlock()
-	if !n.isPending(request.Attempt) || n.split.paused != request.Attempt {
+	if !request.id().pendingIn(n.Meta()) || n.split.paused != request.id() {
 		return end, errAttemptOver
 	}
 	if err := n.options.Splitter.Seal(ctx); err != nil {
 		return end, err
 	}
-	if r := n.replicaOf(0); r != nil {
+	if r := n.replicaOf(0); r != nil && !request.Move {
 		at, err := r.group.Seal(ctx, request.Index)
 		if err != nil {
 			return end, err
@@ -158,35 +212,35 @@ func (n *Node) sealForSplit(ctx context.Context, request splitRequest) (end meta
 	return end, nil
 }
 
-// followAttempt aborts an overdue attempt, and resumes the clients once their attempt can no longer commit.
+// followAttempt aborts an overdue attempt, and resumes the clients once their attempt has ended. After a committed
+// split, resumeAfterSplit does that.
 func (n *Node) followAttempt(s *meta.State) {
 	x := &n.split
-	if s.Splitting() {
-		if x.pending != s.Split.Attempt {
-			x.pending, x.pendingAt = s.Split.Attempt, time.Now()
-			time.AfterFunc(splitTimeout, n.reconcileSoon)
+	if pending, timeout := pendingAttempt(s); pending.number != 0 {
+		if x.pending != pending {
+			x.pending, x.pendingAt = pending, time.Now()
+			time.AfterFunc(timeout, n.reconcileSoon)
 		}
-		if time.Since(x.pendingAt) < splitTimeout {
+		if time.Since(x.pendingAt) < timeout {
 			return
 		}
-		n.abortSplit(x.pending)
+		n.abortAttempt(pending)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	aborted := s.Split.Attempt > x.paused || s.Split.Attempt == x.paused && !s.Split.Pending
-	if aborted || s.Split.Attempt == x.paused && !x.sealed {
+	if x.paused.decidedIn(s) && (x.paused.move || s.CanSplit()) || x.paused.pendingIn(s) && !x.sealed {
 		n.endPause()
 	}
 }
 
 // endPause must be called with split.mu held.
 func (n *Node) endPause() {
-	if n.split.paused == 0 {
+	if n.split.paused.number == 0 {
 		return
 	}
 	if r := n.replicaOf(0); r != nil {
 		r.group.Unseal()
 	}
 	n.options.Splitter.Resume()
-	n.split.paused, n.split.sealed = 0, false
+	n.split.paused, n.split.sealed = attemptID{}, false
 }

@@ -40,7 +40,8 @@ func (n *Node) publish(s *meta.State) {
 func (n *Node) buildTopology(s *meta.State) *Topology {
 	t := &Topology{
 		ClusterID: s.ClusterID, Name: s.Name, Self: n.me.Node, HashSeed: s.HashSeed, Replicas: s.Replicas, Arbitrates: s.Arbitrates(),
-		SplitEpoch: s.SplitEpoch(), Partitions: make([]Partition, len(s.Partitions)), index: make(map[NodeID]int, len(s.Nodes)),
+		SplitEpoch: s.SplitEpoch(), Colocated: s.Colocation.Rules,
+		Partitions: make([]Partition, len(s.Partitions)), index: make(map[NodeID]int, len(s.Nodes)),
 	}
 	for _, id := range s.NodeIDs() {
 		t.index[id] = len(t.Nodes)

@@ -15,7 +15,7 @@ import (
 
 // Sessions plan their commands for one layout, so they pause during a split. See cluster/SPLIT.md.
 
-const errSplitting = protocol.Error("CLUSTERDOWN This node is waiting for a partition split to finish; nothing was changed")
+const errSplitting = protocol.Error("CLUSTERDOWN This node is waiting for a partition split or a move of keys to finish; nothing was changed")
 
 // splitter implements cluster.Splitter.
 type splitter struct{ *clusterMode }
@@ -28,7 +28,11 @@ func (m splitter) CheckSplit() error {
 }
 
 func (m splitter) Pause(ctx context.Context) error {
-	m.srv.splitPause.Begin(m.srv.callTimeout())
+	timeout := m.srv.callTimeout()
+	if node := m.srv.Node(); node != nil {
+		timeout += node.Meta().Colocation.Timeout
+	}
+	m.srv.splitPause.Begin(timeout)
 	var busy []*draining
 	for _, s := range m.srv.sessions() { // later sessions see the pause
 		busy = append(busy, &draining{session: m.session(s)})

@@ -32,7 +32,7 @@ func Apply(s *State, cmd Command) (*State, error) {
 	}
 	next.settle()
 	next.cancelOrphanedImport()
-	next.abortDisturbedSplit(s)
+	next.abortDisturbedAttempt(s)
 	next.numberNodes()
 	next.Version++
 	return next, nil
@@ -89,6 +89,8 @@ func (s *State) apply(c *Command) error {
 		return s.setAnchors(c.Anchors)
 	case BeginSplit, AbortSplit, CommitSplit:
 		return s.applySplit(c)
+	case BeginColocation, AbortColocation, CommitColocation:
+		return s.applyColocation(c)
 	case SetMemory:
 		return s.setMemory(c)
 	case Assign:
@@ -186,6 +188,9 @@ func (s *State) born(b *Birth) error {
 	s.Partitions = make([]*Partition, b.Partitions)
 	if b.Unsplit {
 		s.Partitions, s.Split, s.Feature = s.Partitions[:1], &Split{}, FeatureRelease8
+	}
+	if b.Colocated != nil {
+		s.Colocation, s.Feature = Colocation{Rules: b.Colocated, Version: 1, Decided: 1}, FeatureRelease9
 	}
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Command is one change of the metadata. Its encoding is a version byte and JSON,
@@ -44,6 +46,7 @@ type Command struct {
 	Fallbacks  []Replica         `json:"fallbacks,omitempty"` // of the epoch that Recreate begins; since FeatureRelease7
 	Anchors    []NodeID          `json:"anchors,omitempty"`
 	Attempt    uint64            `json:"attempt,omitempty"`
+	Rules      *layout.Rules     `json:"rules,omitempty"`
 }
 
 // Kind says what a command does.
@@ -97,6 +100,9 @@ const (
 	BeginSplit       Kind = "beginsplit"   // Attempt (the next one); since FeatureRelease8
 	AbortSplit       Kind = "abortsplit"   // Attempt; since FeatureRelease8
 	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas), Anchors; since FeatureRelease8
+	BeginColocation  Kind = "beginmove"    // Attempt (the next one), Rules (to add), Period (the timeout); since FeatureRelease9
+	AbortColocation  Kind = "abortmove"    // Attempt; since FeatureRelease9
+	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 
@@ -112,6 +118,8 @@ type Birth struct {
 	SecretText string `json:"secret_text,omitempty"` // of the same, if the cluster made it itself
 	Importer   NodeID `json:"importer,omitempty"`    // the node whose standalone data the cluster starts with
 	Unsplit    bool   `json:"unsplit,omitempty"`     // the cluster starts with one partition, and has Partitions after a split
+
+	Colocated *layout.Rules `json:"colocated,omitempty"`
 }
 
 const commandFormat = 1

@@ -83,12 +83,19 @@ func (s *State) CheckSplit() error {
 		return errtext.Reword(ErrRefused, "the cluster was not created with partitions auto; use cached migrate to move its data to one that was")
 	case !s.CanSplit():
 		return errtext.Reword(ErrRefused, "the cluster has already been split")
-	case s.Importing() || s.Partitions[0].Epoch == 0:
+	}
+	return s.checkAtRest()
+}
+
+// checkAtRest returns the reason why not all members can take part in a split or a move, or nil.
+func (s *State) checkAtRest() error {
+	if s.Importing() || s.Partition(0).Epoch == 0 {
 		return errtext.Reword(ErrRefused, "the cluster is still being created")
 	}
-	parent := s.Partitions[0]
-	if !parent.Resting() || len(parent.Fallbacks) > 0 || slices.ContainsFunc(parent.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
-		return errtext.Reword(ErrRefused, "a replica is being moved or resynced")
+	for _, part := range s.Partitions {
+		if !part.Resting() || len(part.Fallbacks) > 0 || slices.ContainsFunc(part.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
+			return errtext.Reword(ErrRefused, "a replica is being moved or resynced")
+		}
 	}
 	for _, id := range s.NodeIDs() {
 		if n := s.Nodes[id]; n.Silent || n.Stopped || n.FullStop {
@@ -98,19 +105,24 @@ func (s *State) CheckSplit() error {
 	return nil
 }
 
+var (
+	errAttemptPending = errtext.Reword(ErrStale, "another split or colocation is in progress")
+	errAttemptEnded   = errtext.Reword(ErrStale, "the attempt took too long, or the cluster changed during it")
+)
+
 func (s *State) applySplit(c *Command) error {
 	if c.Kind == BeginSplit {
 		if err := s.CheckSplit(); err != nil {
 			return err
 		}
-		if s.Split.Pending || c.Attempt != s.Split.Attempt+1 {
-			return errtext.Reword(ErrStale, "another split is in progress")
+		if s.Split.Pending || s.Colocating() || c.Attempt != s.Split.Attempt+1 {
+			return errAttemptPending
 		}
 		s.Split = &Split{Attempt: c.Attempt, Pending: true}
 		return nil
 	}
 	if !s.Splitting() || c.Attempt != s.Split.Attempt {
-		return errtext.Reword(ErrStale, "the attempt took too long, or the cluster changed during it")
+		return errAttemptEnded
 	}
 	if c.Kind == AbortSplit {
 		s.Split = &Split{Attempt: c.Attempt}
@@ -138,10 +150,15 @@ func (s *State) commitSplit(c *Command) error {
 	return s.setAnchors(c.Anchors)
 }
 
-// abortDisturbedSplit aborts an attempt if the last command has changed the processes or replicas that take part in it.
-func (s *State) abortDisturbedSplit(before *State) {
+// abortDisturbedAttempt aborts a split or a move if the last command has changed the processes or replicas that take part in it.
+func (s *State) abortDisturbedAttempt(before *State) {
 	sameProcess := func(a, b *Node) bool { return a.Incarnation == b.Incarnation && a.State == b.State }
-	if s.Splitting() && (s.Partitions[0] != before.Partitions[0] || !maps.EqualFunc(s.Nodes, before.Nodes, sameProcess) || s.CheckSplit() != nil) {
+	switch {
+	case !s.Splitting() && !s.Colocating():
+	case slices.Equal(s.Partitions, before.Partitions) && maps.EqualFunc(s.Nodes, before.Nodes, sameProcess) && s.checkAtRest() == nil:
+	case s.Splitting():
 		s.Split = &Split{Attempt: s.Split.Attempt}
+	default:
+		s.Colocation.endAttempt()
 	}
 }

@@ -155,6 +155,8 @@ type State struct {
 
 	// Split is nil if the partition count is fixed. Since FeatureRelease8.
 	Split *Split `json:"split,omitempty"`
+	// Colocation is zero until the first rule. Since FeatureRelease9.
+	Colocation Colocation `json:"colocation,omitzero"`
 
 	// Anchors is indexed by partition, or nil if no leaders are gathered; see Anchor. Since FeatureRelease8.
 	Anchors []NodeID `json:"anchors,omitempty"`

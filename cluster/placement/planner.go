@@ -116,7 +116,7 @@ const (
 // Plan names the next steps, at most one a partition; carrying out any subset of
 // them, in any order, at any time while they are still valid, is safe.
 func Plan(s *meta.State, o *Observations) []Step {
-	if !s.Born() || s.AwaitsSeed() || s.Splitting() {
+	if !s.Born() || s.AwaitsSeed() || s.Splitting() || s.Colocating() {
 		return nil
 	}
 	pl := &planner{state: s, seen: o, fills: map[NodeID]int{}, assigned: map[int]NodeID{}}

@@ -7,11 +7,12 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Layout divides the hash slots into equal, consecutive ranges, one per partition. It is immutable.
-// The zero value has no partitions, and stands for a standalone node.
+// Layout divides the hash slots into equal, consecutive ranges, one per partition. Colocated keys belong to the last
+// partition, whatever their slot. A Layout is immutable. The zero value has no partitions, and stands for a standalone node.
 type Layout struct {
 	count   int
 	unsplit bool
+	rules   *Rules
 }
 
 // SplitCount is the number of partitions that a split creates.
@@ -22,6 +23,15 @@ func Unsplit() Layout { return Layout{count: 1, unsplit: true} }
 
 // New returns the layout of count partitions, which must be 0 or a power of two.
 func New(count int) Layout { return Layout{count: count} }
+
+// With returns the layout with other colocation rules.
+func (l Layout) With(r *Rules) Layout { return Layout{l.count, l.unsplit, r} }
+
+// Rules returns the colocation rules, or nil.
+func (l Layout) Rules() *Rules { return l.rules }
+
+// Last returns the partition of the colocated keys.
+func (l Layout) Last() int { return max(l.count-1, 0) }
 
 // Count returns the number of partitions.
 func (l Layout) Count() int { return l.count }
@@ -47,7 +57,20 @@ func (l Layout) Single() bool { return l.count == 1 }
 func (l Layout) Has(p int) bool { return p >= 0 && p < l.count }
 
 // Of returns the partition of a key, or 0 if there are no partitions.
-func (l Layout) Of(key []byte) int { return l.OfSlot(int(protocol.Slot(key))) }
+func (l Layout) Of(key []byte) int {
+	if l.count <= 1 || l.rules.Match(key) {
+		return l.Last()
+	}
+	return l.OfSlot(int(protocol.Slot(key)))
+}
+
+// Group returns the hash slot of a key, or protocol.Slots if it is colocated. The keys of a group share a partition.
+func (l Layout) Group(key []byte) int {
+	if l.rules.Match(key) {
+		return protocol.Slots
+	}
+	return int(protocol.Slot(key))
+}
 
 // OfSlot returns the partition of a hash slot.
 func (l Layout) OfSlot(slot int) int { return slot * l.count / protocol.Slots }
@@ -75,13 +98,13 @@ func (l Layout) AllIn(p int, keys [][]byte) bool {
 	return !slices.ContainsFunc(keys, func(key []byte) bool { return l.Of(key) != p })
 }
 
-// Together reports whether keys, which must not be empty, share a hash slot or the only partition.
+// Together reports whether keys, which must not be empty, share a Group or the only partition.
 func (l Layout) Together(keys [][]byte) bool {
 	if l.Single() {
 		return true
 	}
-	slot := protocol.Slot(keys[0])
-	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return protocol.Slot(key) != slot })
+	group := l.Group(keys[0])
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return l.Group(key) != group })
 }
 
 // AllExcept returns all partitions except one, in ascending order.

@@ -19,6 +19,8 @@ func clusterSettings() []Setting {
 			Doc: "Number of nodes that store each partition (a shard of the keyspace). For example, 3 means one leader and two followers. Use CONFIG SET to change the number in a running cluster. When the number changes, the cluster adds or removes replicas in the background."},
 		{Name: "partitions", Kind: partitionsKind{}, Default: "16", Fixed: true, Ours: true,
 			Doc: "Number of partitions (shards) that the keyspace is divided into. With \"auto\", a new cluster starts with one partition, and splits into 16 when it has more nodes than replicas. Otherwise use 1, or a power of two from 16 to 4096; such a number cannot change after the cluster is created. Nodes that join a cluster need no setting. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU overhead on the nodes that hold it. Use \"auto\" or the default unless the cluster will have more than about 16 nodes. For such a large cluster, use 64 to 1024 partitions."},
+		{Name: "colocate", Kind: Words("key prefixes, * for all keys, and !PREFIX for exceptions", 0, checkColocation), Fixed: true, Ours: true,
+			Doc: "Key prefixes that a new cluster keeps in one partition, so that their transactions, scripts and queues stay fast on any number of nodes. \"* !cache:\" colocates everything except the keys that begin with \"cache:\". The setting applies only when the cluster is created. To add a prefix later, run cached colocate."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
@@ -69,6 +71,13 @@ func (clusterSecret) parse(words []string, _ env) (*Value, error) {
 		return nil, selfExplanatory{err}
 	}
 	return &Value{text: r.Text(), written: r.Text()}, nil
+}
+
+func checkColocation(words []string) error {
+	if _, err := layout.ParseRules(words...); err != nil {
+		return selfExplanatory{err}
+	}
+	return nil
 }
 
 // partitionsKind is a partition count. The numeric value of "auto" is the count after the split.

@@ -67,6 +67,9 @@ func (e *Engine) wanted() command.NotifyClass {
 func (e *Engine) tell(c *Call, ready *readyKeys) {
 	for i := range c.Events {
 		ev := &c.Events[i]
+		if c.DB.IsStray(ev.Key) {
+			continue
+		}
 		e.watches.note(ev, c.DB.Partition())
 		if l := e.hearing.listener; l != nil {
 			l.Changed(c, ev)

@@ -132,6 +132,7 @@ func (l *Log) Join(c host.Cluster) {
 	l.Verifier.Join()
 	l.txns.Join()
 	l.Router.Join()
+	l.Handle(host.CallImport, l.serveImport)
 }
 
 // Start starts the background goroutines. The cluster node must have started.

@@ -15,8 +15,15 @@ func (l *Log) Seal(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return errors.New("requests are still in progress")
 		}
-		l.replicas[0].ReleaseBlocked()
+		for _, r := range l.replicas {
+			r.ReleaseBlocked()
+		}
 		time.Sleep(time.Millisecond)
+	}
+	for _, r := range l.replicas {
+		if r.Leads() && !r.Settled() {
+			return errors.New("it is still moving colocated keys")
+		}
 	}
 	return nil
 }

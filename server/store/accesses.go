@@ -154,7 +154,7 @@ func (s *stripe) touchNear(frag, width uint32, now int64) {
 				return false
 			}
 			e := entry(s.heap.Bytes(handle))
-			s.touch(handle, e, s.ks.hash.sum(s.key(e)), now)
+			s.touch(handle, e, s.sum(s.key(e)), now)
 			return true
 		})
 	}

@@ -171,7 +171,7 @@ func (s *stripe) expireLocked(now int64, budget int) (done, handled int) {
 		}
 		ix := s.ids[e.index()]
 		s.removed(ix, e, Expired)
-		s.drop(ix, handle, s.ks.hash.sum(s.key(e)), false)
+		s.drop(ix, handle, s.sum(s.key(e)), false)
 		done++
 	}
 	s.noteDue()

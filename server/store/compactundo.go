@@ -61,7 +61,7 @@ func (p *snapshotView) compactRecord(r *Record) bool {
 	if r.chunks != nil || r.patch != nil {
 		return false
 	}
-	handle, e := s.findEntry(s.dbs[r.DB], s.ks.hash.sum(r.Key), r.Key)
+	handle, e := s.findEntry(s.dbs[r.DB], s.sum(r.Key), r.Key)
 	if handle == 0 || e.chunked() || s.inSnapshot(handle) || e[0]&isLarge != 0 && e.desc().shared() {
 		return false // a rollback may need the entry's memory for another key
 	}

@@ -194,7 +194,7 @@ type entryRef struct {
 }
 
 func (s *stripe) refer(handle uint32, e entry) entryRef {
-	return entryRef{e.index(), s.ks.frag(s.ks.hash.sum(s.key(e))), handle}
+	return entryRef{e.index(), s.ks.frag(s.sum(s.key(e))), handle}
 }
 
 // resolve returns the entry, which may have been overwritten, or nil if it was deleted.

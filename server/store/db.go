@@ -24,6 +24,7 @@ type instant struct {
 // view is what a DB and its At share.
 type view struct {
 	ks    *Keyspace
+	rules *rulesCell // see colocation.go
 	main  DB
 	other DB
 	marks DB // see Mark
@@ -63,7 +64,7 @@ type view struct {
 
 // View returns a new view, on database 0.
 func (ks *Keyspace) View() *DB {
-	v := &view{ks: ks, held: make([]uint64, (len(ks.stripes)+63)/64), hi: len(ks.stripes), only: -1}
+	v := &view{ks: ks, rules: &ks.rules, held: make([]uint64, (len(ks.stripes)+63)/64), hi: len(ks.stripes), only: -1}
 	v.main.v, v.other.v = v, v
 	return &v.main
 }
@@ -134,11 +135,14 @@ func (db *DB) Wrote() bool { return db.v.wrote }
 // LockKey locks the stripe of a key. The key's bytes must stay as they are
 // until Unlock.
 func (db *DB) LockKey(key []byte) {
-	v := db.v
-	v.hash = v.ks.hash.sum(key)
+	v, rules := db.v, db.v.rules.Load()
+	v.hash = v.ks.hashBy(rules, key)
 	v.key = key
 	v.one = v.ks.stripe(v.hash)
-	v.one.mu.Lock()
+	if v.one.mu.Lock(); v.rules.Load() != rules { // the key may have moved
+		v.one.mu.Unlock()
+		db.LockKey(key)
+	}
 }
 
 // LockKeys locks the stripes of some keys, in the order of all locks.
@@ -147,33 +151,38 @@ func (db *DB) LockKeys(keys [][]byte) {
 		db.LockKey(keys[0])
 		return
 	}
-	v := db.v
+	v, rules := db.v, db.v.rules.Load()
 	for _, key := range keys {
-		i := v.ks.hash.sum(key) >> (64 - v.ks.bits)
+		i := v.stripeNumber(key)
 		v.held[i/64] |= 1 << (i % 64)
 	}
-	v.lockHeld()
+	if v.lockHeld(); v.rules.Load() != rules {
+		v.unlockHeld()
+		db.LockKeys(keys)
+	}
 }
 
 // TryLockKeys is LockKeys that does not wait. If a stripe is busy, it locks nothing and returns false.
 func (db *DB) TryLockKeys(keys [][]byte) bool {
-	v := db.v
+	v, rules := db.v, db.v.rules.Load()
 	for _, key := range keys {
-		i := v.ks.StripeOf(key)
+		i := v.stripeNumber(key)
 		if s := &v.ks.stripes[i]; !v.holds(s, i) && !s.mu.TryLock() {
 			v.unlockHeld()
 			return false
 		}
 		v.held[i/64] |= 1 << (i % 64)
 	}
-	v.many = true
-	return true
+	if v.many = true; v.rules.Load() != rules {
+		v.unlockHeld()
+	}
+	return v.many
 }
 
 // TryWithKey calls read with one more key locked, and reports whether it did. It does not wait for a busy stripe,
 // which would violate the lock order.
 func (db *DB) TryWithKey(key []byte, read func()) bool {
-	v, i := db.v, db.v.ks.StripeOf(key)
+	v, i := db.v, db.v.stripeNumber(key)
 	if s := &v.ks.stripes[i]; !v.holds(s, i) {
 		if !s.mu.TryLock() {
 			return false
@@ -270,15 +279,17 @@ func (v *view) hashOf(key []byte) uint64 {
 	if v.isLockedKey(key) {
 		return v.hash
 	}
-	return v.ks.hash.sum(key)
+	return v.sum(key)
 }
+
+func (v *view) stripeNumber(key []byte) int { return int(v.sum(key) >> (64 - v.ks.bits)) }
 
 // stripeOf returns a key's stripe and hash.
 func (v *view) stripeOf(key []byte) (*stripe, uint64) {
 	if v.isLockedKey(key) {
 		return v.one, v.hash
 	}
-	hash := v.ks.hash.sum(key)
+	hash := v.sum(key)
 	return v.ks.stripe(hash), hash
 }
 

@@ -175,7 +175,7 @@ func (s *stripe) freeEntries(ix *index) {
 		})
 	}
 	for _, handle := range batch[:n] {
-		s.drop(ix, handle, s.ks.hash.sum(s.key(s.heap.Bytes(handle))), false)
+		s.drop(ix, handle, s.sum(s.key(s.heap.Bytes(handle))), false)
 	}
 	s.ks.freed.Add(int64(n))
 }

@@ -86,7 +86,7 @@ func (p *Prefix) Governed() bool { return p.Quota > 0 || p.Percent > 0 || p.Poli
 // AgeOf is how old what a read of a key sees may be, by what is said of its prefix, as
 // command.Age; false: nothing is.
 func (ks *Keyspace) AgeOf(key []byte) (age int64, ok bool) {
-	p := ks.stripe(ks.hash.sum(key)).ledger.Load().PrefixOf(key)
+	p := ks.stripe(ks.hashBy(ks.rules.Load(), key)).ledger.Load().PrefixOf(key)
 	if p == nil || !p.Leveled {
 		return 0, false
 	}

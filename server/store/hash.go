@@ -67,6 +67,9 @@ func (h *hasher) place(p []byte, sum uint64) uint64 {
 	return partition<<(64-h.slotted) | sum>>h.slotted
 }
 
+// lastPartition returns the top bits of the hashes in the last partition.
+func (h *hasher) lastPartition() uint64 { return ^(^uint64(0) >> h.slotted) }
+
 const slotBits = 14 // protocol.Slots is 1 << slotBits
 
 // body folds all but the last 16 bytes into seed.

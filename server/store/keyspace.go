@@ -70,6 +70,8 @@ type Keyspace struct {
 	o            Options
 	layout       layout.Layout // as opened; Layout returns the current one
 	unsplit      atomic.Bool   // see SetUnsplit
+	rules        rulesCell     // of the node; see colocation.go
+	storedRules  []rulesCell   // by partition
 	hash         hasher
 	bits         uint // log2 of the number of stripes
 	stripes      []stripe
@@ -195,6 +197,7 @@ func Open(o Options) (*Keyspace, error) {
 	ks.reservations = reserve.NewPool(ks)
 	ks.fixedStripes = o.Stripes / max(o.Partitions, 1)
 	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
+	ks.storedRules = make([]rulesCell, len(ks.partitionSizes))
 	ks.partitionSaved = make([]atomic.Int64, len(ks.partitionSizes))
 	if o.Stripes == 1 && o.MaxMemory > 0 {
 		ks.pageBytes = smallPages
@@ -246,7 +249,9 @@ func (ks *Keyspace) Databases() int { return ks.o.Databases }
 func (ks *Keyspace) Stripes() int { return len(ks.stripes) }
 
 // StripeOf is the number of a key's stripe.
-func (ks *Keyspace) StripeOf(key []byte) int { return int(ks.hash.sum(key) >> (64 - ks.bits)) }
+func (ks *Keyspace) StripeOf(key []byte) int {
+	return int(ks.hashBy(ks.rules.Load(), key) >> (64 - ks.bits))
+}
 
 // stripe returns the stripe of a hash: its top bits.
 func (ks *Keyspace) stripe(hash uint64) *stripe { return &ks.stripes[hash>>(64-ks.bits)] }

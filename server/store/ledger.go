@@ -270,6 +270,9 @@ func (ks *Keyspace) RestoreLedger(p int, b []byte) error {
 // LedgerEpoch is the epoch of a partition's Ledger.
 func (ks *Keyspace) LedgerEpoch(p int) uint64 { return ks.ledger(p).Epoch() }
 
+// LedgerNumber returns the last number that a partition's Ledger has given.
+func (ks *Keyspace) LedgerNumber(p int) uint64 { return ks.ledger(p).Number() }
+
 // BeginLife gives a partition's Ledger an epoch that it never had before: tokens of earlier
 // ones are void. Its numbers go on, and what is known of tags and prefixes stays, for keys
 // that were filled before may be there still.

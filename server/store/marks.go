@@ -35,7 +35,8 @@ func (m Mark) Newer(other Mark) bool {
 	return m.Stamp > other.Stamp || m.Stamp == other.Stamp && m.Writer > other.Writer
 }
 
-func (m Mark) append(b []byte) []byte {
+// Append appends the encoding that ReadMark reads.
+func (m Mark) Append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(m.Stamp))
 	b = binary.LittleEndian.AppendUint64(b, m.Writer)
 	b = binary.LittleEndian.AppendUint64(b, m.Order)
@@ -102,7 +103,7 @@ func (db *DB) MarkWithExpiry(key []byte) (m Mark, expireAt int64, there bool) {
 func (db *DB) SetMark(key []byte, m Mark, expireAt int64) {
 	var b [markLen]byte
 	sh := shape{kind: String, enc: EmbStr, valLen: markLen, expire: expireAt}
-	copy(db.marks().fill(key, &sh), m.append(b[:0]))
+	copy(db.marks().fill(key, &sh), m.Append(b[:0]))
 }
 
 // DropMark forgets the mark of a key.

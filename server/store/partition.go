@@ -78,9 +78,9 @@ func (ks *Keyspace) Order() uint16 { return uint16(mix(ks.hash.k[0], ks.hash.k[3
 // Layout returns the node's partitions. A standalone node has none.
 func (ks *Keyspace) Layout() layout.Layout {
 	if ks.unsplit.Load() {
-		return layout.Unsplit()
+		return layout.Unsplit().With(ks.rules.Load())
 	}
-	return ks.layout
+	return ks.layout.With(ks.rules.Load())
 }
 
 // Reseed gives a keyspace that never held a key another seed of its hash. Nobody
@@ -98,7 +98,9 @@ func (db *DB) RestrictTo(p int) {
 	v.only = p
 	v.lo, v.hi = v.ks.bounds(p)
 	if p < 0 {
-		v.lo, v.hi = 0, len(v.ks.stripes)
+		v.lo, v.hi, v.rules = 0, len(v.ks.stripes), &v.ks.rules
+	} else {
+		v.rules = &v.ks.storedRules[p]
 	}
 }
 

@@ -39,7 +39,7 @@ func (db *DB) Prefetch(keys [][]byte) {
 	var all [MaxPrefetch]lookup
 	n := 0
 	for _, key := range keys[:min(len(keys), MaxPrefetch)] {
-		hash := v.ks.hash.sum(key)
+		hash := v.sum(key)
 		i := int(hash >> (64 - v.ks.bits))
 		s := &v.ks.stripes[i]
 		if !v.holds(s, i) && !s.mu.TryLock() {
@@ -63,7 +63,7 @@ func (db *DB) PrefetchLocked(args [][]byte, step int) {
 	var all [MaxPrefetch]lookup
 	n := 0
 	for at := 0; at < min(len(args), step*MaxPrefetch); at += step {
-		hash := v.ks.hash.sum(args[at])
+		hash := v.sum(args[at])
 		i := int(hash >> (64 - v.ks.bits))
 		if s := &v.ks.stripes[i]; v.holds(s, i) && all[n].begin(s, db.n, hash) {
 			n++

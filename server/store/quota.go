@@ -62,7 +62,7 @@ func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 	if gs == nil || !gs.bounded {
 		return nil, 0
 	}
-	s := ks.stripe(ks.hash.sum(key))
+	s := ks.stripe(ks.hashBy(ks.rules.Load(), key))
 	p := s.quotaRule(key)
 	if p == nil {
 		return nil, 0
@@ -88,7 +88,7 @@ func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
 
 // FitPrefix is Fit for a key whose prefix is known.
 func (ks *Keyspace) FitPrefix(name string, key []byte, bytes int64) Fit {
-	fit, _ := ks.fit(ks.groups.now.Load().find(name), ks.stripe(ks.hash.sum(key)).number, bytes)
+	fit, _ := ks.fit(ks.groups.now.Load().find(name), ks.stripe(ks.hashBy(ks.rules.Load(), key)).number, bytes)
 	return fit
 }
 

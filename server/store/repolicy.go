@@ -150,7 +150,7 @@ func (s *stripe) advanceUnknown(c *policyChange, n int) {
 func (s *stripe) admit(c *policyChange, handle uint32) {
 	e := entry(s.heap.Bytes(handle))
 	if s.scheme.covers(e) && !s.isMark(e) && !s.victims[handle] && (s.prefixes == nil || s.prefixOf(e) == nil) {
-		s.policy.Add(handle, s.facts(s.policy, e, s.ks.hash.sum(s.key(e))))
+		s.policy.Add(handle, s.facts(s.policy, e, s.sum(s.key(e))))
 	}
 	c.mark(handle, true)
 }

@@ -53,7 +53,7 @@ func (p *snapshotView) dropChanged() {
 			continue // restoreAll replaces it
 		}
 		if e := s.indexed(ref); e != nil {
-			s.drop(s.ids[ref.index], ref.handle, s.ks.hash.sum(s.key(e)), false)
+			s.drop(s.ids[ref.index], ref.handle, s.sum(s.key(e)), false)
 		}
 	}
 	for i := range p.saved {
@@ -66,7 +66,7 @@ func (p *snapshotView) dropChanged() {
 
 // dropKey deletes a key if it exists, whether or not it has expired, and reports no event.
 func (s *stripe) dropKey(db int, key []byte) {
-	hash := s.ks.hash.sum(key)
+	hash := s.sum(key)
 	if handle := s.find(s.dbs[db], hash, key); handle != 0 {
 		s.drop(s.dbs[db], handle, hash, false)
 	}

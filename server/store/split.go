@@ -4,7 +4,7 @@ import "slices"
 
 // SetUnsplit assigns all stripes to partition 0, or returns them to their own partitions. The keyspace must have been
 // opened with layout.SplitCount partitions, and must be empty to become unsplit. No key moves. Each resulting
-// partition gets a copy of partition 0's ledger. No write may be in progress.
+// partition gets a copy of partition 0's ledger and rules. No write may be in progress.
 func (ks *Keyspace) SetUnsplit(unsplit bool) {
 	db := ks.View()
 	db.LockAll()
@@ -18,6 +18,7 @@ func (ks *Keyspace) SetUnsplit(unsplit bool) {
 			part[i].ledger.Store(ledger)
 			size, saved = size+part[i].toldDataset, saved+part[i].toldSaved
 		}
+		ks.storedRules[p].Store(ks.storedRules[0].Load())
 		ks.partitionSizes[p].Store(size)
 		ks.partitionSaved[p].Store(saved)
 	}

@@ -114,7 +114,7 @@ func (db *DB) Promote(name, key, changes []byte, until int64) bool {
 	}
 	sh := shape{kind: Kind(d.Uvarint()), enc: Encoding(d.Uvarint()), expire: int64(d.Uvarint())}
 	head := d.Bytes()
-	if ks := db.v.ks; d.Bad || ks.StripeOf(name) != ks.StripeOf(key) || !at.patchStage(name, d.Rest) {
+	if d.Bad || db.v.stripeNumber(name) != db.v.stripeNumber(key) || !at.patchStage(name, d.Rest) {
 		return false
 	}
 	switch {

@@ -443,7 +443,7 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 			why = Ended
 		}
 	}
-	if tell := s.ks.o.Removed; tell != nil && ix.db >= 0 {
+	if tell := s.ks.o.Removed; tell != nil && ix.db >= 0 && !s.isStray(s.key(e)) {
 		tell(ix.db, s.key(e), why)
 	}
 }

@@ -205,7 +205,7 @@ func (s *stripe) reassign(old stripePrefixes) {
 func (s *stripe) introduce(handle uint32) {
 	e := entry(s.heap.Bytes(handle))
 	if p := s.policyOf(handle, e); p != nil {
-		p.Add(handle, s.facts(p, e, s.ks.hash.sum(s.key(e))))
+		p.Add(handle, s.facts(p, e, s.sum(s.key(e))))
 	}
 }
 

@@ -26,7 +26,7 @@ func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take Vic
 			s.evictVictim(handle)
 			return true
 		}
-		s.policyOf(handle, e).Evict(handle, s.ks.hash.sum(s.key(e)))
+		s.policyOf(handle, e).Evict(handle, s.sum(s.key(e)))
 		if s.victims == nil {
 			s.victims = map[uint32]bool{}
 		}
@@ -102,7 +102,7 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 
 // setAside takes an entry out of its policy, so that the policy names the next victim, until back is called.
 func (s *stripe) setAside(handle uint32, e entry) (back func()) {
-	hash := s.ks.hash.sum(s.key(e))
+	hash := s.sum(s.key(e))
 	s.policyOf(handle, e).Remove(handle)
 	if s.victims == nil {
 		s.victims = map[uint32]bool{}
@@ -128,7 +128,7 @@ func (s *stripe) evictVictim(handle uint32) {
 	e := entry(s.heap.Bytes(handle))
 	ix := s.ids[e.index()]
 	s.removed(ix, e, Evicted)
-	s.drop(ix, handle, s.ks.hash.sum(s.key(e)), true)
+	s.drop(ix, handle, s.sum(s.key(e)), true)
 }
 
 // Evicted deletes a key that the leader's policy has let go, also one that commands do not see, such as a stale value.
@@ -156,7 +156,7 @@ func (s *stripe) spareVictims() {
 	victims := s.victims
 	s.victims = nil
 	for _, handle := range slices.Sorted(maps.Keys(victims)) {
-		s.track(handle, s.ks.hash.sum(s.key(s.heap.Bytes(handle))), nil)
+		s.track(handle, s.sum(s.key(s.heap.Bytes(handle))), nil)
 	}
 }
 

@@ -58,6 +58,7 @@ var listedValues = map[string][]string{
 	"rename-command":                         {"KEYS OTHER"},
 	"save":                                   {"3600 1", "900 1 5 100"},
 	"partitions":                             {"1", "32"},
+	"colocate":                               {"bull: session:", ""},
 	"unixsocketperm":                         {"700", "770"},
 	"tls-protocols":                          {"TLSv1.3", "TLSv1.2 TLSv1.3", ""},
 	"notify-keyspace-events":                 {"KEA", "Ex", "Kg$", ""},
@@ -113,7 +114,7 @@ func values(s *config.Setting, rng *rand.Rand) ([]string, error) {
 // such edits must take effect at the next restart.
 var keptAtRestart = strings.Fields(
 	// They select another node, cluster or dataset.
-	"cluster-enabled join bootstrap-expect partitions cluster-name node-id replicaof tls-cluster databases " +
+	"cluster-enabled join bootstrap-expect partitions colocate cluster-name node-id replicaof tls-cluster databases " +
 		"dir dbfilename appendfilename appenddirname " +
 		// They change how the test reaches the node.
 		"bus-port http-auth http-tls logfile aclfile supervised")

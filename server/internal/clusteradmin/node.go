@@ -121,6 +121,11 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeSplit},
 			{Command: command.Command{
+				Name: "COLOCATE", Syntax: "prefix [prefix ...]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Keeps the keys with some prefixes in one partition, and moves the existing ones there.",
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeColocate},
+			{Command: command.Command{
 				Name: "STATUS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Returns the cluster's status as JSON.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/certs"
@@ -162,6 +163,9 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	}
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.StartUnsplit = cfg.String("partitions") == "auto"
+	if o.Colocate, err = layout.ParseRules(cfg.String("colocate")); err != nil {
+		return o, err
+	}
 	o.Durable, o.Sync = cfg.Bool("appendonly"), cfg.String("appendfsync")
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)
 	o.UsableMemory = func() int64 { return UsableMemory(cfg) }

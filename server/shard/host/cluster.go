@@ -169,6 +169,7 @@ const (
 	callReserve                                 // see reservations.go; since meta.FeatureRelease6
 	CallInvalidating                            // see txn/tags.go; since meta.FeatureRelease8
 	CallReceipt                                 // see route/receipts.go; since meta.FeatureRelease9
+	CallImport                                  // see ../colocation.go; since meta.FeatureRelease9
 )
 
 // Retain returns a message or a log entry that stays valid after its handler has returned.

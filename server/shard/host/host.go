@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -70,6 +71,7 @@ type Host struct {
 	up, closed, abandoned, fenced atomic.Bool
 	formed                        atomic.Bool  // every partition has had a leader
 	requests                      atomic.Int64 // see Enter
+	colocation                    atomic.Pointer[meta.Colocation]
 	background                    Tasks
 
 	seeding       sync.Mutex
@@ -87,6 +89,7 @@ func New(c Config, entropy func() uint64) *Host {
 	ks := c.Engine.Keyspace()
 	h := &Host{Config: c, Keyspace: ks, origin: entropy() | 1,
 		Quit: make(chan struct{}), peerMemory: reserve.NewLeases(ks.Reservations())}
+	h.colocation.Store(new(meta.Colocation))
 	h.seed.Store(entropy())
 	h.largest.Store(defaultMaxWrite)
 	return h

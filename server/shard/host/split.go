@@ -9,8 +9,8 @@ import (
 )
 
 // A request that was planned for the unsplit partition must not reach partition 0 after the split, because it may
-// name the keys of other partitions. So requests are counted, and the split waits until there are none. Messages
-// between nodes carry the layout in their kind, because they can be delayed for any time.
+// name the keys of other partitions. The same holds across a move of keys. So requests are counted, and both wait
+// until there are none. Messages between nodes carry the layout in their kind, because they can be delayed for any time.
 
 const (
 	// unsplitKind is added to the kind of a message in the unsplit layout.
@@ -33,16 +33,16 @@ func (p *Pass) Leave() {
 // Enter keeps the layout unchanged until the pass is left. It waits while the node is sealed, and returns false
 // after the request timeout.
 func (h *Host) Enter() (Pass, bool) {
-	for waited := time.Duration(0); h.Layout().CanSplit(); waited += time.Millisecond {
-		if pass, ok := h.tryEnter(); ok || waited > h.RequestTimeout || h.Closed() || h.Abandoned() {
+	for waited := time.Duration(0); ; waited += time.Millisecond {
+		if pass, ok := h.TryEnter(); ok || waited > h.RequestTimeout || h.Closed() || h.Abandoned() {
 			return pass, ok
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return Pass{}, true
 }
 
-func (h *Host) tryEnter() (Pass, bool) {
+// TryEnter is Enter without waiting.
+func (h *Host) TryEnter() (Pass, bool) {
 	if h.requests.Add(1) < 0 {
 		h.requests.Add(-1)
 		return Pass{}, false
@@ -89,27 +89,28 @@ func (h *Host) Await(kind uint8) {
 
 // Handle is Cluster.Handle for a message that depends on the layout. A message of another layout gets an empty reply.
 func (h *Host) Handle(kind uint8, serve func(from cluster.NodeID, body []byte, reply func([]byte))) {
-	h.Cluster.Handle(kind, func(from cluster.NodeID, body []byte, reply func([]byte)) {
-		if h.Layout().CanSplit() {
-			reply(nil)
-			return
-		}
-		serve(from, body, reply)
-	})
 	isRequest := kind == CallBatches || kind == CallTransact || kind == CallWatch || kind == CallReceipt
-	h.Cluster.Handle(kind+unsplitKind, func(from cluster.NodeID, body []byte, reply func([]byte)) {
-		switch pass, ok := h.tryEnter(); {
-		case !ok || !h.Layout().CanSplit():
-			pass.Leave()
-			reply(nil)
-		case isRequest:
-			serve(from, body, func(answer []byte) {
-				h.requests.Add(-1)
-				reply(answer)
-			})
-		default:
-			serve(from, body, reply)
-			pass.Leave()
+	handler := func(unsplit bool) func(cluster.NodeID, []byte, func([]byte)) {
+		return func(from cluster.NodeID, body []byte, reply func([]byte)) {
+			pass, ok := Pass{}, true
+			if isRequest || unsplit { // a move needs the other messages to finish transactions and to find memory
+				pass, ok = h.TryEnter()
+			}
+			switch {
+			case !ok || h.Layout().CanSplit() != unsplit:
+				pass.Leave()
+				reply(nil)
+			case isRequest:
+				serve(from, body, func(answer []byte) {
+					h.requests.Add(-1)
+					reply(answer)
+				})
+			default:
+				serve(from, body, reply)
+				pass.Leave()
+			}
 		}
-	})
+	}
+	h.Cluster.Handle(kind, handler(false))
+	h.Cluster.Handle(kind+unsplitKind, handler(true))
 }

@@ -126,7 +126,7 @@ func (r *Reader) lookAtKeys(c *engine.Call, look lookFunc) bool {
 // view notes the state of the replica, and reports whether it can serve a linearizable call now.
 func (src *source) view(c *engine.Call) (v replicaView, ok bool) {
 	v.src = src
-	if src.host.Strict && c.Age != command.ByLease {
+	if src.host.Strict && c.Age != command.ByLease || !src.Settled() {
 		return v, false
 	}
 	if f, _ := c.Inflight.(engine.Inflight); f != nil && f.Uses(src.p) {

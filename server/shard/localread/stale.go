@@ -113,7 +113,7 @@ func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 func (r *Reader) mayReadStale(p int, age command.Age) (state uint64, ok bool) {
 	src := r.sources[p]
 	state = src.Stamp()
-	if state&1 != 0 || !r.host.Up() || r.host.Cluster.Applied(p) == 0 {
+	if state&1 != 0 || !src.Settled() || !r.host.Up() || r.host.Cluster.Applied(p) == 0 {
 		return state, false
 	}
 	if age == command.AnyAge {

@@ -192,7 +192,7 @@ func (m marker) markTags(tags [][]byte) {
 	defer m.db.Select(m.db.Index())
 	m.db.Select(m.db.Databases())
 	for _, tag := range tags {
-		if m.host.Layout().Of(tag) != m.p {
+		if m.db.Layout().Of(tag) != m.p {
 			continue
 		}
 		m.lock(tag)

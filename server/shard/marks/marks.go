@@ -64,7 +64,10 @@ type State struct {
 func NewStates(h *host.Host) []*State {
 	all := make([]*State, h.Layout().Count())
 	list := func() {
-		h.Engine.ListChanges(func(key []byte) bool { return all[h.Layout().Of(key)].MayHaveMark(key) })
+		h.Engine.ListChanges(func(key []byte) bool {
+			l := h.Layout() // a replica may still be applying entries from before the key was colocated
+			return all[l.Of(key)].MayHaveMark(key) || l.Rules().Match(key) && all[l.With(nil).Of(key)].MayHaveMark(key)
+		})
 	}
 	for p := range all {
 		all[p] = &State{host: h, p: p, listChanges: list}

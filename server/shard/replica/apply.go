@@ -146,6 +146,8 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 		r.keepPrepared(e, pr)
 	case wire.KindRetime:
 		r.retime(e, &d)
+	case wire.KindImport, wire.KindSettle:
+		r.applyMove(e, &d)
 	case wire.KindDigest:
 		r.checkpoint(e, &d)
 	}
@@ -193,6 +195,8 @@ func (r *Replica) reset() {
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
 	r.host.Keyspace.Clear(r.p)
+	r.settled.Store(0)
+	r.exec.db.SetRules(nil)
 	r.exec.replies.clear()
 	r.duty.clear()
 	r.Clock.forgetTime()

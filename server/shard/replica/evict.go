@@ -86,7 +86,7 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 		return true
 	}
 	for _, pr := range before {
-		if pr.effects {
+		if pr.effects || len(pr.requests) > 0 && pr.requests[0].move != nil {
 			return nil, false
 		}
 		if pr == last || len(pr.requests) == 0 { // another goroutine encodes an unqueued entry

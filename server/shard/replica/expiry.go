@@ -64,6 +64,9 @@ func (r *Replica) CheckExpiry() {
 // ExpireSome deletes a limited amount of expired data, and reports whether more remains. During a speculation it
 // excludes runs and rollbacks instead of waiting for the gate, which a stream of scripts keeps shut.
 func (r *Replica) ExpireSome(limit int) (more bool) {
+	if r.Leads() && (r.host.Sealed() || !r.Settled()) { // two partitions may hold a key, and only its owner publishes the expiry
+		return false
+	}
 	if r.gate.Load()&1 != 0 {
 		if !r.applyMu.TryLock() {
 			return false

@@ -20,7 +20,7 @@ const (
 func (r *Replica) Look(db *store.DB, keys KeySet, look func()) bool {
 	try := func() bool {
 		gate, admitted := r.admitKeys(keys, false)
-		if !admitted || !r.Leads() || !r.host.Cluster.Readable(r.p) {
+		if !admitted || !r.Leads() || !r.Settled() || !r.host.Cluster.Readable(r.p) {
 			return false
 		}
 		db.Begin(r.Clock.Now(), true)
@@ -69,14 +69,17 @@ func (r *Replica) Watch(db *store.DB, key []byte, done func(*engine.Guard)) {
 	r.whenReadable(keys, true, func() { done(r.watchNow(db, key, keys)) })
 }
 
-// guardTerm identifies this node's leadership. It includes the epoch, because terms start again in a new one.
-func (r *Replica) guardTerm() uint64 { return r.host.Cluster.Epoch(r.p)<<40 + r.Term() }
+// guardTerm identifies this node's leadership. It includes the epoch, because terms start again in a new one, and
+// the version of the rules, because the key may have moved.
+func (r *Replica) guardTerm() uint64 {
+	return r.host.Stamp(0) + r.host.Cluster.Epoch(r.p)<<40 + r.Term()
+}
 
 // watchNow is like Watch, but returns nil instead of waiting.
 func (r *Replica) watchNow(db *store.DB, key []byte, keys KeySet) *engine.Guard {
 	gate, admitted := r.admitKeys(keys, true)
 	term := r.guardTerm()
-	if !r.Leads() || !admitted || !r.host.Cluster.Readable(r.p) {
+	if !r.Leads() || !r.Settled() || !admitted || !r.host.Cluster.Readable(r.p) {
 		return nil
 	}
 	g := r.host.Engine.Watch(db, r.Clock.Now(), key)

@@ -35,6 +35,7 @@ const (
 	stepEvict                 // the victims of an eviction become an entry
 	stepRead                  // a transaction runs on the committed state, and must change nothing (readonly.go)
 	stepRetime                // the partition's time is corrected
+	stepMove                  // a moveEntry is proposed
 )
 
 // next returns the next step without side effects. It must be called with mu held.
@@ -51,6 +52,11 @@ func (r *Replica) next() step {
 		return stepRetime
 	case len(r.queued) == 0:
 		return stepNone
+	case r.queued[0].move != nil:
+		if s.hidden != 0 {
+			return stepNone
+		}
+		return stepMove
 	case r.mustSpeculate(r.queued[0]) || r.queued[0].evict != nil && s.hidden != 0:
 		switch b := r.queued[0]; {
 		case !r.mayFollow(b):
@@ -90,6 +96,10 @@ func (r *Replica) take() *proposal {
 		pr := r.track(nil)
 		pr.ends = onRetimeEnded
 		r.state.fire(onRetimeProposed)
+		return pr
+	case s == stepMove:
+		pr := r.track(r.dequeue(1))
+		pr.plain = false // no run may build on it
 		return pr
 	case s == stepEvict:
 		return r.track(r.dequeue(1))
@@ -137,6 +147,8 @@ func (r *Replica) work() {
 			r.speculate(pr)
 		case pr.ends == onRetimeEnded:
 			r.proposeRetime(pr)
+		case pr.requests[0].move != nil:
+			r.proposeMove(pr)
 		case pr.requests[0].evict != nil:
 			r.proposeEviction(pr)
 		default:
@@ -167,6 +179,8 @@ func (r *Replica) JoinRound() {
 // Enqueue runs a read or queues a write, and eventually calls b.Done. If later is set, the caller starts the round.
 func (r *Replica) Enqueue(b *Request, later bool) {
 	switch {
+	case !r.Settled():
+		b.Done(host.ErrNotLogged)
 	case !b.Has(wire.FlagWrites):
 		b.interruptions = 0
 		r.read(b)
@@ -247,7 +261,7 @@ func (r *Replica) dequeue(n int) []*Request {
 // entryEnd returns how many queued requests form the next plain entry. The first is always included, because next has
 // chosen it, even if a client has blocked on its key since. It must be called with mu held.
 func (r *Replica) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(r.queued) && size+r.queued[n].Size() <= wire.MaxEntry && r.queued[n].evict == nil && !r.mustSpeculate(r.queued[n]); n++ {
+	for size := 0; n == 0 || n < len(r.queued) && size+r.queued[n].Size() <= wire.MaxEntry && r.queued[n].evict == nil && r.queued[n].move == nil && !r.mustSpeculate(r.queued[n]); n++ {
 		size += r.queued[n].Size()
 	}
 	return n

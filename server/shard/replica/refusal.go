@@ -33,7 +33,7 @@ func refusalError(args [][]byte) error {
 // refuseExcess replaces the commands of a batch that cannot fit, and returns the memory that
 // the others need. A transaction is refused as a whole.
 func (a *admission) refuseExcess(b *Request, plan memory.Plan) budget.Write {
-	if b.isTransaction() {
+	if b.isTransaction() || b.move != nil {
 		w := a.writeOf(b)
 		for _, p := range w.Prefixes {
 			if p.Bytes > plan.MaxWrite(a.p, p.Prefix) {

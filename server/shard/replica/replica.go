@@ -75,6 +75,9 @@ type Replica struct {
 	generation atomic.Uint64 // odd while the data is being replaced
 	redoing    atomic.Uint64 // odd while only a part of an entry's effects is applied
 
+	settled  atomic.Uint64 // the last attempt of a move whose outcome is applied
+	settling atomic.Bool   // a settle entry is queued or in flight
+
 	lastIndex    atomic.Uint64
 	evictedTo    atomic.Uint64 // lastIndex when an eviction last succeeded
 	duty         expiryDuty
@@ -105,6 +108,7 @@ func (r *Replica) Tick(now int64) {
 	steady := clock.Steady()
 	r.setReadOnly(r.shared.Unwritable != nil && r.shared.Unwritable(r.p))
 	r.checkTime(now)
+	r.Settle()
 	r.CheckExpiry()
 	r.trimExpiryDuty()
 	r.askOutcome(steady)
@@ -160,6 +164,7 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 		r.duty.begin(r.Clock.Committed())
 		r.notifyLeadership(term, true)
 		r.becomeLeader(term)
+		r.Settle()
 		r.advanceAndFlush()
 		return
 	}

@@ -31,6 +31,7 @@ type Request struct {
 	// At most one of these replaces the commands.
 	turn        *Turn
 	evict       *memory.Eviction
+	move        *moveEntry
 	rerun       *blockedCall // to be run again
 	commitsTime bool         // see commitTime
 
@@ -101,7 +102,7 @@ func (b *Request) mayBlock() bool {
 }
 
 // needsPlainEntry reports whether a batch must be logged although it has no effects.
-func (b *Request) needsPlainEntry() bool { return b.commitsTime || b.isReceipt() }
+func (b *Request) needsPlainEntry() bool { return b.commitsTime || b.isReceipt() || b.move != nil }
 
 func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
 

@@ -26,6 +26,7 @@ import (
 // checksum, because package group checksums its frames and CRC64 would take a third of a resync.
 //
 // Version 5 follows the replies with the held replies, and with the version u8 that describes the remaining fields.
+// Version 6 follows the replies with the settled attempt and the colocation rules, and with such a version too.
 
 const (
 	snapshotMagic        = "CPS"
@@ -33,6 +34,7 @@ const (
 	snapshotVersionTx    = 3
 	snapshotVersionMarks = 4
 	snapshotVersionHeld  = 5
+	snapshotVersionRules = 6
 )
 
 // snapshot implements cluster.Snapshot.
@@ -64,6 +66,10 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
 	head = r.exec.replies.append(head)
 	versionAt := len(snapshotMagic)
+	if settled, rules := r.settled.Load(), r.exec.db.Layout().Rules(); settled != 0 || rules != nil {
+		head = append(appendMove(head, settled, rules), snapshotVersion)
+		head[versionAt], versionAt = snapshotVersionRules, len(head)-1
+	}
 	if held := r.exec.replies.held.encode(); held != nil {
 		head = append(append(head, held...), snapshotVersion)
 		head[versionAt], versionAt = snapshotVersionHeld, len(head)-1
@@ -167,8 +173,8 @@ func (r *Replica) Restore(from io.Reader) error {
 	if string(fixed[:3]) != snapshotMagic || version < snapshotVersion {
 		return fmt.Errorf("the snapshot of partition %d has an invalid header", r.p)
 	}
-	if version > snapshotVersionHeld {
-		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionHeld)
+	if version > snapshotVersionRules {
+		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionRules)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -176,7 +182,13 @@ func (r *Replica) Restore(from io.Reader) error {
 	}
 	d := pack.Reader{Rest: head}
 	high := int64(d.U64())
-	if r.exec.replies.read(&d); version == snapshotVersionHeld {
+	if r.exec.replies.read(&d); version == snapshotVersionRules {
+		settled, rules := r.readMove(&d)
+		r.exec.db.SetRules(rules)
+		r.settled.Store(settled)
+		version = d.Byte()
+	}
+	if version == snapshotVersionHeld {
 		r.exec.replies.held.read(&d)
 		version = d.Byte()
 	}
@@ -313,7 +325,7 @@ func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapsho
 		passed := r.passablePrepared(ctx)
 		r.applyMu.Lock()
 		sn, err := (*store.Snapshot)(nil), store.ErrBusy
-		if x := r.ledger.prepared.Load(); x == nil || x == passed { // otherwise writes that the home has committed may be missing
+		if x := r.ledger.prepared.Load(); (x == nil || x == passed) && r.Settled() { // otherwise writes that the home has committed may be missing
 			sn, err = r.snapshotCommitted(take)
 		}
 		r.applyMu.Unlock()

@@ -57,6 +57,7 @@ func (r *Replica) inherit(parent *Replica) {
 	r.exec.replies.clear()
 	r.compared = 0
 	r.exec.lastEntryVersion.Store(parent.exec.lastEntryVersion.Load())
+	r.settled.Store(parent.settled.Load())
 	r.lastIndex.Store(parent.lastIndex.Load())
 
 	parent.duty.mu.Lock()

@@ -90,20 +90,20 @@ var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]b
 // encodeMessage encodes one transaction, or plain batches. A CallBatches message uses scratch if it fits:
 //
 //	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
-func encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
+func (rt *Router) encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
 	if list[0].tx != nil {
-		return host.CallTransact, encodeTransaction(list[0])
+		return host.CallTransact, rt.encodeTransaction(list[0])
 	}
 	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
-		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, b.address()), binary.AppendUvarint(nil, b.Client))
+		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, rt.host.Stamp(b.address())), binary.AppendUvarint(nil, b.Client))
 	}
 	size := 8
 	for _, b := range list {
-		size += b.Size() + 8 + checkSize
+		size += b.Size() + 16 + checkSize
 	}
 	body = binary.AppendUvarint(slices.Grow(scratch[:0], size), uint64(len(list)))
 	for _, b := range list {
-		body = b.Append(binary.AppendUvarint(body, b.address()))
+		body = b.Append(binary.AppendUvarint(body, rt.host.Stamp(b.address())))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.Client)
@@ -136,7 +136,7 @@ func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte)
 func (rt *Router) call(node cluster.NodeID, list []*batch) {
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
-	kind, body := encodeMessage(scratch, list)
+	kind, body := rt.encodeMessage(scratch, list)
 	parts := make([]host.Part, len(list))
 	for i, b := range list {
 		parts[i] = host.Part{Partition: b.Partition, Deadline: b.Deadline}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/scatter"
@@ -28,7 +27,7 @@ func (rt *Router) SharesCommit(first []byte, keys [][]byte, oneSlot bool) bool {
 		return rt.host.Up()
 	}
 	if oneSlot {
-		return rt.host.Layout().Together(keys) && protocol.Slot(first) == protocol.Slot(keys[0])
+		return rt.host.Layout().Together(keys) && rt.host.Layout().Group(first) == rt.host.Layout().Group(keys[0])
 	}
 	home := rt.host.Layout().Of(first)
 	for _, key := range keys {

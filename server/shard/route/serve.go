@@ -42,7 +42,8 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 		marksHeld: rt.host.Supports(meta.FeatureRelease6)}
 	for range n {
 		b := newBatch()
-		b.setAddress(d.Uvarint())
+		address, current := rt.host.Unstamp(d.Uvarint())
+		b.setAddress(address)
 		kept := b.Body
 		b.Decode(&d)
 		if !owned {
@@ -51,7 +52,7 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			b.Reserve(len(commands))
 			b.Body = append(b.Body, commands...)
 		}
-		if d.Bad || !rt.host.Layout().Has(b.Partition) {
+		if d.Bad || !current || !rt.host.Layout().Has(b.Partition) {
 			reply(nil)
 			return
 		}
@@ -177,8 +178,9 @@ func (s *forwardedBatches) end(i int, err error) {
 func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]byte)) {
 	rt.taken.Add(1)
 	d := pack.Reader{Rest: body}
-	p, origin, seq := int(d.Uvarint()), d.U64(), d.Uvarint()
-	if d.Bad || !rt.host.Layout().Has(p) || !rt.leaders.Leads(p) || rt.run == nil {
+	home, current := rt.host.Unstamp(d.Uvarint())
+	p, origin, seq := int(home), d.U64(), d.Uvarint()
+	if d.Bad || !current || !rt.host.Layout().Has(p) || !rt.leaders.Leads(p) || rt.run == nil {
 		reply([]byte{endMoved})
 		return
 	}

@@ -40,8 +40,8 @@ func (rt *Router) Transact(t *engine.Batch) {
 	case len(keys) == 0:
 		rt.transactKeyless(t)
 	case rt.host.Layout().Together(keys):
-		slot := protocol.Slot(keys[0])
-		t.Within = func(key []byte) bool { return protocol.Slot(key) == slot }
+		group := rt.host.Layout().Group(keys[0])
+		t.Within = func(key []byte) bool { return rt.host.Layout().Group(key) == group }
 		rt.transact(t, rt.host.Layout().Of(keys[0]), nil)
 	case t.OneSlot || !rt.txns.MayLockSeveral():
 		t.Err = protocol.ErrCrossSlot
@@ -204,8 +204,8 @@ func (rt *Router) attempt(b *batch, others []int) {
 const ForwardHeader = 3 * binary.MaxVarintLen64
 
 // encodeTransaction returns the body of a CallTransact message.
-func encodeTransaction(b *batch) []byte {
-	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), uint64(b.Partition))
+func (rt *Router) encodeTransaction(b *batch) []byte {
+	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), rt.host.Stamp(uint64(b.Partition)))
 	head = binary.LittleEndian.AppendUint64(head, b.tx.Origin)
 	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
 }

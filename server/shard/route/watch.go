@@ -40,7 +40,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 }
 
 func (rt *Router) watchRemote(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
-	body := pack.AppendUvarints(nil, uint64(p), uint64(db))
+	body := pack.AppendUvarints(nil, rt.host.Stamp(uint64(p)), uint64(db))
 	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
 	in := pack.Reader{Rest: answer}
 	g = engine.ReadGuard(&in)
@@ -49,8 +49,9 @@ func (rt *Router) watchRemote(db, p int, key []byte, till time.Time) (g engine.G
 
 func (rt *Router) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
-	p, n := int(d.Uvarint()), int(d.Uvarint())
-	if d.Bad || !rt.host.Layout().Has(p) || n >= rt.host.Keyspace.Databases() {
+	partition, current := rt.host.Unstamp(d.Uvarint())
+	p, n := int(partition), int(d.Uvarint())
+	if d.Bad || !current || !rt.host.Layout().Has(p) || n >= rt.host.Keyspace.Databases() {
 		reply(nil)
 		return
 	}

@@ -121,7 +121,7 @@ func (m *Manager) newRemote(id wire.TxID, p int) remoteParticipant {
 func (remoteParticipant) try(request) (response, bool) { return nil, false }
 
 func (x remoteParticipant) send(r request) <-chan []byte {
-	return x.leaders.Ask(x.p, host.CallTx, r.encode(x.id, x.p), x.host.Deadline())
+	return x.leaders.Ask(x.p, host.CallTx, r.encode(x.id, int(x.host.Stamp(uint64(x.p)))), x.host.Deadline())
 }
 
 func (x remoteParticipant) finish(committed bool) {
@@ -137,6 +137,16 @@ func (x remoteParticipant) finish(committed bool) {
 // serve handles a host.CallTx message.
 func (m *Manager) serve(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	r, to, ok := decodeRequest(host.Retain(body))
+	if r.op&(wire.TxAsk|wire.TxAbort|wire.TxCommit) == 0 { // it names keys, so it must not cross a move
+		pass, entered := m.host.TryEnter()
+		p, current := m.host.Unstamp(uint64(to.p))
+		to.p, ok = int(p), ok && entered && current
+		send := reply
+		reply = func(answer []byte) {
+			pass.Leave()
+			send(answer)
+		}
+	}
 	found, _ := m.served.Load(to)
 	switch x, _ := found.(*localParticipant); {
 	case !ok || !m.host.Layout().Has(to.p) || !m.host.Layout().Has(to.id.Home):

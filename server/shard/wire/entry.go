@@ -24,6 +24,8 @@ import (
 //	finish    transaction | committed u8
 //	mirrors   see package marks
 //	retime    shift in ms (signed varint)
+//	import    attempt | (length, rules) | ledger number | keys; see replica/movedkeys.go
+//	settle    attempt | (length, rules)
 type Entry struct {
 	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
 	Kind       uint8
@@ -53,6 +55,8 @@ const (
 	KindFinish                   // applies or discards the prepared effects
 	KindMirrors                  // changes the mirrored prefixes, or records a mirror's progress
 	KindRetime                   // sets the partition's time, which may decrease, and shifts all deadlines
+	KindImport                   // stores keys that a pending move takes from another partition
+	KindSettle                   // ends a move, and deletes the keys that belong to another partition
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.

@@ -1,0 +1,26 @@
+package host
+
+import "github.com/cachedserver/cached/cluster/meta"
+
+// versionShift is the position of the rules' version in the partition number of a request.
+const versionShift = 48
+
+// Colocation returns the outcome of the moves that this node knows. The caller must not change it.
+func (h *Host) Colocation() *meta.Colocation { return h.colocation.Load() }
+
+// AdoptColocation makes the node route by c. The node must be sealed if the rules change.
+func (h *Host) AdoptColocation(c meta.Colocation) {
+	h.colocation.Store(&c)
+	h.Keyspace.SetRules(c.Rules)
+}
+
+// Stamp adds the version of the rules to the partition number of a request, which may arrive after its keys have moved.
+func (h *Host) Stamp(partition uint64) uint64 {
+	return partition | h.Colocation().Version<<versionShift
+}
+
+// Unstamp undoes Stamp, and reports whether the request was routed by this node's rules.
+func (h *Host) Unstamp(stamped uint64) (partition uint64, current bool) {
+	partition = stamped & (1<<versionShift - 1)
+	return partition, h.Stamp(partition) == stamped
+}

@@ -1,0 +1,145 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// This file has a partition's part in a move of keys to the last partition. See cluster/COLOCATION.md.
+
+// pieceSize is the memory of the keys from which they are sent as one entry.
+const pieceSize = 512 << 10
+
+var errRetiming = errors.New("its clock is being corrected")
+
+// moveEntry is a wire.KindImport or wire.KindSettle entry that waits in the queue.
+type moveEntry struct {
+	kind uint8
+	body []byte
+}
+
+// Settled reports whether the replica has applied the outcome of every move that this node knows. Otherwise it may
+// lack keys or hold those of another partition, and serves nothing.
+func (r *Replica) Settled() bool { return r.settled.Load() >= r.host.Colocation().Decided }
+
+// Settle makes a leader log the outcome of the last move, if its partition lacks it.
+func (r *Replica) Settle() {
+	if r.Settled() || !r.Leads() || r.settling.Swap(true) {
+		return
+	}
+	c := r.host.Colocation()
+	r.push(r.moveRequest(wire.KindSettle, appendMove(nil, c.Decided, c.Rules), func(error) {
+		r.evictedTo.Store(r.lastIndex.Load()) // followers learn of the commit from the next entry
+		r.settling.Store(false)
+	}), false)
+}
+
+// Export passes the keys that a pending move takes from this partition to send, as the bodies of import entries.
+// All nodes must be sealed.
+func (r *Replica) Export(ctx context.Context, c meta.Colocation, send func(piece []byte, memory, now int64) error) error {
+	// Any write with an unknown outcome, and any prepared transaction, ends before this entry.
+	if err := r.Drain(ctx); err != nil {
+		return err
+	}
+	generation := r.Generation()
+	switch {
+	case r.AwaitsRetime():
+		return errRetiming
+	case !r.Settled() || generation&1 != 0:
+		return errResynced
+	case r.p == r.host.Layout().Last():
+		return nil
+	}
+	db, term := r.host.Keyspace.View(), r.Term()
+	db.RestrictTo(r.p)
+	head := binary.AppendUvarint(appendMove(nil, c.Decided+1, c.Next), r.host.Keyspace.LedgerNumber(r.p))
+	piece, memory := slices.Clip(head), int64(0)
+	for batch := range db.Misplaced(c.Next) {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		for _, name := range batch {
+			db.LockKey(name.Key)
+			piece, memory = appendMovedKey(piece, db, name), memory+name.Bytes
+			if db.Unlock(); memory < pieceSize {
+				continue
+			}
+			if err := send(piece, memory, r.Clock.Committed()); err != nil {
+				return err
+			}
+			piece, memory = slices.Clip(head), 0
+		}
+	}
+	if r.Generation() != generation || !r.Leads() || r.Term() != term {
+		return errLeadershipLost
+	}
+	return send(piece, memory, r.Clock.Committed()) // even without keys, so that no lease token is reused
+}
+
+// Import logs a piece from Export in the last partition, once there is memory for its keys.
+func (r *Replica) Import(piece []byte, memory int64, done func(error)) {
+	b := r.moveRequest(wire.KindImport, piece, done)
+	b.Flags, b.growth = b.Flags|wire.FlagMemory, memory+memory/8
+	switch {
+	case !r.Leads() || !r.Settled():
+		done(errLeadershipLost)
+	case r.AwaitsRetime():
+		done(errRetiming)
+	case memory == 0 || r.admit(b):
+		r.push(b, false)
+	}
+}
+
+func (r *Replica) moveRequest(kind uint8, body []byte, done func(error)) *Request {
+	return &Request{Batch: wire.Batch{Flags: wire.FlagWrites}, move: &moveEntry{kind, body}, Deadline: r.host.Deadline(), Done: done}
+}
+
+func (r *Replica) proposeMove(pr *proposal) {
+	b := pr.requests[0]
+	if b.Has(wire.FlagNoMemory) {
+		r.untrack(pr)
+		b.Done(protocol.ErrOOM)
+		return
+	}
+	e := r.head(b.move.kind, pr.proposalID)
+	pr.entry = pack.AppendLong(e.AppendHead(nil), b.move.body)
+	r.propose(pr, nil)
+}
+
+func appendMove(b []byte, attempt uint64, rules *layout.Rules) []byte {
+	return pack.AppendBytes(binary.AppendUvarint(b, attempt), rules.String())
+}
+
+func (r *Replica) readMove(d *pack.Reader) (attempt uint64, rules *layout.Rules) {
+	attempt = d.Uvarint()
+	rules, err := layout.ParseRules(d.Text())
+	if err != nil {
+		d.Fail()
+	}
+	if own := r.host.Colocation().Rules; own.Equal(rules) {
+		return attempt, own // the store compares pointers first
+	}
+	return attempt, rules
+}
+
+// applyMove applies an import or settle entry, unless its attempt has been settled. It must be called with applyMu held.
+func (r *Replica) applyMove(e *wire.Entry, d *pack.Reader) {
+	attempt, rules := r.readMove(d)
+	if d.Bad || attempt <= r.settled.Load() {
+		return
+	}
+	if r.exec.begin(e); e.Kind == wire.KindImport {
+		r.exec.importKeys(rules, d)
+		return
+	}
+	r.exec.adoptRules(rules)
+	r.settled.Store(attempt)
+}

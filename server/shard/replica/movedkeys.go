@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/value"
+)
+
+// Keys move below the engine, so a move publishes no event. They are read and stored at time 0, so none expires on
+// the way. A moved key is encoded as:
+//
+//	form u8 | database | (length, key) | expiry time | (length, value)
+const (
+	movedString = 's'
+	movedLeased = 'l' // a value.Lease and its string
+	movedDump   = 'd' // the payload of DUMP
+	movedMark   = 'm'
+)
+
+// appendMovedKey encodes an entry whose stripe is locked. It skips one that is gone or whose tags were invalidated.
+func appendMovedKey(b []byte, db *store.DB, name store.EntryName) []byte {
+	encode := func(form byte, expireAt int64, val []byte) []byte {
+		b = pack.AppendBytes(binary.AppendUvarint(append(b, form), uint64(name.DB)), name.Key)
+		return pack.AppendBytes(binary.AppendUvarint(b, uint64(expireAt)), val)
+	}
+	db.Select(name.DB)
+	db.Begin(0, true)
+	if name.Mark {
+		if m, expireAt, found := db.MarkWithExpiry(name.Key); found {
+			return encode(movedMark, expireAt, m.Append(nil))
+		}
+		return b
+	}
+	if payload, found := db.FindLeased(name.Key, false); found && db.Current(name.Key, payload) {
+		return encode(movedLeased, 0, payload)
+	}
+	switch v, found := db.Peek(name.Key); {
+	case !found:
+		return b
+	case v.Kind() == store.String:
+		return encode(movedString, v.ExpireAt(), v.Bytes())
+	default:
+		return encode(movedDump, v.ExpireAt(), rdb.AppendPayload(nil, v.Kind(), db.ItemOf(v)))
+	}
+}
+
+// storeMovedKey stores the next key of d while the partition is locked. imported is set for a key of another partition.
+func (ex *executor) storeMovedKey(d *pack.Reader, imported bool) {
+	form, n, key, expireAt, val := d.Byte(), int(d.Uvarint()), d.Bytes(), int64(d.Uvarint()), d.Bytes()
+	if d.Bad {
+		return
+	}
+	db := ex.db
+	db.Select(n)
+	db.Begin(0, false)
+	ok := true
+	switch form {
+	case movedString:
+		db.SetString(key, val, expireAt)
+	case movedLeased:
+		var l value.Lease
+		if l, val, ok = value.ReadLease(val); imported { // its numbers belong to another ledger
+			l.Born = db.LedgerOf(key).Number()
+			l.Unclaim()
+		}
+		if ok && (l.Form == value.Filled || l.End() != 0) {
+			db.PutLeased(key, &l, val)
+		}
+	case movedMark:
+		var m store.Mark
+		if m, ok = store.ReadMark(val); imported {
+			m = ex.marks.Adopt(key, m)
+		}
+		db.SetMark(key, m, expireAt)
+	default:
+		s := ex.host.Settings().ForStoredData()
+		l := rdb.Loader{DB: db, Key: key, ExpireAt: expireAt, Packing: s.Packing()}
+		p, err := rdb.Open(val)
+		ok = err == nil && l.End(p.Read(rdb.Limits{String: int(s.MaxString), Carried: true}, &l)) == nil
+	}
+	if !ok {
+		panic(fmt.Errorf("internal error: partition %d cannot store a moved key: %w", ex.p, wire.ErrMalformed))
+	}
+}
+
+// importKeys applies the rest of an import entry.
+func (ex *executor) importKeys(rules *layout.Rules, d *pack.Reader) {
+	ex.db.SetRules(rules)
+	number := d.Uvarint()
+	ex.db.EachLedger(func(l *store.Ledger) { l.Raise(number) })
+	for d.More() && !d.Bad {
+		ex.db.LockAll()
+		ex.storeMovedKey(d, true)
+		ex.db.Unlock()
+	}
+}
+
+// adoptRules deletes the keys that belong to another partition. The only partition moves them between its own stripes
+// instead, so that a split need not move them.
+func (ex *executor) adoptRules(rules *layout.Rules) {
+	db := ex.db
+	defer db.SetRules(rules)
+	if db.Layout().Rules().Equal(rules) || db.Layout().MaxCount() == 1 {
+		return
+	}
+	var moved []byte
+	for batch := range db.Misplaced(rules) {
+		for _, name := range batch {
+			if db.LockAll(); db.Layout().Single() {
+				moved = appendMovedKey(moved[:0], db, name)
+			}
+			if db.DropEntry(name); len(moved) > 0 {
+				db.WithRules(rules, func() { ex.storeMovedKey(&pack.Reader{Rest: moved}, false) })
+			}
+			db.Unlock()
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package store
+
+import (
+	"bytes"
+	"iter"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// A colocated key is stored in the stripes of the last partition. The replicas of a node apply a new rule at different
+// times, so each partition has the rules by which its keys are stored, and a view that is restricted to it uses those.
+// All other views use the node's rules. Rules change only while their stripes are locked.
+
+type rulesCell = atomic.Pointer[layout.Rules]
+
+// SetRules sets the rules by which the node routes keys.
+func (ks *Keyspace) SetRules(r *layout.Rules) { ks.View().SetRules(r) }
+
+// SetRules sets the rules of the partition to which the view is restricted. It moves no key.
+func (db *DB) SetRules(r *layout.Rules) {
+	db.LockAll()
+	defer db.Unlock()
+	db.v.rules.Store(r)
+}
+
+// WithRules calls f while only this view uses other rules. The view must hold all its stripes.
+func (db *DB) WithRules(r *layout.Rules, f func()) {
+	shared := db.v.rules
+	defer func() { db.v.rules = shared }()
+	db.v.rules = new(rulesCell)
+	db.v.rules.Store(r)
+	f()
+}
+
+// Layout returns the layout with the view's rules.
+func (db *DB) Layout() layout.Layout { return db.v.ks.Layout().With(db.v.rules.Load()) }
+
+// IsStray reports whether the view stores a key in another stripe than the node expects. That happens while a replica
+// applies entries from before a move. Clients must not hear of changes to such a key.
+func (db *DB) IsStray(key []byte) bool {
+	ks, own := db.v.ks, db.v.rules.Load()
+	node := ks.rules.Load()
+	return own != node && ks.hashBy(own, key) != ks.hashBy(node, key)
+}
+
+// isStray is DB.IsStray for a key in this stripe.
+func (s *stripe) isStray(key []byte) bool {
+	ks := s.ks
+	if !ks.layout.Partitioned() || ks.storedRules[s.number/ks.stripesPerPartition()].Load() == ks.rules.Load() {
+		return false
+	}
+	return ks.StripeOf(key) != s.number
+}
+
+// hashBy returns the hash of a key, whose top bits select its stripe under the given rules.
+func (ks *Keyspace) hashBy(r *layout.Rules, key []byte) uint64 {
+	if r.Match(key) {
+		return ks.hash.sum(key) | ks.hash.lastPartition()
+	}
+	return ks.hash.sum(key)
+}
+
+func (v *view) sum(key []byte) uint64 { return v.ks.hashBy(v.rules.Load(), key) }
+
+// sum returns the hash of a key that is stored in this stripe.
+func (s *stripe) sum(key []byte) uint64 {
+	return s.ks.hash.sum(key) | uint64(s.number)<<(64-s.ks.bits)
+}
+
+// EntryName identifies a key or a mirror mark.
+type EntryName struct {
+	DB    int
+	Key   []byte
+	Mark  bool
+	Bytes int64 // in the dataset
+}
+
+// Misplaced yields the entries of the view that the given rules would store in another stripe. See Entries.
+func (db *DB) Misplaced(r *layout.Rules) iter.Seq[[]EntryName] {
+	ks, own := db.v.ks, db.v.rules.Load()
+	return db.Entries(func(key []byte) bool {
+		return r.Match(key) != own.Match(key) && ks.hashBy(r, key) != ks.hashBy(own, key)
+	})
+}
+
+// Entries yields the view's keys and marks that match, including expired and hidden ones, in batches that may be empty.
+// No stripe is locked while it yields.
+func (db *DB) Entries(match func(key []byte) bool) iter.Seq[[]EntryName] {
+	return func(yield func([]EntryName) bool) {
+		v, batch := db.v, []EntryName(nil)
+		for i := v.lo; i < v.hi; i++ {
+			for n := range min(v.ks.indexes(), v.ks.stagesDB()) {
+				for from := uint64(0); from < 1<<32; {
+					v.step(i, func(s *stripe) { batch, from = s.appendEntries(batch[:0], n, from, match) })
+					if !yield(batch) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// appendEntries appends the matching entries of one segment of index n, and returns where the next segment begins.
+func (s *stripe) appendEntries(batch []EntryName, n int, from uint64, match func([]byte) bool) ([]EntryName, uint64) {
+	if s.dbs[n] == nil {
+		return batch, 1 << 32
+	}
+	name := EntryName{DB: n, Mark: s.ks.isMarks(n)}
+	if name.Mark {
+		name.DB -= s.ks.o.Databases
+	}
+	next := s.dbs[n].nextEntries(from, func(_, handle uint32) bool {
+		if e := entry(s.heap.Bytes(handle)); match(s.key(e)) {
+			name.Key, name.Bytes = bytes.Clone(s.key(e)), s.charge(e)
+			batch = append(batch, name)
+		}
+		return true
+	})
+	return batch, next
+}
+
+// DropEntry deletes an entry whose stripe is locked, and reports no event.
+func (db *DB) DropEntry(name EntryName) {
+	if name.Mark {
+		name.DB += db.Databases()
+	}
+	s, _ := db.v.stripeOf(name.Key)
+	s.endCopies()
+	s.dropKey(name.DB, name.Key)
+}
