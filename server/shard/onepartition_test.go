@@ -31,6 +31,11 @@ func TestReadsOfOtherKeysPassASlowScript(t *testing.T) {
 	}{
 		{"SET own 2", "GET old", "$1 1", false},
 		{"SET own 2", "MGET old absent", "*2 $1 1 $-1", false},
+		{"SET own 2", "PFCOUNT absent", ":0", false},
+		{"SET own 2", "PFCOUNT absent other", ":0", false},
+		{"SET own 2", "XREAD STREAMS absent 0", "*-1", false},
+		{"PFADD own a", "PFCOUNT own", ":1", true},
+		{"XADD own 1-1 f v", "XREAD STREAMS own 1-1", "*-1", true},
 		{"GET old", "GET old", "$1 1", false},
 		{"SET own 2", "MGET old own", "*2 $1 1 $1 2", true},
 		{"SET own 2", "DBSIZE", ":2", true},

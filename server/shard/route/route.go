@@ -37,13 +37,19 @@ func (rt *Router) Read(c *engine.Call) (done bool) {
 		defer rt.reads.ApplyPrefixLevel(c)()
 	}
 	rt.countCall(c)
-	if p, one := rt.partitionOfOneKey(c); one && rt.host.Up() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && rt.reads.ReadHere(c, p) {
+	writes := c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0 && !onlyReads(c)
+	if p, one := rt.partitionOfOneKey(c); one && rt.host.Up() && !writes && rt.reads.ReadHere(c, p) {
 		return true
 	}
 	if c.Age != command.Newest && rt.reads.ReadStale(c) {
 		return true
 	}
-	return rt.addInflight(c, c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0)
+	return rt.addInflight(c, writes)
+}
+
+// onlyReads reports whether a call neither writes nor waits, although its command's flags allow that.
+func onlyReads(c *engine.Call) bool {
+	return replica.IsPlainRead(c.Cmd) || c.Cmd.Name == "XREAD" && c.Cmd.MaxWait(c.Args) == 0
 }
 
 // refuseOtherSlots refuses a call that may read keys of other slots.
