@@ -53,6 +53,10 @@ func (l Layout) Partitioned() bool { return l.count > 0 }
 // Single reports whether one partition holds all keys.
 func (l Layout) Single() bool { return l.count == 1 }
 
+// Central reports whether p is the only partition or holds the colocated keys. Such a partition may receive most
+// requests, so it gets the limits of a whole node.
+func (l Layout) Central(p int) bool { return l.count == 1 || l.rules != nil && p == l.Last() }
+
 // Has reports whether p is the number of a partition.
 func (l Layout) Has(p int) bool { return p >= 0 && p < l.count }
 

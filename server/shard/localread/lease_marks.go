@@ -39,7 +39,7 @@ func (r *Reader) Stored(p int, index uint64, raw []byte) {
 	}
 	applied := max(src.LastIndex(), 1) - 1
 	limit := replica.MaxStoredKeys
-	if r.host.Layout().Single() {
+	if r.host.Layout().Central(p) {
 		limit = replica.MaxStoredKeysSingle
 	}
 	t.uncommitted.Mark(t.scratch, index, applied, limit)

@@ -225,7 +225,7 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 		r.admission.refuseFencedCommands(b)
 	}
 	at := len(r.queued)
-	if b.evict != nil && r.host.Layout().Single() {
+	if b.evict != nil && r.host.Layout().Central(r.p) {
 		// Scripts may store much more than they were admitted for, and no other partition can evict meanwhile.
 		if i := slices.IndexFunc(r.queued, func(q *Request) bool { return q.turn != nil }); i >= 0 {
 			at = i

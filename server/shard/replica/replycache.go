@@ -52,7 +52,7 @@ const (
 	HeldSeq = 1 << 59
 )
 
-// From meta.FeatureRelease8, a node has up to Lanes independent sequences for the only partition. The lane is a part
+// From meta.FeatureRelease8, a node has up to Lanes independent sequences for a central partition. The lane is a part
 // of the number. The cache treats each lane as an origin, so lane 0 and snapshots have the format of earlier releases.
 const (
 	Lanes     = 16

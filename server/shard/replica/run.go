@@ -105,7 +105,7 @@ const maxRunEffects = wire.MaxEntry / 2
 
 // isFull reports whether a request should wait for the next run. With several partitions, runs have fewer turns.
 func (run *Run) isFull(next *Request) bool {
-	return run.HasLongReplies() || next.turn != nil && len(run.effects) >= maxRunEffects && run.replica.host.Layout().Single()
+	return run.HasLongReplies() || next.turn != nil && len(run.effects) >= maxRunEffects && run.replica.host.Layout().Central(run.replica.p)
 }
 
 // HasLongReplies reports whether the answers fill the run's entry, so that no further request should join it.

@@ -7,7 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// A slow script in the only partition would stall every read. Reads of the keys that it has not declared therefore
+// A slow script in a central partition would stall most reads. Reads of the keys that it has not declared therefore
 // pass the gate, and are ordered before the script. DESIGN.md has the safety argument.
 
 // runningScript describes the turn that reads may pass. Only the goroutine of the run changes it.
@@ -24,7 +24,7 @@ const maxInterruptions = 2
 func (run *Run) openBypass(t *engine.Batch) {
 	r, s := run.replica, run.s
 	switch {
-	case !t.MayRunLong || len(t.Keys) == 0 || !r.host.Layout().Single() || s.locked || s.readOnly:
+	case !t.MayRunLong || len(t.Keys) == 0 || !r.host.Layout().Central(r.p) || s.locked || s.readOnly:
 		return
 	case run.aborted || run.sawExpiry: // the effects may not list all keys that the run has changed
 		return

@@ -25,12 +25,20 @@ const (
 )
 
 // replyLimit returns the size of a partition's replyWindow.
-func (rt *Router) replyLimit() int64 {
+func (rt *Router) replyLimit(p int) int64 {
 	total := reserve.HeldReplies.Max()
 	if memory := rt.host.Keyspace.MaxMemory(); memory > 0 {
 		total = reserve.HeldReplies.Of(memory)
 	}
-	return max(total/int64(rt.host.Layout().Count()), minReplyWindow)
+	switch l := rt.host.Layout(); {
+	case l.Rules() == nil || l.Single():
+		total /= int64(l.Count())
+	case l.Central(p):
+		total /= 2
+	default:
+		total /= 2 * int64(l.Count()-1)
+	}
+	return max(total, minReplyWindow)
 }
 
 func (b *batch) mayHaveLongReply() bool { return b.returnsData || b.tx != nil }
@@ -48,7 +56,7 @@ func (rt *Router) collect(b *batch) {
 	} else if !b.mayHaveLongReply() {
 		return
 	}
-	next := rt.targets[b.Partition].replies.settle(b, held, rt.replyLimit())
+	next := rt.targets[b.Partition].replies.settle(b, held, rt.replyLimit(b.Partition))
 	if held > 0 {
 		rt.startReceipt(b.Partition, false)
 	}

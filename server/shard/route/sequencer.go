@@ -180,15 +180,15 @@ func (rt *Router) transactionBits() uint64 {
 }
 
 // lanes returns the number of lanes for new batches.
-func (rt *Router) lanes() int {
-	if h := rt.host; h.Layout().Single() && h.Supports(meta.FeatureRelease8) && len(h.Cluster.Topology().Nodes) <= replica.MaxLaneNodes {
+func (rt *Router) lanes(p int) int {
+	if h := rt.host; h.Layout().Central(p) && h.Supports(meta.FeatureRelease8) && len(h.Cluster.Topology().Nodes) <= replica.MaxLaneNodes {
 		return replica.Lanes
 	}
 	return 1
 }
 
 func (rt *Router) nextBlockingSeq(p int) uint64 {
-	return rt.targets[p].blocking.next(&rt.lastBlocking, rt.marks(), rt.lanes())
+	return rt.targets[p].blocking.next(&rt.lastBlocking, rt.marks(), rt.lanes(p))
 }
 
 // number gives a write the sequence number that identifies its retries. It returns false if the batch must wait,
@@ -201,7 +201,7 @@ func (rt *Router) number(b *batch) bool {
 	if b.Has(wire.FlagBlocks) {
 		b.Seq = rt.nextBlockingSeq(b.Partition)
 	}
-	if b.mayHaveLongReply() && !rt.targets[b.Partition].replies.admit(b, rt.replyLimit()) {
+	if b.mayHaveLongReply() && !rt.targets[b.Partition].replies.admit(b, rt.replyLimit(b.Partition)) {
 		return false
 	}
 	return b.Has(wire.FlagBlocks) || rt.sequence(b)
@@ -209,7 +209,7 @@ func (rt *Router) number(b *batch) bool {
 
 // sequence is number for a batch that does not block, and has passed its replyWindow.
 func (rt *Router) sequence(b *batch) bool {
-	w := window{lanes: rt.lanes(), batches: replica.Lanes * replica.ReplyCacheSize, mark: rt.marks() & replica.HeldSeq}
+	w := window{lanes: rt.lanes(b.Partition), batches: replica.Lanes * replica.ReplyCacheSize, mark: rt.marks() & replica.HeldSeq}
 	if memory := rt.host.Keyspace.MaxMemory(); b.tx != nil && memory > 0 {
 		w.batches = max(replica.ReplyCacheSize, int(reserve.ForwardedTransactions.Of(memory)/transactionBytes))
 	}
