@@ -145,7 +145,6 @@ func (o *Options) validate() error {
 	fault(o.Machine == nil, "no state machine")
 	fault(o.Partitions > 4096 || bits.OnesCount(uint(o.Partitions)) != 1,
 		"the \"partitions\" setting is %d, but must be a power of two up to 4096", o.Partitions) // the setting wants 1, or 16 and more: few are for simulations
-	fault(o.Colocate != nil && o.HasData, "a cluster that imports standalone data cannot start with colocate; run cached colocate after the import")
 	fault(o.StartUnsplit && (o.Splitter == nil || o.Partitions != layout.SplitCount), "the state machine cannot be split")
 	fault(o.Replicas < 1 || o.Replicas > 7, "the \"replicas\" setting is %d, but must be between 1 and 7", o.Replicas)
 	fault(o.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", o.Heartbeat)

@@ -17,6 +17,15 @@ type rulesCell = atomic.Pointer[layout.Rules]
 // SetRules sets the rules by which the node routes keys.
 func (ks *Keyspace) SetRules(r *layout.Rules) { ks.View().SetRules(r) }
 
+// StoreByNodeRules gives all partitions the node's rules, for keys that are loaded before any log exists.
+func (ks *Keyspace) StoreByNodeRules() {
+	db := ks.View()
+	for p := range ks.Layout().Count() {
+		db.RestrictTo(p)
+		db.SetRules(ks.rules.Load())
+	}
+}
+
 // SetRules sets the rules of the partition to which the view is restricted. It moves no key.
 func (db *DB) SetRules(r *layout.Rules) {
 	db.LockAll()

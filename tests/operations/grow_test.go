@@ -240,3 +240,18 @@ func TestNewClusterDoesNotImportAClusterNodesSnapshot(t *testing.T) {
 	noError(t, c.Start())
 	wantReply(t, n, "DBSIZE", "0")
 }
+
+func TestFirstNodeImportsColocatedKeys(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	for _, partitions := range []string{"auto", "16"} {
+		c := testcluster.Prepare(t, testcluster.Options{Nodes: 1, Args: []string{"--appendonly", "yes", "--partitions", partitions, "--colocate", "* !list"}})
+		writeStandalone(t, c.Node(0))
+		for range 2 { // the second start loads the partitions' snapshots
+			noError(t, c.Node(0).Start())
+			noError(t, c.Node(0).AwaitReady(testcluster.Timeout))
+			checkStandaloneData(t, c.Node(0))
+			c.Kill()
+		}
+	}
+}

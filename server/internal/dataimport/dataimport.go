@@ -116,6 +116,7 @@ func (i *Importer) load(ctx context.Context, files persist.Files) error {
 		return nil
 	}
 	i.o.Logger.Info("importing standalone data into the new cluster", "path", files.Source)
+	i.o.Engine.Keyspace().StoreByNodeRules()
 	if err := i.o.Disk.LoadReadOnly(ctx, files, i.o.Functions, i.evictUnreplicated); err != nil {
 		return err
 	}
