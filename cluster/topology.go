@@ -103,7 +103,8 @@ func (n *Node) describe(m *meta.Node) NodeInfo {
 
 // same says whether two topologies differ in nothing but their version.
 func same(a, b *Topology) bool {
-	if a.ClusterID != b.ClusterID || a.Replicas != b.Replicas || a.Arbitrates != b.Arbitrates || len(a.Nodes) != len(b.Nodes) || len(a.Partitions) != len(b.Partitions) {
+	if a.ClusterID != b.ClusterID || a.Replicas != b.Replicas || a.Arbitrates != b.Arbitrates || len(a.Nodes) != len(b.Nodes) || len(a.Partitions) != len(b.Partitions) ||
+		!a.Colocated.Equal(b.Colocated) {
 		return false
 	}
 	for i := range a.Nodes {
