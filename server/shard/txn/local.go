@@ -83,7 +83,11 @@ func (x *localParticipant) send(r request) <-chan []byte {
 		r, _, _ = decodeRequest(r.encode(x.id, x.p))
 	}
 	answered := make(chan []byte, 1)
-	x.handle(r, func(answer []byte) { answered <- answer })
+	pass, _ := x.calls.host.TryEnter() // the request may outlast the coordinator's pass
+	x.handle(r, func(answer []byte) {
+		pass.Leave()
+		answered <- answer
+	})
 	return answered
 }
 
