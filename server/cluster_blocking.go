@@ -88,6 +88,12 @@ func (w *spanningWait) Wake(several bool) <-chan struct{} {
 	if w.phase != waitIdle {
 		return nil
 	}
+	if w.session.srv.splitPause.On() { // the signals are sent again afterwards
+		if w.again != nil {
+			w.again.Reset(w.wait.Again)
+		}
+		return nil
+	}
 	w.phase, w.owed = waitRuns, false
 	done := make(chan struct{})
 	go func() {
@@ -101,6 +107,11 @@ func (w *spanningWait) Wake(several bool) <-chan struct{} {
 func (w *spanningWait) expire() {
 	w.mu.Lock()
 	last := w.owed && w.phase == waitIdle
+	if last && w.session.srv.splitPause.On() {
+		w.alarm.Reset(busyRetry)
+		w.mu.Unlock()
+		return
+	}
 	if last {
 		w.phase, w.ended = waitRuns, true
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/network"
 )
 
-// Sessions plan their commands for one layout, so they pause during a split. See cluster/SPLIT.md.
+// Sessions plan their commands for one layout, so they pause during a split or a move of keys. See cluster/SPLIT.md.
 
 const errSplitting = protocol.Error("CLUSTERDOWN This node is waiting for a partition split or a move of keys to finish; nothing was changed")
 
@@ -33,6 +33,7 @@ func (m splitter) Pause(ctx context.Context) error {
 		timeout += node.Meta().Colocation.Timeout
 	}
 	m.srv.splitPause.Begin(timeout)
+	m.wakeups.Suspend()
 	var busy []*draining
 	for _, s := range m.srv.sessions() { // later sessions see the pause
 		busy = append(busy, &draining{session: m.session(s)})
@@ -74,6 +75,7 @@ func (m splitter) SetUnsplit(unsplit bool) error  { return m.shards.SetUnsplit(u
 func (m splitter) Resume() {
 	m.shards.Unseal()
 	m.srv.splitPause.End()
+	m.wakeups.Resume()
 }
 
 // checkSplit suspends the session if its command may need a partition.
@@ -107,6 +109,9 @@ func (s clusterSession) drain() (idle bool) {
 		return true
 	}
 	if p.wait != nil {
+		if w, spans := p.wait.of.answers.(*spanningWait); spans { // it makes no attempt during the pause
+			return w.Idle()
+		}
 		return s.withdraw(p.wait)
 	}
 	w, onWorker := p.work.(*workerCall)

@@ -68,6 +68,9 @@ type Hub struct {
 	name    []byte            // guarded by mu; scratch space of find
 	arrival int64             // guarded by mu; of the newest client
 	closed  bool              // guarded by mu
+
+	suspended bool     // guarded by mu
+	unsent    []*queue // guarded by mu; their signals wait for Resume
 }
 
 // queue holds the clients that share a signal. Hub.mu guards the fields that change.
@@ -146,7 +149,9 @@ func (h *Hub) open(db int, s Signal, shared bool) *queue {
 }
 
 func (h *Hub) send(q *queue) {
-	if !h.closed {
+	if h.suspended {
+		h.unsent = append(h.unsent, q)
+	} else if !h.closed {
 		q.cancel = h.cluster.Send(q.db, q.signal, func(elements int) { h.signaled(q, elements) })
 	}
 }
@@ -200,6 +205,35 @@ func (h *Hub) Ahead(db int, s Signal) int {
 		return q.tickets.Len()
 	}
 	return 0
+}
+
+// Suspend cancels all signals, and sends none until Resume. The clients keep their places.
+func (h *Hub) Suspend() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.suspended = true
+	for _, q := range h.queues { // order: each queue is independent
+		if q.cancel != nil {
+			q.cancel()
+			q.cancel = nil
+		}
+	}
+}
+
+// Resume sends the signals again after Suspend.
+func (h *Hub) Resume() {
+	h.mu.Lock()
+	unsent := h.unsent
+	h.suspended, h.unsent = false, nil
+	for _, q := range unsent {
+		if h.queues[q.name] == q {
+			h.send(q)
+		}
+	}
+	h.mu.Unlock()
+	if len(unsent) > 0 {
+		h.cluster.Flush()
+	}
 }
 
 // Close cancels all signals. No client is woken afterwards.
