@@ -35,7 +35,8 @@
 //	RENAME, MSETNX, MOVE, SWAPDB, LMOVE, SMOVE, SINTERSTORE
 //
 // Another third start with partitions auto, and split before one of the faults. So do half of the random
-// simulations with 16 partitions. TestSplitSurvivesFaults injects faults at chosen points of a split.
+// simulations with 16 partitions. TestSplitSurvivesFaults injects faults at chosen points of a split,
+// and TestMoveSurvivesFaults at those of a move of colocated keys.
 //
 // A fifth of the runs and simulations use full-memory mode, in which the cluster evicts and expires
 // keys during the faults (see tests/METHODS.md). In these runs, clients also combine keys of

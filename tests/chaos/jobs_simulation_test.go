@@ -106,7 +106,7 @@ func (c simulatedJobConn) Do(pipeline [][]string) (protocol.Reply, error) {
 			call, calls := n.prepare(out, 0, 1, toArgs(words)), n.log.NewInflight()
 			call.Inflight = calls
 			n.log.Propose(call)
-			n.complete(calls, out)
+			n.sessions.await(calls, out)
 		}
 	})
 	if o != done && r.Kind != protocol.ErrorKind {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/engine"
 )
 
 // chooseLayout replaces 16 partitions with partitions auto for half of the seeds. It must be called before start.
@@ -42,12 +43,13 @@ type sessions struct {
 	admitted atomic.Bool
 	paused   atomic.Bool
 	busy     atomic.Int32
+	pausing  chan struct{} // closed during a pause
 }
 
 // run runs a client's command, or writes the error that a server returns instead.
 func (s *sessions) run(out *protocol.Writer, command func(*simulated, *protocol.Writer)) {
 	n := s.node
-	for end := time.Now().Add(writeTimeout); n.world.auto && !s.ready(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(cmp.Or(n.world.timeout, writeTimeout)); (n.world.auto || n.world.trial != nil) && !s.ready(); time.Sleep(5 * time.Millisecond) {
 		if n.isDead() || time.Now().After(end) {
 			out.Error(protocol.Error("CLUSTERDOWN The node is starting or paused"))
 			return
@@ -59,7 +61,8 @@ func (s *sessions) run(out *protocol.Writer, command func(*simulated, *protocol.
 }
 
 func (s *sessions) ready() bool {
-	if n := s.node; n.world.admitsClients(s.index) && len(n.node.Topology().Partitions) == len(n.node.Meta().Partitions) {
+	if n := s.node; n.world.admitsClients(s.index) && len(n.node.Topology().Partitions) == len(n.node.Meta().Partitions) &&
+		n.node.Topology().Colocated.Equal(n.node.Meta().Colocation.Rules) {
 		s.admitted.Store(true)
 	}
 	return s.admitted.Load() && !s.paused.Load()
@@ -81,7 +84,10 @@ func (s *sessions) CheckSplit() error {
 
 func (s *sessions) Pause(ctx context.Context) error {
 	s.node.world.trial.reach(s.index, callerPhase("step")+" pause")
-	for s.paused.Store(true); s.busy.Load() > 0; time.Sleep(time.Millisecond) {
+	if !s.paused.Swap(true) {
+		close(s.pausing)
+	}
+	for ; s.busy.Load() > 0; time.Sleep(time.Millisecond) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -103,5 +109,21 @@ func (s *sessions) SetUnsplit(unsplit bool) error {
 func (s *sessions) Resume() {
 	s.step("resume")
 	s.node.log.Unseal()
-	s.paused.Store(false)
+	if s.paused.Swap(false) {
+		s.pausing = make(chan struct{})
+	}
+}
+
+// await submits a call that may block, and writes its reply. A pause ends the call as its timeout would.
+func (s *sessions) await(calls engine.Inflight, out *protocol.Writer) {
+	answered := make(chan struct{})
+	calls.Submit(func() { close(answered) })
+	s.node.log.Flush()
+	select {
+	case <-answered:
+	case <-s.pausing:
+		calls.Abandon()
+		<-answered
+	}
+	calls.Complete(out, func(int, *protocol.Writer, int) {})
 }

@@ -67,7 +67,7 @@ type world struct {
 	pipelining bool // set during a storm; see maybePipeline
 
 	auto  bool   // partitions auto
-	trial *trial // nil unless faults are injected at chosen points of a split
+	trial *trial // nil unless faults are injected at chosen points of a split or a move
 
 	leaderMode leaderMode
 	shifting   atomic.Bool // see shiftingTraffic
@@ -145,7 +145,7 @@ func (w *world) boot(i int) {
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open, Clock: n.clock, TimeAhead: n.log.TimeAhead,
 		Replicas: w.replicas, ResetOnLoss: w.resets,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, LogBytes: w.logBytes}
-	n.sessions = &sessions{node: n, index: i}
+	n.sessions = &sessions{node: n, index: i, pausing: make(chan struct{})}
 	o.StartUnsplit, o.Splitter, o.SplitDelay = w.auto, n.sessions, -1
 	w.configureTraffic(&o, i, n.log)
 	w.configureMachine(&o, i)

@@ -21,6 +21,7 @@ const (
 	saveAndEnableWAL
 	networkCut
 	messageDelay // the victims still receive
+	processHang
 	diskError
 	diskFull
 	readError // while the parent is being recovered
@@ -29,7 +30,7 @@ const (
 // stopsNode reports whether the victims have to be restarted.
 func (k faultKind) stopsNode() bool { return k < networkCut }
 
-// splitFault is a fault at a point of a split.
+// splitFault is a fault at a point of a split or a move.
 type splitFault struct {
 	point
 	kind faultKind
@@ -37,7 +38,9 @@ type splitFault struct {
 
 func (x *trial) victimsOf(f splitFault) (nodes []int) {
 	for _, role := range victimRoles[f.victims] {
-		nodes = append(nodes, x.roles[role])
+		if role < len(x.roles) {
+			nodes = append(nodes, x.roles[role])
+		}
 	}
 	return nodes
 }
@@ -51,12 +54,18 @@ func (x *trial) begin(f splitFault) {
 	w.notes.fault("%v", f)
 	x.begun <- struct{}{}
 	for _, i := range x.victimsOf(f) {
+		if x.jobs != nil {
+			x.outages = append(x.outages, x.jobs.ledger.Outage(i, false))
+		}
 		switch f.kind {
+		case processHang:
+			w.machine(i).resumeAt.Store(time.Now().Add(faultDurations[w.rnd.IntN(len(faultDurations))]).UnixNano())
 		case networkCut:
 			w.net.Pause(name(i))
 		case messageDelay:
-			w.net.Cut(name(i), name((i+1)%3))
-			w.net.Cut(name(i), name((i+2)%3))
+			for j := 1; j < len(w.nodes); j++ {
+				w.net.Cut(name(i), name((i+j)%len(w.nodes)))
+			}
 		case diskError:
 			w.disk(i).FailAt(1, simdisk.Error)
 		case diskFull:
@@ -70,7 +79,10 @@ func (x *trial) begin(f splitFault) {
 	}
 }
 
-// repair ends the active fault. Its duration falls on either side of the split's timeouts.
+// faultDurations fall on either side of an attempt's timeouts.
+var faultDurations = []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, 700 * time.Millisecond, 2500 * time.Millisecond}
+
+// repair ends the active fault.
 func (x *trial) repair() {
 	w, f := x.world, *x.active
 	rnd := rand.New(rand.NewPCG(w.seed, xxhash.Sum64String(f.String())))
@@ -83,7 +95,10 @@ func (x *trial) repair() {
 			x.stop(i, f.kind, torn)
 		}
 	}
-	time.Sleep([]time.Duration{10, 300, 700, 2500}[rnd.IntN(4)] * time.Millisecond)
+	time.Sleep(faultDurations[rnd.IntN(len(faultDurations))])
+	for _, i := range x.victimsOf(f) {
+		w.machine(i).Wake()
+	}
 	x.restarting.Lock()
 	defer x.restarting.Unlock()
 	x.active = nil

@@ -15,11 +15,13 @@ import (
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
 )
 
-// The roles of the three nodes in a split.
+// The roles of the nodes. In a move, the leader and the follower are those of the last partition.
 const (
 	leaderRole = iota
 	coordinatorRole
 	followerRole
+	sourceRole // in a move between partitions, a leader without a replica of the last one
+	roleCount
 )
 
 // victimRoles lists the nodes that fail together. The first one's progress triggers the fault.
@@ -28,7 +30,8 @@ var victimRoles = map[string][]int{
 	"coordinator": {coordinatorRole},
 	"follower":    {followerRole},
 	"majority":    {leaderRole, coordinatorRole},
-	"all":         {followerRole, leaderRole, coordinatorRole},
+	"all":         {followerRole, leaderRole, coordinatorRole, sourceRole},
+	"source":      {sourceRole},
 }
 
 // point is the moment before the nth occurrence of an event. An event is a phase and an operation.
@@ -57,7 +60,7 @@ func (x *trial) reach(i int, event string) {
 }
 
 // diskPhases are the functions whose disk operations form a phase. The outermost one counts.
-var diskPhases = []string{"syncParent", "openChild", "settleSplit", "recoverChildren", "finishOnDisk"}
+var diskPhases = []string{"syncParent", "openChild", "settleSplit", "recoverChildren", "finishOnDisk", "syncCopies"}
 
 // reachDisk records an operation on a file of a WAL. Outside diskPhases, its phase is "log" or "snapshot".
 func (x *trial) reachDisk(i int, op, path string) {

@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// splitScenario is a kind of fault and the phases of a split in which it is injected.
+// splitScenario is a kind of fault and the phases of a split or a move in which it is injected.
 type splitScenario struct {
 	name        string
 	appendfsync string // "" for a memory-only cluster
@@ -19,7 +19,8 @@ type splitScenario struct {
 	phases      string
 	after       []splitFault // earlier faults, whose recovery the fault interrupts
 	abortsFirst bool
-	always      []point // regression cases, which run in addition to the sample
+	move        moveSetup // zero for a split
+	always      []point   // regression cases, which run in addition to the sample
 }
 
 const allPhases = "step syncParent openChild log snapshot settleSplit"
@@ -101,11 +102,13 @@ func (s splitScenario) points(t *testing.T, seed uint64) (phases [][]point) {
 
 // TestSplitSurvivesFaults injects faults at the steps and disk operations of a split. Consecutive seeds use different
 // scenarios. SPLIT_POINTS is the number of points per seed, which are drawn from the phases in turn.
-func TestSplitSurvivesFaults(t *testing.T) {
+func TestSplitSurvivesFaults(t *testing.T) { playScenarios(t, splitScenarios) }
+
+func playScenarios(t *testing.T, scenarios []splitScenario) {
 	needSeededRuntime(t)
-	first, seeds := played(len(splitScenarios))
+	first, seeds := played(len(scenarios))
 	for seed := uint64(first); seed < uint64(first+seeds); seed++ {
-		s := splitScenarios[(seed-1)%uint64(len(splitScenarios))]
+		s := scenarios[(seed-1)%uint64(len(scenarios))]
 		t.Run(fmt.Sprint("seed ", seed, " ", s.name), func(t *testing.T) {
 			points := interleave(s.points(t, seed), rand.New(rand.NewPCG(seed, 10)))
 			sample := points[:min(len(points), number("SPLIT_POINTS", suite.Nightly(1, len(points))))]

@@ -13,7 +13,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// trial is one split of a three-node cluster under traffic. Its fields need no lock, because the seeded runtime
+// trial is one split or move under traffic. Its fields need no lock, because the seeded runtime
 // does not preempt goroutines.
 type trial struct {
 	world    *world
@@ -21,11 +21,14 @@ type trial struct {
 	events   []map[string]int // by role, how often each event has occurred
 	due      []splitFault
 	active   *splitFault
-	down     [3]bool       // by node
-	refusal  bool          // the follower refuses the next seal
-	repeated bool          // the last attempt began after a fault
-	begun    chan struct{} // signals that a fault is active
-	stored   [3]time.Time  // by node, when it last wrote its metadata
+	down     [roleCount]bool      // by node
+	refusal  bool                 // the follower refuses the next seal
+	repeated bool                 // the last attempt began after a fault
+	begun    chan struct{}        // signals that a fault is active
+	stored   [roleCount]time.Time // by node, when it last wrote its metadata
+
+	jobs    *jobRun  // nil unless the job ledger's workload runs
+	outages []func() // each ends an outage in that ledger
 
 	restarting sync.Mutex // delays a fault until the victims of the previous one are running
 }
@@ -39,10 +42,10 @@ func (x *trial) refuses(i int) bool {
 	return true
 }
 
-// play runs a trial, and returns the events up to the deletion of the parent.
+// play runs a trial, and returns the events up to the deletion of the parent or the end of the move.
 func (s splitScenario) play(t *testing.T, seed uint64, faults ...splitFault) (events []map[string]int) {
 	faults = slices.Concat(s.after, faults)
-	x := &trial{due: faults, refusal: s.abortsFirst, events: []map[string]int{{}, {}, {}}}
+	x := &trial{due: faults, events: []map[string]int{{}, {}, {}, {}}}
 	dir, promise := shm(t), s.promise(faults)
 	var d *diary
 	suite.Virtual(t, func(t *testing.T) {
@@ -55,8 +58,13 @@ func (s splitScenario) play(t *testing.T, seed uint64, faults ...splitFault) (ev
 		x.begun = make(chan struct{}, len(faults)+1)
 		d = &diary{notes: w.notes, apart: true}
 		defer w.end()
-		x.start()
-		events = x.run(d, promise)
+		if s.move.nodes > 0 {
+			events = (&moveTrial{trial: x, moveSetup: s.move, failsCopy: s.abortsFirst}).run(d, promise)
+		} else {
+			x.refusal = s.abortsFirst
+			x.start()
+			events = x.run(d, promise)
+		}
 		w.compareReplicas()
 		if promise == keepsAllWrites {
 			d.finish(&visit{w: w, rnd: w.rnd})
@@ -102,13 +110,26 @@ func (x *trial) run(d *diary, promise durability) (events []map[string]int) {
 	x.roles = []int{0, 1, 2}
 	w.leaderFirst(x.roles)
 	x.splitAndSettle()
+	events = x.reachedEvents()
+	x.checkKeys(promise, !x.repeated) // every replica has fsynced the new keys at the seal
+	return events
+}
+
+// reachedEvents returns a copy of the events, and fails if a fault is still due.
+func (x *trial) reachedEvents() (events []map[string]int) {
 	if len(x.due) > 0 {
-		w.t.Fatalf("the point was not reached: %v", x.due[0])
+		x.world.t.Fatalf("the point was not reached: %v", x.due[0])
 	}
 	for _, counts := range x.events {
 		events = append(events, maps.Clone(counts))
 	}
-	if !w.everySecond && !slices.ContainsFunc(x.roles, x.inMemory) { // the children must now be complete without the parent
+	return events
+}
+
+// checkKeys checks that the preloaded keys have survived as promised. synced means that the new ones were fsynced.
+func (x *trial) checkKeys(promise durability, synced bool) {
+	w := x.world
+	if !w.everySecond && !slices.ContainsFunc(x.roles, x.inMemory) { // the disks must now hold the new layout
 		x.due = []splitFault{{point{victims: "all"}, powerLoss}}
 		x.begin(x.due[0])
 		x.repair()
@@ -117,12 +138,11 @@ func (x *trial) run(d *diary, promise durability) (events []map[string]int) {
 	if promise >= keepsOldWrites {
 		w.checkPreloaded("old")
 	}
-	if promise == keepsAllWrites || promise == keepsOldWrites && !x.repeated { // every replica has fsynced them at the seal
+	if promise == keepsAllWrites || promise == keepsOldWrites && synced {
 		w.checkPreloaded("new")
 	}
 	w.preload("last")
 	w.checkPreloaded("last")
-	return events
 }
 
 // splitAndSettle repeats the split until it succeeds and the parent is deleted, and repairs the faults meanwhile.
@@ -147,7 +167,7 @@ func (x *trial) splitAndSettle() {
 			}()
 		case slices.ContainsFunc(x.roles, x.needsParent):
 			settled = 0
-		case !w.durable || !slices.ContainsFunc(x.events, func(counts map[string]int) bool { return counts["settleSplit remove"] == 0 }):
+		case !w.durable || !slices.ContainsFunc(x.events[:len(x.roles)], func(counts map[string]int) bool { return counts["settleSplit remove"] == 0 }):
 			return
 		}
 		select {
