@@ -47,6 +47,8 @@ type nodeAccount struct {
 	Rates meta.Mix    `json:"rates,omitzero"`
 	Split SplitStatus `json:"split,omitzero"` // see controller.splitStatus
 
+	History meta.History `json:"history,omitzero"`
+
 	Received uint64 `json:"received,omitempty"` // bytes of snapshots since the node started
 
 	Misannounced map[NodeID]misannounced `json:"misannounced,omitempty"`
@@ -90,6 +92,7 @@ func (n *Node) account() nodeAccount {
 	a.Ready, a.Why = n.Ready()
 	if n.Feature() >= meta.FeatureRelease9 {
 		a.Received = n.bus.Stats().StreamBytesIn
+		a.History = n.mix.history()
 	}
 	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
 	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())

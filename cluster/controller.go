@@ -192,7 +192,7 @@ func (c *controller) plan() {
 	}
 	steps := append(placement.Plan(state, seen), c.memorySteps(state)...)
 	c.held.tell(c.node.log, held, time.Now())
-	var batch []meta.Command
+	batch := c.historySteps(state)
 	for _, s := range steps {
 		if s.Action == placement.Commit {
 			c.node.log.Info(describePlacement(s.Command), "do", string(s.Command.Kind), "partition", s.Partition,

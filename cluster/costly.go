@@ -75,6 +75,12 @@ func (t *costTable) add(w Workload, partitions int, took time.Duration, now time
 	}
 }
 
+func (t *costTable) reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries = nil
+}
+
 // entry finds or adds the entry of a workload. In a full table, it replaces the cheapest one.
 func (t *costTable) entry(w Workload, now time.Time) *costEntry {
 	if i := slices.IndexFunc(t.entries, func(e costEntry) bool { return e.Workload == w }); i >= 0 {

@@ -58,6 +58,8 @@ type Options struct {
 	// SplitDelay is how long a cluster with data must have more nodes than replicas before it splits. The default is
 	// 10 minutes. With a negative value, this node never starts a split by itself.
 	SplitDelay time.Duration
+	// AutoSplit reports whether this node allows automatic splits. One node can prevent them. If it is nil, they are allowed.
+	AutoSplit func() bool
 
 	Durable bool         // groups keep log and snapshots in Dir
 	LogFS   wal.FS       // holds them; nil: the operating system's. Tests have one that fails

@@ -54,7 +54,25 @@ func (n *Node) CheckSplit(ctx context.Context) error {
 
 // Split makes one attempt to split the cluster's only partition. Any member can call it. After ErrUnknown, the
 // metadata shows the outcome. After any other error, this attempt has changed nothing.
-func (n *Node) Split(ctx context.Context) error {
+func (n *Node) Split(ctx context.Context) error { return n.splitPartition(ctx, true) }
+
+// ColocateAndSplit adds colocation rules, and then calls Split. The rules stay if only the split fails.
+func (n *Node) ColocateAndSplit(ctx context.Context, rules ...string) error {
+	if len(rules) == 0 {
+		return n.Split(ctx)
+	}
+	if err := n.CheckSplit(ctx); err != nil {
+		return err
+	}
+	plan, err := n.Colocate(ctx, rules...)
+	if err != nil {
+		return err
+	}
+	return n.splitPartition(ctx, !plan.Changes)
+}
+
+// splitPartition implements Split. mayGather is false if the measured transactions predate the colocation rules.
+func (n *Node) splitPartition(ctx context.Context, mayGather bool) error {
 	if err := n.CheckSplit(ctx); err != nil {
 		return err
 	}
@@ -64,7 +82,7 @@ func (n *Node) Split(ctx context.Context) error {
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.BeginSplit, Attempt: attempt}); err != nil {
 		return err
 	}
-	commit, err := n.prepareSplit(ctx, attempt)
+	commit, err := n.prepareSplit(ctx, attempt, mayGather)
 	if err == nil {
 		err = n.proposeMeta(ctx, commit)
 	}
@@ -75,7 +93,7 @@ func (n *Node) Split(ctx context.Context) error {
 }
 
 // prepareSplit pauses and seals all members, and returns the command that commits the attempt.
-func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Command, err error) {
+func (n *Node) prepareSplit(ctx context.Context, attempt uint64, mayGather bool) (commit meta.Command, err error) {
 	members, leader := n.Meta().NodeIDs(), n.Topology().Partition(0).Leader
 	if leader == "" {
 		return commit, errors.New("the partition has no leader")
@@ -94,7 +112,7 @@ func (n *Node) prepareSplit(ctx context.Context, attempt uint64) (commit meta.Co
 	for _, a := range slices.Insert(answers, 0, first) {
 		commit.LogEnds, transactions = append(commit.LogEnds, a.End), transactions+a.Transactions
 	}
-	if transactions >= placement.GatherRate { // the leaders would be spread, only to gather again
+	if mayGather && transactions >= placement.GatherRate { // the leaders would be spread, only to gather again
 		commit.Anchors = slices.Repeat([]NodeID{leader}, layout.SplitCount)
 	}
 	return commit, err

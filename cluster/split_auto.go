@@ -1,8 +1,7 @@
 package cluster
 
 import (
-	"math"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -12,33 +11,13 @@ import (
 // This file feeds placement.DecideSplit, and acts on its decision.
 
 const (
-	// mixWindow is the time constant of the average of a node's commands.
-	mixWindow = 5 * time.Minute
+	// fullDelayShare divides the delay while the cluster is full of keys that cannot be evicted.
+	fullDelayShare = 10
 	// reconnectTime is how long clients may take to return to a restarted node.
 	reconnectTime = time.Minute
 	// splitCheckEvery applies to refusals that have paused no client.
 	splitCheckEvery = 500 * time.Millisecond
 )
-
-// mixAverage is an exponential moving average. Each node keeps its own, so a new controller loses no history.
-type mixAverage struct {
-	mu      sync.Mutex
-	counts  meta.Mix
-	seconds float64
-}
-
-func (a *mixAverage) add(counts meta.Mix, elapsed time.Duration) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	kept := math.Exp(-elapsed.Seconds() / mixWindow.Seconds())
-	a.counts, a.seconds = counts.Plus(a.counts, kept), elapsed.Seconds()+a.seconds*kept
-}
-
-func (a *mixAverage) rates() meta.Mix {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return meta.Mix{}.Plus(a.counts, 1/max(a.seconds, 1))
-}
 
 // sizeMeter is a Machine that knows the size of a partition without waiting for a lock.
 type sizeMeter interface {
@@ -54,28 +33,61 @@ func (n *Node) reportUsage() *placement.Usage {
 	if meter, ok := n.options.Machine.(sizeMeter); ok {
 		u.Bytes = meter.StoredBytes(0)
 	}
+	u.Manual = n.options.AutoSplit != nil && !n.options.AutoSplit()
+	if n.Feature() >= meta.FeatureRelease9 {
+		u.Prefixes = n.mix.prefixRates()
+	}
 	return u
 }
 
 // autoSplit is the controller's progress towards a split. controller.mu guards it.
 type autoSplit struct {
 	reason   placement.SplitReason // "" before the first decision
+	active   int                   // nodes at the last decision
+	spareAt  time.Time             // the start of the delay
 	dueAt    time.Time             // the end of the delay
 	attempts uint64                // as last seen in the metadata
 	retryAt  time.Time
 	running  bool
 	failure  string // of the last attempt
+
+	// A veto is a reason to wait that took a scan to find. It holds for one delay, or until the nodes or rules change.
+	veto   placement.SplitReason
+	vetoAt time.Time
+	rules  uint64 // their version at the last decision
+
+	agedHours int // by which this controller has aged the history
+}
+
+// outcome returns the decision, or the veto that overrides it.
+func (a *autoSplit) outcome() placement.SplitReason {
+	if a.reason.Due() && a.veto != "" {
+		return a.veto
+	}
+	return a.reason
 }
 
 // decide updates the decision, and reports whether to start an attempt.
 func (a *autoSplit) decide(s *meta.State, o *placement.Observations, usage map[NodeID]placement.Usage, now time.Time, delay time.Duration) bool {
-	if a.reason == "" || a.reason == placement.SplitNoSpare {
-		a.dueAt = now.Add(delay)
+	active := placement.ActiveNodes(s, o)
+	switch a.reason {
+	case "", placement.SplitNoSpare, placement.SplitDisabled, placement.SplitReplacing, placement.SplitNoGain:
+		a.spareAt = now
 	}
-	if s.Splitting() || a.attempts != s.Split.Attempt { // also those of an operator or an earlier controller
-		a.attempts, a.retryAt = s.Split.Attempt, now.Add(placement.SplitBackoff(s.Split.Attempt))
+	if active != a.active { // the operator may be replacing several nodes
+		a.active, a.spareAt, a.veto = active, now, ""
 	}
-	if a.reason = placement.DecideSplit(s, o, usage, !now.Before(a.dueAt)); !a.reason.Due() {
+	if placement.ParentFull(s, o.Memory) {
+		delay /= fullDelayShare
+	}
+	if a.dueAt = a.spareAt.Add(delay); a.rules != s.Colocation.Version || now.Sub(a.vetoAt) >= delay {
+		a.rules, a.veto = s.Colocation.Version, ""
+	}
+	attempts := s.Split.Attempt + s.Colocation.Decided - s.Colocation.Version // also those of an operator or an earlier controller
+	if s.Splitting() || s.Colocating() || a.attempts != attempts {
+		a.attempts, a.retryAt = attempts, now.Add(placement.SplitBackoff(attempts))
+	}
+	if a.reason = placement.DecideSplit(s, o, usage, !now.Before(a.dueAt)); !a.outcome().Due() {
 		a.failure = ""
 		return false
 	}
@@ -94,32 +106,63 @@ func (c *controller) considerSplit(s *meta.State, o *placement.Observations) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	before := c.split.reason
+	if c.split.decide(s, o, c.recentUsage(s), time.Now(), n.options.SplitDelay) {
+		n.background.Go(c.attemptSplit)
+	}
+	if reason := c.split.reason; reason != before && (reason == placement.SplitDelayed || reason == placement.SplitNoGain) {
+		n.logPostponedSplit(reason)
+	}
+}
+
+func (n *Node) logPostponedSplit(reason placement.SplitReason) {
+	n.log.Info("the cluster has more nodes than replicas, but does not split yet; see cached status", "why", string(reason))
+}
+
+// recentUsage must be called with c.mu held.
+func (c *controller) recentUsage(s *meta.State) map[NodeID]placement.Usage {
 	usage := map[NodeID]placement.Usage{}
 	for id, h := range c.nodes {
-		if m := s.Nodes[id]; h.usage != nil && m != nil && m.Incarnation == h.incarnation && time.Since(h.at) <= 3*n.reportEvery() {
+		if m := s.Nodes[id]; h.usage != nil && m != nil && m.Incarnation == h.incarnation && time.Since(h.at) <= 3*c.node.reportEvery() {
 			usage[id] = *h.usage
 		}
 	}
-	before := c.split.reason
-	start := c.split.decide(s, o, usage, time.Now(), n.options.SplitDelay)
-	switch reason := c.split.reason; {
-	case reason == before:
-	case reason.Due():
-		n.log.Info("splitting the partition, because the cluster has more nodes than replicas", "why", string(reason))
-	case reason == placement.SplitDelayed || reason == placement.SplitTransactions:
-		n.log.Info("the cluster has more nodes than replicas, but does not split yet; see cached status", "why", string(reason))
+	return usage
+}
+
+// splitUnlessVetoed measures the prefixes of recent transactions, and splits if colocating them keeps their speed and the gain.
+func (c *controller) splitUnlessVetoed() (veto placement.SplitReason, err error) {
+	n := c.node
+	if err := n.CheckSplit(n.ctx); err != nil {
+		return "", err
 	}
-	if start {
-		n.background.Go(c.attemptSplit)
+	p, err := n.ProposeColocation(n.ctx)
+	s, reason := n.Meta(), c.splitStatus().Reason // the decision may have changed during the scan
+	switch {
+	case err != nil || !reason.Due() || !s.CanSplit():
+		return "", err
+	case reason == placement.SplitEmpty:
+		if !placement.IsNew(s, map[NodeID]placement.Usage{n.me.Node: {Bytes: p.Dataset}}) { // the reports were too old
+			return "", nil
+		}
+	case p.Refusal != "" || slices.ContainsFunc(p.Skipped, func(x SkippedPrefix) bool { return x.Busy }):
+		return placement.SplitTransactions, nil
+	case !placement.SplitGains(s, p.Share) || p.Dataset == 0 && len(p.Rules) > 0:
+		return placement.SplitNoGain, nil
 	}
+	n.log.Info("splitting the partition, because the cluster has more nodes than replicas", "why", string(reason))
+	return "", n.ColocateAndSplit(n.ctx, p.Added...)
 }
 
 func (c *controller) attemptSplit() {
 	n := c.node
-	err := n.Split(n.ctx)
+	veto, err := c.splitUnlessVetoed()
+	if veto != "" {
+		n.logPostponedSplit(veto)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.split.running = false
+	c.split.running, c.split.veto, c.split.vetoAt = false, veto, time.Now()
 	if err != nil && err.Error() != c.split.failure && n.ctx.Err() == nil && n.Meta().CanSplit() {
 		c.split.failure = err.Error()
 		n.log.Info("cannot split the partition yet; the cluster will retry", "err", err)

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
-	s := &meta.State{Replicas: 1, Split: &meta.Split{}, Nodes: map[NodeID]*meta.Node{"a": {}, "b": {}},
+	s := &meta.State{ClusterID: "c", Feature: meta.FeatureRelease9, Replicas: 1, Split: &meta.Split{}, Nodes: map[NodeID]*meta.Node{"a": {}, "b": {}},
 		Partitions: []*meta.Partition{{Replicas: []meta.Replica{{Node: "a"}}}}}
 	o := &placement.Observations{Nodes: map[NodeID]placement.Health{"a": {Alive: true}, "b": {Alive: true}}, Partitions: []placement.Group{{Leader: "a"}}}
 	var a autoSplit
@@ -34,15 +34,18 @@ func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
 	expect(163, false)
 	expect(194, false)
 	expect(195, true)
+	a.running, a.veto, a.vetoAt = false, placement.SplitTransactions, time.Unix(200, 0)
+	expect(299, false)
+	expect(300, true)
 }
 
 func TestTransactionsAreRememberedThroughShortPauses(t *testing.T) {
 	var a mixAverage
-	a.add(meta.Mix{Transactions: 6000}, time.Minute)
-	if a.add(meta.Mix{}, time.Minute); !a.rates().ManyTransactions() {
+	a.add(&meta.Traffic{Mix: meta.Mix{Transactions: 6000}}, time.Minute)
+	if a.add(&meta.Traffic{}, time.Minute); !a.rates().ManyTransactions() {
 		t.Errorf("after a minute: %+v", a.rates())
 	}
-	if a.add(meta.Mix{}, 10*time.Minute); a.rates().ManyTransactions() {
+	if a.add(&meta.Traffic{}, 10*time.Minute); a.rates().ManyTransactions() {
 		t.Errorf("after 11 minutes: %+v", a.rates())
 	}
 }

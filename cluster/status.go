@@ -34,6 +34,7 @@ type Status struct {
 	Fenced     bool              `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
 	Costly     []CostlyWorkload  `json:"costly_workloads,omitempty"`
 	Split      *SplitStatus      `json:"split,omitempty"` // nil if the number of partitions is fixed
+	Colocation *ColocationStatus `json:"colocation,omitempty"`
 	Partitions []PartitionStatus `json:"-"`
 }
 

@@ -31,7 +31,9 @@ type ledBy struct {
 }
 
 // Status gathers how the cluster stands.
-func (n *Node) Status(ctx context.Context) *Status {
+func (n *Node) Status(ctx context.Context) *Status { return n.buildStatus(ctx).out }
+
+func (n *Node) buildStatus(ctx context.Context) *statusBuilder {
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	s := n.StoredMeta()
@@ -48,8 +50,8 @@ func (n *Node) Status(ctx context.Context) *Status {
 	g.nodes()
 	g.judge()
 	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
-	g.out.Split, g.out.Zones = g.split(), g.zones()
-	return g.out
+	g.out.Split, g.out.Zones, g.out.Colocation = g.split(), g.zones(), g.colocation()
+	return g
 }
 
 // leaders picks of those who say that they lead a partition the newest.

@@ -9,8 +9,8 @@ import (
 	"github.com/cachedserver/cached/cluster/placement"
 )
 
-// Capacity estimates how much data the cluster can hold with its current placement, if the keys are
-// spread evenly over the partitions. Like DataStatus, it counts one replica of each partition.
+// Capacity estimates how much data the cluster can hold with its current placement, if the keys that are not
+// colocated are spread evenly over the partitions. Like DataStatus, it counts one replica of each partition.
 type Capacity struct {
 	Bytes     int64    `json:"bytes"`
 	LimitedBy []NodeID `json:"limited_by"` // the nodes with the least memory per replica
@@ -18,18 +18,35 @@ type Capacity struct {
 
 // capacity returns nil if the memory of a node with replicas is unknown.
 func (g *statusBuilder) capacity() *Capacity {
-	return g.capacityWith(int64(len(g.state.Partitions)), g.state.Carries)
+	return g.capacityWith(placement.Current(g.state), g.colocatedShare())
 }
 
-// capacityWith is capacity for any placement. carries returns the number of replicas on a node.
-func (g *statusBuilder) capacityWith(partitions int64, carries func(NodeID) int) (c *Capacity) {
+// colocatedShare returns 0 for a dataset that is too small to predict the share in a full cluster.
+func (g *statusBuilder) colocatedShare() float64 {
+	if g.out.Data == nil || g.out.Data.Bytes.Total < substantialBytes {
+		return 0
+	}
+	return g.shareOf(g.colocatedBytes())
+}
+
+// spreadCapacity is the capacity after any split, if a share of the data is colocated.
+func (g *statusBuilder) spreadCapacity(colocated float64) *Capacity {
+	if g.state.CanSplit() {
+		return g.capacityWith(placement.DesiredAfterSplit(g.state), colocated)
+	}
+	return g.capacityWith(placement.Current(g.state), colocated)
+}
+
+// capacityWith is capacity for any placement and colocated share.
+func (g *statusBuilder) capacityWith(table [][]NodeID, colocated float64) (c *Capacity) {
+	shares := placement.DataShares(table, colocated)
 	for _, id := range g.state.NodeIDs() {
-		n, replicas := g.state.Nodes[id], int64(carries(id))
-		if replicas == 0 || n.Silent || n.State == meta.Removed {
+		n := g.state.Nodes[id]
+		if shares[id] == 0 || n.Silent || n.State == meta.Removed {
 			continue
 		}
 		memory := cmp.Or(g.accounts[id].Memory, n.Memory)
-		switch bytes := min(memory/replicas, math.MaxInt64/partitions) * partitions; {
+		switch bytes := int64(min(float64(memory)/shares[id], math.MaxInt64/2)); {
 		case memory == 0:
 			return nil
 		case c == nil || bytes < c.Bytes:

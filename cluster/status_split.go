@@ -27,7 +27,7 @@ type SplitStatus struct {
 func (c *controller) splitStatus() SplitStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	x := SplitStatus{Reason: c.split.reason, Obstacle: c.split.failure}
+	x := SplitStatus{Reason: c.split.outcome(), Obstacle: c.split.failure}
 	if x.Reason == placement.SplitDelayed {
 		x.Seconds = max(int64(time.Until(c.split.dueAt).Seconds()), 1)
 	}
@@ -48,8 +48,8 @@ func (g *statusBuilder) split() *SplitStatus {
 		x.Rates = x.Rates.Plus(a.Rates, 1)
 	}
 	after := countReplicas(placement.DesiredAfterSplit(g.state))
-	x.Capacity = g.capacityWith(layout.SplitCount, func(id NodeID) int { return after[id] })
-	x.explain(g.state.Replicas)
+	x.Capacity = g.spreadCapacity(0)
+	x.explain(g.state.Replicas, g.state.SplitAbove)
 	for _, n := range g.out.Nodes {
 		if n.Leads > 0 && len(after) > 1 {
 			x.adviseOnCPU(n.ID, n.Overload)
@@ -58,15 +58,24 @@ func (g *statusBuilder) split() *SplitStatus {
 	return &x
 }
 
-func (x *SplitStatus) explain(replicas int) {
+func (x *SplitStatus) explain(replicas, splitAbove int) {
 	switch {
+	case x.Reason == placement.SplitDisabled:
+		x.Explanation = "automatic splits are off (auto-split no). To spread the keys over more nodes, run cached split"
+	case x.Reason == placement.SplitReplacing:
+		x.Explanation = "the partition is not split while a node is being drained or removed"
+	case x.Reason == placement.SplitNoGain:
+		x.Explanation = "the extra nodes hold no keys, because a split would add less than 20 % capacity"
+		x.Advice = "add the same memory to every zone, or raise maxmemory if most data would be colocated. For the estimate, run cached split --dry-run"
+	case x.Reason == placement.SplitNoSpare && splitAbove > replicas:
+		x.Explanation = fmt.Sprintf("lowering replicas does not split the partition. Grow beyond %d active nodes, or run cached split", splitAbove)
 	case x.Reason == placement.SplitNoSpare:
 		x.Explanation = fmt.Sprintf("the partition will be split into %d when there are more active nodes than replicas (%d)", layout.SplitCount, replicas)
 	case x.Reason == placement.SplitDelayed:
-		x.Explanation = fmt.Sprintf("the partition will be split in %s, unless the extra nodes only replace others. To use them now, run cached split", time.Duration(x.Seconds)*time.Second)
+		x.Explanation = fmt.Sprintf("the partition will be split in %s, unless the extra nodes only replace others or transactions would slow down. To use them now, run cached split", time.Duration(x.Seconds)*time.Second)
 	case x.Reason == placement.SplitTransactions:
-		x.Explanation = fmt.Sprintf("the extra nodes hold no keys, because a split would slow down %.0f transactions, scripts or blocking pops per second", x.Rates.Transactions)
-		x.Advice = "give keys that are used together the same hash tag, or run cached split if capacity matters more than their speed"
+		x.Explanation = "the extra nodes hold no keys, because a split would slow down transactions, scripts or blocking pops whose keys cannot be colocated"
+		x.Advice = "to see their prefixes, run cached split --dry-run. Give their keys hash tags, or run cached split if capacity matters more than their speed"
 	case x.Obstacle != "":
 		x.Explanation = "the partition should be split, but the last attempt failed: " + x.Obstacle
 		x.Advice = "the cluster retries by itself. To retry now, run cached split"
@@ -75,11 +84,11 @@ func (x *SplitStatus) explain(replicas int) {
 	case x.Reason.Due():
 		x.Explanation = "the partition is about to be split, because there are more active nodes than replicas"
 	default:
-		x.Explanation = "the cluster will decide whether to split the partition when all nodes have measured their traffic"
+		x.Explanation = "the cluster will decide whether to split the partition when all nodes run this release and have measured their traffic"
 	}
 }
 
-// adviseOnCPU suggests a split if it would relieve the leader. Transactions across partitions would keep the leaders together.
+// adviseOnCPU suggests a split if it would relieve the leader.
 func (x *SplitStatus) adviseOnCPU(leader NodeID, source overload.Source) {
 	if source == overload.None || source == overload.Handshakes || x.Reason.Due() {
 		return
@@ -87,6 +96,6 @@ func (x *SplitStatus) adviseOnCPU(leader NodeID, source overload.Source) {
 	x.Explanation += ". The leader, node " + leader + ", is short of CPU"
 	x.Advice = "run cached split and connect the clients to all nodes, so that several leaders share the work"
 	if x.Rates.ManyTransactions() {
-		x.Advice = "give keys that are used together the same hash tag. Then " + x.Advice
+		x.Advice += ". Transactions on colocated keys will still share one leader"
 	}
 }

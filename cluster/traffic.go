@@ -34,6 +34,7 @@ type trafficMeter struct {
 	since  time.Time
 	counts *meta.Traffic
 	cpu    time.Duration // used by the process until since, or 0 if unknown
+	rules  uint64        // the version of the colocation rules at since
 }
 
 func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
@@ -45,7 +46,12 @@ func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
 		m.since, m.counts = time.Now(), source.TakeTraffic()
 		m.counts.Seconds = elapsed.Seconds()
 		m.counts.CPU = n.cpuShare(m, elapsed)
-		n.mix.add(m.counts.Mix, elapsed)
+		n.mix.add(m.counts, elapsed)
+		if version := n.split.rulesVersion.Load(); version != m.rules {
+			m.rules = version
+			n.mix.forgetSpanning()
+			n.costs.reset()
+		}
 	}
 	switch {
 	case n.Feature() < meta.FeatureRelease6:

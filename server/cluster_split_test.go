@@ -65,7 +65,7 @@ func startSplitCluster(t *testing.T) *splitCluster {
 	}
 	g.servers = g.servers[:3]
 	g.start()
-	g.dial(0).expect("SETRANGE ballast 16999999 x", "17000000") // a nearly empty cluster would split by itself
+	g.dial(0).expect("SETRANGE ballast 16999999 x", "17000000") // an unused cluster would split by itself
 	g.servers = g.servers[:4]
 	g.join(3)
 	g.await("a cluster that can split", func() bool { return g.servers[0].Node().CheckSplit(t.Context()) == nil })
@@ -105,7 +105,7 @@ func (g *splitCluster) prepareCases(cases ...splitCase) (checks []func()) {
 
 func (g *splitCluster) split() {
 	began := time.Now()
-	g.dial(1).expect("NODE SPLIT", "OK")
+	g.dial(1).expect(`NODE SPLIT COLOCATE ""`, "OK") // the cases must span partitions
 	g.dialAll("DEL ballast")
 	if took := time.Since(began); !g.partitioned() || took > 500*time.Millisecond {
 		g.t.Errorf("after %v, partitioned is %v", took, g.partitioned())
@@ -122,7 +122,7 @@ func (g *splitCluster) abortSplit() {
 	early.send("BLPOP $q 0")
 	reader := g.dial(1)
 	reader.send("XREAD BLOCK 0 STREAMS $stream $$")
-	admin.send("NODE SPLIT")
+	admin.send(`NODE SPLIT COLOCATE ""`)
 	time.Sleep(200 * time.Millisecond)
 	late.send("BLPOP $q 0")
 	writer.send("XADD $stream 1-0 f v")

@@ -91,6 +91,8 @@ func (s *State) apply(c *Command) error {
 		return s.applySplit(c)
 	case BeginColocation, AbortColocation, CommitColocation:
 		return s.applyColocation(c)
+	case SetHistory:
+		return s.setHistory(c.History)
 	case SetMemory:
 		return s.setMemory(c)
 	case Assign:
@@ -357,6 +359,9 @@ func (s *State) CommonSecret() (id string) {
 func (s *State) setReplicas(n uint64) error {
 	if n < 1 || n > MaxReplicas {
 		return errtext.Reword(ErrRefused, "invalid replica count %d; use 1 to %d", n, MaxReplicas)
+	}
+	if int(n) < s.Replicas && s.CanSplit() && s.Feature >= FeatureRelease9 {
+		s.SplitAbove = len(s.Nodes)
 	}
 	s.Replicas = int(n)
 	return nil

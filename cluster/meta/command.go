@@ -47,6 +47,7 @@ type Command struct {
 	Anchors    []NodeID          `json:"anchors,omitempty"`
 	Attempt    uint64            `json:"attempt,omitempty"`
 	Rules      *layout.Rules     `json:"rules,omitempty"`
+	History    History           `json:"history,omitzero"`
 }
 
 // Kind says what a command does.
@@ -103,6 +104,7 @@ const (
 	BeginColocation  Kind = "beginmove"    // Attempt (the next one), Rules (to add), Period (the timeout); since FeatureRelease9
 	AbortColocation  Kind = "abortmove"    // Attempt; since FeatureRelease9
 	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
+	SetHistory       Kind = "history"      // History; since FeatureRelease9
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

@@ -142,6 +142,7 @@ func (s *State) commitSplit(c *Command) error {
 	}
 	s.Split = &Split{Attempt: c.Attempt, Epoch: parent.Epoch + 1, Term: c.LogEnds[0].Term, Index: c.LogEnds[0].Index,
 		Leader: c.ID, Parents: parent.Replicas, Generation: s.Generation}
+	s.History, s.SplitAbove = History{}, 0
 	s.Partitions = make([]*Partition, layout.SplitCount)
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{Epoch: s.Split.Epoch, Founders: s.Split.Founders(p), Replicas: s.Split.Founders(p)}

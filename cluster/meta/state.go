@@ -155,6 +155,11 @@ type State struct {
 
 	// Split is nil if the partition count is fixed. Since FeatureRelease8.
 	Split *Split `json:"split,omitempty"`
+	// History is kept until the split. Since FeatureRelease9.
+	History History `json:"history,omitzero"`
+	// SplitAbove is the number of members when Replicas was last lowered before the split. Only further nodes cause
+	// an automatic split. Since FeatureRelease9.
+	SplitAbove int `json:"split_above,omitempty"`
 	// Colocation is zero until the first rule. Since FeatureRelease9.
 	Colocation Colocation `json:"colocation,omitzero"`
 

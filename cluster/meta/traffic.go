@@ -8,6 +8,8 @@ type Traffic struct {
 	Links   []Link  `json:"k,omitempty"`
 	CPU     float64 `json:"c,omitempty"` // the share of its cores that the node used; since FeatureRelease8
 	Mix     Mix     `json:"-"`           // counted until the split, and reported in Usage
+
+	Prefixes PrefixTraffic `json:"-"` // reported in Usage and as a History
 }
 
 // Load counts the requests that needed a partition's leader or a read lease.

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,9 +13,10 @@ import (
 // This file decides when a cluster splits by itself. See "Policy" in ../SPLIT.md.
 
 const (
-	// A cluster is nearly empty below nearlyEmptyBytes and 1/nearlyEmptyShare of its capacity.
+	// nearlyEmptyBytes is how much clients may write to a new cluster before its split.
 	nearlyEmptyBytes = 16 << 20
-	nearlyEmptyShare = 20
+	// minSplitGain is the factor by which an automatic split must raise the capacity of a cluster that is in use.
+	minSplitGain = 1.2
 
 	maxSplitBackoff = 10 * time.Minute
 )
@@ -24,6 +26,9 @@ type Usage struct {
 	Rates meta.Mix `json:"rates"`           // per second, over the last minutes
 	Early bool     `json:"early,omitempty"` // the node has just restarted, so its clients may not be back
 	Bytes int64    `json:"bytes"`           // in its replica
+
+	Manual   bool               `json:"manual,omitempty"`  // the node forbids automatic splits
+	Prefixes meta.PrefixTraffic `json:"prefixes,omitzero"` // like Rates; since meta.FeatureRelease9
 }
 
 // SplitReason explains why a cluster does or does not split now. The values appear in JSON output.
@@ -35,6 +40,9 @@ const (
 	SplitMeasuring    SplitReason = "measuring"
 	SplitTransactions SplitReason = "transactions"
 	SplitDelayed      SplitReason = "delayed"
+	SplitDisabled     SplitReason = "disabled"
+	SplitNoGain       SplitReason = "no-gain"
+	SplitReplacing    SplitReason = "replacing"
 
 	SplitFull  SplitReason = "full"
 	SplitEmpty SplitReason = "nearly-empty"
@@ -45,49 +53,104 @@ const (
 func (r SplitReason) Due() bool { return r == SplitFull || r == SplitEmpty || r == SplitGrown }
 
 // DecideSplit applies the policy to a cluster that can split. usage has the nodes that have reported recently.
-// delayOver is true if the result has differed from SplitNoSpare for the whole delay.
+// delayOver is true if the extra nodes have been there for the whole delay. Before the caller splits a cluster that is
+// in use, it must check that the prefixes of its transactions can be colocated, which takes a scan.
 func DecideSplit(s *meta.State, o *Observations, usage map[NodeID]Usage, delayOver bool) SplitReason {
-	var rates meta.Mix
-	active, measured := 0, true
+	measured, manual, leaving := true, false, false
 	for _, id := range s.NodeIDs() {
-		if !o.Nodes[id].Alive {
-			continue
-		}
-		if n := s.Nodes[id]; n.State == meta.Active && !n.Silent && !n.Stopped {
-			active++
-		}
 		u, reported := usage[id]
-		rates, measured = rates.Plus(u.Rates, 1), measured && reported && !u.Early
+		measured, manual = measured && (reported && !u.Early || !o.Nodes[id].Alive), manual || u.Manual
+		leaving = leaving || s.Nodes[id].State != meta.Active && s.Carries(id) > 0
 	}
-	empty, full := parentFill(s, o.Memory, usage)
 	switch {
-	case active <= s.Replicas:
+	case manual:
+		return SplitDisabled
+	case ActiveNodes(s, o) <= max(s.Replicas, s.SplitAbove):
 		return SplitNoSpare
-	case full:
-		return SplitFull
-	case rates.ManyTransactions():
-		return SplitTransactions
+	case leaving:
+		return SplitReplacing
 	case !measured || o.Partitions[0].Leader == "" || s.Importing():
 		return SplitMeasuring
-	case empty:
+	case IsNew(s, usage):
 		return SplitEmpty
-	case delayOver:
-		return SplitGrown
+	case s.Feature < meta.FeatureRelease9: // older nodes do not report their prefixes
+		return SplitMeasuring
+	case !SplitGains(s, 0):
+		return SplitNoGain
+	case !delayOver:
+		return SplitDelayed
+	case ParentFull(s, o.Memory):
+		return SplitFull
 	}
-	return SplitDelayed
+	return SplitGrown
 }
 
-// parentFill reports whether the only partition is nearly empty, and whether it refuses writes or is about to.
-func parentFill(s *meta.State, m Memory, usage map[NodeID]Usage) (empty, full bool) {
-	bytes, limit := int64(0), int64(nearlyEmptyBytes)
-	for _, r := range s.Partitions[0].Replicas {
-		bytes = max(bytes, usage[r.Node].Bytes)
-		if room := m.Room[r.Node]; room != (Room{}) {
-			limit = min(limit, room.Ceiling/nearlyEmptyShare)
-			full = full || m.Pinned[0] >= room.Capacity-room.Capacity/headroomShare
+// ActiveNodes counts the nodes that could take replicas after a split.
+func ActiveNodes(s *meta.State, o *Observations) (active int) {
+	for _, id := range s.NodeIDs() {
+		if n := s.Nodes[id]; o.Nodes[id].Alive && n.State == meta.Active && !n.Silent && !n.Stopped {
+			active++
 		}
 	}
-	return bytes < limit, full
+	return active
+}
+
+// IsNew reports whether no client has used the cluster yet. If it was created with more nodes than replicas, a few
+// early commands do not count.
+func IsNew(s *meta.State, usage map[NodeID]Usage) bool {
+	var rates meta.Mix
+	var bytes int64
+	for _, id := range s.NodeIDs() {
+		rates, bytes = rates.Plus(usage[id].Rates, 1), max(bytes, usage[id].Bytes)
+	}
+	if s.Expect > max(s.Replicas, s.SplitAbove) {
+		return !s.History.Established && bytes < nearlyEmptyBytes && !rates.ManyTransactions()
+	}
+	return !s.History.Established && bytes == 0 && rates.Commands == 0
+}
+
+// ParentFull reports whether the only partition refuses writes or is about to.
+func ParentFull(s *meta.State, m Memory) bool {
+	return slices.ContainsFunc(s.Partitions[0].Replicas, func(r meta.Replica) bool {
+		room := m.Room[r.Node]
+		return room != (Room{}) && m.Pinned[0] >= room.Capacity-room.Capacity/headroomShare
+	})
+}
+
+// SplitGains reports whether a split adds substantial capacity if a share of the data is colocated.
+func SplitGains(s *meta.State, colocated float64) bool {
+	capacity := func(table [][]NodeID) float64 {
+		least := math.Inf(1)
+		for id, share := range DataShares(table, colocated) { // order: a minimum
+			least = min(least, float64(max(s.Nodes[id].Memory, 1))/share)
+		}
+		return least
+	}
+	return capacity(DesiredAfterSplit(s)) >= minSplitGain*capacity(Desired(s))
+}
+
+// DataShares returns the share of the data that each node of a placement stores, if a share of it is colocated.
+func DataShares(table [][]NodeID, colocated float64) map[NodeID]float64 {
+	shares := map[NodeID]float64{}
+	for p, row := range table {
+		for _, id := range row {
+			if shares[id] += (1 - colocated) / float64(len(table)); p == len(table)-1 {
+				shares[id] += colocated
+			}
+		}
+	}
+	return shares
+}
+
+// Current returns the nodes that have a replica of each partition.
+func Current(s *meta.State) [][]NodeID {
+	table := make([][]NodeID, len(s.Partitions))
+	for p, part := range s.Partitions {
+		for _, r := range part.Replicas {
+			table[p] = append(table[p], r.Node)
+		}
+	}
+	return table
 }
 
 // SplitBackoff returns how long to wait after a number of failed attempts, each of which may have paused the clients.

@@ -27,9 +27,18 @@ func TestDecideSplit(t *testing.T) {
 		"empty":                   {SplitEmpty, nil},
 		"data":                    {SplitDelayed, []func(){data}},
 		"data after the delay":    {SplitGrown, []func(){data, late}},
-		"few transactions":        {SplitEmpty, []func(){transactions("b")}},
-		"transactions add up":     {SplitTransactions, []func(){late, transactions("b"), transactions("spare")}},
-		"full with transactions":  {SplitFull, []func(){data, full, transactions("b"), transactions("spare")}},
+		"in use without data":     {SplitDelayed, []func(){transactions("b")}},
+		"used earlier":            {SplitDelayed, []func(){func() { s.History.Established = true }}},
+		"created with four nodes": {SplitEmpty, []func(){data, func() { s.Expect = 4 }}},
+		"full":                    {SplitDelayed, []func(){data, full}},
+		"full after the delay":    {SplitFull, []func(){data, full, late}},
+		"turned off on one node":  {SplitDisabled, []func(){func() { usage["c"] = Usage{Manual: true} }}},
+		"during an upgrade":       {SplitMeasuring, []func(){data, late, func() { s.Feature = meta.FeatureRelease8 }}},
+		"during a replacement":    {SplitReplacing, []func(){data, late, func() { s.Replicas, s.Nodes["a"].State = 2, meta.Draining }}},
+		"replicas were lowered":   {SplitNoSpare, []func(){func() { s, _ = meta.Apply(s, meta.Command{Kind: meta.SetReplicas, Generation: 2}) }}},
+		"four nodes in three zones": {SplitNoGain, []func(){data, full, late, func() {
+			s.Nodes["a"].Zone, s.Nodes["b"].Zone, s.Nodes["c"].Zone, s.Nodes["spare"].Zone = "a", "b", "c", "a"
+		}}},
 		"a report is missing":     {SplitMeasuring, []func(){late, func() { delete(usage, "c") }}},
 		"a node has restarted":    {SplitMeasuring, []func(){func() { usage["c"] = Usage{Early: true} }}},
 		"full without a spare":    {SplitNoSpare, []func(){full, func() { s.Replicas = 4 }}},
@@ -38,6 +47,7 @@ func TestDecideSplit(t *testing.T) {
 		"a node is shutting down": {SplitNoSpare, []func(){func() { s.Nodes["c"].Stopped = true }}},
 	} {
 		s, _ = sealedState(t)
+		s.Feature = meta.FeatureRelease9
 		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: []Group{{Leader: "a"}}, Memory: Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}}}
 		usage, delayOver = map[NodeID]Usage{}, false
 		for _, id := range s.NodeIDs() {

@@ -12,21 +12,25 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-func TestTransactionsPostponeTheSplitUntilItIsRequested(t *testing.T) {
+func TestSplitAndColocateCommands(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	c := testcluster.Run(t, options(1, "--partitions", "auto", "--replicas", "1", "--leaders-follow-traffic", "no"))
+	c := testcluster.Run(t, options(1, "--partitions", "auto", "--replicas", "1", "--leaders-follow-traffic", "no", "--cluster-max-write", "1mb"))
 	client := c.Node(0).Client(t)
 	for range 5000 { // keeps the average above the threshold for minutes
-		_, err := client.Do("EVAL", "return redis.call('EXISTS', KEYS[1]) + redis.call('EXISTS', 'b')", "1", "a")
+		_, err := client.Do("EVAL", "return redis.call('EXISTS', KEYS[1]) + redis.call('EXISTS', 'job:1')", "1", "queue:a")
 		noError(t, err)
 	}
 	noError(t, c.Node(0).AwaitStatus("the scripts are counted", time.Minute, func(s *cluster.Status) bool { return s.Split.Rates.ManyTransactions() }))
+	for i := range 4 {
+		must(t, client, "SET", fmt.Sprint("large:", i), strings.Repeat("x", 400<<10))
+	}
+	must(t, client, "SET", "cart:1", "x")
 	spare, err := c.Add("--partitions", "16")
 	noError(t, err)
 	noError(t, spare.AwaitReady(time.Minute))
 	noError(t, spare.AwaitStatus("the cluster waits", time.Minute, func(s *cluster.Status) bool {
-		return s.Split != nil && s.Split.Reason == placement.SplitTransactions
+		return s.Split != nil && s.Split.Reason == placement.SplitDelayed
 	}))
 	if got, err := spare.Do("CONFIG", "GET", "partitions"); !strings.Contains(fmt.Sprintf("%s", got), "auto") {
 		t.Errorf("CONFIG GET partitions: %v, %v", got, err)
@@ -36,9 +40,18 @@ func TestTransactionsPostponeTheSplitUntilItIsRequested(t *testing.T) {
 		exit       int
 	}{
 		{"split --dry-run --yes", "capacity  grows", 0},
+		{"split --dry-run", "colocate  job: (0 keys", 0},
+		{"colocate --dry-run", "colocate  queue: (0 keys", 0},
 		{"split", "no changes were made", 1},
 		{"split --yes --timeout 2m", "now has 16 partitions", 0},
 		{"split", "already been split", 0},
+		{"colocate", "no new rule", 0},
+		{"colocate large: --yes", "cached migrate", 1},
+		{"colocate {cart}", "contains a brace", 2},
+		{"colocate cart:", "no changes were made", 1},
+		{"colocate cart: --dry-run --yes", "cart: (1 keys", 0},
+		{"colocate cart: --yes", "The rules are now: cart: job: queue:\n", 0},
+		{"colocate cart:1", "already colocated", 0},
 	} {
 		if exit, out := tool(t, append(strings.Fields(step.args), "--addr", c.Node(0).Addr())...); exit != step.exit || !strings.Contains(out, step.want) {
 			t.Fatalf("%s: exit code %d: %s", step.args, exit, out)

@@ -36,6 +36,8 @@ type outcome struct {
 	Nodes   []*nodePlan          `json:"nodes,omitempty"` // of config set
 	Skipped []string             `json:"skipped,omitempty"`
 	text    string
+
+	Colocation *cluster.ColocationProposal `json:"colocation,omitempty"`
 }
 
 func (o outcome) writeTable(w io.Writer, _ style) error {

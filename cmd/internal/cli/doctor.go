@@ -67,6 +67,8 @@ type finding struct {
 }
 
 type diagnosis struct {
+	proposal *cluster.ColocationProposal // for the costly workloads; nil if unknown
+
 	Findings []finding `json:"findings"`
 }
 
@@ -144,6 +146,9 @@ func examine(t *target) *diagnosis {
 	s, err := a.status()
 	switch {
 	case err == nil:
+		if len(s.Costly) > 0 {
+			d.proposal, _ = a.proposal() // without it, the advice names no prefix
+		}
 		d.cluster(s, reached)
 		if isHere(info) {
 			d.sharedMemory(s, config.MachineMemory())
@@ -195,6 +200,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	}
 	d.tolerance(s.Tolerance)
 	d.split(s.Split)
+	d.colocation(s.Colocation)
 	for _, w := range s.Costly {
 		d.costly(w)
 	}
@@ -218,16 +224,15 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 
 // costly warns of a workload whose leaders the cluster cannot gather.
 func (d *diagnosis) costly(w cluster.CostlyWorkload) {
-	subject, fix := w.Kind+" "+w.Name, "give all keys that it uses the same hash tag, such as {app}"
+	subject := w.Kind + " " + w.Name
 	switch w.Kind {
 	case "queue":
 		subject = w.Name + " on " + cmp.Or(w.Keys, "several queues")
-		fix = "give the queue names the same hash tag, such as {jobs}, or let each worker wait on one queue"
 	case "function":
 		subject = fmt.Sprintf("function %q", w.Name)
 	}
 	average := time.Duration(w.Seconds / float64(max(w.Runs, 1)) * float64(time.Second))
-	d.warn("cluster", fix+". Otherwise, move this workload to a cluster with three nodes and three replicas, or with --partitions 1",
+	d.warn("cluster", costlyFix(d.proposal),
 		"%s locks up to %d partitions that no single node can lead, which delays other writes (runs: %d, average: %s, last seen %s ago)",
 		subject, w.Partitions, w.Runs, average.Round(100*time.Microsecond), time.Duration(w.AgeSeconds)*time.Second)
 }

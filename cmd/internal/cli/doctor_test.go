@@ -103,6 +103,10 @@ func TestAClusterIsJudged(t *testing.T) {
 				{Workload: cluster.Workload{Kind: "queue", Name: "BRPOP", Keys: `"a" "b"`}, Partitions: 2},
 			}
 		}, open, []string{"script 0a1b locks up to 16 partitions", `BRPOP on "a" "b" locks up to 2 partitions`}},
+		"colocated keys with room": {func(s *cluster.Status) { s.Colocation = &cluster.ColocationStatus{Bytes: 60, Room: 100} }, open, nil},
+		"colocated keys near their limit": {func(s *cluster.Status) {
+			s.Colocation = &cluster.ColocationStatus{Bytes: 80, Room: 100, Nodes: []string{"na", "nb"}}
+		}, open, []string{"raise maxmemory on na, nb"}},
 		"a closed port": {func(*cluster.Status) {}, func(addr string) error {
 			if addr == "hb:2" {
 				return errors.New("refused")

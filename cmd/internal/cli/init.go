@@ -48,6 +48,7 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "comma-separated `list` of the nodes' host names or IP addresses")
 	f.StringSliceVar(&o.Names, "names", nil, "`list` of additional names or addresses for the certificates, such as a load balancer's")
+	f.StringSliceVar(&o.Colocate, "colocate", nil, "`list` of key prefixes that the new cluster keeps in one partition, as in the colocate setting")
 	f.IntVar(&o.Port, "port", 0, "TLS `port` for clients, from which the other ports are derived (default 6379)")
 	f.StringVar(&o.CACert, "ca-cert", "", "`file` with the certificate of your own CA, followed by its issuers (default: create a CA)")
 	f.StringVar(&o.CAKey, "ca-key", "", "`file` with the CA's unencrypted private key")

@@ -61,6 +61,7 @@ func newRootCommand() *cobra.Command {
 		newSupportBundleCommand(),
 		newBenchCommand(),
 		newSplitCommand(),
+		newColocateCommand(),
 		newDrainCommand(),
 		newRemoveCommand(),
 		newPrepareStopCommand(),

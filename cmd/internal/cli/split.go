@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -21,9 +22,10 @@ func newSplitCommand() *cobra.Command {
 		Long: `Split a cluster that was created with --partitions auto, so that its keys and leaders can spread
 over all nodes. Clients pause briefly. A split cannot be undone.
 
-The command first shows the capacity to be gained, the share of recent commands that would span
-partitions, and the ordering that changes. It then asks for confirmation. It succeeds without
-changes if the cluster has already been split.
+The prefixes that recent transactions used are colocated in one partition, so that they stay fast.
+The command first shows these prefixes, the capacity to be gained, the share of recent commands that
+would span partitions, and the ordering that changes. It then asks for confirmation. It succeeds
+without changes if the cluster has already been split.
 
 A split requires every node, and waits for resyncs, backups and migrations.`,
 		Example: `  cached split --dry-run
@@ -33,14 +35,15 @@ A split requires every node, and waits for resyncs, backups and migrations.`,
 	f := cmd.Flags()
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	dryRun := f.Bool("dry-run", false, "show the effects, but do not split")
+	noColocate := f.Bool("no-colocate", false, "do not colocate the prefixes of recent transactions")
 	timeout := f.Duration("timeout", 30*time.Second, "how long to retry while the cluster cannot split")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
-	cmd.RunE = c.run(func(c *change) error { return c.split(*dryRun, *timeout) })
+	cmd.RunE = c.run(func(c *change) error { return c.split(*dryRun, !*noColocate, *timeout) })
 	return cmd
 }
 
-func (c *change) split(dryRun bool, timeout time.Duration) error {
+func (c *change) split(dryRun, colocate bool, timeout time.Duration) error {
 	a, err := c.dial()
 	if err != nil {
 		return err
@@ -61,7 +64,16 @@ func (c *change) split(dryRun bool, timeout time.Duration) error {
 		fmt.Fprintf(c.std.out, "The cluster has already been split into %d partitions.\n", s.Count)
 		return nil
 	}
-	writeSplitEffects(c.std.out, s)
+	request, p := []string{"NODE", "SPLIT"}, new(cluster.ColocationProposal)
+	if s.Feature >= meta.FeatureRelease9 {
+		if colocate {
+			if p, err = c.propose(a, nil, timeout); err != nil {
+				return err
+			}
+		}
+		request = append(request, "COLOCATE", strings.Join(p.Added, " "))
+	}
+	writeSplitEffects(c.std.out, s, p)
 	if dryRun {
 		c.outcome.State, c.outcome.Split = "unchanged", s.Split
 		return nil
@@ -69,7 +81,7 @@ func (c *change) split(dryRun bool, timeout time.Duration) error {
 	if err := c.confirm("split"); err != nil {
 		return err
 	}
-	if err := c.retrySplit(a, time.Now().Add(timeout)); err != nil {
+	if err := c.retry(timeout, func() error { return requestSplit(a, request) }); err != nil {
 		return err
 	}
 	c.outcome.State = "split"
@@ -77,31 +89,21 @@ func (c *change) split(dryRun bool, timeout time.Duration) error {
 	return nil
 }
 
-// retrySplit backs off, because a failed attempt may have paused the clients.
-func (c *change) retrySplit(a *asked, deadline time.Time) error {
-	for wait := time.Second; ; wait = min(2*wait, time.Minute) {
-		_, err := a.ask("NODE", "SPLIT")
-		if err == nil {
-			return nil
-		}
-		code, reason, _ := strings.Cut(err.Error(), " ")
-		if code != "UNKNOWNOUTCOME" && code != "CLUSTERDOWN" && !strings.HasPrefix(reason, "cannot split: ") {
-			return err
-		}
+// requestSplit also succeeds if an unconfirmed attempt, or the cluster itself, has made the split.
+func requestSplit(a *asked, request []string) error {
+	_, err := a.askFor(scanPatience, request...)
+	if err != nil && isTemporary(err) {
 		if s, err := a.status(); err == nil && s.Split != nil && s.Split.Done {
 			return nil
 		}
-		if !time.Now().Before(deadline) {
-			return errors.New(reason)
-		}
-		fmt.Fprintf(c.std.err, "%s (retrying)\n", c.runnable(reason))
-		time.Sleep(min(wait, time.Until(deadline)))
 	}
+	return err
 }
 
-func writeSplitEffects(w io.Writer, s *cluster.Status) {
+func writeSplitEffects(w io.Writer, s *cluster.Status, p *cluster.ColocationProposal) {
 	fmt.Fprintf(w, "A split turns the partition into %d, and pauses clients briefly. It cannot be undone.\n\n", layout.SplitCount)
-	switch now, after := s.Capacity, s.Split.Capacity; {
+	writeProposedPrefixes(w, p)
+	switch now, after := s.Capacity, cmp.Or(p.After, s.Split.Capacity); {
 	case now == nil || after == nil:
 		fmt.Fprintln(w, "capacity  unknown, because a node has not reported its memory")
 	case after.Bytes <= now.Bytes:
@@ -111,7 +113,7 @@ func writeSplitEffects(w io.Writer, s *cluster.Status) {
 	}
 	if r := s.Split.Rates; r.Commands > 0 {
 		fmt.Fprintf(w, "commands  %.1f %% of recent commands would span partitions\n", 100*r.Spanning/r.Commands)
-		fmt.Fprintf(w, "          %.1f %% are transactions, scripts or blocking pops that would slow down (%.1f per second)\n", 100*r.Transactions/r.Commands, r.Transactions)
+		fmt.Fprintf(w, "          %.1f %% are transactions, scripts or blocking pops that slow down unless colocated (%.1f per second)\n", 100*r.Transactions/r.Commands, r.Transactions)
 	} else {
 		fmt.Fprintln(w, "commands  no recent commands to measure")
 	}
@@ -122,9 +124,13 @@ func writeSplitEffects(w io.Writer, s *cluster.Status) {
 `)
 }
 
-// writeSplitStatus explains why a cluster has not split yet.
+// writeSplitStatus shows that a cluster has split, or explains why it has not.
 func writeSplitStatus(w io.Writer, x *cluster.SplitStatus) {
-	if x == nil || x.Done {
+	if x == nil {
+		return
+	}
+	if x.Done {
+		fmt.Fprintln(w, "split       done")
 		return
 	}
 	fmt.Fprintf(w, "split       %s\n", x.Explanation)

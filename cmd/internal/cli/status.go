@@ -166,6 +166,7 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	fmt.Fprintf(w, "partitions  %d of %d have a leader; %d are fully replicated (%d replicas each)\n", s.Led, s.Count, s.Healthy, s.Copies)
 	writeLimits(w, &s)
 	writeSplitStatus(w, s.Split)
+	writeColocationStatus(w, s.Colocation)
 	writeCacheSummary(w, &s)
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)

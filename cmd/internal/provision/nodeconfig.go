@@ -51,7 +51,7 @@ join %s
 # Use one partition until the cluster grows, and look like one Redis server on tls-port.
 partitions auto
 port-mode standalone
-
+%s
 # Keys are evicted at maxmemory. Set "appendonly yes" to keep them when all nodes stop.
 maxmemory 50%%
 appendonly no
@@ -72,6 +72,10 @@ func (r *run) nodeConfig(host string, peers []string, a access) []byte {
 	if slices.Contains(r.manifest.BootstrapHosts, host) {
 		bootstrap = fmt.Sprintf("bootstrap-expect %d\n", len(r.manifest.BootstrapHosts))
 	}
+	colocate := ""
+	if rules := r.manifest.Colocate; len(rules) > 0 {
+		colocate = fmt.Sprintf("\n# Keys with these prefixes stay in one partition when the cluster grows.\ncolocate %q\n", strings.Join(rules, " "))
+	}
 	return fmt.Appendf(nil, configFormat, bindOf(host), host, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus,
-		a.secret, strings.Join(join, ","), bootstrap, strings.Join(a.userLines, "\n"))
+		a.secret, strings.Join(join, ","), bootstrap, colocate, strings.Join(a.userLines, "\n"))
 }

@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Names in the output directory and in the directory of a node.
@@ -39,6 +41,7 @@ type Options struct {
 	CACert, CAKey string   // files of the user's own CA
 	Days          int      // lifetime of node certificates
 	Renew         bool
+	Colocate      []string // rules of the colocate setting
 }
 
 // Result describes a successful run.
@@ -54,6 +57,7 @@ type manifest struct {
 	Port           int      `json:"port"`
 	BootstrapHosts []string `json:"bootstrap_hosts"`
 	Names          []string `json:"names,omitempty"`
+	Colocate       []string `json:"colocate,omitempty"`
 }
 
 // run is the state of one call of Run.
@@ -90,6 +94,11 @@ func (r *run) validate() (err error) {
 	case r.Days < 1 || r.Days > caDays:
 		return fmt.Errorf("--days must be between 1 and %d", caDays)
 	}
+	rules, err := layout.ParseRules(r.Colocate...)
+	if err != nil {
+		return fmt.Errorf("--colocate: %w", err)
+	}
+	r.Colocate = rules.Words()
 	if r.Hosts, err = parseHosts("--hosts", r.Hosts); err != nil {
 		return err
 	}
@@ -104,12 +113,15 @@ func (r *run) loadManifest() error {
 	case r.first && r.Renew:
 		return fmt.Errorf("cannot renew certificates: %s was not created by cached init", r.Dir)
 	case r.first:
-		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names}
+		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names, r.Colocate}
 		text, err = json.MarshalIndent(r.manifest, "", "  ")
 		r.add(path, append(text, '\n'), public)
 	case err == nil:
 		if json.Unmarshal(text, &r.manifest) != nil || r.manifest.Port < 1 || r.manifest.Port > maxPort {
 			return fmt.Errorf("%s is damaged or was not written by cached init", path)
+		}
+		if len(r.Colocate) > 0 && !slices.Equal(r.Colocate, r.manifest.Colocate) {
+			return fmt.Errorf("--colocate applies only to a new cluster; to add prefixes to the one in %s, use cached colocate", r.Dir)
 		}
 		if r.Port != 0 && r.Port != r.manifest.Port {
 			return fmt.Errorf("the cluster in %s uses port %d; omit --port", r.Dir, r.manifest.Port)

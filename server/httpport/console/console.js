@@ -61,6 +61,7 @@ function drawNodes(s, partitions, notReady) {
   if (!s) return;
   nodes = s.nodes;
   document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partitions, ${s.copies} replicas each${hitRatioOf(s)}`;
+  drawLayout(s);
   fill('nodes', s.nodes.map((n) => {
     const memory = make('span', {}, n.memory_max ? bar(n.memory_used / n.memory_max) : '', n.memory_max ? percent(n.memory_used / n.memory_max) : bytes(n.memory_used));
     const known = (text) => n.answers ? text : '–';
@@ -76,6 +77,14 @@ function drawNodes(s, partitions, notReady) {
   const replica = (r) => `${r.node} ${r.leads ? 'leader' : r.dead ? 'lost' : silent.has(r.node) ? 'unreachable' : r.caught_up ? 'caught up' : `${count(r.lag)} entries behind`}`;
   $('partitions').replaceChildren(...sick.slice(0, 8).map((p) => make('li', {}, `partition ${p.partition}: ${p.replicas.map(replica).join(', ')}`)),
     ...sick.length > 8 ? [make('li', {}, `and ${sick.length - 8} more partitions`)] : []);
+}
+
+// drawLayout shows the state of the split and the colocation rules.
+function drawLayout({ split, colocation }) {
+  const size = colocation?.room ? ` (about ${bytes(colocation.bytes ?? 0)} of at most ${bytes(colocation.room)})` : '';
+  const parts = [split && `Split: ${split.done ? 'done' : split.explanation}.`, colocation && `Colocated: ${colocation.rules.join(' ')}${size}`].filter(Boolean);
+  $('layout').hidden = parts.length === 0;
+  $('layout').textContent = parts.join(' ');
 }
 
 // unservedOf is how many partitions have no leader. A status has none for those whose leader was

@@ -1,31 +1,63 @@
 package clusteradmin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
 
-const errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
+const (
+	errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
+	errMayNotDetect      = protocol.Error("NOPERM listing the prefixes of recent transactions requires permission to run HOTKEYS")
+)
 
 func (h Handler) nodeColocate(c *engine.Call) {
-	node, ok := h.joined(c)
+	rules, ok := parseRules(c, c.Args[2:])
 	if !ok {
 		return
 	}
-	var rules []string
-	for _, arg := range c.Args[2:] {
-		rules = append(rules, string(arg))
+	if node, ok := h.joined(c); ok {
+		plan, err := node.Colocate(context.Background(), rules...)
+		replyColocation(c, plan, err)
 	}
-	switch plan, err := node.Colocate(context.Background(), rules...); {
+}
+
+func (h Handler) nodeColocation(c *engine.Call) {
+	rules, ok := parseRules(c, c.Args[2:])
+	if !ok {
+		return
+	}
+	if len(rules) == 0 && !h.Conn.MayRun("HOTKEYS") {
+		c.Out.Error(errMayNotDetect)
+	} else if node, ok := h.joined(c); ok {
+		proposal, err := node.ProposeColocation(context.Background(), rules...)
+		replyColocation(c, proposal, err)
+	}
+}
+
+// parseRules returns the colocation rules in args, or replies with an error.
+func parseRules(c *engine.Call, args [][]byte) (words []string, ok bool) {
+	rules, err := layout.ParseRules(string(bytes.Join(args, []byte(" "))))
+	if err != nil {
+		c.Out.Error(protocol.Errorf("ERR %s", err))
+	}
+	return rules.Words(), err == nil
+}
+
+func replyColocation(c *engine.Call, result any, err error) {
+	switch {
 	case err == nil:
-		replyJSON(c, plan)
+		replyJSON(c, result)
 	case errors.Is(err, cluster.ErrUnknown):
 		c.Out.Error(errColocationUnknown)
-	default:
+	case errors.Is(err, cluster.ErrMoveTooLarge):
+		c.Out.Error(protocol.Errorf("ERR %s", err))
+	default: // this text makes cached colocate retry
 		c.Out.Error(protocol.Errorf("ERR cannot colocate: %s", err))
 	}
 }

@@ -40,6 +40,18 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeAdvice},
 			{Command: command.Command{
+				Name: "COLOCATE", Syntax: "prefix [prefix ...]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Keeps the keys with some prefixes in one partition, and moves the existing ones there.",
+				Notes:   []string{"A rule cannot be removed. Use cached colocate, which shows the consequences first."},
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeColocate},
+			{Command: command.Command{
+				Name: "COLOCATION", Syntax: "[prefix [prefix ...]]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Returns the effect of colocating some prefixes as JSON, and changes nothing.",
+				Notes:   []string{"Without arguments, it proposes the prefixes that recent transactions used. That requires permission to run HOTKEYS."},
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeColocation},
+			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
 				Syntax:  "[RESTART | CHECK parameter value [parameter value ...] | SAVE parameter [parameter ...]]",
 				Summary: "Returns this node's settings as JSON, including where each value came from.",
@@ -115,16 +127,14 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRotateSecret},
 			{Command: command.Command{
-				Name: "SPLIT", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of connections",
+				Name: "SPLIT", Syntax: "[COLOCATE prefixes]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Summary: "Splits the only partition of a cluster with \"partitions auto\" into 16.",
-				Notes:   []string{"A split cannot be undone. Use cached split, which shows the consequences first."},
-				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+				Notes: []string{
+					"A split cannot be undone. Use cached split, which shows the consequences first.",
+					"It first colocates the prefixes that recent transactions used. COLOCATE replaces them with a space-separated list, which may be empty.",
+				},
+				Flags: admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeSplit},
-			{Command: command.Command{
-				Name: "COLOCATE", Syntax: "prefix [prefix ...]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
-				Summary: "Keeps the keys with some prefixes in one partition, and moves the existing ones there.",
-				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
-			}, Run: Handler.nodeColocate},
 			{Command: command.Command{
 				Name: "STATUS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Returns the cluster's status as JSON.",

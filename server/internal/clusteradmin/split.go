@@ -5,15 +5,33 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 func (h Handler) nodeSplit(c *engine.Call) {
+	detect := len(c.Args) == 2
+	if !detect && (len(c.Args) != 4 || !argv.Is(c.Args[2], "COLOCATE")) {
+		c.Out.Error(protocol.ErrSyntax)
+		return
+	}
+	rules, ok := parseRules(c, c.Args[min(3, len(c.Args)):])
+	if !ok {
+		return
+	}
 	node, ok := h.joined(c)
 	if !ok {
 		return
 	}
-	switch err := node.Split(context.Background()); {
+	var err error
+	if detect {
+		rules, err = detectRules(node)
+	}
+	if err == nil {
+		err = node.ColocateAndSplit(context.Background(), rules...)
+	}
+	switch {
 	case err == nil:
 		c.Out.OK()
 	case errors.Is(err, cluster.ErrUnknown):
@@ -21,4 +39,13 @@ func (h Handler) nodeSplit(c *engine.Call) {
 	default:
 		c.Out.Error(errCannotSplit(err))
 	}
+}
+
+// detectRules returns the prefixes that a split should colocate. It scans no keys if the cluster cannot split.
+func detectRules(node *cluster.Node) ([]string, error) {
+	if err := node.Meta().CheckSplit(); err != nil {
+		return nil, err
+	}
+	p, err := node.ProposeColocation(context.Background())
+	return p.Added, err
 }

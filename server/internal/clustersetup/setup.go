@@ -163,6 +163,7 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	}
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.StartUnsplit = cfg.String("partitions") == "auto"
+	o.AutoSplit = func() bool { return cfg.Bool("auto-split") }
 	if o.Colocate, err = layout.ParseRules(cfg.String("colocate")); err != nil {
 		return o, err
 	}

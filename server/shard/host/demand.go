@@ -21,6 +21,8 @@ const (
 // Demand counts requests by partition, so that leaders can follow the traffic. Each interval
 // starts with exact counts and samples ever fewer requests, so the cost grows with the logarithm of the load.
 type Demand struct {
+	Transactions, Routed PrefixCounter // see meta.PrefixTraffic
+
 	sampler
 	host     *Host
 	mix      mixCounter
@@ -138,7 +140,7 @@ func (d *Demand) CountLinks(partitions []int, transactions int) {
 
 // Take ends an interval and returns its counts. leased returns the total reads that a read lease has served in a partition.
 func (d *Demand) Take(leased func(p int) int64) *meta.Traffic {
-	t := &meta.Traffic{Mix: d.mix.take()}
+	t := &meta.Traffic{Mix: d.mix.take(), Prefixes: meta.PrefixTraffic{Transactions: d.Transactions.take(), Routed: d.Routed.take()}}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p, load := range d.loads {

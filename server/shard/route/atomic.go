@@ -20,8 +20,9 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	}
 	p := rt.host.Layout().Of(keys[0])
 	rt.demand.CountIn(p, c.Home)
-	if weight := rt.demand.SampleMix(); weight != 0 {
-		rt.demand.CountMix(footprint(0).withKeys(keys...).mix(true), weight)
+	if s := rt.sample(true); s != nil {
+		s.addKeys(keys...)
+		rt.countSample(s)
 	}
 	f, _ := c.Inflight.(*inflight)
 	if f == nil {

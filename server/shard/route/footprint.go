@@ -1,14 +1,15 @@
 package route
 
 import (
+	"sync"
+
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard/scatter"
 )
 
-// This file samples the commands of a cluster with one partition, to predict the cost of a split.
+// This file samples commands, to predict the cost of a split and to find the prefixes of transactions (prefixes.go).
 
 // footprint has a bit for each partition that a command would use after a split.
 type footprint uint64
@@ -16,21 +17,11 @@ type footprint uint64
 func (f footprint) spans() bool { return f&(f-1) != 0 }
 
 // withKeys adds keys until the footprint spans partitions.
-func (f footprint) withKeys(keys ...[]byte) footprint {
+func (f footprint) withKeys(rules *layout.Rules, keys ...[]byte) footprint {
 	for i := 0; i < len(keys) && !f.spans(); i++ {
-		f |= 1 << layout.New(layout.SplitCount).Of(keys[i])
+		f |= 1 << layout.New(layout.SplitCount).With(rules).Of(keys[i])
 	}
 	return f
-}
-
-func (f footprint) withCall(cmd *command.Command, args [][]byte) footprint {
-	switch {
-	case f.spans() || cmd.Is(command.AllKeys) || cmd.Apart != nil && cmd.Apart(args) != nil:
-		return ^footprint(0)
-	case cmd.OneKey() != 0:
-		return f.withKeys(args[cmd.OneKey()])
-	}
-	return f.withKeys(cmd.KeysOf(args, nil)...)
 }
 
 // mix classifies one command. An atomic command would lock its partitions.
@@ -46,40 +37,95 @@ func (f footprint) mix(atomic bool) meta.Mix {
 	return meta.Mix{Commands: 1, Spanning: 1, Transactions: 1}
 }
 
-// countCall counts a command outside of a transaction.
+// countCall counts a command outside of a transaction. With several partitions, Transact sees those that span slots.
 func (rt *Router) countCall(c *engine.Call) {
 	rt.demand.CountCall(c)
-	if weight := rt.demand.SampleMix(); weight != 0 {
-		f := footprint(0).withCall(c.Cmd, c.Args)
-		rt.demand.CountMix(f.mix(f.spans() && !scatter.Splits(c.Cmd) && !c.Cmd.Is(command.AllKeys)), weight)
+	if c.Home {
+		rt.countRouted(c)
+	}
+	if !rt.host.Layout().CanSplit() {
+		return
+	}
+	if s := rt.sample(isAtomic(c.Cmd)); s != nil {
+		s.Call(c)
+		rt.countSample(s)
 	}
 }
 
-// batchFootprint implements engine.BatchObserver. It sees the keys that a script does not declare, and separates
+// requestSample implements engine.BatchObserver. It sees the keys that a script does not declare, and separates
 // the commands of a pipeline. It counts nothing if the batch runs on another node, which samples it instead.
-type batchFootprint struct {
-	step footprint
-	done meta.Mix
+type requestSample struct {
+	mixWeight, prefixWeight int64
+	atomic                  bool
+
+	step     footprint
+	done     meta.Mix
+	prefixes prefixSample
+	declared [][]byte // the keys of a single script, which are locked even if it does not use them
+	scratch  [16][]byte
 }
 
-func (b *batchFootprint) Begin(t *engine.Batch) {
-	*b = batchFootprint{}
+var requestSamples = sync.Pool{New: func() any { return new(requestSample) }}
+
+// sample returns nil unless the current request is sampled. The caller must pass any other result to countSample.
+func (rt *Router) sample(atomic bool) *requestSample {
+	mixWeight, prefixWeight := rt.demand.SampleMix(), int64(0)
+	if atomic && rt.host.Layout().MaxCount() > 1 {
+		prefixWeight = rt.demand.Transactions.Sample()
+	}
+	if mixWeight == 0 && prefixWeight == 0 {
+		return nil
+	}
+	s := requestSamples.Get().(*requestSample)
+	s.mixWeight, s.prefixWeight, s.atomic = mixWeight, prefixWeight, atomic
+	s.prefixes.reset(rt.host.Layout())
+	return s
+}
+
+func (rt *Router) countSample(s *requestSample) {
+	s.addKeys(s.declared...)
+	s.EndStep()
+	if s.mixWeight != 0 {
+		rt.demand.CountMix(s.done, s.mixWeight)
+	}
+	if s.prefixWeight != 0 {
+		rt.demand.Transactions.Count(s.prefixWeight, s.prefixes.prefixes...)
+	}
+	*s = requestSample{prefixes: s.prefixes}
+	requestSamples.Put(s)
+}
+
+func (s *requestSample) addKeys(keys ...[]byte) {
+	s.step = s.step.withKeys(s.prefixes.layout.Rules(), keys...)
+	if s.prefixWeight != 0 {
+		s.prefixes.addKeys(keys...)
+	}
+}
+
+func (s *requestSample) Begin(t *engine.Batch) {
+	s.step, s.done = 0, meta.Mix{}
+	s.prefixes.reset(s.prefixes.layout)
+	if t.Script != "" {
+		s.declared = t.Keys
+	}
 	for i := range t.Guards {
-		b.step = b.step.withKeys(t.Guards[i].Key)
+		s.addKeys(t.Guards[i].Key)
 	}
 }
 
-func (b *batchFootprint) Call(c *engine.Call) { b.step = b.step.withCall(c.Cmd, c.Args) }
-
-func (b *batchFootprint) EndStep() { b.step, b.done = 0, b.done.Plus(b.step.mix(true), 1) }
-
-// observe samples a batch until stop is called.
-func (rt *Router) observe(t *engine.Batch, weight int64) (stop func()) {
-	b := new(batchFootprint)
-	t.Observer = b
-	return func() {
-		t.Observer = nil
-		b.EndStep()
-		rt.demand.CountMix(b.done, weight)
+func (s *requestSample) Call(c *engine.Call) {
+	switch cmd := c.Cmd; {
+	case cmd.Is(command.AllKeys) || cmd.Apart != nil && cmd.Apart(c.Args) != nil:
+		s.step = ^footprint(0)
+		s.prefixes.addAnyKey()
+	case cmd.OneKey() != 0:
+		s.addKeys(c.Args[cmd.OneKey()])
+	case s.prefixes.keys < maxSampledKeys:
+		s.addKeys(cmd.KeysOf(c.Args, s.scratch[:0])...)
 	}
+}
+
+func (s *requestSample) EndStep() {
+	s.step, s.done, s.declared = 0, s.done.Plus(s.step.mix(s.atomic), 1), nil
+	s.prefixes.endStep()
 }

@@ -20,8 +20,12 @@ import (
 // Transact runs a batch on the leader of its home partition, and waits for the result.
 func (rt *Router) Transact(t *engine.Batch) {
 	rt.demand.CountTransaction(t)
-	if weight := rt.demand.SampleMix(); weight != 0 {
-		defer rt.observe(t, weight)()
+	if s := rt.sample(true); s != nil {
+		t.Observer = s
+		defer func() {
+			t.Observer = nil
+			rt.countSample(s)
+		}()
 	}
 	keys := t.Keys
 	for i := range t.Guards {

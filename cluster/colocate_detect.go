@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// This file chooses the prefixes to colocate. See "Policy" in SPLIT.md.
+
+const (
+	// A prefix is the bulk of the data if it holds more than 1/bulkShare of at least substantialBytes.
+	bulkShare        = 4
+	substantialBytes = 16 << 20
+	// namespaceBytes is the size from which a wide prefix can be recognized as the namespace of unrelated keys.
+	namespaceBytes = 1 << 20
+)
+
+// SkippedPrefix is a prefix that transactions use, but that is not proposed.
+type SkippedPrefix struct {
+	Prefix string `json:"prefix"` // empty for keys without a common prefix
+	Why    string `json:"why"`
+	Busy   bool   `json:"busy"` // its transactions prevent an automatic split
+}
+
+// prefixChooser selects rules from a history.
+type prefixChooser struct {
+	history meta.History
+	present *layout.Rules
+	dataset int64 // bytes
+	budget  int64 // bytes that may still move
+	measure func(*layout.Rules) (map[string]KeySize, error)
+
+	chosen  []string
+	skipped []SkippedPrefix
+}
+
+// choose prefers wide prefixes, which also cover the keys that the samples have missed.
+func (c *prefixChooser) choose() error {
+	var narrow, wide []string
+	for _, prefix := range slices.Concat(slices.Collect(maps.Keys(c.history.Used)), slices.Collect(maps.Keys(c.history.Busy))) {
+		if prefix != "" && !c.present.Match([]byte(prefix)) {
+			narrow, wide = append(narrow, prefix), append(wide, layout.WidePrefix(prefix))
+		}
+	}
+	if c.history.Used[""]+c.history.Busy[""] > 0 && !slices.Contains(c.present.Words(), "*") {
+		c.skipped = append(c.skipped, SkippedPrefix{Why: "they have no common prefix", Busy: c.history.Busy[""] > 0})
+	}
+	wide, wideSizes, err := c.bySize(wide)
+	if err != nil {
+		return err
+	}
+	narrow, narrowSizes, err := c.bySize(slices.DeleteFunc(narrow, func(p string) bool { return slices.Contains(wide, p) }))
+	if err != nil {
+		return err
+	}
+	for _, prefix := range wide {
+		parts := slices.DeleteFunc(slices.Clone(narrow), func(p string) bool { return !strings.HasPrefix(p, prefix) })
+		c.chooseWithin(prefix, wideSizes[prefix].Bytes, parts, narrowSizes)
+	}
+	slices.Sort(c.chosen)
+	return nil
+}
+
+// chooseWithin decides between a wide prefix and its narrow parts.
+func (c *prefixChooser) chooseWithin(wide string, bytes int64, parts []string, sizes map[string]KeySize) {
+	unrelated := bytes
+	for _, part := range parts {
+		unrelated -= sizes[part].Bytes
+	}
+	used, why := c.history.Used[wide] > 0, c.objection(wide, bytes)
+	namespace := !used && unrelated > max(bytes/2, c.dataset/bulkShare, namespaceBytes)
+	if why == "" && !namespace || c.history.Busy[wide] > 0 {
+		c.decide(wide, bytes)
+		return
+	}
+	if used {
+		c.skipped = append(c.skipped, SkippedPrefix{Prefix: wide, Why: why})
+	}
+	for _, part := range parts {
+		c.decide(part, sizes[part].Bytes)
+	}
+}
+
+func (c *prefixChooser) decide(prefix string, bytes int64) {
+	if why := c.objection(prefix, bytes); why != "" {
+		c.skipped = append(c.skipped, SkippedPrefix{prefix, why, anyWithin(c.history.Busy, prefix)})
+		return
+	}
+	c.chosen, c.budget = append(c.chosen, prefix), c.budget-bytes
+}
+
+// objection returns the reason not to colocate a prefix, or "".
+func (c *prefixChooser) objection(prefix string, bytes int64) string {
+	excepted := slices.ContainsFunc(c.present.Words(), func(rule string) bool {
+		return strings.HasPrefix("!"+prefix, rule) || strings.HasPrefix(rule, "!"+prefix)
+	})
+	switch {
+	case excepted:
+		return "the rules make an exception for them"
+	case c.dataset >= substantialBytes && bytes > c.dataset/bulkShare:
+		return "they are more than a quarter of the data"
+	case anyWithin(c.history.Routed, prefix):
+		return "clients of the cluster port use them"
+	case bytes > c.budget:
+		return "the move would exceed cluster-max-write"
+	case len(c.present.Words())+len(c.chosen) >= layout.MaxRules:
+		return "the cluster has too many rules"
+	}
+	return ""
+}
+
+func anyWithin(recent meta.RecentPrefixes, prefix string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(recent)), func(p string) bool { return strings.HasPrefix(p, prefix) })
+}
+
+// bySize drops the prefixes that a shorter one covers, measures the others, and returns the smallest first.
+func (c *prefixChooser) bySize(prefixes []string) ([]string, map[string]KeySize, error) {
+	slices.Sort(prefixes)
+	rules, err := layout.ParseRules(slices.Compact(prefixes)...)
+	if rules == nil {
+		return nil, nil, err
+	}
+	sizes, err := c.measure(rules)
+	prefixes = rules.Words()
+	slices.SortStableFunc(prefixes, func(a, b string) int { return cmp.Compare(sizes[a].Bytes, sizes[b].Bytes) })
+	return prefixes, sizes, err
+}

@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+func TestChoosePrefixes(t *testing.T) {
+	recent := func(prefixes string) meta.RecentPrefixes {
+		all := meta.RecentPrefixes{}
+		for prefix := range strings.FieldsSeq(prefixes) {
+			all[prefix] = 1
+		}
+		return all
+	}
+	type mebibytes map[string]int64
+	for name, tc := range map[string]struct {
+		used, routed, rules string
+		keys                mebibytes
+		chosen, skipped     string
+	}{
+		"wide prefixes": {used: "bull:mail: queue:a queues", chosen: "bull: queue: queues"},
+		"bulk":          {used: "item: tag:", keys: mebibytes{"item:1": 30}, chosen: "tag:", skipped: "item:"},
+		"small dataset": {used: "job:", keys: mebibytes{"job:1": 5}, chosen: "job:"},
+		"namespace":     {used: "app:job:", keys: mebibytes{"app:page:1": 5}, chosen: "app:job:"},
+		"cluster port":  {used: "app:job: cart:", routed: "app:page: cart:", chosen: "app:job:", skipped: "cart:"},
+		"too large":     {used: "a: b:", keys: mebibytes{"a:1": 50, "b:1": 20, "c:1": 900}, chosen: "b:", skipped: "a:"},
+		"exception":     {used: "cache: job:", rules: "* !cache:", skipped: "cache:"},
+	} {
+		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(tc.used), Routed: recent(tc.routed)}, budget: 64 << 20}
+		c.present, _ = layout.ParseRules(tc.rules)
+		for _, size := range tc.keys {
+			c.dataset += size << 20
+		}
+		c.measure = func(r *layout.Rules) (map[string]KeySize, error) {
+			sizes := map[string]KeySize{}
+			for key, size := range tc.keys {
+				sizes[r.RuleOf([]byte(key))] = KeySize{1, size << 20}
+			}
+			return sizes, nil
+		}
+		err, skipped := c.choose(), ""
+		for _, x := range c.skipped {
+			if x.Busy {
+				skipped += x.Prefix
+			}
+		}
+		if err != nil || strings.Join(c.chosen, " ") != tc.chosen || skipped != tc.skipped {
+			t.Errorf("%s: chose %q and skipped %+v: %v", name, c.chosen, c.skipped, err)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// ColocationProposal is a ColocationPlan with its effect on the cluster.
+type ColocationProposal struct {
+	ColocationPlan
+	Added   []string        `json:"added"`             // the requested or detected rules
+	Skipped []SkippedPrefix `json:"skipped,omitempty"` // only if the rules were detected
+	Refusal string          `json:"refusal,omitempty"` // set if the keys are too large to move
+
+	Dataset int64   `json:"dataset"` // bytes
+	Share   float64 `json:"share"`   // of Dataset that is colocated afterwards
+
+	// The capacity without and with the added rules. In an unsplit cluster, both apply after the split.
+	Before *Capacity `json:"capacity_before,omitempty"`
+	After  *Capacity `json:"capacity_after,omitempty"`
+}
+
+// ProposeColocation describes the effect of adding rules, and changes nothing. Without rules, it proposes the prefixes
+// that recent transactions have used.
+func (n *Node) ProposeColocation(ctx context.Context, rules ...string) (p ColocationProposal, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*measureTimeout)
+	defer cancel()
+	g := n.buildStatus(ctx)
+	if g.out.Data == nil || g.out.Led < g.out.Count {
+		return p, errors.New("a partition has no leader")
+	}
+	p.Added, p.Dataset = rules, g.out.Data.Bytes.Total
+	machine, ok := n.options.Machine.(Colocator)
+	if !ok || len(rules) == 0 && (g.state.Feature < meta.FeatureRelease9 || g.state.MaxPartitions() == 1) {
+		return p, nil
+	}
+	measure := func(r *layout.Rules) (map[string]KeySize, error) { return n.measureRules(ctx, r) }
+	if len(rules) == 0 {
+		c := prefixChooser{present: g.state.Colocation.Rules, dataset: p.Dataset, budget: machine.LargestWrite(), measure: measure}
+		if c.history, err = g.history(); err == nil {
+			err = c.choose()
+		}
+		if p.Added, p.Skipped = c.chosen, c.skipped; err != nil {
+			return p, err
+		}
+	}
+	if p.ColocationPlan, err = n.PlanColocation(ctx, p.Added...); errors.Is(err, ErrMoveTooLarge) {
+		p.Refusal = err.Error()
+	} else if err != nil {
+		return p, err
+	}
+	colocated := g.colocatedBytes()
+	if g.state.CanSplit() && g.state.Colocation.Rules != nil {
+		everything, _ := layout.ParseRules("*") // a valid rule
+		others, err := measure(everything)
+		if err != nil {
+			return p, err
+		}
+		colocated = max(p.Dataset-others["*"].Bytes, 0)
+	}
+	p.Share = g.shareOf(colocated + p.Total.Bytes)
+	p.Before, p.After = g.spreadCapacity(g.shareOf(colocated)), g.spreadCapacity(p.Share)
+	return p, nil
+}
+
+// history merges the stored history with those of the nodes. An unsplit cluster can do without the latter.
+func (g *statusBuilder) history() (meta.History, error) {
+	all := g.state.History
+	for _, id := range g.state.NodeIDs() {
+		a, answered := g.accounts[id]
+		if !answered && !g.state.CanSplit() {
+			return all, fmt.Errorf("node %s does not respond", id)
+		}
+		all = all.Merge(a.History, 0)
+	}
+	return all, nil
+}
+
+// measureRules returns the size of the keys that each rule would newly colocate.
+func (n *Node) measureRules(ctx context.Context, rules *layout.Rules) (map[string]KeySize, error) {
+	s := n.Meta()
+	if err := s.CheckColocation(); err != nil {
+		return nil, err
+	}
+	answers, err := n.askLeaders(ctx, 0, len(s.Partitions), splitRequest{Step: stepMeasure, Move: true, Rules: rules})
+	sizes := map[string]KeySize{}
+	for _, a := range answers {
+		for rule, size := range a.Sizes { // order: sums
+			sizes[rule] = sizes[rule].Plus(size)
+		}
+	}
+	return sizes, err
+}

@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/placement"
+)
+
+// This file turns samples of commands into a meta.History. Each node keeps its own in memory. Until the split, the
+// controller also stores that of the whole cluster in the metadata.
+
+// mixWindow is the time constant of the average of a node's commands.
+const mixWindow = 5 * time.Minute
+
+// mixAverage is an exponential moving average of a node's commands.
+type mixAverage struct {
+	mu       sync.Mutex
+	counts   meta.Mix
+	prefixes meta.PrefixTraffic
+	seconds  float64
+	past     meta.History
+	sinceAge time.Duration // since past has last aged
+}
+
+func (a *mixAverage) add(t *meta.Traffic, elapsed time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	kept := math.Exp(-elapsed.Seconds() / mixWindow.Seconds())
+	a.counts, a.seconds = t.Mix.Plus(a.counts, kept), elapsed.Seconds()+a.seconds*kept
+	a.prefixes.Decay(kept)
+	a.prefixes.Add(t.Prefixes, 1)
+	if a.sinceAge += elapsed; a.sinceAge >= time.Hour || len(t.Prefixes.Transactions)+len(t.Prefixes.Routed) > 0 {
+		a.past = a.past.Merge(meta.HistoryOf(a.prefixRatesLocked()), int(a.sinceAge/time.Hour))
+		a.sinceAge %= time.Hour
+	}
+}
+
+// forgetSpanning discards the counts that new colocation rules have made obsolete.
+func (a *mixAverage) forgetSpanning() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.counts = meta.Mix{Commands: a.counts.Commands, Spanning: a.counts.Spanning - a.counts.Transactions}
+}
+
+func (a *mixAverage) rates() meta.Mix {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return meta.Mix{}.Plus(a.counts, 1/max(a.seconds, 1))
+}
+
+func (a *mixAverage) prefixRates() meta.PrefixTraffic {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.prefixRatesLocked()
+}
+
+func (a *mixAverage) prefixRatesLocked() (rates meta.PrefixTraffic) {
+	rates.Add(a.prefixes, 1/max(a.seconds, 1))
+	return rates
+}
+
+func (a *mixAverage) history() meta.History {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.past
+}
+
+// historySteps returns the command that updates the stored history, if it has changed.
+func (c *controller) historySteps(s *meta.State) []meta.Command {
+	delay := c.node.options.SplitDelay
+	if !s.CanSplit() || s.Feature < meta.FeatureRelease9 || delay < 0 {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.since.IsZero() {
+		return nil
+	}
+	var rates meta.PrefixTraffic
+	usage, led := c.recentUsage(s), time.Since(c.since)
+	for _, id := range s.NodeIDs() {
+		rates.Add(usage[id].Prefixes, 1)
+	}
+	hours := int(led/time.Hour) - c.split.agedHours
+	c.split.agedHours += hours
+	next := s.History.Merge(meta.HistoryOf(rates), hours)
+	next.Established = !placement.IsNew(s, usage) || led >= delay && s.Partition(0).Epoch != 0
+	if next.Equal(s.History) {
+		return nil
+	}
+	return []meta.Command{{Kind: meta.SetHistory, History: next}}
+}

@@ -1,0 +1,52 @@
+package cluster
+
+// ColocationStatus describes the colocated keys. With one partition, only Rules is set.
+type ColocationStatus struct {
+	Rules []string `json:"rules"`
+	Bytes int64    `json:"bytes,omitempty"` // an estimate
+	Room  int64    `json:"room,omitempty"`  // the size that they can reach if all other evictable keys make way; 0 if unknown
+	Nodes []NodeID `json:"nodes,omitempty"` // that store them
+}
+
+// colocation returns nil if there are no rules.
+func (g *statusBuilder) colocation() *ColocationStatus {
+	if g.state.Colocation.Rules == nil {
+		return nil
+	}
+	x := &ColocationStatus{Rules: g.state.Colocation.Rules.Words(), Bytes: g.colocatedBytes()}
+	last, memory := len(g.state.Partitions)-1, g.memory()
+	if last < 1 {
+		return x
+	}
+	for _, r := range g.state.Partitions[last].Replicas {
+		x.Nodes = append(x.Nodes, r.Node)
+		room := memory.Room[r.Node].Capacity
+		if room == 0 {
+			continue
+		}
+		room -= max(memory.Pinned[last]-x.Bytes, 0)
+		for p, part := range g.state.Partitions[:last] {
+			if part.Find(r.Node) != nil {
+				room -= memory.Pinned[p]
+			}
+		}
+		if room = max(room, x.Bytes, 1); x.Room == 0 || room < x.Room {
+			x.Room = room
+		}
+	}
+	return x
+}
+
+// colocatedBytes returns by how much the last partition exceeds the average of the others, which needs no scan.
+func (g *statusBuilder) colocatedBytes() int64 {
+	if g.state.Colocation.Rules == nil || len(g.led) < 2 || g.out.Data == nil {
+		return 0
+	}
+	last := g.led[len(g.state.Partitions)-1].group.Bytes
+	return max(last-(g.out.Data.Bytes.Total-last)/int64(len(g.led)-1), 0)
+}
+
+// shareOf returns bytes as a share of the dataset.
+func (g *statusBuilder) shareOf(bytes int64) float64 {
+	return min(float64(bytes)/float64(max(g.out.Data.Bytes.Total, 1)), 1)
+}

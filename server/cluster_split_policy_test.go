@@ -1,0 +1,102 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+// withGrowingCluster runs a test on one node with one replica, and shortens the split delay to 10 s.
+func withGrowingCluster(t *testing.T, test func(t *testing.T, g *splitCluster, addSpare func())) {
+	suite.Virtual(t, func(t *testing.T) {
+		g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1}, keys: strings.NewReplacer()}}
+		g.virtualNodes = newVirtual(t, 2, "--partitions", "auto", "--replicas", "1", "--maxmemory", "4gb", "--appendonly", "yes")
+		g.adjust = func(_ int, o *Options) {
+			o.adjustCluster = func(o *cluster.Options) { o.SplitDelay = 10 * time.Second }
+		}
+		g.servers = g.servers[:1]
+		g.start()
+		defer g.close()
+		defer g.kill()
+		test(t, g, func() {
+			g.servers = g.servers[:2]
+			g.join(1)
+		})
+	})
+}
+
+// runTransactions runs each kind of transaction on its own prefixes, beside commands that need no rule.
+func runTransactions(c *client) {
+	for i := range 20 {
+		for _, line := range []string{
+			"MULTI", "SET session:$ x", "SADD user:$ x", "EXEC",
+			"WATCH cart:$", "MULTI", "INCR carts", "EXEC",
+			`EVAL "redis.call('SET', 'job:' .. redis.call('INCR', KEYS[1]), 1)" 1 bull:mail:id`,
+			"LPUSH queue:b x", "BRPOP queue:a queue:b 1",
+			"MGET page:$ page:x", "MULTI", "INCR {tag$}:a", "INCR {tag$}:b", "EXEC",
+		} {
+			c.do(strings.ReplaceAll(line, "$", fmt.Sprint(i)))
+		}
+	}
+	time.Sleep(5 * time.Second) // the nodes report their samples
+}
+
+const transactionPrefixes = "bull: cart: carts job: queue: session: user:"
+
+func TestAutomaticSplitColocatesPrefixesFromBeforeARestart(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+		g.clients[0].do("SETRANGE page:large 500000 x")
+		runTransactions(g.clients[0])
+		g.restart()
+		addSpare()
+		g.await("the split", g.partitioned)
+		if got := g.servers[0].Node().Meta().Colocation.Rules.String(); got != transactionPrefixes {
+			t.Errorf("the rules are %q", got)
+		}
+	})
+}
+
+func TestNewClusterSplitsImmediatelyAndDetectsPrefixesLater(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+		began := time.Now()
+		addSpare()
+		if g.await("the split", g.partitioned); time.Since(began) >= 10*time.Second {
+			t.Errorf("the split took %v", time.Since(began))
+		}
+		runTransactions(g.clients[1])
+		g.await("a proposal", func() bool {
+			p, err := g.servers[0].Node().ProposeColocation(t.Context())
+			if err == nil && (strings.Join(p.Added, " ") != transactionPrefixes || len(p.Skipped) > 0) {
+				t.Errorf("the proposal is %+v", p)
+			}
+			return err == nil
+		})
+	})
+}
+
+func TestAutomaticSplitWaitsForARequest(t *testing.T) {
+	for want, line := range map[placement.SplitReason]string{
+		placement.SplitTransactions: `EVAL "return redis.call('EXISTS', KEYS[1], '2')" 1 1`,
+		placement.SplitNoGain:       "COPY job:1 job:2",
+		placement.SplitDisabled:     "GET job:1",
+	} {
+		withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+			g.clients[0].do("SETRANGE job:1 100000 x")
+			if want == placement.SplitDisabled {
+				g.clients[0].expect("CONFIG SET auto-split no", "OK")
+			}
+			for range 300 {
+				g.clients[0].do(line)
+			}
+			addSpare()
+			time.Sleep(15 * time.Second)
+			g.await(string(want), func() bool { return g.servers[0].Node().Status(t.Context()).Split.Reason == want })
+			g.clients[0].expect("NODE SPLIT", "OK")
+		})
+	}
+}
