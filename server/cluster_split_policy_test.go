@@ -12,9 +12,9 @@ import (
 )
 
 // withGrowingCluster runs a test on one node with one replica, and shortens the split delay to 10 s.
-func withGrowingCluster(t *testing.T, test func(t *testing.T, g *splitCluster, addSpare func())) {
+func withGrowingCluster(t *testing.T, test func(t *testing.T, g *faultyCluster, addSpare func())) {
 	suite.Virtual(t, func(t *testing.T) {
-		g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1}, keys: strings.NewReplacer()}}
+		g := &faultyCluster{order: []int{0, 1}, keys: strings.NewReplacer()}
 		g.virtualNodes = newVirtual(t, 2, "--partitions", "auto", "--replicas", "1", "--maxmemory", "4gb", "--appendonly", "yes")
 		g.adjust = func(_ int, o *Options) {
 			o.adjustCluster = func(o *cluster.Options) { o.SplitDelay = 10 * time.Second }
@@ -25,7 +25,10 @@ func withGrowingCluster(t *testing.T, test func(t *testing.T, g *splitCluster, a
 		defer g.kill()
 		test(t, g, func() {
 			g.servers = g.servers[:2]
-			g.join(1)
+			g.startNode(1)
+			if err := g.servers[1].Recover(); err != nil {
+				t.Fatal(err)
+			}
 		})
 	})
 }
@@ -49,7 +52,7 @@ func runTransactions(c *client) {
 const transactionPrefixes = "bull: cart: carts job: queue: session: user:"
 
 func TestAutomaticSplitColocatesPrefixesFromBeforeARestart(t *testing.T) {
-	withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		g.clients[0].do("SETRANGE page:large 500000 x")
 		runTransactions(g.clients[0])
 		g.restart()
@@ -62,7 +65,7 @@ func TestAutomaticSplitColocatesPrefixesFromBeforeARestart(t *testing.T) {
 }
 
 func TestNewClusterSplitsImmediatelyAndDetectsPrefixesLater(t *testing.T) {
-	withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		began := time.Now()
 		addSpare()
 		if g.await("the split", g.partitioned); time.Since(began) >= 10*time.Second {
@@ -85,7 +88,7 @@ func TestAutomaticSplitWaitsForARequest(t *testing.T) {
 		placement.SplitNoGain:       "COPY job:1 job:2",
 		placement.SplitDisabled:     "GET job:1",
 	} {
-		withGrowingCluster(t, func(t *testing.T, g *splitCluster, addSpare func()) {
+		withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 			g.clients[0].do("SETRANGE job:1 100000 x")
 			if want == placement.SplitDisabled {
 				g.clients[0].expect("CONFIG SET auto-split no", "OK")

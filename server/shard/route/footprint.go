@@ -62,6 +62,7 @@ type requestSample struct {
 	done     meta.Mix
 	prefixes prefixSample
 	declared [][]byte // the keys of a single script, which are locked even if it does not use them
+	watched  [][]byte // a coordinator removes those of other partitions from the batch
 	scratch  [16][]byte
 }
 
@@ -108,9 +109,7 @@ func (s *requestSample) Begin(t *engine.Batch) {
 	if t.Script != "" {
 		s.declared = t.Keys
 	}
-	for i := range t.Guards {
-		s.addKeys(t.Guards[i].Key)
-	}
+	s.addKeys(s.watched...)
 }
 
 func (s *requestSample) Call(c *engine.Call) {

@@ -20,16 +20,16 @@ import (
 // Transact runs a batch on the leader of its home partition, and waits for the result.
 func (rt *Router) Transact(t *engine.Batch) {
 	rt.demand.CountTransaction(t)
+	keys := t.Keys
+	for i := range t.Guards {
+		keys = append(keys, t.Guards[i].Key)
+	}
 	if s := rt.sample(true); s != nil {
-		t.Observer = s
+		t.Observer, s.watched = s, keys[len(t.Keys):]
 		defer func() {
 			t.Observer = nil
 			rt.countSample(s)
 		}()
-	}
-	keys := t.Keys
-	for i := range t.Guards {
-		keys = append(keys, t.Guards[i].Key)
 	}
 	tooLong := rt.host.CheckWriteSize(t.Needs)
 	pass, entered := rt.host.Enter()
