@@ -46,7 +46,8 @@ type Mark struct {
 	Keys      int64  `json:"keys"` // those that have expired and were not removed yet included
 	Time      int64  `json:"time"` // ms since the epoch: when the keys were as the copy has them
 
-	Partitions int `json:"partitions,omitempty"` // the count at that time; set only with "partitions auto"
+	Partitions int    `json:"partitions,omitempty"` // the count at that time; set only with "partitions auto"
+	Rules      uint64 `json:"rules,omitempty"`      // the version of the colocation rules at that time
 }
 
 // Copies are those that are being read from a node. Safe for any number of goroutines.

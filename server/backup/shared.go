@@ -15,6 +15,9 @@ type Shared struct {
 	Members    []string `json:"members,omitempty"` // host:port of the nodes of the cluster
 	Auto       bool     `json:"auto,omitempty"`    // the cluster has "partitions auto", so BACKUP BEGIN needs the count
 
+	Colocated []string `json:"colocated,omitempty"` // the colocation rules
+	Rules     uint64   `json:"rules,omitempty"`     // their version, which BACKUP BEGIN needs
+
 	Settings  map[string]string `json:"settings,omitempty"`  // as CONFIG SET takes them
 	Users     []Text            `json:"users,omitempty"`     // as ACL LIST shows them
 	Functions []Text            `json:"functions,omitempty"` // code of the libraries

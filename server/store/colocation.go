@@ -62,6 +62,17 @@ func (s *stripe) isStray(key []byte) bool {
 	return ks.StripeOf(key) != s.number
 }
 
+// mayHoldKeyTwice reports whether a partition stores keys by other rules than the last one. All stripes must be locked.
+func (ks *Keyspace) mayHoldKeyTwice() bool {
+	last := ks.Layout().Last()
+	for p := range last {
+		if !ks.storedRules[p].Load().Equal(ks.storedRules[last].Load()) && ks.of(p)[0].dataset > 0 && ks.of(last)[0].dataset > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // hashBy returns the hash of a key, whose top bits select its stripe under the given rules.
 func (ks *Keyspace) hashBy(r *layout.Rules, key []byte) uint64 {
 	if r.Match(key) {

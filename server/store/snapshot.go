@@ -78,9 +78,19 @@ type Snapshot struct {
 func (ks *Keyspace) Snapshot() (*Snapshot, error) { return ks.SnapshotAt(nil) }
 
 // SnapshotAt is Snapshot that calls mark, if it is not nil, at the instant itself,
-// while all stripes are locked.
+// while all stripes are locked. It returns ErrBusy while a move has left a key in two partitions.
 func (ks *Keyspace) SnapshotAt(mark func()) (*Snapshot, error) {
-	return ks.snapshot(ks.View(), mark)
+	moving := false
+	sn, err := ks.snapshot(ks.View(), func() {
+		if moving = ks.mayHoldKeyTwice(); !moving && mark != nil {
+			mark()
+		}
+	})
+	if moving {
+		sn.Close()
+		return nil, ErrBusy
+	}
+	return sn, err
 }
 
 // SnapshotOf marks this instant of one partition. Those of several may be read at a

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/backup"
 )
 
@@ -44,9 +45,22 @@ func (s *sharing) begin() error {
 		}
 		return nil
 	}
+	s.colocation()
 	s.prefixes()
 	s.settings()
 	return nil
+}
+
+// colocation reports the colocation rules that a target cluster lacks. It adds none, because a rule cannot be removed.
+func (s *sharing) colocation() {
+	wanted, err := layout.ParseRules(s.of.Colocated...)
+	present, err2 := layout.ParseRules(s.have.Colocated...)
+	if err != nil || err2 != nil || s.have.Partitions <= 1 && !s.have.Auto {
+		return
+	}
+	if both, err := present.Union(wanted); err != nil || !both.Equal(present) {
+		s.Notice(fmt.Sprintf("the backup's cluster had the colocation rules %q, which a restore does not add. To keep transactions on these keys fast, add the rules with cached colocate", wanted))
+	}
 }
 
 // look learns what the target has.

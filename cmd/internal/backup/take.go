@@ -115,7 +115,7 @@ func (s *Source) describe() error {
 }
 
 func (s *Source) keepShared(to Writer) (File, error) {
-	s.shared.Members, s.shared.Auto = nil, false // of that cluster alone
+	s.shared.Members, s.shared.Auto, s.shared.Rules = nil, false, 0 // of that cluster alone
 	b, err := json.MarshalIndent(&s.shared, "", "  ")
 	if err != nil {
 		return File{}, err
@@ -222,8 +222,11 @@ func (c *copying) retry(ctx context.Context, what string, try func() (begun bool
 func (c *copying) try(ctx context.Context, p int) (as File, begun bool, err error) {
 	var mark backup.Mark
 	args := []string{strconv.Itoa(p)}
-	if c.shared.Auto {
+	if c.shared.Auto || c.shared.Rules != 0 {
 		args = append(args, strconv.Itoa(c.shared.Partitions))
+	}
+	if c.shared.Rules != 0 {
+		args = append(args, "RULES", strconv.FormatUint(c.shared.Rules, 10))
 	}
 	if err := c.begin(ctx, &mark, args...); err != nil {
 		return as, false, err

@@ -22,6 +22,7 @@ type members struct {
 	Asked string // ID of the node that replied
 
 	Partitions int
+	Colocation struct{ Rules []string }
 	Feature    uint32 // the cluster protocol that all nodes support
 
 	encrypted bool // connections use TLS

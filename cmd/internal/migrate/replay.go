@@ -61,7 +61,7 @@ func newReplayer(a *attempt) *replayer {
 	if err != nil {
 		panic(err) // the table is constant
 	}
-	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions), lanes: newLanes(a.target), holds: holds{horizon: holdAll}, tags: newTagOrder(a.source.shards)}
+	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions, a.target.colocated), lanes: newLanes(a.target), holds: holds{horizon: holdAll}, tags: newTagOrder(a.source.shards)}
 }
 
 // locked runs f with the lock held. An error from f ends the attempt, because the state of the

@@ -52,8 +52,8 @@ type schedule struct {
 	latest map[uint64]position // by hash of a key; a collision only orders more commands
 }
 
-func newSchedule(partitions int) *schedule {
-	return &schedule{layout: layout.New(max(partitions, 1)), seed: maphash.MakeSeed(), latest: map[uint64]position{}}
+func newSchedule(partitions int, colocated *layout.Rules) *schedule {
+	return &schedule{layout: layout.New(max(partitions, 1)).With(colocated), seed: maphash.MakeSeed(), latest: map[uint64]position{}}
 }
 
 func (s *schedule) spans(keys [][]byte) bool {

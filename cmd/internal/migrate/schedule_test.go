@@ -11,7 +11,7 @@ import (
 
 func TestScheduleKeepsTheOrderOfEachKey(t *testing.T) {
 	r := rand.New(rand.NewPCG(suite.Seed(t), 0))
-	s := newSchedule(16)
+	s := newSchedule(16, nil)
 	var uses [][]dbKey
 	for range 5000 {
 		db, other := r.IntN(3), r.IntN(3)
@@ -51,7 +51,7 @@ func TestScheduleKeepsTheOrderOfEachKey(t *testing.T) {
 
 func TestSingleKeyCommandsNeedOneStageAndOneRunPerGroup(t *testing.T) {
 	const partitions, databases = 16, 3
-	s := newSchedule(partitions)
+	s := newSchedule(partitions, nil)
 	for i := range 5000 {
 		args := words([]string{"SET", "LPUSH", "PEXPIREAT", "SADD"}[i%4], fmt.Sprint("key", i%500), "1")
 		s.add(i%databases, args, args[1:2], pendingCommand{name: string(args[0])})

@@ -123,6 +123,13 @@ func (s *source) discoverPartitions(cluster members) error {
 		if cluster.Feature >= meta.FeatureRelease8 { // the count makes the request fail after a split
 			sh.request = append(sh.request, strconv.Itoa(len(r.Elems)))
 		}
+		if cluster.Feature >= meta.FeatureRelease9 { // the version makes it fail after a move of keys
+			version := int64(0)
+			if len(p.Elems) > 4 {
+				version = p.Elems[4].Int
+			}
+			sh.request = append(sh.request, "RULES", strconv.FormatInt(version, 10))
+		}
 		s.shards = append(s.shards, sh)
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -30,7 +31,8 @@ type target struct {
 
 	evictions evictionWatch
 
-	partitions int // 0 unless the target is a cached cluster
+	partitions int           // 0 unless the target is a cached cluster
+	colocated  *layout.Rules // when the attempt began; outdated rules only slow the replay
 }
 
 // openTarget connects to the first reachable node. The connection closes when ctx ends.
@@ -69,6 +71,7 @@ func (t *target) identify() error {
 		return err
 	}
 	t.addrs, t.partitions = append([]string{t.addr}, cluster.addrs()...), cluster.Partitions
+	t.colocated, _ = layout.ParseRules(cluster.Colocation.Rules...) //nolint:errcheck // the replay is correct without them
 	t.id, t.server = cmp.Or(cluster.Cluster, info["run_id"]), load.Server{Cached: info["cached_version"], Valkey: info["valkey_version"]}
 	t.capacity = cluster.total(info.int("maxmemory"))
 	r, err := t.do("TIME")

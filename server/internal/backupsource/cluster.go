@@ -214,7 +214,7 @@ func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
 		c.streams.Add(-1)
 		return backup.Mark{}, errCopy(err)
 	}
-	mark := backup.Mark{Node: c.member.Node().ID(), Copy: number, Partition: p, Keys: int64(marked.Keys()), Time: sn.Past}
+	mark := backup.Mark{Node: c.member.Node().ID(), Copy: number, Partition: p, Keys: int64(marked.Keys()), Time: sn.Past, Rules: c.shards.Colocation().Version}
 	if c.member.Node().Meta().Split != nil {
 		mark.Partitions = c.partitions()
 	}
@@ -229,6 +229,7 @@ func (c clusterCopier) describe(b *backup.Shared, encrypted bool) {
 	}
 	s := node.Meta()
 	b.Cluster, b.Auto, b.Settings = s.Name, s.Split != nil, map[string]string{}
+	b.Colocated, b.Rules = s.Colocation.Rules.Words(), s.Colocation.Version
 	for name, value := range s.Settings { // order: the result is a map
 		if !c.o.Config.Secret(name) {
 			b.Settings[name] = value

@@ -26,10 +26,10 @@ func Commands() []admin.Command[Handler] {
 	}, Subcommands: []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
-			Syntax:  "partition [count]",
+			Syntax:  "partition [count [RULES version]]",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply gives the snapshot's ID and identifies the node that holds the snapshot.",
-				"The command fails unless count is the current number of partitions. After a split, count is required for partition 0.",
+				"The command fails unless count is the current number of partitions. After a split, count is required for partition 0. With colocated prefixes, RULES must give the version that BACKUP SHARED reports.",
 				"To capture all partitions of a cluster at the same instant, use BACKUP BEGIN ALL. The reply lists one snapshot per node. A node's snapshot contains a separate RDB file for each partition. BACKUP READ returns these files in chunks, and may switch to another file between calls."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},
@@ -56,8 +56,8 @@ func Commands() []admin.Command[Handler] {
 
 func (h Handler) begin(c *engine.Call) {
 	all := strings.EqualFold(string(c.Args[2]), "ALL")
-	count, err := admin.ParsePartitionCount(c.Args[3:])
-	if err != nil || all && count != 0 {
+	expected, err := admin.ParseExpectedLayout(c.Args[3:])
+	if err != nil || all && len(c.Args) > 3 {
 		c.Out.Error(protocol.ErrSyntax)
 		return
 	}
@@ -75,7 +75,7 @@ func (h Handler) begin(c *engine.Call) {
 		c.Out.Error(errNoPartition(h.Source.copier.partitions()))
 		return
 	}
-	mark, err := h.Source.beginChecked(int(p), count)
+	mark, err := h.Source.beginChecked(int(p), expected)
 	if err != nil {
 		c.Out.Error(err)
 		return

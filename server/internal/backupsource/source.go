@@ -81,14 +81,14 @@ func (s *Source) Register(node *cluster.Node) {
 // Begin starts a snapshot of partition p, which must exist.
 func (s *Source) Begin(p int) (backup.Mark, error) { return s.copier.begin(p) }
 
-// beginChecked is Begin for a client that expects a partition count. It checks the snapshot instead of this node's
+// beginChecked is Begin for a client that expects a layout. It checks the snapshot instead of this node's
 // layout, because a split can overtake the request on its way to the leader.
-func (s *Source) beginChecked(p int, count admin.PartitionCount) (backup.Mark, error) {
+func (s *Source) beginChecked(p int, expected admin.ExpectedLayout) (backup.Mark, error) {
 	mark, err := s.Begin(p)
 	if err != nil {
 		return mark, err
 	}
-	if err = count.Check(p, cmp.Or(mark.Partitions, s.copier.partitions()), mark.Partitions != 0); err != nil {
+	if err = expected.Check(p, cmp.Or(mark.Partitions, s.copier.partitions()), mark.Partitions != 0, mark.Rules); err != nil {
 		s.End(mark.Node, mark.Copy)
 	}
 	return mark, err

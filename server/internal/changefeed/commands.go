@@ -47,10 +47,10 @@ func Commands() []admin.Command[Handler] {
 		}, Run: Handler.partitions},
 		{Command: command.Command{
 			Name: "SYNC", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the partition",
-			Syntax:  "partition [count]",
+			Syntax:  "partition [count [RULES version]]",
 			Summary: "Streams a snapshot of a partition, followed by every later change.",
 			Notes: []string{"Send this command to the partition's leader.",
-				"The command fails unless count is the current number of partitions. After a split, count is required for partition 0."},
+				"The command fails unless count is the current number of partitions. After a split, count is required for partition 0. With colocated prefixes, RULES must give the version that FEED PARTITIONS reports."},
 			Flags: flags,
 		}, Run: Handler.sync},
 		{Command: command.Command{
@@ -90,18 +90,25 @@ func (h Handler) partitions(c *engine.Call) {
 		return
 	}
 	shards, topology := h.Source.o.Shards, node.Topology()
-	l := shards.Layout()
+	l, colocation, fields := shards.Layout(), shards.Colocation(), 4
+	if colocation.Rules != nil {
+		fields = 6
+	}
 	c.Out.Array(l.Count())
 	for p := range l.Count() {
 		leader, known := topology.Node(shards.Leader(p))
 		if !known {
 			leader = new(cluster.NodeInfo)
 		}
-		c.Out.Array(4)
+		c.Out.Array(fields)
 		c.Out.Int(int64(l.FirstSlot(p)))
 		c.Out.Int(int64(l.LastSlot(p)))
 		c.Out.BulkString(leader.Host)
 		c.Out.Int(int64(leader.Port))
+		if colocation.Rules != nil {
+			c.Out.Int(int64(colocation.Version))
+			c.Out.BulkString(colocation.Rules.String())
+		}
 	}
 }
 
@@ -110,9 +117,9 @@ func (h Handler) sync(c *engine.Call) {
 	if !ok {
 		return
 	}
-	count, err := admin.ParsePartitionCount(c.Args[3:])
+	expected, err := admin.ParseExpectedLayout(c.Args[3:])
 	if err == nil {
-		err = h.Source.checkCount(p, count)
+		err = h.Source.checkLayout(p, expected)
 	}
 	if err != nil {
 		c.Out.Error(err)
@@ -123,7 +130,7 @@ func (h Handler) sync(c *engine.Call) {
 		return
 	}
 	if r := h.Replica(); !r.Started() { // a repeated request is ignored, as with PSYNC
-		r.Stream(func(ctx context.Context) error { return h.Source.serve(ctx, p, count, r) })
+		r.Stream(func(ctx context.Context) error { return h.Source.serve(ctx, p, expected, r) })
 	}
 }
 

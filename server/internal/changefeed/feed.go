@@ -48,12 +48,12 @@ type feed struct {
 }
 
 // serve sends a feed to a client until the feed or ctx ends. It returns nil if the client was told why.
-func (s *Source) serve(ctx context.Context, partition int, count admin.PartitionCount, client Client) error {
+func (s *Source) serve(ctx context.Context, partition int, expected admin.ExpectedLayout, client Client) error {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
 	f := s.newFeed(ctx, abort, partition)
 	defer f.close()
-	sn, err := s.subscribe(ctx, f, count)
+	sn, err := s.subscribe(ctx, f, expected)
 	if err != nil {
 		return client.Send(ctx, errorLine(err))
 	}
@@ -67,13 +67,13 @@ func (s *Source) serve(ctx context.Context, partition int, count admin.Partition
 }
 
 // subscribe starts a feed in the layout that its client expects. From then on, the subscription postpones a split.
-func (s *Source) subscribe(ctx context.Context, f *feed, count admin.PartitionCount) (*store.Snapshot, error) {
+func (s *Source) subscribe(ctx context.Context, f *feed, expected admin.ExpectedLayout) (*store.Snapshot, error) {
 	pass, ok := s.o.Shards.Enter()
 	if !ok {
 		return nil, errUnavailable(f.partition)
 	}
 	defer pass.Leave()
-	if err := s.checkCount(f.partition, count); err != nil {
+	if err := s.checkLayout(f.partition, expected); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
@@ -85,8 +85,8 @@ func (s *Source) subscribe(ctx context.Context, f *feed, count admin.PartitionCo
 	return sn, nil
 }
 
-func (s *Source) checkCount(partition int, count admin.PartitionCount) error {
-	return count.Check(partition, s.o.Shards.Layout().Count(), s.o.Member.Node().Meta().Split != nil)
+func (s *Source) checkLayout(partition int, expected admin.ExpectedLayout) error {
+	return expected.Check(partition, s.o.Shards.Layout().Count(), s.o.Member.Node().Meta().Split != nil, s.o.Shards.Colocation().Version)
 }
 
 func (s *Source) newFeed(ctx context.Context, abort func(), partition int) *feed {
