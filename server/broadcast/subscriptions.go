@@ -181,6 +181,14 @@ func (b *Broker) leadersChanged(t *cluster.Topology) {
 	}
 }
 
+// KeysMoved invalidates the keys of the last partition after it has gained some. A gap that is later found in the
+// changes of their previous partitions would no longer cover them.
+func (b *Broker) KeysMoved() {
+	if l := b.o.Shards.Layout(); !l.Single() {
+		b.invalidate([]int{l.Last()})
+	}
+}
+
 // invalidate has clients forget all that they cache of partitions.
 func (b *Broker) invalidate(lost []int) {
 	if len(lost) == 0 || b.ownWants() == 0 {

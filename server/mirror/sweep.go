@@ -102,7 +102,7 @@ func (m *Mirror) dropCopy(l *link, key []byte) error {
 		return nil
 	}
 	there, err := m.has(pt.p, l.db, key)
-	if there || err != nil {
+	if there || err != nil || m.o.Keyspace.Layout().Of(key) != pt.p { // a key that has just moved is not deleted
 		return err
 	}
 	l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(m.db.Now()))

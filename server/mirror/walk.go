@@ -13,6 +13,7 @@ import (
 type walk struct {
 	since  marks.Cursor // Time 0: nothing is there
 	end    marks.Cursor // reached with the last mark
+	all    bool         // see needsAll
 	db     int
 	marks  bool     // the keys of db were walked
 	cursor uint64   // 0: db begins
@@ -34,12 +35,12 @@ func (m *Mirror) begin(pt *partition, s marks.MirrorState, life uint64) {
 	if owner := (leadership{s.Epoch, s.Term}); owner != pt.owner { // otherwise ours is more recent than the log's
 		pt.owner, pt.cursor = owner, s.Cursor
 	}
-	if pt.cursor.Peer != life {
-		pt.cursor = marks.Cursor{Peer: life}
+	if pt.rules, pt.peer = s.Rules, peerOf(life, s.Rules); !isPeer(pt.cursor.Peer, life, s.Rules) {
+		pt.cursor = marks.Cursor{Peer: pt.peer}
 	}
 	pt.listening = true
-	pt.sweep = m.o.Names && pt.cursor.Time == 0
 	pt.next = pt.cursor
+	pt.sweep = m.o.Names && m.needsAll(pt)
 	pt.mu.Unlock()
 	m.startWalk(pt)
 }
@@ -51,8 +52,8 @@ func (m *Mirror) startWalk(pt *partition) {
 	if pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
 		pt.sweep = true
 	}
-	pt.walk = &walk{since: pt.next, end: marks.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
-	if pt.next.Time != 0 && pt.next.Order == s.Changes {
+	pt.walk = &walk{since: pt.next, end: marks.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.peer}, all: m.needsAll(pt)}
+	if !pt.walk.all && pt.next.Order == s.Changes {
 		pt.walk, pt.next = nil, pt.walk.end
 	}
 }
@@ -64,7 +65,9 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 	case !s.Known:
 		pt.restart()
 		return false
-	case s.Term != pt.term, s.Epoch != pt.owner.epoch, pt.refused.needsWalk():
+	case s.Moving:
+		return false
+	case s.Rules != pt.rules, s.Term != pt.term, s.Epoch != pt.owner.epoch, pt.refused.needsWalk():
 		m.begin(pt, s, l.life)
 	}
 	m.retryRefused(pt, l)
@@ -74,8 +77,11 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 	} else {
 		more = m.gatherQueue(pt, l, s)
 	}
-	if m.o.Names { // the state is read again, because pt.next may have passed s
-		pt.noteEmptied(m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version), since)
+	switch s = m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version); { // pt.next may have passed the earlier state
+	case s.Moving || s.Rules != pt.rules:
+		pt.restart()
+	case m.o.Names:
+		pt.noteEmptied(s, since)
 	}
 	return more
 }
@@ -132,7 +138,7 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 func (m *Mirror) step(p int, w *walk) (ok bool) {
 	ks, next := m.o.Keyspace, uint64(0)
 	tags := w.db == ks.Databases()
-	all := w.since.Time == 0 && !m.o.Names && !tags
+	all := w.all && !m.o.Names && !tags
 	w.marks = w.marks || !all
 	if w.cursor == 0 {
 		w.cursor = ks.CursorOf(p)

@@ -45,10 +45,10 @@ func (l *Log) MeasureKeys(ctx context.Context, p int, rules *layout.Rules) (map[
 
 // CopyKeys implements cluster.Colocator. It sends one host.CallImport message at a time:
 //
-//	request: memory | time of the source | body of the entry
+//	request: memory | time of the source | body of the entry, or nothing to request a mirror sweep
 //	answer:  log index, or 0 | error text
 func (l *Log) CopyKeys(ctx context.Context, p int, c meta.Colocation) (index uint64, err error) {
-	err = l.replicas[p].Export(ctx, c, func(piece []byte, memory, now int64) error {
+	send := func(piece []byte, memory, now int64) error {
 		answers := make(chan []byte, 1)
 		body := pack.AppendLong(pack.AppendUvarints(nil, uint64(memory), uint64(now)), piece)
 		l.Cluster.CallAsync(l.Leader(l.Layout().Last()), host.CallImport, body, func(answer []byte, err error) {
@@ -67,7 +67,11 @@ func (l *Log) CopyKeys(ctx context.Context, p int, c meta.Colocation) (index uin
 			}
 			return nil
 		}
-	})
+	}
+	r := l.replicas[p]
+	if err = r.Export(ctx, c, send); err == nil && p != l.Layout().Last() && r.Marks.OwesSweep(r.Clock.Now()) {
+		err = send(nil, 0, 0)
+	}
 	return index, err
 }
 
@@ -82,6 +86,10 @@ func (l *Log) serveImport(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		return
 	}
 	l.Go(func() {
+		if len(d.Rest) == 0 {
+			reply(l.inheritSweep())
+			return
+		}
 		time.Sleep(behind) // a key that has expired in its source must not reappear
 		last.Import(d.Rest, memory, func(err error) {
 			switch {
@@ -96,9 +104,26 @@ func (l *Log) serveImport(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	})
 }
 
+// inheritSweep logs that the last partition's mirrors must sweep, and returns the answer to host.CallImport.
+func (l *Log) inheritSweep() []byte {
+	const attempts, interval = 200, 5 * time.Millisecond
+	last := l.replicas[l.Layout().Last()]
+	update, applied := last.Marks.SweepUpdate()
+	for i := 0; i < attempts && last.Leads(); i++ {
+		last.ProposeMirrors(update)
+		if time.Sleep(interval); applied() {
+			return binary.AppendUvarint(nil, last.LastIndex())
+		}
+	}
+	return importRefusal("the last partition cannot log the state of the mirrors")
+}
+
 // SetColocation implements cluster.Colocator.
 func (l *Log) SetColocation(c meta.Colocation) {
-	l.AdoptColocation(c)
+	moved := c.Version != l.Colocation().Version
+	if l.AdoptColocation(c); moved && l.o.Moved != nil {
+		l.o.Moved()
+	}
 	for _, r := range l.replicas {
 		r.Settle()
 	}

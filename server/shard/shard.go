@@ -45,6 +45,9 @@ type Options struct {
 	// Led, if set, is called before this node runs anything as a partition's leader, and after it has stopped.
 	Led func(p int, term uint64, leads bool)
 
+	// Moved, if set, is called when this node has adopted new colocation rules, before its clients resume.
+	Moved func()
+
 	// Mirrors, if set, observes the changes to mirrored keys in the partitions that this node leads.
 	Mirrors replica.Observer
 

@@ -28,7 +28,7 @@ type Mirror struct {
 type Cursor struct {
 	Order uint64 // changes up to this one are confirmed; 0: all keys are still to be sent
 	Time  int64  // ms; when the mirror was last caught up
-	Peer  uint64 // the incarnation of the receiving cluster
+	Peer  uint64 // the incarnation of the receiving cluster, combined with the version of the colocation rules
 }
 
 // Covers reports whether the mirror gets a copy of a key.
@@ -131,6 +131,7 @@ const (
 	updateMirrors    = 1 // count, (name, version, names, count, prefix*)*; replaces all mirrors
 	updateCursor     = 2 // name, order, time, peer
 	updateTombstones = 3 // State.tombstoneLimit; since meta.FeatureRelease6
+	updateSweep      = 4 // see SweepUpdate; since meta.FeatureRelease9
 )
 
 // Apply applies the body of a wire.KindMirrors entry.
@@ -160,6 +161,8 @@ func (st *State) Apply(d *pack.Reader) {
 			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
 			st.shortLived.confirm(slowest.Cursor.Order)
 		}
+	case updateSweep:
+		st.lost.Store(st.changes.Add(1))
 	case updateTombstones:
 		st.tombstoneLimit.Store(uint32(min(d.Uvarint(), maxTombstonesSingle)))
 	}

@@ -1,6 +1,11 @@
 package marks
 
-import "github.com/cachedserver/cached/server/store"
+import (
+	"math"
+	"slices"
+
+	"github.com/cachedserver/cached/server/store"
+)
 
 // Adopt returns the mark that a key from another partition gets in this one. Its change takes the next order, so that
 // the mirrors' cursors have not passed it.
@@ -11,5 +16,23 @@ func (st *State) Adopt(key []byte, m store.Mark) store.Mark {
 	if m.Wrong != 0 {
 		m.Wrong = m.Order
 	}
+	if m.Outlives { // it is kept even above the limit, because its source frees as much memory
+		st.deletes.add(max(m.Stamp, st.deletes.minute*60000), tombstoneWeight(key), math.MaxUint32)
+	}
 	return m
+}
+
+// OwesSweep reports whether a mirror of values may lack a deletion that has no tombstone, or will soon have none.
+// A mirror of names sweeps after every move.
+func (st *State) OwesSweep(now int64) bool {
+	return slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool {
+		return !m.Names && (m.Cursor.Order < st.lost.Load() || m.Cursor.Time != 0 && now-m.Cursor.Time > tombstoneTTL/2)
+	})
+}
+
+// SweepUpdate returns the update with which the partition takes over a sweep that another one owes, and a function
+// that reports whether it has been applied.
+func (st *State) SweepUpdate() (update []byte, applied func() bool) {
+	before := st.changes.Load()
+	return []byte{updateSweep}, func() bool { return st.lost.Load() > before }
 }

@@ -37,6 +37,8 @@ type MirrorState struct {
 	Emptied uint64         // order of the last change that may have emptied any database
 	Flushed map[int]uint64 // by database, the order of the last change that emptied only that one; read-only
 	Time    int64          // ms; the partition's
+	Moving  bool           // keys may be moving between partitions
+	Rules   uint64         // the version of the colocation rules
 }
 
 // Progress returns the state of the mirror with the given name and version.

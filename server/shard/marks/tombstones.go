@@ -65,10 +65,12 @@ func (d *tombstoneCounter) add(now int64, n, limit uint32) bool {
 func (m marker) addTombstone(key []byte) bool {
 	n := uint32(1)
 	if m.listed {
-		n += uint32((markOverhead + len(key) - 1) / tombstoneBytes)
+		n = tombstoneWeight(key)
 	}
 	return m.deletes.add(m.now, n, decodeLimit(m.tombstoneLimit.Load()))
 }
+
+func tombstoneWeight(key []byte) uint32 { return 1 + uint32((markOverhead+len(key)-1)/tombstoneBytes) }
 
 // TombstoneUpdate returns the update for the limit that follows from the leader's maxmemory, or nil. It is logged
 // because all replicas must keep the same tombstones.

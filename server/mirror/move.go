@@ -1,0 +1,22 @@
+package mirror
+
+// Keys that move to the last partition may be missing from the target whatever their marks say, for example during the
+// first copy. That partition therefore sends all its keys again after a move. To survive a failover, the need follows
+// from the logged cursor, whose Peer includes the version of the colocation rules under which it was confirmed.
+
+const rulesShift = 48
+
+// peerOf returns the Peer of a cursor, given the target's incarnation and the version of the rules.
+func peerOf(life, rules uint64) uint64 { return life ^ rules<<rulesShift }
+
+// isPeer reports whether a Peer belongs to an incarnation, under these or earlier rules.
+func isPeer(peer, life, rules uint64) bool {
+	version := (peer ^ life) >> rulesShift
+	return version <= rules && peer == peerOf(life, version)
+}
+
+// needsAll reports whether the target may lack any key of a partition.
+func (m *Mirror) needsAll(pt *partition) bool {
+	l := m.o.Keyspace.Layout()
+	return pt.next.Time == 0 || pt.next.Peer != pt.peer && pt.p == l.Last() && !l.Single()
+}
