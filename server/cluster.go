@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/process"
@@ -30,7 +31,7 @@ func (m *clusterMode) openLog() {
 	m.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules,
+		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: func() { m.broker.KeysMoved() },
 		Mirrors: srv.mirrors, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
@@ -97,6 +98,7 @@ func (m *clusterMode) join() error {
 	node.Handle(membership.CallTurn, m.serveTurn)
 	node.Handle(membership.CallSample, srv.advisor.ServeSample)
 	node.Handle(membership.CallSampleRules, srv.advisor.ServeSampleRules)
+	clusteradmin.ServeSlotKeys(node, srv.engine, m.shards.Go)
 	srv.keyStats.Register(node)
 	srv.backups.Register(node)
 	srv.feeds.Register(node)

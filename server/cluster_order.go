@@ -39,7 +39,7 @@ func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Com
 // split by partition. Reads are included, because a split MGET could see the second of two
 // consecutive SETs and miss the first. A connection that accepts stale reads keeps them.
 func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
-	if !s.strictOrder && s.remote == nil { // for a forwarded call, the client's node has decided
+	if !s.strictOrder && !s.onClusterPort && s.remote == nil { // for a forwarded call, the client's node has decided
 		return false
 	}
 	stale := cmd.Is(command.Read) && s.age != command.Newest && s.age != command.ByLease

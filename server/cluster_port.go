@@ -53,7 +53,7 @@ func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 // checkSlot says where a command of the cluster port belongs, nil: here.
 func (s clusterSession) checkSlot(cmd *command.Command, args [][]byte, need command.Flags) error {
 	slot, err := s.slotOf(cmd, args)
-	if err == nil && slot >= 0 && !endsShardSubscription(cmd) {
+	if err == nil && slot >= 0 && !endsShardSubscription(cmd) && !s.servesAsOwner(slot, cmd, args, need) {
 		err = s.routeSlot(slot, need)
 	}
 	if err == nil && !s.inMulti() {
@@ -78,7 +78,7 @@ func (s *session) checkOneSlot(cmd *command.Command, args [][]byte) error {
 	case cmd.OtherDB != nil:
 		return cmd.OtherDB(args)
 	case cmd.Apart != nil:
-		return cmd.Apart(args)
+		return cmd.ApartUnder(s.srv.ks.Layout().Rules(), args)
 	}
 	return nil
 }

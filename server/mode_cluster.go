@@ -137,7 +137,7 @@ func (m *clusterMode) sharded(s *session) bool {
 }
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
-	return !s.oneSlot() && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
+	return (!s.oneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
 }
 
 func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }

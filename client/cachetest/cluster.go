@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
@@ -218,11 +217,11 @@ func (c *Cluster) Leader(key string) int {
 		if asked.srv == nil {
 			continue
 		}
-		partitions := asked.srv.Node().Topology().Partitions
-		if len(partitions) == 0 {
+		topology := asked.srv.Node().Topology()
+		if len(topology.Partitions) == 0 {
 			continue
 		}
-		leader := partitions[layout.New(len(partitions)).Of([]byte(key))].Leader
+		leader := topology.Partitions[topology.Layout().Of([]byte(key))].Leader
 		for i, n := range c.nodes {
 			if n.srv != nil && n.srv.Node().ID() == leader {
 				return i

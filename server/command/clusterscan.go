@@ -82,7 +82,7 @@ func clusterScan(c *Call) {
 	case begins: // the client is to ask the slot's leader
 		found.replyFrom(c, CursorOfSlot(s.slot).String())
 		return
-	case s.slot != at.slot:
+	case s.slot != at.slot && at.slot != colocatedSlot(c.DB.Keyspace()):
 		c.Out.Error(ErrCursorSlot)
 		return
 	default:
@@ -107,16 +107,29 @@ func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *keyList) (n
 		}
 	})
 	slot := ks.FirstSlot(to)
-	switch {
-	case to == 0, s.oneSlot && slot != ks.FirstSlot(from):
+	switch colocated := colocatedSlot(ks); {
+	case to == 0:
 		return "0"
-	case s.oneSlot:
-		slot = s.slot
+	case !s.oneSlot:
+	case slot == ks.FirstSlot(from):
+		slot = at.slot
+	case colocated < 0:
+		return "0"
+	case slot != colocated:
+		return CursorOfSlot(colocated).String()
 	}
 	if position := to - ks.SlotCursor(slot); position > 0 {
 		return ClusterCursor{ks.Order(), slot, position}.String()
 	}
 	return CursorOfSlot(slot).String()
+}
+
+// colocatedSlot returns the first slot of the last partition, where the scan of any slot ends, or -1 without rules.
+func colocatedSlot(ks *store.Keyspace) int {
+	if ks.Layout().Rules() == nil {
+		return -1
+	}
+	return ks.FirstSlot(ks.SlotCursor(protocol.Slots - 1))
 }
 
 // ScansOneSlot tells whether a call of CLUSTERSCAN is about one slot.

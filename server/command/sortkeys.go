@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -49,12 +50,30 @@ func sortBeyond(args [][]byte) (err error) {
 	return err
 }
 
-// sortApart refuses patterns whose keys may be in other slots than the list.
-func sortApart(args [][]byte) (err error) {
-	slot := protocol.Slot(args[1])
+// sortApart refuses patterns that lack the list's hash tag. A colocation rule can separate two tags of one slot.
+func sortApart(args [][]byte) error {
+	return checkSortTags(args, func(pattern []byte) bool { return bytes.Equal(layout.HashedPart(pattern), layout.HashedPart(args[1])) })
+}
+
+// ApartUnder is Apart for known colocation rules, so it accepts another tag in the same slot and partition.
+// It returns nil if the command has no Apart.
+func (c *Command) ApartUnder(rules *layout.Rules, args [][]byte) error {
+	if c.Apart == nil {
+		return nil
+	}
+	if err := c.Apart(args); err != ErrSortGetSlots && err != ErrSortBySlots {
+		return err
+	}
+	return checkSortTags(args, func(pattern []byte) bool {
+		return protocol.Slot(pattern) == protocol.Slot(args[1]) && rules.Match(pattern) == rules.Match(args[1])
+	})
+}
+
+// checkSortTags refuses a pattern unless it has a fixed hash tag and is accepted.
+func checkSortTags(args [][]byte, accept func(pattern []byte) bool) (err error) {
 	sortOptions(args, func(at int) bool {
 		switch {
-		case equalFold(args[at], "STORE") || !hasStar(args[at+1]) || oneSlot(args[at+1], slot):
+		case equalFold(args[at], "STORE") || !hasStar(args[at+1]) || hasFixedTag(args[at+1]) && accept(args[at+1]):
 		case equalFold(args[at], "GET"):
 			err = ErrSortGetSlots
 		default:
@@ -92,15 +111,14 @@ func patternKey(pattern, element []byte) (key, field []byte) {
 	return slices.Concat(before, element, name), field
 }
 
-// oneSlot tells whether all keys that a pattern makes are in a slot: it has a tag,
-// before the star.
-func oneSlot(pattern []byte, slot uint16) bool {
+// hasFixedTag reports whether a pattern has a hash tag before its star.
+func hasFixedTag(pattern []byte) bool {
 	i := bytes.IndexByte(pattern, '{')
 	if i < 0 {
 		return false
 	}
 	n := bytes.IndexByte(pattern[i+1:], '}')
-	return n > 0 && bytes.IndexByte(pattern[:i+1+n], '*') < 0 && protocol.Slot(pattern) == slot
+	return n > 0 && bytes.IndexByte(pattern[:i+1+n], '*') < 0
 }
 
 func hasStar(pattern []byte) bool {

@@ -308,7 +308,7 @@ func (tx *Tx) TouchesOtherKeys(cmd *command.Command, args [][]byte) bool {
 	if cmd.Is(command.Agreed) { // it changes the cluster's metadata, which cannot be rolled back
 		return true
 	}
-	if b := tx.batch; isWide(cmd, args) {
+	if b := tx.batch; cmd.Is(command.AllKeys) || cmd.ApartUnder(tx.engine.ks.Layout().Rules(), args) != nil {
 		b.Wide, b.Undeclared = true, true
 		return !b.AllowWide
 	}

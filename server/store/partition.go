@@ -158,17 +158,29 @@ func (db *DB) InSlot(slot uint16, visit func(key []byte) bool) {
 	db.InSlots(int(slot), int(slot), func(_ uint16, key []byte) bool { return visit(key) })
 }
 
-// InSlots does so for the slots of one partition from first to last.
+// InSlots does so for the slots of one partition from first to last. Both skip colocated keys.
 func (db *DB) InSlots(first, last int, visit func(slot uint16, key []byte) bool) {
-	v := db.v
-	stripes := v.ks.layout.OfSlot(first) * v.ks.fixedStripes
+	db.inSlots(first, last, false, visit)
+}
+
+// ColocatedInSlots visits the keys that InSlots skips. It looks at all keys of the last partition.
+func (db *DB) ColocatedInSlots(first, last int, visit func(slot uint16, key []byte) bool) {
+	db.inSlots(first, last, true, visit)
+}
+
+func (db *DB) inSlots(first, last int, colocated bool, visit func(slot uint16, key []byte) bool) {
+	v, rules := db.v, db.v.ks.rules.Load()
+	lo, hi := v.ks.layout.OfSlot(first), v.ks.layout.OfSlot(last)
+	if colocated {
+		lo, hi = v.ks.layout.Last(), v.ks.layout.Last()
+	}
 	more := true
-	for i := stripes; more && i < (v.ks.layout.OfSlot(last)+1)*v.ks.fixedStripes; i++ {
+	for i := v.ks.firstStripe(lo); more && i < v.ks.firstStripe(hi+1); i++ {
 		for from := uint64(0); more && from < 1<<32; {
 			left := stepEntries
 			v.step(i, func(s *stripe) {
 				from = db.scan(s, from, &left, func(key []byte, _ Value) {
-					if slot := protocol.Slot(key); more && first <= int(slot) && int(slot) <= last {
+					if slot := protocol.Slot(key); more && first <= int(slot) && int(slot) <= last && rules.Match(key) == colocated {
 						more = visit(slot, key)
 					}
 				})

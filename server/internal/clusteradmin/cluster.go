@@ -276,7 +276,12 @@ func (h Handler) clusterCountKeys(c *engine.Call) {
 		c.Out.Error(errSlotRange)
 		return
 	}
-	n := int64(0)
+	colocated, err := h.colocatedKeys(c, int(slot), int(slot), 0)
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
+	n := colocated.Counts[int(slot)]
 	c.DB.Begin(c.Now, true)
 	c.DB.InSlot(uint16(slot), func([]byte) bool {
 		n++
@@ -300,9 +305,17 @@ func (h Handler) clusterKeys(c *engine.Call) {
 		c.Out.Error(errSlotOrCount)
 		return
 	}
-	mark, n := c.Out.Deferred(), 0
+	colocated, err := h.colocatedKeys(c, int(slot), int(slot), limit)
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
+	mark, n := c.Out.Deferred(), len(colocated.Keys)
+	for _, key := range colocated.Keys {
+		c.Out.Bulk(key)
+	}
 	c.DB.Begin(c.Now, true)
-	if limit > 0 {
+	if limit > int64(n) {
 		c.DB.InSlot(uint16(slot), func(key []byte) bool {
 			c.Out.Bulk(key)
 			n++

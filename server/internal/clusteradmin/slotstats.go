@@ -41,7 +41,15 @@ func (h Handler) slotStats(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
+	colocated, err := h.colocatedKeys(c, q.first, q.last, 0)
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
 	list := h.slotsBetween(c, q.first, q.last, len(metrics) > 1)
+	for i := range list {
+		list[i].values[0] += colocated.Counts[list[i].slot]
+	}
 	q.order(&list)
 	c.Out.Array(len(list))
 	for _, f := range list {

@@ -23,5 +23,6 @@ const (
 	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
 	CallDrain       = cluster.KindUser + 60 // waits for the writes that began before a fence; since meta.FeatureRelease6
 	CallKeys        = cluster.KindUser + 70 // a node's part of the key statistics; since meta.FeatureRelease7
+	CallSlotKeys    = cluster.KindUser + 69 // the colocated keys of some slots; since meta.FeatureRelease9
 	CallKeysRead    = cluster.KindUser + 71 // which of some keys a node has read; since meta.FeatureRelease7
 )

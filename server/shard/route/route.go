@@ -57,7 +57,7 @@ func (rt *Router) refuseOtherSlots(c *engine.Call) bool {
 	if c.Cmd.Apart == nil || rt.host.Layout().Single() {
 		return false
 	}
-	err := c.Cmd.Apart(c.Args)
+	err := c.Cmd.ApartUnder(rt.host.Layout().Rules(), c.Args)
 	if err != nil { // the cluster port has already refused such calls
 		c.Out.Error(host.SeveralSlots(err, c.Cmd.HasKeys()))
 	}

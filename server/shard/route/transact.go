@@ -47,7 +47,7 @@ func (rt *Router) Transact(t *engine.Batch) {
 		group := rt.host.Layout().Group(keys[0])
 		t.Within = func(key []byte) bool { return rt.host.Layout().Group(key) == group }
 		rt.transact(t, rt.host.Layout().Of(keys[0]), nil)
-	case t.OneSlot || !rt.txns.MayLockSeveral():
+	case t.OneSlot && !rt.host.Layout().With(nil).Together(keys) || !rt.txns.MayLockSeveral():
 		t.Err = protocol.ErrCrossSlot
 	default:
 		list := rt.host.Layout().OfKeys(keys)
@@ -123,7 +123,7 @@ func (rt *Router) Spans(cmd *command.Command, args [][]byte) bool {
 	if cmd.Is(command.AllKeys) {
 		return cmd.Apart != nil && rt.txns.AllowsWide() // SWAPDB
 	}
-	if cmd.Apart != nil && cmd.Apart(args) != nil { // it finds further keys when it runs
+	if cmd.ApartUnder(rt.host.Layout().Rules(), args) != nil { // it finds further keys when it runs
 		return rt.txns.MayLockSeveral()
 	}
 	keys := cmd.KeysOf(args, nil)

@@ -13,7 +13,6 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
@@ -179,7 +178,7 @@ func isResyncing(r cluster.Replica) bool { return r.Role == meta.Learner || r.Ro
 // Leader returns the index of the node that leads the key's partition according to node 0, or -1.
 func (c *InProcess) Leader(key string) int {
 	topology := c.Nodes[0].Node().Topology()
-	leader := topology.Partitions[topology.PartitionOf(int(protocol.Slot([]byte(key))))].Leader
+	leader := topology.Partitions[topology.Layout().Of([]byte(key))].Leader
 	return slices.IndexFunc(c.Nodes, func(srv *server.Server) bool { return srv.Node().ID() == leader })
 }
 

@@ -92,7 +92,15 @@ func (c *Cluster) Leader(key string) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return leaders[layout.New(len(leaders)).Of([]byte(key))], nil
+	if len(leaders) == 1 {
+		return leaders[0], nil
+	}
+	var status struct{ Colocation struct{ Rules []string } }
+	if err := leaders[0].getJSON("/api/v1/status", &status); err != nil {
+		return nil, err
+	}
+	rules, err := layout.ParseRules(status.Colocation.Rules...)
+	return leaders[layout.New(len(leaders)).With(rules).Of([]byte(key))], err
 }
 
 // MoveLeaders gives every partition that the node leads another leader, without closing client
