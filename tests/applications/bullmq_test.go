@@ -8,7 +8,7 @@ import (
 )
 
 // TestBullMQ runs flows across two queues without hash tags, and lists the workers of all nodes.
-// Meanwhile the cluster splits its partition, grows to six nodes and loses a leader.
+// Meanwhile the cluster splits its partition, grows to six nodes and then nine, and loses a leader.
 // BullMQ recommends noeviction, but a full cluster would then reject every job. With volatile-lru,
 // the old filler keys are evicted instead of BullMQ's locks.
 func TestBullMQ(t *testing.T) {
@@ -21,8 +21,10 @@ func TestBullMQ(t *testing.T) {
 	d := newDeployment(t, "auto", "--port-mode", "standalone", "--maxmemory-policy", "volatile-lru")
 	app := d.start(folder(t, "deployment.cjs", "bullmq_app.cjs"), env, "node", "bullmq_app.cjs")
 	keys := d.grow(app)
-	d.failOver(app, 2) // without hash tags, a round on six nodes is slow
+	d.checkColocated("bull:squares:", "bull:sums:")
 	d.checkDoubled(keys)
+	d.growAgain(app)
+	d.failOver(app, 2)
 }
 
 // TestBullMQKeepsAcknowledgedJobs kills a leader while producers and workers use a queue without hash tags.

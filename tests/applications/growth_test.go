@@ -35,11 +35,7 @@ func (d *deployment) grow(app *program) int {
 		return err
 	})
 
-	for range nodes {
-		_, err := d.cluster.Add("--partitions", "16") // the default, as if the node had only --join
-		check(t, err)
-	}
-	check(t, d.cluster.AwaitHealthy(patience))
+	d.addNodes()
 	load.connect(d.cluster.Node(nodes)) // this node has no replica until the split
 	d.split()
 	check(t, d.cluster.AwaitSettled(patience))
@@ -49,15 +45,45 @@ func (d *deployment) grow(app *program) int {
 	if t.Logf("%d keys on three nodes, and at least %d while growing", before, fewest); fewest < before*3/4 {
 		t.Error("growing evicted more than a quarter of the keys")
 	}
-	if strings.Contains(app.log.String(), "instance 0:") || d.cut.Load() > 0 { // other instances exit after an error
-		t.Error("the application saw an error or lost a connection")
-	}
-	check(t, d.cluster.VerifyReplicas(patience))
+	d.checkUndisturbed(app)
 	pause := regexp.MustCompile(`"paused":"[^"]*"`)
 	for _, n := range d.cluster.Nodes() {
 		t.Logf("%s: %s", n.ID, pause.FindString(n.Log()))
 	}
 	return before
+}
+
+// growAgain takes the cluster from six nodes to nine under the application.
+func (d *deployment) growAgain(app *program) {
+	d.addNodes()
+	check(d.t, d.cluster.AwaitSettled(patience))
+	app.awaitRounds(2)
+	d.checkUndisturbed(app)
+}
+
+func (d *deployment) addNodes() {
+	t := d.t
+	for range nodes {
+		_, err := d.cluster.Add("--partitions", "16") // the default, as if the node had only --join
+		check(t, err)
+	}
+	check(t, d.cluster.AwaitHealthy(patience))
+}
+
+func (d *deployment) checkUndisturbed(app *program) {
+	t := d.t
+	if strings.Contains(app.log.String(), "instance 0:") || d.cut.Load() > 0 { // other instances exit after an error
+		t.Error("the application saw an error or lost a connection")
+	}
+	check(t, d.cluster.VerifyReplicas(patience))
+}
+
+// checkColocated checks that the split has colocated the prefixes by itself, so that adding them changes nothing.
+func (d *deployment) checkColocated(prefixes ...string) {
+	plan, err := d.cluster.Node(0).Do("NODE", "COLOCATE", strings.Join(prefixes, " "))
+	if err != nil || !strings.Contains(fmt.Sprint(plan), `"changes":false`) {
+		d.t.Errorf("the split has not colocated %q: %v, %v", prefixes, plan, err)
+	}
 }
 
 // checkDoubled fills the grown cluster, and compares its number of keys with the result of grow.

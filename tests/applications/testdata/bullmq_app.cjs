@@ -1,6 +1,7 @@
 // Each round runs four flows concurrently. In a flow, three children square a number each, and
 // their parent adds up the results.
 const assert = require('node:assert/strict');
+const { setTimeout: sleep } = require('node:timers/promises');
 const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 const { connections, eventually, onError, rounds } = require('./deployment.cjs');
 
@@ -51,7 +52,8 @@ async function main() {
   };
 
   await findWorkers();
-  await rounds(() => Promise.all(Array.from({ length: 4 }, runFlow)));
+  // Completed jobs are kept and cannot be evicted, so their rate is limited.
+  await rounds(() => Promise.all([sleep(250), ...Array.from({ length: 4 }, runFlow)]));
   await findWorkers();
 
   for (const [queue, completed] of [[sums, flows], [squares[0], 3 * flows]]) {
