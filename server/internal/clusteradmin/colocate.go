@@ -7,13 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
-)
-
-const (
-	errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
-	errMayNotDetect      = protocol.Error("NOPERM listing the prefixes of recent transactions requires permission to run HOTKEYS")
 )
 
 func (h Handler) nodeColocate(c *engine.Call) {
@@ -44,7 +38,7 @@ func (h Handler) nodeColocation(c *engine.Call) {
 func parseRules(c *engine.Call, args [][]byte) (words []string, ok bool) {
 	rules, err := layout.ParseRules(string(bytes.Join(args, []byte(" "))))
 	if err != nil {
-		c.Out.Error(protocol.Errorf("ERR %s", err))
+		c.Out.Error(errRulesRefused(err))
 	}
 	return rules.Words(), err == nil
 }
@@ -56,8 +50,8 @@ func replyColocation(c *engine.Call, result any, err error) {
 	case errors.Is(err, cluster.ErrUnknown):
 		c.Out.Error(errColocationUnknown)
 	case errors.Is(err, cluster.ErrMoveTooLarge):
-		c.Out.Error(protocol.Errorf("ERR %s", err))
-	default: // this text makes cached colocate retry
-		c.Out.Error(protocol.Errorf("ERR cannot colocate: %s", err))
+		c.Out.Error(errRulesRefused(err))
+	default:
+		c.Out.Error(errCannotColocate(err))
 	}
 }

@@ -53,3 +53,13 @@ const (
 	errMayNotSet  = protocol.Error("NOPERM changing a setting requires permission to run CONFIG SET")
 	errMayNotSave = protocol.Error("NOPERM saving a setting requires permission to run CONFIG REWRITE")
 )
+
+const (
+	errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
+	errMayNotDetect      = protocol.Error("NOPERM listing the prefixes of recent transactions requires permission to run HOTKEYS")
+)
+
+// errCannotColocate starts with a text that makes `cached colocate` retry, unlike errRulesRefused.
+func errCannotColocate(why error) error { return protocol.Errorf("ERR cannot colocate: %s", why) }
+
+func errRulesRefused(why error) error { return protocol.Errorf("ERR %s", why) }
