@@ -26,6 +26,7 @@ func TestSplitAndColocateCommands(t *testing.T) {
 		must(t, client, "SET", fmt.Sprint("large:", i), strings.Repeat("x", 400<<10))
 	}
 	must(t, client, "SET", "cart:1", "x")
+	must(t, client, "ACL", "SETUSER", "limited", "on", ">secret", "+@all", "-hotkeys")
 	spare, err := c.Add("--partitions", "16")
 	noError(t, err)
 	noError(t, spare.AwaitReady(time.Minute))
@@ -42,6 +43,7 @@ func TestSplitAndColocateCommands(t *testing.T) {
 		{"split --dry-run --yes", "capacity  grows", 0},
 		{"split --dry-run", "colocate  job: (0 keys", 0},
 		{"colocate --dry-run", "colocate  queue: (0 keys", 0},
+		{"split --dry-run --user limited --pass secret", "cannot be shown", 0},
 		{"split", "no changes were made", 1},
 		{"split --yes --timeout 2m", "now has 16 partitions", 0},
 		{"split", "already been split", 0},

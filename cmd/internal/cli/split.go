@@ -64,14 +64,9 @@ func (c *change) split(dryRun, colocate bool, timeout time.Duration) error {
 		fmt.Fprintf(c.std.out, "The cluster has already been split into %d partitions.\n", s.Count)
 		return nil
 	}
-	request, p := []string{"NODE", "SPLIT"}, new(cluster.ColocationProposal)
-	if s.Feature >= meta.FeatureRelease9 {
-		if colocate {
-			if p, err = c.propose(a, nil, timeout); err != nil {
-				return err
-			}
-		}
-		request = append(request, "COLOCATE", strings.Join(p.Added, " "))
+	request, p, err := c.planSplit(a, s, colocate, timeout)
+	if err != nil {
+		return err
 	}
 	writeSplitEffects(c.std.out, s, p)
 	if dryRun {
@@ -87,6 +82,27 @@ func (c *change) split(dryRun, colocate bool, timeout time.Duration) error {
 	c.outcome.State = "split"
 	c.suggest(fmt.Sprintf("The cluster now has %d partitions. Follow their moves with cached status --watch.", layout.SplitCount))
 	return nil
+}
+
+// planSplit returns the proposal to show, and the command that colocates exactly its prefixes and splits.
+func (c *change) planSplit(a *asked, s *cluster.Status, colocate bool, timeout time.Duration) ([]string, *cluster.ColocationProposal, error) {
+	request, none := []string{"NODE", "SPLIT"}, new(cluster.ColocationProposal)
+	switch {
+	case s.Feature < meta.FeatureRelease9:
+		fmt.Fprintln(c.std.err, "warning: no prefixes can be colocated until all nodes are upgraded")
+		return request, none, nil
+	case !colocate:
+		return append(request, "COLOCATE", ""), none, nil
+	}
+	switch p, err := c.propose(a, nil, timeout); {
+	case err == nil:
+		return append(request, "COLOCATE", strings.Join(p.Added, " ")), p, nil
+	case strings.HasPrefix(err.Error(), "NOPERM"):
+		fmt.Fprintf(c.std.err, "warning: the split colocates the prefixes of recent transactions, but they cannot be shown: %v\n", err)
+		return request, none, nil
+	default:
+		return nil, nil, err
+	}
 }
 
 // requestSplit also succeeds if an unconfirmed attempt, or the cluster itself, has made the split.

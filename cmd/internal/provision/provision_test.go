@@ -175,3 +175,16 @@ func TestOwnIntermediateCA(t *testing.T) {
 	}
 	check(t, chain[0].CheckSignatureFrom(chain[1]))
 }
+
+func TestOnlyTheFirstRunChoosesColocatedPrefixes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantRefusal(t, Options{Hosts: []string{"a"}, Colocate: []string{"!cache:"}}, "not an exception")
+	_, err := runIn(t, Options{Hosts: []string{"a"}, Colocate: []string{"*", "!cache:"}})
+	check(t, err)
+	wantRefusal(t, Options{Hosts: []string{"b"}, Colocate: []string{"job:"}}, "cached colocate")
+	files, err := runIn(t, Options{Hosts: []string{"b"}})
+	check(t, err)
+	if text := files["out/nodes/b/cached.conf"]; !strings.Contains(text, "\ncolocate \"* !cache:\"\n") {
+		t.Errorf("the configuration of an added host lacks the rules:\n%s", text)
+	}
+}
