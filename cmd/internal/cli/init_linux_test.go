@@ -387,6 +387,7 @@ func (c *initCluster) useConfig() {
 
 func (c *initCluster) useMembershipTools() {
 	operator, added := c.as("operator"), c.hosts[3]
+	c.run("colocate job: --yes" + operator)
 	c.run("split --yes" + operator)
 	c.run("init prod --hosts " + added)
 	c.start(added)
