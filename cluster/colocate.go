@@ -83,20 +83,14 @@ func (n *Node) PlanColocation(ctx context.Context, rules ...string) (plan Coloca
 	if !plan.Changes {
 		return plan, nil
 	}
-	if err := s.CheckColocation(); err != nil {
-		return plan, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	began := time.Now()
-	answers, err := n.askLeaders(ctx, 0, len(s.Partitions), splitRequest{Step: stepMeasure, Move: true, Rules: added})
-	if err != nil {
+	if plan.Prefixes, err = n.measureRules(ctx, added); err != nil {
 		return plan, err
 	}
-	for _, a := range answers {
-		for rule, size := range a.Sizes { // order: sums
-			plan.Prefixes[rule], plan.Total = plan.Prefixes[rule].Plus(size), plan.Total.Plus(size)
-		}
+	for _, size := range plan.Prefixes { // order: a sum
+		plan.Total = plan.Total.Plus(size)
 	}
 	if plan.Pause = basePause; s.MaxPartitions() == 1 { // no key moves
 		return plan, nil

@@ -62,8 +62,27 @@ func (c *prefixChooser) choose() error {
 		parts := slices.DeleteFunc(slices.Clone(narrow), func(p string) bool { return !strings.HasPrefix(p, prefix) })
 		c.chooseWithin(prefix, wideSizes[prefix].Bytes, parts, narrowSizes)
 	}
+	err = c.chooseIndexes()
 	slices.Sort(c.chosen)
-	return nil
+	return err
+}
+
+// chooseIndexes adds the plural of a chosen prefix if it matches a single key. Sidekiq and Resque update "queues" in
+// the pipeline that pushes to "queue:NAME", which is not a transaction but would need a second commit.
+func (c *prefixChooser) chooseIndexes() error {
+	var plurals []string
+	for _, prefix := range c.chosen {
+		if name, ok := strings.CutSuffix(prefix, ":"); ok && !slices.Contains(c.chosen, name+"s") {
+			plurals = append(plurals, name+"s")
+		}
+	}
+	plurals, sizes, err := c.bySize(plurals)
+	for _, plural := range plurals {
+		if size := sizes[plural]; size.Keys == 1 && c.objection(plural, size.Bytes) == "" {
+			c.decide(plural, size.Bytes)
+		}
+	}
+	return err
 }
 
 // chooseWithin decides between a wide prefix and its narrow parts.

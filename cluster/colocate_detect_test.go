@@ -23,6 +23,7 @@ func TestChoosePrefixes(t *testing.T) {
 		chosen, skipped     string
 	}{
 		"wide prefixes": {used: "bull:mail: queue:a queues", chosen: "bull: queue: queues"},
+		"index key":     {used: "job: queue:a", keys: mebibytes{"queues": 0}, chosen: "job: queue: queues"},
 		"bulk":          {used: "item: tag:", keys: mebibytes{"item:1": 30}, chosen: "tag:", skipped: "item:"},
 		"small dataset": {used: "job:", keys: mebibytes{"job:1": 5}, chosen: "job:"},
 		"namespace":     {used: "app:job:", keys: mebibytes{"app:page:1": 5}, chosen: "app:job:"},
