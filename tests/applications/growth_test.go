@@ -98,7 +98,7 @@ func (d *deployment) checkDoubled(before int) {
 	}
 }
 
-// split requests the split, because a cluster with this many transactions waits for its operator.
+// split requests the split, because a cluster that is in use would wait for minutes.
 // An attempt is refused or aborted if a node is slow.
 func (d *deployment) split() {
 	first := d.cluster.Node(0)

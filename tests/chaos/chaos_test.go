@@ -191,7 +191,7 @@ func (n *nemesis) splitPartition(t *testing.T) {
 			last = err.Error()
 			continue
 		}
-		r, err := c.do("NODE", "SPLIT")
+		r, err := c.do("NODE", "SPLIT", "COLOCATE", "") // the transactions must span partitions afterwards
 		c.close()
 		if last = fmt.Sprint(text(r), " ", err); judge(r, err) == done || strings.Contains(last, "already been split") {
 			return
