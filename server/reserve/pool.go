@@ -60,7 +60,7 @@ type Pool struct {
 	waits    int64
 	timeouts int64
 
-	replies replyQueue
+	replies replyLanes
 }
 
 // NewPool returns a pool that reserves only free memory until SetReclaimer is called.

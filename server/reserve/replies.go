@@ -1,10 +1,11 @@
 package reserve
 
 import (
-	"container/list"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 // A reply outlives the reservation of its request, so it has a turn of its own, which lasts until the reply
@@ -21,22 +22,23 @@ const (
 	burstClients = 1024
 )
 
-// replyQueue has three lanes by size, so that a stalled reply does not delay much smaller ones.
+// replyLanes has three lanes by size, so that a stalled reply does not delay much smaller ones.
 // Each admits replies in arrival order until it is full.
-type replyQueue struct {
+type replyLanes struct {
 	full       atomic.Bool               // a lane is full
 	latest     atomic.Pointer[ReplyTurn] // see LatestReply
 	unforeseen atomic.Pointer[ReplyTurn] // see UnforeseenReply
 	peerRoom   atomic.Int64              // see SetPeerRoom
 
-	mu      sync.Mutex // guards the fields below, and all turns
-	lanes   [3]replyLane
-	expired int64 // bytes of unsent replies whose turn has ended
+	mu       sync.Mutex // guards the fields below, and all turns
+	lanes    [3]replyLane
+	capacity int64 // of each lane, as of the last update
+	expired  int64 // bytes of unsent replies whose turn has ended
 }
 
 type replyLane struct {
 	bytes   int64
-	waiting list.List // of *ReplyTurn
+	waiting admit.Queue
 }
 
 // ReplyTurn is the right to keep a copied reply in memory.
@@ -45,8 +47,7 @@ type ReplyTurn struct {
 	lane    *replyLane
 	bytes   int64
 	counter *int64        // where bytes are counted; nil before and after the turn
-	queued  *list.Element // nil unless it waits
-	wake    func(granted bool)
+	ticket  *admit.Ticket // nil unless it was requested
 	expiry  *time.Timer
 }
 
@@ -69,7 +70,7 @@ func (t *ReplyTurn) size() int64 {
 	return t.bytes
 }
 
-func (q *replyQueue) forget(t *ReplyTurn) {
+func (q *replyLanes) forget(t *ReplyTurn) {
 	q.latest.CompareAndSwap(t, nil)
 	q.unforeseen.CompareAndSwap(t, nil)
 }
@@ -106,9 +107,9 @@ func (t *ReplyTurn) MarkUnforeseen() { t.pool.replies.unforeseen.Store(t) }
 
 // TryTake starts the turn unless it would have to wait.
 func (t *ReplyTurn) TryTake() (ok bool) {
-	t.update(func(capacity int64) {
-		if ok = t.lane.bytes < capacity && t.lane.waiting.Len() == 0; ok {
-			t.start(capacity)
+	t.update(func() {
+		if ok = t.lane.bytes < t.pool.replies.capacity && t.lane.waiting.Len() == 0; ok {
+			t.start()
 		}
 	})
 	return ok
@@ -116,21 +117,33 @@ func (t *ReplyTurn) TryTake() (ok bool) {
 
 // Request queues the turn. It calls wake once, when the turn starts or is released. wake must not block or
 // use a turn.
-func (t *ReplyTurn) Request(wake func(granted bool)) {
-	t.update(func(int64) { t.wake, t.queued = wake, t.lane.waiting.PushBack(t) })
+func (t *ReplyTurn) Request(wake func(granted bool)) (ticket *admit.Ticket) {
+	t.update(func() {
+		if q, l := &t.pool.replies, t.lane; l.waiting.Lock == nil {
+			l.waiting.Lock, l.waiting.Fits = &q.mu, func(int64) bool { return l.bytes < q.capacity }
+		}
+		ticket = t.lane.waiting.Add(t.bytes, func(s admit.State) {
+			if s == admit.Granted {
+				t.start()
+			}
+			wake(s == admit.Granted)
+		})
+		t.ticket = ticket
+	})
+	return ticket
 }
 
 // Waiting reports whether the turn is queued. t may be nil.
 func (t *ReplyTurn) Waiting() (waiting bool) {
-	t.update(func(int64) { waiting = t.queued != nil })
+	t.update(func() { waiting = t.ticket.Waiting() })
 	return waiting
 }
 
 // Release ends the turn or its wait. t may be nil or released already.
 func (t *ReplyTurn) Release() {
-	t.update(func(int64) {
-		if t.queued != nil {
-			t.dequeue(false)
+	t.update(func() {
+		if t.ticket.Waiting() {
+			t.lane.waiting.Cancel(t.ticket)
 		} else if t.counter != nil {
 			t.expiry.Stop()
 			t.pool.replies.forget(t)
@@ -140,15 +153,9 @@ func (t *ReplyTurn) Release() {
 	})
 }
 
-func (t *ReplyTurn) dequeue(granted bool) {
-	t.lane.waiting.Remove(t.queued)
-	t.queued = nil
-	t.wake(granted)
-}
-
-func (t *ReplyTurn) start(capacity int64) {
+func (t *ReplyTurn) start() {
 	length := replyTurn
-	if t.pool.replies.expired > capacity {
+	if q := &t.pool.replies; q.expired > q.capacity {
 		length = stalledTurn
 	}
 	t.lane.bytes += t.bytes
@@ -156,7 +163,7 @@ func (t *ReplyTurn) start(capacity int64) {
 }
 
 func (t *ReplyTurn) expire() {
-	t.update(func(int64) {
+	t.update(func() {
 		if t.counter != nil {
 			t.pool.replies.forget(t)
 			t.lane.bytes -= t.bytes
@@ -167,21 +174,18 @@ func (t *ReplyTurn) expire() {
 }
 
 // update calls change with the queue locked, and then starts the waiting turns that fit.
-func (t *ReplyTurn) update(change func(capacity int64)) {
+func (t *ReplyTurn) update(change func()) {
 	if t == nil {
 		return
 	}
 	q, capacity, full := &t.pool.replies, t.pool.replyCapacity(), false
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	change(capacity)
+	q.capacity = capacity
+	change()
 	for i := range q.lanes {
 		l := &q.lanes[i]
-		for l.bytes < capacity && l.waiting.Len() > 0 {
-			next := l.waiting.Front().Value.(*ReplyTurn)
-			next.start(capacity)
-			next.dequeue(true)
-		}
+		l.waiting.Dispatch()
 		full = full || l.bytes >= capacity
 	}
 	if full != q.full.Load() { // every command reads it

@@ -52,7 +52,8 @@ server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
 server/internal/keyname:
 server/activity: server/internal/keyname
-server/reserve:
+server/internal/admit:
+server/reserve: server/internal/admit
 server/advice:
 server/store:    server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
@@ -86,7 +87,7 @@ server/mirror:   internal/respconn server/shard/host server/shard/marks cluster 
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
-server/network:  internal/errtext internal/handshake protocol
+server/network: server/internal/admit  internal/errtext internal/handshake protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: internal/handshake server/advice server/activity server/stats
 server/ratelimit:
@@ -113,8 +114,8 @@ server/internal/keystats: server/internal/keyname server/internal/membership clu
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol
-server/internal/throttle:
-server/internal/pause: cluster/clock server/command
+server/internal/throttle: server/internal/admit
+server/internal/pause: server/internal/admit cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/tracing: server/internal/admin server/internal/argv server/command server/engine server/reserve server/store protocol
 server/internal/monitor: server/internal/admin server/command server/engine
@@ -125,7 +126,7 @@ server/internal/auth: internal/errtext cluster/atrest protocol server/acl server
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
 server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
 server/internal/recorder: server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
-server/internal/scripting: server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
+server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
 server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store

@@ -5,11 +5,12 @@
 package throttle
 
 import (
-	"container/list"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 const (
@@ -18,8 +19,7 @@ const (
 	// generationSpan is the length of a generation. Work stops counting after two of them, because it then
 	// waits for something other than CPU time, such as a lock.
 	generationSpan = 500 * time.Millisecond
-	// standingAfter is the wait from which every second turn goes to the newest client. In arrival order,
-	// every client would be served just before its timeout, and the retries would sustain the overload.
+	// standingAfter is admit.Queue.Standing.
 	standingAfter = 250 * time.Millisecond
 	// longRunQueue is the wait for a processor which shows that the work in flight is computing.
 	longRunQueue = 10 * time.Millisecond
@@ -48,9 +48,7 @@ type Gate struct {
 	checks     int
 	doublings  int // of Limit
 	checking   bool
-	queue      list.List // of *waiter, oldest first
-	deferred   list.List // of *waiter; served only while queue is empty
-	tookNewest bool
+	queue      admit.Queue
 	granted    int64
 }
 
@@ -69,29 +67,32 @@ func (g *Gate) Stats() Stats {
 
 // Turn is one client's share of a Gate. The zero value holds nothing.
 type Turn struct {
-	queued     *list.Element
+	ticket     *admit.Ticket // nil once it has a cost
 	cost       int32
 	generation uint32
-}
-
-type waiter struct {
-	turn  *Turn
-	cost  int
-	since time.Time
-	wake  func()
-	in    *list.List
 }
 
 // Full reports whether new work has to wait.
 func (g *Gate) Full() bool { return g.full.Load() }
 
 // Wait queues a client. When its turn comes, t holds cost and wake is called, which must not block.
-func (g *Gate) Wait(t *Turn, cost int, wake func()) {
+func (g *Gate) Wait(t *Turn, cost int, wake func()) *admit.Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.queue.Lock == nil {
+		g.queue.Lock, g.queue.Standing, g.queue.Fits = &g.mu, standingAfter, func(int64) bool { return g.hasRoom() }
+	}
 	g.set(t, 0)
-	t.queued = g.queue.PushBack(&waiter{t, cost, time.Now(), wake, &g.queue})
+	ticket := g.queue.Add(int64(cost), func(s admit.State) {
+		if s == admit.Granted {
+			g.set(t, cost)
+			g.granted++
+			wake()
+		}
+	})
+	t.ticket = ticket
 	g.admit()
+	return ticket
 }
 
 // Defer moves a client behind all clients that are not deferred, including later ones. It returns false if
@@ -99,22 +100,14 @@ func (g *Gate) Wait(t *Turn, cost int, wake func()) {
 func (g *Gate) Defer(t *Turn, limit int) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if t.queued == nil || t.queued.Value.(*waiter).in == &g.deferred {
-		return true
-	}
-	if g.deferred.Len() >= limit {
-		return false
-	}
-	w := g.queue.Remove(t.queued).(*waiter)
-	w.in, t.queued = &g.deferred, g.deferred.PushBack(w)
-	return true
+	return g.queue.Demote(t.ticket, limit)
 }
 
 // Waiting reports whether t is queued.
 func (g *Gate) Waiting(t *Turn) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return t.queued != nil
+	return t.ticket.Waiting()
 }
 
 // Hold replaces the cost of t without waiting, and removes t from the queue. A cost of 0 ends the turn.
@@ -126,9 +119,7 @@ func (g *Gate) Hold(t *Turn, cost int) {
 }
 
 func (g *Gate) set(t *Turn, cost int) {
-	if t.queued != nil {
-		t.queued.Value.(*waiter).in.Remove(t.queued)
-	}
+	g.queue.Cancel(t.ticket)
 	if age := g.generation - t.generation; age < uint32(len(g.cost)) {
 		g.cost[age] -= int(t.cost)
 	}
@@ -136,28 +127,12 @@ func (g *Gate) set(t *Turn, cost int) {
 	g.cost[0] += cost
 }
 
-// next chooses the client that gets the next turn. At least one client must be waiting.
-func (g *Gate) next() *waiter {
-	if g.queue.Len() == 0 {
-		return g.deferred.Front().Value.(*waiter)
-	}
-	oldest := g.queue.Front().Value.(*waiter)
-	if g.tookNewest = !g.tookNewest && time.Since(oldest.since) >= standingAfter; g.tookNewest {
-		return g.queue.Back().Value.(*waiter)
-	}
-	return oldest
-}
+func (g *Gate) hasRoom() bool { return g.cost[0]+g.cost[1] < g.Limit()<<g.doublings }
 
 // admit wakes clients until the gate is full.
 func (g *Gate) admit() {
-	limit := g.Limit() << g.doublings
-	for g.queue.Len()+g.deferred.Len() > 0 && g.cost[0]+g.cost[1] < limit {
-		w := g.next()
-		g.set(w.turn, w.cost)
-		g.granted++
-		w.wake()
-	}
-	full := g.cost[0]+g.cost[1] >= limit
+	g.queue.Dispatch()
+	full := !g.hasRoom()
 	if full != g.full.Load() {
 		g.full.Store(full)
 	}
