@@ -13,14 +13,14 @@ import (
 	"github.com/cachedserver/cached/server/stats"
 )
 
-// wait is what a blocking command in flight has more than others: it may end unserved, by its
+// blockingCall is the state of a blocking command in flight. It may end unserved, by its
 // timeout, CLIENT UNBLOCK, the loss of rights, or since the node became a replica.
 //
 // On a node that is alone the engine's waiter decides whether a write serves the call or something
 // else ends it first, and the alarm is here. In a cluster both are at the leader of the keys'
 // partition, which is asked to end the call; it answers as it would after the timeout, or the call
 // was served before.
-type wait struct {
+type blockingCall struct {
 	of     *inflight
 	cmd    *command.Command
 	args   [][]byte
@@ -53,10 +53,10 @@ func (s *session) await(l *execContext) {
 	f := s.newBlocking(l.call.Cmd, waiter.Call().Args)
 	f.answers = waiter
 	f.calls = append(f.calls, inflightCall{cmd: l.call.Cmd, muted: s.mutes(l.call.Cmd)})
-	w := f.wait
+	w := f.blocking
 	w.waiter, w.at = waiter, l.call.Now
 	waiter.Attach(f.completed) // before anybody can cancel, or it would be completed twice
-	s.suspend(&f.pending)
+	f.suspend()
 	s.last.Store(w.cmd)
 	if waiter.Till() != 0 {
 		s.srv.blocked.timed.Add(1)
@@ -72,15 +72,13 @@ func (s *session) await(l *execContext) {
 func (s *session) newBlocking(cmd *command.Command, args [][]byte) *inflight {
 	f := newInflight()
 	f.session = s
-	f.wait = &wait{of: f, cmd: cmd, args: args, began: time.Now()}
-	s.set(waiting)
-	s.srv.blocked.n.Add(1)
+	f.blocking = &blockingCall{of: f, cmd: cmd, args: args, began: time.Now()}
 	return f
 }
 
 // arm sets the alarm for what comes first: the end of the wait, or that what it waits
 // for ends.
-func (w *wait) arm(again int64) {
+func (w *blockingCall) arm(again int64) {
 	till := w.waiter.Till()
 	if till == 0 && again == 0 {
 		return
@@ -96,10 +94,10 @@ func (w *wait) arm(again int64) {
 }
 
 // now is the time by the clock that the call began with.
-func (w *wait) now() int64 { return w.at + time.Since(w.began).Milliseconds() }
+func (w *blockingCall) now() int64 { return w.at + time.Since(w.began).Milliseconds() }
 
 // ring is what the alarm does. It may come when the wait is over.
-func (w *wait) ring() {
+func (w *blockingCall) ring() {
 	if till := w.waiter.Till(); till != 0 && till <= w.now() {
 		w.giveUp("")
 	} else if srv := w.of.session.srv; !srv.engine.RunAgain(w.waiter, srv.clock.Millis()) {
@@ -109,7 +107,7 @@ func (w *wait) ring() {
 
 // giveUp ends the wait with the reply of one that found nothing, or with an error. False: it had
 // ended before. Any goroutine may call it.
-func (w *wait) giveUp(err protocol.Error) bool {
+func (w *blockingCall) giveUp(err protocol.Error) bool {
 	if w.waiter == nil {
 		return w.giveUpInCluster(err)
 	}
@@ -121,7 +119,7 @@ func (w *wait) giveUp(err protocol.Error) bool {
 	return true
 }
 
-func (w *wait) giveUpInCluster(err protocol.Error) bool {
+func (w *blockingCall) giveUpInCluster(err protocol.Error) bool {
 	if w.claimed.Swap(true) {
 		return false
 	}
@@ -140,7 +138,7 @@ func (w *wait) giveUpInCluster(err protocol.Error) bool {
 }
 
 // settle puts the reason in the place of the reply, if the wait ended unserved for one.
-func (w *wait) settle(out *protocol.Writer, mark int) (served bool) {
+func (w *blockingCall) settle(out *protocol.Writer, mark int) (served bool) {
 	var nothing protocol.Writer
 	nothing.SetProto(out.Proto())
 	nothing.NullArray()
@@ -160,7 +158,7 @@ func (w *wait) settle(out *protocol.Writer, mark int) (served bool) {
 }
 
 // end takes the wait off the node's list, on the session's thread.
-func (w *wait) end() {
+func (w *blockingCall) end() {
 	s := w.of.session
 	if t := w.alarm.Load(); t != nil {
 		t.Stop()
@@ -168,12 +166,11 @@ func (w *wait) end() {
 	if w.waiter != nil && w.waiter.Till() != 0 {
 		s.srv.blocked.timed.Add(-1)
 	}
-	s.clear(waiting)
 	s.srv.blocked.n.Add(-1)
 }
 
 // account enters a blocking call in the figures, with the time that it waited, as Redis does.
-func (w *wait) account(f *inflight, served, failed bool) {
+func (w *blockingCall) account(f *inflight, served, failed bool) {
 	s := f.session
 	ns, outcome := int64(time.Since(w.began)), outcomeOf(failed)
 	if failed && w.err.Code() == auth.CodeNoPermission {

@@ -14,15 +14,6 @@ import (
 // It delivers the reply of a call that was served. Otherwise it closes without a reply, because a null
 // would report a timeout that has not occurred.
 
-// cancelBlocked cancels the blocking calls of all sessions. session.suspend cancels those that start later.
-func (srv *Server) cancelBlocked() {
-	for _, s := range srv.sessions() {
-		if s.blockedIn() != nil {
-			s.conn.Post(s.cancelBlocking)
-		}
-	}
-}
-
 // claimTime is how long a node continues to serve other commands after its last blocking pop.
 const claimTime = 500 * time.Millisecond
 

@@ -187,7 +187,7 @@ func TestAWaitIsCountedOnce(t *testing.T) {
 
 // TestWhatWasServedIsNotDropped: a leader may have served a call before it is asked to end it.
 func TestWhatWasServedIsNotDropped(t *testing.T) {
-	w := wait{err: protocol.ErrUnblocked}
+	w := blockingCall{err: protocol.ErrUnblocked}
 	for _, proto := range []int{2, 3} {
 		var served, nothing protocol.Writer
 		served.SetProto(proto)

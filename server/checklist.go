@@ -56,7 +56,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 	}
 
 	// Admission and permissions.
-	if srv.admission.joining.Load() && at == fromClient {
+	if srv.joining.Closed() && at == fromClient {
 		if err := s.checkMember(cmd); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 	}
 
 	// The cluster.
-	if srv.splitPause.On() && at == fromClient {
+	if srv.splitPause.Closed() && at == fromClient {
 		if err := s.checkSplit(cmd); err != nil {
 			return err
 		}

@@ -113,8 +113,7 @@ func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]b
 		return nil
 	}
 	s.sendsBatches = s.sendsBatches || isBlockingPop(cmd)
-	s.conn.Park()
-	return errWait
+	return errWait // submit parks the session
 }
 
 // checkQueued has a transaction's commands wait for EXEC.

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // clientMemory is what clients hold together.
@@ -80,8 +81,7 @@ func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args []
 
 // awaitBuffers parks the session briefly, so that the buffers of other clients can shrink.
 func (s *session) awaitBuffers() {
-	s.congested = true
-	s.conn.Park()
+	s.park(forBuffers, nil, stats.Nanotime())
 	s.conn.WakeAfter(s.conn.RetryDelay())
 }
 

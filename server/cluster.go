@@ -32,7 +32,7 @@ func (m *clusterMode) openLog() {
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: func() { m.broker.KeysMoved() },
-		Mirrors: srv.mirrors, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
+		Mirrors: srv.mirrors, Publish: srv.notifyOf, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
 		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
@@ -48,7 +48,7 @@ func (m *clusterMode) openLog() {
 	srv.log, srv.notifier = m.shards, m.broker
 	srv.outages = outage.New(m.shards, &srv.member)
 	m.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
-	srv.admission.begin(srv.clientPatience(admitFor))
+	srv.joining.Close(max(srv.clientPatience(admitFor), time.Nanosecond))
 }
 
 // callTimeout is how long a call may wait for a leader.
@@ -140,7 +140,7 @@ func (srv *Server) Ready() error {
 
 // reachable says why clients should not come although the node has all its replicas.
 func (srv *Server) reachable() error {
-	if srv.Node().Meta().Born() && srv.admission.joining.Load() {
+	if srv.Node().Meta().Born() && srv.joining.Closed() {
 		return errNotInForce
 	}
 	if srv.loads() {

@@ -3,6 +3,7 @@ package server
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -24,7 +25,7 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
-	srv.admission.endWaiting() // as after cluster-write-timeout
+	srv.joining.Close(time.Nanosecond) // as after cluster-write-timeout
 	const why = "CLUSTERDOWN This node is not a member of its cluster yet"
 	for range 2 {
 		if got := string(early.reply().Str); !strings.HasPrefix(got, why) {
@@ -43,11 +44,11 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 
 func TestTransactionAbortsIfItsNodeJoinsHalfway(t *testing.T) {
 	srv := outsider(t)
-	srv.admission.endWaiting()
+	srv.joining.Close(time.Nanosecond)
 	c := dial(t, srv)
 	c.expect("MULTI", "OK")
 	c.text("DECR a")
-	srv.admission.admit()
+	srv.joining.Open()
 	c.expect("INCR b", "QUEUED")
 	if got := c.text("EXEC"); !strings.HasPrefix(got, "EXECABORT") {
 		t.Errorf("EXEC returned %s", got)
@@ -76,7 +77,7 @@ func TestSessionsFromBeforeAreClosedWithTheirRights(t *testing.T) {
 	eve.expect("PING", "PONG")
 	anybody.expect("PING", "PONG")
 
-	srv.admission.admit()
+	srv.joining.Open()
 	adoptUsers(3, map[string]string{"bob": "on >new ~* +@all", "eve": "on >newer ~* +@all"})
 	eve.expect("ACL WHOAMI", "eve") // as in Redis: a password is asked for once
 	adoptUsers(4, map[string]string{"bob": "", "eve": "on >newer ~* +@all"})

@@ -53,7 +53,7 @@ func (w *spanningWait) awaitSignals() {
 	f := s.newBlocking(w.cmd, w.args)
 	f.answers, w.done = w, f.completed
 	f.calls = append(f.calls, inflightCall{cmd: w.cmd, muted: s.mutes(w.cmd)})
-	s.suspend(&f.pending)
+	f.suspend()
 	s.last.Store(w.cmd)
 	w.begin()
 }
@@ -88,7 +88,7 @@ func (w *spanningWait) Wake(several bool) <-chan struct{} {
 	if w.phase != waitIdle {
 		return nil
 	}
-	if w.session.srv.splitPause.On() { // the signals are sent again afterwards
+	if w.session.srv.splitPause.Closed() { // the signals are sent again afterwards
 		if w.again != nil {
 			w.again.Reset(w.wait.Again)
 		}
@@ -107,7 +107,7 @@ func (w *spanningWait) Wake(several bool) <-chan struct{} {
 func (w *spanningWait) expire() {
 	w.mu.Lock()
 	last := w.owed && w.phase == waitIdle
-	if last && w.session.srv.splitPause.On() {
+	if last && w.session.srv.splitPause.Closed() {
 		w.alarm.Reset(busyRetry)
 		w.mu.Unlock()
 		return

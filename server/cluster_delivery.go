@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // deliveryPoll is the interval at which a popDelivery checks its socket.
@@ -26,7 +27,7 @@ type popDelivery struct {
 
 // checksDelivery reports whether the reply of cmd may carry elements to a client that no longer exists.
 func (s *session) checksDelivery(cmd *command.Command) bool {
-	return s.hungUp && isBlockingPop(cmd) && !s.srv.runsInline
+	return s.wait.hungUp && isBlockingPop(cmd) && !s.srv.runsInline
 }
 
 // awaitDelivery suspends the session. It returns reply, which the caller must then write.
@@ -35,7 +36,8 @@ func (s *session) awaitDelivery(cmd *command.Command, args [][]byte, reply []byt
 	r.session, r.work = s, r
 	r.popped.Raw(reply)
 	_, r.wasReset = s.conn.Delivery()
-	s.suspend(&r.pending)
+	s.wait.call.Store(&r.pending)
+	s.park(forDelivery, nil, stats.Nanotime())
 	s.conn.Post(r.poll)
 	return reply
 }

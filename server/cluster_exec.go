@@ -33,7 +33,7 @@ func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Comma
 		l.begun.add(inflightCall{cmd: q.cmd, muted: muted}, q.args)
 	}
 	srv.dropTransaction(s.tx.Swap(nil))
-	s.conn.Park() // what follows waits, as behind any EXEC
+	l.begun.seal() // what follows waits, as behind any EXEC
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // A session collects the scripts and transactions that arrive together, and the data commands among them, in one
@@ -195,8 +196,7 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 	if joins {
 		return nil
 	}
-	s.conn.Park()
-	return errWait
+	return errWait // submit parks the session
 }
 
 // fits reports whether a command can be the next step.
@@ -257,7 +257,7 @@ func (p *pipeline) submit(l *execContext) {
 	w.exec.begin(s.session, &w.out, l.call.Now)
 	w.pipeline = p
 	s.holdPushes(true)
-	s.conn.Park()
+	s.park(forWorker, nil, stats.Nanotime())
 	w.start(s.srv.scripts.OrderedWorkers())
 	w.cost += len(p.steps) * workerCost / 4 // the steps share a goroutine and a commit
 }

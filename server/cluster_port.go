@@ -40,7 +40,10 @@ func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
 // Serve runs the commands that arrived, or refuses those behind one that was refused.
 func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
-	if s.redirecting == redirectSoon && s.pending.Load() == nil {
+	if s.redirecting == redirectSoon {
+		if !s.tryResume() {
+			return 0
+		}
 		s.endRedirectPause(len(in) <= onePiece && !c.ProbeUnread())
 	}
 	used = d.connHandler.Serve(c, in)

@@ -18,7 +18,7 @@ import (
 func (m *clusterMode) putBack(db int, cmd *command.Command, args [][]byte, reply *protocol.Writer) {
 	switch call := undoOf(cmd, args, reply.Drain()); {
 	case call == nil:
-	case m.srv.splitPause.On(): // an event loop must not wait for the split
+	case m.srv.splitPause.Closed(): // an event loop must not wait for the split
 		m.shards.Go(func() { m.submitUndo(db, call) })
 	default:
 		m.submitUndo(db, call)

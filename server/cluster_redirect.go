@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // Some Redis Cluster clients keep using a dead master until another node replies MOVED. After a leader
@@ -49,8 +51,9 @@ func (s clusterSession) mustRedirect() bool {
 		return false
 	}
 	s.redirecting = redirectSoon
-	s.conn.Park()
-	s.cluster.pauseRedirect(s.conn.Wake)
+	ticket := admit.NewTicket(s.wake)
+	s.park(forRedirect, ticket, stats.Nanotime())
+	s.cluster.pauseRedirect(ticket.Grant)
 	return true
 }
 

@@ -32,7 +32,7 @@ func (m splitter) Pause(ctx context.Context) error {
 	if node := m.srv.Node(); node != nil {
 		timeout += node.Meta().Colocation.Timeout
 	}
-	m.srv.splitPause.Begin(timeout)
+	m.srv.splitPause.Close(timeout)
 	m.wakeups.Suspend()
 	var busy []*draining
 	for _, s := range m.srv.sessions() { // later sessions see the pause
@@ -74,7 +74,7 @@ func (m splitter) SetUnsplit(unsplit bool) error  { return m.shards.SetUnsplit(u
 
 func (m splitter) Resume() {
 	m.shards.Unseal()
-	m.srv.splitPause.End()
+	m.srv.splitPause.Open()
 	m.wakeups.Resume()
 }
 
@@ -83,36 +83,25 @@ func (s *session) checkSplit(cmd *command.Command) error {
 	if !s.usesKeys(cmd) && (cmd.Is(command.Loading) || s.srv.locals[cmd.ID()].early) {
 		return nil
 	}
-	if !s.srv.splitPause.Add(heldSession{s}) {
-		return errSplitting
-	}
-	// The command still runs if the client hangs up, unless it would take an element for nobody.
-	s.congested = !cmd.Is(command.Blocking) || s.inMulti()
-	s.conn.Park()
-	return errWait
+	return s.awaitBarrier(forLayout, s.srv.splitPause.Wait(s.wake), cmd)
 }
 
 func (s *session) usesKeys(cmd *command.Command) bool {
 	return cmd.HasKeys() || cmd.Is(command.AllKeys) || runsScript(cmd) || s.srv.locals[cmd.ID()].exec
 }
 
-// heldSession implements pause.Waiter.
-type heldSession struct{ s *session }
-
-func (h heldSession) Resume() { h.s.conn.Wake() }
-
 // drain withdraws the session's blocking call, and reports whether no command on keys is in progress.
 // It runs on the session's thread.
 func (s clusterSession) drain() (idle bool) {
-	p := s.pending.Load()
+	p := s.wait.call.Load()
 	if p == nil {
 		return true
 	}
-	if p.wait != nil {
-		if w, spans := p.wait.of.answers.(*spanningWait); spans { // it makes no attempt during the pause
+	if p.blocking != nil {
+		if w, spans := p.blocking.of.answers.(*spanningWait); spans { // it makes no attempt during the pause
 			return w.Idle()
 		}
-		return s.withdraw(p.wait)
+		return s.withdraw(p.blocking)
 	}
 	w, onWorker := p.work.(*workerCall)
 	return onWorker && w.pipeline == nil && !s.usesKeys(s.last.Load())

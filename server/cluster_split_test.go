@@ -131,7 +131,7 @@ func (g *splitCluster) abortSplit() {
 	}
 	other.expect("PING; CLIENT UNBLOCK "+id+" ERROR", "PONG; 1")
 	unblocked.expectReplies("UNBLOCKED")
-	if !g.servers[1].splitPause.On() {
+	if !g.servers[1].splitPause.Closed() {
 		g.t.Error("CLIENT UNBLOCK did not take effect during the pause")
 	}
 	admin.expectReplies("ERR")

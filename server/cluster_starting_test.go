@@ -32,7 +32,7 @@ func TestEarlyCommandsNeedNoPartitions(t *testing.T) {
 		defer v.close()
 		time.Sleep(time.Second)
 		srv, c := v.servers[0], v.clients[0]
-		srv.admission.endWaiting()
+		srv.joining.Close(time.Nanosecond)
 		for _, cmd := range srv.table.All() {
 			if !srv.locals[cmd.ID()].early || cmd.Group == "connection" || cmd.Name == "SHUTDOWN" {
 				continue

@@ -4,8 +4,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/pause"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // busyRetry is the interval at which a withdrawn call is repeated while a slow script holds the partition.
@@ -14,24 +15,24 @@ const busyRetry = 100 * time.Millisecond
 // withdrawal is a blocking call that was cancelled for a split. Unless it was served first, it is dispatched again
 // afterwards, because its keys may then be in several partitions. The session's thread owns it.
 type withdrawal struct {
-	session clusterSession
-	wait    *wait
-	calls   engine.Inflight
+	session  clusterSession
+	blocking *blockingCall
+	calls    engine.Inflight
 
 	cancelled bool // otherwise this is the repeated call, and a null reply is its timeout
 	suspended bool // the leader has answered, and the call waits to be repeated
 }
 
 // withdrawalOf returns the withdrawal of w, and creates it if necessary. It returns nil if w spans partitions.
-func (s clusterSession) withdrawalOf(w *wait) *withdrawal {
+func (s clusterSession) withdrawalOf(w *blockingCall) *withdrawal {
 	if calls, ok := w.of.answers.(engine.Inflight); ok && w.withdrawal == nil {
-		w.withdrawal = &withdrawal{session: s, wait: w, calls: calls}
+		w.withdrawal = &withdrawal{session: s, blocking: w, calls: calls}
 	}
 	return w.withdrawal
 }
 
 // withdraw cancels a blocking call, and reports whether the leader has confirmed that.
-func (s clusterSession) withdraw(w *wait) bool {
+func (s clusterSession) withdraw(w *blockingCall) bool {
 	x := s.withdrawalOf(w)
 	if x != nil && !x.cancelled {
 		x.cancelled = true
@@ -42,16 +43,16 @@ func (s clusterSession) withdraw(w *wait) bool {
 
 // suspend is called with the call's answer, and reports whether the call will be repeated instead. x may be nil.
 func (x *withdrawal) suspend() bool {
-	if x == nil || x.wait.givenUp {
+	if x == nil || x.blocking.givenUp {
 		return false
 	}
 	switch args, busy := x.session.cluster.shards.Unserved(x.calls); {
 	case args == nil:
 		return false
 	case busy: // the client would not have noticed the script if it had stayed blocked
-		time.AfterFunc(busyRetry, pause.Waiter(x).Resume) // the interface avoids an initialization cycle
+		x.repeatAfter(admit.NewTicket(x.wake).WithTimeout(busyRetry))
 	case x.cancelled:
-		x.session.srv.splitPause.AddUntilEnd(x)
+		x.repeatAfter(x.session.srv.splitPause.WaitUntilOpen(x.wake))
 	default:
 		return false
 	}
@@ -59,19 +60,31 @@ func (x *withdrawal) suspend() bool {
 	return true
 }
 
-// Resume implements pause.Waiter.
-func (x *withdrawal) Resume() { x.session.conn.Post(x.repeat) }
+// repeatAfter gives the session's wait a ticket, so that the end of the wait also cancels the repetition.
+func (x *withdrawal) repeatAfter(ticket *admit.Ticket) {
+	x.session.park(forBlocked, ticket, stats.Nanotime())
+}
+
+func (x *withdrawal) wake(state admit.State) {
+	if state != admit.Cancelled {
+		x.session.conn.Post(x.repeat)
+	}
+}
 
 func (x *withdrawal) repeat(c *network.Conn) {
-	s, w := x.session, x.wait
-	if s.srv.splitPause.On() { // another attempt has begun
-		s.srv.splitPause.AddUntilEnd(x)
+	s, w := x.session, x.blocking
+	if s.blockedIn() != w {
+		return
+	}
+	if s.srv.splitPause.Closed() { // another attempt has begun
+		x.repeatAfter(s.srv.splitPause.WaitUntilOpen(x.wake))
 		return
 	}
 	if w.claimed.Swap(true) { // giveUp writes the reply
 		return
 	}
-	s.pending.Store(nil)
+	s.wait.call.Store(nil)
+	s.resume(stats.Nanotime())
 	w.end()
 	if w.of.calls[0].muted {
 		s.settings.MuteAgain()
@@ -93,8 +106,7 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	}
 	if next := s.blockedIn(); next != nil {
 		s.withdrawalOf(next)
-	} else if s.pending.Load() == nil {
+	} else if s.wait.call.Load() == nil {
 		s.reservation.Release()
-		c.Unpark()
 	}
 }

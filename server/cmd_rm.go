@@ -132,7 +132,7 @@ func unlinkBatches(keys []protocol.Reply) (batches [][][]byte) {
 // runNested runs a data command as a part of the command on the session's worker, and waits for its
 // reply. It skips the pre-command checks.
 func (s *session) runNested(cmd *command.Command, args [][]byte) (protocol.Reply, error) {
-	l := s.pending.Load().work.(*workerCall).exec
+	l := s.wait.call.Load().work.(*workerCall).exec
 	c := &l.call
 	outerCmd, outerArgs, outerOut := c.Cmd, c.Args, c.Out
 	var out protocol.Writer

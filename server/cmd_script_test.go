@@ -73,7 +73,7 @@ func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 	two.expect(loop+other+" 1000", "1001") // on another worker
 	three.send("GET " + mine)
 	eventually(t, "who needs its key waits", func() bool {
-		return srv.scripts.Suspended() == 1
+		return srv.waits.read()["script"].Waiting == 1
 	})
 	two.expect(loop+other+" 1000", "2001", "SCRIPT KILL", "OK")
 	if r := one.reply(); !strings.Contains(string(r.Str), "killed") {

@@ -55,7 +55,7 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 		l.call.Later = false
 		return
 	}
-	if s.pending.Load() != nil {
+	if s.wait.call.Load() != nil {
 		return // it was put aside
 	}
 	if s.srv.monitors.Active() {
@@ -103,7 +103,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		attempt.OnShortage = command.Unwind
 	}
 	if cmd.Is(command.Write) {
-		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.runsInline
+		c.Brief = cmd.Growth != nil && s.wait.call.Load() == nil && s.srv.runsInline
 		if done = s.srv.log.Propose(c); attempt.Unwound() {
 			s.retryWithMemory(c)
 		}
@@ -113,7 +113,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		c.Brief, attempt.OnShortage = false, command.Overdraw
 		return done
 	}
-	c.Brief = s.pending.Load() == nil && s.srv.runsInline
+	c.Brief = s.wait.call.Load() == nil && s.srv.runsInline
 	if done = s.srv.log.Read(c); attempt.Unwound() {
 		s.retryWithMemory(c)
 	}

@@ -48,7 +48,7 @@ type inflightCall struct {
 
 // inflights are used again, but for those with a wait: whoever could end that may look at it once
 // more.
-var inflights = sync.Pool{New: func() any { return newInflight() }}
+var inflights sync.Pool
 
 func newInflight() *inflight {
 	f := new(inflight)
@@ -61,7 +61,7 @@ func newInflight() *inflight {
 
 // release gives back one whose calls are answered.
 func (f *inflight) release() {
-	if f.wait != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept || cap(f.args) > argBytesKept {
+	if f.blocking != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept || cap(f.args) > argBytesKept {
 		return
 	}
 	clear(f.calls)
@@ -118,8 +118,33 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	if cmd.Is(command.Read) {
 		l.begun.reads++
 	}
-	if l.begun.wait != nil || s.window.full(l.begun.reads, s.srv.ks.MaxMemory()) {
-		s.conn.Park() // what follows waits, too
+	if l.begun.blocking != nil || s.window.full(l.begun.reads, s.srv.ks.MaxMemory()) {
+		l.begun.seal()
+	}
+}
+
+// seal parks the session for the calls, so that no further command joins them.
+func (f *inflight) seal() {
+	reason := forReplication
+	if f.blocking != nil {
+		reason = forBlocked
+	}
+	if s := f.session; s.wait.reason() != reason {
+		f.began = stats.Nanotime()
+		s.park(reason, nil, f.began)
+	}
+}
+
+// suspend makes the calls the session's pending operation.
+func (f *inflight) suspend() {
+	s := f.session
+	s.wait.call.Store(&f.pending)
+	if f.seal(); f.blocking == nil {
+		return
+	}
+	s.srv.blocked.n.Add(1)
+	if s.wait.hungUp || s.is(closing) || s.srv.isClosing() {
+		s.conn.Post(s.cancelBlocking)
 	}
 }
 
@@ -127,7 +152,9 @@ func (s *session) beginInflight(cmd *command.Command, args [][]byte) (f *infligh
 	if cmd.Is(command.Blocking) {
 		return s.newBlocking(cmd, copyArgs(args))
 	}
-	f = inflights.Get().(*inflight)
+	if f, _ = inflights.Get().(*inflight); f == nil {
+		f = newInflight()
+	}
 	f.session = s
 	return f
 }
@@ -150,8 +177,8 @@ func (s *session) submit(l *execContext) {
 	f, calls := l.begun, l.collects
 	f.answers = calls
 	l.begun, l.collects, l.call.Inflight = nil, nil, nil
-	f.began, f.cost = stats.Nanotime(), len(f.calls)*commandCost+f.reads*int(min(s.window.meanReply, maxTurnCost))
-	s.suspend(&f.pending)
+	f.cost = len(f.calls)*commandCost + f.reads*int(min(s.window.meanReply, maxTurnCost))
+	f.suspend()
 	calls.Submit(f.completed)
 }
 
@@ -166,14 +193,14 @@ func (f *inflight) abandon() {
 // reply writes the replies in order.
 func (f *inflight) reply(c *network.Conn) {
 	s, out := f.session, c.Out()
-	f.shard, f.waited = s.srv.statsOf(c), stats.Nanotime()-f.began
+	f.shard, f.waited = s.srv.statsOf(c), s.wait.since-f.began
 	f.answers.Complete(out, f.each)
 	s.window.observe(f.reads, f.readBytes)
-	if f.wait != nil && f.wait.err == errNowReplica || s.is(closing) {
+	if f.blocking != nil && f.blocking.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
 	}
-	if f.wait != nil {
-		s.repeatPushes(f.wait)
+	if f.blocking != nil {
+		s.repeatPushes(f.blocking)
 	}
 	if len(f.noted) > 0 {
 		s.srv.notifier.Check(f.noted)
@@ -187,7 +214,7 @@ func (f *inflight) reply(c *network.Conn) {
 // account enters a call in the figures, whose reply was written from mark on.
 func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	t := &f.calls[i]
-	served := f.wait == nil || f.wait.settle(out, mark)
+	served := f.blocking == nil || f.blocking.settle(out, mark)
 	if f.session.srv.locals[t.cmd.ID()].exec {
 		wrapInExecAbort(out, mark)
 	}
@@ -196,8 +223,8 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	if failed {
 		f.session.srv.stats.Errors.Add(codeOf(reply))
 	}
-	if f.wait != nil {
-		f.wait.account(f, served, failed)
+	if f.blocking != nil {
+		f.blocking.account(f, served, failed)
 	} else {
 		f.shard.RecordWaited(figureOf(t.cmd), t.ns, f.waited, outcomeOf(failed))
 		// The calls share the wait, or one delay would put a whole pipeline into the slow log.

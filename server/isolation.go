@@ -47,7 +47,7 @@ func (s *session) closeForIsolation(c *network.Conn) {
 	// A new connection that has only logged in may be an operator's.
 	loggingIn := (last == nil || last.Group == "connection") && !s.subscribed() && time.Since(c.Opened()) < s.srv.isolation.Duration()
 	readsLocalPrefix := s.srv.ks.Leveled() && last != nil && last.Is(command.Read)
-	switch p := s.pending.Load(); {
+	switch p := s.wait.call.Load(); {
 	case !s.srv.isolation.Active(), administers(last), configures(last):
 	case p != nil && p.blocks():
 		c.Kill(errClosedIsolated)

@@ -65,8 +65,7 @@ func (s *session) admitLong(long *longCommand) bool {
 		long.refuse(errWriteCannotFit(size, max(most, 0)))
 	default:
 		long.delayed = true
-		s.conn.Park()
-		time.AfterFunc(deletionLag, s.conn.Wake)
+		s.parkFor(forMemory, deletionLag)
 	}
 	return long.fitting == size
 }

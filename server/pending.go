@@ -1,23 +1,26 @@
 package server
 
-import "github.com/cachedserver/cached/server/network"
+import (
+	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/stats"
+)
 
 // pending is what a session has begun and not answered yet: calls in flight (inflight.go), one of
 // which may block (blocking.go), or a command on a worker (workercall.go). A session has one at a
 // time, and reads no command until that is over.
 //
-// The session's thread owns it: it alone changes session.pending and writes the reply. Whoever
+// The session's thread owns it: it alone changes wait.call and writes the reply. Whoever
 // completes the call, on any goroutine, posts finish to that thread. What else may end it:
 //
 //	the connection fails       its session closes and abandons the call: nobody gets the reply
 //	a shutdown, a half-close   cancel a wait, and the session waits for the answer (blocking_cancel.go)
 //	a leader is lost           the log asks the next one, or answers that the outcome is unknown
-//	a timeout, CLIENT UNBLOCK  end a wait, as do REPLICAOF and the loss of rights (wait.giveUp)
+//	a timeout, CLIENT UNBLOCK  end a wait, as do REPLICAOF and the loss of rights (blockingCall.giveUp)
 type pending struct {
-	session *session
-	work    pendingWork
-	wait    *wait // of a blocking command; nil: nobody ends it early
-	cost    int   // in the throttle; 0 if the call only waits
+	session  *session
+	work     pendingWork
+	blocking *blockingCall // of a blocking command; nil: nobody ends it early
+	cost     int           // in the throttle; 0 if the call only waits
 }
 
 // pendingWork is where the call runs.
@@ -29,65 +32,59 @@ type pendingWork interface {
 	abandon()
 }
 
-// suspend has the session wait for a call.
-func (s *session) suspend(p *pending) {
-	s.pending.Store(p)
-	s.conn.Park()
-	if p.wait != nil && (s.hungUp || s.is(closing) || s.srv.isClosing()) {
-		s.conn.Post(s.cancelBlocking)
-	}
-}
-
 // finish has the replies take their place behind those before them, and the rest of the pipeline
 // go on, unless the call has only moved: from a worker to those that block.
 func (p *pending) finish(c *network.Conn) {
-	if p.wait != nil && p.wait.withdrawal.suspend() {
+	if p.blocking != nil && p.blocking.withdrawal.suspend() {
 		return
 	}
 	s := p.session
-	s.pending.Store(nil)
+	s.wait.call.Store(nil)
+	s.resume(stats.Nanotime())
 	s.reservation.Release()
-	if p.wait != nil {
-		p.wait.end()
+	if p.blocking != nil {
+		p.blocking.end()
 	}
 	mark := c.Out().Mark()
 	p.work.reply(c)
 	s.checkIsolatedReply(mark)
 	s.handOverReplies(c.Out(), mark)
-	if !s.turn.active || s.pending.Load() != nil { // otherwise Serve continues the turn
+	if !s.turn.active || s.wait.call.Load() != nil { // otherwise Serve continues the turn
 		s.releaseTurn()
 	}
-	if s.pending.Load() == nil {
+	if s.wait.call.Load() == nil {
 		s.acknowledgeWrites()
-		c.Unpark()
 	}
 }
 
 // blocks tells whether the call is of a command that waits for something to take.
 func (p *pending) blocks() bool {
 	w, worker := p.work.(*workerCall)
-	return p.wait != nil || worker && w.blocks
+	return p.blocking != nil || worker && w.blocks
 }
 
 // abandon is called when the session closes.
-func (p *pending) abandon() {
+func (p *pending) abandon(err error) {
+	if r, ok := p.work.(*popDelivery); ok {
+		r.closed(err)
+	}
 	p.work.abandon()
-	if p.wait != nil {
-		p.wait.end()
+	if p.blocking != nil {
+		p.blocking.end()
 	}
 }
 
 // blockedIn is the blocking command that the session waits in; nil: none. Any goroutine may ask.
-func (s *session) blockedIn() *wait {
-	if p := s.pending.Load(); p != nil {
-		return p.wait
+func (s *session) blockedIn() *blockingCall {
+	if p := s.wait.call.Load(); p != nil {
+		return p.blocking
 	}
 	return nil
 }
 
 // onWorker tells whether the session's command runs on a worker, which may wait.
 func (s *session) onWorker() bool {
-	p := s.pending.Load()
+	p := s.wait.call.Load()
 	if p == nil {
 		return false
 	}

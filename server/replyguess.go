@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // A request that cannot be deferred once it has started takes its reply turn in advance, for a guessed size.
@@ -96,17 +97,9 @@ func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]
 		if r.guess = size; s.tryReplyTurn(size) {
 			return nil
 		}
-		r.parked = true
-		s.requestReplyTurn(size, func(bool) { s.conn.Wake() })
+		s.park(forReply, s.requestReplyTurn(size, func(bool) { s.conn.Wake() }), stats.Nanotime())
 	}
-	s.conn.Park()
 	return errWait
-}
-
-// awaitsReplyTurn reports whether a session that checkReplyTurn has parked must stay parked.
-func (s *session) awaitsReplyTurn() bool {
-	s.reply.parked = s.reply.turn.Load().Waiting()
-	return s.reply.parked
 }
 
 // postponed is checkReplyTurn for a standalone script on a worker, which may have waited for its stripes behind
@@ -116,7 +109,7 @@ func (h *scriptHost) postponed() bool {
 	if !s.needsReplyTurn() || s.execTx != nil || !s.onWorker() {
 		return false
 	}
-	w := s.pending.Load().work.(*workerCall)
+	w := s.wait.call.Load().work.(*workerCall)
 	if w.script == nil {
 		return false
 	}

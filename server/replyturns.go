@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -22,7 +23,6 @@ type replyState struct {
 
 	guess        int64 // size of the turn if it was taken for a guess, or 0
 	guessedWrong bool  // a guess was followed by a short reply, and by no large reply since
-	parked       bool  // a request waits in the input buffer
 }
 
 // expectedDecay is the share by which each request lowers replyState.expected.
@@ -37,6 +37,12 @@ func (r *replyState) setTurn(t *reserve.ReplyTurn) {
 	if r.turn.Swap(t).Release(); r.closed.Load() {
 		t.Release()
 	}
+}
+
+// close releases the turn, and any turn that a worker takes later.
+func (r *replyState) close() {
+	r.closed.Store(true)
+	r.turn.Load().Release()
 }
 
 // recipient is a session as a command.Recipient.
@@ -71,7 +77,7 @@ func (s *session) tryReplyTurn(bytes int64) (ok bool) {
 	return ok
 }
 
-func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) {
+func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) *admit.Ticket {
 	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
 	s.reply.setTurn(t)
 	if granted := wake; s.blockedIn() != nil {
@@ -80,7 +86,8 @@ func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) {
 			granted(ok)
 		}
 	}
-	if t.Request(wake); s.reply.closed.Load() {
+	ticket := t.Request(wake)
+	if s.reply.closed.Load() {
 		t.Release()
 	} else if !s.srv.runsInline && t.Waiting() { // a waiting request is not work in flight
 		s.conn.Post(func(*network.Conn) {
@@ -89,6 +96,7 @@ func (s *session) requestReplyTurn(bytes int64, wake func(granted bool)) {
 			}
 		})
 	}
+	return ticket
 }
 
 // needsReplyTurn reports whether a large reply must not be built now.
@@ -137,8 +145,8 @@ func (s *session) handOverReplies(out *protocol.Writer, mark int) {
 	if sending == nil && r.turn.Load() == nil && !r.bypassed.Load() {
 		return
 	}
-	over := s.pending.Load() == nil || s.blockedIn() != nil && r.guess > 0
-	if over && !r.parked && s.turn.queuedAt == 0 && !s.reservation.Waiting() {
+	over := s.wait.call.Load() == nil || s.blockedIn() != nil && r.guess > 0
+	if over && !s.wait.rule().keepsReplyTurn {
 		r.bypassed.Store(false)
 		r.guess, r.guessedWrong = 0, out.SizeSince(mark) <= reserve.ShortReply && (r.guess > 0 || r.guessedWrong)
 		r.setTurn(nil)

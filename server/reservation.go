@@ -6,7 +6,10 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -33,11 +36,20 @@ func (s *session) reserve(bytes, size int64) bool {
 
 func (s *session) request(need reserve.Need) (granted bool) {
 	need.Patient = true
-	if !s.reservation.Waiting() && s.reservation.Request(need, s.conn.Wake) {
+	if !s.reservation.Waiting() && s.reservation.Request(need, s.memoryGranted) {
 		return true
 	}
-	s.conn.Park()
+	s.park(forMemory, admit.NewTicket(s.wake), stats.Nanotime())
 	return false
+}
+
+// memoryGranted grants the ticket of request, which is allocated only if the request has to wait.
+func (s *session) memoryGranted() {
+	s.conn.Post(func(*network.Conn) {
+		if s.wait.reason() == forMemory && !s.reservation.Waiting() {
+			s.wait.ticket.Grant()
+		}
+	})
 }
 
 // mayReceive reports whether the session may read the rest of the incomplete request in text.
@@ -214,7 +226,7 @@ func (s *session) retryWithMemory(c *engine.Call) {
 
 // dispatched releases the reservation if the request has been answered. Otherwise pending.finish does.
 func (s *session) dispatched(l *execContext) {
-	if s.reservation.Held() && l.begun == nil && s.pending.Load() == nil && !s.inMulti() {
+	if s.reservation.Held() && l.begun == nil && s.wait.call.Load() == nil && !s.inMulti() {
 		s.reservation.Release()
 	}
 }

@@ -6,13 +6,14 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // checkScripts defers a command that may need a stripe which a script on a worker has reserved.
 func (s *session) checkScripts(cmd *command.Command, args [][]byte) error {
-	parked, err := s.srv.scripts.Admit(scriptClient{s}, cmd, args)
-	if parked {
-		return errWait
+	ticket, err := s.srv.scripts.Admit(scriptClient{s}, cmd, args)
+	if ticket != nil {
+		return s.awaitBarrier(forScript, ticket, cmd)
 	}
 	return err
 }
@@ -41,7 +42,7 @@ func (s *session) runScripts(w *workerCall, l *execContext) {
 		l.call.DB.Select(int(s.db.Load())) // an EXEC with scripts may have changed it
 		return
 	}
-	s.conn.Park()
+	s.park(forWorker, nil, stats.Nanotime())
 }
 
 // overSoon waits for the command a little. The loop takes no stripe meanwhile, so its

@@ -79,7 +79,7 @@ func (s *session) awaitsHandshake(args [][]byte, rest []byte) bool {
 func (s *session) abandonHandshake(c *network.Conn) {
 	if s.viaSentinel.phase == handshakeHeld {
 		s.viaSentinel.phase = handshakeUnclear
-		c.Park() // Wake affects only a parked connection
+		s.park(s.wait.reason(), s.wait.ticket, s.wait.since) // Wake affects only a parked connection
 		c.Wake()
 	}
 }

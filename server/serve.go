@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // connHandler is one listener's use of its connections: network calls it, and it calls
@@ -17,9 +18,7 @@ func (d connHandler) Opened(c *network.Conn) (any, []byte) {
 // Serve runs the commands that arrived.
 func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
-	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() || s.turn.queuedAt != 0 && !s.beginTurn() ||
-		s.reply.parked && s.awaitsReplyTurn() {
-		c.Park() // woken for something else: its call is not over
+	if s.wait.reason() != notWaiting && !s.tryResume() {
 		return 0
 	}
 	s.strictOrder = d.srv.strictOrder.Load()
@@ -38,7 +37,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 		c.SkipCommit()
 	}
 	s.submit(l)
-	if s.held.Load() != nil && (s.pending.Load() == nil || s.blockedIn() != nil) {
+	if s.held.Load() != nil && (s.wait.call.Load() == nil || s.blockedIn() != nil) {
 		s.releasePushes(c.Out())
 	}
 	s.handOverReplies(c.Out(), mark)
@@ -55,19 +54,11 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	return used
 }
 
-// HungUp keeps a connection whose command is running, because its reply is on the way. It cancels a blocking command.
+// HungUp applies the hang-up rule of the session's wait.
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
-	s.hungUp = true
-	s.cancelBlocking(c)
-	if s.turn.queuedAt != 0 {
-		return s.deferTurn()
-	}
-	if s.congested {
-		return true
-	}
-	return s.pending.Load() != nil || s.reservation.Held() || s.reply.parked ||
-		s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
+	s.wait.hungUp = true
+	return s.interrupt(s.wait.rule().hangUp)
 }
 
 // AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.
@@ -99,7 +90,6 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 
 // serveShort is serve until a command has a long argument that is still to come.
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
-	s.congested = false
 	for used < len(in) && s.conn.More() {
 		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
 		if l.pipeline != nil && (err != nil || c.size == 0) { // it is read again after the batch
@@ -184,13 +174,9 @@ func (s *session) close(err error) {
 	if s.is(monitoring) {
 		s.srv.monitors.Remove(s.conn)
 	}
-	s.srv.pauses.Remove(pausedSession{s})
-	s.srv.splitPause.Remove(heldSession{s})
-	s.srv.admission.remove(s)
+	s.resume(stats.Nanotime())
 	s.releaseTurn()
-	s.reply.closed.Store(true)
-	s.reply.turn.Load().Release()
-	s.srv.scripts.Forget(scriptClient{s})
+	s.reply.close()
 	s.detach()
 	s.redirects.Load().flush(s)
 	if !s.onWorker() { // otherwise the worker still uses the memory
@@ -203,10 +189,7 @@ func (s *session) close(err error) {
 	if r := s.replica.Load(); r != nil {
 		r.Left()
 	}
-	if p := s.pending.Load(); p != nil {
-		if r, ok := p.work.(*popDelivery); ok {
-			r.closed(err)
-		}
-		p.abandon()
+	if p := s.wait.call.Load(); p != nil {
+		p.abandon(err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/advisor"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/backupsource"
@@ -120,9 +121,10 @@ type Server struct {
 	scriptHosts sync.Pool     // of *scriptHost
 	blocked     blockedCount  // sessions in blocking commands
 	pauses      pause.Gate    // sessions suspended by CLIENT PAUSE
-	splitPause  pause.Hold    // see cluster_split.go
-	admission   admission     // sessions that wait until the node has joined its cluster
+	splitPause  admit.Barrier // see cluster_split.go
+	joining     admit.Barrier // see cluster_admission.go
 	throttle    throttle.Gate // sessions that wait because too much work is in flight
+	waits       waitMeters
 
 	// Messages to clients.
 	pubsub   *pubsub.Hub
@@ -299,9 +301,8 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.backups.Close()
 	srv.master.Close()
 	srv.pauses.End()
-	srv.admission.endWaiting()
 	srv.net.StopListening()
-	srv.cancelBlocked()
+	srv.interruptWaits()
 	srv.awaitClaims()
 	srv.stale.Close()
 	err := srv.closeClients(ctx) // clients add jobs for the workers until it returns

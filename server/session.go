@@ -27,7 +27,6 @@ type session struct {
 	conn        *network.Conn
 	parser      protocol.Parser
 	long        atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
-	pending     atomic.Pointer[pending]           // the call that it waits for; nil while it reads commands
 	tx          atomic.Pointer[transaction]       // what WATCH and MULTI began
 	subs        atomic.Pointer[pubsub.Subscriber] // the channels it listens to
 	tracker     atomic.Pointer[tracking.Tracker]  // how it caches
@@ -41,6 +40,7 @@ type session struct {
 	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
 	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
 	reservation reserve.Reservation               // the temporary memory of its current request
+	wait        wait
 	turn        turn
 	reply       replyState
 	writes      ownWrites
@@ -55,8 +55,6 @@ type session struct {
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
-	congested    bool  // see awaitBuffers
-	hungUp       bool  // the client has closed its sending side
 	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
 	sendsBatches bool  // it has sent a script, a transaction or a pipelined pop to a cluster
@@ -93,10 +91,8 @@ const (
 	authenticated uint32 = 1 << iota
 	monitoring
 	unixSocket
-	waiting  // suspended by CLIENT PAUSE or in a blocking command
 	closing  // nothing more is read; closed when replies are out
 	reported // the audit log has told that it sends commands and has not logged in
-	slowed   // suspended before a password is looked at, or just woken from it
 
 	failedCutOff // a command has failed while the node was cut off
 )
@@ -123,6 +119,7 @@ func (s *session) rename(change func(*identity)) {
 func (srv *Server) newSession(c *network.Conn) *session {
 	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
 	s.reservation.Init(srv.ks.Reservations())
+	s.wait.shard = uint8(c.Loop() % len(srv.waits))
 	s.identity.Store(srv.nobody)
 	s.switchTo(unixSocket, c.Unix())
 	s.resetState()

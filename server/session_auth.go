@@ -1,8 +1,6 @@
 package server
 
 import (
-	"time"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
@@ -63,8 +61,8 @@ func (s *session) loginByCertificate() {
 
 // checkLoginDelay suspends a session that sends a password while failed logins are being throttled.
 func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
-	if s.is(slowed) { // it has already waited
-		s.clear(slowed)
+	if s.wait.ended == forLogin { // it has already waited
+		s.wait.ended = notWaiting
 		return nil
 	}
 	user, password, given := credentialsOf(cmd, args)
@@ -75,9 +73,7 @@ func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
 	if delay == 0 {
 		return nil
 	}
-	s.set(slowed)
-	s.conn.Park()
-	time.AfterFunc(delay, s.conn.Wake)
+	s.parkFor(forLogin, delay)
 	return errWait
 }
 

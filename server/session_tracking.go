@@ -96,7 +96,7 @@ func (s *session) orderPushes(cmd *command.Command) {
 
 // repeatPushes invalidates the keys of a blocking read again if an invalidation may have overtaken its reply.
 // Invalidations are not held while a client blocks, because it may block forever.
-func (s *session) repeatPushes(w *wait) {
+func (s *session) repeatPushes(w *blockingCall) {
 	s.holdRedirects()
 	if t := s.tracker.Load(); t != nil && cacheable(w.cmd) && t.ClearNotified() {
 		s.holdPushes(false)

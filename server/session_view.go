@@ -39,7 +39,7 @@ func (c clientConn) Describe() clients.Description {
 		Created: s.created, LastActive: conn.LastActive(),
 		Name: who.name, LibName: who.libName, LibVersion: who.libVer, User: who.user,
 		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
-		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.is(waiting), Closing: s.is(closing),
+		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
 		Unix: s.is(unixSocket), OnClusterPort: s.onClusterPort, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
 		Queued: int(s.queueLen()),
 		Input:  conn.InputSize(), InputFree: conn.InputFree(),

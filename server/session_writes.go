@@ -68,7 +68,7 @@ func (s *session) acknowledgeWrites() {
 
 // forgetPipelinedWrites records the end of a pipeline if the session has answered all its input.
 func (s *session) forgetPipelinedWrites(unparsed int) {
-	if unparsed == 0 && s.pending.Load() == nil && s.writes.pipelined != 0 && !s.conn.Unread() {
+	if unparsed == 0 && s.wait.call.Load() == nil && s.writes.pipelined != 0 && !s.conn.Unread() {
 		s.writes.pipelined = 0
 	}
 }

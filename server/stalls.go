@@ -27,9 +27,7 @@ func (s *session) checkStripes(l *execContext, cmd *command.Command, args [][]by
 		l.call.DB.Unlock()
 		return nil
 	}
-	s.congested = true // the command still runs if the client hangs up
-	s.conn.Park()
-	time.AfterFunc(stripeRetry, s.conn.Wake)
+	s.parkFor(forLock, stripeRetry)
 	return errWait
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/throttle"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // A cluster session needs a turn to start work while the node's throttle is full. A turn covers one read from
@@ -34,7 +35,6 @@ const (
 // turn is a session's state in the throttle. The session's thread owns it.
 type turn struct {
 	share       throttle.Turn
-	queuedAt    int64 // ms; 0 if the session does not wait
 	used        int32 // bytes of input since the turn began
 	active      bool  // the next commands need not wait
 	holds       bool  // share may have a cost
@@ -114,36 +114,28 @@ func (s *session) awaitsTurn(l *execContext) bool {
 	if s.conn.Unread() {
 		cost = unreadCost
 	}
-	t.queuedAt, t.holds = s.conn.Now(), true
-	s.conn.Park()
-	s.srv.throttle.Wait(&t.share, cost, s.conn.Wake)
+	t.holds = true
+	s.park(forOverload, s.srv.throttle.Wait(&t.share, cost, s.conn.Wake), stats.Nanotime())
 	return true
 }
 
-// beginTurn reports whether a queued session may continue.
-func (s *session) beginTurn() bool {
-	t := &s.turn
-	if s.srv.throttle.Waiting(&t.share) {
-		return false
-	}
-	t.queuedAt, t.used, t.active = 0, 0, true
-	return true
-}
+// begin starts the turn that the session has waited for.
+func (t *turn) begin() { t.used, t.active = 0, true }
 
 // deferTurn lets connected clients overtake a queued session whose client has hung up.
 // It returns false if too many such sessions wait.
 func (s *session) deferTurn() bool {
-	return s.conn.Now()-s.turn.queuedAt < deferAfterMs ||
+	return time.Duration(stats.Nanotime()-s.wait.since).Milliseconds() < deferAfterMs ||
 		s.srv.throttle.Defer(&s.turn.share, int(s.srv.config.Int("maxclients"))/deferredDivisor+1)
 }
 
 // chargeTurn counts the work that Serve has left in flight, after it has used a part of size bytes.
 func (s *session) chargeTurn(used, size int) {
 	t, cost := &s.turn, 0
-	if t.queuedAt != 0 {
+	if s.wait.reason() == forOverload {
 		return
 	}
-	if p := s.pending.Load(); p != nil && !p.blocks() {
+	if p := s.wait.call.Load(); p != nil && !p.blocks() {
 		cost = p.cost
 	}
 	if !t.active {

@@ -50,7 +50,7 @@ func TestFullThrottleLeavesRequestsInTheSocket(t *testing.T) {
 		leaver.send("INCR n")
 	}
 	eventually(t, "the writers wait", func() bool {
-		waiting := slices.DeleteFunc(srv.sessions(), func(s *session) bool { return !srv.throttle.Waiting(&s.turn.share) })
+		waiting := slices.DeleteFunc(srv.sessions(), func(s *session) bool { return s.wait.reason() != forOverload })
 		return len(waiting) == len(requests)+len(leavers)
 	})
 	time.Sleep(deferAfterMs*time.Millisecond + 50*time.Millisecond)

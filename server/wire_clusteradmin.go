@@ -55,7 +55,7 @@ func (r nodeReports) Status(ctx context.Context) (*cluster.Status, error) { retu
 // clusterSettings implements clusteradmin.SharedConfig and sharedconfig.Admission.
 type clusterSettings struct{ srv *Server }
 
-func (c clusterSettings) Joining() bool { return c.srv.admission.joining.Load() }
+func (c clusterSettings) Joining() bool { return c.srv.joining.Closed() }
 
 func (c clusterSettings) Settings() map[string]string { return c.srv.shared.ClusterSettings() }
 

@@ -11,16 +11,5 @@ func (s *session) checkPause(l *execContext, cmd *command.Command, args [][]byte
 	if !s.srv.pauses.Holds(l.flags|s.flagsOfCall(cmd, args), time.Now()) {
 		return nil
 	}
-	s.set(waiting)
-	s.conn.Park()
-	s.srv.pauses.Add(pausedSession{s})
-	return errWait
-}
-
-// pausedSession implements pause.Waiter.
-type pausedSession struct{ s *session }
-
-func (p pausedSession) Resume() {
-	p.s.clear(waiting)
-	p.s.conn.Wake()
+	return s.awaitBarrier(forPause, s.srv.pauses.Wait(s.wake), cmd)
 }

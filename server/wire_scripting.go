@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -53,8 +54,7 @@ func (c scriptConn) Background(call *engine.Call, work func(*protocol.Writer, fu
 type scriptClient struct{ s *session }
 
 func (c scriptClient) IsLocal(cmd *command.Command) bool { return c.s.srv.locals[cmd.ID()].run != nil }
-func (c scriptClient) Park()                             { c.s.conn.Park() }
-func (c scriptClient) Wake()                             { c.s.conn.Wake() }
+func (c scriptClient) Wake(admit.State)                  { c.s.conn.Wake() }
 
 func (c scriptClient) MayRun(cmd *command.Command, args [][]byte) bool {
 	s := c.s

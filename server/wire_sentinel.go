@@ -52,7 +52,7 @@ func (s *session) closeForSentinel(how sentinel.Closing) {
 	if how == sentinel.CloseOutdated || administers(last) || s.onClusterPort {
 		return
 	}
-	if s.conn.Linger(); s.pending.Load() == nil {
+	if s.conn.Linger(); s.wait.call.Load() == nil {
 		s.conn.CloseAfterFlush()
 		return
 	}

@@ -42,7 +42,7 @@ const (
 func (s *session) newWorkerCall(exec *execContext) *workerCall {
 	w := &workerCall{exec: exec}
 	w.session, w.work = s, w
-	s.pending.Store(&w.pending)
+	s.wait.call.Store(&w.pending)
 	return w
 }
 
@@ -76,7 +76,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 		s.runScripts(w, l)
 		return
 	}
-	s.conn.Park()
+	s.park(forWorker, nil, stats.Nanotime())
 	w.start(workers)
 }
 
@@ -95,7 +95,7 @@ func (s *session) putAside(c *engine.Call, work func(out *protocol.Writer, gone 
 	w := s.moveCall(c.Cmd, c.Args, c.Now)
 	s.holdPushes(false)
 	s.releaseRedirects() // the wait may be long
-	s.conn.Park()
+	s.park(forPeers, nil, stats.Nanotime())
 	go func() {
 		began := stats.Nanotime()
 		work(&w.out, func() bool { return w.end.Load() == abandoned })

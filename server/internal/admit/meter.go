@@ -33,7 +33,9 @@ func (m *Meter) update(now time.Duration, change int64) Reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := &m.reading
-	if now > m.at {
+	if r.Waiting == 0 {
+		m.at = now
+	} else if now > m.at {
 		r.Seconds, m.at = r.Seconds+float64(r.Waiting)*(now-m.at).Seconds(), now
 	}
 	r.Waiting, r.Total = r.Waiting+change, r.Total+max(change, 0)

@@ -1,7 +1,4 @@
-// Package pause suspends clients until they may run their next command.
-//
-// A suspended client's command stays in its input buffer, so the command is checked again when the
-// client resumes. Gate holds the state of CLIENT PAUSE, and WaitList holds the suspended clients.
+// Package pause holds the state of CLIENT PAUSE.
 package pause
 
 import (
@@ -11,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 // Gate delays all commands, or only writes, until a deadline. The zero value delays nothing.
@@ -18,8 +16,9 @@ type Gate struct {
 	until atomic.Int64 // by clock.Steady; 0 if there is no pause
 	all   atomic.Bool  // reads are delayed too
 
-	mu        sync.Mutex
-	suspended WaitList // guarded by mu
+	mu      sync.Mutex
+	timer   *time.Timer   // guarded by mu
+	barrier admit.Barrier // opened and closed with mu held
 }
 
 // On reports whether a command may have to wait. It is called for every command and must stay inlinable.
@@ -40,8 +39,10 @@ func (g *Gate) Begin(now time.Time, d time.Duration, all bool) {
 	running := g.until.Load() > clock.SteadyAt(now)
 	g.all.Store(all || running && g.all.Load())
 	if end := clock.SteadyAt(now.Add(d)); end > g.until.Load() {
+		g.barrier.Close(0)
 		g.until.Store(end)
-		g.suspended.SetTimeout(d, g.expire)
+		g.stopTimer()
+		g.timer = time.AfterFunc(d, g.expire)
 	}
 }
 
@@ -58,30 +59,18 @@ func (g *Gate) End() {
 	defer g.mu.Unlock()
 	g.until.Store(0)
 	g.all.Store(false)
-	g.suspended.ResumeAll()
+	g.stopTimer()
+	g.barrier.Open()
 }
 
-// Add registers a suspended client. If the pause has just ended, it resumes the client immediately.
-func (g *Gate) Add(w Waiter) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.until.Load() == 0 {
-		w.Resume()
-		return
+func (g *Gate) stopTimer() {
+	if g.timer != nil {
+		g.timer.Stop()
 	}
-	g.suspended.Add(w)
 }
 
-// Remove forgets a client that has disconnected.
-func (g *Gate) Remove(w Waiter) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.suspended.Remove(w)
-}
+// Wait returns a ticket that is granted when the pause ends, or immediately if it has ended.
+func (g *Gate) Wait(wake func(admit.State)) *admit.Ticket { return g.barrier.Wait(wake) }
 
-// Len returns the number of suspended clients.
-func (g *Gate) Len() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.suspended.waiters)
-}
+// Len returns the number of waiting clients.
+func (g *Gate) Len() int { return g.barrier.Len() }

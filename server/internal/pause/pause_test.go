@@ -5,11 +5,16 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 type waiter struct{ resumed int }
 
-func (w *waiter) Resume() { w.resumed++ }
+func (w *waiter) wake(s admit.State) {
+	if s == admit.Granted {
+		w.resumed++
+	}
+}
 
 func TestBeginNeverReducesAPause(t *testing.T) {
 	var g Gate
@@ -33,11 +38,10 @@ func TestEndResumesEachWaiterOnce(t *testing.T) {
 	var g Gate
 	var paused, closed, late waiter
 	g.Begin(time.Now(), time.Hour, true)
-	g.Add(&paused)
-	g.Add(&closed)
-	g.Remove(&closed)
+	g.Wait(paused.wake)
+	g.Wait(closed.wake).Cancel()
 	g.End()
-	g.Add(&late)
+	g.Wait(late.wake)
 	g.End()
 	if paused.resumed != 1 || closed.resumed != 0 || late.resumed != 1 || g.On() || g.Len() != 0 {
 		t.Errorf("resumed: paused %d, closed %d, late %d; want 1, 0, 1", paused.resumed, closed.resumed, late.resumed)

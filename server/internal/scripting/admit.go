@@ -5,68 +5,52 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
-// Client is a connection whose commands may have to wait for scripts. Its values must be comparable.
+// Client is a connection whose commands may have to wait for scripts.
 type Client interface {
 	// MayRun reports whether the client is authenticated and permitted to run the command.
 	MayRun(cmd *command.Command, args [][]byte) bool
 	// IsLocal reports whether cmd is handled by the server instead of the engine.
 	IsLocal(cmd *command.Command) bool
-	// Park suspends the client until Wake is called.
-	Park()
-	// Wake makes the client retry its command.
-	Wake()
+	// Wake is called when the client's ticket ends.
+	Wake(admit.State)
 }
 
 // spinTime is how long a loop waits for a script before it suspends a client. Most scripts end by then.
 const spinTime = 50 * time.Microsecond
 
 // Admit decides whether a command may run on a loop while scripts are active. If the command may need
-// a reserved stripe, Admit parks the client and returns true, or returns BUSY if a script has run too long.
-func (s *Scheduler) Admit(c Client, cmd *command.Command, args [][]byte) (parked bool, err error) {
+// a reserved stripe, Admit returns a ticket after which the client must retry, or BUSY if a script has run too long.
+func (s *Scheduler) Admit(c Client, cmd *command.Command, args [][]byte) (*admit.Ticket, error) {
 	if !needsStripe(cmd) {
-		return false, nil
+		return nil, nil
 	}
 	for end := time.Now().Add(spinTime); time.Now().Before(end); runtime.Gosched() {
 		if s.avoidsReserved(c, cmd, args) {
-			return false, nil
+			return nil, nil
 		}
 		if s.busy.Load() {
-			return false, s.busyError()
+			return nil, s.busyError()
 		}
 	}
-	c.Park()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.avoidsReserved(c, cmd, args) || s.busy.Load() {
-		c.Wake() // the state changed after the last check
-		return true, nil
+	if s.avoidsReserved(c, cmd, args) || s.busy.Load() { // the state changed after the last check
+		retry := admit.NewTicket(c.Wake)
+		retry.Grant()
+		return retry, nil
 	}
-	if s.suspended == nil {
-		s.suspended = map[Client]bool{}
+	s.barrier.Close(0)
+	if !s.needsAll(c, cmd, args) {
+		return s.barrier.Wait(c.Wake), nil
 	}
-	if s.suspended[c] = s.needsAll(c, cmd, args); s.suspended[c] {
-		s.queued.Add(1)
-	}
-	return true, nil
-}
-
-// Forget removes a client that has disconnected.
-func (s *Scheduler) Forget(c Client) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.suspended[c] {
+	s.queued.Add(1)
+	return s.barrier.Wait(func(state admit.State) {
 		s.queued.Add(-1)
-	}
-	delete(s.suspended, c)
-}
-
-// Suspended returns the number of clients that are waiting for scripts.
-func (s *Scheduler) Suspended() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.suspended)
+		c.Wake(state)
+	}), nil
 }
 
 // wake makes all suspended clients retry.
@@ -77,12 +61,10 @@ func (s *Scheduler) wake() {
 }
 
 func (s *Scheduler) wakeLocked() {
-	for c := range s.suspended {
-		c.Wake()
+	if s.barrier.Closed() {
+		s.mostWoken = max(s.mostWoken, s.barrier.Len())
+		s.barrier.Open()
 	}
-	s.mostWoken = max(s.mostWoken, len(s.suspended))
-	s.suspended = nil
-	s.queued.Store(0)
 }
 
 // needsStripe reports whether a command may access the keyspace.

@@ -31,7 +31,7 @@ func (s *Scheduler) RunTime() time.Duration { return time.Duration(s.totals.nano
 func (s *Scheduler) SampleLoad() Load {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiting := max(len(s.running), s.Reservations()) + max(len(s.suspended), s.mostWoken)
+	waiting := max(len(s.running), s.Reservations()) + max(s.barrier.Len(), s.mostWoken)
 	s.mostWoken = 0
 	return Load{s.totals.runs.Load(), s.RunTime(), waiting}
 }

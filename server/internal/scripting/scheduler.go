@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/store"
@@ -64,10 +65,10 @@ type Scheduler struct {
 
 	mu           sync.Mutex // guards the fields below
 	running      map[*Execution]struct{}
-	suspended    map[Client]bool // true if the client is counted in queued
-	mostWoken    int             // the peak size of suspended since the last SampleLoad
-	closed       bool            // scripts that still begin, for other nodes, are stopped immediately
-	spareWriters bool            // after Close, scripts that may have written continue
+	barrier      admit.Barrier // opens whenever a waiting client may be able to continue
+	mostWoken    int           // the peak length of barrier since the last SampleLoad
+	closed       bool          // scripts that still begin, for other nodes, are stopped immediately
+	spareWriters bool          // after Close, scripts that may have written continue
 
 	totals runTotals
 }

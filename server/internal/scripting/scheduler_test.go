@@ -8,16 +8,19 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/store"
 )
 
-type fakeClient struct{ parked bool }
+type fakeClient struct {
+	parked bool
+	ticket *admit.Ticket
+}
 
 func (*fakeClient) MayRun(*command.Command, [][]byte) bool { return true }
 func (*fakeClient) IsLocal(*command.Command) bool          { return false }
-func (c *fakeClient) Park()                                { c.parked = true }
-func (c *fakeClient) Wake()                                { c.parked = false }
+func (c *fakeClient) Wake(admit.State)                     { c.parked = false }
 
 type fixture struct {
 	*Scheduler
@@ -63,7 +66,8 @@ func (f fixture) admit(line string, want bool) *fakeClient {
 	f.t.Helper()
 	c := new(fakeClient)
 	cmd, args := f.parse(line)
-	if _, err := f.Admit(c, cmd, args); err != nil || c.parked != want {
+	ticket, err := f.Admit(c, cmd, args)
+	if c.ticket, c.parked = ticket, ticket.Waiting(); err != nil || c.parked != want {
 		f.t.Errorf("%s: parked is %v, want %v; error %v", line, c.parked, want, err)
 	}
 	return c
@@ -94,9 +98,10 @@ func TestDeclaredScriptHoldsUpOnlyItsStripes(t *testing.T) {
 func TestUndeclaredScriptHoldsUpAllStripes(t *testing.T) {
 	f := newFixture(t)
 	f.reserve("EVAL|return redis.call('GET', 'a')|0")
-	f.Forget(f.admit("GET|"+f.otherKey("a"), true))
-	if n := f.Suspended(); n != 0 {
-		t.Errorf("%d clients are suspended after Forget", n)
+	f.admit("GET|"+f.otherKey("a"), true).ticket.Cancel()
+	f.admit("DBSIZE", true).ticket.Cancel()
+	if n := f.barrier.Len(); n != 0 || f.queued.Load() != 0 {
+		t.Errorf("%d clients are suspended and %d queued after Cancel", n, f.queued.Load())
 	}
 }
 

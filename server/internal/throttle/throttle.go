@@ -103,13 +103,6 @@ func (g *Gate) Defer(t *Turn, limit int) bool {
 	return g.queue.Demote(t.ticket, limit)
 }
 
-// Waiting reports whether t is queued.
-func (g *Gate) Waiting(t *Turn) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return t.ticket.Waiting()
-}
-
 // Hold replaces the cost of t without waiting, and removes t from the queue. A cost of 0 ends the turn.
 func (g *Gate) Hold(t *Turn, cost int) {
 	g.mu.Lock()
