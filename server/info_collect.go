@@ -58,6 +58,7 @@ var infoCollectors = []struct {
 	{info.SectionCPU, collectCPU},
 	{info.SectionReplication, collectReplication},
 	{info.SectionStats | info.SectionCommandstats, func(srv *Server, s *info.Snapshot) { s.Commands = srv.stats.Commands() }},
+	{info.SectionWaitstats, func(srv *Server, s *info.Snapshot) { s.Waits = srv.waits.read() }},
 	{info.SectionErrorstats, func(srv *Server, s *info.Snapshot) { s.Errors = srv.stats.Errors.Counts() }},
 	{info.SectionLatencystats, collectLatencies},
 	{info.SectionKeyspace, func(srv *Server, s *info.Snapshot) { s.KeyspaceTime = srv.now().UnixMilli() }},

@@ -41,8 +41,8 @@ func (c clientConn) Describe() clients.Description {
 		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
 		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
 		Unix: s.is(unixSocket), OnClusterPort: s.onClusterPort, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
-		Queued: int(s.queueLen()),
-		Input:  conn.InputSize(), InputFree: conn.InputFree(),
+		Queued: int(s.queueLen()), Wait: s.wait.name(),
+		Input: conn.InputSize(), InputFree: conn.InputFree(),
 		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),
 		ArgumentBytes: s.argumentBytes(), QueueBytes: s.queueBytes(), Memory: s.memory(),
 	}

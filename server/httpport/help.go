@@ -78,6 +78,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_keyspace_hits_total":          "Cache hits in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
 	"cached_cluster_keyspace_misses_total":        "Cache misses in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
 
+	"cached_wait_seconds_total":           "Time that requests have waited, including waits in progress.",
 	"cached_partition_leader":             "1 if this node leads the partition.",
 	"cached_partition_keys":               "Keys in this node's replica of the partition.",
 	"cached_partition_bytes":              "Bytes of data in this node's replica of the partition.",

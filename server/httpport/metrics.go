@@ -84,6 +84,8 @@ func (s *scrape) field(section string, f stats.Field) {
 		s.percentiles(strings.TrimPrefix(f.Name, "latency_percentiles_usec_"), f.Value)
 	case "Errorstats":
 		s.send("errors_total", prometheus.CounterValue, pairs(f.Value)["count"], []string{"err"}, strings.TrimPrefix(f.Name, "errorstat_"))
+	case "Waitstats":
+		s.out <- metric("cached_wait_seconds_total", prometheus.CounterValue, pairs(f.Value)["usec"]/1e6, []string{"reason"}, strings.TrimPrefix(f.Name, "waitstat_"))
 	case "Prefixes":
 		s.prefix(f.Value)
 	case "Mirrors":

@@ -42,6 +42,7 @@ var sections = fixed{
 	{Name: "Commandstats", Fields: []stats.Field{
 		{Name: "cmdstat_get", Value: "calls=21,usec=175,usec_per_call=8.33,rejected_calls=1,failed_calls=2"},
 		{Name: "cmdstat_config|get", Value: "calls=1,usec=5,usec_per_call=5.00,rejected_calls=0,failed_calls=0"}}},
+	{Name: "Waitstats", Fields: []stats.Field{{Name: "waitstat_pause", Value: "waiting=1,waits=2,usec=1500000"}}},
 	{Name: "Errorstats", Fields: []stats.Field{{Name: "errorstat_ERR", Value: "count=5"}, {Name: "errorstat_\xff", Value: "count=1"}}},
 	{Name: "Latencystats", Fields: []stats.Field{{Name: "latency_percentiles_usec_get", Value: "p50=0.5,p99=1.003,p99.9=4.015"}}},
 	{Name: "Keyspace", Fields: []stats.Field{{Name: "db0", Value: "keys=7,expires=2,avg_ttl=1500"}}},
@@ -148,6 +149,7 @@ func TestMetricsHaveRedisExportersNames(t *testing.T) {
 		{"redis_commands_rejected_calls_total", "get", 1},
 		{"redis_commands_failed_calls_total", "get", 2},
 		{"redis_errors_total", "ERR", 5},
+		{"cached_wait_seconds_total", "pause", 1.5},
 		{"redis_errors_total", "?", 1},
 		{"redis_db_keys", "db0", 7},
 		{"redis_db_keys_expiring", "db0", 2},

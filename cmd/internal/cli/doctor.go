@@ -61,7 +61,7 @@ const (
 // finding is one thing that was looked at.
 type finding struct {
 	Level  string `json:"level"`
-	About  string `json:"about"` // machine, configuration, cluster
+	About  string `json:"about"` // machine, configuration, cluster, requests
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
 }
@@ -139,7 +139,11 @@ func examine(t *target) *diagnosis {
 	} else {
 		d.configuration(settings, info)
 	}
-	d.restart(a)
+	if all, err := a.configNodes(nil); err == nil { // otherwise the cluster checks report the cause
+		defer all.close()
+		defer d.waits(all) // its findings come last
+		d.restart(all)
+	}
 	if hint := a.sizeHint(); hint != "" {
 		d.warn("configuration", "run cached advise for the predictions and the command to apply them", "%s", hint)
 	}

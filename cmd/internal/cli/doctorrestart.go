@@ -3,13 +3,8 @@ package cli
 import "errors"
 
 // restart warns about the settings that a restart would change, on all nodes.
-func (d *diagnosis) restart(a *asked) {
+func (d *diagnosis) restart(all *configNodes) {
 	const about = "configuration"
-	all, err := a.configNodes(nil)
-	if err != nil {
-		return // the cluster checks report the cause
-	}
-	defer all.close()
 	before := len(d.Findings)
 	for _, n := range all.nodes {
 		if errors.Is(n.err, errOldRelease) {

@@ -17,6 +17,7 @@ type Description struct {
 	Name, LibName, LibVersion string
 	User                      *acl.User
 	DB, Proto                 int
+	Wait                      string // the reason for which its request waits, or ""
 	LastCommand               string
 	Tracker                   *tracking.Tracker // nil if client-side caching is off
 
@@ -87,6 +88,7 @@ func (d *Description) flags() string {
 // AppendLine appends the line that CLIENT INFO shows for a client, without a line break.
 func (r *Registry) AppendLine(b []byte, c Client, now int64) []byte {
 	d := c.Describe()
+	d.Wait = "" // its own command is running, and go-redis refuses unknown fields here
 	return d.appendLine(b, r.publicIDBase(), now)
 }
 
@@ -125,7 +127,10 @@ func (d *Description) appendLine(b []byte, idBase uint64, now int64) []byte {
 	b = appendInt(b, "redir", d.Tracker.Redirect())
 	b = appendInt(b, "resp", d.Proto)
 	b = appendText(b, "lib-name", d.LibName)
-	return appendText(b, "lib-ver", d.LibVersion)
+	if b = appendText(b, "lib-ver", d.LibVersion); d.Wait != "" {
+		b = appendText(b, "wait", d.Wait)
+	}
+	return b
 }
 
 func appendInt[N int | int64](dst []byte, name string, n N) []byte {

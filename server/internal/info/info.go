@@ -38,9 +38,10 @@ const (
 	SectionPrefixes
 	SectionMirrors
 	SectionPartitions
+	SectionWaitstats
 
-	allSections     = SectionPartitions<<1 - 1
-	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions)
+	allSections     = SectionWaitstats<<1 - 1
+	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions | SectionWaitstats)
 )
 
 // sections is in the order of the reply.
@@ -65,6 +66,7 @@ var sections = []struct {
 	{SectionPrefixes, "Prefixes", (*Snapshot).writePrefixes},
 	{SectionMirrors, "Mirrors", (*Snapshot).writeMirrors},
 	{SectionPartitions, "Partitions", (*Snapshot).writePartitions},
+	{SectionWaitstats, "Waitstats", (*Snapshot).writeWaitstats},
 }
 
 // Select returns the sections with the given names, ignoring case and unknown names. "all",

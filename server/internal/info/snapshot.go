@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/internal/handshake"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/network"
@@ -45,6 +46,7 @@ type Snapshot struct {
 	Prefixes    []store.PrefixUse
 	Mirrors     []mirror.Figures
 	Partitions  []Partition
+	Waits       map[string]admit.Reading // by reason
 }
 
 // Usage holds the counters that several sections share. They are read once, so that the sections agree.
