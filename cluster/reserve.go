@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/cachedserver/cached/cluster/datadir"
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // Raft cannot continue without storing its term and vote. A file reserves room for them, and is deleted
@@ -24,12 +25,8 @@ func (n *Node) keepReserve() error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // gone already when all went well
 	_, err = f.Write(make([]byte, reserveBytes))
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), filepath.Join(n.me.Dir(), reserveFile))
+	return atomicfile.Finish(f, filepath.Join(n.me.Dir(), reserveFile), err)
 }
 
 // probeReserve checks that the disk can allocate and sync a block, by extending the reserve briefly.

@@ -12,7 +12,7 @@ import (
 // RESP does not announce a request's size. Buffering the request would evict keys before it is refused, and
 // refusing it on an estimate would refuse valid requests. It therefore waits in a spool until its size is known.
 type spooledRequest struct {
-	*spool
+	*requestSpool
 	name      []byte // of the command
 	limit     int64
 	size      int64  // bytes so far, including long arguments that came earlier
@@ -58,7 +58,7 @@ func (s *session) mayExceedLimit(text []byte, omitted int) bool {
 // beginSpool moves the incomplete request in text to a spool. It returns the number of bytes at the end of text
 // that it has not taken.
 func (s *session) beginSpool(long *longCommand, text []byte) (left int) {
-	r := &spooledRequest{spool: newSpool(s.srv.config.String("dir")), limit: s.requestLimit(), size: int64(long.omitted)}
+	r := &spooledRequest{requestSpool: newSpool(s.srv.config.String("dir")), limit: s.requestLimit(), size: int64(long.omitted)}
 	if long.cmd != nil {
 		r.name = []byte(long.cmd.Name)
 	}
@@ -82,7 +82,7 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 	}
 	if r.tooLarge() {
 		err = errRequestTooLarge(r.size+1, r.limit, s.srv.ks.MaxMemory())
-	} else if !s.reserve(int64(r.inFile), r.size) {
+	} else if !s.reserve(r.inFile.Size, r.size) {
 		return used
 	} else if long.text, err = r.read(1); err == nil {
 		long.closeSpool()

@@ -39,7 +39,7 @@ func TestSpoolStopsAtTheLastByteHoweverTheRequestIsCut(t *testing.T) {
 	in := append(slices.Clone(text), "PING\r\n"...)
 	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "missing")} {
 		for cut := range in {
-			r := spooledRequest{spool: newSpool(dir), limit: 100}
+			r := spooledRequest{requestSpool: newSpool(dir), limit: 100}
 			r.following, r.missing = argumentCount(text)
 			used, _ := r.take(in[:cut], nil)
 			_, _ = r.take(in[used:], nil)

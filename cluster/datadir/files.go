@@ -1,12 +1,11 @@
 package datadir
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/cachedserver/cached/cluster/syncdir"
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // Names within a data directory.
@@ -20,20 +19,10 @@ const (
 
 // WriteFile replaces a file atomically, and fsyncs it and its directory.
 func WriteFile(path string, b []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
+	if err := atomicfile.Write(path, b, atomicfile.Options{TempPattern: ".new-*"}); err != nil {
 		return fmt.Errorf("cannot save %s: %w", filepath.Base(path), err)
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // the file no longer exists after a successful rename
-	_, err = f.Write(b)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot save %s: %w", filepath.Base(path), err)
-	}
-	return Sync(filepath.Dir(path))
+	return nil
 }
 
 // Sync fsyncs a directory.

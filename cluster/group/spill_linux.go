@@ -5,6 +5,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/internal/spool"
 )
 
 // spillReserve is the disk space that is left for the cluster metadata and for other programs.
@@ -21,12 +23,5 @@ func createSpillFile(dir string) (*os.File, error) {
 	case fs.Bavail*uint64(fs.Bsize) < spillReserve+spillFileBytes:
 		return nil, errors.New("the disk is nearly full")
 	}
-	f, err := os.CreateTemp(dir, "resync-*.tmp")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
+	return spool.Create(dir, "resync-*.tmp")
 }

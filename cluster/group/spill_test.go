@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/spool"
 )
 
 // SpillDir returns a directory that a log can spill to, or skips the test.
@@ -33,14 +35,14 @@ func TestSpilledEntriesAreEncryptedAndChecked(t *testing.T) {
 	if err != nil || got[0].Extensions[0] != opener || got[1].Type != raft.LogConfiguration || !bytes.Equal(got[1].Data, secret) {
 		t.Fatalf("the entries have changed: %v", err)
 	}
-	raw := make([]byte, b.size)
-	if _, err := b.file.ReadAt(raw, 0); err != nil || bytes.Contains(raw, secret[:12]) {
+	raw := make([]byte, b.Size)
+	if _, err := b.File.ReadAt(raw, 0); err != nil || bytes.Contains(raw, secret[:12]) {
 		t.Errorf("the file has plaintext: %v", err)
 	}
-	if _, err := b.file.WriteAt([]byte{^raw[2]}, 2); err != nil {
+	if _, err := b.File.WriteAt([]byte{^raw[2]}, 2); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.read(b); !errors.Is(err, errSpillCorrupt) {
+	if _, err := s.read(b); !errors.Is(err, spool.ErrCorrupt) {
 		t.Errorf("reading a changed file: %v", err)
 	}
 }

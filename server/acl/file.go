@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/atrest"
-	"github.com/cachedserver/cached/cluster/syncdir"
+	"github.com/cachedserver/cached/internal/atomicfile"
 	"github.com/cachedserver/cached/internal/textfile"
 )
 
@@ -135,37 +135,15 @@ func Renew(path string, keys *atrest.Ring) error {
 	return replace(path, keys.Encrypt(text))
 }
 
-func replace(path string, b []byte) (err error) {
-	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp-*")
-	if err != nil {
+func replace(path string, b []byte) error {
+	err := atomicfile.Write(path, b, atomicfile.Options{TempPattern: filepath.Base(path) + ".tmp-*", KeepMode: true})
+	if errors.As(err, new(atomicfile.CreateError)) {
 		return fmt.Errorf("cannot create a temporary file in %s: %w", filepath.Dir(path), cause(err))
-	}
-	defer func() {
-		if err != nil {
-			os.Remove(tmp.Name())
-		}
-	}()
-	_, err = tmp.Write(b)
-	err = errors.Join(err, tmp.Chmod(mode(path)), tmp.Sync(), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err == nil {
-		err = syncdir.Sync(filepath.Dir(path))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot save %s: %w", path, err)
 	}
 	return nil
-}
-
-// mode is the permission that the file has; a new one is the owner's alone, for
-// digests of weak passwords can be guessed.
-func mode(path string) os.FileMode {
-	if st, err := os.Stat(path); err == nil {
-		return st.Mode().Perm()
-	}
-	return 0o600
 }
 
 // Declare makes the users of the configuration's lines, each a name and rules.

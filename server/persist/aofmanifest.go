@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/cachedserver/cached/cluster/syncdir"
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // manifest names the files of an AOF, in the form of Redis's manifests:
@@ -77,17 +77,5 @@ func (l *AOF) writeManifest(m manifest) error {
 	for _, p := range m.incrs {
 		fmt.Fprintf(&b, "file %s seq %d type i\n", p.name, p.seq)
 	}
-	f, err := os.CreateTemp(l.o.Folder, "temp-*.manifest")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b.Bytes())
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), l.manifestPath())
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return syncdir.Sync(l.o.Folder)
+	return atomicfile.Write(l.manifestPath(), b.Bytes(), atomicfile.Options{TempPattern: "temp-*.manifest"})
 }

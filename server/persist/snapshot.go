@@ -2,7 +2,6 @@ package persist
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/syncdir"
+	"github.com/cachedserver/cached/internal/atomicfile"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -206,15 +206,8 @@ const yieldEach = 64
 
 // publish syncs the file and gives it its name, or takes it away after a fault.
 func (s *Snapshot) publish(f *os.File, err error) error {
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), s.Path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+	if err := atomicfile.Finish(f, s.Path, err); err != nil {
+		return err
 	}
 	return syncdir.Sync(filepath.Dir(s.Path))
 }

@@ -48,7 +48,9 @@ cluster/clock:
 cluster/secret:
 cluster/atrest:  internal/textfile
 cluster/syncdir:
-server/config:   cluster/secret cluster/syncdir internal/textfile
+internal/atomicfile: cluster/syncdir
+internal/spool:
+server/config:   cluster/secret internal/atomicfile internal/textfile
 server/stats:
 server/internal/keyname:
 server/activity: server/internal/keyname
@@ -62,14 +64,14 @@ server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
 server/engine:   server/internal/dedup server/command +server/command
-server/persist:  internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
+server/persist:  internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
 server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
-cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
-cluster:         internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
+cluster/datadir: internal/atomicfile internal/errtext cluster cluster/atrest cluster/syncdir
+cluster:         internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
@@ -86,7 +88,7 @@ server/shard: server/shard/route server/shard/machine server/shard/verify +serve
 server/mirror:   internal/respconn server/shard/host server/shard/marks cluster cluster/clock server/engine +server/engine
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
-server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
+server/acl:      cluster/atrest internal/atomicfile internal/textfile server/command +server/command
 server/network: server/internal/admit  internal/errtext internal/handshake protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: internal/handshake server/advice server/activity server/stats
@@ -132,7 +134,7 @@ server/internal/backupsource: server/reserve server/internal/admin server/intern
 server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client

@@ -1,6 +1,6 @@
 //go:build unix
 
-package config
+package atomicfile
 
 import (
 	"io/fs"
@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// keepOwner gives f the owner of the file that it replaces. An ordinary user may not; then
-// the file becomes his.
+// keepOwner gives f the owner of the file that it replaces. If that is not permitted,
+// the file belongs to the user of the process.
 func keepOwner(f *os.File, replaced fs.FileInfo) {
 	if st, ok := replaced.Sys().(*syscall.Stat_t); ok {
 		_ = f.Chown(int(st.Uid), int(st.Gid))

@@ -1,0 +1,42 @@
+//go:build unix
+
+package atomicfile
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestWriteReplacesSymlinkAndKeepsModeOnRequest(t *testing.T) {
+	for _, tc := range []struct {
+		options Options
+		mode    os.FileMode
+	}{
+		{Options{}, 0o600},
+		{Options{KeepMode: true}, 0o640},
+	} {
+		target, link := filepath.Join(t.TempDir(), "target"), filepath.Join(t.TempDir(), "link")
+		err := errors.Join(Write(target, []byte("old"), tc.options), os.Chmod(target, 0o640), os.Symlink(target, link), Write(link, []byte("new"), tc.options))
+		info, statErr := os.Stat(link)
+		if err != nil || statErr != nil {
+			t.Fatal(err, statErr)
+		}
+		if got, _ := os.ReadFile(target); string(got) != "old" || info.Mode() != tc.mode {
+			t.Errorf("%+v: the target contains %q, and the mode is %v", tc, got, info.Mode())
+		}
+	}
+}
+
+func TestFailedWriteLeavesNoFile(t *testing.T) {
+	dir := t.TempDir()
+	temp, err := os.CreateTemp(dir, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = Finish(temp, filepath.Join(dir, "file"), os.ErrInvalid)
+	if left, _ := os.ReadDir(dir); !errors.Is(err, os.ErrInvalid) || len(left) > 0 {
+		t.Errorf("Finish returned %v and left %v", err, left)
+	}
+}
