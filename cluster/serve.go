@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
-	"github.com/cachedserver/cached/cluster/group"
 )
 
 // The kinds of calls that belong to the cluster itself.
@@ -183,23 +182,6 @@ func (n *Node) Leads(p int) uint64 {
 // Now is the clock of leases: read it once, after the reads of a batch.
 func (n *Node) Now() time.Duration { return n.bus.Now() }
 
-// LeaseHoldsIn is LeaseHolds for a reader that asked Leads before its reads and
-// Now after them.
-func (n *Node) LeaseHoldsIn(p int, term uint64, now time.Duration) bool {
-	r := n.replicaOf(p)
-	return r != nil && r.group.LeaseHoldsIn(term, now)
-}
-
-// Fresh is how old this node's state of p may be: 0 on its leader; ok is false
-// where nothing is known.
-func (n *Node) Fresh(p int) (age time.Duration, ok bool) {
-	r := n.replicaOf(p)
-	if r == nil {
-		return 0, false
-	}
-	return r.group.Fresh()
-}
-
 // Term is the term of p's group as this node knows it, 0 where it has no replica.
 func (n *Node) Term(p int) uint64 {
 	r := n.replicaOf(p)
@@ -244,13 +226,4 @@ func (n *Node) Broken(p int, why error) {
 	if r := n.replicaOf(p); r != nil {
 		r.group.Break(why)
 	}
-}
-
-// Progress tells, on the leader of p, how far the other replicas are.
-func (n *Node) Progress(p int) []group.Peer {
-	r := n.replicaOf(p)
-	if r == nil {
-		return nil
-	}
-	return r.group.Progress()
 }

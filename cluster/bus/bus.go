@@ -33,7 +33,6 @@ type Bus struct {
 
 	id           atomic.Pointer[string]
 	resolve      atomic.Pointer[func(NodeID) string]
-	admit        atomic.Pointer[func(Peer) error]
 	handlers     [256]atomic.Pointer[handler]
 	disconnected atomic.Pointer[func(NodeID)] // see OnDisconnect
 	relays       atomic.Bool                  // see SetRelay
@@ -206,10 +205,6 @@ func (b *Bus) elapsed() time.Duration { return time.Since(b.start) }
 
 // SetResolver sets where a node lives: "host:port" of its bus, "" when unknown.
 func (b *Bus) SetResolver(resolve func(NodeID) string) { b.resolve.Store(&resolve) }
-
-// SetAdmit sets who may connect; a non-nil error refuses. Until it is called,
-// every node of the cluster may, and those that are of no cluster yet.
-func (b *Bus) SetAdmit(admit func(Peer) error) { b.admit.Store(&admit) }
 
 // SetClusterID tells the id once it is known (a birth, a join). Connections made
 // before end: they were of strangers.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"strings"
@@ -310,22 +309,6 @@ func TestACallToAnAddressIsNoLink(t *testing.T) {
 	close(answer)
 	if err := <-ended; err != nil {
 		t.Error(err)
-	}
-}
-
-func TestUnadmittedNodesAreRefused(t *testing.T) {
-	y := newYard(t)
-	a, b := y.open("a"), y.open("b")
-	b.Handle(1, echo)
-	b.SetAdmit(func(p Peer) error {
-		if p.Node == "a" && p.Incarnation == 1 {
-			return fmt.Errorf("life %d of %s is over", p.Incarnation, p.Node)
-		}
-		return nil
-	})
-	_, err := a.Call(within(t, time.Second), "b", 1, nil)
-	if !errors.Is(err, ErrUnsent) || !strings.Contains(err.Error(), "is over") {
-		t.Fatal(err)
 	}
 }
 

@@ -154,10 +154,5 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	case h.node == b.opts.Self && h.incarnation != b.opts.Incarnation:
 		return p, "sender: both nodes have the same node-id: choose another"
 	}
-	if admit := b.admit.Load(); admit != nil {
-		if err := (*admit)(p); err != nil {
-			return p, "sender: " + err.Error()
-		}
-	}
 	return p, ""
 }

@@ -44,12 +44,6 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 	if err != nil {
 		return err
 	}
-	if w != raftAppend && !t.mayVote() {
-		b.stats.votesFiltered.Add(1)
-		var no [16]byte
-		c.answer(&message{id: id, kind: statusDone, body: appendVerdict(no[:0], raft.ProtocolVersionMax, 0, false)})
-		return nil
-	}
 	t.deliver(c, id, command)
 	return nil
 }
@@ -75,11 +69,6 @@ func fromNode(id []byte, node NodeID) bool {
 
 func (c *conn) refuse(id uint64, why string) {
 	c.answer(&message{id: id, kind: statusRefused, body: []byte(why)})
-}
-
-func (t *Transport) mayVote() bool {
-	may := t.filter.Load()
-	return may == nil || (*may)()
 }
 
 // command makes Raft's form of a message.

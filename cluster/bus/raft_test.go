@@ -389,21 +389,15 @@ func TestARestartedEmptyReplicaIsAnother(t *testing.T) {
 	})
 }
 
-func TestVotesAreFiltered(t *testing.T) {
+func TestMisaddressedVotesAreRefused(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1})
 		a, _ := net.Open(bus.Options{Self: "a", ClusterName: "test", ClusterID: "id"})
 		b, _ := net.Open(bus.Options{Self: "b", ClusterName: "test", ClusterID: "id"})
 		a.SetResolver(net.Addr)
-		ta, tb := a.Transport(1, "a#1.1", 1), b.Transport(1, "b#1.1", 1)
-		tb.SetVoteFilter(func() bool { return false })
-		resp := raft.RequestVoteResponse{Granted: true}
-		if err := ta.RequestVote("b#1.1", "", &raft.RequestVoteRequest{Term: 9}, &resp); err != nil || resp.Granted {
-			t.Errorf("granted %v, %v", resp.Granted, err)
-		}
-		if n := b.Stats().VotesFiltered; n != 1 || len(tb.Consumer()) != 0 {
-			t.Errorf("%d filtered, %d reached Raft", n, len(tb.Consumer()))
-		}
+		ta := a.Transport(1, "a#1.1", 1)
+		b.Transport(1, "b#1.1", 1)
+		var resp raft.RequestVoteResponse
 		if err := ta.RequestVote("b#1.2", "", &raft.RequestVoteRequest{Term: 9}, &resp); !errors.Is(err, bus.ErrUnsent) {
 			t.Errorf("another generation: %v", err)
 		}

@@ -288,12 +288,12 @@ func (b *Bus) serveRelayed(r Request) {
 		r.Refuse(errFrame.Error())
 	case life != b.opts.Incarnation:
 		r.Refuse("the request is addressed to another process with this node's id, probably because this node has restarted")
-	case kind == kindRaft && b.admits(caller) && b.replace(caller, serial):
+	case kind == kindRaft && b.replace(caller, serial):
 		b.raftRelayed(r, caller, cur)
 	case h == nil || h.strangers || kind >= ownKinds:
 		r.Refuse("this request type cannot be relayed")
-	case !b.admits(caller) || !b.replace(caller, serial):
-		r.Refuse("cannot relay the request: the sender is not authorized, or it has reconnected since sending the request")
+	case !b.replace(caller, serial):
+		r.Refuse("cannot relay the request: the sender has reconnected since sending the request")
 	default:
 		r.From, r.Peer, r.Body = caller.Node, &caller, cur.Rest
 		h.handle(r)
@@ -307,11 +307,6 @@ func (b *Bus) raftRelayed(r Request, caller Peer, cur pack.Reader) {
 	if cur.Bad || o != opRaft || b.raftArrived(r.conn, caller, r.id, w, cur, false) != nil {
 		r.Refuse(errFrame.Error())
 	}
-}
-
-func (b *Bus) admits(p Peer) bool {
-	admit := b.admit.Load()
-	return admit == nil || (*admit)(p) == nil
 }
 
 // replace ends a caller's own connection for calls, if it is older than what comes by a

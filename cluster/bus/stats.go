@@ -17,7 +17,6 @@ type Stats struct {
 	Strangers             uint64 // messages dropped: sender has no right to them
 	Misaddressed          uint64 // Raft messages dropped: for a replica or epoch that is not here
 	Overflow              uint64 // Raft messages dropped: the replica does not keep up
-	VotesFiltered         uint64 // votes not granted because no configuration names the replica
 	PacketsIn, PacketsOut uint64
 	StreamBytesOut        uint64
 	StreamBytesIn         uint64
@@ -28,7 +27,7 @@ type counters struct {
 	connections, queued, calls, lost               atomic.Int64
 	relayed                                        atomic.Uint64
 	refused, malformed, strangers, misaddressed    atomic.Uint64
-	overflow, votesFiltered, packetsIn, packetsOut atomic.Uint64
+	overflow, packetsIn, packetsOut                atomic.Uint64
 	streamBytesOut, streamBytesIn                  atomic.Uint64
 }
 
@@ -39,7 +38,7 @@ func (c *counters) read() Stats {
 		Lost: c.lost.Load(), Relayed: c.relayed.Load(),
 		Connections: c.connections.Load(), Queued: c.queued.Load(), Calls: c.calls.Load(),
 		Refused: c.refused.Load(), Malformed: c.malformed.Load(), Strangers: c.strangers.Load(),
-		Misaddressed: c.misaddressed.Load(), Overflow: c.overflow.Load(), VotesFiltered: c.votesFiltered.Load(),
+		Misaddressed: c.misaddressed.Load(), Overflow: c.overflow.Load(),
 		PacketsIn: c.packetsIn.Load(), PacketsOut: c.packetsOut.Load(),
 		StreamBytesOut: c.streamBytesOut.Load(), StreamBytesIn: c.streamBytesIn.Load(),
 	}

@@ -18,8 +18,7 @@ type Transport struct {
 	self  []byte // local; Raft asks for it with each message
 	epoch uint64
 
-	relay  atomic.Bool // see Relay
-	filter atomic.Pointer[func() bool]
+	relay atomic.Bool // see Relay
 
 	intercept atomic.Pointer[func(*raft.RPC) bool]
 	acked     func(id raft.ServerID, term, last uint64) // see OnPipelineAck
@@ -97,10 +96,6 @@ func (b *Bus) closeTransports() {
 
 // Inbox returns the sending side of Consumer, for requests that a replica makes to itself.
 func (t *Transport) Inbox() chan<- raft.RPC { return t.consumer }
-
-// SetVoteFilter sets a question asked at each incoming vote, pre-vote and
-// TimeoutNow; false: not granted, and Raft does not see the request (invariant 4).
-func (t *Transport) SetVoteFilter(may func() bool) { t.filter.Store(&may) }
 
 // Relay has the group's messages go by another node where a replica cannot be reached
 // directly. Raft assumes nothing of the way that a message takes, and leases count from

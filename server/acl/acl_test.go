@@ -102,7 +102,7 @@ func TestRulesAreDescribedAsRedisDoes(t *testing.T) {
 // again reads a description on a new user, which must be described alike.
 func again(t *testing.T, us *Users, text string) {
 	t.Helper()
-	if _, err := us.Delete([]string{"again"}); err != nil {
+	if _, err := us.Update(map[string]string{"again": ""}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := us.Set("again", strings.Fields(text)); err != nil {
@@ -298,16 +298,13 @@ func TestWhoIsGoneMayDoNothing(t *testing.T) {
 	us := New(table(t))
 	change, _ := us.Set("u", strings.Fields("on nopass +@all ~* &*"))
 	u := change.User
-	gone, err := us.Delete([]string{"u", "nobody"})
-	if err != nil || len(gone) != 1 || gone[0] != u {
+	loaded, err := us.Update(map[string]string{"u": "", "nobody": ""})
+	if gone := loaded.Gone; err != nil || len(gone) != 1 || gone[0] != u {
 		t.Fatalf("gone %v, %v", gone, err)
 	}
 	cmd, _ := us.table.Resolve(words("GET a"))
 	if u.Rules().Unlimited() || !u.Rules().Check(cmd, words("GET a")).Denied() || u.Rules().Opens([]byte("x")) {
 		t.Error("a removed user has rights")
-	}
-	if _, err := us.Delete([]string{"u", "default"}); err != ErrDefault {
-		t.Errorf("removing the default user: %v", err)
 	}
 }
 
@@ -371,7 +368,7 @@ func TestRulesMayChangeWhileTheyAreAsked(t *testing.T) {
 		for i := range 200 {
 			us.Set("u", []string{[]string{"+get", "-get", "+@all", "&*"}[i%4]})
 			us.Set("v", []string{"on"})
-			us.Delete([]string{"v"})
+			us.Update(map[string]string{"v": ""})
 			us.SetDefaultPassword("x")
 		}
 	}()

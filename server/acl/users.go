@@ -140,26 +140,6 @@ func (us *Users) put(u *User) {
 	us.set.Store(&set)
 }
 
-// Delete removes users; names that are none's are passed over. Who still holds a
-// removed user may do nothing from here on.
-func (us *Users) Delete(names []string) (gone []*User, err error) {
-	if slices.Contains(names, DefaultName) {
-		return nil, ErrDefault
-	}
-	us.mu.Lock()
-	defer us.mu.Unlock()
-	set := maps.Clone(*us.set.Load())
-	for _, name := range names {
-		if u := set[name]; u != nil {
-			delete(set, name)
-			gone = append(gone, u)
-		}
-	}
-	us.set.Store(&set)
-	us.strip(gone)
-	return gone, nil
-}
-
 // strip takes all rights from users that are gone.
 func (us *Users) strip(gone []*User) {
 	for _, u := range gone {

@@ -323,9 +323,6 @@ func (h *subscriptions) epoch(b *Broker, p int) uint64 {
 	return 0
 }
 
-// Doubt says that what is read may not be kept.
-func (r *Noted) Doubt() { r.epoch = 0 }
-
 // Check has clients forget keys that were read while this node may have missed their
 // changes. The answers are there.
 func (b *Broker) Check(list []Noted) {

@@ -100,7 +100,11 @@ func TestAContainerMayBeDeclaredInTwoGroups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := strings.Join(table.Names(), " "), "box box|help box|one box|two"; got != want {
+	var names []string
+	for _, c := range table.All() {
+		names = append(names, c.FullName())
+	}
+	if got, want := strings.Join(names, " "), "box box|help box|one box|two"; got != want {
 		t.Errorf("names %q, want %q", got, want)
 	}
 	for i, c := range table.All() {

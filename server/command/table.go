@@ -219,15 +219,6 @@ func (t *Table) All() []*Command { return t.all }
 // Len is the number of commands and subcommands: the bound of Command.ID.
 func (t *Table) Len() int { return len(t.all) }
 
-// Names are the full names of All.
-func (t *Table) Names() []string {
-	names := make([]string, len(t.all))
-	for i, c := range t.all {
-		names[i] = c.full
-	}
-	return names
-}
-
 // Find returns the command with a full name, as in "object|encoding", case
 // ignored; nil if there is none.
 func (t *Table) Find(full string) *Command {

@@ -22,14 +22,8 @@ func (v *Value) Given() bool { return !v.builtin }
 // String returns the value as CONFIG GET shows it.
 func (v *Value) String() string { return v.text }
 
-// Written returns the value as it was written, which keeps units.
-func (v *Value) Written() string { return v.written }
-
 // Int returns the number: bytes of a memory value, seconds of a duration.
 func (v *Value) Int() int64 { return v.num }
-
-// Bool reports whether the value is yes.
-func (v *Value) Bool() bool { return v.num != 0 }
 
 // Words returns the words of a list value: addresses of bind, numbers of
 // latency-tracking-info-percentiles.

@@ -76,13 +76,6 @@ func (w *Writer) Select(db int) {
 	w.a.length(uint64(db))
 }
 
-// Resize says how many keys the database holds, and how many of them expire.
-func (w *Writer) Resize(keys, expires int) {
-	w.a.byte(opResize)
-	w.a.length(uint64(keys))
-	w.a.length(uint64(expires))
-}
-
 // key writes what stands before a value.
 func (w *Writer) key(db int, t Type, key []byte, expireAt int64) {
 	if w.plain && t > typeStream3 && w.err == nil {

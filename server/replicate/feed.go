@@ -89,13 +89,6 @@ func (f *Feed) Kept() (first, bytes int64) {
 	return f.first, f.end - f.first
 }
 
-// Readers is how many there are.
-func (f *Feed) Readers() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.readers)
-}
-
 // Attach adds a reader that begins at the present end. To be called while nothing
 // can change, so that this is the state that it has.
 func (f *Feed) Attach() (*Reader, Position) {

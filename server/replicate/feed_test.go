@@ -122,7 +122,7 @@ func TestAFeedKeepsWhatIsAskedForAndWhatIsUnread(t *testing.T) {
 		t.Error("what is not kept was gone on with")
 	}
 	slow.Detach()
-	if f.Readers() != 0 {
+	if len(f.readers) != 0 {
 		t.Error("a reader is left")
 	}
 }

@@ -72,10 +72,6 @@ func sum(text string) string {
 	return hex.EncodeToString(s[:])
 }
 
-// Port is where cluster clients reach a node: at its cluster port, or if it has none
-// at the port that serves any key.
-func Port(n *cluster.NodeInfo) int { return Viewer{}.Port(n) }
-
 // Port returns the port at which this client reaches a node. The cluster port serves clients with and without TLS.
 func (v Viewer) Port(n *cluster.NodeInfo) int {
 	if n.ClusterPort != 0 {

@@ -384,13 +384,3 @@ func (db *DB) Len() (n int) {
 	})
 	return n
 }
-
-// Expires is the number of keys with a TTL.
-func (db *DB) Expires() (n int) {
-	db.v.eachStripe(func(s *stripe) {
-		if ix := s.dbs[db.n]; ix != nil {
-			n += ix.expires
-		}
-	})
-	return n
-}

@@ -227,16 +227,3 @@ func (ix *index) after(from uint64) (handle uint32, ok bool) {
 	}
 	return handle, ok
 }
-
-// ordered tells whether all records ascend; for tests.
-func (ix *index) ordered() bool {
-	for i := range ix.segs {
-		sg := &ix.segs[i]
-		for block, j := ix.block(sg), 1; j < int(sg.count); j++ {
-			if sg.word(block, j) >= sg.word(block, j+1) {
-				return false
-			}
-		}
-	}
-	return true
-}

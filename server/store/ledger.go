@@ -118,14 +118,6 @@ func (l *Ledger) Since(tag uint32) uint64 {
 	return (*t)[int(tag)&(l.places-1)].Load()
 }
 
-// Bytes is what the table takes.
-func (l *Ledger) Bytes() int64 {
-	if l.tags.Load() == nil {
-		return 0
-	}
-	return int64(8 * l.places)
-}
-
 // reset forgets all.
 func (l *Ledger) reset() {
 	l.epoch.Store(0)

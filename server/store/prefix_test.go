@@ -63,7 +63,7 @@ func TestAPrefixOverItsQuotaLosesItsOwnKeysInItsOwnOrder(t *testing.T) {
 				key := fmt.Appendf(nil, "%s%03d", prefix, i)
 				fit, name := ks.Fit(key, charged(string(key), 50))
 				for fit == Crowded {
-					if name != "p:" || !ks.EvictPrefix(name, 1000) {
+					if name != "p:" || !ks.EvictPrefixIf(name, 1000, always) {
 						t.Fatalf("%q has nothing to evict", name)
 					}
 					fit, name = ks.Fit(key, charged(string(key), 50))
@@ -112,7 +112,7 @@ func TestAQuotaWithoutVictimsIsFull(t *testing.T) {
 	if got, name := ks.Fit([]byte("c:2"), 1001); got != Full || name != "c:" {
 		t.Errorf("a value above the quota: %v of %s", got, name)
 	}
-	if ks.EvictPrefix("b:", 1000) {
+	if ks.EvictPrefixIf("b:", 1000, always) {
 		t.Error("a key without a TTL was evicted")
 	}
 	for ks.Evict(1000) {
@@ -154,7 +154,7 @@ func TestEachKeyIsKnownToThePolicyOfItsLongestPrefixWhateverChanges(t *testing.T
 				if rng.IntN(2) == 0 {
 					ks.Evict(1000)
 				} else {
-					ks.EvictPrefix(names[rng.IntN(4)], 1000)
+					ks.EvictPrefixIf(names[rng.IntN(4)], 1000, always)
 				}
 			case n < 970:
 				setPrefix(t, db, Prefix{Name: names[rng.IntN(4)], Quota: int64(rng.IntN(3) * 1000), Policy: policies[rng.IntN(len(policies))]})
@@ -196,7 +196,7 @@ func TestNoKeyIsLostWhenPrefixesChange(t *testing.T) {
 	if len(*gone) > 0 || db.Len() != n {
 		t.Fatalf("%d keys, %q gone", db.Len(), *gone)
 	}
-	for ks.EvictPrefix("p:", 1000) {
+	for ks.EvictPrefixIf("p:", 1000, always) {
 	}
 	last := -1
 	for _, key := range *gone {

@@ -141,11 +141,6 @@ func (ks *Keyspace) Refused(name string) {
 	}
 }
 
-// EvictPrefix is Evict for the keys of a prefix alone.
-func (ks *Keyspace) EvictPrefix(name string, now int64) bool {
-	return ks.EvictPrefixIf(name, now, always)
-}
-
 // EvictPrefixIf is EvictIf for the keys of one prefix.
 func (ks *Keyspace) EvictPrefixIf(name string, now int64, needed func() bool) bool {
 	g := ks.groups.now.Load().find(name)

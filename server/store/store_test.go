@@ -368,3 +368,16 @@ func FuzzKeyspace(f *testing.F) {
 	f.Add(uint64(2), uint8(3))
 	f.Fuzz(func(t *testing.T, seed uint64, bits uint8) { play(t, seed, Options{Stripes: 1 << (bits % 5)}, 2000) })
 }
+
+// ordered reports whether all records ascend.
+func (ix *index) ordered() bool {
+	for i := range ix.segs {
+		sg := &ix.segs[i]
+		for block, j := ix.block(sg), 1; j < int(sg.count); j++ {
+			if sg.word(block, j) >= sg.word(block, j+1) {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -214,15 +214,6 @@ func timeKey(dst []byte, at int64, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, uint64(at)), key...)
 }
 
-// Expire changes the field's expiry, 0 for never, and tells whether it is there.
-func (h *Hash) Expire(field []byte, at int64) bool {
-	f, ok := h.Get(field)
-	if ok {
-		h.ExpireFound(field, f, at)
-	}
-	return ok
-}
-
 // MapExpiries replaces the expiry of every field that has one. It keeps the encoding.
 func (h *Hash) MapExpiries(to func(at int64) int64) {
 	var names [][]byte

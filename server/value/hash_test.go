@@ -35,10 +35,12 @@ func TestHashEqualsAMap(t *testing.T) {
 				}
 				delete(model, string(field))
 			case 4:
-				if got := h.Expire(field, at); got != there {
-					t.Fatalf("seed %d op %d: Expire(%q) = %v", seed, op, field, got)
+				f, got := h.Get(field)
+				if got != there {
+					t.Fatalf("seed %d op %d: Get(%q) = %v", seed, op, field, got)
 				}
 				if there {
+					h.ExpireFound(field, f, at)
 					model[string(field)] = fieldModel{model[string(field)].value, at}
 				}
 			case 5:

@@ -46,15 +46,6 @@ func (e elem) int() (int64, bool) {
 	return unzigzag(x >> 1), x&1 != 0
 }
 
-// append appends the element's bytes.
-func (e elem) append(dst []byte) []byte {
-	x, n := binary.Uvarint(e)
-	if x&1 != 0 {
-		return strconv.AppendInt(dst, unzigzag(x>>1), 10)
-	}
-	return append(dst, e[n:]...)
-}
-
 // bytes returns the element's bytes: where they are, or formatted into scratch.
 func (e elem) bytes(scratch *[20]byte) []byte {
 	x, n := binary.Uvarint(e)

@@ -209,7 +209,7 @@ func TestGroupsAgreeWithAModel(t *testing.T) {
 			for c := range g.EachConsumer {
 				n := 0
 				for id, p := range g.EachPending(StreamID{}, c) {
-					if !c.Owns(p) || model[name][id].consumer != string(c.Name()) {
+					if p.owner != c.id || model[name][id].consumer != string(c.Name()) {
 						t.Fatalf("%v is not %s's", id, c.Name())
 					}
 					n++

@@ -310,9 +310,6 @@ func (c *StreamConsumer) Pending() int {
 	return to - from
 }
 
-// Owns tells whether a pending entry is the consumer's.
-func (c *StreamConsumer) Owns(p Pending) bool { return p.owner == c.id }
-
 // Pending returns how many entries are pending of all consumers.
 func (g *StreamGroup) Pending() int {
 	t := g.s.groups()

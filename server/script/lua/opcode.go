@@ -109,6 +109,3 @@ type localName struct {
 	register uint8
 	from, to int32
 }
-
-// Source is the name of the text.
-func (p *Proto) Source() string { return p.source }

@@ -429,9 +429,6 @@ func (t *Table) Seal() *Table {
 	return t
 }
 
-// Sealed tells whether Seal was called.
-func (t *Table) Sealed() bool { return t.readOnly }
-
 // SetMeta gives a table a metatable, or takes it away by nil.
 func (t *Table) SetMeta(meta *Table) { t.meta = meta }
 

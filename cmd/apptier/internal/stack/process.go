@@ -23,8 +23,6 @@ type Spec struct {
 	Addr   string   // host:port where it listens, if it does
 	Args   []string // behind the subcommand
 
-	// Ready reports whether the process can be used; nil: as soon as it runs.
-	Ready func(context.Context) bool
 }
 
 // Process is one child. It can be stopped, killed and started again.
@@ -103,16 +101,6 @@ func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.running()
-}
-
-// PID is the process's, or 0.
-func (p *Process) PID() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.running() {
-		return 0
-	}
-	return p.cmd.Process.Pid
 }
 
 // Done is closed when the process that runs now has ended.

@@ -4,12 +4,7 @@
 // served. What runs can be killed, stopped and restarted, which is what the operations
 // page and the drills do; Close ends it all.
 //
-// Any other process is added by Start, at any time:
-//
-//	p, err := s.Start(ctx, stack.Spec{Role: "worker", Args: s.DataFlags(1)})
-//
-// This runs "apptier worker" with the flags that say where database and cache are, as web
-// servers have them. By gives the processes of a role, and FreePort a port.
+// By gives the processes of a role, and FreePort a port.
 //
 // A child holds the other end of a pipe, so that it does not outlive its parent
 // however that ends.
@@ -212,26 +207,6 @@ func (s *Stack) Cache(region int) string {
 
 // errClosed: the stack ends while something is to be started.
 var errClosed = errors.New("cannot start a process: the site is shutting down")
-
-// Start adds a process, and waits until it is ready.
-func (s *Stack) Start(ctx context.Context, spec Spec) (*Process, error) {
-	p, err := s.launch(spec)
-	if err != nil || spec.Ready == nil {
-		return p, err
-	}
-	ready := false
-	err = until(ctx, p.Name+" to become ready", func() bool {
-		ready = spec.Ready(ctx)
-		return ready || !p.Running()
-	})
-	if err == nil && !ready {
-		err = fmt.Errorf("%s exited during startup", p.Name)
-	}
-	if err != nil {
-		return p, fmt.Errorf("%w; process output:\n%s", err, p.LogTail())
-	}
-	return p, nil
-}
 
 // launch adds a process. After an error it is not there.
 func (s *Stack) launch(spec Spec) (*Process, error) {
