@@ -44,7 +44,7 @@ func (c *Client) scanNodes(ctx context.Context) ([]rueidis.Client, error) {
 	}
 	known := l.Nodes()
 	var nodes []rueidis.Client
-	for addr := range t.leaders() {
+	for _, addr := range t.leaders() {
 		n, ok := known[addr]
 		if !ok {
 			return nil, &Error{"SCAN", ErrUnavailable, errNoNode(addr)}

@@ -1,9 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"iter"
 	"net"
+	"slices"
 	"strconv"
 )
 
@@ -98,17 +99,14 @@ func node(v Value) (n Node, ok bool) {
 	return n, true
 }
 
-// leaders gives each leader's address once.
-func (t Topology) leaders() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		seen := map[string]bool{}
-		for _, s := range t.Shards {
-			if a := s.Leader.Addr; a != "" && !seen[a] {
-				seen[a] = true
-				if !yield(a) {
-					return
-				}
-			}
+// leaders returns each leader's address once, and the leader of the last slot last. Colocation moves keys
+// to that node, so a scan in this order misses no key that moves meanwhile.
+func (t Topology) leaders() (addrs []string) {
+	for _, s := range slices.SortedFunc(slices.Values(t.Shards), func(a, b Shard) int { return cmp.Compare(b.Last, a.Last) }) {
+		if a := s.Leader.Addr; a != "" && !slices.Contains(addrs, a) {
+			addrs = append(addrs, a)
 		}
 	}
+	slices.Reverse(addrs)
+	return addrs
 }
