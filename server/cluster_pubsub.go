@@ -53,7 +53,7 @@ func (s *session) replyWhenSequenced(c *engine.Call, receivers int64) {
 	if s.onWorker() {
 		reply(c.Out, nil)
 	} else {
-		s.putAside(c, reply)
+		s.putAside(forPeers, c, reply)
 	}
 }
 

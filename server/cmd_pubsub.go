@@ -187,7 +187,7 @@ func (s *session) leave(c *engine.Call, w *way) {
 		said.MoveTo(c.Out)
 		return
 	}
-	s.putAside(c, func(out *protocol.Writer, _ func() bool) { said.MoveTo(out) })
+	s.putAside(forWorker, c, func(out *protocol.Writer, _ func() bool) { said.MoveTo(out) })
 }
 
 func (s *session) publishMessage(c *engine.Call) { s.publishTo(c, false) }

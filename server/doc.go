@@ -9,7 +9,7 @@
 // the families of commands.
 //
 // A session that must wait (for a worker, other nodes, a key, the end of CLIENT PAUSE)
-// is suspended and woken by whoever ends the wait (pending.go); no loop ever waits.
+// is suspended and woken by whoever ends the wait (wait.go); no loop ever waits.
 //
 // Left to others: bytes and sockets (network), what data commands do (command),
 // how values are kept (store), what settings mean to their reader (config).

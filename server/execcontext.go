@@ -185,3 +185,37 @@ func (l *execContext) showHot(c *engine.Call) {
 	}
 	clear(l.hotKeys) // they are the client's bytes
 }
+
+// beginServe lends the context to a session for one call of Serve.
+func (l *execContext) beginServe(s *session) {
+	s.strictOrder = s.srv.strictOrder.Load()
+	l.begin(s, s.conn.Out(), s.conn.Now())
+	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
+	l.probesStripes = s.srv.net.Stalled()
+	l.openInflight(s.srv.log)
+	l.call.Budget.Own.Recipient = recipient{s}
+	l.skipsCommit = s.long.Load() == nil && s.held.Load() == nil && s.tracker.Load() == nil
+}
+
+// endServe submits the collected calls, and hands over the replies after mark. Serve has used a part of size bytes.
+func (l *execContext) endServe(s *session, mark, used, size int) {
+	c := s.conn
+	if l.skipsCommit && s.held.Load() == nil {
+		c.SkipCommit()
+	}
+	s.submit(l)
+	if s.held.Load() != nil && !s.wait.owesReply() {
+		s.releasePushes(c.Out())
+	}
+	s.handOverReplies(c.Out(), mark)
+	if !s.srv.runsInline {
+		s.chargeTurn(used, size)
+		s.forgetPipelinedWrites(size - used)
+	}
+	if c.Loop() >= len(s.srv.loops) {
+		s.srv.mode.flush() // a thread of its own has no iterations
+	}
+	if size > maxIdleInput {
+		l.releaseInput()
+	}
+}

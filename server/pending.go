@@ -55,6 +55,9 @@ func (p *pending) finish(c *network.Conn) {
 	if s.wait.call.Load() == nil {
 		s.acknowledgeWrites()
 	}
+	if c.Out().SizeSince(mark) == 0 && s.srv.isClosing() { // without a reply to send, the connection would look idle
+		s.serveAgain()
+	}
 }
 
 // blocks tells whether the call is of a command that waits for something to take.

@@ -76,11 +76,10 @@ func (s *session) awaitsHandshake(args [][]byte, rest []byte) bool {
 }
 
 // abandonHandshake runs the waiting INFO command, if there still is one.
-func (s *session) abandonHandshake(c *network.Conn) {
+func (s *session) abandonHandshake(*network.Conn) {
 	if s.viaSentinel.phase == handshakeHeld {
 		s.viaSentinel.phase = handshakeUnclear
-		s.park(s.wait.reason(), s.wait.ticket, s.wait.since) // Wake affects only a parked connection
-		c.Wake()
+		s.serveAgain()
 	}
 }
 

@@ -15,42 +15,20 @@ func (d connHandler) Opened(c *network.Conn) (any, []byte) {
 	return d.srv.newSession(c), d.srv.protectedModeRefusal(c)
 }
 
-// Serve runs the commands that arrived.
+// Serve parses, admits and runs the commands that arrived, and then hands over their replies.
 func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
 	if s.wait.reason() != notWaiting && !s.tryResume() {
 		return 0
 	}
-	s.strictOrder = d.srv.strictOrder.Load()
 	l := d.srv.enter(c)
 	l.iteration.Add(1)
 	defer l.iteration.Add(1)
 	defer d.srv.leave(c, l)
-	l.begin(s, c.Out(), c.Now())
-	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
-	l.probesStripes = d.srv.net.Stalled()
-	l.openInflight(d.srv.log)
-	l.call.Budget.Own.Recipient = recipient{s}
+	l.beginServe(s)
 	mark := c.Out().Mark()
-	l.skipsCommit = s.long.Load() == nil && s.held.Load() == nil && s.tracker.Load() == nil
-	if used = s.serve(l, in); l.skipsCommit && s.held.Load() == nil {
-		c.SkipCommit()
-	}
-	s.submit(l)
-	if s.held.Load() != nil && (s.wait.call.Load() == nil || s.blockedIn() != nil) {
-		s.releasePushes(c.Out())
-	}
-	s.handOverReplies(c.Out(), mark)
-	if !d.srv.runsInline {
-		s.chargeTurn(used, len(in))
-		s.forgetPipelinedWrites(len(in) - used)
-	}
-	if c.Loop() >= len(d.srv.loops) {
-		d.srv.mode.flush() // a thread of its own has no iterations
-	}
-	if len(in) > maxIdleInput {
-		l.releaseInput()
-	}
+	used = s.serve(l, in)
+	l.endServe(s, mark, used, len(in))
 	return used
 }
 
@@ -99,20 +77,8 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
-		if c.size == 0 && (s.awaitsTurnToRead(l, used) || !s.mayReceive(l, in[used:])) {
-			break
-		}
-		if c.size == 0 && s.awaitsLong(in[used:]) {
-			s.beginLong(in[used:])
-			break
-		}
-		if c.size == 0 && s.mayExceedLimit(in[used:], 0) {
-			s.beginLong(in[used:])
-			used = len(in) - s.beginSpool(s.long.Load(), in[used:])
-			break
-		}
 		if c.size == 0 {
-			s.conn.Expect(s.parser.Need())
+			used = s.receiveRest(l, in, used)
 			break
 		}
 		l.following = in[used+c.size:]
@@ -134,6 +100,22 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	l.following = nil
 	l.readAhead.drop(&s.parser)
 	s.endRun(l)
+	return used
+}
+
+// receiveRest decides when and where the rest of the incomplete command at in[used:] is read. It returns the new
+// value of used.
+func (s *session) receiveRest(l *execContext, in []byte, used int) int {
+	switch text := in[used:]; {
+	case s.awaitsTurnToRead(l, used), !s.mayReceive(l, text): // it stays in the socket
+	case s.awaitsLong(text):
+		s.beginLong(text)
+	case s.mayExceedLimit(text, 0):
+		s.beginLong(text)
+		return len(in) - s.beginSpool(s.long.Load(), text)
+	default:
+		s.conn.Expect(s.parser.Need())
+	}
 	return used
 }
 

@@ -30,6 +30,9 @@ func (w *wait) rule() *waitRule    { return &waitRules[w.reason()] }
 // name returns the name of the current reason, or "" if the session does not wait. Any goroutine may call it.
 func (w *wait) name() string { return w.rule().name }
 
+// owesReply reports whether a call is in progress that will reply without waiting for other clients.
+func (w *wait) owesReply() bool { return w.reason().started() && w.reason() != forBlocked }
+
 // set replaces the wait, and cancels the previous ticket.
 func (w *wait) set(meters *waitMeters, reason waitReason, ticket *admit.Ticket, now int64) {
 	if w.ticket != ticket {
@@ -77,6 +80,12 @@ func (s *session) tryResume() bool {
 	}
 	s.resume(stats.Nanotime())
 	return true
+}
+
+// serveAgain schedules a call of Serve without changing the wait. A shutdown keeps the connection until then.
+func (s *session) serveAgain() {
+	s.park(s.wait.reason(), s.wait.ticket, s.wait.since) // Wake affects only a parked connection
+	s.conn.Wake()
 }
 
 // parkFor parks the session for a fixed time.

@@ -24,7 +24,8 @@ const (
 	// The request has started, and its call ends the wait.
 	forReplication // it is in a partition's log or at another node
 	forWorker      // it is queued for a worker or runs on one
-	forPeers       // it collects answers from other nodes or from Redis replicas
+	forPeers       // it collects answers from other nodes
+	forReplicas    // WAIT needs the acknowledgments of Redis replicas
 	forBlocked     // a blocking command has found no data
 	forDelivery    // a client that has hung up must acknowledge a popped element
 
@@ -72,6 +73,7 @@ var waitRules = [waitReasons]waitRule{
 	forReplication: {name: "replication"},
 	forWorker:      {name: "worker"},
 	forPeers:       {name: "peers"},
+	forReplicas:    {name: "wait", hangUp: dropRequest},
 	forBlocked:     {name: "blocked", hangUp: cancelCall, shutdown: cancelCall, showsBlocked: true},
 	forDelivery:    {name: "delivery"},
 }

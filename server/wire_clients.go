@@ -97,5 +97,5 @@ func (c clientConn) PausesAllNodes() bool {
 }
 
 func (c clientConn) Defer(call *engine.Call, finish func(*protocol.Writer)) {
-	c.s.putAside(call, func(out *protocol.Writer, _ func() bool) { finish(out) })
+	c.s.putAside(forPeers, call, func(out *protocol.Writer, _ func() bool) { finish(out) })
 }

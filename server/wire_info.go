@@ -42,7 +42,7 @@ func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
 
 func (c infoConn) Reply(call *engine.Call, set info.Sections, write func(*protocol.Writer)) {
 	if c.s.srv.mode.infoAsksPeers(infoRequest{sections: set, client: c.s}) && !c.s.onWorker() {
-		c.s.putAside(call, func(out *protocol.Writer, _ func() bool) { write(out) })
+		c.s.putAside(forPeers, call, func(out *protocol.Writer, _ func() bool) { write(out) })
 		return
 	}
 	write(call.Out)

@@ -56,7 +56,7 @@ func (c replicationConn) MayBlock() bool                { return c.s.execTx == n
 func (c replicationConn) ClusterRole(call *engine.Call) { c.s.clusterRole(call) }
 
 func (c replicationConn) Background(call *engine.Call, work func(*protocol.Writer, func() bool)) {
-	c.s.putAside(call, work)
+	c.s.putAside(forReplicas, call, work)
 }
 
 // replicaHost implements replication.Dispatcher and replication.Node. Its session has no connection.

@@ -47,7 +47,7 @@ func (c scriptConn) ForgetScripts() {
 }
 
 func (c scriptConn) Background(call *engine.Call, work func(*protocol.Writer, func() bool)) {
-	c.s.putAside(call, work)
+	c.s.putAside(forPeers, call, work)
 }
 
 // scriptClient implements scripting.Client.

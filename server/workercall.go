@@ -91,11 +91,11 @@ func (w *workerCall) start(workers *engine.Workers) {
 
 // putAside has the present command go on elsewhere, without a worker: it does nothing
 // but wait. work replies to out; gone tells that nobody wants the reply any more.
-func (s *session) putAside(c *engine.Call, work func(out *protocol.Writer, gone func() bool)) {
+func (s *session) putAside(reason waitReason, c *engine.Call, work func(out *protocol.Writer, gone func() bool)) {
 	w := s.moveCall(c.Cmd, c.Args, c.Now)
 	s.holdPushes(false)
 	s.releaseRedirects() // the wait may be long
-	s.park(forPeers, nil, stats.Nanotime())
+	s.park(reason, nil, stats.Nanotime())
 	go func() {
 		began := stats.Nanotime()
 		work(&w.out, func() bool { return w.end.Load() == abandoned })
