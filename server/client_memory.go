@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -72,17 +73,19 @@ func (s *session) QueuedInput() int64 {
 
 // checkQueueMemory makes a transaction wait before it queues a command while client buffers overflow.
 func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args [][]byte) error {
-	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil || s.conn.MayKeep(int64(requestSize(args))) {
+	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil ||
+		!s.awaitsBuffers(s.conn.AdmitInput(int64(requestSize(args)))) {
 		return nil
 	}
-	s.awaitBuffers()
 	return errWait
 }
 
-// awaitBuffers parks the session briefly, so that the buffers of other clients can shrink.
-func (s *session) awaitBuffers() {
-	s.park(forBuffers, nil, stats.Nanotime())
-	s.conn.WakeAfter(s.conn.RetryDelay())
+// awaitsBuffers parks the session until the buffers of other clients have shrunk. It returns false if ticket is nil.
+func (s *session) awaitsBuffers(ticket *admit.Ticket) bool {
+	if ticket != nil {
+		s.park(forBuffers, ticket, stats.Nanotime())
+	}
+	return ticket != nil
 }
 
 // backlogs implements network.Limits.Backlogs.

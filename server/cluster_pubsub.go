@@ -5,6 +5,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/pubsub"
 )
 
@@ -57,7 +58,7 @@ func (s *session) replyWhenSequenced(c *engine.Call, receivers int64) {
 	}
 }
 
-func (m *clusterMode) peerCongested() bool { return m.relay.PeerCongested() }
+func (m *clusterMode) peerCongestion() *admit.Barrier { return m.relay.PeerCongestion() }
 
 // mayPublish reports whether a call can publish a message.
 func mayPublish(q queued) bool { return q.cmd.Group == "scripting" || publishes(q.cmd) }

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -205,11 +206,18 @@ func (s *session) publishTo(c *engine.Call, sharded bool) {
 
 // checkCongestion makes a publisher wait while unsent messages displace keys.
 func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
-	if !s.srv.net.Congested() && !s.srv.mode.peerCongested() || !publishes(cmd) || l.begun != nil || l.pipeline != nil {
+	if !publishes(cmd) || l.begun != nil || l.pipeline != nil {
 		return nil
 	}
-	s.awaitBuffers()
-	return errWait
+	for _, barrier := range [...]*admit.Barrier{s.srv.net.Congestion(), s.srv.mode.peerCongestion()} {
+		if barrier == nil {
+			continue
+		}
+		if ticket := barrier.Wait(s.wake); ticket.Waiting() && s.awaitsBuffers(ticket) {
+			return errWait
+		}
+	}
+	return nil
 }
 
 // sendMessage publishes the message of a call, and returns the number of its receivers.

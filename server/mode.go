@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -73,8 +74,8 @@ type modeChecks interface {
 
 // modeMemory decides who makes room for a write.
 type modeMemory interface {
-	// peerCongested reports whether publishers should wait for the subscribers of another node.
-	peerCongested() bool
+	// peerCongestion returns the barrier at which publishers wait for the subscribers of another node, or nil.
+	peerCongestion() *admit.Barrier
 	// newHeapAccount is called after openLog.
 	newHeapAccount() *goheap.Account
 	// fullFor reports whether memory is full for a command that no partition leader admits.

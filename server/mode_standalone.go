@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
@@ -68,7 +69,7 @@ func (*standaloneMode) keyEventFilter(*session) func(cluster.NodeID) bool { retu
 
 func (*standaloneMode) checkQueueable(*command.Command) error           { return nil }
 func (*standaloneMode) sequence(*session, pubsub.Message) bool          { return false }
-func (*standaloneMode) peerCongested() bool                             { return false }
+func (*standaloneMode) peerCongestion() *admit.Barrier                  { return nil }
 func (*standaloneMode) hasCluster() bool                                { return false }
 func (*standaloneMode) sharded(*session) bool                           { return false }
 func (*standaloneMode) spans(*session, *command.Command, [][]byte) bool { return false }

@@ -63,8 +63,7 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	if pressed && s.inMulti() { // the size of a transaction is unknown until it ends
 		size = max(size, 2*largeRequest)
 	}
-	if l.begun == nil && (s.inMulti() || !s.reservation.Held()) && !s.conn.MayBuffer(size, received) {
-		s.awaitBuffers()
+	if l.begun == nil && (s.inMulti() || !s.reservation.Held()) && s.awaitsBuffers(s.conn.AdmitCommand(size, received)) {
 		return false
 	}
 	if size <= largeRequest || limit == 0 || !s.is(authenticated) {

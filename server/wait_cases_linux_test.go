@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/throttle"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
@@ -108,10 +108,14 @@ var waitCases = [waitReasons]waitCase{
 	forBuffers: {
 		prepare: func(f *waitFixture) {
 			f.srv.cron.stop() // it reads the mode
-			f.srv.mode = congestedMode{f.srv.mode, &f.held}
+			f.srv.mode = congestedMode{f.srv.mode, new(admit.Barrier)}
 			f.srv.cron = startCron(f.srv)
 		},
-		hold: func(*waitFixture) ([]string, func()) { return []string{"PUBLISH channel message"}, nil },
+		hold: func(f *waitFixture) ([]string, func()) {
+			publishers := f.srv.mode.peerCongestion()
+			publishers.Close(0)
+			return []string{"PUBLISH channel message"}, publishers.Open
+		},
 	},
 	forReply:  {hold: holdReplyTurns},
 	forMemory: {expires: true, hold: holdReservations},
@@ -165,10 +169,10 @@ var waitCases = [waitReasons]waitCase{
 // congestedMode makes publishers wait.
 type congestedMode struct {
 	mode
-	congested *atomic.Bool
+	publishers *admit.Barrier
 }
 
-func (m congestedMode) peerCongested() bool { return m.congested.Load() }
+func (m congestedMode) peerCongestion() *admit.Barrier { return m.publishers }
 
 // holdReplyTurns queues enough turns to keep the lane of large replies full for minutes.
 func holdReplyTurns(f *waitFixture) (request []string, release func()) {

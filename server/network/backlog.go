@@ -27,6 +27,14 @@ type backlog struct {
 	held atomic.Int64 // memory of chunks, as charged
 }
 
+// backlog returns nil if c has never had a backlog.
+func (c *Conn) backlog() *backlog {
+	if d := c.deferred.Load(); d != nil {
+		return d.backlog.Load()
+	}
+	return nil
+}
+
 // stalled tells whether the client has taken no output for stallTime, and may have a backlog.
 func (c *Conn) stalled(now int64) bool {
 	since := c.blockedSince.Load()
@@ -39,10 +47,10 @@ func (c *Conn) stalled(now int64) bool {
 
 // addBacklog keeps a copy of p. false: the backlog is over the limit, and the connection is to be closed.
 func (c *Conn) addBacklog(p []byte) bool {
-	b := c.backlog.Load()
+	b := c.backlog()
 	if b == nil {
 		b = new(backlog)
-		c.backlog.Store(b) // a connection has one reader at a time
+		c.deferInput().backlog.Store(b) // a connection has one reader at a time
 	}
 	c.chargeInput(b.add(p))
 	size, limit := b.size.Load(), c.srv.limits.Load().QueryBuffer
@@ -57,7 +65,7 @@ func (c *Conn) addBacklog(p []byte) bool {
 
 // takeBacklog moves the oldest bytes of the backlog to p; 0: there is none.
 func (c *Conn) takeBacklog(p []byte) int {
-	b := c.backlog.Load()
+	b := c.backlog()
 	if b == nil {
 		return 0
 	}
@@ -67,7 +75,8 @@ func (c *Conn) takeBacklog(p []byte) int {
 }
 
 func (c *Conn) dropBacklog() {
-	if b := c.backlog.Swap(nil); b != nil {
+	if b := c.backlog(); b != nil {
+		c.deferInput().backlog.Store(nil)
 		c.chargeInput(-b.held.Load())
 	}
 }
@@ -79,7 +88,7 @@ func (c *Conn) hasBacklog() bool {
 
 // backlogSize returns how many bytes wait in the backlog, and how much memory it holds.
 func (c *Conn) backlogSize() (size, held int64) {
-	if b := c.backlog.Load(); b != nil {
+	if b := c.backlog(); b != nil {
 		return b.size.Load(), b.held.Load()
 	}
 	return 0, 0

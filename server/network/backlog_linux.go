@@ -1,6 +1,10 @@
 package network
 
-import "syscall"
+import (
+	"syscall"
+
+	"github.com/cachedserver/cached/server/internal/admit"
+)
 
 // beginBacklog has a loop read a connection that has stalled, until its client takes output again.
 func (l *loop) beginBacklog(c *Conn) {
@@ -12,11 +16,11 @@ func (l *loop) beginBacklog(c *Conn) {
 func (l *loop) readBacklog(c *Conn) {
 	for range readsPerIteration {
 		needsTurn := c.backlogNeedsTurn()
-		if c.state&awaitsTurn != 0 || needsTurn && c.inSocket() == 0 {
+		if needsTurn && c.inSocket() == 0 {
 			return
 		}
-		if needsTurn && !c.takeBacklogTurn() {
-			l.retryInput(c, l.srv.backlogTurns.retryDelay(c))
+		if needsTurn && c.admitBacklog(scratchSize, func(admit.State) {}) != nil {
+			c.state |= awaitsTurn
 			return
 		}
 		n, more, errno := l.readSocket(c, l.scratch)
@@ -30,6 +34,7 @@ func (l *loop) readBacklog(c *Conn) {
 			l.close(c, ErrInputLimit)
 			return
 		}
+		l.srv.granters[backlogInput].served(c) // a grant covers one read
 		l.spent += n >> 10
 		c.active.Store(l.nowMs)
 	}

@@ -102,6 +102,7 @@ func (c *Conn) chargeInput(delta int64) {
 	}
 	c.srv.charge(delta)
 	c.srv.partial.Add(delta)
+	c.srv.buffersChanged(delta)
 	if delta > 0 && c.srv.partialExceeded() {
 		c.srv.closeLargestPartial()
 	}

@@ -61,9 +61,23 @@ type Conn struct {
 	active  atomic.Int64 // ms of the last bytes received
 
 	blockedSince atomic.Int64                  // ms since when unsent output keeps commands from being served; 0: it does not
-	backlog      atomic.Pointer[backlog]       // nil: it never had one
+	deferred     atomic.Pointer[deferredInput] // nil until it is needed
 	delayed      atomic.Pointer[delayedOutput] // nil until it is needed
 	bufferSizes
+}
+
+// deferredInput is the state of input that could not be served immediately. Most connections never need it.
+type deferredInput struct {
+	backlog atomic.Pointer[backlog]
+	waits   [inputKinds]inputWait
+}
+
+// deferInput returns c.deferred, and creates it if necessary. Any goroutine may call it.
+func (c *Conn) deferInput() *deferredInput {
+	if c.deferred.Load() == nil {
+		c.deferred.CompareAndSwap(nil, new(deferredInput))
+	}
+	return c.deferred.Load()
 }
 
 // bufferSizes are the bytes that a connection holds. Any goroutine may read them.
@@ -89,7 +103,7 @@ const (
 	outputLimited                    // too much output unread; no Serve until it drains
 	backlogging                      // it has stalled while outputLimited: its input goes to the backlog
 	replyPending                     // the loop's shared writer has replies for it
-	awaitsTurn                       // its input stays in the socket; see retryInput
+	awaitsTurn                       // its input stays in the socket; see useGrant
 	awaitsCommit                     // its output is held; see holdOutput
 	needsCommit                      // its next output must wait for Options.Commit
 	skipsCommit                      // see SkipCommit

@@ -57,6 +57,12 @@
 //   - Send and Post come between two replies, never inside one; consecutive Sends to a connection are
 //     flushed together, and connections share their memory (messages.go).
 //
+// # Waiting for memory
+//
+// While buffers are short, requests, TLS records and backlogs wait in their sockets (inputturns.go). A waiting
+// connection holds an admit.Ticket and has no timer. A granter wakes it when its turn comes or the shortage ends
+// (granter.go). Publishers wait for subscribers at an admit.Barrier (Server.Congestion).
+//
 // # Shutdown
 //
 // Close ends each connection as soon as it has no command in flight and no unsent reply. After one second, further

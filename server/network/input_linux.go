@@ -27,6 +27,7 @@ func (l *loop) input(c *Conn) {
 	if !l.borrowWriter(c) {
 		return
 	}
+	c.state &^= awaitsTurn // the reads below ask again
 	for reads := 0; c.state&(halted|awaitsTurn|readable) == readable; reads++ {
 		if reads == readsPerIteration {
 			l.yield(c)
@@ -63,10 +64,11 @@ func (l *loop) read(c *Conn) bool {
 	case have == 0 && len(c.into) > 0:
 		in = c.into
 	case c.held > 0 || slices.Contains(l.ahead.conns, c): // the input has its memory already
-	case have == 0 && c.recordNeedsTurn() && !c.MayKeep(maxRecord):
-		l.retryInput(c, c.RetryDelay())
+	case have == 0 && c.recordNeedsTurn() && c.AdmitInput(maxRecord) != nil:
+		c.state |= awaitsTurn
 		return true
 	default:
+		c.wait(requestInput).cancel()
 		in = in[:c.readLimit()]
 	}
 	buf := in[have:]

@@ -2,7 +2,6 @@ package network
 
 import (
 	"encoding/binary"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -48,8 +47,12 @@ func (c *Conn) recordNeedsTurn() bool {
 	return size >= smallRequest || size > c.inSocket()
 }
 
-// retryInput serves c again after a delay, because the input that stays in its socket causes no further event.
-func (l *loop) retryInput(c *Conn, delay time.Duration) {
-	c.state |= awaitsTurn
-	time.AfterFunc(delay, func() { l.post(message{conn: c, kind: retry}) })
+// useGrant reads the input that has waited in the socket of c, because that input causes no further event.
+func (l *loop) useGrant(c *Conn, kind inputKind) {
+	if c.state&awaitsTurn != 0 {
+		c.budget = commandsPerIteration
+		l.input(c)
+		l.charge(c)
+	}
+	l.srv.granters[kind].served(c)
 }

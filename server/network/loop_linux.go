@@ -348,6 +348,9 @@ func (l *loop) ready(c *Conn, events uint32) {
 	if events&hangUpEvents != 0 {
 		c.state |= hungUp
 	}
+	if c.state&parked != 0 {
+		c.wait(requestInput).wake() // the rest of its command may have arrived
+	}
 	c.budget = commandsPerIteration
 	if events&unix.EPOLLOUT != 0 && c.state&(awaitsWritable|awaitsCommit) == awaitsWritable {
 		l.writable(c)

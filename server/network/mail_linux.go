@@ -46,9 +46,8 @@ func (l *loop) handle(m *message) {
 		if l.borrowWriter(c) {
 			l.runPosted(c, m.fn)
 		}
-	case retry:
-		c.state &^= awaitsTurn
-		l.serveAgain(c)
+	case granted:
+		l.useGrant(c, m.input)
 	case send:
 		l.push(c, m.delivery)
 	case cut:

@@ -6,6 +6,7 @@ import "sync"
 type message struct {
 	conn     *Conn
 	kind     messageKind
+	input    inputKind
 	fn       func(*Conn)
 	bytes    []byte
 	err      error
@@ -15,13 +16,13 @@ type message struct {
 type messageKind uint8
 
 const (
-	wake  messageKind = iota
-	call              // fn
-	send              // delivery
-	cut               // err
-	adopt             // conn is new, and bytes have been read from it
-	retry             // see retryInput
-	chore             // fn, conn is nil
+	wake    messageKind = iota
+	call                // fn
+	send                // delivery
+	cut                 // err
+	adopt               // conn is new, and bytes have been read from it
+	granted             // input; see resumeInput
+	chore               // fn, conn is nil
 )
 
 // mailbox carries messages from any goroutine to one thread, which is woken

@@ -170,7 +170,7 @@ func TestAReceiverMayReadOneLargeReply(t *testing.T) {
 
 func TestADetachedConnectionHoldsNoBuffers(t *testing.T) {
 	c := Detached(1)
-	if c.Send([]byte("dropped")); c.MemoryUse() != int(connSize) || c.OutputPressed() || !c.MayKeep(1<<20) {
+	if c.Send([]byte("dropped")); c.MemoryUse() != int(connSize) || c.OutputPressed() || c.AdmitInput(1<<20) != nil {
 		t.Errorf("it uses %d bytes, or has to wait", c.MemoryUse())
 	}
 }

@@ -2,8 +2,11 @@ package network
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 // This file applies Limits.BufferTotal and OverflowTotal, which keep the buffers of many clients from displacing a full cache.
@@ -33,15 +36,18 @@ type pressure struct {
 
 	largestClient atomic.Pointer[Conn] // at the last sweep
 
-	requestTurns, backlogTurns turnQueue
-	wakeups                    wakeups
+	granters [inputKinds]granter
+
+	congestionMu sync.Mutex // orders the opening and closing of publishers
+	publishers   admit.Barrier
 }
 
 func (s *Server) chargeOutput(delta int64) {
 	s.charge(delta)
-	if s.output.Add(delta) <= int64(s.limits.Load().BufferTotal/2) && s.congestedSince.Load() != 0 {
-		s.congestedSince.Store(0)
+	if s.output.Add(delta) <= int64(s.limits.Load().BufferTotal/2) {
+		s.endCongestion()
 	}
+	s.buffersChanged(delta)
 }
 
 // overBudget reports whether memory is full and bytes exceed Limits.BufferTotal.
@@ -64,7 +70,7 @@ func (s *Server) inputCost(bytes int64) int64 {
 
 // exempt returns the memory of the largest client, because a single request may exceed the limits.
 func (s *Server) exempt() int64 {
-	return max(s.largestClient.Load().buffers(), s.backlogTurns.holder.Load().buffers())
+	return max(s.largestClient.Load().buffers(), s.granters[backlogInput].holder.Load().buffers())
 }
 
 // overflows reports whether memory is full, and buffers and backlogs together exceed Limits.OverflowTotal.
@@ -139,7 +145,10 @@ func (s *Server) InputPressed() bool {
 }
 
 // CountQueuedInput adds to the bytes of complete commands that a handler keeps for later. InputPressed includes them.
-func (s *Server) CountQueuedInput(delta int64) { s.queuedInput.Add(delta) }
+func (s *Server) CountQueuedInput(delta int64) {
+	s.queuedInput.Add(delta)
+	s.buffersChanged(delta)
+}
 
 // QueueingSession is a Conn.Session that keeps complete commands for later.
 type QueueingSession interface {
@@ -173,6 +182,37 @@ func (s *Server) Congested() bool {
 	return since != 0 && s.nowMs()-since < maxCongestion.Milliseconds()
 }
 
+// Congestion returns the barrier at which publishers wait while Congested is true, and otherwise nil.
+func (s *Server) Congestion() *admit.Barrier {
+	if !s.Congested() {
+		return nil
+	}
+	return &s.publishers
+}
+
+func (s *Server) beginCongestion(now int64) {
+	s.congestionMu.Lock()
+	defer s.congestionMu.Unlock()
+	if s.congestedSince.Load() == 0 {
+		s.publishers.Close(maxCongestion)
+		s.congestedSince.Store(now)
+	}
+}
+
+// endCongestion wakes the publishers on another goroutine, because the caller may hold the lock of their mailbox.
+func (s *Server) endCongestion() {
+	if s.congestedSince.Load() == 0 || s.congestedSince.Swap(0) == 0 {
+		return
+	}
+	go func() {
+		s.congestionMu.Lock()
+		defer s.congestionMu.Unlock()
+		if s.congestedSince.Load() == 0 {
+			s.publishers.Open()
+		}
+	}()
+}
+
 // receivesMessages reports whether other clients' commands cause the connection's output.
 func (c *Conn) receivesMessages() bool { return Class(c.class.Load()) == PubSub || c.pushes.Load() }
 
@@ -197,9 +237,9 @@ func (s *Server) limitMessages() {
 	budget := int64(limits.BufferTotal)
 	overflows := s.overflows(largest)
 	if held <= budget/2 { // chargeOutput misses this while other clients have unread replies
-		s.congestedSince.Store(0)
+		s.endCongestion()
 	} else if held > budget || overflows {
-		s.congestedSince.CompareAndSwap(0, now)
+		s.beginCongestion(now)
 	}
 	if held-largest <= budget || !overflows || limits.CloseStalled == nil || !limits.CloseStalled() {
 		return

@@ -155,6 +155,7 @@ func (l *loop) detachWriter(c *Conn) {
 // enough.
 func (l *loop) writable(c *Conn) {
 	c.state &^= awaitsWritable | backlogging
+	c.wait(backlogInput).cancel()
 	c.blockedSince.Store(0)
 	if !l.flush(c) {
 		return

@@ -142,6 +142,9 @@ func (c *Conn) release() {
 		c.out = nil
 	}
 	c.publishOutput()
+	for kind := range inputKinds {
+		c.srv.granters[kind].remove(c)
+	}
 }
 
 // reportClosed makes the last call of the handler.

@@ -131,6 +131,7 @@ func New(o Options) (*Server, error) {
 		stopping:    make(chan struct{}),
 	}
 	s.limits.Store(&o.Limits)
+	s.initGranters()
 	if !o.Goroutines && o.Listen == nil {
 		if err := s.startLoops(o.Loops); err != nil {
 			return nil, err
@@ -410,8 +411,9 @@ func (s *Server) sweep() {
 	defer s.sweeping.Unlock()
 	all := s.all()
 	s.measureOverflow(all)
-	s.requestTurns.sweep(s.nowMs())
-	s.backlogTurns.sweep(s.nowMs())
+	for _, c := range all {
+		c.sweepWaits()
+	}
 	for _, l := range s.loops {
 		l.do(l.sweep)
 	}

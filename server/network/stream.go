@@ -196,6 +196,7 @@ func (st *stream) input(b []byte) {
 		b = b[n:]
 	}
 	c.publishInput()
+	c.wait(requestInput).wake() // its command may be complete now
 	st.resume()
 }
 
@@ -248,6 +249,7 @@ func (st *stream) returnWriter() {
 		c.blockedSince.Store(st.srv.nowMs())
 		n, err := bufs.WriteTo(st.sock)
 		c.blockedSince.Store(0)
+		c.wait(backlogInput).cancel()
 		st.srv.counts.sent(int(n))
 		st.writer.Advance(int(n))
 		c.noteSent(int(n), st.writer.Len())
@@ -340,6 +342,8 @@ func (st *stream) handle(m message) {
 		} else if was > st.c.state&parked {
 			st.resume()
 		}
+	case granted:
+		st.srv.granters[m.input].served(st.c)
 	case send:
 		m.delivery.write(st.c)
 	}

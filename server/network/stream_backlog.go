@@ -3,7 +3,8 @@ package network
 import (
 	"net"
 	"sync"
-	"time"
+
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 // streamReader lets two goroutines read a stream's socket in turn: its own, and one that fills the
@@ -55,11 +56,12 @@ func (st *stream) beginBacklog() {
 func (st *stream) readBacklog(since int64) {
 	r, buf := &st.reader, make([]byte, busyRead)
 	for more := true; more; {
-		n, err := st.readInTurn(buf)
+		n, err := st.readInTurn(buf, since)
 		if !st.c.addBacklog(buf[:n]) {
 			st.end(ErrInputLimit)
 		}
-		more = err == nil && since != 0 && st.c.blockedSince.Load() == since && !st.c.gone.Load()
+		st.srv.granters[backlogInput].served(st.c)
+		more = err == nil && st.stillBlocked(since)
 		r.mu.Lock()
 		if r.reading = more; r.err == nil {
 			r.err = err
@@ -69,11 +71,25 @@ func (st *stream) readBacklog(since int64) {
 	}
 }
 
-// readInTurn reads for the backlog, or pauses and returns 0 if the backlog may not grow.
-func (st *stream) readInTurn(buf []byte) (int, error) {
-	if st.c.backlogNeedsTurn() && !st.c.takeBacklogTurn() {
-		time.Sleep(st.srv.backlogTurns.retryDelay(st.c))
-		return 0, nil
+// stillBlocked reports whether the write that began at since is still in progress.
+func (st *stream) stillBlocked(since int64) bool {
+	return since != 0 && st.c.blockedSince.Load() == since && !st.c.gone.Load()
+}
+
+// readInTurn waits until the backlog may grow, and reads. It returns 0 if the write that began at since ends first.
+func (st *stream) readInTurn(buf []byte, since int64) (int, error) {
+	for st.c.backlogNeedsTurn() {
+		ended := make(chan struct{})
+		if st.c.admitBacklog(int64(len(buf)), func(admit.State) { close(ended) }) == nil {
+			break
+		}
+		if st.stillBlocked(since) { // the end of the write cancels the ticket
+			<-ended
+		}
+		if !st.stillBlocked(since) {
+			st.c.wait(backlogInput).cancel()
+			return 0, nil
+		}
 	}
 	n, err := st.sock.Read(buf)
 	st.c.active.Store(st.srv.nowMs())

@@ -65,6 +65,7 @@ func (l *loop) checkCloseNotify(c *Conn) {
 			c.active.Store(l.nowMs)
 			c.in = append(c.in, l.scratch[:n]...)
 			c.publishInput()
+			c.wait(requestInput).wake()
 		}
 		if !more && (errno == syscall.EAGAIN || 0 < n && n < lookahead) {
 			c.state &^= readable

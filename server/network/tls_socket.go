@@ -101,7 +101,9 @@ func (t *tlsSocket) count(bytes int) {
 // countRecord sets the memory of the record that is being read.
 func (t *tlsSocket) countRecord(bytes int64) {
 	if bytes != t.record.Load() {
-		t.srv.records.Add(bytes - t.record.Swap(bytes))
+		delta := bytes - t.record.Swap(bytes)
+		t.srv.records.Add(delta)
+		t.srv.buffersChanged(delta)
 	}
 }
 
@@ -110,6 +112,7 @@ func (t *tlsSocket) charge() {
 	if held := cap(t.in) + cap(t.out); held != t.charged {
 		t.srv.charge(int64(held - t.charged))
 		t.srv.ciphertext.Add(int64(held - t.charged))
+		t.srv.buffersChanged(int64(held - t.charged))
 		t.charged = held
 	}
 }

@@ -96,7 +96,7 @@ server/ratelimit:
 server/backup:
 server/internal/argv:
 server/internal/membership: cluster
-server/internal/pubsubrelay: cluster server/internal/membership server/pubsub protocol
+server/internal/pubsubrelay: server/internal/admit cluster server/internal/membership server/pubsub protocol
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster

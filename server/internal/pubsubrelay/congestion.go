@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/membership"
 )
 
@@ -18,15 +19,18 @@ const (
 
 // congestion makes the publishers of other nodes wait for this node's subscribers.
 type congestion struct {
-	congested func() bool
-	reporting atomic.Bool
-	noticed   atomic.Pointer[time.Time] // when another node last asked to wait; nil if it has caught up
+	congested  func() bool
+	reporting  atomic.Bool
+	noticed    atomic.Pointer[time.Time] // when another node last asked to wait; nil if it has caught up
+	publishers admit.Barrier
 }
 
-// PeerCongested reports whether another node has asked publishers to wait.
-func (c *congestion) PeerCongested() bool {
-	at := c.noticed.Load()
-	return at != nil && time.Since(*at) < noticeLifetime
+// PeerCongestion returns the barrier at which another node has asked publishers to wait, or nil if none has.
+func (c *congestion) PeerCongestion() *admit.Barrier {
+	if at := c.noticed.Load(); at == nil || time.Since(*at) >= noticeLifetime {
+		return nil
+	}
+	return &c.publishers
 }
 
 // serveCongested starts a wait, or ends it if the notice is empty. If a second node is still congested, its next
@@ -34,9 +38,11 @@ func (c *congestion) PeerCongested() bool {
 func (c *congestion) serveCongested(_ cluster.NodeID, notice []byte, _ func([]byte)) {
 	if len(notice) == 0 {
 		c.noticed.Store(nil)
+		c.publishers.Open()
 		return
 	}
 	now := time.Now()
+	c.publishers.Close(noticeLifetime)
 	c.noticed.Store(&now)
 }
 
