@@ -136,7 +136,9 @@ func (db *DB) Wrote() bool { return db.v.wrote }
 // until Unlock.
 func (db *DB) LockKey(key []byte) {
 	v, rules := db.v, db.v.rules.Load()
-	v.hash = v.ks.hashBy(rules, key)
+	if v.hash = v.ks.hash.sum(key); rules != nil && rules.Match(key) { // hashBy would not be inlined
+		v.hash |= v.ks.hash.lastPartition()
+	}
 	v.key = key
 	v.one = v.ks.stripe(v.hash)
 	if v.one.mu.Lock(); v.rules.Load() != rules { // the key may have moved
