@@ -139,10 +139,7 @@ func (srv *Server) networkLimits() network.Limits {
 		l.UnreadTotal = int(reserve.UnreadReplies.Of(bound))
 		l.BufferTotal = int(reserve.BuffersWhenFull.Of(bound))
 		l.OverflowTotal = int(reserve.Lagging.Of(bound))
-		if srv.mode.hasCluster() {
-			l.OverflowTotal = int(reserve.LaggingInCluster.Of(bound))
-			l.CopiesInput = true
-		}
+		l.CopiesInput = srv.mode.hasCluster()
 		l.MemoryFull = func() bool { return srv.heap.Free() == 0 }
 		l.Backlogs = srv.backlogs
 		l.MayClose = srv.mayCloseStalled

@@ -20,9 +20,9 @@ var errDisplaces = errors.New("memory is full, and the replica is too far behind
 
 // backlogState belongs to the goroutine that sends to a replica.
 type backlogState struct {
-	resyncing bool   // the replica has not yet caught up after a full resync
-	resume    func() // ends the pause of eviction; nil if there is none
-	pausedAt  time.Time
+	resyncing bool      // the replica has not yet caught up after a full resync
+	resume    func()    // removes the replica from the pacer; nil if it is not there
+	pausedAt  time.Time // zero unless eviction waits for the backlog to halve
 }
 
 // checkBacklog returns an error if the replica is too far behind. On a full node, it first pauses eviction until the
@@ -44,23 +44,32 @@ func (r *Replica) checkBacklog(stalled bool) error {
 		r.resyncing = false
 	}
 	ownLimit := limit != int64(network.DefaultLimits().Output[network.Replica].Hard)
-	switch {
-	case backlog <= room/2 || !full || ownLimit || !o.Keyspace.Evicts() || r.resyncing && !stalled:
+	switch paused := !r.pausedAt.IsZero() && backlog > room/2; {
+	case backlog == 0 || !full || ownLimit || !o.Keyspace.Evicts() || r.resyncing && !stalled:
 		r.resumeEviction()
-	case r.resume != nil && time.Since(r.pausedAt) > catchUpTime:
+	case paused && time.Since(r.pausedAt) > catchUpTime:
 		return errDisplaces
-	case r.resume == nil && backlog > room:
+	case paused:
+	case backlog > room:
+		r.paceEviction(func() int64 { return backlog }, room)
 		r.pausedAt = time.Now()
-		r.resume = o.Keyspace.Pacer().Add(reserve.Reader{
-			Copies: func() int64 { return backlog }, Limit: func() int64 { return room }, Timeout: 2 * catchUpTime,
-		})
+	default: // writers can add many megabytes before the next check, so eviction itself watches the growth
+		charged := o.Keyspace.ChargedTo(reserve.Feeds)
+		r.paceEviction(func() int64 { return backlog + max(o.Keyspace.ChargedTo(reserve.Feeds)-charged, 0) }, room)
 	}
 	return nil
+}
+
+// paceEviction pauses eviction while backlog exceeds room. It replaces the previous condition.
+func (r *Replica) paceEviction(backlog func() int64, room int64) {
+	remove := r.set.o.Keyspace.Pacer().Add(reserve.Reader{Copies: backlog, Limit: func() int64 { return room }, Timeout: 2 * catchUpTime})
+	r.resumeEviction()
+	r.resume = remove
 }
 
 func (r *Replica) resumeEviction() {
 	if r.resume != nil {
 		r.resume()
-		r.resume = nil
+		r.resume, r.pausedAt = nil, time.Time{}
 	}
 }

@@ -66,10 +66,8 @@ var (
 	// BuffersWhenFull is the memory of all client buffers above which a full node makes clients wait.
 	BuffersWhenFull = Share{divisor: 32, min: 2 * mib}
 	// Lagging is the memory that slow clients, replicas, change feeds and snapshots may take together on a full node.
-	// With garbage and running requests, it displaces about an eighth of the data.
-	Lagging = Share{divisor: 12, min: 8 * mib}
-	// LaggingInCluster replaces Lagging in a cluster, which also evicts for log entries and bus messages.
-	LaggingInCluster = Share{divisor: 16, min: 8 * mib}
+	// Garbage, connections and running requests take up to as much again, and all must fit into an eighth of the data.
+	Lagging = Share{divisor: 16, min: 8 * mib}
 	// ClientTable limits each of one client's subscriptions, watched keys and keys of a blocking command.
 	ClientTable = Share{divisor: 8, min: 8 * mib}
 	// SharedTable limits each table that all clients grow: the tracked keys, and the scripts that EVAL has cached.
