@@ -2,6 +2,7 @@ package release
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -149,7 +150,7 @@ func TestImageHasRoomForTemporaryFiles(t *testing.T) {
 	}
 }
 
-// startPods runs the chart's command line and password variable in one container per list of addresses.
+// startPods runs the chart's command line and variables in one container per list of addresses.
 func startPods(h *host, rendered chart, addresses ...[]string) (pods []*container) {
 	var primary []string
 	for _, ips := range addresses {
@@ -158,8 +159,8 @@ func startPods(h *host, rendered chart, addresses ...[]string) (pods []*containe
 	for i, ips := range addresses {
 		name := fmt.Sprint("cached-", i)
 		c := h.create(name, "CACHED_BIND=127.0.0.1")
-		for _, m := range regexp.MustCompile(`name: (CACHED_\w+)`).FindAllStringSubmatch(rendered.podTemplate, -1) {
-			c.env = append(c.env, m[1]+"="+rendered.password)
+		for _, m := range regexp.MustCompile(`name: (CACHED_\w+).*\n(?: +value: "(.*)")?`).FindAllStringSubmatch(rendered.podTemplate, -1) {
+			c.env = append(c.env, m[1]+"="+cmp.Or(m[2], rendered.password))
 		}
 		local := strings.NewReplacer("=/data", "="+c.root+"/data", "=/etc/cached", "="+h.dir, "=cached-nodes", "="+strings.Join(primary, ","),
 			"$(POD_NAME)", name, "$(POD_IP)", ips[0], "$(ZONE)", "")
