@@ -156,7 +156,7 @@ func (s *session) close(err error) {
 	if s.is(monitoring) {
 		s.srv.monitors.Remove(s.conn)
 	}
-	s.resume(stats.Nanotime())
+	s.wait.set(&s.srv.waits, notWaiting, nil, stats.Nanotime()) // resume would write to a connection that its loop may still read
 	s.releaseTurn()
 	s.reply.close()
 	s.detach()
