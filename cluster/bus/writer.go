@@ -52,7 +52,7 @@ func (c *conn) write() {
 		}
 		c.written(batch, frames+pieces.n, taken)
 		if spare = batch[:0]; cap(spare) > keepBuffer {
-			bufpool.Put(spare)
+			bufpool.Release(spare)
 			spare = nil
 		}
 	}
@@ -233,7 +233,7 @@ func (c *conn) message(b []byte, owned bool) error {
 	case opReply:
 		c.replied(id, kind, cur.Rest)
 		if owned {
-			bufpool.Put(b)
+			bufpool.Release(b)
 		}
 	case opRaft:
 		return c.bus.raftArrived(c, c.remote, id, raftKind(kind), cur, owned)

@@ -2,6 +2,7 @@ package bufpool
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
 )
 
@@ -20,9 +21,54 @@ func TestGrowKeepsTheContentsWhileOldBuffersAreReused(t *testing.T) {
 	}
 }
 
-func TestPutIgnoresOtherCapacities(t *testing.T) {
-	Put(make([]byte, Smallest+1))
-	if b := Get(2 * Smallest); len(b) != 0 || cap(b) < 2*Smallest {
-		t.Errorf("length %d, capacity %d", len(b), cap(b))
+func TestEverySizeHasAClass(t *testing.T) {
+	for n, last := Smallest, 0; n <= Largest; n++ {
+		index, capacity := class(n)
+		if index < last || index > last+1 || index >= classes || capacity < n || capacity > n+n/classesPerDoubling {
+			t.Fatalf("%d bytes: class %d after %d, capacity %d", n, index, last, capacity)
+		}
+		last = index
+	}
+}
+
+func TestABufferIsReusedOnlyAfterItsLastReference(t *testing.T) {
+	Poison()
+	b, detached := Clone(make([]byte, 50_000)), Clone(make([]byte, 50_000))
+	part := b[40_000:40_001:40_001]
+	Retain(part)
+	Detach(detached[9:])
+	for _, x := range [][]byte{b, detached, make([]byte, cap(b)), nil} {
+		Release(x)
+	}
+	if part[0] != 0 || detached[0] != 0 {
+		t.Fatal("a buffer in use was poisoned")
+	}
+	if Release(part); part[0] == 0 || address(Get(50_000)) != address(b) {
+		t.Error("the released buffer was not poisoned and reused")
+	}
+	if n := testing.AllocsPerRun(10, func() { Release(Get(50_000)) }); n != 0 {
+		t.Errorf("%v allocations per reuse", n)
+	}
+}
+
+func TestLeakedBuffersAreCountedAndFreeOnesDropped(t *testing.T) {
+	settle := func() Stats {
+		runtime.GC()
+		Trim()
+		Trim()
+		return Read()
+	}
+	before := settle()
+	Get(Largest)
+	Release(Get(Largest))
+	if got := settle(); got != (Stats{InUse: before.InUse, Leaked: before.Leaked + 1}) {
+		t.Errorf("got %+v after %+v", got, before)
+	}
+	SetLimit(Largest)
+	defer SetLimit(defaultLimit)
+	a, b := Get(Largest), Get(Largest)
+	Release(a)
+	if Release(b); Read().FreeBytes != Largest {
+		t.Errorf("%d bytes are free", Read().FreeBytes)
 	}
 }

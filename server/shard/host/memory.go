@@ -57,7 +57,7 @@ func (h *Host) NewBudget(held int) command.Budget {
 func (h *Host) Share(buf []byte) []byte {
 	shared, found := h.recentAnswers.Share(buf)
 	if found {
-		bufpool.Put(buf)
+		bufpool.Release(buf)
 	}
 	return shared
 }

@@ -52,7 +52,7 @@ func newBatch() *batch {
 func (b *batch) free() {
 	b.endInvalidations() // in case it was never sent
 	if cap(b.Answer) > replica.MaxKeptBuffer {
-		bufpool.Put(b.Answer)
+		bufpool.Release(b.Answer)
 		b.Answer = nil
 	}
 	if b.Recycle(); cap(b.Body) > replica.MaxKeptBuffer {

@@ -68,7 +68,7 @@ const maxPooled = bufpool.Largest
 // Recycle releases the commands if they are in a recycled buffer. Nothing may refer to them.
 func (b *Batch) Recycle() {
 	if b.pooled != nil {
-		bufpool.Put(b.pooled)
+		bufpool.Release(b.pooled)
 		b.Body, b.pooled = nil, nil
 	}
 }
