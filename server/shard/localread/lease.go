@@ -26,6 +26,9 @@ const (
 	readCredit  = 4
 	entryCost   = 6
 	renewalCost = 1
+	// bytesPerRead is the size of a reply that costs as much to forward as a request. The size of entries does not
+	// matter, because the follower receives them anyway.
+	bytesPerRead = 8 << 10
 	// The follower asks for a lease when the balance reaches leaseFrom, and until it is used up.
 	leaseFrom  = 8 * readCredit
 	maxBalance = 24 * readCredit
@@ -34,6 +37,7 @@ const (
 // leaseDemand tracks whether a lease on one partition pays.
 type leaseDemand struct {
 	served, forwarded atomic.Int64 // linearizable reads by this node's clients while it was a follower
+	bytes             atomic.Int64 // of their large replies
 
 	// Only update uses the remaining fields.
 	reads   int64
@@ -43,11 +47,18 @@ type leaseDemand struct {
 
 // update accounts for one tick, and reports whether a lease is wanted. wanted is its previous result.
 func (d *leaseDemand) update(applied uint64, wanted bool) bool {
-	reads := d.served.Load() + d.forwarded.Load()
+	reads := d.served.Load() + d.forwarded.Load() + d.bytes.Load()/bytesPerRead
 	entries := int64(applied - min(d.index, applied))
 	d.balance = min(max(d.balance+readCredit*(reads-d.reads)-entryCost*entries-renewalCost, 0), maxBalance)
 	d.reads, d.index = reads, applied
 	return d.balance >= leaseFrom || wanted && d.balance > 0
+}
+
+// CountReply counts the reply to a read of partition p that a lease has served, or could have.
+func (r *Reader) CountReply(p, bytes int) {
+	if bytes >= bytesPerRead {
+		r.sources[p].demand.bytes.Add(int64(bytes))
+	}
 }
 
 // leaseSwitch says whether this node asks for leases.

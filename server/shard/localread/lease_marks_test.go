@@ -92,3 +92,17 @@ func TestALeaseIsWantedWhileItPays(t *testing.T) {
 		t.Error("earlier reads keep it during a burst of writes")
 	}
 }
+
+func TestLargeRepliesMakeALeasePayDespiteWrites(t *testing.T) {
+	for size, want := range map[int]bool{100: false, 100_000: true} {
+		r, wanted := &Reader{sources: []*source{{}}}, false
+		for entries := range uint64(20) {
+			r.sources[0].demand.forwarded.Add(1)
+			r.CountReply(0, size)
+			wanted = r.sources[0].demand.update(entries, wanted)
+		}
+		if wanted != want {
+			t.Errorf("with one read of %d bytes per write, wanted is %t", size, wanted)
+		}
+	}
+}

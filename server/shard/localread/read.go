@@ -183,10 +183,14 @@ func (r *Reader) lookAt(views []replicaView, keys [][]byte, c *engine.Call, look
 		return false
 	}
 	c.Leased = true
+	before := c.Out.Len()
 	c.DB.BeginFollowerRead(horizon)
 	done := r.tryLook(c, look, func() bool { return !c.DB.SawDeadline() && r.stillValid(views, keys) })
 	c.DB.EndFollowerRead()
 	c.Leased = false
+	for i := range views {
+		r.CountReply(views[i].src.p, (c.Out.Len()-before)/len(views))
+	}
 	return done
 }
 

@@ -161,6 +161,9 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 			}
 			switch end {
 			case endDone:
+				if !b.Has(wire.FlagWrites) {
+					rt.reads.CountReply(b.Partition, len(reply))
+				}
 				if wantsCheck(b) {
 					rt.readCheckResult(b, answer, len(list)-i)
 				}
