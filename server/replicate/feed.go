@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -58,6 +59,9 @@ type Reader struct {
 
 // chunkSize is how much of a feed is kept and let go at once.
 const chunkSize = 64 << 10
+
+// framingRoom is how much longer than its record the encoding of a few commands can be.
+const framingRoom = 512
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
@@ -134,6 +138,7 @@ func (f *Feed) Close() {
 	}
 	for _, c := range f.chunks {
 		f.o.Charge(-int64(cap(c)))
+		bufpool.Release(c)
 	}
 	f.chunks = nil
 	f.first = f.end
@@ -144,6 +149,12 @@ func (f *Feed) Close() {
 func (f *Feed) Append(entries []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if len(entries) > chunkSize/2 {
+		buffer := bufpool.Get(len(entries) + framingRoom)
+		f.scratch.Reset(buffer)
+		defer bufpool.Release(buffer)
+		defer f.scratch.Reset(nil)
+	}
 	if f.o.Plain == nil {
 		command(&f.scratch, [][]byte{[]byte(Record), entries})
 		f.flush()
@@ -250,7 +261,7 @@ func (f *Feed) flush() {
 	for len(b) > 0 {
 		last := len(f.chunks) - 1
 		if last < 0 || len(f.chunks[last]) == cap(f.chunks[last]) {
-			f.chunks = append(f.chunks, make([]byte, 0, chunkSize))
+			f.chunks = append(f.chunks, bufpool.Get(chunkSize)[:0:chunkSize])
 			f.o.Charge(chunkSize)
 			last++
 		}
@@ -280,6 +291,7 @@ func (f *Feed) trim() {
 	for len(f.chunks) > 0 && f.first+int64(len(f.chunks[0])) <= keep && len(f.chunks[0]) == cap(f.chunks[0]) {
 		f.o.Charge(-int64(cap(f.chunks[0])))
 		f.first += int64(len(f.chunks[0]))
+		bufpool.Release(f.chunks[0])
 		f.chunks[0] = nil
 		f.chunks = f.chunks[1:]
 	}
