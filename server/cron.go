@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // cron is the node's background work: one goroutine that wakes hz times a
@@ -95,6 +96,7 @@ func (c *cron) work(now time.Time) (more bool) {
 	}
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
 		c.srv.mode.tick()
+		bufpool.Trim()
 		c.srv.followMachine()
 		c.srv.recorder.Record()
 		c.recorded = second

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
@@ -37,7 +38,7 @@ func (srv *Server) usage() *info.Usage {
 // heapOwners estimates the parts of the Go heap that have a known owner but no charge of their own.
 func (srv *Server) heapOwners() reserve.Balances {
 	owners := reserve.Balances{reserve.Clients: int64(srv.net.Len()) * sessionSize, reserve.TLS: srv.net.TLSMemory()}
-	owners[reserve.Advisor] = srv.advisor.Bytes()
+	owners[reserve.Advisor], owners[reserve.FreeBuffers] = srv.advisor.Bytes(), bufpool.Read().FreeBytes
 	if node := srv.member.Node(); node != nil {
 		owners[reserve.RaftLogs] = node.LogBytes()
 		owners[reserve.Replies] = srv.mode.heldReplyBytes()

@@ -69,6 +69,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_commands_received_total":      "Commands that other nodes forwarded to this node.",
 	"cached_cluster_bus_bytes_in_total":           "Bytes received from other nodes.",
 	"cached_cluster_bus_bytes_out_total":          "Bytes sent to other nodes.",
+	"cached_cluster_bus_frames_out_total":         "Messages, or pieces of long messages, sent to other nodes.",
 	"cached_cluster_bus_snapshot_bytes_in_total":  "Snapshot bytes received to resync replicas.",
 	"cached_cluster_bus_snapshot_bytes_out_total": "Snapshot bytes sent to resync replicas.",
 	"cached_cluster_bus_queued_bytes":             "Bytes queued for sending to other nodes.",

@@ -19,6 +19,7 @@ const (
 	Compression              // dictionaries and samples
 	Advisor                  // the simulations that predict hit ratios; charged as Heap
 	Replies                  // replies that replicas hold for a retry; charged as Heap
+	FreeBuffers              // buffers that are kept for reuse; charged as Heap
 	Heap                     // the rest of the Go heap
 
 	numClasses
@@ -27,7 +28,7 @@ const (
 var classNames = [numClasses]string{
 	Requests: "requests", Clients: "clients", TLS: "tls", Tracking: "tracking", Feeds: "feeds", Snapshots: "snapshots",
 	Resyncs: "resyncs", RaftLogs: "raft_logs", Pinned: "pinned", Compression: "compression", Advisor: "advisor", Heap: "heap",
-	Replies: "replies",
+	Replies: "replies", FreeBuffers: "free_buffers",
 }
 
 // String returns the name of the class in INFO and in metrics.

@@ -82,6 +82,8 @@ var (
 	ForwardedTransactions = Share{divisor: 64}
 	// HeldReplies limits the replies that replicas hold for the retries of one node.
 	HeldReplies = Share{divisor: 64, min: mib, max: 64 * mib}
+	// PooledBuffers limits the free buffers that are kept for reuse.
+	PooledBuffers = Share{divisor: 40, max: 8 * mib}
 	// LogEntries limits the Raft logs of all partitions.
 	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
 	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.

@@ -222,7 +222,7 @@ func (p policy) home(dir string) string {
 }
 
 func (p policy) permits(from, to string) bool {
-	if from == to || to == "internal/layout" && from != "protocol" && from != "eviction" && from != "client" {
+	if from == to || to == "internal/bufpool" && from != "eviction" && from != "client" || to == "internal/layout" && from != "protocol" && from != "eviction" && from != "client" {
 		return true
 	}
 	for _, may := range p.allowed[from] {

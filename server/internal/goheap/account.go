@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -160,12 +161,28 @@ func (a *Account) measure(free, nowMs int64) int64 {
 		p.excess = max(a.ks.Over(), 0)
 	}
 	p.reserved = a.ks.Reservations().Granted()
+	bufpool.SetLimit(a.poolLimit(free))
 	due := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return a.policy + max(0, a.ks.Charged()-a.ks.ChargedTo(reserve.Requests)-p.charged.Load()-a.pinned-a.offHeap.Load())
 	})
 	p.waived = a.waiver(due)
 	return due - p.waived
+}
+
+// poolLimit returns how many bytes of free buffers may be kept. A full node gives them up before it refuses writes, or
+// evicts keys for slow clients or large requests.
+func (a *Account) poolLimit(free int64) int64 {
+	if a.ks.MaxMemory() == 0 {
+		return reserve.PooledBuffers.Max()
+	}
+	share := reserve.PooledBuffers.Of(a.ks.MaxMemory())
+	if !a.ks.Evicts() {
+		return min(share, free)
+	}
+	temporary := a.ks.ChargedTo(reserve.Requests) + a.ks.ChargedTo(reserve.Clients) + a.ks.ChargedTo(reserve.Feeds) + a.ks.ChargedTo(reserve.Snapshots)
+	usual := reserve.BuffersWhenFull.Of(a.ks.MaxMemory())
+	return max(share-max(temporary+a.pacer.excess-usual-free, 0), 0)
 }
 
 // waiver returns the part of a charge that would take the last room for keys. The heap of a small cluster node that

@@ -41,6 +41,7 @@ func (c *Cluster) writeNode(f *fields) {
 		"cached_cluster_elections_won_total", n.Elections,
 		"cached_cluster_log_bytes", n.LogBytes, "cached_cluster_log_bound_bytes", n.LogBound,
 		"cached_cluster_bus_bytes_in_total", n.Bus.BytesIn, "cached_cluster_bus_bytes_out_total", n.Bus.BytesOut,
+		"cached_cluster_bus_frames_out_total", n.Bus.FramesOut,
 		"cached_cluster_bus_snapshot_bytes_in_total", n.Bus.StreamBytesIn, "cached_cluster_bus_snapshot_bytes_out_total", n.Bus.StreamBytesOut,
 		"cached_cluster_bus_queued_bytes", n.Bus.Queued, "cached_cluster_bus_calls_waiting", n.Bus.Calls,
 		"cached_cluster_commands_forwarded_total", c.Forwarded, "cached_cluster_commands_received_total", c.Received,
