@@ -3,6 +3,7 @@ package network
 import (
 	"unsafe"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -34,14 +35,20 @@ func (c *Conn) setInput(rest []byte) {
 		return
 	}
 	if len(rest) > cap(c.in) {
-		size := c.inputCapacity(len(rest))
-		if c.srv.crowded() {
-			size = min(size, max(len(rest), c.need))
+		if size := c.inputCapacity(len(rest)); c.srv.crowded() { // a pooled buffer may be larger than necessary
+			c.replaceInput(make([]byte, 0, min(size, max(len(rest), c.expected()))))
+		} else {
+			c.replaceInput(bufpool.Get(size))
 		}
-		c.in = make([]byte, 0, size)
 	}
 	c.in = append(c.in[:0], rest...)
 	c.publishInput()
+}
+
+// replaceInput releases c.in, and makes b the input buffer.
+func (c *Conn) replaceInput(b []byte) {
+	bufpool.Release(c.in)
+	c.in = b
 }
 
 // consume drops the first n bytes of c.in.
@@ -58,7 +65,7 @@ func (c *Conn) consume(n int) {
 
 func (c *Conn) drop() {
 	if c.in != nil {
-		c.in = nil
+		c.replaceInput(nil)
 		c.publishInput()
 	}
 }
@@ -69,10 +76,18 @@ func (c *Conn) grow() {
 	if len(c.in) < cap(c.in) {
 		return
 	}
-	bigger := make([]byte, len(c.in), c.inputCapacity(len(c.in)+1))
-	copy(bigger, c.in)
-	c.in = bigger
+	c.replaceInput(append(bufpool.Get(c.inputCapacity(len(c.in)+1)), c.in...))
 	c.publishInput()
+}
+
+// expected returns the likely size of the incomplete command. Options such as EX 600 may follow a large value, and
+// growing the buffer for them would copy the value.
+func (c *Conn) expected() int {
+	const options = 256
+	if c.need < bufpool.Smallest {
+		return c.need
+	}
+	return c.need + options
 }
 
 // inputCapacity is the capacity to allocate for have bytes of input. It grows by a
@@ -81,9 +96,9 @@ func (c *Conn) inputCapacity(have int) int {
 	const least = 512
 	grown := max(least, have+min(have, growAtOnce)+have/4)
 	if c.need <= min(growAtOnce, c.srv.limits.Load().PartialTotal/64) {
-		return max(c.need, grown)
+		return max(c.expected(), grown)
 	}
-	return max(min(c.need, 4*have), grown)
+	return max(min(c.expected(), 4*have), grown)
 }
 
 // publishInput lets other goroutines know the size of c.in.

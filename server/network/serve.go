@@ -131,7 +131,8 @@ func (c *Conn) keepHungUp() (keep bool) {
 func (c *Conn) release() {
 	c.state |= closed
 	c.gone.Store(true)
-	c.in, c.into = nil, nil
+	c.replaceInput(nil)
+	c.into = nil
 	c.SetHeld(0)
 	c.dropBacklog()
 	c.dropWithheld()

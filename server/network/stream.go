@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -43,8 +44,6 @@ const (
 	// that its peer hung up.
 	parkedInput = 64 << 10
 )
-
-var busyReads = sync.Pool{New: func() any { return new([busyRead]byte) }}
 
 // startStream serves sock until it closes.
 func (s *Server) startStream(d *endpoint, sock net.Conn) {
@@ -131,14 +130,14 @@ func (st *stream) read() {
 
 // readBusy reads into a large buffer until a read is small. It returns false if the connection has ended.
 func (st *stream) readBusy() bool {
-	buf := busyReads.Get().(*[busyRead]byte)
-	defer busyReads.Put(buf)
+	buf := bufpool.Get(busyRead)[:busyRead]
+	defer bufpool.Release(buf)
 	if st.c.tls != nil {
 		st.srv.counts.tlsMemory.Add(busyRead)
 		defer st.srv.counts.tlsMemory.Add(-busyRead)
 	}
 	for {
-		n, err := st.receive(buf[:])
+		n, err := st.receive(buf)
 		if more := st.received(buf[:n], err); !more || n <= idleRead {
 			return more
 		}

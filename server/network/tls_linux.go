@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/internal/handshake"
 )
 
@@ -181,7 +182,8 @@ func (l *loop) writeTLS(c *Conn, chunks [][]byte) (n int, errno syscall.Errno) {
 		errno = t.send(c.fd)
 	}
 	if errno != 0 {
-		t.out, t.withheld = append([]byte(nil), t.out...), true
+		t.refused = bufpool.Clone(t.out)
+		t.out, t.withheld = t.refused, true
 		n--
 	}
 	return n, errno
@@ -196,7 +198,7 @@ func (t *tlsSocket) send(fd int32) syscall.Errno {
 		}
 		t.out = t.out[n:]
 	}
-	t.out = nil
+	t.dropOutput()
 	return 0
 }
 

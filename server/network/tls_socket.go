@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/internal/handshake"
 )
 
@@ -37,6 +38,7 @@ type tlsSocket struct {
 	record   atomic.Int64 // in pressure.records
 
 	in, out  []byte // ciphertext that is not yet decrypted, and not yet sent
+	refused  []byte // the pooled buffer that out was copied to, or nil
 	charged  int    // memory of in and out
 	records  handshake.Records
 	pooled   recordBuffer
@@ -117,12 +119,18 @@ func (t *tlsSocket) charge() {
 	}
 }
 
+func (t *tlsSocket) dropOutput() {
+	bufpool.Release(t.refused)
+	t.out, t.refused = nil, nil
+}
+
 // release must be called after the last Read. t may be nil.
 func (t *tlsSocket) release() {
 	if t != nil {
 		t.count(0)
 		t.countRecord(0)
-		t.in, t.out = nil, nil
+		t.in = nil
+		t.dropOutput()
 		t.charge()
 	}
 }

@@ -20,10 +20,14 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	bufpool.Poison()
+	goleak.VerifyTestMain(m)
+}
 
 // toy is a handler with a few commands:
 //

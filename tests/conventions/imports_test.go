@@ -89,7 +89,7 @@ server/mirror:   internal/respconn server/shard/host server/shard/marks cluster 
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest internal/atomicfile internal/textfile server/command +server/command
-server/network: server/internal/admit  internal/errtext internal/handshake protocol
+server/network: server/internal/admit internal/bufpool internal/errtext internal/handshake protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: internal/handshake server/advice server/activity server/stats
 server/ratelimit:
