@@ -185,25 +185,6 @@ func (b *Bus) greetedOver(raw *recordConn, conf *tls.Config) (net.Conn, []byte, 
 	return nc, body, err
 }
 
-// recordConn carries the records of TLS, and is read and written as connections in the clear are (connReader).
-// crypto/tls makes one call of Read and one of Write at a time.
-type recordConn struct {
-	net.Conn
-	in  io.Reader
-	out io.Writer
-}
-
-func underTLS(nc net.Conn) *recordConn { return &recordConn{nc, connReader(nc), connWriter(nc)} }
-
-// Read implements net.Conn.
-func (c *recordConn) Read(b []byte) (int, error) { return c.in.Read(b) } //nolint:wrapcheck // stands for the connection
-
-// Write implements net.Conn.
-func (c *recordConn) Write(b []byte) (int, error) { return c.out.Write(b) } //nolint:wrapcheck // stands for the connection
-
-// NetConn is the connection below, for discard.
-func (c *recordConn) NetConn() net.Conn { return c.Conn }
-
 // greetSecured greets over TLS, and has the other side prove the same secret. It returns which.
 func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w welcome, by string, err error) {
 	conf, err := b.membership.tls()

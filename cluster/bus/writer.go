@@ -19,7 +19,7 @@ const (
 // with the system the next one gathers: the busier, the larger the batches.
 func (c *conn) write() {
 	var spare []byte
-	out := connWriter(c.nc)
+	out := batchWriter(c.nc)
 	for {
 		c.mu.Lock()
 		for c.err == nil && !c.due && len(c.active) == 0 {
