@@ -19,10 +19,25 @@ type gap struct {
 	data []byte
 }
 
+// minGap is the size from which an entry's data is written from its own buffer.
+const minGap = 256 << 10
+
+// encodedSize returns an upper bound of records.encoded for entries and one deletion.
+func encodedSize(entries []*raft.Log) int {
+	const head = frameSize + 2 + 5*binary.MaxVarintLen64
+	size := head
+	for _, e := range entries {
+		if size += head + len(e.Extensions); len(e.Data) < minGap {
+			size += len(e.Data)
+		}
+	}
+	return size
+}
+
 // addEntry appends the record of an entry and returns its size.
 func (r *records) addEntry(k Key, e *raft.Log) int {
 	start := len(r.encoded)
-	if len(e.Data) < maxBuffer/4 {
+	if len(e.Data) < minGap {
 		r.encoded = appendEntry(r.encoded, k, e)
 		return len(r.encoded) - start
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestLargeEntryIsNotCopied(t *testing.T) {
-	e := entry(1, 1, strings.Repeat("a", maxBuffer))
+	e := entry(1, 1, strings.Repeat("a", 4*minGap))
 	var r records
 	r.addEntry(Key{1, 1}, e)
 	parts := r.appendParts(nil)
@@ -22,7 +22,7 @@ func TestLargeEntryIsNotCopied(t *testing.T) {
 
 func TestLargeEntriesSurviveReopening(t *testing.T) {
 	inBothForms(t, func(t *testing.T, keys *atrest.Ring) {
-		o, large := Options{Dir: t.TempDir(), Keys: keys}, strings.Repeat("ab", maxBuffer)
+		o, large := Options{Dir: t.TempDir(), Keys: keys}, strings.Repeat("ab", 4*minGap)
 		entries := []*raft.Log{entry(1, 1, "a"), entry(2, 1, large), entry(3, 1, large[1:]), entry(4, 1, "b")}
 		for round := range 2 {
 			w := open(t, o)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // A record is encrypted when it is written, since only then its place is known: under
@@ -33,6 +34,25 @@ func (s *segment) seal(dst, b []byte) []byte {
 		b = b[n:]
 	}
 	return dst
+}
+
+// sealParts is seal for records that are split over several slices. The caller must release the result.
+func (s *segment) sealParts(parts [][]byte) []byte {
+	b, size := parts[0], 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	if len(parts) > 1 { // the cipher needs each record in one piece
+		b = bufpool.Get(size)
+		defer bufpool.Release(b)
+		for _, part := range parts {
+			b = append(b, part...)
+		}
+	}
+	for rest := b; len(rest) > 0; rest = rest[recordSize(rest):] {
+		size += atrest.Overhead
+	}
+	return s.seal(bufpool.Get(max(size, bufpool.Smallest)), b)
 }
 
 // open returns the body of a record as it was before seal.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -113,9 +114,8 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	if err := s.wal.refuses(); err != nil {
 		return err
 	}
-	buf := recordBuffers.Get().(*[]byte)
-	defer recordBuffers.Put(buf)
-	b := (*buf)[:0]
+	b := bufpool.Get(max(encodedSize(entries), bufpool.Smallest))
+	defer bufpool.Release(b)
 	from, to := s.displaced(entries[0].Index)
 	if to > 0 {
 		b = appendDelete(b, s.key, from, to)
@@ -124,9 +124,6 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	r, sizes := records{encoded: b}, make([]int, 0, 64)
 	for _, e := range entries {
 		sizes = append(sizes, r.addEntry(s.key, e))
-	}
-	if cap(r.encoded) <= maxBuffer {
-		*buf = r.encoded
 	}
 	return s.wal.appendParts(r.appendParts(make([][]byte, 0, 1)), asTold, func(p place) {
 		if to > 0 {
@@ -141,8 +138,8 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	})
 }
 
-// recordBuffers are what StoreLogs encodes into. WAL.append keeps none of their bytes.
-var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
+// CopiesEntries declares that the data of an entry may be reused after StoreLogs has returned.
+func (s *Store) CopiesEntries() {}
 
 // displaced is what an entry takes the place of, with all behind it, or what does not lead
 // up to it, being before a snapshot; to is 0 if it follows the last one. An entry is there

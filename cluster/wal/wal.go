@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // Sync says when entries are safe.
@@ -51,8 +51,7 @@ type WAL struct {
 	sync     Sync       // Options.Sync, or what SetSync said
 	segments []*segment // oldest first; the last is written to
 	stores   map[Key]*Store
-	sealed   []byte // a buffer for what is written
-	written  int64  // bytes appended since Open
+	written  int64 // bytes appended since Open
 
 	fault atomic.Pointer[error] // why the last write or sync failed; nil: it did not. Changed with mu held
 
@@ -207,14 +206,9 @@ func (w *WAL) write(parts ...[]byte) (place, error) {
 		return place{}, w.fail(err)
 	}
 	if head.cipher != nil {
-		b := parts[0]
-		if len(parts) > 1 { // the cipher needs each record in one piece
-			b = bytes.Join(parts, nil)
-		}
-		if b = head.seal(w.sealed[:0], b); cap(b) <= maxBuffer {
-			w.sealed = b
-		}
-		parts = [][]byte{b}
+		sealed := head.sealParts(parts)
+		defer bufpool.Release(sealed)
+		parts = [][]byte{sealed}
 	}
 	at := head.size
 	if err := head.write(parts...); err != nil {
@@ -229,9 +223,6 @@ func (w *WAL) write(parts ...[]byte) (place, error) {
 	w.written += head.size - at
 	return place{segment: head, at: at}, nil
 }
-
-// maxBuffer bounds a buffer that is kept for later writes.
-const maxBuffer = 1 << 20
 
 func (w *WAL) head() *segment { return w.segments[len(w.segments)-1] }
 
