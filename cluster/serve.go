@@ -78,7 +78,7 @@ func (n *Node) OnDisconnect(f func(NodeID)) { n.disconnected = append(n.disconne
 // CopyLimit is the length up to which the body of a call or reply is copied, so that its buffer can be reused.
 const CopyLimit = bus.CopyLimit
 
-// BorrowLimit is the length above which a body from another node belongs to its handler.
+// BorrowLimit is the length above which a handler may keep a body from another node with bufpool.Retain.
 const BorrowLimit = bus.BorrowLimit
 
 // RecycleLimit is the length above which a receiver may keep a body, an answer or a log entry.
@@ -144,7 +144,7 @@ func (n *Node) Cast(node NodeID, kind uint8, body []byte) {
 // ErrNotLeader and ErrBusy surely not logged; ErrUnknown that it may be
 // committed later. The entry belongs to the cluster from now on, unless done gets ErrBusy,
 // before Propose returns: then the Machine's method Room(p), if it has one, is called when
-// entries are taken again.
+// entries are taken again. The caller keeps its own reference to an entry from bufpool.
 func (n *Node) Propose(p int, entry []byte, done func(error)) {
 	r := n.replicaOf(p)
 	if r == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
@@ -66,7 +67,7 @@ func (s *session) origin() (client, node uint64) {
 }
 
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
-// delivery of the session's earlier messages.
+// delivery of the session's earlier messages. The router releases the result.
 func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byte {
 	if (s.published || s.sequenced != nil) && slices.ContainsFunc(calls, mayPublish) {
 		s.awaitPublished()
@@ -108,7 +109,8 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 			size += len(a)
 		}
 	}
-	b = append(make([]byte, 0, len(b)+size), b...) // growing in steps would copy large values repeatedly
+	buf := bufpool.Get(len(b) + size) // growing in steps would copy large values repeatedly
+	b = append(buf, b...)
 	for _, q := range calls {
 		b = binary.AppendUvarint(b, uint64(len(q.args)))
 		for _, a := range q.args {
@@ -117,6 +119,9 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	}
 	if flags&(remoteExec|remotePipeline) != 0 {
 		b = s.srv.appendScripts(b, calls, flags&remoteHashes != 0)
+	}
+	if cap(b) != cap(buf) { // the scripts have outgrown it
+		bufpool.Release(buf)
 	}
 	return b
 }

@@ -1,11 +1,14 @@
 package bus
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -61,8 +64,13 @@ const smallestEntry = 6
 // maxEntries bounds the entries of one request.
 const maxEntries = 1024
 
-// decodeAppend makes a request of a message. Its entries' bytes are copied, all
-// into one piece, unless the message is the caller's own (owned).
+// isPooled reports whether a received entry gets a buffer from bufpool. Raft itself reads the data of other types.
+func isPooled(kind raft.LogType, size uint64) bool {
+	return kind == raft.LogCommand && size >= bufpool.Smallest
+}
+
+// decodeAppend makes a request of a message. The caller must release the Data of each entry. An entry that takes
+// most of an owned message shares its buffer, and all others are copied.
 func decodeAppend(b []byte, owned bool) (*raft.AppendEntriesRequest, error) {
 	c := pack.Reader{Rest: b}
 	r := &raft.AppendEntriesRequest{}
@@ -78,20 +86,24 @@ func decodeAppend(b []byte, owned bool) (*raft.AppendEntriesRequest, error) {
 	logs := make([]raft.Log, n)
 	r.Entries = make([]*raft.Log, n)
 	entries := c // a second look at the heads, once the bytes behind them are known
+	var whole, unpooled uint64
 	for range logs {
 		c.Uvarint()
 		c.Uvarint()
-		c.Byte()
-		c.Uvarint()
-		c.Uvarint()
-		c.Varint()
+		kind, data, extensions := raft.LogType(c.Byte()), c.Uvarint(), c.Uvarint()
+		if c.Varint(); max(data, extensions) > uint64(len(b)) {
+			return nil, errFrame
+		}
+		if whole += data + extensions; !isPooled(kind, data) {
+			unpooled += data
+		}
 	}
-	if c.Bad {
+	if c.Bad || whole != uint64(len(c.Rest)) {
 		return nil, errFrame
 	}
-	whole := len(c.Rest)
+	var short []byte // the short entries of one frame share an allocation
 	if !owned {
-		c.Rest = append(make([]byte, 0, whole), c.Rest...)
+		short = make([]byte, 0, unpooled)
 	}
 	last := r.PrevLogEntry
 	for i := range logs {
@@ -102,16 +114,24 @@ func decodeAppend(b []byte, owned bool) (*raft.AppendEntriesRequest, error) {
 		if at := entries.Varint(); at != 0 {
 			e.AppendedAt = time.Unix(0, at)
 		}
-		if e.Data = c.Take(data); owned && 2*len(e.Data) < whole {
-			e.Data = append(make([]byte, 0, len(e.Data)), e.Data...) // a log that keeps one entry must not keep all
+		switch e.Data = c.Take(data); {
+		case isPooled(e.Type, data) && owned && 2*data > whole:
+			bufpool.Retain(e.Data)
+		case isPooled(e.Type, data):
+			e.Data = bufpool.Clone(e.Data)
+		case owned: // a log that keeps one entry must not keep all
+			e.Data = bytes.Clone(e.Data)
+		default:
+			short = append(short[len(short):], e.Data...)
+			e.Data = slices.Clip(short)
 		}
 		if extensions > 0 {
-			e.Extensions = c.Take(extensions)
+			e.Extensions = bytes.Clone(c.Take(extensions))
 		}
 		last = e.Index
 		r.Entries[i] = e
 	}
-	return r, end(&c)
+	return r, nil
 }
 
 // end tells whether a message was read to its last byte.

@@ -194,7 +194,7 @@ func (c *conn) postDelayed(m *message, delays []int) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if c.err == nil {
-				c.out = append(c.out, frame...)
+				c.out = append(bufpool.Grow(c.out, len(frame)), frame...)
 				c.account(len(frame))
 				c.posted++
 				c.frames++
@@ -328,6 +328,12 @@ func (c *conn) failIf(ends func() bool, why error) bool {
 	c.err = why
 	c.ended.Store(true)
 	c.bus.stats.queued.Add(-int64(c.queued))
+	bufpool.Release(c.out)
+	for _, l := range c.active {
+		for _, t := range l.queue {
+			t.eachSegment(bufpool.Detach) // the writer may be copying a piece
+		}
+	}
 	c.out, c.queued, c.shared, c.lanes, c.active = nil, 0, 0, nil, nil
 	if c.nc != nil {
 		c.nc.Close()

@@ -89,12 +89,7 @@ func (a *assemblies) first(lane uint32, total uint64, chunk []byte) (message []b
 		return nil, errFrame
 	}
 	a.held += int(total)
-	as := &assembly{total: int(total)}
-	if len(chunk) > 0 && op(chunk[0]) == opReply { // conn.message recycles it
-		as.buf = bufpool.Get(as.total)
-	} else {
-		as.buf = make([]byte, 0, total+spareCapacity)
-	}
+	as := &assembly{total: int(total), buf: bufpool.Get(int(total) + spareCapacity)}
 	a.byLane[lane] = as
 	return a.add(lane, as, chunk)
 }
@@ -107,7 +102,7 @@ func (a *assemblies) more(lane uint32, chunk []byte) (message []byte, err error)
 	return a.add(lane, as, chunk)
 }
 
-// add returns the message when it is complete: it belongs to the caller.
+// add returns the message when it is complete. The caller must release it.
 func (a *assemblies) add(lane uint32, as *assembly, chunk []byte) ([]byte, error) {
 	as.buf = append(as.buf, chunk...)
 	if len(as.buf) < as.total {
@@ -116,4 +111,11 @@ func (a *assemblies) add(lane uint32, as *assembly, chunk []byte) ([]byte, error
 	delete(a.byLane, lane)
 	a.held -= as.total
 	return as.buf, nil
+}
+
+// release drops the incomplete messages.
+func (a *assemblies) release() {
+	for _, as := range a.byLane { // order: they are independent
+		bufpool.Release(as.buf)
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -14,6 +15,20 @@ type inbound struct {
 	conn   *conn
 	id     uint64
 	answer chan raft.RPCResponse // has room for errWithdrawn and one answer, so no sender waits
+
+	entries []*raft.Log // their data is referenced until the answer
+}
+
+// dropEntries gives up the references to the entries. Unless Raft has handled the request, it may still store them.
+func (in *inbound) dropEntries(handled bool) {
+	for _, e := range in.entries {
+		if handled {
+			bufpool.Release(e.Data)
+		} else {
+			bufpool.Detach(e.Data)
+		}
+	}
+	in.entries = nil
 }
 
 func newInbound() any { return &inbound{answer: make(chan raft.RPCResponse, 2)} }
@@ -113,6 +128,9 @@ func (t *Transport) command(w raftKind, from, payload []byte, owned bool) (any, 
 func (t *Transport) deliver(c *conn, id uint64, command any) {
 	in := t.bus.inbounds.Get().(*inbound)
 	in.conn, in.id = c, id
+	if request, ok := command.(*raft.AppendEntriesRequest); ok {
+		in.entries = request.Entries
+	}
 	rpc := raft.RPC{Command: command, RespChan: in.answer}
 	if intercept := t.intercept.Load(); intercept != nil && !(*intercept)(&rpc) {
 		t.divert(in)
@@ -121,6 +139,7 @@ func (t *Transport) deliver(c *conn, id uint64, command any) {
 	if !t.enqueue(in, rpc) {
 		// in is not used again: whoever intercepts may still answer, and that would be
 		// taken for the answer to another request.
+		in.dropEntries(false)
 		t.bus.stats.overflow.Add(1)
 		c.refuse(id, "the replica is overloaded")
 	}
@@ -196,6 +215,7 @@ func (in *inbound) await(stop <-chan struct{}) (r raft.RPCResponse, answered boo
 }
 
 func (in *inbound) send(r raft.RPCResponse, scratch []byte) []byte {
+	in.dropEntries(r.Error == nil)
 	m := message{id: in.id, kind: statusDone}
 	if r.Error == nil {
 		scratch, r.Error = appendReply(scratch, r.Response)

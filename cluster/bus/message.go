@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -94,8 +95,9 @@ func (m *message) appendHead(dst []byte) []byte {
 }
 
 // appendTo encodes the message.
-func (m *message) appendTo(dst []byte) []byte {
-	dst = m.appendHead(dst)
+func (m *message) appendTo(dst []byte) []byte { return m.appendBulk(m.appendHead(dst)) }
+
+func (m *message) appendBulk(dst []byte) []byte {
 	if m.entries == nil {
 		return append(dst, m.body...)
 	}
@@ -107,12 +109,14 @@ func (m *message) appendTo(dst []byte) []byte {
 }
 
 // transfer makes a message that is sent in turns, or behind one that is. Its
-// bulk is referred to, not copied, when it is long: it must not change.
+// bulk is retained, not copied, when it is long: it must not change.
 func (m *message) transfer() *transfer {
 	t := &transfer{id: m.id}
 	switch {
 	case m.bulk() <= wholeLimit:
-		t.segments = [][]byte{m.appendTo(nil)}
+		bulk := bufpool.Get(m.bulk())
+		defer bufpool.Release(bulk)
+		t.segments = [][]byte{m.appendHead(nil), m.appendBulk(bulk)}
 	case m.entries == nil:
 		t.segments = [][]byte{m.appendHead(nil), m.body}
 	default:
@@ -126,6 +130,7 @@ func (m *message) transfer() *transfer {
 	}
 	for _, s := range t.segments {
 		t.total += len(s)
+		bufpool.Retain(s)
 	}
 	return t
 }
@@ -138,6 +143,12 @@ type transfer struct {
 	total    int
 	taken    int // bytes given to the writer
 	shared   int // bytes of its body if a later transfer has the same one
+}
+
+func (t *transfer) eachSegment(f func([]byte)) {
+	for _, s := range t.segments {
+		f(s)
+	}
 }
 
 // appendRange copies the bytes from..from+n of the message.

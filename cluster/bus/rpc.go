@@ -22,7 +22,7 @@ type Peer struct {
 type Request struct {
 	From NodeID
 	Peer *Peer
-	Body []byte // valid until the handler returns, unless it is longer than BorrowLimit
+	Body []byte // valid until the handler returns, unless it is longer than RecycleLimit; see also BorrowLimit
 
 	conn *conn
 	id   uint64 // 0: nobody waits
@@ -56,11 +56,11 @@ func (r Request) Respondable() bool { return r.conn != nil && r.id != 0 }
 
 // CopyLimit is the length up to which bodies are copied before the call
 // returns, so that the caller may use the buffer again at once. A longer body
-// must never change.
+// must never change. The bus retains it, so the caller may release it to bufpool.
 const CopyLimit = wholeLimit
 
-// BorrowLimit is the length above which a request's body belongs to its handler. Such a body spans several
-// frames, so it has an allocation of its own, with spare capacity that lets the handler reframe it in place.
+// BorrowLimit is the length above which a handler may keep a request's body with bufpool.Retain. Such a body spans
+// several frames, so it has a buffer of its own, with spare capacity that lets the handler reframe it in place.
 const BorrowLimit = maxFrame
 
 // RecycleLimit is the length above which the buffer of a request or an answer is never reused.

@@ -19,6 +19,7 @@ const (
 // with the system the next one gathers: the busier, the larger the batches.
 func (c *conn) write() {
 	var spare []byte
+	defer func() { bufpool.Release(spare) }()
 	out := batchWriter(c.nc)
 	for {
 		c.mu.Lock()
@@ -45,13 +46,17 @@ func (c *conn) write() {
 		batch = bufpool.Grow(batch, taken-len(batch)+pieces.n*frameRoom)
 		for _, p := range pieces.list[:pieces.n] {
 			batch = p.append(batch)
+			if p.from+p.n == p.t.total {
+				p.t.eachSegment(bufpool.Release)
+			}
 		}
+		spare = batch[:0]
 		if _, err := out.Write(batch); err != nil {
 			c.fail(err)
 			return
 		}
 		c.written(batch, frames+pieces.n, taken)
-		if spare = batch[:0]; cap(spare) > keepBuffer {
+		if cap(spare) > keepBuffer {
 			bufpool.Release(spare)
 			spare = nil
 		}
@@ -120,6 +125,7 @@ func (c *conn) written(batch []byte, frames, taken int) {
 func (c *conn) read() error {
 	buf := make([]byte, firstBuffer)
 	long := assemblies{limit: c.bus.opts.MaxMessage}
+	defer long.release()
 	filled := 0
 	in := connReader(c.nc)
 	for {
@@ -208,12 +214,13 @@ func (c *conn) frame(body []byte, long *assemblies) error {
 		if err != nil || message == nil {
 			return err
 		}
+		defer bufpool.Release(message)
 		return c.message(message, true)
 	}
 	return errFrame
 }
 
-// message gives a message to whom it is for. Owned: its bytes are not used again.
+// message gives a message to whom it is for. An owned message has a buffer of its own, which may be retained.
 func (c *conn) message(b []byte, owned bool) error {
 	cur := pack.Reader{Rest: b}
 	o := op(cur.Byte())
@@ -232,9 +239,6 @@ func (c *conn) message(b []byte, owned bool) error {
 		c.bus.called(Request{From: c.remote.Node, Peer: &c.remote, Body: cur.Rest, conn: c}, kind)
 	case opReply:
 		c.replied(id, kind, cur.Rest)
-		if owned {
-			bufpool.Release(b)
-		}
 	case opRaft:
 		return c.bus.raftArrived(c, c.remote, id, raftKind(kind), cur, owned)
 	default:

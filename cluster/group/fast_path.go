@@ -137,7 +137,7 @@ func (l *log) after(index, term uint64) (rest []*raft.Log, ok bool) {
 	for last, _ := l.LastIndex(); index < last; {
 		index++
 		e := new(raft.Log)
-		if l.GetLog(index, e) != nil || len(rest) == mostResent || e.Term > term || e.Type == raft.LogConfiguration || isUnloaded(e) {
+		if l.getDetached(index, e) != nil || len(rest) == mostResent || e.Term > term || e.Type == raft.LogConfiguration || isUnloaded(e) {
 			return nil, false
 		}
 		rest = append(rest, e)

@@ -93,7 +93,7 @@ func (g *Group) Unapplied(before func()) (commands [][]byte, err error) {
 	before()
 	for i, end := a.at.index+1, g.log.tail().index; i <= end; i++ {
 		var e raft.Log
-		if err := g.log.GetLog(i, &e); err != nil {
+		if err := g.log.getDetached(i, &e); err != nil {
 			return nil, fmt.Errorf("cannot read Raft log entry %d: %w", i, err)
 		}
 		if e.Type == raft.LogCommand && len(e.Extensions) == 0 {

@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // lab is a network of nodes that each run replicas of one group.
@@ -202,8 +203,10 @@ func others(all []*replica, but *replica) []*replica {
 func (r *replica) do(o op) (string, error) {
 	o.ID = r.lab.operations.Add(1)
 	ended := make(chan error, 1)
-	err := r.Propose(o.encode(), func(err error) { ended <- err })
-	for ; errors.Is(err, group.ErrBusy); err = r.Propose(o.encode(), func(err error) { ended <- err }) {
+	entry := bufpool.Clone(o.encode())
+	defer bufpool.Release(entry)
+	err := r.Propose(entry, func(err error) { ended <- err })
+	for ; errors.Is(err, group.ErrBusy); err = r.Propose(entry, func(err error) { ended <- err }) {
 		time.Sleep(time.Millisecond) // as in the queue of who proposes
 	}
 	if err != nil {

@@ -245,6 +245,7 @@ func (l *log) StoreLogs(entries []*raft.Log) error {
 	}
 	l.offered.Store(entries[len(entries)-1].Index)
 	if l.disk != nil {
+		l.shareWithDisk(entries)
 		if err := l.writeToDisk(entries); err != nil {
 			l.refused(entries[0].Index)
 			return err
@@ -279,6 +280,7 @@ func (l *log) append(entries []*raft.Log) {
 	for _, e := range entries {
 		l.entries.push(raft.Log{Index: e.Index, Term: e.Term, Type: e.Type, Data: e.Data, Extensions: e.Extensions})
 		added += cost(e)
+		retainData(e)
 	}
 	l.count(added)
 	l.trim()
@@ -372,6 +374,7 @@ func (l *log) cutEnd(n int) {
 	var freed int64
 	for i := n; i < l.entries.n; i++ {
 		freed += cost(l.entries.at(i))
+		l.dropData(l.entries.at(i))
 	}
 	l.entries.keep(n)
 	l.count(-freed)
@@ -382,6 +385,7 @@ func (l *log) cutHead(n int) {
 	var freed int64
 	for i := range n {
 		freed += cost(l.entries.at(i))
+		l.dropData(l.entries.at(i))
 	}
 	if n > 0 {
 		last := l.entries.at(n - 1)

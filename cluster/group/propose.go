@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 const (
@@ -61,6 +62,16 @@ type proposal struct {
 	ended  bool
 }
 
+// finish reports the result of a proposal that is no longer in flight.
+func (n *proposal) finish(err error) {
+	if err == nil {
+		bufpool.Release(n.data)
+	} else { // Raft may still log it
+		bufpool.Detach(n.data)
+	}
+	n.done(err)
+}
+
 // Propose has the entry replicated. If it returns an error, done is never
 // called and the entry is surely not logged; after ErrBusy, Events.Room tells when to try
 // again. Else done is called once, from another goroutine, quickly: nil means committed by
@@ -108,6 +119,7 @@ func (p *proposals) add(n *proposal) error {
 	}
 	p.large = size >= largeEntry
 	n.since = time.Now()
+	bufpool.Retain(n.data)
 	p.inflight = append(p.inflight, n)
 	n.future = p.group.raft().ApplyLog(raft.Log{Data: n.data}, 0)
 	return nil
@@ -169,7 +181,7 @@ func (p *proposals) applied(data []byte) {
 	refused := p.refused > 0
 	p.mu.Unlock()
 	if hit != nil {
-		hit.done(nil)
+		hit.finish(nil)
 	}
 	if refused {
 		p.room()
@@ -196,7 +208,7 @@ func (p *proposals) fail() {
 	p.inflight, p.refused = nil, 0
 	p.mu.Unlock()
 	for _, n := range inflight {
-		n.done(ErrUnknown)
+		n.finish(ErrUnknown)
 	}
 }
 
@@ -328,7 +340,7 @@ func (p *proposals) watchFuture(n *proposal) {
 		}
 		p.mu.Unlock()
 		if mine {
-			n.done(outcome(err))
+			n.finish(outcome(err))
 		}
 		p.room()
 	}()

@@ -45,7 +45,7 @@ func (a *applier) applyRest() error {
 	end := a.group.log.tail()
 	for i := a.at.index + 1; i <= end.index; i++ {
 		var e raft.Log
-		if err := a.group.log.GetLog(i, &e); err != nil {
+		if err := a.group.log.getDetached(i, &e); err != nil {
 			return err
 		}
 		if e.Type == raft.LogCommand && len(e.Extensions) == 0 {

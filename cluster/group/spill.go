@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // A leader retains its log from the start of a resync until the replica has caught up. A log in memory moves those
@@ -73,7 +75,11 @@ func (l *log) spillUpTo(files *spill, last uint64) {
 	entries, err := l.unspilled(files, last)
 	for len(entries) > 0 {
 		var b spillBlock
-		if b, err = files.write(entries); err != nil {
+		b, err = files.write(entries)
+		for i := range entries {
+			bufpool.Release(entries[i].Data)
+		}
+		if err != nil {
 			break
 		}
 		l.mu.Lock()
@@ -94,7 +100,7 @@ func (l *log) spillUpTo(files *spill, last uint64) {
 	l.shrink()
 }
 
-// unspilled returns the entries of the next block, which all have one term.
+// unspilled returns the entries of the next block, which all have one term. The caller must release their data.
 func (l *log) unspilled(files *spill, last uint64) (entries []raft.Log, err error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -109,6 +115,7 @@ func (l *log) unspilled(files *spill, last uint64) (entries []raft.Log, err erro
 		if len(entries) > 0 && e.Term != entries[0].Term {
 			break
 		}
+		bufpool.Retain(e.Data)
 		entries, size = append(entries, *e), size+cost(e)
 	}
 	return entries, nil

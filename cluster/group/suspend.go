@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // Suspended is the Raft state of a stopped in-memory replica. Together with the contents of its
@@ -68,6 +70,7 @@ func (g *Group) capture() *Suspended {
 	h.AnchorIndex, h.AnchorTerm, h.Entries = l.anchor.index, l.anchor.term, l.entries.n
 	for i := range l.entries.n {
 		e := *l.entries.at(i)
+		bufpool.Detach(e.Data)
 		s.entries = append(s.entries, &e)
 	}
 	return s

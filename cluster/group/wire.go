@@ -144,6 +144,7 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	if isHeartbeat(args) {
 		return w.raftHeartbeat(id, to, args, resp)
 	}
+	defer w.group.log.pin(args.Entries).release()
 	if _, err := w.group.log.load(args); err != nil {
 		return err
 	}
@@ -252,6 +253,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if p.wire.muted() {
 		return nil, errMuted
 	}
+	defer p.wire.group.log.pin(args.Entries).release()
 	shortened, err := p.wire.group.log.load(args)
 	if err != nil {
 		return nil, err

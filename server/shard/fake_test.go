@@ -357,7 +357,7 @@ func (n *node) Propose(p int, entry []byte, done func(error)) {
 		return
 	}
 	n.fake.version.Store(uint32(entry[0]))
-	n.fake.logs[p] <- proposed{n, term, entry, done}
+	n.fake.logs[p] <- proposed{n, term, append([]byte(nil), entry...), done}
 }
 func (n *node) Responds(id cluster.NodeID) bool {
 	for _, other := range n.fake.nodes {

@@ -58,6 +58,8 @@ func (h *Host) Share(buf []byte) []byte {
 	shared, found := h.recentAnswers.Share(buf)
 	if found {
 		bufpool.Release(buf)
+	} else {
+		bufpool.Detach(buf)
 	}
 	return shared
 }

@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"bytes"
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -49,8 +49,9 @@ func cacheable(seq uint64, e *wire.Entry, answer []byte) []byte {
 // cacheReplayed adds the answer of a batch in a wire.KindBatches entry to the reply cache.
 func (ex *executor) cacheReplayed(e *wire.Entry, b *Request) {
 	answer := cacheable(b.Seq, e, b.Answer)
-	if reused := !ex.unread || cap(b.Answer) <= MaxKeptBuffer; reused && len(answer) > wire.ShortAnswer {
-		answer = bytes.Clone(answer)
+	if reused := !ex.unread || cap(b.Answer) < bufpool.Smallest; reused && len(answer) > wire.ShortAnswer {
+		answer = bufpool.Clone(answer)
+		defer bufpool.Release(answer)
 	}
 	ex.replies.keep(e, b.Origin, b.Seq, answer)
 }

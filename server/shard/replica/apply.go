@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -129,8 +130,9 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 			r.exec.replay(e, b)
 			switch {
 			case pr == nil:
-			case len(b.Answer) > MaxKeptBuffer: // neither the executor nor the reply cache holds it
-				pr.requests[i].Answer = b.Answer
+				bufpool.Release(b.Answer)
+			case cap(b.Answer) >= bufpool.Smallest: // neither the executor nor the reply cache holds it
+				pr.requests[i].SetAnswer(b.Answer)
 			default:
 				pr.requests[i].Answer = append(pr.requests[i].Answer[:0], b.Answer...)
 			}

@@ -2,13 +2,11 @@ package replica
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -153,9 +151,6 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, link: b.Link, waiter: w, run: r.lastRun}
 	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
-		if n := w.Out().Len(); n < wire.MaxEntry {
-			b.Answer = bufpool.Grow(b.Answer[:0], binary.MaxVarintLen32+n)
-		}
 		b.Answer = flatten(w.Out(), b.Answer[:0])
 		b.ShareAnswer(r.host)
 		b.changed = w.Call().Changes > 0
@@ -202,7 +197,8 @@ func (run *Run) settleServed() (served []*Request) {
 			served = append(served, x.request)
 			continue
 		}
-		x.request.Answer, x.request.SharedAnswer = nil, nil
+		x.request.SetAnswer(nil)
+		x.request.SharedAnswer = nil
 		x.waiter.Reinstate()
 		r.beginWait(x)
 	}

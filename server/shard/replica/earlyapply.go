@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -68,6 +69,7 @@ func (r *Replica) claimPlain(s *speculation) *proposal {
 		}
 		pr.speculation, s.failed = s, s.failed || !pr.plain
 		r.speculated.Store(s) // so that a loss of leadership fails it
+		s.retain(pr.entry)
 		s.countEvictions(pr.requests)
 		for _, b := range pr.requests {
 			pr.early.batches = append(pr.early.batches, earlyBatch{batchID: batchID{b.Origin, b.Seq}, client: b.Client})
@@ -94,9 +96,10 @@ func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
 	defer r.mu.Unlock()
 	if slices.Contains(r.inflight, pr) { // otherwise it has failed, and its batches may have been reused
 		for i, b := range pr.requests {
-			b.Answer = answers[i]
+			b.Answer, answers[i] = answers[i], b.Answer
 		}
 	}
+	releaseAll(&answers)
 }
 
 // replayRun applies the changes of a speculation's entry to the keyspace, without updating the reply cache.
@@ -112,7 +115,7 @@ func (ex *executor) replayRun(pr *proposal) {
 	defer ex.call.DB.MuteLookups(ex.call.DB.MuteLookups(true))
 	ex.eachBatch(&e, func(i int, b *Request) {
 		if pr.early.batches[i].ran {
-			ex.runBatch(&e, b, nil)
+			bufpool.Release(ex.runBatch(&e, b, nil))
 		} else {
 			ex.skipBatch(&e, b)
 		}

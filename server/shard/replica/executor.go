@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -103,7 +104,8 @@ func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
 	e.Seed += host.SeedStep * uint64(b.Count)
 }
 
-// replay runs a batch, unless it was already applied. The answer is valid until the next call.
+// replay runs a batch, unless it was already applied. An answer with a capacity below bufpool.Smallest is valid until
+// the next call. Any other belongs to the caller.
 func (ex *executor) replay(e *wire.Entry, b *Request) {
 	if b.Seq != 0 {
 		if known, answer := ex.replies.look(b.Origin, b.Seq); known != fresh {
@@ -121,13 +123,13 @@ func (ex *executor) replay(e *wire.Entry, b *Request) {
 	b.Answer = ex.runBatch(e, b, ex.answer[:0])
 	if b.Has(wire.FlagBlocks) && ex.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
 		ex.replies.of(b.Origin, b.Seq, e.Now)
-		b.Answer = nil
+		b.SetAnswer(nil)
 		return
 	}
 	if b.Seq != 0 {
 		ex.cacheReplayed(e, b)
 	}
-	if ex.answer = b.Answer; cap(ex.answer) > MaxKeptBuffer {
+	if ex.answer = b.Answer; cap(ex.answer) >= bufpool.Smallest {
 		ex.answer = nil
 	}
 }
@@ -243,21 +245,32 @@ func (ex *executor) appendReply(answer []byte) []byte {
 // answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
 const answerMargin = 64 << 10
 
-// flatten moves the contents of out to the end of answer, as one reply.
+// growAnswer makes room for n more bytes, unless the answer remains too short for the pool.
+func growAnswer(answer []byte, n int) []byte {
+	switch total := len(answer) + n; {
+	case total <= cap(answer) || total < bufpool.Smallest:
+		return answer
+	case total <= bufpool.Largest:
+		return bufpool.Grow(answer, n)
+	}
+	defer bufpool.Release(answer)
+	return slices.Grow(answer, n+answerMargin)
+}
+
+// flatten moves the contents of out to the end of answer, as one reply. If the result has another buffer, answer is released.
 func flatten(out *protocol.Writer, answer []byte) []byte {
 	b, whole := out.Bytes()
 	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		out.Reset(nil)
+		defer bufpool.Release(answer)
 		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
 	}
+	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len())
 	if whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)
 		out.Shrink(wire.MaxEntry)
 		return answer
-	}
-	if n := out.Len(); n > wire.MaxEntry {
-		answer = slices.Grow(answer, n+answerMargin)
 	}
 	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
 	out.Shrink(wire.MaxEntry)

@@ -21,7 +21,7 @@ func (r *Replica) commitTime(b *Request) {
 			switch {
 			case ended.Swap(true):
 			case errors.Is(err, protocol.ErrBusy):
-				b.Answer = wire.Refuse(b.Count, protocol.ErrBusy)
+				b.SetAnswer(wire.Refuse(b.Count, protocol.ErrBusy))
 				b.Done(nil)
 			case errors.Is(err, host.ErrLogFull) && !r.ReadOnly():
 				b.Done(host.ErrLogFull)

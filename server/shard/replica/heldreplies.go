@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -47,7 +48,7 @@ func (h *heldReplies) heard(origin uint64) *heldByOrigin {
 	return o
 }
 
-// keep stores an answer. It takes over one above wire.ShortAnswer, and copies any other.
+// keep stores an answer. It retains one above wire.ShortAnswer, and copies any other.
 func (h *heldReplies) keep(origin, seq uint64, answer []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,9 +62,12 @@ func (h *heldReplies) keep(origin, seq uint64, answer []byte) {
 	if o.answers == nil {
 		o.answers = map[uint64][]byte{}
 	}
+	bufpool.Retain(answer)
+	bufpool.Detach(o.answers[seq])
 	o.answers[seq] = answer
 }
 
+// look returns an answer that is valid while the caller holds applyMu.
 func (h *heldReplies) look(origin, seq uint64) (verdict, []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,7 +84,7 @@ func (h *heldReplies) look(origin, seq uint64) (verdict, []byte) {
 	return fresh, nil
 }
 
-// collect drops the answers that a receipt covers.
+// collect drops the answers that a receipt covers. It must be called with applyMu held.
 func (h *heldReplies) collect(origin uint64, receipt wire.Receipt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,9 +93,22 @@ func (h *heldReplies) collect(origin uint64, receipt wire.Receipt) {
 
 func (o *heldByOrigin) collect(spans []wire.Span) {
 	o.collected = o.collected.Union(spans)
-	maps.DeleteFunc(o.answers, func(seq uint64, _ []byte) bool { return o.collected.Covers(seq) })
+	maps.DeleteFunc(o.answers, func(seq uint64, answer []byte) bool {
+		covered := o.collected.Covers(seq)
+		if covered {
+			bufpool.Release(answer)
+		}
+		return covered
+	})
 	if len(o.answers) == 0 {
 		o.answers = nil // a map never shrinks
+	}
+}
+
+// detach lets the answers be dropped without applyMu.
+func (o *heldByOrigin) detach() {
+	for _, answer := range o.answers { // order: they are independent
+		bufpool.Detach(answer)
 	}
 }
 
@@ -118,10 +135,12 @@ func (h *heldReplies) age() {
 			for seq := range o.answers { // order: collect sorts them
 				all = append(all, wire.Span{First: seq, Last: seq})
 			}
+			o.detach()
 			o.collect(all)
 		}
 	}
 	if len(h.origins) > maxOrigins {
+		h.origins[oldest].detach()
 		delete(h.origins, oldest)
 	}
 }
@@ -129,6 +148,9 @@ func (h *heldReplies) age() {
 func (h *heldReplies) clear() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	for _, o := range h.origins { // order: they are independent
+		o.detach()
+	}
 	h.origins = nil
 }
 
@@ -196,6 +218,7 @@ func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error))
 	}
 	b := &Request{Batch: wire.Batch{Origin: origin, Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: done}
 	b.Add([][]byte{nil, nil, nil, receipt.Append(nil)})
+	b.Detach()
 	r.push(b, false)
 }
 

@@ -38,6 +38,7 @@ func (r *Replica) missingRules(rules []Rule) (b *Request) {
 			b = &Request{Batch: wire.Batch{Flags: wire.FlagWrites}, Done: func(error) {}}
 		}
 		b.Add(command.SayPrefix(rule.Prefix, rule.Said))
+		b.Detach() // nobody recycles the request
 	}
 	return b
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -55,7 +56,7 @@ func (pr *proposal) pack(e wire.Entry) {
 		pr.entry = b.Enclose(e.AppendHead(nil), nil)
 		return
 	}
-	pr.entry = e.AppendHead(make([]byte, 0, 64+sizeOf(pr.requests)))
+	pr.entry = e.AppendHead(bufpool.Get(64 + sizeOf(pr.requests)))
 	for _, b := range pr.requests {
 		pr.entry = b.Append(pr.entry)
 	}
@@ -115,6 +116,7 @@ func (r *Replica) applied(pr *proposal) {
 	if i := slices.Index(r.inflight, pr); i >= 0 {
 		r.inflight = slices.Delete(r.inflight, i, i+1)
 		r.state.fire(pr.ends)
+		r.retire(pr)
 	}
 }
 
@@ -156,6 +158,7 @@ func (r *Replica) remove(pr *proposal) (was bool) {
 	}
 	r.inflight = slices.Delete(r.inflight, i, i+1)
 	r.state.fire(pr.ends)
+	r.retire(pr)
 	if pr.speculation != nil {
 		pr.speculation.failed = true
 	}

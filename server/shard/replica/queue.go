@@ -85,6 +85,7 @@ func (r *Replica) takesEntry() bool {
 func (r *Replica) take() *proposal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	releaseAll(&r.retired)
 	waits := len(r.queued) > 0 && r.Clock.waitsForClock() // first, because next depends on the clock's verdict
 	switch s := r.next(); {
 	case (s == stepPropose || s == stepSpeculate) && waits:

@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"encoding/binary"
-
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -183,9 +180,6 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 			rd.out.Reset(nil)
 			break
 		}
-		if n := rd.out.Len(); n <= wire.MaxEntry { // flatten takes over the buffer of a longer reply
-			b.Answer = bufpool.Grow(b.Answer, binary.MaxVarintLen32+n)
-		}
 		b.Answer = flatten(&rd.out, b.Answer)
 	}
 	b.oversize = attempt.Deferred()
@@ -216,7 +210,7 @@ func (r *Replica) keepReservation(rd *reader, b *Request) {
 
 // retryRead acquires the memory that a read-only batch needs, and runs the batch again.
 func (r *Replica) retryRead(b *Request) {
-	b.Answer = nil
+	b.SetAnswer(nil)
 	started := r.host.Go(func() {
 		var origin []cluster.NodeID
 		if b.From != "" {

@@ -124,7 +124,7 @@ func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
 	return known, answer
 }
 
-// keep stores the answer of a batch in entry e. It takes over an answer above wire.ShortAnswer.
+// keep stores the answer of a batch in entry e. It retains an answer above wire.ShortAnswer.
 func (w *replyCache) keep(e *wire.Entry, origin, seq uint64, answer []byte) {
 	if NeedsReceipt(seq, len(answer)) {
 		w.held.keep(origin, seq, answer)

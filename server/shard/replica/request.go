@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
@@ -65,6 +66,12 @@ func (b *Request) needs() int64 {
 		return b.turn.Batch.Needs + b.growth
 	}
 	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
+}
+
+// SetAnswer takes over an answer, and releases the previous one.
+func (b *Request) SetAnswer(answer []byte) {
+	bufpool.Release(b.Answer)
+	b.Answer = answer
 }
 
 // ShareAnswer moves a long answer of a blocking call to SharedAnswer, where equal answers use the same memory.

@@ -36,6 +36,7 @@ func (r *Replica) rollBackTo(s *speculation) error {
 		return errNoRollback
 	}
 	r.endSpeculation(s)
+	s.detachEntries()
 	r.releaseEvents(len(s.committed))
 	r.Observers.release(false) // it sees the committed runs again when they are replayed below
 	if err := r.restoreSavepoint(s); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -76,7 +77,8 @@ func (r *Replica) execute(pr *proposal) (done []*Request, err error) {
 		return r.endUnchanged(pr.speculation, pr.requests, host.ErrNotLogged)
 	}
 	s := r.beginRun(pr)
-	run := &Run{replica: r, s: s, entry: r.head(wire.KindEffects, 0)}
+	run := &Run{replica: r, s: s, entry: r.head(wire.KindEffects, 0), effects: newEffects(pr.requests)}
+	defer bufpool.Release(run.effects)                      // this buffer, even if the effects outgrow it
 	defer func() { run.effects, run.answered = nil, nil }() // a transaction keeps the run until it has its outcome
 	r.Clock.latestRunTime.Store(run.entry.Now)
 	run.ttlStart = r.Clock.ttlStart(run.entry.Now)
@@ -164,6 +166,7 @@ func (run *Run) end(pr *proposal, done []*Request) ([]*Request, error) {
 	run.hideEffects()
 	r.host.CollectBeforeApply(run.effects)
 	run.encode(pr)
+	s.retain(pr.entry)
 	logged := ownEntry(pr.entry)
 	answers := answersOf(&logged)
 	wire.ReadAnswers(&answers, false, func(origin, seq uint64, answer []byte) {
@@ -242,8 +245,10 @@ func (run *Run) encode(pr *proposal) {
 	if !large {
 		size += len(effects)
 	}
-	b := append(e.AppendHead(make([]byte, 0, size)), run.header...)
-	b = answers.Append(b)
+	b := append(e.AppendHead(bufpool.Get(size)), run.header...)
+	if b = answers.Append(b); large { // the entry gets another buffer
+		bufpool.Detach(b)
+	}
 	if large && cap(effects)-len(effects) >= len(b) {
 		pr.entry = slices.Insert(effects, 0, b...) // in place
 		return
@@ -290,7 +295,7 @@ func (ex *executor) answerKnown(s *speculation, b *Request) bool {
 		}
 		return true
 	case unknown:
-		b.Answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
+		b.SetAnswer(wire.Refuse(b.Count, host.ErrUnknownOutcome))
 		return true
 	}
 	return false

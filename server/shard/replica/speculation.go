@@ -26,7 +26,8 @@ type speculation struct {
 	savepoint  *store.Snapshot // nil once it has ended
 	remembered int             // how many of committed are in the reply cache
 	replies    uncommittedReplies
-	entries    uint64 // len(committed) + len(runs)
+	retained   [][]byte // the entries, which replies and a rollback need
+	entries    uint64   // len(committed) + len(runs)
 
 	uncommitted KeyTable // written with applyMu held; the first entry has position 1
 
@@ -210,6 +211,7 @@ func (r *Replica) dropSpeculation(s *speculation) {
 		return
 	}
 	r.endSpeculation(s)
+	r.releaseEntries(s)
 	r.Observers.release(true)
 	r.speculated.Store(nil)
 	if s.savepoint != nil {

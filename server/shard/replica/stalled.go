@@ -80,7 +80,7 @@ func (r *Replica) refuseWhileBusy() {
 			b.Done(protocol.ErrBusy)
 			continue
 		}
-		b.Answer = wire.Refuse(b.Count, protocol.ErrBusy)
+		b.SetAnswer(wire.Refuse(b.Count, protocol.ErrBusy))
 		b.Done(nil)
 	}
 }

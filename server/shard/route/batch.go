@@ -51,9 +51,8 @@ func newBatch() *batch {
 // free recycles a batch that is no longer referenced.
 func (b *batch) free() {
 	b.endInvalidations() // in case it was never sent
-	if cap(b.Answer) > replica.MaxKeptBuffer {
-		bufpool.Release(b.Answer)
-		b.Answer = nil
+	if cap(b.Answer) >= bufpool.Smallest {
+		b.SetAnswer(nil)
 	}
 	if b.Recycle(); cap(b.Body) > replica.MaxKeptBuffer {
 		return

@@ -66,7 +66,8 @@ func (f *inflight) resubmit() {
 	var bytes int64
 	for _, b := range f.batches {
 		if bytes += max(b.deferred, int64(len(b.Answer))); isDeferred(b) {
-			b.Allowance, b.Answer = 0, nil
+			b.Allowance = 0
+			b.SetAnswer(nil)
 			list = append(list, b)
 		}
 	}
@@ -130,7 +131,7 @@ func (f *inflight) limitAnswer(b *batch) {
 	own := f.router.host.NewBudget(0)
 	limit := max(own.ReplyLimit(), reserve.PipelineReplies.Of(f.router.host.Keyspace.MaxMemory()))
 	if total := f.answerBytes.Add(size); total > limit && total > size {
-		b.Answer = wire.Refuse(b.Count, command.ErrReplyMemory(limit))
+		b.SetAnswer(wire.Refuse(b.Count, command.ErrReplyMemory(limit)))
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -84,13 +83,13 @@ func (rt *Router) forward(list []*batch) {
 	}
 }
 
-// messageBuffers hold messages that are short enough for the bus to copy.
-var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]byte) }}
+// newMessage returns a buffer for a message, which its sender releases. Even a short one comes from the pool.
+func newMessage(size int) []byte { return bufpool.Get(max(size, bufpool.Smallest)) }
 
-// encodeMessage encodes one transaction, or plain batches. A CallBatches message uses scratch if it fits:
+// encodeMessage encodes one transaction, or plain batches. The caller must release the body. CallBatches has:
 //
 //	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
-func (rt *Router) encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch) (kind uint8, body []byte) {
+func (rt *Router) encodeMessage(list []*batch) (kind uint8, body []byte) {
 	if list[0].tx != nil {
 		return host.CallTransact, rt.encodeTransaction(list[0])
 	}
@@ -101,7 +100,7 @@ func (rt *Router) encodeMessage(scratch *[cluster.CopyLimit]byte, list []*batch)
 	for _, b := range list {
 		size += b.Size() + 16 + checkSize
 	}
-	body = binary.AppendUvarint(slices.Grow(scratch[:0], size), uint64(len(list)))
+	body = binary.AppendUvarint(newMessage(size), uint64(len(list)))
 	for _, b := range list {
 		body = b.Append(binary.AppendUvarint(body, rt.host.Stamp(b.address())))
 	}
@@ -134,9 +133,8 @@ func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte)
 
 // call sends batches to the node that leads their partitions.
 func (rt *Router) call(node cluster.NodeID, list []*batch) {
-	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
-	defer messageBuffers.Put(scratch)
-	kind, body := rt.encodeMessage(scratch, list)
+	kind, body := rt.encodeMessage(list)
+	defer bufpool.Release(body)
 	parts := make([]host.Part, len(list))
 	for i, b := range list {
 		parts[i] = host.Part{Partition: b.Partition, Deadline: b.Deadline}
@@ -154,8 +152,8 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 			if parts[i].Ended {
 				continue // the batch has been retried or freed
 			}
-			if len(reply) > cluster.RecycleLimit || b.tx != nil {
-				b.Answer = slices.Clip(host.Retain(reply))
+			if len(reply) > cluster.RecycleLimit || b.tx != nil && len(reply) > wire.MaxEntry { // the client's writer takes it over
+				b.SetAnswer(slices.Clip(host.Retain(reply)))
 			} else {
 				b.Answer = append(bufpool.Grow(b.Answer[:0], len(reply)), reply...)
 			}

@@ -162,6 +162,7 @@ func (rt *Router) Unserved(calls engine.Inflight) (args [][]byte, busy bool) {
 		return nil, false
 	}
 	b.spendTimeout(rt.host.Table)
+	b.Detach()
 	return wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), busy
 }
 

@@ -31,7 +31,8 @@ func (rt *Router) resolveLastIDs(b *batch) {
 				args[at.ID] = id.Str
 			}
 		}
-		b.unresolved, b.Body, b.Count = nil, nil, 0
+		b.unresolved = nil
+		b.Clear()
 		b.Add(args)
 		lookup.free()
 		// Routing may start a run, which must not delay the goroutine that answers reads.

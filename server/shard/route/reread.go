@@ -42,7 +42,7 @@ func (rt *Router) NewPoll() (reads engine.Inflight, torn func() bool) {
 
 func refuseAll(list []*batch, err protocol.Error) {
 	for _, b := range list {
-		b.Answer = wire.Refuse(b.Count, err)
+		b.SetAnswer(wire.Refuse(b.Count, err))
 	}
 }
 
@@ -67,7 +67,7 @@ func (f *inflight) detachReads() (list []*batch) {
 			args = wire.ReadArgs(&c.commands, args)
 		}
 		if c.to.Add(args); c.to.Count == from.Count {
-			from.Answer = nil
+			from.SetAnswer(nil)
 		}
 		return c.to, c.to.Count - 1
 	}

@@ -99,7 +99,8 @@ func (rt *Router) mayRetry(b *batch, now int64) bool {
 // fail finishes a batch with an error for its client.
 func (rt *Router) fail(b *batch, err protocol.Error) {
 	err = rt.leaders.BlameDisks(b.Partition, err)
-	b.Answer, b.err = wire.Refuse(b.Count, err), err
+	b.err = err
+	b.SetAnswer(wire.Refuse(b.Count, err))
 	rt.excuseReads(b, rt.leaders.BlameDisks(b.Partition, host.ErrLost))
 	rt.finish(b)
 }
@@ -219,7 +220,8 @@ func (b *batch) spendTimeout(table *command.Table) {
 		return
 	}
 	cmd.SpendTimeout(args, now-b.waits)
-	b.waits, b.Body, b.Count = now, nil, 0 // an earlier attempt may still refer to the body
+	b.waits = now
+	b.Clear() // an earlier attempt may still refer to the body
 	b.Add(args)
 }
 

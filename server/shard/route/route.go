@@ -212,12 +212,13 @@ func (rt *Router) Forwards(key []byte) bool {
 }
 
 // adoptArguments points a large call's arguments at their copy in its batch, so that the caller can free the
-// originals while the write is replicated. Batches of this size are never reused.
+// originals while the write is replicated.
 func (f *inflight) adoptArguments(c *engine.Call) {
 	b := f.slots[0].b
 	if c.ReleaseArgs == nil || len(f.slots) != 1 || b == nil || !b.Framed() {
 		return
 	}
+	b.Detach() // the caller uses the arguments after the batch is freed
 	c.Args, c.Keys = wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), nil
 	c.ReleaseArgs()
 }

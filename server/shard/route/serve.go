@@ -53,6 +53,9 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			b.Body = append(b.Body, commands...)
 		}
 		if d.Bad || !current || !rt.host.Layout().Has(b.Partition) {
+			for _, b := range append(s.list, b) {
+				b.Recycle()
+			}
 			reply(nil)
 			return
 		}
@@ -111,7 +114,8 @@ func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
 	case host.DeferredBytes(err) > 0:
-		s.ends[i], s.list[i].Answer = endDeferred, binary.AppendUvarint(nil, uint64(host.DeferredBytes(err)))
+		s.ends[i] = endDeferred
+		s.list[i].SetAnswer(binary.AppendUvarint(nil, uint64(host.DeferredBytes(err))))
 	case errors.Is(err, host.ErrLogFull) && s.marksHeld:
 		s.ends[i] = endHeld
 	case errors.Is(err, host.ErrNotLogged), errors.Is(err, cluster.ErrNotLeader):
@@ -132,18 +136,14 @@ func (s *forwardedBatches) end(i int, err error) {
 	for _, b := range s.list {
 		size += len(b.Result()) + 7 + checkSize
 	}
-	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
-	defer messageBuffers.Put(scratch)
 	// A long answer with enough spare capacity becomes the message.
 	carrier := slices.IndexFunc(s.list, func(b *batch) bool {
 		return len(b.Answer) > cluster.RecycleLimit && cap(b.Answer) >= size && !b.Has(wire.FlagBlocks)
 	})
-	out := scratch[:0]
+	var out []byte
 	shared := len(s.list) == 1 && s.list[0].IsShared()
-	if shared {
-		out = bufpool.Grow(nil, size)
-	} else if carrier < 0 {
-		out = slices.Grow(out, size)
+	if carrier < 0 {
+		out = newMessage(size)
 	}
 	for i, b := range s.list {
 		if out = append(out, s.ends[i]); s.ends[i] == endHeld {
@@ -169,9 +169,11 @@ func (s *forwardedBatches) end(i int, err error) {
 		b.free()
 	}
 	if shared {
-		out = s.router.host.Share(out)
+		s.reply(s.router.host.Share(out))
+		return
 	}
 	s.reply(out)
+	bufpool.Release(out)
 }
 
 // serveTransact runs a batch for another node.
@@ -185,9 +187,17 @@ func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]b
 		return
 	}
 	rt.txns.Senders.Note(from, origin)
-	what := host.Retain(d.Rest)
+	keep := host.Retain // a transaction across partitions may use its arguments after it has replied
+	if rt.host.Layout().Single() && len(d.Rest) <= cluster.RecycleLimit {
+		keep = bufpool.Clone
+	}
+	what := keep(d.Rest)
 	rt.host.Go(func() {
 		answer, err := rt.run(what, p, origin, seq)
+		if err != nil {
+			bufpool.Detach(what)
+		}
+		defer bufpool.Release(what)
 		switch {
 		case err == nil:
 			reply(slices.Insert(answer, 0, endDone))

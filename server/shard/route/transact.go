@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -158,6 +159,7 @@ func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
 		t.Out.Truncate(mark)
 		rt.attempt(b, others)
 	}
+	defer b.SetAnswer(nil)
 	switch t.Uncertain = b.maybeLogged; {
 	case len(b.Answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
 		t.Elsewhere = true
@@ -187,7 +189,8 @@ func (rt *Router) attempt(b *batch, others []int) {
 			b.Deadline = t.begun + rt.host.Timeout().Milliseconds()
 		}
 	}
-	t.Broken, t.Elsewhere, t.Cut, b.Answer = false, false, false, nil
+	t.Broken, t.Elsewhere, t.Cut = false, false, false
+	b.SetAnswer(nil)
 	if b.maybeLogged { // a deferred batch gets a new number, so it could run twice
 		t.Attempt.Allowance = 0
 	}
@@ -207,11 +210,12 @@ func (rt *Router) attempt(b *batch, others []int) {
 // ForwardHeader is the spare capacity with which the result of Batch.Encode is sent without another copy.
 const ForwardHeader = 3 * binary.MaxVarintLen64
 
-// encodeTransaction returns the body of a CallTransact message.
+// encodeTransaction returns the body of a CallTransact message. It takes over the result of Batch.Encode.
 func (rt *Router) encodeTransaction(b *batch) []byte {
 	head := binary.AppendUvarint(make([]byte, 0, ForwardHeader), rt.host.Stamp(uint64(b.Partition)))
 	head = binary.LittleEndian.AppendUint64(head, b.tx.Origin)
-	return slices.Insert(b.tx.Encode(), 0, binary.AppendUvarint(head, b.tx.Seq)...)
+	head = binary.AppendUvarint(head, b.tx.Seq)
+	return slices.Insert(bufpool.Grow(b.tx.Encode(), len(head)), 0, head...)
 }
 
 // MayBlock returns true, because a transaction waits for a majority.

@@ -35,7 +35,7 @@ func (rt *Router) excuseReads(b *batch, err protocol.Error) {
 		}
 		answer = pack.AppendBytes(answer, reply)
 	}
-	b.Answer = answer
+	b.SetAnswer(answer)
 }
 
 // onlyReads reports whether a transaction is known to consist of reads.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -72,9 +73,16 @@ func (a *Answers) Append(dst []byte) []byte {
 func SkipAnswers(d *pack.Reader) { ReadAnswers(d, false, func(uint64, uint64, []byte) {}) }
 
 // ReadAnswers visits a list of answers. If own is set, those above ShortAnswer are copies, which visit may keep
-// but must not change.
+// with bufpool.Retain but must not change.
 func ReadAnswers(d *pack.Reader, own bool, visit func(origin, seq uint64, answer []byte)) {
 	var long [][]byte
+	if own {
+		defer func() {
+			for _, b := range long {
+				bufpool.Release(b)
+			}
+		}()
+	}
 	for range d.Uvarint() {
 		origin, seq, b := d.U64(), d.Uvarint(), d.Bytes()
 		switch {
@@ -89,7 +97,7 @@ func ReadAnswers(d *pack.Reader, own bool, visit func(origin, seq uint64, answer
 			seq, b = seq&^sameAnswer, long[i]
 		case len(b) > ShortAnswer:
 			if own {
-				b = bytes.Clone(b)
+				b = bufpool.Clone(b)
 			}
 			long = append(long, b)
 		}

@@ -22,7 +22,7 @@ type Batch struct {
 	Count  int    // number of commands
 	Body   []byte // the encoded commands
 	frame  []byte // Body with its unused margins, or nil; see frame.go
-	pooled []byte // the buffer that Add has taken from bufpool, or nil
+	pooled []byte // the buffer to which the batch holds a reference, or nil
 }
 
 // The flags of a batch.
@@ -46,13 +46,7 @@ func (b *Batch) Add(args [][]byte) {
 	for _, a := range args {
 		size += len(a)
 	}
-	if total := len(b.Body) + size; b.Count == 0 {
-		b.Reserve(size)
-	} else if total > max(cap(b.Body), bufpool.Smallest) && total <= maxPooled && b.frame == nil && size < largeBatch {
-		grown := append(bufpool.Get(total), b.Body...)
-		b.Recycle()
-		b.Body, b.pooled = grown, grown
-	}
+	b.Reserve(size)
 	b.Body = binary.AppendUvarint(b.Body, uint64(len(args)))
 	for _, a := range args {
 		b.Body = binary.AppendUvarint(b.Body, uint64(len(a)))
@@ -61,20 +55,28 @@ func (b *Batch) Add(args [][]byte) {
 	b.Count++
 }
 
-// maxPooled is the size up to which the commands of a pipeline use recycled buffers. With one partition they form a
-// single batch, whose growth would otherwise make a full cache collect garbage continuously.
-const maxPooled = bufpool.Largest
-
-// Recycle releases the commands if they are in a recycled buffer. Nothing may refer to them.
+// Recycle releases the commands if they have a buffer from bufpool. Results of Enclose stay valid.
 func (b *Batch) Recycle() {
 	if b.pooled != nil {
 		bufpool.Release(b.pooled)
-		b.Body, b.pooled = nil, nil
+		b.Body, b.frame, b.pooled = nil, nil, nil
 	}
 }
 
+// Detach keeps slices of the commands valid after Recycle.
+func (b *Batch) Detach() { bufpool.Detach(b.pooled) }
+
+// Clear removes the commands. Slices of them stay valid.
+func (b *Batch) Clear() {
+	b.ReplaceCommands(new(Batch))
+	b.Count = 0
+}
+
 // ReplaceCommands takes over the commands of another batch, which must have the same Count.
-func (b *Batch) ReplaceCommands(from *Batch) { b.Body, b.frame = from.Body, from.frame }
+func (b *Batch) ReplaceCommands(from *Batch) {
+	b.Detach()
+	b.Body, b.frame, b.pooled = from.Body, from.frame, from.pooled
+}
 
 // Append appends the encoding of the batch.
 func (b *Batch) Append(dst []byte) []byte { return append(b.appendHead(dst), b.Body...) }

@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
 func TestPipelinesKeepTheirCommandsInRecycledBuffers(t *testing.T) {
 	value := func(batch, i int) []byte { return bytes.Repeat([]byte{byte(batch), byte(i)}, 4000) }
-	for _, commands := range []int{40, 200, 40} { // 200 outgrow the pool
+	for _, commands := range []int{40, 300, 40} { // 300 outgrow the pool
 		var batches [3]Batch
 		for i := range commands * len(batches) {
 			batches[i%3].Add([][]byte{value(i%3, i/3)})
@@ -21,7 +22,7 @@ func TestPipelinesKeepTheirCommandsInRecycledBuffers(t *testing.T) {
 					t.Fatalf("command %d of batch %d has changed", i, n)
 				}
 			}
-			if batches[n].Recycle(); batches[n].Body != nil {
+			if batches[n].Recycle(); batches[n].Body != nil && len(batches[n].Body) <= bufpool.Largest {
 				t.Errorf("a batch of %d commands still refers to its buffer", commands)
 			}
 		}
