@@ -112,12 +112,17 @@ func (w *Writer) compact() {
 func (w *Writer) MoveTo(dst *Writer) {
 	dst.spilled, w.spilled = dst.spilled+w.spilled, 0
 	if dst.Empty() && len(w.buf)-w.off >= compactAt {
+		if len(dst.borrowed) > 0 { // the owner of w may never recycle
+			dst.Recycle(0)
+		}
+		dst.borrowed, w.borrowed = w.borrowed, dst.borrowed
 		dst.buf, w.buf = w.buf, dst.buf[:0]
 		dst.pins, w.pins = w.pins, dst.pins[:0]
 		dst.off, dst.head, dst.pinned = w.off, w.head, w.pinned
 		w.off, w.head, w.pinned = 0, 0, 0
 		return
 	}
+	dst.expect(len(w.buf) - w.off)
 	base := len(dst.buf) - w.off
 	dst.buf = append(dst.buf, w.buf[w.off:]...)
 	for _, p := range w.pins[w.head:] {
@@ -134,6 +139,11 @@ func (w *Writer) MoveTo(dst *Writer) {
 // append to; nil gives the present one's memory back. Protocol version and
 // error count stay.
 func (w *Writer) Reset(buf []byte) {
+	w.detach()
+	w.reset(buf)
+}
+
+func (w *Writer) reset(buf []byte) {
 	for i := w.head; i < len(w.pins); i++ {
 		w.drop(&w.pins[i])
 	}
@@ -145,6 +155,7 @@ func (w *Writer) Reset(buf []byte) {
 // bytes.
 func (w *Writer) Shrink(limit int) {
 	if w.Empty() && cap(w.buf) > limit {
+		w.detach()
 		w.buf, w.off = nil, 0
 	}
 	if len(w.pins) == 0 && cap(w.pins) > maxChunks {

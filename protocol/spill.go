@@ -48,6 +48,7 @@ func (w *Writer) SpillInPlace(mark int) {
 		mark = max(mark, w.pins[n-1].at)
 	}
 	if rest := w.buf[mark:]; len(rest) > mark { // otherwise the bytes before mark are the larger copy
+		w.detach()
 		w.buf = bytes.Clone(w.buf[:mark])
 		w.RawOwned(rest)
 	}

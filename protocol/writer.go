@@ -36,6 +36,9 @@ type Writer struct {
 	lastAsIs  bool // lastError is a script's: its first word is the code, whatever it is
 	counted   bool // lastError was counted when another command gave it
 
+	pooled   bool     // see SetPooled
+	borrowed [][]byte // pooled buffers; buf may be one of them
+
 	meter     Meter // see SetMeter
 	meterFrom int   // position in buf from which strings are metered
 }
@@ -75,6 +78,7 @@ func (w *Writer) Bulk(b []byte) {
 	if w.omits(len(b)) {
 		return
 	}
+	w.expect(len(b) + maxFraming)
 	if n := len(b); 10 <= n && n < 100 { // most values and members
 		w.buf = append(append(append(w.buf, '$', '0'+byte(n/10), '0'+byte(n%10), '\r', '\n'), b...), '\r', '\n')
 		return
@@ -88,6 +92,7 @@ func (w *Writer) BulkOf(a, b []byte) {
 	if w.omits(len(a) + len(b)) {
 		return
 	}
+	w.expect(len(a) + len(b) + maxFraming)
 	w.header('$', len(a)+len(b))
 	w.buf = append(append(append(w.buf, a...), b...), "\r\n"...)
 }
@@ -97,6 +102,7 @@ func (w *Writer) BulkString(s string) {
 	if w.omits(len(s)) {
 		return
 	}
+	w.expect(len(s) + maxFraming)
 	w.buf = redcon.AppendBulkString(w.buf, s)
 }
 
@@ -286,7 +292,10 @@ func (w *Writer) Verbatim(format, s string) {
 }
 
 // Raw writes what is already encoded, in the protocol that is in use.
-func (w *Writer) Raw(b []byte) { w.buf = append(w.buf, b...) }
+func (w *Writer) Raw(b []byte) {
+	w.expect(len(b))
+	w.buf = append(w.buf, b...)
+}
 
 // RawPinned is Raw for p's bytes followed by last. It does not copy p, and releases it when it is sent or dropped.
 // The separate last byte puts the next mark behind p.
@@ -326,6 +335,7 @@ func (w *Writer) header(kind byte, n int) { w.line(kind, int64(n)) }
 
 // line writes a type's byte and a number.
 func (w *Writer) line(kind byte, n int64) {
+	w.expect(maxFraming)
 	switch u := uint64(n); {
 	case u < 10:
 		w.buf = append(w.buf, kind, '0'+byte(u), '\r', '\n')

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"math"
 	"unsafe"
 
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -13,6 +14,8 @@ const (
 	scratchSize = 64 << 10
 	// writerKeep is the largest buffer that an idle writer keeps.
 	writerKeep = 512 << 10
+	// keepCurrent makes Writer.Recycle return only the buffers that a writer has outgrown.
+	keepCurrent = math.MaxInt
 	// flushAt is how many bytes of replies make a write worth its call, and
 	// flushAtPressed the same while clients leave too much unread.
 	flushAt, flushAtPressed = 256 << 10, 16 << 10
@@ -154,7 +157,16 @@ func (p *writerPool) get() *protocol.Writer {
 func (p *writerPool) put(w *protocol.Writer) {
 	const most, bytes = 64, 16 << 10
 	if len(p.free) < most {
-		w.Shrink(bytes)
+		w.SetPooled(false)
+		w.Recycle(bytes)
 		p.free = append(p.free, w)
+	} else {
+		w.Release()
+	}
+}
+
+func (p *writerPool) release() {
+	for _, w := range p.free {
+		w.Release()
 	}
 }

@@ -119,7 +119,11 @@ func (c *Conn) drained() bool {
 func (l *loop) end() {
 	if l.ended = len(l.stalled) == 0; !l.ended {
 		l.afterStall(l.end)
+		return
 	}
+	l.flushShared()
+	l.shared.Release()
+	l.writers.release()
 }
 
 // reasonOf turns a socket's error into a reason to close.

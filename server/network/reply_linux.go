@@ -20,6 +20,7 @@ func (l *loop) borrowWriter(c *Conn) bool {
 	}
 	if c.out == nil {
 		c.out = l.shared
+		c.out.SetPooled(true)
 		c.out.SetProto(c.version())
 		l.from, l.mark = c.out.Len(), c.out.Mark()
 	}
@@ -49,6 +50,7 @@ func (l *loop) flush(c *Conn) bool {
 	if c.out == l.shared {
 		l.flushShared()
 	}
+	c.out.Recycle(keepCurrent)
 	if c.state&needsCommit != 0 && !c.out.Empty() {
 		if c.state&awaitsCommit != 0 || !l.tryCommit() {
 			l.holdOutput(c)
@@ -148,6 +150,7 @@ func (l *loop) detachWriter(c *Conn) {
 	} else {
 		mine, l.shared = l.shared, mine
 	}
+	mine.SetPooled(false) // the output of a slow client grows in smaller steps
 	c.out = mine
 }
 
@@ -235,7 +238,7 @@ func (l *loop) sendShared(committed bool) {
 	clear(l.unsent)
 	l.unsent = l.unsent[:0]
 	l.shared.Advance(from)
-	l.shared.Shrink(writerKeep)
+	l.shared.Recycle(writerKeep)
 	l.from = 0
 }
 
@@ -264,7 +267,9 @@ func (l *loop) sendReply(c *Conn, b []byte) {
 		c.out = l.writers.get()
 		c.out.SetProto(c.version())
 	}
+	c.out.SetPooled(!l.srv.crowded())
 	c.out.Raw(b)
+	c.out.SetPooled(false)
 	if l.flush(c) {
 		l.returnWriter(c)
 	}
@@ -276,5 +281,5 @@ func (l *loop) dropReplies() {
 		l.shared.Truncate(l.mark)
 		return
 	}
-	l.shared.Reset(nil)
+	l.shared.Release()
 }

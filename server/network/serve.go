@@ -139,7 +139,7 @@ func (c *Conn) release() {
 	c.noteSent(0, 0)
 	c.tls.release()
 	if c.out != nil {
-		c.out.Reset(nil)
+		c.out.Release()
 		c.out = nil
 	}
 	c.publishOutput()

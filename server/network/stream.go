@@ -59,6 +59,7 @@ func (s *Server) startStream(d *endpoint, sock net.Conn) {
 func (s *Server) newStream(c *Conn, sock net.Conn) *stream {
 	st := &stream{srv: s, c: c, sock: sock}
 	st.room.L, st.reader.changed.L = &st.mu, &st.reader.mu
+	st.writer.SetPooled(true)
 	c.thread = st
 	return st
 }
@@ -261,7 +262,7 @@ func (st *stream) returnWriter() {
 		c.publishOutput()
 	}
 	clear(st.chunks[:cap(st.chunks)])
-	st.writer.Shrink(0)
+	st.writer.Recycle(0)
 	c.publishOutput()
 	if c.state&closing != 0 {
 		st.finish()

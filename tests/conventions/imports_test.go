@@ -39,7 +39,7 @@ internal/prefetch:
 internal/bufpool:
 internal/keyuse:
 eviction:        internal/keyuse internal/prefetch internal/textfile
-protocol:
+protocol:        internal/bufpool
 internal/respconn: protocol
 internal/layout: protocol
 server/value:    internal/prefetch protocol
