@@ -98,6 +98,7 @@ func (c *cron) work(now time.Time) (more bool) {
 		c.srv.mode.tick()
 		bufpool.Trim()
 		c.srv.followMachine()
+		c.srv.ks.ReleaseIdleRuns()
 		c.srv.recorder.Record()
 		c.recorded = second
 	}

@@ -236,6 +236,7 @@ func (srv *Server) build() (err error) {
 
 func (srv *Server) storeOptions() store.Options {
 	o := store.Options{
+		ReuseRuns: true,
 		Clock:     srv.clock.Millis,
 		TTLLead:   srv.ttlLead,
 		Databases: int(srv.config.Int("databases")),

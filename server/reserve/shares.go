@@ -98,6 +98,8 @@ var (
 var (
 	// Fragmentation is left for holes in the store's pages.
 	Fragmentation = Share{divisor: 40}
+	// RetainedRuns limits the pages of freed values that the store keeps for reuse, in memory that is otherwise free.
+	RetainedRuns = Share{divisor: 50, max: 4 * mib}
 	// GCHeadroom is the garbage that a full node allows between two collections.
 	GCHeadroom = Share{divisor: 80, min: 2 * mib}
 	// SmallestDataset is the room for keys that the Go heap of a cluster node cannot take.

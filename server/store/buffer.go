@@ -37,14 +37,18 @@ type buffers struct {
 	full     map[*byte]*Buffer // by their first byte; those that are written and not taken over
 }
 
-// Reserve returns a Buffer of n bytes, none of which is resident yet; nil: too many are reserved.
+// Reserve returns a Buffer of n bytes, or nil if too many are reserved. It makes no further page resident.
 func (ks *Keyspace) Reserve(n int) *Buffer {
 	if !ks.buffers.reserve(n) {
 		return nil
 	}
-	run := ks.arena.Reserve(n)
+	run, resident := ks.arena.Reuse(n), n
+	if run == 0 {
+		run, resident = ks.arena.Reserve(n), 0
+	}
+	ks.buffers.reserve(-resident)
 	ks.pins.take(run)
-	return &Buffer{ks: ks, run: run, bytes: ks.arena.Bytes(run, n)}
+	return &Buffer{ks: ks, run: run, bytes: ks.arena.Bytes(run, n), resident: resident}
 }
 
 // Next returns where the next bytes belong, so that they can be read there; it is empty once all are
@@ -86,8 +90,10 @@ func (b *Buffer) Release() {
 	ks.buffers.reserve(b.resident - len(b.bytes))
 	ks.pins.release(ks, b.run)
 	if !taken {
-		ks.arena.Commit(int64(b.resident)) // until it is given back, in steps
-		ks.arena.Free(b.run, len(b.bytes), int64(b.resident))
+		page := ks.arena.PageSize()
+		held := int64(ks.arena.Pages(b.resident) * page)
+		ks.arena.Commit(held) // until it is given back, in steps
+		ks.freeRun(b.run, ks.arena.Pages(len(b.bytes))*page, held)
 	}
 	b.bytes = nil
 }

@@ -40,7 +40,7 @@ func (c *chunks) Alloc(n int) uint32 {
 	handle := h.Alloc(1 + descLen)
 	b := h.Bytes(handle)
 	b[0] = byte(chunkKind) | chunkRun
-	c.s.ks.arena.Populate(c.s.allocRun(b[1:], n, n)) // a chunk is written whole
+	c.s.ks.arena.Populate(c.s.allocRun(b[1:], n, n, false)) // a chunk is written whole
 	h.MarkRun(handle, true)
 	return handle
 }

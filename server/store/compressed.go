@@ -153,7 +153,7 @@ func (s *stripe) reallocate(handle uint32, n int) entry {
 	e.setSlack(len(e) - size)
 	if e[0] &^= isLarge; large {
 		e[0] |= isLarge
-		s.allocRun(e.desc(), n, n)
+		s.allocRun(e.desc(), n, n, false)
 	}
 	return e
 }

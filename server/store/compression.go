@@ -179,6 +179,7 @@ func (ks *Keyspace) savesEnough(stored []byte) bool {
 
 // putString stores the payload of a string.
 func (db *DB) putString(key []byte, sh *shape, payload []byte) {
+	sh.filled = len(payload) == sh.valLen
 	s, handle := db.put(key, sh)
 	copy(s.value(s.heap.Bytes(handle)), payload)
 	if s.ks.Compression() != CompressionOff {

@@ -58,6 +58,8 @@
 //   - Runs for large values. A gigabyte of address space at a time, free runs merged; only touched pages are
 //     counted, so that APPEND can reserve as much again for nothing. Above 1 MiB freed runs go back to the
 //     system in steps.
+//   - Freed runs of up to 2 MiB stay resident for the next values (reuse.go), in memory that is otherwise free.
+//     A reused run is overwritten or cleared. Price: up to 4 MiB of RSS within maxmemory, for 2 s after a write.
 //   - A long string is received into a run (buffer.go), which its entry takes over.
 //   - Pins count on runs, in a table that is asked only if the run's shared bit is set. A pinned run is
 //     never written: writers copy. If its entry goes, its bytes are counted as external until the last

@@ -164,6 +164,7 @@ type shape struct {
 	valLen int
 	expire int64
 	run    heap.Run // of a Buffer that is the value; 0: the value is yet to be written
+	filled bool     // the caller overwrites the whole value, so it need not be zero
 }
 
 func uvarintLen(n int) int {

@@ -28,6 +28,9 @@ type Options struct {
 	Policy     string // a maxmemory-policy name; "": noeviction
 	Seed       uint64 // of the key hash: random, and secret lest keys be made to collide
 
+	// ReuseRuns keeps some pages of freed values for later writes. The owner must call ReleaseIdleRuns periodically.
+	ReuseRuns bool
+
 	// Clock, if set, returns the current time in ms. Loading and replication run at time 0, so that no
 	// key expires. They take the time of a key's last use from Clock, which affects only Value.Idle.
 	Clock func() int64

@@ -120,7 +120,7 @@ func (ks *Keyspace) Memory() Memory {
 		s.mu.Unlock()
 	}
 	trash, gone := ks.retired.size()
-	m.Pending = trash + ks.arena.Pending()
+	m.Pending = trash + ks.arena.Pending() + ks.arena.Retained()
 	m.Gone += int64(gone)
 	m.Compression.Dictionaries, m.Compression.Overhead = ks.compression.dictionaries.Load(), ks.compression.charged.Load()
 	m.Freed = ks.freed.Load()
@@ -231,6 +231,7 @@ func (ks *Keyspace) SetMaxMemory(n int64) {
 // updateTight notes whether pages should be compacted rather than taken. The heaps start before memory is full,
 // because page ends count as used only after compaction has failed to close them.
 func (ks *Keyspace) updateTight() {
+	ks.limitRetained(0)
 	limit := ks.maxMemory.Load()
 	var tight, near bool
 	if limit > 0 {
@@ -246,6 +247,7 @@ func (ks *Keyspace) updateTight() {
 }
 
 // Resident returns the bytes that are held from the system or charged, including the pages of deleted keys.
+// It excludes retained runs, which are released as soon as their memory is needed.
 func (ks *Keyspace) Resident() int64 {
 	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Total()
 }

@@ -82,6 +82,7 @@ func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 // another step is useful to make coming more bytes fit, and whether it skipped a locked stripe. The stripe with the
 // most to release is often locked, because background maintenance is working on it.
 func (ks *Keyspace) TryCompact(coming int64) (more, skipped bool) {
+	ks.limitRetained(coming)
 	if limit := ks.maxMemory.Load(); limit == 0 || ks.Resident()+coming < limit {
 		return false, false
 	}

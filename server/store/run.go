@@ -11,11 +11,17 @@ import (
 // value reaches are counted as held; the rest of a run's capacity has never
 // been touched and costs nothing.
 
-// allocRun makes a run of n bytes for a descriptor; length is the value's.
-func (s *stripe) allocRun(d desc, n, length int) []byte {
+// allocRun makes a run of n bytes for a descriptor; length is the value's. The run is zero, unless the
+// caller promises that it overwrites all n bytes.
+func (s *stripe) allocRun(d desc, n, length int, overwrites bool) []byte {
 	a := s.ks.arena
 	pages := a.Pages(n)
-	r := a.Alloc(n)
+	r := a.Reuse(n)
+	if r == 0 {
+		r = a.Alloc(n)
+	} else if !overwrites {
+		clear(a.Bytes(r, n))
+	}
 	d.set(uint32(r), pages, length)
 	s.commit(pages)
 	return a.Bytes(r, n)
@@ -53,7 +59,7 @@ func (ks *Keyspace) dropRun(d desc, held int64) {
 		ks.Charge(reserve.Pinned, held)
 		return
 	}
-	ks.arena.Free(r, d.capacity()*ks.arena.PageSize(), held)
+	ks.freeRun(r, d.capacity()*ks.arena.PageSize(), held)
 }
 
 // Pin holds a value's bytes where and as they are until Release. While it
@@ -164,7 +170,7 @@ func (p *pins) release(ks *Keyspace, r heap.Run) {
 	p.mu.Unlock()
 	if last && pin.orphaned {
 		ks.Charge(reserve.Pinned, -pin.held)
-		ks.arena.Free(r, pin.capacity*ks.arena.PageSize(), pin.held)
+		ks.freeRun(r, pin.capacity*ks.arena.PageSize(), pin.held)
 	}
 }
 

@@ -369,7 +369,7 @@ func (s *stripe) fill(handle uint32, key []byte, sh *shape, n int, large bool, n
 		s.adoptBuffer(e.desc(), sh.run, sh.valLen)
 	} else if large {
 		skip := outside(e)
-		run := s.allocRun(e.desc(), skip+sh.valLen, sh.valLen)
+		run := s.allocRun(e.desc(), skip+sh.valLen, sh.valLen, sh.filled)
 		copy(run, key[:skip])
 	}
 	if e.chunked() {

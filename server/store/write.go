@@ -338,7 +338,7 @@ func (s *stripe) moveToRun(handle uint32, n int) {
 	e := entry(s.heap.Bytes(handle))
 	from, to := e.body()
 	var tmp [descLen]byte
-	run := s.allocRun(tmp[:], n, n)
+	run := s.allocRun(tmp[:], n, n, false)
 	copy(run, e[from:to])
 	s.setRun(handle, tmp[:])
 }

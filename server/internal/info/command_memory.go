@@ -57,6 +57,7 @@ func MemoryCommands() []admin.Command[MemoryHandler] {
 func (h MemoryHandler) purge(c *engine.Call) {
 	for h.Keyspace.Maintain(purgeStep) {
 	}
+	h.Keyspace.ReleaseRetainedRuns()
 	debug.FreeOSMemory()
 	c.Out.OK()
 }

@@ -28,6 +28,8 @@ type Arena struct {
 
 	spans atomic.Pointer[[]*span] // grows under mu; read without
 
+	retained retained
+
 	mu    sync.Mutex // guards what follows; a leaf: nothing is locked below it
 	bins  [arenaBins]uint32
 	full  [(arenaBins + 63) / 64]uint64 // bit set: bin not empty
@@ -229,6 +231,10 @@ func (a *Arena) finish(p piece, part uint32) {
 
 // Close unmaps everything. Nothing from the arena may be used afterwards.
 func (a *Arena) Close() error {
+	a.retained.mu.Lock()
+	defer a.retained.mu.Unlock()
+	a.retained.runs = nil
+	a.retained.bytes.Store(0)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range *a.spans.Load() {

@@ -5,7 +5,7 @@
 // An Arena belongs to the node. It reserves address space and hands out runs
 // of system pages: a run is a value too large for a block, a page of a Heap, or
 // a piece of a handle table. Freed runs go back to the system at once or, if
-// large, in steps.
+// large, in steps. The owner may instead retain a run for reuse (retained.go).
 //
 // A Heap belongs to one stripe and is guarded by the stripe's lock. Alloc
 // takes the best hole that fits, splits it, and returns a handle; Free merges
