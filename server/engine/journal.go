@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -16,7 +17,8 @@ import (
 // changes; it must wait for nothing. A record is one or more entries that count
 // together, each (protocol.AppendEntry) behind its length as uvarint.
 type Journal interface {
-	// Append must copy entries, unless they are longer than MaxReusedRecord. It must not modify them.
+	// Append must copy entries, unless they are longer than MaxReusedRecord. It may keep those with
+	// bufpool.Retain. It must not modify them.
 	Append(entries []byte)
 }
 
@@ -24,7 +26,7 @@ type Journal interface {
 type journals struct {
 	list     []Journal
 	observer Observer  // nil if there is none
-	scratch  sync.Pool // *[]byte
+	scratch  sync.Pool // *[]byte, for records that are too small for bufpool
 }
 
 // Exclusive runs f while nothing can change.
@@ -137,18 +139,23 @@ func (j *journals) put(e *protocol.Entry, batch *[]byte) {
 
 // encode passes an entry to use, as a record in a scratch buffer.
 func (j *journals) encode(e *protocol.Entry, use func(record []byte)) {
+	size := sizeOf(e)
+	if size >= bufpool.Smallest {
+		b := bufpool.Get(size)
+		use(appendSized(b, e))
+		bufpool.Release(b)
+		return
+	}
 	b, _ := j.scratch.Get().(*[]byte)
 	if b == nil {
 		b = new([]byte)
 	}
-	*b = appendSized(pack.Grow((*b)[:0], sizeOf(e)), e)
+	*b = appendSized(pack.Grow((*b)[:0], size), e)
 	use(*b)
-	if cap(*b) <= maxScratch {
-		j.scratch.Put(b)
-	}
+	j.scratch.Put(b)
 }
 
-// MaxReusedRecord is the size of the largest buffer that the engine reuses after Journal.Append.
+// MaxReusedRecord is the size of the largest record that Journal.Append must copy.
 const MaxReusedRecord = maxScratch
 
 const maxScratch = 64 << 10

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
@@ -142,8 +143,9 @@ func (e *Engine) lockAndTransact(b *Batch, fromClient bool) {
 		return
 	}
 	var kept []byte
-	if b.HasWrites && b.Needs > maxScratch { // growing in steps would leave twice its size as garbage
-		kept = make([]byte, 0, b.Needs+maxScratch)
+	if b.Needs >= bufpool.Smallest && (b.HasWrites || b.Needs <= bufpool.Largest-maxScratch) {
+		kept = bufpool.Get(int(b.Needs + min(b.Needs, maxScratch))) // growing in steps would leave twice its size as garbage
+		defer bufpool.Release(kept)
 	}
 	defer func() { // also what a body did before it panicked
 		if !b.Cut {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/engine"
 )
 
@@ -114,6 +115,7 @@ func (l *AOF) Append(entries []byte) {
 	l.buf = binary.LittleEndian.AppendUint32(l.buf, uint32(len(entries)))
 	l.buf = binary.LittleEndian.AppendUint32(l.buf, sum)
 	if len(entries) > engine.MaxReusedRecord {
+		bufpool.Retain(entries)
 		l.chunks, l.buf = append(l.chunks, chunk{records: l.buf, long: entries}), nil
 	} else {
 		l.buf = append(l.buf, entries...)
@@ -187,6 +189,7 @@ func (l *AOF) write(sync bool) {
 			l.giveBack(chunks[i:], buf, err)
 			return
 		}
+		bufpool.Release(c.long)
 		if chunks[i] = (chunk{}); c.next != nil {
 			l.switchTo(c.next)
 		}

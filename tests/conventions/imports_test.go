@@ -63,7 +63,7 @@ server/command:  server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
-server/engine:   server/internal/dedup server/command +server/command
+server/engine:   internal/bufpool server/internal/dedup server/command +server/command
 server/persist:  internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
 server/tracking: protocol
