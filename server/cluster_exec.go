@@ -32,6 +32,7 @@ func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Comma
 		s.audit(q.cmd, q.args)
 		l.begun.add(inflightCall{cmd: q.cmd, muted: muted}, q.args)
 	}
+	tx.copies.release() // the batch has its own copy
 	srv.dropTransaction(s.tx.Swap(nil))
 	l.begun.seal() // what follows waits, as behind any EXEC
 	return true

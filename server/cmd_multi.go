@@ -59,12 +59,13 @@ type transaction struct {
 	lent      bool                 // the guards are those of a session of another node: they end by themselves
 	queue     []queued
 	long      []*longCommand // that arguments in the queue are of
-	failed    bool           // a command was refused when it was to be queued
-	unguarded bool           // a WATCH has failed, so EXEC must abort
-	flags     command.Flags  // that any in the queue has
-	lacks     command.Flags  // that any in the queue has not
-	bytes     atomic.Int64   // of the queue and the guards, as charged
-	n         atomic.Int32   // len(queue); -1 before MULTI
+	copies    argCopies
+	failed    bool          // a command was refused when it was to be queued
+	unguarded bool          // a WATCH has failed, so EXEC must abort
+	flags     command.Flags // that any in the queue has
+	lacks     command.Flags // that any in the queue has not
+	bytes     atomic.Int64  // of the queue and the guards, as charged
+	n         atomic.Int32  // len(queue); -1 before MULTI
 
 	results int64 // the forecast for which EXEC has reserved memory
 }
@@ -110,6 +111,7 @@ func (srv *Server) dropTransaction(tx *transaction) {
 		for _, long := range tx.long {
 			long.release()
 		}
+		tx.copies.detach() // a worker or the cluster may still read the queue
 		srv.chargeQueue(-tx.bytes.Load())
 	}
 }
@@ -128,7 +130,11 @@ func (s *session) flagsInMulti(cmd *command.Command, args [][]byte) command.Flag
 // queueInMulti keeps a command until EXEC.
 func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]byte) {
 	tx := s.tx.Load()
-	args, long := s.keepArgs(cmd, args)
+	copies := &tx.copies
+	if tx.bytes.Load() > reserve.Slack { // EXEC leaves a large queue to the collector, command by command
+		copies = nil
+	}
+	args, long := s.keepArgs(cmd, args, copies)
 	if long != nil {
 		tx.long = append(tx.long, long)
 	}
@@ -303,7 +309,11 @@ func (s *session) exec(c *engine.Call) {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
 	}
+	if s.srv.log.MayBlock() || tx.bytes.Load() > reserve.Slack {
+		tx.copies.detach()
+	}
 	s.newExecution(c).run(tx)
+	tx.copies.release()
 }
 
 func (s *session) newExecution(c *engine.Call) *execution {

@@ -170,11 +170,15 @@ func (s *session) endLong(long *longCommand) {
 }
 
 // keepArgs returns the arguments of the command at hand for use after its turn, and the long command that they
-// are of, which the caller must release. Those of other commands are copied.
-func (s *session) keepArgs(cmd *command.Command, args [][]byte) ([][]byte, *longCommand) {
+// are of, which the caller must release. Those of other commands are copied. If copies is not nil, it may receive
+// pooled buffers.
+func (s *session) keepArgs(cmd *command.Command, args [][]byte, copies *argCopies) ([][]byte, *longCommand) {
 	long := s.long.Load()
 	if long == nil || cmd.Is(command.Blocking) { // nobody knows when that one's wait is over
-		return copyArgs(args), nil
+		if !borrowsArgs(cmd) || requestSize(args) > reserve.Slack {
+			copies = nil
+		}
+		return copyArgsTo(copies, args), nil
 	}
 	long.refs.Add(1)
 	return args, long

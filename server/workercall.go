@@ -22,7 +22,8 @@ type workerCall struct {
 	reread bool         // the loop has begun the read, and has counted its hits and misses
 	blocks bool         // it waits for something to take
 	long   *longCommand // that the arguments are of; nil: they are copies
-	script *scriptCall  // what more it needs to run scripts; nil: it runs none
+	copies argCopies
+	script *scriptCall // what more it needs to run scripts; nil: it runs none
 
 	pipeline *pipeline // instead of one command
 	deferred int64     // size of the reply for which it needs a turn before it runs
@@ -52,7 +53,12 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 	w.exec.begin(s, &w.out, now)
 	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
 	s.noteWrite(cmd, args)
-	w.exec.call.Args, w.long = s.keepArgs(cmd, args)
+	w.out.SetPooled(!w.blocks)
+	copies := &w.copies
+	if s.srv.log.MayBlock() { // a cluster may keep the arguments after it has answered
+		copies = nil
+	}
+	w.exec.call.Args, w.long = s.keepArgs(cmd, args, copies)
 	if w.exec.measures {
 		s.measure(w.exec, cmd, args)
 	}
@@ -136,26 +142,11 @@ func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Work
 	return s.srv.scripts.OrderedWorkers()
 }
 
-// copyArgs gives arguments memory of their own: those of a suspended session's
-// command lie in a buffer that is used again.
-func copyArgs(args [][]byte) [][]byte {
-	size := 0
-	for _, a := range args {
-		size += len(a)
-	}
-	flat := make([]byte, 0, size)
-	out := make([][]byte, len(args))
-	for i, a := range args {
-		flat = append(flat, a...)
-		out[i] = flat[len(flat)-len(a) : len(flat) : len(flat)]
-	}
-	return out
-}
-
 // run is the worker's part.
 func (w *workerCall) run() {
 	w.exec.times.Start()
 	w.performInTurn()
+	w.out.Recycle(0)
 	w.session.awaitSequenced()
 	w.ns = w.exec.times.Lap()
 	w.worked = w.ns
@@ -224,6 +215,8 @@ func (w *workerCall) releaseArguments() {
 func (w *workerCall) reply(c *network.Conn) {
 	s, l := w.session, w.exec
 	defer s.srv.giveBack(l)
+	defer w.copies.release()
+	defer w.out.Release()
 	if w.long != nil {
 		defer c.SetHeld(0)
 		defer w.long.release()
@@ -278,12 +271,13 @@ func (w *workerCall) release() {
 	if w.pipeline != nil {
 		w.pipeline.putBack()
 	}
-	w.out.Reset(nil)
+	w.out.Release()
 	if waiter, waits := w.exec.call.Ticket.(*engine.Waiter); waits {
 		waiter.Cancel() // or it would take something for nobody
 	}
 	w.exec.call.Ticket = nil
 	w.long.release()
+	w.copies.release()
 	w.session.reservation.Release()
 	w.session.srv.giveBack(w.exec)
 }

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// argCopies lists the pooled buffers that hold the large arguments of a worker's call or of a transaction.
+type argCopies [][]byte
+
+// borrowsArgs reports whether a command is known to keep no argument after it has run.
+func borrowsArgs(cmd *command.Command) bool {
+	return cmd.Run != nil && cmd.HasKeys() && !cmd.Is(command.Blocking) || runsScript(cmd)
+}
+
+// copyArgs copies arguments to the Go heap, because the input buffer is reused while a session is suspended.
+func copyArgs(args [][]byte) [][]byte { return copyArgsTo(nil, args) }
+
+// copyArgsTo is like copyArgs, but puts large arguments into pooled buffers unless copies is nil.
+func copyArgsTo(copies *argCopies, args [][]byte) [][]byte {
+	pooled := func(a []byte) bool { return copies != nil && len(a) >= bufpool.Smallest }
+	size := 0
+	for _, a := range args {
+		if !pooled(a) {
+			size += len(a)
+		}
+	}
+	flat := make([]byte, 0, size)
+	out := make([][]byte, len(args))
+	for i, a := range args {
+		if pooled(a) {
+			out[i] = bufpool.Clone(a)[:len(a):len(a)]
+			*copies = append(*copies, out[i])
+			continue
+		}
+		flat = append(flat, a...)
+		out[i] = flat[len(flat)-len(a) : len(flat) : len(flat)]
+	}
+	return out
+}
+
+// release returns the buffers to the pool. The arguments must not be used afterwards.
+func (c *argCopies) release() {
+	for _, b := range *c {
+		bufpool.Release(b)
+	}
+	*c = nil
+}
+
+// detach leaves the buffers to the garbage collector, so that the arguments stay valid.
+func (c *argCopies) detach() {
+	for _, b := range *c {
+		bufpool.Detach(b)
+	}
+	*c = nil
+}
