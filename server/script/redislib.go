@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/script/lua"
 
 	"github.com/cachedserver/cached/protocol"
@@ -80,7 +81,7 @@ func (vm *VM) command(l *lua.State, protected bool) int {
 
 // sharedArgument is the length from which a string is passed to a command without being copied. Commands
 // do not modify their arguments.
-const sharedArgument = 1 << 20
+const sharedArgument = maxScratch / 4
 
 // arguments gathers the command's arguments in vm.args; else it returns an error.
 func (vm *VM) arguments(l *lua.State) string {
@@ -173,7 +174,11 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 		l.Stop(errUnwound)
 	}
 	b, plain := vm.out.Bytes()
-	if !plain {
+	pooled := !plain && !vm.budget.shares(vm.out.Len())
+	if pooled {
+		b = vm.out.AppendTo(bufpool.Get(vm.out.Len()))
+		defer bufpool.Release(b)
+	} else if !plain {
 		b = vm.out.Drain()
 	}
 	vm.out.Reset(nil) // the script may be stopped while it reads b
@@ -185,7 +190,7 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 	}
 	v = r.value(0)
 	failed = len(b) > 0 && b[0] == '-'
-	if cap(b) > maxScratch {
+	if pooled || cap(b) > maxScratch {
 		b = nil
 	}
 	vm.out.Reset(b[:0])

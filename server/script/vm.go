@@ -130,13 +130,16 @@ func (vm *VM) call(fn *lua.Function, out *protocol.Writer, args ...lua.Value) (f
 	return failure{}, true
 }
 
+// keptArgument is the length from which a library with variables shares a stable argument instead of copying it.
+const keptArgument = 1 << 20
+
 // strings makes a Lua array of arguments, in a table used before if there is one.
 func (vm *VM) strings(t *lua.Table, args [][]byte) *lua.Table {
 	if t == nil {
 		t = vm.L.NewTable(max(len(args), 4), 0)
 	}
 	for i, a := range args {
-		if !vm.run.stateful && len(a) > shortText || vm.run.StableArgs && len(a) >= sharedArgument {
+		if !vm.run.stateful && len(a) > shortText || vm.run.StableArgs && len(a) >= keptArgument {
 			t.SetInt(i+1, lua.Borrow(a))
 		} else {
 			t.SetInt(i+1, vm.text(a))

@@ -69,7 +69,7 @@ server/pubsub:   protocol server/command
 server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
-server/script:   server/command +server/command
+server/script:   internal/bufpool server/command +server/command
 cluster/datadir: internal/atomicfile internal/errtext cluster cluster/atrest cluster/syncdir
 cluster:         internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   internal/bufpool protocol
