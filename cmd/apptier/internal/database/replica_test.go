@@ -91,21 +91,23 @@ func seesOwnWrites(t *testing.T, d *database.DB, r lagging) {
 	}
 }
 
-// drain empties the outbox.
+// drain empties the outbox, and returns the number of invalidations. A standby that catches up can release one
+// between two reads, so each read is followed by its deletions.
 func drain(t *testing.T, d *database.DB) (count int) {
 	t.Helper()
-	told, err := d.Outbox(t.Context(), 0)
-	for _, s := range told {
-		err = errors.Join(err, d.Cleaned(t.Context(), s))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	seen := map[int64]bool{}
 	await(t, func() bool {
-		left, err := d.Outbox(t.Context(), 0)
-		return err == nil && len(left) == 0
+		pending, err := d.Outbox(t.Context(), 0)
+		for _, s := range pending {
+			seen[s.ID] = true
+			err = errors.Join(err, d.Cleaned(t.Context(), s))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(pending) == 0
 	})
-	return len(told)
+	return len(seen)
 }
 
 func await(t *testing.T, so func() bool) {
