@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"math"
 	"os/exec"
 	"slices"
 	"strings"
@@ -101,7 +102,8 @@ func TestAdviceCoversTheClusterAndSurvivesAFailover(t *testing.T) {
 	suite.Long(t)
 	c := runCache(t, 32<<20)
 	app := application{trace: traffic.Generate("zipf", 200_000, 9000, 4000)}
-	app.playUntil(t, c, func(r advice.Report) bool { return r.TooSmall })
+	// A report at the 3-point limit could become unreliable with the last round of the traffic.
+	app.playUntil(t, c, func(r advice.Report) bool { return r.TooSmall && math.Abs(r.ModelError) < 0.027 })
 	first := c.Node(0)
 	if r := adviceOf(t, first); r.Reads > int64(len(app.hits)) {
 		t.Errorf("the report covers %d reads, but only %d were sent", r.Reads, len(app.hits))

@@ -25,6 +25,18 @@ func sizeError(keys, rate float64) float64 {
 	return capacityError + 2*math.Sqrt((1-rate)/max(keys, 1))
 }
 
+// calibrate moves the simulated capacities one step towards the size that reproduces the real misses. Without it, an
+// unlucky sample would stay unreliable forever. It corrects no more than the sampling error can explain.
+func (m *model) calibrate(baseline int) {
+	const tolerance, step = 0.02, 0.05
+	sum, s := m.window.sum(), m.sims[baseline]
+	whole, latest := sum.modelError(baseline), m.window.closed[len(m.window.closed)-1].modelError(baseline)
+	if m.window.periods > 1 && s.Filled() && (min(whole, latest) > tolerance || max(whole, latest) < -tolerance) {
+		limit := sizeError(float64(max(s.Len(), minSampledKeys))/2, m.rate) // unequal sizes count as fewer keys
+		m.excess = min(max(m.excess-math.Copysign(step, whole), -limit), limit)
+	}
+}
+
 // probe measures the reuse distance of some reads, which is the size of the keys used since the
 // previous use of k. It counts the reads whose distance is too close to a capacity to be sure of the result.
 func (m *model) probe(k *key) {

@@ -29,6 +29,7 @@ type model struct {
 	maxKeys  int
 	rate     float64
 	capacity [numSizes]float64 // of the whole cache, in uncompressed bytes
+	excess   float64           // by which the sample exceeds its share of the working set; see calibrate
 	now      int64             // of the latest access
 	uses     uint32            // counts the accesses, and may wrap around
 

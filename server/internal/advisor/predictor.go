@@ -94,7 +94,10 @@ func (p *predictor) observe(c cache, r round) {
 		p.model, p.sparse = newModel(c.policy, rate), 0
 	}
 	m := p.model
-	m.capacity, m.maxKeys = c.capacity, min(int(keysPerEntry*c.entries()), sim.MaxMiniatureKeys)
+	for i, capacity := range c.capacity {
+		m.capacity[i] = capacity * (1 + m.excess)
+	}
+	m.maxKeys = min(int(keysPerEntry*c.entries()), sim.MaxMiniatureKeys)
 	if rate < 0.9*m.rate {
 		m.lowerRate(rate)
 	}
@@ -115,7 +118,9 @@ func (p *predictor) observe(c cache, r round) {
 	open.misses += r.misses
 	open.taken += int64(len(r.accesses))
 	open.lost += r.lost
-	m.window.advance(int64(max(readsPerEntry*baseline.Len(), minSampledReads)))
+	if m.window.advance(int64(max(readsPerEntry*baseline.Len(), minSampledReads))) {
+		m.calibrate(m.baseline(c.policy))
+	}
 }
 
 func (p *predictor) mustRestart(rate float64, r round) bool {

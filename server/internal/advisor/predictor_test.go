@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/internal/test/traffic"
 	"github.com/cachedserver/cached/server/advice"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -142,6 +143,18 @@ func TestWrongSimulationIsReportedAsUnreliable(t *testing.T) {
 	r.ks.SetMaxMemory(small.memory / 2) // unknown to the predictor, as a quota is
 	if report := r.play(smallTrace("zipf")).predictor.report(); report.State != advice.Unreliable || len(report.Curves) > 0 {
 		t.Errorf("got %+v", report)
+	}
+}
+
+// Without calibration, these samples of a 32 MB node are off by -4 and 5 points.
+func TestUnluckySampleIsCalibrated(t *testing.T) {
+	suite.Long(t)
+	trace := traffic.Generate("zipf", 300_000, 9000, 400)
+	for _, seed := range []uint64{30, 41} {
+		s := setup{policy: "allkeys-adaptive", memory: 2 << 20, budget: reserve.Advice.Of(32 << 20), seed: seed}
+		if report := newRig(t, s).play(trace).predictor.report(); report.State != advice.Ready {
+			t.Errorf("seed %d: %s", seed, report.Note)
+		}
 	}
 }
 

@@ -27,7 +27,7 @@ func (p *predictor) report() *advice.Report {
 	r.Reads, r.HitRatio = sum.reads(), rounded(float64(sum.hits)/reads)
 	r.PeriodSeconds, r.Shrink = int64(math.Ceil(sum.elapsed.Seconds())), p.history.shrink(c)
 	r.ExemptShare = rounded(min(c.rules.Protected+c.rules.Separate, 1))
-	r.ModelError = rounded((realMisses - sum.simMisses[baseline]) / reads)
+	r.ModelError = rounded(sum.modelError(baseline))
 
 	// If the data fits into the smallest size, the curves are flat however small the sample is.
 	fits := c.dataset < c.capacity[advice.Quarter]

@@ -30,6 +30,11 @@ func (c *counts) realMisses() (sum float64) {
 	return sum
 }
 
+// modelError returns by how much a simulation's hit ratio exceeds the real one for the same keys.
+func (c *counts) modelError(sim int) float64 {
+	return (c.realMisses() - c.simMisses[sim]) / float64(max(c.reads(), 1))
+}
+
 func (c *counts) addMisses(sims uint32, weight float64) {
 	for ; sims != 0; sims &= sims - 1 {
 		c.simMisses[bits.TrailingZeros32(sims)] += weight
@@ -50,8 +55,8 @@ const (
 	maxPeriod     = 10 * time.Minute
 )
 
-// advance closes the open period if it has the given number of sampled reads, or is old.
-func (w *window) advance(sampled int64) {
+// advance closes the open period if it has the given number of sampled reads, or is old. It reports whether it did.
+func (w *window) advance(sampled int64) bool {
 	c := &w.open
 	if c.reads() >= minReads && (c.sampled >= sampled && c.elapsed >= minPeriod || c.sampled >= minSampledReads && c.elapsed >= maxPeriod) {
 		// A new window covers only the later half of its periods, because the first ones are the warm-up.
@@ -59,7 +64,9 @@ func (w *window) advance(sampled int64) {
 			w.closed = slices.Delete(w.closed, 0, 1)
 		}
 		w.closed, w.open = append(w.closed, *c), counts{}
+		return true
 	}
+	return false
 }
 
 func (w *window) sum() counts {
