@@ -3,6 +3,8 @@ package server
 import (
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // argCopies lists the pooled buffers that hold the large arguments of a worker's call or of a transaction.
@@ -11,6 +13,14 @@ type argCopies [][]byte
 // borrowsArgs reports whether a command is known to keep no argument after it has run.
 func borrowsArgs(cmd *command.Command) bool {
 	return cmd.Run != nil && cmd.HasKeys() && !cmd.Is(command.Blocking) || runsScript(cmd)
+}
+
+// add copies the arguments of a command, and uses pooled buffers if the command only borrows them. c may be nil.
+func (c *argCopies) add(cmd *command.Command, args [][]byte) [][]byte {
+	if !borrowsArgs(cmd) || requestSize(args) > reserve.Slack {
+		return copyArgs(args)
+	}
+	return copyArgsTo(c, args)
 }
 
 // copyArgs copies arguments to the Go heap, because the input buffer is reused while a session is suspended.
@@ -53,4 +63,22 @@ func (c *argCopies) detach() {
 		bufpool.Detach(b)
 	}
 	*c = nil
+}
+
+// detachKeptArgs leaves the arguments of a finished batch to the garbage collector if the log may still read them.
+func (s *session) detachKeptArgs(b *engine.Batch, calls ...queued) {
+	if !b.KeepsArgs {
+		return
+	}
+	if s.remote != nil {
+		bufpool.Detach(s.remote.message)
+		return
+	}
+	for _, q := range calls {
+		for _, a := range q.args {
+			if len(a) >= bufpool.Smallest {
+				bufpool.Detach(a)
+			}
+		}
+	}
 }

@@ -83,6 +83,7 @@ func (s clusterSession) transactOne(c *engine.Call) {
 		t.Run(c)
 	}
 	s.srv.log.Transact(&b)
+	s.detachKeptArgs(&b, call)
 	s.srv.notifier.Check(reads)
 	if b.Err == protocol.ErrCrossSlot {
 		b.Err = s.severalSlots(b.Err)

@@ -30,6 +30,7 @@ const (
 type pipeline struct {
 	session clusterSession
 	steps   []pipelineStep
+	copies  argCopies // of the steps, until the worker takes them over
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
 	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
@@ -237,9 +238,10 @@ func (s clusterSession) isBrief(q queued) bool {
 // add appends a command that has passed all checks.
 func (p *pipeline) add(l *execContext, cmd *command.Command, args [][]byte) {
 	s := p.session
-	st := pipelineStep{queued: queued{cmd, copyArgs(args)}, earlyEnd: p.early.Len()}
+	st := pipelineStep{queued: queued{cmd, p.copies.add(cmd, args)}, earlyEnd: p.early.Len()}
 	if s.inMulti() {
 		st.tx = s.tx.Swap(nil)
+		p.copies, st.tx.copies = append(p.copies, st.tx.copies...), nil
 	}
 	for _, q := range st.calls() {
 		s.audit(q.cmd, q.args)
@@ -255,7 +257,7 @@ func (p *pipeline) submit(l *execContext) {
 	l.pipeline = nil
 	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
 	w.exec.begin(s.session, &w.out, l.call.Now)
-	w.pipeline = p
+	w.pipeline, w.copies, p.copies = p, p.copies, nil
 	s.holdPushes(true)
 	s.park(forWorker, nil, stats.Nanotime())
 	w.start(s.srv.scripts.OrderedWorkers())

@@ -148,6 +148,9 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 		s.newExecution(c).runSteps(tx, steps[:brief])
 	}
 	s.srv.log.Transact(b)
+	for i := range steps {
+		s.detachKeptArgs(b, steps[i].calls()...)
+	}
 	return b
 }
 

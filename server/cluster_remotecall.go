@@ -42,6 +42,7 @@ type remoteCall struct {
 	home        int    // the partition that it was sent to
 	client      uint64 // on the node of origin
 	oneSlot     bool   // it is at the cluster port
+	message     []byte // holds the arguments and the guards
 	err         error  // the batch was not run to its end
 
 	allowance int64                     // see command.Attempt.Allowance
@@ -136,7 +137,7 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 		return nil, errRemoteCall
 	}
 	flags, u := body[0], pack.Reader{Rest: body[2:]}
-	s := &session{srv: srv, conn: network.Detached(0), created: srv.clock.Millis(), remote: &remoteCall{origin: origin, seq: seq, home: home, oneSlot: flags&remoteOneSlot != 0}}
+	s := &session{srv: srv, conn: network.Detached(0), created: srv.clock.Millis(), remote: &remoteCall{origin: origin, seq: seq, home: home, message: body, oneSlot: flags&remoteOneSlot != 0}}
 	defer s.reservation.Init(srv.ks.Reservations()).Release()
 	s.set(authenticated)
 	s.onClusterPort = flags&remoteClusterPort != 0
@@ -268,7 +269,7 @@ func (s *session) failRemoteCall(err error) {
 // portableCall is the call as any node can run it: with the script and not its sum.
 func (h *scriptHost) portableCall() queued {
 	c := h.call
-	if h.script == nil {
+	if !strings.HasPrefix(c.Cmd.Name, "EVALSHA") {
 		return queued{c.Cmd, c.Args}
 	}
 	args := append([][]byte(nil), c.Args...)

@@ -309,7 +309,7 @@ func (s *session) exec(c *engine.Call) {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
 	}
-	if s.srv.log.MayBlock() || tx.bytes.Load() > reserve.Slack {
+	if tx.bytes.Load() > reserve.Slack {
 		tx.copies.detach()
 	}
 	s.newExecution(c).run(tx)
@@ -396,6 +396,7 @@ func (x *execution) run(tx *transaction) {
 	reads := x.session.noteQueued(tx.queue)
 	began := stats.Nanotime()
 	x.session.srv.log.Transact(&b)
+	x.session.detachKeptArgs(&b, tx.queue...)
 	x.session.srv.notifier.Check(reads)
 	x.session.settleUndeclared(&b, mark)
 	if b.Err != nil || b.Elsewhere || b.Broken {

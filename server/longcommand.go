@@ -175,10 +175,7 @@ func (s *session) endLong(long *longCommand) {
 func (s *session) keepArgs(cmd *command.Command, args [][]byte, copies *argCopies) ([][]byte, *longCommand) {
 	long := s.long.Load()
 	if long == nil || cmd.Is(command.Blocking) { // nobody knows when that one's wait is over
-		if !borrowsArgs(cmd) || requestSize(args) > reserve.Slack {
-			copies = nil
-		}
-		return copyArgsTo(copies, args), nil
+		return copies.add(cmd, args), nil
 	}
 	long.refs.Add(1)
 	return args, long

@@ -181,6 +181,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		h.batch.Undeclared = undeclared.Load()
 		reads, mark := s.noteQueued([]queued{{c.Cmd, c.Args}}), c.Out.Mark()
 		h.transact()
+		s.detachKeptArgs(&h.batch, queued{c.Cmd, c.Args})
 		s.srv.notifier.Check(reads)
 		s.settleUndeclared(&h.batch, mark)
 		if h.batch.Undeclared {

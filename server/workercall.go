@@ -54,11 +54,7 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
 	s.noteWrite(cmd, args)
 	w.out.SetPooled(!w.blocks)
-	copies := &w.copies
-	if s.srv.log.MayBlock() { // a cluster may keep the arguments after it has answered
-		copies = nil
-	}
-	w.exec.call.Args, w.long = s.keepArgs(cmd, args, copies)
+	w.exec.call.Args, w.long = s.keepArgs(cmd, args, &w.copies)
 	if w.exec.measures {
 		s.measure(w.exec, cmd, args)
 	}
@@ -178,7 +174,7 @@ func (w *workerCall) perform() {
 		s.acquireForBatch(&l.call)
 	}
 	if w.long != nil && replicatedBatch {
-		l.call.Args, l.call.Keys = copyArgs(l.call.Args), nil // a cluster may keep a batch after it has answered
+		l.call.Args, l.call.Keys = w.copies.add(l.call.Cmd, l.call.Args), nil // a cluster may keep a batch after it has answered
 		w.releaseArguments()
 	} else if w.long != nil && l.call.Cmd.Run != nil {
 		l.call.ReleaseArgs = w.releaseArguments

@@ -85,6 +85,7 @@ type Batch struct {
 	Broken    bool  // a key of Guards has changed, so Body did not run
 	Elsewhere bool  // the reply in Out is from another node or from the reply cache
 	Uncertain bool  // an attempt may have committed although the result is an error
+	KeepsArgs bool  // the log may still read the arguments of the calls
 
 	tx Tx // the argument of Body
 }

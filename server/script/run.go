@@ -33,8 +33,8 @@ type Run struct {
 	Opened   bool // commands flagged noscript are left to Host.Refuse
 	ReadOnly bool // it may not write
 
-	// StableArgs promises that the arguments are on the Go heap and never change. Otherwise they are valid
-	// only during the run, and a library with variables gets copies.
+	// StableArgs promises that the arguments are on the Go heap and never change once they are detached from
+	// bufpool. Otherwise they are valid only during the run, and a library with variables gets copies.
 	StableArgs bool
 
 	// Long, if not nil, is called once, on the script's goroutine, when it has

@@ -3,6 +3,7 @@ package script
 import (
 	"strconv"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/script/lua"
@@ -139,7 +140,10 @@ func (vm *VM) strings(t *lua.Table, args [][]byte) *lua.Table {
 		t = vm.L.NewTable(max(len(args), 4), 0)
 	}
 	for i, a := range args {
-		if !vm.run.stateful && len(a) > shortText || vm.run.StableArgs && len(a) >= keptArgument {
+		if !vm.run.stateful && len(a) > shortText {
+			t.SetInt(i+1, lua.Borrow(a))
+		} else if vm.run.StableArgs && len(a) >= keptArgument {
+			bufpool.Detach(a) // a variable may keep it
 			t.SetInt(i+1, lua.Borrow(a))
 		} else {
 			t.SetInt(i+1, vm.text(a))

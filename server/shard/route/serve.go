@@ -187,11 +187,10 @@ func (rt *Router) serveTransact(from cluster.NodeID, body []byte, reply func([]b
 		return
 	}
 	rt.txns.Senders.Note(from, origin)
-	keep := host.Retain // a transaction across partitions may use its arguments after it has replied
-	if rt.host.Layout().Single() && len(d.Rest) <= cluster.RecycleLimit {
-		keep = bufpool.Clone
+	what := d.Rest
+	if len(what) <= cluster.RecycleLimit {
+		what = bufpool.Clone(what)
 	}
-	what := keep(d.Rest)
 	rt.host.Go(func() {
 		answer, err := rt.run(what, p, origin, seq)
 		if err != nil {

@@ -98,6 +98,7 @@ func (m *Manager) Execute(t *engine.Batch, home int, others []int, values transf
 			}
 		}
 	}
+	t.KeepsArgs = true // late participants and transfers outlive the reply
 	m.acquireBeyondHome(t, &memory.peers, home, others)
 	var transfers *transfer.Set
 	if m.host.Supports(meta.FeatureRelease7) {
