@@ -24,7 +24,7 @@ type readLease struct {
 // Each tick therefore adds the reads to a balance, and subtracts the entries and the renewal.
 const (
 	readCredit  = 4
-	entryCost   = 6
+	entryCost   = 4
 	renewalCost = 1
 	// bytesPerRead is the size of a reply that costs as much to forward as a request. The size of entries does not
 	// matter, because the follower receives them anyway.

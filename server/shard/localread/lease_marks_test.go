@@ -82,8 +82,8 @@ func TestALeaseIsWantedWhileItPays(t *testing.T) {
 	switch {
 	case run(100, 10, 10):
 		t.Error("wanted with one read per entry")
-	case !run(1, 30, 10):
-		t.Error("not wanted with three reads per entry")
+	case !run(2, 15, 10):
+		t.Error("not wanted with three reads per two entries")
 	case !run(10, 0, 0):
 		t.Error("given up after one idle second")
 	case run(100, 0, 0):

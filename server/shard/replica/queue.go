@@ -22,6 +22,7 @@ import (
 const (
 	maxInflight = 8        // entries per partition
 	maxHeld     = 64 << 20 // bytes per node that may wait for logs that refuse entries
+	maxJoined   = 16 << 10 // bytes of plain writes that may join a later run
 )
 
 // step is an action on the queue.
@@ -69,8 +70,25 @@ func (r *Replica) next() step {
 		return stepEvict
 	case !r.inRound:
 		return stepJoin
+	case r.precedesRun():
+		return stepSpeculate
 	}
 	return stepPropose
+}
+
+// precedesRun reports whether the plain writes at the head of the queue are small, and can join the run of a later
+// request. Otherwise a mixed workload would log two entries per round. It must be called with mu held.
+func (r *Replica) precedesRun() bool {
+	size := 0
+	for _, b := range r.queued {
+		switch size += b.Size() + int(b.growth); {
+		case size > maxJoined || b.long() || b.needsPlainEntry() || b.evict != nil || b.Count == 0:
+			return false
+		case b.Has(wire.FlagSpeculate | wire.FlagBlocks):
+			return r.mayFollow(b)
+		}
+	}
+	return false
 }
 
 // takesEntry reports whether an entry may be proposed now. It may follow the entries of runs, because it is applied

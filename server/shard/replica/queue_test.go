@@ -24,6 +24,14 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 			change(r, s)
 		}
 	}
+	counted := &Request{Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}}
+	large := &Request{Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}, growth: maxJoined}
+	beforeScript := func(slow bool, inflight ...*proposal) func(*Replica) {
+		return func(r *Replica) {
+			b := &Request{Batch: wire.Batch{Flags: script.Flags, Count: 1}, turn: &Turn{Batch: &engine.Batch{MayRunLong: slow}}}
+			r.inRound, r.inflight, r.queued = true, inflight, append(r.queued, b)
+		}
+	}
 	for _, x := range []struct {
 		name   string
 		queued *Request
@@ -31,6 +39,10 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		want   step
 	}{
 		{"a write, and its round has begun", write, func(r *Replica) { r.inRound = true }, stepPropose},
+		{"a write before a script", counted, beforeScript(false), stepSpeculate},
+		{"a write before a slow script", counted, beforeScript(true), stepPropose},
+		{"a write before a script that must wait", counted, beforeScript(false, new(proposal)), stepPropose},
+		{"a write with a large result before a script", large, beforeScript(false), stepPropose},
 		{"a write, between rounds", write, func(*Replica) {}, stepJoin},
 		{"a script, between rounds", script, func(*Replica) {}, stepJoin},
 		{"a script, and its round has begun", script, func(r *Replica) { r.inRound = true }, stepSpeculate},
