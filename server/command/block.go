@@ -40,12 +40,12 @@ func (c *Call) Block(w Wait) bool {
 // Timeout reads an argument that says how many seconds to wait: when the wait ends
 // in ms since the epoch, 0 for never. Not ok: the error is replied.
 func (c *Call) Timeout(arg []byte) (till int64, ok bool) {
-	seconds, ok := protocol.ParseLongDouble(arg)
+	seconds, ok := parseSeconds(arg)
 	if !ok {
 		c.Out.Error(ErrTimeout)
 		return 0, false
 	}
-	ms := math.Ceil(seconds.Float64() * 1000)
+	ms := math.Ceil(seconds * 1000)
 	switch {
 	case ms > math.MaxInt64 || ms > float64(math.MaxInt64-c.Now):
 		c.Out.Error(ErrTimeoutRange)
@@ -57,6 +57,18 @@ func (c *Call) Timeout(arg []byte) (till int64, ok bool) {
 		return c.Now + int64(ms), true
 	}
 	return 0, false
+}
+
+// parseSeconds parses a timeout. Most are whole numbers, which need no arbitrary-precision arithmetic.
+func parseSeconds(arg []byte) (seconds float64, ok bool) {
+	if n, ok := ParseInt(arg); ok {
+		return float64(n), true
+	}
+	x, ok := protocol.ParseLongDouble(arg)
+	if !ok {
+		return 0, false
+	}
+	return x.Float64(), true
 }
 
 // TimeoutMs is Timeout for an argument in whole milliseconds.

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/cachedserver/cached/internal/bufpool"
+import (
+	"sync"
+
+	"github.com/cachedserver/cached/internal/bufpool"
+)
 
 // A proposal holds a reference to its entry while it is in flight, and a speculation holds one until it ends.
 // cluster/BUFFERS.md lists all owners.
@@ -23,12 +27,22 @@ func (s *speculation) retain(entry []byte) {
 	}
 }
 
+// replyMaps holds empty uncommittedReplies.
+var replyMaps = sync.Pool{New: func() any { return uncommittedReplies{} }}
+
+// maxRecycledReplies limits the cost of clearing a recycled map, which never shrinks.
+const maxRecycledReplies = 512
+
 // releaseEntries is called with applyMu held when a speculation is dropped.
 func (r *Replica) releaseEntries(s *speculation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.open { // a run has yielded, and will still look up replies
 		s.detachEntries()
+	} else if s.replies != nil && len(s.replies) <= maxRecycledReplies {
+		clear(s.replies)
+		replyMaps.Put(s.replies)
+		s.replies = nil
 	}
 	releaseAll(&s.retained)
 }

@@ -42,6 +42,7 @@ type executor struct {
 	args    [][]byte
 	answer  []byte
 	decoded Request
+	atomic  engine.Batch
 	changed KeySet
 	logged  wire.Answers
 }

@@ -267,7 +267,7 @@ func (r *Replica) beginRun(pr *proposal) *speculation {
 		r.mu.Unlock()
 		r.events.begin()
 		r.shared.Speculations.BeginSpeculation(r.p)
-		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: uncommittedReplies{}, readOnly: pr.readOnly, firstRun: pr.run, open: true, running: true}
+		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: replyMaps.Get().(uncommittedReplies), readOnly: pr.readOnly, firstRun: pr.run, open: true, running: true}
 		pr.speculation = s
 		r.Observers.hold()
 	}
@@ -337,9 +337,11 @@ func (r *Replica) answerDuplicate(b *Request, before []*Request) bool {
 // runBatchHere runs the commands of a request. It returns false if the request has blocked.
 func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool {
 	if b.IsAtomic() { // blocked calls are served after its last command
-		r.host.Engine.SpeculateBatch(&engine.Batch{DB: r.exec.db, Now: e.Now, Body: func(tx *engine.Tx) {
+		r.exec.atomic = engine.Batch{DB: r.exec.db, Now: e.Now, Body: func(tx *engine.Tx) {
 			b.Answer = r.exec.runAtomic(e, b, b.Answer[:0], tx.RunHere)
-		}}, effects)
+		}}
+		r.host.Engine.SpeculateBatch(&r.exec.atomic, effects)
+		r.exec.atomic = engine.Batch{}
 		return true
 	}
 	c := &r.exec.call

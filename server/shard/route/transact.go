@@ -13,7 +13,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -150,7 +149,8 @@ func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
 		}
 		return
 	}
-	b, mark := &batch{Request: replica.Request{Partition: p, Batch: wire.Batch{Flags: wire.FlagWrites, Count: 1}}}, t.Out.Mark()
+	b, mark := newBatch(), t.Out.Mark()
+	b.Partition, b.Flags, b.Count = p, wire.FlagWrites, 1
 	b.tx, b.Done = &transaction{Batch: t, due: make(chan struct{}, 1)}, func(err error) { rt.answered(b, err) }
 	if b.Deadline = rt.host.Deadline(); rt.number(b) {
 		rt.route(b)
@@ -159,7 +159,8 @@ func (rt *Router) submitTransaction(t *engine.Batch, p int, others []int) {
 		t.Out.Truncate(mark)
 		rt.attempt(b, others)
 	}
-	defer b.SetAnswer(nil)
+	defer b.free()
+	defer b.SetAnswer(nil) // the writer may have adopted it
 	switch t.Uncertain = b.maybeLogged; {
 	case len(b.Answer) > 0 && (b.err == nil || errors.Is(b.err, protocol.ErrBusy)):
 		t.Elsewhere = true
