@@ -22,6 +22,7 @@
 // The clients of the any-key ports also use keys of several partitions together:
 //
 //	LPUSH in MULTI, BRPOP of several queues      popped at most once, none lost
+//	SET, GETSET and GET of up to 256 KiB         each value read is intact and current
 //	pipelines of APPEND, STRLEN, EVAL, EVALSHA   applied once, linearizable across keys, and in the
 //	and MULTI/EXEC, with WATCH or without        documented order of their connection
 //

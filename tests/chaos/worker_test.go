@@ -167,6 +167,7 @@ func (w *worker) judge(r protocol.Reply) outcome {
 // run works until stop is closed.
 func (w *worker) run(stop chan struct{}) {
 	defer w.drop()
+	pages := pageClient{id: w.id, maxShift: 18}
 	for {
 		select {
 		case <-stop:
@@ -182,6 +183,8 @@ func (w *worker) run(stop chan struct{}) {
 			w.notes.playPipeline(w, w.rnd, w.id, w.seq)
 		case !w.slots && w.rnd.IntN(6) == 0:
 			w.ledger.job(w)
+		case !w.slots && !w.notes.fullMemory && w.rnd.IntN(40) == 0:
+			pages.step(w, w.rnd, w.notes)
 		case n < 5:
 			w.register()
 		case n < 8:
