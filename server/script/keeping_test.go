@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -64,6 +65,24 @@ func TestWhatALibraryKeepsIsKeptFromCallToCall(t *testing.T) {
 	r.define(counting, Replace)
 	if got := r.fcall(&Run{}, "count"); got != "1" {
 		t.Errorf("after it was loaded anew: %q", got)
+	}
+}
+
+func TestLibraryKeepsAnArgumentWhoseBufferIsReused(t *testing.T) {
+	bufpool.Poison()
+	r := newRig(t)
+	r.define(`#!lua name=keeping
+		local kept
+		redis.register_function('put', function(_, args) kept = args[1] end)
+		redis.register_function('get', function() return kept end)`, Append)
+	for _, size := range []int{bufpool.Smallest, bufpool.Largest} {
+		want := strings.Repeat("v", size)
+		arg := bufpool.Clone([]byte(want))
+		r.Invoke(r.Function([]byte("put")), nil, [][]byte{arg}, &Run{Host: host{r.db}, StableArgs: true}, new(protocol.Writer))
+		bufpool.Release(arg)
+		if got := r.fcall(&Run{}, "get"); got != want {
+			t.Errorf("an argument of %d bytes has become %.20q", size, got)
+		}
 	}
 }
 
