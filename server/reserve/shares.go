@@ -82,8 +82,9 @@ var (
 	ForwardedTransactions = Share{divisor: 64}
 	// HeldReplies limits the replies that replicas hold for the retries of one node.
 	HeldReplies = Share{divisor: 64, min: mib, max: 64 * mib}
-	// PooledBuffers limits the free buffers that are kept for reuse.
-	PooledBuffers = Share{divisor: 40, max: 8 * mib}
+	// PooledBuffers limits the free buffers that are kept for reuse. Its minimum is kept even during a shortage,
+	// because short messages would otherwise allocate a buffer each.
+	PooledBuffers = Share{divisor: 40, min: 128 * kib, max: 8 * mib}
 	// LogEntries limits the Raft logs of all partitions.
 	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
 	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.

@@ -161,7 +161,7 @@ func (a *Account) measure(free, nowMs int64) int64 {
 		p.excess = max(a.ks.Over(), 0)
 	}
 	p.reserved = a.ks.Reservations().Granted()
-	bufpool.SetLimit(a.poolLimit(free))
+	bufpool.SetLimit(max(a.poolLimit(free), reserve.PooledBuffers.Min()))
 	due := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return a.policy + max(0, a.ks.Charged()-a.ks.ChargedTo(reserve.Requests)-p.charged.Load()-a.pinned-a.offHeap.Load())

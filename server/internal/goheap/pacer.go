@@ -28,6 +28,9 @@ const (
 	minIdleWait = 500 // ms
 	// After a forced collection, the next one waits for forcedPause times as long as that one took.
 	forcedPause = 4
+	// The pause ends early when the heap has grown by urgentGrowth times the headroom. A collection takes long on a
+	// busy machine, and keys would be evicted for all the garbage of the pause.
+	urgentGrowth = 2
 )
 
 // pacer decides how much of the Go heap is charged, and when the heap is collected.
@@ -45,7 +48,8 @@ type pacer struct {
 	burstMargin         int64 // charged until then
 	cycles              int64 // Stats.Cycles at the last update
 	idleSince, idleWait int64 // ms
-	nextForced          int64 // ms; no collection is forced earlier
+	nextForced          int64 // ms; see forcedPause
+	lowestDue           int64 // since the last forced collection
 }
 
 // update returns the new charge. buffers returns the bytes of the heap that their owners have charged already.
@@ -69,14 +73,16 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 	evicts := due-charged >= free || free == 0
 	wasteful := due > charged+headroom/2 || due > 0 && stats.Garbage > 2*headroom
 	idle := due > 3*headroom && nowMs-p.idleSince >= p.idleWait
-	if (evicts && wasteful || idle) && nowMs >= p.nextForced {
+	p.lowestDue = max(min(p.lowestDue, due), 0)
+	urgent := due > max(charged, p.lowestDue+urgentGrowth*headroom)
+	if (evicts && wasteful || idle) && (nowMs >= p.nextForced || urgent) {
 		p.nextForced = nowMs + forcedPause*p.runtime.Release().Milliseconds()
 		p.idleSince = nowMs
 		if idle {
 			p.idleWait *= 2
 		}
-		stats = p.runtime.Read()
-		due = min(due, stats.Held+tolerated-buffers()-allowance)
+		p.lowestDue = p.runtime.Read().Held - buffers() - allowance
+		due = min(due, p.lowestDue+tolerated)
 	}
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
 	due = max(0, due, min(charged-headroom/64, due+headroom))

@@ -74,6 +74,21 @@ func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
 	}
 }
 
+func TestGarbageIsNotChargedDuringThePauseAfterACollection(t *testing.T) {
+	const mib, steps = 1 << 20, 30
+	m := &modelHeap{live: Allowance}
+	p := pacer{runtime: m, maxPercent: collectPercent}
+	for range steps { // time stands still, so the pause never expires
+		m.garbage += mib
+		if p.charged.Store(p.update(128*mib, 0, 0, func() int64 { return 0 })); p.charged.Load() > 4*mib {
+			t.Fatalf("%d bytes of garbage are charged", p.charged.Load())
+		}
+	}
+	if m.releases > steps/4 {
+		t.Errorf("%d forced collections for %d MiB of garbage", m.releases, steps)
+	}
+}
+
 func TestReclaimPostponesWhatItCannotEvict(t *testing.T) {
 	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 64 << 20, Policy: "noeviction"})
 	if err != nil {
