@@ -3,8 +3,8 @@ package command
 import (
 	"errors"
 	"strconv"
-	"sync"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -67,9 +67,7 @@ func dump(c *Call) {
 	}
 }
 
-// dumpBuffers holds buffers of up to maxPooledDump bytes. Copying such a payload is cheaper than collecting it.
-var dumpBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
+// maxPooledDump is the size up to which copying a payload is cheaper than collecting it.
 const maxPooledDump = 64 << 10
 
 func (c *Call) dumpCollection(v store.Value, it *store.Item) {
@@ -77,10 +75,9 @@ func (c *Call) dumpCollection(v store.Value, it *store.Item) {
 		c.payload(rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), it))
 		return
 	}
-	buf := dumpBuffers.Get().(*[]byte)
-	*buf = rdb.AppendPayload((*buf)[:0], v.Kind(), it)
-	c.Out.Bulk(*buf)
-	dumpBuffers.Put(buf)
+	buf := bufpool.Get(bufpool.Smallest + int(v.Size()))
+	defer bufpool.Release(buf)
+	c.Out.Bulk(rdb.AppendPayload(buf, v.Kind(), it))
 }
 
 // A value with more elements or bytes than these is dumped where it may take long.
