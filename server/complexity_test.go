@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -402,6 +403,12 @@ func emptyPools() {
 	runtime.GC()
 }
 
+// emptyBufferPool is emptyPools for bufpool. It needs no collection, so it can run before every call.
+func emptyBufferPool() {
+	bufpool.Trim()
+	bufpool.Trim()
+}
+
 // requests returns the pipelines that run a call in a round. A transaction also uses a key in the
 // partition of $other. It writes that key, and for a read-only call a second transaction only reads it.
 func (p *preparedRound) requests(call *sizedCall, words []string) (pipelines [][][]string) {
@@ -437,6 +444,7 @@ func (d *sizedDeployment) measure(call *sizedCall, r round, pipeline [][]string)
 	request := encode(pipeline...)
 	synctest.Wait()
 	d.finishEarlierCalls()
+	emptyBufferPool()
 	before := d.countersOfNodes()
 	allocated := goHeapAllocated()
 
