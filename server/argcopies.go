@@ -49,6 +49,12 @@ func copyArgsTo(copies *argCopies, args [][]byte) [][]byte {
 	return out
 }
 
+// retain adds the pooled buffer that contains an argument, if there is one.
+func (c *argCopies) retain(arg []byte) {
+	bufpool.Retain(arg)
+	*c = append(*c, arg)
+}
+
 // release returns the buffers to the pool. The arguments must not be used afterwards.
 func (c *argCopies) release() {
 	for _, b := range *c {

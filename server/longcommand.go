@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/reserve"
@@ -104,6 +105,10 @@ func (s *session) checkLongMemory(l *execContext, long *longCommand) {
 // parseLong goes on with what follows a long argument, or comes before the first.
 func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used int) {
 	before := len(long.text)
+	if before == 0 && s.awaitsLong(in) {
+		long.text = bufpool.Get(len(in))
+		defer long.releaseFirstText(long.text)
+	}
 	long.append(in, s.parser.Need())
 	n, args, err := s.parser.Next(long.text, nil, s.limits())
 	switch {
@@ -125,6 +130,15 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 	s.endLong(long)
 	s.dispatched(l)
 	return n - before
+}
+
+// releaseFirstText gives up the pooled buffer in which the text began. Only divert moves the text out of it.
+func (long *longCommand) releaseFirstText(text []byte) {
+	if len(long.args) > 0 {
+		bufpool.Release(text)
+	} else {
+		bufpool.Detach(text)
+	}
 }
 
 // dispatchLong is dispatch for a long command of so many bytes. args are those of its text.

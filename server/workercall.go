@@ -28,6 +28,8 @@ type workerCall struct {
 	pipeline *pipeline // instead of one command
 	deferred int64     // size of the reply for which it needs a turn before it runs
 
+	holdsInput bool // the connection is charged for the copied arguments
+
 	// end is set once by the worker (finished) and once by the session when
 	// the connection closes (abandoned); whoever comes second cleans up.
 	end atomic.Int32
@@ -65,6 +67,10 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byte) {
 	w := s.moveCall(cmd, args, l.call.Now)
 	w.exec.evictFirst, w.reread = l.evictFirst, l.call.Later && l.call.Budget.Own.Unwound() && cmd.Is(command.Read)
+	// Eviction may pause for seconds. The copy counts as input meanwhile, so that further uploads stay in their sockets.
+	if w.holdsInput = l.evictFirst && w.long == nil && !s.srv.log.MayBlock(); w.holdsInput {
+		s.conn.SetHeld(requestSize(args))
+	}
 	if w.reread {
 		w.deferred = l.call.Budget.Own.Deferred()
 	}
@@ -201,6 +207,7 @@ func (w *workerCall) perform() {
 
 // releaseArguments frees a long command's buffers once the log has its own copy of the arguments.
 func (w *workerCall) releaseArguments() {
+	w.copies.retain(w.exec.call.Args[0])
 	w.long.release()
 	w.long = nil
 	w.session.conn.Post(func(c *network.Conn) { c.SetHeld(0) })
@@ -213,7 +220,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	defer s.srv.giveBack(l)
 	defer w.copies.release()
 	defer w.out.Release()
-	if w.long != nil {
+	if w.long != nil || w.holdsInput {
 		defer c.SetHeld(0)
 		defer w.long.release()
 	}

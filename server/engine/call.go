@@ -21,6 +21,7 @@ type Call struct {
 	// Silent makes Replay drop the events, because they were sent when the call first ran.
 	Silent bool
 
-	// ReleaseArgs, if set, is called when the log has replaced Args with a copy of its own.
+	// ReleaseArgs, if set, is called when the log has replaced Args with a copy of its own. The copy is in one buffer,
+	// which ReleaseArgs must keep with bufpool.Retain if it needs Args after the call.
 	ReleaseArgs func()
 }

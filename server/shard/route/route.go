@@ -218,7 +218,6 @@ func (f *inflight) adoptArguments(c *engine.Call) {
 	if c.ReleaseArgs == nil || len(f.slots) != 1 || b == nil || !b.Framed() {
 		return
 	}
-	b.Detach() // the caller uses the arguments after the batch is freed
 	c.Args, c.Keys = wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), nil
 	c.ReleaseArgs()
 }

@@ -1,0 +1,28 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+func TestWriteThatWaitsForEvictionCountsAsClientInput(t *testing.T) {
+	const size = 30_000
+	srv, c := startFullWithHeap(t, new(modelHeap))
+	resume := srv.ks.Pacer().Add(reserve.Reader{Copies: func() int64 { return 1 }, Limit: func() int64 { return 0 }, Timeout: time.Hour})
+	defer resume()
+	srv.ks.Charge(reserve.Feeds, 4<<20)
+	defer srv.ks.Charge(reserve.Feeds, -4<<20)
+	charged := func() bool { return srv.ks.ChargedTo(reserve.Clients) >= size }
+
+	c.send("SET k " + strings.Repeat("v", size))
+	if !c.silent(50 * time.Millisecond) {
+		t.Fatal("the write did not wait for eviction")
+	}
+	eventually(t, "the arguments are charged", charged)
+	resume()
+	c.awaitReplies("OK")
+	eventually(t, "the charge ends", func() bool { return !charged() })
+}
