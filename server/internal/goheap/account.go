@@ -181,6 +181,9 @@ func (a *Account) poolLimit(free int64) int64 {
 		return min(share, free)
 	}
 	temporary := a.ks.ChargedTo(reserve.Requests) + a.ks.ChargedTo(reserve.Clients) + a.ks.ChargedTo(reserve.Feeds) + a.ks.ChargedTo(reserve.Snapshots)
+	if a.log != nil { // a cluster copies its input, so it makes clients wait at half the size
+		temporary += a.ks.ChargedTo(reserve.Clients)
+	}
 	usual := reserve.BuffersWhenFull.Of(a.ks.MaxMemory())
 	return max(share-max(temporary+a.pacer.excess-usual-free, 0), 0)
 }

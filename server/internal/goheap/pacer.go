@@ -68,7 +68,8 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 	if nowMs < p.burstUntil {
 		allowance -= p.burstMargin
 	}
-	due := stats.Held - buffers() - allowance
+	owned := buffers()
+	due := stats.Held - owned - allowance
 	tolerated := headroom + headroom/4 // free pages are fragmented
 	evicts := due-charged >= free || free == 0
 	wasteful := due > charged+headroom/2 || due > 0 && stats.Garbage > 2*headroom
@@ -81,7 +82,8 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 		if idle {
 			p.idleWait *= 2
 		}
-		p.lowestDue = p.runtime.Read().Held - buffers() - allowance
+		// Buffers that were freed during the collection have survived it, but are garbage.
+		p.lowestDue = p.runtime.Read().Held - max(owned, buffers()) - allowance
 		due = min(due, p.lowestDue+tolerated)
 	}
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.

@@ -89,6 +89,16 @@ func TestGarbageIsNotChargedDuringThePauseAfterACollection(t *testing.T) {
 	}
 }
 
+func TestBuffersThatAreFreedDuringACollectionAreNotCharged(t *testing.T) {
+	const mib = 1 << 20
+	m := &modelHeap{live: Allowance + 10*mib, garbage: 10 * mib}
+	p := pacer{runtime: m, maxPercent: collectPercent}
+	buffers := func() int64 { return int64(1-m.releases) * 10 * mib }
+	if charge := p.update(128*mib, 0, 0, buffers); charge > 3*mib {
+		t.Errorf("%d bytes are charged", charge)
+	}
+}
+
 func TestReclaimPostponesWhatItCannotEvict(t *testing.T) {
 	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 64 << 20, Policy: "noeviction"})
 	if err != nil {
