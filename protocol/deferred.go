@@ -12,6 +12,7 @@ const deferredRoom = len("*0\r\n")
 func (w *Writer) Deferred() (mark int) {
 	mark = len(w.buf)
 	w.buf = append(w.buf, "*0\r\n"...)
+	w.reply.from = len(w.buf)
 	return mark
 }
 
@@ -39,7 +40,17 @@ func (w *Writer) FillSet(mark, n int) {
 func (w *Writer) fill(mark int, kind byte, n int) {
 	var scratch [24]byte
 	h := strconv.AppendInt(append(scratch[:0], kind), int64(n), 10)
-	h = append(h, "\r\n"...)
+	w.fillWith(mark, append(h, "\r\n"...))
+}
+
+// FillScan completes the header at mark for the reply of a scan: the next cursor, and an array of n replies.
+func (w *Writer) FillScan(mark int, cursor string, n int) {
+	h := strconv.AppendInt(append(make([]byte, 0, 128), "*2\r\n$"...), int64(len(cursor)), 10)
+	h = append(append(append(h, "\r\n"...), cursor...), "\r\n*"...)
+	w.fillWith(mark, append(strconv.AppendInt(h, int64(n), 10), "\r\n"...))
+}
+
+func (w *Writer) fillWith(mark int, h []byte) {
 	if extra := len(h) - deferredRoom; extra > 0 {
 		end := len(w.buf)
 		w.buf = append(w.buf, h[:extra]...) // any bytes: they are overwritten
@@ -101,8 +112,9 @@ func (w *Writer) SizeSince(mark int) (n int) {
 
 func (w *Writer) drop(p *pin) {
 	w.pinned -= len(p.p.Bytes()) - p.done
-	if s, ok := p.p.(spilled); ok {
-		w.spilled -= len(s)
+	switch p.p.(type) {
+	case spilled, pooledChunk:
+		w.spilled -= len(p.p.Bytes())
 	}
 	p.p.Release()
 	p.p = nil

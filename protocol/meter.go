@@ -33,6 +33,9 @@ func (w *Writer) omitsPinned(p Pinned) (omitted bool) {
 
 // Grow makes room for n more bytes with at most one allocation.
 func (w *Writer) Grow(n int) {
+	if cap(w.buf)-len(w.buf) < n && w.UsesChunks() {
+		w.moveToChunks()
+	}
 	if cap(w.buf)-len(w.buf) < n && !w.growPooled(n) {
 		w.buf = append(make([]byte, 0, len(w.buf)+max(n, len(w.buf))), w.buf...)
 	}

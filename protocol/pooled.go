@@ -49,6 +49,15 @@ func (w *Writer) detach() {
 // expect precedes an append of up to n bytes, so that a pooled Writer does not allocate.
 func (w *Writer) expect(n int) {
 	if cap(w.buf)-len(w.buf) < n {
+		w.makeRoom(n)
+	}
+}
+
+// makeRoom is the slow path of expect. It may leave the growth to append.
+func (w *Writer) makeRoom(n int) {
+	if w.reply.open && len(w.buf)-w.reply.from > chunkSize {
+		w.Grow(n)
+	} else {
 		w.growPooled(n)
 	}
 }

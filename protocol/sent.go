@@ -29,7 +29,7 @@ func (w *Writer) OnSent(f func()) {
 func (w *Writer) CopiedSince(mark int) (n int) {
 	for i := len(w.pins) - 1; i >= w.head && w.pins[i].at >= mark; i-- {
 		switch p := w.pins[i].p; p.(type) {
-		case spilled, Private:
+		case spilled, pooledChunk, Private:
 			n += len(p.Bytes())
 		case sentHook:
 			mark = w.pins[i].at + 1

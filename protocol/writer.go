@@ -38,6 +38,7 @@ type Writer struct {
 
 	pooled   bool     // see SetPooled
 	borrowed [][]byte // pooled buffers; buf may be one of them
+	reply    openReply
 
 	meter     Meter // see SetMeter
 	meterFrom int   // position in buf from which strings are metered

@@ -51,6 +51,10 @@ func (srv *Server) evictedClients() int64 { return srv.clientMemory.evicted.Load
 // Any goroutine calls it.
 func (srv *Server) charge(delta int64) {
 	srv.ks.Charge(reserve.Clients, delta)
+	if delta >= reserve.Slack && srv.mode.hasCluster() { // a reply from another node is already charged as Go heap
+		srv.cron.heapStale.Store(true)
+		srv.cron.wakeNow()
+	}
 	held, bound := srv.clientMemory.held.Add(delta), srv.clientMemory.bound.Load()
 	if bound > 0 && held > bound && delta > 0 {
 		srv.cron.wakeNow()

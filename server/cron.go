@@ -25,6 +25,8 @@ type cron struct {
 	sampled, recorded time.Time // the periods in which that was last done
 
 	compression compressionPacer
+
+	heapStale atomic.Bool // the Go heap must be measured before the next sample
 }
 
 const (
@@ -80,6 +82,9 @@ func (c *cron) run() {
 
 // work does what is due. True: more waits in the keyspace.
 func (c *cron) work(now time.Time) (more bool) {
+	if c.heapStale.Swap(false) {
+		c.srv.heap.Update(c.srv.ks.Memory(), now.Sub(c.srv.started).Milliseconds())
+	}
 	more = c.steps(now)
 	c.srv.ks.Reservations().Wake()
 	more = c.compression.run(c.srv) || more || c.srv.ks.Reservations().Pending() > 0

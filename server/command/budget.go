@@ -48,6 +48,7 @@ type callUsage struct {
 	largest   int64 // longest string of the reply
 	temporary int64 // bytes passed to reserve
 	limit     int64 // limit of the reply; 0 until it is needed
+	direct    int64 // size up to which the reply is built without measuring it; set with limit
 	foreseen  int64 // temporary bytes that Command.Growth predicts for the handler
 	popped    int64 // see expectPopped
 
@@ -94,6 +95,11 @@ func (b *Budget) written() int64 {
 		return 0
 	}
 	return max(b.Node.Dataset()+b.Attempt().evicted-b.dataset, 0)
+}
+
+// Shrinks reports whether the dataset has become smaller since the batch began, apart from the batch's own evictions.
+func (b *Budget) Shrinks() bool {
+	return b.batch && b.Node.Dataset()+b.Attempt().evicted < b.dataset-unmetered
 }
 
 // Overdraft returns how far a script may take the node above maxmemory when nothing can be evicted. It includes
@@ -194,6 +200,10 @@ func (c *Call) Execute() {
 		c.DB.ReclaimGarbage()
 	}
 	b := &c.Budget
+	if b.shared == nil && (c.Cmd.Is(Read) || c.Cmd.preview != nil && !c.Cmd.Is(Chooses)) { // SPOP reads its own reply
+		c.Out.BeginReply()
+		defer c.Out.EndReply()
+	}
 	if !b.limited() {
 		c.Cmd.Run(c)
 		return
@@ -214,7 +224,7 @@ func (c *Call) Execute() {
 		c.Rand = rand
 		c.replaceReply()
 	}
-	b.Held += int64(c.Out.Mark()-b.mark) + b.pinned
+	b.Held += int64(c.Out.BuiltSince(b.mark)) + b.pinned
 }
 
 // rollsBack reports whether the call can unwind even after a write.
@@ -224,7 +234,7 @@ func (b *Budget) rollsBack() bool { return b.shared != nil && b.shared.speculati
 // point, and runs again with a buffer of the right size.
 func (c *Call) replaceReply() {
 	b := &c.Budget
-	size := c.Out.Mark() - b.mark + int(b.omitted)
+	size := c.Out.BuiltSince(b.mark) + int(b.omitted)
 	c.Out.Truncate(b.mark)
 	if !b.readOnly {
 		b.pinned = 0
@@ -235,7 +245,12 @@ func (c *Call) replaceReply() {
 		panic(overBudget{})
 	}
 	b.coverCall(b.temporary+int64(size), int64(size))
-	c.Out.Grow(size + shortReply)
+	if c.Out.UsesChunks() && !b.Copied {
+		c.Out.BeginReply()
+	} else { // one buffer can be passed on without a copy
+		c.Out.EndReply()
+		c.Out.Grow(size + shortReply)
+	}
 	b.callUsage = callUsage{mark: b.mark, limit: b.limit, readOnly: true, measured: true}
 	c.Events = c.Events[:0]
 	defer c.DB.MuteLookups(c.DB.MuteLookups(true))
@@ -325,9 +340,12 @@ func (c *Call) countString(n int, pinned bool) bool {
 	}
 	if b.limit == 0 {
 		b.limit = b.ReplyLimit()
+		if b.direct = b.limit / measureShare; c.Out.UsesChunks() && !b.Copied { // chunks leave no garbage while the pool can keep them
+			b.direct = max(b.direct, min(b.Free()/2, reserve.PooledBuffers.Of(b.Node.MaxMemory())))
+		}
 	}
 	b.largest = max(b.largest, int64(n))
-	size := int64(c.Out.Mark()-b.mark+n) + b.omitted + b.pinned - b.largest
+	size := int64(c.Out.BuiltSince(b.mark)+n) + b.omitted + b.pinned - b.largest
 	over := b.Held+size > b.limit
 	switch {
 	case over && b.readOnly:
@@ -336,8 +354,8 @@ func (c *Call) countString(n int, pinned bool) bool {
 	case pinned:
 		b.pinned += int64(n)
 		return true
-	case !b.readOnly || b.measured || size-b.pinned <= b.limit/measureShare:
-		b.coverCall(b.temporary+int64(c.Out.Mark()-b.mark+n), int64(n))
+	case !b.readOnly || b.measured || size-b.pinned <= b.direct:
+		b.coverCall(b.temporary+int64(c.Out.BuiltSince(b.mark)+n), int64(n))
 		c.Out.Grow(n + shortReply)
 		return true
 	}
@@ -354,7 +372,7 @@ const poppedFraming, poppedScore = 16, 24
 // expectPopped estimates the reply of a call that is about to remove n of the total elements of a key.
 func (c *Call) expectPopped(key []byte, n, total int) {
 	const few = 16
-	if n < few || !c.Budget.running {
+	if n < few || !c.Budget.running && c.Budget.limited() {
 		return
 	}
 	each := c.sizeOf(key) / int64(total)
@@ -367,6 +385,9 @@ func (c *Call) expectPopped(key []byte, n, total int) {
 		b.coverCall(b.popped, b.popped)
 		b.admitting = false
 	}
+	if !b.limited() && b.popped > unmetered && !c.Out.UsesChunks() { // there is no meter that calls growForPopped
+		c.Out.Grow(int(b.popped))
+	}
 }
 
 // growForPopped allocates the reply that expectPopped has estimated, once that reply has proved to be long.
@@ -376,8 +397,9 @@ func (c *Call) growForPopped() {
 		if b.popped = 0; b.Unread {
 			size = min(size, MaxRetriedReply)
 		}
-		b.coverCall(size, size)
-		c.Out.Grow(int(size))
+		if b.coverCall(size, size); !c.Out.UsesChunks() {
+			c.Out.Grow(int(size))
+		}
 	}
 }
 

@@ -46,6 +46,8 @@ type Call struct {
 
 	Lengthened [][]byte // Args with a longer TTL, or nil; valid only if Kept is set
 
+	page scanPage // see beginPage
+
 	followed uint8 // the newest entry version whose rules the result depends on; see follows
 
 	// Wait is set by Block: the call found nothing and is to be run again. NoWait

@@ -75,12 +75,10 @@ func clusterScan(c *Call) {
 	if slot, one := slotOfPattern(s.pattern); one && !s.oneSlot && (begins || at.slot == slot) {
 		s.slot, s.oneSlot = slot, true
 	}
-	found := newKeyList(c)
-	defer found.release()
 	switch {
 	case !s.oneSlot:
 	case begins: // the client is to ask the slot's leader
-		found.replyFrom(c, CursorOfSlot(s.slot).String())
+		c.beginPage().endAt(CursorOfSlot(s.slot).String())
 		return
 	case s.slot != at.slot && at.slot != colocatedSlot(c.DB.Keyspace()):
 		c.Out.Error(ErrCursorSlot)
@@ -88,14 +86,15 @@ func clusterScan(c *Call) {
 	default:
 		s.count = max(s.count, slotStep)
 	}
-	found.replyFrom(c, scanFrom(c.DB, at, &s, found))
+	found := c.beginPage()
+	found.endAt(scanFrom(c.DB, at, &s, found))
 }
 
 // slotStep is how many keys a step looks at when only those of one slot are wanted, which lie among others.
 const slotStep = 1024
 
 // scanFrom makes one step and returns the next cursor.
-func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *keyList) (next string) {
+func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *scanPage) (next string) {
 	ks := db.Keyspace()
 	from := ks.SlotCursor(at.slot)
 	if at.order == ks.Order() {

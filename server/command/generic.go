@@ -131,6 +131,11 @@ func readCopyOptions(c *Call) (to *store.DB, replace, ok bool) {
 	return to, replace, !o.failed()
 }
 
+// DeletesKeys reports whether the command is DEL or UNLINK.
+func (c *Command) DeletesKeys() bool {
+	return c.Group == "generic" && (c.Name == "DEL" || c.Name == "UNLINK")
+}
+
 func del(c *Call) { c.remove(c.settings().LazyDel) }
 
 func exists(c *Call) {

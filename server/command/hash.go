@@ -84,7 +84,8 @@ var hashCommands = []Command{
 		Syntax:  "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
 		Summary: "Scans the fields of a hash with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: hscan,
-		Tips: []string{"nondeterministic_output"},
+		Tips:  []string{"nondeterministic_output"},
+		Notes: []string{fullPageNote},
 	},
 	{
 		Name: "HSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
@@ -273,7 +274,7 @@ func hscan(c *Call) {
 		h, ok = c.readHash(key)
 		return h.there, ok
 	}
-	c.scanOne(open, func(cursor uint64, o *scanOptions, found *keyList) uint64 {
+	c.scanOne(open, func(cursor uint64, o *scanOptions, found *scanPage) uint64 {
 		return h.Scan(cursor, o.count, func(f value.Field) {
 			if f.Expired(c.DB.ExpiryCutoff()) || !o.matches(f.Name) {
 				return

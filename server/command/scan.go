@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
@@ -67,14 +66,13 @@ func scan(c *Call) {
 	if !ok {
 		return
 	}
-	found := newKeyList(c)
-	defer found.release()
+	found := c.beginPage()
 	next := c.DB.ScanFiltered(cursor, s.count, store.ScanFilter{Prefix: s.matcher.prefix, Hidden: s.hidden}, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
 		}
 	})
-	found.replyScan(c, next)
+	found.end(next)
 }
 
 // scanOptions are the optional arguments of SCAN and its like.
@@ -93,10 +91,19 @@ type scanOptions struct {
 // maxScanCount bounds one step: the answer is gathered before it is sent.
 const maxScanCount = 1 << 20
 
+// The scan of a collection ends its page at fullPage bytes, because a longer reply would need a
+// reservation. It checks the size every pageStep elements.
+const (
+	fullPage = 256 << 10
+	pageStep = 128
+
+	fullPageNote = "A call stops when its reply reaches about 256 KiB, regardless of COUNT."
+)
+
 // scanOne is a call of HSCAN, SSCAN or ZSCAN: a step through the collection that open
 // finds at the key, which visits what is there from a cursor on, adding what is
 // wanted to found.
-func (c *Call) scanOne(open func(key []byte) (there, ok bool), step func(cursor uint64, o *scanOptions, found *keyList) (next uint64)) {
+func (c *Call) scanOne(open func(key []byte) (there, ok bool), step func(cursor uint64, o *scanOptions, found *scanPage) (next uint64)) {
 	cursor, ok := c.cursor(2)
 	if !ok {
 		return
@@ -105,15 +112,19 @@ func (c *Call) scanOne(open func(key []byte) (there, ok bool), step func(cursor 
 	if !ok {
 		return
 	}
-	found := newKeyList(c)
-	defer found.release()
 	if !there {
-		found.replyScan(c, 0)
+		c.beginPage().end(0)
 		return
 	}
 	if o, ok := readScanOptions(c, 3); ok {
-		next := step(cursor, &o, found)
-		found.replyScan(c, next)
+		found := c.beginPage()
+		for left := o.count; left > 0 && found.size < fullPage; left -= o.count {
+			o.count = min(left, pageStep)
+			if cursor = step(cursor, &o, found); cursor == 0 {
+				break
+			}
+		}
+		found.end(cursor)
 	}
 }
 
@@ -205,52 +216,28 @@ func kindNamed(name string) store.Kind {
 	return store.None
 }
 
-// keyList holds copies of keys, end to end in one buffer.
-type keyList struct {
-	bytes []byte
-	ends  []int
-
-	c       *Call
-	longest int
+// scanPage writes the reply of a scan. Its header is known only at the end.
+type scanPage struct {
+	out         *protocol.Writer
+	mark        int
+	count, size int // of the elements
 }
 
-var keyLists = sync.Pool{New: func() any { return new(keyList) }}
-
-func newKeyList(c *Call) *keyList {
-	l := keyLists.Get().(*keyList)
-	l.c = c
-	return l
+func (c *Call) beginPage() *scanPage {
+	c.page = scanPage{out: c.Out, mark: c.Out.Deferred()}
+	return &c.page
 }
 
-// release makes small buffers available to the next scan.
-func (l *keyList) release() {
-	if cap(l.bytes)+8*cap(l.ends) <= unmetered {
-		*l = keyList{bytes: l.bytes[:0], ends: l.ends[:0]}
-		keyLists.Put(l)
-	}
+func (p *scanPage) add(element []byte) {
+	const framing = 8
+	p.out.Bulk(element)
+	p.count, p.size = p.count+1, p.size+len(element)+framing
 }
 
-func (l *keyList) add(key []byte) {
-	l.c.reserve(2 * min(len(key), l.longest)) // as in a reply, the longest string does not count
-	l.longest = max(l.longest, len(key))
-	l.bytes = append(l.bytes, key...)
-	l.ends = append(l.ends, len(l.bytes))
+// end completes the reply with a numeric cursor.
+func (p *scanPage) end(next uint64) {
+	var digits [20]byte
+	p.endAt(string(strconv.AppendUint(digits[:0], next, 10)))
 }
 
-// replyScan replies the list behind the next cursor.
-func (l *keyList) replyScan(c *Call, next uint64) { l.replyFrom(c, strconv.FormatUint(next, 10)) }
-
-func (l *keyList) replyFrom(c *Call, next string) {
-	c.Out.Array(2)
-	c.Out.BulkString(next)
-	l.reply(c)
-}
-
-func (l *keyList) reply(c *Call) {
-	c.Out.Array(len(l.ends))
-	from := 0
-	for _, end := range l.ends {
-		c.Out.Bulk(l.bytes[from:end])
-		from = end
-	}
-}
+func (p *scanPage) endAt(next string) { p.out.FillScan(p.mark, next, p.count) }

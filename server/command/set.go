@@ -70,7 +70,8 @@ var setCommands = []Command{
 		Syntax:  "key cursor [MATCH pattern] [COUNT count]",
 		Summary: "Scans the members of a set with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: sscan,
-		Tips: []string{"nondeterministic_output"},
+		Tips:  []string{"nondeterministic_output"},
+		Notes: []string{fullPageNote},
 	},
 }
 
@@ -321,7 +322,7 @@ func sscan(c *Call) {
 		s, ok = c.readSet(key)
 		return s.there, ok
 	}
-	c.scanOne(open, func(cursor uint64, o *scanOptions, found *keyList) uint64 {
+	c.scanOne(open, func(cursor uint64, o *scanOptions, found *scanPage) uint64 {
 		return s.Scan(cursor, o.count, func(m []byte) {
 			if o.matches(m) {
 				found.add(m)

@@ -194,6 +194,7 @@ func (q *sorting) take(elements func(func([]byte) bool), n int) {
 		return
 	}
 	q.c.reserve(n * sortableSize)
+	q.growText(elements, n)
 	q.elems, q.order = slices.Grow(q.elems, n), slices.Grow(q.order, n)
 	elements(func(e []byte) bool {
 		at := len(q.text)
@@ -202,6 +203,23 @@ func (q *sorting) take(elements func(func([]byte) bool), n int) {
 		q.elems = append(q.elems, sortable{from: at, to: len(q.text), keyFrom: at, keyTo: len(q.text)})
 		return len(q.elems) < n
 	})
+}
+
+// growText makes room for the first n elements if they are many, because growing in steps leaves twice their size as garbage.
+func (q *sorting) growText(elements func(func([]byte) bool), n int) {
+	const many = 1024
+	if n < many {
+		return
+	}
+	size, left := len(q.text), n
+	elements(func(e []byte) bool {
+		size, left = size+len(e), left-1
+		return left > 0
+	})
+	if size > cap(q.text) {
+		q.c.reserve(size)
+		q.text = append(make([]byte, 0, size), q.text...)
+	}
 }
 
 // sortableSize is the size of a sortable and its radix.Entry in bytes.
@@ -228,9 +246,10 @@ func (q *sorting) find(key []byte) (store.Value, bool) {
 // skipping leaves out the first n.
 func skipping(elements func(func([]byte) bool), n int) func(func([]byte) bool) {
 	return func(yield func([]byte) bool) {
+		left := n
 		elements(func(e []byte) bool {
-			n--
-			return n >= 0 || yield(e)
+			left--
+			return left >= 0 || yield(e)
 		})
 	}
 }

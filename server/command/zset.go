@@ -91,7 +91,8 @@ var zsetCommands = []Command{
 		Syntax:  "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 		Summary: "Scans the members and scores of a sorted set with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: zscan, Recent: sinceIf(Release3, says("NOSCORES")),
-		Tips: []string{"nondeterministic_output"},
+		Tips:  []string{"nondeterministic_output"},
+		Notes: []string{fullPageNote},
 	},
 	{
 		Name: "ZSCORE", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) where N is the size of the sorted set",
@@ -438,7 +439,7 @@ func zscan(c *Call) {
 		s, ok = c.readZSet(key)
 		return s.there, ok
 	}
-	c.scanOne(open, func(cursor uint64, o *scanOptions, found *keyList) uint64 {
+	c.scanOne(open, func(cursor uint64, o *scanOptions, found *scanPage) uint64 {
 		var digits [32]byte
 		return s.Scan(cursor, o.count, func(m []byte, score float64) {
 			if o.matches(m) {

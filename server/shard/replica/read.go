@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"encoding/binary"
+
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -14,9 +17,10 @@ import (
 
 // reader runs read-only batches. Several readers may run concurrently.
 type reader struct {
-	call engine.Call
-	out  protocol.Writer
-	args [][]byte
+	call  engine.Call
+	out   protocol.Writer
+	args  [][]byte
+	short [bufpool.Smallest]byte // the buffer of out for short replies
 
 	reservation *reserve.Reservation // empty between two batches
 }
@@ -158,6 +162,8 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 		c.Budget.Join(attempt)
 	}
 	b.Answer, attempt.Allowance = b.Answer[:0], b.Allowance
+	rd.resetOut(true)
+	defer rd.resetOut(false)
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		rd.args = wire.ReadArgs(&d, rd.args)
@@ -175,17 +181,37 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 			rd.out.Truncate(0)
 			continue
 		}
-		pinned := int64(rd.out.Pinned()) // flatten copies these strings
+		pinned := int64(rd.out.Pinned()) // appendReply copies these strings
 		if c.Budget.Cover(command.Replies, int64(len(b.Answer))+pinned, pinned); attempt.Unwound() {
-			rd.out.Reset(nil)
 			break
 		}
-		b.Answer = flatten(&rd.out, b.Answer)
+		b.Answer = rd.appendReply(b.Answer)
 	}
 	b.oversize = attempt.Deferred()
 	if c.Args = nil; rd.reservation.Held() {
 		r.keepReservation(rd, b)
 	}
+}
+
+// resetOut empties the writer, and returns its buffers to the pool.
+func (rd *reader) resetOut(pooled bool) {
+	rd.out.Release()
+	rd.out.Reset(rd.short[:])
+	rd.out.SetPooled(pooled)
+}
+
+// appendReply is flatten for a pooled writer.
+func (rd *reader) appendReply(answer []byte) []byte {
+	reply, whole := rd.out.Bytes()
+	if whole && len(reply) > bufpool.Largest {
+		return flatten(&rd.out, answer)
+	}
+	answer = growAnswer(answer, binary.MaxVarintLen32+rd.out.Len())
+	if !whole {
+		return rd.out.AppendTo(binary.AppendUvarint(answer, uint64(rd.out.Len())))
+	}
+	rd.out.Truncate(0)
+	return pack.AppendBytes(answer, reply)
 }
 
 // largeRead is the memory of a read-only batch that has used a reservation.

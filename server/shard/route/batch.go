@@ -18,6 +18,8 @@ type batch struct {
 	check    readCheck
 	answered func(error) // the Done of a batch in an inflight; allocated once
 	sending
+
+	listsKeys bool // its answer is a part of the reply to KEYS, which is sent without a copy
 }
 
 // sending is the state of a batch on the node of its client.

@@ -201,7 +201,7 @@ func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol
 func (f *inflight) replyBytes() int {
 	n := f.now.Len() - f.now.Pinned()
 	for _, b := range f.batches {
-		if !b.donatesAnswer() {
+		if !b.donatesAnswer() && !b.listsKeys {
 			n += len(b.Answer)
 		}
 	}
@@ -236,6 +236,8 @@ func (b *batch) WriteReply(out *protocol.Writer, reply []byte) {
 		dedup.Write(out, reply)
 	case b.donatesAnswer():
 		out.RawOwned(reply)
+	case b.listsKeys:
+		out.RawRetained(reply)
 	default:
 		out.Raw(reply)
 	}

@@ -44,6 +44,7 @@ func (rt *Router) beginAll(f *inflight, c *engine.Call, writes bool) (done bool)
 			continue
 		}
 		b, i := f.put(c, p, c.Args, writes)
+		b.listsKeys = c.Cmd.Name == "KEYS"
 		g.Parts = append(g.Parts, scatter.Part{Source: b, Index: i})
 	}
 	if tags := c.InvalidatedTags(); len(tags) > 0 && len(g.Parts) > 1 {
