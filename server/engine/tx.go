@@ -55,6 +55,7 @@ type Batch struct {
 	Remote      Remote                // nil unless Body may use other partitions
 	Observer    BatchObserver         // nil unless the batch is sampled
 	Savepoint   *store.Snapshot       // has the values that a rollback restores; nil if there can be no rollback
+	Log         EffectsLog            // nil unless deletions may be packed
 	AllowWide   bool                  // wide calls can run
 	Probe       bool                  // Body runs only to find its first key, and must have no side effects
 	LockPerCall bool                  // the log excludes other clients, so stripes are locked for one call at a time
@@ -392,7 +393,13 @@ func (tx *Tx) RunHere(c *Call) {
 	if tx.batch.LockPerCall && lock(c) {
 		defer c.DB.Unlock()
 	}
-	tx.engine.within(c, &tx.ready)
+	packs, start := tx.batch.Log != nil && tx.ready.batch != nil && c.Cmd.DeletesKeys(), 0
+	if packs {
+		start = len(*tx.ready.batch)
+	}
+	if tx.engine.within(c, &tx.ready); packs {
+		tx.noteDeletion(start)
+	}
 	c.NoWait, c.Budget.QuotaAdmitted = false, false
 	if c.Scripted || c.Cmd.Is(command.Swaps) { // the size of the client's request does not limit these effects
 		tx.checkLength()

@@ -16,6 +16,7 @@ const compactStep = 128 << 10
 // txMemory tracks the memory of a running batch.
 type txMemory struct {
 	effects, copies accumulation
+	packed          packedDeletions
 
 	copiesBefore int64 // bytes that the savepoint held for earlier batches
 	uncollected  int64 // bytes allocated for undo records since their garbage was last collected
@@ -39,10 +40,13 @@ func (tx *Tx) Memory() int64 {
 	if tx.ready.batch == nil {
 		return 0
 	}
-	return reserve.Replicated.Copies()*tx.effects.update(tx.effectBytes()) + tx.copies.update(tx.savepointCopies())
+	return reserve.Replicated.Copies()*tx.effects.update(tx.effectWeight()) + tx.copies.update(tx.savepointCopies())
 }
 
 func (tx *Tx) effectBytes() int64 { return int64(len(*tx.ready.batch) - tx.begun) }
+
+// effectWeight is effectBytes for the memory budget. Packed deletions count half, because they store nothing.
+func (tx *Tx) effectWeight() int64 { return tx.effectBytes() - tx.packed.bytes/2 }
 
 func (tx *Tx) savepointCopies() int64 {
 	if tx.batch.Savepoint == nil {
@@ -80,7 +84,7 @@ func (tx *Tx) checkLength() {
 // arguments are larger than its largest effect, their size does not count instead.
 func (tx *Tx) checkEffects(c *Call) error {
 	e := &tx.effects
-	e.update(tx.effectBytes())
+	e.update(tx.effectWeight())
 	if !c.Scripted {
 		return nil
 	}
@@ -100,7 +104,7 @@ func (tx *Tx) checkEffects(c *Call) error {
 func (tx *Tx) growEffects(left int64) {
 	const long = 256 << 10
 	b, largest := *tx.ready.batch, tx.effects.largest
-	if tx.effects.total > max(long, 2*largest) && int64(cap(b)-len(b)) < largest {
+	if tx.effectBytes()-tx.packed.bytes > max(long, 2*largest) && int64(cap(b)-len(b)) < largest {
 		more := min(left, 3*int64(len(b))) + 2*largest
 		*tx.ready.batch = append(make([]byte, 0, int64(len(b))+more), b...)
 	}

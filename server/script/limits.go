@@ -133,6 +133,9 @@ func (b *budget) weigh(coming int64) error {
 	if b.large = true; uncollected.Swap(false) && r.Collect != nil {
 		r.Collect()
 	}
+	if r.Budget.Attempt().Speculative() && r.Budget.Shrinks() {
+		size = b.sizeWhileDeleting(coming)
+	}
 	missing := r.Budget.Cover(command.LuaValues, size, coming)
 	if r.unwound() {
 		return errUnwound
@@ -147,6 +150,17 @@ func (b *budget) weigh(coming int64) error {
 		return r.memoryLimit(limit)
 	}
 	return nil
+}
+
+// sizeWhileDeleting returns the memory to reserve for the values of a script that deletes keys. Its heap consists mostly
+// of its effects, which are reserved separately, and of names that it no longer needs.
+func (b *budget) sizeWhileDeleting(coming int64) int64 {
+	r := b.run
+	size := func() int64 { return max(b.growth()-r.Budget.Covered(command.Effects), 0) + coming }
+	if n := size(); n > r.Budget.Covered(command.LuaValues)+heapBytes && n > r.Budget.Free()/4 && r.Collect != nil {
+		r.Collect()
+	}
+	return size()
 }
 
 // uncollected reports that a script has ended with more than its overdraft. The runtime takes that memory

@@ -3,7 +3,6 @@ package marks
 import (
 	"maps"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -51,11 +50,9 @@ func (st *State) MarkEffects(db *store.DB, e *wire.Entry, d pack.Reader) {
 		return
 	}
 	m := st.marker(db, e, false)
-	for d.More() {
-		was, err := protocol.DecodeEntry(d.Bytes())
-		if err != nil {
-			return // the replica has already validated the effects
-		}
+	effects := engine.ReadEffects(d.Rest) // the replica has already validated them
+	for effects.Next() {
+		was := &effects.Entry
 		m.db.Select(int(was.DB))
 		m.db.Begin(e.Now, true)
 		for _, args := range was.Commands {

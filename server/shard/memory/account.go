@@ -25,8 +25,8 @@ type Queue interface {
 	// Pending returns by how many bytes the queue will change the group of a prefix. The entry that
 	// is being applied is counted separately. The prefix "" is the group of all other keys.
 	Pending(prefix string) (waiting, applying int64)
-	// SizeBeforeTx returns the size that the partition had before the cross-partition transaction
-	// that is running in it, if there is one.
+	// SizeBeforeTx returns the size that the partition had before an uncommitted transaction that
+	// spans partitions or deletes many keys, if there is one.
 	SizeBeforeTx() (bytes int64, running bool)
 	// Unlock unlocks the queue.
 	Unlock()

@@ -26,6 +26,7 @@ const (
 type node struct {
 	sync.Mutex
 	waiting, applying int64 // guarded by the mutex
+	beforeTx          int64 // likewise
 
 	ks        *store.Keyspace
 	c         *Controller
@@ -53,7 +54,7 @@ func (n *node) LockQueue() Queue                   { n.Lock(); return n }
 func (n *node) CanEvict(int64) bool                { return true }
 func (n *node) Evict(x *Eviction)                  { n.evictions <- x }
 func (n *node) Pending(string) (int64, int64)      { return n.waiting, n.applying }
-func (n *node) SizeBeforeTx() (int64, bool)        { return 0, false }
+func (n *node) SizeBeforeTx() (int64, bool)        { return n.beforeTx, n.beforeTx > 0 }
 
 func (n *node) setPending(waiting, applying int64) {
 	n.Lock()
@@ -373,4 +374,20 @@ func TestWriteWaitsForASnapshotThatHoldsItsMemory(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUncommittedDeletionsCountAsCapacityAfterALossOfLeadership(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		const deleted = 1 << 20
+		n.follows.Store(true)
+		n.c.mu.Lock()
+		defer n.c.mu.Unlock()
+		before := n.c.measure(false).Capacity
+		n.Lock()
+		n.beforeTx = n.ks.PartitionSize(0) + deleted
+		n.Unlock()
+		if got := n.c.measure(false).Capacity - before; got != deleted {
+			t.Errorf("the capacity grew by %d bytes, want %d", got, deleted)
+		}
+	})
 }

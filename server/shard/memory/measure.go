@@ -72,6 +72,7 @@ func (c *Controller) measure(ranked bool) budget.Local {
 			local.Led = append(local.Led, budget.Partition{ID: p, Groups: usage})
 		case budget.Stores(c.cluster.ID(), part):
 			usage := a.storedUsage(local.Groups)
+			local.Capacity += a.uncommittedDeletions()
 			a.addEvictable(usage, local.Groups)
 			local.Followed = append(local.Followed, budget.Partition{ID: p, Groups: usage})
 		}
@@ -125,7 +126,7 @@ func (a *Account) storedUsage(groups []store.Group) []budget.Usage {
 }
 
 // measureLed returns the stored and the pending bytes of each group. They include the bytes that a
-// cross-partition transaction has deleted, because every replica keeps those until the commit.
+// running transaction has deleted, because every replica keeps those until the commit.
 //
 // The keyspace holds an unknown part of an entry that is being applied. Counting a large entry
 // twice would evict too much, and omitting it would admit too much. So a group keeps its
@@ -151,6 +152,15 @@ func (a *Account) measureLed(groups []store.Group, now int64) (usage []budget.Us
 	}
 	a.usage = usage
 	return usage, deleted
+}
+
+// uncommittedDeletions returns the bytes that a former leader keeps for the rollback of a transaction. The new leader
+// counts them as part of the partition, and would evict as much if they also lowered this node's capacity.
+func (a *Account) uncommittedDeletions() int64 {
+	queue := a.part.LockQueue()
+	defer queue.Unlock()
+	before, _ := queue.SizeBeforeTx()
+	return max(before-a.stored.Load(), 0)
 }
 
 // addEvictable sets the evictable bytes of each group.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
@@ -74,12 +75,30 @@ func (w memoryWrite) Resume(v memory.Verdict) {
 func (a *admission) writeOf(b *Request) budget.Write {
 	w := budget.Write{Partition: a.p}
 	if b.Has(wire.FlagMemory) || b.growth > 0 { // otherwise it only moves data between prefixes
-		w.Bytes = b.needs()
+		w.Bytes = a.bytesOf(b)
 	}
 	for _, n := range a.quotaNeeds(b) {
 		w.AddPrefix(n.Prefix, n.Bytes)
 	}
 	return w
+}
+
+// trimMargin reduces the estimate for a write of size bytes, if only its margin exceeds what may be evicted in advance.
+func (a *admission) trimMargin(estimate, size int64) int64 {
+	const keyAndOptions = 4 << 10
+	ks := a.host.Keyspace
+	if most := reserve.Eviction.Of(ks.MaxMemory()); estimate > most && size <= most+keyAndOptions && ks.Evicts() {
+		return most
+	}
+	return estimate
+}
+
+// bytesOf returns the memory to set aside for a batch.
+func (a *admission) bytesOf(b *Request) int64 {
+	if b.turn != nil {
+		return b.needs()
+	}
+	return a.trimMargin(b.needs(), int64(len(b.Body)+perCommand*b.Count)+b.growth)
 }
 
 // quotaNeeds returns what a batch takes from quotas. The home of a transaction over several

@@ -286,16 +286,10 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 	if ex.observers.hold() {
 		defer ex.observers.release(true)
 	}
-	var effect protocol.Entry
+	effects := engine.ReadEffects(d.Rest)
 	held := 0 // effects since the stripes were locked
-	for d.More() {
-		raw := d.Bytes()
-		if d.Bad {
-			break
-		}
-		if err := effect.Decode(raw); err != nil {
-			panic(fmt.Errorf("internal error: partition %d: %w", ex.p, err))
-		}
+	for !d.Bad && effects.Next() {
+		effect := &effects.Entry
 		c.DB.Select(int(effect.DB))
 		c.DB.SetVersion(effect.Version)
 		if held == 0 {
@@ -320,6 +314,9 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 			c.DB.Unlock()
 			held = 0
 		}
+	}
+	if effects.Err != nil {
+		panic(fmt.Errorf("internal error: partition %d: %w", ex.p, effects.Err))
 	}
 	if ex.out.Shrink(wire.MaxEntry); held > 0 {
 		c.DB.Unlock()

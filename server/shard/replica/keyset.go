@@ -5,7 +5,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -66,12 +65,9 @@ func (s *KeySet) Add(cmd *command.Command, args [][]byte) {
 
 // addEffects adds the keys that effects may change.
 func (s *KeySet) addEffects(table *command.Table, effects []byte) {
-	var e protocol.Entry
-	for d := (pack.Reader{Rest: effects}); d.More() && !s.all; {
-		if s.all = e.Decode(d.Bytes()) != nil; s.all {
-			return
-		}
-		for _, args := range e.Commands {
+	r := engine.ReadEffects(effects)
+	for !s.all && r.Next() {
+		for _, args := range r.Entry.Commands {
 			if engine.IsChangeList(args) {
 				continue
 			}
@@ -82,6 +78,7 @@ func (s *KeySet) addEffects(table *command.Table, effects []byte) {
 			}
 		}
 	}
+	s.all = s.all || r.Err != nil
 }
 
 // addLoggedEffects is addEffects for an entry whose reader is at the answers. It does not decode a large entry.

@@ -40,7 +40,8 @@ func (m memoryPartition) SizeBeforeTx() (bytes int64, running bool) {
 	if s := m.r.speculated.Load(); s != nil && s.locked {
 		return s.sizeBefore, true
 	}
-	return 0, false
+	bytes = m.r.sizeBeforeClear.Load()
+	return bytes, bytes > 0
 }
 
 func (m memoryPartition) Pending(prefix string) (waiting, applying int64) {

@@ -59,7 +59,7 @@ func (a *admission) refuseExcess(b *Request, plan memory.Plan) budget.Write {
 	}
 	b.ReplaceCommands(&kept)
 	if grows {
-		w.Bytes = b.needs()
+		w.Bytes = a.bytesOf(b)
 	}
 	return w
 }
@@ -83,7 +83,7 @@ func (a *admission) refuseTransaction(b *Request, prefix string) {
 // nil and adds the command to the prefixes of w.
 func (a *admission) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write, plan memory.Plan) [][]byte {
 	need := engine.NeedOf(args)
-	if room := plan.MaxWrite(a.p, ""); cmd.Is(command.DenyOOM) && need > wire.MaxEntry && need+need/8 > room && a.host.Supports(meta.FeatureRelease6) {
+	if room := plan.MaxWrite(a.p, ""); cmd.Is(command.DenyOOM) && need > wire.MaxEntry && a.trimMargin(need+need/8, need) > room && a.host.Supports(meta.FeatureRelease6) {
 		return [][]byte{nil, nil, []byte(host.ErrNoRoom(need+need/8, max(room, 0)))}
 	}
 	quotas := a.host.Engine.AddQuotaNeeds(nil, a.p, cmd, args)

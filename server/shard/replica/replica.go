@@ -70,6 +70,9 @@ type Replica struct {
 	script        runningScript
 	runningSince  atomic.Int64 // ms; when the running transaction began, or 0
 
+	// sizeBeforeClear is the size of the partition before an uncommitted transaction that deletes many keys, or 0.
+	sizeBeforeClear atomic.Int64
+
 	// Readers check these counters before and after a read.
 	gate       atomic.Uint64 // odd while the keyspace has uncommitted changes
 	generation atomic.Uint64 // odd while the data is being replaced

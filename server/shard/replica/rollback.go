@@ -63,6 +63,7 @@ const reloadStep = 256 << 10
 func (r *Replica) restoreSavepoint(s *speculation) error {
 	sn := s.savepoint
 	s.savepoint = nil
+	defer r.sizeBeforeClear.Store(0)
 	if !sn.RollBack() {
 		return r.reload(sn)
 	}

@@ -56,6 +56,9 @@ type Run struct {
 	header   []byte // precedes the answers in a prepare or decide entry
 	effects  []byte
 	hidden   int // bytes of effects whose keys are marked as uncommitted
+
+	sizeBeforeTurn int64 // bytes of the partition; set if the turn may pack its deletions
+
 	answered []*Request
 	replies  int // bytes of their answers that the entry will carry
 
@@ -214,6 +217,16 @@ func (run *Run) runPlain(b *Request) (answered bool) {
 
 // Speculate calls the body of t, and adds its effects to the run.
 func (run *Run) Speculate(t *engine.Batch) { run.replica.host.Engine.SpeculateBatch(t, &run.effects) }
+
+// Rewritten implements engine.EffectsLog.
+func (run *Run) Rewritten(from int) {
+	run.hidden = min(run.hidden, from)
+	if r := run.replica; r.sizeBeforeClear.CompareAndSwap(0, run.sizeBeforeTurn) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		run.s.closed = true // the savepoint keeps the deleted values, so it should end soon
+	}
+}
 
 // hideEffects marks the keys of the new effects as uncommitted.
 func (run *Run) hideEffects() {

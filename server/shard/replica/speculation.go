@@ -218,4 +218,5 @@ func (r *Replica) dropSpeculation(s *speculation) {
 		s.savepoint.Close()
 		s.savepoint = nil
 	}
+	r.sizeBeforeClear.Store(0)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -98,7 +99,10 @@ func (run *Run) runTurn(x *Turn) {
 	t.DB.SetTTLStart(run.ttlStart)
 	defer t.DB.SetTTLStart(0)
 	t.LockPerCall, t.Savepoint = true, run.s.savepoint
-	defer func() { t.LockPerCall, t.Savepoint, t.BeforeChange = false, nil, nil }()
+	if r.host.Keyspace.MaxMemory() > 0 && r.host.Supports(meta.FeatureRelease9) {
+		t.Log, run.sizeBeforeTurn = run, r.host.Keyspace.PartitionSize(r.p)
+	}
+	defer func() { t.LockPerCall, t.Savepoint, t.BeforeChange, t.Log = false, nil, nil, nil }()
 	run.beginExpiryWatch(t.DB)
 	defer run.endExpiryWatch(t.DB)
 

@@ -64,7 +64,7 @@ func (co *coordinator) noteListed(p, db int, keys []byte) {
 // reports whether it did.
 func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 	h := co.heldAs(p)
-	if h == nil || len(c.Args) != 2 || c.Cmd.Name != "DEL" && c.Cmd.Name != "UNLINK" {
+	if h == nil || len(c.Args) != 2 || !c.Cmd.DeletesKeys() {
 		return false
 	}
 	d := &h.deletes

@@ -16,7 +16,7 @@ import (
 // The body depends on the kind:
 //
 //	batches   batch*
-//	effects   answers (see Answers), (length, protocol.Entry)*
+//	effects   answers (see Answers), (length, protocol.Entry or packed deletions)*; see engine.EffectReader
 //	tick      empty
 //	digest    (length, node) | number u64
 //	prepare   transaction | term | answers and effects as above
