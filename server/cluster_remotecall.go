@@ -34,6 +34,10 @@ const (
 	remoteHashes                        // the scripts are listed by hash instead of by source; since meta.FeatureRelease8
 	remoteAllowance                     // the reply has an allowance; since meta.FeatureRelease8
 	remoteTracked                       // the reply lists undeclared reads (script_tracking.go); since meta.FeatureRelease8
+
+	// remoteDeletion marks a DEL or UNLINK whose arguments are blocks of package keypack; since meta.FeatureRelease9.
+	// It combines two flags that otherwise exclude each other.
+	remoteDeletion = remoteExec | remotePipeline
 )
 
 // remoteCall is by what a batch is known that came from another node.
@@ -220,7 +224,7 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 	defer s.srv.giveBack(l)
 	l.begin(s.session, &out, s.srv.clock.Millis())
 	s.newWorkerCall(l)
-	if flags&remoteExec != 0 {
+	if flags&remoteDeletion == remoteExec {
 		tx := &transaction{queue: calls, guards: guards, lent: true}
 		for _, q := range calls {
 			tx.flags |= q.cmd.Flags
@@ -230,6 +234,11 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 		calls = []queued{s.srv.execCall()}
 	}
 	switch {
+	case flags&remoteDeletion == remoteDeletion:
+		if len(calls) != 1 || !calls[0].cmd.DeletesKeys() {
+			return nil, errRemoteCall
+		}
+		s.remote.err = s.deletePacked(l.load(calls[0].cmd, calls[0].args[:1]), calls[0].args[1:])
 	case flags&remotePipeline != 0:
 		steps := parseSteps(calls)
 		if len(steps) == 0 {

@@ -36,7 +36,8 @@ type longCommand struct {
 	fitting  int64         // size that admitLong has accepted
 	delayed  bool          // it has waited for deletionLag
 
-	spooled *spooledRequest // holds the text while the request may be too large; usually nil
+	spooled  *spooledRequest // holds the text while the request may be too large; usually nil
+	deletion *requestSpool   // holds the keys of a large deletion; usually nil
 }
 
 // longArgument is an argument that does not lie in the text of its command.
@@ -119,7 +120,7 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 		if s.awaitsLong(long.text) {
 			s.checkLongSize(long)
 			long.divert(&s.parser, s.srv.ks)
-		} else if start, _, _ := s.parser.Pending(); start > 0 && s.mayExceedLimit(long.text, long.omitted) {
+		} else if start, _, _ := s.parser.Pending(); start > 0 && s.needsSpool(long.text, long.omitted) {
 			s.beginSpool(long, long.text) // it takes all of a text that ends inside an argument
 		}
 		return len(in)
@@ -270,7 +271,9 @@ func (long *longCommand) countBuffers() {
 // release gives up one reference; long may be nil.
 func (long *longCommand) release() {
 	if long != nil && long.refs.Add(-1) == 0 {
-		long.releaseBuffers()
+		if long.releaseBuffers(); long.deletion != nil {
+			long.deletion.close()
+		}
 	}
 }
 

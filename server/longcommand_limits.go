@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -68,6 +69,39 @@ func (s *session) admitLong(long *longCommand) bool {
 		s.parkFor(forMemory, deletionLag)
 	}
 	return long.fitting == size
+}
+
+// foreseeRefusal returns an error if a replicated write whose arguments have the given size is bound to be refused.
+func (s *session) foreseeRefusal(cmd *command.Command, size int64) error {
+	srv := s.srv
+	if cmd == nil || !cmd.Is(command.Write) || !srv.mode.hasCluster() {
+		return nil
+	}
+	if err := srv.mode.checkWriteSize(size); err != nil && !s.inMulti() {
+		return err
+	}
+	if !cmd.Is(command.DenyOOM) || !srv.ks.Evicts() || cmd.OneKey() == 0 && !srv.ks.Layout().Single() { // its parts may fit
+		return nil
+	}
+	most := srv.mode.largestWrite(srv.ks.ChargedTo(reserve.Requests)-srv.ks.Over(), srv.ks.Evictable())
+	if size > max(most, reserve.Eviction.Of(srv.ks.MaxMemory())) { // a smaller write may fit after pending deletions
+		return errWriteCannotFit(size, max(most, 0))
+	}
+	return nil
+}
+
+// beginsForbidden reports whether the start of the incomplete request in text suffices to deny it to the user.
+func (s *session) beginsForbidden(cmd *command.Command, text []byte) bool {
+	if cmd == nil || !s.limited() {
+		return false
+	}
+	const examined = 1 << 10
+	var p protocol.Parser
+	text = text[:min(len(text), examined)]
+	if _, _, err := p.Next(text, nil, s.limits()); err != nil {
+		return false
+	}
+	return !s.user().Rules().MayBegin(cmd, p.Head(text))
 }
 
 // refuse discards the command's arguments. The client gets err when the command is complete.

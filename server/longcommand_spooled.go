@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
@@ -16,6 +17,7 @@ type spooledRequest struct {
 	name      []byte // of the command
 	limit     int64
 	size      int64  // bytes so far, including long arguments that came earlier
+	payload   int64  // bytes of the spooled arguments, without their framing
 	missing   int    // bytes until the next argument's header
 	following int    // arguments whose header has not been read
 	header    []byte // scratch space of scan
@@ -39,15 +41,17 @@ func (s *session) projectedSize(text []byte) int64 {
 	return int64(start+length) / int64(count-following) * int64(count)
 }
 
-// mayExceedLimit reports whether the incomplete request in text is projected to come close to the request limit.
-// omitted counts its bytes outside text.
-func (s *session) mayExceedLimit(text []byte, omitted int) bool {
+// needsSpool reports whether the incomplete request in text is projected to come close to the request limit, to be
+// refused, or to be a large deletion. omitted counts its bytes outside text.
+func (s *session) needsSpool(text []byte, omitted int) bool {
 	if len(text) < store.LongString || text[0] != '*' {
 		return false
 	}
 	// An input buffer grows in steps, so its capacity reaches the limit before its contents do.
 	limit := s.requestLimit()
-	if limit == 0 || s.projectedSize(text)+int64(omitted) <= limit*2/3 {
+	cmd, size := s.incompleteCommand(text), s.projectedSize(text)+int64(omitted)
+	doomed := omitted == 0 && (s.foreseeRefusal(cmd, size) != nil || s.beginsForbidden(cmd, text))
+	if limit == 0 || size <= limit*2/3 && !doomed && !s.packsDeletion(cmd, size) {
 		return false
 	}
 	// A lower limit on client buffers closes the client, as in Redis.
@@ -82,6 +86,13 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 	}
 	if r.tooLarge() {
 		err = errRequestTooLarge(r.size+1, r.limit, s.srv.ks.MaxMemory())
+	} else if first := s.startOfSpooled(long); first != nil {
+		if s.dispatchSpooled(l, long, first) {
+			used++
+		}
+		return used
+	} else if refusal := s.foreseeRefusal(long.cmd, r.payload); refusal != nil {
+		err = refusal
 	} else if !s.reserve(r.inFile.Size, r.size) {
 		return used
 	} else if long.text, err = r.read(1); err == nil {
@@ -93,6 +104,32 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 	s.endLong(long)
 	s.dispatched(l)
 	return used + 1
+}
+
+// startOfSpooled returns the first arguments of a complete request that is forbidden or is a large deletion. It returns
+// nil for any other request, which must be loaded.
+func (s *session) startOfSpooled(long *longCommand) (first [][]byte) {
+	if long.omitted > 0 || !errors.Is(long.refusal, errForbidden) && !s.packsDeletion(long.cmd, long.spooled.size) {
+		return nil
+	}
+	_ = eachPiece(long.spooled.requestSpool, func(args [][]byte) bool { // the caller meets an error again
+		first = args
+		return false
+	})
+	return first
+}
+
+// dispatchSpooled dispatches a request by its first arguments. It returns false if the session must wait first.
+func (s *session) dispatchSpooled(l *execContext, long *longCommand, first [][]byte) (taken bool) {
+	long.deletion = long.spooled.requestSpool
+	if !s.dispatchLong(l, long, first, int(long.spooled.size)) {
+		long.deletion = nil
+		return false
+	}
+	long.spooled = nil
+	s.endLong(long)
+	s.dispatched(l)
+	return true
 }
 
 func (r *spooledRequest) tooLarge() bool { return r.size >= r.limit }
@@ -123,7 +160,8 @@ func (r *spooledRequest) scan(in []byte, limits *protocol.Limits) (used int, err
 		if _, _, err = p.Next(r.header, nil, limits); err != nil || p.Need() == 0 {
 			return used, err //nolint:wrapcheck // it is the reply
 		}
-		r.missing = p.Need() - len(prefix)
+		_, length, _ := p.Pending()
+		r.missing, r.payload = p.Need()-len(prefix), r.payload+int64(length)
 		if r.following--; r.following == 0 {
 			r.missing--
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"sync/atomic"
 
@@ -59,6 +60,15 @@ func (sp *requestSpool) read(spare int) ([]byte, error) {
 		b = append(b, chunk...)
 	}
 	return b, nil
+}
+
+// reader returns all bytes as a stream.
+func (sp *requestSpool) reader() io.Reader {
+	parts := []io.Reader{sp.inFile.Reader()}
+	for _, chunk := range sp.chunks {
+		parts = append(parts, bytes.NewReader(chunk))
+	}
+	return io.MultiReader(parts...)
 }
 
 // close discards the bytes. It may be called more than once.

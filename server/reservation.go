@@ -84,13 +84,19 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 
 // beginsWrite reports whether the incomplete request in text is a write command.
 func (s *session) beginsWrite(text []byte) bool {
+	cmd := s.incompleteCommand(text)
+	return cmd != nil && cmd.Is(command.Write)
+}
+
+// incompleteCommand returns the command of the incomplete request in text, or nil.
+func (s *session) incompleteCommand(text []byte) *command.Command {
 	const nameLine, longestStart = 2, 64 // the name follows the argument count and its own length
 	lines := bytes.Split(text[:min(len(text), longestStart)], []byte("\r\n"))
 	if len(lines) <= nameLine {
-		return false
+		return nil
 	}
 	cmd, _ := s.srv.table.Resolve(lines[nameLine:][:1]) // the arguments are checked at the end
-	return cmd != nil && cmd.Is(command.Write)
+	return cmd
 }
 
 // reserveLong reserves the copies of a long command while it arrives. Its own buffers are charged to the client.

@@ -110,7 +110,7 @@ func (s *session) receiveRest(l *execContext, in []byte, used int) int {
 	case s.awaitsTurnToRead(l, used), !s.mayReceive(l, text): // it stays in the socket
 	case s.awaitsLong(text):
 		s.beginLong(text)
-	case s.mayExceedLimit(text, 0):
+	case s.needsSpool(text, 0):
 		s.beginLong(text)
 		return len(in) - s.beginSpool(s.long.Load(), text)
 	default:

@@ -175,7 +175,7 @@ func (w *workerCall) perform() {
 		w.pipeline.run(l)
 		return
 	}
-	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args)
+	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) && s.spooledDeletion() == nil
 	if replicatedBatch {
 		s.acquireForBatch(&l.call)
 	}

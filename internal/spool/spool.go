@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"hash/crc32"
+	"io"
 	"os"
 	"runtime"
 )
@@ -63,6 +64,24 @@ func (b Block) Load(spare int) ([]byte, error) {
 	}
 	b.keystream().XORKeyStream(data, data)
 	return data, nil
+}
+
+// Reader returns the block's data as a stream, which ends with ErrCorrupt instead of io.EOF if the checksum is wrong.
+func (b Block) Reader() io.Reader {
+	return cipher.StreamReader{S: b.keystream(), R: &checkedReader{r: io.NewSectionReader(b.File, b.Offset, b.Size), want: b.sum}}
+}
+
+type checkedReader struct {
+	r         io.Reader
+	sum, want uint32
+}
+
+func (c *checkedReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	if c.sum = crc32.Update(c.sum, crc32.IEEETable, p[:n]); err == io.EOF && c.sum != c.want {
+		err = ErrCorrupt
+	}
+	return n, err
 }
 
 // Writer writes one block. It encrypts through a fixed buffer, so large data needs no extra memory.

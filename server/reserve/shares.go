@@ -39,6 +39,8 @@ var (
 	Eviction = Share{divisor: 4, min: 4 * mib}
 	// Temporary is the memory that reservations may displace together, apart from one that is larger by itself.
 	Temporary = Share{divisor: 8}
+	// PlainDeletion is the memory that the copies of a DEL may displace in a cluster. A larger one is compressed.
+	PlainDeletion = Share{divisor: 32}
 	// AllReservations is the sum of reservations above which nothing is evicted for another one.
 	AllReservations = Share{divisor: 2}
 	// Window is the memory that small requests may reserve together on a full node.

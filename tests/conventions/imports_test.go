@@ -63,6 +63,7 @@ server/command:  server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
+server/internal/keypack: internal/bufpool protocol
 server/engine:   internal/bufpool server/internal/dedup server/command +server/command
 server/persist:  internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
@@ -134,7 +135,7 @@ server/internal/backupsource: server/reserve server/internal/admin server/intern
 server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
