@@ -14,8 +14,8 @@ import (
 // "name:id". It is safe for use by many goroutines, and cheap: make one for
 // each kind of value when the program starts.
 //
-// Of one id there is at most one load at a time in the whole fleet, not only in
-// the process; what it brings is stored only if nobody wrote or invalidated the
+// While the cache is reachable, an id has at most one load at a time across all
+// processes; what it brings is stored only if nobody wrote or invalidated the
 // key, or a tag of it, since it began. So a read never returns what is older
 // than the last invalidation that was acknowledged before it began, unless the
 // policy allows stale values.
@@ -28,6 +28,8 @@ type Cache[T any] struct {
 	policy Policy
 	direct chan struct{} // a place for each load with the cache down
 	under  flights[T]
+
+	uncached flights[T] // direct loads, which must not queue behind a flight that waits for the cache
 }
 
 // Loader brings the value of an id, or an error; ErrNotFound (wrapped or not)
@@ -42,6 +44,8 @@ func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T]
 		k.adopt = own.adopt
 	}
 	k.under.init()
+	k.uncached.init()
+	k.uncached.direct = true
 	if p.Near && c.near == nil {
 		c.opts.misuseLogger().Warn("client: Policy.Near has no effect because the client has no near cache; pass WithNearCache to Dial to create one", "cache", name)
 		k.policy.Near = false
@@ -64,6 +68,10 @@ func (k *Cache[T]) key(id string) string { return k.prefix + id }
 // by Policy.LoadTimeout: a caller that gives up does not cancel it for the
 // others. A panic in it reaches its callers as an error that Is ErrLoaderPanic.
 // ErrNotFound from it is returned, and remembered for Policy.NegativeTTL.
+//
+// If ctx has a deadline, the cache gets a quarter of the remaining time to reply. After that,
+// GetOrLoad loads the value directly, unless Policy.OnDown is Fail. If the late reply is a miss,
+// load runs again in the background to fill the cache.
 func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T, Meta, error) {
 	if k.policy.Near {
 		if v, meta, err, ok := k.fromNear(id); ok {
@@ -97,7 +105,7 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 // tryBrief is tryUnshared where the server is to be asked by briefLease.
 func (k *Cache[T]) tryBrief(ctx context.Context, id string) *atomic.Int32 {
 	l := k.c.link.Load()
-	if l == nil || k.c.health.sick() || k.c.closed.Load() || k.lease() != defaultLease || ctx.Err() != nil {
+	if l == nil || k.c.health.sick() || k.c.closed.Load() || k.lease() != defaultLease || ctx.Err() != nil || k.allowance(ctx) != unlimited {
 		return nil
 	}
 	if n, ok := l.leases.(native); !ok || n.full.Load() {
@@ -126,22 +134,49 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 	if err := ctx.Err(); err != nil {
 		return v, meta, err, false
 	}
-	if k.c.health.sick() {
-		if s, ok := k.under.join(id); ok {
-			return k.wait(ctx, s)
-		}
-		if k.c.health.down() {
-			return k.wait(ctx, k.lead(ctx, id, load, answer{}, errSick))
-		}
+	allowed := k.allowance(ctx)
+	if k.c.health.down(allowed) {
+		return k.loadDirect(ctx, id, load, errSick)
+	}
+	if allowed != unlimited {
+		return k.onceWithin(ctx, allowed, id, load)
 	}
 	var o outcome[T]
-	if asking := k.under.tryUnshared(id); asking != nil {
-		k.consult(ctx, ctx, id, load, &o)
-		asking.Add(-1)
-	} else {
-		k.share(ctx, id, load, &o)
+	k.lookUp(ctx, id, load, &o)
+	return k.result(ctx, id, load, &o)
+}
+
+// onceWithin is separate from once because its outcome escapes to the heap.
+func (k *Cache[T]) onceWithin(ctx context.Context, allowed time.Duration, id string, load Loader[T]) (v T, meta Meta, err error, again bool) {
+	var o outcome[T]
+	err = k.c.within(ctx, allowed, "LEASE", func(ctx context.Context) error {
+		if k.lookUp(ctx, id, load, &o); o.err == nil && o.seat.flight == nil {
+			k.c.health.saw(false) // a late hit also closes the breaker
+		}
+		return nil
+	})
+	if err != nil {
+		return k.afterFailure(ctx, id, load, err)
 	}
 	return k.result(ctx, id, load, &o)
+}
+
+// afterFailure follows Policy.OnDown if err means that the cache is down, and otherwise returns err.
+func (k *Cache[T]) afterFailure(ctx context.Context, id string, load Loader[T], err error) (v T, meta Meta, _ error, again bool) {
+	if k.useless(ctx, err) {
+		return k.loadDirect(ctx, id, load, err)
+	}
+	return v, meta, err, false
+}
+
+// lookUp asks the server for id, alone or together with other callers.
+func (k *Cache[T]) lookUp(ctx context.Context, id string, load Loader[T], o *outcome[T]) {
+	if asking := k.under.tryUnshared(id); asking != nil {
+		k.consult(ctx, ctx, id, load, o)
+		asking.Add(-1)
+	} else {
+		k.share(ctx, id, load, o)
+	}
 }
 
 // result is what an outcome comes to for its caller.
@@ -150,7 +185,7 @@ func (k *Cache[T]) result(ctx context.Context, id string, load Loader[T], o *out
 	case o.err != nil:
 		return v, meta, o.err, false
 	case o.seat.flight != nil:
-		return k.wait(ctx, o.seat)
+		return k.wait(ctx, o.seat, load)
 	}
 	if v, meta, err = k.take(id, &o.a, &o.t); err != nil && errors.Is(err, ErrCodec) {
 		return k.undecodable(ctx, id, load, err)
@@ -199,6 +234,9 @@ func (k *Cache[T]) askAny(ctx context.Context, l *link, id, key string, a *answe
 func (k *Cache[T]) useless(ctx context.Context, err error) bool {
 	if ctx.Err() != nil {
 		return false
+	}
+	if errors.Is(err, errOverdue) || errors.Is(err, errSick) {
+		return true // the breaker already knows
 	}
 	var answer *ServerError
 	down := IsDown(err) || errors.As(err, &answer) && answer.Code == "OOM"
@@ -254,20 +292,21 @@ func decoded[T any](codec Codec[T], key string, value []byte) (v T, err error) {
 // undecodable reads a value that the codec refuses, written by another version
 // of the program or under a key that is gone, as a miss.
 func (k *Cache[T]) undecodable(ctx context.Context, id string, load Loader[T], why error) (v T, meta Meta, err error, again bool) {
-	if err := k.discard(ctx, why, id); err != nil {
-		return v, meta, err, false
+	var o outcome[T]
+	err = k.c.within(ctx, k.allowance(ctx), "LEASE", func(ctx context.Context) error {
+		if err := k.discard(ctx, why, id); err != nil {
+			return err
+		}
+		k.consult(ctx, ctx, id, load, &o)
+		return o.err
+	})
+	switch {
+	case err != nil:
+		return k.afterFailure(ctx, id, load, err)
+	case o.seat.flight != nil:
+		return k.wait(ctx, o.seat, load)
 	}
-	a, _, err := k.ask(ctx, id)
-	if err != nil {
-		return v, meta, errors.Join(why, err), false
-	}
-	switch a.state {
-	case isLoad, isWait, isBypass:
-		return k.wait(ctx, k.lead(ctx, id, load, a, nil))
-	case isRefresh:
-		k.refresh(ctx, id, load, a)
-	}
-	v, meta, err = k.take(id, &a, &ticket{})
+	v, meta, err = k.take(id, &o.a, &ticket{})
 	return v, meta, err, false
 }
 

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 // flights are the loads under way in this process, at most one that may be
 // joined for each id.
 type flights[T any] struct {
+	direct   bool // these flights never use the cache
 	seed     maphash.Seed
 	shards   [flightShards]flightShard[T]
 	unshared [1024]atomic.Int32 // callers that ask alone, by the hash of their id
@@ -56,11 +56,22 @@ type flight[T any] struct {
 	old    []byte     // a value for those who wait no longer; nil: there is none
 	oldAge time.Duration
 
+	remote bool          // it was opened without a lease, so it may wait for another process
+	probe  chan struct{} // the pending result of checkCache, or nil
+
+	loaded   chan struct{} // closed when value, meta and err are set, but the lease is not yet settled
+	loadedAt time.Time
+
 	done    chan struct{} // closed when what follows is set
+	down    error         // see abort
 	value   T
 	meta    Meta
 	err     error
 	vouched bool
+}
+
+func (s *flightShard[T]) newFlight(id string) *flight[T] {
+	return &flight[T]{home: s, id: id, loaded: make(chan struct{}), done: make(chan struct{})}
 }
 
 // seat is one caller's place in a flight.
@@ -81,23 +92,11 @@ func (fs *flights[T]) hash(id string) uint64 { return maphash.String(fs.seed, id
 
 func (fs *flights[T]) home(id string) *flightShard[T] { return &fs.shards[fs.hash(id)%flightShards] }
 
-// join returns a seat in the id's flight; false: there is none.
-func (fs *flights[T]) join(id string) (seat[T], bool) {
-	s := fs.home(id)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f := s.m[id]
-	if f == nil {
-		return seat[T]{}, false
-	}
-	return f.board(), true
-}
-
 // board takes a place in f, or in the one after it; called with the lock held.
 func (f *flight[T]) board() seat[T] {
 	if f.direct {
 		if f.next == nil {
-			f.next = &flight[T]{home: f.home, id: f.id, done: make(chan struct{})}
+			f.next = f.home.newFlight(f.id)
 		}
 		f = f.next
 	}
@@ -115,14 +114,15 @@ func (fs *flights[T]) open(id string, replace bool) (s seat[T], fresh bool) {
 	if f := home.m[id]; f != nil && !replace {
 		return f.board(), false
 	}
-	f := &flight[T]{home: home, id: id, done: make(chan struct{})}
+	f := home.newFlight(id)
+	f.remote = !replace && !fs.direct
 	home.set(id, f)
 	return seat[T]{f, false}, true
 }
 
 // apart makes a flight that nobody can join.
 func (fs *flights[T]) apart(id string) *flight[T] {
-	return &flight[T]{home: fs.home(id), id: id, done: make(chan struct{})}
+	return fs.home(id).newFlight(id)
 }
 
 // begin is called before the loader.
@@ -158,9 +158,7 @@ func (f *flight[T]) beginDirect() {
 func (f *flight[T]) succeed() *flight[T] {
 	f.home.mu.Lock()
 	defer f.home.mu.Unlock()
-	if f.home.m[f.id] == f { // else replaced by one that has a token
-		f.home.set(f.id, f.next)
-	}
+	f.home.set(f.id, f.next)
 	return f.next
 }
 
@@ -187,28 +185,15 @@ func (f *flight[T]) fail(err error) {
 	f.land(none, Meta{Age: -1}, err, true)
 }
 
-// wait returns what the flight brings; again: it is not for this caller, who has
-// to ask anew.
-func (k *Cache[T]) wait(ctx context.Context, s seat[T]) (v T, meta Meta, err error, again bool) {
-	var late <-chan time.Time // where the load may outlast this caller
-	if k.policy.FillTimeout > k.policy.LoadTimeout {
-		timer := time.NewTimer(k.policy.LoadTimeout + lastWord)
-		defer timer.Stop()
-		late = timer.C
-	}
-	select {
-	case <-s.done:
-	case <-ctx.Done():
-		return v, meta, ctx.Err(), false
-	case <-late:
-		old, age := s.outdated()
-		if v, meta, ok := k.decodeOld(s.id, old, age); ok {
-			return v, meta, nil, false
-		}
-		return v, meta, failuref(ErrLoader, errSlow, "cannot load a value for cache %q", k.name), false
-	}
-	if s.late && !s.vouched {
-		return v, meta, nil, true
-	}
-	return s.value, s.meta, s.err, false
+// abort ends a flight because the cache is down. Its callers then follow Policy.OnDown.
+func (f *flight[T]) abort(why error) {
+	f.down = why
+	f.fail(why)
+}
+
+// needsCache reports whether the flight is waiting for the server instead of a local loader.
+func (f *flight[T]) needsCache() bool {
+	f.home.mu.Lock()
+	defer f.home.mu.Unlock()
+	return f.remote && !f.begun
 }

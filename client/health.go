@@ -5,11 +5,54 @@ import (
 	"time"
 )
 
-// health spares Caches the wait for a cache that is down: after some failures in
-// a row it is not asked for a moment, then by one read to see.
+// health holds the circuit breakers of a client. There are two, so that callers with short
+// deadlines cannot take a slow cache away from callers that can wait for it.
 type health struct {
+	failed   breaker      // counts errors; applies to all calls
+	slow     breaker      // counts overdue replies; applies to calls with a time allowance
+	incident atomic.Int64 // Unix ns of the last failure or recovery
+}
+
+// sick reports whether errors have opened the breaker.
+func (h *health) sick() bool { return h.failed.until.Load() != 0 }
+
+// down reports whether a call with the given allowance should skip the cache.
+func (h *health) down(allowed time.Duration) bool {
+	if h.sick() {
+		return h.failed.rejects()
+	}
+	return allowed != unlimited && h.slow.rejects()
+}
+
+// saw records the outcome of a request.
+func (h *health) saw(down bool) {
+	switch {
+	case down:
+		h.failed.fail()
+	case h.failed.failures.Load() == 0 && h.slow.failures.Load() == 0:
+		return
+	default:
+		h.failed.reset()
+		h.slow.reset()
+	}
+	h.incident.Store(time.Now().UnixNano())
+}
+
+// sawOverdue records a request that outlasted its caller's allowance.
+func (h *health) sawOverdue() {
+	h.slow.fail()
+	h.incident.Store(time.Now().UnixNano())
+}
+
+// troubledWithin reports whether the cache failed or recovered during the last d.
+func (h *health) troubledWithin(d time.Duration) bool {
+	return time.Now().UnixNano()-h.incident.Load() < int64(d)
+}
+
+// breaker opens after sickAfter consecutive failures. It then admits one call per sickFor.
+type breaker struct {
 	failures atomic.Int32
-	until    atomic.Int64 // unix ns; until then nobody asks
+	until    atomic.Int64 // Unix ns at which the next call is admitted; 0 while closed
 }
 
 const (
@@ -17,27 +60,22 @@ const (
 	sickFor   = 200 * time.Millisecond
 )
 
-// sick reports that the cache is not asked by all now.
-func (h *health) sick() bool { return h.until.Load() != 0 }
-
-// down reports that the cache is not to be asked now.
-func (h *health) down() bool {
-	until := h.until.Load()
+func (b *breaker) rejects() bool {
+	until := b.until.Load()
 	if until == 0 {
 		return false
 	}
 	now := time.Now().UnixNano()
-	// One caller after the pause looks, the others go on without.
-	return now < until || !h.until.CompareAndSwap(until, now+int64(sickFor))
+	return now < until || !b.until.CompareAndSwap(until, now+int64(sickFor))
 }
 
-// saw notes how asking went.
-func (h *health) saw(down bool) {
-	switch {
-	case !down && h.failures.Load() != 0:
-		h.failures.Store(0)
-		h.until.Store(0)
-	case down && h.failures.Add(1) >= sickAfter:
-		h.until.Store(time.Now().Add(sickFor).UnixNano())
+func (b *breaker) fail() {
+	if b.failures.Add(1) >= sickAfter {
+		b.until.Store(time.Now().Add(sickFor).UnixNano())
 	}
+}
+
+func (b *breaker) reset() {
+	b.failures.Store(0)
+	b.until.Store(0)
 }

@@ -22,21 +22,21 @@ func (e *PanicError) Error() string { return fmt.Sprintf("%v: %v", ErrLoaderPani
 // Is reports ErrLoaderPanic and ErrLoader.
 func (e *PanicError) Is(target error) bool { return target == ErrLoaderPanic || target == ErrLoader }
 
-// lead opens a flight for what a says, or with the cache down for the reason
-// given, and flies it in the background. Who has no token joins one that is there.
+// lead opens a flight for the answer a, and runs it in the background. A caller without a token
+// joins an existing flight. If down is not nil, the flight is already aborted.
 func (k *Cache[T]) lead(ctx context.Context, id string, load Loader[T], a answer, down error) seat[T] {
-	s, fresh := k.under.open(id, down == nil && a.state == isLoad)
-	k.under.resolve(id, s) // before it begins
-	if !fresh {
+	if down != nil {
+		s := seat[T]{flight: k.under.apart(id)}
+		s.abort(down)
+		k.under.resolve(id, s)
 		return s
 	}
-	k.background(s.flight, func() {
-		if down != nil {
-			k.loadDirect(ctx, s.flight, load, down)
-			return
-		}
-		k.fly(ctx, s.flight, load, a)
-	})
+	k.c.health.saw(false)
+	s, fresh := k.under.open(id, a.state == isLoad)
+	k.under.resolve(id, s) // before it begins
+	if fresh {
+		k.background(s.flight, func() { k.fly(ctx, s.flight, load, a) })
+	}
 	return s
 }
 
@@ -70,7 +70,7 @@ func (k *Cache[T]) fly(ctx context.Context, f *flight[T], load Loader[T], a answ
 		case isWait:
 			var err error
 			if a, err = k.await(ctx, f.id); err != nil {
-				k.fallBack(ctx, f, load, err)
+				k.fallBack(f, err)
 				return
 			}
 		default:
@@ -82,7 +82,7 @@ func (k *Cache[T]) fly(ctx context.Context, f *flight[T], load Loader[T], a answ
 			closed = true
 			var err error
 			if a, _, err = k.ask(k.detached(ctx), f.id); err != nil {
-				k.fallBack(ctx, f, load, err)
+				k.fallBack(f, err)
 				return
 			}
 		}
@@ -97,18 +97,20 @@ func (k *Cache[T]) deliver(ctx context.Context, f *flight[T], load Loader[T], a 
 	}
 	v, meta, err := k.take(f.id, &a, &ticket{})
 	if errors.Is(err, ErrCodec) {
-		if err = k.discard(k.detached(ctx), err, f.id); err == nil {
-			return false
+		if err = k.discard(k.detached(ctx), err, f.id); err != nil {
+			k.fallBack(f, err)
+			return true
 		}
+		return false
 	}
 	f.land(v, meta, err, true)
 	return true
 }
 
 // fallBack lands when the cache failed in the middle.
-func (k *Cache[T]) fallBack(ctx context.Context, f *flight[T], load Loader[T], err error) {
+func (k *Cache[T]) fallBack(f *flight[T], err error) {
 	if k.useless(k.c.life, err) {
-		k.loadDirect(ctx, f, load, err)
+		f.abort(err)
 		return
 	}
 	f.fail(err)
@@ -153,42 +155,51 @@ func (k *Cache[T]) loadLeased(ctx context.Context, f *flight[T], load Loader[T],
 	took := time.Since(began)
 	stop()
 	f.close()
-	k.settle(ctx, f, a, got, took, err)
+	k.offer(ctx, f, a, got, took, err)()
 }
 
-// settle tells the server how the load went, and lands. Nobody can join f by now.
-func (k *Cache[T]) settle(ctx context.Context, f *flight[T], a answer, got Loaded[T], took time.Duration, err error) {
-	meta := Meta{Source: FromLoad}
+// offer publishes the result of a load to callers that cannot wait for the server. The returned
+// function fills or releases the lease, and lands f. The flight must be closed.
+func (k *Cache[T]) offer(ctx context.Context, f *flight[T], a answer, got Loaded[T], took time.Duration, err error) (settle func()) {
+	var stored *fill
+	if err == nil && !expired(k.policy.ttl(got.TTL)) {
+		stored, f.err = k.fill(f.id, got, took)
+	}
 	switch {
-	case err == nil && expired(k.policy.ttl(got.TTL)):
-		k.giveUp(ctx, f.id, a.token)
-		f.land(got.Value, meta, nil, false)
+	case f.err != nil:
+		f.meta, f.vouched = Meta{Age: -1}, true
 	case err == nil:
-		fill, codecErr := k.fill(f.id, got, took)
-		if codecErr != nil {
-			k.giveUp(ctx, f.id, a.token)
-			f.fail(codecErr)
-			return
-		}
-		f.land(got.Value, meta, nil, k.tryFill(ctx, f.id, a.token, fill))
+		f.value, f.meta = got.Value, Meta{Source: FromLoad}
 	case errors.Is(err, ErrNotFound):
-		var none T
-		f.land(none, meta, err, k.fillNegative(ctx, f.id, a.token))
+		f.meta, f.err = Meta{Source: FromLoad}, err
+		if k.policy.NegativeTTL > 0 {
+			stored = &fill{negative: true, ttl: k.policy.NegativeTTL, jitter: k.policy.Jitter}
+		}
 	default:
-		k.giveUp(ctx, f.id, a.token)
-		k.landFailed(f, a, err)
+		f.value, f.meta, f.err = k.oldOrError(f.id, a, err)
+		f.vouched = true
+	}
+	f.loadedAt = time.Now()
+	close(f.loaded)
+	return func() {
+		if stored != nil {
+			f.vouched = k.tryFill(ctx, f.id, a.token, stored)
+		} else {
+			k.giveUp(ctx, f.id, a.token)
+		}
+		close(f.done)
 	}
 }
 
-// landFailed gives an old value, where the policy kept one, else the error.
-func (k *Cache[T]) landFailed(f *flight[T], a answer, err error) {
+// oldOrError returns the old value if the policy kept one, and otherwise the loader's error.
+func (k *Cache[T]) oldOrError(id string, a answer, err error) (T, Meta, error) {
 	if a.state != isRefresh {
-		if v, meta, ok := k.decodeOld(f.id, a.value, a.age); ok {
-			f.land(v, meta, nil, true)
-			return
+		if v, meta, ok := k.decodeOld(id, a.value, a.age); ok {
+			return v, meta, nil
 		}
 	}
-	f.fail(err)
+	var none T
+	return none, Meta{Age: -1}, err
 }
 
 // decodeOld reads an old value that is given in place of one that does not come; false: there is
@@ -213,19 +224,12 @@ func (k *Cache[T]) tryFill(ctx context.Context, id string, t token, f *fill) boo
 	switch {
 	case err != nil:
 		k.c.opts.logger.WarnContext(ctx, "client: failed to cache a loaded value", "cache", k.name, "err", err)
+		k.release(ctx, id, t)
 	case !ok:
 		k.c.stats.refused.add(1)
 	}
 	k.forget(id)
 	return err == nil && ok
-}
-
-func (k *Cache[T]) fillNegative(ctx context.Context, id string, t token) bool {
-	if k.policy.NegativeTTL <= 0 {
-		k.giveUp(ctx, id, t)
-		return false
-	}
-	return k.tryFill(ctx, id, t, &fill{negative: true, ttl: k.policy.NegativeTTL, jitter: k.policy.Jitter})
 }
 
 // retryAfter is for how long an old value is served to all after a load failed.
@@ -238,9 +242,28 @@ func (k *Cache[T]) giveUp(ctx context.Context, id string, t token) {
 	if err == nil {
 		err = l.leases.giveUp(ctx, k.key(id), t, retryAfter)
 	}
-	if err != nil { // it ends by itself, a little later
-		k.c.opts.logger.WarnContext(ctx, "client: failed to release a key's lease (the lock for loading it); other clients cannot load the key until the lease expires", "cache", k.name, "err", err)
+	if err != nil {
+		k.release(ctx, id, t)
 	}
+}
+
+// release returns an unused lease in the background. It retries for as long as the lease can last,
+// because every other reader of the key is waiting for it.
+func (k *Cache[T]) release(ctx context.Context, id string, t token) {
+	k.c.work(func() {
+		ctx, cancel := context.WithTimeout(k.detached(ctx), k.policy.LockTTL)
+		defer cancel()
+		for pause := 50 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+			err := k.c.link.Load().leases.giveUp(ctx, k.key(id), t, time.Millisecond)
+			if err == nil {
+				return
+			}
+			if !IsDown(err) || !sleep(ctx, pause) {
+				k.c.opts.logger.WarnContext(ctx, "client: failed to release a key's lease (the lock for loading it); other clients cannot load the key until the lease expires", "cache", k.name, "err", err)
+				return
+			}
+		}
+	})
 }
 
 // lease is for how long the right to load is asked for. It is LockTTL, unless answers
@@ -272,8 +295,17 @@ func (k *Cache[T]) loadUnfilled(ctx context.Context, f *flight[T], load Loader[T
 	f.land(got.Value, Meta{Source: FromLoad}, err, false)
 }
 
-// loadDirect loads with the cache down, when it is its turn.
-func (k *Cache[T]) loadDirect(ctx context.Context, f *flight[T], load Loader[T], why error) {
+// loadDirect follows Policy.OnDown. Concurrent callers share the loads of an id.
+func (k *Cache[T]) loadDirect(ctx context.Context, id string, load Loader[T], why error) (v T, meta Meta, err error, again bool) {
+	s, fresh := k.uncached.open(id, false)
+	if fresh {
+		k.background(s.flight, func() { k.flyDirect(ctx, s.flight, load, why) })
+	}
+	return k.wait(ctx, s, load)
+}
+
+// flyDirect runs a direct load, and starts the next one if more callers arrived meanwhile.
+func (k *Cache[T]) flyDirect(ctx context.Context, f *flight[T], load Loader[T], why error) {
 	p, err := k.turn(why)
 	if err != nil {
 		f.fail(err)
@@ -286,22 +318,8 @@ func (k *Cache[T]) loadDirect(ctx context.Context, f *flight[T], load Loader[T],
 	next := f.succeed()
 	f.land(got.Value, Meta{Source: FromDirect}, err, false)
 	if next != nil {
-		k.background(next, func() { k.follow(ctx, next, load) })
+		k.background(next, func() { k.flyDirect(ctx, next, load, why) })
 	}
-}
-
-// follow flies the flight of those who came while a direct load was under way.
-func (k *Cache[T]) follow(ctx context.Context, f *flight[T], load Loader[T]) {
-	if k.c.health.down() {
-		k.loadDirect(ctx, f, load, errSick)
-		return
-	}
-	a, _, err := k.ask(k.detached(ctx), f.id)
-	if err != nil {
-		k.fallBack(ctx, f, load, err)
-		return
-	}
-	k.fly(ctx, f, load, a)
 }
 
 // place is one among the direct loads. It is free again when the load and all loaders

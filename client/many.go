@@ -25,7 +25,7 @@ func (k *Cache[T]) GetOrLoadMany(ctx context.Context, ids []string, load ManyLoa
 	if err := ctx.Err(); err != nil {
 		return out, err
 	}
-	answers, tickets, err := k.askMany(ctx, ids)
+	answers, tickets, err := k.askManyInTime(ctx, ids)
 	if err != nil {
 		if !k.useless(ctx, err) {
 			return out, err
@@ -63,7 +63,11 @@ func (k *Cache[T]) GetOrLoadMany(ctx context.Context, ids []string, load ManyLoa
 
 // replaceMany reads values that the codec refuses as misses; see undecodable.
 func (k *Cache[T]) replaceMany(ctx context.Context, out map[string]T, ids []string, load ManyLoader[T], why error) error {
-	if err := k.discard(ctx, why, ids...); err != nil {
+	err := k.c.within(ctx, k.allowance(ctx), "INVALIDATE", func(ctx context.Context) error { return k.discard(ctx, why, ids...) })
+	if err != nil {
+		if k.useless(ctx, err) {
+			return k.loadMany(ctx, out, ids, nil, load, err)
+		}
 		return err
 	}
 	anew, err := k.GetOrLoadMany(ctx, ids, load)
@@ -101,13 +105,41 @@ func (k *Cache[T]) nearMany(ids []string, out map[string]T) []string {
 	return rest
 }
 
+// askManyInTime is askMany within the caller's allowance. If it fails, it releases the leases
+// that arrive late or with a partial result.
+func (k *Cache[T]) askManyInTime(ctx context.Context, ids []string) ([]answer, []ticket, error) {
+	allowed := k.allowance(ctx)
+	if k.c.health.down(allowed) {
+		return nil, nil, &Error{"MLEASE", ErrUnavailable, errSick}
+	}
+	var answers []answer
+	var tickets []ticket
+	replied := make(chan struct{})
+	err := k.c.within(ctx, allowed, "MLEASE", func(ctx context.Context) (err error) {
+		defer close(replied)
+		if answers, tickets, err = k.askMany(ctx, ids); err == nil {
+			k.c.health.saw(false)
+		}
+		return err
+	})
+	if err == nil {
+		return answers, tickets, nil
+	}
+	k.c.work(func() {
+		<-replied
+		for i, a := range answers {
+			if a.state == isLoad || a.state == isRefresh {
+				k.release(ctx, ids[i], a.token)
+			}
+		}
+	})
+	return nil, nil, err
+}
+
 // askMany reads several keys. With a near cache they go one by one, side by
 // side, since each is to be tracked.
 func (k *Cache[T]) askMany(ctx context.Context, ids []string) ([]answer, []ticket, error) {
 	tickets := make([]ticket, len(ids))
-	if k.c.health.down() {
-		return nil, nil, &Error{"MLEASE", ErrUnavailable, errSick}
-	}
 	l, err := k.c.up(ctx, &request{name: "MLEASE"})
 	if err != nil {
 		return nil, nil, err
@@ -203,7 +235,7 @@ func (k *Cache[T]) loadMany(ctx context.Context, out map[string]T, ids []string,
 	}
 	var failed error
 	for i, f := range batch {
-		v, _, err, _ := k.wait(ctx, seat[T]{f, false})
+		v, _, err, _ := k.wait(ctx, seat[T]{f, false}, one(load, ids[i]))
 		switch {
 		case err == nil:
 			out[ids[i]] = v
@@ -246,8 +278,14 @@ func (k *Cache[T]) flyMany(ctx context.Context, batch []*flight[T], leases []ans
 	})
 	took := time.Since(began)
 	stop()
-	k.side(len(batch), func(i int) error {
-		k.landOne(ctx, batch[i], leases, i, got, took, err)
+	var unsettled []func()
+	for i, f := range batch {
+		if settle := k.landOne(ctx, f, leases, i, got, took, err); settle != nil {
+			unsettled = append(unsettled, settle)
+		}
+	}
+	k.side(len(unsettled), func(i int) error {
+		unsettled[i]()
 		return nil
 	})
 }
@@ -267,7 +305,8 @@ func (k *Cache[T]) keepMany(ctx context.Context, ids []string, leases []answer) 
 	return k.keepLeases(ctx, held, tokens)
 }
 
-func (k *Cache[T]) landOne(ctx context.Context, f *flight[T], leases []answer, i int, got map[string]Loaded[T], took time.Duration, err error) {
+// landOne lands a flight that has no lease. For a flight with a lease, it returns the result of offer.
+func (k *Cache[T]) landOne(ctx context.Context, f *flight[T], leases []answer, i int, got map[string]Loaded[T], took time.Duration, err error) (settle func()) {
 	f.close()
 	one, ok := got[f.id]
 	if err == nil && !ok {
@@ -279,6 +318,7 @@ func (k *Cache[T]) landOne(ctx context.Context, f *flight[T], leases []answer, i
 	case leases[i].state == isBypass:
 		f.land(one.Value, Meta{Source: FromLoad}, err, false)
 	default:
-		k.settle(ctx, f, leases[i], one, took, err)
+		return k.offer(ctx, f, leases[i], one, took, err)
 	}
+	return nil
 }

@@ -42,7 +42,8 @@ type Policy struct {
 	// share what a value points to and must not change it. If the client has no near
 	// cache, NewCache logs a warning and Near has no effect.
 	Near bool
-	// OnDown says what GetOrLoad does when the cache cannot be reached.
+	// OnDown says what GetOrLoad does when the cache cannot be reached, or does not reply
+	// within a quarter of the caller's remaining time.
 	OnDown OnDown
 }
 
@@ -56,7 +57,7 @@ type OnDown struct {
 // their turn as long as a load may take, then get ErrOverloaded.
 func LoadDirect(limit int) OnDown { return OnDown{max(limit, 1)} }
 
-// Fail has callers get the cache's error.
+// Fail has callers get the cache's error. The cache may use their whole deadline.
 func Fail() OnDown { return OnDown{-1} }
 
 const (

@@ -202,7 +202,10 @@ func (s *Sessions[T]) get(ctx context.Context, k *sessionKeys) (found Session[T]
 
 // renew has the session last for TTL from now. If that fails it is as long as it was.
 func (s *Sessions[T]) renew(ctx context.Context, k *sessionKeys) {
-	err := renewSession.run(ctx, s.c, []string{k.key}, []string{ms(s.policy.TTL), ms(s.policy.MaxAge)}, repeat)
+	keys := []string{k.key}
+	err := s.c.within(ctx, s.c.allowance(ctx), "EVALSHA", func(ctx context.Context) error {
+		return renewSession.run(ctx, s.c, keys, []string{ms(s.policy.TTL), ms(s.policy.MaxAge)}, repeat)
+	})
 	if err != nil {
 		s.c.opts.logger.WarnContext(ctx, "client: failed to renew a session", "sessions", s.name, "err", err)
 	}

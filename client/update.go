@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
 )
 
 // Update changes what a value is made from: it runs commit, which writes to the
@@ -17,21 +19,28 @@ import (
 // surely hear of it, the error Is ErrInvalidate: call Invalidate again, or leave
 // it to an outbox; a hold that was set ends by itself.
 //
-// Update may return later than ctx ends: what was begun is invalidated all the same,
-// which takes up to the client's command timeout when the server does not answer.
+// If ctx has a deadline, Update waits at most a quarter of the remaining time for the hold, and
+// as long again for the invalidation. It skips the hold while the cache is known to be down.
+// The invalidation is always attempted, so Update may return after ctx ends. An overdue
+// invalidation continues in the background for up to the command timeout.
 func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Context) error, tags ...string) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if l, up := k.c.up(ctx, &request{name: "LEASEHOLD"}); up == nil {
-		if err := l.leases.hold(ctx, k.key(id), k.policy.HoldTTL); err != nil {
-			// The database is the truth: a cache that is down does not stop writes.
-			k.c.opts.logger.WarnContext(ctx, "client: cannot lock a cache key before a database update; updating the database anyway", "cache", k.name, "err", err)
-		}
+	allowed := k.c.allowance(ctx)
+	unheld := errSick
+	if !k.c.health.down(allowed) {
+		unheld = k.hold(ctx, allowed, id)
+	}
+	if unheld != nil { // a cache that is down does not stop writes
+		k.c.opts.logger.WarnContext(ctx, "client: cannot lock a cache key before a database update; updating the database anyway", "cache", k.name, "err", unheld)
+	}
+	if unheld == errSick {
+		allowed = min(allowed, sickFor)
 	}
 	k.forget(id)
 	defer func() { // a panic in commit may come after the database's
-		switch e := k.settleUpdate(ctx, id, tags); {
+		switch e := k.settleUpdate(ctx, max(allowed, minOverdue), id, tags); {
 		case e == nil:
 		case err == nil:
 			err = failuref(ErrInvalidate, e, "the database update committed, but cache %q may serve the old value until you invalidate it", k.name)
@@ -42,15 +51,35 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	return commit(ctx)
 }
 
-// settleUpdate invalidates though the caller may have given up meanwhile.
-func (k *Cache[T]) settleUpdate(ctx context.Context, id string, tags []string) error {
-	ctx, cancel := context.WithTimeout(k.detached(ctx), k.c.opts.timeout)
+// hold blocks fills of id. An overdue hold is not retried, because it could arrive after the invalidation.
+func (k *Cache[T]) hold(ctx context.Context, allowed time.Duration, id string) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err := k.Invalidate(ctx, id)
-	if len(tags) > 0 {
-		err = errors.Join(err, k.c.InvalidateTags(ctx, tags...))
+	l, err := k.c.up(ctx, &request{name: "LEASEHOLD"})
+	if err != nil {
+		return err
+	}
+	err = k.c.within(ctx, allowed, "LEASEHOLD", func(context.Context) error {
+		return l.leases.hold(ctx, k.key(id), k.policy.HoldTTL)
+	})
+	if IsDown(err) && !errors.Is(err, errOverdue) && ctx.Err() == nil {
+		k.c.health.saw(true)
 	}
 	return err
+}
+
+// settleUpdate invalidates though the caller may have given up meanwhile.
+func (k *Cache[T]) settleUpdate(ctx context.Context, allowed time.Duration, id string, tags []string) error {
+	tags = slices.Clone(tags) // the request may outlive the call
+	return k.c.within(k.detached(ctx), allowed, "INVALIDATE", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, k.c.opts.timeout)
+		defer cancel()
+		err := errors.Join(k.Invalidate(ctx, id), k.c.InvalidateTags(ctx, tags...))
+		if err == nil {
+			k.c.health.saw(false)
+		}
+		return err
+	})
 }
 
 // Invalidate drops values and has loads of them under way refused. After an
