@@ -73,6 +73,10 @@ func (a *applier) advance(to uint64) {
 	}
 }
 
+// announcedEntry is the size from which lease holders learn of an entry's commit immediately. Until they do, they
+// forward the reads of its keys, and one such reply costs more than the announcement.
+const announcedEntry = 256 << 10
+
 func (a *applier) apply(e *raft.Log) {
 	g := a.group
 	if g.broken.Load() || g.witness.Load() {
@@ -93,7 +97,9 @@ func (a *applier) apply(e *raft.Log) {
 	switch {
 	case e.Type != raft.LogCommand:
 	case len(e.Extensions) == 0:
-		g.proposals.applied(e.Data)
+		if g.proposals.applied(e.Data); len(e.Data) >= announcedEntry && g.HasReadLeases() {
+			g.Announce()
+		}
 	case e.Extensions[0] == opener:
 		g.leadership.termOpened(e.Term)
 	}

@@ -54,6 +54,21 @@ func TestWritesReachALeaseHolderBeforeTheyAreApplied(t *testing.T) {
 	})
 }
 
+func TestLeaseHolderAppliesALargeEntryPromptly(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, _, holder, _ := l.leased()
+		for i := range 3 {
+			grant(lead, holder)
+			if _, err := lead.do(op{Kind: "set", Key: strings.Repeat("k", 256<<10)}); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(5 * time.Millisecond); holder.Applied() != lead.Applied() {
+				t.Fatalf("write %d: the holder has applied %d of %d entries", i, holder.Applied(), lead.Applied())
+			}
+		}
+	})
+}
+
 func TestASilentHolderDelaysWritesOnce(t *testing.T) {
 	t.Run("lazy follower", func(t *testing.T) {
 		bubble(t, func(t *testing.T, l *lab) {
