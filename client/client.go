@@ -30,22 +30,14 @@ type Client struct {
 	health health
 	recent recent
 
-	pending atomic.Int32 // calls that wait for an answer
+	handshakes handshakes
+	pending    atomic.Int32 // calls that wait for an answer
 
 	closed  atomic.Bool
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 	mu      sync.Mutex // guards that no worker starts once Close waits for them
 	workers sync.WaitGroup
-}
-
-// link is the transport once a server has been reached.
-type link struct {
-	rueidis.Client
-	cluster bool // requests are routed by slot
-	leases  leaser
-	readers readers
-	offset  atomic.Int64 // the server's clock less ours, in milliseconds
 }
 
 // Dial makes a Client for a URL in one of these forms:
@@ -66,7 +58,9 @@ func Dial(ctx context.Context, url string, opts ...Option) (*Client, error) {
 	c := &Client{opts: defaults(), target: t}
 	c.opts.db = t.db
 	for _, set := range slices.Concat(t.options, opts) {
-		set(&c.opts)
+		if set != nil {
+			set(&c.opts)
+		}
 	}
 	if t.tls && c.opts.tls == nil {
 		c.opts.tls = t.tlsConfig()
@@ -201,9 +195,15 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 		return nil, err
 	}
 	l := &link{Client: rc, cluster: rc.Mode() == rueidis.ClientModeCluster}
-	if l.leases, err = c.probe(ctx, l); err != nil {
+	if l.leases, err = c.probe(ctx, l); err == nil {
+		err = c.startRouter(ctx, l)
+	}
+	if err != nil {
 		rc.Close()
 		return nil, err
+	}
+	if l.router.Load() != nil {
+		c.work(rc.Close)
 	}
 	return l, nil
 }
@@ -379,6 +379,10 @@ func (c *Client) dialer(first *opening, rotate bool) func(context.Context, strin
 }
 
 func (c *Client) dialOne(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
+	return c.handshakes.track(func() (net.Conn, error) { return c.dialConn(ctx, first, addr, d, t) })
+}
+
+func (c *Client) dialConn(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.dialTimeout)
 	defer cancel()
 	dial := d.DialContext
@@ -432,6 +436,7 @@ func (c *Client) Close() error {
 	}
 	c.workers.Wait()
 	if l := c.link.Load(); l != nil {
+		l.Close() // a worker may have connected or started a router meanwhile
 		l.readers.close()
 	}
 	return nil
@@ -440,11 +445,15 @@ func (c *Client) Close() error {
 // timeEvery is how often the offset to the server's clock is measured anew.
 const timeEvery = 30 * time.Second
 
-// keepTime follows the server's clock.
+// keepTime follows the server's clock, and starts the router once a cluster's upgrade allows it.
 func (c *Client) keepTime() {
 	for sleep(c.life, timeEvery) {
 		ctx, cancel := context.WithTimeout(c.life, c.opts.timeout)
-		c.measureTime(ctx, c.link.Load())
+		l := c.link.Load()
+		c.measureTime(ctx, l)
+		if _, cached := l.leases.(native); cached {
+			_ = c.startRouter(ctx, l) // the next round retries
+		}
 		cancel()
 	}
 }

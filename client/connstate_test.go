@@ -163,6 +163,7 @@ func pipelinesRouteKeylessCommands(t *testing.T, cl *cachetest.Cluster) {
 	for script, want := range map[string]string{
 		"MULTI;SET {p}a 1;SET {p}b 2;EXEC": `[OK QUEUED QUEUED ["OK" "OK"]]`,
 		"PING;SET pa 1;SET pb 2;SELECT 0":  `[PONG OK OK OK]`,
+		"MULTI;SET pa 1;SET pb 2;EXEC":     `[OK QUEUED QUEUED ["OK" "OK"]]`,
 	} {
 		var results []client.Result
 		surely(t, func() (err error) {
@@ -171,6 +172,4 @@ func pipelinesRouteKeylessCommands(t *testing.T, cl *cachetest.Cluster) {
 		})
 		equal(t, script, fmt.Sprint(results), want)
 	}
-	_, err := execScript(ctx, c, "MULTI;SET pa 1;SET pb 2;EXEC")
-	wantRefusal(t, "a transaction across slots", err, "hash tag")
 }

@@ -94,7 +94,7 @@ func lifetime(ttl time.Duration) []string {
 func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
 
 // Del deletes keys and returns how many there were. In a cluster the keys are
-// split by slot, one request a slot side by side: the whole is not atomic, and
+// split by node or slot, and sent concurrently: the whole is not atomic, and
 // after an error some may be deleted.
 func (c *Client) Del(ctx context.Context, keys ...string) (int64, error) {
 	if len(keys) == 0 {
@@ -114,7 +114,7 @@ func (c *Client) Del(ctx context.Context, keys ...string) (int64, error) {
 }
 
 // MGet returns what is stored at those of keys that hold strings. In a cluster
-// the keys are split by slot, and each node gets its part in one round trip.
+// the keys are split, and each node gets its part in one round trip.
 func (c *Client) MGet(ctx context.Context, keys ...string) (map[string][]byte, error) {
 	return c.mget(ctx, keys, true)
 }
@@ -144,7 +144,7 @@ func (c *Client) mget(ctx context.Context, keys []string, mayLag bool) (map[stri
 }
 
 // MSet stores values, for ttl, or for good when ttl is 0. In a cluster it is
-// split by slot and not atomic as a whole. Before Redis 8.4 and Valkey 9.1 each key is set for
+// split by node or slot and not atomic as a whole. Before Redis 8.4 and Valkey 9.1 each key is set for
 // itself if there is a ttl. A negative ttl removes the keys, as in Set.
 func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Duration) error {
 	if len(values) == 0 {
@@ -200,15 +200,24 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 	return true, err
 }
 
-// bySlot groups keys so that each group may stand in one command.
+// bySlot groups keys so that each group may stand in one command: by leader for cached, and by slot for Redis Cluster.
 func (c *Client) bySlot(keys []string) [][]string {
-	if l := c.link.Load(); l == nil || !l.cluster {
+	l := c.link.Load()
+	if l == nil || !l.cluster {
 		return [][]string{keys}
 	}
-	at := map[uint16]int{}
-	var groups [][]string
+	if r := l.router.Load(); r != nil {
+		t := r.table.Load()
+		return groupBy(keys, func(key string) *member { return t.replicasOf(key)[0] })
+	}
+	return groupBy(keys, Slot)
+}
+
+// groupBy divides keys by their result of group, and keeps their order.
+func groupBy[K any, G comparable](keys []K, group func(K) G) (groups [][]K) {
+	at := map[G]int{}
 	for _, k := range keys {
-		s := Slot(k)
+		s := group(k)
 		i, known := at[s]
 		if !known {
 			i = len(groups)

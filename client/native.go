@@ -82,12 +82,12 @@ const brief = "BRIEF"
 
 // briefLease asks for a lease of the default length.
 func briefLease(key string) *request {
-	return &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat}
+	return &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat, lookup: true}
 }
 
 func leaseOf(key string, lease time.Duration, more ...string) *request {
 	args := append([]string{key, "FOR", ms(lease)}, more...)
-	return &request{name: "LEASE", args: args, keys: 1, kind: repeat}
+	return &request{name: "LEASE", args: args, keys: 1, kind: repeat, lookup: true}
 }
 
 func (n native) lease(ctx context.Context, q *request) (answer, error) {
@@ -100,11 +100,12 @@ func (n native) lease(ctx context.Context, q *request) (answer, error) {
 
 // peek is a plain read: a fresh value is an ordinary string.
 func (n native) peek(ctx context.Context, key string) (answer, error) {
-	b, err := n.c.get(ctx, key, false)
+	m, err := n.c.call(ctx, &request{name: "GET", route: alone, key: key, keys: 1, kind: read, lookup: true})
 	if err != nil {
 		return answer{state: isLoad, age: -1}, ignore(err, ErrNotFound)
 	}
-	return answer{state: isHit, value: b, left: -1, age: -1}, nil
+	b, err := Value{m}.Bytes()
+	return answer{state: isHit, value: b, left: -1, age: -1}, err
 }
 
 func (n native) near(ctx context.Context, key string, lease, _ time.Duration) (answer, error) {

@@ -141,10 +141,9 @@ type Routing uint8
 
 // Who finds a key's node.
 const (
-	// Auto asks the first server. In a cluster requests go by slots to the nodes that
-	// CLUSTER SLOTS names (cached's cluster ports, whichever port the URL has), so that
-	// each is one hop; unless none of those can be reached from here, but for those of
-	// the URL: then, and where there is no cluster, it is Single.
+	// Auto asks the first server. In a cluster, requests go directly to the nodes that
+	// CLUSTER SLOTS names. A cached cluster still accepts any keys in one command. If no
+	// node is reachable at its own address, or there is no cluster, Auto is Single.
 	Auto Routing = iota
 	// Single sends everything to one address of the list, and to the next when it
 	// fails: right for cached's any-key port behind a balancer.

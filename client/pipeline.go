@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/redis/rueidis"
 )
@@ -56,13 +57,14 @@ func (r Result) String() string {
 	return r.Value.String()
 }
 
-// Exec sends the commands, in a cluster each to its node, side by side, and
-// returns their answers in order, the pipeline being empty again. One node's
-// commands run in order, but other clients' may run between them; see Tx. The
-// error is the first of the results', so that it need not be looked for.
+// Exec sends the commands, returns their replies in order, and empties the pipeline. Other
+// clients' commands may run between them; see Tx. The error is the first of the results'.
+//
+// In a cached cluster, a pipeline that writes goes to one node, which orders its commands
+// as for any client. In a Redis Cluster, only the commands for the same node run in order.
 //
 // A pipeline may change the state of its connection only if it also restores it, as a
-// complete block from MULTI to EXEC does. If the client routes by slot, all keys of such
+// complete block from MULTI to EXEC does. In a Redis Cluster, all keys of such
 // a pipeline must be in one slot. Otherwise Exec sends nothing and returns an error.
 func (p *Pipeline) Exec(ctx context.Context) ([]Result, error) {
 	qs, err := p.qs, p.err
@@ -74,8 +76,9 @@ func (p *Pipeline) Exec(ctx context.Context) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	writes := slices.ContainsFunc(qs, func(q *request) bool { return q.kind != read })
 	for _, q := range qs {
-		q.bound = stateful
+		q.bound, q.ordered = stateful, writes
 	}
 	results := p.c.batch(ctx, qs)
 	for _, r := range results {
@@ -122,7 +125,7 @@ func (c *Client) sendBatch(ctx context.Context, qs []*request) []Result {
 		}
 	}
 	for attempt := 1; len(open) > 0; attempt++ {
-		again := c.attempt(ctx, qs, open, results, attempt)
+		again, replaced := c.attempt(ctx, qs, open, results, attempt)
 		if len(again) == 0 {
 			break
 		}
@@ -131,7 +134,7 @@ func (c *Client) sendBatch(ctx context.Context, qs []*request) []Result {
 			break
 		}
 		first := verdict{results[again[0]].err, true}
-		if !c.retry(ctx, first, attempt) {
+		if !c.reroute(replaced, first, attempt) && !c.retry(ctx, first, attempt) {
 			break
 		}
 		open = again
@@ -140,14 +143,12 @@ func (c *Client) sendBatch(ctx context.Context, qs []*request) []Result {
 }
 
 // attempt sends the open ones of qs and returns those that may be tried again.
-func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results []Result, attempt int) (again []int) {
-	if len(open) == 0 {
-		return nil
-	}
+// replaced reports that a node failed and that another one can take its requests.
+func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results []Result, attempt int) (again []int, replaced bool) {
 	l, err := c.up(ctx, qs[open[0]])
 	var home string
 	var spread bool
-	if err == nil && l.cluster {
+	if err == nil && l.redirects() {
 		if home, spread = spreadOverSlots(qs, open); spread && qs[0].bound {
 			err = fmt.Errorf("client: the pipeline was not sent. It changes the connection's state (for example, with MULTI), so its keys must be in one slot. Give %q and the other keys the same {hash tag}", home)
 		}
@@ -156,33 +157,70 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 		for _, i := range open {
 			results[i] = Result{err: err}
 		}
+		return nil, false
+	}
+	parts, from := l.divide(qs, open), c.readFrom(ctx, leastLagging(qs, open), attempt)
+	replies, nodes := make([][]rueidis.RedisResult, len(parts)), make([]*member, len(parts))
+	send := func(p int) {
+		first := qs[parts[p][0]]
+		if first.ordered {
+			first = firstKeyed(qs)
+		}
+		rc, node := c.route(l, first, from)
+		cmds := make(rueidis.Commands, len(parts[p]))
+		for j, i := range parts[p] {
+			cmds[j] = qs[i].build(rc.B())
+			if _, keyed := qs[i].home(); spread && !keyed {
+				cmds[j] = cmds[j].SetSlot(home)
+			}
+		}
+		replies[p], nodes[p] = rc.DoMulti(ctx, cmds...), node
+	}
+	var wg sync.WaitGroup
+	for p := 1; p < len(parts); p++ {
+		wg.Go(func() { send(p) })
+	}
+	send(0)
+	wg.Wait()
+	for p, part := range parts {
+		for j, i := range part {
+			m, err := c.reply(ctx, l, qs[i], replies[p][j])
+			if err == nil || rueidis.IsRedisNil(err) {
+				c.budget.earn()
+				results[i] = Result{Value: Value{m}}
+				continue
+			}
+			replaced = nodes[p].failOver(ctx, err) || replaced
+			v := c.judge(ctx, qs[i], err)
+			results[i] = Result{err: v.err}
+			if v.again {
+				again = append(again, i)
+			} else {
+				c.stats.failed(v.err)
+			}
+		}
+	}
+	return again, replaced
+}
+
+// divide groups the open requests by the transport that they are sent on.
+func (l *link) divide(qs []*request, open []int) [][]int {
+	r := l.router.Load()
+	if r == nil || qs[0].ordered {
+		return [][]int{open}
+	}
+	t := r.table.Load()
+	return groupBy(open, func(i int) *member {
+		if key, keyed := qs[i].home(); keyed {
+			return t.replicasOf(key)[0]
+		}
 		return nil
-	}
-	rc := c.reader(ctx, l, leastLagging(qs, open), attempt)
-	cmds := make(rueidis.Commands, len(open))
-	for j, i := range open {
-		cmds[j] = qs[i].build(rc.B())
-		if _, keyed := qs[i].home(); spread && !keyed {
-			cmds[j] = cmds[j].SetSlot(home)
-		}
-	}
-	for j, r := range rc.DoMulti(ctx, cmds...) {
-		i := open[j]
-		m, err := c.answer(ctx, l, qs[i], r)
-		if err == nil || rueidis.IsRedisNil(err) {
-			c.budget.earn()
-			results[i] = Result{Value: Value{m}}
-			continue
-		}
-		v := c.judge(ctx, qs[i], err)
-		results[i] = Result{err: v.err}
-		if v.again {
-			again = append(again, i)
-		} else {
-			c.stats.failed(v.err)
-		}
-	}
-	return again
+	})
+}
+
+// firstKeyed returns the first request that has a key, or else the first request.
+func firstKeyed(qs []*request) *request {
+	return qs[max(0, slices.IndexFunc(qs, func(q *request) bool { _, keyed := q.home(); return keyed }))]
 }
 
 // spreadOverSlots reports whether the open requests mix commands without keys with keys of

@@ -13,11 +13,10 @@ import (
 )
 
 // ReadFrom says who may answer reads by Get, MGet, Do and pipelines that only read.
-// Caches read from leaders always: what they promise does not hold of copies.
+// It does not apply to Caches, whose reads are always linearizable.
 //
 // Such reads have connections of their own for each ReadFrom in use, so that no other
-// call is touched by it. While those are being made, and when they fail, the leader
-// answers.
+// call is touched by it. When they fail, the leader answers.
 type ReadFrom int64
 
 // Who may answer reads.
@@ -60,15 +59,28 @@ type readers struct {
 	m  map[ReadFrom]rueidis.Client // nil: being made, or failed a moment ago
 }
 
-// reader returns the transport for q on its first attempt: l, or one that reads copies.
-func (c *Client) reader(ctx context.Context, l *link, q *request, attempt int) rueidis.Client {
+// readFrom returns who may answer q. Retries go to the leader.
+func (c *Client) readFrom(ctx context.Context, q *request, attempt int) ReadFrom {
 	if !q.mayLag || attempt > 1 {
-		return l.Client
+		return Leader
 	}
-	from := c.opts.readFrom
 	if r, ok := ctx.Value(readFromKey{}).(ReadFrom); ok {
-		from = r
+		return r
 	}
+	return c.opts.readFrom
+}
+
+// route returns the transport for q. The member is nil without a router.
+func (c *Client) route(l *link, q *request, from ReadFrom) (rueidis.Client, *member) {
+	if r := l.router.Load(); r != nil {
+		m := r.pick(q, from)
+		return c.handshakes.guard(m.transport(from)), m
+	}
+	return c.handshakes.guard(c.reader(l, from)), nil
+}
+
+// reader returns the transport of a link without a router: its own, or one that reads replicas.
+func (c *Client) reader(l *link, from ReadFrom) rueidis.Client {
 	_, cached := l.leases.(native)
 	if from == Leader || !cached && (from > 0 || !l.cluster) {
 		return l.Client

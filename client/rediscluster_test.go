@@ -74,6 +74,7 @@ func TestARedisClusterIsRoutedBySlots(t *testing.T) {
 	if !top.Cluster || len(top.Shards) != 3 {
 		t.Fatalf("topology %+v", top)
 	}
+	crossSlotCallsFail(t, c)
 	values, keys := map[string][]byte{}, []string{}
 	for i := range 100 {
 		k := fmt.Sprint("k", i)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -20,10 +21,12 @@ type request struct {
 	keys  int // how many keys, for hooks; 0 when not known
 	kind  kind
 	// A read by the caller himself, which ReadFrom is about.
-	mayLag bool
-	doubt  bool          // an idempotent write, an attempt at which may have been run
-	bound  bool          // part of a pipeline whose commands depend on the state of one connection
-	keep   time.Duration // of a read: the server tells for so long when the key changes; 0: it does not
+	mayLag  bool
+	lookup  bool          // a Cache's read, which any replica can serve linearizably
+	ordered bool          // part of a pipeline that writes, so its commands must reach one node in order
+	doubt   bool          // an idempotent write, an attempt at which may have been run
+	bound   bool          // part of a pipeline whose commands depend on the state of one connection
+	keep    time.Duration // of a read: the server tells for so long when the key changes; 0: it does not
 }
 
 // alone is the route of requests with one argument, the key, or a fixed word behind it.
@@ -68,7 +71,7 @@ func (q *request) build(b rueidis.Builder) rueidis.Completed {
 		if q.word != "" {
 			a = a.Args(q.word)
 		}
-	case q.route >= 0:
+	case q.route >= 0 && q.route < len(q.args):
 		a = a.Args(q.args[:q.route]...).Keys(q.args[q.route]).Args(q.args[q.route+1:]...)
 	default:
 		a = a.Args(q.args...)
@@ -120,17 +123,42 @@ func (c *Client) send(ctx context.Context, q *request) (rueidis.RedisMessage, er
 			return rueidis.RedisMessage{}, err
 		}
 		c.pending.Add(1)
-		m, err := c.answer(ctx, l, q, c.ask(ctx, c.reader(ctx, l, q, attempt), q))
+		rc, node := c.route(l, q, c.readFrom(ctx, q, attempt))
+		m, err := c.reply(ctx, l, q, c.ask(ctx, rc, q))
 		c.pending.Add(-1)
 		if err == nil {
 			c.budget.earn()
 			return m, nil
 		}
 		v := c.judge(ctx, q, err)
-		if !c.retry(ctx, v, attempt) {
+		if !c.reroute(node.failOver(ctx, err), v, attempt) && !c.retry(ctx, v, attempt) {
 			return m, v.err
 		}
 	}
+}
+
+// reply returns the reply to q. In a Redis Cluster it asks other nodes if q's node is unreachable.
+func (c *Client) reply(ctx context.Context, l *link, q *request, r rueidis.RedisResult) (rueidis.RedisMessage, error) {
+	if q.bound || !l.redirects() {
+		return r.ToMessage()
+	}
+	return c.answer(ctx, l, q, r)
+}
+
+// reroute reports whether to retry immediately because a healthy node replaces a failed one. That adds
+// no load to a failing server, so it is not charged to the retry budget.
+func (c *Client) reroute(replaced bool, v verdict, attempt int) bool {
+	if !replaced || !v.again {
+		return false
+	}
+	limit := c.opts.retry.Attempts
+	if _, unsent := errors.AsType[*dialError](v.err); unsent {
+		limit += 2 // the other replicas, even if retries are disabled
+	}
+	if attempt < limit {
+		c.stats.retries.add(1)
+	}
+	return attempt < limit
 }
 
 // ask sends q once, under the name that WithCallName has for it. The connection is shared: it is named in the
@@ -158,7 +186,7 @@ func (q *request) home() (key string, ok bool) {
 	switch {
 	case q.route == alone:
 		return q.key, true
-	case q.route >= 0:
+	case q.route >= 0 && q.route < len(q.args):
 		return q.args[q.route], true
 	}
 	return "", false

@@ -30,13 +30,14 @@ func (c *Client) Scan(ctx context.Context, match string) iter.Seq2[string, error
 }
 
 // scanNodes returns a transport for each node whose keys are to be walked.
+// A nil transport stands for a server that scans the whole keyspace.
 func (c *Client) scanNodes(ctx context.Context) ([]rueidis.Client, error) {
 	l, err := c.up(ctx, &request{name: "SCAN"})
 	if err != nil {
 		return nil, err
 	}
-	if !l.cluster {
-		return []rueidis.Client{l.Client}, nil
+	if !l.redirects() {
+		return []rueidis.Client{nil}, nil
 	}
 	t, err := c.Topology(ctx)
 	if err != nil {
@@ -83,6 +84,13 @@ func (c *Client) scanNode(ctx context.Context, n rueidis.Client, match string, y
 }
 
 func (c *Client) scanStep(ctx context.Context, n rueidis.Client, q *request) (next string, keys []string, err error) {
+	if n == nil {
+		m, err := c.send(ctx, q)
+		if err != nil {
+			return "", nil, err
+		}
+		return scanAnswer(Value{m})
+	}
 	for attempt := 1; ; attempt++ {
 		if _, err := c.up(ctx, q); err != nil {
 			return "", nil, err

@@ -19,7 +19,7 @@ type Script struct {
 }
 
 // Script returns a script to run on the server. Its keys must all be given to
-// Run; in a cluster they must share a slot.
+// Run; in a Redis Cluster they must share a slot.
 func (c *Client) Script(source string) *Script {
 	return &Script{c: c, script: newScript(source)}
 }

@@ -64,7 +64,7 @@ var errEnough = errNoNode("the caller stopped reading the subscription")
 
 // listen holds one connection's subscription; began: it came to be.
 func (c *Client) listen(ctx context.Context, plain, patterns []string, yield func(Message, error) bool) (began bool, err error) {
-	conn, release, err := c.dedicate(ctx, &request{name: "SUBSCRIBE"})
+	conn, err := c.dedicate(ctx, &request{name: "SUBSCRIBE", route: -1})
 	if err != nil {
 		return false, err
 	}
@@ -87,7 +87,10 @@ func (c *Client) listen(ctx context.Context, plain, patterns []string, yield fun
 		stop()
 		close(gone)
 		wg.Wait()
-		c.aside(ctx, release)
+		if err != errEnough {
+			conn.node.failOver(ctx, err)
+		}
+		c.aside(ctx, conn.release)
 	}()
 	wg.Go(func() { ready <- subscribe(asking, conn, plain, patterns) })
 	for {

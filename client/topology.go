@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"strconv"
+
+	"github.com/redis/rueidis"
 )
 
 // Topology is who serves which slots.
@@ -44,21 +46,45 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 	if err != nil {
 		return Topology{}, err
 	}
-	rows, err := Value{m}.Array()
+	slots, err := parseSlotMap(Value{m})
 	if err != nil {
 		return Topology{}, err
 	}
-	t := Topology{Cluster: true}
+	return Topology{Cluster: true, Shards: slots.shards}, nil
+}
+
+// slotMap is a reply to CLUSTER SLOTS.
+type slotMap struct {
+	shards []Shard
+	health map[string]string // by address: "online", "leaving" or "failed"; "" if the server does not report it
+}
+
+// routable reports whether the nodes accept a router's connections. Only then do they report their health.
+func (s slotMap) routable() bool {
+	return len(s.shards) > 0 && !slices.ContainsFunc(s.shards, func(shard Shard) bool { return s.health[shard.Leader.Addr] == "" })
+}
+
+func readSlotMap(ctx context.Context, rc rueidis.Client) (slotMap, error) {
+	m, err := rc.Do(ctx, rc.B().ClusterSlots().Build()).ToMessage()
+	if err != nil {
+		return slotMap{}, err
+	}
+	return parseSlotMap(Value{m})
+}
+
+func parseSlotMap(v Value) (slotMap, error) {
+	slots := slotMap{health: map[string]string{}}
+	rows, err := v.Array()
 	for _, row := range rows {
-		if s, ok := shard(row); ok {
-			t.Shards = append(t.Shards, s)
+		if s, ok := shard(row, slots.health); ok {
+			slots.shards = append(slots.shards, s)
 		}
 	}
-	return t, nil
+	return slots, err
 }
 
 // shard reads one row of CLUSTER SLOTS: first, last, leader, replicas...
-func shard(row Value) (s Shard, ok bool) {
+func shard(row Value, health map[string]string) (s Shard, ok bool) {
 	parts, err := row.Array()
 	if err != nil || len(parts) < 3 {
 		return s, false
@@ -70,7 +96,7 @@ func shard(row Value) (s Shard, ok bool) {
 	}
 	s.First, s.Last = uint16(first), uint16(last)
 	for i, p := range parts[2:] {
-		n, ok := node(p)
+		n, ok := node(p, health)
 		switch {
 		case !ok:
 		case i == 0:
@@ -82,7 +108,7 @@ func shard(row Value) (s Shard, ok bool) {
 	return s, true
 }
 
-func node(v Value) (n Node, ok bool) {
+func node(v Value, health map[string]string) (n Node, ok bool) {
 	parts, err := v.Array()
 	if err != nil || len(parts) < 2 {
 		return n, false
@@ -96,6 +122,11 @@ func node(v Value) (n Node, ok bool) {
 	if len(parts) > 2 {
 		n.ID, _ = parts[2].Text()
 	}
+	var metadata map[string]string
+	if len(parts) > 3 {
+		metadata, _ = parts[3].TextMap()
+	}
+	health[n.Addr] = metadata["health"]
 	return n, true
 }
 

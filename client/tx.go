@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -12,10 +14,17 @@ import (
 // watched. Reads are done at once, writes are queued and done together.
 type Tx struct {
 	c      *Client
-	conn   rueidis.DedicatedClient
+	conn   *dedicated // nil until the first command, whose key chooses the node
+	key    string     // that command's key
 	queued []*request
 	err    error
 	result []Value
+
+	mu       sync.Mutex // lets the function read from several goroutines
+	failure  verdict    // of the last command that failed
+	replaced bool       // the node failed, and another one can take the transaction
+	wrote    bool       // Do has sent a write, which a retry after a failure would repeat
+	over     bool
 }
 
 // txAttempts bounds how often Tx runs its function for watched keys that change.
@@ -24,44 +33,76 @@ const txAttempts = 16
 // Tx runs fn with the keys of watch watched. What fn queues is run at once and
 // alone, unless a watched key was changed since; then fn is run again, up to 16
 // times, and then Tx returns ErrConflict. fn's own error ends it, nothing being
-// written. All keys must be in one slot. A link that breaks while the queue is
-// being run is ErrAmbiguous.
+// written. fn may also run again if a node fails before the queue has run. A link that
+// breaks while the queue is being run is ErrAmbiguous.
+//
+// With cached, a transaction may use any keys. In a Redis Cluster they must be in one slot.
 func (c *Client) Tx(ctx context.Context, watch []string, fn func(tx *Tx) error) error {
-	for attempt := 1; attempt <= txAttempts; attempt++ {
-		done, err := c.tryTx(ctx, watch, fn)
-		if done || err != nil {
+	if fn == nil {
+		return errors.New("client: Tx was called without a function")
+	}
+	for attempt, failures := 1, 0; attempt <= txAttempts; {
+		tx := &Tx{c: c}
+		done, err := tx.try(ctx, watch, fn)
+		switch {
+		case err == nil && done:
+			return nil
+		case err == nil: // a watched key changed
+		case !tx.failure.again || tx.wrote || !errors.Is(err, tx.failure.err):
 			return err
+		case redirected(err): // the transport reloads its slot map within a second
+			if attempt == txAttempts {
+				return err
+			}
+		default:
+			if failures++; c.reroute(tx.replaced, tx.failure, failures) {
+				continue
+			}
+			if !c.budget.again(ctx, failures) {
+				return err
+			}
+			c.stats.retries.add(1)
+			continue
 		}
 		if !sleep(ctx, c.budget.pause(attempt)) {
 			return ctx.Err()
 		}
+		attempt++
 	}
 	return &Error{"EXEC", ErrConflict, errors.New("a watched key changed during each of 16 attempts")}
 }
 
-// tryTx is one attempt; false without an error: a watched key changed.
-func (c *Client) tryTx(ctx context.Context, watch []string, fn func(*Tx) error) (done bool, err error) {
+func redirected(err error) bool {
+	reply, ok := errors.AsType[*ServerError](err)
+	return ok && (reply.Code == "MOVED" || reply.Code == "ASK")
+}
+
+// try is one attempt. It returns false without an error if a watched key changed.
+func (tx *Tx) try(ctx context.Context, watch []string, fn func(*Tx) error) (done bool, err error) {
+	ran := false
+	defer func() {
+		if tx.over = true; tx.conn == nil {
+			return
+		}
+		tx.c.aside(ctx, func() {
+			if !ran { // the connection goes back to the pool with nothing watched
+				tx.c.stats.commands.add(1)
+				tx.conn.Do(context.WithoutCancel(ctx), tx.conn.B().Unwatch().Build())
+			}
+			tx.conn.release()
+		})
+	}()
 	q := &request{name: "WATCH", args: watch, keys: len(watch), kind: read}
-	conn, release, err := c.dedicate(ctx, q)
+	if _, err = tx.c.up(ctx, q); err == nil && len(watch) > 0 {
+		_, err = tx.send(ctx, q)
+	}
 	if err != nil {
 		return false, err
-	}
-	tx, ran := &Tx{c: c, conn: conn}, false
-	defer c.aside(ctx, func() {
-		if !ran { // the connection goes back to the pool with nothing watched
-			tx.send(context.WithoutCancel(ctx), &request{name: "UNWATCH", route: -1, kind: read})
-		}
-		release()
-	})
-	if len(watch) > 0 {
-		if _, err := tx.send(ctx, q); err != nil {
-			return false, err
-		}
 	}
 	if err := errors.Join(fn(tx), tx.err); err != nil || len(tx.queued) == 0 {
 		return true, err
 	}
-	if err := c.opts.checkQueued(tx.queued); err != nil {
+	if err := tx.c.opts.checkQueued(tx.queued); err != nil {
 		return true, err
 	}
 	done, err = tx.exec(ctx)
@@ -69,33 +110,71 @@ func (c *Client) tryTx(ctx context.Context, watch []string, fn func(*Tx) error) 
 	return done, err
 }
 
+// connect makes sure that tx has a connection on which qs can be sent.
+func (tx *Tx) connect(ctx context.Context, qs ...*request) (err error) {
+	if tx.over {
+		return errors.New("client: a Tx cannot send commands after its function has returned")
+	}
+	if tx.conn == nil {
+		first := firstKeyed(qs)
+		tx.key, _ = first.home()
+		if tx.conn, err = tx.c.dedicate(ctx, first); err != nil {
+			return err
+		}
+	}
+	for _, q := range qs {
+		if key, keyed := q.home(); keyed && tx.conn.oneSlot && Slot(key) != Slot(tx.key) {
+			return serverError(fmt.Sprintf("CROSSSLOT the keys %q and %q of a transaction are in different slots; give them the same {hash tag}", tx.key, key))
+		}
+	}
+	return nil
+}
+
+// fail records the transport's error for q, and returns the error for the caller.
+func (tx *Tx) fail(ctx context.Context, q *request, err error) error {
+	v := tx.c.judge(ctx, q, err)
+	if redirected(v.err) {
+		v = verdict{&Error{q.name, ErrUnavailable, v.err}, true}
+	}
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	tx.failure, tx.replaced = v, tx.conn.node.failOver(ctx, err)
+	tx.c.stats.failed(v.err)
+	return v.err
+}
+
+// dedicated is a connection that one caller has reserved.
+type dedicated struct {
+	rueidis.DedicatedClient
+	release func()
+	node    *member // nil without a router
+	oneSlot bool    // the transport panics on a key in a second slot
+}
+
 // dedicate takes a connection for one caller. The transport's way to one knows no context:
 // when ctx ends first, what comes of it is given back in the background.
-func (c *Client) dedicate(ctx context.Context, q *request) (conn rueidis.DedicatedClient, release func(), err error) {
+func (c *Client) dedicate(ctx context.Context, q *request) (*dedicated, error) {
 	l, err := c.up(ctx, q)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	type place struct {
-		conn    rueidis.DedicatedClient
-		release func()
-	}
-	taken := make(chan place)
+	rc, node := l.route(q)
+	taken := make(chan *dedicated)
 	if !c.work(func() {
-		conn, release := l.Dedicate()
+		conn, release := rc.Dedicate()
 		select {
-		case taken <- place{conn, release}:
+		case taken <- &dedicated{conn, release, node, l.cluster && node == nil}:
 		case <-ctx.Done():
 			release()
 		}
 	}) {
-		return nil, nil, &Error{q.name, ErrClosed, errClosedCall}
+		return nil, &Error{q.name, ErrClosed, errClosedCall}
 	}
 	select {
-	case p := <-taken:
-		return p.conn, p.release, nil
+	case conn := <-taken:
+		return conn, nil
 	case <-ctx.Done():
-		return nil, nil, ctx.Err()
+		return nil, ctx.Err()
 	}
 }
 
@@ -158,19 +237,38 @@ func (tx *Tx) Del(keys ...string) {
 	tx.queued = append(tx.queued, &request{name: "DEL", args: keys, keys: len(keys)})
 }
 
+// prepare connects for q, unless q can use a shared connection because no key has chosen the node yet.
+func (tx *Tx) prepare(ctx context.Context, q *request) (shared bool, err error) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	tx.wrote = tx.wrote || q.kind != read && q.name != "WATCH"
+	if _, keyed := q.home(); !keyed && tx.conn == nil && !tx.over {
+		return true, nil
+	}
+	return false, tx.connect(ctx, q)
+}
+
 func (tx *Tx) send(ctx context.Context, q *request) (rueidis.RedisMessage, error) {
+	shared, err := tx.prepare(ctx, q)
+	if err != nil {
+		return rueidis.RedisMessage{}, err
+	}
+	if shared {
+		return tx.c.send(ctx, q)
+	}
 	tx.c.stats.commands.add(1)
 	m, err := tx.conn.Do(ctx, q.build(tx.conn.B())).ToMessage()
 	if err != nil {
-		v := tx.c.judge(ctx, q, err)
-		tx.c.stats.failed(v.err)
-		return m, v.err
+		return m, tx.fail(ctx, q, err)
 	}
 	return m, nil
 }
 
 // exec runs what is queued; false: a watched key changed.
 func (tx *Tx) exec(ctx context.Context) (done bool, err error) {
+	if err := tx.connect(ctx, tx.queued...); err != nil {
+		return false, err
+	}
 	cmds := make(rueidis.Commands, 0, len(tx.queued)+2)
 	cmds = append(cmds, tx.conn.B().Multi().Build())
 	for _, q := range tx.queued {
@@ -197,9 +295,7 @@ func (tx *Tx) outcome(ctx context.Context, answers []rueidis.RedisResult) (done 
 				}
 			}
 		}
-		v := tx.c.judge(ctx, &request{name: "EXEC"}, err)
-		tx.c.stats.failed(v.err)
-		return false, v.err
+		return false, tx.fail(ctx, &request{name: "EXEC"}, err)
 	}
 	results, err := Value{m}.Array()
 	tx.result = results

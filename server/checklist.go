@@ -58,6 +58,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 	// Admission and permissions.
 	if srv.joining.Closed() && at == fromClient {
 		if err := s.checkMember(cmd); err != nil {
+			s.noteForbidden(cmd, args)
 			return err
 		}
 	}
@@ -68,6 +69,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 	}
 	if srv.scripts.Active() && at == fromClient {
 		if err := s.checkScripts(cmd, args); err != nil {
+			s.noteForbidden(cmd, args)
 			return err
 		}
 	}

@@ -60,7 +60,7 @@ func (s clusterSession) transactOne(c *engine.Call) {
 		s.srv.notifier.Check(reads)
 		return
 	}
-	b := engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Command: c.Cmd}
+	b := engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Routed: s.routed, Command: c.Cmd}
 	b.Add(call.cmd, call.args)
 	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
 		b.Queue, b.Caller = [][][]byte{c.Args}, c

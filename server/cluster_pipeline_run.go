@@ -127,7 +127,7 @@ func (p *pipeline) countQueue(st *pipelineStep) {
 
 // transactSteps runs a prefix of steps as one transaction, and writes the result to c.Out.
 func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *engine.Batch {
-	b := &engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Attempt: s.newAttempt(c)}
+	b := &engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Routed: s.routed, Attempt: s.newAttempt(c)}
 	b.Attempt.Recipient = c.Budget.Own.Recipient // even if the first step is a write
 	brief := 1
 	for i := range steps {

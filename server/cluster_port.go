@@ -33,7 +33,7 @@ type clusterListener struct {
 func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
 	s := d.srv.newSession(c)
 	s.onClusterPort, s.lossesSeen = true, d.srv.outages.Losses()
-	s.onReplicaPort = d.replica
+	s.routed, s.onReplicaPort = true, d.replica
 	return s, d.srv.protectedModeRefusal(c)
 }
 

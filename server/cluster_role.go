@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/slots"
 )
@@ -27,7 +28,10 @@ func (m *clusterMode) slotView(viewer slots.Viewer) *slots.View {
 
 // slotView returns the cluster as the session's client sees it.
 func (s *session) slotView() *slots.View {
-	return s.srv.mode.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go", Encrypted: s.encrypted()})
+	return s.srv.mode.slotView(slots.Viewer{
+		OnReplicaPort: s.onReplicaPort, AllCopies: s.isSDK(), Encrypted: s.encrypted(),
+		Health: s.isSDK() && s.srv.member.Supports(meta.FeatureRelease9),
+	})
 }
 
 // followers are the nodes that have copies of what this one leads.

@@ -234,10 +234,20 @@ func (s *session) mode() string {
 // replyHello is the answer to HELLO.
 func (s *session) replyHello(out *protocol.Writer) {
 	zone := s.srv.config.String("zone")
-	if zone == "" {
-		out.Map(7)
-	} else { // as Valkey tells it
-		out.Map(8)
+	leaving := s.library() == anyKeyLibrary && s.srv.shutdown.Leaving() // such a client gets no MOVED
+	fields := 7
+	if zone != "" {
+		fields++
+	}
+	if leaving {
+		fields++
+	}
+	out.Map(fields)
+	if leaving {
+		out.BulkString("health")
+		out.BulkString("leaving")
+	}
+	if zone != "" { // as Valkey tells it
 		out.BulkString("availability_zone")
 		out.BulkString(zone)
 	}

@@ -358,7 +358,7 @@ func (x *execution) run(tx *transaction) {
 	c := x.call
 	out, cmd, args := c.Out, c.Cmd, c.Args
 	defer func() { c.Out, c.Cmd, c.Args, c.Tracked = out, cmd, args, false }()
-	b := engine.Batch{DB: c.DB, Now: c.Now, Guards: tx.guards, Out: out, OneSlot: x.session.oneSlot()}
+	b := engine.Batch{DB: c.DB, Now: c.Now, Guards: tx.guards, Out: out, OneSlot: x.session.oneSlot(), Routed: x.session.routed}
 	db := x.session.db.Load()
 	rewind := func() { // undoes what a discarded run did to the session
 		c.Out = out

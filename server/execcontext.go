@@ -135,6 +135,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Origin, c.Node = s.origin()
 	c.Writes = &s.writes
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
+	c.Routed = s.routed
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()

@@ -28,8 +28,7 @@ func (s *session) seesOneServer() bool {
 // every released version sends that name.
 func (s *session) mayDiscoverCluster() bool {
 	if s.seesOneServer() {
-		library := s.library()
-		return library == "cached-go" || library == "cached-node"
+		return s.isSDK() || s.library() == "cached-node"
 	}
 	return s.srv.mode.hasCluster()
 }

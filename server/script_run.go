@@ -168,7 +168,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 			h.undeclared().Store(true)
 		}
 	} else {
-		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot()}
+		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot(), Routed: s.routed}
 		s.srv.mode.prepareScript(h)
 		h.batch.MayRunLong, h.batch.WasBrief = !h.brief(), h.wasBrief().Load()
 		s.identify(&h.batch)

@@ -63,7 +63,8 @@ type session struct {
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.
 type clusterPortState struct {
-	onClusterPort bool          // it is one
+	routed        bool          // it connected to the cluster port or the replica port; never changes
+	onClusterPort bool          // the rules of Redis Cluster apply; see anyKeyLibrary
 	onReplicaPort bool          // implies onClusterPort
 	lossesSeen    uint32        // of leaders, that it was told of
 	redirecting   redirectPhase // it is being told of more

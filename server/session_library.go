@@ -12,6 +12,13 @@ import (
 // maxLibraryName is longer than the prefix by which any library is recognized.
 const maxLibraryName = 64
 
+// anyKeyLibrary is the name with which the Go SDK asks the cluster port to behave as the client port does. The SDK
+// then needs only the addresses in the slot map, and uses the map only to save a hop.
+const anyKeyLibrary = "cached-go(any-key)"
+
+// isSDK reports whether the client is the Go SDK.
+func (s *session) isSDK() bool { return s.library() == "cached-go" || s.library() == anyKeyLibrary }
+
 // library returns the name that the client has claimed, or "".
 func (s *session) library() string { return s.identity.Load().claimedLibrary }
 
@@ -21,7 +28,7 @@ func (s *session) setLibrary(name string) {
 	s.claimLibrary(name)
 }
 
-// noteForbidden takes the library name from a command that the user may not run.
+// noteForbidden takes the library name from a command that is refused, by an ACL or because the node is busy.
 func (s *session) noteForbidden(cmd *command.Command, args [][]byte) {
 	if len(args) == 4 && cmd.FullName() == "client|setinfo" && argv.Is(args[2], "LIB-NAME") {
 		s.claimLibrary(string(args[3][:min(len(args[3]), maxLibraryName)]))
@@ -30,6 +37,9 @@ func (s *session) noteForbidden(cmd *command.Command, args [][]byte) {
 
 func (s *session) claimLibrary(name string) {
 	s.rename(func(who *identity) { who.claimedLibrary = name })
+	if name == anyKeyLibrary && s.onClusterPort && !s.onReplicaPort {
+		s.onClusterPort = false
+	}
 	if s.viaSentinel.library = sentinel.IsStackExchange(name); s.viaSentinel.library {
 		s.expectHandshake()
 	}

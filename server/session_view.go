@@ -40,7 +40,7 @@ func (c clientConn) Describe() clients.Description {
 		Name: who.name, LibName: who.libName, LibVersion: who.libVer, User: who.user,
 		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
 		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
-		Unix: s.is(unixSocket), OnClusterPort: s.onClusterPort, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
+		Unix: s.is(unixSocket), OnClusterPort: s.routed, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
 		Queued: int(s.queueLen()), Wait: s.wait.name(),
 		Input: conn.InputSize(), InputFree: conn.InputFree(),
 		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),

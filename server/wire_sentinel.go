@@ -49,7 +49,7 @@ func (s *session) closeForSentinel(how sentinel.Closing) {
 		}
 		how, last = sentinel.CloseAfterReply, nil // its periodic INFO does not make it an operator's connection
 	}
-	if how == sentinel.CloseOutdated || administers(last) || s.onClusterPort {
+	if how == sentinel.CloseOutdated || administers(last) || s.routed {
 		return
 	}
 	if s.conn.Linger(); s.wait.call.Load() == nil {

@@ -75,6 +75,7 @@ type Caller struct {
 	Age     Age    // how old what a read sees may be
 	Chosen  bool   // Age is the client's own choice, which no prefix changes
 	Home    bool   // a call about all keys is about those that this node leads
+	Routed  bool   // the client follows the slot map, so its traffic moves with the leaders
 	Replica bool   // with Home: about those of the master that the replica port follows
 	Leased  bool   // it is a linearizable read on a follower
 	Tracked bool   // the client wants to know when what it reads changes

@@ -22,6 +22,7 @@ type Batch struct {
 	All       bool // Body may use any key, so all stripes are locked
 	Wide      bool // a call may use any partition, like SCAN or SORT BY; also set when Body makes such a call
 	OneSlot   bool // keys in several slots are refused, as in Redis Cluster
+	Routed    bool // as in Call
 	HasWrites bool // a call is a write command, so a fenced cluster refuses the batch
 
 	Command *command.Command // for diagnostics; nil for EXEC

@@ -27,7 +27,13 @@ func (n *Node) place(out *protocol.Writer) {
 	out.BulkString(n.Host)
 	out.Int(int64(n.Port))
 	out.BulkString(n.ID)
-	out.Map(0)
+	if n.Health == "" {
+		out.Map(0)
+		return
+	}
+	out.Map(1)
+	out.BulkString("health")
+	out.BulkString(n.Health)
 }
 
 // shard is a master, its replicas and their slots.

@@ -37,6 +37,7 @@ type Node struct {
 	Port    int
 	BusPort int
 	Up      bool
+	Health  string // "online", "leaving" or "failed"; empty without Viewer.Health
 	Slots   int    // the number that it owns
 	Epoch   uint64 // sum of the terms of the partitions that it, or its master, leads
 	Master  int    // index of its master; -1 if it is one
@@ -56,6 +57,8 @@ type Viewer struct {
 	// No Redis Cluster has that topology, but the Go SDK needs it to find the nearest copy.
 	AllCopies bool
 	Encrypted bool // the client uses TLS
+	// Health adds each node's health to CLUSTER SLOTS. It also tells the Go SDK that every node accepts its any-key connections.
+	Health bool
 }
 
 // ID returns the ID of a member's master.
@@ -87,6 +90,9 @@ func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *Vi
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: viewer.Port(n), BusPort: n.BusPort, Up: up(n), Master: -1})
+		if viewer.Health {
+			v.Nodes[i].Health = memberHealth(n, v.Nodes[i].Up)
+		}
 	}
 	if len(t.Partitions) > 0 {
 		v.Slots = cluster.Slots
@@ -104,6 +110,16 @@ func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *Vi
 		v.Me = replica
 	}
 	return v
+}
+
+func memberHealth(n *cluster.NodeInfo, up bool) string {
+	switch {
+	case !up:
+		return "failed"
+	case n.State == "draining":
+		return "leaving"
+	}
+	return "online"
 }
 
 // memberIndex maps the name of a member to its position in the topology.

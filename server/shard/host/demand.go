@@ -66,18 +66,18 @@ func (d *Demand) CountCall(c *engine.Call) {
 		return // a follower can serve it
 	}
 	if i := c.Cmd.OneKey(); i != 0 {
-		d.addRequest(c.Args[i:i+1], c.Home, weight)
+		d.addRequest(c.Args[i:i+1], c.Home || c.Routed, weight)
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
-	d.addRequest(c.Keys, c.Home, weight)
+	d.addRequest(c.Keys, c.Home || c.Routed, weight)
 }
 
 // CountTransaction counts a transaction or script, unless another node has forwarded it.
 func (d *Demand) CountTransaction(t *engine.Batch) {
 	d.host.Activity.Note()
 	if weight := d.sample(); weight != 0 && t.Seq == 0 {
-		d.addRequest(t.Keys, t.OneSlot, weight)
+		d.addRequest(t.Keys, t.OneSlot || t.Routed, weight)
 	}
 }
 

@@ -19,7 +19,7 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 		return false
 	}
 	p := rt.host.Layout().Of(keys[0])
-	rt.demand.CountIn(p, c.Home)
+	rt.demand.CountIn(p, c.Home || c.Routed)
 	if s := rt.sample(true); s != nil {
 		s.addKeys(keys...)
 		rt.countSample(s)

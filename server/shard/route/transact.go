@@ -87,7 +87,7 @@ func (rt *Router) transactKeyless(t *engine.Batch) {
 		}
 	}
 	if t.Seq == 0 {
-		rt.demand.CountIn(home, t.OneSlot)
+		rt.demand.CountIn(home, t.OneSlot || t.Routed)
 	}
 	t.Within = func(key []byte) bool { return rt.host.Layout().Of(key) == home }
 	rt.transact(t, home, nil)

@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redis/rueidis"
+)
+
+// connGroup is a set of connections to one node that can be closed together, even while calls wait on them.
+type connGroup struct {
+	c          *Client
+	addr       string   // empty for the addresses in the URL
+	transports sync.Map // ReadFrom to rueidis.Client
+	life       context.Context
+	abort      context.CancelFunc // closes all connections and refuses new ones
+}
+
+func newConnGroup(c *Client, addr string) *connGroup {
+	g := &connGroup{c: c, addr: addr}
+	g.life, g.abort = context.WithCancel(context.Background())
+	return g
+}
+
+// transport returns the transport for a consistency level. It connects on first use.
+func (g *connGroup) transport(from ReadFrom) rueidis.Client {
+	rc, ok := g.transports.Load(from)
+	if !ok {
+		rc, _ = g.transports.LoadOrStore(from, g.newTransport(from))
+	}
+	return rc.(rueidis.Client)
+}
+
+func (g *connGroup) newTransport(from ReadFrom) rueidis.Client {
+	o := g.c.transportOptions(&opening{done: true}, g.addr == "", false)
+	o.ForceSingleClient, o.ClientSetInfo = true, []string{anyKeyLibrary, version}
+	if g.addr != "" {
+		o.InitAddress = []string{g.addr}
+	}
+	if o.PipelineMultiplex == 0 {
+		o.PipelineMultiplex = -1 // one shared connection per node
+	}
+	dial := o.DialCtxFn
+	if from != Leader {
+		dial = levelled(dial, from.level())
+	}
+	var created atomic.Bool
+	o.DialCtxFn = func(ctx context.Context, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
+		if !created.Load() || g.life.Err() != nil {
+			return nil, &dialError{err: errNoNode(addr)}
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(g.life, cancel)()
+		conn, err := dial(ctx, addr, d, t)
+		if err != nil {
+			return nil, err
+		}
+		return groupConn{conn, context.AfterFunc(g.life, func() { conn.Close() })}, nil
+	}
+	// The constructor would dial without a context. With ForceSingleClient it returns a usable client if that dial fails.
+	rc, _ := rueidis.NewClient(o)
+	created.Store(true)
+	context.AfterFunc(g.life, rc.Close)
+	return rc
+}
+
+type groupConn struct {
+	net.Conn
+	leave func() bool
+}
+
+func (c groupConn) Close() error {
+	c.leave()
+	return c.Conn.Close()
+}
+
+// drain waits for the replies on the shared connections, and closes them.
+func (g *connGroup) drain() {
+	for _, rc := range g.transports.Range {
+		rc.(rueidis.Client).Close()
+	}
+}

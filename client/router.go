@@ -1,0 +1,240 @@
+package client
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// router chooses the node of a cached cluster that receives a request.
+//
+// Its connections announce anyKeyLibrary, so every node serves them as its client port would: it
+// accepts any keys and forwards what it cannot run. The slot map therefore only saves a hop. An
+// outdated map, a split or a colocation rule never changes a result.
+type router struct {
+	c     *Client
+	seed  *member // the addresses in the URL, for when no known node is reachable
+	table atomic.Pointer[routeTable]
+	home  atomic.Pointer[member] // receives requests without keys, so that they see one server
+	usage usage
+
+	mu      sync.Mutex
+	members map[string]*member // by address; nil after close
+}
+
+const anyKeyLibrary = "cached-go(any-key)"
+
+// routeTable is an immutable slot map with at least one range.
+type routeTable struct {
+	ranges  []slotRange // in slot order
+	members []*member
+}
+
+type slotRange struct {
+	last     uint16
+	replicas []*member // the leader is first
+}
+
+// startRouter gives l a router if every node of its cluster supports one.
+func (c *Client) startRouter(ctx context.Context, l *link) error {
+	_, cached := l.leases.(native)
+	if !l.redirects() || !cached && c.near != nil { // such a near cache needs tracking connections
+		return nil
+	}
+	slots, err := readSlotMap(ctx, l.Client)
+	if hidden(err) {
+		return nil
+	}
+	if err != nil || !slots.routable() {
+		return err
+	}
+	r := &router{c: c, members: map[string]*member{}}
+	r.seed = newMember(r, "")
+	r.adopt(slots)
+	l.router.Store(r)
+	c.work(r.followSlotMap)
+	return nil
+}
+
+// adopt replaces the table, and starts to watch new nodes.
+func (r *router) adopt(slots slotMap) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.members == nil {
+		return
+	}
+	t := new(routeTable)
+	for addr := range slots.health {
+		if r.members[addr] == nil {
+			r.members[addr] = newMember(r, addr)
+			r.c.work(r.members[addr].watch)
+		}
+		t.members = append(t.members, r.members[addr])
+	}
+	for _, s := range slots.shards {
+		replicas := []*member{r.members[s.Leader.Addr]}
+		for _, n := range s.Replicas {
+			replicas = append(replicas, r.members[n.Addr])
+		}
+		t.ranges = append(t.ranges, slotRange{s.Last, replicas})
+	}
+	r.table.Store(t)
+	for addr, m := range r.members {
+		health, listed := slots.health[addr]
+		m.online.Store(health == "online")
+		// Closing connections makes writes ambiguous, so the client and the cluster must agree on the failure.
+		if m.state.Load() != unreachable || listed && health != "failed" {
+			continue
+		}
+		m.disconnect()
+		if !listed {
+			delete(r.members, addr)
+			m.close()
+		}
+	}
+}
+
+// followSlotMap reloads the slot map until the router is closed.
+func (r *router) followSlotMap() {
+	for r.usage.wait(r.seed.life) {
+		members := r.table.Load().members
+		m, limit := r.best(members, rand.IntN(len(members))), silentAfter
+		if !m.healthy() {
+			limit += 2 * time.Duration(m.latency.Load())
+			if m == r.seed || rand.IntN(2) == 0 { // all nodes may have new addresses
+				m, limit = r.seed, r.c.opts.dialTimeout
+			}
+		}
+		ctx, cancel := context.WithTimeout(r.c.life, limit)
+		slots, err := readSlotMap(ctx, interruptible{m.control.transport(Leader)})
+		cancel()
+		if err == nil && slots.routable() {
+			r.adopt(slots)
+		}
+	}
+}
+
+func (t *routeTable) replicasOf(key string) []*member {
+	if len(t.ranges) == 1 {
+		return t.ranges[0].replicas
+	}
+	slot := Slot(key)
+	return t.ranges[sort.Search(len(t.ranges)-1, func(i int) bool { return t.ranges[i].last >= slot })].replicas
+}
+
+// pick returns the node for q.
+func (r *router) pick(q *request, from ReadFrom) (m *member) {
+	key, keyed := q.home()
+	if keyed {
+		replicas := r.table.Load().replicasOf(key)
+		m = r.best(replicas, r.preferred(replicas, q, from))
+	} else if m = r.home.Load(); m == nil || !m.healthy() {
+		members, old := r.table.Load().members, m
+		r.home.CompareAndSwap(old, r.best(members, rand.IntN(len(members))))
+		m = r.home.Load()
+	}
+	r.usage.note()
+	m.usage.note()
+	return m
+}
+
+// preferred returns the index of the replica that should serve q.
+func (r *router) preferred(replicas []*member, q *request, from ReadFrom) int {
+	switch {
+	case len(replicas) == 1:
+		return 0
+	case from == Nearest:
+		return nearestMember(replicas)
+	case from != Leader:
+		return 1 + rand.IntN(len(replicas)-1)
+	case !q.lookup || q.kind == blocking:
+		return 0
+	}
+	// A follower serves a hit under a read lease and forwards everything else, so lookups stay linearizable.
+	start := rand.IntN(len(replicas))
+	for i := range replicas {
+		if at := (start + i) % len(replicas); replicas[at].inZone.Load() {
+			return at
+		}
+	}
+	return start
+}
+
+func nearestMember(members []*member) (best int) {
+	for i, m := range members {
+		b := members[best]
+		here, near := m.inZone.Load(), b.inZone.Load()
+		if m.healthy() && (!b.healthy() || here && !near || here == near && m.latency.Load() < b.latency.Load()) {
+			best = i
+		}
+	}
+	return best
+}
+
+// best returns the first healthy candidate from start on, or else the node that is most likely to reply.
+func (r *router) best(candidates []*member, start int) *member {
+	for i := range candidates {
+		if m := candidates[(start+i)%len(candidates)]; m.healthy() {
+			return m
+		}
+	}
+	best := candidates[start]
+	for _, m := range r.table.Load().members {
+		if m.healthy() {
+			return m
+		}
+		if m.state.Load() < best.state.Load() {
+			best = m
+		}
+	}
+	if best.state.Load() == unreachable {
+		return r.seed
+	}
+	return best
+}
+
+func (r *router) anyHealthy() bool {
+	return slices.ContainsFunc(r.table.Load().members, (*member).healthy)
+}
+
+func (r *router) close() {
+	r.mu.Lock()
+	members := r.members
+	r.members = nil
+	r.mu.Unlock()
+	var wg sync.WaitGroup
+	for _, m := range members {
+		wg.Go(m.close)
+	}
+	r.seed.close()
+	wg.Wait()
+}
+
+// Nodes and the slot map are checked every checkEvery while they are in use, and idleChecks times less often otherwise.
+const (
+	checkEvery = 200 * time.Millisecond
+	idleChecks = 5
+)
+
+// usage paces a background check.
+type usage struct{ used atomic.Bool }
+
+func (u *usage) note() {
+	if !u.used.Load() {
+		u.used.Store(true)
+	}
+}
+
+// wait returns true when the next check is due, or false when ctx ends.
+func (u *usage) wait(ctx context.Context) bool {
+	for range idleChecks {
+		if !sleep(ctx, checkEvery) || u.used.Swap(false) {
+			break
+		}
+	}
+	return ctx.Err() == nil
+}
