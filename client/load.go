@@ -297,6 +297,9 @@ func (k *Cache[T]) loadUnfilled(ctx context.Context, f *flight[T], load Loader[T
 
 // loadDirect follows Policy.OnDown. Concurrent callers share the loads of an id.
 func (k *Cache[T]) loadDirect(ctx context.Context, id string, load Loader[T], why error) (v T, meta Meta, err error, again bool) {
+	if _, batched := ctx.(batchContext); batched {
+		return v, meta, &batchFallback{why}, false
+	}
 	s, fresh := k.uncached.open(id, false)
 	if fresh {
 		k.background(s.flight, func() { k.flyDirect(ctx, s.flight, load, why) })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -203,22 +204,47 @@ func one[T any](load ManyLoader[T], id string) Loader[T] {
 	}
 }
 
-// awaitMany gets what others are loading.
+// awaitMany gets the values that other callers are loading. If the cache fails meanwhile, it loads
+// all remaining ids in one call, because separate loads could use up the caller's deadline.
 func (k *Cache[T]) awaitMany(ctx context.Context, out map[string]T, ids []string, load ManyLoader[T]) error {
 	var mu sync.Mutex
-	return k.side(len(ids), func(i int) error {
-		v, _, err := k.GetOrLoad(ctx, ids[i], one(load, ids[i]))
+	var rest []string
+	var down atomic.Pointer[batchFallback]
+	waiting := batchContext{ctx}
+	failed := k.side(len(ids), func(i int) (err error) {
+		var v T
+		if why := down.Load(); why != nil {
+			err = why
+		} else {
+			v, _, err = k.GetOrLoad(waiting, ids[i], one(load, ids[i]))
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if why, ok := errors.AsType[*batchFallback](err); ok {
+			down.Store(why)
+			rest = append(rest, ids[i])
+			return nil
+		}
 		if err == nil {
-			mu.Lock()
 			out[ids[i]] = v
-			mu.Unlock()
 		}
 		if errors.Is(err, ErrNotFound) {
 			return nil
 		}
 		return err
 	})
+	if len(rest) > 0 {
+		failed = errors.Join(failed, k.loadMany(ctx, out, rest, nil, load, down.Load().error))
+	}
+	return failed
 }
+
+// batchContext makes loadDirect return a batchFallback instead of loading. It is a type rather
+// than a context value, so that calls made by a loader do not inherit it.
+type batchContext struct{ context.Context }
+
+// batchFallback holds the reason why an id needs a direct load.
+type batchFallback struct{ error }
 
 // loadMany loads ids by one call, in the background, and fills those for which
 // there are leases. down: why there are none.

@@ -40,7 +40,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	}
 	k.forget(id)
 	defer func() { // a panic in commit may come after the database's
-		switch e := k.settleUpdate(ctx, max(allowed, minOverdue), id, tags); {
+		switch e := k.settleUpdate(ctx, allowed, id, tags); {
 		case e == nil:
 		case err == nil:
 			err = failuref(ErrInvalidate, e, "the database update committed, but cache %q may serve the old value until you invalidate it", k.name)
@@ -71,7 +71,10 @@ func (k *Cache[T]) hold(ctx context.Context, allowed time.Duration, id string) e
 // settleUpdate invalidates though the caller may have given up meanwhile.
 func (k *Cache[T]) settleUpdate(ctx context.Context, allowed time.Duration, id string, tags []string) error {
 	tags = slices.Clone(tags) // the request may outlive the call
-	return k.c.within(k.detached(ctx), allowed, "INVALIDATE", func(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok && allowed != unlimited && ctx.Err() == nil {
+		allowed = min(allowed, time.Until(deadline)/2)
+	}
+	return k.c.within(k.detached(ctx), max(allowed, minOverdue), "INVALIDATE", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, k.c.opts.timeout)
 		defer cancel()
 		err := errors.Join(k.Invalidate(ctx, id), k.c.InvalidateTags(ctx, tags...))
