@@ -55,6 +55,9 @@ type Call struct {
 	Wait   *Wait
 	NoWait bool
 
+	// MayBeRetry tells Quick that an earlier attempt of this call may have been committed.
+	MayBeRetry bool
+
 	// Brief: nothing that takes long may run where the call runs. A handler that sees
 	// that it would sets Later and does nothing else; it is run again elsewhere.
 	Brief, Later bool

@@ -470,7 +470,8 @@ func leaseQuick(c *Call) bool {
 		return done || !ok
 	}
 	a, claim := c.decide(&l)
-	if claim || a.state == stateWait && o.waits {
+	mayOwnLease := c.MayBeRetry && l.claimed // only the reply cache knows
+	if claim || mayOwnLease || a.state == stateWait && o.waits {
 		return false
 	}
 	a.tagged, a.tags, a.brief = o.tags, a.tagsOf(&l), o.brief

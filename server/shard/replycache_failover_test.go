@@ -32,6 +32,26 @@ func TestAPoppedJobSurvivesTheLossOfItsReply(t *testing.T) {
 	}
 }
 
+// If the retry were told to wait, nobody would load the key until the lease expires.
+func TestALeaseSurvivesTheLossOfItsReply(t *testing.T) {
+	for _, successor := range []int{1, 2} {
+		suite.Virtual(t, func(t *testing.T) {
+			f := newFakeOf(t, 3, 1, 0, 0)
+			f.nodes[0].mute.Store(true)
+			reply := make(chan string, 1)
+			go func() { reply <- f.client(2).do("LEASE k") }()
+			time.Sleep(100 * time.Millisecond)
+			f.move(0, successor)
+			if got := <-reply; !strings.HasPrefix(got, "*5 $4 load") {
+				t.Errorf("new leader %d: the retry returned %s, want the lease", successor, got)
+			}
+			if got := f.client(2).do("LEASE k"); !strings.HasPrefix(got, "*5 $4 wait") {
+				t.Errorf("new leader %d: another call returned %s, want wait", successor, got)
+			}
+		})
+	}
+}
+
 // Followers do not build a long reply, and must not answer a retry with the part that they have.
 func TestARetryNeverGetsAnIncompleteReply(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {

@@ -272,6 +272,7 @@ func (r *Replica) answerQuickly(b *Request) bool {
 	c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
 	c.DB.BeginLookups()
 	c.DB.BeginExpiryWatch(r.Clock.Committed())
+	c.MayBeRetry = b.Seq != 0
 	done := r.host.Engine.Quick(c)
 	done = !c.DB.EndExpiryWatch() && done && r.gate.Load() == gate && r.host.Cluster.LeaseHolds(r.p)
 	c.DB.EndLookups(done)
