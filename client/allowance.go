@@ -39,15 +39,15 @@ func (k *Cache[T]) allowance(ctx context.Context) time.Duration {
 // within runs send and returns its error, or ErrTimeout after the allowed time. After an error,
 // send may still be running, so the caller must not read the variables that it sets.
 //
-// An overdue request continues in the background. Canceling it would lose a lease that the
-// server grants late, and block the key until that lease expires. The transport also ignores
-// contexts while its queue is full or another call is connecting.
+// An overdue request continues in the background until the deadline of ctx. Canceling it earlier
+// would lose a lease that the server grants late, and block the key until that lease expires.
+// The transport also ignores contexts while its queue is full or another call is connecting.
 func (c *Client) within(ctx context.Context, allowed time.Duration, op string, send func(context.Context) error) error {
 	if allowed == unlimited {
 		return send(ctx)
 	}
 	done := make(chan error, 1)
-	if !c.work(func() { done <- send(lifetimeContext{ctx, c.life}) }) {
+	if !c.work(func() { done <- untilDeadline(ctx, send) }) {
 		return &Error{op, ErrClosed, errClosedCall}
 	}
 	timer := time.NewTimer(allowed)
@@ -69,4 +69,16 @@ func (c *Client) within(ctx context.Context, allowed time.Duration, op string, s
 		})
 	}
 	return &Error{op, ErrTimeout, errOverdue}
+}
+
+// untilDeadline runs send with the deadline of ctx, even if the caller returns and cancels ctx.
+// The deadline must stay, because other calls wait for a connection that send is opening.
+func untilDeadline(ctx context.Context, send func(context.Context) error) error {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return send(ctx)
+	}
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	defer cancel()
+	return send(ctx)
 }
