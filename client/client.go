@@ -195,15 +195,15 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 		return nil, err
 	}
 	l := &link{Client: rc, cluster: rc.Mode() == rueidis.ClientModeCluster}
-	if l.leases, err = c.probe(ctx, l); err == nil {
-		err = c.startRouter(ctx, l)
+	if l.cluster && !track {
+		err = c.startRouter(ctx, l, true)
+	}
+	if err == nil {
+		l.leases, err = c.probe(ctx, l)
 	}
 	if err != nil {
-		rc.Close()
+		l.Close()
 		return nil, err
-	}
-	if l.router.Load() != nil {
-		c.work(rc.Close)
 	}
 	return l, nil
 }
@@ -451,8 +451,8 @@ func (c *Client) keepTime() {
 		ctx, cancel := context.WithTimeout(c.life, c.opts.timeout)
 		l := c.link.Load()
 		c.measureTime(ctx, l)
-		if _, cached := l.leases.(native); cached {
-			_ = c.startRouter(ctx, l) // the next round retries
+		if _, cached := l.leases.(native); cached && l.redirects() {
+			_ = c.startRouter(ctx, l, false) // the next round retries
 		}
 		cancel()
 	}

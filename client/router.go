@@ -39,24 +39,52 @@ type slotRange struct {
 	replicas []*member // the leader is first
 }
 
-// startRouter gives l a router if every node of its cluster supports one.
-func (c *Client) startRouter(ctx context.Context, l *link) error {
-	_, cached := l.leases.(native)
-	if !l.redirects() || !cached && c.near != nil { // such a near cache needs tracking connections
-		return nil
+// startRouter gives l a router if every node of its cluster supports one. It asks all nodes and takes the first
+// slot map, so that a failed node does not delay it. If idle is true, no call uses l yet, and a router closes l's transport.
+func (c *Client) startRouter(ctx context.Context, l *link, idle bool) error {
+	type reply struct {
+		addr  string
+		slots slotMap
+		err   error
 	}
-	slots, err := readSlotMap(ctx, l.Client)
-	if hidden(err) {
-		return nil
+	nodes := l.Client.Nodes()
+	replies := make(chan reply, len(nodes))
+	var asking sync.WaitGroup
+	for addr, node := range nodes {
+		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(c.life, c.opts.dialTimeout+c.opts.timeout)
+			defer cancel()
+			slots, err := readSlotMap(ctx, node)
+			replies <- reply{addr, slots, err}
+		})
 	}
-	if err != nil || !slots.routable() {
-		return err
+	var first reply
+	for range nodes {
+		select {
+		case first = <-replies:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if len(first.slots.shards) > 0 || hidden(first.err) {
+			first.err = nil
+			break
+		}
+	}
+	if !first.slots.routable() {
+		return first.err
 	}
 	r := &router{c: c, members: map[string]*member{}}
 	r.seed = newMember(r, "")
-	r.adopt(slots)
+	r.adopt(first.slots)
+	r.home.Store(r.members[first.addr])
 	l.router.Store(r)
 	c.work(r.followSlotMap)
+	if idle {
+		c.work(func() {
+			asking.Wait() // the transport would leak a connection that it is still opening
+			l.Client.Close()
+		})
+	}
 	return nil
 }
 

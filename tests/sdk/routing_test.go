@@ -98,7 +98,8 @@ func callsLeaveHungLeader(t *testing.T, cl *testcluster.Cluster) {
 	if got, err := c.Get(t.Context(), "k"); string(got) != "v" {
 		t.Errorf("got %q, %v", got, err)
 	}
-	runCases(t, c, "hung")
+	other := cl.Node((leader.Index + 1) % cl.Size())
+	runCases(t, dial(t, "redis://"+leader.Addr()+","+other.Addr()), "hung")
 	must(t, leader.Resume())
 	must(t, cl.AwaitSettled(testcluster.Timeout))
 }
