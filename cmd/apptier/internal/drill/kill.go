@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/url"
 	"time"
-
-	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 )
 
 // tour is the way through the site of people who are signed in: they look around, buy,
@@ -33,14 +31,11 @@ func tour(cookies []string) func(v, turn int) wish {
 	}
 }
 
-// killNode kills cache nodes one after the other under load.
+// killNode repeatedly kills the leader of the cache under load.
 func killNode(r *run) error {
-	cookies := make([]string, 6)
-	for i := range cookies {
-		var err error
-		if cookies[i], err = r.signIn(database.HandleOf(i), ""); err != nil {
-			return err
-		}
+	cookies, err := r.signInUsers(6)
+	if err != nil {
+		return err
 	}
 	l := r.visitors(len(cookies), tour(cookies), 5*time.Millisecond)
 	defer l.stop()
@@ -49,8 +44,11 @@ func killNode(r *run) error {
 	if r.short {
 		kills = 1
 	}
-	for i := range kills {
-		node := r.stack.Nodes()[i%len(r.stack.Nodes())]
+	for range kills {
+		node, err := r.leaderOf(r.stack.Space()) // all keys are in one partition
+		if err != nil {
+			return err
+		}
 		node.Kill()
 		sleep(r.ctx, 3*time.Second)
 		if err := node.Start(); err != nil {
@@ -109,6 +107,11 @@ func (r *run) revive() error {
 			return err
 		}
 	}
+	return r.awaitHits()
+}
+
+// awaitHits checks that the cache serves the pages again after an outage.
+func (r *run) awaitHits() error {
 	if err := r.stack.WaitCache(r.ctx); err != nil {
 		return err
 	}

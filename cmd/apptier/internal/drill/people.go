@@ -70,6 +70,17 @@ func (r *run) overfill() error {
 	return nil
 }
 
+// signInUsers signs in count different users and returns their cookies.
+func (r *run) signInUsers(count int) (cookies []string, err error) {
+	cookies = make([]string, count)
+	for i := range cookies {
+		if cookies[i], err = r.signIn(database.HandleOf(i), ""); err != nil {
+			return nil, err
+		}
+	}
+	return cookies, nil
+}
+
 // countLost counts the cookies that are nobody's.
 func (r *run) countLost(cookies []string) (int64, error) {
 	var lost atomic.Int64

@@ -24,11 +24,6 @@ import (
 // queue has photographers upload pictures while workers die, and a leader of the cluster: each picture
 // becomes one photo.
 func queue(r *run) error {
-	db, err := database.Open(r.ctx, database.Options{File: r.stack.DB})
-	if err != nil {
-		return err
-	}
-	defer db.Close()
 	jobs, span := 200, 30*time.Second
 	if r.short {
 		jobs, span = 20, 6*time.Second
@@ -46,17 +41,11 @@ func queue(r *run) error {
 	if err := <-sent; err != nil {
 		return err
 	}
-	if err := r.awaitJobs(db, int64(jobs)); err != nil {
-		return err
-	}
-	photos, uploads, err := db.Published(r.ctx)
-	if err != nil {
+	if err := r.checkUploads(int64(jobs)); err != nil {
 		return err
 	}
 	r.note("workers killed", k.killed)
 	r.note("time to process all uploads", short(time.Since(began)))
-	r.hold("uploads published", uploads, strconv.Itoa(jobs), uploads == int64(jobs))
-	r.hold("uploads published twice", photos-uploads, "0", photos == uploads)
 	r.hold("workers that died before acknowledging a job", k.between, "at least 1", k.between > 0)
 	return nil
 }

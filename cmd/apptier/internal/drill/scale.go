@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/browser"
-	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/picture"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 )
@@ -107,12 +106,9 @@ func (r *run) killWeb() (float64, error) {
 
 // killCache signs people in, kills a node, and counts who has to sign in again.
 func (r *run) killCache() (float64, error) {
-	cookies := make([]string, 20)
-	for i := range cookies {
-		var err error
-		if cookies[i], err = r.signIn(database.HandleOf(i), ""); err != nil {
-			return 0, err
-		}
+	cookies, err := r.signInUsers(20)
+	if err != nil {
+		return 0, err
 	}
 	node := r.stack.Nodes()[0]
 	node.Kill()

@@ -158,9 +158,11 @@ func (s *Server) notice(now sample) {
 		switch old, known := was.nodes[name]; {
 		case s.growing && !old.Whole: // it begins
 		case old.Up && !n.Up:
-			s.tell("bad", "%s is unreachable; it led %d partitions", name, old.Leads)
+			s.tell("bad", "%s is unreachable; it led %d of %d partitions", name, old.Leads, old.Partitions)
 		case known && !old.Up && n.Up:
 			s.tell("good", "%s is back", name)
+		case old.Up && n.Partitions == 1 && n.Leads > old.Leads:
+			s.tell("", "%s is now the leader", name)
 		case old.Up && n.Up && n.Leads-old.Leads >= 5:
 			s.tell("", "%s took over %d partitions and now leads %d", name, n.Leads-old.Leads, n.Leads)
 		}

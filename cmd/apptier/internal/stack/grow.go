@@ -112,7 +112,7 @@ func (s *Stack) nodeArgs(name, addr string, all []string) []string {
 	}
 	return append(s.listenArgs(portOf(addr), name), "--bind", "127.0.0.1", "--node-id", name,
 		"--join", strings.Join(buses, ","), "--bootstrap-expect", strconv.Itoa(len(all)),
-		"--dead-after", "10s", "--maxmemory", s.options.MaxMemory)
+		"--partitions", "auto", "--dead-after", "10s", "--maxmemory", s.options.MaxMemory)
 }
 
 // protectKeys protects a region's sessions and jobs from eviction. The web servers and workers may

@@ -64,20 +64,27 @@ type settled struct {
 		State string
 		Ready bool
 		Leads int64
+
+		Replicas, Wanted int
 	}
+}
+
+func (w *Watch) status(ctx context.Context) (s settled, err error) {
+	v, err := w.c.Do(ctx, "NODE", "STATUS")
+	if err != nil {
+		return s, err
+	}
+	text, _ := v.Text()
+	err = json.Unmarshal([]byte(text), &s)
+	return s, err
 }
 
 // Unsettled asks the node whether the cluster is as it will stay: so many nodes are
 // ready, each leads its share, all copies are caught up and nothing moves. It
 // returns what is not so yet, or "".
 func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
-	v, err := w.c.Do(ctx, "NODE", "STATUS")
+	s, err := w.status(ctx)
 	if err != nil {
-		return err.Error()
-	}
-	text, _ := v.Text()
-	var s settled
-	if err := json.Unmarshal([]byte(text), &s); err != nil {
 		return err.Error()
 	}
 	whole := s.Healthy
@@ -86,7 +93,7 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	}
 	ready := 0
 	for _, n := range s.Nodes {
-		if n.State == "alive" && n.Ready && (s.Following > 0 || n.Leads >= share(int64(s.Partitions), nodes)) {
+		if n.State == "alive" && n.Ready && n.Replicas >= n.Wanted && (s.Following > 0 || n.Leads >= share(int64(s.Partitions), nodes)) {
 			ready++
 		}
 	}
@@ -164,4 +171,4 @@ func (w *Watch) unwhole(ctx context.Context, nodes int) string {
 }
 
 // share is the number of partitions that a node leads at least when all is well.
-func share(partitions int64, nodes int) int64 { return max(1, partitions/int64(nodes)*3/4) }
+func share(partitions int64, nodes int) int64 { return partitions / int64(nodes) * 3 / 4 }

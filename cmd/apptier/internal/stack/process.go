@@ -121,6 +121,17 @@ func (p *Process) Kill() { p.signal(syscall.SIGKILL) }
 // Dump ends the process, its goroutines told in its log.
 func (p *Process) Dump() { p.signal(syscall.SIGQUIT) }
 
+// Freeze suspends the processes until resume is called. Their connections stay open.
+func Freeze(processes []*Process) (resume func()) {
+	signal := func(sig syscall.Signal) {
+		for _, p := range processes {
+			p.signal(sig)
+		}
+	}
+	signal(syscall.SIGSTOP)
+	return func() { signal(syscall.SIGCONT) }
+}
+
 func (p *Process) signal(sig syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
