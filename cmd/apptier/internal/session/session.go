@@ -55,6 +55,9 @@ const (
 	pause    = 50 * time.Millisecond
 )
 
+// probeTimeout limits an attempt after the patience has run out, so that a hung cache delays pages only briefly.
+const probeTimeout = 500 * time.Millisecond
+
 func key(token string) string {
 	sum := sha256.Sum256([]byte(token))
 	return "session:" + hex.EncodeToString(sum[:])
@@ -86,7 +89,7 @@ func (s *Store) store(ctx context.Context, token string, v Session, options ...c
 	if err != nil {
 		return err
 	}
-	return s.patiently(ctx, func() error {
+	return s.patiently(ctx, func(ctx context.Context) error {
 		return s.Client.Set(client.Idempotent(ctx), key(token), b, s.TTL, options...)
 	})
 }
@@ -121,7 +124,7 @@ func (s *Store) load(ctx context.Context, token string) (v Session, err error) {
 		return v, ErrNone
 	}
 	var b []byte
-	err = s.patiently(ctx, func() (err error) {
+	err = s.patiently(ctx, func(ctx context.Context) (err error) {
 		b, err = s.Client.Get(ctx, key(token))
 		return err
 	})
@@ -160,7 +163,7 @@ func (s *Store) End(ctx context.Context, token string) error {
 	if s.Client == nil || strings.HasPrefix(token, signedPrefix) {
 		return nil
 	}
-	err := s.patiently(ctx, func() error {
+	err := s.patiently(ctx, func(ctx context.Context) error {
 		_, err := s.Client.Del(client.Idempotent(ctx), key(token))
 		return err
 	})
@@ -171,10 +174,13 @@ func (s *Store) End(ctx context.Context, token string) error {
 }
 
 // patiently runs what may be run again, until the cache answers.
-func (s *Store) patiently(ctx context.Context, run func() error) error {
+func (s *Store) patiently(ctx context.Context, run func(context.Context) error) error {
 	for {
-		err := run()
-		if !client.IsDown(err) && !errors.Is(err, client.ErrAmbiguous) {
+		err := s.attempt(ctx, run)
+		if ctx.Err() != nil { // a visitor who has left says nothing about the cache
+			return err
+		}
+		if !client.IsDown(err) && !errors.Is(err, client.ErrAmbiguous) && !errors.Is(err, context.DeadlineExceeded) {
 			if s.failing.Load() != 0 {
 				s.failing.Store(0)
 			}
@@ -191,4 +197,15 @@ func (s *Store) patiently(ctx context.Context, run func() error) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// attempt calls run once. While the cache is failing, run gets the rest of the patience, or at least probeTimeout.
+func (s *Store) attempt(ctx context.Context, run func(context.Context) error) error {
+	since := s.failing.Load()
+	if since == 0 {
+		return run(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(probeTimeout, patience-time.Since(time.Unix(0, since))))
+	defer cancel()
+	return run(ctx)
 }

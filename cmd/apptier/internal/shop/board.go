@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
@@ -69,12 +70,17 @@ type Ranked struct {
 	Score int64
 }
 
+// boardTimeout is how long a page waits for the leaderboard before it omits it.
+const boardTimeout = 500 * time.Millisecond
+
 // Leaders returns the first places; none while the cache is away, or not there yet.
 func (s *Shop) Leaders(ctx context.Context, places int) []Ranked {
 	if s.client == nil {
 		return nil
 	}
-	answer, err := s.client.Do(ctx, "ZREVRANGE", s.board, 0, places-1, "WITHSCORES")
+	limited, cancel := context.WithTimeout(ctx, boardTimeout)
+	defer cancel()
+	answer, err := s.client.Do(limited, "ZREVRANGE", s.board, 0, places-1, "WITHSCORES")
 	if err != nil {
 		return nil
 	}

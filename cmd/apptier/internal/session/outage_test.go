@@ -1,0 +1,43 @@
+package session
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestHungCacheDelaysOnlyTheFirstCalls(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const commandTimeout = 3 * time.Second
+		var s Store
+		hang := func(ctx context.Context) error {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(commandTimeout):
+				return client.ErrAmbiguous
+			}
+		}
+		expect := func(ctx context.Context, least, most time.Duration) {
+			t.Helper()
+			began := time.Now()
+			err := s.patiently(ctx, hang)
+			if took := time.Since(began); err == nil || took < least || took > most {
+				t.Errorf("got %v after %s, want an error after %s to %s", err, took, least, most)
+			}
+		}
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 2 { // a reply restores the patience for the next outage
+			expect(t.Context(), patience, commandTimeout+patience+pause+probeTimeout)
+			expect(canceled, 0, 0)
+			expect(t.Context(), probeTimeout, probeTimeout)
+			if err := s.patiently(t.Context(), func(context.Context) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
