@@ -130,7 +130,11 @@ func (ch changer) grant(s *selector, rule string) error {
 		s.everyCommand(true)
 	case "nocommands", "-@all":
 		s.everyCommand(false)
+	case "alldbs": // Valkey's default; every user has all databases
 	default:
+		if restrictsDatabases(rule) {
+			return errDatabaseRule
+		}
 		return ch.grantSigned(s, rule)
 	}
 	return nil

@@ -63,9 +63,9 @@ func (f *reader) fault(format string, args ...any) {
 	f.faults = append(f.faults, fmt.Sprintf(format, args...))
 }
 
-// line reads one line; an empty one says nothing.
+// line reads one line. Like Redis 8, it skips empty lines and comments.
 func (f *reader) line(n int, text string) {
-	if text == "" {
+	if text == "" || text[0] == '#' {
 		return
 	}
 	words := strings.Split(text, " ")
@@ -99,7 +99,7 @@ func (f *reader) user(n int, words []string) *Rules {
 		rule = strings.Trim(rule, "\t\r\n")
 		switch err := ch.apply(rule); {
 		case err == nil:
-		case errors.Is(err, ErrUnknown):
+		case mayQuoteRule(err):
 			f.fault("%s:%d: Error in applying operation '%s': %s. ", f.path, n, rule, err)
 		case !told:
 			f.fault("%s:%d: %s. ", f.path, n, err)
@@ -176,7 +176,7 @@ func (us *Users) declare(name string, words []string) error {
 	for i, rule := range rules {
 		err := ch.apply(rule)
 		switch {
-		case errors.Is(err, ErrUnknown):
+		case mayQuoteRule(err):
 			faults = append(faults, fmt.Errorf("user %s: invalid rule '%s': %w", name, rule, err))
 		case err != nil:
 			faults = append(faults, fmt.Errorf("user %s: ACL rule number %d is invalid: %w", name, i+1, err))

@@ -47,7 +47,7 @@ func TestUsersAreLoadedAndSavedAlike(t *testing.T) {
 
 func TestUsersAreLoadedHoweverTheirFileWasSaved(t *testing.T) {
 	const plain = "user alice on >pw ~a* +get\nuser default off\n"
-	for _, text := range []string{"\ufeff" + plain, strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "\n", "\r")} {
+	for _, text := range []string{"\ufeff" + plain, "# comment\n" + plain, strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "\n", "\r")} {
 		us := New(table(t))
 		if _, err := us.Load(write(t, text), nil); err != nil || len(us.Lines()) != 2 {
 			t.Errorf("%q: %q, %v", text, us.Lines(), err)
