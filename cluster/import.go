@@ -170,7 +170,7 @@ func (g *statusBuilder) judgeImport() {
 	id := g.state.Import.Node
 	remedy := "keep all nodes running until the import finishes"
 	if _, reachable := g.accounts[id]; !reachable {
-		remedy = startStopped(id) + ", to resume the import; only if that node is permanently lost, run cached recover --lost " + id
+		remedy = startStopped(id) + ", to resume the import; only if that node is permanently lost, run " + g.suggest("recover", "--lost", id)
 	}
 	g.problem(true, remedy, "node %s has not finished importing its standalone data into the cluster. Until it finishes, commands fail with LOADING", id)
 }

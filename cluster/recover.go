@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -30,7 +31,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	g := n.metadata.group.Load()
 	s := n.StoredMeta()
 	if g == nil || !s.Born() {
-		return errors.New("this node has no cluster metadata to recover from; run cached recover on another node")
+		return fmt.Errorf("this node has no cluster metadata to recover from; run %s", remedy.RecoverElsewhere)
 	}
 	voters, _ := n.metaMembers() // a removed node may still be one
 	for _, id := range lost {

@@ -8,12 +8,17 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/cluster/remedy"
 )
 
 // A partition waits for an operator if its only surviving replicas were saved at a shutdown.
 // Using them could bring back old values, and starting empty would destroy the last copy.
 
-const savedRemedy = "to use the saved keys, which may have old values, run cached recover --saved keep. To restart these partitions empty, run cached recover --saved discard"
+var (
+	keepSaved    = remedy.Cached("recover", "--saved", "keep")
+	discardSaved = remedy.Cached("recover", "--saved", "discard")
+	savedRemedy  = fmt.Sprintf("to use the saved keys, which may have old values, run %s. To restart these partitions empty, run %s", keepSaved, discardSaved)
+)
 
 // rejoinPoll is how often RecoverSaved checks whether the restarted nodes have rejoined.
 const rejoinPoll = 20 * time.Millisecond
@@ -86,6 +91,7 @@ func (g *statusBuilder) judgeSaved() {
 		}
 	}
 	if len(waiting) > 0 {
+		g.out.Commands = append(g.out.Commands, keepSaved, discardSaved)
 		g.problem(true, savedRemedy, "%d of %d partitions are unavailable (%s), because their only surviving replicas were saved at a shutdown and may lack later writes",
 			len(waiting), g.out.Count, ranges(waiting))
 	}

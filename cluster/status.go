@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/remedy"
 )
 
 // Status is how the cluster stands, for people and their tools: what one node
@@ -35,6 +36,7 @@ type Status struct {
 	Costly     []CostlyWorkload  `json:"costly_workloads,omitempty"`
 	Split      *SplitStatus      `json:"split,omitempty"` // nil if the number of partitions is fixed
 	Colocation *ColocationStatus `json:"colocation,omitempty"`
+	Commands   remedy.List       `json:"commands"` // that the texts above may suggest; nil from older releases
 	Partitions []PartitionStatus `json:"-"`
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -43,6 +44,7 @@ func (n *Node) buildStatus(ctx context.Context) *statusBuilder {
 	g.out = &Status{
 		Cluster: s.ClusterID, Name: s.Name, Asked: n.me.Node, Feature: s.Feature, Copies: s.Replicas,
 		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.Partitions),
+		Commands: remedy.Common(),
 	}
 	g.leaders()
 	g.meta()

@@ -21,7 +21,7 @@ const (
 func (g *statusBuilder) judge() {
 	if g.removed = g.node.wasRemoved(g.state) && !g.node.metadata.leads(); g.removed {
 		g.out.State = statusDown
-		g.problem(true, "run cached status on another node. Stop this node, or restart it to rejoin the cluster",
+		g.problem(true, "run "+g.suggestStatus("on another node")+". Stop this node, or restart it to rejoin the cluster",
 			"this node was removed from the cluster, so its view of the cluster may be outdated")
 		return
 	}
@@ -69,7 +69,7 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.judgeJoin()
 	case m.Alive < m.Needed:
-		remedy := fmt.Sprintf("%s; the cluster needs %d more. As a last resort, if they are permanently lost, run cached recover --lost %s", startStopped(missing...), m.Needed-m.Alive, strings.Join(missing, ","))
+		remedy := fmt.Sprintf("%s; the cluster needs %d more. As a last resort, if they are permanently lost, run %s", startStopped(missing...), m.Needed-m.Alive, g.suggest("recover", "--lost", strings.Join(missing, ",")))
 		g.problem(false, g.unlessRunning(missing, remedy),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Alive-len(g.votersWithoutDisk()) < m.Needed:
@@ -119,12 +119,12 @@ func (g *statusBuilder) judgeLeaders() {
 	remedy := g.electionRemedy(leaderless)
 	if len(needed) > 0 {
 		ids := sortedIDs(needed)
-		subject, last := "those nodes are", "cached remove NODE --dead for each node"
+		subject, last := "those nodes are", g.suggest("remove", "NODE", "--dead")+" for each node"
 		if len(ids) == 1 {
-			subject, last = "that node is", "cached remove "+ids[0]+" --dead"
+			subject, last = "that node is", g.suggest("remove", ids[0], "--dead")
 		}
 		if m := g.out.Meta; m.Alive < m.Needed {
-			last = "cached recover"
+			last = g.suggest("recover")
 		}
 		remedy = g.unlessRunning(ids, startStopped(ids...)+"; if "+subject+" permanently lost, run "+last+" (docs/recover/quorum-loss.md)")
 	}
@@ -160,7 +160,7 @@ func ranges(list []int) string {
 
 func (g *statusBuilder) judgeNodes() {
 	for _, n := range g.out.Nodes {
-		startOrRemove := g.unlessOverloaded(startStopped(n.ID)+", or run cached remove "+n.ID+" if it is permanently lost", n.ID)
+		startOrRemove := g.unlessOverloaded(startStopped(n.ID)+", or run "+g.suggest("remove", n.ID)+" if it is permanently lost", n.ID)
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case g.rejected[n.ID] != nil:
@@ -231,7 +231,7 @@ func (g *statusBuilder) notes() {
 	for _, n := range g.out.Nodes {
 		protocols[n.Protocol] = true
 		if n.State == meta.Draining.String() && n.Replicas == 0 {
-			g.note("node %s is drained but is still a member. To retire it, run cached remove %s. To use it again, run cached drain --undo %s", n.ID, n.ID, n.ID)
+			g.note("node %s is drained but is still a member. To retire it, run %s. To use it again, run %s", n.ID, g.suggest("remove", n.ID), g.suggest("drain", "--undo", n.ID))
 		} else if n.State == meta.Draining.String() {
 			g.note("node %s is being drained: %d replicas remain on it", n.ID, n.Replicas)
 		}
@@ -241,7 +241,7 @@ func (g *statusBuilder) notes() {
 		g.note("the cluster keeps using protocol version %d until all nodes support a newer version", g.out.Feature)
 	}
 	if ids := slices.DeleteFunc(g.state.NodeIDs(), func(id NodeID) bool { return !g.state.InFullStop(id) }); len(ids) > 0 {
-		g.note("cached prepare-stop is in effect, so these nodes will not transfer leadership when they stop: %s. To cancel, run cached prepare-stop --undo", strings.Join(ids, ", "))
+		g.note("cached prepare-stop is in effect, so these nodes will not transfer leadership when they stop: %s. To cancel, run "+g.suggest("prepare-stop", "--undo"), strings.Join(ids, ", "))
 	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
@@ -311,6 +311,6 @@ func (g *statusBuilder) noteSecretChange() {
 	}
 	if changes && len(former) > 0 {
 		g.note("secret rotation is waiting for these nodes to receive the new secret: %s. "+
-			"Start any node that is not running. If a node is permanently lost, run cached remove NODE --dead", strings.Join(former, ", "))
+			"Start any node that is not running. If a node is permanently lost, run "+g.suggest("remove", "NODE", "--dead"), strings.Join(former, ", "))
 	}
 }

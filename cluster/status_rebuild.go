@@ -136,7 +136,7 @@ func (g *statusBuilder) awaitedCopyRemedy() string {
 	case g.out.Meta.Alive < g.out.Meta.Needed:
 		return startStopped(down...)
 	default:
-		return g.unlessRunning(down, startStopped(down...)+"; to continue without the data of a node that is permanently lost, run cached remove NODE --dead")
+		return g.unlessRunning(down, startStopped(down...)+"; to continue without the data of a node that is permanently lost, run "+g.suggest("remove", "NODE", "--dead"))
 	}
 }
 

@@ -6,12 +6,21 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/remedy"
 )
 
 // A remedy advises waiting only if the cluster can make progress without an operator.
 
 // No remedy advises restarting an unreachable node, because it may only be slow or cut off.
 const keepRunning = "Do not restart a running node, because its memory may hold the last copy of some keys"
+
+// suggest lists a command in the status, and returns its text.
+func (g *statusBuilder) suggest(args ...string) string { return g.out.Commands.Suggest(args...) }
+
+// suggestStatus suggests asking a different node for its status.
+func (g *statusBuilder) suggestStatus(where string) string {
+	return g.out.Commands.Add(remedy.Command{Args: []string{"status"}, Where: where})
+}
 
 // restartCaution follows the advice to change a setting that needs a restart.
 const restartCaution = "Without persistence, restart a node only while other nodes have all its keys, or after cached backup"
@@ -52,7 +61,7 @@ func (g *statusBuilder) addNodesRemedy(needed int) string {
 	remedy := fmt.Sprintf("start more nodes with cached --join HOST:BUSPORT (the cluster needs %d more)", needed)
 	for _, n := range g.out.Nodes {
 		if m := g.state.Nodes[n.ID]; n.Answers && m.State == meta.Draining && !m.Stopped {
-			return remedy + ", or run cached drain --undo " + n.ID
+			return remedy + ", or run " + g.suggest("drain", "--undo", n.ID)
 		}
 	}
 	return remedy
@@ -96,7 +105,7 @@ func (g *statusBuilder) resyncRemedy() string {
 	if remedy := g.roomRemedy(); remedy != "" {
 		return remedy
 	}
-	return g.waitUnlessBlocked("wait for the replicas to resync; cached status --watch shows the progress")
+	return g.waitUnlessBlocked("wait for the replicas to resync; " + g.suggest("status", "--watch") + " shows the progress")
 }
 
 // waitUnlessBlocked returns the advice to wait, unless a problem prevents automatic repairs.
@@ -106,7 +115,7 @@ func (g *statusBuilder) waitUnlessBlocked(advice string) string {
 	}
 	for _, n := range g.out.Nodes {
 		if n.DiskFault != "" && n.Replicas > 0 {
-			return "repair the disk of node " + n.ID + " or free up space on it, or run cached drain " + n.ID
+			return "repair the disk of node " + n.ID + " or free up space on it, or run " + g.suggest("drain", n.ID)
 		}
 		if slow, isSlow := slowness[n.Health.Cause]; isSlow && n.Replicas > 0 {
 			return "node " + n.ID + " is slow; " + g.unlessOverloaded(slow.remedy, n.ID)

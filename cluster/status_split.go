@@ -8,8 +8,11 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/internal/layout"
 )
+
+var runSplit, previewSplit = remedy.Cached("split"), remedy.Cached("split", "--dry-run")
 
 // SplitStatus describes a cluster that was created with partitions auto. After the split, only Done is set.
 type SplitStatus struct {
@@ -49,6 +52,7 @@ func (g *statusBuilder) split() *SplitStatus {
 	}
 	after := countReplicas(placement.DesiredAfterSplit(g.state))
 	x.Capacity = g.spreadCapacity(0)
+	g.out.Commands = append(g.out.Commands, runSplit, previewSplit)
 	x.explain(g.state.Replicas, g.state.SplitAbove)
 	for _, n := range g.out.Nodes {
 		if n.Leads > 0 && len(after) > 1 {
@@ -61,24 +65,24 @@ func (g *statusBuilder) split() *SplitStatus {
 func (x *SplitStatus) explain(replicas, splitAbove int) {
 	switch {
 	case x.Reason == placement.SplitDisabled:
-		x.Explanation = "automatic splits are off (auto-split no). To spread the keys over more nodes, run cached split"
+		x.Explanation = "automatic splits are off (auto-split no). To spread the keys over more nodes, run " + runSplit.String()
 	case x.Reason == placement.SplitReplacing:
 		x.Explanation = "the partition is not split while a node is being drained or removed"
 	case x.Reason == placement.SplitNoGain:
 		x.Explanation = "the extra nodes hold no keys, because a split would add less than 20 % capacity"
-		x.Advice = "add the same memory to every zone, or raise maxmemory if most data would be colocated. For the estimate, run cached split --dry-run"
+		x.Advice = "add the same memory to every zone, or raise maxmemory if most data would be colocated. For the estimate, run " + previewSplit.String()
 	case x.Reason == placement.SplitNoSpare && splitAbove > replicas:
-		x.Explanation = fmt.Sprintf("lowering replicas does not split the partition. Grow beyond %d active nodes, or run cached split", splitAbove)
+		x.Explanation = fmt.Sprintf("lowering replicas does not split the partition. Grow beyond %d active nodes, or run %s", splitAbove, runSplit)
 	case x.Reason == placement.SplitNoSpare:
 		x.Explanation = fmt.Sprintf("the partition will be split into %d when there are more active nodes than replicas (%d)", layout.SplitCount, replicas)
 	case x.Reason == placement.SplitDelayed:
-		x.Explanation = fmt.Sprintf("the partition will be split in %s, unless the extra nodes only replace others or transactions would slow down. To use them now, run cached split", time.Duration(x.Seconds)*time.Second)
+		x.Explanation = fmt.Sprintf("the partition will be split in %s, unless the extra nodes only replace others or transactions would slow down. To use them now, run %s", time.Duration(x.Seconds)*time.Second, runSplit)
 	case x.Reason == placement.SplitTransactions:
 		x.Explanation = "the extra nodes hold no keys, because a split would slow down transactions, scripts or blocking pops whose keys cannot be colocated"
-		x.Advice = "to see their prefixes, run cached split --dry-run. Give their keys hash tags, or run cached split if capacity matters more than their speed"
+		x.Advice = "to see their prefixes, run " + previewSplit.String() + ". Give their keys hash tags, or run " + runSplit.String() + " if capacity matters more than their speed"
 	case x.Obstacle != "":
 		x.Explanation = "the partition should be split, but the last attempt failed: " + x.Obstacle
-		x.Advice = "the cluster retries by itself. To retry now, run cached split"
+		x.Advice = "the cluster retries by itself. To retry now, run " + runSplit.String()
 	case x.Reason == placement.SplitFull:
 		x.Explanation = "the partition is about to be split, because it is nearly full of keys that cannot be evicted"
 	case x.Reason.Due():
@@ -94,7 +98,7 @@ func (x *SplitStatus) adviseOnCPU(leader NodeID, source overload.Source) {
 		return
 	}
 	x.Explanation += ". The leader, node " + leader + ", is short of CPU"
-	x.Advice = "run cached split and connect the clients to all nodes, so that several leaders share the work"
+	x.Advice = "run " + runSplit.String() + " and connect the clients to all nodes, so that several leaders share the work"
 	if x.Rates.ManyTransactions() {
 		x.Advice += ". Transactions on colocated keys will still share one leader"
 	}

@@ -28,7 +28,7 @@ func (g *statusBuilder) tolerance() *Tolerance {
 	}
 	switch nodes := len(g.state.Nodes); {
 	case !g.state.Born() || g.removed:
-		return &Tolerance{Why: "this node is not a member and cannot check the cluster", Remedy: "run cached status on a member of the cluster"}
+		return &Tolerance{Why: "this node is not a member and cannot check the cluster", Remedy: "run " + g.suggestStatus("on a member of the cluster")}
 	case g.out.State == statusDown:
 		return &Tolerance{Why: "some keys are already unavailable", Remedy: repair}
 	case failures > 0:
@@ -42,7 +42,7 @@ func (g *statusBuilder) tolerance() *Tolerance {
 	case g.state.Replicas == 2 && !g.state.Arbitrates():
 		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
 	case g.state.Replicas == 2 && g.inFullStop():
-		return &Tolerance{Why: "an unreachable replica is not fenced while cached prepare-stop is in effect", Remedy: "run cached prepare-stop --undo"}
+		return &Tolerance{Why: "an unreachable replica is not fenced while prepare-stop is in effect", Remedy: "run " + g.suggest("prepare-stop", "--undo")}
 	case fragile > 0:
 		why := fmt.Sprintf("%d of %d partitions cannot tolerate the loss of a replica", fragile, g.out.Count)
 		return &Tolerance{Why: why + g.fragileCause(), Remedy: cmp.Or(g.roomRemedy(), repair)}

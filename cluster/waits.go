@@ -87,7 +87,7 @@ func (g *statusBuilder) judgeVotes() {
 	}
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
-		g.problem(false, startStopped(sortedIDs(missing)...)+"; if a node is permanently lost, run cached remove NODE --dead",
+		g.problem(false, startStopped(sortedIDs(missing)...)+"; if a node is permanently lost, run "+g.suggest("remove", "NODE", "--dead"),
 			"%d partitions cannot finish adding a replica while these nodes are unreachable: %s", held, who)
 	}
 }

@@ -61,11 +61,11 @@ func (s *session) greet() error {
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return errtext.Reword(err, "the master closed the connection without replying. Check that the port is a client port. If it uses TLS, set tls-replication yes")
 	case strings.HasPrefix(answer, "-NOAUTH") && self.Password == "":
-		return errors.New("the master requires a password (NOAUTH). Set masterauth, and also masteruser for an ACL user")
+		return errtext.Reword(protocol.Error(answer[1:]), "the master requires a password (NOAUTH). Set masterauth, and also masteruser for an ACL user")
 	case err != nil:
 		return err
 	case refused(answer) && self.Password == "":
-		return fmt.Errorf("the master rejected an unauthenticated PING: %q", answer)
+		return errtext.Reword(protocol.Error(answer[1:]), "the master rejected an unauthenticated PING: %q", answer)
 	}
 	if self.Password != "" {
 		words := []string{"AUTH", self.Password}
@@ -75,7 +75,7 @@ func (s *session) greet() error {
 		if answer, err = s.ask(words...); err != nil {
 			return err
 		} else if refused(answer) {
-			return fmt.Errorf("the master rejected the credentials in masteruser and masterauth: %s", answer)
+			return errtext.Reword(protocol.Error(answer[1:]), "the master rejected the credentials in masteruser and masterauth: %s", answer)
 		}
 	}
 	options := [][]string{{"listening-port", strconv.Itoa(self.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}
@@ -97,6 +97,9 @@ const asValkey = "9.0.0"
 // Own is the capability by which cached knows cached: it takes each command that
 // the other may send.
 const Own = "cached"
+
+// ErrSyncRefused matches the error of a link whose master rejected PSYNC. That error also wraps the reply as a protocol.Error.
+var ErrSyncRefused = errors.New("the master refused to replicate")
 
 func refused(answer string) bool { return strings.HasPrefix(answer, "-") }
 
@@ -129,6 +132,8 @@ func (s *session) sync(ctx context.Context) error {
 			return fmt.Errorf("unexpected reply to PSYNC from the master: %q", answer)
 		}
 		return s.copyAll(ctx, Position{ID: f[1], Offset: offset})
+	case refused(answer):
+		return errtext.Reword(errors.Join(ErrSyncRefused, protocol.Error(answer[1:])), "unexpected reply to PSYNC from the master: %q", answer)
 	}
 	return fmt.Errorf("unexpected reply to PSYNC from the master: %q", answer)
 }

@@ -42,6 +42,7 @@ eviction:        internal/keyuse internal/prefetch internal/textfile
 protocol:        internal/bufpool
 internal/respconn: protocol
 internal/layout: protocol
+internal/errcode: internal/respconn protocol
 server/value:    internal/prefetch protocol
 cluster/ring:
 cluster/clock:
@@ -98,10 +99,10 @@ server/backup:
 server/internal/argv:
 server/internal/membership: cluster
 server/internal/pubsubrelay: server/internal/admit cluster server/internal/membership server/pubsub protocol
-server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
+server/internal/admin: internal/errcode server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
-server/internal/clusteradmin: server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
+server/internal/clusteradmin: internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
 server/internal/advisor: cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
@@ -132,7 +133,7 @@ server/internal/recorder: server/reserve server/internal/info server/internal/me
 server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
-server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
+server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
 server:          server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
@@ -144,13 +145,13 @@ cmd/internal/logqueue:
 cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
 cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
-cmd/internal/load: internal/respconn protocol server/rdb server/value
+cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/provision: cluster/secret
-cmd/internal/backup: internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/migrate: cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
+cmd/internal/backup: cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
+cmd/internal/migrate: internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
+cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 internal/test:   *

@@ -8,10 +8,10 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/backup"
 )
 
@@ -43,7 +43,7 @@ func (s *Source) copyPointInTime(ctx context.Context, to Writer) (files []File, 
 // older node parses ALL as a partition number.
 func isOlderRelease(err error) bool {
 	var r refusal
-	return errors.As(err, &r) && (strings.HasPrefix(r.text, "OLDRELEASE ") || strings.Contains(r.text, "no such partition"))
+	return errors.As(err, &r) && errcode.Has(r.text, "OLDRELEASE", errcode.NoPartition)
 }
 
 // begin sends BACKUP BEGIN and decodes the reply.

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/rdb"
@@ -130,19 +131,23 @@ func fromTar(f *os.File, size int64) (*Backup, error) {
 func notTar(f *os.File, err error) error {
 	var head [6]byte
 	f.ReadAt(head[:], 0) //nolint:errcheck // what is missing is zero
-	for magic, what := range map[string]string{
-		"\x28\xb5\x2f\xfd": "is compressed: decompress it with zstd -dc FILE | cached restore -",
-		"\x1f\x8b":         "is compressed: decompress it with gzip -dc FILE | cached restore -",
-		"\xfd7zXZ":         "is compressed: decompress it with xz -dc FILE | cached restore -",
-		"REDIS":            "is an RDB snapshot: load it with cached import-rdb",
-		"{":                "is a JSON file: specify the backup's directory or its tar file",
-		"VALKEY":           "is an RDB snapshot: load it with cached import-rdb",
+	for magic, what := range map[string]error{
+		"\x28\xb5\x2f\xfd": errCompressed("zstd"),
+		"\x1f\x8b":         errCompressed("gzip"),
+		"\xfd7zXZ":         errCompressed("xz"),
+		"REDIS":            errors.New("is an RDB snapshot: load it with cached import-rdb"),
+		"{":                errors.New("is a JSON file: specify the backup's directory or its tar file"),
+		"VALKEY":           errors.New("is an RDB snapshot: load it with cached import-rdb"),
 	} {
 		if bytes.HasPrefix(head[:], []byte(magic)) {
-			return errors.New("the input " + what)
+			return fmt.Errorf("the input %w", what)
 		}
 	}
 	return damaged("the archive is truncated or is not a tar stream (%v)", err)
+}
+
+func errCompressed(tool string) error {
+	return remedy.Errorf("is compressed: decompress it with %s -dc FILE | %s", tool, remedy.Cached("restore", "-"))
 }
 
 // read returns a small file.

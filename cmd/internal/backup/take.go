@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
@@ -357,7 +358,7 @@ func (n *node) answer() (protocol.Reply, error) {
 		return r, fmt.Errorf("cannot read the reply from %s: %w", n.addr, err)
 	case r.Kind != protocol.ErrorKind:
 		return r, nil
-	case strings.Contains(string(r.Str), "unknown command"):
+	case errcode.Has(string(r.Str), errcode.UnknownCommand):
 		return r, fmt.Errorf("the server at %s does not support the BACKUP command. Set --addr to a node that runs a current release of cached", n.addr)
 	}
 	return r, refusal{string(r.Str)}

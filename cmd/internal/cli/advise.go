@@ -41,7 +41,7 @@ output gives that reason instead of a prediction.`,
 		}
 		r.Note = t.runnable(r.Note)
 		for i := range r.Advice {
-			r.Advice[i].Command = t.runnable(r.Advice[i].Command)
+			r.Advice[i].Command = t.runnableLine(r.Advice[i].Command)
 		}
 		if *asJSON {
 			output.value = "json"

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
@@ -197,7 +198,7 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 		a.replied = true
 		// The error for an unknown command repeats the arguments, which may include a password.
 		message, _, _ := strings.Cut(string(text), ", with args beginning with")
-		err = errors.New(message)
+		err = errtext.Reword(protocol.Error(message), "%s", errcode.Message(message))
 	}
 	switch {
 	case err == nil:
@@ -206,11 +207,11 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 		err = fmt.Errorf("%s did not reply: %w. %s", a.addr, networkError{err}, a.noReplyAdvice())
 	case isTLSAlert(err): // in TLS 1.3, the server checks the certificate after the client's handshake has ended
 		err = fmt.Errorf("TLS connection to %s failed: %w%s", a.addr, err, a.target.handshakeAdvice(err))
-	case strings.Contains(err.Error(), "malformed reply"):
+	case errors.Is(err, protocol.ErrReply):
 		err = errtext.Reword(err, "%s does not speak the Redis protocol. Use the client port (6379 by default)", a.addr)
-	case strings.Contains(err.Error(), "NOAUTH"):
-		err = errors.New("the node requires a password: " + a.target.passwordAdvice())
-	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
+	case errcode.Is(err, "NOAUTH"):
+		err = errtext.Reword(err, "the node requires a password: %s", a.target.passwordAdvice())
+	case errcode.Is(err, errcode.UnknownCommand, errcode.UnknownSubcommand):
 		err = fmt.Errorf("%s is not a cached node, or its version is too old (%w)%s", a.addr, err, a.target.ofPackage())
 	}
 	return r, err

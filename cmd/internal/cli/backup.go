@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/backup"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -103,7 +103,7 @@ func (t *target) dialAny(addr string) (net.Conn, error) {
 		return nil, err
 	}
 	// What is wrong with the port, or the password, is told here, with what helps.
-	if _, err := a.ask("PING"); err != nil && !strings.Contains(err.Error(), "NOPERM") && !strings.Contains(err.Error(), "CLUSTERDOWN") {
+	if _, err := a.ask("PING"); err != nil && !errcode.Is(err, "NOPERM", "CLUSTERDOWN") {
 		a.close()
 		return nil, err
 	}

@@ -199,7 +199,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 	c.outcome.State = state
 	if c.noWait {
 		c.outcome.State = "begun"
-		c.suggest("started; follow the progress with cached status --watch")
+		fmt.Fprintf(c.std.out, "started; follow the progress with %s\n", c.command("status", "--watch"))
 		return nil
 	}
 	look := style{terminal: node.IsTerminal(c.std.out)}
@@ -216,7 +216,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 			}
 			fmt.Fprintf(c.std.out, "%s %s\n", id, done)
 			if state == "drained" {
-				c.suggest(stopAdvice(s, id))
+				fmt.Fprintln(c.std.out, c.stopAdvice(s, id))
 			}
 			return nil
 		}
@@ -247,9 +247,6 @@ func stuck(s *cluster.Status, id string) error {
 	}
 	return nil
 }
-
-// suggest prints a line that contains a command.
-func (c *change) suggest(line string) { fmt.Fprintln(c.std.out, c.runnable(line)) }
 
 func (c *change) tell(look style, line string) {
 	if look.terminal {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -141,8 +142,7 @@ func (c *change) retry(timeout time.Duration, attempt func() error) error {
 }
 
 func isTemporary(err error) bool {
-	code, reason, _ := strings.Cut(err.Error(), " ")
-	return code == "UNKNOWNOUTCOME" || code == "CLUSTERDOWN" || strings.HasPrefix(reason, "cannot split: ") || strings.HasPrefix(reason, "cannot colocate: ")
+	return errcode.Is(err, "UNKNOWNOUTCOME", "CLUSTERDOWN", errcode.NotReady)
 }
 
 func writeColocationEffects(w io.Writer, s *cluster.Status, p *cluster.ColocationProposal) {
@@ -210,19 +210,18 @@ func (d *diagnosis) colocation(x *cluster.ColocationStatus) {
 }
 
 // costlyFix returns the advice for a costly workload. p is nil if the cluster could not make a proposal.
-func costlyFix(p *cluster.ColocationProposal) string {
+func (d *diagnosis) costlyFix(p *cluster.ColocationProposal) string {
 	switch {
 	case p == nil:
-		return "to keep its keys in one partition, run cached colocate"
+		return "to keep its keys in one partition, run " + d.commands.Suggest("colocate")
 	case len(p.Added) == 0:
-		return "give all keys that it uses the same hash tag, or move it to a cluster with one partition. To see why no rule is proposed, run cached colocate --dry-run"
+		return "give all keys that it uses the same hash tag, or move it to a cluster with one partition. To see why no rule is proposed, run " + d.commands.Suggest("colocate", "--dry-run")
 	}
-	fix := "to keep its keys in one partition, run cached colocate"
-	if strings.Contains(" "+strings.Join(p.Added, " "), " -") { // such a prefix would be read as a flag
-		return fix
+	args := []string{"colocate"}
+	if !strings.Contains(" "+strings.Join(p.Added, " "), " -") { // such a prefix would be read as a flag
+		for _, prefix := range p.Added {
+			args = append(args, "'"+prefix+"'") // detected prefixes contain no quotes
+		}
 	}
-	for _, prefix := range p.Added {
-		fix += " '" + prefix + "'" // detected prefixes contain no quotes
-	}
-	return fix
+	return "to keep its keys in one partition, run " + d.commands.Suggest(args...)
 }

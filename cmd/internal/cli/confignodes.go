@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -107,7 +108,7 @@ func (c *configNodes) close() {
 func (n *configNode) readRestart() error {
 	n.restart = config.Restart{}
 	err := n.conn.view(&n.restart, "NODE", "CONFIG", "RESTART")
-	if err != nil && strings.Contains(err.Error(), "wrong number of arguments") {
+	if errcode.Is(err, errcode.WrongArity) {
 		return errOldRelease
 	}
 	return err

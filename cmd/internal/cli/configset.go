@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -181,8 +182,8 @@ func (c *configSet) apply() error {
 		}
 		switch _, err := p.node.conn.ask(append([]string{"CONFIG", "SET"}, pairs...)...); {
 		case err != nil && len(changed) > 0:
-			return fmt.Errorf("%s: %w\nThe change took effect on %s, but was not saved. Fix the cause and repeat the command. To see the current values, run cached config diff",
-				p.Node, err, strings.Join(changed, ", "))
+			return remedy.Errorf("%s: %w\nThe change took effect on %s, but was not saved. Fix the cause and repeat the command. To see the current values, run %s",
+				p.Node, err, strings.Join(changed, ", "), remedy.Cached("config", "diff"))
 		case err != nil:
 			return fmt.Errorf("%s: %w", p.Node, err)
 		}

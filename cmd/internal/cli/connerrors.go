@@ -8,7 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
+	"slices"
 	"syscall"
 )
 
@@ -68,7 +68,7 @@ func (t *target) connectAdvice() string {
 // handshakeAdvice returns the sentence to append to a TLS handshake error, or "".
 func (t *target) handshakeAdvice(err error) string {
 	switch {
-	case isTLSAlert(err) && strings.Contains(err.Error(), "certificate"):
+	case isCertificateAlert(err):
 		return ". Pass " + t.flagName("cert") + " and " + t.flagName("key") + " with a client certificate that is signed by the CA in the server's tls-ca-cert-file"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return ". Pass the server's CA certificate with " + t.flagName("cacert")
@@ -86,6 +86,15 @@ func (t *target) handshakeAdvice(err error) string {
 func isTLSAlert(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "remote error"
+}
+
+// isCertificateAlert reports whether the server rejected the client's certificate, or the lack of one.
+func isCertificateAlert(err error) bool {
+	var op *net.OpError
+	// The codes are from RFC 8446, section 6. A received alert has an unexported type that prints like tls.AlertError.
+	return errors.As(err, &op) && slices.ContainsFunc([]tls.AlertError{42, 43, 44, 45, 46, 48, 116}, func(code tls.AlertError) bool {
+		return op.Err.Error() == code.Error()
+	})
 }
 
 // noReplyAdvice blames the port only if the connection has never carried a reply.

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/store"
@@ -185,7 +186,7 @@ func (d *deletion) step(ctx context.Context, a *asked, cursor string) (protocol.
 		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return r, err
 		}
-		if code, _, _ := strings.Cut(err.Error(), " "); code != "CLUSTERDOWN" && code != "TRYAGAIN" && code != "UNKNOWNOUTCOME" {
+		if !errcode.Is(err, "CLUSTERDOWN", "TRYAGAIN", "UNKNOWNOUTCOME") {
 			return r, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -41,7 +42,7 @@ service is partly unavailable or is at risk of an outage.`,
 		d := examine(&t)
 		for i := range d.Findings {
 			f := &d.Findings[i]
-			f.What, f.Remedy = t.runnable(f.What), t.runnable(f.Remedy)
+			f.What, f.Remedy = d.runnable(&t, f.What), d.runnable(&t, f.Remedy)
 		}
 		if err := output.print(cmd.OutOrStdout(), d); err != nil {
 			return err
@@ -68,6 +69,8 @@ type finding struct {
 
 type diagnosis struct {
 	proposal *cluster.ColocationProposal // for the costly workloads; nil if unknown
+	commands remedy.List                 // that the findings suggest
+	unlisted bool                        // some findings come from a release that does not list its commands
 
 	Findings []finding `json:"findings"`
 }
@@ -145,7 +148,7 @@ func examine(t *target) *diagnosis {
 		d.restart(all)
 	}
 	if hint := a.sizeHint(); hint != "" {
-		d.warn("configuration", "run cached advise for the predictions and the command to apply them", "%s", hint)
+		d.warn("configuration", "run "+d.commands.Suggest("advise")+" for the predictions and the command to apply them", "%s", hint)
 	}
 	s, err := a.status()
 	switch {
@@ -183,6 +186,7 @@ const (
 // cluster judges a status, whose own problems come with their remedies.
 func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) {
 	const about = "cluster"
+	d.commands, d.unlisted = append(d.commands, s.Commands...), s.Commands == nil
 	for _, p := range s.Problems {
 		if p.Down {
 			d.problem(about, p.Remedy, "%s", p.What)
@@ -196,7 +200,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	switch {
 	case s.Copies == 0: // the node has not joined a cluster
 	case s.Copies == 1:
-		d.warn(about, "run at least 3 nodes, then run cached config set replicas 3", "each partition has only one replica, so losing a node loses its keys")
+		d.warn(about, "run at least 3 nodes, then run "+d.commands.Suggest("config", "set", "replicas", "3"), "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
 		d.warn(about, fmt.Sprintf("add nodes with --join until the cluster has %d nodes", s.Copies), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
 	case len(s.Problems) == 0:
@@ -236,7 +240,7 @@ func (d *diagnosis) costly(w cluster.CostlyWorkload) {
 		subject = fmt.Sprintf("function %q", w.Name)
 	}
 	average := time.Duration(w.Seconds / float64(max(w.Runs, 1)) * float64(time.Second))
-	d.warn("cluster", costlyFix(d.proposal),
+	d.warn("cluster", d.costlyFix(d.proposal),
 		"%s locks up to %d partitions that no single node can lead, which delays other writes (runs: %d, average: %s, last seen %s ago)",
 		subject, w.Partitions, w.Runs, average.Round(100*time.Microsecond), time.Duration(w.AgeSeconds)*time.Second)
 }
@@ -266,11 +270,11 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1 && s.Feature < meta.FeatureRelease9:
-		d.warn("cluster", zoneRemedy(s, len(zones)), "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
+		d.warn("cluster", d.zoneRemedy(s, len(zones)), "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case nowhere > 0 && len(zones) > 1:
 		d.warn("cluster", "add --zone NAME to each node that has no zone. Restart one node at a time, and only while cached status reports that the cluster tolerates a node failure", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies && s.Zones == nil: // an older release
-		d.warn("cluster", zoneRemedy(s, len(zones)), "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
+		d.warn("cluster", d.zoneRemedy(s, len(zones)), "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:
 		d.zones(s, len(zones))
 	}

@@ -27,7 +27,7 @@ func (d *diagnosis) machine(info map[string]string) {
 	m := machine{root: os.DirFS("/"), process: "self", info: info}
 	if info != nil {
 		if !isHere(info) {
-			d.ok(about, "skipped: the node runs on another machine or in a container; run cached doctor there")
+			d.ok(about, "skipped: the node runs on another machine or in a container; run %s there", d.commands.Suggest("doctor"))
 			return
 		}
 		m.process = info["process_id"]

@@ -9,12 +9,12 @@ import (
 
 // warnOfDrain prints the consequence of moving all replicas off n, if there is one.
 func (c *change) warnOfDrain(s *cluster.Status, n *cluster.NodeStatus) {
-	if text := drainWarning(s, n); text != "" {
-		fmt.Fprintln(c.std.err, "warning:", c.runnable(text))
+	if text := c.drainWarning(s, n); text != "" {
+		fmt.Fprintln(c.std.err, "warning:", text)
 	}
 }
 
-func drainWarning(s *cluster.Status, n *cluster.NodeStatus) string {
+func (t *target) drainWarning(s *cluster.Status, n *cluster.NodeStatus) string {
 	others, free, unlimited := 0, int64(0), false
 	for i := range s.Nodes {
 		if other := &s.Nodes[i]; other.ID != n.ID && other.State == "alive" {
@@ -26,7 +26,7 @@ func drainWarning(s *cluster.Status, n *cluster.NodeStatus) string {
 	switch {
 	case n.Replicas == 0:
 	case others == 0:
-		return fmt.Sprintf("no other node can take the replicas of %s. They move as soon as a node becomes available, even if you interrupt this command. To cancel, run cached drain --undo %s", n.ID, n.ID)
+		return fmt.Sprintf("no other node can take the replicas of %s. They move as soon as a node becomes available, even if you interrupt this command. To cancel, run %s", n.ID, t.command("drain", "--undo", n.ID))
 	case others < s.Copies:
 		return fmt.Sprintf("without %s, each partition has only %d of its %d replicas. Add a node to restore full replication", n.ID, others, s.Copies)
 	case !unlimited && n.Dataset > free:
@@ -36,9 +36,9 @@ func drainWarning(s *cluster.Status, n *cluster.NodeStatus) string {
 }
 
 // stopAdvice says whether a drained node can be stopped. It keeps its vote if no other node can take it.
-func stopAdvice(s *cluster.Status, id string) string {
+func (t *target) stopAdvice(s *cluster.Status, id string) string {
 	if !slices.Contains(s.Meta.Voters, id) {
 		return "You can stop it now."
 	}
-	return fmt.Sprintf("It still votes on cluster metadata, and %d of the %d voters must keep running. To retire it, run cached remove %s before you stop it.", s.Meta.Needed, len(s.Meta.Voters), id)
+	return fmt.Sprintf("It still votes on cluster metadata, and %d of the %d voters must keep running. To retire it, run %s before you stop it.", s.Meta.Needed, len(s.Meta.Voters), t.command("remove", id))
 }

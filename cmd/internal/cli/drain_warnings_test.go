@@ -24,7 +24,7 @@ func TestDrainWarnsOfItsConsequences(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			s.Nodes = append(s.Nodes, cluster.NodeStatus{ID: id, State: c.state, Replicas: 1, Vitals: cluster.Vitals{Dataset: c.used, MemoryUsed: c.used, MemoryMax: c.limit}})
 		}
-		if got := drainWarning(s, &s.Nodes[0]); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := targetWith(t).drainWarning(s, &s.Nodes[0]); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
@@ -33,7 +33,7 @@ func TestDrainWarnsOfItsConsequences(t *testing.T) {
 func TestDrainedVoterIsNotReportedAsSafeToStop(t *testing.T) {
 	s := &cluster.Status{Meta: cluster.MetaStatus{Voters: []string{"a", "b", "c"}, Needed: 2}}
 	for id, want := range map[string]string{"a": "2 of the 3 voters must keep running", "d": "can stop it"} {
-		if got := stopAdvice(s, id); !strings.Contains(got, want) {
+		if got := targetWith(t).stopAdvice(s, id); !strings.Contains(got, want) {
 			t.Errorf("%s: %q", id, got)
 		}
 	}

@@ -4,102 +4,86 @@ import (
 	"encoding/json"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/cachedserver/cached/cluster/remedy"
 )
 
-// Servers and subcommands suggest commands in their plain form, such as "run cached drain n1".
-// Only this process knows how the user connects, so it adds the connection options before printing.
+// A suggested command must work as printed, so it needs this process's connection options. Code
+// that has the target calls target.command. Other code lists its commands: an error with
+// remedy.Errorf, and a finding with diagnosis.commands. Those in remedy.Common need no listing.
 
 var (
-	hintStart = regexp.MustCompile(`\bcached (config [a-z]+|[a-z-]+)`)
-	// hintWord matches the next word without the punctuation that ends a clause.
-	hintWord     = regexp.MustCompile(`^ ('[^']*'|"[^"]*"|[^\s;()\x60\x1b]*[^\s;()\x60\x1b.,:])`)
-	pathArgument = regexp.MustCompile(`^([A-Z]+$|-$|["'/])`)
-	redisCLIHint = regexp.MustCompile(`\bredis-cli (-[hp]|CONFIG) `)
-	jsonString   = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
-	plainWord    = regexp.MustCompile(`^[\w@%+:,./-]+$`)
+	jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	plainWord  = regexp.MustCompile(`^[\w@%+:,./-]+$`)
 )
 
-// runnable adds the connection options to each command that text suggests. The text must be a
-// message, not user data such as key names.
-func (t *target) runnable(text string) string {
-	if t.side != "" || !t.usesTLS() { // the advice of a 0.4.0 node names its plaintext port
-		text = redisCLIHint.ReplaceAllStringFunc(text, func(s string) string {
-			return "redis-cli" + t.redisCLIOptions() + strings.TrimPrefix(s, "redis-cli")
-		})
-	}
-	var b strings.Builder
-	for {
-		at := hintStart.FindStringSubmatchIndex(text)
-		if at == nil || t.root == nil {
-			return b.String() + text
-		}
-		cmd, _, err := t.root.Find(strings.Fields(text[at[2]:at[3]]))
-		b.WriteString(text[:at[1]])
-		text = text[at[1]:]
-		if err != nil || targetOf(cmd) == nil {
-			continue
-		}
-		if args, complete := hintArguments(cmd, text); complete {
-			text = text[len(args):]
-			b.WriteString(args + t.optionsFor(args, text))
-		}
-	}
+// dataCommands are the commands that server.Durability and server.UnusedData suggest.
+var dataCommands = remedy.List{remedy.Cached("prepare-stop"), {Args: []string{"import-rdb"}, OwnAddr: true}}
+
+// command returns a cached command line with the connection options.
+func (t *target) command(args ...string) string {
+	return remedy.Cached(args...).With(t.connectionOptions())
 }
 
-// runnableJSON applies runnable to each string in a JSON document.
+// runnable adds the connection options to the listed and the common commands in a message.
+func (t *target) runnable(text string, listed ...remedy.Command) string {
+	return append(remedy.Common(), listed...).Expand(text, func(c remedy.Command) string {
+		if c.Where != "" || c.OwnAddr {
+			return t.loginOptions()
+		}
+		return t.connectionOptions()
+	})
+}
+
+// runnable adds the connection options to the commands in a finding.
+func (d *diagnosis) runnable(t *target, text string) string {
+	if d.unlisted {
+		return t.runnableLegacy(text)
+	}
+	return t.runnable(text, slices.Concat(d.commands, dataCommands)...)
+}
+
+// runnableJSON adds the connection options to the commands in each string of a status.
 func (t *target) runnableJSON(doc []byte) []byte {
+	var status struct {
+		Cluster  *string
+		Commands remedy.List
+	}
+	_ = json.Unmarshal(doc, &status) // a list of nodes or partitions has neither field
 	return jsonString.ReplaceAllFunc(doc, func(quoted []byte) []byte {
 		var text string
-		if hintStart.Match(quoted) && json.Unmarshal(quoted, &text) == nil {
-			quoted, _ = json.Marshal(t.runnable(text)) // a string always encodes
+		if json.Unmarshal(quoted, &text) != nil {
+			return quoted
 		}
+		if status.Cluster != nil && status.Commands == nil {
+			text = t.runnableLegacy(text)
+		} else {
+			text = t.runnable(text, status.Commands...)
+		}
+		quoted, _ = json.Marshal(text) // a string always encodes
 		return quoted
 	})
 }
 
-// hintArguments returns the start of text that consists of cmd's arguments and flags. complete is
-// false if required arguments are missing, which means that the sentence only mentions the command.
-func hintArguments(cmd *cobra.Command, text string) (args string, complete bool) {
-	var required []string
-	for _, name := range strings.Fields(cmd.Use)[1:] {
-		if name[0] == '[' || name[0] == '-' {
-			break
+// runnableLine adds the connection options to each command of an advice.Advice.
+func (t *target) runnableLine(line string) string {
+	commands := strings.Split(line, " && ")
+	for i, command := range commands {
+		switch program, args, _ := strings.Cut(command, " "); {
+		case program == "cached":
+			commands[i] = t.command(args)
+		case program == "redis-cli" && !t.usesTLS(): // from a 0.4.0 node, which names its plaintext port
+			commands[i] = program + t.redisCLIOptions() + " " + args
 		}
-		required = append(required, name)
 	}
-	for needsValue := false; ; {
-		word := strings.TrimPrefix(hintWord.FindString(text[len(args):]), " ")
-		name, isFlag := strings.CutPrefix(word, "--")
-		switch flag := cmd.Flags().Lookup(name); {
-		case word != "" && needsValue:
-			needsValue = false
-		case isFlag && flag != nil:
-			needsValue = flag.NoOptDefVal == ""
-		case word == "" || len(required) == 0:
-			return args, len(required) == 0 && !needsValue
-		case (required[0] == "PATH" || strings.HasPrefix(required[0], "FILE")) && !pathArgument.MatchString(word):
-			return args, false
-		default:
-			required = required[1:]
-		}
-		args += " " + word
-	}
+	return strings.Join(commands, " && ")
 }
 
-// optionsFor returns the options for a command that has args and is followed by rest.
-func (t *target) optionsFor(args, rest string) string {
+// connectionOptions returns the options that connect another command to the same node.
+func (t *target) connectionOptions() string {
 	switch {
-	case args == " --new", strings.HasPrefix(rest, " is "): // needs no node, or is the subject of a statement
-		return ""
-	case strings.Contains(args, " --addr "):
-		return t.loginOptions()
-	case t.side != "": // a migration has two servers, and the text may come from either
-		return ""
-	case strings.HasPrefix(rest, " on a"): // "on another node", "on a member"
-		return t.loginOptions()
 	case t.endpoint.host != "" && (t.addr != defaultAddr || t.usesTLS()):
 		return shellOption("--addr", t.addr) + t.loginOptions()
 	case t.addr != defaultAddr: // without a host, the certificate may name localhost

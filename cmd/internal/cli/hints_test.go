@@ -18,7 +18,7 @@ func targetWith(t *testing.T, args ...string) *target {
 	return targetOf(cmd)
 }
 
-func TestOptionsFollowEachSuggestedCommand(t *testing.T) {
+func TestOptionsFollowEachCommandOfAnOlderRelease(t *testing.T) {
 	to := targetWith(t, "--addr", "h:1")
 	for _, text := range []string{ // @ marks where the options belong
 		"run cached remove n1@. To use it again, run cached drain --undo n1@",
@@ -32,7 +32,7 @@ func TestOptionsFollowEachSuggestedCommand(t *testing.T) {
 		`cached import-rdb "a b" --addr HOST:1`,
 		"not a cached node (see cached secret --new, cached migrate or cached check-config)",
 	} {
-		if got, want := to.runnable(strings.ReplaceAll(text, "@", "")), strings.ReplaceAll(text, "@", " --addr h:1"); got != want {
+		if got, want := to.runnableLegacy(strings.ReplaceAll(text, "@", "")), strings.ReplaceAll(text, "@", " --addr h:1"); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -47,13 +47,24 @@ func TestSuggestedCommandsAreQuotedAndHidePasswords(t *testing.T) {
 		" --password-file hints.go":                                  {"--password-file", "hints.go"},
 	} {
 		var got string
-		if err := json.Unmarshal(targetWith(t, args...).runnableJSON([]byte(`"cached split"`)), &got); err != nil || got != "cached split"+want {
+		if err := json.Unmarshal(targetWith(t, args...).runnableJSON([]byte(`"cached status"`)), &got); err != nil || got != "cached status"+want {
 			t.Errorf("%q: got %s (%v), want options%s", args, got, err, want)
 		}
 	}
-	source := targetWith(t, "-u", "rediss://ops:secret@h")
-	source.side = "from"
-	if got := source.runnable("redis-cli -h h -p 1 CONFIG REWRITE"); got != "redis-cli --tls --user ops --askpass -h h -p 1 CONFIG REWRITE" {
+	got := targetWith(t, "-u", "redis://ops:secret@h:1").runnableLine("redis-cli -h h CONFIG REWRITE && cached config diff")
+	if got != "redis-cli --user ops --askpass -h h CONFIG REWRITE && cached config diff --addr h:1 --user ops --askpass" {
 		t.Error(got)
+	}
+}
+
+func TestStatusTextIsParsedOnlyIfItListsNoCommands(t *testing.T) {
+	for _, doc := range []string{ // @ marks where the options belong
+		`{"cluster":"c","notes":["cached drain n1@ is safe; cached split was run"],"commands":[{"args":["drain","n1"]}]}`,
+		`{"cluster":"c","notes":["run cached drain n1@"]}`,
+	} {
+		got := targetWith(t, "--addr", "h:1").runnableJSON([]byte(strings.ReplaceAll(doc, "@", "")))
+		if want := strings.ReplaceAll(doc, "@", " --addr h:1"); string(got) != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
 	}
 }

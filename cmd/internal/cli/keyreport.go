@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -84,7 +84,7 @@ func (s *keySource) report(a *asked, stderr io.Writer, options ...string) (*acti
 func askKeys(a *asked, options []string) (*activity.Keys, error) {
 	r := new(activity.Keys)
 	err := a.view(r, append([]string{"NODE", "KEYS"}, options...)...)
-	refused := err != nil && (strings.Contains(err.Error(), "NOPERM") || strings.Contains(err.Error(), "unknown subcommand"))
+	refused := errcode.Is(err, "NOPERM", errcode.UnknownSubcommand)
 	if refused || slices.Contains(r.Withheld, "HOTKEYS") {
 		return nil, errNoKeyReport
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/cachedserver/cached/cluster/remedy"
 )
 
 // streams are a process's standard input and outputs.
@@ -126,7 +128,7 @@ func execute(root *cobra.Command, args []string, stderr io.Writer) (exit int) {
 	case began && !errors.As(err, &misuse):
 		message := redactURLs(err)
 		if t := targetOf(cmd); t != nil {
-			message = t.runnable(message)
+			message = t.runnable(message, remedy.In(err)...)
 		}
 		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), message)
 		return exitFailed

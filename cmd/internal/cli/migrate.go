@@ -19,6 +19,9 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/migrate"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errcode"
+	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/protocol"
 )
 
 func newMigrateCommand() *cobra.Command {
@@ -67,7 +70,7 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 			return err
 		}
 		from.root = cmd.Root()
-		return runMigration(o, &from.target, streamsOf(cmd))
+		return runMigration(o, streamsOf(cmd))
 	}
 	return cmd
 }
@@ -106,36 +109,36 @@ func (s *migrationSide) resolve() (migrate.Endpoint, error) {
 	}
 	s.setEndpoint(e)
 	s.ignoreEnvironment = true // one side's password must not be sent to the other
-	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide}, nil
+	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide, CachedOptions: s.loginOptions(), RedisCLIOptions: s.redisCLIOptions()}, nil
 }
 
-// dialSide is dialAny with errors that do not wrap their cause.
+// dialSide is dialAny with errors that wrap only an error reply, and no network error.
 func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 	conn, err := s.dialAny(addr)
 	if err == nil {
 		return conn, nil
 	}
+	if reply := errcode.Reply(err); reply != "" {
+		return nil, errtext.Reword(protocol.Error(reply), "%v", err)
+	}
 	return nil, errors.New(err.Error())
 }
 
-func runMigration(o migrate.Options, source *target, std streams) error {
+func runMigration(o migrate.Options, std streams) error {
 	outliveReader()
 	changing := new(sync.Mutex)
 	o.Changing = changing
 	ctx, stop := cancelOnSignal(changing)
 	defer stop()
 	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
-	o.Print = func(line string) { screen.print(source.runnable(line)) }
+	o.Print = screen.print
 	o.Progress = screen.progress
 	if !o.Scan && !o.AutoCutover {
 		requests := make(chan migrate.Request)
 		o.Requests = requests
 		go readRequests(ctx, std.in, requests, screen) // a read of standard input cannot be interrupted
 	}
-	if err := migrate.Run(ctx, o); err != nil {
-		return errors.New(source.runnable(err.Error()))
-	}
-	return nil
+	return migrate.Run(ctx, o)
 }
 
 // cancelOnSignal returns a context that the first terminating signal cancels. A later signal ends

@@ -2,13 +2,13 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
 
+	"github.com/cachedserver/cached/cluster/remedy"
 	"github.com/spf13/cobra"
 )
 
@@ -104,14 +104,14 @@ func (c *change) recover(names []string) error {
 		return err
 	}
 	c.led(to)
-	c.suggest("Recovered. Start replacement nodes with --join, and follow the resync with cached status --watch.")
+	fmt.Fprintf(c.std.out, "Recovered. Start replacement nodes with --join, and follow the resync with %s.\n", c.command("status", "--watch"))
 	return nil
 }
 
 // givenUp are the nodes named, if they may be given up.
 func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 	if s.Meta.Alive >= s.Meta.Needed && len(s.Meta.Voters) > 0 {
-		return nil, errors.New("recovery is not needed: the cluster still has quorum. To replace a permanently lost node, run cached remove NODE --dead")
+		return nil, remedy.Errorf("recovery is not needed: the cluster still has quorum. To replace a permanently lost node, run %s", remedy.Cached("remove", "NODE", "--dead"))
 	}
 	for _, name := range names {
 		name = strings.TrimSpace(name)

@@ -3,8 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errcode"
 )
 
 // recoverSaved keeps or discards the saved replicas that are the last copies of their partitions.
@@ -48,7 +49,7 @@ func (c *change) recoverSaved(action string) error {
 	}
 	c.led(a)
 	c.outcome = outcome{State: "recovered", Losses: loss}
-	c.suggest("Recovered. Follow the resync with cached status --watch.")
+	fmt.Fprintf(c.std.out, "Recovered. Follow the resync with %s.\n", c.command("status", "--watch"))
 	return nil
 }
 
@@ -63,7 +64,7 @@ const (
 func (a *asked) askOnceJoined(words ...string) error {
 	for deadline := time.Now().Add(joinTimeout); ; time.Sleep(joinPoll) {
 		_, err := a.ask(words...)
-		if err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN This node is not a member") || time.Now().After(deadline) {
+		if !errcode.Is(err, errcode.NotJoined) || time.Now().After(deadline) {
 			return err
 		}
 	}

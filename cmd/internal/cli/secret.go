@@ -30,7 +30,7 @@ func newSecretCommand() *cobra.Command {
 			if err := rotateSecret(&t); err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: t.runnable("secret rotation started; run cached status to see which nodes have not received the new secret yet")})
+			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; run " + t.command("status") + " to see which nodes have not received the new secret yet"})
 		},
 	}
 	f := cmd.Flags()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
@@ -80,7 +81,7 @@ func (c *change) split(dryRun, colocate bool, timeout time.Duration) error {
 		return err
 	}
 	c.outcome.State = "split"
-	c.suggest(fmt.Sprintf("The cluster now has %d partitions. Follow their moves with cached status --watch.", layout.SplitCount))
+	fmt.Fprintf(c.std.out, "The cluster now has %d partitions. Follow their moves with %s.\n", layout.SplitCount, c.command("status", "--watch"))
 	return nil
 }
 
@@ -97,7 +98,7 @@ func (c *change) planSplit(a *asked, s *cluster.Status, colocate bool, timeout t
 	switch p, err := c.propose(a, nil, timeout); {
 	case err == nil:
 		return append(request, "COLOCATE", strings.Join(p.Added, " ")), p, nil
-	case strings.HasPrefix(err.Error(), "NOPERM"):
+	case errcode.Is(err, "NOPERM"):
 		fmt.Fprintf(c.std.err, "warning: the split colocates the prefixes of recent transactions, but they cannot be shown: %v\n", err)
 		return request, none, nil
 	default:

@@ -125,7 +125,7 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 		}
 		if s.hints {
 			if hint := a.sizeHint(); hint != "" {
-				fmt.Fprintf(&page, "\nnote: %s %s\n", hint, t.runnable("Run cached advise for details."))
+				fmt.Fprintf(&page, "\nnote: %s Run %s for details.\n", hint, t.command("advise"))
 			}
 		}
 		if _, err := out.Write(page.Bytes()); err != nil || !watch {

@@ -62,10 +62,10 @@ func describeZone(z cluster.ZoneStatus) string {
 }
 
 // zoneRemedy returns the steps after which a cluster survives the loss of any zone.
-func zoneRemedy(s *cluster.Status, zones int) string {
+func (d *diagnosis) zoneRemedy(s *cluster.Status, zones int) string {
 	switch {
 	case s.Feature < meta.FeatureRelease9:
-		return "upgrade all nodes before you change the zones, because older releases evict keys to fill a new zone. Then run cached doctor again"
+		return "upgrade all nodes before you change the zones, because older releases evict keys to fill a new zone. Then run " + d.commands.Suggest("doctor") + " again"
 	case zones < 3:
 		return "add nodes with --zone NAME in a third zone, until each zone has enough total maxmemory for its share of the data (docs/operate/sizing.md). Replicas move only when they fit"
 	case s.Copies == 1:
@@ -82,7 +82,7 @@ func (d *diagnosis) zones(s *cluster.Status, count int) {
 	for _, z := range s.Zones {
 		if !z.Survives {
 			survives = false
-			d.warn("cluster", zoneRemedy(s, count), "%s", describeZone(z))
+			d.warn("cluster", d.zoneRemedy(s, count), "%s", describeZone(z))
 		}
 	}
 	if survives {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/internal/errcode"
 )
 
 const modeStandalone = "standalone"
@@ -34,7 +35,7 @@ type standaloneStatus struct {
 
 // isStandalone reports whether err is a standalone node's reply to a cluster command.
 func isStandalone(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "this node is alone")
+	return errcode.Is(err, errcode.Standalone)
 }
 
 // nodeJSON returns the reply to a NODE subcommand. For STATUS on a standalone node, it returns

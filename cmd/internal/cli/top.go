@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -114,7 +115,7 @@ func (s *topSource) ask(addr string, into any, words ...string) error {
 // look takes one snapshot.
 func (s *topSource) look() (*topView, error) {
 	v := &topView{Time: time.Now().UnixMilli(), Figures: map[string]float64{}, Silent: []string{}}
-	v.statusCommand = s.target.runnable("cached status")
+	v.statusCommand = s.target.command("status")
 	var nodes []cluster.NodeStatus
 	var err error
 	if !s.alone {
@@ -206,7 +207,7 @@ func (s *topSource) lookAtAll(v *topView, nodes []cluster.NodeStatus) error {
 
 // olderRelease says in other words that a node does not know the command.
 func olderRelease(err error) error {
-	if strings.Contains(err.Error(), "unknown subcommand") {
+	if errcode.Is(err, errcode.UnknownSubcommand) {
 		return errors.New("the node runs an older release that does not report activity; upgrade it")
 	}
 	return err

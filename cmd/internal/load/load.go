@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
@@ -204,7 +205,7 @@ func (l *Loader) restore(key Key, payload []byte, version int) error {
 	}
 	return l.add(key, func(r protocol.Reply, again bool) error {
 		err := l.settle(key, refusalIn(r), again)
-		if err != nil && l.o.Refused == nil && (strings.Contains(string(r.Str), "payload version") || strings.Contains(string(r.Str), "Bad data format")) {
+		if err != nil && l.o.Refused == nil && errcode.Has(string(r.Str), errcode.BadPayload) {
 			return fmt.Errorf("%w. The file uses RDB version %d, which the server may not support", err, version)
 		}
 		return err

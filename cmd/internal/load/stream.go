@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
@@ -177,7 +178,7 @@ func (v *longValue) sendEntries() error {
 // once sends a RESTORE or XADD, which the target refuses if an earlier attempt has applied it.
 func (v *longValue) once(words ...string) error {
 	r, again, err := v.ask(words...)
-	if again && (bytes.HasPrefix(r.Str, []byte("BUSYKEY")) || bytes.Contains(r.Str, []byte("equal or smaller"))) {
+	if again && errcode.Has(string(r.Str), "BUSYKEY", errcode.StaleStreamID) {
 		return nil
 	}
 	return err

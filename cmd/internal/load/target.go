@@ -397,9 +397,9 @@ func (t *Target) lose(addr string) {
 }
 
 // refusal is an error that a server answered, where trying again is no help.
-type refusal string
+type refusal struct{ error }
 
-func (r refusal) Error() string { return string(r) }
+func (r refusal) Unwrap() error { return r.error }
 
 // selectDB has what is sent from now on run in a database. It waits for the reply, for else
 // keys would come into another one.
@@ -415,7 +415,7 @@ func (c *conn) selectDB(db int) error {
 		if again, why := new(command).retry(r); again {
 			return why
 		}
-		return refusal(fmt.Sprintf("database %d: %s", db, r.Str))
+		return refusal{fmt.Errorf("database %d: %w", db, protocol.Error(r.Str))}
 	}
 	c.db = db
 	return nil

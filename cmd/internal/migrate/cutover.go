@@ -258,7 +258,7 @@ func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration, 
 	}
 	b.WriteString(warnings + f.describeUnfenced())
 	if a.blocksWrites(a.source) {
-		fmt.Fprintf(&b, "The source now refuses writes. Point the applications at the target.\nTo undo this and let the source accept writes, run:\n%s", undoCommands(f.nodes()))
+		fmt.Fprintf(&b, "The source now refuses writes. Point the applications at the target.\nTo undo this and let the source accept writes, run:\n%s", a.From.undoCommands(f.nodes()))
 	} else {
 		b.WriteString("No client wrote to the source during the cutover. The source still accepts writes, and they will not reach the target. Point the applications at the target before you start them.")
 	}

@@ -140,7 +140,7 @@ func (m *migration) inspectSource(s *source) {
 	m.foundFence = f.found
 	if left := slices.DeleteFunc(f.nodes(), func(n *fencedNode) bool { return !n.found }); len(left) > 0 {
 		m.printf("Warning: an earlier cutover has blocked writes on the source or its replicas. If the applications already use that cutover's target, leave the source as it is.\n"+
-			"Otherwise, let this migration finish, or restore the original settings with:\n%s", undoCommands(left))
+			"Otherwise, let this migration finish, or restore the original settings with:\n%s", m.From.undoCommands(left))
 	}
 	if text := f.describeUnfenced(); text != "" {
 		m.Print(strings.TrimSpace(text))
@@ -323,7 +323,7 @@ func (f *fence) undo() error {
 	if len(left) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w\nThe source may still refuse writes. To make it writable, run:\n%s", errtext.Join(errs...), undoCommands(left))
+	return fmt.Errorf("%w\nThe source may still refuse writes. To make it writable, run:\n%s", errtext.Join(errs...), f.source.undoCommands(left))
 }
 
 // persist makes the fence survive a restart, which the fence of a cached cluster does anyway. It

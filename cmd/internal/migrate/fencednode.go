@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/cachedserver/cached/internal/errcode"
 )
 
 const (
@@ -77,7 +79,7 @@ func (n *fencedNode) readClusterFence() {
 	}
 	// Before 0.4.0, only a write reveals the fence. This one changes nothing, because a source has no marker.
 	_, err := n.do("PERSIST", markerKey)
-	n.found = err != nil && strings.Contains(err.Error(), "FEED UNFENCE")
+	n.found = errcode.Is(err, errcode.Fenced)
 }
 
 // countRewrites returns a text that changes whenever CONFIG REWRITE runs.
@@ -119,13 +121,12 @@ func (n *fencedNode) release() error {
 	})
 }
 
-// undoCommands returns the shell commands that make the servers accept writes. Package cli adds
-// the options for TLS and authentication.
-func undoCommands(nodes []*fencedNode) string {
+// undoCommands returns the shell commands that make the servers accept writes.
+func (e Endpoint) undoCommands(nodes []*fencedNode) string {
 	var lines []string
 	for _, n := range nodes {
 		host, port, _ := net.SplitHostPort(n.addr)
-		cli := fmt.Sprintf("  redis-cli -h %s -p %s ", host, port)
+		cli := fmt.Sprintf("  redis-cli%s -h %s -p %s ", e.RedisCLIOptions, host, port)
 		if lines = append(lines, cli+strings.Join(n.unset, " ")); n.inFile {
 			lines = append(lines, cli+"CONFIG REWRITE")
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
@@ -81,9 +82,8 @@ func (a *attempt) checkLinks() error {
 			continue
 		}
 		if state := link.Figures(); state.Full == 0 && state.Broken != nil {
-			_, reply, refused := strings.Cut(state.Broken.Error(), `reply to PSYNC from the master: "-`)
-			if refused && !isTransient(reply) {
-				return errNoReplication(fmt.Errorf("%s replied: %s", sh.node.addr, strings.TrimRight(reply, `" `)))
+			if reply := errcode.Reply(state.Broken); errors.Is(state.Broken, replicate.ErrSyncRefused) && !isTransient(reply) {
+				return errNoReplication(fmt.Errorf("%s replied: %s", sh.node.addr, reply))
 			}
 			return fmt.Errorf("the replication link to the source %s failed: %w", sh.node.addr, state.Broken)
 		}

@@ -5,8 +5,8 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -34,7 +34,7 @@ func (n *node) members(info fields) (m members, err error) {
 		return m, nil
 	}
 	r, err := n.do("NODE", "STATUS")
-	if err != nil && strings.Contains(err.Error(), "standalone mode") {
+	if errcode.Is(err, errcode.Standalone) {
 		return m, nil
 	} else if err != nil {
 		return m, err

@@ -29,6 +29,15 @@ import (
 type Endpoint struct {
 	Addr string
 	Dial load.Dial // also used for the other nodes of the deployment
+
+	// The options for TLS and authentication in suggested commands. Each starts with a space.
+	CachedOptions, RedisCLIOptions string
+}
+
+// at returns the endpoint of another node of the same deployment.
+func (e Endpoint) at(addr string) Endpoint {
+	e.Addr = addr
+	return e
 }
 
 // Request is an instruction from the operator.

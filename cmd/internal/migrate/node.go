@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -247,7 +248,7 @@ func unguarded(f func() error) error { return f() }
 // libraries returns the sorted source code of the function libraries.
 func (n *node) libraries() (code []string, err error) {
 	r, err := n.do("FUNCTION", "LIST", "WITHCODE")
-	if err != nil && strings.Contains(err.Error(), "unknown command") {
+	if errcode.Is(err, errcode.UnknownCommand) {
 		return nil, nil
 	}
 	for _, library := range r.Elems {

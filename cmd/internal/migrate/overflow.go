@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -97,7 +98,7 @@ func explainFeed(sh *shard, err error) string {
 		}
 		return fmt.Sprintf("The log of %s has the cause. If the client \"reads too slowly\", the replica output buffer overflowed. %s", sh.node.addr, advice)
 	}
-	if _, ended := sh.end(); ended != nil && strings.Contains(ended.Error(), "reads too slowly") {
+	if _, ended := sh.end(); errcode.Is(ended, errcode.SlowReader) {
 		return fmt.Sprintf("The source %s closed the link because its replica output buffer overflowed. %s", sh.node.addr, advice)
 	}
 	return ""

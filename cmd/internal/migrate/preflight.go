@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/server/command"
 )
 
@@ -95,7 +96,7 @@ func (p *preflight) connect(side, addr string, e Endpoint) (*inspection, fields,
 func (in *inspection) otherServers(info fields) (addrs []string, err error) {
 	if info["cached_version"] != "" {
 		status := newProbe("NODE STATUS")
-		status.rejection = "standalone mode"
+		status.rejection = errcode.Standalone
 		if err := in.run(status); err != nil || in.refuses(status.name()) {
 			return nil, err
 		}
@@ -180,15 +181,14 @@ func (p *preflight) probeLiveSource(in *inspection, info fields, list []probe) e
 	list = append(list, newProbe("MEMORY USAGE KEY").optional(false, "The comparison therefore reads large values in one piece, which can stall the source."))
 	list = append(list, probe{words: []string{"COMMAND", "GETKEYS", "GET", probeKey}}.optional(false, "A write command that cached does not know therefore ends the migration."))
 	list = append(list, probes("PING", "REPLCONF capa eof")...)
-	sync := probe{words: []string{"PSYNC", "?", "cached-migrate-probe"}, rejection: "not an integer"}
+	sync := probe{words: []string{"PSYNC", "?", "cached-migrate-probe"}, rejection: errcode.NotInteger}
 	if info["cached_version"] != "" {
 		// A user who may not run NODE STATUS has already been reported.
 		if cluster, err := in.members(info); err != nil && !isReply(err) {
 			return err
 		} else if len(cluster.Nodes) > 0 {
-			const noPartition = "no such partition"
-			sync = probe{words: []string{"FEED", "SYNC", "-1"}, rejection: noPartition}
-			list = append(list, newProbe("FEED PARTITIONS"), probe{words: []string{"FEED", "OFFSET", "-1", "0"}, rejection: noPartition})
+			sync = probe{words: []string{"FEED", "SYNC", "-1"}, rejection: errcode.NoPartition}
+			list = append(list, newProbe("FEED PARTITIONS"), probe{words: []string{"FEED", "OFFSET", "-1", "0"}, rejection: errcode.NoPartition})
 		}
 	} else if mode(info) == "cluster" {
 		list = append(list, newProbe("CLUSTER NODES"))
@@ -334,8 +334,7 @@ func (p *preflight) grouped(texts func(*inspection) []string) (list []finding) {
 	return list
 }
 
-// isAccessError reports whether a server refused the user or one of its commands. It examines the
-// text, because the errors of links and of dialing do not wrap the reply.
+// isAccessError reports whether a server refused the user or one of its commands.
 func isAccessError(err error) bool {
-	return err != nil && slices.ContainsFunc([]string{"NOPERM", "NOAUTH", "WRONGPASS"}, func(code string) bool { return strings.Contains(err.Error(), code+" ") })
+	return errcode.Is(err, "NOPERM", "NOAUTH", "WRONGPASS")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -16,7 +17,7 @@ const probeKey = "\x01cached-migrate-probe"
 type probe struct {
 	words []string
 
-	// rejection is part of the error with which the command itself rejects the arguments. It is
+	// rejection is the code of the error with which the command itself rejects the arguments. It is
 	// set for commands that are not allowed in a transaction and have no harmless valid call.
 	rejection string
 
@@ -70,8 +71,7 @@ type inspection struct {
 // run sends probes that are harmless when they are executed.
 func (in *inspection) run(list ...probe) error {
 	return in.send(list, func(p probe, reply string) bool {
-		code, _, _ := strings.Cut(reply, " ")
-		return code == "MOVED" || code == "ASK" || p.rejection != "" && strings.Contains(reply, p.rejection)
+		return errcode.Has(reply, "MOVED", "ASK", p.rejection)
 	})
 }
 
@@ -110,12 +110,12 @@ func isDenial(reply string) bool { return strings.HasPrefix(reply, "NOPERM") }
 
 func isUnknown(reply string) bool {
 	reply = strings.ToLower(reply)
-	return strings.Contains(reply, "unknown command") || strings.Contains(reply, "unknown subcommand")
+	return errcode.Has(reply, errcode.UnknownCommand, errcode.UnknownSubcommand)
 }
 
 func (in *inspection) record(p probe, reply string) {
 	switch {
-	case isDenial(reply) && !strings.Contains(reply, "to run"):
+	case isDenial(reply) && !errcode.Has(reply, errcode.CommandDenied):
 		in.keysDenied = true
 	case isUnknown(reply) && p.mayLack:
 	case p.withoutIt != "" && isDenial(reply):

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/replicate"
@@ -290,7 +291,7 @@ func (r *replayer) checkReply(p pendingCommand, err error) error {
 		return nil
 	case p.kind == keyCommand:
 		return r.a.rejected(p.key.db, p.key.name, p.name, err.Error())
-	case p.kind == libraryDeletion && strings.Contains(err.Error(), "not found"):
+	case p.kind == libraryDeletion && errcode.Is(err, errcode.NoLibrary):
 		return nil
 	}
 	return keylessFailure(p.name, err)

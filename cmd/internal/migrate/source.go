@@ -45,7 +45,7 @@ type slotRange struct {
 // openSource connects to the first reachable node.
 func (m *migration) openSource() (s *source, err error) {
 	for _, addr := range m.sourceAddrs {
-		s = &source{Endpoint: Endpoint{addr, m.From.Dial}, nodes: map[string]*node{}}
+		s = &source{Endpoint: m.From.at(addr), nodes: map[string]*node{}}
 		s.seed = s.node(addr)
 		if err = s.discover(m.Scan); err == nil {
 			m.sourceAddrs = withNew(m.sourceAddrs, s.peers)
@@ -115,7 +115,7 @@ func (s *source) discoverPartitions(cluster members) error {
 	}
 	for i, p := range r.Elems {
 		if len(p.Elems) < 4 || p.Elems[3].Int == 0 {
-			return fmt.Errorf("partition %d has no leader. Run cached status --addr %s to see why", i, s.Addr)
+			return fmt.Errorf("partition %d has no leader. Run cached status --addr %s%s to see why", i, s.Addr, s.CachedOptions)
 		}
 		addr := cluster.addr(string(p.Elems[2].Str), int(p.Elems[3].Int))
 		sh := &shard{node: s.node(addr), partition: strconv.Itoa(i)}

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -100,7 +100,7 @@ func (a *attempt) prepareTarget() error {
 		return err
 	}
 	if err := a.clearTarget(); err != nil {
-		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
+		if errcode.Is(err, "NOREPLICAS", "READONLY") {
 			return permanent("the target refuses writes: %w\n%s", load.Reason(err), readOnlyAdvice)
 		}
 		return err

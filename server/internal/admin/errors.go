@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
@@ -14,9 +15,9 @@ import (
 // Errors that several components return.
 const (
 	// ErrStandalone answers a command that needs a cluster, on a standalone node.
-	ErrStandalone = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
+	ErrStandalone = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT" + errcode.Standalone)
 	// ErrNotJoined answers a command that arrives before the node has joined its cluster.
-	ErrNotJoined = protocol.Error("CLUSTERDOWN This node is not a member of its cluster yet; see /readyz or the server log for the reason")
+	ErrNotJoined = protocol.Error("CLUSTERDOWN This node is not a member of its cluster yet; see /readyz or the server log for the reason" + errcode.NotJoined)
 	// ErrSlot answers an invalid slot number.
 	ErrSlot = protocol.Error("ERR Invalid or out of range slot")
 	// ErrTimeout answers a timeout that is not a number.

@@ -4,23 +4,31 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 )
 
 const (
 	errStandalone  = protocol.Error("ERR This instance has cluster support disabled: use PSYNC instead of FEED")
-	errNoPartition = protocol.Error("ERR no such partition: list the partitions with FEED PARTITIONS")
+	errNoPartition = protocol.Error("ERR no such partition: list the partitions with FEED PARTITIONS" + errcode.NoPartition)
 	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support FEED FENCE: upgrade all nodes first")
 )
 
-var errDisconnected = errors.New("the client disconnected")
+var (
+	errDisconnected = errors.New("the client disconnected")
+	errTooSlow      = errors.New("the client reads too slowly")
+)
 
 func errSlowReader(limit int64) error {
-	return fmt.Errorf("the client reads too slowly and fell more than %d bytes behind (a limit derived from client-output-buffer-limit and maxmemory)", limit)
+	return fmt.Errorf("%w and fell more than %d bytes behind (a limit derived from client-output-buffer-limit and maxmemory)", errTooSlow, limit)
 }
 
 func errEnded(partition int, why error) error {
-	return protocol.Errorf("ERR the feed of partition %d ended: %s. Copy the partition again with FEED SYNC", partition, why)
+	detail := ""
+	if errors.Is(why, errTooSlow) {
+		detail = errcode.SlowReader
+	}
+	return protocol.Errorf("ERR the feed of partition %d ended: %s. Copy the partition again with FEED SYNC%s", partition, why, detail)
 }
 
 func errNoFeed(partition int) error {

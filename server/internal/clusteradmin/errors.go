@@ -1,6 +1,7 @@
 package clusteradmin
 
 import (
+	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/argv"
 )
@@ -47,7 +48,9 @@ func errSlotOrder(first, last int64) error {
 const errSplitUnknown = protocol.Error("UNKNOWNOUTCOME The split was not confirmed; cached status shows whether it took effect")
 
 // errCannotSplit starts with a text that makes `cached split` retry.
-func errCannotSplit(why error) error { return protocol.Errorf("ERR cannot split: %s", why) }
+func errCannotSplit(why error) error {
+	return protocol.Errorf("ERR cannot split: %s"+errcode.NotReady, why)
+}
 
 const (
 	errMayNotSet  = protocol.Error("NOPERM changing a setting requires permission to run CONFIG SET")
@@ -60,6 +63,8 @@ const (
 )
 
 // errCannotColocate starts with a text that makes `cached colocate` retry, unlike errRulesRefused.
-func errCannotColocate(why error) error { return protocol.Errorf("ERR cannot colocate: %s", why) }
+func errCannotColocate(why error) error {
+	return protocol.Errorf("ERR cannot colocate: %s"+errcode.NotReady, why)
+}
 
 func errRulesRefused(why error) error { return protocol.Errorf("ERR %s", why) }
