@@ -116,6 +116,8 @@ type Vitals struct {
 	Dataset    int64 `json:"dataset"`
 	Keys       int64 `json:"keys"`
 
+	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog; "" from older releases
+
 	// Of the last second; 0 from nodes of releases that do not tell.
 	Commands float32 `json:"commands_per_second"`
 	P99      float32 `json:"p99_usec"`

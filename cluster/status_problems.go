@@ -41,6 +41,7 @@ func (g *statusBuilder) judge() {
 	g.judgeRoom()
 	g.judgeCopies()
 	g.judgeVotes()
+	g.notePersistence()
 	g.notes()
 	if g.out.Following > 0 {
 		g.note("%d of %d partitions prefer a leader on the node that runs their transactions or receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)

@@ -180,7 +180,15 @@ func (srv *Server) vitals() cluster.Vitals {
 			unready = err.Error()
 		}
 	}
+	persistence := cluster.PersistenceNone
+	if srv.config.Bool("appendonly") {
+		persistence = cluster.PersistenceLog
+	} else if srv.config.SavesReplicas() {
+		persistence = cluster.PersistenceSave
+	}
 	return cluster.Vitals{
+		Persistence: persistence,
+
 		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
 		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready,
 	}

@@ -45,6 +45,7 @@ func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
 	if self := s.Nodes[node.ID()]; m.srv.joining.Closed() && self != nil && self.Incarnation == node.Incarnation() {
 		m.srv.joining.Open()
 		m.replicated.WarnOfReplicas(s)
+		m.replicated.LogOverrides()
 		m.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
 	}
 }

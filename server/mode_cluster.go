@@ -58,7 +58,7 @@ func (m *clusterMode) followConfig() {
 	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
 	cfg.OnChanges([]string{"read-leases"}, m.adoptReadLeases)
 	cfg.OnChanges([]string{"save"}, m.warnOfSave)
-	cfg.OnCheck("appendonly", func(_, _ *config.Value) error { return errLogOfMember })
+	cfg.RequireRestart("appendonly", errLogOfMember)
 	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 

@@ -63,7 +63,9 @@ func (c clusterSettings) Preview(pairs []string, local bool) (config.Preview, er
 	return c.srv.shared.Preview(pairs, local)
 }
 
-func (c clusterSettings) Save(names []string) error { return c.srv.shared.Save(names) }
+func (c clusterSettings) Save(names []string) error  { return c.srv.shared.Save(names) }
+func (c clusterSettings) Stage(pairs []string) error { return c.srv.shared.Stage(pairs) }
+func (c clusterSettings) Restart() config.Restart    { return c.srv.shared.Restart() }
 
 // clusterAdminConn implements clusteradmin.Conn.
 type clusterAdminConn struct{ s *session }

@@ -8,6 +8,7 @@ import (
 
 func (m *standaloneMode) openSharedConfig() {
 	m.srv.shared = sharedconfig.NewStandalone(m.srv.sharedConfigOptions())
+	m.srv.shared.LogOverrides()
 }
 
 func (m *clusterMode) openSharedConfig() {

@@ -138,11 +138,12 @@ func (c *Config) assign(where, shown, name string, words []string, from source) 
 	if from < r.from {
 		return nil
 	}
+	r.noteShadowed(from)
 	if lines, ok := v.parts.([][]string); ok {
 		r.lineWheres = append(r.lineWheres[:min(len(r.lineWheres), len(lines)-1)], where)
 	}
 	r.v.Store(v)
-	r.from, r.where = from, where
+	r.from, r.where, r.configured = from, where, assignment{where, v}
 	return nil
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"os"
 	"strings"
 )
 
@@ -11,6 +10,8 @@ type Restart struct {
 	File    string  `json:"file,omitempty"`    // the configuration file
 	Invalid string  `json:"invalid,omitempty"` // where the errors are that would prevent the start
 	Changes []Drift `json:"changes"`
+
+	Overrides []Override `json:"overrides,omitempty"` // not set by Config.Restart
 }
 
 // Drift is a setting that a restart would change. Secrets are redacted.
@@ -19,15 +20,17 @@ type Drift struct {
 	Value string `json:"value"`
 	Next  string `json:"after_restart"`
 	From  string `json:"from"` // the source of Next, as in Origin
+
+	Staged bool `json:"staged,omitempty"` // Stage has saved Next
 }
 
 // Restart rereads the configuration and compares it with the values in effect.
 func (c *Config) Restart() Restart {
 	result := Restart{File: c.File(), Changes: []Drift{}}
-	if info, err := os.Stat(result.File); err == nil && !info.Mode().IsRegular() {
-		return result // a pipe cannot be read twice
+	next, err := c.Next()
+	if errors.Is(err, errNotRereadable) {
+		return result
 	}
-	next, err := c.restarted()
 	if err != nil {
 		result.Invalid = faultPlaces(err)
 		return result
@@ -39,10 +42,11 @@ func (c *Config) Restart() Restart {
 		if r.set.FileOnly && c.loaded != nil {
 			now = c.loaded[i] // Rewrite updates only this copy
 		}
-		if r.derived() || sameEffect(r.set, now, then.Value()) {
+		if r.derived() && r.staged == nil || sameEffect(r.set, now, then.Value()) {
 			continue
 		}
 		d := Drift{Name: r.set.Name, Value: shownAsWritten(r.set, now), Next: shownAsWritten(r.set, then.Value()), From: then.where}
+		d.Staged = r.staged != nil && same(r.staged, then.Value())
 		if then.from == fromDefault {
 			d.From = "default"
 		}

@@ -31,14 +31,18 @@ func (c *Config) Rewrite(kept ...Kept) error { return c.rewrite(c.refs, kept) }
 // Save is like Rewrite, but writes only the named settings, and refuses to replace a read-only file.
 // It skips a secret that the next start takes from a flag or the environment.
 func (c *Config) Save(names []string, kept ...Kept) error {
-	if info, err := os.Stat(c.File()); err == nil && (info.Mode().Perm()&0o222 == 0 || !info.Mode().IsRegular()) {
+	if c.fileIsReadOnly() {
 		return errors.New("the file is read-only")
 	}
 	next, _ := c.restarted() // the sources are known even if a line is invalid
 	var refs []*Ref
 	for _, name := range names {
 		r := c.lookup(name)
-		if r == nil || r.set.FileOnly {
+		if r == c.Ref("user") {
+			if !next.ownsUserLines() {
+				return errors.New("some users are defined outside the main configuration file: edit them on the host")
+			}
+		} else if r == nil || r.set.FileOnly {
 			return fmt.Errorf("unknown setting %q", name)
 		}
 		if !r.set.Secret || next.lookup(name).from <= fromFile {
@@ -49,6 +53,18 @@ func (c *Config) Save(names []string, kept ...Kept) error {
 		return errors.New("a secret from a flag or the environment is not written to the file")
 	}
 	return c.rewrite(refs, kept)
+}
+
+func (c *Config) fileIsReadOnly() bool {
+	info, err := os.Stat(c.File())
+	return err == nil && (info.Mode().Perm()&0o222 == 0 || !info.Mode().IsRegular())
+}
+
+// ownsUserLines reports whether all user directives are in the main file. Otherwise, saving the users would duplicate some.
+func (c *Config) ownsUserLines() bool {
+	text, _ := os.ReadFile(c.File()) // an unreadable file has no lines
+	p := page{lines: slices.Collect(strings.Lines(string(textfile.Decode(text))))}
+	return len(p.find(c.Ref("user").set)) == len(c.Lines("user"))
 }
 
 func (c *Config) rewrite(refs []*Ref, kept []Kept) error {
@@ -123,7 +139,7 @@ func (c *Config) differing(text string, refs []*Ref) []*Ref {
 	for i, r := range c.refs {
 		given, now := r.set.Secret && r.from == fromEnv, read.refs[i]
 		unsaid := r.set.Name == "save" && now.from == fromDefault && read.author.redis != ""
-		if !unsaid && !slices.Contains(refs, r) {
+		if r.staged != nil || !unsaid && !slices.Contains(refs, r) {
 			continue
 		}
 		if !r.set.FileOnly && !given && (unsaid || r.set.pins(now.v.Load(), r.v.Load()) || !sameWritten(r.v.Load(), now.v.Load())) {

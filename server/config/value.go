@@ -45,6 +45,11 @@ type Ref struct {
 	where string // "cached.conf:12", "--port", "CACHED_PORT"
 
 	lineWheres []string // where each line is, for a setting that may have several
+
+	configured  assignment   // the winner in Load; zero for a default
+	shadowed    []assignment // the lines of files that it replaces
+	restartOnly bool         // see RequireRestart
+	staged      *Value       // saved by Stage; nil if none
 }
 
 // Setting returns the declaration.

@@ -24,6 +24,8 @@ type Destination struct {
 	KeysOnly bool
 	Notice   func(text string) // is told what was left as it is
 
+	User, Password string // the credentials that Dial uses
+
 	addrs  []string
 	server load.Server
 }
@@ -53,6 +55,7 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	d.warnOfLockout(b)
 	return there.verdict()
 }
 

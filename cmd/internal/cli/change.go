@@ -38,6 +38,7 @@ type outcome struct {
 	text    string
 
 	Colocation *cluster.ColocationProposal `json:"colocation,omitempty"`
+	Warnings   []string                    `json:"warnings,omitempty"`
 }
 
 func (o outcome) writeTable(w io.Writer, _ style) error {

@@ -18,7 +18,7 @@ func newConfigCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newConfigShowCommand(), newConfigSetCommand(), newConfigDiffCommand())
+	cmd.AddCommand(newConfigShowCommand(), newConfigSetCommand(), newConfigDiffCommand(), newConfigSaveUsersCommand())
 	return cmd
 }
 

@@ -21,7 +21,8 @@ func newConfigDiffCommand() *cobra.Command {
 		Short: "Show settings that differ between nodes, or that a restart would change",
 		Long: `Compare the settings of all nodes with each other, and with the values that each node would load
 from its file, environment and flags at a restart. Secrets are masked, so the comparison between
-nodes shows only whether they are set.
+nodes shows only whether they are set. Also list the configured settings and ACL users that are
+overridden, for example by the cluster metadata.
 
 The exit code is 0 if nothing differs, 4 if something does, and 1 if a node could not be checked.`,
 		Args: cobra.NoArgs,
@@ -53,6 +54,23 @@ type configDiff struct {
 	Between   map[string]map[string]string `json:"between_nodes"` // values by setting and node
 	Restart   []restartFinding             `json:"restart"`
 	Unchecked map[string]string            `json:"unchecked"` // reasons by node
+
+	Overridden []overrideFinding `json:"overridden"`
+}
+
+// overrideFinding is a configured setting or user that is not in effect.
+type overrideFinding struct {
+	Node string `json:"node"`
+	config.Override
+	What   string `json:"what"`
+	Remedy string `json:"remedy"`
+}
+
+func (n *configNode) overrideFindings(command func(...string) string) (list []overrideFinding) {
+	for _, o := range n.restart.Overrides {
+		list = append(list, overrideFinding{n.name, o, n.name + ": " + o.Problem(), o.Fix(command)})
+	}
+	return list
 }
 
 // restartFinding is a setting that a restart would change, or an error that would prevent the restart.
@@ -64,18 +82,17 @@ type restartFinding struct {
 }
 
 func (c *configNodes) diff(withIdentity bool) *configDiff {
-	d := &configDiff{map[string]map[string]string{}, []restartFinding{}, map[string]string{}}
+	d := &configDiff{map[string]map[string]string{}, []restartFinding{}, map[string]string{}, []overrideFinding{}}
 	for _, n := range c.nodes {
-		var settings origins
-		if n.conn != nil {
-			n.err = cmp.Or(n.conn.view(&settings, "NODE", "CONFIG"), n.err)
-		}
+		settings, err := n.settings()
+		n.err = cmp.Or(err, n.err)
 		if errors.Is(n.err, errOldRelease) {
 			d.Unchecked[n.name] = "its release does not report what a restart would change"
 		} else if n.err != nil {
 			d.Unchecked[n.name] = n.err.Error()
 		}
 		d.Restart = append(d.Restart, n.restartFindings()...)
+		d.Overridden = append(d.Overridden, n.overrideFindings(c.entry.target.command)...)
 		for _, o := range settings {
 			if d.Between[o.Name] == nil {
 				d.Between[o.Name] = map[string]string{}
@@ -96,6 +113,10 @@ func (n *configNode) restartFindings() (list []restartFinding) {
 	}
 	for _, d := range n.restart.Changes {
 		what := fmt.Sprintf("a restart of %s would change %s from %s to %s (%s)", n.name, d.Name, cmp.Or(d.Value, `""`), cmp.Or(d.Next, `""`), d.From)
+		if d.Staged {
+			list = append(list, restartFinding{n.name, &d, what, "to finish the change, restart the node; in a cluster, restart one node at a time"})
+			continue
+		}
 		if d.Name == "save" || d.Name == "appendonly" || d.Name == "dir" {
 			what += ", so the node may not load its current data"
 		}
@@ -112,7 +133,7 @@ func (d *configDiff) exit() error {
 	switch {
 	case len(d.Unchecked) > 0:
 		return exitStatus(exitFailed)
-	case len(d.Between)+len(d.Restart) > 0:
+	case len(d.Between)+len(d.Restart) > 0, slices.ContainsFunc(d.Overridden, func(f overrideFinding) bool { return !f.Routine }):
 		return exitStatus(exitDegraded)
 	}
 	return nil
@@ -133,6 +154,13 @@ func (d *configDiff) writeTable(w io.Writer, _ style) error {
 	}
 	for _, f := range d.Restart {
 		fmt.Fprintf(t, "warning: %s\n  fix: %s\n", f.What, f.Remedy)
+	}
+	for _, f := range d.Overridden {
+		level := "warning"
+		if f.Routine {
+			level = "note"
+		}
+		fmt.Fprintf(t, "%s: %s\n  fix: %s\n", level, f.What, f.Remedy)
 	}
 	for _, node := range slices.Sorted(maps.Keys(d.Unchecked)) {
 		fmt.Fprintf(t, "not checked: %s: %s\n", node, d.Unchecked[node])

@@ -114,6 +114,27 @@ func (n *configNode) readRestart() error {
 	return err
 }
 
+func (n *configNode) settings() (list origins, err error) {
+	if n.conn == nil {
+		return nil, n.err
+	}
+	err = n.conn.view(&list, "NODE", "CONFIG")
+	return list, err
+}
+
+func (n *configNode) preview(pairs []string) (p config.Preview, err error) {
+	err = n.conn.view(&p, append([]string{"NODE", "CONFIG", "CHECK"}, pairs...)...)
+	return p, err
+}
+
+// named adds the node's name to an error, which may be nil.
+func (n *configNode) named(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", n.name, err)
+}
+
 // overrideFix names the flag or environment variable that overrides the file, or the flag to add
 // if there is no file. It returns "" if the file decides.
 func (n *configNode) overrideFix(d config.Drift) string {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/cachedserver/cached/cluster/remedy"
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -22,6 +22,10 @@ func newConfigSetCommand() *cobra.Command {
 If a flag, an environment variable or a read-only file would undo the change at a restart, the
 output says what to edit, and the exit code is still 0. The command asks for confirmation
 before a change that may evict keys.
+
+A setting that needs a restart, such as appendonly in a cluster, is only saved, and the output
+lists the nodes to restart. The change is rolled back if a node fails to apply it, or if it
+prevents you from opening a new connection.
 
 Nothing changes if a node finds a value invalid, is unreachable, or runs release 0.4.0 or older.
 Quote a value that contains spaces. Put -- before the settings if a value starts with a dash.`,
@@ -39,6 +43,7 @@ Quote a value that contains spaces. Put -- before the settings if a value starts
 	f.StringSliceVar(&c.only, "node", nil, "change only these `nodes` (id or host:port, separated by commas)")
 	f.BoolVar(&c.partial, "partial", false, "skip nodes that are unreachable or run an older release")
 	f.BoolVar(&c.dryRun, "dry-run", false, "validate and show the change, but do not apply it")
+	f.BoolVar(&c.allowLockout, "allow-lockout", false, "keep the change even if you can no longer connect with the same options")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
@@ -54,9 +59,10 @@ type configSet struct {
 	change
 	pairs, only     []string
 	partial, dryRun bool
+	allowLockout    bool
 
-	plans []*nodePlan
-	own   []string // the pairs that the cluster does not share
+	plans    []*nodePlan
+	rollback []func() error // undoes the steps so far, if called in reverse order
 }
 
 // nodePlan is the change on one node, and its result.
@@ -67,11 +73,19 @@ type nodePlan struct {
 	Saved    bool     `json:"saved"` // the values survive a restart
 	Fixes    []string `json:"fixes,omitempty"`
 
+	NeedsRestart bool `json:"needs_restart,omitempty"`
+
 	node *configNode
 }
 
 func (c *configSet) set() error {
-	a, err := c.dial()
+	password, err := c.password() // only once, because the file may be a pipe
+	if err != nil {
+		return err
+	}
+	t := c.target
+	t.pass = password
+	a, err := t.dial()
 	if err != nil {
 		return err
 	}
@@ -104,6 +118,7 @@ func (c *configSet) set() error {
 			fmt.Fprintf(c.std.out, "  fix: %s\n", fix)
 		}
 	}
+	c.writeRestarts(all.status != nil)
 	return nil
 }
 
@@ -117,8 +132,12 @@ func (c *configSet) validate(all *configNodes) error {
 			continue
 		}
 		p := &nodePlan{Node: n.name, node: n}
-		if err := n.conn.view(&p.Preview, append([]string{"NODE", "CONFIG", "CHECK"}, c.pairs...)...); err != nil {
+		var err error
+		if p.Preview, err = n.preview(c.pairs); err != nil {
 			invalid = append(invalid, fmt.Errorf("  %s: %w", n.name, err))
+		}
+		if restartLosesKeys(p.Steps, all.status) {
+			p.Warnings = append(p.Warnings, "the restart may lose this node's keys, because they have no other replica. Take a backup first, and restore it afterwards")
 		}
 		p.Eviction = evictionRisk(p.Steps, n.vitals, all.status)
 		c.plans = append(c.plans, p)
@@ -131,11 +150,8 @@ func (c *configSet) validate(all *configNodes) error {
 	case len(unavailable) > 0:
 		fmt.Fprintf(c.std.out, "These nodes are skipped, and keep their per-node settings:\n%v\n\n", errors.Join(unavailable...))
 	}
-	for i, step := range c.plans[0].Steps {
-		switch pair := c.pairs[2*i : 2*i+2]; {
-		case !step.Shared:
-			c.own = append(c.own, pair...)
-		case len(c.only) > 0:
+	for _, step := range c.plans[0].Steps {
+		if step.Shared && len(c.only) > 0 {
 			return fmt.Errorf("  all nodes share %s: omit --node", step.Name)
 		}
 	}
@@ -160,36 +176,28 @@ func (c *configSet) writePlans() error {
 	return t.Flush()
 }
 
-// apply raises memory limits before it changes shared settings, and lowers them afterwards. No key is
-// therefore evicted under a combination of limit and policy that the user did not ask for.
-func (c *configSet) apply() error {
-	var raising, lowering []*nodePlan
+// writeRestarts names the nodes that must restart for the change to take effect.
+func (c *configSet) writeRestarts(clustered bool) {
+	var names []string
 	for _, p := range c.plans {
-		if v := p.node.vitals; config.LowerLimit(limitAfter(p.Steps, v), v.MemoryMax) {
-			lowering = append(lowering, p)
-		} else {
-			raising = append(raising, p)
+		if p.NeedsRestart {
+			names = append(names, p.Node)
 		}
 	}
-	var changed []string
-	for i, p := range slices.Concat(raising, lowering) {
-		pairs := c.own
-		if i == max(len(raising)-1, 0) { // this node orders its own limit and the shared settings
-			pairs = c.pairs
-		}
-		if len(pairs) == 0 {
-			continue
-		}
-		switch _, err := p.node.conn.ask(append([]string{"CONFIG", "SET"}, pairs...)...); {
-		case err != nil && len(changed) > 0:
-			return remedy.Errorf("%s: %w\nThe change took effect on %s, but was not saved. Fix the cause and repeat the command. To see the current values, run %s",
-				p.Node, err, strings.Join(changed, ", "), remedy.Cached("config", "diff"))
-		case err != nil:
-			return fmt.Errorf("%s: %w", p.Node, err)
-		}
-		changed = append(changed, p.Node)
+	if len(names) == 0 {
+		return
 	}
-	return nil
+	c.outcome.State = "restart required"
+	fmt.Fprintf(c.std.out, "\nTo finish the change, restart %s.\n", strings.Join(names, ", "))
+	if clustered {
+		fmt.Fprintln(c.std.out, "Restart one node at a time, and wait until it is ready before you stop the next.")
+	}
+}
+
+// restartLosesKeys reports whether the restart that the steps require would discard the only replica of some keys.
+func restartLosesKeys(steps []config.Step, s *cluster.Status) bool {
+	return s != nil && min(s.Copies, len(s.Nodes)) == 1 &&
+		slices.ContainsFunc(steps, func(step config.Step) bool { return step.Name == "appendonly" && step.Differs })
 }
 
 // save writes the settings to the node's file, checks whether a restart would keep them, and returns a summary.
@@ -212,13 +220,15 @@ func (p *nodePlan) save() string {
 		return "applied, but a restart would fail because the configuration is invalid"
 	}
 	for _, d := range n.restart.Changes {
-		if i := slices.IndexFunc(p.Steps, func(s config.Step) bool { return s.Name == d.Name }); i >= 0 {
+		if i := slices.IndexFunc(p.Steps, func(s config.Step) bool { return s.Name == d.Name && !s.Restart }); i >= 0 {
 			p.Fixes = append(p.Fixes, cmp.Or(n.overrideFix(d), fileFix(n.restart.File, p.Steps[i].Line, d, saveErr)))
 		}
 	}
 	switch p.Saved = len(p.Fixes) == 0; {
 	case !p.Saved:
 		return "applied, but a restart would undo the change"
+	case p.NeedsRestart:
+		return "saved in " + n.restart.File + "; restart required"
 	case n.restart.File != "" && saveErr == nil:
 		return "applied, and saved in " + n.restart.File
 	}

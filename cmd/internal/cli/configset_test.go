@@ -81,3 +81,41 @@ func TestEvictionRisk(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesToTheCallersPassword(t *testing.T) {
+	p := startProcessWithFile(t, nil, "--http-port", "0", "--requirepass", "old")
+	p.say("PING")
+	t.Chdir(t.TempDir())
+	for _, step := range []struct {
+		line  string
+		exit  int
+		warns bool
+	}{
+		{"backup b -a old", 0, false},
+		{"config set requirepass new maxclients 1 -a old", 1, false},
+		{"restore b --replace -a old", 0, false},
+		{"config set requirepass new -a old", 0, false},
+		{"restore b --replace --keys-only -a new", 0, false},
+		{"restore b --replace -a new", 0, true},
+	} {
+		exit, out, stderr := tool(append(strings.Fields(step.line), "-p", p.port)...)
+		if out += stderr; exit != step.exit || strings.Contains(out, "will replace the password of your own user") != step.warns {
+			t.Fatalf("%+v: exit %d\n%s", step, exit, out)
+		}
+	}
+}
+
+func TestMixedPersistence(t *testing.T) {
+	const log, save, none, oldRelease = cluster.PersistenceLog, cluster.PersistenceSave, cluster.PersistenceNone, ""
+	for modes, want := range map[[2]string]bool{
+		{log, log}: false, {save, oldRelease}: false, {log, oldRelease}: true, {log, save}: true, {save, none}: true,
+	} {
+		s := cluster.Status{Nodes: []cluster.NodeStatus{{ID: "unreachable"}}}
+		for _, mode := range modes {
+			s.Nodes = append(s.Nodes, cluster.NodeStatus{Answers: true, Vitals: cluster.Vitals{Persistence: mode}})
+		}
+		if got := s.MixedPersistence(); (got != "") != want {
+			t.Errorf("%q: got %q", modes, got)
+		}
+	}
+}

@@ -24,8 +24,10 @@ func newDoctorCommand() *cobra.Command {
 		Short: "Check the machine, configuration and cluster for problems",
 		Long: `Check a running node's machine, configuration and cluster, and suggest a fix for each problem.
 The machine checks cover memory, swap, open files, the clock, CPUs and container limits. The
-cluster checks cover releases, replicas, zones, clocks and unreachable ports. It also warns about
-settings that a restart would change on any node. This command changes nothing.
+cluster checks cover releases, replicas, zones, clocks and unreachable ports. The configuration
+checks examine every node, and name those that are unreachable. They cover persistence,
+overridden settings and users, and settings that a restart would change.
+This command changes nothing.
 
 The machine checks are skipped unless you run the command on the node's machine. The command
 connects only to the ports that the nodes announce.
@@ -71,6 +73,8 @@ type diagnosis struct {
 	proposal *cluster.ColocationProposal // for the costly workloads; nil if unknown
 	commands remedy.List                 // that the findings suggest
 	unlisted bool                        // some findings come from a release that does not list its commands
+
+	durability string // which restarts the keys survive with the examined settings
 
 	Findings []finding `json:"findings"`
 }
@@ -136,16 +140,13 @@ func examine(t *target) *diagnosis {
 		return d
 	}
 	d.machine(info)
-	var settings origins
-	if err := a.view(&settings, "NODE", "CONFIG"); err != nil {
-		d.warn("configuration", "upgrade the node, or select a user with permission to run NODE CONFIG", "cannot read the settings: %v", err)
-	} else {
-		d.configuration(settings, info)
-	}
 	if all, err := a.configNodes(nil); err == nil { // otherwise the cluster checks report the cause
 		defer all.close()
 		defer d.waits(all) // its findings come last
+		d.nodes(all)
 		d.restart(all)
+	} else {
+		d.nodes(&configNodes{nodes: []*configNode{{name: a.addr, conn: a}}})
 	}
 	if hint := a.sizeHint(); hint != "" {
 		d.warn("configuration", "run "+d.commands.Suggest("advise")+" for the predictions and the command to apply them", "%s", hint)
@@ -329,6 +330,6 @@ func (d *diagnosis) ports(s *cluster.Status, reached func(addr string) error) {
 		d.warn("cluster", "open the port in the firewall, or announce another address with --advertise", "%s", f)
 	}
 	if len(bad) == 0 {
-		d.ok("cluster", "%d node ports are reachable from this machine", len(tries))
+		d.ok("cluster", "%d node ports are reachable from this machine%s", len(tries), notExamined(unreachableNodes(s)))
 	}
 }

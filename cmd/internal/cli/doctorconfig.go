@@ -61,7 +61,7 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 		d.problem(about, "check the node's log for the cause; the disk may be full or the --dir directory may not be writable", "the last write of a snapshot or the append-only log failed")
 	}
 	if len(faults)+len(warnings) == 0 {
-		d.ok(about, "this node's settings are valid (they were not compared with other nodes)")
+		d.ok(about, "the settings are valid")
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 )
 
-// data reports what happens to a running node's keys at a restart, and which of its files are unused.
+// data records what happens to a running node's keys at a restart, and reports which of its files are unused.
 func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]string) {
 	const about = "configuration"
 	var dir string
@@ -16,7 +16,7 @@ func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]s
 	}
 	// With port-mode standalone, INFO hides the cluster.
 	clustered := info["cluster_enabled"] == "1" || cfg.Bool("cluster-enabled") || cfg.String("join") != ""
-	d.ok(about, "data: %s", server.Durability(cfg, clustered))
+	d.durability = server.Durability(cfg, clustered)
 	if !isHere(info) || dir == "" || cfg.Put("dir", dir) != nil {
 		return
 	}

@@ -46,10 +46,12 @@ func (d *diagnosis) waits(all *configNodes) {
 	time.Sleep(waitSample)
 	before := len(d.Findings)
 	for i, n := range all.nodes {
-		d.waitsOf(n.name, first[i], read(n), time.Since(at[i]))
+		if n.conn != nil {
+			d.waitsOf(n.name, first[i], read(n), time.Since(at[i]))
+		}
 	}
 	if len(d.Findings) == before {
-		d.ok("requests", "no requests are waiting unusually long")
+		d.ok("requests", "no requests are waiting unusually long%s", all.exceptUnreached())
 	}
 }
 

@@ -373,6 +373,7 @@ func (c *initCluster) useDataTools() {
 // useConfig saves a setting, and restarts a node from its rewritten file in another place.
 func (c *initCluster) useConfig() {
 	c.run("config set maxmemory 256mb --yes" + c.as("operator"))
+	c.run("config save-users" + c.as("operator"))
 	c.run("config diff" + c.as("operator"))
 	host := c.hosts[2]
 	c.contains(c.exchange(c.addr(host, 0), c.tls, "AUTH operator "+c.password("operator")+"\r\nCONFIG REWRITE\r\nQUIT\r\n"), "+OK\r\n+OK\r\n+OK")

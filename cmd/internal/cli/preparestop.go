@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -13,7 +14,7 @@ func newPrepareStopCommand() *cobra.Command {
 		Short: "Prepare the cluster for stopping all of its nodes",
 		Long: `Announce that you are about to stop all nodes. Each node then exits on SIGTERM without moving
 data or waiting for quorum. The announcement applies to each node until that node restarts.
-The command itself stops no node.
+The command itself stops no node. It warns if the nodes differ in persistence.
 
 Without this command, stopping the nodes one after another scales the cluster down. The
 remaining nodes receive all the data, and evict keys if it does not fit.`,
@@ -46,6 +47,28 @@ func (c *change) prepareStop() error {
 		return err
 	}
 	c.outcome.State = state
+	if !c.undo {
+		c.outcome.Warnings = a.fullStopWarnings()
+	}
+	for _, warning := range c.outcome.Warnings {
+		fmt.Fprintf(c.std.out, "warning: %s\n", warning)
+		text = "If you accept this risk, stop all nodes now, in any order."
+	}
 	fmt.Fprintln(c.std.out, text)
 	return nil
+}
+
+// fullStopWarnings returns the reasons why stopping all nodes may lose keys unexpectedly.
+func (a *asked) fullStopWarnings() (warnings []string) {
+	s, err := a.status()
+	if err != nil {
+		return []string{fmt.Sprintf("cannot check the persistence of the nodes: %v", err)}
+	}
+	if mixed := s.MixedPersistence(); mixed != "" {
+		warnings = append(warnings, mixed+". To keep them, first run "+a.target.command("prepare-stop", "--undo")+"\nNext, "+persistenceRemedy(a.target.command))
+	}
+	if names := unreachableNodes(s); len(names) > 0 {
+		warnings = append(warnings, "cannot check the persistence of these unreachable nodes: "+strings.Join(names, ", "))
+	}
+	return warnings
 }

@@ -24,7 +24,8 @@ backup is verified before anything is written.
 
 By default, the restore aborts without changes if a key in the backup already exists.
 Existing users, functions, prefix rules and settings are kept unless you use --replace. Keys
-keep their original expiry times, and expired keys are skipped.
+keep their original expiry times, and expired keys are skipped. If --replace will change your own
+password, the command says so before it writes anything. Users are restored last.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
 overwriting newer writes. Add --keys-only so that deleted users do not come back.`,
@@ -46,6 +47,11 @@ overwriting newer writes. Add --keys-only so that deleted users do not come back
 		}
 		w := watched{streams: streamsOf(cmd), json: output.value == "json"}
 		d.Dial, d.Addr, d.Notice = t.dialAny, t.addr, w.notice
+		password, err := t.password()
+		if err != nil {
+			return err
+		}
+		d.User, d.Password = t.username(), password
 		return w.restore(&d, args[0])
 	}
 	return cmd

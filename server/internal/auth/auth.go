@@ -59,7 +59,8 @@ type Authority struct {
 	now      func() time.Time
 
 	users       *acl.Users
-	defaultUser *acl.User // its rules change, but the pointer does not
+	defaultUser *acl.User             // its rules change, but the pointer does not
+	configured  map[string]*acl.Rules // the users at startup
 	denials     acl.Log
 	logins      ratelimit.Logins
 }
@@ -80,7 +81,7 @@ func New(o Options) (*Authority, error) {
 	}
 	a := &Authority{
 		config: o.Config, table: o.Table, keys: o.Keys, sessions: o.Sessions, logger: o.Logger, now: o.Now,
-		users: users, defaultUser: users.Default(),
+		users: users, defaultUser: users.Default(), configured: rulesByName(users),
 	}
 	a.denials.SetMax(int(o.Config.Int("acllog-max-len")))
 	return a, nil

@@ -64,6 +64,10 @@ type SharedConfig interface {
 	Preview(pairs []string, local bool) (config.Preview, error)
 	// Save writes the named settings to the configuration file. Its error is a reply.
 	Save(names []string) error
+	// Stage saves values that take effect at the next start. Its error is a reply.
+	Stage(pairs []string) error
+	// Restart compares the node's files with the settings and users in effect.
+	Restart() config.Restart
 }
 
 // Conn is the calling connection.

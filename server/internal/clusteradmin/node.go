@@ -53,12 +53,13 @@ func NodeCommands() []admin.Command[Handler] {
 			}, Run: Handler.nodeColocation},
 			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
-				Syntax:  "[RESTART | CHECK parameter value [parameter value ...] | SAVE parameter [parameter ...]]",
+				Syntax:  "[RESTART | CHECK parameter value [parameter value ...] | SAVE parameter [parameter ...] | STAGE parameter value [parameter value ...]]",
 				Summary: "Returns this node's settings as JSON, including where each value came from.",
 				Notes: []string{
-					"RESTART returns the settings that a restart would change.",
+					"RESTART returns the settings that a restart would change, and the configured settings and users that are overridden.",
 					"CHECK validates values without applying them, and requires permission to run CONFIG SET.",
 					"SAVE writes the named settings to the configuration file, and requires permission to run CONFIG REWRITE.",
+					"STAGE writes values that need a restart to the configuration file, and requires both permissions.",
 				},
 				Flags: admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeConfig, Secret: Handler.isSecretSetting, Subjects: Handler.savedSettings},

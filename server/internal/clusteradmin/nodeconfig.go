@@ -19,6 +19,8 @@ func (h Handler) nodeConfig(c *engine.Call) {
 		h.checkSettings(c)
 	case n > 3 && argv.Is(c.Args[2], "SAVE"):
 		h.saveSettings(c)
+	case n > 3 && argv.Is(c.Args[2], "STAGE"):
+		h.stageSettings(c)
 	default:
 		c.Out.Error(protocol.ErrSyntax)
 	}
@@ -38,7 +40,7 @@ func (h Handler) listSettings(c *engine.Call) {
 
 // listDrift omits the settings that the cluster stores, because they override the node's own after a restart.
 func (h Handler) listDrift(c *engine.Call) {
-	restart, shared := h.config.Restart(), h.shared.Settings()
+	restart, shared := h.shared.Restart(), h.shared.Settings()
 	restart.Changes = slices.DeleteFunc(restart.Changes, func(d config.Drift) bool {
 		_, stored := shared[d.Name]
 		return stored || h.member.Node() != nil && (d.Name == "replicas" || d.Name == "partitions")
@@ -71,14 +73,31 @@ func (h Handler) saveSettings(c *engine.Call) {
 	c.Out.OK()
 }
 
+func (h Handler) stageSettings(c *engine.Call) {
+	var err error
+	switch {
+	case !h.Conn.MayRun("CONFIG SET name value"):
+		err = errMayNotSet
+	case !h.Conn.MayRun("CONFIG REWRITE"):
+		err = errMayNotSave
+	default:
+		err = h.shared.Stage(argv.Strings(c.Args[3:]))
+	}
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
+	c.Out.OK()
+}
+
 // isSecretSetting reports whether argument i of NODE CONFIG follows the name of a secret.
 func (h Handler) isSecretSetting(args [][]byte, i int) bool {
 	return i > 2 && h.config.Sensitive(string(args[i-1]))
 }
 
-// savedSettings returns the settings that NODE CONFIG SAVE writes, for the audit log.
+// savedSettings returns the settings that NODE CONFIG SAVE or STAGE writes, for the audit log.
 func (h Handler) savedSettings(args [][]byte) []string {
-	if len(args) < 4 || !argv.Is(args[2], "SAVE") {
+	if len(args) < 4 || !argv.Is(args[2], "SAVE") && !argv.Is(args[2], "STAGE") {
 		return nil
 	}
 	return slices.DeleteFunc(argv.Strings(args[3:]), func(name string) bool { return !h.config.Known(name) })

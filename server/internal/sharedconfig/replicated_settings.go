@@ -86,7 +86,23 @@ func (r *Replicated) setShared(shared map[string]string) error {
 	if len(shared) == 0 {
 		return nil
 	}
-	return r.commit(nil, func() (change, error) { return change{settings: shared}, nil })
+	err := r.commit(nil, func() (change, error) { return change{settings: shared}, nil })
+	if _, ok := shared["requirepass"]; err != nil || !ok {
+		return err
+	}
+	return r.updateStoredDefaultUser()
+}
+
+// updateStoredDefaultUser gives the new requirepass to the default user in the metadata, if there is one.
+// A starting node applies users after settings, so it would otherwise restore the previous password.
+func (r *Replicated) updateStoredDefaultUser() error {
+	user := r.o.Users.Default()
+	if _, ok := r.stored().Users[user.Name()]; !ok {
+		return nil
+	}
+	return r.commit(nil, func() (change, error) {
+		return change{users: map[string]string{user.Name(): user.Rules().Describe()}}, nil
+	})
 }
 
 // splitSettings separates the node's own settings from the cluster-wide ones.
@@ -126,8 +142,8 @@ func (r *Replicated) setReplicas(text string) error {
 	return r.commit(nil, func() (change, error) { return change{replicas: n}, nil })
 }
 
-func (r *Replicated) clusterSettings() map[string]string {
+func (r *Replicated) stored() *meta.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.state.Settings
+	return r.state
 }

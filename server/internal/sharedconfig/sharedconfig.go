@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/script"
@@ -56,7 +57,8 @@ type backend interface {
 	set(pairs []string, local bool) error
 	// preview validates settings, as described at Store.Preview.
 	preview(pairs []string, local bool) (config.Preview, error)
-	clusterSettings() map[string]string
+	// stored returns the cluster metadata in effect, which is empty on a standalone node.
+	stored() *meta.State
 }
 
 // NewStandalone returns the Store of a standalone node.
@@ -95,7 +97,7 @@ func (b *standalone) preview(pairs []string, local bool) (config.Preview, error)
 	return p, err
 }
 
-func (*standalone) clusterSettings() map[string]string { return nil }
+func (*standalone) stored() *meta.State { return &meta.State{} }
 
 // ChangeUsers implements auth.Committer.
 func (s *Store) ChangeUsers(caller auth.Session, plan func() (auth.Change, error)) error {
@@ -127,7 +129,7 @@ func (s *Store) Save(names []string) error {
 			if err := s.o.Disk.CheckDir(); err != nil {
 				return errConfigSet(err)
 			}
-		case "requirepass": // a "user default" line would restore the old password
+		case "user", "requirepass": // a "user default" line would restore the old password
 			kept = []config.Kept{{Name: "user", Lines: s.o.Users.ConfigLines()}}
 		}
 	}
@@ -137,9 +139,17 @@ func (s *Store) Save(names []string) error {
 	return nil
 }
 
+// Stage saves values that take effect at the next start. Its error is a reply.
+func (s *Store) Stage(pairs []string) error {
+	if err := s.o.Config.Stage(pairs); err != nil {
+		return errConfigSet(err)
+	}
+	return nil
+}
+
 // ClusterSettings returns the settings that the cluster stores, or nil on a standalone node. The caller
 // must not modify the map.
-func (s *Store) ClusterSettings() map[string]string { return s.backend.clusterSettings() }
+func (s *Store) ClusterSettings() map[string]string { return s.backend.stored().Settings }
 
 // Reload reads the configuration file again and applies its new values as CONFIG SET would.
 func (s *Store) Reload() error {
