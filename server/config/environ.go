@@ -11,9 +11,8 @@ import (
 
 const envPrefix = "CACHED_"
 
-// forTools is the password that cached status and its like give. A container has it for them
-// beside the server's settings.
-const forTools = envPrefix + "PASSWORD"
+// forTools lists the variables that subcommands read. They may be set beside the server's settings.
+var forTools = []string{envPrefix + "PASSWORD", envPrefix + "PROFILE"}
 
 // serviceLink matches the variables that Kubernetes gives every pod for a
 // service whose name begins with "cached": they are not meant for us.
@@ -26,7 +25,7 @@ func (c *Config) readEnv(environ []string) Faults {
 	sorted := slices.Sorted(slices.Values(environ))
 	for _, pair := range sorted {
 		name, value, ok := strings.Cut(pair, "=")
-		if !ok || !strings.HasPrefix(name, envPrefix) || name == forTools || isServiceLink(name, value) {
+		if !ok || !strings.HasPrefix(name, envPrefix) || slices.Contains(forTools, name) || isServiceLink(name, value) {
 			continue
 		}
 		faults = append(faults, c.readVariable(name, value)...)

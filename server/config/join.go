@@ -9,9 +9,9 @@ import (
 // Join returns the entries of the join setting.
 func (c *Config) Join() []string { return splitJoin(c.String("join")) }
 
-// splitJoin splits a join list at commas and at spaces, except for spaces in the path of a file: entry.
+// splitJoin splits a join list at commas and white space, except for spaces in the path of a file: entry.
 func splitJoin(text string) (entries []string) {
-	for part := range strings.SplitSeq(text, ",") {
+	for part := range strings.FieldsFuncSeq(text, func(c rune) bool { return strings.ContainsRune(",\r\n\t", c) }) {
 		for words := strings.Split(strings.Trim(part, " "), " "); len(words) > 0; {
 			n := 1
 			if strings.HasPrefix(words[0], "file:") {

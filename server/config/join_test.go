@@ -9,6 +9,7 @@ func TestJoinFilePathMayContainSpaces(t *testing.T) {
 	existing := "file:" + write(t, "my  nodes", "")
 	for text, want := range map[string][]string{
 		"":                              nil,
+		"a\r\nb\tc\n":                   {"a", "b", "c"},
 		"a b:1, c,,":                    {"a", "b:1", "c"},
 		"a file:/my files (2)/nodes, b": {"a", "file:/my files (2)/nodes", "b"},
 		"file:/a b  file:/c 10.0.0.1":   {"file:/a b", "file:/c", "10.0.0.1"},

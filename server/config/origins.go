@@ -8,6 +8,7 @@ type Origin struct {
 	From    string `json:"from"`    // "default", "cached.conf:12", "CACHED_PORT", "--port", "CONFIG SET"
 
 	Warning string `json:"warning,omitempty"` // a problem with the source that the value does not show
+	Written string `json:"written,omitempty"` // the value with its unit, such as 50%, if that differs from Value
 }
 
 // Changed reports whether the value is not the default.
@@ -25,6 +26,8 @@ func (c *Config) Origins() []Origin {
 		o := Origin{Name: r.set.Name, Value: shown(r.set, r.v.Load()), Default: shown(r.set, r.set.initial), From: r.where, Warning: c.emptyFileWarning(i)}
 		if r.from == fromDefault {
 			o.From = "default"
+		} else if written := shownAsWritten(r.set, r.v.Load()); written != o.Value {
+			o.Written = written
 		}
 		list = append(list, o)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // TestConnectionExamples runs the examples of docs/develop/connecting.md, unchanged, on the setup that
-// the page recommends.
+// the page recommends, and with TLS on a node from cached init.
 func TestConnectionExamples(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
@@ -22,6 +22,7 @@ func TestConnectionExamples(t *testing.T) {
 		Args: []string{"--port-mode", "standalone", "--requirepass", password, "--maxmemory", "32mb"},
 	})
 	url := "CACHE_URL=redis://:" + password + "@" + c.Node(0).Addr()
+	secure := startInitNode(t)("app")
 
 	for _, example := range []struct {
 		language string
@@ -55,6 +56,9 @@ func TestConnectionExamples(t *testing.T) {
 			check(t, err)
 			if got := run(t, dir, append(env, url), argv[0], argv[1:]...).wait(); got != "hello" {
 				t.Errorf("the example printed %q, want hello", got)
+			}
+			if got := run(t, dir, append(env, secure...), argv[0], argv[1:]...).wait(); got != "hello" {
+				t.Errorf("with TLS, the example printed %q, want hello", got)
 			}
 			if got, err := c.Node(1).Do("EXISTS", "greeting"); err != nil || got != int64(1) {
 				t.Errorf("EXISTS greeting = %v, %v; want 1", got, err)

@@ -147,11 +147,12 @@ cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring clu
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
-cmd/internal/provision: cluster/secret
+cmd/internal/profile: internal/textfile
+cmd/internal/provision: cluster/secret cmd/internal/profile internal/textfile
 cmd/internal/backup: cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
+cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 internal/test:   *

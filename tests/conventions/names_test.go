@@ -39,7 +39,7 @@ var foreign = []string{
 	"ASK", "ARSET", "XNACK", // of Redis alone
 	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", "DisableIdentity", // go-redis
 	"GlideClient", "GlideClusterClient", "JedisSentineled", // other clients
-	"CACHE_URL",                                                    // read by the connection examples
+	"CACHE_URL", "CACHE_CA", // read by the connection examples
 	"NODE_MEMORY", "wait", "memory", "memory-swap", "reuse-values", // Compose, Docker and Helm
 	"ExecStart", "ExecReload", "ReadWritePaths", // systemd
 }

@@ -103,7 +103,7 @@ func (f addressFlag) Set(text string) error {
 	return nil
 }
 
-// resolveTarget applies --port and reduces a subcommand's address to host:port, which is safe to print.
+// resolveTarget applies --port and the profile, and reduces a subcommand's address to host:port, which is safe to print.
 func resolveTarget(cmd *cobra.Command, _ []string) error {
 	t := targetOf(cmd)
 	if t == nil {
@@ -126,9 +126,11 @@ func resolveTarget(cmd *cobra.Command, _ []string) error {
 	t.setEndpoint(e)
 	t.root = cmd.Root()
 	if t.askPass {
-		t.pass, err = readPassword(streamsOf(cmd))
+		if t.pass, err = readPassword(streamsOf(cmd)); err != nil {
+			return err
+		}
 	}
-	return err
+	return t.loadProfile(cmd.Flags())
 }
 
 // targetOf returns the node that a subcommand connects to, or nil if it has no connection flags.

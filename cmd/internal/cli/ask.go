@@ -35,6 +35,9 @@ type target struct {
 	ignoreEnvironment        bool     // the password is never taken from environment variables
 	side                     string   // "from" or "to" in a migration; otherwise ""
 
+	profile  string  // the path from --profile or CACHED_PROFILE
+	explicit *target // the options that override the profile; nil without a profile
+
 	askPass bool
 	root    *cobra.Command // for recognizing suggested commands; see runnable
 }
@@ -52,6 +55,7 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 		return pflag.NormalizedName(name)
 	})
 	c := pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.StringVar(&t.profile, "profile", "", "`path` of a connection profile, or of a directory from cached init; other flags override it (default CACHED_PROFILE)")
 	c.VarP(addressFlag{t}, "uri", "u", "`URL` of the node: redis://[[user]:password@]host[:port], or rediss://... for TLS")
 	t.addr = defaultAddr
 	c.Var(addressFlag{t}, "addr", "`host:port` or URL of the node (any node of a cluster)")
@@ -246,7 +250,7 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 		if n.ID == name || name != "" && (address(n) == name || tlsAddress(n) == name) {
 			return n, nil
 		}
-		if strings.HasPrefix(n.ID, name) && name != "" {
+		if abbreviates(name, n) {
 			found = append(found, n)
 		}
 		names = append(names, n.ID)
@@ -258,6 +262,18 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 		return nil, fmt.Errorf("the cluster has no node %q; specify one of these nodes: %s", name, strings.Join(names, ", "))
 	}
 	return nil, fmt.Errorf("more than one node id starts with %q: use a longer prefix", name)
+}
+
+// abbreviates reports whether name is short for a node's ID. An ID that is a host can only lose its
+// domain, so that 10.0.0.1 never selects 10.0.0.12.
+func abbreviates(name string, n *cluster.NodeStatus) bool {
+	switch {
+	case name == "" || net.ParseIP(n.ID) != nil:
+		return false
+	case n.ID == n.Host:
+		name += "."
+	}
+	return strings.HasPrefix(n.ID, name)
 }
 
 func address(n *cluster.NodeStatus) string {

@@ -93,7 +93,7 @@ func writeUsage(w io.Writer, cmd *cobra.Command) {
 		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(width(w)))
 	}
 	if connection.HasAvailableFlags() {
-		fmt.Fprintf(w, "\nConnection:\n%s\nIf no flag or URL gives a password, the subcommand reads the environment variable CACHED_PASSWORD.\nIf that is empty, it reads REDISCLI_AUTH, the variable that redis-cli uses.\n", connection.FlagUsagesWrapped(width(w)))
+		fmt.Fprintf(w, "\nConnection:\n%s\nIf no flag, URL or profile gives a password, the subcommand reads the variable CACHED_PASSWORD.\nIf that is empty, it reads REDISCLI_AUTH, the variable that redis-cli uses.\n", connection.FlagUsagesWrapped(width(w)))
 	}
 }
 

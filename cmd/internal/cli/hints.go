@@ -95,6 +95,9 @@ func (t *target) connectionOptions() string {
 // loginOptions returns all connection options except the address. A password from the command line
 // becomes --askpass, and a password from the environment needs no option.
 func (t *target) loginOptions() string {
+	if t.explicit != nil {
+		return shellOption("--profile", t.profile) + t.explicit.loginOptions()
+	}
 	options := t.commonOptions()
 	if info, err := os.Stat(t.passwordFile); t.pass == "" && err == nil && info.Mode().IsRegular() {
 		return options + shellOption("--password-file", t.passwordFile)

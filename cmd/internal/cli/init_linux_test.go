@@ -35,10 +35,12 @@ type initCluster struct {
 	ran   map[string]bool // by command path
 }
 
-func TestInitClusterIsSecureAndUsable(t *testing.T) {
-	suite.Long(t)
-	c := &initCluster{T: t, hosts: []string{"127.0.9.1", "127.0.9.2", "127.0.9.3", "127.0.9.4"}, ran: map[string]bool{}}
-	manual := c.read("../../../docs/operate/security.md")
+// newInitCluster chooses the addresses, and changes to an empty directory.
+func newInitCluster(t *testing.T, hosts int) *initCluster {
+	c := &initCluster{T: t, ran: map[string]bool{}}
+	for i := range hosts {
+		c.hosts = append(c.hosts, fmt.Sprint("127.0.9.", i+1))
+	}
 	t.Chdir(t.TempDir())
 	t.Setenv("TEST_AS_MAIN", "1")
 	t.Setenv("CACHED_TRACES", "")         // restores it after the test
@@ -46,13 +48,27 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	var err error
 	c.port, err = port.Free()
 	c.check(err)
+	return c
+}
+
+// create starts a cluster on the first three hosts, and returns the output of cached init.
+func (c *initCluster) create() string {
 	printed := c.run(fmt.Sprintf("init prod --hosts %s --port %d", strings.Join(c.hosts[:3], ","), c.port))
+	var err error
 	c.tls, err = (&target{authority: "prod/ca.crt"}).tlsConfig("")
 	c.check(err)
 	for _, host := range c.hosts[:3] {
 		c.start(host)
 	}
 	c.awaitHealthy(3)
+	return printed
+}
+
+func TestInitClusterIsSecureAndUsable(t *testing.T) {
+	suite.Long(t)
+	manual := (&initCluster{T: t}).read("../../../docs/operate/security.md")
+	c := newInitCluster(t, 4)
+	printed := c.create()
 	c.useSDK("app", c.password("app"), "shop")
 	for _, line := range regexp.MustCompile(`(?m)^  cached (.*)`).FindAllStringSubmatch(printed, -1) {
 		c.run(line[1]) // status, backup and renewal

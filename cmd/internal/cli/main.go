@@ -77,6 +77,7 @@ func newRootCommand() *cobra.Command {
 		newCompletionCommand(),
 		newManCommand(),
 	)
+	forAll(root, useListFlags)
 	return root
 }
 

@@ -63,7 +63,7 @@ columns are ignored.`,
 	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "random seed (a `number`) for the eviction policies")
 	cmd.RunE = func(cmd *cobra.Command, traces []string) (err error) {
 		s.traces, s.given, s.notes = traces, f.Changed, cmd.ErrOrStderr()
-		if s.plan.Sizes, err = sim.ParseSizes(*sizes); err != nil {
+		if s.plan.Sizes, err = sim.ParseSizes(strings.Join(splitList(*sizes), ",")); err != nil {
 			return usageError(err.Error())
 		}
 		if err := s.check(); err != nil {
@@ -85,7 +85,7 @@ func (s *simulation) check() error {
 		return errors.New("--warmup must be between 0 and 99")
 	}
 	if s.policies != "" {
-		s.plan.Policies = strings.Split(s.policies, ",")
+		s.plan.Policies = splitList(s.policies)
 	}
 	for name, n := range map[string]int64{"overhead": s.plan.Setup.Overhead, "rate": int64(s.plan.Setup.Rate) - 1, "instances": int64(s.plan.Setup.Instances) - 1} {
 		if n < 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/secret"
@@ -26,6 +27,20 @@ func PasswordFile(dir, user string) string { return filepath.Join(dir, "password
 type access struct {
 	secret    string
 	userLines []string
+	hashes    map[string]string // the password rule of each user
+}
+
+var passwordRules = regexp.MustCompile(`( #[0-9a-f]{64})+`)
+
+// withPasswords replaces the password hashes in user lines with those of the password files.
+func (a access) withPasswords(lines string) (updated string) {
+	for line := range strings.Lines(lines) {
+		if words := strings.Fields(line); len(words) > 1 && a.hashes[words[1]] != "" {
+			line = passwordRules.ReplaceAllString(line, " "+a.hashes[words[1]])
+		}
+		updated += line
+	}
+	return updated
 }
 
 func (r *run) loadAccess() (a access, err error) {
@@ -35,12 +50,14 @@ func (r *run) loadAccess() (a access, err error) {
 	if _, err := secret.ParseRing(a.secret); err != nil {
 		return a, fmt.Errorf("%s: %w", r.path(secretFile), err)
 	}
+	a.hashes = map[string]string{}
 	for _, u := range users {
 		password, err := r.loadSecret(PasswordFile(r.Dir, u.name), rand.Text())
 		if err != nil {
 			return a, err
 		}
-		a.userLines = append(a.userLines, fmt.Sprintf("user %s on #%x %s", u.name, sha256.Sum256([]byte(password)), u.rules))
+		a.hashes[u.name] = fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
+		a.userLines = append(a.userLines, fmt.Sprintf("user %s on %s %s", u.name, a.hashes[u.name], u.rules))
 	}
 	return a, nil
 }

@@ -33,6 +33,8 @@ type authority struct {
 func (r *run) loadAuthority() (err error) {
 	saved := r.path(CACertFile)
 	switch {
+	case r.Update: // signs nothing
+		return nil
 	case r.first && r.CACert == "" && r.CAKey == "":
 		return r.newAuthority()
 	case r.first && (r.CACert == "" || r.CAKey == ""):
@@ -42,14 +44,39 @@ func (r *run) loadAuthority() (err error) {
 		return err
 	}
 	if r.first && !exists(saved) {
+		if err := checkRoot(r.CACert, r.ca.chain[0], r.ca.chain); err != nil {
+			return err
+		}
 		r.add(saved, encodeCerts(r.ca.chain), public) // not a copy, because the user's file may contain the key
 		return nil
 	}
 	trusted, err := readCerts(saved)
-	if err == nil && !slices.ContainsFunc(trusted, r.ca.chain[0].Equal) {
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(trusted, r.ca.chain[0].Equal) {
 		return fmt.Errorf("clients would not trust the CA in %s; first append its certificate to %s and give that file to all clients", r.CACert, saved)
 	}
+	if err = checkRoot(saved, r.ca.chain[0], trusted); err != nil && !r.first {
+		r.warn("%v", err) // an existing cluster must still be able to renew its certificates
+		return nil
+	}
 	return err
+}
+
+// checkRoot returns an error unless the certificates of a file link ca to a root, as OpenSSL requires.
+func checkRoot(file string, ca *x509.Certificate, certs []*x509.Certificate) error {
+	for range certs {
+		if bytes.Equal(ca.RawSubject, ca.RawIssuer) {
+			return nil
+		}
+		i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return ca.CheckSignatureFrom(c) == nil })
+		if i < 0 {
+			break
+		}
+		ca = certs[i]
+	}
+	return fmt.Errorf("%s contains an intermediate CA without its root, so OpenSSL clients such as redis-cli cannot verify the nodes; append the certificate of %q to the file", file, ca.Issuer)
 }
 
 func (r *run) newAuthority() error {

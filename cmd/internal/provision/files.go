@@ -25,6 +25,10 @@ func (r *run) add(path string, data []byte, mode fs.FileMode) {
 	r.files = append(r.files, file{path: path, data: data, mode: mode})
 }
 
+func (r *run) replace(path string, data []byte, mode fs.FileMode) {
+	r.files = append(r.files, file{path: path + ".new", data: data, mode: mode, renameTo: path})
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

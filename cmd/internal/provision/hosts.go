@@ -23,11 +23,20 @@ func parseHost(text string) (host string, ok bool) {
 	return host, len(host) <= 253 && hostName.MatchString(host+".") && !numericEnd.MatchString(host)
 }
 
-func parseHosts(flag string, list []string) (hosts []string, err error) {
+// parseCertName is like parseHost, but also accepts a wildcard. OpenSSL requires two labels after it.
+func parseCertName(text string) (name string, ok bool) {
+	domain, wildcard := strings.CutPrefix(text, "*.")
+	if name, ok = parseHost(domain); !wildcard {
+		return name, ok
+	}
+	return "*." + name, ok && strings.Contains(name, ".") && !numericEnd.MatchString(name)
+}
+
+func parseHosts(flag string, list []string, parse func(string) (string, bool)) (hosts []string, err error) {
 	for _, text := range list {
-		host, ok := parseHost(text)
+		host, ok := parse(text)
 		if !ok {
-			return nil, fmt.Errorf("%s: %q is not the name or IP address of a host; write it like cache1.example.com or 10.0.0.1, without a port", flag, text)
+			return nil, fmt.Errorf("%s: %q is not the name or IP address of a host; write it like cache1.example.com or 10.0.0.1, without a port. Only --names accepts a wildcard, such as *.example.com", flag, text)
 		}
 		if slices.Contains(hosts, host) {
 			return nil, fmt.Errorf("%s: %s is listed twice", flag, host)

@@ -29,7 +29,7 @@ const configFormat = `# Start the node in this directory, because paths are rela
 # The addresses to listen on, and the address that clients and other nodes use.
 bind %s
 advertise %s
-
+%s
 # Every port requires TLS. Clients log in with a password, and need no certificate.
 port 0
 tls-port %d
@@ -62,7 +62,7 @@ user default off
 %s
 `
 
-func (r *run) nodeConfig(host string, peers []string, a access) []byte {
+func (r *run) nodeConfig(host string, peers []string, a access) string {
 	p := r.result.Ports
 	var join []string
 	for _, peer := range peers {
@@ -72,10 +72,14 @@ func (r *run) nodeConfig(host string, peers []string, a access) []byte {
 	if slices.Contains(r.manifest.BootstrapHosts, host) {
 		bootstrap = fmt.Sprintf("bootstrap-expect %d\n", len(r.manifest.BootstrapHosts))
 	}
+	name := "" // an older release gave its bootstrap hosts random IDs, which they must keep
+	if r.manifest.NamedNodes || bootstrap == "" {
+		name = "\n# The name of the node cannot change after its first start.\nnode-id " + host + "\n"
+	}
 	colocate := ""
 	if rules := r.manifest.Colocate; len(rules) > 0 {
 		colocate = fmt.Sprintf("\n# Keys with these prefixes stay in one partition when the cluster grows.\ncolocate %q\n", strings.Join(rules, " "))
 	}
-	return fmt.Appendf(nil, configFormat, bindOf(host), host, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus,
+	return fmt.Sprintf(configFormat, bindOf(host), host, name, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus,
 		a.secret, strings.Join(join, ","), bootstrap, colocate, strings.Join(a.userLines, "\n"))
 }

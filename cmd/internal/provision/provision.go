@@ -2,6 +2,9 @@
 //
 // A run prepares all files in memory before it writes any, so invalid input changes nothing. Only the
 // first run generates the shared secrets. Later runs read them, and fail if one is missing.
+//
+// The directory goes out of date as soon as a setting changes on the nodes. Added hosts therefore take
+// their settings and users from the running cluster, and from the directory only as a fallback.
 package provision
 
 import (
@@ -16,20 +19,23 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/internal/profile"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Names in the output directory and in the directory of a node.
 const (
-	CACertFile   = "ca.crt"
-	ConfigFile   = "cached.conf"
-	NodeCertFile = "node.crt"
+	CACertFile     = "ca.crt"
+	ConfigFile     = "cached.conf"
+	NodeCertFile   = "node.crt"
+	PrometheusFile = "prometheus.yml"
 
 	caKeyFile    = "ca.key"
 	nodeKeyFile  = "node.key"
 	secretFile   = "cluster-secret"
 	manifestFile = "cluster.json"
 	nodesDir     = "nodes"
+	targetsFile  = "prometheus-targets.json"
 )
 
 // Options are the arguments of cached init.
@@ -42,14 +48,20 @@ type Options struct {
 	Days          int      // lifetime of node certificates
 	Renew         bool
 	Colocate      []string // rules of the colocate setting
+	Update        bool     // requires ReadCluster
+
+	// ReadCluster returns the settings of each reachable node. If it is nil, no node is contacted.
+	ReadCluster func(profile.Profile) (nodes []Settings, warnings []string, err error)
 }
 
 // Result describes a successful run.
 type Result struct {
-	Written []string // hosts with a new directory or a renewed certificate
-	Kept    []string // hosts whose directory already existed
-	Ports   Ports
-	Expires time.Time // of the new certificates
+	Written  []string // hosts with a new directory, updated settings or a renewed certificate
+	Kept     []string // hosts whose directory already existed
+	Ports    Ports
+	Expires  time.Time // of the new certificates
+	Source   string    // of the copied settings, if any
+	Warnings []string
 }
 
 // manifest records the choices of the first run.
@@ -58,6 +70,7 @@ type manifest struct {
 	BootstrapHosts []string `json:"bootstrap_hosts"`
 	Names          []string `json:"names,omitempty"`
 	Colocate       []string `json:"colocate,omitempty"`
+	NamedNodes     bool     `json:"named_nodes,omitempty"` // the bootstrap hosts have a node-id
 }
 
 // run is the state of one call of Run.
@@ -65,19 +78,23 @@ type run struct {
 	Options
 	manifest manifest
 	first    bool
+	existing []string // hosts that have a directory from an earlier run
+	added    []string // hosts that get a directory in this run
 	ca       *authority
 	files    []file
 	result   Result
 }
 
-// Run creates a directory for each host that has none, or renews certificates.
+// Run creates a directory for each host that has none, updates settings, or renews certificates.
 func Run(o Options) (Result, error) {
 	r := &run{Options: o}
 	prepare := r.addNodes
 	if o.Renew {
 		prepare = r.renewNodes
+	} else if o.Update {
+		prepare = r.updateNodes
 	}
-	for _, step := range []func() error{r.validate, r.loadManifest, r.loadAuthority, prepare} {
+	for _, step := range []func() error{r.validate, r.loadManifest, r.findExisting, r.loadAuthority, prepare, r.writeProfile, r.writePrometheus} {
 		if err := step(); err != nil {
 			return Result{}, err
 		}
@@ -86,6 +103,10 @@ func Run(o Options) (Result, error) {
 }
 
 func (r *run) path(name string) string { return filepath.Join(r.Dir, name) }
+
+func (r *run) warn(format string, args ...any) {
+	r.result.Warnings = append(r.result.Warnings, fmt.Sprintf(format, args...))
+}
 
 func (r *run) validate() (err error) {
 	switch {
@@ -99,10 +120,10 @@ func (r *run) validate() (err error) {
 		return fmt.Errorf("--colocate: %w", err)
 	}
 	r.Colocate = rules.Words()
-	if r.Hosts, err = parseHosts("--hosts", r.Hosts); err != nil {
+	if r.Hosts, err = parseHosts("--hosts", r.Hosts, parseHost); err != nil {
 		return err
 	}
-	r.Names, err = parseHosts("--names", r.Names)
+	r.Names, err = parseHosts("--names", r.Names, parseCertName)
 	return err
 }
 
@@ -112,8 +133,10 @@ func (r *run) loadManifest() error {
 	switch r.first = errors.Is(err, fs.ErrNotExist); {
 	case r.first && r.Renew:
 		return fmt.Errorf("cannot renew certificates: %s was not created by cached init", r.Dir)
+	case r.first && r.Update:
+		return fmt.Errorf("cannot update settings: %s was not created by cached init", r.Dir)
 	case r.first:
-		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names, r.Colocate}
+		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names, r.Colocate, true}
 		text, err = json.MarshalIndent(r.manifest, "", "  ")
 		r.add(path, append(text, '\n'), public)
 	case err == nil:
@@ -136,38 +159,60 @@ func NodeDir(dir, host string) string {
 	return filepath.Join(dir, nodesDir, strings.ReplaceAll(host, ":", "_"))
 }
 
-// existingHosts returns the hosts that have a directory from an earlier run.
-func (r *run) existingHosts() (hosts []string, err error) {
+func (r *run) findExisting() error {
 	entries, err := os.ReadDir(r.path(nodesDir))
 	if r.first || errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil
 	}
 	for _, e := range entries {
 		host, ok := parseHost(strings.ReplaceAll(e.Name(), "_", ":"))
-		if ok && exists(filepath.Join(NodeDir(r.Dir, host), ConfigFile)) {
-			hosts = append(hosts, host)
+		if ok && exists(r.configPath(host)) {
+			r.existing = append(r.existing, host)
 		}
 	}
-	return hosts, err
+	return err
+}
+
+// knownHosts returns the hosts that have a directory, or the bootstrap hosts if none has.
+func (r *run) knownHosts() []string {
+	if len(r.existing) > 0 {
+		return r.existing
+	}
+	return r.manifest.BootstrapHosts
+}
+
+// selectedHosts returns the hosts to update or renew.
+func (r *run) selectedHosts() []string {
+	if len(r.Hosts) > 0 {
+		return r.Hosts
+	}
+	return r.existing
 }
 
 func (r *run) addNodes() error {
-	existing, err := r.existingHosts()
-	if err != nil {
-		return err
-	}
 	access, err := r.loadAccess()
 	if err != nil {
 		return err
 	}
-	peers := union(r.manifest.BootstrapHosts, existing, r.Hosts)
+	peers := union(r.manifest.BootstrapHosts, r.existing, r.Hosts)
 	if slices.ContainsFunc(peers, func(h string) bool { return isLoopback(h) != isLoopback(peers[0]) }) {
 		return errors.New("--hosts: a cluster cannot mix loopback and other addresses, because its nodes could not reach each other")
 	}
 	for _, host := range r.Hosts {
-		if slices.Contains(existing, host) {
+		if slices.Contains(r.existing, host) {
 			r.result.Kept = append(r.result.Kept, host)
-			continue
+		} else {
+			r.added = append(r.added, host)
+		}
+	}
+	inherited, err := r.inheritedSettings(access)
+	if err != nil {
+		return err
+	}
+	for _, host := range r.added {
+		text := r.nodeConfig(host, peers, access)
+		if inherited != nil {
+			text = inherited.applyTo(text)
 		}
 		key, keyPEM, err := newKey()
 		if err != nil {
@@ -182,7 +227,7 @@ func (r *run) addNodes() error {
 		r.add(filepath.Join(dir, nodeKeyFile), keyPEM, private)
 		r.add(filepath.Join(dir, NodeCertFile), cert, public)
 		r.add(filepath.Join(dir, CACertFile), encodeCerts(r.ca.chain), public)
-		r.add(filepath.Join(dir, ConfigFile), r.nodeConfig(host, peers, access), private) // last, because it marks the directory as complete
+		r.add(r.configPath(host), []byte(text), private) // last, because it marks the directory as complete
 		r.result.Written = append(r.result.Written, host)
 	}
 	return nil
@@ -190,14 +235,7 @@ func (r *run) addNodes() error {
 
 // renewNodes certifies the existing keys again. Only one file changes, so a running node never loads a mismatched pair.
 func (r *run) renewNodes() error {
-	existing, err := r.existingHosts()
-	if err != nil {
-		return err
-	}
-	hosts := r.Hosts
-	if len(hosts) == 0 {
-		hosts = existing
-	}
+	hosts := r.selectedHosts()
 	if len(hosts) == 0 {
 		return fmt.Errorf("cannot renew certificates: %s contains no nodes", r.path(nodesDir))
 	}
@@ -207,12 +245,12 @@ func (r *run) renewNodes() error {
 		if err != nil {
 			return fmt.Errorf("cannot renew the certificate of %s: %w", host, err)
 		}
-		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), existing))
+		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), r.existing))
 		if err != nil {
 			return err
 		}
 		r.add(unusedName(path), encodeCerts(old), public)
-		r.files = append(r.files, file{path: path + ".new", data: cert, mode: public, renameTo: path})
+		r.replace(path, cert, public)
 	}
 	r.result.Written = hosts
 	return nil

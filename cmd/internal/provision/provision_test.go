@@ -60,7 +60,7 @@ func TestFilesAreValidAndPrivate(t *testing.T) {
 	for path, text := range files {
 		info, err := os.Stat(path)
 		check(t, err)
-		if ext := filepath.Ext(path); ext != ".crt" && ext != ".json" && info.Mode() != 0o600 {
+		if ext := filepath.Ext(path); ext != ".crt" && ext != ".json" && ext != ".yml" && info.Mode() != 0o600 {
 			t.Errorf("%s has mode %v", path, info.Mode())
 		}
 		for _, secret := range []string{"out/ca.key", "out/passwords/operator"} {
@@ -116,7 +116,7 @@ func TestAddingAndRenewingKeepExistingFiles(t *testing.T) {
 			}
 			path += ".1"
 		}
-		if after[path] != text {
+		if listsHosts := path == "out/profile.json" || path == "out/"+targetsFile; after[path] != text && !listsHosts {
 			t.Errorf("%s does not have the original content", path)
 		}
 	}
@@ -132,19 +132,22 @@ func TestAddingAndRenewingKeepExistingFiles(t *testing.T) {
 	}
 }
 
-// writeCA writes the certificate and key of a CA for *.example to one file. With a nil parent it is a root.
+// writeCA writes the chain and key of a CA for *.example to one file. With a nil parent it is a root.
 func writeCA(t *testing.T, path string, parent *authority, lifetime time.Duration) *authority {
 	t.Helper()
 	key, keyPEM, err := newKey()
 	check(t, err)
 	cert := &x509.Certificate{Subject: pkix.Name{CommonName: path}, IsCA: true, BasicConstraintsValid: true,
 		NotAfter: time.Now().Add(lifetime), PermittedDNSDomains: []string{"example"}}
-	if parent == nil {
+	var issuers []*x509.Certificate
+	if parent != nil {
+		issuers = parent.chain
+	} else {
 		parent = &authority{[]*x509.Certificate{cert}, key}
 	}
 	cert, err = sign(cert, parent.chain[0], key.Public(), parent.key)
 	check(t, err)
-	ca := &authority{[]*x509.Certificate{cert}, key}
+	ca := &authority{append([]*x509.Certificate{cert}, issuers...), key}
 	check(t, os.WriteFile(path, append(keyPEM, encodeCerts(ca.chain)...), private))
 	return ca
 }
@@ -155,10 +158,13 @@ func TestOwnIntermediateCA(t *testing.T) {
 	own := writeCA(t, "own", root, time.Hour)
 	writeCA(t, "expired", root, -time.Minute)
 	hosts := []string{"a.example"}
+	check(t, os.WriteFile("rootless", encodeCerts(own.chain[:1]), public))
+	wantRefusal(t, Options{Hosts: hosts, CACert: "rootless", CAKey: "own"}, `append the certificate of "CN=root"`)
 	wantRefusal(t, Options{Hosts: hosts, CACert: "expired", CAKey: "expired"}, "expired")
 	wantRefusal(t, Options{Hosts: []string{"a.test"}, CACert: "own", CAKey: "own"}, "cannot issue")
 	_, err := runIn(t, Options{Hosts: hosts, CACert: "own", CAKey: "own"})
 	check(t, err)
+	check(t, os.Rename("rootless", "out/ca.crt")) // as an older release wrote it
 	wantRefusal(t, Options{Renew: true}, "--ca-key")
 	wantRefusal(t, Options{Renew: true, CACert: "root", CAKey: "root"}, "would not trust")
 	files, err := runIn(t, Options{Renew: true, CAKey: "own"})
@@ -187,4 +193,17 @@ func TestOnlyTheFirstRunChoosesColocatedPrefixes(t *testing.T) {
 	if text := files["out/nodes/b/cached.conf"]; !strings.Contains(text, "\ncolocate \"* !cache:\"\n") {
 		t.Errorf("the configuration of an added host lacks the rules:\n%s", text)
 	}
+}
+
+func TestOnlyCertificateNamesMayBeWildcards(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantRefusal(t, Options{Hosts: []string{"*.cache.example"}}, "--hosts")
+	for _, name := range []string{"*", "*.example", "a.*.example", "*.*.a.example", "*.10.0.0.1"} {
+		wantRefusal(t, Options{Hosts: []string{"a"}, Names: []string{name}}, "--names:")
+	}
+	_, err := runIn(t, Options{Hosts: []string{"a"}, Names: []string{"*.cache.example"}})
+	check(t, err)
+	chain, err := readCerts("out/nodes/a/node.crt")
+	check(t, err)
+	check(t, chain[0].VerifyHostname("any.cache.example"))
 }

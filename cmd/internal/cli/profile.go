@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/cachedserver/cached/cmd/internal/profile"
+)
+
+// loadProfile applies the profile that --profile or CACHED_PROFILE selects, if any.
+func (t *target) loadProfile(flags *pflag.FlagSet) error {
+	if !flags.Changed("profile") {
+		t.profile = os.Getenv("CACHED_PROFILE")
+	}
+	file := t.profile
+	if file == "" {
+		return nil
+	}
+	if info, err := os.Stat(file); err == nil && info.IsDir() {
+		if file = filepath.Join(file, profile.FileName); !exists(file) {
+			return fmt.Errorf("%s does not exist; if an older release wrote the directory, run cached init %s --update", file, shellWord(t.profile))
+		}
+	}
+	p, err := profile.Read(file)
+	if err != nil {
+		return err
+	}
+	explicit := *t
+	explicit.tls = t.tls || p.TLS && (t.insecure || t.authority != "" || t.cert != "")
+	t.explicit = &explicit
+	if !flags.Changed("tls") {
+		t.tls = p.TLS
+	}
+	return t.useProfile(p.In(filepath.Dir(file)))
+}
+
+// useProfile takes the address, files and credentials that t lacks from p.
+func (t *target) useProfile(p profile.Profile) error {
+	t.authority, t.cert, t.key = cmp.Or(t.authority, p.CACert), cmp.Or(t.cert, p.Cert), cmp.Or(t.key, p.Key)
+	t.user = cmp.Or(t.username(), p.User)
+	file := strings.ReplaceAll(p.PasswordFile, profile.UserPlaceholder, t.user)
+	if ofUser := t.user == p.User || file != p.PasswordFile && exists(file); ofUser && !t.hasPasswordOption() {
+		t.passwordFile = file
+	}
+	var candidates []endpoint
+	for _, addr := range p.Addrs {
+		host, port, err := splitHostPort(addr)
+		if err != nil {
+			return fmt.Errorf("invalid address in the profile: %w", err)
+		}
+		e := t.endpoint
+		e.host, e.port = cmp.Or(e.host, host), cmp.Or(e.port, port)
+		candidates = append(candidates, e)
+	}
+	if t.endpoint.host != "" {
+		candidates = candidates[:1]
+	}
+	t.setEndpoint(t.firstReachable(candidates))
+	return nil
+}
+
+// firstReachable returns the first endpoint that accepts a connection. If none does, it returns the
+// first one, so that the subcommand reports the error.
+func (t *target) firstReachable(list []endpoint) endpoint {
+	probe := func(e endpoint) <-chan bool {
+		node, ok := *t, make(chan bool, 1)
+		node.setEndpoint(e)
+		go func() {
+			conn, err := node.connect(e.host)
+			if ok <- err == nil; err == nil {
+				conn.Close()
+			}
+		}()
+		return ok
+	}
+	if len(list) == 1 || <-probe(list[0]) {
+		return list[0]
+	}
+	var results []<-chan bool // concurrent, so that the timeouts do not add up
+	for _, e := range list[1:] {
+		results = append(results, probe(e))
+	}
+	for i, ok := range results {
+		if <-ok {
+			return list[i+1]
+		}
+	}
+	return list[0]
+}
