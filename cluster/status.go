@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/cluster/remedy"
@@ -121,6 +122,8 @@ type Vitals struct {
 	// Of the last second; 0 from nodes of releases that do not tell.
 	Commands float32 `json:"commands_per_second"`
 	P99      float32 `json:"p99_usec"`
+
+	Certificates expiry.Set `json:"certificates,omitzero"` // empty without TLS, and from older releases
 
 	Unready string `json:"-"` // why clients should not come to a node that has all its replicas; "": they may
 }

@@ -38,6 +38,7 @@ func (g *statusBuilder) judge() {
 	}
 	g.judgeHealth()
 	g.judgeClocks()
+	g.judgeCertificates()
 	g.judgeRoom()
 	g.judgeCopies()
 	g.judgeVotes()

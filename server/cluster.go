@@ -190,7 +190,7 @@ func (srv *Server) vitals() cluster.Vitals {
 		Persistence: persistence,
 
 		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
-		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready,
+		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready, Certificates: srv.certs.Expiry(),
 	}
 }
 

@@ -60,6 +60,7 @@ var infoCollectors = []struct {
 	{info.SectionReplication, collectReplication},
 	{info.SectionStats | info.SectionCommandstats, func(srv *Server, s *info.Snapshot) { s.Commands = srv.stats.Commands() }},
 	{info.SectionWaitstats, func(srv *Server, s *info.Snapshot) { s.Waits = srv.waits.read() }},
+	{info.SectionTLS, func(srv *Server, s *info.Snapshot) { s.Certificates = srv.certs.Expiry() }},
 	{info.SectionErrorstats, func(srv *Server, s *info.Snapshot) { s.Errors = srv.stats.Errors.Counts() }},
 	{info.SectionLatencystats, collectLatencies},
 	{info.SectionKeyspace, func(srv *Server, s *info.Snapshot) { s.KeyspaceTime = srv.now().UnixMilli() }},

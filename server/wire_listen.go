@@ -5,6 +5,8 @@ import (
 	"net/netip"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/listen"
 )
 
@@ -68,4 +70,11 @@ func first(list []string) string {
 func loopbackPeer(addr string) bool {
 	ap, err := netip.ParseAddrPort(addr)
 	return err == nil && ap.Addr().Unmap().IsLoopback()
+}
+
+// CheckCertificates adds the expiry of each TLS certificate to cfg as a note or a warning. It is a
+// check for config.Check, and never fails, because a node also starts with an expired certificate.
+func CheckCertificates(cfg *config.Config) error {
+	certs.CheckExpiry(cfg)
+	return nil
 }

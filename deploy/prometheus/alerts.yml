@@ -5,6 +5,49 @@
 groups:
   - name: cached
     rules:
+      # Dead nodes export nothing, so the first two rules look for missing metrics. They cover the job
+      # "cached", and any job that had a node within the last day. cached_tls_refused_total identifies
+      # a node, because every node exports it, with or without TLS.
+      - alert: CachedAllNodesDown
+        expr: group by (job) (up{job="cached"} or last_over_time(cached_tls_refused_total[1d])) unless group by (job) (cached_tls_refused_total) or on () absent(cached_tls_refused_total)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Prometheus cannot scrape any cached node{{ with $labels.job }} of the job {{ . }}{{ end }}"
+          remedy: "Start the stopped nodes with their data directories. If they are running, do not restart them: read the scrape error on the Targets page of Prometheus, and check the network, the password and the certificates."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+      - alert: CachedNodeDown
+        expr: up == 0 and on (job, instance) (up{job="cached"} or last_over_time(cached_tls_refused_total[1d]))
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          remedy: "Start the node if it is stopped. Otherwise, read the scrape error on the Targets page of Prometheus."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+      - alert: CachedCertificateExpiring
+        expr: cached_tls_cert_expires_in_seconds < 30 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 30 days"
+          remedy: "Run `cached doctor` to see which certificates to renew. Nodes load the new files without a restart."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#certificate-expiry
+
+      - alert: CachedCertificateExpiryImminent
+        expr: cached_tls_cert_expires_in_seconds < 3 * 86400
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired or expires within 3 days"
+          remedy: "Renew the certificate now, because new connections fail once it has expired. Nodes load the new files without a restart."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#certificate-expiry
+
       - alert: CachedPartitionsLeaderless
         expr: cached_cluster_partitions_leaderless > 0
         for: 10s

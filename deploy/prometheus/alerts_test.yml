@@ -431,3 +431,145 @@ tests:
               summary: "bad is short of CPU, which delays its clients; the source is tls-handshakes"
               remedy: "Run `cached status` for the fix that suits the source. Do not restart the node, because that can lose keys and makes all its clients reconnect."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-node-is-overloaded
+
+  # One node dies, and then the last one. Other jobs are unaffected.
+  - interval: 1m
+    input_series:
+      - series: up{job="prod",instance="bad"}
+        values: "1 0x10"
+      - series: cached_tls_refused_total{job="prod",instance="bad"}
+        values: "0 stale"
+      - series: up{job="prod",instance="last"}
+        values: "1x5 0x5"
+      - series: cached_tls_refused_total{job="prod",instance="last"}
+        values: "0x5 stale"
+      - series: up{job="cached",instance="good"}
+        values: "1x10"
+      - series: cached_tls_refused_total{job="cached",instance="good"}
+        values: "0x10"
+      - series: up{job="memcached",instance="other"}
+        values: "0x10"
+    alert_rule_test:
+      - alertname: CachedNodeDown
+        eval_time: 2m
+      - alertname: CachedNodeDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: prod
+              instance: bad
+            exp_annotations:
+              summary: "Prometheus cannot scrape bad"
+              remedy: "Start the node if it is stopped. Otherwise, read the scrape error on the Targets page of Prometheus."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+      - alertname: CachedAllNodesDown
+        eval_time: 6m
+      - alertname: CachedAllNodesDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: prod
+            exp_annotations:
+              summary: "Prometheus cannot scrape any cached node of the job prod"
+              remedy: "Start the stopped nodes with their data directories. If they are running, do not restart them: read the scrape error on the Targets page of Prometheus, and check the network, the password and the certificates."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+  # Service discovery drops the dead nodes.
+  - interval: 1m
+    input_series:
+      - series: up{job="pods",instance="bad"}
+        values: "1 stale"
+      - series: cached_tls_refused_total{job="pods",instance="bad"}
+        values: "0 stale"
+    alert_rule_test:
+      - alertname: CachedAllNodesDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: pods
+            exp_annotations:
+              summary: "Prometheus cannot scrape any cached node of the job pods"
+              remedy: "Start the stopped nodes with their data directories. If they are running, do not restart them: read the scrape error on the Targets page of Prometheus, and check the network, the password and the certificates."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+  # No scrape has ever succeeded.
+  - interval: 1m
+    input_series:
+      - series: up{job="cached",instance="bad"}
+        values: "0x5"
+    alert_rule_test:
+      - alertname: CachedAllNodesDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: cached
+            exp_annotations:
+              summary: "Prometheus cannot scrape any cached node of the job cached"
+              remedy: "Start the stopped nodes with their data directories. If they are running, do not restart them: read the scrape error on the Targets page of Prometheus, and check the network, the password and the certificates."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+      - alertname: CachedNodeDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: cached
+              instance: bad
+            exp_annotations:
+              summary: "Prometheus cannot scrape bad"
+              remedy: "Start the node if it is stopped. Otherwise, read the scrape error on the Targets page of Prometheus."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+  # No node is configured as a target.
+  - interval: 1m
+    input_series:
+      - series: up{job="memcached",instance="other"}
+        values: "1x5"
+    alert_rule_test:
+      - alertname: CachedAllNodesDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+            exp_annotations:
+              summary: "Prometheus cannot scrape any cached node"
+              remedy: "Start the stopped nodes with their data directories. If they are running, do not restart them: read the scrape error on the Targets page of Prometheus, and check the network, the password and the certificates."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#alerts
+
+  # One certificate expires, and the other is renewed in time.
+  - interval: 1m
+    input_series:
+      - series: cached_tls_cert_expires_in_seconds{instance="bad",certificate="ca"}
+        values: "2500000x65 0x5"
+      - series: cached_tls_cert_expires_in_seconds{instance="good",certificate="server"}
+        values: "2500000x10 7000000x60"
+    alert_rule_test:
+      - alertname: CachedCertificateExpiring
+        eval_time: 30m
+      - alertname: CachedCertificateExpiring
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+              certificate: ca
+            exp_annotations:
+              summary: "The ca certificate of bad expires within 30 days"
+              remedy: "Run `cached doctor` to see which certificates to renew. Nodes load the new files without a restart."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#certificate-expiry
+      - alertname: CachedCertificateExpiryImminent
+        eval_time: 62m
+      - alertname: CachedCertificateExpiryImminent
+        eval_time: 68m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              instance: bad
+              certificate: ca
+            exp_annotations:
+              summary: "The ca certificate of bad has expired or expires within 3 days"
+              remedy: "Renew the certificate now, because new connections fail once it has expired. Nodes load the new files without a restart."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#certificate-expiry

@@ -18,6 +18,8 @@ var ownHelp = map[string]string{
 	"cached_address_refused_total": "Connections rejected because their source address is not allowed.",
 	"cached_tls_refused_total":     "Failed TLS handshakes.",
 
+	"cached_tls_cert_expires_in_seconds": "Time until a configured certificate expires, or 0 if it has expired. The certificate is server, client, ca, cluster or cluster_ca.",
+
 	"cached_predicted_hit_ratio": "Predicted hit ratio of the whole cache, by eviction policy and multiple of maxmemory.",
 	"cached_miss_reason_ratio":   "Share of the whole cache's recent misses, by reason.",
 	"cached_prediction_state":    "Always 1. The label is ready, collecting, unreliable, off or unavailable.",

@@ -86,6 +86,8 @@ func (s *scrape) field(section string, f stats.Field) {
 		s.send("errors_total", prometheus.CounterValue, pairs(f.Value)["count"], []string{"err"}, strings.TrimPrefix(f.Name, "errorstat_"))
 	case "Waitstats":
 		s.out <- metric("cached_wait_seconds_total", prometheus.CounterValue, pairs(f.Value)["usec"]/1e6, []string{"reason"}, strings.TrimPrefix(f.Name, "waitstat_"))
+	case "TLS":
+		s.certificate(f)
 	case "Prefixes":
 		s.prefix(f.Value)
 	case "Mirrors":
@@ -134,6 +136,17 @@ func (s *scrape) plain(f stats.Field) {
 			kind = prometheus.CounterValue
 		}
 		s.out <- metric(f.Name, kind, v, nil)
+	}
+}
+
+// certificate sends a field of the TLS section, in which each serial precedes its expiry. The metrics
+// of redis_exporter are 0 both for an expired certificate and for none, so alerts need another one.
+func (s *scrape) certificate(f stats.Field) {
+	s.values[f.Name] = f.Value
+	s.plain(f)
+	if role, ok := strings.CutSuffix(f.Name, "_cert_expires_in_seconds"); ok && s.values[role+"_cert_serial"] != "none" {
+		left, _ := number(f.Value)
+		s.out <- metric("cached_tls_cert_expires_in_seconds", prometheus.GaugeValue, left, []string{"certificate"}, strings.TrimPrefix(role, "tls_"))
 	}
 }
 

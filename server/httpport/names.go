@@ -11,6 +11,9 @@ const ownPrefix = "cached_"
 var gauges = map[string]string{
 	"uptime_in_seconds":                      "uptime_in_seconds",
 	"process_id":                             "process_id",
+	"tls_server_cert_expires_in_seconds":     "tls_server_cert_expires_in_seconds",
+	"tls_client_cert_expires_in_seconds":     "tls_client_cert_expires_in_seconds",
+	"tls_ca_cert_expires_in_seconds":         "tls_ca_cert_expires_in_seconds",
 	"io_threads_active":                      "io_threads_active",
 	"connected_clients":                      "connected_clients",
 	"blocked_clients":                        "blocked_clients",

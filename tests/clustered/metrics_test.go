@@ -138,6 +138,7 @@ func (q query) faultsOf(have map[string]map[string]bool) (faults []string) {
 
 func dashboardsAndAlertsAskForWhatIsThere(t *testing.T, c *testcluster.InProcess) {
 	have := labelsOf(scrapeNode(t, c))
+	have["cached_tls_cert_expires_in_seconds"] = map[string]bool{} // needs TLS; see TestCertificateExpiryIsReported
 	files, _ := filepath.Glob(dashboards)
 	if len(files) < 2 {
 		t.Fatalf("only %d dashboards", len(files))

@@ -100,7 +100,7 @@ server/internal/argv:
 server/internal/membership: cluster
 server/internal/pubsubrelay: server/internal/admit cluster server/internal/membership server/pubsub protocol
 server/internal/admin: internal/errcode server/internal/argv server/internal/membership cluster server/engine +server/engine
-server/internal/certs: internal/dirlist server/config
+server/internal/certs: cluster internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
 server/internal/clusteradmin: internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol

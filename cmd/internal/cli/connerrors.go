@@ -67,7 +67,10 @@ func (t *target) connectAdvice() string {
 
 // handshakeAdvice returns the sentence to append to a TLS handshake error, or "".
 func (t *target) handshakeAdvice(err error) string {
+	var invalid x509.CertificateInvalidError
 	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return ". If this machine's clock is correct, renew the server's certificate or its CA, which needs no restart (docs/operate/security.md#certificate-expiry)"
 	case isCertificateAlert(err):
 		return ". Pass " + t.flagName("cert") + " and " + t.flagName("key") + " with a client certificate that is signed by the CA in the server's tls-ca-cert-file"
 	case errors.As(err, new(x509.UnknownAuthorityError)):

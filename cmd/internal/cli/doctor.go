@@ -64,7 +64,7 @@ const (
 // finding is one thing that was looked at.
 type finding struct {
 	Level  string `json:"level"`
-	About  string `json:"about"` // machine, configuration, cluster, requests
+	About  string `json:"about"` // machine, configuration, cluster, certificates, requests
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
 }
@@ -134,7 +134,7 @@ func examine(t *target) *diagnosis {
 		return d
 	}
 	defer a.close()
-	info, err := a.info()
+	info, err := a.info("default", "tls")
 	if err != nil {
 		d.problem("configuration", "use --user to select a user with permission to run INFO", "%v", err)
 		return d
@@ -161,8 +161,10 @@ func examine(t *target) *diagnosis {
 		if isHere(info) {
 			d.sharedMemory(s, config.MachineMemory())
 		}
+		d.clusterCertificates(s)
 	case isStandalone(err):
 		d.standalone(info)
+		d.certificates(checkOwnCertificates(certificatesIn(info)))
 	default:
 		d.problem("cluster", "connect to another node with --addr", "%v", err)
 	}

@@ -54,7 +54,7 @@ files for corruption, and does not check the encryption key of a cluster node's 
 			if err != nil {
 				return err
 			}
-			report := config.Check(args, os.Environ(), cmd.InOrStdin(), server.CheckUsers, server.CheckData)
+			report := config.Check(args, os.Environ(), cmd.InOrStdin(), server.CheckCertificates, server.CheckUsers, server.CheckData)
 			if err := output.print(cmd.OutOrStdout(), checkedConfig{report}); err != nil {
 				return err
 			}

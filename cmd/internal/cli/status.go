@@ -168,14 +168,19 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	writeSplitStatus(w, s.Split)
 	writeColocationStatus(w, s.Colocation)
 	writeCacheSummary(w, &s)
+	writeNextExpiry(w, s.CheckCertificates(time.Now()))
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	moveTable(w, &s, look)
 	writeProblems(w, s.Problems, look)
-	for _, n := range s.Notes {
+	writeNotes(w, s.Notes)
+	return s.State, nil
+}
+
+func writeNotes(w io.Writer, notes []string) {
+	for _, n := range notes {
 		fmt.Fprintf(w, "\nnote: %s\n", n)
 	}
-	return s.State, nil
 }
 
 func writeProblems(w io.Writer, problems []cluster.Problem, look style) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/internal/errcode"
 )
@@ -31,6 +32,9 @@ type standaloneStatus struct {
 	Misses     int64             `json:"misses"`
 	Evicted    int64             `json:"evicted_keys"`
 	Problems   []cluster.Problem `json:"problems"`
+	Notes      []string          `json:"notes,omitempty"`
+
+	Certificates expiry.Set `json:"certificates,omitzero"`
 }
 
 // isStandalone reports whether err is a standalone node's reply to a cluster command.
@@ -45,7 +49,7 @@ func (a *asked) nodeJSON(subcommand string) ([]byte, error) {
 	if subcommand != "STATUS" || !isStandalone(err) {
 		return r.Str, err
 	}
-	info, err := a.info()
+	info, err := a.info("default", "tls")
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +88,7 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 	if p, down := linkProblem(info); down {
 		s.add(p)
 	}
+	s.judgeCertificates(info)
 	return s
 }
 
@@ -128,5 +133,7 @@ func (s *standaloneStatus) write(w io.Writer, look style) {
 		fmt.Fprintf(w, "memory      %s, no limit\n", size(s.MemoryUsed))
 	}
 	fmt.Fprintf(w, "evictions   %d keys\n", s.Evicted)
+	writeNextExpiry(w, checkOwnCertificates(s.Certificates))
 	writeProblems(w, s.Problems, look)
+	writeNotes(w, s.Notes)
 }

@@ -19,7 +19,16 @@ import (
 // cert.pem and key.pem into dir.
 func Authority(t testing.TB, dir string) (*x509.CertPool, tls.Certificate) {
 	t.Helper()
-	pool, cert, err := WriteAuthority(dir)
+	return AuthorityUntil(t, dir, time.Now().Add(lifetime))
+}
+
+// lifetime is long enough to cause no warning about expiry.
+const lifetime = 365 * 24 * time.Hour
+
+// AuthorityUntil is Authority with a given expiry.
+func AuthorityUntil(t testing.TB, dir string, notAfter time.Time) (*x509.CertPool, tls.Certificate) {
+	t.Helper()
+	pool, cert, err := writeAuthority(dir, notAfter)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,13 +37,17 @@ func Authority(t testing.TB, dir string) (*x509.CertPool, tls.Certificate) {
 
 // WriteAuthority is Authority for callers that are not tests.
 func WriteAuthority(dir string) (*x509.CertPool, tls.Certificate, error) {
+	return writeAuthority(dir, time.Now().Add(lifetime))
+}
+
+func writeAuthority(dir string, notAfter time.Time) (*x509.CertPool, tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, tls.Certificate{}, err
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"}, DNSNames: []string{"localhost"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: notAfter,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

@@ -27,6 +27,21 @@ func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 
 // authorities returns the CAs that may sign the certificate of a client, or of a server that this node dials.
 func authorities(cfg *config.Config) (*x509.CertPool, error) {
+	files, err := authorityFiles(cfg)
+	if err != nil {
+		return nil, err
+	}
+	pool, found, err := readPool("tls-ca-cert-file or tls-ca-cert-dir", files...)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, errors.New("no CA certificate found for verifying TLS peers. Point tls-ca-cert-file or tls-ca-cert-dir to a CA certificate in PEM format")
+	}
+	return pool, nil
+}
+
+func authorityFiles(cfg *config.Config) ([]string, error) {
 	var files []string
 	if f := cfg.String("tls-ca-cert-file"); f != "" {
 		files = append(files, f)
@@ -38,14 +53,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		}
 		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}
-	pool, found, err := readPool("tls-ca-cert-file or tls-ca-cert-dir", files...)
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		return nil, errors.New("no CA certificate found for verifying TLS peers. Point tls-ca-cert-file or tls-ca-cert-dir to a CA certificate in PEM format")
-	}
-	return pool, nil
+	return files, nil
 }
 
 func isDirectory(path string) bool {

@@ -52,14 +52,14 @@ func (s *Store) reload(force bool) {
 	}
 }
 
-// fingerprint returns the names, sizes and modification times of the files. It is empty if no port uses TLS.
+// fingerprint returns the names, sizes and modification times of the files. It is empty if the node does not use TLS.
 func (s *Store) fingerprint() string {
 	cfg := s.cfg
-	if cfg.Int("tls-port") == 0 && !cfg.Bool("tls-cluster") && !cfg.Bool("http-tls") {
+	if !usesTLS(cfg) {
 		return ""
 	}
 	var files []string
-	for _, name := range []string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-cluster-cert-file", "tls-cluster-key-file", "tls-cluster-ca-cert-file"} {
+	for _, name := range []string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-client-cert-file", "tls-cluster-cert-file", "tls-cluster-key-file", "tls-cluster-ca-cert-file"} {
 		files = append(files, cfg.String(name))
 	}
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -26,6 +27,7 @@ type Store struct {
 	clients atomic.Pointer[tls.Config]     // loaded if tls-port is set
 	http    atomic.Pointer[tls.Config]     // loaded if http-tls is yes
 	bus     atomic.Pointer[busCredentials] // loaded if tls-cluster is yes
+	expiry  atomic.Pointer[expiry.Set]
 
 	mu        sync.Mutex // guards the following fields
 	lastCheck time.Time
@@ -56,6 +58,15 @@ func Settings() []string {
 // Load reads the certificates of the bus, the HTTP port and the client ports, where those use TLS.
 // It stops at the first error.
 func (s *Store) Load() error {
+	set := readExpiry(s.cfg)
+	err := s.loadPorts()
+	if err == nil {
+		s.expiry.Store(&set)
+	}
+	return err
+}
+
+func (s *Store) loadPorts() error {
 	if s.cfg.Bool("tls-cluster") {
 		if err := s.loadBus(); err != nil {
 			return err

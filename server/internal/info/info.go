@@ -39,9 +39,10 @@ const (
 	SectionMirrors
 	SectionPartitions
 	SectionWaitstats
+	SectionTLS
 
-	allSections     = SectionWaitstats<<1 - 1
-	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions | SectionWaitstats)
+	allSections     = SectionTLS<<1 - 1
+	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions | SectionWaitstats | SectionTLS)
 )
 
 // sections is in the order of the reply.
@@ -67,6 +68,7 @@ var sections = []struct {
 	{SectionMirrors, "Mirrors", (*Snapshot).writeMirrors},
 	{SectionPartitions, "Partitions", (*Snapshot).writePartitions},
 	{SectionWaitstats, "Waitstats", (*Snapshot).writeWaitstats},
+	{SectionTLS, "TLS", (*Snapshot).writeTLS},
 }
 
 // Select returns the sections with the given names, ignoring case and unknown names. "all",

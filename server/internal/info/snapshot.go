@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -47,6 +48,8 @@ type Snapshot struct {
 	Mirrors     []mirror.Figures
 	Partitions  []Partition
 	Waits       map[string]admit.Reading // by reason
+
+	Certificates expiry.Set
 }
 
 // Usage holds the counters that several sections share. They are read once, so that the sections agree.

@@ -32,11 +32,14 @@ func HTTPGet(t *testing.T, url string) (int, string) {
 const AlertRules = "../../deploy/prometheus/alerts.yml"
 
 // Promtool runs promtool in the directory of AlertRules, and returns its output and whether it
-// succeeded. It skips the test if promtool is not installed.
+// succeeded. Without promtool, the test fails in CI and is skipped elsewhere.
 func Promtool(t *testing.T, input string, args ...string) (said string, ok bool) {
 	t.Helper()
 	bin, err := exec.LookPath("promtool")
 	if err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal("promtool is not installed: make peers")
+		}
 		t.Skip("promtool is not installed: make peers")
 	}
 	cmd := exec.Command(bin, args...)
