@@ -41,13 +41,13 @@ func (k *Cache[T]) allowance(ctx context.Context) time.Duration {
 //
 // An overdue request continues in the background until the deadline of ctx. Canceling it earlier
 // would lose a lease that the server grants late, and block the key until that lease expires.
-// The transport also ignores contexts while its queue is full or another call is connecting.
+// The transport also ignores contexts while its queue is full.
 func (c *Client) within(ctx context.Context, allowed time.Duration, op string, send func(context.Context) error) error {
 	if allowed == unlimited {
 		return send(ctx)
 	}
 	done := make(chan error, 1)
-	if !c.work(func() { done <- untilDeadline(ctx, send) }) {
+	if !c.workOnRunner(func() { done <- untilDeadline(ctx, send) }) {
 		return &Error{op, ErrClosed, errClosedCall}
 	}
 	timer := time.NewTimer(allowed)

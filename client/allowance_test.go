@@ -179,14 +179,14 @@ func TestAnOverdueRequestEndsAtTheCallersDeadline(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		k, _ := stallingCache(t, isHit, 0, Policy{})
 		ctx, cancel := context.WithTimeout(t.Context(), callerTime)
-		began := time.Now()
+		began, ran := time.Now(), make(chan time.Duration)
 		err := k.c.within(ctx, k.allowance(ctx), "LEASE", func(ctx context.Context) error {
 			sleep(ctx, time.Hour)
+			ran <- time.Since(began)
 			return ctx.Err()
 		})
 		cancel()
-		k.c.workers.Wait()
-		if took := time.Since(began); !errors.Is(err, ErrTimeout) || took != callerTime {
+		if took := <-ran; !errors.Is(err, ErrTimeout) || took != callerTime {
 			t.Errorf("got %v, and the request ran for %v; want ErrTimeout and %v", err, took, callerTime)
 		}
 	})

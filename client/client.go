@@ -38,6 +38,7 @@ type Client struct {
 	end     context.CancelFunc
 	mu      sync.Mutex // guards that no worker starts once Close waits for them
 	workers sync.WaitGroup
+	runners runners
 }
 
 // Dial makes a Client for a URL in one of these forms:

@@ -1,0 +1,26 @@
+package client
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestRunnersAreReusedAndEndWhenIdle(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		k, _ := stallingCache(t, isLoad, 0, Policy{TTL: time.Minute})
+		for range 10 {
+			k.c.workOnRunner(func() { time.Sleep(time.Millisecond) })
+		}
+		for range 12 {
+			time.Sleep(runnerIdle * 3 / 11)
+			k.c.workOnRunner(func() {})
+		}
+		if synctest.Wait(); len(k.c.runners.idle) != 1 {
+			t.Errorf("%d runners are left for one caller", len(k.c.runners.idle))
+		}
+		k.c.workers.Wait() // deadlocks if the last runner stays
+	})
+}
