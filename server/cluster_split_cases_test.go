@@ -81,7 +81,7 @@ func timeouts(g *splitCluster, node int) func() {
 	}()
 	return func() {
 		if d := <-took; (d - time.Second).Abs() > 30*linkDelay {
-			g.t.Errorf("a timeout of 1 s took %v", d)
+			g.t.Errorf("node %d: a timeout of 1 s took %v", node, d)
 		}
 	}
 }

@@ -53,7 +53,9 @@ func TestClientsCarryOnAcrossSplit(t *testing.T) {
 
 func startSplitCluster(t *testing.T) *splitCluster {
 	g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1, 2, 3}, keys: strings.NewReplacer()}}
-	g.virtualNodes = newVirtual(t, 4, "--partitions", "auto", "--maxmemory", "4gb", "--sentinel-port", "26379", "--notify-keyspace-events", "Kxh")
+	// Gathering the leaders would add its own delays to those that the cases measure.
+	g.virtualNodes = newVirtual(t, 4, "--partitions", "auto", "--maxmemory", "4gb", "--sentinel-port", "26379", "--notify-keyspace-events", "Kxh",
+		"--leaders-follow-traffic", "no")
 	g.network.Set(sim.Options{MinDelay: linkDelay})
 	g.adjust = func(i int, o *Options) {
 		listen := o.listen

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -21,7 +22,7 @@ type blockedCall struct {
 	link    *Link
 	waiter  *engine.Waiter
 	timer   *time.Timer  // may be nil
-	shift   atomic.Int64 // ms by which retime entries have moved its timeout
+	shift   atomic.Int64 // ms by which the queue and retime entries have moved its timeout
 	run     uint64       // guarded by applyMu; the last run that began or changed its wait
 }
 
@@ -146,9 +147,10 @@ func (r *Replica) queueRerun(x *blockedCall) {
 	}}, false)
 }
 
-// park registers a call that has blocked.
-func (r *Replica) park(b *Request, w *engine.Waiter) {
+// park registers a call that has blocked at the partition's time now.
+func (r *Replica) park(b *Request, w *engine.Waiter, now int64) {
 	x := &blockedCall{request: b, id: batchID{b.Origin, b.Seq}, link: b.Link, waiter: w, run: r.lastRun}
+	x.shift.Store(-r.timeInQueue(b, now))
 	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
 		b.Answer = flatten(w.Out(), b.Answer[:0])
@@ -161,6 +163,16 @@ func (r *Replica) park(b *Request, w *engine.Waiter) {
 		r.arm(x, again)
 	})
 	r.beginWait(x)
+}
+
+// timeInQueue returns the ms for which a blocking call waited before it ran at the partition's time ran, for example
+// behind a transaction. They count towards its timeout. The result is never too high, although both clocks are rounded.
+func (r *Replica) timeInQueue(b *Request, ran int64) int64 {
+	const rounding = 2
+	if b.arrived == 0 {
+		return 0
+	}
+	return max(clock.Steady()-b.arrived-max(r.Clock.Now()-ran, 0)-rounding, 0)
 }
 
 // beginWait lists a blocked call and starts its timer.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -197,6 +198,9 @@ func (r *Replica) JoinRound() {
 
 // Enqueue runs a read or queues a write, and eventually calls b.Done. If later is set, the caller starts the round.
 func (r *Replica) Enqueue(b *Request, later bool) {
+	if b.Has(wire.FlagBlocks) {
+		b.arrived = clock.Steady()
+	}
 	switch {
 	case !r.Settled():
 		b.Done(host.ErrNotLogged)

@@ -42,6 +42,7 @@ type Request struct {
 	growth   int64        // estimated size of its results beyond the arguments
 	admitted budget.Write // the memory that the planner has set aside for it
 	admitter *Replica
+	arrived  int64 // ms, by clock.Steady; set only for a blocking call
 
 	// These belong to a read.
 	keys          KeySet      // see ReadKeys

@@ -369,7 +369,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool 
 			if w, waits := c.Ticket.(*engine.Waiter); waits {
 				c.Ticket = nil
 				r.exec.out.Reset(nil)
-				r.park(b, w)
+				r.park(b, w, c.Now)
 				return false
 			}
 		}
