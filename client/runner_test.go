@@ -18,9 +18,12 @@ func TestRunnersAreReusedAndEndWhenIdle(t *testing.T) {
 			time.Sleep(runnerIdle * 3 / 11)
 			k.c.workOnRunner(func() {})
 		}
-		if synctest.Wait(); len(k.c.runners.idle) != 1 {
-			t.Errorf("%d runners are left for one caller", len(k.c.runners.idle))
+		synctest.Wait()
+		k.c.runners.mu.Lock()
+		if idle := len(k.c.runners.idle); idle != 1 {
+			t.Errorf("%d runners are left for one caller", idle)
 		}
+		k.c.runners.mu.Unlock()
 		k.c.workers.Wait() // deadlocks if the last runner stays
 	})
 }
