@@ -357,7 +357,9 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
 		n.log.Debug("cannot contact a node during discovery", "addr", addr, "error", err)
-		n.checkClientPort(addr, err)
+		if peer.Node == "" { // otherwise the handshake succeeded, so this is a bus port
+			n.checkClientPort(addr, err)
+		}
 		return hello{}, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/cluster/bus"
 )
 
 func TestClientPortFixNamesTheBusPort(t *testing.T) {
@@ -18,5 +21,28 @@ func TestClientPortFixNamesTheBusPort(t *testing.T) {
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("reply %q: got %q, want %q", reply, got, want)
 		}
+	}
+}
+
+// A node that is starting completes handshakes before it handles requests. A probe would make it log a warning.
+func TestTheBusPortOfAStartingNodeIsNotProbed(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	open := func(id string) *bus.Bus {
+		b, err := bus.Open(bus.Options{Self: id, Listen: "127.0.0.1:0", Log: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { b.Close() })
+		return b
+	}
+	starting := open("starting")
+	var n Node
+	n.ctx, n.log, n.bus = t.Context(), log, open("joining")
+	if _, err := n.hello(starting.Addr()); err == nil {
+		t.Fatal("a bus without handlers answered")
+	}
+	starting.Close()
+	if refused := starting.Stats().Refused; refused != 0 {
+		t.Errorf("the starting node refused %d connections", refused)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/secret"
@@ -94,10 +95,14 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 		err = h.decode(body)
 	}
 	switch {
-	case errors.Is(err, net.ErrClosed): // others took its place
-		b.refuse(causeFlood, stranger, tooManyHandshakes)
+	case errors.Is(err, net.ErrClosed):
+		select {
+		case <-b.stop: // Close ended the handshake
+		default: // newer handshakes displaced it
+			b.refuse(causeFlood, stranger, tooManyHandshakes)
+		}
 		return nil, h, Peer{}, err
-	case errors.Is(err, io.EOF): // it closed without a byte: a check whether the port is open
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // a health check, or a peer that has stopped
 		return nil, h, Peer{}, err
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		b.refuse("the handshake timed out", stranger, "if this address is a node, check the network and the CPU load of both machines")
