@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -77,22 +76,17 @@ func (r *Replica) proposeEviction(pr *proposal) {
 
 // keysInFlight returns the keys that the entries before last may change. known is false if that may be any key.
 func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool) {
-	r.mu.Lock()
-	before := slices.Clone(r.inflight)
-	r.mu.Unlock()
+	entries, known := r.entriesBefore(last)
+	if !known {
+		return nil, false
+	}
 	keys = map[string]bool{}
 	note := func(key []byte) bool {
 		keys[string(key)] = true
 		return true
 	}
-	for _, pr := range before {
-		if pr.effects || len(pr.requests) > 0 && pr.requests[0].move != nil {
-			return nil, false
-		}
-		if pr == last || len(pr.requests) == 0 { // another goroutine encodes an unqueued entry
-			continue
-		}
-		e, err := wire.ReadEntry(pr.entry)
+	for _, entry := range entries {
+		e, err := wire.ReadEntry(entry)
 		if err != nil || e.Kind != wire.KindBatches {
 			continue
 		}
@@ -104,6 +98,22 @@ func (r *Replica) keysInFlight(last *proposal) (keys map[string]bool, known bool
 		}
 	}
 	return keys, true
+}
+
+// entriesBefore returns the entries of the requests in flight before last, or false if one is a run or a move.
+// The requests may be reused as soon as mu is unlocked, but the entries stay valid until the next step (see retire).
+func (r *Replica) entriesBefore(last *proposal) (entries [][]byte, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, pr := range r.inflight {
+		if pr.effects || len(pr.requests) > 0 && pr.requests[0].move != nil {
+			return nil, false
+		}
+		if pr != last && len(pr.requests) > 0 { // another goroutine encodes an unqueued entry
+			entries = append(entries, pr.entry)
+		}
+	}
+	return entries, true
 }
 
 // runEvict evicts keys in a speculative run.
