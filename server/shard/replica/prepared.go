@@ -85,12 +85,12 @@ func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
 	d := pack.Reader{Rest: e.Body}
 	id, _ := termOf(e, &d)
 	x := &preparedTx{id: id, entry: host.Retain(e.Raw), keys: r.keysAfterAnswers(d), since: clock.Steady()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if pr != nil {
 		x.served = extractRequests(&pr.requests, func(b *Request) bool { return b.turn == nil })
 	}
 	r.ledger.prepared.Store(x)
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	if r.state.fire(onPrepared); r.Leads() {
 		r.shutGate(undecided)
 	}
