@@ -81,10 +81,11 @@ func (w *Waiter) Cancel() bool {
 }
 
 // Reinstate returns a served waiter to its place in the queues, because the write that served it will be rolled back.
-// No call may change its keys meanwhile.
-func (w *Waiter) Reinstate() {
+// No call may change its keys meanwhile. It calls register before Cancel can succeed; register must not lock the waiter.
+func (w *Waiter) Reinstate(register func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	register()
 	w.over = false
 	w.engine.hearing.waiting.Add(1)
 	w.engine.waiters.enter(w)

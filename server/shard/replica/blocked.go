@@ -162,7 +162,7 @@ func (r *Replica) park(b *Request, w *engine.Waiter, now int64) {
 		x.run = r.lastRun
 		r.arm(x, again)
 	})
-	r.beginWait(x)
+	r.beginWait(x, r.blocked.add(x))
 }
 
 // timeInQueue returns the ms for which a blocking call waited before it ran at the partition's time ran, for example
@@ -175,11 +175,9 @@ func (r *Replica) timeInQueue(b *Request, ran int64) int64 {
 	return max(clock.Steady()-b.arrived-max(r.Clock.Now()-ran, 0)-rounding, 0)
 }
 
-// beginWait lists a blocked call and starts its timer.
-func (r *Replica) beginWait(x *blockedCall) {
-	again := x.waiter.Again()
-	cancelled := r.blocked.add(x)
-	if r.arm(x, again); x.link.isClosed() {
+// beginWait starts the timer of a listed call. cancelled is the result of blockedCalls.add.
+func (r *Replica) beginWait(x *blockedCall, cancelled bool) {
+	if r.arm(x, x.waiter.Again()); x.link.isClosed() {
 		r.blocked.redirect(x)
 	} else if cancelled {
 		r.host.Go(func() { r.Cancel(x.id.origin, x.id.seq) })
@@ -211,8 +209,9 @@ func (run *Run) settleServed() (served []*Request) {
 		}
 		x.request.SetAnswer(nil)
 		x.request.SharedAnswer = nil
-		x.waiter.Reinstate()
-		r.beginWait(x)
+		var cancelled bool
+		x.waiter.Reinstate(func() { cancelled = r.blocked.add(x) }) // another goroutine may be about to withdraw x
+		r.beginWait(x, cancelled)
 	}
 	r.servedBlocked = nil
 	return served
