@@ -11,6 +11,7 @@
 package scripting
 
 import (
+	"bytes"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -186,13 +187,18 @@ func (s *Scheduler) busyError() error {
 	return protocol.ErrBusy
 }
 
-// runningFunction returns a function that is running, or nil. The caller must not modify it.
+// runningFunction describes a function that is running, or returns nil. It copies the arguments, because their
+// buffers are reused after End.
 func (s *Scheduler) runningFunction() *Execution {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.running {
 		if r.Function {
-			return r
+			args := make([][]byte, len(r.Args))
+			for i, arg := range r.Args {
+				args[i] = bytes.Clone(arg)
+			}
+			return &Execution{Function: true, Name: r.Name, Args: args, began: r.began}
 		}
 	}
 	return nil

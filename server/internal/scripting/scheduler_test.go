@@ -123,3 +123,15 @@ func TestLongScriptWakesClientsForBusyReply(t *testing.T) {
 		t.Errorf("after End, FUNCTION KILL returned %v and busy is %v", err, f.busy.Load())
 	}
 }
+
+func TestRunningFunctionOutlivesTheBuffersOfItsArguments(t *testing.T) {
+	f, buffer := newFixture(t), []byte("argument")
+	x := &Execution{Function: true, Args: [][]byte{buffer}}
+	f.Begin(x)
+	seen := f.runningFunction()
+	f.End(x)
+	clear(buffer)
+	if got := string(seen.Args[0]); got != "argument" {
+		t.Errorf("the argument has become %q", got)
+	}
+}
