@@ -41,12 +41,12 @@ test-platform: $(if $(BINARY),,build) ## Test the package, Compose, a memory lim
 race: ## Run the tests with the race detector
 	go test -race -timeout 20m ./...
 
-fuzz: ## Fuzz each parser for 30 s
+fuzz: ## Fuzz each parser (FUZZTIME=30s)
 	@targets=$$(grep -rlE '^func Fuzz' --include=*_test.go . | xargs -r -n1 dirname | sort -u); \
 	test -n "$$targets" || { echo 'no fuzz targets found'; exit 1; }; \
 	for target in $$targets; do \
 	  for f in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$target/*_test.go | awk '{print $$2}'); do \
-	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime 30s || exit 1; done; done
+	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime $${FUZZTIME:-30s} || exit 1; done; done
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool, a browser and Spin, and the applications that run on it.
 PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx systemd nftables e2fsprogs spin gcc libc6-dev
