@@ -39,7 +39,16 @@ func imagePath(photo int) string { return fmt.Sprintf("/img/%d/s.jpg?v=1", photo
 
 // getIn returns the content at a path, as a visitor of one region receives it.
 func (r *run) getIn(region int, path string) ([]byte, error) {
-	a, err := r.ask("GET", r.stack.URL(), path, "", nil, "Cookie", fmt.Sprint("region=", region))
+	return r.getFrom(r.stack.URL(), region, path)
+}
+
+// getFromEdge is getIn without the load balancer, which bypasses an edge that is too busy for its health check.
+func (r *run) getFromEdge(region int, path string) ([]byte, error) {
+	return r.getFrom("http://"+r.stack.Edges()[region-1].Addr, region, path)
+}
+
+func (r *run) getFrom(server string, region int, path string) ([]byte, error) {
+	a, err := r.ask("GET", server, path, "", nil, "Cookie", fmt.Sprint("region=", region))
 	if err == nil && a.status != http.StatusOK {
 		err = fmt.Errorf("GET %s returned HTTP status %d in region %d", path, a.status, region)
 	}
@@ -47,13 +56,13 @@ func (r *run) getIn(region int, path string) ([]byte, error) {
 }
 
 // originImages runs requests 0 to n-1 with the given concurrency, and counts the images that the web servers deliver.
-func (r *run) originImages(n, concurrency int, request func(i int) (region int, path string)) (int64, error) {
+func (r *run) originImages(n, concurrency int, request func(i int) ([]byte, error)) (int64, error) {
 	before, err := r.figures()
 	if err != nil {
 		return 0, err
 	}
 	failed := inParallel(n, concurrency, func(i int) error {
-		_, err := r.getIn(request(i))
+		_, err := request(i)
 		return err
 	})
 	after, err := r.figures()
@@ -68,7 +77,7 @@ func (r *run) originShare() (share float64, err error) {
 		for i := range photos {
 			photos[i] = 1 + int(zipf.Uint64())
 		}
-		n, err := r.originImages(len(photos), 4, func(i int) (int, string) { return 1 + i%r.stack.Regions(), imagePath(photos[i]) })
+		n, err := r.originImages(len(photos), 4, func(i int) ([]byte, error) { return r.getIn(1+i%r.stack.Regions(), imagePath(photos[i])) })
 		if err != nil {
 			return 0, err
 		}
@@ -79,13 +88,13 @@ func (r *run) originShare() (share float64, err error) {
 
 func (r *run) coldImage() error {
 	const photo, requests = 222, 1000
-	n, err := r.originImages(requests, requests, func(int) (int, string) { return 1, imagePath(photo) })
+	n, err := r.originImages(requests, requests, func(int) ([]byte, error) { return r.getFromEdge(1, imagePath(photo)) })
 	if err != nil {
 		return err
 	}
 	r.hold("origin fetches, 1,000 requests for a new image", n, "1", n == 1)
 	regions := r.stack.Regions()
-	n, err = r.originImages(10, 1, func(i int) (int, string) { return 1 + i%regions, "/img/1/s.jpg?v=2" })
+	n, err = r.originImages(10, 1, func(i int) ([]byte, error) { return r.getFromEdge(1+i%regions, "/img/1/s.jpg?v=2") })
 	r.hold("origin fetches for a new image version", n, "1 per region", n == int64(regions))
 	return err
 }
