@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // splitScenario is a kind of fault and the phases of a split or a move in which it is injected.
@@ -111,12 +109,26 @@ func playScenarios(t *testing.T, scenarios []splitScenario) {
 		s := scenarios[(seed-1)%uint64(len(scenarios))]
 		t.Run(fmt.Sprint("seed ", seed, " ", s.name), func(t *testing.T) {
 			points := interleave(s.points(t, seed), rand.New(rand.NewPCG(seed, 10)))
-			sample := points[:min(len(points), number("SPLIT_POINTS", suite.Nightly(1, len(points))))]
-			for _, p := range slices.Concat(s.always, sample) {
+			for _, p := range slices.Concat(s.always, samplePoints(points)) {
 				t.Run(p.String(), func(t *testing.T) { s.play(t, seed, splitFault{p, s.kind}) })
 			}
 		})
 	}
+}
+
+// sweepNights is the number of nightly runs that share all points, which would take about two hours of CPU time.
+const sweepNights = 14
+
+// samplePoints returns the share of the night SPLIT_NIGHT, or else the first SPLIT_POINTS points.
+func samplePoints(points []point) (sample []point) {
+	night := number("SPLIT_NIGHT", -1)
+	if night < 0 {
+		return points[:min(len(points), number("SPLIT_POINTS", 1))]
+	}
+	for i := night % sweepNights; i < len(points); i += sweepNights {
+		sample = append(sample, points[i])
+	}
+	return sample
 }
 
 // interleave shuffles the points so that short phases are not rare among the first ones.
