@@ -45,6 +45,19 @@ func (x *trial) victimsOf(f splitFault) (nodes []int) {
 	return nodes
 }
 
+// recordOutages tells the job ledger on which nodes requests may fail. Several victims cost a quorum, which affects all nodes.
+func (x *trial) recordOutages(nodes []int) {
+	if x.jobs == nil {
+		return
+	}
+	if len(nodes) > 1 {
+		nodes = x.roles
+	}
+	for _, i := range nodes {
+		x.outages = append(x.outages, x.jobs.ledger.Outage(i, false))
+	}
+}
+
 // begin starts a fault on the goroutine that has reached its point.
 func (x *trial) begin(f splitFault) {
 	x.active, x.due = &f, x.due[1:]
@@ -53,10 +66,8 @@ func (x *trial) begin(f splitFault) {
 	w := x.world
 	w.notes.fault("%v", f)
 	x.begun <- struct{}{}
+	x.recordOutages(x.victimsOf(f))
 	for _, i := range x.victimsOf(f) {
-		if x.jobs != nil {
-			x.outages = append(x.outages, x.jobs.ledger.Outage(i, false))
-		}
 		switch f.kind {
 		case processHang:
 			w.machine(i).resumeAt.Store(time.Now().Add(faultDurations[w.rnd.IntN(len(faultDurations))]).UnixNano())
