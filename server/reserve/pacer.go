@@ -36,6 +36,8 @@ type Reader struct {
 	Timeout time.Duration // the longest delay
 	Abort   func()        // called after the timeout; may be nil
 
+	Internal bool // the node reads for its own replication or persistence
+
 	// LastLimit, if set, replaces Limit after the first timeout. The reader is then aborted after a fifth of Timeout.
 	// Eviction stays paused for up to another fifth, while its owner frees the copies.
 	LastLimit func() int64
@@ -64,6 +66,13 @@ func (p *Pacer) Add(r Reader) (remove func()) {
 
 // Active reports whether the pacer has a reader.
 func (p *Pacer) Active() bool { return p.active.Load() }
+
+// ServesClients reports whether the pacer has a reader that is not internal.
+func (p *Pacer) ServesClients() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.readers, func(r *Reader) bool { return !r.Internal })
+}
 
 // State returns the copies of all readers, and whether eviction is paused. It starts no timeout.
 func (p *Pacer) State() (copies int64, paused bool) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -54,7 +55,8 @@ type Snapshot struct {
 	at     int // the view that is walked
 	keys   int // at the mark
 	closed bool
-	resync bool // see ForResync
+	resync bool   // see ForResync
+	unpace func() // see PaceEviction; may be nil
 
 	savepoint bool  // see savepoint.go
 	compacted int64 // onHeap after the last Compact
@@ -218,12 +220,27 @@ func (ks *Keyspace) resyncCopies() (bytes int64) {
 // Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
+// PaceEviction pauses eviction while the snapshot has many copies, until it is closed. If one pause lasts for the
+// timeout, the pacing ends, and the snapshot fails with ErrOutrun if abort is set.
+func (sn *Snapshot) PaceEviction(timeout time.Duration, abort bool) {
+	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{
+		Copies:   sn.Copies,
+		Limit:    func() int64 { return max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt) },
+		Timeout:  timeout,
+		Abort:    func() { sn.outrun.CompareAndSwap(false, abort) },
+		Internal: true,
+	})
+}
+
 // Close ends the snapshot, whether all was read or not.
 func (sn *Snapshot) Close() {
 	if sn.closed {
 		return
 	}
 	sn.closed = true
+	if sn.unpace != nil {
+		defer sn.unpace()
+	}
 	if sn.resync {
 		defer sn.endResync()
 	}

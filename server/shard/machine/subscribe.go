@@ -63,7 +63,7 @@ func (m *Machine) hasSubscribers() bool {
 
 // Streaming implements cluster.TrafficSource.
 func (m *Machine) Streaming() bool {
-	return m.hasSubscribers() || m.host.Keyspace.Pacer().Active() // a cut is open
+	return m.hasSubscribers() || m.host.Keyspace.Pacer().ServesClients() // a cut is open
 }
 
 // Mark takes a snapshot of a partition that this node leads. It contains all writes that were acknowledged before the

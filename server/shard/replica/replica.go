@@ -86,6 +86,8 @@ type Replica struct {
 	duty         expiryDuty
 	lateSamples  []uint32 // guarded by mu
 	pendingRules *[]Rule  // see SyncRules
+
+	outrunSnapshots atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
 }
 
 // New returns the replica of partition p. UseMemory must be called before it is used.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -37,11 +38,19 @@ const (
 	snapshotVersionRules = 6
 )
 
+const (
+	// maxEvictionPause is how long a snapshot may delay the writes of a full node before it must start again.
+	maxEvictionPause = time.Second
+	// maxOutrunSnapshots limits these restarts, because a replica that never catches up costs more than evicted keys.
+	maxOutrunSnapshots = 3
+)
+
 // snapshot implements cluster.Snapshot.
 type snapshot struct {
 	*store.Snapshot
-	head []byte
-	ages store.KeyAges
+	head    []byte
+	ages    store.KeyAges
+	outruns *atomic.Int32 // see Replica.outrunSnapshots
 }
 
 // Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
@@ -62,6 +71,7 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	sn.PaceEviction(maxEvictionPause, r.outrunSnapshots.Load() < maxOutrunSnapshots)
 	head := append([]byte(snapshotMagic), snapshotVersion, 0, 0, 0, 0)
 	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
 	head = r.exec.replies.append(head)
@@ -84,7 +94,7 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 		head[versionAt] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p)}, nil
+	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p), &r.outrunSnapshots}, nil
 }
 
 // snapshotCommitted rolls back any speculation and calls take. It must be called with applyMu held.
@@ -119,6 +129,11 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	out.KeyAges(s.ages)
 	s.EachLedger(out.Ledger)
 	_, err = writeSomeKeys(out, s.Snapshot, math.MaxInt64)
+	if err == nil {
+		s.outruns.Store(0)
+	} else if s.Err() != nil {
+		s.outruns.Add(1)
+	}
 	return int64(n) + out.Bytes(), err
 }
 
