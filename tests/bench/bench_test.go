@@ -25,23 +25,6 @@ func TestMedianAndRatiosGoPairByPair(t *testing.T) {
 	}
 }
 
-func TestTargetsTellMetAcceptedAndMissed(t *testing.T) {
-	for _, c := range []struct {
-		v    float64
-		want string
-	}{{1.0, "yes"}, {1.2, "accepted"}, {1.3, "no"}} {
-		if _, met := limit(c.v, 1.1, 1.25); met != c.want {
-			t.Errorf("limit %v: %s", c.v, met)
-		}
-	}
-	if _, met := floor(0.95, 1, 0.9); met != "accepted" {
-		t.Errorf("floor: %s", met)
-	}
-	if _, met := floor(0.5, 1, 0); met != "no" {
-		t.Errorf("floor: %s", met)
-	}
-}
-
 func TestTracesAreReadWithAndWithoutFurtherColumns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "t.csv.gz")
 	f, err := os.Create(file)
@@ -115,7 +98,7 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	readme := readText(t, "../../README.md")
-	want, err := r.withHeadline(readme)
+	want, err := r.readme("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,26 +110,50 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 			t.Errorf("chapter %s has not been measured", c.name)
 		}
 	}
-	first := r.Runs[headlines[0].chapter]
-	for _, h := range headlines {
-		if run := r.Runs[h.chapter]; run.Commit != first.Commit || run.Machine != first.Machine || !strings.Contains(want, h.title) {
-			t.Errorf("the README's row %q is missing, or is from another build or machine than the first", h.title)
+	if strings.Contains(want, "NaN") || r.noise() == "" {
+		t.Error("the noise or a figure of the README has not been measured")
+	}
+	first := r.Runs[webTierChapter]
+	for _, chapter := range []string{distanceChapter, librariesChapter} {
+		if run := r.Runs[chapter]; run.Commit != first.Commit || run.Machine != first.Machine {
+			t.Errorf("the README quotes %s and %s from different builds or machines", webTierChapter, chapter)
 		}
 	}
 }
 
-func TestHeadlineShowsTheWeakestResultOfEachLayout(t *testing.T) {
+func TestHeadlineQuotesFailoversTheBestPolicyAndTheWeakestPatterns(t *testing.T) {
+	const reliability = "| Fault | Failover, `cached` | Failover, Redis | Lost writes, `cached` | Lost writes, Redis |\n|---|--:|--:|--:|--:|\n" +
+		"| a | 0.7 s | 2.2 s | 0 | 1,877 |\n| b | 0.1 s | 3.0 s | 0 | 0 |\n\n| other | 9 | 9 | 9 | 9 |\n"
 	var r report
-	for _, w := range []row{{What: "a", Ratio: 0.3}, {What: "a", Ratio: 0.2}, {What: "b", Ratio: 0.6}} {
-		r.Rows = append(r.Rows,
-			row{Chapter: librariesChapter, What: w.What + shapeSeparator + autoPartitions, Unit: units[rateMetric], Ratio: w.Ratio},
-			row{Chapter: librariesChapter, What: w.What + shapeSeparator + sixNodes, Unit: units[rateMetric], Ratio: w.Ratio / 100},
-			row{Chapter: tlsChapter, What: w.What, Unit: units[cpuMetric], Ratio: w.Ratio})
+	for _, v := range []float64{0.6, 0.8, 0.4, 0.5} {
+		for shape, ratio := range map[string]float64{recommended.name: v, sixNodes.name: v / 100, colocatedName: v / 2} {
+			r.Rows = append(r.Rows, row{Chapter: librariesChapter, What: "a" + shapeSeparator + shape, Ratio: ratio})
+		}
+		r.Steady = append(r.Steady, cacheResult{cacheSetup: cacheSetup{Server: currentRedis}, HitPercent: 100 * v, PeakRSSMiB: 200 * v})
 	}
-	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds + weakestBegins + "stale" + weakestEnds)
-	for _, want := range []string{"auto`: throughput | 0.40× | 0.20× | a |", "TLS, one node: CPU time | 0.45× | 0.60× | b |", "*a* runs at 0.002×"} {
-		if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, want) {
+	got, err := r.headline(reliability)
+	for _, want := range []string{"| 0 | 0 to 1,877 |", "| 0.1 to 0.7 s | 2.2 to 3.0 s |", "| 80.0 % (", "160 MiB", "reaches 0.40×", "0.004× on six nodes (0.20×"} {
+		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("error %v; want %q in:\n%s", err, want, got)
+		}
+	}
+	if _, err := r.headline("no table"); err == nil {
+		t.Error("a page without the Sentinel table was accepted")
+	}
+}
+
+func TestTheSecondInstanceMeasuresNoiseAndIsNoBaseline(t *testing.T) {
+	var b bench
+	sides := []*contender{{}, {name: "Redis"}, {name: secondInstance}}
+	for _, second := range []float64{50, 110, 200} {
+		for i, rate := range []float64{300, 100, second} {
+			sides[i].record(outcome{rps: rate, usec: 1, p99: 1})
+		}
+	}
+	b.addLoadRows(throughputChapter, "GET", new(endpoint), sides)
+	for _, want := range []string{"| Single rounds | 0.50× to 2.00× |", "| Medians of 3 rounds | 1.10× |", "-:|\n| GET | 300.0 (3.00×) |"} {
+		if page := b.report.markdown(); !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (b *bench) compareWebTiers(other *bench) error {
 	var servers lineup
 	defer servers.close()
 	for _, build := range []*bench{b, other} {
-		started, err := build.startWebTier(ampleMemory, clusterShapes[:1], nil)
+		started, err := build.startWebTier(ampleMemory, nil, recommended)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (b *bench) compareTable(t buildTable, other *bench) error {
 		w.delay, w.where = t.delay, ", "+t.name
 		w.chapter = "builds"
 		for i, s := range sides {
-			s.run, s.got = byDrive(clusterDrive(w, leads[i])), [3][]float64{}
+			s.run, s.got = byDrive(clusterDrive(w, leads[i])), [len(units)][]float64{}
 		}
 		if err := b.pairRows(b.scaled(w), sides); err != nil {
 			for _, n := range slices.Concat(sides[0].t.nodes, sides[1].t.nodes) {

@@ -51,7 +51,7 @@ func (b *bench) measureCapacity(w corpusWorkload, result *capacityResult) (err e
 	result.MaxmemoryMiB, result.RSSMiB = mebibytes(r.maxmemory), mebibytes(r.peakRSS)
 	result.Keys, result.HitPercent = r.meanKeys, r.client.takeHitPercent()
 	result.Errors, result.FirstError = r.client.errors, r.client.firstError
-	cpu, err := r.servers.cpu()
+	cpu, _, err := r.servers.cpuSince(nil)
 	say("%+v (server CPU %.0f s)", *result, cpu.Seconds())
 	return err
 }

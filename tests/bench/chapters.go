@@ -16,6 +16,7 @@ type chapter struct {
 	group     string // "" for a chapter that is not on the page
 	run       func(*bench) error
 	baselines baselines
+	rounds    int    // 0 for a chapter that measures once
 	rows      string // regular expression for the workloads on the page; the others are for -rows, -beside and -pgo
 }
 
@@ -32,27 +33,31 @@ const (
 	ownBaseline baselines = iota // none, because the chapter starts its own baseline
 	allRivals
 	allProducts // the rivals without I/O threads
+	firstRival  // Redis, unless -peers excludes it
 )
 
-// chapters returns all chapters in the order in which they run.
+// chapters returns all chapters in the order in which they run. Each group starts with the chapters that the README quotes.
 func chapters() []chapter {
 	return []chapter{
-		{throughputChapter, speedGroup, (*bench).throughput, allRivals, `^([GS]ET, (100|1,000) B|INCR)(, pipeline 16)?$`},
-		{webTierChapter, speedGroup, (*bench).webTier, allProducts, `SET( only)?$|^15,000.*full memory|^1,000.*between nodes`},
-		{librariesChapter, speedGroup, (*bench).libraries, allProducts, ""},
-		{tlsChapter, speedGroup, (*bench).tlsClients, allProducts, ""},
-		{jobsChapter, speedGroup, (*bench).jobs, allProducts, ""},
-		{oneAddressChapter, speedGroup, (*bench).oneAddress, allProducts, `^(GET|SET|MSET|script on two|BullMQ)`},
-		{spreadChapter, speedGroup, (*bench).spread, allProducts, `^[GS]ET, 100 B, (three|six nodes, six)|^script.*addresses$`},
-		{distanceChapter, speedGroup, (*bench).distance, allProducts, ""},
-		{durableChapter, speedGroup, (*bench).durableWrites, allProducts, ""},
-		{"ordering", speedGroup, (*bench).ordering, ownBaseline, `^(SET 100 B,|MSET)`},
-		{"scripts", speedGroup, (*bench).scripts, allProducts, `^(release|sliding|loop of [15],000)`},
-		{"perkey", countsGroup, (*bench).perKey, allProducts, ""},
-		{smallChapter, countsGroup, (*bench).small, allProducts, ""},
-		{steadyChapter, countsGroup, (*bench).steady, ownBaseline, ""},
-		{capacityChapter, countsGroup, (*bench).capacity, ownBaseline, ""},
-		{commandsChapter, "", (*bench).commands, allRivals, ""},
+		{webTierChapter, speedGroup, (*bench).webTier, firstRival, 5, `SET( only)?$|^15,000.*full memory`},
+		{distanceChapter, speedGroup, (*bench).distance, firstRival, 5, ""},
+		{librariesChapter, speedGroup, (*bench).libraries, firstRival, 5, ""},
+		{throughputChapter, speedGroup, (*bench).throughput, allRivals, 7, `^([GS]ET, (100|1,000) B|INCR)(, pipeline 16)?$`},
+		{sizesChapter, speedGroup, (*bench).valueSizes, firstRival, 5, `^1(00|,000) KB|full memory`},
+		{oneAddressChapter, speedGroup, (*bench).oneAddress, firstRival, 5, `^(GET|SET|MSET|script on two)`},
+		{spreadChapter, speedGroup, (*bench).spread, firstRival, 5, `^([GS]ET|script.*), 100 B / [^,]*$|^script.*colocated`},
+		{idleChapter, speedGroup, (*bench).idle, firstRival, 5, ""},
+		{joinChapter, speedGroup, (*bench).join, firstRival, 5, ""},
+		{jobsChapter, speedGroup, (*bench).jobs, firstRival, 5, ""},
+		{durableChapter, speedGroup, (*bench).durableWrites, allProducts, 5, ""},
+		{"ordering", speedGroup, (*bench).ordering, ownBaseline, 5, `^(SET 100 B,|MSET)`},
+		{"scripts", speedGroup, (*bench).scripts, allProducts, 7, `^(release|sliding|loop of [15],000)`},
+		{tlsChapter, speedGroup, (*bench).tlsClients, allProducts, 7, ""},
+		{perKeyChapter, countsGroup, (*bench).perKey, allProducts, 0, ""},
+		{steadyChapter, countsGroup, (*bench).steady, ownBaseline, 0, ""},
+		{smallChapter, countsGroup, (*bench).small, allProducts, 0, ""},
+		{capacityChapter, countsGroup, (*bench).capacity, ownBaseline, 0, ""},
+		{commandsChapter, "", (*bench).commands, allRivals, 5, ""},
 	}
 }
 
@@ -86,6 +91,10 @@ func (b *bench) runChapters(selected []chapter) {
 		own.rivals = slices.DeleteFunc(slices.Clone(b.rivals), func(r rival) bool {
 			return c.baselines == ownBaseline || c.baselines == allProducts && r.settings != nil
 		})
+		if c.baselines == firstRival {
+			own.rivals = own.rivals[:1]
+		}
+		own.pairs = cmp.Or(b.pairs, c.rounds)
 		err := own.runChapter(c)
 		if b.violations = own.violations; err != nil {
 			say("failed: %v", err)
@@ -104,6 +113,9 @@ func (b *bench) runChapter(c chapter) error {
 	}
 	run := chapterRun{Commit: b.commit, Date: start.UTC().Format(time.DateOnly), Took: time.Since(start).Round(time.Second).String(),
 		Machine: thisMachine(), Baselines: each(b.rivals, func(r rival) string { return r.label })}
+	if c.rounds > 0 {
+		run.Rounds = b.pairs
+	}
 	say("took %s", run.Took)
 	if b.out == "" || c.group == "" {
 		fmt.Print(b.report.tables(c.name))

@@ -187,18 +187,44 @@ func (t target) measure(requests int, run func() (outcome, error)) (o outcome, e
 	if o, err = run(); err != nil {
 		return o, err
 	}
-	after, err := t.cpu()
-	o.usec = float64((after - before).Microseconds()) / float64(requests)
+	all, busiest, err := t.cpuSince(before)
+	o.usec, o.busiest = float64(all.Microseconds())/float64(requests), float64(busiest.Microseconds())/float64(requests)
 	return o, err
 }
 
-func (t target) cpu() (sum time.Duration, err error) {
+// cpu returns the CPU time of each server.
+func (t target) cpu() (times []time.Duration, err error) {
 	for _, p := range t.nodes {
 		c, err := p.CPU()
 		if err != nil {
+			return nil, err
+		}
+		times = append(times, c)
+	}
+	return times, nil
+}
+
+// cpuSince returns the CPU time of all servers and of the busiest one since a call of cpu.
+// If before is nil, it counts from the start of the servers.
+func (t target) cpuSince(before []time.Duration) (all, busiest time.Duration, err error) {
+	now, err := t.cpu()
+	for i, used := range now {
+		if before != nil {
+			used -= before[i]
+		}
+		all, busiest = all+used, max(busiest, used)
+	}
+	return all, busiest, err
+}
+
+func (t target) meanRSS() (int64, error) {
+	var sum int64
+	for _, p := range t.nodes {
+		rss, err := p.RSS()
+		if err != nil {
 			return 0, err
 		}
-		sum += c
+		sum += rss
 	}
-	return sum, nil
+	return sum / int64(len(t.nodes)), nil
 }

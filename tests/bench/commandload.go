@@ -31,8 +31,6 @@ type commandLoad struct {
 	depth   int    // requests per pipeline
 	conns   int    // the default is timedConns
 	suffix  string // the end of the row's name
-	goal    float64
-	perRun  int // the number of requests in a run; by default, it is calibrated
 
 	setup   string   // commands that run once, separated by semicolons
 	keys    int      // the number of times that perKey runs
@@ -87,11 +85,6 @@ func (l commandLoad) with(commands ...string) (loads []commandLoad) {
 
 func (l commandLoad) pipelined(depth int) commandLoad {
 	l.depth = depth
-	return l
-}
-
-func (l commandLoad) withGoal(goal float64) commandLoad {
-	l.goal = goal
 	return l
 }
 

@@ -1,14 +1,8 @@
 package main
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
-const (
-	commandsChapter = "commands"
-	commandGoal     = 1.3 // CPU time relative to the best baseline
-)
+const commandsChapter = "commands"
 
 // commands measures every data command on a standalone node.
 func (b *bench) commands() error { return b.compareStandalone(commandsChapter, commandLoads()) }
@@ -21,7 +15,7 @@ func commandLoads() (loads []commandLoad) {
 	for _, l := range slices.Concat(stringLoads(), keyLoads(), bitLoads(), hashLoads(), listLoads(), setLoads(), sortedSetLoads(), geoLoads(), streamLoads()) {
 		for _, factor := range []int{1, 10} {
 			sized := l
-			sized.size, sized.goal = l.size*factor, cmp.Or(l.goal, commandGoal)
+			sized.size *= factor
 			if l.keys == keysFromSize {
 				sized.keys = sized.size
 			}

@@ -20,8 +20,8 @@ func stringLoads() []commandLoad {
 	counters := commandLoad{size: 1000, unit: "keys", keys: keysFromSize, perKey: "SET k:$i 1000"}
 	batches := commandLoad{size: 10, unit: "keys", keys: 2000, perKey: "SET k:$i value"}
 	return slices.Concat(
-		values.withGoal(0.8).with("GET k:$k", "SET k:$k $v"),
-		values.withGoal(0.9).with("SET EX = SET k:$k $v EX 1000"),
+		values.with("GET k:$k", "SET k:$k $v"),
+		values.with("SET EX = SET k:$k $v EX 1000"),
 		values.with("SETEX k:$k 1000 $v", "PSETEX k:$k 1000000 $v", "GETSET k:$k $v", "GETEX k:$k EX 1000", "STRLEN k:$k",
 			"GETRANGE k:$k 10 -10", "SUBSTR k:$k 10 -10", "SETRANGE k:$k 10 value", "DIGEST k:$k"),
 		fresh.withSetup("SET a $v;SET b x$v").pipelined(1).with("LCS a b"),
@@ -30,7 +30,7 @@ func stringLoads() []commandLoad {
 		fresh.withRefill("DEL k:$i").with("SETNX k:$i $v"),
 		fresh.withRefill("SET k:$i $v EX 1000").with("PERSIST k:$i"),
 		fresh.withRefill("EVAL redis.call('SET',KEYS[1],ARGV[1])redis.call('DEL',KEYS[2]) 2 k:$i to:$i $v").with("RENAMENX k:$i to:$i"),
-		counters.withGoal(0.9).with("INCR k:$k"),
+		counters.with("INCR k:$k"),
 		counters.with("DECR k:$k", "INCRBY k:$k 5", "DECRBY k:$k 5", "INCRBYFLOAT k:$k 0.5", "INCREX k:$k EX 1000"),
 		batches.with("MGET [ k:$k ]", "MSET [ k:$k value ]", "MSETEX $n [ k:$k value ] EX 1000"),
 		batches.withRefill("DEL [ new:$u ]").with("MSETNX [ new:$u value ]"),
@@ -40,7 +40,7 @@ func stringLoads() []commandLoad {
 func keyLoads() []commandLoad {
 	keys := commandLoad{size: 1000, unit: "keys", keys: keysFromSize, perKey: "SET k:$i value EX 1000"}
 	return slices.Concat(
-		keys.withGoal(0.9).with("EXPIRE k:$k 1000"),
+		keys.with("EXPIRE k:$k 1000"),
 		keys.with("PEXPIRE k:$k 1000000", "EXPIREAT k:$k 4000000000", "PEXPIREAT k:$k 4000000000000", "TTL k:$k", "PTTL k:$k",
 			"EXPIRETIME k:$k", "PEXPIRETIME k:$k", "EXISTS k:$k", "TOUCH k:$k", "TYPE k:$k", "RANDOMKEY", "DBSIZE",
 			"OBJECT ENCODING = OBJECT ENCODING k:$k", "OBJECT REFCOUNT = OBJECT REFCOUNT k:$k", "MEMORY USAGE = MEMORY USAGE k:$k"),

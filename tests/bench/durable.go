@@ -12,7 +12,7 @@ func (b *bench) durableWrites() error {
 		if err := b.compareStandalone(durableChapter, loads("one node"), settings...); err != nil {
 			return err
 		}
-		if err := b.compareReplicated(durableChapter, loads("three nodes"), 0, settings...); err != nil {
+		if err := b.compareReplicated(durableChapter, loads("three nodes"), settings...); err != nil {
 			return err
 		}
 	}

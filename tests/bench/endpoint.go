@@ -24,6 +24,7 @@ type endpoint struct {
 	cursor   int    // the next request of a workload that does not refill
 	serial   int    // the number of web tier requests so far
 	data     string // identifies the keys that the next workload may reuse
+	waits    bool   // the web tier sends WAIT 1 with each SET
 
 	convergeTimeout time.Duration // if set, measurements wait for the leaders to move to the first node
 	unconverged     bool          // that wait has timed out
@@ -143,7 +144,7 @@ func (p *endpoint) settle() {
 	for range 20 {
 		before, _ := p.cpu() // the measurement itself reports errors
 		time.Sleep(interval)
-		if after, _ := p.cpu(); after-before < interval/5 {
+		if used, _, _ := p.cpuSince(before); used < interval/5 {
 			return
 		}
 	}
@@ -152,9 +153,6 @@ func (p *endpoint) settle() {
 // runFor measures a run that takes about d of CPU time, which unlike wall time does not depend on other
 // processes. Shorter runs serve as warm-up and calibration, and are discarded.
 func (p *endpoint) runFor(e *expander, d time.Duration) (outcome, error) {
-	if e.load.perRun > 0 {
-		return p.run(e, e.load.perRun)
-	}
 	most := 1 << 21
 	if e.load.refill != "" && !e.load.grouped {
 		most = int(d / (5 * time.Microsecond)) // a refill can cost much more than the request

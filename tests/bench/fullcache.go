@@ -121,11 +121,11 @@ func (b *bench) deploy(w workload, server, policy string) (d *deployment, err er
 	settings := []string{"--maxmemory", fmt.Sprint(b.full.maxmemory()), "--maxmemory-policy", "allkeys-" + policy}
 	switch server {
 	case singleNode:
-		d.result.Label = "one node"
+		d.result.Label = oneNodeName
 		d.servers, err = startStandalone(peer.Cached(b.cached, settings...))
 	case threeNodes:
-		d.result.Label = "three nodes, " + autoPartitions
-		d.servers, err = b.threeNodes(0, append(settings, "--partitions", "auto")...)
+		d.result.Label = recommended.name
+		d.servers, err = b.startShape(recommended, 0, settings...)
 	case currentRedis:
 		var bin string
 		if bin, d.result.Label, err = findCurrent("Redis"); err == nil {

@@ -44,8 +44,5 @@ func TestEachMissedLimitFailsTheRun(t *testing.T) {
 		if missed := results[1].violations(results); len(missed) != 1 || !strings.Contains(missed[0], want) {
 			t.Errorf("got %q, want one violation with %q", missed, want)
 		}
-		if got := steadyTable(results); strings.Contains(got, "missed") != (want == "below one node") {
-			t.Errorf("%s: wrong verdict in%s", want, got)
-		}
 	}
 }

@@ -3,72 +3,113 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
-// headlines lists the rows of the README's table. Each summarizes the workloads of a chapter on one shape.
-var headlines = []struct{ title, chapter, shape, unit string }{
-	{"Common commands, one node: throughput", throughputChapter, "", units[rateMetric]},
-	{"Common commands, one node: CPU time", throughputChapter, "", units[cpuMetric]},
-	{"TLS, one node: CPU time", tlsChapter, "", units[cpuMetric]},
-	{"Web tier, three nodes, `partitions auto`: CPU time", webTierChapter, autoPartitions, coresUnit},
-	{"Web tier, three nodes, 16 partitions: CPU time", webTierChapter, sixteenPartitions, coresUnit},
-	{"Application patterns, three nodes, `partitions auto`: throughput", librariesChapter, autoPartitions, units[rateMetric]},
-	{"Application patterns, three nodes, 16 partitions: throughput", librariesChapter, sixteenPartitions, units[rateMetric]},
-	{"Application patterns, six nodes, 16 partitions: throughput", librariesChapter, sixNodes, units[rateMetric]},
+// headlineColumns has the headings for cached and for Redis.
+var headlineColumns = [2]string{"`cached`, three nodes", "Redis with Sentinel, a primary and two replicas"}
+
+// headline returns the README's table and its weakest results. A result that has not been measured appears as NaN.
+func (r *report) headline(reliability string) (string, error) {
+	var t table
+	for i, system := range []string{"`cached`", "Redis"} {
+		lost, err := numericColumn(reliability, "Lost writes, "+system)
+		if err != nil {
+			return "", err
+		}
+		seconds, err := numericColumn(reliability, "Failover, "+system)
+		if err != nil {
+			return "", err
+		}
+		t.set(fmt.Sprintf("Acknowledged writes lost in a failover, [%d kinds of fault](%s)", len(lost), reliabilityPage), headlineColumns[i], span(lost, whole))
+		t.set("Failover time", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
+	}
+	add := func(title, anchor, detail, ours, theirs string) {
+		name := fmt.Sprintf("[%s](%s#%s)%s", title, manualPage, anchor, detail)
+		t.set(name, headlineColumns[0], ours)
+		t.set(name, headlineColumns[1], theirs)
+	}
+	ourHits, ourPeak := r.steadySummary(threeNodes)
+	hits, peak := r.steadySummary(currentRedis)
+	add("Hit ratio", "hit-ratio-of-a-full-cache", ", by workload", ourHits, hits+" (the better of LRU and LFU)")
+	add("Memory bound", "hit-ratio-of-a-full-cache", " of the process", fmt.Sprintf("`maxmemory` + %d MiB (%s)", rssAllowanceMiB, ourPeak), "None ("+peak+")")
+	keys := r.find(perKeyChapter, densityRow, densityUnit)
+	add("Keys per GiB", "memory-per-key", " of each node, 200-byte values", number(keys.Ours/1e6)+" million", number(keys.Peer/1e6)+" million")
+	cpu := r.find(webTierChapter, typicalLoad.name()+shapeSeparator+recommended.name, coresUnit)
+	add("CPU", "web-tier", fmt.Sprintf(" of all nodes, %s requests per second", whole(float64(typicalLoad.rate))), number(cpu.Ours)+" cores", number(cpu.Peer)+" cores")
+	latency := func(deployment string) string {
+		return fmt.Sprintf("%.1f ms", r.find(distanceChapter, delayName(libraryDelay)+shapeSeparator+deployment, setMedianUnit).Ours)
+	}
+	add("Median write latency", "network-delay", ", "+delayName(libraryDelay),
+		latency(recommended.name)+", or "+latency(onLeader)+" on the leader", latency(asyncRival)+", or "+latency(waitingRival)+" with `WAIT 1`")
+	return t.markdown() + r.weakestResults(), nil
 }
 
-const headlineNotes = `
-Higher throughput and lower CPU time are better. Each ratio compares ` + "`cached`" + ` with current Redis or Valkey, whichever did better. Against a cluster, they run
-as a primary with two replicas. The [web tier](docs/reference/performance.md#web-tier) sends GETs and SETs to all nodes at a fixed rate. The
-[application patterns](docs/reference/performance.md#application-patterns) are sessions, locks, rate limiters and queues, without hash tags.
-`
+var unmeasuredRow = row{Ours: math.NaN(), Peer: math.NaN(), Ratio: math.NaN()}
 
-// weakestFirst returns a row for each workload of a chapter on one shape, with the least favorable baseline.
-func (r *report) weakestFirst(chapter, shape, unit string) (rows []row) {
-	sorted := slices.SortedStableFunc(slices.Values(r.rowsOf(chapter)), byRatio)
-	if unit != units[rateMetric] {
-		slices.Reverse(sorted)
-	}
-	seen := map[string]bool{}
-	for _, w := range sorted {
-		if what, on, _ := strings.Cut(w.What, shapeSeparator); on == shape && w.Unit == unit && !seen[what] {
-			w.What, seen[what] = what, true
-			rows = append(rows, w)
+func (r *report) find(chapter, what, unit string) row {
+	for _, w := range r.rowsOf(chapter) {
+		if w.What == what && w.Unit == unit {
+			return w
 		}
 	}
-	return rows
+	return unmeasuredRow
 }
 
-func byRatio(a, b row) int { return cmp.Compare(a.Ratio, b.Ratio) }
-
-// headlineTable returns the README's table and its explanation.
-func (r *report) headlineTable() string {
-	t := table{corner: fmt.Sprintf("Relative to Redis or Valkey, on %d shared cores", r.Runs[throughputChapter].Machine.Cores)}
-	for _, h := range headlines {
-		if rows := r.weakestFirst(h.chapter, h.shape, h.unit); len(rows) > 0 {
-			t.set(h.title, "Median", times(median(each(rows, func(w row) float64 { return w.Ratio }))))
-			t.set(h.title, "Weakest", times(rows[0].Ratio))
-			t.set(h.title, "Weakest workload", rows[0].What)
+// steadySummary formats a deployment's best hit ratio for each workload, and its highest RSS.
+func (r *report) steadySummary(server string) (hits, peak string) {
+	var workloads []string
+	var largest cacheResult
+	best := map[string]float64{}
+	for _, c := range r.Steady {
+		if c.Server != server {
+			continue
+		}
+		workloads, best[c.Workload] = append(workloads, c.Workload), max(best[c.Workload], c.HitPercent)
+		if c.PeakRSSMiB > largest.PeakRSSMiB {
+			largest = c
 		}
 	}
-	return t.markdown() + headlineNotes
+	percents := each(slices.Compact(workloads), func(w string) string { return fmt.Sprintf("%.1f %%", best[w]) })
+	return cmp.Or(strings.Join(percents, " and "), "NaN"), fmt.Sprintf("peak of %.0f MiB with `%dmb`", largest.PeakRSSMiB, largest.MaxmemoryMiB)
 }
 
-// weakestResults returns the README's list of the lowest relative throughputs of clusters.
+// weakestResults returns a sentence with the lowest throughputs relative to a baseline that also waits for a replica.
 func (r *report) weakestResults() string {
-	var b strings.Builder
-	for _, c := range []struct{ chapter, shape, setting string }{
-		{oneAddressChapter, "", "With three nodes, 16 partitions and one address"},
-		{spreadChapter, "", "With clients on all nodes"},
-		{librariesChapter, sixNodes, "With six nodes, 16 partitions and 0.5 ms between nodes"},
-		{distanceChapter, "", "With three distant nodes and 16 partitions"},
-	} {
-		if rows := r.weakestFirst(c.chapter, c.shape, units[rateMetric]); len(rows) > 0 {
-			w := rows[0]
-			fmt.Fprintf(&b, "  - %s, the workload *%s* runs at %s Redis's rate (%s per second).\n", c.setting, w.What, times(w.Ratio), grouped(fmt.Sprintf("%.0f", w.Ours)))
+	weakest := func(shape string) string {
+		rows := slices.DeleteFunc(r.rowsOf(librariesChapter), func(w row) bool { return !strings.HasSuffix(w.What, shapeSeparator+shape) })
+		if len(rows) == 0 {
+			return times(unmeasuredRow.Ratio)
+		}
+		return times(slices.Min(each(rows, func(w row) float64 { return w.Ratio })))
+	}
+	return fmt.Sprintf("\nWhen Redis also waits for a replica, the weakest [application pattern](%s#application-patterns) reaches %s Redis's\n"+
+		"throughput on three nodes, and %s on six nodes (%s with [colocated prefixes](docs/operate/colocation.md)), with all servers on %d shared cores.\n",
+		manualPage, weakest(recommended.name), weakest(sixNodes.name), weakest(colocatedName), r.Runs[librariesChapter].Machine.Cores)
+}
+
+// numericColumn returns the counts or seconds below a heading in a table of the reliability page.
+func numericColumn(page, heading string) (values []float64, err error) {
+	column := -1
+	for line := range strings.Lines(page) {
+		cells := each(strings.Split(line, "|"), strings.TrimSpace)
+		if column < 0 {
+			column = slices.Index(cells, heading)
+		} else if column >= len(cells) {
+			break
+		} else if !strings.HasPrefix(cells[column], "--") {
+			v, err := strconv.ParseFloat(strings.NewReplacer(",", "", " s", "").Replace(cells[column]), 64)
+			if err != nil {
+				return nil, fmt.Errorf("%s: column %q: %w", reliabilityPage, heading, err)
+			}
+			values = append(values, v)
 		}
 	}
-	return b.String()
+	if len(values) == 0 {
+		return nil, fmt.Errorf("%s has no column %q, which the README quotes", reliabilityPage, heading)
+	}
+	return values, nil
 }

@@ -17,7 +17,7 @@ import (
 const (
 	jobsChapter    = "jobs"
 	jobConcurrency = 50
-	jobRun         = 2 * time.Second
+	jobRun         = 1500 * time.Millisecond
 	fewestJobs     = 200
 )
 
@@ -32,11 +32,11 @@ var (
 	sidekiq = jobQueue{"Sidekiq", []string{"sidekiq", "-e", "production", "-r", "./tests/bench/testdata/sidekiq_jobs.rb"}}
 )
 
-// jobs compares real job queues on three-node clusters with the same queues on standalone baselines.
+// jobs compares real job queues on three-node clusters with the same queues on a standalone baseline.
 func (b *bench) jobs() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addShapes(&servers, clusterShapes[:2], libraryDelay); err != nil {
+	if err := b.addShapes(&servers, []clusterShape{recommended, defaultLayout}, libraryDelay); err != nil {
 		return err
 	}
 	if err := servers.addStandalone(each(b.rivals, func(r rival) peer.Spec { return r.spec() })); err != nil {
@@ -52,17 +52,17 @@ func (b *bench) jobs() error {
 func (b *bench) compareJobs(q jobQueue, servers lineup) error {
 	rates := map[*endpoint]float64{}
 	measure := func(p *endpoint) (outcome, error) {
-		o, err := q.run(p.addrs[0], max(fewestJobs, int(rates[p]*jobRun.Seconds())), jobConcurrency)
+		o, err := q.run(p.addrs[0], max(fewestJobs, int(rates[p]*jobRun.Seconds())))
 		rates[p] = o.rps
 		return o, err
 	}
 	if _, err := inTurns(2, servers, measure); err != nil {
 		return fmt.Errorf("warm-up: %w", err)
 	}
-	return b.compareShapes(jobsChapter, q.name, shapeGoals{0.4, 0.6}, servers, measure)
+	return b.compareShapes(jobsChapter, q.name, servers, measure)
 }
 
-func (q jobQueue) run(addr string, jobs, concurrency int) (o outcome, err error) {
+func (q jobQueue) run(addr string, jobs int) (o outcome, err error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return o, err
@@ -73,7 +73,7 @@ func (q jobQueue) run(addr string, jobs, concurrency int) (o outcome, err error)
 	cmd := suite.EndWithParent(exec.CommandContext(ctx, q.argv[0], q.argv[1:]...))
 	cmd.Stderr = &stderr
 	cmd.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(cache, "cached-peers", "npm", "node_modules"),
-		"REDIS="+addr, fmt.Sprint("JOBS=", jobs), fmt.Sprint("CONCURRENCY=", concurrency))
+		"REDIS="+addr, fmt.Sprint("JOBS=", jobs), fmt.Sprint("CONCURRENCY=", jobConcurrency))
 	out, err := cmd.Output()
 	if err != nil {
 		return o, fmt.Errorf("run %s, which `make peers` installs: %w\n%s", q.name, err, &stderr)

@@ -17,7 +17,6 @@ type libraryCall []roundTrip
 // libraryPattern is a workload in which each client repeatedly picks one of the operations at random.
 type libraryPattern struct {
 	name       string
-	goals      shapeGoals
 	operations []libraryCall
 }
 
@@ -41,27 +40,27 @@ func libraryPatterns() []libraryPattern {
 		release   = "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0"
 		finishJob = "redis.call('HSET', KEYS[1], 'result', ARGV[1]) return redis.call('INCR', KEYS[2])"
 	)
-	pattern := func(name string, goals shapeGoals, trips ...roundTrip) libraryPattern {
-		return libraryPattern{name, goals, []libraryCall{trips}}
+	pattern := func(name string, trips ...roundTrip) libraryPattern {
+		return libraryPattern{name, []libraryCall{trips}}
 	}
-	usual, limiter := shapeGoals{0.5, 0.8}, evaluating(countHit, "1 hits:$k")
+	limiter := evaluating(countHit, "1 hits:$k")
 	patterns := []libraryPattern{
-		pattern("cache entry with two tags", shapeGoals{},
+		pattern("cache entry with two tags",
 			writing("SADD brand:$r item:$k", "SET item:$k $p EX 600", "SADD category:$r item:$k", "EXPIRE category:$r 600")),
-		pattern("session in MULTI", usual, writing("MULTI", "HSET session:$k data $p", "EXPIRE session:$k 600", "SADD user:$k session:$k", "EXEC")),
-		pattern("rate limiter", usual, limiter),
-		pattern("lock", usual, writing("SET lock:$k owner NX PX 5000"), evaluating(release, "1 lock:$k owner")),
-		pattern("script on two keys", usual, evaluating(finishJob, "2 job:$k finished $p")),
-		pattern("WATCH, then MULTI", shapeGoals{0.4, 0.7},
+		pattern("session in MULTI", writing("MULTI", "HSET session:$k data $p", "EXPIRE session:$k 600", "SADD user:$k session:$k", "EXEC")),
+		pattern("rate limiter", limiter),
+		pattern("lock", writing("SET lock:$k owner NX PX 5000"), evaluating(release, "1 lock:$k owner")),
+		pattern("script on two keys", evaluating(finishJob, "2 job:$k finished $p")),
+		pattern("WATCH, then MULTI",
 			reading("WATCH cart:$k", "GET cart:$k"), writing("MULTI", "SET cart:$k $p", "INCR updates", "EXEC")),
-		pattern("queue: push in MULTI, BRPOP on five lists", shapeGoals{0.4, 0.8},
+		pattern("queue: push in MULTI, BRPOP on five lists",
 			writing("MULTI", "SADD queues $r", "LPUSH queue:$r $p", "EXEC"), writing("BRPOP [ queue:$j ] 2")),
 	}
-	mix := pattern("mix with 60 % GETs", usual, writing("SET item:$k $p EX 600"))
+	mix := pattern("mix with 60 % GETs", writing("SET item:$k $p EX 600"))
 	for _, p := range patterns {
 		mix.operations = append(mix.operations, p.operations...)
 	}
 	mix.operations = append(mix.operations, slices.Repeat([]libraryCall{{reading("GET item:$k")}}, len(mix.operations)*60/40)...)
-	batch := pattern("ten scripts in one pipeline", shapeGoals{0.5, 0.7}, roundTrip{commands: slices.Repeat(limiter.commands, 10)})
+	batch := pattern("ten scripts in one pipeline", roundTrip{commands: slices.Repeat(limiter.commands, 10)})
 	return append(slices.Insert(patterns, 0, mix), batch)
 }

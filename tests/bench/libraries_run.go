@@ -61,7 +61,7 @@ func (w *patternRun) encodeTrip(b *loadgen.Batch) {
 		w.expander.encode(&w.encoded, command, b.Tag)
 	}
 	if w.wait && !trip.readOnly {
-		w.expander.encode(&w.encoded, []string{"WAIT", "1", "0"}, 0)
+		w.expander.encode(&w.encoded, waitForReplica, 0)
 	}
 	b.Out, b.Expect, b.Nested = w.encoded.all, len(w.encoded.ends), true
 }

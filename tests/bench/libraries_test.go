@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/loadgen"
-	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 func TestOperationKeepsItsKeyAndWaitsOnlyAfterWrites(t *testing.T) {
@@ -23,13 +22,12 @@ func TestOperationKeepsItsKeyAndWaitsOnlyAfterWrites(t *testing.T) {
 	}
 }
 
-func TestShapeGoalAppliesToTheFasterBaseline(t *testing.T) {
-	b, rates := bench{pairs: 1}, map[string]float64{"ours": 1000, "slow": 2000, "fast": 4000}
-	servers := lineup{{name: "ours", target: target{cluster: new(testcluster.Cluster)}}, {name: "slow"}, {name: "fast"}}
-	err := b.compareShapes(librariesChapter, "lock", shapeGoals{0.4}, servers, func(p *endpoint) (outcome, error) {
+func TestEachShapeIsComparedWithTheBaseline(t *testing.T) {
+	b, rates := bench{pairs: 2}, map[string]float64{"three": 2000, "six": 1000, "Redis": 4000}
+	err := b.compareShapes(librariesChapter, "lock", lineup{{name: "three"}, {name: "six"}, {name: "Redis"}}, func(p *endpoint) (outcome, error) {
 		return outcome{rps: rates[p.name]}, nil
 	})
-	const want = "| lock | 2,000 | 4,000 | 1,000 (0.50×, 0.25×) | ≥ 0.4×: **missed** |"
+	const want = "| lock | 4,000 | 2,000 (0.50×) | 1,000 (0.25×) |"
 	if got := b.report.markdown(); err != nil || !strings.Contains(got, want) {
 		t.Errorf("error %v; the page lacks %q:\n%s", err, want, got)
 	}

@@ -1,15 +1,15 @@
 // Command bench compares cached with current Redis and Valkey, in interleaved runs on
 // one machine. It writes docs/reference/performance.md, docs/reference/performance.json and the figures in the README.
 //
-//	go run ./tests/bench                            the chapters that measure speed: about 15 minutes
+//	go run ./tests/bench                            the chapters that measure speed: about 25 minutes
 //	go run ./tests/bench -only counts -corpus DIRS  the chapters that count bytes, keys and hits
 //	go run ./tests/bench -only tls,jobs             some chapters; the page keeps the others
 //	go run ./tests/bench -only commands -rows ^ZADD some rows, without saving them
 //	go run ./tests/bench -beside OLD -only spread   compare the clusters of two builds
 //	go run ./tests/bench -render                    regenerate the pages from the .json file
 //
-// Delays between servers need root, for network namespaces: the chapters distance, libraries, jobs
-// and webtier, and some tables of -beside.
+// Delays between servers need root, for network namespaces: the chapters distance, libraries
+// and jobs, and some tables of -beside.
 //
 // chapters.go lists the chapters. Each chapter starts and stops its own servers, and is saved when it finishes.
 // The command fails at the end if a chapter or a row failed, or if a limit in fullcache.go was missed.
@@ -77,7 +77,7 @@ func run() error {
 	var b bench
 	var only, pgo, beside string
 	var render bool
-	flag.IntVar(&b.pairs, "pairs", 0, "number of interleaved `rounds` (default: 3, or 9 for -beside without -quick)")
+	flag.IntVar(&b.pairs, "pairs", 0, "number of interleaved `rounds` (default: 5 or 7, depending on the chapter; for -beside, 9, or 3 with -quick)")
 	flag.BoolVar(&b.quick, "quick", false, "-beside, ordering: fewer rounds and requests")
 	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: the groups speed (default) and counts, or "+chapterNames())
 	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print all results")
@@ -95,14 +95,17 @@ func run() error {
 	if render {
 		return renderAgain(b.out)
 	}
+	if b.timed.webRun <= 0 {
+		return fmt.Errorf("-web-run is %s; set a positive duration", b.timed.webRun)
+	}
 	if abs, err := filepath.Abs(b.cached); b.cached != "" && err == nil { // servers start in other directories
 		b.cached = abs
 	}
 	if b.timed.rows != nil {
 		b.out = ""
 	}
-	if b.pairs <= 0 {
-		b.pairs = map[bool]int{true: 3, false: 9}[b.quick || beside == ""]
+	if b.pairs = max(b.pairs, 0); b.pairs == 0 && beside != "" {
+		b.pairs = map[bool]int{true: 3, false: 9}[b.quick]
 	}
 	if err := b.find(); err != nil {
 		return err

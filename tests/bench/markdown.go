@@ -11,7 +11,7 @@ import (
 // markdown returns the performance page.
 func (r *report) markdown() string {
 	var b strings.Builder
-	b.WriteString(pageIntro)
+	b.WriteString(pageIntro + r.noise())
 	for _, s := range sections {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.title, s.method)
 		for _, chapter := range s.chapters {
@@ -34,7 +34,7 @@ func (m machine) String() string {
 }
 
 func (r *report) rowsOf(chapter string) []row {
-	return slices.DeleteFunc(slices.Clone(r.Rows), func(w row) bool { return w.Chapter != chapter })
+	return slices.DeleteFunc(slices.Clone(r.Rows), func(w row) bool { return w.Chapter != chapter || w.Noise })
 }
 
 func (c chapterRun) String() string {
@@ -42,6 +42,9 @@ func (c chapterRun) String() string {
 		return "Not measured."
 	}
 	text := fmt.Sprintf("Commit %s, measured on %s (%s).", c.Commit, c.Date, c.Machine)
+	if c.Rounds > 0 {
+		text += fmt.Sprintf(" Rounds: %d.", c.Rounds)
+	}
 	if len(c.Baselines) > 0 {
 		text += " Baselines: " + strings.Join(c.Baselines, ", ") + "."
 	}
@@ -52,7 +55,7 @@ func (c chapterRun) String() string {
 func (r *report) tables(chapter string) string {
 	rows := r.rowsOf(chapter)
 	switch chapter {
-	case webTierChapter:
+	case webTierChapter, distanceChapter:
 		return webTierTable(rows)
 	case librariesChapter, jobsChapter:
 		return shapesTable(rows)
@@ -60,10 +63,6 @@ func (r *report) tables(chapter string) string {
 		return steadyTable(r.Steady)
 	case capacityChapter:
 		return r.Capacity.markdown()
-	case tlsChapter, oneAddressChapter, spreadChapter:
-		for i := range rows {
-			rows[i].goal = rows[i].verdict()
-		}
 	}
 	return rowTables(rows)
 }
@@ -91,11 +90,6 @@ func rowTables(rows []row) string {
 		single.set(name, "Result", cell(w))
 		single.set(name, "Unit", w.Unit)
 	}
-	for _, w := range rows {
-		if columns := unitsOf[w.label()]; len(columns) > 1 {
-			gridOf[[2]string(columns)].addGoal(w.label(), w.goal)
-		}
-	}
 	var b strings.Builder
 	for _, t := range append(grids, &single) {
 		b.WriteString(t.markdown())
@@ -112,21 +106,6 @@ func (r *row) label() string {
 		return r.What
 	}
 	return r.What + " *vs " + r.PeerIs + "*"
-}
-
-var verdicts = map[string]string{"yes": "met", "accepted": "partly met", "no": "**missed**"}
-
-// verdict returns the row's goal and whether it was met, or "" if it has none.
-func (r *row) verdict() string {
-	if r.Target == "" {
-		return ""
-	}
-	metric := strings.TrimSuffix(r.Unit, " ms")
-	if r.Unit == coresUnit || r.Unit == units[cpuMetric] {
-		metric = "CPU"
-	}
-	target := strings.NewReplacer("<=", "≤", ">=", "≥").Replace(r.Target)
-	return fmt.Sprintf("%s %s×: %s", metric, target, verdicts[r.Met])
 }
 
 func cell(w row) string {
@@ -152,13 +131,15 @@ func number(v float64) string {
 	case v == 0:
 		return "0"
 	case a >= 1000:
-		return grouped(strconv.FormatFloat(v, 'f', 0, 64))
+		return whole(v)
 	case a >= 10:
 		return fmt.Sprintf("%.1f", v)
 	default:
 		return fmt.Sprintf("%.2f", v)
 	}
 }
+
+func whole(v float64) string { return grouped(strconv.FormatFloat(v, 'f', 0, 64)) }
 
 // grouped puts a comma before each three digits of a number of four or more.
 func grouped(digits string) string {

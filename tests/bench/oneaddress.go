@@ -9,42 +9,42 @@ import (
 const oneAddressChapter = "oneaddress"
 
 // multiKey returns a workload of unpipelined requests, each for n keys of the keyspace.
-func multiKey(n int, goal float64) commandLoad {
-	return commandLoad{size: n, unit: "keys", keys: manyKeys, perKey: "SET key:$i " + hundredBytes, reuse: true, depth: 1, goal: goal}
+func multiKey(n int) commandLoad {
+	return commandLoad{size: n, unit: "keys", keys: manyKeys, perKey: "SET key:$i " + hundredBytes, reuse: true, depth: 1}
 }
 
 func twoKeyScript() commandLoad {
-	return keyspace.pipelined(1).withGoal(4).script("script on two keys", "2 key:$k other:$k $v",
+	return keyspace.pipelined(1).script("script on two keys", "2 key:$k other:$k $v",
 		"redis.call('SET', KEYS[1], ARGV[1]) return redis.call('SET', KEYS[2], ARGV[1])")
 }
 
 func oneAddressLoads() []commandLoad {
 	single := keyspace.pipelined(1)
-	lists := commandLoad{size: 100, depth: 1, goal: 4, refill: "RPUSH from:$g [ value ]", grouped: true}
-	sets := commandLoad{size: 1000, unit: "members", depth: 1, goal: 2, setup: "SADD a [ m$j ];SADD b [ m$h ]"}
-	absent := multiKey(10, 3)
+	lists := commandLoad{size: 100, depth: 1, refill: "RPUSH from:$g [ value ]", grouped: true}
+	sets := commandLoad{size: 1000, unit: "members", depth: 1, setup: "SADD a [ m$j ];SADD b [ m$h ]"}
+	absent := multiKey(10)
 	absent.unit = "absent keys"
 	return slices.Concat(
-		single.withGoal(1.2).with("GET key:$k"),
-		keyspace.withGoal(1.4).with("GET key:$k"),
-		single.withGoal(1.6).with("SET key:$k $v"),
-		keyspace.withGoal(1.6).with("SET key:$k $v"),
-		multiKey(10, 1.6).with("MGET [ key:$k ]"),
-		multiKey(100, 1.6).with("MGET [ key:$k ]"),
-		multiKey(10, 2.5).with("MSET [ key:$k "+hundredBytes+" ]"),
-		multiKey(10, 4).withRefill("MSET [ old:$u value ]").with("DEL [ old:$u ]"),
+		single.with("GET key:$k"),
+		keyspace.with("GET key:$k"),
+		single.with("SET key:$k $v"),
+		keyspace.with("SET key:$k $v"),
+		multiKey(10).with("MGET [ key:$k ]"),
+		multiKey(100).with("MGET [ key:$k ]"),
+		multiKey(10).with("MSET [ key:$k "+hundredBytes+" ]"),
+		multiKey(10).withRefill("MSET [ old:$u value ]").with("DEL [ old:$u ]"),
 		absent.with("DEL [ absent:$k ]"),
-		[]commandLoad{single.withGoal(2).script("script on one key", "1 key:$k $v", "return redis.call('SET', KEYS[1], ARGV[1])"), twoKeyScript()},
+		[]commandLoad{single.script("script on one key", "1 key:$k $v", "return redis.call('SET', KEYS[1], ARGV[1])"), twoKeyScript()},
 		lists.with("RPOPLPUSH from:$g to:$g"),
 		sets.with("SINTER of two sets = SINTER a b"),
 	)
 }
 
-// oneAddress measures a default cluster whose clients all use the client port of one node.
+// oneAddress measures the recommended cluster whose clients all use the client port of one node.
 func (b *bench) oneAddress() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addCluster(&servers, "cached", 3, 1); err != nil {
+	if err := b.addCluster(&servers, "cached", recommended, 1); err != nil {
 		return err
 	}
 	if err := b.addPrimaries(&servers, 0); err != nil {
@@ -52,12 +52,11 @@ func (b *bench) oneAddress() error {
 	}
 	servers[0].convergeTimeout = b.timed.converge
 	b.compareLoads(oneAddressChapter, oneAddressLoads(), servers)
-	b.measureRow(oneAddressChapter, bullMQRow, func() error { return b.compareBullMQ(servers) })
 	return nil
 }
 
-func (b *bench) addCluster(servers *lineup, name string, nodes, entryNodes int, settings ...string) error {
-	t, err := b.startCluster(nodes, 0, settings...)
+func (b *bench) addCluster(servers *lineup, name string, s clusterShape, entryNodes int) error {
+	t, err := b.startShape(s, 0)
 	if err != nil {
 		return err
 	}
@@ -119,22 +118,4 @@ func (p *endpoint) followedRanges() (n int, err error) {
 		}
 	}
 	return n, err
-}
-
-const bullMQRow = "BullMQ jobs without hash tags"
-
-func (b *bench) compareBullMQ(servers lineup) error {
-	jobs := max(int(b.timed.runTime(oneAddressChapter)/(200*time.Microsecond)), 20)
-	sides, err := b.interleave(servers, func(p *endpoint) (outcome, error) {
-		return p.measure(jobs, func() (outcome, error) { return bullMQ.run(p.addrs[0], jobs, 20) })
-	})
-	if err != nil {
-		return err
-	}
-	rate, cpu := bestRow(oneAddressChapter, bullMQRow, rateMetric, sides), bestRow(oneAddressChapter, bullMQRow, cpuMetric, sides)
-	rate.Target, rate.Met = floor(rate.Ratio, 0.334, 0)
-	rate.Caveat, cpu.Caveat = servers[0].caveat(), servers[0].caveat()
-	b.report.add(rate)
-	b.report.add(cpu)
-	return nil
 }

@@ -10,27 +10,29 @@ import (
 )
 
 const (
-	manualPage     = "docs/reference/performance.md"
-	headlineBegins = "<!-- headline figures: go run ./tests/bench -render -->\n"
-	headlineEnds   = "<!-- end of headline figures -->"
-	weakestBegins  = "  <!-- weakest results: go run ./tests/bench -render -->\n"
-	weakestEnds    = "  <!-- end of weakest results -->"
+	manualPage      = "docs/reference/performance.md"
+	reliabilityPage = "docs/reference/reliability.md"
+	headlineBegins  = "<!-- headline figures: go run ./tests/bench -render -->\n"
+	headlineEnds    = "<!-- end of headline figures -->"
 )
 
-// withHeadline replaces the generated parts of the README's text.
-func (r *report) withHeadline(readme string) (string, error) {
-	for _, part := range []struct{ begins, ends, text string }{
-		{headlineBegins, headlineEnds, r.headlineTable()},
-		{weakestBegins, weakestEnds, r.weakestResults()},
-	} {
-		before, rest, begins := strings.Cut(readme, part.begins)
-		_, after, ends := strings.Cut(rest, part.ends)
-		if !begins || !ends {
-			return "", fmt.Errorf("README.md has no place for generated figures; add the lines %q and %q", part.begins, part.ends)
-		}
-		readme = before + part.begins + part.text + part.ends + after
+// readme returns the text of the README in the directory root, with current headline figures.
+func (r *report) readme(root string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		return "", err
 	}
-	return readme, nil
+	before, rest, begins := strings.Cut(string(text), headlineBegins)
+	_, after, ends := strings.Cut(rest, headlineEnds)
+	if !begins || !ends {
+		return "", fmt.Errorf("README.md has no place for generated figures; add the lines %q and %q", headlineBegins, headlineEnds)
+	}
+	reliability, err := os.ReadFile(filepath.Join(root, reliabilityPage))
+	if err != nil {
+		return "", err
+	}
+	figures, err := r.headline(string(reliability))
+	return before + headlineBegins + figures + headlineEnds + after, err
 }
 
 // pages writes the page to out. If the page is part of the manual,
@@ -43,16 +45,11 @@ func (r *report) pages(out string) error {
 	if !inManual {
 		return nil
 	}
-	path := filepath.Join(root, "README.md")
-	readme, err := os.ReadFile(path)
+	text, err := r.readme(root)
 	if err != nil {
 		return err
 	}
-	text, err := r.withHeadline(string(readme))
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
+	return os.WriteFile(filepath.Join(root, "README.md"), []byte(text), 0o644)
 }
 
 // renderAgain writes the pages from the saved results.

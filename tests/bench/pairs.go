@@ -3,18 +3,21 @@ package main
 import "fmt"
 
 // outcome is the result of one run.
-type outcome struct{ rps, usec, p99 float64 }
+type outcome struct {
+	rps, p99      float64
+	usec, busiest float64 // CPU time per request, of all servers and of the busiest one
+}
 
 // contender is one side of the pairs of a way.
 type contender struct {
 	name string // "": ours
 	t    target
 	run  func(total int) (outcome, error)
-	got  [3][]float64
+	got  [len(units)][]float64
 }
 
 // units of the figures of a run, in the order of contender.got.
-var units = [3]string{"ops/s", "CPU us/op, all servers", "p99 ms"}
+var units = [...]string{"ops/s", "CPU us/op, all servers", "CPU us/op, busiest node", "p99 ms"}
 
 // byDrive runs a drive with as many requests as it is told.
 func byDrive(d *drive) func(total int) (outcome, error) {

@@ -10,7 +10,12 @@ import (
 	"github.com/cachedserver/cached/internal/test/peer"
 )
 
-const perKeyCount = 1_000_000
+const (
+	perKeyChapter = "perkey"
+	perKeyCount   = 1_000_000
+	densityRow    = "Full cache on three nodes, 200 B values, TTL"
+	densityUnit   = "keys per GiB of a node's RSS"
+)
 
 // perKey measures the RSS per string key.
 func (b *bench) perKey() error {
@@ -27,12 +32,40 @@ func (b *bench) perKey() error {
 				return err
 			}
 			best := 1 + slices.Index(bytes[1:], slices.Min(bytes[1:]))
-			w := row{Chapter: "perkey", What: fmt.Sprintf("1 M keys, %d B values%s", size, map[bool]string{true: ", TTL"}[ttl]),
+			w := row{Chapter: perKeyChapter, What: fmt.Sprintf("1 M keys, %d B values%s", size, map[bool]string{true: ", TTL"}[ttl]),
 				Unit: "RSS B/key", Ours: bytes[0], Peer: bytes[best], Best: specs[best].Name}
-			w.Target, w.Met = limit(w.Ours/w.Peer, map[int]float64{64: 0.75, 200: 0.85}[size], 0)
 			b.report.add(w)
 		}
 	}
+	b.measureRow(perKeyChapter, densityRow, b.density)
+	return nil
+}
+
+// density counts the keys of full, replicated caches, relative to the whole RSS of a node.
+func (b *bench) density() error {
+	var servers lineup
+	defer servers.close()
+	if err := b.addCaches(&servers, "--maxmemory", "512mb"); err != nil {
+		return err
+	}
+	data := commandLoad{size: 200, keys: 2_300_000}
+	var perGiB []float64
+	for _, p := range servers {
+		if err := p.fill("product:page", data); err != nil {
+			return fmt.Errorf("fill %s: %w", p.name, err)
+		}
+		time.Sleep(2 * time.Second) // as in settledRSS
+		keys, err := p.keysAfterEviction(data.keys)
+		if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+		rss, err := p.meanRSS()
+		if err != nil {
+			return err
+		}
+		perGiB = append(perGiB, float64(keys<<30)/float64(rss))
+	}
+	b.report.add(row{Chapter: perKeyChapter, What: densityRow, Unit: densityUnit, Ours: perGiB[0], Peer: perGiB[1], Best: servers[1].name})
 	return nil
 }
 

@@ -30,20 +30,18 @@ func (b *bench) record(file string) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the system's folder for such things
-	alone, err := b.profileAlone()
-	if err != nil {
-		return fmt.Errorf("profile a standalone node: %w", err)
-	}
-	clustered, err := b.profileCluster()
-	if err != nil {
-		return fmt.Errorf("profile a cluster: %w", err)
-	}
-	web, err := b.profileWebTier()
-	if err != nil {
-		return fmt.Errorf("profile the web tier: %w", err)
+	var profiles [][]byte
+	for _, take := range []func() ([][]byte, error){b.profileAlone, b.profileRecommended, b.profileDefaultLayout, b.profileFullCache} {
+		start := time.Now()
+		taken, err := take()
+		if err != nil {
+			return fmt.Errorf("record the profile: %w", err)
+		}
+		say("took %s", time.Since(start).Round(time.Second))
+		profiles = append(profiles, taken...)
 	}
 	var parts []string
-	for i, profile := range slices.Concat(clustered, web, alone) {
+	for i, profile := range profiles {
 		part := filepath.Join(dir, strconv.Itoa(i))
 		if err := os.WriteFile(part, profile, 0o644); err != nil {
 			return err
@@ -68,10 +66,10 @@ func (b *bench) profileAlone() ([][]byte, error) {
 	if err := servers.addStandalone([]peer.Spec{b.ours(ourPolicy, "--maxmemory", "4gb", "--http-port", strconv.Itoa(door))}); err != nil {
 		return nil, err
 	}
-	p, run := servers[0], b.timed.runTime(throughputChapter)
+	p, run := servers[0], b.timed.runTime(throughputChapter)/2
 	commands := slices.DeleteFunc(commandLoads(), func(l commandLoad) bool { return !trained.MatchString(l.name()) })
 	return profileWhile(door, func() error {
-		return errors.Join(p.train(throughputLoads(), 2*run), p.train(slices.Concat(scriptLoads(), documentLoads()), run), p.train(commands, run/4))
+		return errors.Join(p.train(throughputLoads(), 2*run), p.train(slices.Concat(scriptLoads(), documentLoads(), largeLoads()), run), p.train(commands, run/4))
 	})
 }
 
@@ -84,53 +82,78 @@ func documentLoads() []commandLoad {
 	return document.with(document.setup, "JSON.GET a", "BF.ADD bloom m$i")
 }
 
-// profileCluster profiles the node that all clients of a three-node cluster use: first while it forwards
-// requests and follows other leaders, and again after the leaders have moved to it.
-func (b *bench) profileCluster() ([][]byte, error) {
+func largeLoads() (loads []commandLoad) {
+	for _, size := range []int{100_000, 1_000_000} {
+		l := keyspace
+		l.size, l.keys, l.conns = size, 30, 6
+		loads = append(loads, l.getAndSet(1)...)
+	}
+	return loads
+}
+
+// profileCluster profiles the leader of the first partition and another node, while load uses all nodes.
+func (b *bench) profileCluster(s clusterShape, settings []string, load func(*endpoint) error) ([][]byte, error) {
 	var servers lineup
 	defer servers.close()
-	if err := b.addCluster(&servers, "cached", 3, 1); err != nil {
+	if err := b.addShapes(&servers, []clusterShape{s}, 0, settings...); err != nil {
 		return nil, err
 	}
-	p := servers[0]
-	take := func(loads []commandLoad) ([][]byte, error) {
-		return profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error { return p.train(loads, 3*b.timed.runTime(oneAddressChapter)) })
-	}
-	spread, err := take(layouts[0].loads())
+	c := servers[0].cluster
+	leaders, err := c.Leaders()
 	if err != nil {
 		return nil, err
 	}
-	p.convergeTimeout = b.timed.converge
-	if err := p.converge(); err != nil {
-		return nil, err
-	}
-	converged, err := take(oneAddressLoads())
-	return append(spread, converged...), err
+	var following [][]byte
+	leading, err := profileWhile(leaders[0].Endpoint().HTTPPort, func() (err error) {
+		following, err = profileWhile(c.Node((leaders[0].Index+1)%s.nodes).Endpoint().HTTPPort, func() error { return load(servers[0]) })
+		return err
+	})
+	return append(leading, following...), err
 }
 
-// profileWebTier profiles one node of a cluster that is far from saturation, with ample and with full memory.
-func (b *bench) profileWebTier() (profiles [][]byte, err error) {
-	for _, s := range []webSetting{ampleMemory, fullMemory} {
-		servers, err := b.startWebTier(s, clusterShapes[:1], nil)
-		if err != nil {
-			return nil, err
+// profileRecommended profiles the recommended cluster, both saturated and far from saturation.
+func (b *bench) profileRecommended() ([][]byte, error) {
+	return b.profileCluster(recommended, nil, func(p *endpoint) error {
+		if err := errors.Join(b.trainSaturated(p, slices.Concat(largeLoads(), oneAddressLoads())), p.prepareWeb(ampleMemory)); err != nil {
+			return err
 		}
-		p := servers[0]
-		say("training with %d web tier workloads", len(s.loads))
-		taken, err := profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error {
-			for _, l := range s.loads {
-				if _, err := p.runWeb(s, l, b.timed.warmUp+b.timed.webRun); err != nil {
-					return fmt.Errorf("%s: %w", l.name(), err)
-				}
+		return b.trainWeb(p, ampleMemory, ampleMemory.loads...)
+	})
+}
+
+// profileDefaultLayout covers requests that span partitions.
+func (b *bench) profileDefaultLayout() ([][]byte, error) {
+	return b.profileCluster(defaultLayout, nil, func(p *endpoint) error { return b.trainSaturated(p, oneAddressLoads()) })
+}
+
+// profileFullCache profiles the recommended cluster while it evicts values of all sizes.
+func (b *bench) profileFullCache() ([][]byte, error) {
+	return b.profileCluster(recommended, sizesSettings, func(p *endpoint) error {
+		for _, l := range sizedLoads(true) {
+			if err := errors.Join(l.prepare(p), b.trainWeb(p, l.setting(), l.load())); err != nil {
+				return err
 			}
-			return nil
-		})
-		if servers.close(); err != nil {
-			return nil, err
 		}
-		profiles = append(profiles, taken...)
+		return nil
+	})
+}
+
+// trainSaturated runs the workloads, followed by the mix of library patterns.
+func (b *bench) trainSaturated(p *endpoint, loads []commandLoad) error {
+	if err := p.train(loads, b.timed.runTime(spreadChapter)); err != nil {
+		return err
 	}
-	return profiles, nil
+	_, err := p.runPattern(libraryPatterns()[0], 2*b.timed.webRun)
+	return err
+}
+
+func (b *bench) trainWeb(p *endpoint, s webSetting, loads ...webLoad) error {
+	for _, l := range loads {
+		if _, err := p.runWarmWeb(s, l, b.timed.warmUp, b.timed.webRun); err != nil {
+			return fmt.Errorf("%s: %w", l.name(), err)
+		}
+	}
+	return nil
 }
 
 // train runs each workload for about d of CPU time.

@@ -21,13 +21,10 @@ type row struct {
 	PeerIs  string  `json:",omitempty"` // "redis" unless said
 	Best    string  `json:",omitempty"` // the baseline that had the best result, if there were several
 	Ratio   float64 `json:",omitempty"` // median of the pairs' ratios, or ours / peer
-	Target  string  `json:",omitempty"`
-	Met     string  `json:",omitempty"` // "yes", "accepted", "no"
+	Noise   bool    `json:",omitempty"` // both sides are instances of the baseline
 	Caveat  string  `json:",omitempty"` // shown after the name of the workload
 
 	RawOurs, RawPeer []float64 `json:",omitempty"`
-
-	goal string // the text of the page's Goal column
 }
 
 // report collects the rows of a run.
@@ -43,6 +40,7 @@ type report struct {
 type chapterRun struct {
 	Commit, Date, Took string
 	Machine            machine
+	Rounds             int      `json:",omitempty"`
 	Baselines          []string `json:",omitempty"`
 }
 
@@ -54,41 +52,13 @@ func (r *report) add(w row) {
 		w.Ratio = w.Ours / w.Peer
 	}
 	r.Rows = append(r.Rows, w)
-	say("%-58s ours %s, peer %s, ratio %.2f %s %s %s", w.What+" "+w.Unit, number(w.Ours), number(w.Peer), w.Ratio, w.Target, w.Met, w.Caveat)
+	say("%-58s ours %s, peer %s, ratio %.2f", w.label()+" "+w.Unit, number(w.Ours), number(w.Peer), w.Ratio)
 }
 
 func (r *report) skip(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.Skipped = append(r.Skipped, text)
 	say("skipped: %s", text)
-}
-
-// limit states a target: the ratio (or figure) v must not be above the bound.
-func limit(v, bound, accept float64) (target, met string) {
-	target = fmt.Sprintf("<= %g", bound)
-	switch {
-	case v <= bound:
-		met = "yes"
-	case accept > 0 && v <= accept:
-		met = "accepted"
-	default:
-		met = "no"
-	}
-	return target, met
-}
-
-// floor states a target that v must not be below.
-func floor(v, bound, accept float64) (target, met string) {
-	target = fmt.Sprintf(">= %g", bound)
-	switch {
-	case v >= bound:
-		met = "yes"
-	case accept > 0 && v >= accept:
-		met = "accepted"
-	default:
-		met = "no"
-	}
-	return target, met
 }
 
 // machine describes where the figures come from.

@@ -20,15 +20,28 @@ Clients and servers run on the same machine and connect over loopback. Throughpu
 
 Most measurements are repeated in several rounds, with the servers in a different order each time. In a cell such as "50,000 (1.20×)", the first number is the median result for ` +
 	"`cached`" + `. The number in parentheses is the median of its ratios to the baseline. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline. ` +
-	`CPU time is the user and system time of all server threads. A *goal* is a limit for such a ratio.
+	`CPU time is the user and system time of all server threads.
 
-Differences in throughput of less than 15 % are within the measurement noise. **Do not compare absolute rates between tables**, because the speed of the virtual machine varies. ` +
-	`Ratios vary less, because the servers being compared run under the same conditions.
+Unless a section says otherwise, clients connect to all nodes without TLS, keys have no hash tags, and the baseline of a cluster is a primary with two asynchronous replicas. ` +
+	`The tables use these clusters:
+
+| Name | Configuration |
+|---|---|
+` + "| three nodes | As recommended: `partitions auto`, which means one partition, and a cluster bus that `cluster-secret` encrypts. |\n" +
+	`| default layout | Three nodes with the default settings: 16 partitions and an unencrypted bus. |
+| six nodes | The recommended settings, after the split into 16 partitions. |
+| six nodes, colocated | The same, with [colocated prefixes](../operate/colocation.md) for the keys of transactions, scripts and queues. |
+
+All nodes share the same cores, so the rates do not show how a cluster scales over several machines. Size each node by the CPU time of the *busiest node*. ` +
+	`**Do not compare absolute rates between tables**, because the speed of the virtual machine varies.
+
+To show the noise, a second instance of one baseline takes part in every round of [One node](#one-node). The table gives the range of its ratios to the first instance. ` +
+	`Treat a ratio within the range of the medians as no difference, and expect more noise in the cluster tables, which have fewer rounds.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and the job queues
-make bench                            # all speed tables: about 15 minutes, as root, on an idle machine
+make bench                            # all speed tables: about 25 minutes, as root, on an idle machine
 go run ./tests/bench -only counts -corpus packages:html   # memory, hit ratio and capacity
 go run ./tests/bench -only spread     # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms   # any data command; saves nothing
@@ -52,70 +65,81 @@ var sections = []section{
 			"The memory of a connection is its share of the growth in the server's RSS.",
 		chapters: []string{tlsChapter},
 		notes: "The client also encrypts and can be the bottleneck, so compare the servers by CPU time per request. " +
-			"The goals for an idle connection are 10 KB, and 30 KB after a large request. RSS does not include the kernel's socket memory.",
+			"RSS does not include the kernel's socket memory.",
 	},
 	{
 		title: "Web tier",
-		method: "This workload resembles application servers behind a load balancer. Requests arrive at random times at a fixed mean rate, without pipelining, " +
-			"on 60 connections that are spread over a three-node cluster. With `partitions auto`, that cluster has one partition. " +
-			"The values have 200 bytes, and the requests that are not SETs are GETs. " +
-			"The baseline is a primary with two asynchronous replicas, and all of its clients use the primary. " +
-			"*Cores* is the CPU time of all three servers per second. Latency counts from the time at which a request was scheduled. " +
-			"With *full memory*, every SET adds a key, which forces evictions. With *1 ms between nodes*, packets between servers are delayed by 1 ms in each direction.",
+		method: "This workload resembles application servers behind a load balancer. Requests arrive at random times at a fixed mean rate, without pipelining, on 60 connections. " +
+			"The values have 200 bytes, and the requests that are not SETs are GETs. *Cores* is CPU time per second. " +
+			"Latency counts from the time at which a request was scheduled. With *full memory*, every SET adds a key, which forces evictions.",
 		chapters: []string{webTierChapter},
-		notes: "A CPU goal of 1.5× is *partly met* at up to 2×. The servers are not saturated, so they can batch little work, and a request costs more CPU time than in the other sections. " +
+		notes: "The servers are not saturated, so they can batch little work, and a request costs more CPU time than in [Clusters](#clusters). " +
 			"A SET waits for a majority of the replicas, whereas the baseline replies before it replicates. " +
 			"The client and all servers share the same cores, which raises the p99 latency.",
 	},
 	{
+		title: "Value sizes",
+		method: "This is the web tier with larger values, 20 % SETs and `maxmemory 256mb`. The baseline of one node is a standalone server. " +
+			"With *full memory*, the data is 1.3 times `maxmemory`, so some GETs miss and some SETs cause evictions.",
+		chapters: []string{sizesChapter},
+		notes:    "The latencies include the time that the client needs to copy a value. Loopback hides the time that a real network needs to transfer it.",
+	},
+	{
 		title: "Clusters",
-		method: "These workloads saturate the servers. Unless a row says otherwise, the cluster has three nodes and 16 partitions. The keys have no hash tags. " +
-			"The baseline is a primary with two asynchronous replicas. In the first table, all clients connect to one node, and the measurement starts when that node leads every partition. " +
+		method: "These workloads saturate the servers. In the first table, all clients connect to the leader of three nodes, as Sentinel clients do. " +
 			"In the second table, the clients are spread over the nodes.",
 		chapters: []string{oneAddressChapter, spreadChapter},
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. " +
 			"A script is slowest when its keys have leaders on different nodes, because it needs round trips between them. " +
-			"Sustained script traffic moves the leaders of a three-node cluster to one node, so the benchmark warms up the script on three addresses for 15 seconds. " +
-			"In the BullMQ workload, the Node.js client competes with the servers for CPU time. " +
-			"All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+			"The default layout avoids that by [gathering its leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.",
 	},
 	{
 		title: "Application patterns",
-		method: "These workloads are the [command sequences of common libraries](../../tests/bench/WORKLOADS.md#libraries), without hash tags. " +
-			"Packets between servers are delayed by 0.5 ms in each direction, and 48 connections are spread over all nodes. " +
-			"The first two clusters have three nodes, so `partitions auto` means one partition. The six-node cluster has 16 partitions. " +
-			"Each baseline is a primary with two replicas, whose clients send `WAIT 1` with their writes. " +
-			"The parentheses have the ratio to each baseline, and a goal applies to the lower ratio.",
+		method: "These workloads are the [command sequences of common libraries](../../tests/bench/WORKLOADS.md#libraries), on 48 connections. " +
+			"Packets between servers are delayed by 0.5 ms in each direction. The baseline's clients send `WAIT 1` with their writes, so that both systems wait for a replica.",
 		chapters: []string{librariesChapter},
-		notes: "On six nodes, no node has a replica of every partition, so transactions and scripts need extra round trips between leaders. " +
-			"All servers share the same cores, so the rates do not show how a cluster scales over several machines.",
+		notes: "On six nodes, no node has a replica of every partition, so transactions and scripts need extra round trips unless their keys are colocated. " +
+			"The colocation rules cover the session, the script on two keys, the WATCH transaction and the queue.",
 	},
 	{
 		title: "Job queues",
-		method: "One BullMQ or Sidekiq process adds and completes empty jobs, with a concurrency of 50 and without hash tags. " +
-			"It connects to one node of a three-node cluster, whose packets between nodes are delayed by 0.5 ms in each direction. " +
-			"Each baseline is a standalone server. One job counts as one operation.",
+		method: "One BullMQ or Sidekiq process adds and completes empty jobs, with a concurrency of 50. " +
+			"It connects to one node of a cluster, whose packets between nodes are delayed by 0.5 ms in each direction. " +
+			"The baseline is a standalone server. One job counts as one operation.",
 		chapters: []string{jobsChapter},
-		notes: "The cluster replicates each step of a job before it replies, whereas the baselines have no replicas. " +
+		notes: "The cluster replicates each step of a job before it replies, whereas the baseline has no replicas. " +
 			"The Node.js or Ruby process competes with the servers for CPU time, and can be the bottleneck.",
 	},
 	{
 		title: "Network delay",
-		method: "The clients are spread over three nodes with 16 partitions, and every packet between servers is delayed in both directions. " +
-			"The baseline is a primary with two asynchronous replicas.",
+		method: "This is the web tier at 5,000 requests per second with 10 % SETs. Every packet between servers is delayed in each direction, and client traffic is not. " +
+			"The ratios are to the baseline with `WAIT 1` after each SET, which also waits for a replica.",
 		chapters: []string{distanceChapter},
-		notes: "Each write takes a round trip between nodes, and a second one if it is forwarded to the leader. The baseline replies before it replicates. " +
-			"For a baseline that waits for a replica, see [Application patterns](#application-patterns).",
+		notes: "Each write takes a round trip between nodes, and a second one if it is forwarded to the leader. Followers answer most reads [locally](../develop/consistency.md#local-reads). " +
+			"The asynchronous baseline replies before it replicates, so a failover can lose its acknowledged writes.",
+	},
+	{
+		title:    "Idle nodes",
+		method:   "The servers are empty, and their clients send nothing. The baseline of one node is a standalone server.",
+		chapters: []string{idleChapter},
+		notes:    "The nodes of a cluster exchange heartbeats even when they are idle. The baseline does not include Sentinel processes.",
+	},
+	{
+		title: "Adding a node",
+		method: "A fourth node joins three nodes that have [split](../operate/deployment.md#grow-and-split), and the baseline adds a third replica. " +
+			"The servers hold 200 MB in values of 2 KB, and receive 5,000 requests per second with 10 % SETs. A join lasts from the start of the new process until it has its data.",
+		chapters: []string{joinChapter},
+		notes:    "The new node receives three quarters of the data, and the new replica all of it. Both compete with the other servers for the same cores.",
 	},
 	{
 		title:    "Strict order",
-		method:   "The baseline is `cached` itself: the same three nodes with 16 partitions, without [`strict-order yes`](../develop/consistency.md#strict-order).",
+		method:   "The cluster has the default layout. The baseline is `cached` itself, without [`strict-order yes`](../develop/consistency.md#strict-order).",
 		chapters: []string{"ordering"},
-		notes:    "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions.",
+		notes:    "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A cluster with one partition keeps commands in order without the setting.",
 	},
 	{
 		title:    "Durable writes",
-		method:   "All servers run with `appendonly yes` and share one disk. The cluster has 16 partitions and clients on all nodes, and its baseline is a primary with two replicas.",
+		method:   "All servers run with `appendonly yes` and share one disk.",
 		chapters: []string{durableChapter},
 		notes:    "The cluster acknowledges a write once a majority of replicas have logged it. Redis, in contrast, replies as soon as the primary has logged the write.",
 	},
@@ -126,15 +150,16 @@ var sections = []section{
 		notes:    "CPU-bound scripts run more slowly than in Redis, but run in parallel if they use different keys.",
 	},
 	{
-		title:    "Memory per key",
-		method:   "Key names have 20 bytes.",
+		title: "Memory per key",
+		method: "Key names have about 20 bytes. The row for a full cache compares three nodes with Redis and two replicas, at `maxmemory 512mb`, and includes all overhead. " +
+			"The other rows are for a standalone node.",
 		chapters: []string{"perkey", smallChapter},
 		notes:    "The memory per key varies with the number of keys, because hash tables grow in steps.",
 	},
 	{
 		title: "Hit ratio of a full cache",
 		method: "The client sends GETs, and a SET after each miss. The workload oltp replays a recorded trace, and zipf is synthetic. " +
-			"The data is about ten times `maxmemory`.",
+			"The data is about ten times `maxmemory`. Redis runs without replicas.",
 		chapters: []string{steadyChapter},
 		notes:    "The high request rate puts Redis at a disadvantage, because Redis tracks access times only coarsely.",
 	},

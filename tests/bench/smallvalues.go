@@ -67,7 +67,6 @@ func (b *bench) small() error {
 		for i, theirs := range results[1:] {
 			add := func(unit string, metric func(footprint) float64) {
 				w := row{Chapter: smallChapter, What: v.name, Unit: unit, Ours: metric(ours), Peer: metric(theirs), PeerIs: specs[i+1].Name}
-				w.Target, w.Met = limit(w.Ours/w.Peer, 1, 0)
 				b.report.add(w)
 			}
 			add("cost per key, B", footprint.perKey)

@@ -4,29 +4,23 @@ import "slices"
 
 const spreadChapter = "spread"
 
-// layout is the size of a cluster and the number of its nodes that clients connect to.
+// layout is a cluster and the number of its nodes that clients connect to.
 type layout struct {
-	name              string
-	nodes, entryNodes int
-	partitions        string
+	clusterShape
+	entryNodes int
 }
 
-var layouts = []layout{
-	{"three addresses", 3, 3, "16"},
-	{"three addresses, `partitions auto`", 3, 3, "auto"},
-	{"six nodes, six addresses", 6, 6, "16"},
-	{"six nodes, one address", 6, 1, "16"},
-}
+var layouts = []layout{{recommended, 3}, {defaultLayout, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
 
 func (l layout) loads() []commandLoad {
-	single := keyspace.getAndSet(1)
-	mget, script := multiKey(10, 0).with("MGET [ key:$k ]"), twoKeyScript().withGoal(0)
-	if l.nodes == 3 {
-		single[0].goal, mget[0].goal, script.goal = 1.3, 1.5, 6
-		script.movesLeaders = true
+	single, mget, script := keyspace.getAndSet(1), multiKey(10).with("MGET [ key:$k ]"), twoKeyScript()
+	script.movesLeaders = l.name == defaultLayout.name
+	suffix := shapeSeparator + l.name
+	if l.entryNodes == 1 {
+		suffix += ", one address"
 	}
 	// Multi-key requests come last, because they can bring leaders together.
-	return withSuffix(slices.Concat(single, keyspace.getAndSet(16), mget, []commandLoad{script}), ", "+l.name)
+	return withSuffix(slices.Concat(single, keyspace.getAndSet(16), mget, []commandLoad{script}), suffix)
 }
 
 // spread measures the layouts in which nodes must forward requests.
@@ -42,7 +36,7 @@ func (b *bench) spread() error {
 // compareLayouts compares each layout with the baselines, and with the same layout of another build unless that is nil.
 func (b *bench) compareLayouts(baselines lineup, other *bench) error {
 	for _, l := range layouts {
-		if other != nil && l.partitions == "auto" {
+		if other != nil && l.name == colocatedName {
 			continue // the other build may not have this setting
 		}
 		if !slices.ContainsFunc(l.loads(), func(c commandLoad) bool { return b.timed.selects(c.name()) }) {
@@ -58,11 +52,11 @@ func (b *bench) compareLayouts(baselines lineup, other *bench) error {
 func (b *bench) compareLayout(l layout, baselines lineup, other *bench) error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addCluster(&servers, "cached", l.nodes, l.entryNodes, "--partitions", l.partitions); err != nil {
+	if err := b.addCluster(&servers, "cached", l.clusterShape, l.entryNodes); err != nil {
 		return err
 	}
 	if other != nil {
-		if err := other.addCluster(&servers, anotherBuild, l.nodes, l.entryNodes, "--partitions", l.partitions); err != nil {
+		if err := other.addCluster(&servers, anotherBuild, l.clusterShape, l.entryNodes); err != nil {
 			return err
 		}
 	}

@@ -71,7 +71,7 @@ func (b *bench) steadyResult(w workload, server, policy string, warmUp, measured
 		return cacheResult{}, d.withLogs(err)
 	}
 	r := d.result
-	cpu, err := d.servers.cpu()
+	cpu, _, err := d.servers.cpuSince(nil)
 	say("%-44s %.2f %% hits after %.1f turnovers, data %.1f MiB, peak RSS %.1f MiB, %d errors (%.0f s, server CPU %.0f s)",
 		r.name(), r.HitPercent, r.Turnovers, r.DataMiB, r.PeakRSSMiB, r.Errors, time.Since(start).Seconds(), cpu.Seconds())
 	return r, err
@@ -90,18 +90,12 @@ func (d *deployment) measureSteadyState(warmUp, measured int) error {
 	return d.collect()
 }
 
-// steadyTable renders the hit ratios, and compares each cluster with one node.
+// steadyTable renders the hit ratios and the peak RSS.
 func steadyTable(results []cacheResult) string {
 	t := table{corner: "Workload, deployment and policy"}
 	for _, r := range results {
 		t.set(r.name(), "Hit ratio, %", fmt.Sprintf("%.1f", r.HitPercent))
 		t.set(r.name(), "Peak RSS per node, MiB", fmt.Sprintf("%.0f", r.PeakRSSMiB))
-		for _, single := range results {
-			if r.Server == threeNodes && single.cacheSetup == (cacheSetup{r.Workload, r.MaxmemoryMiB, singleNode, r.Policy}) {
-				_, met := limit(single.HitPercent-r.HitPercent, maxSteadyGap, 0)
-				t.addGoal(r.name(), fmt.Sprintf("≤ %g points below one node: %s", maxSteadyGap, verdicts[met]))
-			}
-		}
 	}
 	return t.markdown()
 }

@@ -26,13 +26,6 @@ func (t *table) set(row, column, text string) {
 	t.cells[[2]string{row, column}] = text
 }
 
-// addGoal appends text to a row's cell in the column Goal. It does nothing if text is empty.
-func (t *table) addGoal(row, text string) {
-	if text != "" {
-		t.set(row, "Goal", strings.TrimPrefix(t.cells[[2]string{row, "Goal"}]+"; "+text, "; "))
-	}
-}
-
 // markdown returns a blank line followed by the table, or "" if the table is empty.
 func (t *table) markdown() string {
 	if len(t.rows) == 0 {

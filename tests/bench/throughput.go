@@ -17,17 +17,27 @@ func plainSet() []commandLoad {
 }
 
 func throughputLoads() []commandLoad {
-	pipelined, crowded := keyspace.withGoal(0.8), keyspace
-	large := pipelined
+	large, crowded := keyspace, keyspace
 	large.size, crowded.conns = 1000, 500
-	counters := commandLoad{keys: manyKeys, perKey: "SET key:$i 1000", reuse: true, goal: 0.9}
+	counters := commandLoad{keys: manyKeys, perKey: "SET key:$i 1000", reuse: true}
 	return slices.Concat(
-		keyspace.withGoal(0.95).getAndSet(1), crowded.getAndSet(1), pipelined.getAndSet(16), pipelined.getAndSet(64),
-		keyspace.withGoal(0.9).with("SET EX = SET key:$k $v EX 1000"),
+		keyspace.getAndSet(1), crowded.getAndSet(1), keyspace.getAndSet(16), keyspace.getAndSet(64),
+		keyspace.with("SET EX = SET key:$k $v EX 1000"),
 		counters.with("INCR key:$k", "EXPIRE key:$k 1000"),
 		large.getAndSet(16),
 	)
 }
 
-// throughput measures the most common commands on a standalone node.
-func (b *bench) throughput() error { return b.compareStandalone(throughputChapter, throughputLoads()) }
+// throughput measures the most common commands on a standalone node, and the noise of that measurement.
+func (b *bench) throughput() error {
+	specs := b.standaloneSpecs()
+	twin := specs[1]
+	twin.Name = secondInstance
+	var servers lineup
+	defer servers.close()
+	if err := servers.addStandalone(append(specs, twin)); err != nil {
+		return err
+	}
+	b.compareLoads(throughputChapter, throughputLoads(), servers)
+	return nil
+}

@@ -27,12 +27,12 @@ func (o *timedOptions) registerFlags() {
 		o.rows, err = regexp.Compile(s)
 		return err
 	})
-	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 250ms)")
+	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 500ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
-	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "webtier: `duration` of a run")
-	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
+	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "open-loop chapters: `duration` of a run")
+	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "open-loop chapters and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
 	flag.IntVar(&o.tlsConns, "tls-conns", 5000, "tls: the larger `number` of connections, which also scales the runs")
-	flag.DurationVar(&o.adapt, "adapt", 15*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
+	flag.DurationVar(&o.adapt, "adapt", 5*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
 }
 
 func (o *timedOptions) selects(name string) bool { return o.rows == nil || o.rows.MatchString(name) }
@@ -42,7 +42,7 @@ func (o *timedOptions) runTime(chapter string) time.Duration {
 	if chapter == commandsChapter {
 		return cmp.Or(o.run, 20*time.Millisecond)
 	}
-	return cmp.Or(o.run, 250*time.Millisecond)
+	return cmp.Or(o.run, 500*time.Millisecond)
 }
 
 // measureRow runs measure if the row is selected. A failure is reported on the page and fails the
@@ -68,14 +68,14 @@ func (b *bench) compareStandalone(chapter string, loads []commandLoad, settings 
 	return nil
 }
 
-// compareReplicated compares a three-node cluster, whose clients use all nodes, with a primary and two replicas.
-func (b *bench) compareReplicated(chapter string, loads []commandLoad, delay time.Duration, settings ...string) error {
+// compareReplicated compares the recommended cluster, whose clients use all nodes, with a primary and two replicas.
+func (b *bench) compareReplicated(chapter string, loads []commandLoad, settings ...string) error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addShapes(&servers, clusterShapes[:1], delay, settings...); err != nil {
+	if err := b.addShapes(&servers, []clusterShape{recommended}, 0, settings...); err != nil {
 		return err
 	}
-	if err := b.addPrimaries(&servers, delay, settings...); err != nil {
+	if err := b.addPrimaries(&servers, 0, settings...); err != nil {
 		return err
 	}
 	b.compareLoads(chapter, loads, servers)
@@ -125,17 +125,21 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 	if err != nil {
 		return err
 	}
-	for metric := range units {
-		r := bestRow(chapter, l.name(), metric, sides)
-		r.Caveat = servers[0].caveat()
-		if metric == cpuMetric && l.goal > 0 {
-			r.Target, r.Met = limit(r.Ratio, l.goal, 0)
-		}
-		if metric == cpuMetric || chapter != commandsChapter {
-			b.report.add(r)
-		}
-	}
+	b.addLoadRows(chapter, l.name(), servers[0], sides)
 	return nil
+}
+
+// addLoadRows adds a row for each metric of a closed-loop workload.
+func (b *bench) addLoadRows(chapter, what string, ours *endpoint, sides []*contender) {
+	sides = b.addNoise(chapter, what, sides)
+	for metric := range units {
+		if chapter == commandsChapter && metric != cpuMetric || metric == busiestMetric && len(ours.nodes) == 1 {
+			continue
+		}
+		r := bestRow(chapter, what, metric, sides)
+		r.Caveat = ours.caveat()
+		b.report.add(r)
+	}
 }
 
 // inTurns measures every server once per round, and rotates their order. It returns the results by server.
@@ -173,11 +177,12 @@ func (b *bench) interleave(servers lineup, measure func(*endpoint) (outcome, err
 const (
 	rateMetric = iota
 	cpuMetric
+	busiestMetric
 	latencyMetric
 )
 
 func (c *contender) record(o outcome) {
-	for metric, v := range []float64{o.rps, o.usec, o.p99} {
+	for metric, v := range []float64{o.rps, o.usec, o.busiest, o.p99} {
 		c.got[metric] = append(c.got[metric], v)
 	}
 }

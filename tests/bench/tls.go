@@ -75,13 +75,12 @@ func (b *bench) tlsMemory(servers []*tlsServer, conns int) error {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		for i := range sides {
-			sides[i] = append(sides[i], &contender{name: s.name, got: [3][]float64{cpuMetric: {kb[i]}}})
+			sides[i] = append(sides[i], &contender{name: s.name, got: [len(units)][]float64{cpuMetric: {kb[i]}}})
 		}
 	}
 	for i, what := range []string{"Idle TLS connection", "Idle TLS connection after a 20 KB SET and GET"} {
 		lowest := bestRow(tlsChapter, what, cpuMetric, sides[i])
 		r := row{Chapter: tlsChapter, What: what, Unit: "KB each", Ours: lowest.Ours, Peer: lowest.Peer, Best: lowest.Best}
-		r.Target, r.Met = limit(r.Ours, []float64{10, 30}[i], 0)
 		b.report.add(r)
 	}
 	return nil
@@ -108,10 +107,8 @@ func (b *bench) tlsCPU(servers []*tlsServer, conns, many int) error {
 	}
 	for _, command := range commands {
 		what := fmt.Sprintf("%s, 100 B, %s TLS connections", command, grouped(strconv.Itoa(conns)))
-		cpu := bestRow(tlsChapter, what, cpuMetric, sides[command])
-		cpu.Target, cpu.Met = limit(cpu.Ratio, 1, 0)
 		b.report.add(bestRow(tlsChapter, what, rateMetric, sides[command]))
-		b.report.add(cpu)
+		b.report.add(bestRow(tlsChapter, what, cpuMetric, sides[command]))
 	}
 	return nil
 }

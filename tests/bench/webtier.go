@@ -16,13 +16,14 @@ const (
 // The units of the web tier's rows.
 const (
 	coresUnit     = "Cores, all servers"
+	busiestUnit   = "Cores, busiest node"
 	getMedianUnit = "GET p50 ms"
 	getTailUnit   = "GET p99 ms"
 	setMedianUnit = "SET p50 ms"
 	setTailUnit   = "SET p99 ms"
 )
 
-var webUnits = []string{coresUnit, getMedianUnit, getTailUnit, setMedianUnit, setTailUnit}
+var webUnits = []string{coresUnit, busiestUnit, getMedianUnit, getTailUnit, setMedianUnit, setTailUnit}
 
 // webLoad is an open-loop mix of GETs and SETs.
 type webLoad struct {
@@ -41,59 +42,53 @@ func (l webLoad) name() string {
 	return fmt.Sprintf("%s per second, %s", number(float64(l.rate)), mix)
 }
 
-func mixedLoads() []webLoad { return []webLoad{{1000, 10}, {5000, 10}, {15_000, 10}} }
+// typicalLoad is the workload that the README quotes, and that compares layouts and networks.
+var typicalLoad = webLoad{5000, 10}
+
+func mixedLoads() []webLoad { return []webLoad{{1000, 10}, typicalLoad, {15_000, 10}} }
 
 // webSetting is a configuration of the servers, with the workloads that run on it.
 type webSetting struct {
-	suffix string // the end of the rows' names
-	full   bool   // memory is full, and every SET adds a key
+	suffix string      // the end of the rows' names
+	data   commandLoad // the number of keys and the size of their values
+	full   bool        // memory is full, and every SET adds a key
 	delay  time.Duration
 	loads  []webLoad
 }
 
 var (
-	ampleMemory  = webSetting{loads: append(mixedLoads(), webLoad{5000, 0}, webLoad{5000, 100})}
-	fullMemory   = webSetting{suffix: ", full memory", full: true, loads: mixedLoads()}
-	distantNodes = webSetting{suffix: ", 1 ms between nodes", delay: time.Millisecond, loads: mixedLoads()}
+	ampleMemory = webSetting{data: webKeys, loads: append(mixedLoads(), webLoad{5000, 0}, webLoad{5000, 100})}
+	fullMemory  = webSetting{suffix: ", full memory", data: webKeys, full: true, loads: mixedLoads()}
 )
-
-// webGoals limits the ratios to the best baseline, for each shape. With 16 partitions, a ratio of up to firstStep
-// meets a goal in part.
-var webGoals = []struct {
-	what, unit               string
-	sixteen, firstStep, auto float64
-}{
-	{"1,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
-	{"5,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
-	{"15,000 per second, 10 % SET", coresUnit, 1.5, 2, 1.7},
-	{"5,000 per second, 10 % SET", getMedianUnit, 1.2, 0, 1.2},
-	{"5,000 per second, 10 % SET", getTailUnit, 2, 0, 2},
-	{"5,000 per second, SET only", coresUnit, 2, 0, 2},
-}
 
 // webTier measures unsaturated servers whose clients are spread over all nodes.
 func (b *bench) webTier() error {
-	if b.timed.webRun <= 0 {
-		return fmt.Errorf("-web-run is %s; set a positive duration", b.timed.webRun)
+	if err := b.compareWebSetting(ampleMemory, recommended); err != nil {
+		return err
 	}
-	for _, s := range []webSetting{ampleMemory, fullMemory, distantNodes} {
-		if !slices.ContainsFunc(s.loads, func(l webLoad) bool { return b.timed.selects(l.name() + s.suffix) }) {
-			continue
-		}
-		servers, err := b.startWebTier(s, clusterShapes[:2], b.rivals)
-		if err != nil {
-			return fmt.Errorf("start the servers%s: %w", s.suffix, err)
-		}
-		for _, l := range s.loads {
-			b.measureRow(webTierChapter, l.name()+s.suffix, func() error { return b.compareWebLoad(s, l, servers) })
-		}
-		servers.close()
+	if err := b.compareWebSetting(fullMemory, recommended); err != nil {
+		return err
+	}
+	return b.compareWebSetting(webSetting{data: webKeys, loads: []webLoad{typicalLoad}}, defaultLayout, sixNodes)
+}
+
+func (b *bench) compareWebSetting(s webSetting, shapes ...clusterShape) error {
+	if !slices.ContainsFunc(s.loads, func(l webLoad) bool { return b.timed.selects(l.name() + s.suffix) }) {
+		return nil
+	}
+	servers, err := b.startWebTier(s, b.rivals, shapes...)
+	if err != nil {
+		return err
+	}
+	defer servers.close()
+	for _, l := range s.loads {
+		b.measureRow(webTierChapter, l.name()+s.suffix, func() error { return b.compareWebLoad(s, l, servers) })
 	}
 	return nil
 }
 
 // startWebTier starts and fills a cluster of each shape, and a primary with two replicas for each rival.
-func (b *bench) startWebTier(s webSetting, shapes []clusterShape, rivals []rival) (servers lineup, err error) {
+func (b *bench) startWebTier(s webSetting, rivals []rival, shapes ...clusterShape) (servers lineup, err error) {
 	defer func() {
 		if err != nil {
 			servers.close()
@@ -117,61 +112,55 @@ func (b *bench) startWebTier(s webSetting, shapes []clusterShape, rivals []rival
 	return servers, nil
 }
 
+// compareWebLoad compares each server with the last one.
 func (b *bench) compareWebLoad(s webSetting, l webLoad, servers lineup) error {
-	results, err := inTurns(b.pairs, servers, func(p *endpoint) (webResult, error) {
-		warmUp := b.timed.warmUp * time.Duration(max(1, warmUpRate/l.rate))
-		if p.cluster == nil {
-			warmUp /= 10 // a baseline does not adapt to its traffic
-		}
-		if warmUp > 0 {
-			if _, err := p.runWeb(s, l, warmUp); err != nil {
-				return webResult{}, fmt.Errorf("warm-up: %w", err)
-			}
-		}
-		return p.runWeb(s, l, b.timed.webRun)
-	})
+	warmUp := b.timed.warmUp * time.Duration(max(1, warmUpRate/l.rate))
+	sides, err := b.interleaveWeb(servers, s, l, warmUp, b.timed.webRun)
 	if err != nil {
 		return err
 	}
-	clusters := max(1, slices.IndexFunc(servers, func(p *endpoint) bool { return p.cluster == nil })) // with -beside, the baseline is a cluster
-	for i := range clusters {
-		for _, w := range webRows(l.name()+s.suffix, slices.Concat(servers[i:i+1], servers[clusters:]), slices.Concat(results[i:i+1], results[clusters:])) {
-			b.report.add(w)
-		}
+	last := len(sides) - 1
+	for _, ours := range sides[:last] {
+		b.addWebRows(webTierChapter, l.name()+s.suffix, webUnits, ours, sides[last])
 	}
 	return nil
 }
 
-// webRows compares the first server with the best of the others, for each unit that the workload has.
-func webRows(what string, servers lineup, results [][]webResult) (rows []row) {
-	var caveat string
+// webSide holds the results of one deployment, by round.
+type webSide struct {
+	name string
+	runs []webResult
+}
+
+func (s webSide) values(unit string) []float64 {
+	return each(s.runs, func(r webResult) float64 { return r.byUnit[unit] })
+}
+
+func (s webSide) caveat() string {
+	if median(each(s.runs, func(r webResult) float64 { return r.unsent })) > 0.01 {
+		return s.name + " did not keep up"
+	}
+	return ""
+}
+
+// interleaveWeb is inTurns for an open-loop workload.
+func (b *bench) interleaveWeb(servers lineup, s webSetting, l webLoad, warmUp, run time.Duration) (sides []webSide, err error) {
+	results, err := inTurns(b.pairs, servers, func(p *endpoint) (webResult, error) { return p.runWarmWeb(s, l, warmUp, run) })
 	for i, runs := range results {
-		if median(each(runs, func(r webResult) float64 { return r.unsent })) > 0.01 {
-			caveat = cmp.Or(caveat, servers[i].name+" did not keep up")
+		sides = append(sides, webSide{servers[i].name, runs})
+	}
+	return sides, err
+}
+
+// addWebRows adds a row for each of the units that the workload has. With an empty baseline, the rows have no ratio.
+func (b *bench) addWebRows(chapter, what string, units []string, ours, baseline webSide) {
+	for _, unit := range units {
+		if _, measured := ours.runs[0].byUnit[unit]; measured {
+			w := pairedRow(chapter, what+shapeSeparator+ours.name, unit, [2][]float64{ours.values(unit), baseline.values(unit)})
+			w.Best, w.Caveat = baseline.name, cmp.Or(ours.caveat(), baseline.caveat())
+			b.report.add(w)
 		}
 	}
-	for _, unit := range webUnits {
-		if _, measured := results[0][0].byUnit[unit]; !measured {
-			continue
-		}
-		values := each(results, func(runs []webResult) []float64 {
-			return each(runs, func(r webResult) float64 { return r.byUnit[unit] })
-		})
-		medians := each(values[1:], median)
-		best := 1 + slices.Index(medians, slices.Min(medians))
-		w := pairedRow(webTierChapter, what+shapeSeparator+servers[0].name, unit, [2][]float64{values[0], values[best]})
-		w.Best, w.Caveat = servers[best].name, caveat
-		for _, g := range webGoals {
-			if g.what == what && g.unit == unit && w.Best != anotherBuild {
-				w.Target, w.Met = limit(w.Ratio, g.sixteen, g.firstStep)
-				if servers[0].name == autoPartitions {
-					w.Target, w.Met = limit(w.Ratio, g.auto, 0)
-				}
-			}
-		}
-		rows = append(rows, w)
-	}
-	return rows
 }
 
 // each returns the results of f for the elements of list.
@@ -187,9 +176,6 @@ func webTierTable(rows []row) string {
 	t := table{corner: "Workload"}
 	for _, w := range rows {
 		t.set(w.label(), w.Unit, cell(w))
-	}
-	for _, w := range rows {
-		t.addGoal(w.label(), w.verdict())
 	}
 	return t.markdown()
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,10 +20,11 @@ const (
 
 // The data of the web tier, and the templates of its requests.
 var (
-	webKeys      = commandLoad{size: 200, keys: manyKeys}
-	webGet       = strings.Fields("GET item:$k")
-	webOverwrite = strings.Fields("SET item:$k $v EX 86400")
-	webInsert    = strings.Fields("SET new:$i $v EX 86400")
+	webKeys        = commandLoad{size: 200, keys: manyKeys}
+	webGet         = strings.Fields("GET item:$k")
+	webOverwrite   = strings.Fields("SET item:$k $v EX 86400")
+	waitForReplica = strings.Fields("WAIT 1 0")
+	webInsert      = strings.Fields("SET new:$i $v EX 86400")
 )
 
 // prepareWeb opens the connections and writes the keys. It writes through all addresses, so that
@@ -30,25 +33,41 @@ func (p *endpoint) prepareWeb(s webSetting) error {
 	if err := p.connect(webConns); err != nil {
 		return err
 	}
-	e, writes := &expander{load: webKeys}, &texts{}
-	add := func(template string, keys int) {
-		words := strings.Fields(template)
-		for i := range keys {
-			e.encode(writes, words, i)
+	if s.full {
+		if err := p.fill("filler", commandLoad{size: s.data.size, keys: fillerKeys}); err != nil {
+			return err
 		}
 	}
-	if s.full {
-		add("SET filler:$i $v EX 86400", fillerKeys)
-	}
-	add("SET item:$i $v EX 86400", webKeys.keys)
-	if err := p.send(&sequence{requests: writes, left: len(writes.ends), depth: 200}, 6); err != nil || !s.full {
+	if err := p.fill("item", s.data); err != nil || !s.full {
 		return err
 	}
-	reply, err := p.do("DBSIZE")
-	if keys, _ := reply.(int64); err == nil && keys >= int64(len(writes.ends)) {
-		return errors.New("no key was evicted, so memory is not full; raise fillerKeys")
-	}
+	_, err := p.keysAfterEviction(fillerKeys + s.data.keys)
 	return err
+}
+
+// fill writes numbered keys with a prefix. It pauses between batches, so that asynchronous replicas keep up.
+func (p *endpoint) fill(prefix string, data commandLoad) error {
+	e, template := &expander{load: data}, strings.Fields("SET "+prefix+":$i $v EX 86400")
+	var writes texts
+	for i := 0; i < data.keys; p.settle() {
+		for writes = (texts{writes.all[:0], writes.ends[:0]}); i < data.keys && len(writes.all) < maxRequestBytes; i++ {
+			e.encode(&writes, template, i)
+		}
+		if err := p.send(&sequence{requests: &writes, left: len(writes.ends), depth: min(200, 1+200_000/data.size)}, 6); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keysAfterEviction returns the number of keys. It fails if all the written keys are still there.
+func (p *endpoint) keysAfterEviction(written int) (int64, error) {
+	reply, err := p.do("DBSIZE")
+	keys, _ := reply.(int64)
+	if err == nil && keys >= int64(written) {
+		err = errors.New("no key was evicted, so memory is not full; write more keys")
+	}
+	return keys, err
 }
 
 // webResult is the result of one run.
@@ -57,9 +76,22 @@ type webResult struct {
 	unsent float64 // the fraction of the requests that were still waiting for a connection at the end
 }
 
-// runWeb sends a workload for d.
-func (p *endpoint) runWeb(s webSetting, l webLoad, d time.Duration) (webResult, error) {
-	w := &webRun{load: l, set: webOverwrite, expander: expander{load: webKeys}, serial: &p.serial}
+// runWarmWeb is runWeb after a warm-up with the same workload.
+func (p *endpoint) runWarmWeb(s webSetting, l webLoad, warmUp, d time.Duration) (webResult, error) {
+	if p.cluster == nil {
+		warmUp /= 10 // only a cluster adapts to its traffic
+	}
+	if warmUp > 0 {
+		if _, err := p.runWeb(context.Background(), s, l, warmUp); err != nil {
+			return webResult{}, fmt.Errorf("warm-up: %w", err)
+		}
+	}
+	return p.runWeb(context.Background(), s, l, d)
+}
+
+// runWeb sends a workload for d, or until ctx is done.
+func (p *endpoint) runWeb(ctx context.Context, s webSetting, l webLoad, d time.Duration) (webResult, error) {
+	w := &webRun{load: l, set: webOverwrite, expander: expander{load: s.data}, serial: &p.serial, wait: p.waits, stop: ctx.Done()}
 	if s.full {
 		w.set = webInsert
 	}
@@ -70,8 +102,8 @@ func (p *endpoint) runWeb(s webSetting, l webLoad, d time.Duration) (webResult, 
 	if err := p.sockets.sendRandomly(w, l.rate, d); err != nil {
 		return webResult{}, errors.Join(err, p.connect(len(p.sockets)))
 	}
-	after, err := p.cpu()
-	return w.result(after - before), err
+	all, busiest, err := p.cpuSince(before)
+	return w.result(all, busiest), err
 }
 
 // The kinds of requests, which are the tags of their batches.
@@ -84,6 +116,9 @@ const (
 type webRun struct {
 	load     webLoad
 	set      []string // the template of a SET
+	wait     bool     // send WAIT 1 with each SET
+	stop     <-chan struct{}
+	deck     []int // the rest of a permutation of 0 to 99
 	expander expander
 	encoded  texts
 	serial   *int                 // numbers the requests across runs, so that no run repeats the keys of another
@@ -93,8 +128,14 @@ type webRun struct {
 	answered, unsent int
 }
 
+// randomKind draws without replacement, so that even a short run has the right share of SETs.
 func (w *webRun) randomKind() int {
-	if rand.IntN(100) < w.load.setPercent {
+	if len(w.deck) == 0 {
+		w.deck = rand.Perm(100)
+	}
+	drawn := w.deck[0]
+	w.deck = w.deck[1:]
+	if drawn < w.load.setPercent {
 		return setRequest
 	}
 	return getRequest
@@ -102,6 +143,11 @@ func (w *webRun) randomKind() int {
 
 // Next encodes a request of a random kind.
 func (w *webRun) Next(b *loadgen.Batch) bool {
+	select {
+	case <-w.stop:
+		return false
+	default:
+	}
 	template := webGet
 	if b.Tag = w.randomKind(); b.Tag == setRequest {
 		template = w.set
@@ -109,7 +155,10 @@ func (w *webRun) Next(b *loadgen.Batch) bool {
 	w.encoded = texts{all: b.Out, ends: w.encoded.ends[:0]}
 	w.expander.encode(&w.encoded, template, *w.serial)
 	*w.serial++
-	b.Out, b.Expect = w.encoded.all, 1
+	if w.wait && b.Tag == setRequest {
+		w.expander.encode(&w.encoded, waitForReplica, 0)
+	}
+	b.Out, b.Expect = w.encoded.all, len(w.encoded.ends)
 	return true
 }
 
@@ -121,16 +170,20 @@ func (w *webRun) Answered(b *loadgen.Batch) {
 
 // Unsent records how long a request has waited so far, so that an overloaded server cannot hide its backlog.
 func (w *webRun) Unsent(due time.Duration) {
+	if due > w.elapsed() {
+		return // the run was stopped early
+	}
 	w.unsent++
 	kind := w.randomKind()
 	w.latencies[kind] = append(w.latencies[kind], w.elapsed()-due)
 }
 
 // result scales the servers' CPU time to the nominal rate, because the number of requests in a run is random.
-func (w *webRun) result(cpu time.Duration) webResult {
+func (w *webRun) result(all, busiest time.Duration) webResult {
 	answered := max(w.answered, 1)
+	seconds := float64(answered) / float64(w.load.rate)
 	r := webResult{
-		byUnit: map[string]float64{coresUnit: cpu.Seconds() / float64(answered) * float64(w.load.rate)},
+		byUnit: map[string]float64{coresUnit: all.Seconds() / seconds, busiestUnit: busiest.Seconds() / seconds},
 		unsent: float64(w.unsent) / float64(answered+w.unsent),
 	}
 	for kind, names := range [][2]string{getRequest: {getMedianUnit, getTailUnit}, setRequest: {setMedianUnit, setTailUnit}} {

@@ -20,35 +20,38 @@ func TestWebLatencyCountsFromTheScheduledTime(t *testing.T) {
 		requests = append(requests, string(b.Out))
 	}
 	w.Unsent(time.Millisecond)
+	w.Unsent(time.Second) // not due yet
 	if len(slices.Compact(slices.Sorted(slices.Values(requests)))) != 3 || !strings.Contains(requests[0], "\r\n$200\r\n") {
 		t.Errorf("got requests %q, want SETs of three keys with 200-byte values", requests)
 	}
-	r := w.result(1500 * time.Microsecond)
-	if len(r.byUnit) != 3 || r.byUnit[coresUnit] != 0.5 || r.byUnit[setMedianUnit] != 3 || r.byUnit[setTailUnit] != 9 || r.unsent != 0.25 {
-		t.Errorf("got %+v, want 0.5 cores, p50 3 ms, p99 9 ms and a quarter unsent", r)
+	r := w.result(1500*time.Microsecond, 750*time.Microsecond)
+	if len(r.byUnit) != 4 || r.byUnit[busiestUnit] != 0.25 || r.byUnit[coresUnit] != 0.5 || r.byUnit[setMedianUnit] != 3 || r.byUnit[setTailUnit] != 9 || r.unsent != 0.25 {
+		t.Errorf("got %+v, want 0.5 cores, half of them on one node, p50 3 ms, p99 9 ms and a quarter unsent", r)
 	}
 }
 
-func TestWebRowsShowGoalsAgainstTheBestBaseline(t *testing.T) {
-	runs := func(cores, p50, p99, unsent float64) []webResult {
-		return slices.Repeat([]webResult{{map[string]float64{coresUnit: cores, getMedianUnit: p50, getTailUnit: p99}, unsent}}, 3)
+func TestWebRowsNameAnOverloadedServer(t *testing.T) {
+	side := func(name string, cores, unsent float64) webSide {
+		return webSide{name, slices.Repeat([]webResult{{map[string]float64{coresUnit: cores}, unsent}}, 3)}
 	}
-	for shape, goal := range map[string]string{sixteenPartitions: "1.5×: partly met", autoPartitions: "1.7×: **missed**"} {
-		servers := lineup{{name: shape}, {name: "frugal"}, {name: "fast"}}
-		got := webTierTable(webRows(webLoad{5000, 10}.name(), servers, [][]webResult{runs(0.9, 1, 6, 0), runs(0.5, 2, 4, 0.1), runs(0.9, 1, 2, 0)}))
-		want := "| 5,000 per second, 10 % SET / " + shape + " (frugal did not keep up) | 0.90 (1.80×) | 1.00 (1.00×) | 6.00 (3.00×) | " +
-			"CPU ≤ " + goal + "; GET p50 ≤ 1.2×: met; GET p99 ≤ 2×: **missed** |"
-		if !strings.Contains(got, want) {
-			t.Errorf("got table%s\nwant row\n%s", got, want)
-		}
+	var b bench
+	b.addWebRows(webTierChapter, "load", webUnits, side("ours", 0.9, 0), side("Redis", 0.5, 0.1))
+	const want = "| load / ours (Redis did not keep up) | 0.90 (1.80×) |\n"
+	if got := b.report.tables(webTierChapter); !strings.Contains(got, want) {
+		t.Errorf("got table%s\nwant row\n%s", got, want)
 	}
 }
 
-func TestEachWebGoalNamesAWorkload(t *testing.T) {
-	names := each(ampleMemory.loads, webLoad.name)
-	for _, g := range webGoals {
-		if !slices.Contains(names, g.what) {
-			t.Errorf("the goal for %q names no workload", g.what)
-		}
+func TestWebRunHasItsShareOfSetsAndWaitsAfterEach(t *testing.T) {
+	w := &webRun{load: typicalLoad, set: webOverwrite, wait: true, expander: expander{load: webKeys}, serial: new(int)}
+	var sent string
+	var replies int
+	for range 200 {
+		var b loadgen.Batch
+		w.Next(&b)
+		sent, replies = sent+string(b.Out), replies+b.Expect
+	}
+	if sets, waits := strings.Count(sent, "SET"), strings.Count(sent, "WAIT"); sets != 20 || waits != 20 || replies != 220 {
+		t.Errorf("got %d SETs, %d WAITs and %d replies, want 20, 20 and 220", sets, waits, replies)
 	}
 }

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+// clusterShape is the size and the configuration of a cluster.
+type clusterShape struct {
+	name     string
+	nodes    int
+	settings []string
+	split    bool // the partition of partitions auto is split before the measurement
+}
+
+var (
+	recommended   = clusterShape{name: "three nodes", nodes: 3, settings: []string{"--partitions", "auto", "--cluster-secret", secret.New().Text()}}
+	defaultLayout = clusterShape{name: "default layout", nodes: 3}
+	sixNodes      = clusterShape{name: "six nodes", nodes: 6, settings: recommended.settings, split: true}
+)
+
+const (
+	colocatedName = "six nodes, colocated"
+	oneNodeName   = "one node"
+	// shapeSeparator separates the workload from the deployment in the name of a row.
+	shapeSeparator = " / "
+)
+
+// colocated returns sixNodes with colocation rules.
+func colocated(prefixes string) clusterShape {
+	s := sixNodes
+	s.name, s.settings = colocatedName, append([]string{"--colocate", prefixes}, s.settings...)
+	return s
+}
+
+func (b *bench) startShape(s clusterShape, delay time.Duration, settings ...string) (target, error) {
+	t, err := b.startCluster(s.nodes, delay, slices.Concat(s.settings, settings)...)
+	if err == nil && s.split {
+		if err = split(t.cluster); err != nil {
+			t.close()
+		}
+	}
+	if err != nil {
+		return t, fmt.Errorf("start %s: %w", s.name, err)
+	}
+	return t, nil
+}
+
+// split splits a cluster unless it has split by itself, and waits until it has settled.
+func split(c *testcluster.Cluster) error {
+	err := c.Await("the split", testcluster.Timeout, func(n *testcluster.Node) error {
+		if s, err := n.Status(); err != nil || s.Count > 1 {
+			return err
+		}
+		_, err := n.Do("NODE", "SPLIT")
+		return cmp.Or(err, errors.New("the node still has one partition"))
+	})
+	if err != nil {
+		return err
+	}
+	return c.AwaitSettled(testcluster.Timeout)
+}
+
+// addShapes adds clusters whose clients use all nodes.
+func (b *bench) addShapes(servers *lineup, shapes []clusterShape, delay time.Duration, settings ...string) error {
+	for _, s := range shapes {
+		t, err := b.startShape(s, delay, settings...)
+		if err != nil {
+			return err
+		}
+		if err := servers.add(s.name, t, s.nodes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
