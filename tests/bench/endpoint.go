@@ -20,9 +20,9 @@ type endpoint struct {
 	name     string
 	addrs    []string // the addresses that the clients use
 	sockets  sockets
-	requests int    // the calibrated length of a run
-	cursor   int    // the next request of a workload that does not refill
-	serial   int    // the number of web tier requests so far
+	requests int // the calibrated length of a run
+	cursor   int // the next request of a workload that does not refill
+	web      webEncoder
 	data     string // identifies the keys that the next workload may reuse
 	waits    bool   // the web tier sends WAIT 1 with each SET
 

@@ -18,7 +18,7 @@ const (
 	durationUnit = "Duration, s"
 )
 
-var joinSetting = webSetting{data: commandLoad{size: 2000, keys: manyKeys}}
+var joinSetting = webSetting{data: commandLoad{size: 1000, keys: manyKeys}}
 
 // join measures the latency of the web tier while a fourth server receives its data. Each round uses new servers.
 func (b *bench) join() error {

@@ -10,7 +10,7 @@ const (
 	librariesChapter = "libraries"
 	libraryDelay     = 500 * time.Microsecond
 	libraryConns     = 48
-	libraryRun       = 600 * time.Millisecond
+	libraryRun       = 500 * time.Millisecond
 )
 
 // libraryShapes colocates the keys that the transactions, two-key scripts and queues of libraryPatterns use.

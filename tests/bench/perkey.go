@@ -22,6 +22,10 @@ func (b *bench) perKey() error {
 	specs := b.standaloneSpecs()
 	for _, size := range []int{64, 200} {
 		for _, ttl := range []bool{false, true} {
+			name := fmt.Sprintf("1 M keys, %d B values%s", size, map[bool]string{true: ", TTL"}[ttl])
+			if !b.timed.selects(name) {
+				continue
+			}
 			bytes, errs := make([]float64, len(specs)), make([]error, len(specs))
 			var running sync.WaitGroup
 			for i, s := range specs {
@@ -32,8 +36,7 @@ func (b *bench) perKey() error {
 				return err
 			}
 			best := 1 + slices.Index(bytes[1:], slices.Min(bytes[1:]))
-			w := row{Chapter: perKeyChapter, What: fmt.Sprintf("1 M keys, %d B values%s", size, map[bool]string{true: ", TTL"}[ttl]),
-				Unit: "RSS B/key", Ours: bytes[0], Peer: bytes[best], Best: specs[best].Name}
+			w := row{Chapter: perKeyChapter, What: name, Unit: "RSS B/key", Ours: bytes[0], Peer: bytes[best], Best: specs[best].Name}
 			b.report.add(w)
 		}
 	}

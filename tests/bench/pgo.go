@@ -140,7 +140,7 @@ func (b *bench) profileFullCache() ([][]byte, error) {
 
 // trainSaturated runs the workloads, followed by the mix of library patterns.
 func (b *bench) trainSaturated(p *endpoint, loads []commandLoad) error {
-	if err := p.train(loads, b.timed.runTime(spreadChapter)); err != nil {
+	if err := p.train(loads, b.timed.runTime(throughputChapter)); err != nil {
 		return err
 	}
 	_, err := p.runPattern(libraryPatterns()[0], 2*b.timed.webRun)

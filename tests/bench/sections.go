@@ -127,7 +127,7 @@ var sections = []section{
 	{
 		title: "Adding a node",
 		method: "A fourth node joins three nodes that have [split](../operate/deployment.md#grow-and-split), and the baseline adds a third replica. " +
-			"The servers hold 200 MB in values of 2 KB, and receive 5,000 requests per second with 10 % SETs. A join lasts from the start of the new process until it has its data.",
+			"The servers hold 100 MB in values of 1 KB, and receive 5,000 requests per second with 10 % SETs. A join lasts from the start of the new process until it has its data.",
 		chapters: []string{joinChapter},
 		notes:    "The new node receives three quarters of the data, and the new replica all of it. Both compete with the other servers for the same cores.",
 	},

@@ -27,7 +27,7 @@ func (o *timedOptions) registerFlags() {
 		o.rows, err = regexp.Compile(s)
 		return err
 	})
-	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 500ms)")
+	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, 750ms for oneaddress and spread, otherwise 500ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "open-loop chapters: `duration` of a run")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "open-loop chapters and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
@@ -41,6 +41,9 @@ func (o *timedOptions) selects(name string) bool { return o.rows == nil || o.row
 func (o *timedOptions) runTime(chapter string) time.Duration {
 	if chapter == commandsChapter {
 		return cmp.Or(o.run, 20*time.Millisecond)
+	}
+	if chapter == oneAddressChapter || chapter == spreadChapter {
+		return cmp.Or(o.run, 750*time.Millisecond) // several servers share it
 	}
 	return cmp.Or(o.run, 500*time.Millisecond)
 }

@@ -91,7 +91,11 @@ func (p *endpoint) runWarmWeb(s webSetting, l webLoad, warmUp, d time.Duration) 
 
 // runWeb sends a workload for d, or until ctx is done.
 func (p *endpoint) runWeb(ctx context.Context, s webSetting, l webLoad, d time.Duration) (webResult, error) {
-	w := &webRun{load: l, set: webOverwrite, expander: expander{load: s.data}, serial: &p.serial, wait: p.waits, stop: ctx.Done()}
+	if p.web.expander.load.size != s.data.size {
+		p.web.expander.value = nil
+	}
+	p.web.expander.load = s.data
+	w := &webRun{load: l, set: webOverwrite, webEncoder: &p.web, wait: p.waits, stop: ctx.Done()}
 	if s.full {
 		w.set = webInsert
 	}
@@ -112,17 +116,22 @@ const (
 	setRequest
 )
 
+// webEncoder is kept across runs, so that allocating large requests does not count as latency.
+type webEncoder struct {
+	expander expander
+	encoded  texts // shared by all connections, because the driver writes a batch before it asks for the next
+	serial   int   // numbers the requests, so that no run repeats the keys of another
+}
+
 // webRun is the loadgen.Workload of one run. Each batch is one request.
 type webRun struct {
-	load     webLoad
-	set      []string // the template of a SET
-	wait     bool     // send WAIT 1 with each SET
-	stop     <-chan struct{}
-	deck     []int // the rest of a permutation of 0 to 99
-	expander expander
-	encoded  texts
-	serial   *int                 // numbers the requests across runs, so that no run repeats the keys of another
-	elapsed  func() time.Duration // since the start of the run
+	*webEncoder
+	load    webLoad
+	set     []string // the template of a SET
+	wait    bool     // send WAIT 1 with each SET
+	stop    <-chan struct{}
+	deck    []int                // the rest of a permutation of 0 to 99
+	elapsed func() time.Duration // since the start of the run
 
 	latencies        [2][]time.Duration // by kind
 	answered, unsent int
@@ -152,9 +161,9 @@ func (w *webRun) Next(b *loadgen.Batch) bool {
 	if b.Tag = w.randomKind(); b.Tag == setRequest {
 		template = w.set
 	}
-	w.encoded = texts{all: b.Out, ends: w.encoded.ends[:0]}
-	w.expander.encode(&w.encoded, template, *w.serial)
-	*w.serial++
+	w.encoded = texts{all: w.encoded.all[:0], ends: w.encoded.ends[:0]}
+	w.expander.encode(&w.encoded, template, w.serial)
+	w.serial++
 	if w.wait && b.Tag == setRequest {
 		w.expander.encode(&w.encoded, waitForReplica, 0)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestWebLatencyCountsFromTheScheduledTime(t *testing.T) {
-	w := &webRun{load: webLoad{rate: 1000, setPercent: 100}, set: webInsert, expander: expander{load: webKeys}, serial: new(int),
+	w := &webRun{load: webLoad{rate: 1000, setPercent: 100}, set: webInsert, webEncoder: &webEncoder{expander: expander{load: webKeys}},
 		elapsed: func() time.Duration { return 10 * time.Millisecond }}
 	var requests []string
 	for _, due := range []time.Duration{9, 8, 7} {
@@ -43,7 +43,7 @@ func TestWebRowsNameAnOverloadedServer(t *testing.T) {
 }
 
 func TestWebRunHasItsShareOfSetsAndWaitsAfterEach(t *testing.T) {
-	w := &webRun{load: typicalLoad, set: webOverwrite, wait: true, expander: expander{load: webKeys}, serial: new(int)}
+	w := &webRun{load: typicalLoad, set: webOverwrite, wait: true, webEncoder: &webEncoder{expander: expander{load: webKeys}}}
 	var sent string
 	var replies int
 	for range 200 {
