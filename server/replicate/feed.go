@@ -44,7 +44,6 @@ type Feed struct {
 	foreign int64 // position behind the last command that no Redis knows
 	readers map[*Reader]struct{}
 
-	scratch protocol.Writer
 	entries []*protocol.Entry
 }
 
@@ -59,9 +58,6 @@ type Reader struct {
 
 // chunkSize is how much of a feed is kept and let go at once.
 const chunkSize = 64 << 10
-
-// framingRoom is how much longer than its record the encoding of a few commands can be.
-const framingRoom = 512
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
@@ -149,18 +145,14 @@ func (f *Feed) Close() {
 func (f *Feed) Append(entries []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(entries) > chunkSize/2 {
-		buffer := bufpool.Get(len(entries) + framingRoom)
-		f.scratch.Reset(buffer)
-		defer bufpool.Release(buffer)
-		defer f.scratch.Reset(nil)
-	}
+	start := f.end
 	if f.o.Plain == nil {
-		command(&f.scratch, [][]byte{[]byte(Record), entries})
-		f.flush()
+		f.writeCommand([][]byte{[]byte(Record), entries})
+		f.publish(start)
 		return
 	}
 	f.entries = f.entries[:0]
+	defer func() { clear(f.entries) }() // they refer to the record
 	n := 0
 	for rest := entries; len(rest) > 0; {
 		e, left, err := cut(rest)
@@ -174,30 +166,29 @@ func (f *Feed) Append(entries []byte) {
 	if n == 0 {
 		return
 	}
-	w := &f.scratch
 	if n > 1 {
 		f.turnTo(int(f.entries[0].DB))
-		command(w, [][]byte{[]byte("MULTI")})
+		f.writeCommand([][]byte{[]byte("MULTI")})
 	}
 	for _, e := range f.entries {
 		f.turnTo(int(e.DB))
 		for _, args := range e.Commands {
-			f.translate(w, args, e.Now)
+			f.translate(args, e.Now)
 		}
 	}
 	if n > 1 {
-		command(w, [][]byte{[]byte("EXEC")})
+		f.writeCommand([][]byte{[]byte("EXEC")})
 	}
-	f.flush()
+	f.publish(start)
 }
 
-func (f *Feed) translate(w *protocol.Writer, args [][]byte, now int64) {
+func (f *Feed) translate(args [][]byte, now int64) {
 	plain, foreign := f.o.Plain(args, now)
 	if foreign {
 		f.foreign = f.end + 1 // nobody goes on across it
 		f.failAll(fmt.Errorf("%w: %s", ErrForeign, named(args)))
 	}
-	command(w, plain)
+	f.writeCommand(plain)
 }
 
 // named is a command with its first argument, a key.
@@ -229,15 +220,8 @@ func Entries(record []byte, f func(*protocol.Entry) error) error {
 
 func (f *Feed) turnTo(db int) {
 	if f.db != db {
-		command(&f.scratch, [][]byte{[]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10)})
+		f.writeCommand([][]byte{[]byte("SELECT"), strconv.AppendInt(nil, int64(db), 10)})
 		f.db = db
-	}
-}
-
-func command(w *protocol.Writer, args [][]byte) {
-	w.Array(len(args))
-	for _, a := range args {
-		w.Bulk(a)
 	}
 }
 
@@ -245,32 +229,46 @@ func command(w *protocol.Writer, args [][]byte) {
 func (f *Feed) Tell(args ...[]byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	command(&f.scratch, args)
-	f.flush()
+	start := f.end
+	f.writeCommand(args)
+	f.publish(start)
 }
 
-// flush moves what was encoded to the end of the feed.
-func (f *Feed) flush() {
-	b, _ := f.scratch.Bytes()
-	spare := b
-	if cap(b) > chunkSize {
-		spare = nil
+// writeCommand encodes a command directly into the chunks, so that a large one needs no other buffer.
+func (f *Feed) writeCommand(args [][]byte) {
+	f.writeHeader('*', len(args))
+	for _, a := range args {
+		f.writeHeader('$', len(a))
+		f.write(a)
+		f.write([]byte("\r\n"))
 	}
-	start := f.end
-	f.end += int64(len(b))
+}
+
+func (f *Feed) writeHeader(kind byte, n int) {
+	var buf [24]byte
+	f.write(append(strconv.AppendInt(append(buf[:0], kind), int64(n), 10), "\r\n"...))
+}
+
+// write appends b to the feed. It trims before each new chunk, so that a feed without readers stays at its size.
+func (f *Feed) write(b []byte) {
 	for len(b) > 0 {
 		last := len(f.chunks) - 1
 		if last < 0 || len(f.chunks[last]) == cap(f.chunks[last]) {
+			f.trim()
 			f.chunks = append(f.chunks, bufpool.Get(chunkSize)[:0:chunkSize])
 			f.o.Charge(chunkSize)
-			last++
+			last = len(f.chunks) - 1
 		}
 		c := f.chunks[last]
 		n := min(len(b), cap(c)-len(c))
 		f.chunks[last] = append(c, b[:n]...)
+		f.end += int64(n)
 		b = b[n:]
 	}
-	f.scratch.Reset(spare)
+}
+
+// publish wakes the readers for the record that begins at start.
+func (f *Feed) publish(start int64) {
 	f.trim()
 	for r := range f.readers {
 		if r.at == start || f.end-start > r.largest {

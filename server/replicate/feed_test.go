@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -124,6 +125,35 @@ func TestAFeedKeepsWhatIsAskedForAndWhatIsUnread(t *testing.T) {
 	slow.Detach()
 	if len(f.readers) != 0 {
 		t.Error("a reader is left")
+	}
+}
+
+func TestALargeRecordIsCopiedOnlyIntoTheBacklog(t *testing.T) {
+	const keep = 2 * chunkSize
+	line := "SREM " + strings.Repeat("k", 3*chunkSize) + strings.Repeat(" "+strings.Repeat("m", 1000), 8000)
+	record := recordOf(0, line)
+	for _, plain := range []bool{true, false} {
+		var charged, peak int64
+		f, words := newTestFeed(keep, &charged), strings.Fields(line)
+		if !plain {
+			f.o.Plain, words = nil, []string{Record, string(record)}
+		}
+		f.o.Charge = func(n int64) { charged += n; peak = max(peak, charged) }
+		if f.Append(record); peak > keep+2*chunkSize {
+			t.Errorf("plain=%t: a feed without readers grew to %d bytes", plain, peak)
+		}
+		r, _ := f.Resume(f.Position())
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f.Append(record)
+		runtime.ReadMemStats(&after)
+		if n := int(after.TotalAlloc - before.TotalAlloc); n > len(record)*3/2 {
+			t.Errorf("plain=%t: allocated %d bytes for a record of %d", plain, n, len(record))
+		}
+		var want protocol.Writer
+		if want.Command(words...); rest(t, r) != string(want.Drain()) {
+			t.Errorf("plain=%t: the reader received a different command", plain)
+		}
 	}
 }
 
