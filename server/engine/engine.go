@@ -110,6 +110,7 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	if c.Wait == nil || c.Instead != nil {
 		appendChanges(batch, c)
 	}
+	c.Instead, c.Behind = nil, nil // they may refer to a large reply or value, which an idle Call would keep alive
 }
 
 // notifyRemovedHidden makes changes, and events for those who wait, of the keys that a call took

@@ -36,8 +36,11 @@ func TestAReusedCallStartsClean(t *testing.T) {
 	c.DB.LockAll()
 	defer c.DB.Unlock()
 	lab.Engine.Speculate(load("LEASEFILL key * VALUE led"), &kept)
-	if len(kept) == 0 || c.Instead == nil {
+	if len(kept) == 0 || !c.Kept {
 		t.Fatal("a fill that is run ahead is not kept: this test shows nothing")
+	}
+	if c.Instead != nil {
+		t.Error("the call still refers to the command that it has logged")
 	}
 	for i := range 10 {
 		lab.Engine.Replay(load(fmt.Sprintf("LEASEFILL key%d * VALUE followed", i)))
