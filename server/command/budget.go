@@ -397,7 +397,13 @@ func (c *Call) growForPopped() {
 		if b.popped = 0; b.Unread {
 			size = min(size, MaxRetriedReply)
 		}
-		if b.coverCall(size, size); !c.Out.UsesChunks() {
+		// If the elements are logged, their freed memory pays for the journal's record, but not for a replica's backlog.
+		// A call that rolls back covers these copies as Effects.
+		total := size
+		if c.Instead != nil && !b.rollsBack() && b.Node.ChargedTo(reserve.Feeds) > 0 {
+			total += size
+		}
+		if b.coverCall(total, total); !c.Out.UsesChunks() {
 			c.Out.Grow(int(size))
 		}
 	}

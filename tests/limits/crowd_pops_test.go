@@ -2,6 +2,8 @@ package limits
 
 import (
 	"fmt"
+	"io"
+	"time"
 
 	"github.com/cachedserver/cached/tests/internal/harness"
 )
@@ -14,6 +16,9 @@ func (c *crowd) checkLargePop(add, pop string) {
 		words[1] = crowdKey
 		harness.Must(c.t, c.client, words...)
 	}
+	if len(c.nodes) == 1 {
+		c.attachReplica()
+	}
 	c.refill()
 	c.resetPeakRSS()
 	count, w := int(c.kept/elementBytes)-1, harness.DialWire(c.t, c.nodes[c.entry(source{})].Addr)
@@ -21,4 +26,13 @@ func (c *crowd) checkLargePop(add, pop string) {
 		c.t.Errorf("%s returned %d elements, want %d", pop, got, count)
 	}
 	c.checkPeakRSS()
+}
+
+// attachReplica connects a Redis replica until the subtest ends, so that writes are also copied to its backlog.
+func (c *crowd) attachReplica() {
+	conn := c.connect(source{join: call("PSYNC", "?", "-1"), synced: true}, 0, 1, false)[0]
+	if err := conn.SetReadDeadline(time.Time{}); err != nil {
+		c.t.Fatal(err)
+	}
+	go func() { _, _ = io.Copy(io.Discard, conn) }() // until the connection is closed
 }
