@@ -70,7 +70,7 @@ func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
 }
 
 // The first attempt pops a short element and loses its reply. A preview of the retry would see the long one.
-func TestWriteThatMayBeLoggedIsNotDeferred(t *testing.T) {
+func TestWriteThatMayBeLoggedRunsOnceWithoutATurn(t *testing.T) {
 	for _, pop := range [][]string{{"LPOP", "l"}, {"BLPOP", "l", "0"}} {
 		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)

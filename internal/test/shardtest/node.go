@@ -136,7 +136,11 @@ func (n *Node) Proposal(p int, kind uint8) *Proposal {
 // Commit applies the result of Proposal on this node and the followers.
 func (n *Node) Commit(p int, kind uint8, followers ...*Node) {
 	n.t.Helper()
-	pr := n.Proposal(p, kind)
+	n.Apply(p, n.Proposal(p, kind), followers...)
+}
+
+// Apply commits a proposal of partition p on this node and the followers.
+func (n *Node) Apply(p int, pr *Proposal, followers ...*Node) {
 	for _, to := range append([]*Node{n}, followers...) {
 		to.Machine.Apply(p, to.Cluster.Applied(p)+1, n.Cluster.Term(p), bytes.Clone(pr.Entry))
 		to.Cluster.applied[p].Add(1)

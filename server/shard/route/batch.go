@@ -32,6 +32,7 @@ type sending struct {
 	waits       int64 // ms; the time up to which the timeout of its blocking command has been reduced
 	returnsData bool  // a reply may be large
 	expected    int64 // its share of the replyWindow
+	repeated    int64 // size of the replies for which replyWindow.repeat has taken it
 	deferred    int64 // size of the replies if they exceed the allowance
 
 	blocking      blockingCall        // zero without wire.FlagBlocks

@@ -76,8 +76,11 @@ func (f *inflight) resubmit() {
 		f.reserveReplies(list)
 		f.left.Store(int32(len(list)))
 		for _, b := range list {
-			b.deferred, b.Deadline = 0, rt.host.Deadline()
-			if b.Has(wire.FlagBlocks) { // it may have been cancelled or have timed out
+			b.Deadline = rt.host.Deadline()
+			if b.Has(wire.FlagBlocks) && hasWrites(b) && !b.mayWait() { // its turn may end long before it does
+				rt.renumber(b)
+				rt.repeatDeferred(b)
+			} else if b.deferred = 0; b.Has(wire.FlagBlocks) { // it may have been cancelled or have timed out
 				rt.retry(b, host.ErrNotLogged)
 				rt.Hurry()
 			} else if b.Seq = 0; rt.number(b) {
@@ -95,6 +98,14 @@ func (f *inflight) resubmit() {
 		}
 	})
 	rt.deferredReads.add(read) // not earlier, or the client could be answered before it has requested its turn
+}
+
+// repeatDeferred sends a deferred write again, under its current number, when its replies fit into the replyWindow.
+// A write that has a number must not wait for a reply turn, because the holders of the turns may be waiting for numbers.
+func (rt *Router) repeatDeferred(b *batch) {
+	b.repeated, b.deferred, b.Allowance = b.deferred, 0, 0
+	b.SetAnswer(nil)
+	rt.resume(rt.targets[b.Partition].replies.repeat(b))
 }
 
 // transact runs a batch in partition p and the others that it needs, with a reply turn if necessary.

@@ -77,7 +77,7 @@ func (rt *Router) resume(list []*batch) {
 		}
 		if b.Has(wire.FlagBlocks) {
 			rt.resend(b)
-		} else if rt.sequence(b) {
+		} else if b.repeated > 0 || rt.sequence(b) {
 			rt.route(b)
 		}
 	}

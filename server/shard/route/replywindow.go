@@ -22,6 +22,9 @@ type replyWindow struct {
 	due      bool  // the replicas may hold a reply that no receipt covers
 	sending  bool  // a receipt is in flight
 	waiting  []*batch
+
+	repeats   []*batch // they wait like the others, but already have their numbers
+	repeating int64    // the sum of batch.repeated in flight
 }
 
 // admit counts a batch as in flight, or queues it and returns false.
@@ -35,8 +38,17 @@ func (w *replyWindow) admit(b *batch, limit int64) bool {
 	return true
 }
 
+// repeat queues an admitted batch again, now that the size of its replies is known. It returns the batches that may
+// continue. Repeats ignore the expected bytes, because those include batches that wait for them.
+func (w *replyWindow) repeat(b *batch) (next []*batch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.repeats = append(w.repeats, b)
+	return w.admitWaiting()
+}
+
 func (w *replyWindow) take(b *batch) bool {
-	if w.expected+w.arrived >= w.limit {
+	if w.expected+w.repeating+w.arrived >= w.limit {
 		return false
 	}
 	if !b.Has(wire.FlagBlocks) {
@@ -48,6 +60,10 @@ func (w *replyWindow) take(b *batch) bool {
 
 // admitWaiting returns the queued batches that fit now. It must be called with mu held.
 func (w *replyWindow) admitWaiting() (next []*batch) {
+	for len(w.repeats) > 0 && w.repeating+w.arrived < w.limit {
+		next, w.repeating = append(next, w.repeats[0]), w.repeating+w.repeats[0].repeated
+		w.repeats[0], w.repeats = nil, w.repeats[1:]
+	}
 	for len(w.waiting) > 0 && w.take(w.waiting[0]) {
 		next = append(next, w.waiting[0])
 		w.waiting[0], w.waiting = nil, w.waiting[1:]
@@ -61,6 +77,7 @@ func (w *replyWindow) settle(b *batch, held, limit int64) (next []*batch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.limit, w.expected, b.expected = limit, w.expected-b.expected, 0
+	w.repeating, b.repeated = w.repeating-b.repeated, 0
 	w.arrived, w.due = w.arrived+held, w.due || held > 0
 	if !b.Has(wire.FlagBlocks) && !isDeferred(b) {
 		w.typical = (3*w.typical + min(held, limit)) / 4

@@ -46,6 +46,8 @@ func (rt *Router) answered(b *batch, err error) {
 	case b.tx != nil && errors.Is(err, host.ErrNeedsScripts):
 		b.tx.SendScripts = true
 		rt.route(b)
+	case isDeferred(b) && b.maybeLogged && hasWrites(b): // with a new number, it could run twice
+		rt.repeatDeferred(b)
 	case isDeferred(b), b.tx != nil && (err == nil || busy || b.tx.TooLong > 0):
 		b.err = err
 		rt.finish(b)
@@ -60,7 +62,7 @@ func (rt *Router) retry(b *batch, err error) {
 	if b.maybeLogged = b.maybeLogged || unknown; b.Has(wire.FlagBlocks) && !b.maybeLogged {
 		rt.renumber(b)
 	}
-	if b.maybeLogged && hasWrites(b) { // a deferred batch gets a new number, so it could run twice
+	if b.maybeLogged && hasWrites(b) && b.mayWait() { // repeatDeferred would let it fill the replyWindow while it is idle
 		b.Allowance = 0
 	}
 	now, timeout := clock.Steady(), rt.host.Timeout().Milliseconds()

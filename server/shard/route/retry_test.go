@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/localread"
 	"github.com/cachedserver/cached/server/shard/replica"
@@ -61,10 +62,18 @@ func (s sender) send(line string) <-chan string {
 	return shardtest.Go(func() string {
 		if s.message == host.CallBatches {
 			c := s.Call(line)
+			c.Budget.Own.Recipient = eagerRecipient{}
 			s.router.Propose(c)
 			return shardtest.Text(c.Out.Drain())
 		}
 		b := s.Transaction(line)
+		b.Attempt.Recipient = eagerRecipient{}
+		b.Body = func(tx *engine.Tx) { // with a budget, so that its reply can be deferred
+			c := s.Call(line)
+			c.DB, c.Out, c.Now, c.Budget.Node = b.DB, b.Out, b.Now, s.Host.Keyspace
+			c.Budget.BeginTransaction(tx.Attempt())
+			tx.Run(c)
+		}
 		b.Encode = func() []byte { return []byte(line) }
 		if s.router.Transact(b); b.Err != nil {
 			b.Out.Error(b.Err)

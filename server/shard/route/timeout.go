@@ -20,6 +20,9 @@ func newBlockingCall(cmd *command.Command, args [][]byte) blockingCall {
 	return call
 }
 
+// mayWait reports whether a batch is a blocking call that asks to wait, unlike XREADGROUP without BLOCK.
+func (b *batch) mayWait() bool { return b.blocking.until != 0 }
+
 // extendWait updates the deadline of a blocking call after a failed attempt, and reports whether the call is still
 // within its own timeout. The request timeout starts after that, so that a call which expires during a failover
 // still gets its reply from the next leader.

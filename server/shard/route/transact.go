@@ -192,8 +192,9 @@ func (rt *Router) attempt(b *batch, others []int) {
 	}
 	t.Broken, t.Elsewhere, t.Cut = false, false, false
 	b.SetAnswer(nil)
-	if b.maybeLogged { // a deferred batch gets a new number, so it could run twice
-		t.Attempt.Allowance = 0
+	if b.repeated > 0 {
+		t.Attempt.Allowance, t.Err = 0, nil
+		t.Attempt.Begin(0) // an attempt that the reply cache answers would still count as deferred
 	}
 	switch {
 	case rt.leaders.Leads(b.Partition):
