@@ -30,6 +30,7 @@ type source struct {
 	stalls  bool       // it takes seconds, so a brief run includes only one such source
 	clients int        // if set, it replaces the number of clients
 	remote  bool       // the trigger goes to another node
+	outage  bool       // the leader is paused until it has been replaced, so the requests are retried
 	with    []source   // further clients, which share the preparation and the trigger
 }
 

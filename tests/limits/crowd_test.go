@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -30,7 +31,12 @@ const (
 	crowdHotKeys = 100
 	crowdPause   = 300 * time.Millisecond // see source.late
 	crowdTimeout = 5 * time.Minute
+
+	abortedReplies = "+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n" // to WATCH, MULTI, one command and EXEC
+	maxAborts      = 5
 )
+
+var errAborted = errors.New("EXEC was aborted")
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
 var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|unexpected-(mixed|rotate)|message-(large|remote)|combined|` +
@@ -38,6 +44,9 @@ var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|unexp
 
 // nightlyOnly selects the sources that a brief run leaves out.
 var nightlyOnly = regexp.MustCompile(`unexpected-(watch|script|exec-script|getset|batched|move|pop|blocking-pop|pending)|reply-old-value`)
+
+// withFailover selects the sources that a nightly run repeats during a failover.
+var withFailover = regexp.MustCompile(`unexpected-(mixed|rotate|pending)`)
 
 // TestCrowdsDisplaceAtMostAnEighth multiplies each source of temporary memory by many clients of one full node.
 // tests/METHODS.md describes the variables that scale it.
@@ -72,6 +81,14 @@ func TestCrowdsDisplaceAtMostAnEighth(t *testing.T) {
 					c.checkLargePop(p.add, p.pop)
 				})
 			}
+			for _, s := range sources {
+				if s.outage = true; nodes > 1 && suite.Nightly(0, 1) == 1 && withFailover.MatchString(s.name) {
+					t.Run(s.name+"-failover", func(t *testing.T) {
+						c.t = t
+						c.check(s, clients, false)
+					})
+				}
+			}
 		})
 	}
 }
@@ -87,6 +104,7 @@ func envInt(t *testing.T, name string, fallback int) int {
 // crowd is a full deployment whose nodes also accept TLS.
 type crowd struct {
 	deployment
+	cluster   *testcluster.Cluster
 	maxMemory int
 	kept      int64 // bytes that the current source has stored
 	tlsAddrs  []string
@@ -114,8 +132,8 @@ func startCrowd(t *testing.T, nodes, maxMemory int) *crowd {
 		n.Args = append(n.Args, "--tls-port", port.Of(c.tlsAddrs[n.Index]))
 		return nil
 	}
-	cluster := testcluster.Run(t, o)
-	for _, n := range cluster.Nodes() {
+	c.cluster = testcluster.Run(t, o)
+	for _, n := range c.cluster.Nodes() {
 		c.nodes = append(c.nodes, n.Process())
 	}
 	c.fullCache = &fullCache{t: t, client: harness.Dial(t, c.nodes[0])}
@@ -275,6 +293,10 @@ func (c *crowd) burst(parts []source, control *harness.Wire, conns [][]net.Conn)
 			c.t.Fatal("the clients do not block")
 		}
 	}
+	var paused *testcluster.Node
+	if s.outage {
+		paused = c.pauseLeader()
+	}
 	results := make(chan error, len(slices.Concat(conns...)))
 	for i, part := range parts {
 		var out protocol.Writer
@@ -284,6 +306,12 @@ func (c *crowd) burst(parts []source, control *harness.Wire, conns [][]net.Conn)
 		request := out.Drain()
 		for _, conn := range conns[i] {
 			go func() { results <- exchange(conn, request, part.late, part.want) }()
+		}
+	}
+	if s.outage {
+		_, err := c.cluster.Leaders()
+		if err = errors.Join(err, paused.Resume()); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 	if s.want > 0 {
@@ -304,8 +332,29 @@ func (c *crowd) burst(parts []source, control *harness.Wire, conns [][]net.Conn)
 	}
 }
 
+func (c *crowd) pauseLeader() *testcluster.Node {
+	leader, err := c.cluster.Leader(crowdKey)
+	if err == nil {
+		err = leader.Pause()
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return leader
+}
+
 // exchange sends a request, and reads until want payload bytes have arrived.
-func exchange(conn net.Conn, request []byte, late, want int) error {
+// A leader change aborts a transaction with WATCH, which is then sent again, as an application would do.
+func exchange(conn net.Conn, request []byte, late, want int) (err error) {
+	for range maxAborts {
+		if err = exchangeOnce(conn, request, late, want); !errors.Is(err, errAborted) {
+			break
+		}
+	}
+	return err
+}
+
+func exchangeOnce(conn net.Conn, request []byte, late, want int) error {
 	if late > 0 {
 		if _, err := conn.Write(request[:len(request)-late]); err != nil {
 			return err
@@ -316,11 +365,14 @@ func exchange(conn net.Conn, request []byte, late, want int) error {
 	if _, err := conn.Write(request); err != nil {
 		return err
 	}
-	buf := make([]byte, 32<<10)
+	buf, head := make([]byte, 32<<10), ""
 	for want > 0 {
 		n, err := conn.Read(buf)
 		if err != nil {
 			return fmt.Errorf("%d bytes are missing: %w", want, err)
+		}
+		if head += string(buf[:min(n, len(abortedReplies)-len(head))]); head == abortedReplies {
+			return errAborted
 		}
 		for rest, found := buf[:n], true; found; {
 			if _, rest, found = bytes.Cut(rest, []byte("-")); len(rest) > 0 && 'A' <= rest[0] && rest[0] <= 'Z' {
