@@ -88,7 +88,7 @@ func (b *Buffer) Release() {
 	ks := b.ks
 	taken := b.written == len(b.bytes) && ks.buffers.take(b.bytes) == nil
 	ks.buffers.reserve(b.resident - len(b.bytes))
-	ks.pins.release(ks, b.run)
+	ks.pins.release(ks, b.run, 0)
 	if !taken {
 		page := ks.arena.PageSize()
 		held := int64(ks.arena.Pages(b.resident) * page)

@@ -124,7 +124,7 @@ func (db *DB) restore(r *Record) {
 // restorePatched recreates a long string in the run that it had, unless another partition has that run now.
 func (db *DB) restorePatched(key []byte, sh *shape, p *patch) {
 	ks, run := db.v.ks, p.pin.run
-	capacity, held, ok := ks.pins.reclaim(run)
+	capacity, held, charge, ok := ks.pins.reclaim(run)
 	if !ok {
 		sh.valLen = p.length
 		val := db.fill(key, sh)
@@ -132,7 +132,7 @@ func (db *DB) restorePatched(key []byte, sh *shape, p *patch) {
 		p.apply(val)
 		return
 	}
-	ks.Charge(reserve.Pinned, -held)
+	ks.Charge(reserve.Pinned, -charge)
 	p.detach()
 	s, handle := db.put(key, sh)
 	ix := s.dbs[db.n]
@@ -152,16 +152,17 @@ func (db *DB) restorePatched(key []byte, sh *shape, p *patch) {
 }
 
 // reclaim undoes orphan for a run that the caller has pinned. It returns false if an entry owns the run.
-func (p *pins) reclaim(r heap.Run) (capacity int, held int64, ok bool) {
+func (p *pins) reclaim(r heap.Run) (capacity int, held, charge int64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	pin := p.runs[r]
 	if !pin.orphaned {
-		return 0, 0, false
+		return 0, 0, 0, false
 	}
+	charge = pin.charge()
 	pin.orphaned = false
 	p.held -= pin.held
-	return pin.capacity, pin.held, true
+	return pin.capacity, pin.held, charge, true
 }
 
 // rollBack restores the chunks of a collection that no entry owns, and gives them to a new entry.

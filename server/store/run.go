@@ -55,9 +55,11 @@ func (s *stripe) dropRun(d desc, n int) {
 
 func (ks *Keyspace) dropRun(d desc, held int64) {
 	r := heap.Run(d.run())
-	if d.shared() && ks.pins.orphan(r, d.capacity(), held) {
-		ks.Charge(reserve.Pinned, held)
-		return
+	if d.shared() {
+		if charge, ok := ks.pins.orphan(r, d.capacity(), held); ok {
+			ks.Charge(reserve.Pinned, charge)
+			return
+		}
 	}
 	ks.freeRun(r, d.capacity()*ks.arena.PageSize(), held)
 }
@@ -68,6 +70,20 @@ type Pin struct {
 	ks    *Keyspace
 	run   heap.Run // 0: bytes are a copy
 	bytes []byte
+	paid  int64 // see prepay
+}
+
+// prepay records that the pin's owner charges n bytes of the value itself, so that reserve.Pinned omits them.
+// Call it at most once, while an entry still owns the run.
+func (p *Pin) prepay(n int64) {
+	if p.run == 0 {
+		return
+	}
+	all := &p.ks.pins
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	p.paid = n
+	all.runs[p.run].paid += n
 }
 
 // Bytes returns the value as it was when pinned.
@@ -77,7 +93,7 @@ func (p *Pin) Bytes() []byte { return p.bytes }
 func (p *Pin) Release() {
 	p.bytes = nil
 	if p.run != 0 {
-		p.ks.pins.release(p.ks, p.run)
+		p.ks.pins.release(p.ks, p.run, p.paid)
 		p.run = 0
 	}
 }
@@ -95,6 +111,15 @@ type pinned struct {
 	capacity int  // pages
 	held     int64
 	patch    *patch // of the savepoint that holds one of the pins, if any
+	paid     int64  // the sum of Pin.paid
+}
+
+// charge returns the bytes of the run that count as reserve.Pinned.
+func (p *pinned) charge() int64 {
+	if !p.orphaned || p.count == 0 {
+		return 0
+	}
+	return max(p.held-p.paid, 0)
 }
 
 // take adds a pin to a run.
@@ -137,16 +162,16 @@ func (p *pins) onlyPatch(r heap.Run) *patch {
 }
 
 // orphan tells that the entry of a run is gone; false if nobody pins it.
-func (p *pins) orphan(r heap.Run, capacity int, held int64) bool {
+func (p *pins) orphan(r heap.Run, capacity int, held int64) (charge int64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	pin := p.runs[r]
 	if pin == nil {
-		return false
+		return 0, false
 	}
 	pin.orphaned, pin.capacity, pin.held = true, capacity, held
 	p.held += held
-	return true
+	return pin.charge(), true
 }
 
 // pinned tells whether anybody pins a run.
@@ -156,10 +181,13 @@ func (p *pins) pinned(r heap.Run) bool {
 	return p.runs[r] != nil
 }
 
-func (p *pins) release(ks *Keyspace, r heap.Run) {
+func (p *pins) release(ks *Keyspace, r heap.Run, paid int64) {
 	p.mu.Lock()
 	pin := p.runs[r]
+	before := pin.charge()
 	pin.count--
+	pin.paid -= paid
+	change := pin.charge() - before
 	last := pin.count == 0
 	if last {
 		delete(p.runs, r)
@@ -168,8 +196,10 @@ func (p *pins) release(ks *Keyspace, r heap.Run) {
 		p.held -= pin.held
 	}
 	p.mu.Unlock()
+	if change != 0 {
+		ks.Charge(reserve.Pinned, change)
+	}
 	if last && pin.orphaned {
-		ks.Charge(reserve.Pinned, -pin.held)
 		ks.freeRun(r, pin.capacity*ks.arena.PageSize(), pin.held)
 	}
 }

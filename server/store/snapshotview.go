@@ -111,6 +111,9 @@ func (p *snapshotView) preserve(handle uint32) {
 // save keeps a record for the reader.
 func (p *snapshotView) save(r Record) {
 	r.kept = r.bytes()
+	if r.pin != nil {
+		r.pin.prepay(int64(len(r.payload)))
+	}
 	p.sn.charge(r.kept, r.heapBytes())
 	p.saved = append(p.saved, r)
 }
