@@ -36,6 +36,9 @@ type Reader struct {
 	Timeout time.Duration // the longest delay
 	Abort   func()        // called after the timeout; may be nil
 
+	// Progress, if set, restarts the timeout whenever its result changes.
+	Progress func() int64
+
 	Internal bool // the node reads for its own replication or persistence
 
 	// LastLimit, if set, replaces Limit after the first timeout. The reader is then aborted after a fifth of Timeout.
@@ -43,6 +46,7 @@ type Reader struct {
 	LastLimit func() int64
 
 	extended              bool      // LastLimit applies, and the reader has not been aborted; guarded by Pacer.mu
+	progress              int64     // the last result of Progress; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
 }
 
@@ -53,6 +57,15 @@ func (r *Reader) behind() bool {
 	}
 	r.lastDelay = time.Time{}
 	return false
+}
+
+// advanced reports whether the reader has made progress since the last call.
+func (r *Reader) advanced() bool {
+	before := r.progress
+	if r.Progress != nil {
+		r.progress = r.Progress()
+	}
+	return r.progress != before
 }
 
 // Add paces eviction by r until remove is called or r times out.
@@ -91,7 +104,7 @@ func (p *Pacer) Delay(now time.Time) bool {
 		if !r.behind() {
 			return false
 		}
-		if now.Sub(r.lastDelay) > r.Timeout { // no eviction was waiting
+		if idle := now.Sub(r.lastDelay) > r.Timeout; r.advanced() || idle { // idle: no eviction was waiting
 			r.firstDelay = now
 		}
 		r.lastDelay = now

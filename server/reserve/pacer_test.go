@@ -58,3 +58,18 @@ func TestEvictionStaysPausedWhileAnAbortedReaderFreesItsCopies(t *testing.T) {
 		t.Errorf("aborted after %v, resumed after %v", aborts, elapsed)
 	}
 }
+
+func TestReaderIsAbortedOnlyAfterItsProgressStops(t *testing.T) {
+	var p Pacer
+	var elapsed time.Duration
+	p.Add(Reader{
+		Copies: func() int64 { return 2 }, Limit: func() int64 { return 1 }, Timeout: 2 * time.Second,
+		Progress: func() int64 { return int64(min(elapsed, time.Minute).Seconds()) },
+	})
+	for start := time.Now(); elapsed < time.Hour && p.Delay(start.Add(elapsed)); {
+		elapsed += recheckInterval
+	}
+	if elapsed.Round(time.Second) != time.Minute+2*time.Second {
+		t.Errorf("eviction resumed after %v", elapsed)
+	}
+}

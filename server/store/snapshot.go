@@ -220,14 +220,15 @@ func (ks *Keyspace) resyncCopies() (bytes int64) {
 // Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
-// PaceEviction pauses eviction while the snapshot has many copies, until it is closed. If one pause lasts for the
-// timeout, the pacing ends, and the snapshot fails with ErrOutrun if abort is set.
-func (sn *Snapshot) PaceEviction(timeout time.Duration, abort bool) {
+// PaceEviction pauses eviction while the snapshot has many copies, until it is closed. The snapshot fails with
+// ErrOutrun if it delays eviction for the timeout without a change of progress.
+func (sn *Snapshot) PaceEviction(timeout time.Duration, progress func() int64) {
 	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{
 		Copies:   sn.Copies,
 		Limit:    func() int64 { return max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt) },
+		Progress: progress,
 		Timeout:  timeout,
-		Abort:    func() { sn.outrun.CompareAndSwap(false, abort) },
+		Abort:    func() { sn.outrun.Store(true) },
 		Internal: true,
 	})
 }
@@ -299,6 +300,7 @@ func (sn *Snapshot) releaseLast() {
 	if r := sn.last; r != nil {
 		sn.last = nil
 		sn.release(r)
+		r.Key, r.payload = nil, nil // the rest of its batch must not keep the copy alive
 	}
 }
 

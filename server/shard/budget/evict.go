@@ -88,6 +88,9 @@ func (pl *Planner) Evicted() {
 // this node. In place of an unresponsive leader, the others restore only half of the reserve.
 // That leader therefore still finds a shortfall when it recovers, and resumes evicting.
 func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*node) {
+	if l.owner != nil && pl.pausedBy(l.owner) {
+		return Eviction{}, false, nil
+	}
 	missing := pl.shortfall(l)
 	for threshold := int64(0); missing > threshold; threshold = l.reserve / 2 {
 		x, leader := pl.coldest(l, colder)

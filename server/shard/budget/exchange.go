@@ -74,7 +74,7 @@ func (pl *Planner) Reports(periodic bool) (list []Message) {
 	}
 	for _, member := range pl.local.Topology.Nodes {
 		if r := pl.sent; member.ID != pl.self.id {
-			r.ack = acks[member.ID]
+			r.ack, r.paused = acks[member.ID], r.paused && pl.local.ReportsPauses
 			list = append(list, Message{member.ID, r.encode()})
 		}
 	}
@@ -84,7 +84,7 @@ func (pl *Planner) Reports(periodic bool) (list []Message) {
 // reportDue reports whether the other nodes' view of this node is too old. During a shortfall
 // any difference matters, because two leaders could each believe that it is the other's turn.
 func (pl *Planner) reportDue() bool {
-	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory || pl.self.reserving != pl.sent.reserving {
+	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory || pl.self.reserving != pl.sent.reserving || pl.self.paused != pl.sent.paused {
 		return true
 	}
 	lost := pl.sent.savings.total() - pl.self.savings.total() // overwriting compressed values changes no size

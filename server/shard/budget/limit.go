@@ -19,6 +19,7 @@ const (
 // limit is a maxmemory or a quota, together with the partitions that count against it.
 type limit struct {
 	node    cluster.NodeID // whose maxmemory it is; "" for a quota or a legacy report
+	owner   *node          // the same, also for a legacy report
 	prefix  string         // "": all keys count
 	covers  []bool         // by partition
 	size    int64
@@ -89,10 +90,12 @@ func (pl *Planner) buildLimits() {
 	for _, n := range pl.nodes {
 		switch {
 		case n.legacy != nil:
-			pl.addLimit(pl.legacyLimit(n))
+			l := pl.legacyLimit(n)
+			l.owner = n
+			pl.addLimit(l)
 		case n.maxMemory > 0:
 			covers := pl.storedOn(n.id)
-			pl.addLimit(limit{node: n.id, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: reserve.EvictAhead.Of(n.maxMemory),
+			pl.addLimit(limit{node: n.id, owner: n, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: reserve.EvictAhead.Of(n.maxMemory),
 				largest: reserve.Eviction.Of(n.maxMemory)})
 			pl.updateOverdraft(n, &pl.limits[len(pl.limits)-1])
 		}

@@ -27,6 +27,8 @@ type Local struct {
 	Led       []Partition // the partitions that this node leads
 	Followed  []Partition // its other replicas; used while no leader reports them
 	Legacy    bool        // some members cannot read reports yet; see legacy.go
+
+	ReportsPauses bool // all members know Planner.Pause
 }
 
 // Planner is one node's view of the cluster's memory. It is not safe for concurrent use.

@@ -83,8 +83,9 @@ type report struct {
 	since      int64 // ms; when the announced write began to wait
 	announced  Write // zero: no write is waiting
 	partitions []Partition
-	savings    Savings // omitted if it and reserving are zero
-	reserving  int64   // see Local.Reserving; omitted if zero
+	savings    Savings // this and the following fields are omitted if all from there on are zero
+	reserving  int64   // see Local.Reserving
+	paused     bool    // see Planner.Pause
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -104,6 +105,9 @@ func (r *report) encode() []byte {
 			b = appendVarints(pack.AppendBytes(b, u.Prefix), u.Stored, u.Pending, u.Evictable)
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
+	}
+	if r.paused {
+		return appendVarints(r.savings.appendTo(b), r.reserving, 1)
 	}
 	if r.reserving > 0 {
 		return appendVarints(r.savings.appendTo(b), r.reserving)
@@ -139,6 +143,7 @@ func decodeReport(body []byte, partitions int) (report, error) {
 	if r.savings = readSavings(&d); d.More() {
 		r.reserving = max(d.Varint(), 0)
 	}
+	r.paused = d.More() && d.Varint() != 0
 	if d.Bad {
 		return report{}, errMalformed
 	}

@@ -60,6 +60,12 @@ type memoryHost struct {
 
 func (h memoryHost) Partition(p int) memory.Partition { return h.replicas[p].Memory() }
 func (h memoryHost) Flush()                           { h.rounds.Soon() }
-func (h memoryHost) EvictionPaused(now int64) bool {
-	return h.host.Keyspace.Pacer().Delay(time.UnixMilli(now))
+
+func (h memoryHost) EvictionPaused(now int64, needed bool) bool {
+	pacer := h.host.Keyspace.Pacer()
+	if needed {
+		return pacer.Delay(time.UnixMilli(now))
+	}
+	_, paused := pacer.State()
+	return paused
 }

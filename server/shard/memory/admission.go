@@ -172,7 +172,7 @@ func (c *Controller) awaitsDeletion(w *waiter) bool {
 	return now-w.since < c.o.MaxWait.Milliseconds() && (flushed || evicted || c.o.Host.ExpiryFreesMemory(now))
 }
 
-// slowEvictionFactor multiplies MaxWait for a small write that only waits for evictions.
+// slowEvictionFactor multiplies MaxWait for a write that only waits for evictions, if it is small or they were paused.
 const slowEvictionFactor = 8
 
 // overdue reports whether a write has waited too long. Evictions are slow on an overloaded node, where OOM would
@@ -182,7 +182,7 @@ func (c *Controller) overdue(w *waiter) bool {
 	if now-w.since <= limit {
 		return false
 	}
-	awaitsEvictions := w.need.Bytes <= reserve.InFlight.Min() && c.ks.Evicts() && c.planner.Repayable(w.need) && !c.o.Host.EvictionPaused(now)
+	awaitsEvictions := (w.need.Bytes <= reserve.InFlight.Min() || c.pausedAt >= w.since) && c.ks.Evicts() && c.planner.Repayable(w.need)
 	return !awaitsEvictions || now-w.since > slowEvictionFactor*limit
 }
 

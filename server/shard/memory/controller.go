@@ -35,8 +35,9 @@ var _ startingCluster = (*cluster.Node)(nil)
 type Host interface {
 	// Partition returns partition p.
 	Partition(p int) Partition
-	// EvictionPaused reports whether all evictions must wait. The controller is locked.
-	EvictionPaused(now int64) bool
+	// EvictionPaused reports whether evictions for this node must wait. The pause times out only while they are needed.
+	// The controller is locked.
+	EvictionPaused(now int64, needed bool) bool
 	// ExpiryFreesMemory reports whether a backlog of expired data is being deleted. The controller is locked.
 	ExpiryFreesMemory(now int64) bool
 	// Flush proposes the writes that were resumed.
@@ -72,6 +73,7 @@ type Controller struct {
 	waiting   []*waiter       // guarded by mu; oldest first
 	announced *waiter         // guarded by mu; the write that the other leaders make room for, or nil
 	loadingAt int64           // guarded by mu; ms; when the node was last seen starting
+	pausedAt  int64           // guarded by mu; ms; when some node was last seen pausing its evictions
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update
@@ -175,7 +177,7 @@ func (c *Controller) balance() (unfinished bool) {
 		x, evict = c.planner.NextQuotaEviction() // the expired data may have other prefixes
 	}
 	var begun *Eviction
-	if evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()) {
+	if evict && c.accounts[x.Partition].takesEviction() {
 		c.planner.Evicted()
 		begun = c.accounts[x.Partition].BeginEviction(x.Bytes, x.Prefix) // before maxmemory can change
 	}

@@ -46,7 +46,7 @@ func (n *node) Recovering() bool                   { return n.recovers.Load() }
 func (n *node) Applied(int) uint64                 { return 0 }
 func (n *node) Cast(cluster.NodeID, uint8, []byte) {}
 func (n *node) Partition(int) Partition            { return n }
-func (n *node) EvictionPaused(int64) bool          { return n.paused.Load() }
+func (n *node) EvictionPaused(int64, bool) bool    { return n.paused.Load() }
 func (n *node) ExpiryFreesMemory(int64) bool       { return n.expires.Load() }
 func (n *node) Flush()                             {}
 func (n *node) Leads() bool                        { return !n.follows.Load() }
@@ -216,18 +216,20 @@ func TestWaitingWriteIsAdmittedOnceVictimsAreChosen(t *testing.T) {
 }
 
 func TestWriteIsRefusedAfterMaxWait(t *testing.T) {
-	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
-		n.paused.Store(true)
-		n.fill()
-		start := time.Now()
-		v := <-n.hold(t, largeWrite).resumed
-		if waited := time.Since(start); !v.Refused || waited < maxWait || waited > maxWait+2*pollInterval {
-			t.Errorf("verdict = %+v after %s", v, waited)
-		}
-		if len(n.evictions) != 0 {
-			t.Error("an eviction began during the pause")
-		}
-	})
+	for paused, want := range map[bool]time.Duration{false: maxWait, true: slowEvictionFactor * maxWait} {
+		withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+			n.paused.Store(paused)
+			n.fill()
+			start := time.Now()
+			v := <-n.hold(t, largeWrite).resumed
+			if waited := time.Since(start); !v.Refused || waited < want || waited > want+2*pollInterval {
+				t.Errorf("paused %v: verdict = %+v after %s", paused, v, waited)
+			}
+			if paused && len(n.evictions) != 0 {
+				t.Error("an eviction began during the pause")
+			}
+		})
+	}
 }
 
 func TestSmallWriteOutwaitsSlowEvictions(t *testing.T) {

@@ -19,6 +19,10 @@ func (c *Controller) updatePlanner() (legacy bool) {
 		local = c.measure(true)
 		c.planner.Update(local)
 	}
+	c.planner.Pause(c.o.Host.EvictionPaused(local.Now, c.planner.NeedsEviction()))
+	if c.planner.Paused() {
+		c.pausedAt = local.Now
+	}
 	if limits > 0 || c.planner.Limits() > 0 {
 		c.updates.Add(1)
 	}
@@ -53,7 +57,7 @@ func (c *Controller) measureBacklog(local budget.Local) (bytes int64) {
 // coldness is measured only if ranked is set.
 func (c *Controller) measure(ranked bool) budget.Local {
 	local := budget.Local{Now: nowMs(), Topology: c.cluster.Topology(), Groups: c.ks.Groups(),
-		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6}
+		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6, ReportsPauses: c.cluster.Feature() >= meta.FeatureRelease9}
 	local.Capacity = c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
 	if c.cluster.Feature() >= meta.FeatureRelease7 {
 		local.Reserving = c.ks.Reservations().Pending()

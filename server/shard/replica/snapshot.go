@@ -39,10 +39,11 @@ const (
 )
 
 const (
-	// maxEvictionPause is how long a snapshot may delay the writes of a full node before it must start again.
-	maxEvictionPause = time.Second
-	// maxOutrunSnapshots limits these restarts, because a replica that never catches up costs more than evicted keys.
-	maxOutrunSnapshots = 3
+	// A snapshot that delays the writes of a full node must start again unless it writes minProgress bytes per stallTimeout.
+	stallTimeout = time.Second
+	minProgress  = 512 << 10
+	// maxStallDoublings is how often consecutive restarts double the timeout, so that a slow replica can catch up.
+	maxStallDoublings = 2
 )
 
 // snapshot implements cluster.Snapshot.
@@ -51,6 +52,23 @@ type snapshot struct {
 	head    []byte
 	ages    store.KeyAges
 	outruns *atomic.Int32 // see Replica.outrunSnapshots
+	written atomic.Int64  // bytes
+}
+
+// progressWriter counts the bytes that w has accepted, also within a large value.
+type progressWriter struct {
+	w     io.Writer
+	total *atomic.Int64
+}
+
+func (w progressWriter) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		var n int
+		n, err = w.w.Write(p[written:min(len(p), written+minProgress)])
+		written += n
+		w.total.Add(int64(n))
+	}
+	return written, err
 }
 
 // Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
@@ -71,7 +89,6 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	sn.PaceEviction(maxEvictionPause, r.outrunSnapshots.Load() < maxOutrunSnapshots)
 	head := append([]byte(snapshotMagic), snapshotVersion, 0, 0, 0, 0)
 	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
 	head = r.exec.replies.append(head)
@@ -94,7 +111,9 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 		head[versionAt] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	return &snapshot{sn, head, r.host.Keyspace.KeyAges(r.p), &r.outrunSnapshots}, nil
+	s := &snapshot{Snapshot: sn, head: head, ages: r.host.Keyspace.KeyAges(r.p), outruns: &r.outrunSnapshots}
+	sn.PaceEviction(stallTimeout<<min(s.outruns.Load(), maxStallDoublings), func() int64 { return s.written.Load() / minProgress })
+	return s, nil
 }
 
 // snapshotCommitted rolls back any speculation and calls take. It must be called with applyMu held.
@@ -121,6 +140,7 @@ func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
 
 // WriteTo writes the snapshot, once.
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
+	w = progressWriter{w, &s.written}
 	n, err := w.Write(s.head)
 	if err != nil {
 		return int64(n), err
