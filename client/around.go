@@ -18,7 +18,7 @@ const mostAsked = 5
 func (c *Client) answer(ctx context.Context, l *link, q *request, r rueidis.RedisResult) (rueidis.RedisMessage, error) {
 	m, err := r.ToMessage()
 	var dial *dialError
-	if err == nil || !l.cluster || !errors.As(err, &dial) {
+	if err == nil || !l.cluster || !errors.As(err, &dial) || dial.stalled {
 		return m, err
 	}
 	nodes, asked, next := l.Nodes(), map[string]int{}, ""
@@ -38,7 +38,7 @@ func (c *Client) answer(ctx context.Context, l *link, q *request, r rueidis.Redi
 				continue
 			}
 		}
-		if !errors.As(other, &dial) {
+		if !errors.As(other, &dial) || dial.stalled {
 			return m, other
 		}
 		delete(nodes, next)

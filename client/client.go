@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -30,7 +31,7 @@ type Client struct {
 	health health
 	recent recent
 
-	handshakes handshakes
+	handshakes handshakes   // of the connections that belong to no connGroup
 	pending    atomic.Int32 // calls that wait for an answer
 
 	closed  atomic.Bool
@@ -212,7 +213,8 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 // opening bounds the connections of a transport that is being made by the
 // context of who makes it, though the transport does not know it.
 type opening struct {
-	ctx context.Context
+	ctx        context.Context
+	handshakes *handshakes // tracks the transport's connections; nil for the client's own tracker
 
 	mu    sync.Mutex
 	stops []func() bool
@@ -341,6 +343,9 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 			ctx, cancel := context.WithTimeout(c.life, c.opts.dialTimeout)
 			defer cancel()
 			user, pass, err := f(ctx)
+			if err != nil {
+				err = &dialError{err: err, handshake: true, stalled: timedOut(err)}
+			}
 			return rueidis.AuthCredentials{Username: user, Password: pass}, err
 		}
 	}
@@ -380,7 +385,7 @@ func (c *Client) dialer(first *opening, rotate bool) func(context.Context, strin
 }
 
 func (c *Client) dialOne(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
-	return c.handshakes.track(func() (net.Conn, error) { return c.dialConn(ctx, first, addr, d, t) })
+	return cmp.Or(first.handshakes, &c.handshakes).track(func() (net.Conn, error) { return c.dialConn(ctx, first, addr, d, t) })
 }
 
 func (c *Client) dialConn(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {

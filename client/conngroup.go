@@ -15,6 +15,7 @@ type connGroup struct {
 	c          *Client
 	addr       string   // empty for the addresses in the URL
 	transports sync.Map // ReadFrom to rueidis.Client
+	handshakes handshakes
 	life       context.Context
 	abort      context.CancelFunc // closes all connections and refuses new ones
 }
@@ -22,6 +23,7 @@ type connGroup struct {
 func newConnGroup(c *Client, addr string) *connGroup {
 	g := &connGroup{c: c, addr: addr}
 	g.life, g.abort = context.WithCancel(context.Background())
+	g.handshakes.due.Store(true) // the first call opens a connection
 	return g
 }
 
@@ -35,7 +37,7 @@ func (g *connGroup) transport(from ReadFrom) rueidis.Client {
 }
 
 func (g *connGroup) newTransport(from ReadFrom) rueidis.Client {
-	o := g.c.transportOptions(&opening{done: true}, g.addr == "", false)
+	o := g.c.transportOptions(&opening{done: true, handshakes: &g.handshakes}, g.addr == "", false)
 	o.ForceSingleClient, o.ClientSetInfo = true, []string{anyKeyLibrary, version}
 	if g.addr != "" {
 		o.InitAddress = []string{g.addr}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -81,10 +82,11 @@ func IsDown(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrClosed)
 }
 
-// dialError marks a connection that never came to be: nothing was sent on it.
+// dialError marks a connection that failed before any command was sent on it.
 type dialError struct {
 	err       error
-	handshake bool // the server was reached, but TLS failed
+	handshake bool // the server was reached, but TLS or the protocol handshake failed
+	stalled   bool // the wait for the handshake timed out or was canceled
 }
 
 func (e *dialError) Error() string { return e.err.Error() }
@@ -130,7 +132,9 @@ func (c *Client) judge(ctx context.Context, q *request, err error) verdict {
 	switch {
 	case c.closed.Load():
 		return verdict{err: &Error{q.name, ErrClosed, err}}
-	case errors.As(err, &dial), errors.Is(err, rueidis.ErrNoSlot):
+	case errors.As(err, &dial) && dial.stalled:
+		return c.judgeStall(ctx, q, err)
+	case dial != nil, errors.Is(err, rueidis.ErrNoSlot):
 		if ctx.Err() != nil {
 			return verdict{err: ctx.Err()}
 		}
@@ -146,6 +150,20 @@ func (c *Client) judge(ctx context.Context, q *request, err error) verdict {
 		return verdict{err: &Error{q.name, ErrTimeout, err}}
 	}
 	return verdict{&Error{q.name, q.lost(), err}, true}
+}
+
+// judgeStall judges a request that waited in vain for a handshake. It is retried only if the router has
+// a healthy node, because each attempt on a hung server would take another timeout.
+func (c *Client) judgeStall(ctx context.Context, q *request, err error) verdict {
+	r := c.link.Load().router.Load()
+	again := ctx.Err() == nil && r != nil && r.anyHealthy()
+	switch {
+	case !q.repeatable():
+		return verdict{&Error{q.name, ErrUnavailable, cmp.Or(ctx.Err(), err)}, again}
+	case ctx.Err() != nil:
+		return verdict{err: ctx.Err()}
+	}
+	return verdict{&Error{q.name, ErrTimeout, err}, again}
 }
 
 // judgeReply tells refusals, after which the command was surely not run, from

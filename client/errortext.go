@@ -14,13 +14,17 @@ const errorPrefix = "client: "
 // text returns the message without errorPrefix.
 func (e *Error) text() string {
 	var outcome string
+	reason := e.Cause
+	if dial, ok := reason.(*dialError); ok {
+		reason = dial.err
+	}
 	switch e.Outcome {
 	case ErrUnavailable:
 		outcome = "failed because the server is unavailable"
 	case ErrNoQuorum:
 		outcome = "failed because the partition has no quorum"
 	case ErrTimeout:
-		if e.Cause == context.DeadlineExceeded {
+		if reason == context.DeadlineExceeded {
 			return e.Op + " timed out"
 		}
 		outcome = "timed out"
@@ -35,8 +39,8 @@ func (e *Error) text() string {
 	default:
 		outcome = fmt.Sprintf("failed (%v)", e.Outcome)
 	}
-	cause := causeText(e.Cause)
-	if e.Cause == io.EOF {
+	cause := causeText(reason)
+	if reason == io.EOF {
 		cause = "the server closed the connection"
 	}
 	return e.Op + " " + outcome + ": " + cause

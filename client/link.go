@@ -33,7 +33,7 @@ func (l *link) route(q *request) (rueidis.Client, *member) {
 // Do sends a command without keys.
 func (l *link) Do(ctx context.Context, cmd rueidis.Completed) rueidis.RedisResult {
 	rc, _ := l.route(&request{route: -1})
-	return interruptible{rc}.Do(ctx, cmd)
+	return interruptible{Client: rc}.Do(ctx, cmd)
 }
 
 // Dedicate reserves a connection for commands without keys.

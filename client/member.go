@@ -29,6 +29,7 @@ type member struct {
 const (
 	responsive  int32 = iota
 	suspect           // a connection broke, or the node is isolated, loading or shutting down
+	unchecked         // the first check has had no reply yet
 	silent            // a check has had no reply for silentAfter
 	unreachable       // a check failed, or has taken a third of the command timeout
 )
@@ -39,6 +40,7 @@ func newMember(r *router, addr string) *member {
 	m := &member{r: r, addr: addr, control: newConnGroup(r.c, addr)}
 	m.life, m.stop = context.WithCancel(r.c.life)
 	m.data.Store(newConnGroup(r.c, addr))
+	m.state.Store(unchecked)
 	return m
 }
 
@@ -50,7 +52,12 @@ func (m *member) transport(from ReadFrom) rueidis.Client { return m.data.Load().
 func (m *member) watch() {
 	for ok := true; ok; ok = m.usage.wait(m.life) {
 		if state := m.check(); m.life.Err() == nil {
-			m.state.Store(state)
+			if m.state.Swap(state) == unchecked {
+				select {
+				case m.r.checked <- struct{}{}:
+				default:
+				}
+			}
 		}
 	}
 }
@@ -94,7 +101,10 @@ func (m *member) check() int32 {
 // failOver takes the error of a request. If a connection failed, the node is avoided until its next
 // check, and failOver reports whether another node can take the request. m may be nil.
 func (m *member) failOver(ctx context.Context, err error) bool {
-	if m == nil || ctx.Err() != nil || rueidis.IsRedisNil(err) || errors.Is(err, context.DeadlineExceeded) {
+	if m == nil || ctx.Err() != nil || rueidis.IsRedisNil(err) {
+		return false
+	}
+	if _, unsent := errors.AsType[*dialError](err); !unsent && errors.Is(err, context.DeadlineExceeded) {
 		return false
 	}
 	if _, replied := rueidis.IsRedisErr(err); replied {

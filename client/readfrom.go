@@ -74,7 +74,8 @@ func (c *Client) readFrom(ctx context.Context, q *request, attempt int) ReadFrom
 func (c *Client) route(l *link, q *request, from ReadFrom) (rueidis.Client, *member) {
 	if r := l.router.Load(); r != nil {
 		m := r.pick(q, from)
-		return c.handshakes.guard(m.transport(from)), m
+		g := m.data.Load()
+		return g.handshakes.guard(g.transport(from)), m
 	}
 	return c.handshakes.guard(c.reader(l, from)), nil
 }

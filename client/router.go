@@ -22,6 +22,8 @@ type router struct {
 	home  atomic.Pointer[member] // receives requests without keys, so that they see one server
 	usage usage
 
+	checked chan struct{} // signals that the first check of a member has ended
+
 	mu      sync.Mutex
 	members map[string]*member // by address; nil after close
 }
@@ -73,10 +75,11 @@ func (c *Client) startRouter(ctx context.Context, l *link, idle bool) error {
 	if !first.slots.routable() {
 		return first.err
 	}
-	r := &router{c: c, members: map[string]*member{}}
+	r := &router{c: c, members: map[string]*member{}, checked: make(chan struct{}, 1)}
 	r.seed = newMember(r, "")
 	r.adopt(first.slots)
 	r.home.Store(r.members[first.addr])
+	r.awaitChecks(ctx)
 	l.router.Store(r)
 	c.work(r.followSlotMap)
 	if idle {
@@ -86,6 +89,29 @@ func (c *Client) startRouter(ctx context.Context, l *link, idle bool) error {
 		})
 	}
 	return nil
+}
+
+// checkGrace is how long a new router waits for the other nodes once one is healthy.
+const checkGrace = 50 * time.Millisecond
+
+// awaitChecks waits for the first checks, because the slot map may list a hung node as online.
+func (r *router) awaitChecks(ctx context.Context) {
+	limit := time.NewTimer(silentAfter)
+	defer limit.Stop()
+	shorten := sync.OnceFunc(func() { limit.Reset(checkGrace) })
+	pending := func(m *member) bool { return m.state.Load() == unchecked && m.online.Load() }
+	for slices.ContainsFunc(r.table.Load().members, pending) {
+		if r.anyHealthy() {
+			shorten()
+		}
+		select {
+		case <-r.checked:
+		case <-limit.C:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // adopt replaces the table, and starts to watch new nodes.
@@ -138,7 +164,7 @@ func (r *router) followSlotMap() {
 			}
 		}
 		ctx, cancel := context.WithTimeout(r.c.life, limit)
-		slots, err := readSlotMap(ctx, interruptible{m.control.transport(Leader)})
+		slots, err := readSlotMap(ctx, interruptible{Client: m.control.transport(Leader)})
 		cancel()
 		if err == nil && slots.routable() {
 			r.adopt(slots)

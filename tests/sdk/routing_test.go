@@ -1,6 +1,8 @@
 package sdk
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -94,7 +96,16 @@ func callsLeaveHungLeader(t *testing.T, cl *testcluster.Cluster) {
 	must(t, err)
 	c := dial(t, "redis://"+leader.Addr(), client.WithTimeouts(0, 9*time.Second))
 	must(t, c.Set(t.Context(), "k", []byte("v"), 0))
+	probe := dial(t, "redis://"+leader.Addr(), client.WithRouting(client.Single))
 	must(t, leader.Pause())
+	eventually(t, "the leader to hang", func() error { // its threads can still reply just after the signal
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if _, err := probe.Do(ctx, "PING"); err == nil {
+			return errors.New("it still replies")
+		}
+		return nil
+	})
 	if got, err := c.Get(t.Context(), "k"); string(got) != "v" {
 		t.Errorf("got %q, %v", got, err)
 	}
