@@ -42,12 +42,13 @@ func runGuest(t *testing.T) {
 	sh(t, `testdata/payload.sh "$@"`, os.Getenv("BINARY"), self, flag.Lookup("test.run").Value.String(), work)
 
 	// With -icount, a busy guest's clock counts instructions, so that a slow host causes no timeouts.
+	// The disks use different drivers, because Linux numbers NVMe namespaces in the order in which it finds them.
 	qemu := exec.Command("qemu-system-x86_64", strings.Fields(`
 		-nodefaults -no-reboot -display none -nic none -m 4G
 		-accel tcg -cpu Nehalem,+rdrand -icount shift=1 -rtc clock=vm
 		-serial file:console -serial stdio -snapshot
-		-drive id=root,if=none,format=raw,file=disk/root.img -drive id=payload,if=none,format=raw,file=payload.tar
-		-device nvme,serial=disks -device nvme-ns,drive=root,nsid=1 -device nvme-ns,drive=payload,nsid=2
+		-drive id=root,if=none,format=raw,file=disk/root.img -drive if=virtio,format=raw,file=payload.tar
+		-device nvme,serial=root,drive=root
 		-kernel disk/vmlinuz -append`)...)
 	qemu.Args = append(qemu.Args, "root=/dev/nvme0n1 rw rootwait panic=-1 console=ttyS0 quiet apparmor=0 mitigations=off systemd.unit=payload.service")
 	qemu.Dir = work

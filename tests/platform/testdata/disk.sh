@@ -37,7 +37,7 @@ FailureAction=poweroff-immediate
 
 [Service]
 WorkingDirectory=/payload
-ExecStart=/bin/sh -c 'exec >/dev/ttyS1 2>&1; tar -xf /dev/nvme0n2 && sh run; sleep 1'
+ExecStart=/bin/sh -c 'exec >/dev/ttyS1 2>&1; modprobe -a virtio_pci virtio_blk && tar -xf /dev/vda && sh run; sleep 1'
 END
 
 mv "$root"/boot/vmlinuz-* "$work/out/vmlinuz"
