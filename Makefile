@@ -41,12 +41,14 @@ test-platform: $(if $(BINARY),,build) ## Test the package, Compose, a memory lim
 race: ## Run the tests with the race detector
 	go test -race -timeout 20m ./...
 
+# By default, Go minimizes each input that adds coverage for up to a minute, which can use all of FUZZTIME.
 fuzz: ## Fuzz each parser (FUZZTIME=30s)
 	@targets=$$(grep -rlE '^func Fuzz' --include=*_test.go . | xargs -r -n1 dirname | sort -u); \
 	test -n "$$targets" || { echo 'no fuzz targets found'; exit 1; }; \
 	for target in $$targets; do \
 	  for f in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$target/*_test.go | awk '{print $$2}'); do \
-	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime $${FUZZTIME:-30s} || exit 1; done; done
+	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime $${FUZZTIME:-30s} -fuzzminimizetime 100x || failed="$$failed $$target:$$f"; done; done; \
+	test -z "$$failed" || { echo "failed fuzz targets:$$failed"; exit 1; }
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool, a browser and Spin, and the applications that run on it.
 PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx systemd nftables e2fsprogs spin gcc libc6-dev
@@ -83,8 +85,9 @@ sim: ## Update the hit ratios in docs/reference/hit-ratios.md from the traces in
 docs: ## Update the generated documentation
 	go generate ./...
 
-soak: ## Run the soak tests: memory, malformed input, lock hold times and new random seeds
-	TESTS=soak $(SOME) -timeout 80m ./server/store ./tests/...
+# Packages run one at a time, because server/store measures lock hold times. The timeout applies to each package.
+soak: ## Run the soak tests: memory, hit ratios, malformed input, lock hold times and new random seeds
+	$(SOME) soak -p 1 -timeout 80m
 
 chaos: ## Inject faults into real clusters under load (CHAOS=200 runs, CHAOS_MINUTES=120 limit)
 	CHAOS=$${CHAOS:-200} CHAOS_MINUTES=$${CHAOS_MINUTES:-120} $(SOME) -timeout 150m -run 'TestChaos|TestFailover' -v ./tests/chaos

@@ -100,8 +100,8 @@ func (b *bounded) set(i, n int, expire int64) {
 	}
 }
 
-// grown is RSS since before, and how much of the promise is left.
-func (b *bounded) report(what string) {
+// checkRSS logs the growth of RSS, and fails the test if it exceeds the memory bound.
+func (b *bounded) checkRSS(what string) {
 	m := b.ks.Memory()
 	got := rss(b.t) - b.base
 	limit := b.ks.MaxMemory()
@@ -130,20 +130,20 @@ func TestMemoryStaysBoundedWhileSizesDrift(t *testing.T) {
 			for i := range n {
 				b.set(i, size, 0)
 			}
-			b.report(strconv.Itoa(size) + " bytes")
+			b.checkRSS(strconv.Itoa(size) + " bytes")
 		}
 		for i := range n {
 			b.set(i, i*7919%500, b.now+int64(i%10000))
 		}
-		b.report("0..500 bytes, TTL")
+		b.checkRSS("0..500 bytes, TTL")
 		for i := range n / 40 {
 			b.set(i, i*7919%40000, 0)
 		}
-		b.report("0..40000 bytes")
+		b.checkRSS("0..40000 bytes")
 		for i := range n {
 			b.set(i, 64, 0)
 		}
-		b.report("64 bytes again")
+		b.checkRSS("64 bytes again")
 		b.now += 20000
 		b.db.Begin(b.now, false)
 		for more := true; more; {
@@ -154,7 +154,7 @@ func TestMemoryStaysBoundedWhileSizesDrift(t *testing.T) {
 		}
 		for b.ks.Maintain(10) {
 		}
-		b.report("maxmemory halved")
+		b.checkRSS("maxmemory halved")
 		if err := b.ks.Close(); err != nil {
 			t.Error(err)
 		}

@@ -149,8 +149,8 @@ func TestTheCheckForMapOrderSeesAMap(t *testing.T) {
 	}
 }
 
-// TestTestsSayThemselvesThatTheyAreLonger: `go run ./tests/internal/run long` sees what a test calls, and
-// nothing that its helpers do.
+// TestTestsSayThemselvesThatTheyAreLonger: `go run ./tests/internal/run long` follows helpers only by name,
+// so it misses a helper that is passed as a value.
 func TestTestsSayThemselvesThatTheyAreLonger(t *testing.T) {
 	for _, f := range sources(t, func(f file) bool { return f.test && !under(f.dir, "internal/test/suite") }) {
 		for _, decl := range f.ast.Decls {

@@ -4,6 +4,7 @@
 //	go run ./tests/internal/run long ./client ./server              # the same, in these directories only
 //	go run ./tests/internal/run root                                # those that call suite.Root
 //	go run ./tests/internal/run applications                        # those that call suite.Applications
+//	go run ./tests/internal/run soak                                # those that call suite.IsSoak
 //	go run ./tests/internal/run -run TestChaos ./tests/chaos        # any others: flags and packages of go test
 //
 // It prints what failed, a line a package, and the outcome. With -v it prints everything.
@@ -35,7 +36,7 @@ func main() {
 
 func run(args []string, to io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("usage: go run ./tests/internal/run long | root | applications | FLAGS PACKAGES, with the flags of go test")
+		return errors.New("usage: go run ./tests/internal/run long | root | applications | clients | soak | FLAGS PACKAGES, with the flags of go test")
 	}
 	title, env := "tests", os.Environ()
 	if calls, ok := suites[args[0]]; ok {

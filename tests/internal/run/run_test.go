@@ -55,11 +55,33 @@ func TestTestsOfASuiteAreFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, err := find(dir, suites["long"])
-	if got := strings.Join(all[dir], " "); err != nil || got != "TestOne TestTwo TestThree" {
+	if got := strings.Join(all[dir], " "); err != nil || got != "TestOne TestThree TestTwo" {
 		t.Errorf("found %q, %v", got, err)
 	}
 	if _, err := find(dir, suites["root"]); err == nil {
 		t.Error("a suite without tests is no error")
+	}
+}
+
+func TestFindFollowsHelpers(t *testing.T) {
+	dir := t.TempDir()
+	for name, src := range map[string]string{
+		"a_test.go": `package x
+			func TestFunction(t *testing.T) { outer() }
+			func TestMethod(t *testing.T) { timer{}.report() }
+			func TestUnrelated(t *testing.T) { report(); suite.Long(t) }`,
+		"b_test.go": `package x
+			func outer() { inner() }
+			func inner() { if suite.IsSoak() { outer() } }
+			func (timer) report() { inner() }`,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(src), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, err := find(dir, suites["soak"])
+	if got := strings.Join(all[dir], " "); err != nil || got != "TestFunction TestMethod" {
+		t.Errorf("found %q, %v", got, err)
 	}
 }
 
