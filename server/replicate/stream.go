@@ -137,7 +137,7 @@ func (h *history) command(args [][]byte, bytes int64) error {
 
 func (h *history) run(args [][]byte) error {
 	switch word := string(upper(args[0])); {
-	case args[0][0] == '#': // a note in a log: when it was
+	case len(args[0]) > 0 && args[0][0] == '#': // a note in a log: when it was
 		return nil
 	case word == "PING":
 		return nil
