@@ -68,6 +68,8 @@ type Adaptive struct {
 	clock    clock
 	lapTicks turnover // like laps, in ticks
 	demand   demand
+
+	requeued uint64
 }
 
 // mark is what adaptive knows of an entry beside its place.
@@ -215,8 +217,12 @@ func (p *Adaptive) Victim() (slot uint32, ok bool) {
 	return p.victim, true
 }
 
+// Requeued returns the total number of entries that searches for a victim have moved. One search can move
+// hundreds, so a caller that takes many victims under a lock can use this count to limit its work.
+func (p *Adaptive) Requeued() uint64 { return p.requeued }
+
 func (p *Adaptive) choose() uint32 {
-	for promoted, lapped := 0, 0; ; {
+	for promoted, lapped := 0, 0; ; p.requeued++ {
 		switch {
 		case promoted < patience && p.smallIsNext():
 			if !p.promote(promoted) {

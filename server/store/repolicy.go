@@ -23,6 +23,9 @@ type policyChange struct {
 // changeStep is how many entries one step moves: some 50 us.
 const changeStep = 128
 
+// requeuesPerEntry is the number of moves within the old policy that count as one entry of a step.
+const requeuesPerEntry = 8
+
 // has tells whether an entry has moved.
 func (c *policyChange) has(handle uint32) bool {
 	w := int(handle / 64)
@@ -113,7 +116,9 @@ func (s *stripe) advance() (more bool) {
 // advanceOld moves up to n entries of the old policy, and returns what is left of n.
 func (s *stripe) advanceOld(c *policyChange, n int) (left int) {
 	for ; n > 0 && c.old != nil; n-- {
+		before := requeued(c.old)
 		handle, ok := c.old.Victim()
+		n -= int(requeued(c.old)-before) / requeuesPerEntry
 		if !ok {
 			c.old = nil
 			break
@@ -121,7 +126,15 @@ func (s *stripe) advanceOld(c *policyChange, n int) (left int) {
 		c.old.Remove(handle)
 		s.admit(c, handle)
 	}
-	return n
+	return max(n, 0)
+}
+
+// requeued returns the number of entries that p has moved to find victims, or 0 if p does not count them.
+func requeued(p eviction.Policy) uint64 {
+	if a, ok := p.(*eviction.Adaptive); ok {
+		return a.Requeued()
+	}
+	return 0
 }
 
 // advanceUnknown looks at some n entries, which the old policy did not know.

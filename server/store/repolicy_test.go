@@ -63,6 +63,35 @@ func TestTheOrderOfEvictionSurvivesAChange(t *testing.T) {
 	}
 }
 
+func TestPolicyChangeStepsAreShortWhenAllKeysAreWarm(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 1, Policy: "allkeys-adaptive"})
+	const keys, limit = 10_000, 2000
+	for i := range keys {
+		db.SetString(fmt.Append(nil, i), []byte("v"), 0)
+	}
+	for i := range keys {
+		db.Get(fmt.Append(nil, i))
+	}
+	s := &ks.stripes[0]
+	old := s.policy
+	if err := ks.SetPolicy("allkeys-lru"); err != nil {
+		t.Fatal(err)
+	}
+	for more := true; more; {
+		before := requeued(old)
+		more = s.policyChangeStep()
+		if n := requeued(old) - before; n > limit {
+			t.Fatalf("one step requeued %d entries, want at most %d", n, limit)
+		}
+	}
+	if n := requeued(old); n < keys/2 {
+		t.Errorf("only %d entries were requeued, so the keys were not warm", n)
+	}
+	if n := s.policy.Len(); n != keys {
+		t.Errorf("the new policy has %d entries, want %d", n, keys)
+	}
+}
+
 // Maintain was left in the midst of a round when something came up behind it.
 func TestMaintainAfterAFlush(t *testing.T) {
 	for steps := range 12 {
