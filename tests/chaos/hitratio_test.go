@@ -3,6 +3,7 @@ package chaos
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -99,6 +100,8 @@ func TestFullClusterHitRatioMatchesSingleNode(t *testing.T) {
 // TestNoPolicyDrifts runs three cases, or in a soak run all cases with all main policies.
 func TestNoPolicyDrifts(t *testing.T) {
 	suite.Long(t)
+	// The simulated disks of an appendonly case hold 1.6 GB, and the collector would allow five times that.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(4 << 30))
 	sample := map[string]string{"quota": "lru", "five nodes": "lfu", "hot tag": "adaptive"}
 	for _, c := range cacheCases {
 		policies, scope := mainPolicies, "allkeys-"
