@@ -22,7 +22,7 @@ const (
 	chunkSlack        = 3
 	minResized        = 6  // a shorter chunk could be left with more slack than its first byte can record
 	freeAtOnce        = 32 // chunks freed at once rather than in steps
-	freedPerStep      = 64
+	freedPerStep      = 32
 	chunkedLen        = 64 // payloads of chunked collections are shorter
 )
 
