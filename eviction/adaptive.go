@@ -38,6 +38,8 @@ import "github.com/cachedserver/cached/internal/prefetch"
 //     would make main's laps so short that a hot set is evicted between two reads.
 //   - The early ghost remembers more keys while none return: see reach.
 //
+// Locks are never read, so they would be the first victims. A cache can keep them with a [Sparer].
+//
 // Queues are compared in entries, not in bytes: bytes gained 0.9 points on one trace,
 // 0.2 on another and nothing elsewhere, for at least a byte a slot. Remembering popular
 // keys that expired gained at most 0.05 points.
@@ -58,12 +60,13 @@ type Adaptive struct {
 
 	lessons lessons
 	reach   reach
+	spares  spares
 
 	arrivals uint64   // additions to small that did not replace a deleted entry; the clock of laps
 	laps     turnover // dates the pushes to main
 
 	share  float64 // of the entries that small should hold
-	victim uint32  // as named, or none
+	victim uint32  // of small and main, or none
 
 	clock    clock
 	lapTicks turnover // like laps, in ticks
@@ -81,6 +84,7 @@ const (
 	gambled   mark = 0x40 // came to main unhit, and still is
 	idle      mark = 0x20 // ended a lap unhit with count left, and still is unhit
 	hitOnLap  mark = 0x10 // was hit since it entered its queue
+	spared    mark = 0x08 // is in spares; the other bits then have another meaning
 )
 
 const (
@@ -94,10 +98,14 @@ const (
 func NewAdaptive() *Adaptive { return newAdaptive(1) }
 
 func newAdaptive(instances int) *Adaptive {
-	return &Adaptive{
+	p := &Adaptive{
 		small: newQueue(), main: newQueue(), victim: none,
 		share: initialShare, lessons: newLessons(instances),
 	}
+	for i := range p.spares.classes {
+		p.spares.classes[i].queue = newQueue()
+	}
+	return p
 }
 
 // Add puts a new entry into small, or into main if a ghost knows it or it is restored.
@@ -106,11 +114,11 @@ func (p *Adaptive) Add(slot uint32, e Entry) {
 	p.marks.reach(slot)
 	p.clock.access(e.Tick)
 	p.reconsider()
-	p.reach.added(e.Size, p.Len())
+	p.reach.added(e.Size, p.queued())
 	replaces := p.turnover.vacant > 0
-	p.turnover.add(p.clock.accessed, p.Len())
+	p.turnover.add(p.clock.accessed, p.queued())
 	returned := p.returned(e.Hash)
-	p.demand.added(returned, p.Len())
+	p.demand.added(returned, p.queued())
 	if e.Restored && p.arrivals == 0 {
 		p.share = smallest // the initial share would be taken from main
 	}
@@ -149,17 +157,21 @@ func (p *Adaptive) returned(hash uint64) bool {
 	default:
 		return false
 	}
-	p.share = min(max(p.share+entries/float64(p.Len()+1), smallest), largest)
-	p.reach.returned(entries < 0, p.Len())
+	p.share = min(max(p.share+entries/float64(p.queued()+1), smallest), largest)
+	p.reach.returned(entries < 0, p.queued())
 	return true
 }
 
 // Hit counts, and learns if the entry was on trial.
-func (p *Adaptive) Hit(slot uint32, _, tick uint64) {
+func (p *Adaptive) Hit(slot uint32, hash, tick uint64) {
 	p.clock.access(tick)
 	at := p.marks.at(slot)
 	m := *at
-	if m&(gambled|idle) != 0 {
+	if m&(gambled|idle|spared) != 0 {
+		if m&spared != 0 {
+			p.readmit(slot, hash)
+			return
+		}
 		p.lessons.proved(m)
 		m &^= gambled | idle
 	}
@@ -188,10 +200,14 @@ func (p *Adaptive) Update(slot uint32, e Entry) { p.Hit(slot, e.Hash, e.Tick) }
 // Remove takes the entry out of its queue. Nothing is learnt from it.
 func (p *Adaptive) Remove(slot uint32) {
 	p.unlink(slot)
-	p.turnover.remove(p.Len())
+	p.turnover.remove(p.queued())
 }
 
 func (p *Adaptive) unlink(slot uint32) {
+	if m := *p.marks.at(slot); m&spared != 0 {
+		p.spares.remove(&p.links, slot, m)
+		return
+	}
 	p.queueOf(slot).remove(&p.links, slot)
 	if slot == p.victim {
 		p.victim = none
@@ -206,15 +222,23 @@ func (p *Adaptive) queueOf(slot uint32) *queue {
 }
 
 // Victim is small's tail if small is over its size or main's lap is too short, else
-// main's, after those that deserve to stay have been moved out of the way.
+// main's, after those that deserve to stay have been moved out of the way. See also SetSparer.
 func (p *Adaptive) Victim() (slot uint32, ok bool) {
 	if p.Len() == 0 {
 		return none, false
 	}
-	if p.victim == none {
-		p.victim = p.choose()
+	s := &p.spares
+	for start := p.requeued; ; s.paused = p.requeued-start >= spareWork {
+		if p.victim == none && p.queued() > 0 {
+			p.victim, s.refused = p.choose(), false
+		}
+		if p.victim == none || s.overLimit() || s.paused {
+			return s.victim(), true
+		}
+		if !p.spareVictim() {
+			return p.victim, true
+		}
 	}
-	return p.victim, true
 }
 
 // Requeued returns the total number of entries that searches for a victim have moved. One search can move
@@ -244,7 +268,7 @@ func (p *Adaptive) smallIsNext() bool {
 		return true
 	case p.small.len <= 1:
 		return false
-	case float64(p.small.len) > p.share*float64(p.Len()):
+	case float64(p.small.len) > p.share*float64(p.queued()):
 		return true
 	}
 	inUse := *p.marks.at(p.main.oldest)&(hitOnLap|idle) != 0
@@ -288,8 +312,11 @@ func (p *Adaptive) recycle(moved int) bool {
 
 // Evict takes the entry out and remembers it in the ghost of its queue.
 func (p *Adaptive) Evict(slot uint32, hash uint64) {
-	n, m := p.Len(), *p.marks.at(slot)
+	n, m := p.queued(), *p.marks.at(slot)
 	p.unlink(slot)
+	if m&spared != 0 {
+		return // a ghost got the key when it was spared
+	}
 	if m&inMain == 0 {
 		p.early.put(hash, p.reach.evicted(p.main.len, n))
 		return
@@ -306,9 +333,14 @@ func (p *Adaptive) Coldness() uint64 {
 	if p.Len() == 0 || p.clock.accessed == 0 {
 		return uint64(p.Len())
 	}
-	slot, _ := p.Victim()
-	wait := p.demand.wait(p.clock.age(&p.turnover, p.Len()))
-	switch m := *p.marks.at(slot); {
+	if slot, _ := p.Victim(); slot != p.victim && !p.spares.overLimit() {
+		return uint64(p.Len()) // less than any forecast
+	}
+	if p.victim == none {
+		return p.Turnover()
+	}
+	wait := p.demand.wait(p.clock.age(&p.turnover, p.queued()))
+	switch m := *p.marks.at(p.victim); {
 	case m&hitOnLap != 0: // the search ran out of patience
 		wait = min(wait, idleFactor*p.clock.since(p.clock.accessed))
 	case m&(inMain|gambled) == inMain:
@@ -320,6 +352,8 @@ func (p *Adaptive) Coldness() uint64 {
 // Advance implements [Forecaster].
 func (p *Adaptive) Advance(tick uint64) {
 	p.clock.advanced = tick
+	p.spares.paused = false
+	p.spares.updateLimit()
 	p.reconsider()
 }
 
@@ -342,25 +376,34 @@ const (
 // a victim has moved unusually many or small has no victim to offer.
 func (p *Adaptive) noteKept(moved int) {
 	if moved >= usualSearch || p.small.len <= 1 {
-		p.turnover.renew(p.clock.accessed, p.Len())
+		p.turnover.renew(p.clock.accessed, p.queued())
 	}
 }
 
 // NeedsTick is false: rough ticks are enough.
 func (p *Adaptive) NeedsTick() bool { return false }
 
-// Each yields small's entries, then main's, from the tails on.
+// Each yields small's entries, then main's, then the spared ones, from the tails on.
 func (p *Adaptive) Each(yield func(slot uint32) bool) {
-	if p.small.each(&p.links, yield) {
-		p.main.each(&p.links, yield)
+	more := p.small.each(&p.links, yield) && p.main.each(&p.links, yield)
+	for i := range p.spares.classes {
+		more = more && p.spares.classes[i].each(&p.links, yield)
 	}
 }
 
 // Frequency is the entry's count of hits, up to 7, less the laps it made.
-func (p *Adaptive) Frequency(slot uint32) uint8 { return uint8(*p.marks.at(slot) & countBits) }
+func (p *Adaptive) Frequency(slot uint32) uint8 {
+	if p.IsSpared(slot) {
+		return 0
+	}
+	return uint8(*p.marks.at(slot) & countBits)
+}
 
 // Len is the number of entries.
-func (p *Adaptive) Len() int { return p.small.len + p.main.len }
+func (p *Adaptive) Len() int { return p.queued() + p.spares.len }
+
+// queued returns the number of entries that are not spared.
+func (p *Adaptive) queued() int { return p.small.len + p.main.len }
 
 // Bytes is the memory held for metadata and ghosts.
 func (p *Adaptive) Bytes() int {

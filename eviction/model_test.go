@@ -210,6 +210,27 @@ func TestEveryPolicyKeepsItsBooks(t *testing.T) {
 	}
 }
 
+func TestAdaptiveKeepsItsBooksWithASparer(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		p := NewAdaptive()
+		p.SetSparer(testSparer{rapid.Int64Range(0, 2000).Draw(t, "limit"), func(slot uint32) (Spared, bool) {
+			return Spared{Hash: uint64(slot), Size: 1 + 12*slot, Class: uint8(slot % SpareClasses)}, slot%3 != 0
+		}})
+		play(t, p, func(m *model) {
+			checkInside(t, p)
+			var bytes int64
+			for slot := range m.entries {
+				if p.IsSpared(slot) {
+					bytes += (12*int64(slot)/sizeUnit + 1) * sizeUnit
+				}
+			}
+			if bytes != p.spares.bytes || bytes > p.spares.limit+MaxSparedSize {
+				t.Fatalf("%d bytes are spared and %d are counted, with a limit of %d", bytes, p.spares.bytes, p.spares.limit)
+			}
+		})
+	})
+}
+
 // checkInside checks what must hold between a policy's parts.
 func checkInside(t *rapid.T, p Policy) {
 	switch p := p.(type) {
