@@ -28,9 +28,13 @@ func (w *Writer) OnSent(f func()) {
 // CopiedSince is SizeSince without shared values, and without the replies before the last call of OnSent.
 func (w *Writer) CopiedSince(mark int) (n int) {
 	for i := len(w.pins) - 1; i >= w.head && w.pins[i].at >= mark; i-- {
-		switch p := w.pins[i].p; p.(type) {
+		switch p := w.pins[i].p.(type) {
 		case spilled, pooledChunk, Private:
 			n += len(p.Bytes())
+		case keptPart:
+			if p.copied {
+				n += len(p.b)
+			}
 		case sentHook:
 			mark = w.pins[i].at + 1
 		}

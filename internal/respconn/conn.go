@@ -7,12 +7,16 @@
 package respconn
 
 import (
+	"bytes"
 	"cmp"
 	"net"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 )
+
+// OutagePrefix precedes the precise error when a cluster reports an outage as a standalone Redis would.
+const OutagePrefix = "LOADING The dataset is unavailable: "
 
 // ReplyError is the text of an error reply. The connection remains usable after it.
 type ReplyError string
@@ -89,8 +93,14 @@ func (c *Conn) Receive() (protocol.Reply, error) {
 	return r, err
 }
 
-// ReceiveAny reads the next reply, and treats an error reply like any other.
-func (c *Conn) ReceiveAny() (protocol.Reply, error) { return c.dec.Read() }
+// ReceiveAny reads the next reply, and treats an error reply like any other. It removes an OutagePrefix.
+func (c *Conn) ReceiveAny() (protocol.Reply, error) {
+	r, err := c.dec.Read()
+	if r.Kind == protocol.ErrorKind {
+		r.Str = bytes.TrimPrefix(r.Str, []byte(OutagePrefix))
+	}
+	return r, err
+}
 
 // Pipeline writes n encoded commands and passes each reply to handle, error replies included. It reads
 // while it writes, because a server may stop reading until its replies are consumed.

@@ -1,0 +1,122 @@
+// Package retention compares how well two servers keep their keys, so that a tool can warn before it copies data.
+package retention
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Settings are the eviction and persistence settings of a server. An empty field is unknown.
+type Settings struct {
+	Policy     string `json:"maxmemory_policy,omitempty"`
+	Unlimited  bool   `json:"unlimited,omitempty"` // maxmemory is 0
+	AppendOnly string `json:"appendonly,omitempty"`
+	Fsync      string `json:"appendfsync,omitempty"`
+	Snapshots  string `json:"snapshots,omitempty"` // a result of Snapshots
+
+	Rules []Rule `json:"-"` // a backup stores them separately
+}
+
+// Rule is a prefix rule. An empty Policy selects that of the server.
+type Rule struct {
+	Prefix, Policy string
+	HasQuota       bool
+}
+
+// These values are ordered from the weakest to the strongest.
+var (
+	fsyncOrder    = []string{"no", "everysec", "always"}
+	snapshotOrder = []string{"never", "only at shutdown", "periodically"}
+	scopeOrder    = []string{"allkeys", "volatile", "noeviction"}
+)
+
+// Snapshots describes when a server saves, given whether it has a save schedule and belongs to a cached cluster.
+func Snapshots(scheduled, clustered bool) string {
+	switch {
+	case !scheduled:
+		return snapshotOrder[0]
+	case clustered:
+		return snapshotOrder[1]
+	}
+	return snapshotOrder[2]
+}
+
+func weaker(order []string, a, b string) bool {
+	i := slices.Index(order, a)
+	return i >= 0 && i < slices.Index(order, b)
+}
+
+// scope returns the first word of the policy that applies to a key.
+func (s Settings) scope(key string) string {
+	var longest Rule
+	for _, r := range s.Rules {
+		if strings.HasPrefix(key, r.Prefix) && len(r.Prefix) > len(longest.Prefix) {
+			longest = r
+		}
+	}
+	if s.Unlimited && !longest.HasQuota {
+		return "noeviction"
+	}
+	scope, _, _ := strings.Cut(cmp.Or(longest.Policy, s.Policy), "-")
+	return scope
+}
+
+// Warnings returns a sentence, to follow the words "the target", for each way in which it is weaker than the source.
+// If prefixes are given, only their keys count. A source with unknown settings is assumed to keep all keys on disk.
+func Warnings(source, target Settings, prefixes ...string) []string {
+	if target.Policy == "" && target.AppendOnly == "" {
+		return []string{"does not report its eviction and persistence settings. Check them yourself, or allow the user to run INFO."}
+	}
+	list := []string{evictionWarning(source, target, prefixes), persistenceWarning(source, target)}
+	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
+}
+
+func evictionWarning(source, target Settings, copied []string) string {
+	if len(copied) == 0 {
+		copied = []string{""}
+	}
+	prefixes := slices.Clone(copied)
+	for _, r := range slices.Concat(source.Rules, target.Rules) {
+		if slices.ContainsFunc(copied, func(p string) bool { return strings.HasPrefix(r.Prefix, p) }) {
+			prefixes = append(prefixes, r.Prefix)
+		}
+	}
+	slices.Sort(prefixes)
+	var exposed []string
+	for _, prefix := range slices.Compact(prefixes) {
+		switch {
+		case !weaker(scopeOrder, target.scope(prefix), cmp.Or(source.scope(prefix), "noeviction")):
+		case prefix == "":
+			exposed = append(exposed, "maxmemory-policy "+target.Policy)
+		default:
+			exposed = append(exposed, fmt.Sprintf("prefix %q", prefix))
+		}
+	}
+	if len(exposed) == 0 {
+		return ""
+	}
+	verb := "keeps"
+	if source.Policy == "" {
+		verb = "may have kept"
+	}
+	return fmt.Sprintf("can evict keys that the source %s (%s). If they include jobs, locks or sessions, give them the policy noeviction.", verb, strings.Join(exposed, ", "))
+}
+
+func persistenceWarning(source, target Settings) string {
+	const advice = " To keep all writes across a restart, set appendonly yes."
+	switch {
+	case target.AppendOnly != "no":
+		if source.AppendOnly == "yes" && weaker(fsyncOrder, target.Fsync, source.Fsync) {
+			return fmt.Sprintf("has appendfsync %s, but the source has %s. A power cut can lose more writes.", target.Fsync, source.Fsync)
+		}
+	case source.AppendOnly == "yes":
+		return "has appendonly no, but the source has appendonly yes." + advice
+	case source.AppendOnly == "", source.Snapshots == "" && target.Snapshots == snapshotOrder[0]:
+		return "has appendonly no, and the source may have stored its keys on disk." + advice
+	case weaker(snapshotOrder, target.Snapshots, source.Snapshots):
+		return fmt.Sprintf("has appendonly no, and saves fewer snapshots (%s) than the source (%s).", target.Snapshots, source.Snapshots) + advice
+	}
+	return ""
+}
