@@ -85,7 +85,7 @@ type peerAccount struct {
 func (n *Node) account() nodeAccount {
 	a := nodeAccount{
 		Uptime: int64(time.Since(n.started) / time.Second), Durable: n.wal != nil,
-		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.Load(), Lineage: n.lineage,
+		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.count(), Lineage: n.lineage,
 	}
 	clockStatus := n.options.Clock.Status()
 	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()

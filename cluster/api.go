@@ -80,6 +80,7 @@ type Partition struct {
 type Replica struct {
 	Node NodeID
 	Role meta.Role
+	Dead bool // its data is proven lost, for example after a restart without persistence
 }
 
 // NodeInfo is one member.

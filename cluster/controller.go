@@ -249,6 +249,7 @@ func (c *controller) observe(s *meta.State) *placement.Observations {
 	for id := range s.Nodes {
 		h := c.health(id, now)
 		h.Unhealthy, h.LastResort = c.node.Health(id).Demoted, c.nodes[id].lastResort
+		h.MayLead = h.MayLead && o.Memory.Room[id].Relief == placement.NoRelief
 		o.Nodes[id] = h
 	}
 	for id, h := range c.nodes {

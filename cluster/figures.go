@@ -42,7 +42,7 @@ func (n *Node) MetaLeader() NodeID { return n.metadata.leader() }
 func (n *Node) Figures() Figures {
 	s := n.Meta()
 	f := Figures{
-		Nodes: len(s.Nodes), Elections: n.elections.Load(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
+		Nodes: len(s.Nodes), Elections: n.elections.count(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
 		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(),
 		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.monitor.State(),
 	}

@@ -296,7 +296,7 @@ func (n *Node) joinAsLeader() error {
 // group's commands, of entries and snapshots of partitions, of calls. It grows
 // with anything that older nodes would not understand, which then stays off until
 // Feature has come up to it.
-const protocolVersion = meta.FeatureRelease9
+const protocolVersion = meta.FeatureRelease10
 
 // record is this node as the metadata shall know it.
 func (n *Node) record() meta.Node {

@@ -55,7 +55,7 @@ type Node struct {
 	replicas  atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
 	topology  atomic.Pointer[Topology]
 	started   time.Time
-	elections atomic.Uint64 // won since the start
+	elections elections
 
 	handlers     [256]func(from NodeID, body []byte, reply func([]byte))
 	noTimeout    [256]bool      // by kind; see Await

@@ -155,6 +155,13 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	return r.group.Remove(ctx, target, o.Config)
 }
 
+// prepareTransfer lets the Machine log state that the next leader needs.
+func (r *replica) prepareTransfer(ctx context.Context) {
+	if m, ok := r.node.options.Machine.(interface{ PrepareTransfer(context.Context, int) }); ok {
+		m.PrepareTransfer(ctx, r.p)
+	}
+}
+
 // transferLeadership passes a group's leadership to a successor that the planner names. desired may be "".
 func (n *Node) transferLeadership(ctx context.Context, g *group.Group, desired NodeID) error {
 	contact := map[group.ServerID]bool{}

@@ -293,7 +293,8 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
 		Timings:   n.timings(), Budget: n.budget, SpillDir: n.options.Dir, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit, Avoid: n.avoids, Slow: n.isSlow,
-		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Deposed: n.noteDeposed, Room: r.room, Leader: r.leader, Stored: r.stored, Broken: r.breaks},
+		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.win(r.p) }, Deposed: n.noteDeposed, Transferring: r.prepareTransfer,
+			Room: r.room, Leader: r.leader, Stored: r.stored, Broken: r.breaks},
 	})
 	if err != nil {
 		return err
@@ -376,6 +377,7 @@ func (r *replica) lead(term uint64, leads bool) {
 	if leads {
 		r.ledUntil.Store(0)
 		r.ledIn.Store(term)
+		r.node.elections.lead(r.p)
 		r.node.announce(r.p, r.epoch, term)
 	}
 }
@@ -395,7 +397,9 @@ func (r *replica) leader(id group.ServerID, term uint64) {
 	r.noteLeaderChange(id)
 	node := NodeID("")
 	if id != "" {
-		node, _ = serverOf(id)
+		if node, _ = serverOf(id); node != r.node.ID() {
+			r.node.elections.follow(r.p, node)
+		}
 	} else if r.broken.Load() || r.isolated.Load() || r.node.replicaOf(r.p) != r {
 		return
 	}

@@ -158,7 +158,7 @@ func (n *Node) report() (r *report, changing bool) {
 		changing = changing || cmp.Or(state.Anchor(rep.p), n.me.Node) != n.me.Node || n.awaitsFirstContact(&g)
 	})
 	r.Room = n.reportRoom(led)
-	return r, changing
+	return r, changing || r.Room.Crowded || r.Room.Relief != placement.NoRelief
 }
 
 // awaitsFirstContact reports whether a follower may not have replied to its new leader yet. Until the

@@ -19,11 +19,26 @@ type roomMeter interface {
 	Occupied(p int) int64
 }
 
+// floorKeeper is a Machine that evicts no data below a floor.
+type floorKeeper interface{ FloorState() FloorState }
+
+// Relief is what an overfull node asks the cluster to take from it.
+type Relief = placement.Relief
+
+// FloorState describes the floor of a node.
+type FloorState struct {
+	Bytes         int64 // 0 if the node has none
+	Crowded       bool  // see placement.Room
+	Relief        Relief
+	RebuildEvicts bool // keys may be evicted to make a new replica fit
+}
+
 // roomReport is a node's room, and the sizes of the partitions that it leads.
 type roomReport struct {
 	placement.Room
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
 	Stored map[int]int64 `json:"stored,omitempty"` // likewise; since meta.FeatureRelease9
+	Floor  int64         `json:"floor,omitempty"`  // since meta.FeatureRelease10
 }
 
 func (n *Node) reportRoom(led []int) (r roomReport) {
@@ -32,6 +47,11 @@ func (n *Node) reportRoom(led []int) (r roomReport) {
 		return r
 	}
 	r.Capacity, r.Ceiling = meter.Capacity()
+	if keeper, ok := n.options.Machine.(floorKeeper); ok && n.Feature() >= meta.FeatureRelease10 && r.Capacity > 0 {
+		f := keeper.FloorState()
+		r.Usable = n.usableMemory()
+		r.Floor, r.Crowded, r.Relief, r.KeepsKeys = f.Bytes, f.Crowded, f.Relief, f.Bytes > 0 && !f.RebuildEvicts
+	}
 	r.Pinned, r.Stored = map[int]int64{}, map[int]int64{}
 	for _, p := range led {
 		if bytes := meter.Occupied(p); bytes > 0 && n.Feature() >= meta.FeatureRelease9 {

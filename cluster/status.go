@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/cluster/remedy"
+	"github.com/cachedserver/cached/cluster/symptom"
 )
 
 // Status is how the cluster stands, for people and their tools: what one node
@@ -124,6 +125,8 @@ type Vitals struct {
 	P99      float32 `json:"p99_usec"`
 
 	Certificates expiry.Set `json:"certificates,omitzero"` // empty without TLS, and from older releases
+
+	Symptoms symptom.Report `json:"symptoms,omitempty"` // the failures that the node's clients experience
 
 	Unready string `json:"-"` // why clients should not come to a node that has all its replicas; "": they may
 }

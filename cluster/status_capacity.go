@@ -13,7 +13,8 @@ import (
 // colocated are spread evenly over the partitions. Like DataStatus, it counts one replica of each partition.
 type Capacity struct {
 	Bytes     int64    `json:"bytes"`
-	LimitedBy []NodeID `json:"limited_by"` // the nodes with the least memory per replica
+	LimitedBy []NodeID `json:"limited_by"`      // the nodes with the least memory per replica
+	Floor     int64    `json:"floor,omitempty"` // the data, with its index, that only new data can displace; 0 if unknown
 }
 
 // capacity returns nil if the memory of a node with replicas is unknown.
@@ -40,10 +41,14 @@ func (g *statusBuilder) spreadCapacity(colocated float64) *Capacity {
 // capacityWith is capacity for any placement and colocated share.
 func (g *statusBuilder) capacityWith(table [][]NodeID, colocated float64) (c *Capacity) {
 	shares := placement.DataShares(table, colocated)
+	var floors []int64
 	for _, id := range g.state.NodeIDs() {
 		n := g.state.Nodes[id]
 		if shares[id] == 0 || n.Silent || n.State == meta.Removed {
 			continue
+		}
+		if floor := g.accounts[id].Room.Floor; floor > 0 {
+			floors = append(floors, int64(min(float64(floor)/shares[id], math.MaxInt64/2)))
 		}
 		memory := cmp.Or(g.accounts[id].Memory, n.Memory)
 		switch bytes := int64(min(float64(memory)/shares[id], math.MaxInt64/2)); {
@@ -54,6 +59,9 @@ func (g *statusBuilder) capacityWith(table [][]NodeID, colocated float64) (c *Ca
 		case bytes == c.Bytes:
 			c.LimitedBy = append(c.LimitedBy, id)
 		}
+	}
+	if len(floors) > 0 {
+		c.Floor = slices.Min(floors)
 	}
 	return c
 }

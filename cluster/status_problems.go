@@ -42,6 +42,7 @@ func (g *statusBuilder) judge() {
 	g.judgeRoom()
 	g.judgeCopies()
 	g.judgeVotes()
+	g.judgeSymptoms()
 	g.notePersistence()
 	g.notes()
 	if g.out.Following > 0 {

@@ -23,8 +23,14 @@ func (g *statusBuilder) judgeRoom() {
 		}
 	}
 	if len(blocked) > 0 {
-		g.problem(false, g.roomRemedy(), "%d of %d partitions (%s) cannot get a new replica, because their keys cannot be evicted and do not fit into the maxmemory of %s",
+		g.problem(false, g.roomRemedy(), "%d of %d partitions (%s) cannot get a new replica, because their keys do not fit into the maxmemory of %s",
 			len(blocked), g.out.Count, ranges(blocked), nameNodes(sortedIDs(full)))
+	}
+	for _, id := range g.state.NodeIDs() {
+		if room := g.accounts[id].Room; room.Relief == placement.ShedReplicas || room.Crowded && full[id] {
+			g.problem(false, "raise maxmemory on node "+id+", or find what takes its memory in its log and in INFO memory",
+				"node %s has too little free memory for its replicas. It gives up those that no quorum needs, and writes to the others may wait or fail", id)
+		}
 	}
 	if len(unbalanced) > 0 {
 		g.note("%d of %d partitions (%s) are not moved to other nodes, because their keys do not fit there%s", len(unbalanced), g.out.Count, ranges(unbalanced), g.missingRoom())
@@ -53,7 +59,8 @@ func (g *statusBuilder) roomRemedy() string {
 	if !slices.ContainsFunc(g.state.Partitions, func(p *meta.Partition) bool { return lacksRoom(g.state, p) }) {
 		return ""
 	}
-	remedy := "raise maxmemory, delete keys, set maxmemory-policy to an allkeys policy, or add a node with cached --join HOST:BUSPORT. The rebuild resumes when there is room"
+	remedy := "raise maxmemory, delete keys, or add a node with cached --join HOST:BUSPORT. The rebuild resumes when there is room. " +
+		"If the keys are only cached data, run CONFIG SET rebuild-evicts yes and use an allkeys policy"
 	if down := g.silent(g.state.NodeIDs()); len(down) > 0 {
 		return startStopped(down...) + "; otherwise " + remedy
 	}

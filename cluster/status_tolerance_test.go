@@ -97,8 +97,8 @@ func TestStatusNamesTheNodesThatLimitCapacity(t *testing.T) {
 		memory []int64
 		want   *Capacity
 	}{
-		{[]int64{1600, 800, 1600}, &Capacity{800, []NodeID{"n1"}}},
-		{[]int64{1500, 1500, 1500, 330}, &Capacity{1600, []NodeID{"n0", "n1", "n2"}}},
+		{[]int64{1600, 800, 1600}, &Capacity{Bytes: 800, LimitedBy: []NodeID{"n1"}}},
+		{[]int64{1500, 1500, 1500, 330}, &Capacity{Bytes: 1600, LimitedBy: []NodeID{"n0", "n1", "n2"}}},
 		{[]int64{1600, 0, 1600}, nil},
 	} {
 		if got := statusAfterFailures(placedState(t, meta.FeatureRelease6, 3, c.memory...), 0).capacity(); !reflect.DeepEqual(got, c.want) {

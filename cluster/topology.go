@@ -61,7 +61,7 @@ func (n *Node) locate(s *meta.State, p int, part *meta.Partition, linked func() 
 		out.Leader, out.Term = l.node, l.term
 	}
 	for _, r := range part.Replicas {
-		out.Replicas = append(out.Replicas, Replica{Node: r.Node, Role: r.Role})
+		out.Replicas = append(out.Replicas, Replica{Node: r.Node, Role: r.Role, Dead: s.Dead(&r)})
 	}
 	return out
 }

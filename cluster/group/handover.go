@@ -85,6 +85,11 @@ func (g *Group) handOver(ctx context.Context, term uint64, targets []ServerID) e
 	}
 	g.lease.suspend()
 	defer g.lease.resume(term)
+	if prepare := g.opts.Events.Transferring; prepare != nil {
+		ctx, cancel := context.WithTimeout(ctx, g.opts.Timings.Election)
+		prepare(ctx)
+		cancel()
+	}
 	g.proposals.pause()
 	defer g.proposals.resume()
 	if _, err := g.awaitCaughtUp(ctx, g.opts.Timings.Election, term, 0, []ServerID{to}); err != nil {

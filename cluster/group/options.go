@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -59,6 +60,9 @@ type Events struct {
 	Elected func()
 	// Deposed reports that another replica has replaced this one as the leader, without a transfer.
 	Deposed func()
+	// Transferring precedes a leadership transfer. The lease is suspended, but proposals are still accepted. Unlike the
+	// other events, it may block until its context ends.
+	Transferring func(context.Context)
 	// Room tells, after Propose has returned ErrBusy, that it takes entries again. It is not
 	// told when leadership ends meanwhile, and may be told in vain.
 	Room func()

@@ -277,3 +277,6 @@ const FeatureRelease8 = FeatureRelease7 + 1
 
 // FeatureRelease9 is the protocol version of cached 0.6.0, whose replicas keep a reply until it is collected.
 const FeatureRelease9 = FeatureRelease8 + 1
+
+// FeatureRelease10 is the protocol version of cached 0.7.0, whose nodes report the floors under their data.
+const FeatureRelease10 = FeatureRelease9 + 1

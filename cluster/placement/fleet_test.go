@@ -27,7 +27,7 @@ type fleet struct {
 // newFleet starts one node for each letter of zones. Each partition has 100 bytes.
 func newFleet(t *testing.T, partitions, replicas int, zones string, memory int64) *fleet {
 	f := &fleet{T: t, state: meta.New(), votes: MetaGroup{Leader: "n001", SilentAfter: time.Second}}
-	f.seen = Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Minute, Memory: Memory{Room: map[NodeID]Room{}, Stored: map[int]int64{}}}
+	f.seen = Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Minute, Memory: Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}}}
 	f.apply(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas}})
 	for _, zone := range zones {
 		f.start("", string(zone), memory)
@@ -56,8 +56,8 @@ func (f *fleet) apply(c meta.Command) {
 func (f *fleet) start(id NodeID, zone string, memory int64) NodeID {
 	f.starts++
 	id = cmp.Or(id, fmt.Sprintf("n%03d", f.starts))
-	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: meta.FeatureRelease9}})
-	f.seen.Nodes[id], f.seen.Memory.Room[id] = Health{Alive: true, MayLead: true}, Room{memory, memory}
+	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: meta.FeatureRelease10}})
+	f.seen.Nodes[id], f.seen.Memory.Room[id] = Health{Alive: true, MayLead: true}, Room{Capacity: memory, Ceiling: memory}
 	for p := range f.seen.Partitions {
 		if g := &f.seen.Partitions[p]; g.Leader == id {
 			g.Leader = g.Servers[slices.IndexFunc(g.Servers, func(s Server) bool { return s.Node != id })].Node
@@ -69,11 +69,17 @@ func (f *fleet) start(id NodeID, zone string, memory int64) NodeID {
 // settle executes plans until they are empty, and checks the result.
 func (f *fleet) settle() {
 	f.Helper()
+	f.run()
+	f.settleVotes()
+	f.check()
+}
+
+// run executes plans until they are empty.
+func (f *fleet) run() {
+	f.Helper()
 	for range 500 {
 		steps := Plan(f.state, &f.seen)
 		if len(steps) == 0 {
-			f.settleVotes()
-			f.check()
 			return
 		}
 		for _, s := range steps {
@@ -84,7 +90,7 @@ func (f *fleet) settle() {
 }
 
 func (f *fleet) execute(s Step) {
-	g := &f.seen.Partitions[s.Partition]
+	g := &f.seen.Partitions[max(s.Partition, 0)]
 	i := slices.IndexFunc(g.Servers, func(x Server) bool { return x.Generation == s.Replica.Generation })
 	switch id := s.Replica.Node; s.Action {
 	case Commit:

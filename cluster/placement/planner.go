@@ -261,7 +261,7 @@ func (pl *planner) partition(p int) (Step, bool) {
 		return pl.reset(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
-		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).standby, (*view).expelling, (*view).unhealthy, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
+		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).standby, (*view).expelling, (*view).unhealthy, (*view).overfull, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
 	} {
 		if step, ok := next(&view{pl, p, part, g}); ok {
 			step.Leader, step.Config = g.Leader, g.Config

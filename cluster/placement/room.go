@@ -1,14 +1,16 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/ring"
 )
 
-// This file keeps a new replica off a node that cannot hold it even after evictions. Only pinned bytes
-// count here: those that the eviction policies may not evict. space.go avoids the evictions.
+// This file keeps a new replica off a node that cannot hold it. Pinned bytes, which the eviction policies may not
+// evict, must always fit. Evictable bytes must fit too, unless view.mayEvict allows evicting them. space.go prefers
+// the nodes that have room.
 
 // headroomShare: a node that cannot take all of its replicas keeps 1/headroomShare of its capacity
 // free for writes. Filling it would stop the writes without making the cluster fully redundant.
@@ -18,6 +20,12 @@ const headroomShare = 16
 type Room struct {
 	Capacity int64 `json:"capacity"` // with the node's present buffers; writes are refused beyond it
 	Ceiling  int64 `json:"ceiling"`  // without buffers; no earlier Capacity was higher
+
+	// These are reported since meta.FeatureRelease10.
+	KeepsKeys bool   `json:"keeps_keys,omitempty"` // a new replica waits for room instead of causing evictions
+	Crowded   bool   `json:"crowded,omitempty"`    // other memory leaves less room than the floor, so Ceiling is out of reach
+	Usable    int64  `json:"usable,omitempty"`     // the current meta.Node.Memory, which allows for the buffers of a busy node
+	Relief    Relief `json:"relief,omitempty"`
 }
 
 // Memory is what the nodes have reported about their memory.
@@ -31,13 +39,13 @@ type Memory struct {
 func NodesWithoutRoom(s *meta.State, m Memory, replaced NodeID) []NodeID {
 	pl := &planner{state: s, seen: &Observations{Memory: m, Nodes: map[NodeID]Health{replaced: {}}}}
 	pl.desired = pl.place(ring.Limits{})
-	return slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return !pl.mayCarry(id) || pl.shareFits(id) })
+	return slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return !pl.mayCarry(id) || pl.shareFits(id, !m.Room[id].KeepsKeys) })
 }
 
-// pinnedOn returns the pinned bytes of the replicas that a node has or was assigned in this plan, and
+// bytesOn adds up the sizes of the replicas that a node has or was assigned in this plan, and
 // those of the further replicas that the ring wants on it.
-func (pl *planner) pinnedOn(id NodeID) (held, wanted int64) {
-	for p, bytes := range pl.seen.Memory.Pinned { // order: summed
+func (pl *planner) bytesOn(id NodeID, sizes map[int]int64) (held, wanted int64) {
+	for p, bytes := range sizes { // order: summed
 		if pl.holds(p, id) {
 			held += bytes
 		} else if slices.Contains(pl.desired[p], id) {
@@ -49,23 +57,56 @@ func (pl *planner) pinnedOn(id NodeID) (held, wanted int64) {
 
 // shareFits reports whether a node can hold all the replicas that the ring wants on it. A node of a complete
 // cluster may use its ceiling, so that it gets back the replicas with which it was full before a restart.
-func (pl *planner) shareFits(id NodeID) bool {
-	room := pl.seen.Memory.Room[id]
-	limit := room.Capacity
-	if len(pl.members()) == len(pl.state.Nodes) {
-		limit = max(room.Ceiling, pl.provenRoom(id))
+func (pl *planner) shareFits(id NodeID, mayEvict bool) bool {
+	m := pl.seen.Memory
+	room, complete := m.Room[id], pl.complete()
+	fits := func(sizes map[int]int64, limit int64) bool {
+		held, wanted := pl.bytesOn(id, sizes)
+		return held+wanted <= limit
 	}
-	held, wanted := pl.pinnedOn(id)
-	return room == Room{} || held+wanted <= limit
+	// The partitions of a full cache drift while one of its nodes is away. Evicting that much stays above the floor.
+	withDrift := func(bytes int64) int64 { return bytes + bytes/headroomShare }
+	if room == (Room{}) {
+		return true
+	}
+	pinned, stored := room.Capacity, room.withoutEvictions()
+	if !room.Crowded {
+		stored = max(stored, withDrift(min(pl.provenRoom(id, m.Stored), room.Ceiling)))
+	}
+	if complete && !room.Crowded {
+		if pinned = max(room.Ceiling, pl.provenRoom(id, m.Pinned)); pl.aloneLacksReplicas(id) {
+			stored = withDrift(pinned) // it may be the smallest node, so that no other proves its room
+		}
+	}
+	return fits(m.Pinned, pinned) && (mayEvict || fits(m.Stored, stored))
 }
 
-// provenRoom returns the most pinned bytes on another node that has no more memory than the given one. They
+// complete reports whether every member can hold replicas.
+func (pl *planner) complete() bool { return len(pl.members()) == len(pl.state.Nodes) }
+
+// aloneLacksReplicas reports whether the ideal placement adds replicas to no other node, as after a plain restart.
+func (pl *planner) aloneLacksReplicas(id NodeID) bool {
+	for p, row := range pl.ideal {
+		if slices.ContainsFunc(row, func(other NodeID) bool { return other != id && !pl.holds(p, other) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// withoutEvictions returns the data that the node can take without evicting any. An idle node's capacity overstates that.
+func (r Room) withoutEvictions() int64 { return min(r.forWrites(), cmp.Or(r.Usable, r.Capacity)) }
+
+// forWrites returns the data with which the node still has room for writes.
+func (r Room) forWrites() int64 { return r.Capacity - r.Capacity/headroomShare }
+
+// provenRoom returns the most bytes on another node that has no more memory than the given one. They
 // may exceed the ceiling, for example after an import from a standalone node, which has less overhead.
-func (pl *planner) provenRoom(id NodeID) (most int64) {
+func (pl *planner) provenRoom(id NodeID, sizes map[int]int64) (most int64) {
 	memory := pl.state.Nodes[id].Memory
 	for other, n := range pl.state.Nodes { // order: the maximum
 		if other != id && 0 < n.Memory && n.Memory <= memory {
-			held, _ := pl.pinnedOn(other)
+			held, _ := pl.bytesOn(other, sizes)
 			most = max(most, held)
 		}
 	}
@@ -75,8 +116,34 @@ func (pl *planner) provenRoom(id NodeID) (most int64) {
 // fitsWithHeadroom reports whether a node can add a replica of the partition and still accept writes.
 func (v *view) fitsWithHeadroom(id NodeID) bool {
 	room, reported := v.seen.Memory.Room[id]
-	held, _ := v.pinnedOn(id)
-	return reported && (room == Room{} || held+v.seen.Memory.Pinned[v.p] <= room.Capacity-room.Capacity/headroomShare)
+	sizes, limit := v.required(id), room.forWrites()
+	if !v.mayEvict(id) {
+		limit = room.withoutEvictions()
+	}
+	held, _ := v.bytesOn(id, sizes)
+	return reported && (room == Room{} || held+sizes[v.p] <= limit)
+}
+
+// required returns the bytes of each partition that must fit into a node for it to get a replica of this one.
+func (v *view) required(id NodeID) map[int]int64 {
+	if v.mayEvict(id) {
+		return v.seen.Memory.Pinned
+	}
+	return v.seen.Memory.Stored
+}
+
+// mayEvict reports whether keys may be evicted to fit a replica of the partition into a node. Apart from the node's
+// setting, that is so if the operator shrinks the cluster: by draining a node, or by restarting most with less memory.
+func (v *view) mayEvict(id NodeID) bool {
+	room, reported := v.seen.Memory.Room[id]
+	if v.state.Feature < meta.FeatureRelease10 || reported && !room.KeepsKeys && !room.Crowded {
+		return true
+	}
+	drained := slices.ContainsFunc(v.part.Replicas, func(r meta.Replica) bool {
+		n := v.state.Nodes[r.Node]
+		return n != nil && n.State == meta.Draining && (n.Retired || v.seen.Nodes[r.Node].Alive)
+	})
+	return drained || v.complete() && 2*len(v.staying(v.p)) < min(v.state.Replicas, len(v.state.Nodes))
 }
 
 // roomFor returns the node that gets the replica which the ring wants on id, or "" if none has room.
@@ -90,14 +157,17 @@ func (v *view) roomFor(id NodeID, want []NodeID) (target NodeID, known bool) {
 			return "", true // other replicas must leave the node first
 		}
 	}
+	if _, measured := v.seen.Memory.Stored[v.p]; !measured && v.measuresSpace() && !v.mayEvict(id) {
+		return "", false
+	}
 	// Retired nodes exit at their deadline, and the partition would lose its majority.
-	if v.state.Feature < meta.FeatureRelease7 || v.seen.Memory.Pinned[v.p] == 0 || v.state.PartitionNeedsRetired(v.part) {
+	if v.state.Feature < meta.FeatureRelease7 || v.required(id)[v.p] == 0 || v.state.PartitionNeedsRetired(v.part) {
 		return id, true
 	}
 	if _, reported := v.seen.Memory.Room[id]; !reported || len(v.seen.Memory.Pinned) < len(v.state.Partitions) && !v.counted() {
 		return "", false
 	}
-	if v.shareFits(id) {
+	if v.shareFits(id, v.mayEvict(id) || v.hasAllReplicas(v.p)) { // the space for an optional move was checked above
 		return id, true
 	}
 	staying := v.staying(v.p)

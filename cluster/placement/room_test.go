@@ -17,12 +17,12 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		want     int  // replicas assigned to b
 	}{
 		"no limit":                           {Room{}, 100, false, 2},
-		"evictable keys":                     {Room{10, 10}, 0, false, 2},
-		"all fit":                            {Room{200, 220}, 100, false, 2},
-		"one fits":                           {Room{190, 220}, 100, false, 1},
-		"one would leave no headroom":        {Room{102, 120}, 100, false, 0},
-		"a full node returns":                {Room{190, 220}, 100, true, 2},
-		"a node returns with less maxmemory": {Room{50, 60}, 100, true, 0},
+		"evictable keys":                     {Room{Capacity: 10, Ceiling: 10}, 0, false, 2},
+		"all fit":                            {Room{Capacity: 200, Ceiling: 220}, 100, false, 2},
+		"one fits":                           {Room{Capacity: 190, Ceiling: 220}, 100, false, 1},
+		"one would leave no headroom":        {Room{Capacity: 102, Ceiling: 120}, 100, false, 0},
+		"a full node returns":                {Room{Capacity: 190, Ceiling: 220}, 100, true, 2},
+		"a node returns with less maxmemory": {Room{Capacity: 50, Ceiling: 60}, 100, true, 0},
 	} {
 		s := stateWithRoles(2, meta.Voter)
 		s.Feature, s.Generation = meta.FeatureRelease7, 2
@@ -51,7 +51,7 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		if blocked := plan(); s.Carries("b") != x.want || blocked != 2-x.want {
 			t.Errorf("%s: %d replicas are assigned and %d are blocked, want %d assigned", name, s.Carries("b"), blocked, x.want)
 		}
-		o.Memory.Room["b"] = Room{1000, 1000}
+		o.Memory.Room["b"] = Room{Capacity: 1000, Ceiling: 1000}
 		if blocked := plan(); s.Carries("b") != 2 || blocked != 0 {
 			t.Errorf("%s: with more room, %d replicas are assigned and %d are blocked", name, s.Carries("b"), blocked)
 		}

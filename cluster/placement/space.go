@@ -74,12 +74,15 @@ func (pl *planner) spaceOn(id NodeID, held map[NodeID]int64, restores bool) int6
 	memory := pl.state.Nodes[id].Memory
 	room, reported := pl.seen.Memory.Room[id]
 	if !reported {
-		room = Room{memory, memory}
+		room = Room{Capacity: memory, Ceiling: memory}
+	}
+	if room.Crowded {
+		return room.forWrites()
 	}
 	if restores {
 		return room.Ceiling
 	}
-	space := room.Capacity - room.Capacity/headroomShare
+	space := room.forWrites()
 	for other, n := range pl.state.Nodes { // order: the maximum
 		if 0 < n.Memory && n.Memory <= memory {
 			space = max(space, min(held[other], room.Ceiling))

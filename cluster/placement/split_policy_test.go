@@ -51,7 +51,7 @@ func TestDecideSplit(t *testing.T) {
 		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: []Group{{Leader: "a"}}, Memory: Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}}}
 		usage, delayOver = map[NodeID]Usage{}, false
 		for _, id := range s.NodeIDs() {
-			o.Nodes[id], o.Memory.Room[id], usage[id] = Health{Alive: true}, Room{90 << 20, 100 << 20}, Usage{}
+			o.Nodes[id], o.Memory.Room[id], usage[id] = Health{Alive: true}, Room{Capacity: 90 << 20, Ceiling: 100 << 20}, Usage{}
 		}
 		for _, change := range c.changes {
 			change()

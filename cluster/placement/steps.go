@@ -121,7 +121,7 @@ func (v *view) onlyVoter(s *Server) bool {
 // mayGo says whether a voter may leave the group now.
 func (v *view) mayGo(r *meta.Replica) bool {
 	needed := v.needed(r)
-	if r.Role == meta.Expelling && slices.Contains(v.desired[v.p], r.Node) {
+	if r.Role == meta.Expelling && (slices.Contains(v.desired[v.p], r.Node) || v.shed(r)) {
 		// There is no way back into the group but out of it and in again: it
 		// does not wait for its own substitute.
 		needed = min(needed, max(1, v.possible()-1))
@@ -305,7 +305,7 @@ func (v *view) begin() (Step, bool) {
 	if len(want) == 0 || v.seen.Paused {
 		return Step{}, false
 	}
-	if pinned, reported := v.seen.Memory.Pinned[v.p]; v.part.NoRoom != "" && reported && pinned == 0 && !v.hasAllReplicas(v.p) {
+	if bytes, reported := v.required(v.part.NoRoom)[v.p]; v.part.NoRoom != "" && reported && bytes == 0 && !v.hasAllReplicas(v.p) {
 		return v.noteNoRoom("") // the move is no longer optional, and evictions can make room
 	}
 	for _, id := range want {
