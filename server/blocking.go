@@ -30,7 +30,8 @@ type blockingCall struct {
 	alarm  atomic.Pointer[time.Timer] // the timeout, if any; in a cluster, only that of a cancellation
 	err    protocol.Error             // instead of the reply of a wait that found nothing
 
-	claimed atomic.Bool // in a cluster: it was given up, or replaced after a withdrawal
+	claimed atomic.Bool  // in a cluster: it was given up, or replaced after a withdrawal
+	outcome atomic.Int32 // finished or abandoned, as in workerCall.end
 
 	// These belong to the session's thread.
 	givenUp    bool        // in a cluster
@@ -42,7 +43,9 @@ type blockedCount struct {
 	n     atomic.Int64
 	timed atomic.Int64 // with an alarm
 
-	popped atomic.Bool // a client has sent a blocking pop
+	popped    atomic.Bool // a client has sent a blocking pop
+	returning undoQueues  // the elements that are being put back
+	logClosed atomic.Bool // it is too late to put elements back
 }
 
 // await suspends the session until its blocking call, which has just found nothing on this node,
@@ -73,7 +76,26 @@ func (s *session) newBlocking(cmd *command.Command, args [][]byte) *inflight {
 	f := newInflight()
 	f.session = s
 	f.blocking = &blockingCall{of: f, cmd: cmd, args: args, began: time.Now()}
+	f.completed = f.blocking.completed
 	return f
+}
+
+// completed passes the answer to the session, unless that has closed. Any goroutine may call it.
+func (w *blockingCall) completed() {
+	if w.outcome.Swap(finished) == abandoned {
+		go w.discard() // the caller may still use the answer
+		return
+	}
+	w.of.session.conn.Post(w.of.finished)
+}
+
+// discard puts back the elements that an answered call has popped for a closed session.
+func (w *blockingCall) discard() {
+	if isBlockingPop(w.cmd) {
+		var out protocol.Writer
+		w.of.answers.Complete(&out, func(int, *protocol.Writer, int) {})
+		w.of.session.putBack(w.cmd, w.args, out.Drain())
+	}
 }
 
 // arm sets the alarm for what comes first: the end of the wait, or that what it waits

@@ -11,7 +11,7 @@ import (
 
 // A blocking call must end when its node shuts down, Sentinel mode redirects its client, or its client stops sending.
 // An element may already have been popped for it, so the session cancels the call and waits for the answer.
-// It delivers the reply of a call that was served. Otherwise it closes without a reply, because a null
+// It delivers the element or puts it back (blocking_putback.go). An unserved call gets no reply, because a null
 // would report a timeout that has not occurred.
 
 // claimTime is how long a node continues to serve other commands after its last blocking pop.

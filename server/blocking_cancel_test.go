@@ -53,7 +53,7 @@ func TestShutdownLetsAWorkerRecordItsLastJob(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		v := startVirtual(t, 1, "--save", "")
 		defer v.close()
-		other, worker := v.clients[0], newClient(t, v.ports[0].dial())
+		other, worker := v.clients[0], newClient(t, v.ports[0].Dial())
 		other.do("LPUSH q first second")
 		worker.do("BRPOP q 0")
 		if err := v.servers[0].Leave(t.Context()); err != nil {

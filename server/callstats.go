@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -13,6 +15,7 @@ func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
 	if failed || l.measures || !sharesClock(cmd) {
 		ns := l.times.Lap()
 		s.account(l, ns, ns, failed)
+		s.noteSlow(l, ns)
 		return
 	}
 	if ns := l.times.Note(cmd.ID()); ns > 0 {
@@ -37,10 +40,11 @@ func (s *session) endRun(l *execContext) {
 func (s *session) account(l *execContext, ns, worked int64, failed bool) {
 	if failed {
 		s.srv.stats.Errors.Add(l.out.LastErrorCode())
+	} else if l.call.Cmd.Is(command.Agreed) {
+		s.notePrefixRule(l.call.Args)
 	}
 	l.times.Shard.Record(figureOf(l.call.Cmd), ns, outcomeOf(failed))
 	l.measured.ns = worked
-	s.noteSlow(l, worked)
 }
 
 // figureOf is under whose ID a call is counted. To Redis what DEBUG does are not
@@ -59,12 +63,25 @@ func outcomeOf(failed bool) stats.Outcome {
 	return stats.OK
 }
 
+// executionClock returns a time in ns that stands still while a batch waits for the lock of another partition.
+func executionClock(tx *engine.Tx) int64 { return stats.Nanotime() - tx.LockWait() }
+
+// noteExecution gives the call on the session's worker the execution time of its batch, for the slow log.
+func (s *session) noteExecution(ns int64) {
+	if w := s.wait.call.Load().worker(); w != nil {
+		w.executed = ns
+	}
+}
+
 // noteSlow tells the slow log and the latency monitor of a call that took long.
 func (s *session) noteSlow(l *execContext, ns int64) {
 	s.noteSlowCall(l.call.Cmd, l.call.Args, l.call.Now, ns)
 }
 
 func (s *session) noteSlowCall(cmd *command.Command, args [][]byte, now, ns int64) {
+	if ns >= int64(recorder.Spike) {
+		s.srv.noteSpike(s.caller(), cmd, args, time.Duration(ns))
+	}
 	if s.srv.isSlow(ns) {
 		s.accountSlow(cmd, stats.SavedArgs(nil).Append(s.redact(cmd, args)), now, ns)
 	}
@@ -75,9 +92,25 @@ func (srv *Server) isSlow(ns int64) bool {
 }
 
 func (s *session) accountSlow(cmd *command.Command, args stats.SavedArgs, now, ns int64) {
-	st := s.srv.stats
+	s.srv.logSlow(cmd, args, now, ns, s.clientAddr(), s.identity.Load().name)
+}
+
+// noteSlowOnReplica logs a data command that a replica has executed. The replica does not know the client.
+func (srv *Server) noteSlowOnReplica(cmd *command.Command, args [][]byte, took time.Duration) {
+	if took >= recorder.Spike {
+		srv.noteSpike(recorder.Caller{}, cmd, args, took)
+	}
+	if srv.isSlow(int64(took)) {
+		srv.logSlow(cmd, stats.SavedArgs(nil).Append(args), srv.clock.Millis(), int64(took), "cluster:0", "")
+	}
+}
+
+// logSlow records a command's execution time. The time must exclude waits, as it does in Redis. Otherwise,
+// the commands that a slow command delays would push it out of the log.
+func (srv *Server) logSlow(cmd *command.Command, args stats.SavedArgs, now, ns int64, client, name string) {
+	st := srv.stats
 	if st.Slowlog.Slow(ns) && !cmd.Is(command.SkipSlowlog) {
-		st.Slowlog.AddSaved(now/1000, ns/1000, args, s.conn.RemoteAddr(), s.identity.Load().name)
+		st.Slowlog.AddSaved(now/1000, ns/1000, args, client, name)
 	}
 	if st.Latency.Slow(ns) {
 		event := "command"

@@ -109,7 +109,7 @@ func (s *session) checkSubscriber(cmd *command.Command) error {
 func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]byte) error {
 	own := &s.srv.locals[cmd.ID()]
 	if s.inMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking|command.Agreed) == 0 &&
-		!l.evictFirst && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
+		!l.evictFirst && !s.readWindowFull(l) && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
 		return nil
 	}
 	s.sendsBatches = s.sendsBatches || isBlockingPop(cmd)

@@ -1,6 +1,9 @@
 package server
 
-import "github.com/cachedserver/cached/server/reserve"
+import (
+	"github.com/cachedserver/cached/server/internal/giveway"
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // shareOfMemory returns the size of a share, or 0 if memory is unlimited.
 func (srv *Server) shareOfMemory(share reserve.Share) int64 {
@@ -25,19 +28,26 @@ func (srv *Server) checkClientTable(table, advice string, bytes int64) error {
 	if limit := srv.clientMemory.tableLimit.Load(); limit > 0 && bytes > limit {
 		return errClientTable(table, limit, advice)
 	}
+	if bytes > giveway.SmallTable && srv.clientMemory.smallTables.Load() {
+		return errClientTable(table, giveway.SmallTable, "memory is full; retry later, "+advice)
+	}
 	return nil
 }
 
 const (
-	blockedKeyCost  = 384  // approximate memory for waiting on one key, besides the copies of its name
-	fewBlockingArgs = 1024 // a blocking command with no more arguments is not checked
+	blockedKeyCost  = 384 // approximate memory for waiting on one key, besides the copies of its name
+	fewBlockingArgs = 16  // a blocking command with no more arguments is not checked
 )
 
 // checkBlockingKeys rejects a blocking command that would need too much memory to wait for its keys.
 func (srv *Server) checkBlockingKeys(args [][]byte) error {
-	var bytes int64
+	return srv.checkClientTable("blocking keys", "wait for fewer keys", blockingBytes(args))
+}
+
+// blockingBytes estimates the memory that a blocking command takes while it waits.
+func blockingBytes(args [][]byte) (bytes int64) {
 	for _, arg := range args {
 		bytes += blockedKeyCost + 2*int64(len(arg))
 	}
-	return srv.checkClientTable("blocking keys", "wait for fewer keys", bytes)
+	return bytes
 }

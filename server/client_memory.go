@@ -18,7 +18,10 @@ type clientMemory struct {
 	held    atomic.Int64 // bytes that they hold in buffers
 	evicted atomic.Int64 // clients closed for holding too much
 
-	tableLimit atomic.Int64 // see checkClientTable
+	expectedReads atomic.Int64 // bytes of the replies to pipelined reads in flight; see readWindowFull
+
+	tableLimit  atomic.Int64 // see checkClientTable
+	smallTables atomic.Bool  // see giveway.Restrictions
 }
 
 // sessionSize is what a session takes besides its connection's buffers.
@@ -31,8 +34,11 @@ func (s *session) onThisMachine() bool {
 
 // memory is what a session costs with its buffers.
 func (s *session) memory() int64 {
-	return sessionSize + int64(s.conn.MemoryUse()) + s.queueBytes() + s.argumentBytes() + s.subscriptionBytes()
+	return sessionSize + s.requestBytes() + s.argumentBytes() + s.subscriptionBytes()
 }
+
+// requestBytes returns the buffers of the session's requests and replies.
+func (s *session) requestBytes() int64 { return int64(s.conn.MemoryUse()) + s.queueBytes() }
 
 // clientBytes returns the memory of all sessions, without visiting them. It omits the arguments of blocked
 // commands.
@@ -56,7 +62,8 @@ func (srv *Server) charge(delta int64) {
 		srv.cron.wakeNow()
 	}
 	held, bound := srv.clientMemory.held.Add(delta), srv.clientMemory.bound.Load()
-	if bound > 0 && held > bound && delta > 0 {
+	crossedMiB := held>>20 != (held-delta)>>20
+	if delta > 0 && (bound > 0 && held > bound || crossedMiB && srv.ks.Crowded()) {
 		srv.cron.wakeNow()
 	}
 }
@@ -101,9 +108,6 @@ func (srv *Server) backlogs() (bytes int64, expected bool) {
 func (srv *Server) feedBacklogs() int64 {
 	return max(srv.ks.ChargedTo(reserve.Feeds)-srv.replicas.Retained(), 0)
 }
-
-// snapshotRoom implements persist.Options.Room.
-func (srv *Server) snapshotRoom() int64 { return srv.net.BacklogRoom(srv.feedBacklogs()) }
 
 // mayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
 func (srv *Server) mayCloseStalled(c *network.Conn) bool {

@@ -30,16 +30,16 @@ func (m *clusterMode) openLog() {
 	m.ofNodes = srv.table.With(multikey.Commands)
 	m.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
-		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: func() { m.broker.KeysMoved() },
-		Mirrors: srv.mirrors, Publish: srv.notifyOf, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
+		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.noteSlowOnReplica,
+		Run: m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: func() { m.broker.KeysMoved() },
+		Mirrors: srv.mirrors, Publish: srv.notifyOf, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
-		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
+		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.Listen == nil,
 		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
 	srv.mirrors.Attach(m.shards)
 	m.openMultiKey()
-	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, func() bool { return srv.net.Congested() })
+	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, func() bool { return srv.net.Congested() }, srv.ks.MaxMemory)
 	m.broker = broadcast.New(broadcast.Options{
 		Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: m.notifyWhenCommitted, PublishesExpiry: m.shards.PublishesExpiry,
@@ -91,6 +91,7 @@ func (m *clusterMode) join() error {
 	m.broker.Join(node)
 	m.relay.Register(node)
 	node.Handle(membership.CastLookups, srv.recorder.ServeLookups)
+	node.Handle(membership.CallEvents, srv.recorder.ServeEvents)
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
@@ -187,7 +188,7 @@ func (srv *Server) vitals() cluster.Vitals {
 		persistence = cluster.PersistenceSave
 	}
 	return cluster.Vitals{
-		Persistence: persistence,
+		Persistence: persistence, Symptoms: srv.samples.symptoms.Report(),
 
 		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
 		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready, Certificates: srv.certs.Expiry(),

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // Server.joining is closed until the node is a member of its cluster and has applied the shared settings, users,
@@ -21,11 +22,27 @@ func (s *session) checkMember(cmd *command.Command) error {
 	if s.srv.locals[cmd.ID()].early && !s.needsNodeNumber(cmd) {
 		return nil
 	}
+	if cmd.Group == "pubsub" && !s.inMulti() && s.wantsRedisSignals(cmd) {
+		return s.awaitJoining()
+	}
 	err := s.awaitBarrier(forJoining, s.srv.joining.Wait(s.wake), cmd)
 	if err != errWait && (cmd.Name == "MULTI" || cmd.Name == "DISCARD") {
 		return nil // after a refused MULTI, pipelined commands could run unqueued
 	}
 	return err
+}
+
+// awaitJoining holds a pub/sub command, which clients do not expect to fail because Redis runs it while loading.
+// After admitFor it closes the connection, so that the client can try another node.
+func (s *session) awaitJoining() error {
+	if s.srv.isClosing() || s.is(awaitedJoining) {
+		s.conn.CloseAfterFlush()
+		return errWait
+	}
+	s.set(awaitedJoining)
+	s.wait.blocking = false
+	s.park(forJoining, s.srv.joining.WaitUntilOpen(s.wake).WithTimeout(admitFor), stats.Nanotime())
+	return errWait
 }
 
 // unsure is why a client could not log in: before the cluster's users are known here,
@@ -46,6 +63,7 @@ func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
 		m.srv.joining.Open()
 		m.replicated.WarnOfReplicas(s)
 		m.replicated.LogOverrides()
+		m.replicated.AddEvictRules()
 		m.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
 	}
 }

@@ -32,7 +32,7 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 			t.Errorf("who came early: %s", got)
 		}
 	}
-	for _, line := range []string{"SET k v", "CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "EVAL 'return 1' 0", "SUBSCRIBE c", "MONITOR", "AUTH secret"} {
+	for _, line := range []string{"SET k v", "CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "EVAL 'return 1' 0", "PUBLISH c m", "MONITOR", "AUTH secret"} {
 		if got := c.text(line); !strings.HasPrefix(got, why) {
 			t.Errorf("%s: %s", line, got)
 		}

@@ -25,8 +25,6 @@ type spanningWait struct {
 	mu    sync.Mutex
 	phase waitPhase       // guarded by mu
 	ended bool            // guarded by mu; it is not to run again
-	gone  bool            // guarded by mu; the client has left
-	taken bool            // guarded by mu; it has the reply
 	owed  bool            // guarded by mu; it has queued without an attempt, and must make one before it times out
 	alarm *time.Timer     // guarded by mu
 	again *time.Timer     // guarded by mu; nil: only signals make it run
@@ -160,30 +158,10 @@ func (w *spanningWait) finish() {
 			t.Stop()
 		}
 	}
-	gone := w.gone
 	w.mu.Unlock()
 	w.session.cluster.wakeups.Remove(w.ticket)
-	if gone {
-		w.putBack()
-		return
-	}
 	w.done()
 }
-
-// leave tells that the client has gone. What was taken for it is put back.
-func (w *spanningWait) leave() {
-	w.mu.Lock()
-	w.gone = true
-	untold := w.phase == waitOver && !w.taken
-	w.mu.Unlock()
-	if untold {
-		w.putBack()
-		return
-	}
-	w.Abandon()
-}
-
-func (w *spanningWait) putBack() { w.session.cluster.putBack(w.db, w.cmd, w.args, &w.out) }
 
 // Abandon ends the wait: its time is over, or nobody wants the answer. A run that is under way may
 // serve it still.
@@ -203,16 +181,10 @@ func (w *spanningWait) Abandon() {
 
 // Complete writes the reply.
 func (w *spanningWait) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
-	w.mu.Lock()
-	w.taken = true
-	w.mu.Unlock()
 	mark := out.Mark()
 	if w.out.Empty() {
 		out.NullArray()
 	} else {
-		if w.session.checksDelivery(w.cmd) {
-			w.out.Raw(w.session.awaitDelivery(w.cmd, w.args, w.out.AppendTo(nil)))
-		}
 		w.out.MoveTo(out)
 	}
 	each(0, out, mark)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -47,14 +46,6 @@ func TestClusterPortWithRulesFromCreation(t *testing.T) {
 		g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1, 2, 3}, keys: strings.NewReplacer()}}
 		g.virtualNodes = newVirtual(t, 4, "--partitions", "16", "--colocate", "*,!plain:")
 		g.network.Set(sim.Options{MinDelay: linkDelay})
-		g.adjust = func(i int, o *Options) {
-			listen := o.listen
-			o.listen = func() net.Listener {
-				l := listen()
-				g.listeners[i] = append(g.listeners[i], l.(*pipeListener))
-				return l
-			}
-		}
 		g.start()
 		defer g.close()
 		defer g.kill()

@@ -18,7 +18,7 @@ func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Comma
 		return false
 	}
 	tx := s.tx.Load()
-	if !tx.unconditional() || tx.long != nil || tx.flags&command.Unbounded != 0 {
+	if !tx.unconditional() || tx.long != nil || tx.flags&(command.Unbounded|command.Empties) != 0 {
 		return false
 	}
 	calls := s.plainCalls(tx.queue)

@@ -21,7 +21,7 @@ func TestClientsCarryOnAcrossMove(t *testing.T) {
 		checks := g.prepareCases(openTransactions, blockedCommands, scanCursors, trackedReads, subscribers, timeouts)
 		var clients []*client
 		for _, port := range g.ports {
-			clients = append(clients, newClient(t, port.dial()))
+			clients = append(clients, newClient(t, port.Dial()))
 		}
 		stop := sendPipelines(clients)
 		time.Sleep(10 * linkDelay)

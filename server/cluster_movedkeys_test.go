@@ -22,7 +22,7 @@ func TestKeysKeepTheirStateAcrossAMove(t *testing.T) {
 				defer g.kill()
 				g.await("resting replicas", func() bool { return g.servers[0].Node().Meta().CheckColocation() == nil })
 				checks := g.prepareCases(valuesOfEveryType, watchesAndTokens, blockedCommands, keyMetadata, subscribers)
-				stop := sendPipelines([]*client{newClient(t, g.ports[0].dial()), newClient(t, g.ports[nodes-1].dial())})
+				stop := sendPipelines([]*client{newClient(t, g.ports[0].Dial()), newClient(t, g.ports[nodes-1].Dial())})
 				time.Sleep(10 * linkDelay)
 				if plan, err := g.servers[1].Node().Colocate(t.Context(), "* !other"); err != nil || plan.Total.Keys == 0 {
 					t.Errorf("plan %+v, error %v", plan, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -56,7 +57,8 @@ func (s clusterSession) runSpanning(c *engine.Call) {
 func (s clusterSession) transactOne(c *engine.Call) {
 	call := queued{c.Cmd, c.Args}
 	reads, mark := s.noteQueued([]queued{call}), c.Out.Mark()
-	if s.cluster.shards.ReadLocal(c) {
+	if began := stats.Nanotime(); s.cluster.shards.ReadLocal(c) {
+		s.noteExecution(stats.Nanotime() - began)
 		s.srv.notifier.Check(reads)
 		return
 	}
@@ -75,14 +77,20 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	if s.remote == nil && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) { // its data may be missing here, so a guess is not enough
 		b.Attempt.Recipient = recipient{s.session}
 	}
-	held := c.Budget.Held
+	if s.remote == nil && isBlockingPop(c.Cmd) {
+		b.Unclaimed = s.putBackLater(c.Cmd, c.Args)
+	}
+	held, executed := c.Budget.Held, int64(0)
 	b.Body = func(t *engine.Tx) {
 		c.Now = b.Now        // the log's time
 		c.Budget.Held = held // a discarded attempt has counted its reply
 		c.Budget.Join(t.Attempt())
+		began := executionClock(t)
 		t.Run(c)
+		executed = executionClock(t) - began
 	}
 	s.srv.log.Transact(&b)
+	s.noteExecution(executed)
 	s.detachKeptArgs(&b, call)
 	s.srv.notifier.Check(reads)
 	if b.Err == protocol.ErrCrossSlot {

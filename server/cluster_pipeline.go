@@ -46,6 +46,7 @@ type pipelineStep struct {
 	earlyEnd int // length of pipeline.early when the step arrived
 	reply    []byte
 	failure  string // the error code to count, or ""
+	ns       int64  // execution time on this node
 }
 
 // calls returns the commands that the step runs.
@@ -274,30 +275,25 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 			if st.reply == nil || isNullReply(st.reply) {
 				break
 			}
-			if s.answered = int32(p.popSize); s.checksDelivery(st.cmd) {
-				s.awaitDelivery(st.cmd, st.args, st.reply)
-			}
+			s.answered = int32(p.popSize)
 		}
 		out.Raw(early[written:st.earlyEnd])
+		mark := out.Mark()
 		out.RawOwned(st.reply)
 		written = st.earlyEnd
 		if st.failure != "" {
 			s.srv.stats.Errors.Add(st.failure)
 		}
 		shard.Record(figureOf(st.cmd), ns, outcomeOf(isErrorReply(st.reply)))
-		s.noteSlowCall(st.cmd, st.args, l.call.Now, ns)
+		s.noteSlowCall(st.cmd, st.args, l.call.Now, st.ns)
 		s.noteLargeReply(l, st.cmd, st.args, len(st.reply))
+		if s.signalOutage(st.cmd, out, mark) {
+			s.closeAt(mark)
+			return
+		}
+		s.withholdPop(st.cmd, st.args, out, mark)
 	}
 	out.Raw(early[written:])
-}
-
-// putBack returns the element that a final blocking pop took for a client that has left.
-func (p *pipeline) putBack() {
-	if s, st := p.session, p.steps[len(p.steps)-1]; p.endsWithPop() {
-		var reply protocol.Writer
-		reply.Raw(st.reply)
-		s.cluster.putBack(int(s.db.Load()), st.cmd, st.args, &reply)
-	}
 }
 
 func isErrorReply(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"slices"
 	"time"
 
@@ -61,6 +62,9 @@ func (p *pipeline) runAlone(l *execContext, st *pipelineStep) {
 	} else {
 		s.run(l, st.cmd, st.args)
 	}
+	if w := s.wait.call.Load().worker(); w != nil {
+		st.ns, w.executed = w.executed, 0
+	}
 	if st.reply = l.out.Drain(); l.out.Errors() != failures {
 		st.failure = l.out.LastErrorCode()
 	} else if isErrorReply(st.reply) {
@@ -91,11 +95,9 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 		}
 		return len(steps)
 	}
-	n = int(binary.LittleEndian.Uint64(result[len(result)-lengthSize:]))
-	replies, lengths := result[1:], result[len(result)-(n+1)*lengthSize:]
-	for i := range steps[:n] {
-		st, size := &steps[i], binary.LittleEndian.Uint64(lengths[i*lengthSize:])
-		st.reply, replies = replies[:size], replies[size:]
+	for i, reply := range stepReplies(result) {
+		st := &steps[i]
+		st.reply, n = reply, i+1
 		if !isErrorReply(st.reply) {
 			st.failure = ""
 			p.countQueue(st)
@@ -104,6 +106,37 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 		}
 	}
 	return n
+}
+
+// stepReplies yields the replies in the result of a submission, which must not be an error.
+func stepReplies(result []byte) iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		n := int(binary.LittleEndian.Uint64(result[len(result)-lengthSize:]))
+		replies, lengths := result[1:], result[len(result)-(n+1)*lengthSize:]
+		for i := range n {
+			size := binary.LittleEndian.Uint64(lengths[i*lengthSize:])
+			if !yield(i, replies[:size]) {
+				return
+			}
+			replies = replies[size:]
+		}
+	}
+}
+
+// putBackStep returns the engine.Batch.Unclaimed of steps that end with a pop.
+func (s clusterSession) putBackStep(steps []pipelineStep) func(result []byte) {
+	last := len(steps) - 1
+	putBack := s.putBackLater(steps[last].cmd, steps[last].args)
+	return func(result []byte) {
+		if isErrorReply(result) {
+			return
+		}
+		for i, reply := range stepReplies(result) {
+			if i == last {
+				putBack(reply)
+			}
+		}
+	}
 }
 
 // countQueue counts the commands of an EXEC that has run in a batch.
@@ -139,6 +172,9 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 		if !b.MayRunLong { // the client's node may not have known that a script is slow
 			brief = i + 1
 		}
+	}
+	if s.remote == nil && isBlockingPop(steps[len(steps)-1].cmd) {
+		b.Unclaimed = s.putBackStep(steps)
 	}
 	s.identify(b)
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
@@ -186,7 +222,9 @@ func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
 			out.Array(len(st.tx.queue))
 			x.runQueue(st.tx, out)
 		} else {
+			start := executionClock(tx)
 			x.runQueued(st.queued)
+			st.ns = executionClock(tx) - start
 		}
 		if out.Errors() != failures {
 			st.failure = out.LastErrorCode()

@@ -103,7 +103,35 @@ func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, 
 	found.MustRun = found.MustRun || torn && len(found.Ready) == 0 // a transaction may have moved an element
 	// strict-order promises that lists are seen at one instant, and several leaders cannot do that without locks.
 	found.MustRun = found.MustRun || s.strictOrder && !local && !w.Streams()
+	if err == nil && len(found.Refresh) > 0 && len(found.Ready) == 0 && !found.MustRun {
+		s.refreshConsumer(c, found.Refresh)
+	}
 	return found, err
+}
+
+// refreshConsumer runs the writes of multikey.Found.Refresh concurrently, in the database of c. It ignores their
+// errors, because idle workers may exit on an error, and the next poll retries.
+func (s clusterSession) refreshConsumer(c *engine.Call, calls [][][]byte) {
+	var out protocol.Writer
+	f := s.srv.log.NewInflight()
+	write := engine.Call{Call: command.Call{DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
+	write.Inflight = f
+	for _, write.Args = range calls {
+		write.Cmd, _ = s.srv.table.Resolve(write.Args)
+		s.srv.log.Propose(&write)
+	}
+	s.awaitCalls(f)
+	f.Complete(&out, func(int, *protocol.Writer, int) {})
+}
+
+// awaitCalls sends the calls that this node could not serve, and waits for their replies.
+func (s clusterSession) awaitCalls(f engine.Inflight) {
+	if f.Taken() > 0 {
+		answered := make(chan struct{})
+		f.Submit(func() { close(answered) })
+		s.cluster.shards.Flush()
+		<-answered
+	}
 }
 
 // readKeys runs reads of package multikey concurrently and linearizably, in the database of c. It returns
@@ -121,12 +149,8 @@ func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []b
 		}
 	}
 	c.Keys = read.Keys[:0]
-	if local = f.Taken() == 0; !local {
-		answered := make(chan struct{})
-		f.Submit(func() { close(answered) })
-		s.cluster.shards.Flush()
-		<-answered
-	}
+	local = f.Taken() == 0
+	s.awaitCalls(f)
 	torn = mayBeTorn()
 	f.Complete(&out, func(int, *protocol.Writer, int) {})
 	return out.Drain(), local, torn

@@ -73,5 +73,11 @@ func (s *session) publishAfterCommit(tx *engine.Tx, c *engine.Call) {
 	args := copyArgs(c.Args)
 	m := pubsub.Message{Channel: args[1], Payload: args[2], Sharded: c.Cmd.Name == "SPUBLISH"}
 	c.Out.Int(int64(s.subscribers().Receivers(m)))
-	tx.AfterCommit(func() { s.sendMessage(m, args) })
+	tx.AfterCommit(func(certain bool) {
+		if certain {
+			s.sendMessage(m, args)
+		} else if s.srv.member.Supports(meta.FeatureRelease10) {
+			s.srv.pubsub.Doubt(m)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 // A transaction or script runs on the node that leads the partition of its keys. What
 // a session there needs to know to run it for one here:
 //
-//	flags u8 | protocol u8 | database | user | client | [allowance] | guards, guard* | commands, (arguments, (length, bytes)*)* | (length, script)*
+//	flags u8 | protocol u8 | database | user | client | [address] | [allowance] | guards, guard* | commands, (arguments, (length, bytes)*)* | (length, script)*
 //
 // with the numbers that have no width as varints. Nodes before meta.FeatureRelease6 ignore the scripts.
 
@@ -40,11 +41,15 @@ const (
 	remoteDeletion = remoteExec | remotePipeline
 )
 
+// remoteAddress is a flag in the protocol byte: the call has the client's address; since meta.FeatureRelease10.
+const remoteAddress uint8 = 1 << 7
+
 // remoteCall is by what a batch is known that came from another node.
 type remoteCall struct {
 	origin, seq uint64
 	home        int    // the partition that it was sent to
 	client      uint64 // on the node of origin
+	address     []byte // of the client, if it was sent
 	oneSlot     bool   // it is at the cluster port
 	message     []byte // holds the arguments and the guards
 	err         error  // the batch was not run to its end
@@ -69,6 +74,20 @@ func (s *session) origin() (client, node uint64) {
 		return s.remote.client, s.remote.origin
 	}
 	return s.conn.ID(), 0
+}
+
+// clientAddr returns the address of the client that the session runs for.
+func (s *session) clientAddr() string {
+	if s.remote != nil && len(s.remote.address) > 0 {
+		return string(s.remote.address)
+	}
+	return s.conn.RemoteAddr()
+}
+
+// sendsAddress reports whether the leader may have to name the client: a script can be slow, flush a database or be denied a command.
+func (s *session) sendsAddress(calls []queued) bool {
+	return slices.ContainsFunc(calls, func(q queued) bool { return runsScript(q.cmd) }) &&
+		s.srv.member.Supports(meta.FeatureRelease10)
 }
 
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
@@ -99,6 +118,10 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	b = binary.AppendUvarint(b, uint64(s.db.Load()))
 	b = pack.AppendBytes(b, s.user().Name())
 	b = binary.AppendUvarint(b, s.conn.ID())
+	if s.sendsAddress(calls) {
+		b[1] |= remoteAddress
+		b = pack.AppendBytes(b, s.clientAddr())
+	}
 	if flags&remoteAllowance != 0 {
 		b = binary.AppendUvarint(b, uint64(t.Attempt.Allowance))
 	}
@@ -146,7 +169,7 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	s.set(authenticated)
 	s.onClusterPort = flags&remoteClusterPort != 0
 	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
-	s.proto.Store(int32(body[1]))
+	s.proto.Store(int32(body[1] &^ remoteAddress))
 	s.db.Store(int32(u.Uvarint()))
 	name := u.Bytes()
 	user := srv.auth.Users().Lookup(string(name))
@@ -160,6 +183,9 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	}
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()
+	if body[1]&remoteAddress != 0 {
+		s.remote.address = bytes.Clone(u.Bytes())
+	}
 	if flags&remoteAllowance != 0 {
 		s.remote.allowance = int64(u.Uvarint())
 	}
@@ -223,7 +249,7 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 	l := s.srv.contexts.Get().(*execContext)
 	defer s.srv.giveBack(l)
 	l.begin(s.session, &out, s.srv.clock.Millis())
-	s.newWorkerCall(l)
+	w := s.newWorkerCall(l)
 	if flags&remoteDeletion == remoteExec {
 		tx := &transaction{queue: calls, guards: guards, lent: true}
 		for _, q := range calls {
@@ -245,10 +271,15 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 			return nil, errRemoteCall
 		}
 		s.remote.err = s.transactSteps(l.load(steps[0].cmd, steps[0].args), steps).Err
+		for _, st := range steps {
+			s.noteSlowCall(st.cmd, st.args, l.call.Now, st.ns)
+		}
 	case len(calls) == 1:
 		l.call.Cmd, l.call.Args = calls[0].cmd, calls[0].args
 		s.acquireForBatch(&l.call)
-		s.run(l, calls[0].cmd, calls[0].args)
+		if s.run(l, calls[0].cmd, calls[0].args); w.executed > 0 || runsScript(calls[0].cmd) {
+			s.noteSlowCall(calls[0].cmd, calls[0].args, l.call.Now, w.executed)
+		}
 	default:
 		return nil, errRemoteCall
 	}

@@ -21,6 +21,7 @@ func (p *pipedClient) expectReplies(want string) {
 
 func openTransactions(g *splitCluster, node int) func() {
 	open, stale, intact := g.dial(node), g.dial(node), g.dial(node)
+	stale.do("CLIENT SETINFO LIB-NAME cached-go") // the SDK gets null for a lost guard, even with a Sentinel port
 	stale.expect("WATCH $w; MULTI; INCR $w", "OK; OK; QUEUED")
 	intact.expect("WATCH $x; MULTI; INCR $x", "OK; OK; QUEUED")
 	open.expect("INCR $w; MULTI; INCR $a", "1; OK; QUEUED")
@@ -28,7 +29,8 @@ func openTransactions(g *splitCluster, node int) func() {
 		open.expect("INCR $b; EXEC", "QUEUED; 1 1")
 		stale.expect("EXEC; WATCH $w; MULTI; INCR $w; EXEC", "-; OK; OK; QUEUED; 2")
 		if g.partitioned() {
-			intact.expect("EXEC", "-")
+			intact.send("EXEC")
+			g.await("the connection of a lost guard to close", intact.closed)
 		} else {
 			intact.expect("EXEC", "1")
 		}
@@ -87,14 +89,31 @@ func timeouts(g *splitCluster, node int) func() {
 }
 
 func subscribers(g *splitCluster, node int) func() {
-	p, sub := g.dial(0), g.dial(node)
-	sub.do("SUBSCRIBE $c; SSUBSCRIBE $s; PSUBSCRIBE __keyspace@0__:$*")
+	p, sub, events := g.dial(0), g.dial(node), g.dial(node)
+	sub.do("SUBSCRIBE $c; SSUBSCRIBE $s")
+	events.do("PSUBSCRIBE __keyspace@0__:$*")
 	p.expect("SET $ttl v PX 1200", "OK")
 	return func() {
 		p.do("PUBLISH $c x; SPUBLISH $s y; HSET $h f v")
+		sub.expectPush("message $c x", 2*time.Second)
+		sub.expectPush("smessage $s y", 2*time.Second)
 		const event = "pmessage __keyspace@0__:$* __keyspace@0__:"
-		for _, want := range []string{"message $c x", "smessage $s y", event + "$h hset", event + "$ttl expired"} {
-			sub.expectPush(want, 2*time.Second)
+		missing := map[string]bool{g.keys.Replace(event + "$h hset"): true, g.keys.Replace(event + "$ttl expired"): true}
+		for late := time.After(2 * time.Second); len(missing) > 0; {
+			select {
+			case r, open := <-events.in:
+				// The new partitions change leaders. A transaction that is prepared at that moment may lose its
+				// events, so the cluster disconnects their subscribers.
+				if !open && g.partitioned() {
+					return
+				} else if !open {
+					g.t.Fatal("an aborted split disconnected a subscriber")
+				}
+				delete(missing, flatten(r))
+			case <-late:
+				g.t.Errorf("a connected subscriber has missed %v", missing)
+				return
+			}
 		}
 	}
 }

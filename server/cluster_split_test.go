@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +19,6 @@ import (
 // splitCluster has three nodes with a replica and a spare node.
 type splitCluster struct {
 	*faultyCluster
-	listeners [5][]*pipeListener
 }
 
 // A splitCase prepares clients of one node, and returns the check to run after an attempt. Its keys start with $.
@@ -35,7 +33,7 @@ func TestClientsCarryOnAcrossSplit(t *testing.T) {
 			checks := g.prepareCases(openTransactions, blockedCommands, scanCursors, keyMetadata, otherPorts, trackedReads, subscribers, timeouts)
 			var clients []*client
 			for _, port := range g.ports {
-				clients = append(clients, newClient(t, port.dial()))
+				clients = append(clients, newClient(t, port.Dial()))
 			}
 			stop := sendPipelines(clients)
 			time.Sleep(10 * linkDelay)
@@ -57,14 +55,6 @@ func startSplitCluster(t *testing.T) *splitCluster {
 	g.virtualNodes = newVirtual(t, 4, "--partitions", "auto", "--maxmemory", "4gb", "--sentinel-port", "26379", "--notify-keyspace-events", "Kxh",
 		"--leaders-follow-traffic", "no")
 	g.network.Set(sim.Options{MinDelay: linkDelay})
-	g.adjust = func(i int, o *Options) {
-		listen := o.listen
-		o.listen = func() net.Listener {
-			l := listen()
-			g.listeners[i] = append(g.listeners[i], l.(*pipeListener))
-			return l
-		}
-	}
 	g.servers = g.servers[:3]
 	g.start()
 	g.dial(0).expect("SETRANGE ballast 16999999 x", "17000000") // an unused cluster would split by itself
@@ -83,8 +73,7 @@ func (g *splitCluster) join(i int) {
 }
 
 func (g *splitCluster) dialAddr(node int, addr string) *pipedClient {
-	all := g.listeners[node]
-	return g.dialPort(all[slices.IndexFunc(all, func(l *pipeListener) bool { return l.Addr().String() == addr })])
+	return g.dialPort(g.listeners[node].Find(addr))
 }
 
 // prepareCases runs every case on every node, each time with new keys. The last case is checked first.
@@ -176,7 +165,7 @@ func sendPipelines(clients []*client) (stop func()) {
 // TestSplitAfterSlowScript needs real time for the script, and uses sockets to cover the event loops and the SDK.
 func TestSplitAfterSlowScript(t *testing.T) {
 	v := newVirtual(t, 2, "--partitions", "auto", "--maxmemory", "4gb", "--cluster-write-timeout", "30")
-	v.adjust = func(_ int, o *Options) { o.listen = nil }
+	v.adjust = func(_ int, o *Options) { o.Listen = nil }
 	v.start()
 	defer v.shutDown()
 	defer (&faultyCluster{virtualNodes: v}).kill()

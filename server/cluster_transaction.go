@@ -4,18 +4,20 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/pubsub"
 )
 
 // A transaction that runs on another node leaves behind what concerns the client's connection or
 // the node that it is connected to: CLIENT, SUBSCRIBE, INFO. These run here when it is over, and
 // their replies take their places among the others.
 
-// runsHere tells whether a command is left behind. PUBLISH is not, so that messages are sent in the
+// runsHere tells whether a command is left behind. PUBLISH normally is not, so that messages are sent in the
 // order of the transactions, nor are SELECT, HELLO and AUTH, by which the commands after them run.
-func (srv *Server) runsHere(cmd *command.Command) bool {
+func (srv *Server) runsHere(tx *transaction, cmd *command.Command) bool {
 	if srv.locals[cmd.ID()].run == nil {
 		return false
 	}
@@ -25,50 +27,72 @@ func (srv *Server) runsHere(cmd *command.Command) bool {
 	case "connection":
 		return cmd.Parent() != nil
 	case "pubsub":
-		return !cmd.Is(command.MayReplicate)
+		return tx.pubSubLast || !cmd.Is(command.MayReplicate)
 	}
 	return true
 }
 
 // answersHere tells whether a command's reply is this node's: it was left behind, or changes the
 // session here as it did there.
-func (srv *Server) answersHere(cmd *command.Command) bool {
-	return srv.runsHere(cmd) || srv.locals[cmd.ID()].run != nil && cmd.Group == "connection"
+func (srv *Server) answersHere(tx *transaction, cmd *command.Command) bool {
+	return srv.runsHere(tx, cmd) || srv.locals[cmd.ID()].run != nil && cmd.Group == "connection"
 }
 
 // runsThere are the commands of a queue that another node is to run.
-func (srv *Server) runsThere(queue []queued) []queued {
-	stays := func(q queued) bool { return srv.runsHere(q.cmd) }
+func (srv *Server) runsThere(tx *transaction) []queued {
+	queue := tx.queue
+	stays := func(q queued) bool { return srv.runsHere(tx, q.cmd) }
 	if !slices.ContainsFunc(queue, stays) {
 		return queue
 	}
 	return slices.DeleteFunc(slices.Clone(queue), stays)
 }
 
+// mixesPubSub reports whether a queue both changes subscriptions and publishes, but not from a script. Subscriptions
+// belong to this node, and messages must follow the commit. To keep their order, all of them run here afterwards.
+func (srv *Server) mixesPubSub(queue []queued) bool {
+	return slices.ContainsFunc(queue, func(q queued) bool { return publishes(q.cmd) }) &&
+		slices.ContainsFunc(queue, func(q queued) bool { return srv.locals[q.cmd.ID()].confirms }) &&
+		!slices.ContainsFunc(queue, func(q queued) bool { return runsScript(q.cmd) })
+}
+
+// doubtMessages reports a gap for the messages that this node has held back, if the reply at mark is an unknown outcome.
+func (x *execution) doubtMessages(tx *transaction, mark int) {
+	srv := x.session.srv
+	if reply, _ := x.call.Out.Since(mark); !tx.pubSubLast || !bytes.HasPrefix(reply, []byte("-UNKNOWNOUTCOME")) {
+		return
+	}
+	for _, q := range tx.queue {
+		if publishes(q.cmd) && srv.member.Supports(meta.FeatureRelease10) {
+			args := copyArgs(q.args)
+			srv.pubsub.Doubt(pubsub.Message{Channel: args[1], Payload: args[2], Sharded: q.cmd.Name == "SPUBLISH"})
+		}
+	}
+}
+
 func (m *clusterMode) prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func()) {
 	b.Queue = s.plainCalls(tx.queue)
+	tx.pubSubLast = m.srv.mixesPubSub(tx.queue)
 	b.Encode = func() []byte {
 		rewind()
-		return m.session(s).pack(b, m.srv.runsThere(tx.queue), remoteExec)
+		return m.session(s).pack(b, m.srv.runsThere(tx), remoteExec)
 	}
 }
 
 // completeHere completes a transaction that ran elsewhere, whose reply was written from mark on.
-// It took ns, of which each command is attributed an equal share.
-func (x *execution) completeHere(queue []queued, mark int, ns int64) {
-	srv, out := x.session.srv, x.call.Out
+func (x *execution) completeHere(tx *transaction, mark int) {
+	srv, out, queue := x.session.srv, x.call.Out, tx.queue
 	written, _ := out.Since(mark)
 	if len(written) == 0 || written[0] != '*' || bytes.HasPrefix(written, []byte("*-")) {
 		return // it was refused, or a watched key had changed
 	}
 	srv.mode.cacheScripts(queue)
-	share := ns / int64(max(len(queue), 1))
-	if !slices.ContainsFunc(queue, func(q queued) bool { return srv.answersHere(q.cmd) }) {
-		x.show(share, queue...)
+	if !slices.ContainsFunc(queue, func(q queued) bool { return srv.answersHere(tx, q.cmd) }) {
+		x.show(queue...)
 		return
 	}
 	theirs := protocol.Elements(bytes.Clone(written))
-	if len(theirs) != len(srv.runsThere(queue)) {
+	if len(theirs) != len(srv.runsThere(tx)) {
 		return // this node ran all of it while it led, and finds that again
 	}
 	out.Truncate(mark)
@@ -76,15 +100,15 @@ func (x *execution) completeHere(queue []queued, mark int, ns int64) {
 	x.times.Start()
 	for _, q := range queue {
 		var reply []byte
-		if !srv.runsHere(q.cmd) {
+		if !srv.runsHere(tx, q.cmd) {
 			reply, theirs = theirs[0], theirs[1:]
 		}
-		if srv.answersHere(q.cmd) {
+		if srv.answersHere(tx, q.cmd) {
 			x.runHere(q)
 			continue
 		}
 		out.Raw(reply)
-		x.show(share, q)
+		x.show(q)
 	}
 }
 
@@ -101,11 +125,11 @@ func (x *execution) runHere(q queued) {
 	x.account(q, c.Out, c.Out.Errors() != failures)
 }
 
-// show reports commands that another node ran, in ns each, to the slow log and to monitors.
-func (x *execution) show(ns int64, queue ...queued) {
+// show reports commands that another node ran and timed to monitors, and to a slow log that lists all commands.
+func (x *execution) show(queue ...queued) {
 	s := x.session
 	for _, q := range queue {
-		s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)
+		s.noteSlowCall(q.cmd, q.args, x.call.Now, 0)
 		if s.srv.monitors.Active() {
 			monitorConn{s}.show(q.cmd, q.args)
 		}

@@ -56,7 +56,7 @@ func multiCommands() []local {
 type transaction struct {
 	guards    []engine.Guard
 	known     map[watched]struct{} // guards, once there are many: a client may watch a million
-	lent      bool                 // the guards are those of a session of another node: they end by themselves
+	lent      bool                 // the guards belong to a session of another node, which releases them
 	queue     []queued
 	long      []*longCommand // that arguments in the queue are of
 	copies    argCopies
@@ -68,6 +68,8 @@ type transaction struct {
 	n         atomic.Int32  // len(queue); -1 before MULTI
 
 	results int64 // the forecast for which EXEC has reserved memory
+
+	pubSubLast bool // its pub/sub commands run on this node after the commit; see mixesPubSub
 }
 
 // watched is a guard's key.
@@ -218,7 +220,8 @@ func (s *session) watch(c *engine.Call) {
 	for _, key := range c.Args[1:] {
 		if !tx.guarded(c.DB.Index(), key) {
 			size := int64(unsafe.Sizeof(engine.Guard{})) + 2*int64(len(key))
-			if err := s.srv.checkClientTable("watched keys", "call UNWATCH", tx.bytes.Load()+size); err != nil {
+			tracking := engine.GuardCost * int64(len(tx.guards)+1)
+			if err := s.srv.checkClientTable("watched keys", "call UNWATCH", tx.bytes.Load()+size+tracking); err != nil {
 				tx.failed = true // a pipelined EXEC must not run without this guard
 				c.Out.Error(err)
 				return
@@ -312,7 +315,9 @@ func (s *session) exec(c *engine.Call) {
 	if tx.bytes.Load() > reserve.Slack {
 		tx.copies.detach()
 	}
+	flushes, mark := s.queuedFlushes(tx), c.Out.Mark()
 	s.newExecution(c).run(tx)
+	s.noteQueuedFlushes(flushes, c.Out, mark)
 	tx.copies.release()
 }
 
@@ -343,6 +348,8 @@ type execution struct {
 	uncounted bool  // the client's node counts the commands
 	consumes  bool  // commands are freed once they have run
 	consumed  int64 // bytes of such commands that are still charged
+
+	defersPubSub bool
 }
 
 // deferredCall is a command of the server's own that looks at the keyspace by itself, as
@@ -382,7 +389,7 @@ func (x *execution) run(tx *transaction) {
 		rewind()
 		c.Now = b.Now // the log's time
 		c.Budget.BeginTransaction(t.Attempt())
-		x.deferred = nil
+		x.deferred, x.defersPubSub = nil, tx.pubSubLast && t.Attempt().Speculative()
 		b.Partial = false
 		x.tx, x.session.execTx = t, t
 		defer func() { x.session.execTx = nil }()
@@ -394,7 +401,6 @@ func (x *execution) run(tx *transaction) {
 	}
 	mark, failures := out.Mark(), out.Errors()
 	reads := x.session.noteQueued(tx.queue)
-	began := stats.Nanotime()
 	x.session.srv.log.Transact(&b)
 	x.session.detachKeptArgs(&b, tx.queue...)
 	x.session.srv.notifier.Check(reads)
@@ -411,21 +417,27 @@ func (x *execution) run(tx *transaction) {
 	if b.Err != nil {
 		out.Truncate(mark)
 		out.Error(b.Err)
+		x.doubtMessages(tx, mark)
 		x.session.failRemoteCall(b.Err)
 		x.session.srv.mode.cacheScripts(tx.queue)
 		return
 	}
+	if b.Elsewhere && len(tx.guards) > 0 && takeLostGuardsReply(out, mark) {
+		x.session.abortExec(out, true)
+		return
+	}
 	if b.Elsewhere {
 		if wrapInExecAbort(out, mark); countFailure(out, mark) {
+			x.doubtMessages(tx, mark)
 			x.session.srv.mode.cacheScripts(tx.queue)
 			return
 		}
-		x.completeHere(tx.queue, mark, stats.Nanotime()-began)
+		x.completeHere(tx, mark)
 		out.Excuse(failures)
 		return
 	}
 	if b.Broken {
-		out.NullArray()
+		x.session.abortExec(out, b.Lost)
 		return
 	}
 	for _, l := range x.deferred {
@@ -504,6 +516,8 @@ func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 		}
 		if x.runQueued(q); x.consumes {
 			x.consumeQueued(tx, &tx.queue[i])
+		} else if x.uncounted {
+			x.session.noteSlowCall(q.cmd, q.args, x.call.Now, x.times.Lap())
 		}
 	}
 }
@@ -516,7 +530,7 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	own := s.srv.locals[q.cmd.ID()].run
-	if own != nil && (mayWait(q.cmd) || s.coversAllNodes(q.cmd)) {
+	if own != nil && (mayWait(q.cmd) || s.coversAllNodes(q.cmd) || x.defersPubSub && q.cmd.Group == "pubsub") {
 		last := &deferredCall{queued: q}
 		x.deferred = append(x.deferred, last)
 		x.partial()
@@ -525,7 +539,7 @@ func (x *execution) runQueued(q queued) {
 		c.Out = &last.rest
 		return
 	}
-	failures := c.Out.Errors()
+	failures, lockWait := c.Out.Errors(), x.tx.LockWait()
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = c.Rand.Fork()
 	if own != nil && publishes(q.cmd) && x.tx.Attempt().Speculative() {
@@ -541,7 +555,7 @@ func (x *execution) runQueued(q queued) {
 			s.srv.borrowed.Add(int64(c.Changes))
 		}
 	}
-	if !x.uncounted {
+	if x.times.Exclude(x.tx.LockWait() - lockWait); !x.uncounted {
 		x.account(q, c.Out, c.Out.Errors() != failures)
 	}
 }
@@ -573,6 +587,9 @@ func (x *execution) account(q queued, out *protocol.Writer, failed bool) {
 	if failed {
 		outcome = stats.Failed
 		s.srv.stats.Errors.Add(out.LastErrorCode())
+	}
+	if q.cmd.Is(command.Agreed) && !failed {
+		s.notePrefixRule(q.args)
 	}
 	x.times.Shard.Record(figureOf(q.cmd), ns, outcome)
 	s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)

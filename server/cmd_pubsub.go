@@ -139,13 +139,24 @@ func (s *session) listen(c *engine.Call, w *way) {
 		c.Out.Error(err)
 		return
 	}
+	out := c.Out
+	if s.exactPubSub() && s.onWorker() {
+		s.uncounted = true
+		s.beginHold(true)
+	} else if s.exactPubSub() && s.execTx == nil {
+		out = new(protocol.Writer)
+		out.SetProto(c.Out.Proto())
+		s.beginHold(true)
+		s.held.Load().unconfirmed.Store(!s.subscribed())
+		defer s.replyWhenCounted(c, out)
+	}
 	for _, name := range c.Args[1:] {
 		name := string(name)
 		count := w.count(subs)
 		if !subs.Listens(w.Kind, name) {
 			count++
 		}
-		confirm(c.Out, w.begin, []byte(name), count)
+		confirm(out, w.begin, []byte(name), count)
 		subs.Add(w.Kind, name)
 	}
 	s.classify()
@@ -185,7 +196,12 @@ func (s *session) leave(c *engine.Call, w *way) {
 	}
 	s.classify()
 	if s.execTx != nil || s.onWorker() || !listened { // EXEC has it in its reply
+		s.uncounted = s.uncounted || listened && s.exactPubSub()
 		said.MoveTo(c.Out)
+		return
+	}
+	if s.exactPubSub() {
+		s.replyWhenCounted(c, &said)
 		return
 	}
 	s.putAside(forWorker, c, func(out *protocol.Writer, _ func() bool) { said.MoveTo(out) })
@@ -236,7 +252,7 @@ func (s *session) pubsubNumSub(c *engine.Call)        { s.countSubscribers(c, fa
 func (s *session) pubsubShardNumSub(c *engine.Call)   { s.countSubscribers(c, true) }
 
 func (s *session) pubsubNumPat(c *engine.Call) {
-	c.Out.Int(int64(s.subscribers().NumPatterns()))
+	c.Out.Int(int64(s.knownSubscribers(c).NumPatterns()))
 }
 
 func (s *session) listChannels(c *engine.Call, sharded bool) {
@@ -248,7 +264,7 @@ func (s *session) listChannels(c *engine.Call, sharded bool) {
 	if len(c.Args) == 3 {
 		pattern = c.Args[2]
 	}
-	names := s.subscribers().Names(sharded, pattern)
+	names := s.knownSubscribers(c).Names(sharded, pattern)
 	c.Out.Array(len(names))
 	for _, name := range names {
 		c.Out.BulkString(name)
@@ -259,7 +275,7 @@ func (s *session) countSubscribers(c *engine.Call, sharded bool) {
 	c.Out.Array(2 * (len(c.Args) - 2))
 	for _, name := range c.Args[2:] {
 		c.Out.Bulk(name)
-		c.Out.Int(int64(s.subscribers().Count(sharded, name)))
+		c.Out.Int(int64(s.knownSubscribers(c).Count(sharded, name)))
 	}
 }
 
@@ -272,10 +288,13 @@ func (s *session) subscribers() pubsub.View {
 	return s.srv.pubsub.Cluster()
 }
 
-// pubsubMayRunLong reports whether a pub/sub command visits too many names to run on an event loop.
+// pubsubMayRunLong reports whether a pub/sub command may wait, or visits too many names for an event loop.
 func (s *session) pubsubMayRunLong(cmd *command.Command, args [][]byte) bool {
 	if publishes(cmd) {
 		return s.subscribers().SlowToPublish(args[1])
+	}
+	if cmd.Parent() != nil && s.srv.mode.pendingCounts(s) != nil {
+		return true
 	}
 	switch cmd.FullName() {
 	case "pubsub|channels":
@@ -293,7 +312,7 @@ func (s *session) subscriptions() *pubsub.Subscriber {
 	subs := s.subs.Load()
 	if subs == nil {
 		subs = s.srv.pubsub.NewSubscriber(s)
-		subs.AcceptsEvent = s.srv.mode.keyEventFilter(s)
+		subs.AcceptsEvent, subs.OnGap = s.srv.mode.keyEventFilter(s), s.closeForGap
 		s.subs.Store(subs)
 	}
 	return subs

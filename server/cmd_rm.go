@@ -78,6 +78,7 @@ func (s *session) scanAndUnlink(c *engine.Call) error {
 		return nil
 	}
 	var deleted int64
+	defer func() { s.noteScanDeletion(args, deleted) }() // also if a later batch fails
 	for _, args := range batches {
 		r, err := s.runNested(unlink, args)
 		if err != nil {

@@ -41,7 +41,7 @@ type local struct {
 
 // locals are the rows of all such commands, by family.
 func locals() []local {
-	return slices.Concat(
+	return recordChanges("", slices.Concat(
 		aclCommands(),
 		backupCommands(),
 		connectionCommands(),
@@ -70,7 +70,7 @@ func locals() []local {
 		scriptAdminCommands(),
 		nodeCommands(),
 		mirrorCommands(),
-	)
+	))
 }
 
 // adminRows turns a component's commands into rows. handler builds their receiver for one call.

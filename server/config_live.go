@@ -37,8 +37,10 @@ func (srv *Server) followConfig() {
 		return nil
 	})
 	on([]string{"maxmemory", "maxmemory-policy"}, srv.adoptEviction)
+	on([]string{"maxmemory", "maxmemory-clients", "client-output-buffer-limit", "repl-backlog-size"}, srv.adoptFloor)
 	on([]string{"maxmemory", "maxmemory-clients"}, srv.adoptClientBound)
 	on([]string{"value-compression", "value-compression-forced"}, srv.adoptCompression)
+	on([]string{"removal-records", "maxmemory"}, srv.adoptRemovalRecords)
 	srv.auth.FollowConfig()
 	on([]string{"slowlog-log-slower-than", "slowlog-max-len", "commandlog-request-larger-than", "commandlog-large-request-max-len",
 		"commandlog-reply-larger-than", "commandlog-large-reply-max-len", "cluster-slot-stats-enabled", "latency-monitor-threshold", "latency-tracking"}, srv.adoptFigures)
@@ -57,10 +59,12 @@ func (srv *Server) followConfig() {
 	srv.adoptEvents()
 	_ = srv.adoptClusterPortEvents() // it cannot fail
 	_ = srv.adoptTableLimits()       // it cannot fail
+	_ = srv.adoptFloor()             // it cannot fail
 	srv.adoptFigures()
 	srv.adoptClientBound()
-	_ = srv.adoptCompression() // it cannot fail
-	_ = srv.adoptStrictOrder() // it cannot fail
+	_ = srv.adoptCompression()    // it cannot fail
+	_ = srv.adoptStrictOrder()    // it cannot fail
+	_ = srv.adoptRemovalRecords() // it cannot fail
 }
 
 // followMachine adapts a percentage in maxmemory when the container is resized.

@@ -4,6 +4,8 @@ package server
 // A file with an error is logged and has no effect.
 func (srv *Server) Reload() {
 	srv.logger.Info("reloading settings, certificates and users")
+	before := srv.settingValues()
+	defer srv.noteReload(before, srv.config.Changed())
 	if err := srv.shared.Reload(); err != nil {
 		srv.logger.Warn("cannot reload the configuration; keeping the current settings", "err", err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/server/internal/giveway"
 )
 
 // cron is the node's background work: one goroutine that wakes hz times a
@@ -25,6 +26,7 @@ type cron struct {
 	sampled, recorded time.Time // the periods in which that was last done
 
 	compression compressionPacer
+	guard       *giveway.Guard
 
 	heapStale atomic.Bool // the Go heap must be measured before the next sample
 }
@@ -37,6 +39,7 @@ const (
 
 func startCron(srv *Server) *cron {
 	c := &cron{srv: srv, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
+	c.guard = giveway.New(srv.mode.guardedNode(), srv.ks, srv.logger)
 	go c.run()
 	return c
 }
@@ -74,8 +77,11 @@ func (c *cron) run() {
 		case <-time.After(wait):
 		}
 		more := !c.paused.Load() && c.work(time.Now())
+		short := !c.paused.Load() && c.guard.Run(time.Now())
 		if wait = alarm.UntilNext(c.period()); more {
 			wait = min(c.period(), rest)
+		} else if short {
+			wait = min(wait, giveway.Interval)
 		}
 	}
 }
@@ -102,6 +108,7 @@ func (c *cron) work(now time.Time) (more bool) {
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
 		c.srv.mode.tick()
 		bufpool.Trim()
+		c.srv.samples.symptoms.Observe(c.srv.countSymptom)
 		c.srv.followMachine()
 		c.srv.ks.ReleaseIdleRuns()
 		c.srv.recorder.Record()

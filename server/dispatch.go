@@ -69,7 +69,10 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 		s.await(l)
 		return
 	}
-	s.time(l, cmd, l.out.Errors() != failures)
+	failed := l.out.Errors() != failures
+	if s.time(l, cmd, failed); failed {
+		s.signalOutage(cmd, l.out, mark) // the outcome of an immediate reply is known
+	}
 	if l.measures {
 		l.measured.done(l.times.Shard, l.out.SizeSince(mark))
 	}
@@ -79,14 +82,17 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	s.endCachingOption(cmd)
 	if s.mutes(cmd) {
 		l.out.Truncate(mark)
+	} else if cmd.Is(command.Blocking) && !s.onWorker() {
+		s.trackPop(cmd, args, l.out, mark)
 	}
 }
 
 // run hands a command to whoever can run it: the session itself, or the log that
 // orders writes. False: it is under way.
 func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done bool) {
-	if cmd.Is(command.Admin) {
+	if cmd.Flags&(command.Admin|command.Empties) != 0 {
 		s.audit(cmd, args)
+		s.noteFlush(cmd, args)
 	}
 	c := l.load(cmd, args)
 	c.Tracked = s.tracker.Load() != nil && s.reportsReads(cmd)
@@ -145,6 +151,7 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 	mark := l.out.Mark()
 	l.out.Error(s.failTransaction(cmd, err))
 	s.srv.stats.Errors.Add(l.out.LastErrorCode())
+	s.signalOutage(cmd, l.out, mark)
 	if cmd != nil {
 		l.times.Shard.Record(figureOf(cmd), 0, stats.Rejected)
 	} else {

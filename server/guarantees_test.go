@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/internal/test/virtual"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -164,8 +165,8 @@ type pipedClient struct {
 // dial connects to the node order[i].
 func (g *faultyCluster) dial(i int) *pipedClient { return g.dialPort(g.ports[g.order[i]]) }
 
-func (g *faultyCluster) dialPort(port *pipeListener) *pipedClient {
-	p := &pipedClient{client: newClient(g.t, port.dial()), g: g, in: make(chan protocol.Reply, 1024)}
+func (g *faultyCluster) dialPort(port *virtual.Listener) *pipedClient {
+	p := &pipedClient{client: newClient(g.t, port.Dial()), g: g, in: make(chan protocol.Reply, 1024)}
 	go func() {
 		defer close(p.in)
 		for r, err := p.dec.Read(); err == nil; r, err = p.dec.Read() {

@@ -21,7 +21,9 @@ type inflight struct {
 	noted   []broadcast.Noted // what a client that caches reads
 
 	reads, readBytes int // calls that are reads, and the size of their replies
+	localBytes       int // of the immediate replies between the calls
 	writes           writeRun
+	unknownAt        int // mark of the first reply that a closed connection replaces, or -1
 
 	shard         *stats.Shard
 	began, waited int64 // ns: when they were submitted, and how long they were in flight
@@ -67,7 +69,7 @@ func (f *inflight) release() {
 	clear(f.calls)
 	clear(f.noted)
 	f.calls, f.noted, f.args = f.calls[:0], f.noted[:0], f.args[:0]
-	f.reads, f.readBytes, f.writes = 0, 0, writeRun{}
+	f.reads, f.readBytes, f.localBytes, f.writes = 0, 0, 0, writeRun{}
 	f.answers, f.session, f.shard = nil, nil, nil
 	inflights.Put(f)
 }
@@ -101,6 +103,8 @@ func (l *execContext) openInflight(log engine.Log) {
 func (s *session) begin(l *execContext, cmd *command.Command) {
 	if l.begun == nil {
 		l.begun = s.beginInflight(cmd, l.call.Args)
+	} else {
+		l.begun.localBytes += l.out.Len() - l.out.Pinned()
 	}
 	l.begun.add(inflightCall{cmd: cmd, ns: l.times.Lap(), muted: s.mutes(cmd)}, l.call.Args)
 	if l.measures {
@@ -174,27 +178,36 @@ func (s *session) submit(l *execContext) {
 	if l.begun == nil {
 		return
 	}
+	expected, _ := s.replyBytes(l)
+	s.expectReplies(expected)
 	f, calls := l.begun, l.collects
 	f.answers = calls
 	l.begun, l.collects, l.call.Inflight = nil, nil, nil
 	f.cost = len(f.calls)*commandCost + f.reads*int(min(s.window.meanReply, maxTurnCost))
+	if w := f.blocking; w != nil {
+		w.putBackUnclaimed()
+	}
 	f.suspend()
 	calls.Submit(f.completed)
 }
 
 func (f *inflight) abandon() {
-	if w, spans := f.answers.(*spanningWait); spans {
-		w.leave()
-		return
-	}
+	f.session.expectReplies(0)
 	f.answers.Abandon()
+	if w := f.blocking; w != nil && w.outcome.Swap(abandoned) == finished {
+		w.discard()
+	}
 }
 
 // reply writes the replies in order.
 func (f *inflight) reply(c *network.Conn) {
 	s, out := f.session, c.Out()
 	f.shard, f.waited = s.srv.statsOf(c), s.wait.since-f.began
-	f.answers.Complete(out, f.each)
+	f.unknownAt = -1
+	if f.answers.Complete(out, f.each); f.unknownAt >= 0 {
+		s.closeAt(f.unknownAt)
+	}
+	s.expectReplies(0)
 	s.window.observe(f.reads, f.readBytes)
 	if f.blocking != nil && f.blocking.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
@@ -227,9 +240,8 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 		f.blocking.account(f, served, failed)
 	} else {
 		f.shard.RecordWaited(figureOf(t.cmd), t.ns, f.waited, outcomeOf(failed))
-		// The calls share the wait, or one delay would put a whole pipeline into the slow log.
-		if s, ns := f.session, t.ns+f.waited/int64(len(f.calls)); s.srv.isSlow(ns) {
-			s.accountSlow(t.cmd, f.args[t.argsAt:], s.conn.Now(), ns)
+		if s := f.session; s.srv.isSlow(t.ns) { // the replica that executes the call times the rest
+			s.accountSlow(t.cmd, f.args[t.argsAt:], s.conn.Now(), t.ns)
 		}
 	}
 	n := out.SizeSince(mark)
@@ -242,8 +254,15 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	if n > f.session.srv.stats.LargeReplies.Limit() {
 		f.session.logCommand(&f.session.srv.stats.LargeReplies, t.cmd, [][]byte{[]byte(t.cmd.FullName())}, f.session.conn.Now(), int64(n))
 	}
-	if t.muted {
+	switch {
+	case t.muted:
 		out.Truncate(mark)
+	case failed:
+		if f.session.signalOutage(t.cmd, out, mark) && f.unknownAt < 0 {
+			f.unknownAt = mark
+		}
+	case f.blocking != nil:
+		f.session.withholdPop(t.cmd, f.blocking.args, out, mark)
 	}
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -8,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
+	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -26,7 +28,7 @@ func (srv *Server) usage() *info.Usage {
 	u := &info.Usage{
 		Time: time.Now(), Started: srv.started,
 		Keyspace: srv.ks.Stats(), Store: srv.ks.Memory(), Network: srv.net.Stats(),
-		GoHeap: process.HeapBytes(), Overload: srv.cpu.Overload(),
+		GoHeap: process.HeapBytes(), Overload: srv.cpu.Overload(), Symptoms: srv.samples.symptoms.Report(),
 	}
 	u.Store.Accounts.Attribute(reserve.Heap, srv.heapOwners())
 	u.Process = srv.samples.processUsage(u.Time)
@@ -39,6 +41,7 @@ func (srv *Server) usage() *info.Usage {
 func (srv *Server) heapOwners() reserve.Balances {
 	owners := reserve.Balances{reserve.Clients: int64(srv.net.Len()) * sessionSize, reserve.TLS: srv.net.TLSMemory()}
 	owners[reserve.Advisor], owners[reserve.FreeBuffers] = srv.advisor.Bytes(), bufpool.Read().FreeBytes
+	owners[reserve.Removals] = srv.ks.RemovalBytes()
 	if node := srv.member.Node(); node != nil {
 		owners[reserve.RaftLogs] = node.LogBytes()
 		owners[reserve.Replies] = srv.mode.heldReplyBytes()
@@ -83,7 +86,7 @@ func (srv *Server) infoSnapshot(usage *info.Usage, r infoRequest) *info.Snapshot
 func collectServer(srv *Server, s *info.Snapshot) {
 	cfg := srv.config
 	s.Server = info.Server{
-		Version: Version, RunID: srv.runID, Zone: cfg.String("zone"), Supervised: cfg.String("supervised"), ConfigFile: cfg.File(),
+		Version: Version, RunID: cmp.Or(s.Server.RunID, srv.runID), Zone: cfg.String("zone"), Supervised: cfg.String("supervised"), ConfigFile: cfg.File(),
 		Port: cfg.Int("port"), Hz: cfg.Int("hz"), Loops: srv.net.Loops(),
 		Listeners: srv.ports.Addrs().InfoLines(),
 	}
@@ -124,6 +127,7 @@ func collectStats(srv *Server, s *info.Snapshot) {
 	st.Rates = info.Rates{
 		Calls: rate(rateOps), BytesIn: rate(rateInput), BytesOut: rate(rateOutput), Cycles: rate(rateCycles), BusyNs: rate(rateBusy),
 	}
+	st.Symptoms, st.EvictedQueues = string(srv.samples.symptoms.Report()), srv.evictedQueues()
 	st.FullSyncs, st.PartialSyncs, st.RefusedPartialSyncs = srv.replicas.Syncs()
 	st.BackgroundMs, st.EvictedClients = srv.expireCycleMs(), srv.evictedClients()
 	st.Channels, st.Patterns, st.ShardChannels = srv.pubsub.Len(pubsub.Channels), srv.pubsub.Len(pubsub.Patterns), srv.pubsub.Len(pubsub.Shards)
@@ -154,6 +158,9 @@ func collectReplication(srv *Server, s *info.Snapshot) {
 		r.Replicas = append(r.Replicas, replica.Status(s.Time))
 	}
 	r.MinReplicas, r.GoodReplicas = cfg.Int("min-replicas-to-write"), srv.replicas.Good()
+	if node := srv.Node(); node != nil {
+		r.GoodReplicas = replication.LiveFollowers(node.Topology())
+	}
 	r.BacklogFirst, r.BacklogLen, r.BacklogActive = srv.replicas.Backlog()
 	r.BacklogSize = cfg.Int("repl-backlog-size")
 }

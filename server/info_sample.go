@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/symptom"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/process"
 )
 
@@ -13,7 +15,8 @@ type samples struct {
 	peakBytes    atomic.Int64 // the largest use of memory seen
 	startupBytes int64        // memory in use before the first client
 
-	process atomic.Pointer[processSample]
+	process  atomic.Pointer[processSample]
+	symptoms symptom.Tracker
 }
 
 type processSample struct {
@@ -70,10 +73,10 @@ func (s *samples) peak(used int64) {
 // may evict any key: who uses them as queues loses work that nobody has seen.
 func (srv *Server) warnOfQueues() {
 	policy := srv.ks.Policy()
-	if !srv.ks.Queues() || srv.ks.MaxMemory() == 0 || !strings.HasPrefix(policy, "allkeys-") {
+	if !srv.ks.Queues() || srv.ks.MaxMemory() == 0 || !strings.HasPrefix(policy, "allkeys-") || srv.config.Evict() == config.EvictAll {
 		return
 	}
-	srv.warnOnce("the eviction policy can evict lists and streams when memory is full. If you use them as queues, set maxmemory-policy to noeviction. "+
-		"Alternatively, choose a volatile-* policy and set a TTL only on keys that may be evicted",
+	srv.warnOnce("the eviction policy can evict lists and streams when memory is full. If you use them as queues, limit eviction to the prefixes of cached data "+
+		"with the evict setting, or protect the queues with PREFIX SET name POLICY noeviction. If all keys are cached data, set evict to all. See docs/develop/job-queues.md",
 		"maxmemory-policy", policy)
 }

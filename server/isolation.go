@@ -73,8 +73,8 @@ func (s *session) failsPing() bool {
 
 // checkIsolatedReply is called with the reply that starts at mark, and notes an error on a node that is cut off.
 //
-// During a Sentinel failover, it closes the connection instead of sending the error. Commands fail before the node
-// counts as cut off, and some clients, such as Celery's worker, exit on CLUSTERDOWN but survive a connection error.
+// During a Sentinel failover, it closes the connection instead of sending the error, so that the client asks for
+// the new master. Commands fail before the node counts as cut off.
 func (s *session) checkIsolatedReply(mark int) {
 	cutOffFor := s.srv.isolation.Duration()
 	if cutOffFor == 0 && !s.srv.sentinel.Enabled() {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -64,10 +63,16 @@ type modeChecks interface {
 	keyEventFilter(s *session) func(origin cluster.NodeID) bool
 	// sequence sends a message through the sequencer if strict-order requires it, and reports whether it did.
 	sequence(s *session, message pubsub.Message) bool
+	// awaitCounted waits until the other nodes count the current subscribers of this node.
+	awaitCounted()
+	// pendingCounts returns a function that waits for the first subscriber counts of the other nodes, or nil.
+	pendingCounts(s *session) (await func())
 	// sharded reports whether the session sees a keyspace that is divided among several nodes.
 	sharded(s *session) bool
 	// hasCluster reports whether there is a cluster to show to clients, or to hide with port-mode.
 	hasCluster() bool
+	// appliedTime returns the time of the last entry that this node has applied in a partition, in ms.
+	appliedTime(partition int) int64
 	// spans reports whether a command runs as a transaction because its keys are in several partitions.
 	spans(s *session, cmd *command.Command, args [][]byte) bool
 }
@@ -78,6 +83,8 @@ type modeMemory interface {
 	peerCongestion() *admit.Barrier
 	// newHeapAccount is called after openLog.
 	newHeapAccount() *goheap.Account
+	// guardedNode is called after openLog.
+	guardedNode() guardedNode
 	// fullFor reports whether memory is full for a command that no partition leader admits.
 	fullFor(s *session, cmd *command.Command) bool
 	// fullForScripts reports whether a script must run as if memory were full.
@@ -115,8 +122,6 @@ type modeBatches interface {
 	cacheScripts(queue []queued)
 	// scriptAborted is called when shutdown has interrupted a script that has written.
 	scriptAborted()
-	// putBack returns the element that a blocking command took for a client that has disconnected.
-	putBack(db int, cmd *command.Command, args [][]byte, reply *protocol.Writer)
 }
 
 // chooseMode returns the mode that the configuration asks for.

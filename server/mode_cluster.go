@@ -57,9 +57,10 @@ func (m *clusterMode) followConfig() {
 	cfg.OnChanges([]string{"cluster-max-write"}, m.adoptLargestWrite)
 	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
 	cfg.OnChanges([]string{"read-leases"}, m.adoptReadLeases)
+	cfg.OnChanges([]string{"rebuild-evicts"}, m.adoptRebuildEvicts)
 	cfg.OnChanges([]string{"save"}, m.warnOfSave)
 	cfg.RequireRestart("appendonly", errLogOfMember)
-	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
+	_, _, _, _, _ = m.adoptLargestWrite(), m.adoptRebuildEvicts(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 
 func (m *clusterMode) adoptMaxMemory() {
@@ -79,6 +80,11 @@ func (m *clusterMode) adoptFillRate() error {
 
 func (m *clusterMode) adoptLeaderPlacement() error {
 	m.shards.SetFollowsTraffic(m.srv.config.Bool("leaders-follow-traffic"))
+	return nil
+}
+
+func (m *clusterMode) adoptRebuildEvicts() error {
+	m.shards.SetRebuildEvicts(m.srv.config.Bool("rebuild-evicts"))
 	return nil
 }
 
@@ -110,13 +116,20 @@ func (m *clusterMode) closeLog() error {
 	return m.closeCluster()
 }
 
-// checkReplicas refuses writes only after FEED FENCE. A majority has every write before it is acknowledged.
+// checkReplicas refuses writes after FEED FENCE, while the disks are full, and below min-replicas-to-write.
 func (m *clusterMode) checkReplicas() error {
 	if m.shards.Fenced() {
 		return host.ErrFenced
 	}
-	if node := m.srv.Node(); node != nil && node.DisksFull() {
+	node := m.srv.Node()
+	if node == nil {
+		return nil
+	}
+	if node.DisksFull() {
 		return host.ErrDisksFull
+	}
+	if n := m.srv.replicas.Required(); n > 0 && replication.LacksFollowers(node.Topology(), n) && m.srv.config.Int("min-replicas-max-lag") > 0 {
+		return errFewReplicas
 	}
 	return nil
 }
@@ -130,6 +143,8 @@ func (m *clusterMode) checkQueueable(cmd *command.Command) error {
 }
 
 func (*clusterMode) hasCluster() bool { return true }
+
+func (m *clusterMode) appliedTime(p int) int64 { return m.shards.AppliedTime(p) }
 
 // sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
 func (m *clusterMode) sharded(s *session) bool {
@@ -196,7 +211,9 @@ func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
 		return true
 	}
 	if c.Cmd.Is(command.Write) && c.Cmd.Is(command.Agreed) {
-		if err := m.replicated.SetPrefix(c.Args); err != nil {
+		var err error
+		c.Budget.Own.Blocked(func() { err = m.replicated.SetPrefix(c.Args) })
+		if err != nil {
 			c.Out.Error(err)
 			return true
 		}

@@ -48,6 +48,7 @@ func (m *clusterMode) configureKeyspace(o *store.Options) {
 func (m *clusterMode) configurePubSub(o *pubsub.Options) {
 	o.Spread = func(encoded []byte) { m.relay.Spread(encoded) } // the relay is made after the hub
 	o.ChargeRemote = m.srv.ks.Account(reserve.Clients)
+	o.KeepsCounts = m.srv.exactPubSub
 	o.CanMarkEvents = func() bool { return m.srv.member.Supports(meta.FeatureRelease7) }
 }
 

@@ -34,6 +34,9 @@ func (*clusterMode) infoAsksPeers(r infoRequest) bool {
 
 func (m *clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 	s.ClusterEnabled = r.client == nil || !r.client.seesOneServer()
+	if r.sections.Has(info.SectionServer) && r.client != nil && r.client.onStandalonePort() {
+		s.Server.RunID = m.sharedRunID()
+	}
 	if r.sections.Has(info.SectionKeyspace) && r.client != nil {
 		s.Keyspace.Databases = m.shards.Databases(m.session(r.client).scope())
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -69,7 +68,10 @@ func (*standaloneMode) keyEventFilter(*session) func(cluster.NodeID) bool { retu
 
 func (*standaloneMode) checkQueueable(*command.Command) error           { return nil }
 func (*standaloneMode) sequence(*session, pubsub.Message) bool          { return false }
+func (*standaloneMode) awaitCounted()                                   {}
+func (*standaloneMode) pendingCounts(*session) func()                   { return nil }
 func (*standaloneMode) peerCongestion() *admit.Barrier                  { return nil }
+func (*standaloneMode) appliedTime(int) int64                           { return 0 }
 func (*standaloneMode) hasCluster() bool                                { return false }
 func (*standaloneMode) sharded(*session) bool                           { return false }
 func (*standaloneMode) spans(*session, *command.Command, [][]byte) bool { return false }
@@ -142,5 +144,3 @@ func (*standaloneMode) cacheScripts([]queued)                  {}
 
 // scriptAborted prevents the final snapshot, because the script's writes cannot be rolled back.
 func (m *standaloneMode) scriptAborted() { m.srv.scripts.MarkTorn() }
-
-func (*standaloneMode) putBack(int, *command.Command, [][]byte, *protocol.Writer) {}

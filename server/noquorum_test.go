@@ -101,7 +101,8 @@ func (g *faultyCluster) expectTimelyReply(replies *sync.WaitGroup, when, line st
 			defer p.conn.Close()
 			select {
 			case r, open := <-p.in:
-				if took := time.Since(began); !open || took > limit || cmd.Is(command.Read) && flatten(r) == "UNKNOWNOUTCOME" {
+				mayClose := cmd.Is(command.Blocking) && cmd.Is(command.Write) // instead of UNKNOWNOUTCOME
+				if took := time.Since(began); !open && !mayClose || took > limit || cmd.Is(command.Read) && flatten(r) == "UNKNOWNOUTCOME" {
 					g.t.Errorf("%s, node %d: %s: got %.40q after %v (connected: %t)", when, node, line, flatten(r), took, open)
 				}
 			case <-time.After(30 * time.Second):
@@ -116,7 +117,7 @@ func TestEveryCommandEndsWithoutQuorum(t *testing.T) {
 	inBothLayouts(t, func(g *faultyCluster) {
 		calls := sampleCalls(g.servers[0].table)
 		lines := slices.Sorted(maps.Keys(calls))
-		// Administrative commands would queue for a few workers. Scripts make other commands spin, which stops virtual time.
+		// Administrative commands would queue for a few workers.
 		runsAlone := func(cmd *command.Command) bool { return cmd.Group == "scripting" || cmd.Run == nil && mayWait(cmd) }
 		var replies sync.WaitGroup
 		g.isolate(0)

@@ -40,8 +40,8 @@ type Options struct {
 	// bus.Open.
 	OpenBus func(bus.Options) (*bus.Bus, error)
 
-	// listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
-	listen func() net.Listener
+	// Listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
+	Listen func() net.Listener
 
 	// adjustCluster changes the cluster node's options, so that a test can simulate its disk.
 	adjustCluster func(*cluster.Options)

@@ -60,6 +60,12 @@ func (p *pending) finish(c *network.Conn) {
 	}
 }
 
+// closeAt drops the replies from mark on, and closes the connection after the earlier ones.
+func (s *session) closeAt(mark int) {
+	s.conn.Out().Truncate(mark)
+	s.conn.CloseAfterFlush()
+}
+
 // blocks tells whether the call is of a command that waits for something to take.
 func (p *pending) blocks() bool {
 	w, worker := p.work.(*workerCall)
@@ -67,10 +73,7 @@ func (p *pending) blocks() bool {
 }
 
 // abandon is called when the session closes.
-func (p *pending) abandon(err error) {
-	if r, ok := p.work.(*popDelivery); ok {
-		r.closed(err)
-	}
+func (p *pending) abandon() {
 	p.work.abandon()
 	if p.blocking != nil {
 		p.blocking.end()
@@ -86,11 +89,13 @@ func (s *session) blockedIn() *blockingCall {
 }
 
 // onWorker tells whether the session's command runs on a worker, which may wait.
-func (s *session) onWorker() bool {
-	p := s.wait.call.Load()
+func (s *session) onWorker() bool { return s.wait.call.Load().worker() != nil }
+
+// worker returns the call that a worker runs, or nil. p may be nil.
+func (p *pending) worker() *workerCall {
 	if p == nil {
-		return false
+		return nil
 	}
-	_, is := p.work.(*workerCall)
-	return is
+	w, _ := p.work.(*workerCall)
+	return w
 }

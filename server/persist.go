@@ -11,7 +11,6 @@ import (
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {
 	o := persist.Options{
-		Room:   srv.snapshotRoom,
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,

@@ -1,6 +1,10 @@
 package server
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -19,6 +23,17 @@ func (s *session) onStandalonePort() bool { return !s.oneSlot() && s.srv.standal
 // seesOneServer reports whether INFO and CLUSTER hide the cluster from the session's client.
 func (s *session) seesOneServer() bool {
 	return s.onStandalonePort() || !s.oneSlot() && s.mayUseSentinel()
+}
+
+// sharedRunID returns the run_id of the one server, or "" before the node has joined. Like that of Redis, it changes
+// when a restart may have lost data, because a partition then has a new epoch.
+func (m *clusterMode) sharedRunID() string {
+	node := m.srv.Node()
+	if node == nil || !node.Meta().Born() {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Append(nil, m.shards.ClusterNumber(), m.shards.Life()))
+	return hex.EncodeToString(sum[:20])
 }
 
 // mayDiscoverCluster reports whether the session can use CLUSTER, READONLY, READWRITE and ASKING.

@@ -35,7 +35,7 @@ func (s *session) reserve(bytes, size int64) bool {
 }
 
 func (s *session) request(need reserve.Need) (granted bool) {
-	need.Patient = true
+	need.Patient, need.Buffered = true, s.requestBytes()
 	if !s.reservation.Waiting() && s.reservation.Request(need, s.memoryGranted) {
 		return true
 	}
@@ -142,7 +142,7 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 // acquireForBatch waits for the memory of a batch in a cluster. The caller must be a worker that holds no lock.
 func (s *session) acquireForBatch(c *engine.Call) {
 	if need := s.batchNeed(c.Cmd, c.Args, 0); need.Bytes > 0 {
-		need.Patient = s.remote == nil
+		need.Patient, need.Buffered = s.remote == nil, int64(requestSize(c.Args))+s.queueBytes()
 		c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
 	}
 }

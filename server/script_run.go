@@ -181,6 +181,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		h.batch.Undeclared = undeclared.Load()
 		reads, mark := s.noteQueued([]queued{{c.Cmd, c.Args}}), c.Out.Mark()
 		h.transact()
+		s.noteExecution(h.took)
 		s.detachKeptArgs(&h.batch, queued{c.Cmd, c.Args})
 		s.srv.notifier.Check(reads)
 		s.settleUndeclared(&h.batch, mark)
@@ -246,7 +247,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 		h.running.MarkStarted()
 		defer h.running.MarkFinished()
 	}
-	defer h.recordRun(stats.Nanotime(), tx.Speculative())
+	defer h.recordRun(tx, stats.Nanotime(), tx.LockWait())
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
 		h.call.Budget.BeginTransaction(tx.Attempt())
@@ -276,12 +277,13 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 }
 
-// recordRun records the duration of the run that has just ended.
-func (h *scriptHost) recordRun(began int64, speculative bool) {
-	took := stats.Nanotime() - began
-	h.session.srv.scripts.RecordRun(time.Duration(took))
-	if speculative {
-		h.wasBrief().Store(took < int64(briefRun))
+// recordRun records the duration of the run that has just ended. lockWait is tx.LockWait from its start.
+func (h *scriptHost) recordRun(tx *engine.Tx, began, lockWait int64) {
+	elapsed := stats.Nanotime() - began
+	h.took = elapsed - (tx.LockWait() - lockWait)
+	h.session.srv.scripts.RecordRun(time.Duration(elapsed))
+	if tx.Speculative() {
+		h.wasBrief().Store(elapsed < int64(briefRun))
 	}
 }
 
@@ -371,6 +373,7 @@ type scriptHost struct {
 	noRoom     bool // no memory can be had for commands that need some
 	repeatable bool // see transact
 	changes    int64
+	took       int64  // ns of the latest run
 	db         int32  // that was selected before
 	counted    string // the last error that a command gave the script
 
@@ -493,7 +496,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	var began int64
 	timed := !sharesClock(cmd) || s.srv.stats.Exact()
 	if timed {
-		began = stats.Nanotime()
+		began = executionClock(h.tx)
 	}
 	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && h.tx.Attempt().Speculative() {
 		s.publishAfterCommit(h.tx, c)
@@ -515,11 +518,13 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		}
 	}
 	if timed {
-		s.noteSlowCall(cmd, args, c.Now, stats.Nanotime()-began)
+		s.noteSlowCall(cmd, args, c.Now, executionClock(h.tx)-began)
 	}
 	failed := out.Errors() != failures
 	if failed {
 		h.count(out.LastError(), out.LastErrorCode())
+	} else if cmd.Is(command.Empties) {
+		h.noteFlush(cmd, args)
 	}
 	s.srv.stats.Shared().Record(figureOf(cmd), 0, outcomeOf(failed))
 	if s.srv.monitors.Active() {

@@ -45,7 +45,7 @@ func (d connHandler) AllowsBacklog(c *network.Conn) bool {
 }
 
 // Closed ends the session.
-func (d connHandler) Closed(c *network.Conn, err error) { c.Session.(*session).close(err) }
+func (d connHandler) Closed(c *network.Conn, _ error) { c.Session.(*session).close() }
 
 // serve takes whole commands from in until it is used up, or the session has to
 // wait, or others' turn has come.
@@ -152,7 +152,7 @@ func (s *session) detach() {
 }
 
 // close forgets what the server holds for the session.
-func (s *session) close(err error) {
+func (s *session) close() {
 	if s.is(monitoring) {
 		s.srv.monitors.Remove(s.conn)
 	}
@@ -172,6 +172,6 @@ func (s *session) close(err error) {
 		r.Left()
 	}
 	if p := s.wait.call.Load(); p != nil {
-		p.abandon(err)
+		p.abandon()
 	}
 }

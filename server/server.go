@@ -72,10 +72,11 @@ type Server struct {
 
 	jumpedClock atomic.Pointer[standaloneClock] // set while a standalone node has a forward step to take
 
-	warned   sync.Map // messages that warnOnce has logged
-	halt     func()   // exits immediately; tests replace it
-	cron     *cron
-	shutdown *shutdown.State
+	warned    sync.Map     // messages that warnOnce has logged
+	gapLogged atomic.Int64 // Unix time of the last warning of logGap
+	halt      func()       // exits immediately; tests replace it
+	cron      *cron
+	shutdown  *shutdown.State
 
 	// Data and its files.
 	ks         *store.Keyspace
@@ -243,6 +244,7 @@ func (srv *Server) storeOptions() store.Options {
 		MaxMemory: srv.config.Int("maxmemory"),
 		Policy:    srv.config.String("maxmemory-policy"),
 		Seed:      srv.entropy(),
+		Prefixer:  keystats.Prefixer{},
 		Removed: func(db int, key []byte, why store.Removal) {
 			srv.engine.Removed(db, key, why) // made after the keyspace, before any key
 		},
@@ -267,7 +269,7 @@ func (srv *Server) networkOptions() network.Options {
 		Committed: srv.disk.Committed,
 		Log:       srv.logger,
 		Millis:    srv.clock.MillisAt,
-		Listen:    srv.o.listen,
+		Listen:    srv.o.Listen,
 	}
 	srv.guardHandshakes(&o)
 	srv.mode.configureNetwork(&o)
@@ -295,6 +297,8 @@ func (srv *Server) Close(ctx context.Context) error {
 }
 
 func (srv *Server) close(ctx context.Context) error {
+	ctx, cancel := srv.shutdown.UntilHurried(ctx)
+	defer cancel()
 	srv.mode.drain(ctx)
 	srv.shutdown.BeginClosing()
 	srv.sentinel.Close()
@@ -307,12 +311,16 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.awaitClaims()
 	srv.stale.Close()
 	err := srv.closeClients(ctx) // clients add jobs for the workers until it returns
+	srv.awaitPutBacks(ctx)
 	srv.mode.abandonRequests()
 	srv.scripts.Close()
 	srv.readers.Wait()
 	srv.workers.Wait()
+	srv.blocked.logClosed.Store(true)
 	err = errors.Join(err, srv.mode.closeLog())
+	srv.awaitPutBacks(context.WithoutCancel(ctx)) // they use the keyspace
 	srv.cron.stop()
+	srv.recorder.Close()
 	srv.advisor.Close()
 	srv.replicas.Close()
 	srv.keyStats.Close()

@@ -55,6 +55,7 @@ type session struct {
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
+	uncounted    bool  // its call on a worker has changed subscriptions that other nodes must count
 	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
 	sendsBatches bool  // it has sent a script, a transaction or a pipelined pop to a cluster
@@ -95,7 +96,8 @@ const (
 	closing  // nothing more is read; closed when replies are out
 	reported // the audit log has told that it sends commands and has not logged in
 
-	failedCutOff // a command has failed while the node was cut off
+	failedCutOff   // a command has failed while the node was cut off
+	awaitedJoining // see awaitJoining
 )
 
 func (s *session) is(bits uint32) bool { return s.state.Load()&bits != 0 }

@@ -109,7 +109,8 @@ func (s *session) repeatPushes(w *blockingCall) {
 // heldPushes are invalidations that wait for a session's outstanding replies. If one arrived before
 // the reply that it invalidates, the client would cache that reply forever.
 type heldPushes struct {
-	messages atomic.Bool // pub/sub messages are held too, because the command may publish them
+	messages    atomic.Bool // pub/sub messages are held too, because the command may publish them
+	unconfirmed atomic.Bool // the session's first subscription awaits its confirmation
 
 	mu   sync.Mutex
 	list [][]byte // guarded by mu
@@ -138,13 +139,17 @@ func (h *heldPushes) add(s *session, b []byte) bool {
 // publish messages, which a client of RESP3 that listens gets behind the reply.
 func (s *session) holdPushes(speaks bool) {
 	speaks = speaks && s.subscribed()
-	if !speaks && s.tracker.Load() == nil {
-		return
+	if speaks || s.tracker.Load() != nil {
+		s.beginHold(speaks)
 	}
+}
+
+// beginHold holds back invalidations, and optionally pub/sub messages, until releasePushes.
+func (s *session) beginHold(messages bool) {
 	if s.held.Load() == nil {
 		s.held.Store(new(heldPushes))
 	}
-	if speaks {
+	if messages {
 		s.held.Load().messages.Store(true)
 	}
 }

@@ -35,7 +35,7 @@ func (s *session) describe(b []byte, now int64) []byte {
 func (c clientConn) Describe() clients.Description {
 	s, conn, who := c.s, c.s.conn, c.s.identity.Load()
 	d := clients.Description{
-		ID: conn.ID(), RemoteAddr: conn.RemoteAddr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
+		ID: conn.ID(), RemoteAddr: s.clientAddr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
 		Created: s.created, LastActive: conn.LastActive(),
 		Name: who.name, LibName: who.libName, LibVersion: who.libVer, User: who.user,
 		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),

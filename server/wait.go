@@ -142,5 +142,6 @@ func (m *waitMeters) read() map[string]admit.Reading {
 		}
 		all[waitRules[reason].name] = sum
 	}
+	all["delivery"] = admit.Reading{} // nothing waits for this, but INFO and the metrics keep their released fields
 	return all
 }

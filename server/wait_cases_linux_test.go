@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"time"
 
@@ -151,19 +150,6 @@ var waitCases = [waitReasons]waitCase{
 			}
 		}
 	}},
-	forDelivery: {
-		clustered: true, delaysSplit: true, droppedBy: []waitEvent{onClose},
-		prepare: func(f *waitFixture) {
-			f.replaceEcho(func(s *session, c *engine.Call) {
-				s.awaitDelivery(f.command("BLPOP"), c.Args, []byte("*-1\r\n"))
-				c.Out.BulkString(strings.Repeat("v", 1<<20)) // it stays unacknowledged until the client reads
-			})
-		},
-		hold: func(f *waitFixture) ([]string, func()) {
-			f.must(f.user.conn.(*net.TCPConn).SetReadBuffer(128 << 10))
-			return []string{"ECHO much"}, nil
-		},
-	},
 }
 
 // congestedMode makes publishers wait.

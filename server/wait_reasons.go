@@ -27,7 +27,6 @@ const (
 	forPeers       // it collects answers from other nodes
 	forReplicas    // WAIT needs the acknowledgments of Redis replicas
 	forBlocked     // a blocking command has found no data
-	forDelivery    // a client that has hung up must acknowledge a popped element
 
 	waitReasons // the number of reasons
 )
@@ -75,5 +74,4 @@ var waitRules = [waitReasons]waitRule{
 	forPeers:       {name: "peers"},
 	forReplicas:    {name: "wait", hangUp: dropRequest},
 	forBlocked:     {name: "blocked", hangUp: cancelCall, shutdown: cancelCall, showsBlocked: true},
-	forDelivery:    {name: "delivery"},
 }

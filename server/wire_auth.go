@@ -100,7 +100,7 @@ type authConn struct{ s *session }
 
 func (c authConn) User() *acl.User                     { return c.s.user() }
 func (c authConn) SetUser(u *acl.User)                 { c.s.rename(func(who *identity) { who.user = u }) }
-func (c authConn) RemoteAddr() string                  { return c.s.conn.RemoteAddr() }
+func (c authConn) RemoteAddr() string                  { return c.s.clientAddr() }
 func (c authConn) InMulti() bool                       { return c.s.inMulti() }
 func (c authConn) SetLastCommand(cmd *command.Command) { c.s.last.Store(cmd) }
 func (c authConn) Describe(now int64) string           { return string(c.s.describe(nil, now)) }

@@ -41,6 +41,9 @@ func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 	}
 	st := srv.Node().Status(ctx)
 	st.Problems = append(st.Problems, srv.mirrors.Problems()...)
+	if st.State == "ok" && len(st.Problems) > 0 {
+		st.State = "degraded"
+	}
 	st.Lookups = srv.recorder.RecentLookups()
 	return st, nil
 }

@@ -11,7 +11,7 @@ func debugHandler(s *session) debugcmd.Handler {
 	h := debugcmd.Handler{
 		Conn: debugConn{s}, Switches: debugConn{s},
 		Keyspace: srv.ks, Log: srv.log, Table: srv.table, Disk: srv.disk, Replicas: srv.replicas,
-		Scripts: srv.scripts, Logger: srv.logger, Closing: srv.shutdown.Closing(),
+		Scripts: srv.scripts, Leak: &srv.heap.Leak, Logger: srv.logger, Closing: srv.shutdown.Closing(),
 	}
 	srv.mode.configureDebug(&h)
 	return h

@@ -1,10 +1,14 @@
 package server
 
-import "github.com/cachedserver/cached/server/internal/mirroring"
+import (
+	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/server/internal/mirroring"
+)
 
 func (srv *Server) openMirrors() {
 	srv.mirrors = mirroring.New(mirroring.Options{
 		Member: &srv.member, Keyspace: srv.ks, Dial: srv.certs.Dial, Logger: srv.logger, Now: srv.now,
+		Retention: func() retention.Settings { return srv.backups.Retention() },
 	})
 }
 

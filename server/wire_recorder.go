@@ -1,10 +1,12 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
+	"fmt"
+	"path/filepath"
 	"slices"
 
+	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/info"
@@ -16,11 +18,26 @@ func (srv *Server) newRecorder() *recorder.Recorder {
 	o := recorder.Options{
 		Node: recorderNode{srv}, Config: srv.config, Keyspace: srv.ks, Table: srv.table, Stats: srv.stats,
 		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups,
+		Mirrors: srv.mirrors.Figures, Logger: srv.logger, EventFile: srv.eventFile, Keys: srv.encryption.Ring(),
 		Version: Version, Started: srv.started, Now: srv.now,
 	}
 	srv.mode.configureRecorder(&o)
 	return recorder.New(o)
 }
+
+// eventFile returns the file for the timeline of events, or "" if the node keeps no data on disk.
+func (srv *Server) eventFile() string {
+	if srv.o.AnyPort || !srv.config.Bool("appendonly") && !srv.disk.SavePoints() {
+		return ""
+	}
+	name := "events.json"
+	if srv.mode.hasCluster() { // the nodes of one machine may share dir
+		name = fmt.Sprintf("events-%d.json", srv.config.BasePort())
+	}
+	return filepath.Join(srv.config.String("dir"), name)
+}
+
+func (r nodeReports) Events() []activity.Event { return r.srv.recorder.Events() }
 
 // Activity returns the current state of the node. may reports whether the user may run a command. Keys,
 // arguments and clients are included only if the user may run the command that shows them.
@@ -60,7 +77,7 @@ func (n recorderNode) LargestClients(limit int) (list []activity.Client) {
 	return list
 }
 
-// mayRun reports whether the user's rights allow a command that names no key.
+// mayRun reports whether the user's rights allow a command. See acl.Words for its form.
 func (s *session) mayRun(words string) bool {
 	cmd, args, err := s.srv.resolve(words)
 	return err == nil && s.may(cmd, args)
@@ -68,7 +85,7 @@ func (s *session) mayRun(words string) bool {
 
 // resolve finds a command by its words.
 func (srv *Server) resolve(words string) (*command.Command, [][]byte, error) {
-	args := bytes.Fields([]byte(words))
+	args := acl.Words(words)
 	cmd, err := srv.table.Resolve(args)
 	return cmd, args, err
 }

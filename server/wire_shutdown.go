@@ -30,6 +30,8 @@ func (srv *Server) SaveProgress() int64 {
 // Leave prepares the node to stop. The node reports that it wants no new clients. In a cluster, it
 // also hands over the partitions that it leads. It continues to serve until Close.
 func (srv *Server) Leave(ctx context.Context) error {
+	ctx, cancel := srv.shutdown.UntilHurried(ctx)
+	defer cancel()
 	srv.shutdown.BeginLeaving()
 	srv.mode.drain(ctx)
 	srv.sentinel.Leave(ctx)
@@ -52,7 +54,12 @@ func (srv *Server) closeClients(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), replyGrace)
 		defer cancel()
 	}
-	return srv.net.Close(ctx)
+	ctx, cancel := srv.shutdown.UntilHurried(ctx)
+	defer cancel()
+	if err := srv.net.Close(ctx); !srv.Hurried() { // NOW asks to disconnect the clients
+		return err
+	}
+	return nil
 }
 
 // Responds reports whether the node serves requests within the given time. It is meant for a watchdog.

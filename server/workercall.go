@@ -15,15 +15,16 @@ import (
 // what an execution context lends otherwise: copies of the arguments, a view and a writer.
 type workerCall struct {
 	pending
-	exec   *execContext
-	out    protocol.Writer
-	ns     int64        // time it took
-	worked int64        // of which it did not wait
-	reread bool         // the loop has begun the read, and has counted its hits and misses
-	blocks bool         // it waits for something to take
-	long   *longCommand // that the arguments are of; nil: they are copies
-	copies argCopies
-	script *scriptCall // what more it needs to run scripts; nil: it runs none
+	exec     *execContext
+	out      protocol.Writer
+	ns       int64        // time it took
+	worked   int64        // of which it did not wait
+	executed int64        // for which its script or batch ran on this node
+	reread   bool         // the loop has begun the read, and has counted its hits and misses
+	blocks   bool         // it waits for something to take
+	long     *longCommand // that the arguments are of; nil: they are copies
+	copies   argCopies
+	script   *scriptCall // what more it needs to run scripts; nil: it runs none
 
 	pipeline *pipeline // instead of one command
 	deferred int64     // size of the reply for which it needs a turn before it runs
@@ -80,6 +81,8 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 	workers := s.srv.workersOf(cmd)
 	if s.srv.log.MayBlock() && s.runsBatch(cmd, args) { // it holds no more than a partition
 		workers = s.batchWorkers(cmd, args)
+	} else if s.srv.log.MayBlock() && s.scripted(cmd) { // SCRIPT and FUNCTION wait for other nodes, and hold no stripes meanwhile
+		workers = s.srv.scripts.Workers()
 	} else if s.scripted(cmd) {
 		s.runScripts(w, l)
 		return
@@ -150,6 +153,7 @@ func (w *workerCall) run() {
 	w.performInTurn()
 	w.out.Recycle(0)
 	w.session.awaitSequenced()
+	w.session.awaitCounted()
 	w.ns = w.exec.times.Lap()
 	w.worked = w.ns
 	if w.script != nil && w.end.CompareAndSwap(0, finished) {
@@ -157,6 +161,18 @@ func (w *workerCall) run() {
 		return
 	}
 	w.completed()
+}
+
+// executionTime returns the call's duration for the slow log. In a cluster, the worker of a batch or a write
+// mostly waits, and the nodes that execute it time it. KEYS keeps its whole duration, because each partition's share
+// may be below the threshold.
+func (w *workerCall) executionTime() int64 {
+	s, c := w.session, &w.exec.call
+	logged := s.srv.locals[c.Cmd.ID()].run == nil && c.Cmd.Is(command.Write)
+	if runsScript(c.Cmd) || s.srv.log.MayBlock() && (logged || c.Cmd.Group == "transactions" || s.spans(c.Cmd, c.Args)) {
+		return w.executed
+	}
+	return w.worked
 }
 
 // completed has the session finish the call, unless it has closed.
@@ -243,18 +259,20 @@ func (w *workerCall) reply(c *network.Conn) {
 		return
 	}
 	s.account(l, w.ns, w.worked, w.out.Errors() > 0)
+	s.noteSlow(l, w.executionTime())
 	l.measured.done(l.times.Shard, w.out.Len())
 	if w.out.Len() > l.largeReply {
 		s.noteLargeReply(l, l.call.Cmd, l.call.Args, w.out.Len())
 	}
 	s.endCachingOption(l.call.Cmd)
-	if s.checksDelivery(l.call.Cmd) {
-		w.out.Raw(s.awaitDelivery(l.call.Cmd, l.call.Args, w.out.AppendTo(nil)))
-	}
 	mark := c.Out().Mark()
 	w.out.MoveTo(c.Out())
 	if s.mutes(l.call.Cmd) {
 		c.Out().Truncate(mark)
+	} else if s.signalOutage(l.call.Cmd, c.Out(), mark) {
+		s.closeAt(mark)
+	} else {
+		s.withholdPop(l.call.Cmd, l.call.Args, c.Out(), mark)
 	}
 	if s.is(closing) {
 		c.CloseAfterFlush()
@@ -268,16 +286,17 @@ func (w *workerCall) abandon() {
 }
 
 func (w *workerCall) release() {
-	if c := &w.exec.call; w.blocks && c.Ticket == nil {
-		w.session.srv.mode.putBack(c.DB.Index(), c.Cmd, c.Args, &w.out)
-	}
-	if w.pipeline != nil {
-		w.pipeline.putBack()
+	c := &w.exec.call
+	switch waiter, waits := c.Ticket.(*engine.Waiter); {
+	case waits && !waiter.Cancel():
+		w.session.putBack(c.Cmd, c.Args, waiter.Out().Drain())
+	case w.blocks && c.Ticket == nil:
+		w.session.putBack(c.Cmd, c.Args, w.out.Drain())
+	case w.pipeline != nil && w.pipeline.endsWithPop():
+		pop := w.pipeline.steps[len(w.pipeline.steps)-1]
+		w.session.putBack(pop.cmd, pop.args, pop.reply)
 	}
 	w.out.Release()
-	if waiter, waits := w.exec.call.Ticket.(*engine.Waiter); waits {
-		waiter.Cancel() // or it would take something for nobody
-	}
 	w.exec.call.Ticket = nil
 	w.long.release()
 	w.copies.release()
@@ -285,8 +304,8 @@ func (w *workerCall) release() {
 	w.session.srv.giveBack(w.exec)
 }
 
-// flushedPoll is how often a write checks whether a snapshot has released flushed keys.
-const flushedPoll = 5 * time.Millisecond
+// roomPoll is how often a write checks whether flushed keys or other memory have been freed for it.
+const roomPoll = 5 * time.Millisecond
 
 // evictToLimit evicts until the node is within maxmemory, step by step. False: the policy lets
 // nothing more be evicted.
@@ -299,8 +318,8 @@ func (srv *Server) evictToLimit(now int64) bool {
 		case engine.EvictFailed:
 			return false
 		}
-		if srv.engine.AwaitsFlushed() {
-			time.Sleep(flushedPoll)
+		if srv.engine.AwaitsFlushed() || srv.engine.BlockedAtFloor() {
+			time.Sleep(roomPoll)
 		} else if srv.engine.EvictionPaused() {
 			srv.ks.Pacer().Wait()
 		}

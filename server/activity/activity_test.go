@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 )
 
 func TestASeriesHoldsTheLastPoints(t *testing.T) {
@@ -25,18 +24,6 @@ func TestASeriesHoldsTheLastPoints(t *testing.T) {
 	last := s.Last()
 	if named := last.Named(); named["commands_per_second"] != 4 || named["p99_usec"] != 7 || len(named) != int(figures) {
 		t.Errorf("last %v", named)
-	}
-}
-
-func TestTheOldestEventsGoFirst(t *testing.T) {
-	var e Events
-	for i := range eventsKept + 2 {
-		e.Add(time.UnixMilli(int64(i)), "%d", i)
-	}
-	e.AddProblem(time.UnixMilli(1000), "last")
-	list := e.List()
-	if len(list) != eventsKept || list[0] != (Event{1000, "last", true}) || list[len(list)-1].Text != "3" {
-		t.Errorf("%d events, from %v to %v", len(list), list[0], list[len(list)-1])
 	}
 }
 

@@ -19,6 +19,9 @@ type Keys struct {
 	HotKeys  []HotKey      `json:"hot_keys"`      // hottest first
 	Slow     []NodeCommand `json:"slow_commands"` // newest first
 
+	// CountsRemovals is false if some node counts no expirations, and evictions only for prefixes with a rule.
+	CountsRemovals bool `json:"counts_removals"`
+
 	Age      float64  `json:"age_seconds"` // of the oldest scan in the report
 	Scanning bool     `json:"scanning"`    // a newer scan has not finished yet
 	Warnings []string `json:"warnings"`    // reasons why the report is incomplete
@@ -37,11 +40,12 @@ type PrefixStats struct {
 	Hits   float64 `json:"hits"`
 	Misses float64 `json:"misses"`
 
-	Rule    bool   `json:"rule"` // defined by PREFIX SET; only then are the following fields set
+	Rule    bool   `json:"rule"` // defined by PREFIX SET; only then are Quota, Refused and Policy set
 	Quota   int64  `json:"quota"`
 	Evicted int64  `json:"evicted"`
 	Refused int64  `json:"refused"`
 	Policy  string `json:"policy"`
+	Expired int64  `json:"expired"`
 }
 
 // HitRatio returns the share of reads that hit. It returns false if there were no reads.
@@ -62,6 +66,9 @@ type LargeKey struct {
 	Type   string `json:"type"`
 	Bytes  int64  `json:"bytes"`
 	HasTTL bool   `json:"has_ttl"`
+
+	// Length is the number of elements, or the bytes of a string. It is nil for other types, and from older nodes.
+	Length *int64 `json:"length,omitempty"`
 }
 
 // NodeCommand is a slow command and the node that logged it.

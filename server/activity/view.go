@@ -20,7 +20,7 @@ type Now struct {
 
 	CommandsOver float64   `json:"commands_seconds"` // so long are the figures of Commands for
 	Commands     []Command `json:"commands"`         // called in that time; those that took the most of it first
-	Events       []Event   `json:"events"`           // newest first
+	Events       []Event   `json:"events"`           // of the whole cluster, newest first; empty unless the user may run NODE EVENTS
 
 	// The following have keys, arguments and clients in them. Each is empty unless the user may
 	// run the command that shows the same; Withheld lists those that the user may not run.

@@ -3,6 +3,8 @@ package backup
 import (
 	"encoding/json"
 	"unicode/utf8"
+
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // Shared is what the nodes of a cluster have in common beside the keys: what BACKUP SHARED
@@ -17,6 +19,9 @@ type Shared struct {
 
 	Colocated []string `json:"colocated,omitempty"` // the colocation rules
 	Rules     uint64   `json:"rules,omitempty"`     // their version, which BACKUP BEGIN needs
+
+	// Retention is compared with the target of a restore, and is not restored. Releases before 0.7.0 omit it.
+	Retention retention.Settings `json:"retention,omitzero"`
 
 	Settings  map[string]string `json:"settings,omitempty"`  // as CONFIG SET takes them
 	Users     []Text            `json:"users,omitempty"`     // as ACL LIST shows them

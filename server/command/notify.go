@@ -119,7 +119,9 @@ func (c *Call) Notify(class NotifyClass, event string, key []byte) {
 
 // notifyAt is Notify for a key of another database (COPY, MOVE).
 func (c *Call) notifyAt(class NotifyClass, event string, key []byte, db int) {
-	if class&NotifyAside == 0 {
+	if class&NotifyTag != 0 {
+		c.Changes++ // a tag is no key, and must not be listed as one
+	} else if class&NotifyAside == 0 {
 		c.countChangeAt(db, key)
 	}
 	if c.Wanted&class != 0 {

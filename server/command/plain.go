@@ -3,6 +3,8 @@ package command
 import (
 	"slices"
 	"strconv"
+
+	"github.com/cachedserver/cached/server/rdb"
 )
 
 // Plain is a call that had an effect, in words that have the same effect on another
@@ -165,6 +167,10 @@ func fieldsAt(args [][]byte) int {
 }
 
 func plainRestore(args [][]byte, now int64) [][]byte {
+	if payload, converted := rdb.ForRedis(args[3]); converted {
+		args = slices.Clone(args)
+		args[3] = payload
+	}
 	ttl, ok := ParseInt(args[2])
 	if !ok || ttl == 0 || slices.ContainsFunc(args[4:], func(a []byte) bool { return equalFold(a, "ABSTTL") }) {
 		return args

@@ -13,12 +13,14 @@ type StreamState int
 const (
 	StreamIdle    StreamState = iota // the command would neither return nor change anything
 	StreamReady                      // the command would return entries
-	StreamMustRun                    // the command would fail, or must create or refresh its consumer
+	StreamMustRun                    // the command would fail, or must create its consumer or claim entries
+	StreamStale                      // the command would only refresh its consumer; earlier releases read this as StreamMustRun
 )
 
 // consumerRefresh is how old, in ms, a consumer's seen time may be before an empty XREADGROUP of several
-// streams updates it. In a cluster, each update is a log entry.
-const consumerRefresh = 60_000
+// streams updates it. In a cluster, each update is a log entry. Applications delete consumers that look idle,
+// so the value must stay well below any plausible idle threshold.
+const consumerRefresh = 1000
 
 // PollStreams is a handler that replies with the StreamState of each key, and changes nothing. Its arguments are:
 //
@@ -99,10 +101,18 @@ func (r *streamRead) groupState(s *value.Stream) StreamState {
 	if s.Len() > 0 && s.Top().Compare(g.Last) > 0 {
 		return StreamReady
 	}
-	if who, found := g.Consumer(r.consumer); !found || r.c.Now-who.Seen >= consumerRefresh {
+	switch who, found := g.Consumer(r.consumer); {
+	case !found:
 		return StreamMustRun
+	case r.c.Now-who.Seen >= consumerRefresh:
+		return StreamStale
 	}
 	return StreamIdle
+}
+
+// RefreshConsumer returns a write that updates the seen time of a consumer, and changes nothing else.
+func RefreshConsumer(key, group, consumer []byte) [][]byte {
+	return seenConsumer(key, group, consumer, false)
 }
 
 // waitsUnlogged reports whether an XREADGROUP of several streams in one partition can block without a change.

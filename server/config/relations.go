@@ -42,7 +42,7 @@ func (v view) fault(name, problem, remedy string) Fault {
 func relations(v view) Faults {
 	var faults Faults
 	for _, check := range []func(view) Faults{
-		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds, sentinelNeeds,
+		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds, sentinelNeeds, evictNeeds,
 	} {
 		faults = append(faults, check(v)...)
 	}
@@ -157,7 +157,7 @@ func cautions(v view) []string {
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
 		list = append(list, "anyone with a client certificate can join the cluster as a node, because the same CA is trusted for clients and nodes: set tls-cluster-ca-cert-file to a separate CA for nodes")
 	}
-	return slices.Concat(list, allowListCautions(v), httpCautions(v), sentinelCautions(v))
+	return slices.Concat(list, allowListCautions(v), httpCautions(v), sentinelCautions(v), evictCautions(v))
 }
 
 // httpCautions are for an http port that others than this machine reach.

@@ -133,6 +133,7 @@ func (c *Config) differing(text string, refs []*Ref) []*Ref {
 		real = file
 	}
 	read.readText(file, text, fromFile, []string{real})
+	read.applyEvictDefaults(c.Evict())
 	c.mu.Lock() // only after reading included files, because INFO takes it on an event loop
 	defer c.mu.Unlock()
 	var list []*Ref

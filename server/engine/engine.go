@@ -23,6 +23,8 @@ import (
 // Engine runs calls on one keyspace. Safe for any number of goroutines, each
 // with calls (and store views) of its own.
 type Engine struct {
+	failsAtFloor atomic.Bool // see FailAtFloor
+
 	ks *store.Keyspace
 
 	hearing  hearing                  // who wants to know of changes
@@ -43,7 +45,7 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 		broken = func(HandlerPanic) {}
 	}
 	e := &Engine{ks: ks, broken: broken}
-	e.watches.open(ks.Layout().Count(), ks.Databases())
+	e.watches.open(ks.Layout().Count())
 	ks.Expiring(e.expiring)
 	return e
 }

@@ -70,7 +70,7 @@ func (e *Engine) tell(c *Call, ready *readyKeys) {
 		if c.DB.IsStray(ev.Key) {
 			continue
 		}
-		e.watches.note(ev, c.DB.Partition())
+		e.noteWatched(c.DB, ev)
 		if l := e.hearing.listener; l != nil {
 			l.Changed(c, ev)
 		}
@@ -131,7 +131,7 @@ func (e *Engine) tellRemoved(db int, key []byte, why store.Removal) {
 	ev := removals[why]
 	ev.DB, ev.Key = db, key
 	if why == store.FieldsExpired {
-		e.watches.note(&ev, -1) // of a key that went, guards see that it is gone
+		e.watches.note(db, key, -1) // checkGuards detects the removal of a whole key
 	}
 	told := why == store.FieldsExpired && e.wantsFields()
 	if l := e.hearing.listener; l != nil && !told {

@@ -42,7 +42,11 @@ func (e *Engine) evictStep(now int64) EvictStatus {
 		if status, paced := e.pace(); paced {
 			return status
 		}
-		if !e.ks.EvictIf(now, func() bool { return e.ks.Over() > 0 }) && e.ks.Over() > 0 {
+		if e.ks.AtFloor() {
+			if !e.ks.FreeDead(now) {
+				return e.statusAtFloor()
+			}
+		} else if !e.ks.EvictIf(now, func() bool { return e.ks.Over() > 0 }) && e.ks.Over() > 0 {
 			return EvictFailed
 		}
 		if e.ks.Over() <= 0 {

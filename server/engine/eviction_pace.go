@@ -17,25 +17,37 @@ const (
 // PaceEvictions makes eviction keep pace with a snapshot until stop is called; see reserve.Pacer.
 // Call it before reading the snapshot.
 func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
-	return e.PaceEvictionsWithin(sn, nil, nil)
-}
-
-// PaceEvictionsWithin is PaceEvictions, but calls abort if a stalled snapshot needs more memory than room returns.
-// If room is nil, a stalled snapshot continues without pacing. Neither function may block.
-func (e *Engine) PaceEvictionsWithin(sn *store.Snapshot, room func() int64, abort func()) (stop func()) {
 	sn.DrainAt = copySlack / 2
-	r := reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall}
-	if room != nil {
-		r.LastLimit, r.Abort = room, abort
-	}
-	return e.ks.Pacer().Add(r)
+	sn.SetStallTimeout(snapshotStall)
+	return e.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall})
 }
 
 // EvictionPaused reports whether PerformEvictions returns EvictRunning without evicting, because
-// a snapshot must release its copies or flushed keys first.
+// a snapshot or other memory must be freed first.
 func (e *Engine) EvictionPaused() bool {
-	status, paced := e.pace()
-	return paced && status == EvictRunning
+	if status, paced := e.pace(); paced {
+		return status == EvictRunning
+	}
+	return e.BlockedAtFloor() && !e.failsAtFloor.Load()
+}
+
+// BlockedAtFloor reports whether the data has no room for another write, although it is not above its floor.
+func (e *Engine) BlockedAtFloor() bool {
+	return e.ks.Over() > 0 && e.ks.AtFloor() && e.ks.FlushedInSnapshots() == 0 && e.ks.Dataset() > e.ks.Room(e.ks.Capacity(), 0).Limit
+}
+
+// FailAtFloor sets whether the writes that are blocked at the floor fail instead of waiting.
+func (e *Engine) FailAtFloor(fail bool) { e.failsAtFloor.Store(fail) }
+
+// statusAtFloor returns the status of a node that is above maxmemory, but may not evict.
+func (e *Engine) statusAtFloor() EvictStatus {
+	switch {
+	case !e.BlockedAtFloor():
+		return EvictOK
+	case e.failsAtFloor.Load():
+		return EvictFailed
+	}
+	return EvictRunning
 }
 
 // pace reports whether a snapshot ends the current step of eviction, and with which status.

@@ -100,7 +100,7 @@ func (s Solo) Watch(db *store.DB, now int64, key []byte) (Guard, error) {
 }
 
 // Unwatch gives guards back.
-func (s Solo) Unwatch(guards []Guard) { s.Engine.Unwatch(len(guards)) }
+func (s Solo) Unwatch(guards []Guard) { s.Engine.Unwatch(guards...) }
 
 // NewInflight returns nil: nothing is ever in flight.
 func (Solo) NewInflight() Inflight { return nil }

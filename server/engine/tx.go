@@ -50,6 +50,10 @@ type Batch struct {
 	Origin, Seq uint64        // identify the batch in the reply cache
 	Home        int           // the partition that it was sent to and, once it is queued, the one that runs it
 
+	// Unclaimed, if set, gets the reply of an Uncertain batch if the log later finds that it has committed. It must
+	// neither wait nor keep the reply.
+	Unclaimed func(reply []byte)
+
 	// Set by the log for an attempt.
 
 	Within      func(key []byte) bool // reports whether Body may use a key; if nil, Keys and All decide
@@ -70,21 +74,23 @@ type Batch struct {
 	MaxEffects    int         // limits the bytes of logged effects; 0 is unlimited
 	RemoteMemory  int64       // the sum of Tx.Memory in the other locked partitions
 	DatasetBefore int64       // the size of the dataset when Body began
+	LockWait      int64       // ns spent waiting for the locks of other partitions, in all attempts
 
 	// Results of an attempt, for the log.
 
-	Committed  []func() // to be called once a speculative run has committed; see [Tx.AfterCommit]
-	TooLong    int      // the bytes of effects if they exceeded MaxEffects; the batch is then rolled back
-	OverBudget error    // set with TooLong if the batch exceeded its memory budget instead
-	Touched    []byte   // the first key that Within has refused
-	Undeclared bool     // Body needs keys outside Within; the caller may set it in advance
-	Partial    bool     // the reply is incomplete when Body returns
-	Cut        bool     // Body was interrupted; its writes are not persisted, and are rolled back if possible
+	Committed  []func(certain bool) // to be called once a speculative run has committed; see [Tx.AfterCommit]
+	TooLong    int                  // the bytes of effects if they exceeded MaxEffects; the batch is then rolled back
+	OverBudget error                // set with TooLong if the batch exceeded its memory budget instead
+	Touched    []byte               // the first key that Within has refused
+	Undeclared bool                 // Body needs keys outside Within; the caller may set it in advance
+	Partial    bool                 // the reply is incomplete when Body returns
+	Cut        bool                 // Body was interrupted; its writes are not persisted, and are rolled back if possible
 
 	// Results for the caller.
 
 	Err       error // the batch was refused, or its outcome is unknown
-	Broken    bool  // a key of Guards has changed, so Body did not run
+	Broken    bool  // a key of Guards may have changed, so Body did not run
+	Lost      bool  // qualifies Broken: no change is known, but a guard is no longer tracked
 	Elsewhere bool  // the reply in Out is from another node or from the reply cache
 	Uncertain bool  // an attempt may have committed although the result is an error
 	KeepsArgs bool  // the log may still read the arguments of the calls
@@ -121,6 +127,9 @@ type Tx struct {
 
 	txMemory
 }
+
+// LockWait returns Batch.LockWait.
+func (tx *Tx) LockWait() int64 { return tx.batch.LockWait }
 
 // Cut says that the batch ends before its time.
 func (tx *Tx) Cut() { tx.batch.Cut = true }
@@ -160,8 +169,8 @@ func (e *Engine) lockAndTransact(b *Batch, fromClient bool) {
 
 // transact runs a batch whose stripes are held, or lent.
 func (e *Engine) transact(b *Batch, kept *[]byte) {
-	if !e.unbroken(b, b.Guards) {
-		b.Broken = true
+	if broken, lost := e.checkGuards(b, b.Guards); broken {
+		b.Broken, b.Lost = true, lost
 		return
 	}
 	tx := &b.tx
@@ -220,24 +229,10 @@ func (tx *Tx) NextStep() bool {
 // Undeclared reports whether the batch is known to use keys that it does not name.
 func (tx *Tx) Undeclared() bool { return tx.batch.Undeclared }
 
-// Intact reports whether no key of the guards has changed. The keys must be in the batch's partition.
-func (tx *Tx) Intact(guards []Guard) bool {
+// CheckGuards returns the values for Batch.Broken and Batch.Lost. The keys must be in the batch's partition.
+func (tx *Tx) CheckGuards(guards []Guard) (broken, lost bool) {
 	tx.batch.DB.Begin(tx.batch.Now, true)
-	return tx.engine.unbroken(tx.batch, guards)
-}
-
-// unbroken tells whether all guards of a batch hold.
-func (e *Engine) unbroken(b *Batch, guards []Guard) bool {
-	if len(guards) == 0 {
-		return true
-	}
-	defer b.borrow()()
-	for i := range guards {
-		if !e.intact(b.DB, &guards[i]) {
-			return false
-		}
-	}
-	return true
+	return tx.engine.checkGuards(tx.batch, guards)
 }
 
 // borrow takes the stripes of a batch that lends them; what it returns gives them back.
@@ -351,8 +346,8 @@ func (tx *Tx) Probes(name []byte) bool {
 // Speculative reports whether the run can be rolled back.
 func (tx *Tx) Speculative() bool { return tx.batch.Savepoint != nil }
 
-// AfterCommit calls f if and when a speculative run has committed.
-func (tx *Tx) AfterCommit(f func()) {
+// AfterCommit calls f if and when a speculative run has committed. If the outcome is unknown, certain is false.
+func (tx *Tx) AfterCommit(f func(certain bool)) {
 	tx.batch.Committed = append(tx.batch.Committed, f)
 }
 

@@ -107,7 +107,7 @@ func TestABrokenGuardStopsABatch(t *testing.T) {
 		batch.Guards = []engine.Guard{b.e.Watch(view, 1000, []byte("k"))}
 		b.run(c.change)
 		b.e.Transact(&batch)
-		b.e.Unwatch(1)
+		b.e.Unwatch(batch.Guards...)
 		if batch.Broken != c.broken {
 			t.Errorf("%s, then %s: broken %v", c.before, c.change, batch.Broken)
 		}
@@ -122,34 +122,6 @@ func TestAGuardSeesThatItsKeyHasExpired(t *testing.T) {
 	batch.Guards = []engine.Guard{b.e.Watch(view, 1000, []byte("k"))}
 	if b.e.Transact(&batch); !batch.Broken {
 		t.Error("the key has expired")
-	}
-}
-
-func TestAGuardThatHasLapsedIsBroken(t *testing.T) {
-	b := newBench(t)
-	view := b.e.Keyspace().View()
-	g := b.e.Watch(view, 1000, []byte("k"))
-	batch := engine.Batch{DB: view, Now: 1000, Body: func(*engine.Tx) {}, Guards: []engine.Guard{g}}
-	now := time.Unix(1000, 0)
-	b.e.Lend(&g, now)
-	b.e.ExpireLent(now.Add(time.Hour))
-	if b.e.Transact(&batch); !batch.Broken || b.e.Guards() != 0 {
-		t.Errorf("broken: %v; %d guards are left", batch.Broken, b.e.Guards())
-	}
-}
-
-func TestLentGuardsCountAsOneAndDoNotBreakLaterGuards(t *testing.T) {
-	b := newBench(t)
-	view, now := b.e.Keyspace().View(), time.Unix(1000, 0)
-	for range 100 {
-		g := b.e.Watch(view, 1000, []byte("k"))
-		b.e.Lend(&g, now)
-		now = now.Add(time.Minute)
-		b.e.ExpireLent(now)
-		batch := engine.Batch{DB: view, Now: 1000, Out: new(protocol.Writer), Body: func(*engine.Tx) {}, Guards: []engine.Guard{g}}
-		if b.e.Transact(&batch); batch.Broken || b.e.Guards() != 1 {
-			t.Fatalf("broken: %v; %d guards are held, want 1", batch.Broken, b.e.Guards())
-		}
 	}
 }
 

@@ -2,151 +2,125 @@ package engine
 
 import (
 	"bytes"
-	"encoding/binary"
-	"sync/atomic"
-
-	"github.com/cespare/xxhash/v2"
+	"math"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
-// watchSlots is how many modification indexes there are. Two keys may share one:
-// a guard on a key then fails, wrongly but safely, when the other is written.
-const watchSlots = 1 << 16
-
-// watches are what WATCH compares: for each key a number that every modification
-// raises. Nothing is raised, nor even allocated, while nobody watches.
-//
-// A guard is taken under the stripe of its key after live was raised, and writers
-// look at live under the same lock, so none that comes later is missed.
-type watches struct {
-	live  atomic.Int64 // guards that exist
-	index atomic.Pointer[[watchSlots]atomic.Uint32]
-	swaps [][]atomic.Uint32 // by partition and database: how often SWAPDB exchanged it
-	lent  lentGuards
+// GuardID identifies a guard on every node.
+type GuardID struct {
+	Owner  uint64 // the incarnation of the node that releases the guard; 0 on a standalone node
+	Serial uint64 // never reused by its owner
 }
 
-// Guard is a key as it was when a client began to watch it.
+// Guard is one client's WATCH of one key. Only an engine that has tracked the guard without interruption can decide
+// whether the key has changed. On any other engine, the guard is lost.
 type Guard struct {
-	Key []byte // a copy
-	DB  int
+	GuardID
+	Key   []byte // a copy
+	DB    int
+	Epoch uint64 // set and compared by the cluster; its low 32 bits must be 0
 
-	Home, Term uint64 // where, and in which leadership, it was taken; 0: this node is alone
-
-	index, swaps uint32
-	there        bool // the key existed
+	ticket  uint32
+	existed bool
 }
 
-// Append encodes a guard for another node.
+// Append encodes a guard for another node. The fields have the widths that nodes up to 0.6.0 relay.
 func (g *Guard) Append(b []byte) []byte {
-	b = pack.AppendBytes(b, g.Key)
-	there := uint64(0)
-	if g.there {
-		there = 1
-	}
-	for _, n := range []uint64{uint64(g.DB), g.Home, g.Term, uint64(g.index), uint64(g.swaps), there} {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
+	return pack.AppendUvarints(pack.AppendBytes(b, g.Key), uint64(g.DB), g.Owner, g.Epoch|uint64(g.ticket),
+		g.Serial&math.MaxUint32, g.Serial>>32, bit(g.existed))
 }
 
-// ReadGuard decodes a guard; r is bad after it if there is none.
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// ReadGuard decodes a guard. It sets r.Bad on failure.
 func ReadGuard(r *pack.Reader) (g Guard) {
 	g.Key = bytes.Clone(r.Bytes())
-	g.DB, g.Home, g.Term = int(r.Uvarint()), r.Uvarint(), r.Uvarint()
-	g.index, g.swaps, g.there = uint32(r.Uvarint()), uint32(r.Uvarint()), r.Uvarint() != 0
+	g.DB, g.Owner, g.Epoch = int(r.Uvarint()), r.Uvarint(), r.Uvarint()
+	g.Epoch, g.ticket = g.Epoch&^math.MaxUint32, uint32(g.Epoch)
+	g.Serial, g.existed = r.Uvarint()|r.Uvarint()<<32, r.Uvarint() != 0
 	return g
 }
 
-func (w *watches) open(partitions, databases int) {
-	w.swaps = make([][]atomic.Uint32, max(partitions, 1))
-	for p := range w.swaps {
-		w.swaps[p] = make([]atomic.Uint32, databases)
-	}
-}
-
-// swapsOf returns how often a key's database was swapped. Partitions are counted separately, because
-// a node applies a SWAPDB later in the partitions that it only follows.
-func (e *Engine) swapsOf(db int, key []byte) uint32 {
-	return e.watches.swaps[e.ks.Layout().Of(key)][db].Load()
-}
-
-// slot is the modification index of a key.
-func (w *watches) slot(db int, key []byte) *atomic.Uint32 {
-	table := w.index.Load()
-	if table == nil {
-		w.index.CompareAndSwap(nil, new([watchSlots]atomic.Uint32))
-		table = w.index.Load()
-	}
-	return &table[slotOf(db, key)]
-}
-
-func slotOf(db int, key []byte) uint64 {
-	return (xxhash.Sum64(key) + uint64(db)*0x9e3779b97f4a7c15) % watchSlots
-}
-
-// note records that a key, or all of a database in partition p, was modified. A standalone node passes -1.
-func (w *watches) note(ev *command.Event, p int) {
-	switch {
-	case w.live.Load() == 0 || ev.Aside:
-	case ev.Key != nil:
-		w.slot(ev.DB, ev.Key).Add(1)
-	case ev.Name == command.Swapped:
-		w.swaps[max(p, 0)][ev.DB].Add(1)
-	}
-}
-
-// Watch begins to guard a key of the selected database of db, which holds no
-// lock. Each guard is given back by Unwatch.
+// Watch guards a key of the selected database of db, which holds no lock. The caller must call Unwatch.
 func (e *Engine) Watch(db *store.DB, now int64, key []byte) Guard {
-	e.watches.live.Add(1)
-	db.Begin(now, true)
-	db.LockKey(key)
-	defer db.Unlock()
-	_, there := db.Peek(key)
-	n := db.Index()
-	return Guard{
-		Key: append([]byte(nil), key...), DB: n, there: there,
-		index: e.watches.slot(n, key).Load(), swaps: e.swapsOf(n, key),
-	}
+	return e.WatchAs(GuardID{Serial: e.watches.lastSerial.Add(1)}, 0, db, now, key)
 }
 
-// RenewGuard makes a guard ignore all modifications so far. It is for a transaction that found the guard intact,
-// still locks its partition, and is about to roll back its own writes and run again.
-func (e *Engine) RenewGuard(g *Guard) {
-	g.index, g.swaps = e.watches.slot(g.DB, g.Key).Load(), e.swapsOf(g.DB, g.Key)
+// WatchAs is Watch with an ID that the cluster has chosen. ticket is a random number, which keeps a duplicate
+// request from reviving a lost guard.
+func (e *Engine) WatchAs(id GuardID, ticket uint32, db *store.DB, now int64, key []byte) Guard {
+	db.Begin(now, true)
+	db.LockKey(key) // writers consult the table under the same lock
+	defer db.Unlock()
+	_, existed := db.Peek(key)
+	ticket = e.watches.add(id, db.Index(), key, trackedGuard{ticket: ticket, partition: uint16(e.ks.Layout().Of(key))})
+	return Guard{GuardID: id, Key: append([]byte(nil), key...), DB: db.Index(), ticket: ticket, existed: existed}
+}
+
+// Unwatch stops tracking guards. It ignores unknown ones.
+func (e *Engine) Unwatch(guards ...Guard) {
+	w := &e.watches
+	for i := range guards {
+		w.mu.Lock()
+		w.remove(guards[i].GuardID)
+		w.mu.Unlock()
+	}
 }
 
 // BreakGuards breaks all guards. Call it when keys are loaded, because loading reports no modifications.
 func (e *Engine) BreakGuards() {
-	if indexes := e.watches.index.Load(); indexes != nil {
-		for i := range indexes {
-			indexes[i].Add(1)
+	w := &e.watches
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	// order: each key is handled independently
+	for _, k := range w.keys {
+		w.record(k, -1)
+	}
+}
+
+// Guards returns the number of tracked guards.
+func (e *Engine) Guards() int { return int(e.watches.live.Load()) }
+
+// noteWatched records the event of a call whose stripes are locked.
+func (e *Engine) noteWatched(db *store.DB, ev *command.Event) {
+	switch w := &e.watches; {
+	case w.live.Load() == 0 || ev.Aside || ev.Class&command.NotifyAside != 0:
+	case ev.Key != nil:
+		w.note(ev.DB, ev.Key, db.Partition())
+	case ev.Name == command.Swapped: // checkGuards detects the keys that have left
+		for _, key := range w.keysIn(ev.DB) {
+			if p := db.Partition(); p < 0 || db.Layout().Of(key) == p {
+				if _, arrived := db.At(ev.DB).Peek(key); arrived {
+					w.note(ev.DB, key, p)
+				}
+			}
 		}
 	}
 }
 
-// Unwatch gives n guards back.
-func (e *Engine) Unwatch(n int) { e.watches.live.Add(-int64(n)) }
-
-// Guards is how many guards there are.
-func (e *Engine) Guards() int { return int(e.watches.live.Load()) }
-
-// intact tells whether a key is as it was when the guard was taken. Called with
-// its stripe locked. A key that was there and is not has expired, been evicted or
-// flushed, whether or not anybody noted it.
-func (e *Engine) intact(db *store.DB, g *Guard) bool {
-	if e.watches.slot(g.DB, g.Key).Load() != g.index {
-		return false
+// checkGuards returns the values for Batch.Broken and Batch.Lost. Expiration, eviction and flushes are not recorded,
+// because they leave the key absent until a write that is.
+func (e *Engine) checkGuards(b *Batch, guards []Guard) (broken, lost bool) {
+	if len(guards) == 0 {
+		return false, false
 	}
-	_, there := db.At(g.DB).Peek(g.Key)
-	switch swaps := e.swapsOf(g.DB, g.Key) - g.swaps; swaps {
-	case 0:
-		return there || !g.there
-	case 1:
-		return !there && !g.there
+	defer b.borrow()()
+	for i := range guards {
+		g := &guards[i]
+		_, exists := b.DB.At(g.DB).Peek(g.Key)
+		changed, tracked := e.watches.status(g.GuardID, g.ticket)
+		if changed || exists != g.existed {
+			return true, false
+		}
+		lost = lost || !tracked
 	}
-	return false
+	return lost, lost
 }

@@ -23,6 +23,7 @@ type Visitor struct {
 	Addr           string // host:port
 	LoggedIn       bool   // there is a name and a password; whether they are right is to be found out
 	User, Password string
+	Query          string // of the URL, still encoded
 
 	// Direct: no proxy says that it asks on behalf of another client, and the Host header has an
 	// address or localhost. With any other name the request may come from a foreign page whose
@@ -31,7 +32,7 @@ type Visitor struct {
 }
 
 func visitorOf(r *http.Request) Visitor {
-	v := Visitor{Addr: r.RemoteAddr, Direct: !byName(r.Host)}
+	v := Visitor{Addr: r.RemoteAddr, Query: r.URL.RawQuery, Direct: !byName(r.Host)}
 	for _, relayed := range []string{"Forwarded", "Via", "X-Forwarded-For", "X-Real-Ip"} {
 		v.Direct = v.Direct && r.Header.Get(relayed) == ""
 	}

@@ -111,6 +111,7 @@ var ownHelp = map[string]string{
 	"cached_mirror_clock_off_seconds":    "Clock offset between this cluster and the mirror's target cluster. The value is positive if the target's clock is ahead.",
 
 	"cached_cpu_overloaded":                   "1 if a lack of CPU has delayed clients for several seconds. The source is tls-handshakes, commands, scripts, other-processes, cpu-quota or none.",
+	"cached_evicted_queues_total":             "Evicted lists and streams that had no TTL and no prefix with its own eviction policy. Always 0 if evict is all.",
 	"cached_script_seconds_total":             "Time for which scripts and functions have run on this node.",
 	"cached_tls_handshakes_waiting":           "TLS handshakes that are queued for CPU time.",
 	"cached_tls_handshakes_completed_total":   "TLS handshakes that succeeded.",
@@ -137,6 +138,8 @@ var ownHelp = map[string]string{
 	"cached_memory_pinned":   "Bytes used by deleted values that cannot be freed yet, because they are still being sent to clients.",
 	"cached_memory_external": "Bytes of client buffers and Go heap that count against maxmemory.",
 	"cached_memory_go_heap":  "Bytes used by the Go heap.",
+	"cached_memory_floor":    "Bytes of live data that only new data can displace.",
+	"cached_memory_live":     "Bytes of keys and values, with their index and eviction metadata.",
 
 	"cached_reservations":                "Requests that hold or wait for temporary memory.",
 	"cached_reservations_waiting":        "Requests that wait for temporary memory.",

@@ -33,6 +33,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -64,6 +65,9 @@ type Options struct {
 	Keyspace *store.Keyspace
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 	Logger   *slog.Logger
+
+	// Retention returns the settings to compare with the target's. It may be nil.
+	Retention func() retention.Settings
 }
 
 // Mirror sends the changes of the partitions that this node leads to one other cluster.
@@ -78,6 +82,9 @@ type Mirror struct {
 	stall  time.Duration // the stall timeout of the next link
 	warned time.Time     // when a refusal was last logged
 
+	compared      time.Time // when compareRetention last ran
+	compareDenied bool      // further attempts would fill the target's ACL log
+
 	figures
 }
 
@@ -89,6 +96,7 @@ type figures struct {
 	lost     atomic.Int64 // changes that were not taken over: there is a newer one there
 	dropped  atomic.Int64 // changes that the other cluster cannot take
 	fault    atomic.Pointer[string]
+	warning  atomic.Pointer[string] // from compareRetention
 	refusal  atomic.Pointer[string] // the target's last reply to a change that it refused
 }
 
@@ -156,6 +164,9 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 	defer tick.Stop()
 	saved := time.Now()
 	for {
+		if err := m.compareRetention(l); err != nil {
+			return worked, err
+		}
 		more, err := m.round(l)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			m.stall = min(2*m.stall, stallMost)
@@ -194,9 +205,10 @@ func (m *Mirror) round(l *link) (more bool, err error) {
 			more = true
 			break
 		}
-		if m.gather(pt, l) {
-			more = true
-		}
+		size, order := l.size(), pt.next.Order
+		continues := m.gather(pt, l)
+		m.noteProgress(pt, continues || l.size() != size || pt.next.Order != order)
+		more = more || continues
 		list = append(list, pt)
 	}
 	l.first = (l.first + len(list)) % len(m.parts)
@@ -245,6 +257,9 @@ type Figures struct {
 	Refused  int64         `json:"refused"`   // changes that the other cluster has refused and that will be retried
 	Refusal  string        `json:"refusal"`   // its last reply to one of them
 
+	// Warning describes the target's weaker eviction or persistence settings. Earlier releases ignore it.
+	Warning string `json:"warning,omitempty"`
+
 	// Led has one character per partition: '1' if these statistics include the partition, and '0' if not.
 	// It is empty in reports from earlier releases.
 	Led string `json:"led,omitempty"`
@@ -262,6 +277,7 @@ func (f Figures) Add(other Figures) Figures {
 	}
 	other.Refused += f.Refused
 	other.Refusal = cmp.Or(other.Refusal, f.Refusal)
+	other.Warning = cmp.Or(other.Warning, f.Warning)
 	other.Fault = cmp.Or(other.Fault, f.Fault)
 	led := []byte(cmp.Or(other.Led, f.Led))
 	for p := range min(len(led), len(f.Led)) {
@@ -281,6 +297,9 @@ func (m *Mirror) Figures() Figures {
 	if why := m.fault.Load(); why != nil {
 		f.Fault = *why
 	}
+	if text := m.warning.Load(); text != nil {
+		f.Warning = *text
+	}
 	now, leads := time.Now(), false
 	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Count())
 	for p := range led {
@@ -290,6 +309,7 @@ func (m *Mirror) Figures() Figures {
 		}
 		leads, led[p] = true, '1'
 		since, n := m.parts[p].behind(s)
+		f.Fault = cmp.Or(f.Fault, m.parts[p].fault())
 		f.Refused += m.parts[p].refusedCount.Load()
 		if since == 0 {
 			since = m.began.UnixMilli()

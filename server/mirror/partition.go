@@ -3,6 +3,7 @@ package mirror
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/marks"
@@ -25,6 +26,7 @@ type partition struct {
 	full      bool         // guarded by mu; some were not: the marks are to be walked again
 
 	refusedCount atomic.Int64 // of refused, as of the last confirm
+	stuck        atomic.Bool  // see noteProgress
 
 	// What follows belongs to Run.
 	owner   leadership   // in which cursor was confirmed
@@ -35,6 +37,8 @@ type partition struct {
 	flushed []int        // the same, only in these databases
 	walk    *walk        // nil: the queue has all
 	refused refusedKeys
+
+	waitsSince time.Time // see noteProgress
 }
 
 // leadership identifies one period in which this node leads a partition.

@@ -169,7 +169,7 @@ func write(c *command.Call) {
 		c.Out.Error(command.ErrBadFormat)
 		return
 	} else if c.Kept {
-		c.Instead = effect(key, packed)
+		c.Instead = effect(c.DB, key, packed)
 	}
 	for i := 3; i+1 < len(c.Args); i += 2 {
 		class, _ := protocol.ParseInt(c.Args[i])
@@ -184,7 +184,7 @@ const (
 	formString = 's' // the string
 	formRaw    = 'r' // a string that was made by being changed
 	formLeased = 'l' // a value.Lease with the string behind it
-	formDump   = 'd' // what DUMP returns
+	formDump   = 'd' // what rdb.AppendNodePayload returns
 )
 
 // packHead returns the form and the expiry time with which a packed value begins.
@@ -208,7 +208,7 @@ func packValue(db *store.DB, key []byte, v store.Value) []byte {
 		payload, _ := db.FindLeased(key, false)
 		return append(head, bornElsewhere(payload)...)
 	case formDump:
-		b := rdb.AppendPayload(make([]byte, 0, v.Size()+int64(len(head))), v.Kind(), db.ItemOf(v))
+		b := rdb.AppendNodePayload(make([]byte, 0, v.Size()+int64(len(head))), v.Kind(), db.ItemOf(v))
 		return slices.Insert(b, 0, head...)
 	}
 	return append(head, v.Bytes()...)
@@ -230,17 +230,36 @@ func malformedValue(packed []byte) error {
 	return fmt.Errorf("%w (%d bytes): report this as a bug and attach the archive from cached support-bundle", errPacked, len(packed))
 }
 
+// inLastMillisecond reports whether a key with the given expiry time still exists, but only in this millisecond.
+func inLastMillisecond(db *store.DB, at int64) bool {
+	return at != 0 && at == db.Now() && at > db.ExpiryCutoff()
+}
+
+// storedExpiry returns the expiry time with which a packed value is stored and logged. A collection in its last
+// millisecond gets one more, because the RESTORE that the replicas run would otherwise delete it.
+func storedExpiry(db *store.DB, packed []byte) int64 {
+	at := int64(binary.LittleEndian.Uint64(packed[1:]))
+	if packed[0] == formDump && inLastMillisecond(db, at) {
+		return at + 1
+	}
+	return at
+}
+
 // unpack gives a key a packed value.
 func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 	if len(packed) < 9 {
 		return malformedValue(packed)
 	}
-	at, b := int64(binary.LittleEndian.Uint64(packed[1:])), packed[9:]
+	at, b := storedExpiry(db, packed), packed[9:]
 	switch packed[0] {
 	case formString:
 		db.SetString(key, b, at)
 		return nil
 	case formRaw:
+		if inLastMillisecond(db, at) { // Expire would delete it
+			db.SetString(key, b, at)
+			return nil
+		}
 		db.Delete(key)
 		copy(db.Edit(key, len(b)), b)
 		if at != 0 {
@@ -279,8 +298,8 @@ func bornElsewhere(payload []byte) []byte {
 }
 
 // effect is an ordinary command that gives a key a packed value.
-func effect(key, packed []byte) [][]byte {
-	at, b := int64(binary.LittleEndian.Uint64(packed[1:])), packed[9:]
+func effect(db *store.DB, key, packed []byte) [][]byte {
+	at, b := storedExpiry(db, packed), packed[9:]
 	end := strconv.AppendInt(nil, at, 10)
 	switch {
 	case packed[0] == formLeased:

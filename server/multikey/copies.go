@@ -191,6 +191,9 @@ func (c *call) place(db int, key, packed []byte) {
 	}
 	c.account(int64(len(packed)))
 	c.placed = append(c.placed, placed{db, key})
+	// A key still exists in the millisecond of its expiry, and its copy must have the same expiry time.
+	c.db.Begin(c.db.ExpiryCutoff(), true)
+	defer c.db.Begin(c.Now, true)
 	if err := unpack(c.Call, c.db.At(db), key, packed); err != nil {
 		panic(err) // our own nodes packed it
 	}

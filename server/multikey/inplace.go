@@ -94,7 +94,7 @@ func storeResult(c *command.Call) {
 			panic(err) // it was packed just now
 		}
 	}
-	c.Instead = effect(key, packed)
+	c.Instead = effect(c.DB, key, packed)
 }
 
 // executeNested runs another command as part of c, with the memory and quota checks of a single command.

@@ -534,3 +534,43 @@ func TestValuesWithBoundsGoToOtherPartitions(t *testing.T) {
 		t.Errorf("a value with a lease has a TTL of %s", got)
 	}
 }
+
+func TestSourceExistsInTheMillisecondOfItsExpiry(t *testing.T) {
+	for _, create := range []string{"SET l1 v", "RPUSH l1 v"} {
+		n := newPartitioned(t)
+		n.db.SetVersion(protocol.LatestEntryVersion)
+		n.line("%s", create)
+		n.line("PEXPIRE l1 5")
+		n.now += 5
+		if got := n.line("EXISTS l1") + " " + n.line("RENAME l1 l2") + " " + n.line("EXISTS l1"); got != "(integer) 1 OK (integer) 0" {
+			t.Errorf("after %s: %s", create, got)
+		}
+	}
+}
+
+func TestDestinationExistsInTheMillisecondOfItsExpiry(t *testing.T) {
+	for _, oneLeader := range []bool{false, true} {
+		for _, create := range []string{"SET l1 v", "SETRANGE l1 1 v", "RPUSH l1 v", "HSET l1 f v"} {
+			for _, move := range []string{"RENAME l1 l2", "COPY l1 l2"} {
+				n, follower := newPartitioned(t), newNode(t, store.Options{})
+				n.oneLeader = oneLeader
+				n.db.SetVersion(protocol.LatestEntryVersion)
+				follower.db.SetVersion(protocol.LatestEntryVersion)
+				n.e.Exclusive(func() { n.e.AddJournal(n) })
+				n.line("%s", create)
+				want := n.content("l1")
+				n.line("PEXPIRE l1 5")
+				n.now += 5
+				n.line("%s", move)
+				if got := n.line("PERSIST l2"); got != "(integer) 1" {
+					t.Errorf("%s; %s: PERSIST returned %s", create, move, got)
+				}
+				follower.replay(n.log)
+				follower.now = n.now
+				if n.content("l2") != want || follower.content("l2") != want {
+					t.Errorf("%s; %s: the leader has %s and the follower %s, want %s", create, move, n.content("l2"), follower.content("l2"), want)
+				}
+			}
+		}
+	}
+}

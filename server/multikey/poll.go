@@ -12,6 +12,8 @@ import (
 type Found struct {
 	Ready   []int // indexes into Wait.Signals of the keys that have data
 	MustRun bool  // the call has another reason to run, such as a key of the wrong type
+
+	Refresh [][][]byte // single-key writes that have the whole effect of an XREADGROUP that finds nothing
 }
 
 // Streams reports whether the call waits for streams. Their polls need meta.FeatureRelease7.
@@ -23,6 +25,11 @@ func (w *Wait) Interpret(reply []byte) (f Found, err error) {
 		ready, empty := string(v) == w.kind.String(), string(v) == store.None.String()
 		if w.Streams() {
 			n, _ := protocol.ParseInt(v)
+			if command.StreamState(n) == command.StreamStale {
+				group, consumer, key := w.Poll[2], w.Poll[3], w.Poll[4+2*i]
+				f.Refresh = append(f.Refresh, command.RefreshConsumer(key, group, consumer))
+				return
+			}
 			ready, empty = command.StreamState(n) == command.StreamReady, command.StreamState(n) == command.StreamIdle
 		}
 		if ready {

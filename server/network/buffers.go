@@ -132,6 +132,9 @@ func (c *Conn) publishOutput() {
 	if c.out != nil {
 		size, held = int64(c.out.Len()), int64(c.out.Cap())
 	}
+	if d := c.delayed.Load(); d != nil {
+		held += int64(d.trackedBytes)
+	}
 	if was := c.outSize.Swap(size); was != size {
 		c.srv.unsent.Add(size - was)
 		c.srv.largestOutput.observe(size)

@@ -187,15 +187,8 @@ func (c *Conn) Unread() bool {
 // for input that arrived earlier.
 func (c *Conn) ProbeUnread() bool { return c.Unread() || c.fd >= 0 && hasInput(c.fd) }
 
-// Delivery reports whether the peer has yet to acknowledge some output of earlier calls, and whether it has reset
-// the connection. Both are false for a connection that is not on a loop.
-func (c *Conn) Delivery() (outstanding, reset bool) {
-	if c.fd < 0 {
-		return false, false
-	}
-	reset = isReset(c.fd) // first, because no acknowledgment follows a reset
-	return c.outSize.Load() > 0 || hasOutput(c.fd), reset
-}
+// Ending reports whether the connection was killed, or its loop has seen the peer close its sending side.
+func (c *Conn) Ending() bool { return c.state&hungUp != 0 || c.gone.Load() }
 
 // Park stops Serve until Wake; input waits in the socket. A Wake that comes
 // before Park, but within the same Serve, ends the parking just the same.

@@ -171,8 +171,10 @@ func (l *loop) serveKept(c *Conn) bool {
 func (l *loop) serve(c *Conn, in []byte) (used int, ok bool) {
 	for {
 		c.begin()
+		foreign := c.out.Len() - l.pending(c)
 		id := l.beginCall(c)
 		n, ok := c.call(in[used:])
+		c.placeTracked(foreign)
 		if !l.watchdog.end(id) {
 			rest := in[used+n:]
 			l.rejoin(id, func() { l.finishStalledServe(c, rest, ok) })

@@ -57,10 +57,3 @@ func hasOutput(fd int32) bool {
 	n, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 	return err == nil && n > 0
 }
-
-// isReset reports whether the peer can no longer receive.
-func isReset(fd int32) bool {
-	fds := []unix.PollFd{{Fd: fd}}
-	_, err := unix.Poll(fds, 0)
-	return err == nil && fds[0].Revents&unix.POLLHUP != 0
-}

@@ -27,9 +27,7 @@ func (l *loop) sweep()            {}
 func (l *loop) drain()            {}
 func (l *loop) end()              {}
 
-func hasInput(int32) bool  { return false }
-func hasOutput(int32) bool { return false }
-func isReset(int32) bool   { return false }
+func hasInput(int32) bool { return false }
 
 // arrived is unknown without loops. A parked stream reads ahead instead.
 func (*Conn) arrived() int64 { return 0 }

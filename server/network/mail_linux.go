@@ -63,8 +63,10 @@ func (l *loop) handle(m *message) {
 func (l *loop) runPosted(c *Conn, fn func(*Conn)) {
 	was := c.state & parked
 	c.state |= needsCommit
+	foreign := c.out.Len() - l.pending(c)
 	id := l.beginCall(c)
 	ok := c.run(fn)
+	c.placeTracked(foreign)
 	if !l.watchdog.end(id) {
 		l.rejoin(id, func() { l.finishPosted(c, was, ok) })
 	}

@@ -32,6 +32,7 @@ type pressure struct {
 	records        atomic.Int64 // memory of the TLS records that are being read
 	congestedSince atomic.Int64 // ms; 0 if subscribers keep up
 	shedAt         atomic.Int64 // ms
+	clientCap      atomic.Int64 // see CapClients
 	overflowed     atomic.Bool  // at the last sweep
 
 	largestClient atomic.Pointer[Conn] // at the last sweep
@@ -49,6 +50,15 @@ func (s *Server) chargeOutput(delta int64) {
 	}
 	s.buffersChanged(delta)
 }
+
+// CapClients sets a second limit beside Limits.MaxClients, or removes it if n is 0.
+func (s *Server) CapClients(n int) { s.clientCap.Store(int64(n)) }
+
+// LargestMessage returns the size of the largest message that waits for its receivers.
+func (s *Server) LargestMessage() int64 { return s.messages.largest() }
+
+// Class returns the class that SetClass has set. Any goroutine may call it.
+func (c *Conn) Class() Class { return Class(c.class.Load()) }
 
 // overBudget reports whether memory is full and bytes exceed Limits.BufferTotal.
 func (s *Server) overBudget(bytes int64) bool {
@@ -214,7 +224,7 @@ func (s *Server) endCongestion() {
 }
 
 // receivesMessages reports whether other clients' commands cause the connection's output.
-func (c *Conn) receivesMessages() bool { return Class(c.class.Load()) == PubSub || c.pushes.Load() }
+func (c *Conn) receivesMessages() bool { return c.Class() == PubSub || c.pushes.Load() }
 
 // limitMessages starts a congestion, or closes the receivers that are furthest behind, if messages take too much memory.
 func (s *Server) limitMessages() {
@@ -263,7 +273,7 @@ func (c *Conn) abandoned(now int64) bool {
 // closable reports whether Limits.OverflowTotal applies to the requests and replies of c.
 func (c *Conn) closable() bool {
 	mayClose := c.srv.limits.Load().MayClose
-	return Class(c.class.Load()) == Normal && mayClose != nil && mayClose(c)
+	return c.Class() == Normal && mayClose != nil && mayClose(c)
 }
 
 // abandonedRequest reports whether c is to be closed because the rest of its request does not arrive.

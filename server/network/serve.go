@@ -137,6 +137,7 @@ func (c *Conn) release() {
 	c.dropBacklog()
 	c.dropWithheld()
 	c.noteSent(0, 0)
+	c.reportUnsent()
 	c.tls.release()
 	if c.out != nil {
 		c.out.Release()

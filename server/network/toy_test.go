@@ -33,13 +33,14 @@ func TestMain(m *testing.M) {
 //
 //	PING, ECHO x, FILL n (n bytes), PIN n (n pinned bytes), WAIT (parks until
 //	toy.release), KEEP (the same, outliving a hang-up), SELF (wakes itself and
-//	parks then), PANIC, QUIT.
+//	parks then), TRACK n (FILL with IfUnsent), KILL, PANIC, QUIT.
 type toy struct {
 	lim protocol.Limits
 
 	opened, closed, hung atomic.Int64
 	served               atomic.Int64 // commands executed
 	pins                 atomic.Int64 // pinned values not yet released
+	unsent               atomic.Int64 // bytes reported by IfUnsent
 	backlogs             atomic.Bool  // are allowed
 
 	mu      sync.Mutex
@@ -117,6 +118,12 @@ func (t *toy) run(s *toySession, args [][]byte) {
 		out.Bulk(args[1])
 	case "FILL":
 		out.Bulk(bytes.Repeat([]byte("x"), atoi(args[1])))
+	case "TRACK":
+		mark := out.Mark()
+		out.Bulk(bytes.Repeat([]byte("t"), atoi(args[1])))
+		s.conn.IfUnsent(out, mark, func(reply []byte) { t.unsent.Add(int64(len(reply))) })
+	case "KILL":
+		s.conn.Kill(nil)
 	case "PIN":
 		t.pins.Add(1)
 		out.BulkPinned(&toyPin{t, bytes.Repeat([]byte("p"), atoi(args[1]))})

@@ -2,7 +2,6 @@ package network
 
 import (
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -15,12 +14,12 @@ import (
 
 // TestEachParkedConnectionIsWoken parks connections and wakes them at every moment that a
 // seed can find: before the loop has noted that they park, while it goes to sleep, when it
-// changes its way of waiting. CACHED_SOAK=1 plays 100,000 rounds on each path, SEED=n
+// changes its way of waiting. `make soak` plays 100,000 rounds on each path, and TEST_SEED=n
 // plays one seed again.
 func TestEachParkedConnectionIsWoken(t *testing.T) {
 	suite.Extended(t)
 	rounds := 1000
-	if os.Getenv("CACHED_SOAK") != "" {
+	if suite.IsSoak() {
 		rounds = 100_000
 	}
 	seed := suite.Seed(t)

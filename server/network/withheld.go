@@ -12,6 +12,9 @@ type delayedOutput struct {
 	callbacks []sentCallback // of AfterSent, in order
 	placed    int            // the number of callbacks whose position is known
 	sent      int64          // bytes that the socket has taken
+
+	tracked      []trackedReply // see IfUnsent; in order
+	trackedBytes int            // their memory
 }
 
 type sentCallback struct {
@@ -82,6 +85,7 @@ func (c *Conn) AfterSent(fn func()) {
 func (c *Conn) noteSent(n, unsent int) {
 	if d := c.delayed.Load(); d != nil {
 		d.advance(n, unsent)
+		c.untrackSent(d)
 	}
 }
 

@@ -20,9 +20,6 @@ import (
 
 // Options say whose keyspace a Disk keeps.
 type Options struct {
-	// Room returns the memory that a stalled snapshot may hold on a full node. If it is nil, there is no limit.
-	Room func() int64
-
 	Config *config.Config // read where it is used, for settings change
 	Engine *engine.Engine
 	Table  *command.Table // knows the commands of the append-only file

@@ -91,7 +91,7 @@ func (w *setWriter) writeCopies(files []SetFile) error {
 func (w *setWriter) switchTo(f *SetFile) {
 	first := f.w == nil
 	if first {
-		f.w = rdb.NewWriter(f.Out, rdb.Options{Compress: w.Compress && w.current == nil, Checksum: w.Checksum, Plain: w.Plain})
+		f.w = rdb.NewWriter(f.Keys.Watch(f.Out), rdb.Options{Compress: w.Compress && w.current == nil, Checksum: w.Checksum, Plain: w.Plain})
 	}
 	if w.current != nil && w.current != f.w {
 		w.current.SwapBuffers(f.w)

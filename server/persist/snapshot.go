@@ -48,8 +48,8 @@ type Snapshot struct {
 
 	origin Origin // of the state that is written
 
-	pace     func(sn *store.Snapshot, stalled func() bool, abort func()) (stop func()) // see Disk.pace; may be nil
-	progress *atomic.Int64                                                             // counts writes to the file; may be nil
+	pace     func(*store.Snapshot) (stop func()) // makes eviction keep pace with the snapshot; may be nil
+	progress *atomic.Int64                       // counts writes to the file; may be nil
 
 	// Original is set when the snapshot took the place of one that keepOriginal preserves: where that is now.
 	Original string
@@ -122,6 +122,22 @@ func (s *Snapshot) mark(ks *store.Keyspace) (sn *store.Snapshot, err error) {
 	}
 	s.origin = s.Origin(func() { sn, err = ks.SnapshotAt(s.AtMark) })
 	return sn, err
+}
+
+// send writes sn to the writer that open returns, and closes sn.
+func (s *Snapshot) send(ctx context.Context, sn *store.Snapshot, open func() (io.Writer, error)) (int64, error) {
+	if s.pace != nil {
+		defer s.pace(sn)()
+	}
+	defer sn.Close()
+	if sn.OnAbort(s.OnAbort); s.Resync {
+		sn.ForResync()
+	}
+	out, err := open()
+	if err != nil {
+		return 0, err
+	}
+	return s.put(ctx, sn.Watch(out), sn)
 }
 
 // put writes a snapshot's file.

@@ -27,9 +27,15 @@ type Options struct {
 	// notification. Otherwise, and if it is nil, notifications are spread as ordinary messages.
 	CanMarkEvents func() bool
 
+	// KeepsCounts reports whether the subscribers of an unresponsive node are counted for LongStaleAfter. It may be nil.
+	KeepsCounts func() bool
+
 	// ChargeRemote is Charge for the subscriber counts of other nodes, which belong to no client.
 	ChargeRemote func(delta int64)
 }
+
+// TrailerRoom is how many bytes Options.Spread can append to a message without copying it.
+const TrailerRoom = 16
 
 // Hub is who listens to what on a node.
 type Hub struct {
@@ -39,6 +45,7 @@ type Hub struct {
 	async            asyncPublisher
 	reporters        reporters
 	remotes          remotes
+	occupancy        occupancy
 }
 
 // NewHub returns a hub that nobody listens to.
@@ -54,6 +61,7 @@ type roll interface {
 	remove(name string, s *Subscriber)
 	has(name string, s *Subscriber) bool
 	count(name []byte) int
+	collect(name string, into subscriberSet)
 	len() int
 }
 
@@ -92,7 +100,7 @@ func (h *Hub) Publish(m Message) int {
 	n := h.deliver(m)
 	if h.o.Spread != nil {
 		m.keyEvent = m.keyEvent && h.o.CanMarkEvents != nil && h.o.CanMarkEvents()
-		h.o.Spread(m.append(make([]byte, 0, len(m.Channel)+len(m.Payload)+11)))
+		h.o.Spread(m.append(make([]byte, 0, len(m.Channel)+len(m.Payload)+6+TrailerRoom)))
 	}
 	return n
 }
@@ -108,6 +116,10 @@ func (h *Hub) Receive(node string, encoded []byte) {
 // deliver sends a message to those who listen on this node, and returns how many they
 // are.
 func (h *Hub) deliver(m Message) int {
+	if m.inDoubt {
+		h.deliverDoubt(m)
+		return 0
+	}
 	if m.Sharded {
 		return h.deliverShard(m)
 	}

@@ -13,6 +13,7 @@ type Message struct {
 	Sharded          bool // by SPUBLISH: patterns have no part in it
 
 	keyEvent bool   // a keyspace notification
+	inDoubt  bool   // a notice that such a message may have been lost
 	origin   string // the node that published the message; empty for this node
 }
 
@@ -21,6 +22,8 @@ const (
 	plainMessage byte = iota
 	shardedMessage
 	keyEventMessage // only if Options.CanMarkEvents allows it
+
+	inDoubtFlag byte = 0x80
 )
 
 // append encodes a message for the hub of another node:
@@ -34,6 +37,9 @@ func (m Message) append(b []byte) []byte {
 	case m.keyEvent:
 		typ = keyEventMessage
 	}
+	if m.inDoubt {
+		typ |= inDoubtFlag
+	}
 	b = append(b, typ)
 	b = pack.AppendBytes(b, m.Channel)
 	return append(b, m.Payload...)
@@ -43,6 +49,7 @@ func (m Message) append(b []byte) []byte {
 func readMessage(b []byte) (m Message, ok bool) {
 	r := pack.Reader{Rest: b}
 	typ := r.Byte()
+	m.inDoubt, typ = typ&inDoubtFlag != 0, typ&^inDoubtFlag
 	m.Sharded, m.keyEvent = typ == shardedMessage, typ == keyEventMessage
 	m.Channel = r.Bytes()
 	m.Payload = r.Rest

@@ -11,6 +11,9 @@ import (
 const (
 	// staleAfter is how long a node's subscribers are counted after its last update.
 	staleAfter = 4 * heartbeatInterval
+	// LongStaleAfter replaces staleAfter if Options.KeepsCounts says so. By then, a node that is cut off has
+	// disconnected its subscribers.
+	LongStaleAfter = 4 * time.Second
 	// forgetAfter is how long stale counts are kept, so that a short stall needs no new snapshot.
 	forgetAfter = 10 * time.Second
 )
@@ -69,6 +72,9 @@ func (h *Hub) ApplyReport(node string, update []byte) bool {
 	return true
 }
 
+// Completes reports whether the counts of a node are complete after an update that ApplyReport has accepted.
+func Completes(update []byte) bool { return update[0]&snapshotComplete != 0 }
+
 // beginSnapshot gives a node an empty table to fill. The caller holds remotes.mu.
 func (h *Hub) beginSnapshot(node string) *remote {
 	r := h.remotes.nodes[node]
@@ -87,6 +93,7 @@ func (h *Hub) beginSnapshot(node string) *remote {
 
 // expire stops counting the subscribers of a node that sends no updates, and later frees its tables.
 func (h *Hub) expire(node string) {
+	keeps := h.o.KeepsCounts != nil && h.o.KeepsCounts()
 	rs := &h.remotes
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -98,11 +105,24 @@ func (h *Hub) expire(node string) {
 	case age >= forgetAfter:
 		h.o.ChargeRemote(-r.current.memory() - r.snapshot.memory())
 		delete(rs.nodes, node)
+	case keeps && age < LongStaleAfter:
+		r.expiry.Reset(LongStaleAfter - age)
 	case age >= staleAfter:
 		r.stale = true
 		r.expiry.Reset(forgetAfter - age)
 	}
 	rs.refresh()
+}
+
+// Forget stops counting the subscribers of a node that has shut down.
+func (h *Hub) Forget(node string) {
+	rs := &h.remotes
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if r := rs.nodes[node]; r != nil {
+		r.stale = true
+		rs.refresh()
+	}
 }
 
 // refresh rebuilds live. The caller holds mu.

@@ -42,10 +42,11 @@ type reporters struct {
 
 // reporter is the state of the stream to one node.
 type reporter struct {
-	hub  *Hub
-	send func(update []byte) bool
-	seq  uint64
-	wake chan struct{}
+	hub     *Hub
+	send    func(update []byte) bool
+	flusher *Flusher
+	seq     uint64
+	wake    chan struct{}
 
 	mu        sync.Mutex
 	recording bool    // guarded by mu; false if the node needs a snapshot
@@ -55,13 +56,14 @@ type reporter struct {
 // Report keeps one other node informed of this hub's subscriber counts until ctx ends. send passes an
 // update to that node's ApplyReport, waits, and returns whether the update was accepted. A hub
 // without subscribers sends nothing.
-func (h *Hub) Report(ctx context.Context, send func(update []byte) bool) {
-	r := &reporter{hub: h, send: send, wake: make(chan struct{}, 1)}
+func (h *Hub) Report(ctx context.Context, f *Flusher, send func(update []byte) bool) {
+	r := &reporter{hub: h, flusher: f, send: send, wake: make(chan struct{}, 1)}
 	h.reporters.add(r)
 	defer h.reporters.remove(r)
 	for ctx.Err() == nil {
-		if h.topicCount() == 0 {
-			wait(ctx, r.wake, nil)
+		if f.begin(); h.topicCount() == 0 {
+			f.complete()
+			r.pause(ctx, r.wake, nil)
 		} else if !r.stream(ctx) {
 			wait(ctx, nil, time.After(heartbeatInterval))
 		}
@@ -76,10 +78,23 @@ func wait(ctx context.Context, wake <-chan struct{}, timeout <-chan time.Time) {
 	}
 }
 
+// pause is like wait, but also ends for a flush, and then returns false.
+func (r *reporter) pause(ctx context.Context, wake <-chan struct{}, timeout <-chan time.Time) bool {
+	select {
+	case <-r.flusher.urgent:
+		return false
+	case <-ctx.Done():
+	case <-wake:
+	case <-timeout:
+	}
+	return true
+}
+
 // stream sends updates until the last subscriber has left. It returns false if an update fails.
 func (r *reporter) stream(ctx context.Context) bool {
 	defer r.reset(false)
 	for ctx.Err() == nil {
+		r.flusher.begin()
 		changes, ok := r.takeBacklog()
 		if ok {
 			ok = r.sendCounts(changes)
@@ -89,11 +104,13 @@ func (r *reporter) stream(ctx context.Context) bool {
 		if !ok {
 			return false
 		}
+		r.flusher.complete()
 		if r.hub.topicCount() == 0 {
 			return r.send(r.header(snapshotBegins | snapshotComplete))
 		}
-		wait(ctx, nil, time.After(batchInterval))
-		wait(ctx, r.wake, time.After(heartbeatInterval))
+		if r.pause(ctx, nil, time.After(batchInterval)) {
+			r.pause(ctx, r.wake, time.After(heartbeatInterval))
+		}
 	}
 	return true
 }
@@ -157,10 +174,7 @@ func (r *reporter) record(t topic) {
 		r.backlog = append(r.backlog, t)
 	}
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	signal(r.wake)
 }
 
 // changed must be called after the subscriber count of t has changed.

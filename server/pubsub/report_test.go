@@ -22,7 +22,7 @@ func withLink(t *testing.T, test func(*testing.T, *link)) {
 		l := new(link)
 		l.from, _ = hub(nil)
 		l.to = NewHub(Options{Charge: func(int64) {}, ChargeRemote: func(n int64) { l.charged.Add(n) }})
-		go l.from.Report(t.Context(), func(update []byte) bool {
+		go l.from.Report(t.Context(), NewFlusher(), func(update []byte) bool {
 			if len(update) > 2*updateBytes {
 				t.Errorf("update of %d bytes", len(update))
 			}

@@ -13,6 +13,10 @@ type Subscriber struct {
 	// empty for this node. It must be set before the first Add, and is called with locks held.
 	AcceptsEvent func(origin string) bool
 
+	// OnGap, if set, is called when the client has missed a message, or may have if known is false. It must be set
+	// before the first Add. Any goroutine may call it.
+	OnGap func(known bool)
+
 	hub    *Hub
 	to     Client
 	names  [kinds]map[string]struct{}
@@ -46,6 +50,7 @@ func (s *Subscriber) Add(k Kind, name string) {
 	s.names[k][name] = struct{}{}
 	s.counts[k].Add(1)
 	s.charge(cost(name))
+	s.hub.occupancy.add()
 	s.hub.roll(k).add(name, s)
 	s.hub.reporters.changed(topic{k, name})
 }
@@ -59,6 +64,7 @@ func (s *Subscriber) Remove(k Kind, name string) {
 	s.counts[k].Add(-1)
 	s.hub.roll(k).remove(name, s)
 	s.hub.reporters.changed(topic{k, name})
+	s.hub.occupancy.subscriptions.Add(-1)
 	s.charge(-cost(name))
 }
 

@@ -73,12 +73,13 @@ func (d *Digest) text(r *store.Record) {
 }
 
 // view runs a step of reading a value, under its lock if there is one.
-func view(r *store.Record, step func()) {
+// It returns false if the snapshot has been aborted.
+func view(r *store.Record, step func()) (ran bool) {
 	if r.InSteps() {
-		r.View(step)
-	} else {
-		step()
+		return r.View(step)
 	}
+	step()
+	return true
 }
 
 // ordered takes in a value whose written form is the same wherever it lies.
@@ -90,6 +91,7 @@ func (d *Digest) ordered(r *store.Record) {
 		w.begin(&d.a)
 	})
 	for more := true; more; {
+		more = false // if the snapshot has been aborted
 		view(r, func() { more = w.step(&d.a, stepElems, stepBytes) })
 		d.one.Write(d.a.Buf)
 		d.a.Buf = d.a.Buf[:0]
@@ -102,7 +104,7 @@ func (d *Digest) unordered(r *store.Record) bool {
 	cursor, left := uint64(0), 0
 	view(r, func() { left = SizeOf(r.Kind, r) })
 	for left > 0 {
-		view(r, func() {
+		ran := view(r, func() {
 			if r.Kind == store.Set {
 				s := value.OpenSet(r, nil)
 				cursor = s.Scan(cursor, stepElems, func(m []byte) {
@@ -121,7 +123,7 @@ func (d *Digest) unordered(r *store.Record) bool {
 				}
 			})
 		})
-		if cursor == 0 {
+		if cursor == 0 || !ran {
 			break
 		}
 	}

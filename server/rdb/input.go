@@ -27,6 +27,7 @@ type input struct {
 
 	version   int                 // of the file or payload
 	templates map[uint64][][]byte // names of fields that hashes share
+	active    []int64             // remaining active times of the current stream; see auxActive
 
 	crc  uint64 // of all that was taken from r, if summing
 	sums bool

@@ -84,6 +84,8 @@ func (r *Reader) aside(name string, text []byte) bool {
 		r.mark(text)
 	case auxStage:
 		r.stage(text)
+	case auxActive:
+		r.activeTimes(text)
 	case auxAges:
 		r.keyAges(text)
 	default:

@@ -143,6 +143,7 @@ func (r *Reader) Next() (*Entry, error) {
 		r.Skip()
 	}
 	r.entry = Entry{Key: r.entry.Key[:0], Idle: -1, Freq: -1}
+	r.in.active = nil
 	for r.in.err == nil {
 		op := r.in.byte()
 		if r.in.err != nil {

@@ -23,6 +23,7 @@ func (w *Writer) Record(r *store.Record) error {
 		w.inSteps(r)
 	default:
 		t := typeOf(r.Kind, r)
+		w.activeTimes(r)
 		w.key(r.DB, t, r.Key, r.ExpireAt)
 		w.a.collection(r.Kind, t, r)
 	}
@@ -59,10 +60,12 @@ func (w *Writer) inSteps(r *store.Record) {
 	walk := walk{kind: r.Kind, it: r}
 	r.View(func() {
 		walk.t = typeOf(r.Kind, r)
+		w.activeTimes(r)
 		w.key(r.DB, walk.t, r.Key, r.ExpireAt)
 		walk.begin(&w.a)
 	})
 	for more := true; more && w.err == nil; {
+		more = false // if the snapshot has been aborted
 		r.View(func() { more = walk.step(&w.a, stepElems, stepBytes) })
 		w.settle()
 	}

@@ -65,6 +65,8 @@ func (v *values) group(version int) {
 		c.Active = c.Seen
 		if version >= 3 {
 			c.Active = v.millis()
+		} else if len(v.active) > 0 {
+			c.Active, v.active = v.active[0], v.active[1:]
 		}
 		v.part(c)
 		for owned := v.count(); owned > 0 && v.err == nil; owned-- {

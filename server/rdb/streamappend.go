@@ -35,7 +35,7 @@ func (w *walk) stream(a *Appender) {
 	a.length(s.Added())
 	a.length(uint64(s.Groups()))
 	for g := range s.EachGroup {
-		a.group(g)
+		a.group(g, w.t)
 	}
 }
 
@@ -51,7 +51,7 @@ func (a *Appender) string16(id StreamID) {
 
 func (a *Appender) millis(ms int64) { a.Buf = binary.LittleEndian.AppendUint64(a.Buf, uint64(ms)) }
 
-func (a *Appender) group(g *value.StreamGroup) {
+func (a *Appender) group(g *value.StreamGroup, t Type) {
 	a.string(g.Name())
 	a.id(g.Last)
 	a.length(uint64(g.Read)) // unknown, -1, in 64 bits
@@ -65,6 +65,9 @@ func (a *Appender) group(g *value.StreamGroup) {
 	for c := range g.EachConsumer {
 		a.string(c.Name())
 		a.millis(c.Seen)
+		if t == typeStream3 {
+			a.millis(c.Active)
+		}
 		a.length(uint64(c.Pending()))
 		for id := range g.EachPending(StreamID{}, c) {
 			a.Buf = AppendID(a.Buf, id)

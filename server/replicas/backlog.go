@@ -2,6 +2,7 @@ package replicas
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/server/network"
@@ -23,6 +24,8 @@ type backlogState struct {
 	resyncing bool      // the replica has not yet caught up after a full resync
 	resume    func()    // removes the replica from the pacer; nil if it is not there
 	pausedAt  time.Time // zero unless eviction waits for the backlog to halve
+
+	backlog atomic.Int64 // bytes at the last check; any goroutine may read it
 }
 
 // checkBacklog returns an error if the replica is too far behind. On a full node, it first pauses eviction until the
@@ -38,6 +41,7 @@ func (r *Replica) checkBacklog(stalled bool) error {
 	}
 	var backlog int64
 	each := r.reader.Backlog()
+	r.backlog.Store(each)
 	r.set.each(func(*replicate.Feed) { backlog += each }) // the replicas of the other feed may hold as much
 	room, full := r.conn.BacklogRoom(o.Keyspace.ChargedTo(reserve.Snapshots))
 	if backlog <= room/2 && r.online.Load() {
@@ -72,4 +76,15 @@ func (r *Replica) resumeEviction() {
 		r.resume()
 		r.resume, r.pausedAt = nil, time.Time{}
 	}
+}
+
+// Shed disconnects the replicas whose backlogs exceed limit, and returns the bytes that this frees.
+func (d *Set) Shed(limit int64) (freed int64) {
+	for _, r := range d.List() {
+		if r.backlog.Load() > limit {
+			freed = max(freed, r.backlog.Swap(0)) // they share one backlog
+			r.disconnect(errDisplaces)
+		}
+	}
+	return freed
 }

@@ -220,6 +220,9 @@ func (d *Set) Enough() bool {
 	return least <= 0 || d.good.Load() >= least || d.countGood(time.Now()) >= least
 }
 
+// Required returns min-replicas-to-write.
+func (d *Set) Required() int64 { return d.least.Int() }
+
 // Good is how many replicas had answered lately when they were last counted.
 func (d *Set) Good() int64 { return d.good.Load() }
 

@@ -20,6 +20,7 @@ const (
 	Advisor                  // the simulations that predict hit ratios; charged as Heap
 	Replies                  // replies that replicas hold for a retry; charged as Heap
 	FreeBuffers              // buffers that are kept for reuse; charged as Heap
+	Removals                 // the records of removed keys; charged as Heap
 	Heap                     // the rest of the Go heap
 
 	numClasses
@@ -28,7 +29,7 @@ const (
 var classNames = [numClasses]string{
 	Requests: "requests", Clients: "clients", TLS: "tls", Tracking: "tracking", Feeds: "feeds", Snapshots: "snapshots",
 	Resyncs: "resyncs", RaftLogs: "raft_logs", Pinned: "pinned", Compression: "compression", Advisor: "advisor", Heap: "heap",
-	Replies: "replies", FreeBuffers: "free_buffers",
+	Replies: "replies", FreeBuffers: "free_buffers", Removals: "removals",
 }
 
 // String returns the name of the class in INFO and in metrics.

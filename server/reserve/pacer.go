@@ -13,7 +13,7 @@ const recheckInterval = 100 * time.Millisecond
 // Pacer makes eviction keep pace with the readers of snapshots.
 //
 // Evicting a key that a snapshot has not read yet only turns the key into a copy. Eviction is faster
-// than the reader, so it would empty the keyspace without freeing memory. Eviction therefore pauses
+// than the reader, so it would take the data down to its floor without freeing memory. Eviction therefore pauses
 // while a reader has too many copies. A reader that delays eviction for too long is dropped.
 //
 // The zero value is ready to use, and it is safe for concurrent use.
@@ -41,11 +41,6 @@ type Reader struct {
 
 	Internal bool // the node reads for its own replication or persistence
 
-	// LastLimit, if set, replaces Limit after the first timeout. The reader is then aborted after a fifth of Timeout.
-	// Eviction stays paused for up to another fifth, while its owner frees the copies.
-	LastLimit func() int64
-
-	extended              bool      // LastLimit applies, and the reader has not been aborted; guarded by Pacer.mu
 	progress              int64     // the last result of Progress; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
 }
@@ -109,18 +104,10 @@ func (p *Pacer) Delay(now time.Time) bool {
 		}
 		r.lastDelay = now
 		timedOut := now.Sub(r.firstDelay) > r.Timeout
-		switch {
-		case !timedOut:
-			return false
-		case r.LastLimit != nil:
-			r.Limit, r.LastLimit, r.Timeout, r.extended, r.firstDelay = r.LastLimit, nil, r.Timeout/5, true, now
-			return false
-		case r.Abort != nil:
+		if timedOut && r.Abort != nil {
 			r.Abort()
 		}
-		drop := !r.extended
-		r.Abort, r.extended, r.firstDelay = nil, false, now
-		return drop
+		return timedOut
 	})
 }
 

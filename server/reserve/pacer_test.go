@@ -42,23 +42,6 @@ func TestPacerResumesEviction(t *testing.T) {
 	}
 }
 
-func TestEvictionStaysPausedWhileAnAbortedReaderFreesItsCopies(t *testing.T) {
-	var p Pacer
-	start, one := time.Now(), func() int64 { return 1 }
-	var elapsed time.Duration
-	var aborts []time.Duration
-	p.Add(Reader{
-		Copies: func() int64 { return 2 }, Limit: one, LastLimit: one, Timeout: 5 * time.Second,
-		Abort: func() { aborts = append(aborts, elapsed.Round(time.Second)) },
-	})
-	for elapsed < time.Minute && p.Delay(start.Add(elapsed)) {
-		elapsed += recheckInterval
-	}
-	if len(aborts) != 1 || aborts[0] != 6*time.Second || elapsed.Round(time.Second) != 7*time.Second {
-		t.Errorf("aborted after %v, resumed after %v", aborts, elapsed)
-	}
-}
-
 func TestReaderIsAbortedOnlyAfterItsProgressStops(t *testing.T) {
 	var p Pacer
 	var elapsed time.Duration

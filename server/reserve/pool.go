@@ -52,6 +52,7 @@ type Pool struct {
 	// These are written with mu held.
 	charged atomic.Int64
 	pending atomic.Int64 // the part of charged that eviction has yet to free
+	largest atomic.Int64 // see LargestRequest
 
 	mu       sync.Mutex
 	claims   []*claim // oldest first
@@ -143,6 +144,8 @@ func (p *Pool) charge(c *claim, delta int64) {
 func (p *Pool) resize(c *claim, size, spent int64) {
 	c.size, c.spent, c.secured = size, min(spent, size), min(c.secured, size)
 	p.charge(c, min(c.uncharged(), 0))
+	c.peak = max(c.peak, c.size+c.buffered)
+	p.largest.Store(max(p.largest.Load(), c.peak))
 }
 
 // missing returns the bytes by which c takes the node above its limit. A shortage that has arisen since

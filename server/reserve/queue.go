@@ -37,6 +37,9 @@ type claim struct {
 	secured int64 // the part of size that was available when the last wait ended
 	starved bool  // a wait has ended without the memory, so further waits are pointless
 
+	buffered int64 // see Need.Buffered
+	peak     int64 // the highest sum of size and buffered
+
 	expedited bool
 	weight    int64 // bytes that its turn takes from the capacity of its lane; 0 if it has had no turn
 	turnEnds  time.Time

@@ -38,7 +38,9 @@ type replyLanes struct {
 
 type replyLane struct {
 	bytes   int64
+	built   int64 // the part of bytes whose replies exist
 	waiting admit.Queue
+	drained []chan struct{} // see AwaitSent
 }
 
 // ReplyTurn is the right to keep a copied reply in memory.
@@ -46,6 +48,7 @@ type ReplyTurn struct {
 	pool    *Pool
 	lane    *replyLane
 	bytes   int64
+	built   int64         // its share of replyLane.built
 	counter *int64        // where bytes are counted; nil before and after the turn
 	ticket  *admit.Ticket // nil unless it was requested
 	expiry  *time.Timer
@@ -73,6 +76,7 @@ func (t *ReplyTurn) size() int64 {
 func (q *replyLanes) forget(t *ReplyTurn) {
 	q.latest.CompareAndSwap(t, nil)
 	q.unforeseen.CompareAndSwap(t, nil)
+	t.lane.built, t.built = t.lane.built-t.built, 0
 }
 
 // SetPeerRoom sets the free memory of the fullest other node, which may have to build the replies for this one.
@@ -99,7 +103,18 @@ func (p *Pool) NewReplyTurn(bytes int64) *ReplyTurn {
 // Take starts the turn even if its lane is full, because the reply exists already.
 func (t *ReplyTurn) Take() {
 	t.pool.replies.latest.Store(t)
-	t.update(t.start)
+	t.update(func() {
+		t.lane.built, t.built = t.lane.built+t.bytes, t.bytes
+		t.start()
+	})
+}
+
+// AwaitSent waits while unsent replies fill the lane for replies of the given size. Unlike a request for a turn, it
+// never waits for a request that has not run yet.
+func (p *Pool) AwaitSent(bytes int64) {
+	t, sent := p.NewReplyTurn(bytes), make(chan struct{})
+	t.update(func() { t.lane.drained = append(t.lane.drained, sent) })
+	<-sent
 }
 
 // MarkUnforeseen records that the reply has bypassed a full lane. Take must follow.
@@ -185,6 +200,12 @@ func (t *ReplyTurn) update(change func()) {
 	change()
 	for i := range q.lanes {
 		l := &q.lanes[i]
+		if l.built < capacity {
+			for _, sent := range l.drained {
+				close(sent)
+			}
+			l.drained = nil
+		}
 		l.waiting.Dispatch()
 		full = full || l.bytes >= capacity
 	}

@@ -1,6 +1,11 @@
 package reserve
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
 
 // emptyNode is the Limit of a node with 1 GiB of free memory.
 type emptyNode struct{ Limit }
@@ -17,4 +22,30 @@ func TestFullPeerLimitsTheRepliesOfAnEmptyNode(t *testing.T) {
 	if allowance, lane := p.ReplyAllowance(), p.replyCapacity(); allowance != ShortReply || lane != ReplyLane.Of(1<<30) {
 		t.Errorf("with a full peer, the allowance is %d and a lane holds %d", allowance, lane)
 	}
+}
+
+func TestAwaitSentWaitsOnlyForRepliesThatExist(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		p := NewPool(emptyNode{})
+		p.SetPeerRoom(0)
+		size := p.replyCapacity()
+		waited := func() time.Duration {
+			began := time.Now()
+			p.AwaitSent(size)
+			return time.Since(began)
+		}
+		unbuilt, built, stalled := p.NewReplyTurn(size), p.NewReplyTurn(size), p.NewReplyTurn(size)
+		if !unbuilt.TryTake() || waited() != 0 {
+			t.Error("a request that has not run causes a wait")
+		}
+		built.Take()
+		time.AfterFunc(time.Millisecond, built.Release)
+		if got := waited(); got != time.Millisecond {
+			t.Errorf("waited %v for a reply that was sent after 1ms", got)
+		}
+		stalled.Take()
+		if got := waited(); got != replyTurn {
+			t.Errorf("waited %v for a client that does not read", got)
+		}
+	})
 }

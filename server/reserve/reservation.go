@@ -25,6 +25,8 @@ type Need struct {
 	Bytes int64
 	// Peak is the size by which the queue judges the request, if that is more than Bytes.
 	Peak int64
+	// Buffered is the memory that the request already takes in the buffers of its client.
+	Buffered int64
 	// Deadline ends the wait. The memory that is missing at that time becomes an overdraft.
 	Deadline time.Time
 	// Expedited requests do not wait behind ordinary ones. A request that has a turn on another node must be
@@ -75,7 +77,7 @@ func (r *Reservation) Request(n Need, wake func()) (granted bool) {
 	p, c := r.lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	c.expedited = c.expedited || n.Expedited
+	c.expedited, c.buffered = c.expedited || n.Expedited, max(c.buffered, n.Buffered)
 	var pending int64
 	if c.starved || n.weight() <= c.weight || p.admits(c, n.weight(), now) && !p.exceedsCap(c, n) {
 		c.takeTurn(n.weight(), false, now)
@@ -143,6 +145,9 @@ func (r *Reservation) Release() {
 		p := r.pool
 		r.claim.Store(nil)
 		p.claims = slices.DeleteFunc(p.claims, func(other *claim) bool { return other == c })
+		if c.peak > 0 && c.peak == p.largest.Load() {
+			p.findLargest()
+		}
 		if p.charge(c, -c.charged); c.wait != nil {
 			p.endWait(c, time.Now())
 		}

@@ -29,6 +29,23 @@ const (
 
 // The following table holds every fraction of maxmemory that the server uses.
 
+// The memory above the floor. Everything but the live data and one large request must fit into it, whatever the
+// shares below add up to.
+var (
+	// Headroom applies to a standalone node.
+	Headroom = Share{divisor: 8, plus: 4 * mib, min: 20 * mib}
+	// ClusterHeadroom applies to a cluster node.
+	ClusterHeadroom = Share{divisor: 8, plus: 8 * mib}
+	// SmallClusterHeadroom replaces it below 256 MiB, where most of the overhead is fixed.
+	SmallClusterHeadroom = Share{divisor: 32, plus: 32 * mib}
+	// SmallestDataset is the lowest floor of a cluster node, whose Go heap alone can fill a small maxmemory.
+	SmallestDataset = Share{divisor: 16, max: 2 * mib}
+	// WriteWindow is the room that data below its floor claims for the writes in flight.
+	WriteWindow = Share{divisor: 32, min: 2 * mib, max: 32 * mib}
+	// ModestClients is the memory of all clients below which they are not the cause of a shortage.
+	ModestClients = Share{divisor: 32, min: 8 * mib}
+)
+
 // Requests.
 var (
 	// LargestValue limits a value.
@@ -68,14 +85,17 @@ var (
 	// BuffersWhenFull is the memory of all client buffers above which a full node makes clients wait.
 	BuffersWhenFull = Share{divisor: 32, min: 2 * mib}
 	// Lagging is the memory that slow clients, replicas, change feeds and snapshots may take together on a full node.
-	// Garbage, connections and running requests take up to as much again, and all must fit into an eighth of the data.
 	Lagging = Share{divisor: 16, min: 8 * mib}
 	// ClientTable limits each of one client's subscriptions, watched keys and keys of a blocking command.
 	ClientTable = Share{divisor: 8, min: 8 * mib}
+	// WatchTable is the memory of all watched keys above which a node tracks no more for other nodes.
+	WatchTable = Share{divisor: 4, min: 16 * mib}
 	// SharedTable limits each table that all clients grow: the tracked keys, and the scripts that EVAL has cached.
 	SharedTable = Share{divisor: 32, min: mib}
 	// FeedBacklog limits all change feeds together.
 	FeedBacklog = Share{divisor: 4}
+	// PubSubBacklog limits the published messages that a cluster node keeps for resending.
+	PubSubBacklog = Share{divisor: 128, min: 256 * kib, max: 16 * mib}
 	// MirrorQueues limits the queues of one mirror.
 	MirrorQueues = Share{divisor: 32}
 	// Tombstones limits the records of deleted keys that mirrors need.
@@ -95,6 +115,8 @@ var (
 	ReplicaOvershoot = Share{divisor: 10}
 	// Advice limits the simulations that predict hit ratios, and their buffers.
 	Advice = Share{divisor: 32, min: 256 * kib, max: 7 * mib}
+	// RemovalRecords limits the records of removed keys. With the rounding of Go's allocator, it stays below 0.5 %.
+	RemovalRecords = Share{divisor: 224, max: 256 * mib}
 )
 
 // Memory that is kept free.
@@ -105,10 +127,6 @@ var (
 	RetainedRuns = Share{divisor: 50, max: 4 * mib}
 	// GCHeadroom is the garbage that a full node allows between two collections.
 	GCHeadroom = Share{divisor: 80, min: 2 * mib}
-	// SmallestDataset is the room for keys that the Go heap of a cluster node cannot take.
-	SmallestDataset = Share{divisor: 16, max: 2 * mib}
-	// WaivedHeap limits the Go heap that is left uncharged to keep that room.
-	WaivedHeap = Share{divisor: 4, max: 8 * mib}
 	// Burst is kept free on a cluster node after a large write, because more may arrive faster than it evicts.
 	Burst = Share{divisor: 32, max: 4 * mib}
 	// EvictAhead is kept free in a cluster, so that writes rarely wait for evictions. It also applies to quotas.

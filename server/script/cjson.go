@@ -7,7 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/script/lua"
 )
 
-// jsonOptions are what a script may set of cjson. They last as long as its run.
+// jsonOptions are the options of one cjson library. Those of the global library are reset after each run,
+// except in the keeper.
 type jsonOptions struct {
 	convert       bool // sparse arrays become objects
 	ratio, safe   int  // an array is sparse if max > ratio*count and max > safe
@@ -25,35 +26,48 @@ var defaultJSON = jsonOptions{ratio: 2, safe: 10, encodeDepth: 1000, decodeDepth
 // maxJSONDepth is how deep it goes whatever the options say: it is recursive.
 const maxJSONDepth = 20_000
 
-func (vm *VM) jsonLib() *lua.Table {
-	t := define(functions{
-		"encode": vm.jsonEncode, "decode": vm.jsonDecode,
-		"encode_sparse_array":     vm.jsonSparse,
-		"encode_max_depth":        func(l *lua.State) int { return vm.jsonInt(l, &vm.json.encodeDepth, 1, math.MaxInt32) },
-		"decode_max_depth":        func(l *lua.State) int { return vm.jsonInt(l, &vm.json.decodeDepth, 1, math.MaxInt32) },
-		"encode_number_precision": func(l *lua.State) int { return vm.jsonInt(l, &vm.json.precision, 1, 14) },
-		"encode_keep_buffer":      func(l *lua.State) int { return vm.jsonBool(l, &vm.json.keepBuffer) },
-		"encode_invalid_numbers":  vm.jsonInvalid,
-		"decode_invalid_numbers":  func(l *lua.State) int { return vm.jsonBool(l, &vm.json.decodeInvalid) },
-		"new":                     vm.jsonNew,
+// jsonLibBytes is the approximate size of the table and the functions that cjson.new creates.
+const jsonLibBytes = 2 << 10
 
-		"decode_array_with_array_mt": func(l *lua.State) int { return vm.jsonBool(l, &vm.json.markArrays) },
-	})
+// jsonLib returns the global cjson library.
+func (vm *VM) jsonLib() *lua.Table {
+	vm.json = defaultJSON
 	vm.list = lua.NewTable(0, 0).Seal()
 	vm.null = lua.Data(&lua.UserData{Text: "userdata: (nil)"})
+	return vm.jsonInstance(&vm.json)
+}
+
+// jsonInstance returns a cjson library whose functions share the options o.
+func (vm *VM) jsonInstance(o *jsonOptions) *lua.Table {
+	t := define(functions{
+		"encode":                  func(l *lua.State) int { return vm.jsonEncode(l, o) },
+		"decode":                  func(l *lua.State) int { return vm.jsonDecode(l, o) },
+		"encode_sparse_array":     o.setSparse,
+		"encode_max_depth":        func(l *lua.State) int { return jsonInt(l, &o.encodeDepth, 1, math.MaxInt32) },
+		"decode_max_depth":        func(l *lua.State) int { return jsonInt(l, &o.decodeDepth, 1, math.MaxInt32) },
+		"encode_number_precision": func(l *lua.State) int { return jsonInt(l, &o.precision, 1, 14) },
+		"encode_keep_buffer":      func(l *lua.State) int { return jsonBool(l, &o.keepBuffer) },
+		"encode_invalid_numbers":  o.setEncodeInvalid,
+		"decode_invalid_numbers":  func(l *lua.State) int { return jsonBool(l, &o.decodeInvalid) },
+		"new":                     vm.jsonNew,
+
+		"decode_array_with_array_mt": func(l *lua.State) int { return jsonBool(l, &o.markArrays) },
+	})
 	t.SetString("null", vm.null)
 	t.SetString("_NAME", lua.String("cjson"))
 	t.SetString("_VERSION", lua.String("2.1.0"))
 	return t
 }
 
-// jsonNew returns a library with options of its own in the original; here they
-// are the run's.
+// jsonNew returns a library with its own options, which start at their defaults.
 func (vm *VM) jsonNew(l *lua.State) int {
-	return l.Return(vm.globals.GetString("cjson"))
+	l.Make(jsonLibBytes)
+	l.Pay(jsonLibBytes / 16)
+	o := defaultJSON
+	return l.Return(lua.Of(vm.jsonInstance(&o)))
 }
 
-func (vm *VM) jsonInt(l *lua.State, at *int, low, high int) int {
+func jsonInt(l *lua.State, at *int, low, high int) int {
 	if !l.Arg(1).IsNil() {
 		n := l.Int(1)
 		if n < low || n > high {
@@ -64,41 +78,44 @@ func (vm *VM) jsonInt(l *lua.State, at *int, low, high int) int {
 	return l.Return(lua.Int(*at))
 }
 
-func (vm *VM) jsonBool(l *lua.State, at *bool) int {
-	if !l.Arg(1).IsNil() {
-		*at = l.Arg(1).True()
+// jsonSwitch sets an option from the first argument, unless that is nil. The string "off" means false.
+func jsonSwitch(l *lua.State, at *bool) {
+	if v := l.Arg(1); !v.IsNil() {
+		s, _ := v.Str()
+		*at = v.True() && s != "off"
 	}
+}
+
+func jsonBool(l *lua.State, at *bool) int {
+	jsonSwitch(l, at)
 	return l.Return(lua.Bool(*at))
 }
 
-func (vm *VM) jsonInvalid(l *lua.State) int {
-	switch v := l.Arg(1); v.Kind() {
-	case lua.KindString:
-		if s, _ := v.Str(); s != "null" {
-			l.ArgError(1, "invalid option '%s'", s)
-		}
-		vm.json.encodeInvalid = 2
-	case lua.KindBool:
-		vm.json.encodeInvalid = 0
-		if v.True() {
-			vm.json.encodeInvalid = 1
-		}
+func (o *jsonOptions) setEncodeInvalid(l *lua.State) int {
+	s, isString := l.Arg(1).Str()
+	switch v := l.Arg(1); {
+	case s == "null":
+		o.encodeInvalid = 2
+	case s == "on", v.Equal(lua.True):
+		o.encodeInvalid = 1
+	case s == "off", v.Equal(lua.False):
+		o.encodeInvalid = 0
+	case isString:
+		l.ArgError(1, "invalid option '%s'", s)
 	}
-	if vm.json.encodeInvalid == 2 {
+	if o.encodeInvalid == 2 {
 		return l.Return(lua.String("null"))
 	}
-	return l.Return(lua.Bool(vm.json.encodeInvalid == 1))
+	return l.Return(lua.Bool(o.encodeInvalid == 1))
 }
 
-func (vm *VM) jsonSparse(l *lua.State) int {
-	if !l.Arg(1).IsNil() {
-		vm.json.convert = l.Arg(1).True()
-	}
-	vm.json.ratio = l.OptInt(2, vm.json.ratio)
-	vm.json.safe = l.OptInt(3, vm.json.safe)
-	l.Push(lua.Bool(vm.json.convert))
-	l.Push(lua.Int(vm.json.ratio))
-	l.Push(lua.Int(vm.json.safe))
+func (o *jsonOptions) setSparse(l *lua.State) int {
+	jsonSwitch(l, &o.convert)
+	o.ratio = l.OptInt(2, o.ratio)
+	o.safe = l.OptInt(3, o.safe)
+	l.Push(lua.Bool(o.convert))
+	l.Push(lua.Int(o.ratio))
+	l.Push(lua.Int(o.safe))
 	return 3
 }
 
@@ -110,11 +127,11 @@ type jsonWriter struct {
 	output
 }
 
-func (vm *VM) jsonEncode(l *lua.State) int {
+func (vm *VM) jsonEncode(l *lua.State, o *jsonOptions) int {
 	if l.Top() != 1 {
 		l.ArgError(1, "expected 1 argument")
 	}
-	w := jsonWriter{vm: vm, L: l, o: &vm.json}
+	w := jsonWriter{vm: vm, L: l, o: o}
 	return l.Return(w.build(l, vm.run.Limits.Memory, func() { w.value(l.Arg(1), 0) }))
 }
 

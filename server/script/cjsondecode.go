@@ -11,17 +11,18 @@ import (
 type jsonReader struct {
 	vm    *VM
 	L     *lua.State
+	o     *jsonOptions
 	s     string
 	pos   int
 	depth int
 	buf   []byte
 }
 
-func (vm *VM) jsonDecode(l *lua.State) int {
+func (vm *VM) jsonDecode(l *lua.State, o *jsonOptions) int {
 	if l.Top() != 1 {
 		l.ArgError(1, "expected 1 argument")
 	}
-	r := jsonReader{vm: vm, L: l, s: l.Text(1)}
+	r := jsonReader{vm: vm, L: l, o: o, s: l.Text(1)}
 	if len(r.s) >= 2 && (r.s[0] == 0 || r.s[1] == 0) {
 		l.Errorf("JSON parser does not support UTF-16 or UTF-32")
 	}
@@ -142,7 +143,7 @@ func (r *jsonReader) number() (float64, bool) {
 	}
 	for ; end > r.pos && r.s[r.pos] != '+'; end-- {
 		word := r.s[r.pos:end]
-		if !r.vm.json.decodeInvalid && !strictNumber(word) {
+		if !r.o.decodeInvalid && !strictNumber(word) {
 			continue
 		}
 		if f, ok := lua.ParseNumber(word); ok {
@@ -170,7 +171,7 @@ func strictNumber(w string) bool {
 }
 
 func (r *jsonReader) down() {
-	if r.depth++; r.depth > min(r.vm.json.decodeDepth, maxJSONDepth) {
+	if r.depth++; r.depth > min(r.o.decodeDepth, maxJSONDepth) {
 		r.L.Errorf("Found too many nested data structures (%d) at character %d", r.depth, r.pos+1)
 	}
 	r.pos++
@@ -213,7 +214,7 @@ func (r *jsonReader) object() lua.Value {
 func (r *jsonReader) array() lua.Value {
 	r.down()
 	t := r.vm.L.NewTable(4, 0)
-	if r.vm.json.markArrays {
+	if r.o.markArrays {
 		t.SetMeta(r.vm.list)
 	}
 	if r.peek() == ']' {

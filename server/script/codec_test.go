@@ -42,15 +42,15 @@ func FuzzJSON(f *testing.F) {
 		f.Add(s)
 	}
 	decoder(f, func(vm *VM, s string) {
-		v, ok := vm.try(vm.jsonDecode, lua.String(s))
+		v, ok := vm.try(func(l *lua.State) int { return vm.jsonDecode(l, &vm.json) }, lua.String(s))
 		if !ok {
 			return
 		}
-		text, ok := vm.try(vm.jsonEncode, v)
+		text, ok := vm.try(func(l *lua.State) int { return vm.jsonEncode(l, &vm.json) }, v)
 		if !ok {
 			return // a number that JSON lacks
 		}
-		if _, ok := vm.try(vm.jsonDecode, text); !ok {
+		if _, ok := vm.try(func(l *lua.State) int { return vm.jsonDecode(l, &vm.json) }, text); !ok {
 			panic("what encode wrote, decode does not read: " + text.Show())
 		}
 	})

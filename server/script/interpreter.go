@@ -43,6 +43,7 @@ func (it *Interpreter) take() *VM {
 
 func (it *Interpreter) giveBack(vm *VM) {
 	vm.end()
+	vm.json = defaultJSON
 	it.mu.Lock()
 	defer it.mu.Unlock()
 	if len(it.idle) < it.most {

@@ -8,9 +8,11 @@ import (
 
 // keeper is the one state in which all functions run whose libraries keep
 // something in their variables from one call to the next, one call at a time.
+// It also keeps the options of cjson, because a library may set them only in its first call.
 type keeper struct {
-	mu sync.Mutex
-	vm *VM // guarded by mu; nil: not made yet
+	mu   sync.Mutex
+	vm   *VM         // guarded by mu; nil: not made yet
+	json jsonOptions // guarded by mu; the options that a rollback restores
 }
 
 // home returns a state for a function of a library, and what to do when it has run. A speculative attempt
@@ -25,13 +27,14 @@ func (it *Interpreter) home(l *Library, r *Run) (vm *VM, leave func()) {
 		k.mu.Lock()
 	}
 	if k.vm == nil {
-		k.vm = newVM(it.table, it.version)
+		k.vm, k.json = newVM(it.table, it.version), defaultJSON
 	}
 	return k.vm, func() {
 		k.vm.end() // what its library keeps is kept, as in Redis, even if it was killed
 		if !speculative {
+			k.json = k.vm.json
 			k.mu.Unlock()
-		} else if !k.vm.L.Changed() {
+		} else if !k.vm.L.Changed() && k.vm.json == k.json {
 			r.Budget.Attempt().ReleaseResource(false)
 		}
 	}
@@ -42,8 +45,10 @@ func (k *keeper) End(discarded bool) {
 	defer k.mu.Unlock()
 	if discarded {
 		k.vm.L.Rollback()
+		k.vm.json = k.json
 	} else {
 		k.vm.L.Commit()
+		k.json = k.vm.json
 	}
 }
 

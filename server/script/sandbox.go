@@ -74,12 +74,17 @@ func missingGlobal(l *lua.State) int {
 	return 0
 }
 
-// plainError is what pcall returns of an error of redis.call: its text, as in Redis.
-func plainError(v lua.Value) lua.Value {
-	if t := v.Table(); t != nil {
-		if text := t.GetString("err"); text.Kind() == lua.KindString {
-			return text
-		}
+// plainError pushes the results of pcall that follow false, as in Redis. An error table, such as one from
+// redis.call, is replaced by its err field if that is a string or a number, and otherwise followed by it.
+func plainError(l *lua.State, v lua.Value) int {
+	if v.Table() == nil {
+		return l.Return(v)
 	}
-	return v
+	field := v.Table().GetString("err")
+	if kind := field.Kind(); kind == lua.KindString || kind == lua.KindNumber {
+		return l.Return(field)
+	}
+	l.Push(v)
+	l.Push(field)
+	return 2
 }

@@ -209,6 +209,9 @@ func (s *surveyor) overKeys(e ast.Expr) bool {
 func (s *surveyor) assign(name string, e ast.Expr) { s.from[name] = append(s.from[name], e) }
 
 func (s *surveyor) params(f *ast.Function) {
+	if f.Vararg {
+		s.assign("arg", nil)
+	}
 	for _, n := range f.Params {
 		s.assign(n, nil)
 	}

@@ -63,7 +63,6 @@ func (vm *VM) begin(r *Run) {
 	r.Limits = r.Limits.full()
 	vm.run, vm.resp = r, 2
 	vm.rand = command.NewRand(r.Seed)
-	vm.json = defaultJSON
 	vm.budget.begin(r)
 	vm.L.Begin(&vm.budget, r.Limits.Text)
 	if r.function {

@@ -15,8 +15,9 @@ import (
 // the next one is asked. It must say again that the guard is broken: an empty reply leaves the client waiting.
 func TestABrokenTransactionIsBrokenWhenAskedAgain(t *testing.T) {
 	for name, breakGuard := range map[string]func(*fake){
-		"by a write":          func(f *fake) { f.client(0).do("SET n 2") },
-		"by a change of term": func(f *fake) { f.move(0, 1); f.move(0, 0) },
+		"by a write":        func(f *fake) { f.client(0).do("SET n 2") },
+		"by another leader": func(f *fake) { f.move(0, 1); f.client(1).do("SET n 2"); f.move(0, 0) },
+		"by its loss":       func(f *fake) { f.nodes[0].engine.DropGuards(0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			suite.Virtual(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })

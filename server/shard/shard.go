@@ -23,6 +23,9 @@ import (
 
 // Options holds the dependencies and settings of a Log.
 type Options struct {
+	// Slow is called for each command that takes a replica a millisecond or more to execute. It may be nil.
+	Slow func(cmd *command.Command, args [][]byte, took time.Duration)
+
 	Engine   *engine.Engine // over a keyspace with Partitions
 	Table    *command.Table
 	Settings func() *command.Settings // returns this node's current settings
@@ -39,6 +42,8 @@ type Options struct {
 	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool)
 	// Publish sends a keyspace event to subscribers. Only callers of Log.Publish need to set it.
 	Publish func(*command.Event)
+	// EventsInDoubt, if set, is called when writes may commit whose keyspace events no node will publish.
+	EventsInDoubt func()
 	// StepCommand looks up an internal command of Steps. It returns nil for the commands in Table.
 	StepCommand func(name []byte) *command.Command
 
@@ -105,7 +110,7 @@ func New(o Options) *Log {
 		o.Clock = clock.New(nil)
 	}
 	h := host.New(host.Config{
-		Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: cmp.Or(o.Logger, slog.Default()), Clock: o.Clock, DiskFailed: o.DiskFailed,
+		Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: cmp.Or(o.Logger, slog.Default()), Clock: o.Clock, DiskFailed: o.DiskFailed, Slow: o.Slow,
 		RequestTimeout: cmp.Or(o.Timeout, 10*time.Second), Forming: o.Forming, Waits: o.Waits, Strict: o.Strict, Durable: o.Durable,
 	}, o.Entropy)
 	replicas := make([]*replica.Replica, h.Layout().Count())
@@ -113,7 +118,7 @@ func New(o Options) *Log {
 	l.rounds.Open(o.Synced)
 	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })
 	l.txns = txn.New(h, leaders, l.Demand, replicas, txn.Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
-	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
+	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
 	for p, m := range marks.NewStates(h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
 			replicas[p].Observers.Add(replica.Marked, o.Mirrors)

@@ -75,19 +75,47 @@ func TestAbortedKeyspaceWritesRestoreLargePartitions(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, write := range []string{"FLUSHDB", "FLUSHALL", "SWAPDB 0 1"} {
 			var lost atomic.Bool
-			loseOnce := func(at string) bool { return at != "prepare" || lost.Swap(true) }
-			f.steps.Store(&loseOnce)
 			g, err := f.nodes[0].log.Watch(f.nodes[0].ks.View(), time.Now().UnixMilli(), []byte("list"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			// The first attempt modifies the watched key, so the retry is aborted.
+			loseOnce := func(at string) bool {
+				if at != "prepare" || lost.Swap(true) {
+					return true
+				}
+				for _, n := range f.nodes {
+					n.engine.Unwatch(g) // aborts the retry
+				}
+				return false
+			}
+			f.steps.Store(&loseOnce)
 			b := engine.Batch{Out: new(protocol.Writer), Guards: []engine.Guard{g}}
 			f.nodes[0].exec(&b, []string{"LPOP list", write, "SET new 1"})
 			if got := f.exec(1, "DBSIZE", "LLEN list"); got != "*2 :64 :5000" || !lost.Load() {
 				t.Fatalf("after an aborted %s: %s", write, got)
 			}
 			checkReplicasEqual(t, f)
+		}
+	})
+}
+
+func TestRetriedTransactionDoesNotBreakItsOwnGuards(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFake(t, 3, time.Millisecond).servesExec()
+		k, b := keysApart(parts), engine.Batch{Out: new(protocol.Writer)}
+		for _, key := range k[:2] {
+			g, err := f.nodes[0].log.Watch(f.nodes[0].ks.View(), time.Now().UnixMilli(), []byte(key))
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.Guards = append(b.Guards, g)
+		}
+		var lost atomic.Bool
+		loseOnce := func(at string) bool { return at != "prepare" || lost.Swap(true) }
+		f.steps.Store(&loseOnce)
+		f.nodes[0].exec(&b, []string{"INCR " + k[0], "INCR " + k[1], "DBSIZE"})
+		if got := f.exec(1, "GET "+k[0], "GET "+k[1]); got != "*2 $1 1 $1 1" || !lost.Load() {
+			t.Errorf("got %s; the first attempt failed: %t", got, lost.Load())
 		}
 	})
 }
@@ -179,7 +207,7 @@ func TestMessageIsPublishedAfterEarlierDeletes(t *testing.T) {
 					tx.Run(&engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: b.DB, Now: b.Now, Out: b.Out, Settings: settings}})
 				}
 			}
-			tx.AfterCommit(func() { keysLeft = append(keysLeft, f.leader(1).ks.PartitionKeys(1)) })
+			tx.AfterCommit(func(bool) { keysLeft = append(keysLeft, f.leader(1).ks.PartitionKeys(1)) })
 		}
 		if home.log.Transact(b); b.Err != nil || !slices.Equal(keysLeft, []int{0}) {
 			t.Errorf("keys left at each message: %v, want [0]; error: %v", keysLeft, b.Err)

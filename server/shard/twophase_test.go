@@ -88,7 +88,11 @@ func (n *node) exec(b *engine.Batch, commands []string) {
 			}
 			if c.Cmd.Name == publishing {
 				message := string(c.Args[1])
-				tx.AfterCommit(func() { n.fake.subscriber(message) })
+				tx.AfterCommit(func(certain bool) {
+					if certain {
+						n.fake.subscriber(message)
+					}
+				})
 			}
 			c.Now = b.Now
 			tx.Run(c)

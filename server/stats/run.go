@@ -43,6 +43,9 @@ func (r *Run) Lap() int64 {
 	return r.timer.Lap()
 }
 
+// Exclude takes a wait out of the time of the current call.
+func (r *Run) Exclude(ns int64) { r.timer.last += ns }
+
 // End records what Note has gathered and returns its time, 0 if there is
 // nothing.
 func (r *Run) End() (ns int64) {

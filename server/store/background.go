@@ -22,7 +22,12 @@ func always() bool { return true }
 // change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
 func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
 	ks.RankAt(now)
-	return ks.freeGarbage(nil, true) || ks.expireSome(now) || ks.evictFlushed() || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed) })
+	return ks.FreeDead(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed, Departure{CauseMaxMemory, now}) })
+}
+
+// FreeDead frees some garbage, expired keys or flushed keys, and reports whether there were any.
+func (ks *Keyspace) FreeDead(now int64) bool {
+	return ks.freeGarbage(nil, true) || ks.expireSome(now) || ks.evictFlushed()
 }
 
 // tryPools draws a pool and calls evict for it, and for the following pools until evict succeeds.
@@ -65,13 +70,13 @@ func (ks *Keyspace) askPolicyAgain(p pool) {
 }
 
 // evictFrom removes the coldest victim of a pool. See EvictIf for needed.
-func (ks *Keyspace) evictFrom(p pool, needed func() bool) bool {
+func (ks *Keyspace) evictFrom(p pool, needed func() bool, why Departure) bool {
 	for {
 		s, g, next := ks.coldest(p, nil)
 		if s == nil {
 			return !needed()
 		}
-		if s.evict(g, next, needed) {
+		if s.evict(g, next, needed, why) {
 			return true
 		}
 	}
@@ -96,18 +101,18 @@ func (ks *Keyspace) coldest(p pool, skipped map[*stripe]bool) (best *stripe, of 
 }
 
 // evict removes the stripe's victim for a group, unless it turns out warmer than next.
-func (s *stripe) evict(g *prefixGroup, next uint64, needed func() bool) bool {
+func (s *stripe) evict(g *prefixGroup, next uint64, needed func() bool, why Departure) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !needed() || s.evictFlushed() || s.evictLocked(g, next)
+	return !needed() || s.evictFlushed() || s.evictLocked(g, next, why)
 }
 
-func (s *stripe) evictLocked(g *prefixGroup, next uint64) bool {
+func (s *stripe) evictLocked(g *prefixGroup, next uint64, why Departure) bool {
 	handle, cold := s.victimOf(g)
 	if handle == 0 || cold < next {
 		return false
 	}
-	s.evictVictim(handle)
+	s.evictVictim(handle, why)
 	s.tell()
 	s.victimOf(g)
 	return true

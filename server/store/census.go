@@ -20,7 +20,14 @@ type KeyInfo struct {
 	// Rule is the longest prefix with a rule that matches the key, if HasRule is set.
 	Rule    string
 	HasRule bool
+
+	s      *stripe
+	handle uint32
 }
+
+// Length returns the number of elements of a collection, the bytes of a string, or -1 for other kinds.
+// It may be called only during the visit.
+func (k *KeyInfo) Length() int64 { return k.s.length(k.handle) }
 
 // Census visits the live keys of a partition in all databases without marking an access. It holds a lock for one
 // index segment at a time, which has about 160 keys. Between segments it calls proceed, and stops if that returns false.
@@ -75,7 +82,7 @@ func (c *census) step(s *stripe) bool {
 		}
 		c.key = KeyInfo{
 			Name: s.key(e), ID: KeyID(c.db)<<48 | KeyID(s.number)<<32 | KeyID(found.frag), Kind: e.kind(),
-			Bytes: s.charge(e), HasTTL: e[0]&hasTTL != 0, Read: e[4]&everRead != 0,
+			Bytes: s.charge(e), HasTTL: e[0]&hasTTL != 0, Read: e[4]&everRead != 0, s: s, handle: found.handle,
 		}
 		if rule := s.prefixes.of(c.key.Name); rule != nil {
 			c.key.Rule, c.key.HasRule = rule.Name, true

@@ -30,6 +30,9 @@ func (ks *Keyspace) StoreByNodeRules() {
 func (db *DB) SetRules(r *layout.Rules) {
 	db.LockAll()
 	defer db.Unlock()
+	if r != nil && !r.Equal(db.v.rules.Load()) {
+		db.v.ks.removals.movedAt.Store(db.v.ks.clockTime())
+	}
 	db.v.rules.Store(r)
 }
 
@@ -146,7 +149,10 @@ func (db *DB) DropEntry(name EntryName) {
 	if name.Mark {
 		name.DB += db.Databases()
 	}
-	s, _ := db.v.stripeOf(name.Key)
+	s, hash := db.v.stripeOf(name.Key)
+	if handle, e := s.findEntry(s.dbs[name.DB], hash, name.Key); handle != 0 && e.leased() { // an invalidated entry does not move
+		s.recordRemoval(s.dbs[name.DB], e, hash, Departure{causeMoved, s.ks.clockTime()})
+	}
 	s.endCopies()
 	s.dropKey(name.DB, name.Key)
 }

@@ -29,13 +29,14 @@ type view struct {
 	other DB
 	marks DB // see Mark
 	instant
-	ttlStart int64 // see SetTTLStart
-	version  uint8 // see SetVersion
-	noTouch  bool
-	loading  bool // see SetLoading
-	wrote    bool
-	lookups  lookupState
-	sampled  heldAccesses
+	ttlStart  int64 // see SetTTLStart
+	version   uint8 // see SetVersion
+	noTouch   bool
+	loading   bool // see SetLoading
+	wrote     bool
+	evictsFor Cause // see SetEvictionCause
+	lookups   lookupState
+	sampled   heldAccesses
 
 	follower followerRead
 	expiry   expiryWatch

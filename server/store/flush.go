@@ -3,6 +3,7 @@ package store
 import (
 	"sync"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
 )
 
@@ -106,7 +107,9 @@ func (s *stripe) flush(db int) {
 // reset empties the whole stripe.
 func (s *stripe) reset() {
 	s.ks.calm.Store(0)
-	if !s.detach() {
+	if d := s.detach(); d != nil {
+		defer s.ks.Charge(reserve.Snapshots, d.charged) // once the stripe has stopped counting it
+	} else {
 		s.ks.retired.throw(retiredHeap{s.heap, s.keys()})
 	}
 	s.renew()
@@ -190,6 +193,7 @@ func (db *DB) Flush(async bool) {
 		if marks := db.n + db.v.ks.o.Databases; marks < len(s.dbs) {
 			s.flush(marks)
 		}
+		db.v.recordFlush(s, db.n)
 		s.flush(db.n)
 	})
 }
@@ -198,7 +202,12 @@ func (db *DB) Flush(async bool) {
 func (db *DB) FlushAll(async bool) {
 	db.sampleFlush(-1)
 	db.v.wrote = true
-	db.v.eachStripe((*stripe).reset)
+	db.v.eachStripe(func(s *stripe) {
+		for n := range db.Databases() {
+			db.v.recordFlush(s, n)
+		}
+		s.reset()
+	})
 	db.v.ks.dropEncoder(true)
 }
 
@@ -206,7 +215,13 @@ func (db *DB) FlushAll(async bool) {
 // others to see both or neither.
 func (db *DB) Swap(a, b int) {
 	db.v.wrote = true
-	db.v.eachStripe(func(s *stripe) { s.swap(a, b) })
+	db.v.eachStripe(func(s *stripe) {
+		if a != b && (s.dbs[a] != nil || s.dbs[b] != nil) {
+			db.v.recordDatabase(s, a, CauseDatabaseSwapped)
+			db.v.recordDatabase(s, b, CauseDatabaseSwapped)
+		}
+		s.swap(a, b)
+	})
 }
 
 // SwapMarks exchanges the marks of two databases.

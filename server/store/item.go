@@ -57,6 +57,8 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 		e.setClock(db.v.access)
 		s.advanceClock(db.v.now)
 		s.update(handle, e, hash) // a hit, and the size that it has grown to
+	} else if s.isSpared(handle, e) {
+		s.update(handle, e, hash) // it may outgrow the size at which it was spared
 	}
 	it = db.v.itemOf(s, s.ids[e.index()], handle)
 	it.guarded = s.inSnapshot(handle)
@@ -79,9 +81,7 @@ func (db *DB) ItemOf(v Value) *Item { return db.v.item(v.s, v.l.Handle()) }
 // Create makes a collection with a payload of size zero bytes, whatever the
 // key held before.
 func (db *DB) Create(key []byte, kind Kind, enc Encoding, size int) *Item {
-	if (kind == List || kind == Stream) && !db.v.ks.queues.Load() {
-		db.v.ks.queues.Store(true)
-	}
+	db.noteQueue(key, kind)
 	sh := shape{kind: kind, enc: enc, valLen: size}
 	s, handle := db.put(key, &sh)
 	clear(s.value(s.heap.Bytes(handle)))

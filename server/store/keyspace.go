@@ -41,6 +41,9 @@ type Options struct {
 	// expired fields, under its stripe's lock: it must be quick, and keep no
 	// slice of key.
 	Removed func(db int, key []byte, why Removal)
+
+	// Prefixer, if set, groups the records of removals. See RecordRemovals.
+	Prefixer Prefixer
 }
 
 // Expiring has f told of the fields that are about to leave a hash since they are past
@@ -95,17 +98,21 @@ type Keyspace struct {
 	notedTime      atomic.Int64  // ms; see NoteTime
 
 	memoryBound
+	floor floorState
 	policies
 	maintenance
 	compression compression
+	removals    removalState
 	snapshots   struct {
-		mu      sync.Mutex  // guards the stripes' reading
-		resyncs []*Snapshot // guarded by mu; see ForResync
+		mu   sync.Mutex  // guards the stripes' reading
+		open []*Snapshot // guarded by mu; without savepoints and captures
 
-		heap  atomic.Int64 // see SnapshotHeap
-		pacer reserve.Pacer
+		copies atomic.Int64 // of the open ones
+		heap   atomic.Int64 // see SnapshotHeap
+		pacer  reserve.Pacer
 	}
-	queues atomic.Bool // a list or stream was created
+	queues        atomic.Bool // see Queues
+	evictedQueues atomic.Uint64
 
 	_ [64]byte
 	sums
@@ -161,6 +168,8 @@ type sums struct {
 
 	partitionSizes []atomic.Int64 // dataset + saved, by partition
 	partitionSaved []atomic.Int64
+
+	evictable atomic.Int64 // approximate bytes that the policies may evict; see sparer.Limit
 }
 
 const (
@@ -240,10 +249,6 @@ func stripesFor(maxMemory int64) int {
 
 // Close gives all memory back. Nothing may be used afterwards.
 func (ks *Keyspace) Close() error { return ks.arena.Close() }
-
-// Queues tells whether a list or a stream was ever created: kinds that programs
-// use as queues.
-func (ks *Keyspace) Queues() bool { return ks.queues.Load() }
 
 // Databases is how many databases there are.
 func (ks *Keyspace) Databases() int { return ks.o.Databases }

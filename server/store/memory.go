@@ -76,6 +76,8 @@ type Memory struct {
 	Dataset  int64 // by formula from keys, values and TTLs: the same on all replicas
 	Resident int64 // all that is held from the system or was charged
 	Used     int64 // what is needed of it
+	Live     int64 // see Keyspace.Live
+	Floor    int64 // see Keyspace.Floor
 
 	Pages    int64 // pages of blocks: entries and index segments
 	Free     int64 // part of Pages that is in holes or is garbage
@@ -123,7 +125,7 @@ func (ks *Keyspace) Memory() Memory {
 	m.Pending = trash + ks.arena.Pending() + ks.arena.Retained()
 	m.Gone += int64(gone)
 	m.Compression.Dictionaries, m.Compression.Overhead = ks.compression.dictionaries.Load(), ks.compression.charged.Load()
-	m.Freed = ks.freed.Load()
+	m.Freed, m.Live, m.Floor = ks.freed.Load(), ks.Live(), ks.Floor()
 	m.Resident = m.Pages + m.Large + m.Handles + m.Index + m.Policy + m.External + m.Pending
 	m.Used = m.Resident - m.Free - m.Pending
 	m.Overhead = max(m.Used-payload, 0) // charges are a formula: they may say more than the bytes
@@ -220,6 +222,7 @@ func (ks *Keyspace) MaxMemory() int64 { return ks.maxMemory.Load() }
 func (ks *Keyspace) SetMaxMemory(n int64) {
 	ks.maxMemory.Store(n)
 	ks.limit.Store(UsableMemory(n))
+	ks.updateFloor()
 	batch := int64(maxBatch)
 	if n > 0 {
 		batch = min(batch, n/int64(1024*len(ks.stripes)))

@@ -109,7 +109,10 @@ func (db *DB) Partition() int { return db.v.only }
 
 // Clear empties a partition in all databases.
 func (ks *Keyspace) Clear(p int) {
-	ks.eachOf(p, (*stripe).reset)
+	ks.eachOf(p, func(s *stripe) {
+		s.reset()
+		s.forgetRemovals()
+	})
 }
 
 // eachOf runs f on the stripes of a partition, each under its lock.

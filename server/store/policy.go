@@ -54,6 +54,7 @@ func (ks *Keyspace) Policy() string { return ks.scheme.Load().name }
 func (s *stripe) setPolicy(sc *scheme) {
 	s.scheme, s.change = sc, nil
 	s.policy = sc.policy(len(s.ks.stripes))
+	setSparer(s.policy, &sparer{s: s})
 	s.counts, _ = s.policy.(eviction.Counter)
 	s.cold.Store(coldnessUnknown)
 	s.noteTicking()

@@ -152,7 +152,7 @@ func (ks *Keyspace) evictOf(g *prefixGroup, now int64, needed func() bool) bool 
 		return true
 	}
 	ks.askPolicyAgain(g.pool)
-	return ks.evictFrom(g.pool, needed)
+	return ks.evictFrom(g.pool, needed, Departure{CauseQuota, now})
 }
 
 // EvictCrowded removes one entry of a prefix that is over its quota. false: there is

@@ -51,8 +51,8 @@ func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 	if ks.o.Clock != nil {
 		ks.ExpireUnlocked(ks.o.Clock(), coming)
 	}
-	locked := map[*stripe]bool{}
-	needed := func() bool { return ks.Over()+coming > 0 && ks.MaxMemory() > 0 }
+	locked, why := map[*stripe]bool{}, Departure{CauseMaxMemory, ks.clockTime()}
+	needed := func() bool { return ks.Over()+coming > 0 && ks.MaxMemory() > 0 && !ks.AtFloor() }
 	evict := func(p pool) bool {
 		for 2*len(locked) <= len(ks.stripes) {
 			s, g, next := ks.coldest(p, locked)
@@ -64,7 +64,7 @@ func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 				continue
 			}
 			before := s.dataset - s.saved
-			done := !needed() || s.evictLocked(g, next) // see EvictIf
+			done := !needed() || s.evictLocked(g, next, why) // see EvictIf
 			freed += before - (s.dataset - s.saved)
 			s.mu.Unlock()
 			if done {

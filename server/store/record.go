@@ -19,6 +19,7 @@ type Record struct {
 	pin     *Pin
 	patch   *patch        // of a long string in a savepoint; payload is empty until Next returns the record
 	chunks  *snapshotTree // nil: payload is all there is
+	view    *snapshotView // of chunks
 	kept    int64         // bytes charged
 	leased  bool          // payload begins with a value.Lease
 	dead    bool          // and one of its tags was invalidated
@@ -92,12 +93,15 @@ func (r *Record) Leased() (yes, dead bool) { return r.leased, r.dead }
 // InSteps tells whether the value is large, to be read in steps, each in View.
 func (r *Record) InSteps() bool { return r.chunks != nil }
 
-// View runs a step of reading a value in chunks, under its stripe's lock.
-func (r *Record) View(step func()) {
-	s := r.chunks.p.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	step()
+// View runs a step of reading a value in chunks, under its stripe's lock. It skips the step and returns false if the
+// snapshot has been aborted, because the chunks may have been freed. Next then returns the error.
+func (r *Record) View(step func()) (ran bool) {
+	r.view.s.mu.Lock()
+	defer r.view.s.mu.Unlock()
+	if ran = r.view.sn.Err() == nil; ran {
+		step()
+	}
+	return ran
 }
 
 // record makes the record of an entry. Its bytes are appended to copies, or lie on
@@ -127,7 +131,7 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 		r.payload = val // with what r.pin leaves out
 	}
 	if e.chunked() {
-		r.chunks = p.newTree(handle)
+		r.chunks, r.view = p.newTree(handle), p
 	}
 	return r, copies
 }

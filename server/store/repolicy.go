@@ -84,6 +84,7 @@ func (s *stripe) beginPolicyChange(sc *scheme) {
 	}
 	s.followPolicy(sc)
 	c := &policyChange{scheme: s.scheme, old: s.policy, counts: s.counts}
+	setSparer(c.old, nil) // a step can run during a write, when an entry is incomplete
 	s.setPolicy(sc)
 	if s.policy != nil {
 		c.moved = make([]uint64, s.heap.Handles()/64+1)

@@ -50,4 +50,9 @@ func (ks *Keyspace) BeginRestore(p int, ages KeyAges) {
 }
 
 // EndRestore ends the restore that BeginRestore began.
-func (ks *Keyspace) EndRestore(p int) { ks.eachOf(p, func(s *stripe) { s.restoring = nil }) }
+func (ks *Keyspace) EndRestore(p int) {
+	ks.eachOf(p, func(s *stripe) {
+		s.restoring = nil
+		s.forgetRemovals()
+	})
+}

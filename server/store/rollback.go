@@ -48,6 +48,9 @@ func (p *snapshotView) hasSameDatabases() bool {
 func (p *snapshotView) dropChanged() {
 	s := p.s
 	s.endCopies()
+	if s.removals != nil {
+		s.removals.rollBack()
+	}
 	for _, ref := range p.created {
 		if _, isBase := p.deltas[ref.handle]; isBase {
 			continue // restoreAll replaces it

@@ -25,6 +25,11 @@ func (ks *Keyspace) Savepoint(p int) *Snapshot {
 	defer db.Unlock()
 	sn := &Snapshot{WithMarks: true, savepoint: true, limit: math.MaxInt64}
 	ks.markAs(sn, db.v.lo, db.v.hi)
+	for i := db.v.lo; i < db.v.hi; i++ {
+		if l := ks.stripes[i].removals; l != nil {
+			l.savepoint++
+		}
+	}
 	return sn
 }
 

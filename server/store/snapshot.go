@@ -2,9 +2,8 @@ package store
 
 import (
 	"errors"
-	"slices"
+	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -39,6 +38,8 @@ import (
 var (
 	ErrBusy   = errors.New("another snapshot is still in progress")
 	ErrOutrun = errors.New("the snapshot could not keep up with incoming writes; retry when the write rate is lower")
+	// ErrNoRoom is the reason for aborting a snapshot whose memory the keys need.
+	ErrNoRoom = errors.New("aborted the snapshot because memory is full, and it has stalled or holds deleted data")
 )
 
 // Snapshot reads the keyspace as it was. One goroutine may use it.
@@ -52,11 +53,13 @@ type Snapshot struct {
 	set    *SnapshotSet // nil unless a set took the snapshot
 	lo, hi int          // stripes
 	views  []snapshotView
-	at     int // the view that is walked
-	keys   int // at the mark
-	closed bool
-	resync bool   // see ForResync
+	at     int    // the view that is walked
+	keys   int    // at the mark
 	unpace func() // see PaceEviction; may be nil
+
+	mu     sync.Mutex // orders the reader and discard; taken before a stripe
+	closed bool
+	watch  *snapshotWatch // nil for a savepoint or a capture
 
 	savepoint bool  // see savepoint.go
 	compacted int64 // onHeap after the last Compact
@@ -65,7 +68,7 @@ type Snapshot struct {
 	onHeap  atomic.Int64 // bytes of Go heap that hold them
 	limit   int64        // of kept
 	most    int64        // highest that kept was seen
-	outrun  atomic.Bool
+	failure atomic.Pointer[error]
 	read    atomic.Int64 // records that Next has returned
 	ledgers []*ledgerMark
 	records []Record // read, not yet handed out
@@ -109,17 +112,18 @@ func (ks *Keyspace) snapshot(db *DB, mark func()) (*Snapshot, error) {
 	}
 	db.LockAll()
 	defer db.Unlock()
-	sn := ks.mark(db.v.lo, db.v.hi, max(leastKept, ks.dataset.Load()/2))
+	sn := ks.mark(db.v.lo, db.v.hi, max(leastKept, ks.dataset.Load()/2), nil)
 	if mark != nil {
 		mark()
 	}
 	return sn, nil
 }
 
-// mark begins a snapshot of stripes that are locked, which may keep limit bytes.
-func (ks *Keyspace) mark(lo, hi int, limit int64) *Snapshot {
-	sn := &Snapshot{limit: limit}
+// mark begins a snapshot of stripes that are locked, which may keep limit bytes. set may be nil.
+func (ks *Keyspace) mark(lo, hi int, limit int64, set *SnapshotSet) *Snapshot {
+	sn := &Snapshot{limit: limit, set: set}
 	ks.markAs(sn, lo, hi)
+	sn.register()
 	return sn
 }
 
@@ -182,59 +186,23 @@ func (sn *Snapshot) charge(n, onHeap int64) {
 	sn.onHeap.Add(onHeap)
 	sn.ks.snapshots.heap.Add(onHeap)
 	sn.ks.Charge(reserve.Snapshots, n)
+	if sn.watch != nil {
+		sn.ks.snapshots.copies.Add(n)
+	}
 	if sn.set != nil && sn.set.kept.Add(n) > sn.set.limit {
 		sn.set.Abort()
 	}
 	if now := sn.kept.Add(n); n > 0 && now > sn.limit {
-		sn.outrun.Store(true)
+		sn.Abort(ErrOutrun)
 	} else if n < 0 {
 		sn.ks.snapshots.pacer.Released()
 	}
 }
 
-// ForResync reports the snapshot's copies as reserve.Resyncs until it is closed. Call it at most once.
-func (sn *Snapshot) ForResync() {
-	all := &sn.ks.snapshots
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	sn.resync, all.resyncs = true, append(all.resyncs, sn)
-}
-
-func (sn *Snapshot) endResync() {
-	all := &sn.ks.snapshots
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.resyncs = slices.DeleteFunc(all.resyncs, func(other *Snapshot) bool { return other == sn })
-}
-
-// resyncCopies returns the bytes that are kept for all resyncs.
-func (ks *Keyspace) resyncCopies() (bytes int64) {
-	ks.snapshots.mu.Lock()
-	defer ks.snapshots.mu.Unlock()
-	for _, sn := range ks.snapshots.resyncs {
-		bytes += sn.Copies()
-	}
-	return bytes
-}
-
-// Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
-func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
-
-// PaceEviction pauses eviction while the snapshot has many copies, until it is closed. The snapshot fails with
-// ErrOutrun if it delays eviction for the timeout without a change of progress.
-func (sn *Snapshot) PaceEviction(timeout time.Duration, progress func() int64) {
-	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{
-		Copies:   sn.Copies,
-		Limit:    func() int64 { return max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt) },
-		Progress: progress,
-		Timeout:  timeout,
-		Abort:    func() { sn.outrun.Store(true) },
-		Internal: true,
-	})
-}
-
 // Close ends the snapshot, whether all was read or not.
 func (sn *Snapshot) Close() {
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
 	if sn.closed {
 		return
 	}
@@ -242,20 +210,12 @@ func (sn *Snapshot) Close() {
 	if sn.unpace != nil {
 		defer sn.unpace()
 	}
-	if sn.resync {
-		defer sn.endResync()
+	if sn.watch != nil {
+		defer sn.unregister()
 	}
 	sn.releaseLast()
-	for i := range sn.records {
-		sn.release(&sn.records[i])
-	}
-	sn.records, sn.stepRecords, sn.copies, sn.plain = nil, nil, nil, nil
-	for i := range sn.views {
-		p := &sn.views[i]
-		p.s.mu.Lock()
-		p.end()
-		p.s.mu.Unlock()
-	}
+	sn.releaseUnread()
+	sn.stepRecords, sn.copies, sn.plain = nil, nil, nil
 	for _, m := range sn.ledgers {
 		m.end()
 	}
@@ -266,11 +226,31 @@ func (sn *Snapshot) Close() {
 	sn.ks.countSnapshots(sn.lo, sn.hi, -1)
 }
 
+// releaseUnread frees everything but the key and payload that the reader may still be using. sn.mu must be held.
+func (sn *Snapshot) releaseUnread() {
+	for i := range sn.records {
+		sn.release(&sn.records[i])
+	}
+	clear(sn.records) // sn.last keeps their array alive
+	sn.records = nil
+	for i := range sn.views {
+		p := &sn.views[i]
+		p.s.mu.Lock()
+		if sn.last != nil && sn.last.view == p {
+			sn.last.chunks.end()
+		}
+		p.end()
+		p.s.mu.Unlock()
+	}
+}
+
 // A step reads up to stepEntries entries, or stepBytes and what the last has more.
 const stepBytes = 64 << 10
 
 // Next returns the next key; nil at the end.
 func (sn *Snapshot) Next() (*Record, error) {
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
 	for {
 		sn.releaseLast()
 		for len(sn.records) == 0 {
@@ -310,7 +290,9 @@ func (sn *Snapshot) release(r *Record) {
 		r.release(sn)
 		return
 	}
-	r.View(func() { r.release(sn) })
+	r.view.s.mu.Lock()
+	defer r.view.s.mu.Unlock()
+	r.release(sn)
 }
 
 // drainAt is how much is kept before it is read ahead of the walk.
@@ -320,7 +302,7 @@ const drainAt = 4 << 20
 func (sn *Snapshot) step() bool {
 	kept := sn.kept.Load()
 	sn.most = max(sn.most, kept)
-	if kept > drainAt || sn.DrainAt > 0 && kept > sn.DrainAt && sn.ks.Over() > 0 {
+	if kept > drainAt || sn.DrainAt > 0 && kept > sn.DrainAt && sn.ks.Over() > 0 || kept > 0 && sn.ks.copiesDelayWrites() {
 		for i := sn.at; i < len(sn.views); i++ {
 			sn.records = append(sn.records, sn.views[i].takeSaved()...)
 		}

@@ -418,12 +418,14 @@ func TestASnapshotThatIsOutrunFailsAndLetsWritersGoOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	sn.limit = 100_000
+	ks.stripes[0].mu.Lock()
 	for i := range 1000 {
 		db.SetString(fmt.Appendf(nil, "k%d", i), []byte("new"), 0)
 	}
 	if kept := sn.kept.Load(); kept > 102_000 {
 		t.Errorf("%d bytes are kept", kept)
 	}
+	ks.stripes[0].mu.Unlock()
 	for err == nil {
 		_, err = sn.Next()
 	}

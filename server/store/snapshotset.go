@@ -14,7 +14,8 @@ type SnapshotSet struct {
 	ks      *Keyspace
 	limit   int64
 	kept    atomic.Int64
-	aborted atomic.Bool
+	written atomic.Int64 // see Snapshot.Watch
+	failure atomic.Pointer[error]
 }
 
 // NewSnapshotSet returns an empty set, with the same limit as a single snapshot.
@@ -34,9 +35,7 @@ func (set *SnapshotSet) Add(p int) (*Snapshot, error) {
 		return nil, ErrBusy
 	}
 	sets.Add(1)
-	sn := set.ks.mark(db.v.lo, db.v.hi, math.MaxInt64)
-	sn.set = set
-	return sn, nil
+	return set.ks.mark(db.v.lo, db.v.hi, math.MaxInt64, set), nil
 }
 
 // Behind reports whether the reader should release copies with EachCopy before it continues.
@@ -45,15 +44,30 @@ func (set *SnapshotSet) Behind() bool { return set.kept.Load() > 256<<10 }
 // Copies returns the bytes of copy-on-write memory that the set holds.
 func (set *SnapshotSet) Copies() int64 { return set.kept.Load() }
 
-// Abort stops all copying for the set. Its snapshots then fail with ErrOutrun.
-func (set *SnapshotSet) Abort() { set.aborted.Store(true) }
+// Abort frees the copies of the set. Its snapshots then fail with ErrOutrun. It does not block.
+func (set *SnapshotSet) Abort() { set.abort(ErrOutrun) }
+
+func (set *SnapshotSet) abort(reason error) {
+	if !set.failure.CompareAndSwap(nil, &reason) {
+		return
+	}
+	go func() {
+		for _, sn := range set.ks.OpenSnapshots() {
+			if sn.set == set {
+				sn.discard()
+			}
+		}
+	}()
+}
 
 // Aborted reports whether Abort was called or the set has exceeded its limit.
-func (set *SnapshotSet) Aborted() bool { return set.aborted.Load() }
+func (set *SnapshotSet) Aborted() bool { return set.failure.Load() != nil }
 
 // EachCopy visits and releases the keys that have been copied for the snapshot so far. Next does
 // not return these keys again.
 func (sn *Snapshot) EachCopy(visit func(*Record) error) error {
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
 	sn.releaseLast()
 	for i := sn.at; i < len(sn.views); i++ {
 		sn.records = append(sn.records, sn.views[i].takeSaved()...)
@@ -62,7 +76,9 @@ func (sn *Snapshot) EachCopy(visit func(*Record) error) error {
 		r := &sn.records[0]
 		sn.last, sn.records = r, sn.records[1:]
 		if sn.WithMarks || !sn.ks.isMarks(r.DB) {
-			if err := visit(r); err != nil {
+			sn.mu.Unlock() // visit may block
+			err := visit(r)
+			if sn.mu.Lock(); err != nil {
 				return err
 			}
 		}
@@ -71,12 +87,4 @@ func (sn *Snapshot) EachCopy(visit func(*Record) error) error {
 	}
 	sn.records = nil
 	return sn.Err()
-}
-
-// Err returns ErrOutrun if the snapshot has exceeded its limit or was aborted, and nil otherwise.
-func (sn *Snapshot) Err() error {
-	if sn.outrun.Load() || sn.set != nil && sn.set.Aborted() {
-		return ErrOutrun
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
 )
 
@@ -39,7 +40,10 @@ type snapshotIndex struct {
 }
 
 // detachedHeap is a heap that its stripe has replaced. The last of its views retires it.
-type detachedHeap struct{ views int }
+type detachedHeap struct {
+	views   int
+	charged int64 // to reserve.Snapshots
+}
 
 // begin is the mark. All stripes are locked, so it must be quick.
 func (p *snapshotView) begin(sn *Snapshot, s *stripe) {
@@ -81,6 +85,7 @@ func (p *snapshotView) end() {
 	if d := p.detached; d != nil {
 		if d.views--; d.views == 0 {
 			p.sn.ks.retired.throw(retiredHeap{Heap: p.heap})
+			p.sn.ks.Charge(reserve.Snapshots, -d.charged)
 		}
 		p.detached = nil
 	}
@@ -138,17 +143,21 @@ func (p *snapshotView) dbOf(e entry) (db int, ok bool) {
 	return 0, false
 }
 
-// detach leaves the stripe's heap to the snapshots; false if none wants it.
-func (s *stripe) detach() bool {
+// detach leaves the stripe's heap to the snapshots; nil if none wants it.
+func (s *stripe) detach() *detachedHeap {
 	if len(s.snapshots) == 0 {
-		return false
+		return nil
 	}
 	d := &detachedHeap{views: len(s.snapshots)}
+	// Only a node with a floor can take this memory back from the snapshots, and never from a savepoint.
+	if s.ks.hasFloor() && !slices.ContainsFunc(s.snapshots, func(p *snapshotView) bool { return p.sn.watch == nil }) {
+		d.charged = s.heap.Live() + s.large
+	}
 	for _, p := range s.snapshots {
 		p.detached = d
 	}
 	s.snapshots, s.heap.Marks = nil, nil
-	return true
+	return d
 }
 
 // takeSaved returns what was kept.

@@ -154,9 +154,7 @@ func (db *DB) promoteCollection(name, key []byte, sh *shape, original []byte) bo
 	if !value.FinishPatch(staged, original) {
 		return false
 	}
-	if sh.kind == List || sh.kind == Stream {
-		db.v.ks.queues.Store(true)
-	}
+	db.noteQueue(key, sh.kind)
 	sh.valLen = len(original)
 	s, made := db.put(key, sh)
 	db.v.item(s, made).inherit(s, staged.handle)

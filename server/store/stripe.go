@@ -47,6 +47,7 @@ type stripe struct {
 
 	stripeSize
 	stripeCompression
+	stripeRemovals
 
 	due  atomic.Int64  // no entry is due before; read without the lock
 	cold atomic.Uint64 // coldness of the victim when last looked at
@@ -69,6 +70,8 @@ type nodePolicy struct {
 	change *policyChange    // from another policy; nil: none is under way
 
 	restoring *KeyAges // nil: no snapshot is being loaded
+
+	publishedEvictable int64 // the stripe's part of Keyspace.evictable
 
 	victims map[uint32]bool // entries that no policy knows, since they are about to be evicted: victims.go
 }
@@ -428,6 +431,9 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 	if why == Expired {
 		s.reportedDeadline = e.expireAt()
 	}
+	if (why == Expired || why == Emptied) && s.ks.RecordsRemovals() {
+		s.recordRemoval(ix, e, s.sum(s.key(e)), Departure{CauseExpired, s.reportedDeadline})
+	}
 	unseen := e.leased() && !value.LeaseFilled(s.value(e))
 	switch {
 	case unseen && why == Expired:
@@ -436,6 +442,9 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 		s.expired++
 	case why == Evicted:
 		s.evicted++
+		if s.mayBeQueue(s.key(e), e.kind()) && e.expireAt() == 0 {
+			s.ks.evictedQueues.Add(1)
+		}
 		if h := s.prefixes.of(s.key(e)); h != nil {
 			h.Evicted++
 		}
@@ -502,4 +511,5 @@ func (s *stripe) remeasure() {
 	n += reminderBytes * int64(len(s.reminders))
 	s.ks.metadata.Add(n - s.metadata)
 	s.metadata = n
+	s.publishEvictable()
 }

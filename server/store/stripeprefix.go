@@ -15,6 +15,7 @@ type stripePrefix struct {
 	policy *prefixPolicy // its policy; nil: nothing of it is let go
 
 	volatile int64 // the part of Bytes that is in keys with a TTL
+	expired  int64 // keys, while removals are recorded
 }
 
 // stripePrefixes are those of a stripe, the longest names first; nil where there are none.
@@ -87,6 +88,7 @@ func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 	h.scheme, h.policy = sc, nil
 	if p := sc.policy(len(s.ks.stripes)); p != nil {
 		h.policy = newPrefixPolicy(p, &s.slots)
+		setSparer(p, &sparer{s: s, group: h.group, prefix: h.policy})
 	}
 	h.group.parts[s.number].cold.Store(coldnessUnknown)
 }
@@ -135,6 +137,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 		was := slices.IndexFunc(old, func(o stripePrefix) bool { return o.Name == p.Name })
 		if was >= 0 {
 			h.Hits, h.Misses, h.Evicted = old[was].Hits, old[was].Misses, old[was].Evicted
+			h.expired = old[was].expired
 		}
 		if p.Governed() {
 			h.group = s.ks.join(p)

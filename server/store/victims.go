@@ -3,6 +3,8 @@ package store
 import (
 	"maps"
 	"slices"
+
+	"github.com/cachedserver/cached/internal/prefetch"
 )
 
 // In a cluster the leader's policy chooses what is evicted, and the log tells all replicas. Until that entry
@@ -23,7 +25,7 @@ func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take Vic
 	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
 		ix := s.ids[e.index()]
 		if ix.db < 0 { // flushed: no replica serves it
-			s.evictVictim(handle)
+			s.evictVictim(handle, Departure{})
 			return true
 		}
 		s.policyOf(handle, e).Evict(handle, s.sum(s.key(e)))
@@ -41,7 +43,7 @@ func (db *DB) EvictIn(p int, prefix string, bytes int64, max int, visit func(db 
 		if ix := s.ids[e.index()]; ix.db >= 0 {
 			visit(ix.db, s.key(e))
 		}
-		s.evictVictim(handle)
+		s.evictVictim(handle, db.v.eviction(s, e))
 		return true
 	})
 }
@@ -124,11 +126,27 @@ func (ks *Keyspace) coldestIn(part []stripe, g *prefixGroup) (best *stripe) {
 }
 
 // evictVictim deletes the entry that its policy names as the victim.
-func (s *stripe) evictVictim(handle uint32) {
+func (s *stripe) evictVictim(handle uint32, why Departure) {
+	prefetch.Line(s.removals)
 	e := entry(s.heap.Bytes(handle))
 	ix := s.ids[e.index()]
 	s.removed(ix, e, Evicted)
-	s.drop(ix, handle, s.sum(s.key(e)), true)
+	hash := s.sum(s.key(e))
+	s.recordRemoval(ix, e, hash, why)
+	s.drop(ix, handle, hash, true)
+}
+
+// SetEvictionCause names the limit for which EvictIn and Evicted remove keys: CauseMaxMemory, CauseQuota or CauseUnknown.
+func (db *DB) SetEvictionCause(c Cause) { db.v.evictsFor = c }
+
+func (v *view) eviction(s *stripe, e entry) Departure {
+	switch {
+	case v.evictsFor == CauseMaxMemory || v.evictsFor == CauseQuota:
+		return Departure{v.evictsFor, v.access}
+	case s.quotaRule(s.key(e)) == nil:
+		return Departure{CauseMaxMemory, v.access}
+	}
+	return Departure{CauseEvicted, v.access}
 }
 
 // Evicted deletes a key that the leader's policy has let go, also one that commands do not see, such as a stale value.
@@ -141,6 +159,7 @@ func (db *DB) Evicted(key []byte) {
 	}
 	e := entry(s.heap.Bytes(handle))
 	s.removed(s.ids[e.index()], e, Evicted)
+	s.recordRemoval(s.ids[e.index()], e, hash, db.v.eviction(s, e))
 	if p := s.policyOf(handle, e); p != nil {
 		p.Victim() // a follower's policy ages its entries as the leader's did
 	}

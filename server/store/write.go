@@ -120,6 +120,7 @@ func (db *DB) Expire(key []byte, at int64) bool {
 	ix := s.ids[entry(s.heap.Bytes(handle)).index()]
 	if at != 0 && at <= db.v.now {
 		db.sample(AccessDelete, hash, key)
+		db.v.recordCommand(s, s.heap.Bytes(handle), hash, CauseDeleted)
 		s.drop(ix, handle, hash, false)
 		return true
 	}
@@ -156,6 +157,9 @@ func (db *DB) Delete(key []byte) bool {
 	if gone {
 		db.noteExpiry(s, handle, e, true)
 	}
+	if !gone || e.leased() && !e.expired(db.v.cutoff) {
+		db.v.recordCommand(s, e, hash, CauseDeleted)
+	}
 	if len(s.removedHidden) > 0 {
 		db.v.takeRemovedHidden(s)
 	}
@@ -168,7 +172,9 @@ func (db *DB) remove(key []byte) bool {
 	hash := db.v.hashOf(key)
 	db.sample(AccessDelete, hash, key)
 	s := db.v.ks.stripe(hash)
-	db.discard(s, s.find(s.dbs[db.n], hash, key), hash)
+	handle := s.find(s.dbs[db.n], hash, key)
+	db.v.recordCommand(s, s.heap.Bytes(handle), hash, CauseRenamed)
+	db.discard(s, handle, hash)
 	return true
 }
 

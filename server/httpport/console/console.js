@@ -2,6 +2,7 @@
 
 import * as advice from './advice.js';
 import * as charts from './charts.js';
+import './explain.js';
 import * as keys from './keys.js';
 import { addUp, bytes, clock, count, percent, span, usec } from './format.js';
 import { $, bar, fill, hidden, make, mark, paint } from './page.js';
@@ -128,12 +129,19 @@ function drawMemory(m) {
   document.querySelector('#memory ul').replaceChildren(...parts.map((p, i) => make('li', {}, paint(make('i'), { background: p.shade }), `${texts[i]} `, mark(p.name))));
 }
 
+function eventRow(e) {
+  const day = new Date(e.time).toLocaleDateString();
+  const when = day === new Date().toLocaleDateString() ? clock(e.time) : `${day} ${clock(e.time)}`;
+  const origin = [e.detail, e.user && `user ${e.user}`, e.client && `from ${e.client}`, e.nodes && `reported by ${e.nodes.replaceAll(',', ', ')}`];
+  return [mark(when, 'when'), make('span', {}, mark(e.text, e.problem ? 'bad' : ''), mark(origin.filter(Boolean).join(' · '), 'origin'))];
+}
+
 function drawActivity(now) {
   $('commandsOver').textContent = `in the last ${Math.round(now.commands_seconds)} s`;
   fill('commands', now.commands.slice(0, 12).map((c) => [
     c.name.replace('|', ' '), count(c.per_second), c.failed_per_second ? count(c.failed_per_second) : '–', usec(c.p50_usec), usec(c.p99_usec), percent(c.share),
   ]), 'No recent commands');
-  fill('events', now.events.slice(0, 12).map((e) => [make('span', { className: 'when', textContent: clock(e.time) }), mark(e.text, e.problem ? 'bad' : '')]), 'No events');
+  fill('events', now.events.map(eventRow), hidden(now, 'NODE EVENTS', 'No events'));
   fill('clients', now.clients.slice(0, 10).map((c) => [
     c.address, c.name || '–', c.user, c.library || '–', c.command.replace('|', ' '), span(c.age_seconds), span(c.idle_seconds), bytes(c.memory),
   ]), hidden(now, 'CLIENT LIST', 'No connected clients'));

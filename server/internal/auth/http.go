@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/cachedserver/cached/server/acl"
@@ -49,9 +48,9 @@ func (a *Authority) authenticateHTTP(from, name, password string) (*acl.Rules, b
 	return rules, ok
 }
 
-// allows reports whether rules allow a command, given as words separated by spaces.
+// allows reports whether rules allow a command. See acl.Words for its form.
 func (a *Authority) allows(rules *acl.Rules, words string) bool {
-	args := bytes.Fields([]byte(words))
+	args := acl.Words(words)
 	cmd, err := a.table.Resolve(args)
 	return err == nil && !rules.Check(cmd, args).Denied()
 }

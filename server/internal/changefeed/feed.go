@@ -37,10 +37,9 @@ type feed struct {
 	commands  *replicate.Feed
 	reader    *replicate.Reader
 
-	open   context.Context // canceled, with the reason, when the feed accepts no more changes
-	end    context.CancelCauseFunc
-	abort  func() // drops the buffered commands of an ended feed
-	resume func() // if set, eviction is paused for the feed; written under source.mu while the feed is listed
+	open  context.Context // canceled, with the reason, when the feed accepts no more changes
+	end   context.CancelCauseFunc
+	abort func() // drops the buffered commands of an ended feed
 
 	largest   atomic.Int64                   // bytes of the largest record so far
 	unchecked atomic.Int64                   // bytes appended since the last check of the limit
@@ -174,9 +173,6 @@ func (f *feed) close() {
 	f.source.o.Shards.Unsubscribe(f.partition, f)
 	f.source.remove(f)
 	f.commands.Close()
-	if f.resume != nil {
-		f.resume()
-	}
 }
 
 // sendSnapshot sends and closes the snapshot. It includes expired keys, whose deletions follow in the feed.

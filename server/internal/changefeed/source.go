@@ -27,8 +27,6 @@ import (
 const (
 	// waitTimeout limits how long a command waits for a busy partition.
 	waitTimeout = 10 * time.Second
-	// closeTimeout limits how long eviction waits for the memory of an aborted feed.
-	closeTimeout = 500 * time.Millisecond
 	// defaultLimit is the default hard limit of client-output-buffer-limit for replicas.
 	defaultLimit = 256 << 20
 	// keptEndings is how many ended feeds FEED OFFSET can explain.
@@ -139,8 +137,12 @@ func (s *Source) memoryLimit() (limit int64, full bool) {
 }
 
 // enforceLimit ends the feed that is furthest behind if the open feeds exceed the memory limit.
-func (s *Source) enforceLimit() {
-	limit, full := s.memoryLimit()
+func (s *Source) enforceLimit() { s.endSlowest(s.memoryLimit()) }
+
+// Shed ends the feed that is furthest behind if the feeds hold more than limit, and returns the bytes that this frees.
+func (s *Source) Shed(limit int64) (freed int64) { return s.endSlowest(limit, true) }
+
+func (s *Source) endSlowest(limit int64, full bool) (freed int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var slowest *feed
@@ -154,13 +156,14 @@ func (s *Source) enforceLimit() {
 			slowest, most = f, n
 		}
 	}
-	if limit > 0 && total > limit {
-		if slowest.End(errSlowReader(limit)); full {
-			slowest.abort()
-			// Until the feed has closed its snapshot, evictions would only make further copies.
-			slowest.resume = s.o.Keyspace.Pacer().Add(reserve.Reader{
-				Copies: func() int64 { return total }, Limit: func() int64 { return limit }, Timeout: closeTimeout,
-			})
+	if limit == 0 || total <= limit {
+		return 0
+	}
+	if slowest.End(errSlowReader(limit)); full {
+		slowest.abort()
+		if sn := slowest.snapshot.Load(); sn != nil {
+			sn.Abort(store.ErrNoRoom) // evictions would make further copies until it is closed
 		}
 	}
+	return most
 }

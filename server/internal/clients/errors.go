@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -16,6 +17,14 @@ const (
 	errConsistency   = protocol.Error("ERR CLIENT CONSISTENCY must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED <milliseconds>")
 	errBound         = protocol.Error("ERR CLIENT CONSISTENCY BOUNDED requires a number of milliseconds from 1 to 86400000")
 )
+
+func errListIncomplete(missing []cluster.NodeID) error {
+	return protocol.Errorf("ERR Cannot list the clients of the unreachable nodes %v. On the cluster port, CLIENT LIST covers only one node", missing)
+}
+
+func errUnconfirmed(missing []cluster.NodeID) error {
+	return protocol.Errorf("ERR The command ran on the other nodes, but the nodes %v did not confirm it. Retry when they are reachable", missing)
+}
 
 func errClientType(name []byte) error {
 	return protocol.Errorf("ERR Unknown client type '%s'", name)

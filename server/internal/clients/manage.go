@@ -17,7 +17,11 @@ func (h Handler) clientList(c *engine.Call) {
 	}
 	lines := h.list(&p.filter, h.Conn, h.publicIDBase(), c.Now)
 	if !c.Scripted && h.Conn.CoversAllNodes(c.Cmd) {
-		lines = h.mergeLists(lines, c.Args[2:])
+		var err error
+		if lines, err = h.mergeLists(lines, c.Args[2:]); err != nil {
+			c.Out.Error(err)
+			return
+		}
 	}
 	c.Out.Verbatim("txt", string(lines))
 }
@@ -50,7 +54,12 @@ func (h Handler) clientKill(c *engine.Call) {
 	}
 	n := h.kill(&p.filter, h.Conn)
 	if h.Conn.CoversAllNodes(c.Cmd) && (n == 0 || !byAddress) {
-		n += h.killElsewhere(args)
+		killed, missing := h.killElsewhere(args)
+		namesOne := len(args) == 2 && (argv.Is(args[0], "ID") || argv.Is(args[0], "ADDR"))
+		if n += killed; len(missing) > 0 && (n == 0 || !namesOne) {
+			c.Out.Error(errUnconfirmed(missing))
+			return
+		}
 	}
 	switch {
 	case !byAddress:

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
@@ -24,6 +25,12 @@ const (
 	opUnblockError                // cluster-wide ID; the reply is a count
 )
 
+const (
+	// listTimeout is how long CLIENT LIST retries. It exceeds the time that gossip needs to detect a failure.
+	listTimeout    = 10 * time.Second
+	listRetryDelay = 100 * time.Millisecond
+)
+
 func filterRequest(op uint8, args [][]byte) []byte {
 	request := []byte{op}
 	for _, arg := range args {
@@ -32,14 +39,34 @@ func filterRequest(op uint8, args [][]byte) []byte {
 	return request
 }
 
-// mergeLists returns this node's CLIENT LIST lines and those of the other nodes, ordered by ID.
-func (r *Registry) mergeLists(own []byte, args [][]byte) (merged []byte) {
+// mergeLists returns this node's CLIENT LIST lines and those of the other nodes, ordered by ID. It omits the
+// clients of failed nodes. It retries a node until that is decided, because workers such as RQ's exit on an error.
+func (r *Registry) mergeLists(own []byte, args [][]byte) ([]byte, error) {
+	for end := time.Now().Add(listTimeout); ; time.Sleep(listRetryDelay) {
+		merged, missing := r.collectLists(own, args)
+		t := r.o.Member.Node().Topology()
+		undecided := slices.ContainsFunc(missing, func(id cluster.NodeID) bool {
+			n, ok := t.Node(id)
+			return ok && n.Alive
+		})
+		switch {
+		case undecided && time.Now().Before(end):
+		case undecided, 2*len(missing) > len(t.Nodes): // in a minority, this node may be the one that is cut off
+			return nil, errListIncomplete(missing)
+		default:
+			return merged, nil
+		}
+	}
+}
+
+// collectLists is one attempt of mergeLists.
+func (r *Registry) collectLists(own []byte, args [][]byte) (merged []byte, missing []cluster.NodeID) {
 	type list struct {
 		idBase uint64
 		lines  []byte
 	}
 	lists := []list{{r.idBase.Load(), own}}
-	r.o.Member.AskPeers(membership.CallClients, filterRequest(opList, args), func(reply []byte) bool {
+	missing = r.o.Member.AskPeers(membership.CallClients, filterRequest(opList, args), func(reply []byte) bool {
 		if idBase, n := binary.Uvarint(reply); n > 0 {
 			lists = append(lists, list{idBase, reply[n:]})
 		}
@@ -49,17 +76,17 @@ func (r *Registry) mergeLists(own []byte, args [][]byte) (merged []byte) {
 	for _, l := range lists {
 		merged = append(merged, l.lines...)
 	}
-	return merged
+	return merged, missing
 }
 
 // killElsewhere closes the matching connections of the other nodes, and returns how many they confirmed.
-func (r *Registry) killElsewhere(args [][]byte) (killed int) {
-	r.o.Member.AskPeers(membership.CallClients, filterRequest(opKill, args), func(reply []byte) bool {
+func (r *Registry) killElsewhere(args [][]byte) (killed int, missing []cluster.NodeID) {
+	missing = r.o.Member.AskPeers(membership.CallClients, filterRequest(opKill, args), func(reply []byte) bool {
 		n, _ := binary.Uvarint(reply)
 		killed += int(n)
 		return false
 	})
-	return killed
+	return killed, missing
 }
 
 // unblockElsewhere runs CLIENT UNBLOCK for a client of another node.
@@ -70,10 +97,14 @@ func (h Handler) unblockElsewhere(c *engine.Call, id uint64, withError bool) {
 	}
 	unblock := func(out *protocol.Writer) {
 		var n uint64
-		h.o.Member.AskPeers(membership.CallClients, binary.AppendUvarint([]byte{op}, id), func(reply []byte) bool {
+		missing := h.o.Member.AskPeers(membership.CallClients, binary.AppendUvarint([]byte{op}, id), func(reply []byte) bool {
 			n, _ = binary.Uvarint(reply)
 			return n > 0
 		})
+		if len(missing) > 0 {
+			out.Error(errUnconfirmed(missing))
+			return
+		}
 		out.Uint(n)
 	}
 	if h.Conn.OnWorker() {

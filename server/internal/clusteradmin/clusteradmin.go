@@ -48,6 +48,10 @@ type Reports interface {
 	Activity(may func(command string) bool) *activity.Now
 	// Keys returns key statistics, limited to the commands that may permits.
 	Keys(q activity.KeysQuery, may func(command string) bool) *activity.Keys
+	// Explain describes a key, if may permits that.
+	Explain(db int, key []byte, may func(command string) bool) (*activity.Explanation, error)
+	// Events returns the cluster's timeline, newest first.
+	Events() []activity.Event
 	// History returns the node's recent metrics.
 	History() *activity.History
 	// Advice returns the predicted hit ratios of the whole cache.
@@ -86,7 +90,7 @@ type Conn interface {
 	OnThisHost() bool
 	// Local reports whether the client counts as local for enable-protected-configs.
 	Local() bool
-	// MayRun reports whether the client's user may run a command that has no keys.
+	// MayRun reports whether the client's user may run a command. See acl.Words for its form.
 	MayRun(command string) bool
 	// SetReadAge sets how stale the connection's reads may be, starting with the given call.
 	SetReadAge(*engine.Call, command.Age)

@@ -59,6 +59,7 @@ const (
 
 const (
 	errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
+	errMayNotExplain     = protocol.Error("NOPERM explaining a key requires permission to run EXISTS on that key")
 	errMayNotDetect      = protocol.Error("NOPERM listing the prefixes of recent transactions requires permission to run HOTKEYS")
 )
 

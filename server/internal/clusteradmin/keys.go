@@ -25,3 +25,22 @@ func (h Handler) nodeKeys(c *engine.Call) {
 	}
 	replyJSON(c, h.reports.Keys(q, h.Conn.MayRun))
 }
+
+func (h Handler) nodeExplain(c *engine.Call) {
+	db := int64(0)
+	if options := c.Args[3:]; len(options) > 0 {
+		var isInt bool
+		if db, isInt = protocol.ParseInt(options[len(options)-1]); len(options) != 2 || !argv.Is(options[0], "DB") || !isInt {
+			c.Out.Error(protocol.ErrSyntax)
+			return
+		}
+	}
+	switch x, err := h.reports.Explain(int(min(max(db, -1), math.MaxInt32)), c.Args[2], h.Conn.MayRun); {
+	case err != nil:
+		c.Out.Error(protocol.ErrDBIndex)
+	case len(x.Withheld) > 0:
+		c.Out.Error(errMayNotExplain)
+	default:
+		replyJSON(c, x)
+	}
+}

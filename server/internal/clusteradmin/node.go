@@ -70,10 +70,22 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeDrain},
 			{Command: command.Command{
+				Name: "EVENTS", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
+				Summary: "Returns the cluster's recent events as JSON, newest first.",
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeEvents},
+			{Command: command.Command{
 				Name: "HISTORY", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
 				Summary: "Returns this node's metrics for the last hour as JSON.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeHistory},
+			{Command: command.Command{
+				Name: "EXPLAIN", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of recorded removals with the key's prefix",
+				Syntax:  "name [DB index]",
+				Summary: "Describes a key as JSON, or returns why and when it was removed.",
+				Notes:   []string{"The default database is 0. The command requires permission to run EXISTS on the key."},
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeExplain},
 			{Command: command.Command{
 				Name: "KEYS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys, which are scanned in the background",
 				Syntax:  "[LOCAL] [HOT count]",
@@ -183,6 +195,8 @@ func (h Handler) joined(c *engine.Call) (*cluster.Node, bool) {
 }
 
 func (h Handler) nodeActivity(c *engine.Call) { replyJSON(c, h.reports.Activity(h.Conn.MayRun)) }
+
+func (h Handler) nodeEvents(c *engine.Call) { replyJSON(c, h.reports.Events()) }
 
 func (h Handler) nodeHistory(c *engine.Call) { replyJSON(c, h.reports.History()) }
 

@@ -65,6 +65,12 @@ func Commands() []admin.Command[Handler] {
 			Run:     func(*command.Call) { panic("DEBUG PANIC") },
 		}},
 		{Command: command.Command{
+			Name: "LEAK-HEAP", Group: "server", Since: "1.0.0", Complexity: "O(N) where N is the number of megabytes",
+			Syntax:  "megabytes",
+			Summary: "Holds this much memory on the Go heap, in place of any earlier leak, to test the memory limit.",
+			Flags:   admin.Flags | command.Protected,
+		}, Run: Handler.leak},
+		{Command: command.Command{
 			Name: "PAUSE-CRON", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
 			Summary: "Pauses or resumes background tasks.",

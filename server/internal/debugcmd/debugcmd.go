@@ -5,6 +5,7 @@ package debugcmd
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
@@ -29,6 +30,7 @@ type Handler struct {
 	Shards   interface {
 		CatchUp(limit time.Duration) bool
 	} // nil on a standalone node
+	Leak    *atomic.Pointer[[]byte] // see DEBUG LEAK-HEAP
 	Logger  *slog.Logger
 	Closing <-chan struct{} // closed at shutdown
 }

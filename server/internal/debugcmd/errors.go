@@ -17,3 +17,5 @@ const (
 	errSampleType      = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 	errReloadInCluster = protocol.Error("ERR DEBUG RELOAD is not allowed in a cluster because it would bypass replication")
 )
+
+const errLeakSize = protocol.Error("ERR the size must be a number of megabytes from 0 to maxmemory")

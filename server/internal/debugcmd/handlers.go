@@ -1,6 +1,7 @@
 package debugcmd
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -86,6 +87,17 @@ func (h Handler) log(c *engine.Call) {
 
 func (h Handler) pauseCron(c *engine.Call) {
 	h.Switches.PauseCron(string(c.Args[2]) != "0")
+	c.Out.OK()
+}
+
+func (h Handler) leak(c *engine.Call) {
+	megabytes, err := strconv.ParseUint(string(c.Args[2]), 10, 32)
+	if err != nil || int64(megabytes<<20) > h.Keyspace.MaxMemory() {
+		c.Out.Error(errLeakSize)
+		return
+	}
+	leaked := bytes.Repeat([]byte{1}, int(megabytes<<20))
+	h.Leak.Store(&leaked)
 	c.Out.OK()
 }
 

@@ -31,6 +31,9 @@ type Log interface {
 
 // Account charges the Go heap to a keyspace.
 type Account struct {
+	// Leak keeps the memory of DEBUG LEAK-HEAP alive. The Account finds it only by measuring the heap.
+	Leak atomic.Pointer[[]byte]
+
 	ks      *store.Keyspace
 	log     Log          // nil on a standalone node
 	started time.Time    // the origin of all times in ms
@@ -40,6 +43,7 @@ type Account struct {
 	mu             sync.Mutex // guards the following fields, except pacer.charged
 	policy, pinned int64      // of the last store.Memory
 	postponed      int64      // see postpone
+	shortage       int64      // see Squeeze
 	skipped        bool       // the last Update left a sudden growth uncharged
 	pacer          pacer
 	load           loadDetector
@@ -93,6 +97,15 @@ func (a *Account) Update(mem store.Memory, nowMs int64) {
 	}
 }
 
+// Squeeze reduces the garbage and the pooled buffers that the node allows by up to shortage bytes, until the next call.
+func (a *Account) Squeeze(shortage int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.shortage = shortage; shortage > 0 {
+		a.setCharge(a.measure(0, time.Since(a.started).Milliseconds()))
+	}
+}
+
 // StopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
 func (a *Account) StopPacing() {
 	a.mu.Lock()
@@ -106,7 +119,6 @@ func (a *Account) Reset(runtime Runtime) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.ks.Charge(reserve.Heap, -a.pacer.charged.Swap(0))
-	a.pacer.waived = 0
 	if runtime != nil {
 		a.pacer.runtime = runtime
 	}
@@ -157,17 +169,15 @@ func (a *Account) postpone(bytes int64) {
 // measure paces the collector, and returns the charge that is due. It must be called with a.mu held.
 func (a *Account) measure(free, nowMs int64) int64 {
 	p := &a.pacer
-	if p.excess = p.waived; !a.ks.Evicts() {
+	if p.excess = a.shortage; !a.ks.Evicts() {
 		p.excess = max(a.ks.Over(), 0)
 	}
 	p.reserved = a.ks.Reservations().Granted()
 	bufpool.SetLimit(max(a.poolLimit(free), reserve.PooledBuffers.Min()))
-	due := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
+	return p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return a.policy + max(0, a.ks.Charged()-a.ks.ChargedTo(reserve.Requests)-p.charged.Load()-a.pinned-a.offHeap.Load())
 	})
-	p.waived = a.waiver(due)
-	return due - p.waived
 }
 
 // poolLimit returns how many bytes of free buffers may be kept. A full node gives them up before it refuses writes, or
@@ -185,20 +195,7 @@ func (a *Account) poolLimit(free int64) int64 {
 		temporary += a.ks.ChargedTo(reserve.Clients)
 	}
 	usual := reserve.BuffersWhenFull.Of(a.ks.MaxMemory())
-	return max(share-max(temporary+a.pacer.excess-usual-free, 0), 0)
-}
-
-// waiver returns the part of a charge that would take the last room for keys. The heap of a small cluster node that
-// leads every partition can fill maxmemory by itself. Refusing writes would not shrink it, so the whole cluster would
-// return OOM indefinitely. Reservations get no waiver, because they end by themselves.
-func (a *Account) waiver(due int64) int64 {
-	limit := a.ks.MaxMemory()
-	if a.log == nil || limit == 0 || !a.ks.Evicts() {
-		return 0
-	}
-	capacity := a.ks.Capacity() + a.ks.ChargedTo(reserve.Requests) + a.Charged() - due
-	missing := reserve.SmallestDataset.Of(limit) + reserve.BufferGrowth.Of(limit) - capacity
-	return min(max(missing, 0), due, reserve.WaivedHeap.Of(limit))
+	return max(share-max(temporary-usual-free, 0)-a.shortage, 0)
 }
 
 func (a *Account) setCharge(charge int64) {

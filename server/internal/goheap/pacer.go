@@ -24,8 +24,10 @@ const (
 	heapOfTheRest = 20 << 20
 
 	// The runtime does not collect an idle heap for minutes, so a large one is collected after minIdleWait.
-	// The wait doubles while the heap stays idle.
-	minIdleWait = 500 // ms
+	// The wait doubles while the heap stays idle. It is at most excessIdleWait while the node is above maxmemory,
+	// because writes fail until a collection shows that the heap has shrunk.
+	minIdleWait    = 500  // ms
+	excessIdleWait = 1000 // ms
 	// After a forced collection, the next one waits for forcedPause times as long as that one took.
 	forcedPause = 4
 	// The pause ends early when the heap has grown by urgentGrowth times the headroom. A collection takes long on a
@@ -40,7 +42,6 @@ type pacer struct {
 	excess              int64 // bytes above maxmemory that no eviction will free
 	reserved            int64 // bytes that requests have reserved
 	prepaid             int64 // the part of the heap that those reservations pay for
-	waived              int64 // the part of the heap that is not charged; see Account.waiver
 	runtime             Runtime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from Allowance
@@ -54,9 +55,12 @@ type pacer struct {
 
 // update returns the new charge. buffers returns the bytes of the heap that their owners have charged already.
 func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64 {
-	stats, charged := p.runtime.Read(), p.charged.Load()+p.waived+min(p.prepaid, p.reserved)
+	stats, charged := p.runtime.Read(), p.charged.Load()+min(p.prepaid, p.reserved)
 	if stats.Cycles != p.cycles || p.idleWait == 0 {
 		p.cycles, p.idleSince, p.idleWait = stats.Cycles, nowMs, minIdleWait
+	}
+	if p.excess > 0 {
+		p.idleWait = min(p.idleWait, excessIdleWait)
 	}
 	// The cost of a collection grows with the memory to scan, so the headroom does too.
 	headroom := max(reserve.GCHeadroom.Of(maxMemory), stats.Scanned/2)
@@ -66,7 +70,7 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 
 	allowance := Allowance - p.surcharge
 	if nowMs < p.burstUntil {
-		allowance -= p.burstMargin
+		allowance -= max(p.burstMargin-p.excess, 0)
 	}
 	owned := buffers()
 	due := stats.Held - owned - allowance
@@ -89,7 +93,7 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
 	due = max(0, due, min(charged-headroom/64, due+headroom))
 	// Reservations pay only for growth, because their owners may not have allocated yet.
-	p.prepaid = min(max(due-p.charged.Load()-p.waived, 0), p.reserved)
+	p.prepaid = min(max(due-p.charged.Load(), 0), p.reserved)
 	return due - p.prepaid
 }
 

@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -71,6 +69,21 @@ func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
 	}
 	if m.releases < 2 || m.releases > 8 {
 		t.Errorf("%d forced collections in a minute, want 2 to 8", m.releases)
+	}
+}
+
+func TestIdleHeapIsCollectedWithoutBackoffDuringAShortage(t *testing.T) {
+	const checkedAt = 70_000
+	m := &modelHeap{live: 50 << 20}
+	p := pacer{runtime: m, maxPercent: collectPercent, excess: 20 << 20}
+	for now := int64(0); now <= checkedAt+excessIdleWait; now += 100 {
+		if now == checkedAt {
+			m.releases = 0
+		}
+		p.charged.Store(p.update(128<<20, 0, now, func() int64 { return 0 }))
+	}
+	if m.releases < 1 || m.releases > 2 {
+		t.Errorf("%d forced collections within %d ms, want 1 or 2", m.releases, excessIdleWait)
 	}
 }
 
@@ -147,44 +160,5 @@ func TestSuddenGrowthIsChargedOnlyIfItLasts(t *testing.T) {
 		if a.Update(store.Memory{}, int64(100*i)); a.Charged() != want {
 			t.Errorf("update %d charged %d bytes, want %d", i, a.Charged(), want)
 		}
-	}
-}
-
-type idleLog struct{}
-
-func (idleLog) Backlog() int64 { return 0 }
-func (idleLog) BoundChanged()  {}
-
-func TestClusterHeapLeavesRoomForKeys(t *testing.T) {
-	const mib = 1 << 20
-	for _, c := range []struct {
-		name, policy   string
-		heap, reserved int64 // MiB
-		waives, room   bool
-	}{
-		{"small heap", "allkeys-lru", 20, 0, false, true},
-		{"heap fills maxmemory", "allkeys-lru", 32, 0, true, true},
-		{"heap far above maxmemory", "allkeys-lru", 60, 0, true, false},
-		{"reservation", "allkeys-lru", 20, 12, false, false},
-		{"no eviction", "noeviction", 32, 0, false, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 32 * mib, Policy: c.policy})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer ks.Close()
-			ks.Charge(reserve.Requests, c.reserved*mib)
-			heap := &modelHeap{live: Allowance - clusterSurcharge + c.heap*mib}
-			a := NewClustered(ks, idleLog{}, time.Now())
-			a.Reset(heap)
-			for now := int64(0); now < minIdleWait; now += 100 {
-				a.Update(store.Memory{}, now)
-			}
-			room := ks.Capacity() - budget.Margin(ks.MaxMemory(), ks.Charged(), ks.Evicts())
-			if (room >= 2*mib) != c.room || (a.Charged() < c.heap*mib) != c.waives || heap.releases > 1 {
-				t.Errorf("%d bytes charged, room for %d bytes of keys, %d forced collections", a.Charged(), room, heap.releases)
-			}
-		})
 	}
 }

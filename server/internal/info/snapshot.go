@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/symptom"
 	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/process"
@@ -60,6 +61,7 @@ type Usage struct {
 	Network       network.Stats
 	Process       process.Usage
 	Overload      overload.Source
+	Symptoms      symptom.Report
 
 	GoHeap        int64 // bytes of Go objects that are live or not yet swept
 	PeakMemory    int64 // highest Store.Used so far
@@ -131,6 +133,8 @@ type Stats struct {
 	FullSyncs, PartialSyncs, RefusedPartialSyncs int64
 	BackgroundMs                                 int64 // spent on expiry and maintenance
 	EvictedClients                               int64
+	EvictedQueues                                uint64
+	Symptoms                                     string // a symptom.Report
 	Channels, Patterns, ShardChannels            int
 	TrackedKeys, TrackedItems, TrackedPrefixes   int64
 	Denied                                       Denied

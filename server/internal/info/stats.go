@@ -1,6 +1,7 @@
 package info
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -43,6 +44,8 @@ func (s *Snapshot) writeStats(f *fields) {
 		"acl_access_denied_key", denied.Key, "acl_access_denied_channel", denied.Channel,
 		"acl_access_denied_tls_cert", denied.Certificate)
 	f.ints("cached_tls_refused_total", denied.Handshakes, "cached_address_refused_total", denied.Addresses)
+	f.ints("cached_evicted_queues_total", st.EvictedQueues)
+	f.text("cached_client_symptoms", cmp.Or(st.Symptoms, "none"))
 }
 
 // writeLoops reports the event loops' iterations with the field names of Redis 7.2.

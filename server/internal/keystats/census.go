@@ -139,7 +139,7 @@ func (s *scan) addLarge(k *store.KeyInfo) {
 	if len(k.Name) > maxShownLen {
 		name += "…"
 	}
-	s.largest = keepLargest(append(s.largest, activity.LargeKey{Key: name, DB: k.ID.DB(), Type: k.Kind.String(), Bytes: k.Bytes, HasTTL: k.HasTTL}))
+	s.largest = keepLargest(append(s.largest, activity.LargeKey{Key: name, DB: k.ID.DB(), Type: k.Kind.String(), Bytes: k.Bytes, HasTTL: k.HasTTL, Length: knownLength(k.Length())}))
 }
 
 func keepLargest(list []activity.LargeKey) []activity.LargeKey {

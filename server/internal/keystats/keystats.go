@@ -1,5 +1,5 @@
 // Package keystats reports which keys use a cluster's memory and time: statistics by prefix, the
-// largest keys, hot keys and slow commands.
+// largest keys, hot keys and slow commands. It also explains single keys (explain.go).
 //
 // The node that is asked merges one part from every node (report.go). Sizes come from a scan of the partitions
 // that a node leads (census.go), so each key counts once. Scans run only on request. Hit ratios
@@ -28,6 +28,9 @@ type Options struct {
 	Slow     func() []activity.SlowCommand
 	Member   *membership.Membership
 	Now      func() time.Time // the keyspace's clock
+
+	// AppliedTime returns the time of the last entry that this node has applied in a partition, in ms.
+	AppliedTime func(partition int) int64
 }
 
 // Reporter produces reports. It is safe for concurrent use.

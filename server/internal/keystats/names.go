@@ -16,8 +16,11 @@ const (
 // with a colon, and a lead (see package keyname) is one segment. A name without a colon contributes its
 // first word, as in "user_42" or ":1:user_42". The result is a part of key or of buf.
 func prefixOf(buf, key []byte) []byte {
-	key = keyname.MaskTag(buf, key[:min(len(key), maxPrefixLen)])
-	lead := keyname.LeadLen(key)
+	lead := 0
+	if key = key[:min(len(key), maxPrefixLen)]; len(key) > 0 && (key[0] == '{' || key[0] == ':') { // every eviction runs this
+		key = keyname.MaskTag(buf, key)
+		lead = keyname.LeadLen(key)
+	}
 	name, end := lead, lead
 	for depth := min(lead, 1); depth < maxDepth; depth++ {
 		n := bytes.IndexByte(key[end:], ':')

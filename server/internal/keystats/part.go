@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // spareHotKeys are sent beyond the requested number, because the nodes rank their keys differently.
@@ -77,6 +78,7 @@ func (r *Reporter) addSizes(p *part, local bool) {
 	p.Partitions = r.partitions(local)
 	var rules []string
 	p.Prefixes, rules = r.ruleRows(p.Partitions)
+	p.Prefixes, p.CountsRemovals = append(p.Prefixes, r.removalRows(p.Partitions)...), r.o.Keyspace.RecordsRemovals()
 	r.CollectLookups()
 	for _, row := range r.lookups.list() {
 		if !slices.ContainsFunc(rules, func(rule string) bool { return strings.HasPrefix(row.Prefix, rule) }) {
@@ -112,6 +114,17 @@ func (r *Reporter) ruleRows(partitions []int) (rows []activity.PrefixStats, name
 		}
 	}
 	return t.list(), names
+}
+
+// removalRows returns the evictions and expirations in some partitions, except for the evictions in ruleRows.
+func (r *Reporter) removalRows(partitions []int) []activity.PrefixStats {
+	var t table
+	for _, p := range partitions {
+		r.o.Keyspace.EachPrefixRemovals(p, func(c store.PrefixRemovals) {
+			t.row(c.Prefix, c.Rule).add(&activity.PrefixStats{Evicted: c.Evicted, Expired: c.Expired})
+		})
+	}
+	return t.list()
 }
 
 // partitions returns the partitions that this node leads, or all that it stores.

@@ -22,6 +22,7 @@ func (r *Reporter) Register(node *cluster.Node) {
 	}
 	handle(membership.CallKeys, r.answerQuery)
 	handle(membership.CallKeysRead, r.answerReads)
+	handle(membership.CallExplain, r.answerExplain)
 }
 
 // peerCalls is a request that was sent to all other nodes.

@@ -88,6 +88,7 @@ func merge(parts []*part, hot int) *activity.Keys {
 		Prefixes: mergePrefixes(parts), HotKeys: mergeHotKeys(parts, min(hot, maxHotKeys)),
 		Largest: []activity.LargeKey{}, Slow: []activity.NodeCommand{}, Warnings: []string{},
 	}
+	report.CountsRemovals = !slices.ContainsFunc(parts, func(p *part) bool { return !p.CountsRemovals })
 	for _, p := range parts {
 		report.Largest = keepLargest(append(report.Largest, p.Largest...))
 		report.Slow = append(report.Slow, p.Slow...)

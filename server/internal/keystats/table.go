@@ -32,14 +32,15 @@ func (r *row) add(o *activity.PrefixStats) {
 	r.Misses += o.Misses
 	r.Quota += o.Quota
 	r.Evicted += o.Evicted
+	r.Expired += o.Expired
 	r.Refused += o.Refused
 	r.Policy = cmp.Or(r.Policy, o.Policy)
 }
 
-// weight returns the largest of the row's shares of keys, bytes and reads.
+// weight returns the largest of the row's shares of keys, bytes, reads and removals.
 func (r *row) weight(total *row) float64 {
 	return max(float64(r.Keys)/float64(max(total.Keys, 1)), float64(r.Bytes)/float64(max(total.Bytes, 1)),
-		(r.Hits+r.Misses)/max(total.Hits+total.Misses, 1))
+		(r.Hits+r.Misses)/max(total.Hits+total.Misses, 1), float64(r.Evicted+r.Expired)/float64(max(total.Evicted+total.Expired, 1)))
 }
 
 // table holds statistics for a limited number of prefixes. When a depth is full, its lighter half is folded
@@ -156,7 +157,7 @@ func (t *table) summarize() {
 			if endsWithVersion([]byte(r.Prefix)) { // the number is an ID unless nearly all keys share it
 				split = dominant(r.Prefix)
 			}
-			if !split || r.Keys == 1 || r.weight(total) < minSplitShare {
+			if !split || r.Keys+r.Evicted+r.Expired == 1 || r.weight(total) < minSplitShare {
 				t.fold(r)
 			}
 		}

@@ -5,6 +5,7 @@
 package membership
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -36,16 +37,21 @@ func (m *Membership) Supports(feature uint32) bool {
 func (m *Membership) HasPeers() bool { return m.Supports(meta.FeatureRelease2) }
 
 // AskPeers sends a request to all other nodes and passes each answer to take, until take returns true
-// or askTimeout expires. Nodes that fail are skipped. Dead nodes are asked, but not waited for.
-func (m *Membership) AskPeers(kind uint8, request []byte, take func(answer []byte) (enough bool)) {
-	m.AskPeersWithin(askTimeout, kind, request, take)
+// or askTimeout expires. Dead nodes are asked, but not waited for. Unless take returns true, AskPeers
+// returns the nodes that did not answer, except for dead and removed ones.
+func (m *Membership) AskPeers(kind uint8, request []byte, take func(answer []byte) (enough bool)) (missing []cluster.NodeID) {
+	return m.AskPeersWithin(askTimeout, kind, request, take)
 }
 
 // AskPeersWithin is AskPeers with another timeout.
-func (m *Membership) AskPeersWithin(timeout time.Duration, kind uint8, request []byte, take func(answer []byte) (enough bool)) {
+func (m *Membership) AskPeersWithin(timeout time.Duration, kind uint8, request []byte, take func(answer []byte) (enough bool)) (missing []cluster.NodeID) {
+	type result struct {
+		from   cluster.NodeID
+		answer []byte // nil if the call failed
+	}
 	node := m.Node()
 	nodes := node.Topology().Nodes
-	answers := make(chan []byte, len(nodes))
+	answers := make(chan result, len(nodes))
 	asked := 0
 	for i := range nodes {
 		switch id := nodes[i].ID; {
@@ -54,24 +60,32 @@ func (m *Membership) AskPeersWithin(timeout time.Duration, kind uint8, request [
 			node.CallAsync(id, kind, request, func([]byte, error) {})
 		default:
 			asked++
+			if nodes[i].State != meta.Removed.String() {
+				missing = append(missing, id)
+			}
 			node.CallAsync(id, kind, request, func(answer []byte, err error) {
 				if err != nil {
-					answers <- nil
+					answers <- result{from: id}
 					return
 				}
-				answers <- append([]byte{}, answer...)
+				answers <- result{id, append([]byte{}, answer...)}
 			})
 		}
 	}
 	late := time.After(timeout)
 	for range asked {
 		select {
-		case answer := <-answers:
-			if answer != nil && take(answer) {
-				return
+		case r := <-answers:
+			if r.answer == nil {
+				continue
 			}
+			if take(r.answer) {
+				return nil
+			}
+			missing = slices.DeleteFunc(missing, func(id cluster.NodeID) bool { return id == r.from })
 		case <-late:
-			return
+			return missing
 		}
 	}
+	return missing
 }

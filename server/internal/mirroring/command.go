@@ -152,7 +152,7 @@ func (h Handler) list(c *engine.Call) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		d, _ := decodeDefinition(all[name]) // a definition from a later release still shows its name and statistics
 		f := figures[name]
-		out.Map(14)
+		out.Map(15)
 		text("name", name)
 		text("addresses", strings.Join(d.Addresses, ","))
 		out.BulkString("prefixes")
@@ -171,5 +171,6 @@ func (h Handler) list(c *engine.Call) {
 		text("fault", f.Fault)
 		number("refused", f.Refused)
 		text("refusal", f.Refusal)
+		text("warning", f.Warning)
 	}
 }

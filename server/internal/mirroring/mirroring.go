@@ -18,6 +18,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/shard"
@@ -36,6 +37,8 @@ type Options struct {
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 	Logger   *slog.Logger
 	Now      func() time.Time
+
+	Retention func() retention.Settings
 }
 
 // Mirrors runs a node's part of every mirror. On a standalone node it stays empty.
@@ -52,7 +55,7 @@ func New(o Options) *Mirrors { return &Mirrors{o: o} }
 // The log is not an option of New, because it needs this observer for its own construction.
 func (m *Mirrors) Attach(shards *shard.Log) {
 	m.shards = shards
-	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger}
+	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger, Retention: m.o.Retention}
 }
 
 // Observe implements replica.Observer. It notifies the senders that a mirrored key has changed.
@@ -137,7 +140,10 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + " and has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/operate/mirrors.md"})
+			if what += " and"; f.Lag < time.Second {
+				what = "mirror " + name
+			}
+			list = append(list, cluster.Problem{What: what + " has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/operate/mirrors.md"})
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:

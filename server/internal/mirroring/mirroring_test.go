@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
@@ -20,6 +21,16 @@ func TestStandaloneNodeRefusesEveryCommand(t *testing.T) {
 	for _, line := range []string{"ADD m invalid PREFIX p", "DEL m", "HELLO", "LIST", "RESYNC m"} {
 		if got := admintest.Run(t, Commands(), h, "MIRROR "+line); got != "-"+string(admin.ErrStandalone) {
 			t.Errorf("MIRROR %s = %q", line, got)
+		}
+	}
+}
+
+func TestStalledMirrorIsBehindOnlyIfItLags(t *testing.T) {
+	for lag, want := range map[time.Duration]string{
+		time.Millisecond: "mirror m has stalled: no route", 3 * time.Second: "mirror m is 3s behind and has stalled: no route",
+	} {
+		if got := problemsOf(map[string]mirror.Figures{"m": {Lag: lag, Fault: "no route"}}); len(got) != 1 || got[0].What != want {
+			t.Errorf("got %+v, want %s", got, want)
 		}
 	}
 }

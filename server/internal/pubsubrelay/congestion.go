@@ -56,7 +56,7 @@ func (r *Relay) reportCongestion() {
 	if r.closed {
 		return
 	}
-	r.reports.Go(func() {
+	r.background.Go(func() {
 		defer r.reporting.Store(false)
 		for r.congested() {
 			r.castToPeers(membership.CastCongested, []byte{1})

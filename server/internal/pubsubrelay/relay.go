@@ -1,11 +1,12 @@
 // Package pubsubrelay connects a node's pub/sub hub to the hubs of the other nodes. It sends each
-// published message once to every other node, and keeps the nodes informed of each other's subscriber
-// counts. Messages between two nodes keep their order. Matching and delivery are left to package pubsub.
+// published message to every other node, resends it or reports a gap if it is lost, and keeps the nodes informed of each
+// other's subscriber counts. Messages between two nodes keep their order. Matching and delivery are left to package pubsub.
 package pubsubrelay
 
 import (
-	"context"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -23,17 +24,28 @@ type Relay struct {
 	queue      batchQueue
 	sequencing sync.Mutex // held while this node publishes a batch as the sequencer
 
-	reports sync.WaitGroup // one goroutine per other member, and one during a congestion
+	started   time.Time
+	maxMemory func() int64
+	sending   sync.Mutex // held while messages are numbered and cast
+	backlog   backlog    // guarded by sending
+	inbound   sync.Map   // cluster.NodeID to *inbound
+
+	hasCounts atomic.Bool // see HasCounts
+
+	background sync.WaitGroup
 
 	mu     sync.Mutex
-	stops  map[cluster.NodeID]context.CancelFunc // guarded by mu
-	closed bool                                  // guarded by mu
+	peers  map[cluster.NodeID]*peer // guarded by mu
+	closed bool                     // guarded by mu
 }
 
 // New returns a relay for hub. It sends nothing until member is attached. congested reports whether
 // publishers should wait for the subscribers of this node.
-func New(hub *pubsub.Hub, member *membership.Membership, congested func() bool) *Relay {
-	return &Relay{hub: hub, member: member, congestion: congestion{congested: congested}, stops: map[cluster.NodeID]context.CancelFunc{}}
+func New(hub *pubsub.Hub, member *membership.Membership, congested func() bool, maxMemory func() int64) *Relay {
+	return &Relay{
+		hub: hub, member: member, congestion: congestion{congested: congested},
+		started: time.Now(), maxMemory: maxMemory, peers: map[cluster.NodeID]*peer{},
+	}
 }
 
 // Register installs the handlers for the messages of other nodes. The node must not have started.
@@ -42,14 +54,14 @@ func (r *Relay) Register(node *cluster.Node) {
 		r.hub.Receive(from, body)
 		r.reportCongestion()
 	})
+	node.Handle(membership.CastNumbered, r.serveNumbered)
+	node.Handle(membership.CallPosition, r.servePosition)
+	node.Handle(membership.CastResume, r.serveResume)
 	node.Handle(membership.CastCongested, r.serveCongested)
 	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })
 	node.Handle(membership.CallSequence, r.serveSequence)
 	node.Handle(membership.CallSubscribers, r.serveSubscribers)
 }
-
-// Spread sends an encoded message to the other nodes.
-func (r *Relay) Spread(encoded []byte) { r.castToPeers(membership.CastMessage, encoded) }
 
 func (r *Relay) castToPeers(kind uint8, body []byte) {
 	node := r.member.Node()

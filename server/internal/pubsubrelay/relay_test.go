@@ -19,7 +19,7 @@ func newHub() *pubsub.Hub {
 
 func TestOnlyValidSubscriberReportsAreAcknowledged(t *testing.T) {
 	local, remote := newHub(), newHub()
-	relay := New(local, new(membership.Membership), func() bool { return false })
+	relay := New(local, new(membership.Membership), func() bool { return false }, nil)
 	serve := func(update []byte) (accepted bool) {
 		relay.serveSubscribers("peer", update, func(reply []byte) { accepted = len(reply) > 0 })
 		return accepted
@@ -31,7 +31,7 @@ func TestOnlyValidSubscriberReportsAreAcknowledged(t *testing.T) {
 	remote.NewSubscriber(discardingClient{}).Add(pubsub.Channels, "news")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	remote.Report(ctx, func(update []byte) bool {
+	remote.Report(ctx, pubsub.NewFlusher(), func(update []byte) bool {
 		if !serve(update) {
 			t.Error("a valid report was rejected")
 			stop()

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -81,7 +82,9 @@ func (r *Relay) sendBatches() {
 		if b.afterSpread {
 			r.AwaitDelivery()
 		}
-		b.confirmed = r.callSequencer(b.body)
+		if b.confirmed = r.callSequencer(b.body); !b.confirmed && r.member.Supports(meta.FeatureRelease10) {
+			eachMessage(b.body, r.hub.Doubt)
+		}
 		close(b.done)
 	}
 }
@@ -120,13 +123,17 @@ func (r *Relay) serveSequence(_ cluster.NodeID, body []byte, reply func([]byte))
 	}()
 }
 
-func (r *Relay) publishBatch(body []byte) {
-	r.sequencing.Lock()
-	for u := (pack.Reader{Rest: body}); u.More(); {
+func eachMessage(batch []byte, f func(pubsub.Message)) {
+	for u := (pack.Reader{Rest: batch}); u.More(); {
 		if m := (pubsub.Message{Sharded: u.Byte() != 0, Channel: u.Bytes(), Payload: u.Bytes()}); !u.Bad {
-			r.hub.Publish(m)
+			f(m)
 		}
 	}
+}
+
+func (r *Relay) publishBatch(body []byte) {
+	r.sequencing.Lock()
+	eachMessage(body, func(m pubsub.Message) { r.hub.Publish(m) })
 	r.sequencing.Unlock()
 	r.reportCongestion()
 	r.AwaitDelivery()

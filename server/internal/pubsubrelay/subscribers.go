@@ -2,39 +2,21 @@ package pubsubrelay
 
 import (
 	"context"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/pubsub"
 )
 
-// Observe starts reporting to new members and stops reporting to removed members.
-// It must be called for every topology.
-func (r *Relay) Observe(t *cluster.Topology) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id, stop := range r.stops { // order: reports are independent
-		if _, member := t.Node(id); !member {
-			stop()
-			delete(r.stops, id)
-		}
-	}
-	for i := range t.Nodes {
-		if id := t.Nodes[i].ID; id != t.Self && r.stops[id] == nil && !r.closed {
-			ctx, stop := context.WithCancel(context.Background())
-			r.stops[id] = stop
-			r.reports.Go(func() { r.reportSubscribersTo(ctx, id) })
-		}
-	}
-}
-
-func (r *Relay) reportSubscribersTo(ctx context.Context, id cluster.NodeID) {
+func (r *Relay) reportSubscribersTo(ctx context.Context, p *peer) {
 	node := r.member.Node()
-	r.hub.Report(ctx, func(update []byte) bool {
+	r.hub.Report(ctx, p.counts, func(update []byte) bool {
 		if node.Feature() < meta.FeatureRelease6 {
 			return false
 		}
-		reply, err := node.Call(ctx, id, membership.CallSubscribers, update)
+		reply, err := node.Call(ctx, p.id, membership.CallSubscribers, update)
 		return err == nil && len(reply) > 0
 	})
 }
@@ -45,16 +27,53 @@ func (r *Relay) serveSubscribers(from cluster.NodeID, update []byte, reply func(
 		reply(nil)
 		return
 	}
+	if pubsub.Completes(update) {
+		r.noteCounted(from)
+	}
 	reply([]byte{1})
 }
 
-// Close stops the reports and waits for them.
-func (r *Relay) Close() {
-	r.mu.Lock()
-	r.closed = true
-	for _, stop := range r.stops { // order: reports are independent
-		stop()
+func (r *Relay) noteCounted(id cluster.NodeID) {
+	in := r.lockInbound(id)
+	defer in.mu.Unlock()
+	in.counted = true
+}
+
+// HasCounts reports whether AwaitCounts would return immediately.
+func (r *Relay) HasCounts() bool { return r.hasCounts.Load() }
+
+// AwaitCounts waits until this node has received the subscriber counts of the others for the first time.
+func (r *Relay) AwaitCounts() {
+	lacks := func(id cluster.NodeID) bool {
+		in := r.lockInbound(id)
+		defer in.mu.Unlock()
+		return !in.counted && !isClosed(in.absent)
 	}
-	r.mu.Unlock()
-	r.reports.Wait()
+	node, end := r.member.Node(), time.Now().Add(pubsub.LongStaleAfter)
+	for _, id := range node.Meta().NodeIDs() {
+		for id != node.ID() && lacks(id) && time.Now().Before(end) {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	r.hasCounts.Store(true)
+}
+
+// AwaitCounted waits until the other nodes have this node's current subscriber counts. It does not wait for nodes
+// that have stopped or are given up. All nodes must support meta.FeatureRelease10.
+func (r *Relay) AwaitCounted() {
+	peers := r.listPeers()
+	flushed := make([]<-chan struct{}, len(peers))
+	for i, p := range peers {
+		flushed[i] = p.counts.Flush()
+	}
+	late := time.After(pubsub.LongStaleAfter)
+	for i, p := range peers {
+		select {
+		case <-flushed[i]:
+		case <-r.absence(p.id):
+		case <-p.stopped:
+		case <-late:
+			return
+		}
+	}
 }

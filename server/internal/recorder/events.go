@@ -1,7 +1,7 @@
 package recorder
 
 import (
-	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -40,32 +40,67 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 }
 
 // noteEvents records the events of the last second.
-func (r *Recorder) noteEvents(now *counters) {
+func (r *Recorder) noteEvents(was, now *counters) {
 	if began, ended, n := r.evicting.look(now.at, uint64(now.usage.Keyspace.Evicted)); began {
-		r.events.Add(now.at, "started evicting keys (%s)", r.o.Config.String("maxmemory-policy"))
+		r.events.Record(now.at, report(activity.KindEviction, "started evicting keys (%s)", r.o.Config.String("maxmemory-policy")))
 	} else if ended {
-		r.events.Add(now.at, "stopped evicting; %d keys were evicted", n)
+		r.events.Record(now.at, counted(report(activity.KindEviction, "stopped evicting"), n, "key"))
 	}
-	if began, ended, n := r.full.look(now.at, r.o.Stats.Errors.Of("OOM")); began {
-		r.events.AddProblem(now.at, "rejecting writes with OOM because they do not fit in memory")
-	} else if ended {
-		r.events.Add(now.at, "accepting writes again; %d writes were rejected with OOM", n)
-	}
-	if began, ended, n := r.refusing.look(now.at, now.usage.Network.Rejected); began {
-		r.events.AddProblem(now.at, "rejecting connections because maxclients is reached")
-	} else if ended {
-		r.events.Add(now.at, "accepting connections again; %d connections were rejected", n)
-	}
+	r.noteRefusals(now)
 	r.noteOverload(now.at, now.usage.Overload)
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
-		noteTopology(&r.events, now.at, r.topology, topology)
+		noteTopology(&r.events, now.at, node.ID(), r.topology, topology)
 		r.topology = topology
+		r.failovers.note(&r.events, now.at, node.Failovers())
 		r.noteOutages(now.at)
+		r.mirrors.note(&r.events, now.at, r.o.Mirrors())
 	}
+	r.noteWaits(was, now)
 	if r.o.Shards == nil || r.topology != nil && len(r.topology.Partitions) > 0 { // otherwise the node is still joining
 		r.noteReadiness(now.at, r.o.Node.TakesClients())
 	}
+}
+
+func report(kind, text string, args ...any) activity.Report {
+	return activity.Report{Event: activity.Event{Kind: kind, Text: fmt.Sprintf(text, args...)}}
+}
+
+// problem returns a report of something that clients may have noticed.
+func problem(kind, text string, args ...any) activity.Report {
+	r := report(kind, text, args...)
+	r.Problem = true
+	return r
+}
+
+func counted(r activity.Report, n uint64, unit string) activity.Report {
+	r.Count, r.Unit = int64(n), unit
+	return r
+}
+
+// refusals are the error codes with which a node refuses valid commands.
+var refusals = [...]struct{ code, text string }{
+	{"OOM", "writes were refused with OOM, because they did not fit in maxmemory or a prefix quota"},
+	{"MISCONF", "writes were refused with MISCONF, because the node cannot write to its disk"},
+	{"NOREPLICAS", "writes were refused with NOREPLICAS, because min-replicas-to-write was not met"},
+	{"READONLY", "writes were refused with READONLY, because they were sent to a replica"},
+	{"CLUSTERDOWN", "commands were refused with CLUSTERDOWN, because their partition was unavailable"},
+	{"UNKNOWNOUTCOME", "writes failed with UNKNOWNOUTCOME, and may or may not have been applied"},
+	{"BUSY", "commands were refused with BUSY, because a script ran too long"},
+}
+
+// noteRefusals records refused commands and connections. The timeline joins consecutive seconds into a period.
+func (r *Recorder) noteRefusals(now *counters) {
+	note := func(last *uint64, total uint64, text, unit string) {
+		if n := growth(total, *last); n > 0 {
+			r.events.Record(now.at, counted(problem(activity.KindRefusal, "%s", text), n, unit))
+		}
+		*last = total
+	}
+	for i, refusal := range refusals {
+		note(&r.refused[i], r.o.Stats.Errors.Of(refusal.code), refusal.text, "error")
+	}
+	note(&r.rejected, now.usage.Network.Rejected, "connections were refused, because maxclients was reached", "connection")
 }
 
 // noteOverload records when a CPU overload begins, changes its source or ends.
@@ -73,9 +108,9 @@ func (r *Recorder) noteOverload(at time.Time, source overload.Source) {
 	switch source {
 	case r.overload:
 	case overload.None:
-		r.events.Add(at, "this node is no longer overloaded")
+		r.events.Record(at, report(activity.KindLatency, "this node is no longer overloaded"))
 	default:
-		r.events.AddProblem(at, "%s", source.Describe("this node"))
+		r.events.Record(at, problem(activity.KindLatency, "%s", source.Describe("this node")))
 	}
 	r.overload = source
 }
@@ -98,28 +133,31 @@ const shortestOutage = 100 * time.Millisecond
 func (r *Recorder) noteOutages(at time.Time) {
 	_, unserved := r.o.Outages.Total(at)
 	if unserved > r.unserved {
-		r.events.AddProblem(at, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
+		e := problem(activity.KindFailover, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
+		e.Topic = "outage"
+		r.events.Record(at, e)
 	}
 	r.unserved = unserved
 	if ended := r.o.Outages.TakeEnded(); ended.Longest >= shortestOutage {
-		r.events.AddProblem(at, "%s had no leader for up to %.1f s", partitions(ended.Partitions), ended.Longest.Seconds())
+		e := problem(activity.KindFailover, "%s had no leader", partitions(ended.Partitions))
+		e.Topic, e.Longest, r.lastOutage = "outage ended", ended.Longest.Milliseconds(), at
+		r.events.Record(at, e)
 	}
 }
 
 // noteTopology records the differences between two topologies. was is nil on the first call.
-func noteTopology(events *activity.Events, at time.Time, was, now *cluster.Topology) {
+func noteTopology(events *activity.Events, at time.Time, self cluster.NodeID, was, now *cluster.Topology) {
 	if was == nil || was.Version == now.Version || len(now.Partitions) == 0 {
 		return
 	}
 	if len(was.Partitions) == 0 {
-		events.Add(at, "this node joined the cluster (members: %d)", len(now.Nodes))
+		events.Add(at, "%s joined", self)
 		return
 	}
 	if len(now.Partitions) != len(was.Partitions) {
 		events.Add(at, "the cluster was split into %s", partitions(len(now.Partitions)))
 	}
 	noteNodes(events, at, was, now)
-	noteLeaders(events, at, was, now)
 }
 
 func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology) {
@@ -137,33 +175,13 @@ func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology
 		case old.Incarnation != n.Incarnation:
 			events.Add(at, "%s restarted", n.ID)
 		case old.Alive && !n.Alive:
-			events.AddProblem(at, "%s is unreachable", n.ID)
+			events.Record(at, problem(activity.KindFailover, "%s is unreachable", n.ID))
 		case !old.Alive && n.Alive:
-			events.Add(at, "%s is reachable again", n.ID)
+			events.Record(at, report(activity.KindFailover, "%s is reachable again", n.ID))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		events.Add(at, "%s left the cluster", id)
-	}
-}
-
-// noteLeaders records how many partitions each node took over from each other node.
-func noteLeaders(events *activity.Events, at time.Time, was, now *cluster.Topology) {
-	type change struct{ from, to cluster.NodeID }
-	moved := map[change]int{}
-	for p := range now.Partitions {
-		from, to := was.Partition(p).Leader, now.Partitions[p].Leader
-		if to != "" && from != to {
-			moved[change{from, to}]++
-		}
-	}
-	order := func(a, b change) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) }
-	for _, c := range slices.SortedFunc(maps.Keys(moved), order) {
-		if c.from == "" {
-			events.Add(at, "%s became leader of %s", c.to, partitions(moved[c]))
-		} else {
-			events.Add(at, "%s took over %s from %s", c.to, partitions(moved[c]), c.from)
-		}
 	}
 }
 

@@ -48,6 +48,7 @@ func (r *Recorder) Record() {
 		point := r.pointSince(&r.second, now)
 		r.seconds.Add(now.at.Unix(), &point)
 	}
+	r.noteEvents(&r.second, now)
 	r.second = *now
 	if r.ten.usage == nil {
 		r.ten = *now
@@ -57,7 +58,8 @@ func (r *Recorder) Record() {
 		r.ten = *now
 		r.commands.turn(r)
 	}
-	r.noteEvents(now)
+	r.shareEvents()
+	r.file.saveIfDue(&r.events, now.at)
 }
 
 // Replies returns the total statistics of all commands except the blocking ones.

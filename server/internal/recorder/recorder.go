@@ -2,13 +2,15 @@
 //
 // Once per second, Record reads the node's counters, appends their rates to two time series, and
 // turns notable changes into events. Activity and History return the results in the types of
-// package activity.
+// package activity. Nodes send each other their events, so that each has the timeline of the whole cluster.
 package recorder
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
@@ -16,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -46,6 +49,13 @@ type Options struct {
 	Outages *outage.Tracker
 	Shards  interface{ Forwarded() (sent, taken int64) } // nil on a standalone node
 
+	Mirrors func() []mirror.Figures // of this node's senders
+
+	Logger *slog.Logger
+	// EventFile, if set, returns the file that keeps the events across restarts, or "" for none.
+	EventFile func() string
+	Keys      *atrest.Ring // encrypts that file
+
 	Version string
 	Started time.Time
 	Now     func() time.Time // the keyspace's clock
@@ -58,6 +68,8 @@ type Recorder struct {
 	// These fields synchronize themselves.
 	seconds, hour *activity.Series
 	events        activity.Events
+	peers         eventPeers
+	file          *eventFile
 	commands      commandWindow
 	prefixes      prefixSample
 	lookups       clusterLookups
@@ -70,11 +82,20 @@ type Recorder struct {
 	overload    overload.Source
 	unserved    int // partitions without a leader at the last call
 	evicting    episode
-	full        episode // of writes refused for lack of memory
-	refusing    episode // of connections refused by maxclients
+	refused     [len(refusals)]uint64 // errors at the last call
+	rejected    uint64                // connections refused by maxclients at the last call
+	lastOutage  time.Time             // when an outage last ended
+	failovers   failovers
+	mirrors     mirrorStalls
 }
 
-// New returns a Recorder with an empty history.
+// New returns a Recorder with empty time series and the events from its file.
 func New(o Options) *Recorder {
-	return &Recorder{o: o, seconds: activity.NewSeries(1, secondsKept), hour: activity.NewSeries(hourStep, hourPoints)}
+	r := &Recorder{o: o, seconds: activity.NewSeries(1, secondsKept), hour: activity.NewSeries(hourStep, hourPoints)}
+	r.file = &eventFile{path: o.EventFile, keys: o.Keys, logger: o.Logger}
+	r.file.load(&r.events)
+	return r
 }
+
+// Close saves the events. Record must not be called concurrently or afterwards.
+func (r *Recorder) Close() { r.file.close(&r.events) }

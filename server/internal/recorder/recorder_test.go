@@ -33,7 +33,7 @@ func TestAnEpisodeHasABeginningAndAnEnd(t *testing.T) {
 	}
 }
 
-func TestEventsNameNodesAndLeaders(t *testing.T) {
+func TestEventsNameNodes(t *testing.T) {
 	leaders := func(version uint64, nodes []cluster.NodeInfo, ids ...cluster.NodeID) *cluster.Topology {
 		topology := &cluster.Topology{Version: version, Nodes: nodes}
 		for _, id := range ids {
@@ -52,12 +52,12 @@ func TestEventsNameNodesAndLeaders(t *testing.T) {
 	}{
 		{nil, first, nil},
 		{first, first, nil},
-		{first, lost, []string{"n1 is unreachable", "n2 took over 1 partition from n1"}},
-		{lost, whole, []string{"n3 joined", "n1 left the cluster", "n3 became leader of 1 partition"}},
-		{lost, first, []string{"n1 is reachable again", "n1 became leader of 1 partition", "n1 took over 1 partition from n2"}},
+		{first, lost, []string{"n1 is unreachable"}},
+		{lost, whole, []string{"n3 joined", "n1 left the cluster"}},
+		{lost, first, []string{"n1 is reachable again"}},
 	} {
 		var events activity.Events
-		noteTopology(&events, time.Now(), c.was, c.now)
+		noteTopology(&events, time.Now(), "n2", c.was, c.now)
 		var got []string
 		for _, e := range events.List() {
 			got = append(got, e.Text)

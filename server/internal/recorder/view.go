@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/remedy"
+	"github.com/cachedserver/cached/cluster/symptom"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/reserve"
@@ -18,7 +20,7 @@ func (r *Recorder) Activity(port int, may func(command string) bool) *activity.N
 	v, last := r.o.Node.Usage(), r.seconds.Last()
 	now := &activity.Now{
 		Port: port, Version: r.o.Version, Uptime: v.Uptime(), Time: v.Time.UnixMilli(),
-		Figures: last.Named(), Memory: r.memoryParts(v), Events: r.events.List(),
+		Figures: last.Named(), Memory: r.memoryParts(v), Events: r.publicEvents(),
 		HotKeys: []activity.HotKey{}, Prefixes: []activity.Prefix{}, Slow: []activity.SlowCommand{}, Clients: []activity.Client{},
 		Withheld: []string{}, Problems: []activity.Problem{},
 	}
@@ -27,12 +29,15 @@ func (r *Recorder) Activity(port int, may func(command string) bool) *activity.N
 	}
 	if r.o.Member.Node() != nil {
 		now.Node = string(r.o.Member.Node().ID())
+	} else { // the status of a cluster combines the symptoms of all nodes
+		now.Problems = append(now.Problems, symptomProblems(v.Symptoms)...)
 	}
 	now.CommandsOver, now.Commands = r.recentCommands()
 	for _, part := range []struct {
 		command string
 		add     func(*activity.Now)
 	}{
+		{"NODE EVENTS", func(to *activity.Now) { to.Events = r.Events() }},
 		{"HOTKEYS", r.addKeys},
 		{"SLOWLOG GET", func(to *activity.Now) { to.Slow = append(to.Slow, r.SlowCommands()...) }},
 		{"CLIENT LIST", func(to *activity.Now) { to.Clients = append(to.Clients, r.o.Node.LargestClients(rowsShown)...) }},
@@ -44,6 +49,32 @@ func (r *Recorder) Activity(port int, may func(command string) bool) *activity.N
 		}
 	}
 	return now
+}
+
+// symptomProblems returns the failures that the clients of a standalone node experience.
+func symptomProblems(report symptom.Report) (list []activity.Problem) {
+	for _, f := range symptom.Explain(map[string]symptom.Report{"": report}, new(remedy.List).Suggest) {
+		if !f.Advisory {
+			list = append(list, activity.Problem{What: f.What, Remedy: f.Remedy})
+		}
+	}
+	return list
+}
+
+// Events returns the timeline of the cluster, newest first.
+func (r *Recorder) Events() []activity.Event { return r.events.List() }
+
+// publicEvents returns the events that need no permission: those of the nodes themselves, without users and clients.
+func (r *Recorder) publicEvents() []activity.Event {
+	list := []activity.Event{}
+	for _, e := range r.Events() {
+		switch e.Kind {
+		case activity.KindNode, activity.KindFailover, activity.KindRefusal, activity.KindEviction:
+			e.User, e.Client, e.Detail = "", "", ""
+			list = append(list, e)
+		}
+	}
+	return list
 }
 
 // History returns the series of the last hour.

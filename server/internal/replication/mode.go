@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/membership"
@@ -81,15 +80,9 @@ func (m clustered) guaranteedReplicas() int64 {
 	if m.member.Node() == nil {
 		return 0
 	}
-	least := math.MaxInt
+	least := int64(math.MaxInt64)
 	for _, p := range m.member.Node().Topology().Partitions {
-		voters := 0
-		for _, r := range p.Replicas {
-			if r.Role == meta.Voter || r.Role == meta.Leaving {
-				voters++
-			}
-		}
-		least = min(least, voters/2)
+		least = min(least, majorityFollowers(p))
 	}
-	return int64(least)
+	return least
 }

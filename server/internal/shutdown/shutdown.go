@@ -5,6 +5,7 @@
 package shutdown
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -21,9 +22,10 @@ const (
 type State struct {
 	logger *slog.Logger
 
-	requested sync.Once     // only the first request counts
-	done      chan struct{} // closed by the request
-	now       atomic.Bool
+	requested sync.Once       // only the first request counts, unless a later one says NOW
+	done      chan struct{}   // closed by the request
+	now       context.Context // canceled by NOW
+	hurry     context.CancelFunc
 	save      atomic.Int32
 	force     atomic.Bool
 
@@ -35,15 +37,24 @@ type State struct {
 
 // New returns the state of a running node.
 func New(logger *slog.Logger) *State {
-	return &State{logger: logger, done: make(chan struct{}), closing: make(chan struct{})}
+	now, hurry := context.WithCancel(context.Background())
+	return &State{logger: logger, now: now, hurry: hurry, done: make(chan struct{}), closing: make(chan struct{})}
 }
 
 func (s *State) request(now, force bool, save int32) {
-	s.requested.Do(func() {
-		s.save.Store(save)
-		s.force.Store(force)
+	accept := sync.OnceFunc(func() {
+		if save != saveByDefault {
+			s.save.Store(save)
+		}
+		s.force.CompareAndSwap(false, force)
 		s.logger.Info("shutdown requested by a client")
-		s.now.Store(now)
+	})
+	if now {
+		accept()
+		s.hurry()
+	}
+	s.requested.Do(func() {
+		accept()
 		close(s.done)
 	})
 }
@@ -51,7 +62,7 @@ func (s *State) request(now, force bool, save int32) {
 // RequestNow requests an immediate shutdown on behalf of the node itself.
 func (s *State) RequestNow() {
 	s.requested.Do(func() {
-		s.now.Store(true)
+		s.hurry()
 		close(s.done)
 	})
 }
@@ -60,7 +71,17 @@ func (s *State) RequestNow() {
 func (s *State) Done() <-chan struct{} { return s.done }
 
 // Hurried reports whether the request was not to wait for clients (NOW).
-func (s *State) Hurried() bool { return s.now.Load() }
+func (s *State) Hurried() bool { return s.now.Err() != nil }
+
+// UntilHurried returns a context that also ends when a request says NOW.
+func (s *State) UntilHurried(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(s.now, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
 
 // Forced reports whether the node must exit even if the final snapshot fails (FORCE).
 func (s *State) Forced() bool { return s.force.Load() }

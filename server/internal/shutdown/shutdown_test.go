@@ -29,7 +29,7 @@ func requested(s *State) bool {
 
 func TestOnlyTheFirstRequestCounts(t *testing.T) {
 	s := New(slog.New(slog.DiscardHandler))
-	if reply := run(s, "SHUTDOWN NOSAVE FORCE") + run(s, "SHUTDOWN SAVE NOW"); reply != "" {
+	if reply := run(s, "SHUTDOWN NOSAVE FORCE") + run(s, "SHUTDOWN SAVE"); reply != "" {
 		t.Errorf("got reply %q, want none", reply)
 	}
 	s.RequestNow()
@@ -44,5 +44,16 @@ func TestRefusedCommandsRequestNothing(t *testing.T) {
 		if run(s, line) == "" || requested(s) {
 			t.Errorf("%s was accepted", line)
 		}
+	}
+}
+
+func TestNowEndsADrainThatHasBegun(t *testing.T) {
+	s := New(slog.New(slog.DiscardHandler))
+	run(s, "SHUTDOWN SAVE")
+	drain, cancel := s.UntilHurried(t.Context())
+	defer cancel()
+	run(s, "SHUTDOWN NOSAVE NOW FORCE")
+	if <-drain.Done(); s.Saves(true) || !s.Forced() || !s.Hurried() {
+		t.Errorf("saves %v, forced %v, hurried %v", s.Saves(true), s.Forced(), s.Hurried())
 	}
 }

@@ -6,8 +6,8 @@ import (
 )
 
 // BaseLib is what Lua has without a library's name, but for files and environments.
-// caught, if not nil, turns what pcall caught into what it returns.
-func BaseLib(caught func(Value) Value) map[string]*Function {
+// caught, if not nil, pushes the results of pcall for an error, and returns their number.
+func BaseLib(caught func(*State, Value) int) map[string]*Function {
 	lib := map[string]*Function{}
 	for name, f := range map[string]Native{
 		"assert": (*State).baseAssert, "collectgarbage": (*State).collectGarbage, "error": (*State).baseError, "gcinfo": (*State).gcInfo,
@@ -144,18 +144,17 @@ func (l *State) rawSet() int {
 func (l *State) baseType() int { return l.Return(String(l.Any(1).Type())) }
 
 // pcall runs a function and returns its error.
-func pcall(caught func(Value) Value) Native {
+func pcall(caught func(*State, Value) int) Native {
 	return func(l *State) int {
 		l.Any(1)
 		n, at := l.Top(), l.base
 		err := l.protect(func() { l.call(at, -1) }, nil)
 		if err != nil {
-			v := err.Value
-			if caught != nil {
-				v = caught(v)
-			}
 			l.Push(False)
-			l.Push(v)
+			if caught != nil {
+				return 1 + caught(l, err.Value)
+			}
+			l.Push(err.Value)
 			return 2
 		}
 		n = l.top - at

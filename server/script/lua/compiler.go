@@ -259,6 +259,15 @@ func (f *function) closure(e *ast.Function, r int) {
 	g.proto.vararg, g.proto.params = e.Vararg, len(e.Params)
 	g.open(false)
 	g.declare(g.reserve(len(e.Params)), e.Params...)
+	if e.Vararg { // Redis builds Lua with LUA_COMPAT_VARARG
+		arg := g.reserve(1)
+		if e.Dots {
+			g.emit(opLoadNil, arg, arg, 0, 0)
+		} else {
+			g.emit(opArgTable, arg, 0, 0, 0)
+		}
+		g.declare(arg, "arg")
+	}
 	g.statements(e.Body)
 	g.line = e.End
 	g.emit(opReturn, 0, 1, 0, 0)

@@ -150,7 +150,7 @@ func (p *parser) simple() (e ast.Expr) {
 			if !p.vararg {
 				p.complain("cannot use '...' outside a vararg function")
 			}
-			e = &ast.Vararg{At: at}
+			e, p.dots = &ast.Vararg{At: at}, true
 		case "function":
 			p.next()
 			return p.function(at, false)

@@ -76,6 +76,7 @@ const (
 	opClose    // upvalues of R[a] and those above get a place of their own
 	opClosure  // R[a] = the function that is the inner one d
 	opVararg   // R[a], ... = ..., b-1 of them; 0: all
+	opArgTable // R[a] = {n = the number of ..., ...}
 )
 
 // Proto is a compiled function. It never changes.

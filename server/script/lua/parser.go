@@ -16,6 +16,7 @@ type parser struct {
 	levels int
 	loops  int  // around the present statement, in its function
 	vararg bool // the function takes "..."
+	dots   bool // it has used "..."
 }
 
 // MaxBody bounds a text: its tree is some ten times as long.
@@ -293,11 +294,11 @@ func (p *parser) function(at ast.At, method bool) *ast.Function {
 		}
 	}
 	p.wantChar(')')
-	outer, loops := p.vararg, p.loops
-	p.vararg, p.loops = f.Vararg, 0
+	outer, dots, loops := p.vararg, p.dots, p.loops
+	p.vararg, p.dots, p.loops = f.Vararg, false, 0
 	f.Body = p.block()
-	f.End = p.line
-	p.vararg, p.loops = outer, loops
+	f.End, f.Dots = p.line, p.dots
+	p.vararg, p.dots, p.loops = outer, dots, loops
 	p.close("end", "function", at.Line())
 	return f
 }

@@ -110,6 +110,8 @@ func (s *State) rarer(f *frame, i instr, r []Value) {
 		r[a] = s.closure(f, p.inner[i.d()]).value()
 	case opVararg:
 		s.varargs(f, a, b-1)
+	case opArgTable:
+		r[a] = s.argTable(f).value()
 	}
 }
 
@@ -189,6 +191,19 @@ func (s *State) varargs(f *frame, a, want int) {
 	n = min(n, want)
 	copy(s.stack[at:at+n], s.stack[from:from+n])
 	clear(s.stack[at+n : at+want])
+}
+
+// argTable returns the variable arguments of a function as the table that Lua 5.0 calls arg.
+func (s *State) argTable(f *frame) *Table {
+	from := f.ret + 1 + f.fn.proto.params
+	n := max(f.base-from, 0)
+	s.Make(tableBytes)
+	t := s.NewTable(0, 1)
+	if n > 0 {
+		s.setList(t, from, n, 1)
+	}
+	s.SetRaw(t, String("n"), Int(n))
+	return t
 }
 
 // replace has the present frame run another function, whose function and arguments lie at

@@ -44,7 +44,9 @@ func (pl *Planner) Admit(w Write) bool {
 
 // Repayable reports whether evictions can make room for a write after it has been applied.
 func (pl *Planner) Repayable(w Write) bool {
-	return pl.within(w, func(l *limit) int64 { return min(l.maxWrite(), max(l.room()/l.leaders, 0)+l.total.Evictable) })
+	return pl.within(w, func(l *limit) int64 {
+		return min(l.maxWrite(), max((l.room()+l.withheld())/l.leaders, 0)+l.total.Evictable)
+	})
 }
 
 // Overdraw takes room for a repayable write, unless a limit is already exceeded by half of its largest eviction.

@@ -20,7 +20,7 @@ type Eviction struct {
 // partition chooses the victims of one eviction at a time, between the runs of the scripts that cause it.
 const MaxSteps = 16
 
-// shortfall returns how many bytes must be evicted under a limit. It covers only the largest
+// shortfall returns how many bytes must be freed under a limit. It covers only the largest
 // announced write, because announced writes are admitted one at a time.
 func (pl *Planner) shortfall(l *limit) int64 {
 	target := l.reserve
@@ -30,7 +30,7 @@ func (pl *Planner) shortfall(l *limit) int64 {
 	return target - l.room()
 }
 
-// Short reports whether some leader should be evicting.
+// Short reports whether some leader should be evicting, unless a floor prevents it.
 func (pl *Planner) Short() bool {
 	for i := range pl.limits {
 		if l := &pl.limits[i]; pl.shortfall(l) > 0 && l.total.Evictable > 0 {
@@ -56,7 +56,7 @@ func (pl *Planner) NextEviction() (x Eviction, ours bool) {
 	for i := 0; i < len(pl.limits) && !ours; i++ {
 		var others []*node
 		x, ours, others = pl.evictionUnder(&pl.limits[i])
-		awaited = append(awaited, others...)
+		awaited, pl.forQuota = append(awaited, others...), pl.limits[i].prefix != ""
 	}
 	for _, n := range pl.nodes {
 		if !slices.Contains(awaited, n) {
@@ -73,10 +73,14 @@ func (pl *Planner) NextQuotaEviction() (x Eviction, ours bool) {
 	for i := 0; i < len(pl.limits) && !ours; i++ {
 		if l := &pl.limits[i]; l.prefix != "" {
 			x, ours, _ = pl.evictionUnder(l)
+			pl.forQuota = true
 		}
 	}
 	return x, ours
 }
+
+// ForQuota reports whether the eviction that was returned last is for the quota of a prefix, and not for maxmemory.
+func (pl *Planner) ForQuota() bool { return pl.forQuota }
 
 // Evicted records that this node has taken its turn.
 func (pl *Planner) Evicted() {
@@ -91,7 +95,7 @@ func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*nod
 	if l.owner != nil && pl.pausedBy(l.owner) {
 		return Eviction{}, false, nil
 	}
-	missing := pl.shortfall(l)
+	missing := pl.shortfall(l) - l.withheld()
 	for threshold := int64(0); missing > threshold; threshold = l.reserve / 2 {
 		x, leader := pl.coldest(l, colder)
 		if len(pl.parts) == 1 {
@@ -110,22 +114,22 @@ func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*nod
 // coldest returns the coldest group under a limit and its leader, which is nil if there is none.
 func (pl *Planner) coldest(l *limit, skipped []*node) (x Eviction, leader *node) {
 	candidates := pl.candidates(l, skipped)
-	pool, floor, most := pl.drawPool(candidates), pl.floor(l, skipped), uint64(0)
+	pool, share, most := pl.drawPool(candidates), pl.fairShare(l, skipped), uint64(0)
 	for p, u := range candidates {
-		if u.Coldness > most && pl.poolOf(u.Prefix) == pool && (floor == 0 || pl.partitionSize(p) > floor) {
+		if u.Coldness > most && pl.poolOf(u.Prefix) == pool && (share == 0 || pl.partitionSize(p) > share) {
 			x, leader, most = Eviction{p, u.Prefix, l.step()}, pl.parts[p].leader, u.Coldness
 		}
 	}
-	if floor > 0 && leader != nil {
-		x.Bytes = min(x.Bytes, pl.partitionSize(x.Partition)-floor)
+	if share > 0 && leader != nil {
+		x.Bytes = min(x.Bytes, pl.partitionSize(x.Partition)-share)
 	}
 	return x, leader
 }
 
-// floor returns the size below which no partition evicts in place of a slow one, or 0. It applies while a node
+// fairShare returns the size below which no partition evicts in place of a slow one, or 0. It applies while a node
 // makes room for new replicas. That memory is not in use yet, and the excess may be larger than a whole partition, so
 // the fastest leader would otherwise lose its hot keys while the slow ones keep their cold keys.
-func (pl *Planner) floor(l *limit, skipped []*node) int64 {
+func (pl *Planner) fairShare(l *limit, skipped []*node) int64 {
 	if l.node == "" || l.total.Size()-l.size <= l.reserve {
 		return 0
 	}

@@ -75,6 +75,9 @@ func (pl *Planner) Reports(periodic bool) (list []Message) {
 	for _, member := range pl.local.Topology.Nodes {
 		if r := pl.sent; member.ID != pl.self.id {
 			r.ack, r.paused = acks[member.ID], r.paused && pl.local.ReportsPauses
+			if !pl.local.ReportsFloors {
+				r.floor = 0
+			}
 			list = append(list, Message{member.ID, r.encode()})
 		}
 	}
@@ -87,6 +90,9 @@ func (pl *Planner) reportDue() bool {
 	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory || pl.self.reserving != pl.sent.reserving || pl.self.paused != pl.sent.paused {
 		return true
 	}
+	if (pl.self.shortage > 0) != (pl.sent.shortage > 0) {
+		return true
+	}
 	lost := pl.sent.savings.total() - pl.self.savings.total() // overwriting compressed values changes no size
 	for i := range pl.limits {
 		if l := &pl.limits[i]; max(l.unreported, -l.unreported, lost) >= l.tolerance() {
@@ -94,5 +100,5 @@ func (pl *Planner) reportDue() bool {
 		}
 	}
 	return pl.local.Now-pl.sentAt >= minorReportGap && pl.Short() &&
-		(pl.self.capacity != pl.sent.capacity || lost != 0 || !slices.EqualFunc(pl.self.partitions, pl.sent.partitions, Partition.equal))
+		(pl.self.capacity != pl.sent.capacity || pl.self.floor != pl.sent.floor || lost != 0 || !slices.EqualFunc(pl.self.partitions, pl.sent.partitions, Partition.equal))
 }

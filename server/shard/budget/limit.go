@@ -23,6 +23,7 @@ type limit struct {
 	prefix  string         // "": all keys count
 	covers  []bool         // by partition
 	size    int64
+	floor   int64 // eviction treats a lower size as this one
 	reserve int64
 	largest int64 // the largest write that may cause evictions
 
@@ -35,10 +36,18 @@ type limit struct {
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
 
+// withheld returns the room below the floor that other memory takes. Writes wait for it, and nothing is evicted for it.
+func (l *limit) withheld() int64 {
+	if l.floor == 0 {
+		return 0
+	}
+	return max(l.floor-l.size, 0)
+}
+
 // step returns the size of one eviction. Resyncs wait while a limit is exceeded, for example after a
 // scale-down, so a partition then evicts its share of the excess in one step.
 func (l *limit) step() int64 {
-	share := (min(l.total.Stored, l.total.Size()) - l.size) / int64(len(l.covers))
+	share := (min(l.total.Stored, l.total.Size()) - l.size - l.withheld()) / int64(len(l.covers))
 	return max(min(max(l.reserve/stepsPerReserve, min(minStep, l.reserve/4), 1), maxStep), share)
 }
 
@@ -47,7 +56,7 @@ func (l *limit) tolerance() int64 { return max(l.reserve/4, 1, (l.room()-l.reser
 
 // maxWrite returns the size of the largest write that fits after evictions.
 func (l *limit) maxWrite() int64 {
-	free := l.size - l.total.Stored
+	free := l.size + l.withheld() - l.total.Stored
 	return min(free+l.total.Evictable, max(free, l.largest))
 }
 
@@ -94,12 +103,24 @@ func (pl *Planner) buildLimits() {
 			l.owner = n
 			pl.addLimit(l)
 		case n.maxMemory > 0:
-			covers := pl.storedOn(n.id)
-			pl.addLimit(limit{node: n.id, owner: n, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: reserve.EvictAhead.Of(n.maxMemory),
-				largest: reserve.Eviction.Of(n.maxMemory)})
-			pl.updateOverdraft(n, &pl.limits[len(pl.limits)-1])
+			pl.updateOverdraft(n, pl.addMaxMemory(n, n.capacity))
 		}
 	}
+	pl.spareMisfits()
+	pl.limitAbsent()
+}
+
+// addMaxMemory puts the limit of a node in force, and returns it.
+func (pl *Planner) addMaxMemory(n *node, capacity int64) *limit {
+	covers := pl.storedOn(n.id)
+	saved := pl.expectedSavings(n, covers)
+	l := limit{node: n.id, owner: n, covers: covers, size: capacity + saved, reserve: reserve.EvictAhead.Of(n.maxMemory),
+		largest: reserve.Eviction.Of(n.maxMemory)}
+	if n.floor > 0 {
+		l.floor = n.floor + saved
+	}
+	pl.addLimit(l)
+	return &pl.limits[len(pl.limits)-1]
 }
 
 func (pl *Planner) addQuota(prefix string, size int64, covers []bool) {
@@ -137,7 +158,7 @@ func (pl *Planner) addLimit(l limit) {
 func (pl *Planner) Excess(id cluster.NodeID, p int) (bytes int64, known bool) {
 	for i := range pl.limits {
 		if l := &pl.limits[i]; l.node == id {
-			return max(min(l.total.Stored-l.size, l.total.Evictable)-l.reserve, 0), p < len(l.covers) && l.covers[p]
+			return max(min(l.total.Stored-l.size-l.withheld(), l.total.Evictable)-l.reserve, 0), p < len(l.covers) && l.covers[p]
 		}
 	}
 	return 0, true
@@ -154,11 +175,11 @@ func (pl *Planner) PeerRoom() int64 {
 	return least
 }
 
-// storedOn returns the set of partitions that have a replica on a node.
+// storedOn returns the set of partitions that have a live replica on a node.
 func (pl *Planner) storedOn(id cluster.NodeID) []bool {
 	set := make([]bool, len(pl.parts))
 	for p, part := range pl.local.Topology.Partitions {
-		set[p] = Stores(id, part)
+		set[p] = slices.ContainsFunc(part.Replicas, func(r cluster.Replica) bool { return r.Node == id && !r.Dead })
 	}
 	return set
 }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// reportLifetime is how long, in ms, a report is valid. A dead node must not cause evictions.
+	// reportLifetime is how long, in ms, a report is valid. The buffers of a dead node must not cause evictions.
 	reportLifetime = 2000
 	// peerTimeout is how long, in ms, a leader waits for another leader to evict or to acknowledge.
 	peerTimeout = 200
@@ -22,6 +22,8 @@ type Local struct {
 	Groups    []store.Group
 	MaxMemory int64 // 0: unlimited
 	Capacity  int64
+	Floor     int64 // eviction treats a lower Capacity as this one; 0: the node has no floor
+	Shortage  int64 // the other memory that the node must free; see store.Room
 	Reserving int64 // bytes that Capacity omits for reservations that still wait for eviction
 	Savings   Savings
 	Led       []Partition // the partitions that this node leads
@@ -29,12 +31,15 @@ type Local struct {
 	Legacy    bool        // some members cannot read reports yet; see legacy.go
 
 	ReportsPauses bool // all members know Planner.Pause
+	ReportsFloors bool // all members know Floor and Shortage
+	RebuildEvicts bool // keys are evicted to fit a replica into a node that has shrunk
 }
 
 // Planner is one node's view of the cluster's memory. It is not safe for concurrent use.
 type Planner struct {
 	self   *node
 	nodes  []*node // by ID, including self
+	absent []*node // their reports have expired; see limitAbsent
 	local  Local
 	parts  []partition
 	limits []limit
@@ -43,6 +48,8 @@ type Planner struct {
 	sentAt        int64  // ms
 	mustReport    bool
 	announcedWith uint64 // the round that announces self.announced
+
+	forQuota bool // see ForQuota
 }
 
 // node is the last report of a member, and what this node expects from it.
@@ -55,6 +62,7 @@ type node struct {
 	turnAt  int64         // ms; since when it is its turn to evict; 0: it is not
 
 	overdraft overdraft
+	fit       fit
 }
 
 // partition is the best available knowledge of a partition.
@@ -72,6 +80,7 @@ func New(self cluster.NodeID, origin uint64, partitions int) *Planner {
 // SetPartitions changes the number of partitions, and forgets their sizes. Update must follow.
 func (pl *Planner) SetPartitions(count int) {
 	pl.parts, pl.limits, pl.sent.partitions, pl.mustReport = make([]partition, count), nil, nil, true
+	pl.absent = nil
 	for _, n := range pl.nodes {
 		n.partitions, n.savings.Replicas = nil, nil
 	}
@@ -92,10 +101,11 @@ func (pl *Planner) Update(local Local) {
 	pl.local = local
 	pl.self.maxMemory, pl.self.capacity, pl.self.partitions = local.MaxMemory, local.Capacity, local.Led
 	pl.self.savings, pl.self.reserving, pl.self.heardAt = local.Savings, local.Reserving, local.Now
+	pl.self.floor, pl.self.shortage = local.Floor, local.Shortage
 	if !local.Legacy {
 		pl.self.legacy = nil
 	}
-	pl.nodes = slices.DeleteFunc(pl.nodes, func(n *node) bool { return local.Now-n.heardAt > reportLifetime })
+	pl.expireReports()
 	pl.mergePartitions()
 	pl.buildLimits()
 }

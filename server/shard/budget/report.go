@@ -86,6 +86,8 @@ type report struct {
 	savings    Savings // this and the following fields are omitted if all from there on are zero
 	reserving  int64   // see Local.Reserving
 	paused     bool    // see Planner.Pause
+	floor      int64   // see Local.Floor
+	shortage   int64   // see Local.Shortage
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -105,6 +107,13 @@ func (r *report) encode() []byte {
 			b = appendVarints(pack.AppendBytes(b, u.Prefix), u.Stored, u.Pending, u.Evictable)
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
+	}
+	if r.floor > 0 {
+		paused := int64(0)
+		if r.paused {
+			paused = 1
+		}
+		return appendVarints(r.savings.appendTo(b), r.reserving, paused, r.floor, r.shortage)
 	}
 	if r.paused {
 		return appendVarints(r.savings.appendTo(b), r.reserving, 1)
@@ -144,6 +153,11 @@ func decodeReport(body []byte, partitions int) (report, error) {
 		r.reserving = max(d.Varint(), 0)
 	}
 	r.paused = d.More() && d.Varint() != 0
+	if d.More() {
+		if r.floor = max(d.Varint(), 0); r.floor > 0 {
+			r.shortage = d.Varint()
+		}
+	}
 	if d.Bad {
 		return report{}, errMalformed
 	}

@@ -157,7 +157,7 @@ const (
 	CastCancel                                  // cancels a blocking call
 	CastMemory                                  // the sender's free memory
 	CallTransact                                // a transaction or script
-	CallWatch                                   // takes a guard for WATCH
+	CallWatch                                   // takes a guard for WATCH that the receiver owns
 	CallApplied                                 // requests read indexes and read leases
 	CastDigest                                  // the digest of a replica
 	CastDiffers                                 // the receiver's replica has diverged and must resync
@@ -170,6 +170,8 @@ const (
 	CallInvalidating                            // see txn/tags.go; since meta.FeatureRelease8
 	CallReceipt                                 // see route/receipts.go; since meta.FeatureRelease9
 	CallImport                                  // see ../colocation.go; since meta.FeatureRelease9
+	CallGuard                                   // takes a guard that the sender owns; replaces CallWatch since meta.FeatureRelease10
+	CastGuards                                  // see route/watch_owner.go; since meta.FeatureRelease10
 )
 
 // Retain returns a message or a log entry that stays valid after its handler has returned.

@@ -19,6 +19,9 @@ const (
 // ErrReplyLost is the reply to a read that shared a batch with writes, if a retry cannot get its result.
 const ErrReplyLost = protocol.Error("TRYAGAIN The reply to this read was lost with the partition's leader; retry it")
 
+// ErrWatchTableFull is the reply to a WATCH for which another node has no memory.
+const ErrWatchTableFull = protocol.Error("OOM the node that holds the key is tracking too many watched keys; retry later or watch fewer keys")
+
 // ErrDisksFull is the reply to a request that was refused because the WAL cannot be written.
 const ErrDisksFull = protocol.Error("MISCONF Errors writing to the WAL on a majority of nodes, so writes are disabled. Free up disk space; cached status names the nodes")
 
@@ -52,8 +55,13 @@ var UnknownOutcomePrefix = []byte("-UNKNOWNOUTCOME ")
 // ErrPartialWrite returns the error for a write that some partitions applied and another refused.
 func ErrPartialWrite(refusal protocol.Error) protocol.Error {
 	why, _ := strings.CutSuffix(string(refusal), unchanged)
-	return protocol.Error("UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: " + why)
+	return protocol.Error(textPartialWrite + why)
 }
+
+const textPartialWrite = "UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: "
+
+// IsPartialWrite reports whether an error comes from ErrPartialWrite.
+func IsPartialWrite(err protocol.Error) bool { return strings.HasPrefix(string(err), textPartialWrite) }
 
 const textLongWrite = "ERR A write of "
 

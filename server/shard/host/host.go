@@ -53,6 +53,7 @@ type Config struct {
 	Logger     *slog.Logger
 	Clock      *clock.Clock
 	DiskFailed func(cluster.NodeID) bool
+	Slow       func(cmd *command.Command, args [][]byte, took time.Duration)
 
 	RequestTimeout, Forming time.Duration
 	Waits, Strict, Durable  bool

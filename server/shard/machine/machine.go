@@ -30,6 +30,7 @@ type Machine struct {
 	replicas    []*replica.Replica
 	memory      *memory.Controller
 	expirer     *expirer
+	relief      atomic.Uint32                  // see RequestRelief
 	mirrors     atomic.Pointer[[]marks.Mirror] // nil until SetMirrors
 	recordingMu sync.Mutex                     // serializes updateRecording
 }
@@ -76,7 +77,6 @@ func (m *Machine) Tick(n int) {
 	if m.memory.Tick(); n%roomySampleTicks == 0 || m.mayEvictSoon() {
 		m.sendAccessSamples()
 	}
-	m.host.Engine.ExpireLent(time.Now())
 }
 
 // Apply implements cluster.Machine.
@@ -98,6 +98,9 @@ func (m *Machine) Room(p int) { m.replicas[p].Room() }
 
 // Lead implements cluster.Machine.
 func (m *Machine) Lead(p int, term uint64, leads bool) { m.replicas[p].Lead(term, leads) }
+
+// PrepareTransfer precedes the transfer of a partition's leadership.
+func (m *Machine) PrepareTransfer(ctx context.Context, p int) { m.replicas[p].ShareGuards(ctx) }
 
 // Drain calls Replica.Drain.
 func (m *Machine) Drain(ctx context.Context, p int) error { return m.replicas[p].Drain(ctx) }
@@ -145,3 +148,6 @@ func (m *Machine) clockSteps(by time.Duration, apply func()) {
 	}
 	step()
 }
+
+// AppliedTime returns the time of the last committed entry that the replica of a partition has applied, in ms.
+func (m *Machine) AppliedTime(p int) int64 { return m.replicas[p].Clock.Committed() }

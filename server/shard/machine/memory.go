@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 )
@@ -33,6 +34,21 @@ func (m *Machine) AnyFull() bool { return m.memory.AnyFull() }
 // PrepareResync waits until evictions have made room on a node for its new replica of partition p.
 func (m *Machine) PrepareResync(ctx context.Context, p int, to cluster.NodeID) error {
 	return m.memory.PrepareResync(ctx, p, to)
+}
+
+// SetRebuildEvicts sets whether keys are evicted to make a replica fit into a node.
+func (m *Machine) SetRebuildEvicts(evicts bool) { m.memory.SetRebuildEvicts(evicts) }
+
+// Pressure returns how the floors of all nodes affect this one.
+func (m *Machine) Pressure() budget.Pressure { return m.memory.Pressure() }
+
+// RequestRelief asks the cluster to take leaders or replicas from this node, until the next call.
+func (m *Machine) RequestRelief(r cluster.Relief) { m.relief.Store(uint32(r)) }
+
+// FloorState returns what the placement of replicas must know about this node's floor.
+func (m *Machine) FloorState() cluster.FloorState {
+	ks := m.host.Keyspace
+	return cluster.FloorState{Bytes: ks.Floor(), Crowded: ks.Crowded(), Relief: cluster.Relief(m.relief.Load()), RebuildEvicts: m.memory.RebuildEvicts()}
 }
 
 // PerformEvictions does nothing, because leaders evict before they propose.

@@ -1,7 +1,9 @@
 package marks
 
 import (
+	"bytes"
 	"maps"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -38,6 +40,11 @@ func (st *State) MarkCall(e *wire.Entry, c *engine.Call, held bool) {
 	m := st.marker(c.DB, e, held)
 	if c.Changes > 0 {
 		m.markCommand(c.Cmd, c.Args)
+	}
+	if m.listed && c.Changes > 0 && c.Cmd.Is(command.DropsTags) && !c.Cmd.Is(command.Unmarked) {
+		for _, tag := range slices.CompactFunc(slices.Clone(c.Args[1:]), bytes.Equal) {
+			m.skipOrder(tag)
+		}
 	}
 	for _, ch := range c.Changed() {
 		m.markChange(ch)
@@ -85,8 +92,20 @@ func (m marker) markCommand(cmd *command.Command, args [][]byte) {
 	}
 }
 
+// skipOrder uses up the order that release 0.6.0 gives to a tag, which it takes for a key. The cursors of the mirrors
+// count orders, so all replicas must agree on them during an upgrade.
+func (m marker) skipOrder(tag []byte) {
+	if m.mirrored(tag) {
+		m.changes.Add(1)
+	}
+}
+
 // markChange marks a key, if another cluster has a copy of it or has sent one.
 func (m marker) markChange(ch command.Change) {
+	if m.db.Layout().Of(ch.Key) != m.p { // a tag in an entry of release 0.6.0
+		m.skipOrder(ch.Key)
+		return
+	}
 	defer m.db.Select(m.db.Index())
 	m.db.Select(ch.DB)
 	m.lock(ch.Key)

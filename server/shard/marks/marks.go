@@ -157,6 +157,7 @@ func (st *State) Apply(d *pack.Reader) {
 		if i := named(name); i >= 0 && !d.Bad {
 			was = slices.Clone(was)
 			was[i].Cursor = c
+			st.changes.Store(max(st.changes.Load(), c.Order)) // tags made the replicas of release 0.6.0 count differently
 			st.setMirrors(was)
 			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
 			st.shortLived.confirm(slowest.Cursor.Order)

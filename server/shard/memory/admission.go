@@ -133,7 +133,7 @@ func (c *Controller) settle(w *waiter) bool {
 	}
 	if !c.planner.Feasible(w.need) {
 		c.withdraw(w)
-		if c.awaitsDeletion(w) {
+		if c.awaitsDeletion(w) || c.awaitsOwnReservation(w) {
 			w.round = 0
 			return false
 		}
@@ -170,6 +170,16 @@ func (c *Controller) awaitsDeletion(w *waiter) bool {
 	evicted := c.ks.Evicts() && w.need.Bytes > c.planner.MaxWrite(w.need.Partition, "") &&
 		c.ks.ChargedTo(reserve.Snapshots) > w.need.Bytes+routineCopies
 	return now-w.since < c.o.MaxWait.Milliseconds() && (flushed || evicted || c.o.Host.ExpiryFreesMemory(now))
+}
+
+// reservationLag is how long, in ms, reports may still count a reservation that its request has spent.
+const reservationLag = 1000
+
+// awaitsOwnReservation reports whether a large write may fail to fit only because the node that forwarded it had
+// reserved memory for it. The write can overtake the report in which that node releases the memory.
+func (c *Controller) awaitsOwnReservation(w *waiter) bool {
+	return w.need.Bytes > reserve.Slack && c.ks.Evicts() && nowMs()-w.since < min(reservationLag, c.o.MaxWait.Milliseconds()) &&
+		c.planner.FitsBelowFloors(w.need)
 }
 
 // slowEvictionFactor multiplies MaxWait for a write that only waits for evictions, if it is small or they were paused.

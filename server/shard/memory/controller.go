@@ -73,12 +73,14 @@ type Controller struct {
 	waiting   []*waiter       // guarded by mu; oldest first
 	announced *waiter         // guarded by mu; the write that the other leaders make room for, or nil
 	loadingAt int64           // guarded by mu; ms; when the node was last seen starting
-	pausedAt  int64           // guarded by mu; ms; when some node was last seen pausing its evictions
+	pausedAt  int64           // guarded by mu; ms; when some node was last seen pausing its evictions, or blocked at its floor
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update
 	tight     atomic.Bool   // see budget.Planner.Tight
 	backlog   atomic.Int64  // see Backlog
+
+	rebuildEvicts atomic.Bool // see budget.Local
 
 	schedule reportSchedule // used only by Tick
 
@@ -180,6 +182,7 @@ func (c *Controller) balance() (unfinished bool) {
 	if evict && c.accounts[x.Partition].takesEviction() {
 		c.planner.Evicted()
 		begun = c.accounts[x.Partition].BeginEviction(x.Bytes, x.Prefix) // before maxmemory can change
+		begun.ForQuota = c.planner.ForQuota()
 	}
 	unfinished = len(c.waiting) > 0 || c.planner.Short()
 	kind := c.o.ReportKind

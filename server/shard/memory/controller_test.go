@@ -378,6 +378,27 @@ func TestWriteWaitsForASnapshotThatHoldsItsMemory(t *testing.T) {
 	}
 }
 
+func TestLargeWriteOutwaitsOnlyABriefReservation(t *testing.T) {
+	for _, ends := range []bool{true, false} {
+		withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+			const limit = 8 * maxMemory // a smaller node has almost no floor
+			n.ks.SetMaxMemory(limit)
+			n.ks.Charge(reserve.Requests, limit)
+			n.c.Broadcast()
+			w := n.hold(t, 2*reserve.Slack)
+			if len(w.resumed) > 0 {
+				t.Fatalf("the write did not wait: %+v", <-w.resumed)
+			}
+			if ends {
+				n.ks.Charge(reserve.Requests, -limit)
+			}
+			if v := <-w.resumed; v.Refused == ends {
+				t.Errorf("the reservation has ended: %v, verdict = %+v", ends, v)
+			}
+		})
+	}
+}
+
 func TestUncommittedDeletionsCountAsCapacityAfterALossOfLeadership(t *testing.T) {
 	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
 		const deleted = 1 << 20

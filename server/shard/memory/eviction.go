@@ -12,8 +12,9 @@ const (
 
 // Eviction is a request to a partition to free memory.
 type Eviction struct {
-	Bytes  int64
-	Prefix string // of the group; "" for the node's policy
+	Bytes    int64
+	Prefix   string // of the group; "" for the node's policy
+	ForQuota bool   // otherwise it is for maxmemory
 
 	account *Account
 	policy  string // the node's policy when the eviction began

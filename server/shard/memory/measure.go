@@ -20,7 +20,7 @@ func (c *Controller) updatePlanner() (legacy bool) {
 		c.planner.Update(local)
 	}
 	c.planner.Pause(c.o.Host.EvictionPaused(local.Now, c.planner.NeedsEviction()))
-	if c.planner.Paused() {
+	if c.planner.Paused() || c.planner.Blocked() {
 		c.pausedAt = local.Now
 	}
 	if limits > 0 || c.planner.Limits() > 0 {
@@ -58,7 +58,8 @@ func (c *Controller) measureBacklog(local budget.Local) (bytes int64) {
 func (c *Controller) measure(ranked bool) budget.Local {
 	local := budget.Local{Now: nowMs(), Topology: c.cluster.Topology(), Groups: c.ks.Groups(),
 		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6, ReportsPauses: c.cluster.Feature() >= meta.FeatureRelease9}
-	local.Capacity = c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
+	local.ReportsFloors, local.RebuildEvicts = c.cluster.Feature() >= meta.FeatureRelease10, c.rebuildEvicts.Load()
+	capacity := c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
 	if c.cluster.Feature() >= meta.FeatureRelease7 {
 		local.Reserving = c.ks.Reservations().Pending()
 	}
@@ -66,24 +67,29 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	if c.o.Clock != nil {
 		c.ks.RankAt(c.o.Clock())
 	}
+	var undo int64 // the memory of savepoints that is part of the partitions' sizes already
 	for p, part := range local.Topology.Partitions {
 		switch a := &c.accounts[p]; {
 		case a.part.Leads():
 			usage, deleted := a.measureLed(local.Groups, local.Now)
-			local.Capacity += deleted // the savepoint's memory is part of the partition's size already
+			undo += deleted
 			a.addEvictable(usage, local.Groups)
 			a.addColdness(usage, ranked, local.Now)
 			local.Led = append(local.Led, budget.Partition{ID: p, Groups: usage})
 		case budget.Stores(c.cluster.ID(), part):
 			usage := a.storedUsage(local.Groups)
-			local.Capacity += a.uncommittedDeletions()
+			undo += a.uncommittedDeletions()
 			a.addEvictable(usage, local.Groups)
 			local.Followed = append(local.Followed, budget.Partition{ID: p, Groups: usage})
 		}
 	}
 	local.Savings = c.measureSavings()
 	if local.Savings.Enabled && c.ks.Evicts() && c.holdsLoadBuffers(local.Now) {
-		local.Capacity += budget.LoadAllowance(local.MaxMemory, -c.ks.Over())
+		capacity += budget.LoadAllowance(local.MaxMemory, -c.ks.Over())
+	}
+	room := c.ks.Room(capacity, budget.Ahead(local.MaxMemory))
+	if local.Capacity, local.Shortage = room.Limit+undo, room.Shortage; room.Floor > 0 {
+		local.Floor = room.Floor + undo
 	}
 	return local
 }

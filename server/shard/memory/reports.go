@@ -67,3 +67,17 @@ func (c *Controller) ServeLegacyReport(from cluster.NodeID, body []byte, _ func(
 	}
 	c.wake()
 }
+
+// Pressure returns how the floors affect this node. It measures again if the node is near its floor.
+func (c *Controller) Pressure() budget.Pressure {
+	if !c.started.Load() {
+		return budget.Pressure{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.planner.Pressure().Shortage > 0 || c.ks.Over() > 0 {
+		c.updatePlanner()
+		c.wake()
+	}
+	return c.planner.Pressure()
+}

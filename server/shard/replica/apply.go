@@ -45,6 +45,8 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	if leads {
 		r.admission.account.NoteSize()
 		r.advance()
+	} else if pr != nil && e.Kind != wire.KindTick {
+		r.doubtEvents()
 	}
 	if leads || pr != nil {
 		r.shared.rounds.Start()
@@ -150,6 +152,8 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 		r.retime(e, &d)
 	case wire.KindImport, wire.KindSettle:
 		r.applyMove(e, &d)
+	case wire.KindGuards:
+		r.importGuards(e, &d)
 	case wire.KindDigest:
 		r.checkpoint(e, &d)
 	}
@@ -196,6 +200,7 @@ func (r *Replica) Drop() {
 func (r *Replica) reset() {
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
+	r.host.Engine.DropGuards(r.p)
 	r.host.Keyspace.Clear(r.p)
 	r.settled.Store(0)
 	r.exec.db.SetRules(nil)

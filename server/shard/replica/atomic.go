@@ -43,7 +43,9 @@ func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func
 		ex.args = wire.ReadArgs(&d, ex.args)
 		if cmd := ex.prepareCall(e, b); cmd != nil {
 			ex.marks.ExpectMark(cmd, ex.args)
+			began := ex.host.BeginCall(&ex.call)
 			run(&ex.call)
+			ex.host.EndCall(&ex.call, began)
 		}
 		answer = ex.appendReply(answer)
 	}

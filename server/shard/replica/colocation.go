@@ -20,10 +20,12 @@ const pieceSize = 512 << 10
 
 var errRetiming = errors.New("its clock is being corrected")
 
-// moveEntry is a wire.KindImport or wire.KindSettle entry that waits in the queue.
+// moveEntry is a wire.KindImport, wire.KindSettle or wire.KindGuards entry that waits in the queue.
 type moveEntry struct {
 	kind uint8
 	body []byte
+	// encode, if set, returns the body. It is called when all earlier entries are applied.
+	encode func() []byte
 }
 
 // Settled reports whether the replica has applied the outcome of every move that this node knows. Otherwise it may
@@ -99,7 +101,7 @@ func (r *Replica) Import(piece []byte, memory int64, done func(error)) {
 }
 
 func (r *Replica) moveRequest(kind uint8, body []byte, done func(error)) *Request {
-	return &Request{Batch: wire.Batch{Flags: wire.FlagWrites}, move: &moveEntry{kind, body}, Deadline: r.host.Deadline(), Done: done}
+	return &Request{Batch: wire.Batch{Flags: wire.FlagWrites}, move: &moveEntry{kind: kind, body: body}, Deadline: r.host.Deadline(), Done: done}
 }
 
 func (r *Replica) proposeMove(pr *proposal) {
@@ -108,6 +110,9 @@ func (r *Replica) proposeMove(pr *proposal) {
 		r.untrack(pr)
 		b.Done(protocol.ErrOOM)
 		return
+	}
+	if b.move.encode != nil {
+		b.move.body = b.move.encode()
 	}
 	e := r.head(b.move.kind, pr.proposalID)
 	pr.entry = pack.AppendLong(e.AppendHead(nil), b.move.body)

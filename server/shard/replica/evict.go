@@ -3,11 +3,13 @@ package replica
 import (
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // The leader chooses the victims of an eviction and logs them as effects. Every replica, including the leader, deletes
@@ -60,7 +62,7 @@ func (r *Replica) proposeEviction(pr *proposal) {
 		if named[string(key)] {
 			return false
 		}
-		entry = appendEvicted(entry, e.Version, n, key)
+		entry = appendEvicted(entry, e.Version, n, key, r.exec.loggedCause(x))
 		return true
 	})
 	db.Unlock()
@@ -119,15 +121,35 @@ func (r *Replica) entriesBefore(last *proposal) (entries [][]byte, ok bool) {
 // runEvict evicts keys in a speculative run.
 func (ex *executor) runEvict(x *memory.Eviction, kept *[]byte) {
 	ex.db.Begin(ex.call.Now, true)
+	ex.db.SetEvictionCause(causeOf(x))
 	freed := ex.db.EvictIn(ex.p, x.Prefix, x.Due(), ex.maxVictims(), func(n int, key []byte) {
-		*kept = appendEvicted(*kept, ex.db.Version(), n, key)
+		*kept = appendEvicted(*kept, ex.db.Version(), n, key, ex.loggedCause(x))
 	})
 	x.Chosen(freed)
 }
 
-// appendEvicted adds a victim to effects: a DEL without a time.
-func appendEvicted(effects []byte, version uint8, db int, key []byte) []byte {
-	e := protocol.Entry{Version: version, DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
+// causeOf returns the limit that an eviction serves. Replicas infer it for the keys of the node's policy, which have no quota.
+func causeOf(x *memory.Eviction) store.Cause {
+	switch {
+	case x.Prefix == "":
+		return store.CauseUnknown
+	case x.ForQuota:
+		return store.CauseQuota
+	}
+	return store.CauseMaxMemory
+}
+
+// loggedCause returns the cause that the log may record for an eviction.
+func (ex *executor) loggedCause(x *memory.Eviction) store.Cause {
+	if !ex.host.Supports(meta.FeatureRelease10) {
+		return store.CauseUnknown
+	}
+	return causeOf(x)
+}
+
+// appendEvicted adds a victim to effects: a DEL without a time. Its seed is the cause, which only diagnostics use.
+func appendEvicted(effects []byte, version uint8, db int, key []byte, cause store.Cause) []byte {
+	e := protocol.Entry{Version: version, Seed: uint64(cause), DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
 	return pack.AppendBytes(effects, protocol.AppendEntry(nil, &e))
 }
 

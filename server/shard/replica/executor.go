@@ -163,11 +163,13 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 			c.DB.LockAll()
 		}
 		if cmd := ex.prepareCall(e, b); cmd != nil {
+			began := ex.host.BeginCall(c)
 			if whole {
 				ex.host.Engine.Replay(c)
 			} else {
 				ex.host.Engine.LockAndReplay(c)
 			}
+			ex.host.EndCall(c, began)
 			ex.marks.ExpectMark(cmd, ex.args)
 			ex.marks.MarkCall(e, c, whole)
 		}
@@ -298,6 +300,7 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 		for _, args := range effect.Commands {
 			if effect.Now == 0 { // chosen by the leader's policy
 				c.DB.Begin(e.Now, true)
+				c.DB.SetEvictionCause(store.Cause(effect.Seed))
 				c.DB.Evicted(args[1])
 				continue
 			}

@@ -77,6 +77,14 @@ func (r *Replica) releaseEvents(committed int) {
 	}
 }
 
+// doubtEvents is called if a write of this node can commit after its leadership has ended. Only a leader publishes
+// events, and the successor applies the write before it leads.
+func (r *Replica) doubtEvents() {
+	if r.shared.EventsInDoubt != nil {
+		r.shared.EventsInDoubt()
+	}
+}
+
 // SpeculationObserver is told which changes of a partition are still uncommitted.
 type SpeculationObserver interface {
 	BeginSpeculation(p int)

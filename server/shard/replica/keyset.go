@@ -91,7 +91,7 @@ func (s *KeySet) addLoggedEffects(table *command.Table, d pack.Reader) {
 // AddEntry adds the keys that an entry may change.
 func (s *KeySet) AddEntry(table *command.Table, e *wire.Entry) {
 	switch e.Kind {
-	case wire.KindTick, wire.KindDigest, wire.KindFinish: // preparedTx.keys covers a finish
+	case wire.KindTick, wire.KindDigest, wire.KindGuards, wire.KindFinish: // preparedTx.keys covers a finish
 	case wire.KindMirrors: // with a new mirror, deleting an absent key is a change
 		s.all = s.all || marks.ChangesMirrors(e.Body)
 	case wire.KindBatches:

@@ -46,7 +46,7 @@ func appendMovedKey(b []byte, db *store.DB, name store.EntryName) []byte {
 	case v.Kind() == store.String:
 		return encode(movedString, v.ExpireAt(), v.Bytes())
 	default:
-		return encode(movedDump, v.ExpireAt(), rdb.AppendPayload(nil, v.Kind(), db.ItemOf(v)))
+		return encode(movedDump, v.ExpireAt(), rdb.AppendNodePayload(nil, v.Kind(), db.ItemOf(v)))
 	}
 }
 

@@ -136,7 +136,9 @@ func (r *Replica) fail(pr *proposal, err error) {
 	r.revealAfter(pr)
 	r.shared.rounds.Withdraw(pr.round)
 	r.advanceAndFlush()
-	if pr.speculation != nil && (errors.Is(err, host.ErrNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
+	if !errors.Is(err, host.ErrNotLogged) && !errors.Is(err, cluster.ErrNotLeader) {
+		r.doubtEvents()
+	} else if pr.speculation != nil {
 		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // Raft's callback must not block
 	}
 	completeAll(left, err)

@@ -55,7 +55,7 @@ func (r *Replica) next() step {
 	case len(r.queued) == 0:
 		return stepNone
 	case r.queued[0].move != nil:
-		if s.hidden != 0 {
+		if s.hidden != 0 || r.queued[0].move.encode != nil && len(r.inflight) > 0 {
 			return stepNone
 		}
 		return stepMove

@@ -175,7 +175,9 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 			rd.out.Error(err)
 		} else {
 			c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
+			began := r.host.BeginCall(c)
 			r.host.Engine.Read(c)
+			r.host.EndCall(c, began)
 		}
 		if attempt.Deferred() > 0 { // the remaining replies are only measured
 			rd.out.Truncate(0)

@@ -16,10 +16,11 @@ import (
 
 // Hooks connect replicas to the rest of the server. See shard.Options. All may be nil.
 type Hooks struct {
-	Publish    func(*command.Event)
-	Led        func(p int, term uint64, leads bool)
-	Busy       func() time.Duration
-	Unwritable func(p int) bool
+	Publish       func(*command.Event)
+	EventsInDoubt func() // may be nil
+	Led           func(p int, term uint64, leads bool)
+	Busy          func() time.Duration
+	Unwritable    func(p int) bool
 }
 
 // Shared holds the services that the replicas of one node have in common.
@@ -175,6 +176,9 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 		return
 	}
 	completeAll(r.stepDown(), host.ErrNotLogged)
+	if r.ledger.prepared.Load() != nil && r.speculated.Load() != nil {
+		r.doubtEvents()
+	}
 	r.leaveUndecided()
 	r.notifyLeadership(0, false)
 	r.blocked.redirectAll()

@@ -23,6 +23,7 @@ type Request struct {
 	Allowance int64          // see command.Attempt.Allowance
 	Reread    bool           // its hits and misses are already counted
 	Cancelled atomic.Bool    // the client of its blocking command no longer waits
+	Lookup    bool           // it retries a cancelled call, so it may return an earlier reply but must not run
 
 	// Done is called once per Enqueue. If its error is nil, Result has the replies, each preceded by its length.
 	Done         func(error)
@@ -110,7 +111,14 @@ func (b *Request) mayBlock() bool {
 }
 
 // needsPlainEntry reports whether a batch must be logged although it has no effects.
-func (b *Request) needsPlainEntry() bool { return b.commitsTime || b.isReceipt() || b.move != nil }
+func (b *Request) needsPlainEntry() bool {
+	return b.commitsTime || b.isReceipt() || b.move != nil || b.settlesTransaction()
+}
+
+// settlesTransaction reports whether a batch only takes the number of a transaction, which then cannot run.
+func (b *Request) settlesTransaction() bool {
+	return b.Count == 0 && b.turn == nil && b.Seq&TransactionSeq != 0
+}
 
 func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
 

@@ -42,6 +42,7 @@ func (r *Replica) rollBackTo(s *speculation) error {
 	if err := r.restoreSavepoint(s); err != nil {
 		return err
 	}
+	r.host.Engine.EndUncommitted(r.p, len(s.committed))
 	r.rememberCommitted(s)
 	r.exec.call.Silent = true
 	for _, pr := range s.committed {

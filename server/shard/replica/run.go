@@ -184,6 +184,8 @@ func (run *Run) runRequest(b *Request) {
 	size := len(run.effects)
 	switch b.repeated = run.replica.exec.answerKnown(run.s, b) || run.replica.answerDuplicate(b, run.answered); {
 	case b.repeated:
+	case b.Lookup:
+		b.AnswerNothing()
 	case b.turn != nil:
 		run.runTurn(b.turn)
 	case !run.runPlain(b):
@@ -279,6 +281,7 @@ func (r *Replica) beginRun(pr *proposal) *speculation {
 		r.shutGate(speculating)
 		r.mu.Unlock()
 		r.events.begin()
+		r.host.Engine.BeginUncommitted(r.p, 1)
 		r.shared.Speculations.BeginSpeculation(r.p)
 		s = &speculation{savepoint: r.host.Keyspace.Savepoint(r.p), replies: replyMaps.Get().(uncommittedReplies), readOnly: pr.readOnly, firstRun: pr.run, open: true, running: true}
 		pr.speculation = s
@@ -365,7 +368,9 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool 
 		r.exec.args = wire.ReadArgs(&d, r.exec.args)
 		if cmd := r.exec.prepareCall(e, b); cmd != nil {
 			r.Marks.ExpectMark(cmd, r.exec.args)
+			began := r.host.BeginCall(c)
 			r.host.Engine.Speculate(c, effects)
+			r.host.EndCall(c, began)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {
 				c.Ticket = nil
 				r.exec.out.Reset(nil)

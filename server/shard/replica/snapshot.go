@@ -39,9 +39,8 @@ const (
 )
 
 const (
-	// A snapshot that delays the writes of a full node must start again unless it writes minProgress bytes per stallTimeout.
+	// A snapshot that delays the writes of a full node must start again if it stalls for stallTimeout.
 	stallTimeout = time.Second
-	minProgress  = 512 << 10
 	// maxStallDoublings is how often consecutive restarts double the timeout, so that a slow replica can catch up.
 	maxStallDoublings = 2
 )
@@ -52,23 +51,6 @@ type snapshot struct {
 	head    []byte
 	ages    store.KeyAges
 	outruns *atomic.Int32 // see Replica.outrunSnapshots
-	written atomic.Int64  // bytes
-}
-
-// progressWriter counts the bytes that w has accepted, also within a large value.
-type progressWriter struct {
-	w     io.Writer
-	total *atomic.Int64
-}
-
-func (w progressWriter) Write(p []byte) (written int, err error) {
-	for written < len(p) && err == nil {
-		var n int
-		n, err = w.w.Write(p[written:min(len(p), written+minProgress)])
-		written += n
-		w.total.Add(int64(n))
-	}
-	return written, err
 }
 
 // Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
@@ -112,7 +94,7 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
 	s := &snapshot{Snapshot: sn, head: head, ages: r.host.Keyspace.KeyAges(r.p), outruns: &r.outrunSnapshots}
-	sn.PaceEviction(stallTimeout<<min(s.outruns.Load(), maxStallDoublings), func() int64 { return s.written.Load() / minProgress })
+	sn.PaceEviction(stallTimeout << min(s.outruns.Load(), maxStallDoublings))
 	return s, nil
 }
 
@@ -140,7 +122,7 @@ func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
 
 // WriteTo writes the snapshot, once.
 func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
-	w = progressWriter{w, &s.written}
+	w = s.Watch(w)
 	n, err := w.Write(s.head)
 	if err != nil {
 		return int64(n), err

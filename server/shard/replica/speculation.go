@@ -92,6 +92,7 @@ func (r *Replica) addEntry(pr *proposal, endsRun bool) {
 	s := pr.speculation
 	s.entries++
 	r.events.endRun()
+	r.host.Engine.BeginUncommitted(r.p, int(s.entries)+1)
 	r.shared.Speculations.EndRun(r.p)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -207,6 +208,7 @@ func (r *Replica) endSpeculation(s *speculation) {
 // dropSpeculation releases a speculation that has committed or whose data is replaced. The caller must hold applyMu.
 func (r *Replica) dropSpeculation(s *speculation) {
 	r.releaseEvents(0)
+	r.host.Engine.EndUncommitted(r.p, allRuns)
 	if s == nil {
 		return
 	}

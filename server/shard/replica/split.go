@@ -54,6 +54,7 @@ func (r *Replica) idle() bool {
 // across a split. r may be the parent.
 func (r *Replica) inherit(parent *Replica) {
 	r.generation.Add(2)
+	r.host.Engine.DropGuards(r.p)
 	r.exec.replies.clear()
 	r.compared = 0
 	r.exec.lastEntryVersion.Store(parent.exec.lastEntryVersion.Load())

@@ -27,7 +27,7 @@ type Turn struct {
 
 	request    *Request
 	ran        bool
-	void       bool   // its guards are from another leadership
+	void       bool   // see HasStaleGuards
 	fullPrefix string // the prefix whose quota has refused it
 }
 
@@ -39,7 +39,7 @@ type Runner interface {
 
 // Submit queues a turn. done is called once, must not block, and should pass its argument to Result.
 //
-// A turn whose guards are from another leadership does not run. It is still queued, because that leader may have
+// A turn with stale guards does not run. It is still queued, because an earlier leader may have
 // committed it, and the reply cache then has its reply.
 func (r *Replica) Submit(x *Turn, done func(error)) {
 	h, t := r.host, x.Batch
@@ -120,8 +120,9 @@ func (run *Run) runTurn(x *Turn) {
 	}
 	r.admission.account.NoteSize()
 	if t.Attempt.Deferred() > 0 { // the other turns of the run may build such a reply too
-		t.Out.Truncate(mark)
-		t.Out.Shrink(MaxKeptBuffer)
+		if t.Out.Truncate(mark); t.Out.Empty() {
+			t.Out.Recycle(MaxKeptBuffer)
+		}
 		return
 	}
 	b.changed = len(run.effects) > size || run.s.locked
@@ -133,7 +134,7 @@ func (run *Run) refuses(x *Turn) bool {
 	t := x.Batch
 	switch fenced := t.HasWrites && run.replica.host.Fenced(); {
 	case x.void:
-		t.Broken, x.request.Seq = true, 0
+		t.Broken, t.Lost, x.request.Seq = true, true, 0
 		return true
 	case fenced && run.grouped: // the members are then refused one by one
 		run.aborted = true

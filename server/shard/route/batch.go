@@ -26,7 +26,7 @@ type batch struct {
 type sending struct {
 	inflight    *inflight    // nil for a transaction
 	tx          *transaction // nil for plain commands
-	err         error        // the result of a transaction
+	err         error        // why it has finished without a reply
 	maybeLogged bool         // an attempt may have been logged
 	tries       int
 	waits       int64 // ms; the time up to which the timeout of its blocking command has been reduced

@@ -20,16 +20,22 @@ const (
 	// A forwarded batch carries its allowance, in units of allowanceUnit, above the bits of its partition.
 	partitionBits = 16
 	allowanceUnit = 4 << 10
+	// lookupBit, which no partition number uses, carries Request.Lookup since meta.FeatureRelease10.
+	lookupBit = 1 << (partitionBits - 1)
 	// minAllowance is the least allowance of one batch among many.
 	minAllowance = reserve.ShortReply / 4
 )
 
-func (b *batch) address() uint64 {
-	return uint64(b.Partition) | uint64(b.Allowance/allowanceUnit)<<partitionBits
+func (rt *Router) address(b *batch) uint64 {
+	n := uint64(b.Partition) | uint64(b.Allowance/allowanceUnit)<<partitionBits
+	if b.Lookup && rt.host.Supports(meta.FeatureRelease10) { // an older leader pops, and the session puts the element back
+		n |= lookupBit
+	}
+	return n
 }
 
 func (b *batch) setAddress(n uint64) {
-	b.Partition, b.Allowance = int(n%(1<<partitionBits)), int64(n>>partitionBits)*allowanceUnit
+	b.Partition, b.Lookup, b.Allowance = int(n%lookupBit), n&lookupBit != 0, int64(n>>partitionBits)*allowanceUnit
 }
 
 func (rt *Router) defersReplies() bool {
@@ -66,7 +72,7 @@ func (f *inflight) resubmit() {
 	var bytes int64
 	for _, b := range f.batches {
 		if bytes += max(b.deferred, int64(len(b.Answer))); isDeferred(b) {
-			b.Allowance = 0
+			b.Allowance, b.err = 0, nil
 			b.SetAnswer(nil)
 			list = append(list, b)
 		}

@@ -94,7 +94,7 @@ func (rt *Router) encodeMessage(list []*batch) (kind uint8, body []byte) {
 		return host.CallTransact, rt.encodeTransaction(list[0])
 	}
 	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
-		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, rt.host.Stamp(b.address())), binary.AppendUvarint(nil, b.Client))
+		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, rt.host.Stamp(rt.address(b))), binary.AppendUvarint(nil, b.Client))
 	}
 	size := 8
 	for _, b := range list {
@@ -102,7 +102,7 @@ func (rt *Router) encodeMessage(list []*batch) (kind uint8, body []byte) {
 	}
 	body = binary.AppendUvarint(newMessage(size), uint64(len(list)))
 	for _, b := range list {
-		body = b.Append(binary.AppendUvarint(body, rt.host.Stamp(b.address())))
+		body = b.Append(binary.AppendUvarint(body, rt.host.Stamp(rt.address(b))))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.Client)

@@ -30,6 +30,7 @@ type inflight struct {
 	completed func()
 	pass      host.Pass         // held from the first slot until all are answered
 	recipient command.Recipient // may be nil
+	unclaimed func([]byte)      // see OnUnclaimed
 	sharers   []*inflight       // see sharedread.go
 
 	answerBytes atomic.Int64 // see limitAnswer
@@ -175,6 +176,9 @@ func (f *inflight) Abandon() {
 	}
 }
 
+// OnUnclaimed is engine.Batch.Unclaimed for a blocking call. It must be called before Submit.
+func (f *inflight) OnUnclaimed(fn func(reply []byte)) { f.unclaimed = fn }
+
 // Complete writes the replies in order.
 func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
 	out.Grow(f.replyBytes())
@@ -249,7 +253,7 @@ func (f *inflight) clear() {
 		b.free()
 	}
 	f.answerBytes.Store(0)
-	f.hasSplitRead, f.lockFree, f.recipient = false, false, nil
+	f.hasSplitRead, f.lockFree, f.recipient, f.unclaimed = false, false, nil, nil
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

@@ -91,8 +91,14 @@ func (rt *Router) startReceipt(p int, periodic bool) {
 		return
 	}
 	send := func() {
-		rt.resume(w.endReceipt(covered, !rt.host.Closed() && rt.sendReceipt(p)))
+		logged := !rt.host.Closed() && rt.sendReceipt(p)
+		size := w.pauseRepeats() // they take no reply turn, so their replies would pile up
+		rt.resume(w.endReceipt(covered, logged))
 		rt.startReceipt(p, false)
+		if size > 0 {
+			rt.host.Keyspace.Reservations().AwaitSent(size)
+			rt.resume(w.resumeRepeats())
+		}
 	}
 	if !rt.host.Go(send) {
 		send()

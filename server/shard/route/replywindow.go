@@ -25,6 +25,7 @@ type replyWindow struct {
 
 	repeats   []*batch // they wait like the others, but already have their numbers
 	repeating int64    // the sum of batch.repeated in flight
+	paused    bool     // see pauseRepeats
 }
 
 // admit counts a batch as in flight, or queues it and returns false.
@@ -47,6 +48,26 @@ func (w *replyWindow) repeat(b *batch) (next []*batch) {
 	return w.admitWaiting()
 }
 
+// pauseRepeats holds back the queued repeats until resumeRepeats, and returns the size of the first one's replies.
+// It returns 0 if there are none, or if they are paused already.
+func (w *replyWindow) pauseRepeats() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.repeats) == 0 || w.paused {
+		return 0
+	}
+	w.paused = true
+	return w.repeats[0].repeated
+}
+
+// resumeRepeats returns the batches that may continue.
+func (w *replyWindow) resumeRepeats() (next []*batch) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paused = false
+	return w.admitWaiting()
+}
+
 func (w *replyWindow) take(b *batch) bool {
 	if w.expected+w.repeating+w.arrived >= w.limit {
 		return false
@@ -60,7 +81,7 @@ func (w *replyWindow) take(b *batch) bool {
 
 // admitWaiting returns the queued batches that fit now. It must be called with mu held.
 func (w *replyWindow) admitWaiting() (next []*batch) {
-	for len(w.repeats) > 0 && w.repeating+w.arrived < w.limit {
+	for len(w.repeats) > 0 && !w.paused && w.repeating+w.arrived < w.limit {
 		next, w.repeating = append(next, w.repeats[0]), w.repeating+w.repeats[0].repeated
 		w.repeats[0], w.repeats = nil, w.repeats[1:]
 	}

@@ -110,12 +110,15 @@ func (rt *Router) fail(b *batch, err protocol.Error) {
 // finish releases the sequence number of a batch that has its result, and notifies its session.
 func (rt *Router) finish(b *batch) {
 	b.endInvalidations()
-	if b.Has(wire.FlagBlocks) {
+	switch {
+	case b.hasUnclaimedReply():
+		rt.lookUpCall(b)
+	case b.Has(wire.FlagBlocks):
 		rt.unblocked(b)
-	} else if b.Seq != 0 {
-		for _, next := range rt.sequencerOf(b).release(b.Seq) {
-			rt.route(next)
-		}
+	case rt.needsLookup(b):
+		rt.startLookup(b)
+	case b.Seq != 0:
+		rt.releaseNumber(rt.sequencerOf(b), b.Seq)
 	}
 	if hasWrites(b) {
 		rt.collect(b)
@@ -124,6 +127,13 @@ func (rt *Router) finish(b *batch) {
 		close(b.tx.due)
 	} else {
 		b.inflight.batchDone()
+	}
+}
+
+// releaseNumber frees a sequence number, and sends the batches that have waited for it.
+func (rt *Router) releaseNumber(n *sequencer, seq uint64) {
+	for _, next := range n.release(seq) {
+		rt.route(next)
 	}
 }
 
@@ -201,7 +211,7 @@ func (rt *Router) retryAll() bool {
 
 // resend starts an attempt of a batch that has waited on this node.
 func (rt *Router) resend(b *batch) {
-	if b.Cancelled.Load() && !b.maybeLogged { // a popped element would reach no client
+	if b.Lookup = b.Cancelled.Load(); b.Lookup && !b.maybeLogged { // there is no reply to look up
 		b.AnswerNothing()
 		rt.finish(b)
 		return

@@ -33,6 +33,7 @@ type Router struct {
 	usedMarks     atomic.Uint64 // see marks
 	ticks         int
 	callers       callers
+	guards        ownedGuards
 	inflights     sync.Pool // *inflight
 	blocked       remoteBlocked
 	retries       retries
@@ -80,6 +81,8 @@ func (rt *Router) Join() {
 	rt.host.Handle(host.CallTransact, rt.serveTransact)
 	rt.host.Await(host.CallTransact) // it has no timeout on the bus; see host.Leaders
 	rt.host.Handle(host.CallWatch, rt.serveWatch)
+	rt.host.Handle(host.CallGuard, rt.serveGuard)
+	rt.host.Handle(host.CastGuards, rt.serveGuardReport)
 	rt.host.Handle(host.CastCancel, rt.serveCancel)
 	rt.host.Handle(host.CallCount, rt.serveCount)
 	rt.host.Handle(host.CallReceipt, rt.serveReceipt)
@@ -92,6 +95,7 @@ func (rt *Router) Tick() {
 	rt.endOverdue()
 	rt.resendCancels()
 	rt.checkCallers()
+	rt.tickGuards()
 	if rt.ticks++; rt.ticks%receiptTicks == 0 {
 		for p := range rt.targets {
 			rt.startReceipt(p, true)

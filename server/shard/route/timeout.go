@@ -10,6 +10,8 @@ type blockingCall struct {
 	until     int64 // ms, by clock.Steady; when its own timeout passes, or 0 if it does not ask to wait
 	read      bool  // it changes nothing, so it may run twice
 	failsFast bool  // it does not wait for a lost majority, because its client can load the value instead
+
+	lookupUntil int64 // ms, by clock.Steady; 0 unless it was started by lookUpCall
 }
 
 func newBlockingCall(cmd *command.Command, args [][]byte) blockingCall {
@@ -30,6 +32,10 @@ func (rt *Router) extendWait(b *batch, now int64) (waiting bool) {
 	call, timeout := &b.blocking, rt.host.Timeout().Milliseconds()
 	if call.until == 0 {
 		return false
+	}
+	if now < call.lookupUntil {
+		b.Deadline = max(b.Deadline, now+timeout)
+		return true
 	}
 	if b.Cancelled.Load() { // it only needs time to collect a reply
 		call.until = min(call.until, now+timeout)

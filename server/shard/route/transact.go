@@ -111,7 +111,7 @@ func (rt *Router) runWithoutPartition(t *engine.Batch) {
 		t.Attempt.Acquire(time.Now().Add(rt.host.MemoryWait()))
 	}
 	for _, send := range t.Committed { // a probe has none
-		send()
+		send(true)
 	}
 }
 

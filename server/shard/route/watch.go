@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -20,15 +21,16 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 	}
 	p := rt.host.Layout().Of(key)
 	for end := time.Now().Add(rt.host.Timeout()); ; time.Sleep(retryEvery) {
-		if rt.leaders.Leads(p) {
-			taken := make(chan *engine.Guard, 1)
-			rt.replicas[p].Watch(db, key, func(g *engine.Guard) { taken <- g })
-			if g := <-taken; g != nil {
-				return *g, nil
-			}
+		id := rt.newGuardID()
+		g, err := rt.tryWatch(id, db, p, key, end)
+		if g == nil || g.GuardID != id {
+			rt.releaseGuard(id)
 		}
-		if g, ok := rt.watchRemote(db.Index(), p, key, end); ok {
-			return g, nil
+		if g != nil {
+			return *g, nil
+		}
+		if err != nil {
+			return engine.Guard{}, err
 		}
 		if time.Now().After(end) && rt.leaders.HasLeader(p) {
 			return engine.Guard{}, rt.leaders.BlameDisks(p, host.ErrLocked)
@@ -39,41 +41,61 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 	}
 }
 
-func (rt *Router) watchRemote(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
-	body := pack.AppendUvarints(nil, rt.host.Stamp(uint64(p)), uint64(db))
-	answer := <-rt.leaders.Ask(p, host.CallWatch, append(body, key...), clock.SteadyAt(till))
+// watchTableFull is the answer of a leader that has no memory for another guard.
+const watchTableFull = "\xff"
+
+// tryWatch makes one attempt to take a guard. It returns neither a guard nor an error if the caller should retry.
+func (rt *Router) tryWatch(id engine.GuardID, db *store.DB, p int, key []byte, deadline time.Time) (*engine.Guard, error) {
+	if rt.leaders.Leads(p) {
+		taken := make(chan *engine.Guard, 1)
+		rt.replicas[p].Watch(id, db, key, func(g *engine.Guard) { taken <- g })
+		return <-taken, nil
+	}
+	kind, body := uint8(host.CallWatch), []byte(nil)
+	if rt.host.Supports(meta.FeatureRelease10) {
+		kind, body = host.CallGuard, pack.AppendUvarints(make([]byte, 0, 32+len(key)), id.Owner, id.Serial)
+	}
+	body = pack.AppendUvarints(body, rt.host.Stamp(uint64(p)), uint64(db.Index()))
+	answer := <-rt.leaders.Ask(p, kind, append(body, key...), clock.SteadyAt(deadline))
+	if string(answer) == watchTableFull {
+		return nil, host.ErrWatchTableFull
+	}
 	in := pack.Reader{Rest: answer}
-	g = engine.ReadGuard(&in)
-	return g, !in.Bad
+	if g := engine.ReadGuard(&in); !in.Bad {
+		return &g, nil
+	}
+	return nil, nil
 }
 
 func (rt *Router) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	rt.watchFor(rt.lendGuardID(len(body)), pack.Reader{Rest: body}, reply)
+}
+
+func (rt *Router) serveGuard(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
+	id := engine.GuardID{Owner: d.Uvarint(), Serial: d.Uvarint()}
+	rt.watchFor(id, d, reply)
+}
+
+// watchFor takes the guard that another node has requested.
+func (rt *Router) watchFor(id engine.GuardID, d pack.Reader, reply func([]byte)) {
 	partition, current := rt.host.Unstamp(d.Uvarint())
 	p, n := int(partition), int(d.Uvarint())
 	if d.Bad || !current || !rt.host.Layout().Has(p) || n >= rt.host.Keyspace.Databases() {
 		reply(nil)
 		return
 	}
+	if !rt.host.Engine.HasRoomForGuard(d.Rest) {
+		reply([]byte(watchTableFull))
+		return
+	}
 	db := rt.host.Keyspace.View()
 	db.Select(n)
-	rt.replicas[p].Watch(db, d.Rest, func(g *engine.Guard) {
+	rt.replicas[p].Watch(id, db, d.Rest, func(g *engine.Guard) {
 		if g == nil {
 			reply(nil)
 			return
 		}
-		rt.host.Engine.Lend(g, time.Now())
 		reply(g.Append(nil))
 	})
-}
-
-// Unwatch releases the guards that were taken on this node. Those on other nodes expire.
-func (rt *Router) Unwatch(list []engine.Guard) {
-	n := 0
-	for i := range list {
-		if list[i].Home == rt.host.Origin() {
-			n++
-		}
-	}
-	rt.host.Engine.Unwatch(n)
 }

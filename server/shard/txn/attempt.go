@@ -70,10 +70,7 @@ func (x *attempt) RunBody(run *replica.Run) (repeats bool) {
 		return t.TooLong > 0 || m.findsKeys(t)
 	})
 	x.holdMessages()
-	if repeats = m.findsKeys(t) || t.Attempt.Unwound(); repeats && !t.Broken {
-		x.renewed = m.renewedGuards(t.Guards)
-	}
-	return repeats
+	return m.findsKeys(t) || t.Attempt.Unwound()
 }
 
 // Execute runs t in a home partition that this node leads, and in the others that it needs. It repeats the
@@ -88,9 +85,6 @@ func (m *Manager) Execute(t *engine.Batch, home int, others []int, values transf
 		restarts := m.findsKeys(t) || t.Attempt.Unwound()
 		if x.releaseMessages(err, restarts); !restarts {
 			return err
-		}
-		if x.renewed != nil {
-			t.Guards = x.renewed
 		}
 		if t.Attempt.Unwound() {
 			if err := m.acquire(t, &memory, []int{home}); err != nil {

@@ -64,7 +64,7 @@ func (s *txCallState) release() {
 // answer.
 func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
 	if string(x.Args[0]) == renewGuardsCall {
-		return cr.renewGuards(x.Args[1:], answer)
+		return appendRenewed(answer, x.Args[1:])
 	}
 	state := txCallStates.Get().(*txCallState)
 	defer state.release()
@@ -91,7 +91,9 @@ func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.
 		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}
+		began := cr.host.BeginCall(c)
 		run(c)
+		cr.host.EndCall(c, began)
 	}
 	if reply, whole := out.Bytes(); whole && len(reply) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		answer = binary.AppendUvarint(answer, uint64(c.Changes))

@@ -108,8 +108,6 @@ func (co *coordinator) runMember(x *attempt) bool {
 	case x.transfers.Aborted() != "" && !co.failed():
 		co.refusal = x.transfers.Aborted()
 		return false
-	case x.local:
-		co.renewGuards(x) // a later member may abort the group
 	}
 	return !t.Cut && t.TooLong == 0 && co.sendDeferred()
 }
@@ -208,7 +206,7 @@ func (co *coordinator) check(r response) bool {
 	switch r.status() {
 	case wire.TxDone:
 	case wire.TxBroken:
-		co.batch.Broken = true
+		co.batch.Broken, co.batch.Lost = true, len(r) > 1
 	case wire.TxBusy:
 		co.err = protocol.ErrBusy
 	case wire.TxRefused:

@@ -41,12 +41,7 @@ type LocalCut struct {
 func (cuts *Cuts) openCut() *LocalCut {
 	c := &LocalCut{Set: cuts.host.Keyspace.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: cuts.host.Clock.Millis()}
 	c.stopPacing = cuts.host.Keyspace.Pacer().Add(reserve.Reader{
-		Copies: func() int64 {
-			if c.Set.Aborted() {
-				return 0 // evictions add no more copies
-			}
-			return c.Set.Copies()
-		},
+		Copies:  c.Set.Copies,
 		Limit:   func() int64 { return reserve.BackupCopies.Of(cuts.host.Keyspace.MaxMemory()) },
 		Timeout: maxEvictionPause,
 		Abort:   c.Set.Abort,

@@ -57,9 +57,11 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	expect(1500, true)
 	expect(1900, true)
 	expect(2100, false)
-	before := cut.Set.Copies()
 	write("c")
-	if _, err := sn.Next(); !errors.Is(err, store.ErrOutrun) || cut.Set.Copies() != before {
-		t.Errorf("after the abort: error %v, copies went from %d to %d bytes", err, before, cut.Set.Copies())
+	for deadline := time.Now().Add(30 * time.Second); cut.Set.Copies() > 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond) // the copies are freed without the reader
+	}
+	if _, err := sn.Next(); !errors.Is(err, store.ErrOutrun) || cut.Set.Copies() != 0 {
+		t.Errorf("after the abort: error %v, %d bytes of copies", err, cut.Set.Copies())
 	}
 }

@@ -3,6 +3,7 @@ package txn
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -13,7 +14,11 @@ import (
 func (co *coordinator) checkGuards(x *attempt) bool {
 	for _, s := range x.shares {
 		check := func(tx *engine.Tx) {
-			x.Batch.Broken = co.manager.replicas[s.p].HasStaleGuards(s.guards) || !tx.Intact(s.guards)
+			if co.manager.replicas[s.p].HasStaleGuards(s.guards) {
+				x.Batch.Broken, x.Batch.Lost = true, true
+			} else {
+				x.Batch.Broken, x.Batch.Lost = tx.CheckGuards(s.guards)
+			}
 		}
 		if len(s.guards) > 0 && !x.Batch.Broken && !co.within(co.heldAs(s.p), false, check) {
 			return false
@@ -22,9 +27,13 @@ func (co *coordinator) checkGuards(x *attempt) bool {
 	return true
 }
 
-// renewGuards prepares a member's guards for another attempt, because its own writes may have broken them.
+// renewGuards prepares a member's guards for another attempt. Only participants up to 0.6.0 need that, because
+// their rollbacks leave guards broken.
 func (co *coordinator) renewGuards(x *attempt) {
-	renewed := co.manager.renewedGuards(x.Batch.Guards) // those of the home
+	if co.manager.host.Supports(meta.FeatureRelease10) {
+		return
+	}
+	renewed := slices.Clone(x.Batch.Guards) // those of the home
 	for _, s := range x.shares {
 		if len(s.guards) == 0 {
 			continue
@@ -43,25 +52,10 @@ func (co *coordinator) renewGuards(x *attempt) {
 	}
 }
 
-// renewedGuards returns a copy of local guards that ignores all changes so far.
-func (m *Manager) renewedGuards(guards []engine.Guard) []engine.Guard {
-	guards = slices.Clone(guards)
-	for i := range guards {
-		m.host.Engine.RenewGuard(&guards[i])
-	}
-	return guards
-}
-
 // renewGuardsCall names a call whose arguments are guards. It runs no command.
 const renewGuardsCall = "~RENEW"
 
-// renewGuards appends the result of a renewGuardsCall, which holds the renewed guards, to answer.
-func (cr *callRunner) renewGuards(guards [][]byte, answer []byte) []byte {
-	var renewed []byte
-	for _, encoded := range guards {
-		g := engine.ReadGuard(&pack.Reader{Rest: encoded})
-		cr.host.Engine.RenewGuard(&g)
-		renewed = g.Append(renewed)
-	}
-	return pack.AppendBytes(append(answer, 0), renewed) // 0 changes
+// appendRenewed appends the result of a renewGuardsCall to answer. The guards are unchanged.
+func appendRenewed(answer []byte, guards [][]byte) []byte {
+	return pack.AppendBytes(append(answer, 0), slices.Concat(guards...)) // 0 changes
 }

@@ -270,6 +270,8 @@ func (x *localParticipant) end(err error) {
 		x.reply([]byte{byte(wire.TxMoved)})
 	case x.batch.Err != nil:
 		x.reply([]byte{byte(wire.TxFull)})
+	case x.batch.Broken && x.batch.Lost:
+		x.reply([]byte{byte(wire.TxBroken), 1})
 	case x.batch.Broken:
 		x.reply([]byte{byte(wire.TxBroken)})
 	default:

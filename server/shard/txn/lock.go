@@ -3,6 +3,7 @@ package txn
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -121,6 +122,8 @@ func (co *coordinator) reachLocal(p int) bool {
 // join locks a partition and runs the share's calls there. After a failure, the partition stays in held and gets
 // the outcome, because only its response may have been lost.
 func (co *coordinator) join(s share, op wire.TxOp) bool {
+	began := time.Now()
+	defer func() { co.batch.LockWait += int64(time.Since(began)) }()
 	r := request{op: wire.TxJoin | op, needs: co.needsIn(s), guards: s.guards, calls: slices.Clip(s.calls)}
 	if op == wire.TxPrepare && co.mustStayLocked(s.p) {
 		r.calls = append(r.calls, stayLockedCall)

@@ -74,7 +74,7 @@ func (co *coordinator) needsIn(s share) int64 {
 }
 
 // onShortage returns what the attempt does when it lacks memory. It cannot unwind if the guards in other
-// partitions cannot be renewed, because its own writes would then abort every further attempt.
+// partitions cannot be renewed, because a participant up to 0.6.0 would then abort every further attempt.
 func (x *attempt) onShortage() command.Shortage {
 	guardedElsewhere := slices.ContainsFunc(x.shares, func(s share) bool { return len(s.guards) > 0 })
 	if guardedElsewhere && (x.plan != nil || !x.manager.host.Supports(meta.FeatureRelease7)) {

@@ -1,6 +1,12 @@
 package txn
 
-import "sync"
+import (
+	"errors"
+	"sync"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/host"
+)
 
 // A transaction's pub/sub messages are sent after it has committed. A subscriber may react by reading a
 // key that the transaction has changed, and a follower could not know of the change any earlier.
@@ -13,7 +19,7 @@ type messageOrder struct {
 
 // heldMessages is what one run of a transaction has published.
 type heldMessages struct {
-	send    []func()
+	send    []func(certain bool)
 	earlier []chan struct{}
 	done    chan struct{}
 }
@@ -40,8 +46,16 @@ func (x *attempt) holdMessages() {
 	}
 }
 
+// aborted reports whether err proves that the run has not committed.
+func (x *attempt) aborted(err error) bool {
+	if reply, ok := errors.AsType[protocol.Error](err); ok {
+		return reply != host.ErrUnknownOutcome
+	}
+	return err != nil && (errors.Is(err, host.ErrNotLogged) || x.Batch.OverBudget != nil || x.co != nil && x.co.failed())
+}
+
 // releaseMessages ends a run that returned err. It sends the messages only if the run is known to have
-// committed, so they are sent at most once.
+// committed, so they are sent at most once. If it may have committed, their subscribers learn of a possible gap.
 func (x *attempt) releaseMessages(err error, restarts bool) {
 	held, t := x.messages, x.Batch
 	if held == nil {
@@ -51,10 +65,10 @@ func (x *attempt) releaseMessages(err error, restarts bool) {
 	for _, earlier := range held.earlier {
 		<-earlier
 	}
-	if restarts || err != nil || t.Err != nil || t.TooLong > 0 {
+	if restarts || x.aborted(err) || t.Err != nil || t.TooLong > 0 {
 		return
 	}
 	for _, send := range held.send {
-		send()
+		send(err == nil)
 	}
 }

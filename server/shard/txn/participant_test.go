@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -13,7 +14,7 @@ import (
 var (
 	goldenID     = participantID{wire.TxID{Home: 1, Term: 2, Number: 300}, 5}
 	goldenCalls  = []wire.TxCall{{Flags: wire.CallRESP3, DB: 3, Client: 4, Node: 9, Args: [][]byte{[]byte("GET"), []byte("k")}}}
-	goldenGuards = []engine.Guard{{Key: []byte("w"), DB: 3, Home: 6, Term: 7}}
+	goldenGuards = []engine.Guard{engine.ReadGuard(&pack.Reader{Rest: []byte(guardBytes)})} // must be relayed unchanged
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 type digest struct {
 	keys    uint64
 	content uint64 // of the keys and their values
-	rest    uint64 // of the leases' ledger, the reply cache and the time
+	rest    uint64 // of the leases' ledger, the reply cache, the time, and from meta.FeatureRelease10 the mirrors' marks
 }
 
 // Verifier compares the replicas of partitions. It observes their checkpoints.
@@ -70,7 +70,7 @@ func (vf *Verifier) Observe(change replica.Change) {
 	started := vf.tasks.Go(func() {
 		answer := digestAnswer{index: c.Index}
 		if c.Snapshot != nil {
-			sum, err := computeDigest(c.Snapshot, c.Cutoff, c.State, vf.host.Supports(meta.FeatureRelease8))
+			sum, err := computeDigest(c.Snapshot, c.Cutoff, c.State, vf.host.Cluster.Feature())
 			c.Snapshot.Close() // first, because the next checkpoint may follow the answer immediately
 			answer.sum, answer.ok = sum, err == nil
 		}
@@ -82,24 +82,28 @@ func (vf *Verifier) Observe(change replica.Change) {
 }
 
 // computeDigest returns the digest of a snapshot and of head, ignoring data that has expired by cutoff.
-// If normalize is set, it also ignores the internal deadlines of read-through values without a TTL, which differ after a resync.
-func computeDigest(sn *store.Snapshot, cutoff int64, head []byte, normalize bool) (digest, error) {
+// From meta.FeatureRelease8, it also ignores the internal deadlines of read-through values without a TTL, which differ after a resync.
+func computeDigest(sn *store.Snapshot, cutoff int64, head []byte, feature uint32) (digest, error) {
 	rest := xxhash.New()
 	rest.Write(head) //nolint:errcheck // never fails
 	sn.EachLedger(func(state []byte) { rest.Write(state) })
-	d := rdb.Digest{Now: cutoff}
+	d, marks := rdb.Digest{Now: cutoff}, rdb.Digest{Now: cutoff}
 	for n := 0; ; n++ {
 		r, err := sn.Next()
 		if err != nil {
 			return digest{}, err
 		}
 		if r == nil {
-			return digest{d.Keys, d.Sum, rest.Sum64()}, nil
+			return digest{d.Keys, d.Sum, rest.Sum64() + marks.Sum}, nil
 		}
-		if leased, _ := r.Leased(); leased && normalize {
+		if leased, _ := r.Leased(); leased && feature >= meta.FeatureRelease8 {
 			r.ExpireAt = min(r.ExpireAt, store.FarOff) // the payload has any real deadline
 		}
-		if !sn.IsStage(r) { // an incomplete value cannot be read
+		switch _, isMark := sn.MarkedDatabase(r.DB); {
+		case sn.IsStage(r): // an incomplete value cannot be read
+		case isMark && feature >= meta.FeatureRelease10:
+			marks.Add(r)
+		default:
 			d.Add(r)
 		}
 		if n%256 == 255 {

@@ -3,6 +3,7 @@ package verify
 import (
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -24,7 +25,7 @@ func TestLoadedReadThroughValueWithoutTTLHasTheSameDigest(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer sn.Close()
-		sum, err := computeDigest(sn, now, nil, true)
+		sum, err := computeDigest(sn, now, nil, meta.FeatureRelease8)
 		if err != nil {
 			t.Fatal(err)
 		}

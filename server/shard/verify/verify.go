@@ -253,7 +253,8 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 	return false
 }
 
-// judge compares each answer with the most common digest. It resyncs a replica only if a majority has that digest.
+// judge compares each answer with the most common digest. It resyncs a replica only if a majority has that digest,
+// or if all replicas have the same keys, so that the choice cannot lose any.
 func (c *comparison) judge() {
 	votes := map[digest]int{}
 	for _, t := range c.answers {
@@ -267,7 +268,13 @@ func (c *comparison) judge() {
 			right = sum
 		}
 	}
-	all, sure := true, votes[right] > len(c.voters)/2
+	sameKeys := 0
+	for sum, n := range votes {
+		if sum.keys == right.keys && sum.content == right.content {
+			sameKeys += n
+		}
+	}
+	all, sure := true, votes[right] > len(c.voters)/2 || sameKeys == len(c.voters) && len(c.voters) > 2
 	for _, node := range c.voters {
 		t, answered := c.answers[node]
 		r := VerifiedReplica{Node: node, State: Same}
@@ -299,7 +306,7 @@ func (d digest) describeDifference(have digest) string {
 	case d.content != have.content:
 		return "it has the same number of keys as the other replicas, but different contents"
 	}
-	return "it has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
+	return "it has the same keys as the other replicas, but different internal state (leases, tags, mirrors or saved replies)"
 }
 
 // rebuild requests the resync of a replica. It does so once per comparison, because a majority must remain.

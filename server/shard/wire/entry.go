@@ -26,6 +26,7 @@ import (
 //	retime    shift in ms (signed varint)
 //	import    attempt | (length, rules) | ledger number | keys; see replica/movedkeys.go
 //	settle    attempt | (length, rules)
+//	guards    term | version of the rules | (owner, serial, ticket, database, changed, (length, key))*
 type Entry struct {
 	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
 	Kind       uint8
@@ -57,6 +58,7 @@ const (
 	KindRetime                   // sets the partition's time, which may decrease, and shifts all deadlines
 	KindImport                   // stores keys that a pending move takes from another partition
 	KindSettle                   // ends a move, and deletes the keys that belong to another partition
+	KindGuards                   // passes the guards of WATCH to the next leader, and changes no data; since meta.FeatureRelease10
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.

@@ -61,7 +61,7 @@ type TxStatus uint8
 const (
 	TxDone      TxStatus = iota // followed by: prepared u8 | (changes, (length, reply))*
 	TxMoved                     // nothing took effect: the partition has another leader, or the run has ended
-	TxBroken                    // a watched key has changed
+	TxBroken                    // a watched key has changed or, if another byte follows, its guard is lost
 	TxBusy                      // another transaction has held the partition for too long
 	TxFull                      // out of memory
 	TxRefused                   // a retry cannot succeed; followed by the error text

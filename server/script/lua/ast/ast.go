@@ -61,6 +61,7 @@ type (
 		At
 		Params []string
 		Vararg bool
+		Dots   bool // Body uses "..."
 		Method bool // Params begin with self, which is not written
 		Body   []Stmt
 		End    int // the line of its end

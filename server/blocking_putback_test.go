@@ -35,3 +35,24 @@ func TestWhatABlockingCallTookIsPutBackInItsOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestQueuedUndosAreJoinedAndSplitInOrder(t *testing.T) {
+	var q undoQueues
+	key, large := undoKey{0, "q"}, strings.Repeat("x", maxUndoBytes)
+	for i, undo := range []string{"LPUSH q a", "LPUSH q b c", "RPUSH q d", "ZADD q NX 1 e", "ZADD q NX 2 f 3 " + large + " 4 g"} {
+		if first := q.add(key, bytes.Fields([]byte(undo))); first != (i == 0) {
+			t.Errorf("undo %d starts a writer: %v", i, first)
+		}
+	}
+	for _, want := range []string{"LPUSH q a b c", "RPUSH q d", "ZADD q NX 1 e 2 f", "ZADD q NX 3 " + large, "ZADD q NX 4 g", ""} {
+		if q.empty() {
+			t.Error("the queue is empty while its writer runs")
+		}
+		if got := string(bytes.Join(q.next(key), []byte(" "))); got != want {
+			t.Errorf("got %.40q, want %.40q", got, want)
+		}
+	}
+	if !q.empty() {
+		t.Error("the key remains after its writer has exited")
+	}
+}

@@ -1,0 +1,111 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Evict is a value of the evict setting: empty, EvictAll, EvictNone, or sorted prefixes separated by commas.
+type Evict string
+
+// The values of Evict that are not prefixes.
+const (
+	EvictAll  Evict = "all"
+	EvictNone Evict = "none"
+)
+
+const (
+	// evictQuota is the percentage of maxmemory that the prefixes share. The rest stays free for a backlog of jobs.
+	evictQuota = 60
+
+	maxEvictPrefixes = 30
+	maxPrefixBytes   = 256 // the limit of PREFIX SET
+)
+
+// ParseEvict parses "all", "none", or prefixes that are separated by commas or white space.
+func ParseEvict(text string) (Evict, error) {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) })
+	if len(words) == 0 || len(words) > maxEvictPrefixes {
+		return "", fmt.Errorf("the list has %d items; specify all, none, or 1 to %d key prefixes", len(words), maxEvictPrefixes)
+	}
+	for _, word := range words {
+		lower := strings.ToLower(word)
+		switch keyword := Evict(lower) == EvictAll || Evict(lower) == EvictNone; {
+		case keyword && len(words) == 1:
+			return Evict(lower), nil
+		case keyword:
+			return "", fmt.Errorf("%q cannot be combined with other values", word)
+		case slices.Contains(policies, lower), slices.Contains([]string{"yes", "no", "true", "false", "on", "off"}, lower), strings.HasPrefix(word, "--"):
+			return "", fmt.Errorf("%q does not look like a key prefix; specify all, none or prefixes", word)
+		case strings.Contains(word, "*") || word[0] == '!':
+			return "", fmt.Errorf("%q is a pattern; specify only the text that the keys start with", word)
+		case len(word) > maxPrefixBytes:
+			return "", fmt.Errorf("the prefix %.20q... is longer than %d bytes", word, maxPrefixBytes)
+		case !utf8.ValidString(word) || strings.ContainsFunc(word, func(r rune) bool { return r == '"' || !unicode.IsPrint(r) }):
+			return "", fmt.Errorf("%q contains a double quote or an unprintable character; use PREFIX SET for such a prefix", word)
+		}
+	}
+	slices.Sort(words)
+	return Evict(strings.Join(slices.Compact(words), ",")), nil
+}
+
+// Prefixes returns the prefixes that e lists.
+func (e Evict) Prefixes() []string {
+	if e == "" || e == EvictAll || e == EvictNone {
+		return nil
+	}
+	return strings.Split(string(e), ",")
+}
+
+// Quota returns the percentage of maxmemory that each prefix may use.
+func (e Evict) Quota() int64 { return evictQuota / int64(max(1, len(e.Prefixes()))) }
+
+// Defaults returns the settings whose defaults e changes.
+func (e Evict) Defaults() []Pair {
+	if e == "" || e == EvictAll {
+		return nil
+	}
+	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"cluster-write-timeout", "10"}, {"port-mode", "standalone"}}
+}
+
+// Evict returns the evict setting.
+func (c *Config) Evict() Evict { return Evict(c.String("evict")) }
+
+// applyEvictDefaults assigns the defaults of e to the settings that no source has set. They rank as
+// lines of the file, because a line that is saved there overrides them. The caller holds mu or owns c.
+func (c *Config) applyEvictDefaults(e Evict) {
+	for _, p := range e.Defaults() {
+		if c.Ref(p.Name).from == fromDefault {
+			c.assign("the evict setting", "", p.Name, []string{p.Value}, fromFile)
+		}
+	}
+}
+
+type evictKind struct{ Kind }
+
+func (k evictKind) parse(words []string, in env) (*Value, error) {
+	text := strings.Join(words, ",")
+	e, err := ParseEvict(text)
+	if err != nil && text != "" {
+		return nil, err
+	}
+	return k.Kind.parse([]string{string(e)}, in)
+}
+
+func evictNeeds(v view) Faults {
+	if len(Evict(v.string("evict")).Prefixes()) == 0 || v.bool("cluster-enabled") || v.string("join") != "" {
+		return nil
+	}
+	return Faults{v.fault("evict", "only a cluster node accepts prefixes", "set cluster-enabled yes, or set evict none and add the prefixes with PREFIX SET")}
+}
+
+func evictCautions(v view) []string {
+	e, policy := Evict(v.string("evict")), v.string("maxmemory-policy")
+	if e.Defaults() == nil || policy == "noeviction" {
+		return nil
+	}
+	return []string{fmt.Sprintf("maxmemory-policy %s overrides evict %s, so jobs, locks and sessions can be evicted: set maxmemory-policy noeviction", policy, e)}
+}

@@ -1,0 +1,49 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestParseEvict(t *testing.T) {
+	for text, want := range map[string]Evict{"None": EvictNone, " all\n": EvictAll, "page:, cache:\r\npage:,": "cache:,page:"} {
+		if got, err := ParseEvict(text); got != want {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+	for text, want := range map[string]string{",": "0 items", "none,a:": "combined", "cache:*": "pattern", "no": "key prefix",
+		"a\x00": "unprintable", `"a b"`: "quote", strings.Repeat("a", 257): "longer", strings.Repeat("a,", 31): "31 items"} {
+		if _, err := ParseEvict(text); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestEvictChangesOnlyDefaults(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "cached.conf")
+	check(os.WriteFile(file, []byte("cluster-write-timeout 7\n"), 0o600))
+	start := func(evict, want string) *Config {
+		t.Helper()
+		c := New()
+		check(c.Load([]string{file}, []string{"CACHED_EVICT=" + evict}, nil))
+		if got := c.String("maxmemory-policy") + " " + c.String("appendonly") + " " + c.String("cluster-write-timeout"); got != want {
+			t.Errorf("evict %q: got %q, want %q", evict, got, want)
+		}
+		return c
+	}
+	start("", "allkeys-adaptive no 7")
+	start("all", "allkeys-adaptive no 7")
+	c := start("none", "noeviction yes 7")
+	check(c.Set([]string{"appendonly", "no"}, true))
+	check(c.Rewrite())
+	start("none", "noeviction no 7")
+}

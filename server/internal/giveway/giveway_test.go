@@ -1,0 +1,157 @@
+package giveway
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/store"
+)
+
+type fakeNode struct {
+	*Guard
+	measured budget.Pressure
+	conns    []*fakeConn
+	feeds    int64
+	applied  Restrictions
+	output   strings.Builder
+}
+
+type fakeConn struct {
+	Client
+	closed bool
+}
+
+func (c *fakeConn) Evict()       { c.closed = true }
+func (c *fakeConn) Addr() string { return "client" }
+
+func (n *fakeNode) Pressure() budget.Pressure  { return n.measured }
+func (n *fakeNode) Accounts() reserve.Balances { return reserve.Balances{reserve.Heap: 1} }
+func (n *fakeNode) Squeeze(int64)              {}
+func (n *fakeNode) Restrict(r Restrictions)    { n.applied = r }
+
+func (n *fakeNode) ShedFeeds(int64) (freed int64) {
+	freed, n.feeds = n.feeds, 0
+	return freed
+}
+
+func (n *fakeNode) Clients() (open []Client, _ int64) {
+	for _, c := range n.conns {
+		if !c.closed {
+			open = append(open, c.Client)
+		}
+	}
+	return open, 0
+}
+
+func (n *fakeNode) connect(count int, like Client) (last *fakeConn) {
+	for range count {
+		last = &fakeConn{Client: like}
+		last.Conn, n.conns = last, append(n.conns, last)
+	}
+	return last
+}
+
+func (n *fakeNode) runFor(d time.Duration) {
+	for range d / Interval {
+		n.Run(time.Now())
+		time.Sleep(Interval)
+	}
+}
+
+// write sets 4 MB of keys, and returns their database.
+func (n *fakeNode) write() *store.DB {
+	db := n.ks.View()
+	db.Begin(1, false)
+	for i := range 1000 {
+		db.SetString(fmt.Append(nil, i), make([]byte, 4000), 0)
+	}
+	return db
+}
+
+// withBlockedNode runs a test on a node whose writes are blocked, and that has an open snapshot.
+func withBlockedNode(t *testing.T, test func(*testing.T, *fakeNode, *store.Snapshot)) {
+	suite.Virtual(t, func(t *testing.T) {
+		ks, err := store.Open(store.Options{Stripes: 1, Databases: 1, MaxMemory: 256 << 20, Policy: "allkeys-lru"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ks.Close()
+		ks.SetFloor(func(limit int64) int64 { return reserve.Floor(limit, true) })
+		n := &fakeNode{measured: budget.Pressure{Shortage: 5 << 20, Blocked: true, Outlier: true}}
+		n.Guard = New(n, ks, slog.New(slog.NewTextHandler(&n.output, nil)))
+		n.write()
+		sn, err := ks.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sn.Close()
+		test(t, n, sn)
+	})
+}
+
+func TestStepsAreTakenInOrderAndLoggedWithTheirCause(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, sn *store.Snapshot) {
+		n.write().FlushAll(true)
+		n.feeds = 4 << 20
+		small := n.connect(100, Client{Bytes: 1000})
+		n.connect(12, Client{Bytes: 1 << 20})
+		n.runFor(maxWriteWait + time.Second)
+		steps := "(?s)garbage.*aborting snapshots.*change feed.*refusing new connections.*largest clients.*leadership.*giving up the replicas"
+		log := n.output.String()
+		if !regexp.MustCompile(steps).MatchString(log) || strings.Count(log, "cause=heap") != strings.Count(log, "\n") {
+			t.Errorf("log:\n%s", log)
+		}
+		if held := n.ks.ChargedTo(reserve.Snapshots); held != 0 || small.closed || !n.applied.FailWrites || n.applied.Relief != placement.ShedReplicas {
+			t.Errorf("the snapshot holds %d bytes, a small client is closed: %t, restrictions: %+v", held, small.closed, n.applied)
+		}
+		n.measured = budget.Pressure{}
+		if n.runFor(2 * refusalTime); n.applied != (Restrictions{}) {
+			t.Errorf("after the shortage: %+v", n.applied)
+		}
+	})
+}
+
+func TestSnapshotIsAbortedOnlyAfterALongStall(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, sn *store.Snapshot) {
+		n.write()
+		for range 20 {
+			n.runFor(sn.StallTimeout() / 2)
+			if _, err := sn.Watch(io.Discard).Write(make([]byte, 1<<20)); err != nil || n.applied.Relief != placement.NoRelief {
+				t.Fatalf("after a brief stall: %v, %+v", err, n.applied)
+			}
+		}
+		if n.runFor(2 * sn.StallTimeout()); !errors.Is(sn.Err(), store.ErrNoRoom) || sn.Copies() != 0 {
+			t.Errorf("after a long stall: %v, with %d bytes of copies", sn.Err(), sn.Copies())
+		}
+	})
+}
+
+func TestLargestRequestIsNotClosed(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, _ *store.Snapshot) {
+		second, first := n.connect(1, Client{Bytes: 20 << 20, Request: 20 << 20}), n.connect(1, Client{Bytes: 30 << 20, Request: 30 << 20})
+		if n.runFor(time.Second); first.closed || !second.closed || n.ks.Exemption() != 30<<20 {
+			t.Errorf("closed: %t and %t, exempt: %d bytes", first.closed, second.closed, n.ks.Exemption())
+		}
+	})
+}
+
+func TestFollowerClosesOnlyLargeWaitsForItsLeader(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, _ *store.Snapshot) {
+		n.measured = budget.Pressure{LeaderShortage: 64 << 20}
+		reader, worker := n.connect(20, Client{Bytes: 1 << 20}), n.connect(5000, Client{Bytes: 1000, Waits: 1000})
+		large := n.connect(10, Client{Bytes: 100 << 10, Waits: 100 << 10})
+		if n.runFor(time.Second); reader.closed || worker.closed || !large.closed || n.applied != (Restrictions{SmallTables: true}) {
+			t.Errorf("closed: %t, %t and %t, restrictions: %+v", reader.closed, worker.closed, large.closed, n.applied)
+		}
+	})
+}

@@ -1,0 +1,114 @@
+package keystats
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/server/activity"
+)
+
+// describe returns the text of an explanation, which the command line and the console share.
+func describe(x *activity.Explanation) (facts []activity.Fact) {
+	add := func(name, format string, args ...any) {
+		facts = append(facts, activity.Fact{Name: name, Text: fmt.Sprintf(format, args...)})
+	}
+	add("key", `"%s" in database %d`, x.Key, x.DB)
+	switch x.State {
+	case unknown:
+		add("state", "unknown, because no replica of the key replied")
+		return facts
+	case hidden:
+		add("state", "hidden: a stale, invalidated or unfilled read-through entry, which GET does not return")
+	default:
+		add("state", "%s", x.State)
+	}
+	switch v, r := x.Value, x.Record; {
+	case v != nil:
+		length := ""
+		if v.Length != nil {
+			length = fmt.Sprintf(" of length %d", *v.Length)
+		}
+		add("size", "%d bytes, a %s%s", v.Bytes, v.Type, length)
+		if v.ExpiresAt == 0 {
+			add("TTL", "none")
+		} else {
+			add("TTL", "%v, until %s", between(x.Time, v.ExpiresAt), timestamp(v.ExpiresAt))
+		}
+		add("evictable", "%s", evictability(x))
+	case r == nil:
+		add("cause", "unknown, because removal-records is off or maxmemory is too small for any records")
+	default:
+		when := func(ms int64) string { return fmt.Sprintf("%s (%v ago)", timestamp(ms), between(ms, x.Time)) }
+		switch {
+		case r.Database != nil && (r.Last != nil || r.Database.Time >= r.Since):
+			add("cause", "the database was %s at %s; that removed the key if it existed then", r.Database.Cause, when(r.Database.Time))
+			if r.Last != nil {
+				add("earlier", "%s at %s", causeText(r.Last), when(r.Last.Time))
+			}
+		case r.Last != nil:
+			add("cause", "%s at %s", causeText(r.Last), when(r.Last.Time))
+		default:
+			add("cause", "no record: the key never existed, or was removed before the records begin")
+			if r.Database != nil { // the key may have been recreated and removed since
+				add("earlier", "the database was %s at %s", r.Database.Cause, when(r.Database.Time))
+			}
+		}
+		if r.Last == nil {
+			add("records", "go back to %s", when(r.Since))
+		}
+	}
+	add("rule", "%s", ruleText(x.Rule))
+	if len(x.Nodes) > 0 {
+		add("nodes", "%s", strings.Join(x.Nodes, ", "))
+	}
+	return facts
+}
+
+func timestamp(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05 UTC") }
+
+func between(from, to int64) time.Duration {
+	return time.UnixMilli(max(from, to)).Sub(time.UnixMilli(from)).Round(time.Second)
+}
+
+func causeText(r *activity.Removal) string {
+	switch {
+	case r.Limit == "quota":
+		return "evicted for the quota of its prefix"
+	case r.Limit != "":
+		return "evicted for " + r.Limit
+	case r.Cause == "evicted":
+		return "evicted for maxmemory or the quota of its prefix (the leader did not report which)"
+	case r.Cause == "deleted":
+		return "deleted by a command"
+	case r.Cause == "renamed":
+		return "renamed or moved to another database"
+	case r.Cause == "replayed":
+		return "removed for an unknown reason, by a command that was replayed from the append-only file or a primary"
+	}
+	return r.Cause
+}
+
+func evictability(x *activity.Explanation) string {
+	switch {
+	case x.Value.Evictable:
+		return "yes, under the policy " + x.Policy
+	case x.Policy == "noeviction":
+		return "no, because its policy is noeviction"
+	case strings.HasPrefix(x.Policy, "volatile-") && x.Value.ExpiresAt == 0:
+		return "no, because it has no TTL and its policy is " + x.Policy
+	}
+	return "no, because there is no memory limit"
+}
+
+func ruleText(r *activity.KeyRule) string {
+	switch {
+	case r == nil:
+		return "none"
+	case r.Percent > 0:
+		return fmt.Sprintf(`prefix "%s", with a quota of %d%% of maxmemory`, r.Prefix, r.Percent)
+	case r.Quota > 0:
+		return fmt.Sprintf(`prefix "%s", with a quota of %d bytes`, r.Prefix, r.Quota)
+	}
+	return fmt.Sprintf(`prefix "%s", without a quota`, r.Prefix)
+}

@@ -1,0 +1,114 @@
+package pubsubrelay
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// The messages of one process form a stream, and are numbered from 0. Every request ends with a position in it:
+//
+//	CastNumbered: message | incarnation u64 | its number u64
+//	CallPosition: final u8 | incarnation u64 | next number u64
+//	CastResume:   [lost buckets] | incarnation u64 | next number u64
+//
+// The reply to CallPosition has two varints: the number that the receiver expects, and the age of its oldest
+// subscription in ns, or 0. The bus keeps the order of requests, so a lower number means that messages were lost.
+
+// position is a place in the stream of a process.
+type position struct{ incarnation, number uint64 }
+
+const positionSize = pubsub.TrailerRoom
+
+func (p position) append(b []byte) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, p.incarnation), p.number)
+}
+
+func cutPosition(b []byte) (rest []byte, p position, ok bool) {
+	n := len(b) - positionSize
+	if n < 0 {
+		return nil, p, false
+	}
+	return b[:n], position{binary.LittleEndian.Uint64(b[n:]), binary.LittleEndian.Uint64(b[n+8:])}, true
+}
+
+// Spread sends an encoded message to the other nodes without waiting, and keeps it for resending.
+func (r *Relay) Spread(encoded []byte) {
+	if !r.member.Supports(meta.FeatureRelease10) {
+		r.castToPeers(membership.CastMessage, encoded)
+		return
+	}
+	bucket, limit := pubsub.BucketOf(encoded), backlogLimit(r.maxMemory())
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	body := r.position(r.backlog.next).append(encoded)
+	r.backlog.add(record{body, time.Since(r.started)}, bucket, limit)
+	r.castToPeers(membership.CastNumbered, body)
+}
+
+func (r *Relay) position(number uint64) position {
+	return position{r.member.Node().Incarnation(), number}
+}
+
+// published returns the number of messages that were cast so far, and drops the expired ones.
+func (r *Relay) published() uint64 {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	r.backlog.expire(time.Since(r.started))
+	return r.backlog.next
+}
+
+// confirm reports whether a node has the first count messages, and otherwise resends them. If final is true,
+// no message will follow.
+func (r *Relay) confirm(ctx context.Context, id cluster.NodeID, count uint64, final bool) (complete bool, err error) {
+	request, asked := []byte{0}, time.Since(r.started)
+	if final {
+		request[0] = 1
+	}
+	reply, err := r.member.Node().Call(ctx, id, membership.CallPosition, r.position(count).append(request))
+	if err != nil {
+		return false, err
+	}
+	u := pack.Reader{Rest: reply}
+	next, age := u.Uvarint(), time.Duration(u.Uvarint())
+	if !u.Bad && age == 0 {
+		r.noteCounted(id)
+	}
+	if !u.Bad && next < count {
+		r.resend(id, next, asked-age)
+	}
+	return !u.Bad && next >= count, nil
+}
+
+func (r *Relay) resend(id cluster.NodeID, next uint64, since time.Duration) {
+	node := r.member.Node()
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	first, lost := r.backlog.resume(next, since)
+	var buckets []byte
+	if lost != nil {
+		buckets = lost[:]
+	}
+	node.Cast(id, membership.CastResume, r.position(first).append(buckets))
+	for n := first; n < r.backlog.next; n++ {
+		node.Cast(id, membership.CastNumbered, r.backlog.record(n).body)
+	}
+}
+
+// endStream tells a node that it has all messages of this process, so that it keeps its subscribers connected.
+func (r *Relay) endStream(id cluster.NodeID) {
+	const timeout, attempts = time.Second, 3
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for range attempts {
+		if complete, _ := r.confirm(ctx, id, r.published(), true); complete {
+			return
+		}
+	}
+}

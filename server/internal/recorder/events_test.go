@@ -1,0 +1,81 @@
+package recorder
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/mirror"
+	"github.com/cachedserver/cached/server/stats"
+)
+
+func expectTexts(t *testing.T, events *activity.Events, want ...string) {
+	t.Helper()
+	var got []string
+	for _, e := range slices.Backward(events.List()) {
+		got = append(got, e.Text)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("events %q, want %q", got, want)
+	}
+}
+
+func TestEachFailoverIsRecordedOnce(t *testing.T) {
+	var f failovers
+	var events activity.Events
+	for i, now := range []failovers{nil, {"b": 1}, {"b": 1}, {"b": 1, "c": 2}, {"b": 1, "c": 2}} {
+		f.note(&events, time.Unix(int64(i), 0), now)
+	}
+	expectTexts(t, &events, "failover from leader b, which stopped responding (1 partition)",
+		"failover from leader c, which stopped responding (2 partitions)")
+}
+
+func TestOnlyLastingMirrorStallsAreEvents(t *testing.T) {
+	var stalls mirrorStalls
+	var events activity.Events
+	for i, state := range "..xx..xxxxxxxxx.." {
+		f := mirror.Figures{Name: "dr"}
+		if state == 'x' {
+			f.Fault = "connection refused"
+		}
+		stalls.note(&events, time.Unix(int64(i), 0), []mirror.Figures{f})
+	}
+	expectTexts(t, &events, "mirror dr has stalled", "mirror dr has resumed")
+}
+
+func TestDelayedRequestsNameTheirCause(t *testing.T) {
+	r := New(Options{})
+	note := func(fast, slow int) {
+		st := stats.New(stats.Options{Commands: []string{"get"}})
+		for i := range fast + slow {
+			took := time.Millisecond
+			if i < slow {
+				took = time.Second
+			}
+			st.Shared().Record(0, int64(took), stats.OK)
+		}
+		now := &counters{at: time.Now(), calls: new(stats.Reading)}
+		st.Read(0, now.calls)
+		r.noteWaits(&counters{calls: new(stats.Reading)}, now)
+	}
+	note(100, 2)
+	expectTexts(t, &r.events)
+	r.events.Record(time.Now().Add(time.Hour), problem(activity.KindLatency, "slow command EVAL")) // recent however slowly the test runs
+	note(100, 50)
+	if list := r.Events(); len(list) != 2 || !strings.HasPrefix(list[1].Text, "requests were delayed during the slow command EVAL") {
+		t.Errorf("events %v", list)
+	}
+}
+
+func TestDeletionsAreLoggedAtLevelWarning(t *testing.T) {
+	var log strings.Builder
+	r := New(Options{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), Member: new(membership.Membership)})
+	r.NoteDeletion(Caller{"ann", "10.0.0.1:7"}, Deletion{Text: "FLUSHALL"})
+	if !strings.Contains(log.String(), "what=FLUSHALL user=ann client=10.0.0.1:7") {
+		t.Errorf("log %q", log.String())
+	}
+}

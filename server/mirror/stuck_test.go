@@ -1,0 +1,29 @@
+package mirror
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestOnlyALongWaitWithChangesIsAFault(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		m, pt := &Mirror{o: Options{Logger: slog.New(slog.DiscardHandler)}}, new(partition)
+		expect := func(when string, d time.Duration, advanced, want bool) {
+			for range d / roundEvery {
+				m.noteProgress(pt, advanced)
+				time.Sleep(roundEvery)
+			}
+			if (pt.fault() != "") != want {
+				t.Errorf("%s: the fault is %q", when, pt.fault())
+			}
+		}
+		expect("idle", time.Minute, false, false)
+		pt.queue = []change{{key: "k"}}
+		expect("brief wait", stuckAfter/2, false, false)
+		expect("long wait", stuckAfter, false, true)
+		expect("progress", time.Minute, true, false)
+	})
+}

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Watch guards a key on the leader and calls done once, with nil on failure. Like a read, it waits while the key has an
+// uncommitted change.
+func (r *Replica) Watch(id engine.GuardID, db *store.DB, key []byte, done func(*engine.Guard)) {
+	keys := KeySetOf(key)
+	if g := r.watchNow(id, db, key, keys); g != nil {
+		done(g)
+		return
+	}
+	key = slices.Clone(key)
+	r.whenReadable(keys, true, func() { done(r.watchNow(id, db, key, keys)) })
+}
+
+// watchNow is like Watch, but returns nil instead of waiting.
+func (r *Replica) watchNow(id engine.GuardID, db *store.DB, key []byte, keys KeySet) *engine.Guard {
+	gate, admitted := r.admitKeys(keys, true)
+	epoch, generation := r.guardEpoch(), r.Generation()
+	if !r.Leads() || !r.Settled() || !admitted || !r.host.Cluster.Readable(r.p) {
+		return nil
+	}
+	g := r.host.Engine.WatchAs(id, uint32(r.host.NewSeed()), db, r.Clock.Now(), key)
+	g.Epoch = epoch
+	if r.gate.Load() == gate && r.host.Cluster.LeaseHolds(r.p) && r.Generation() == generation {
+		return &g
+	}
+	r.host.Engine.Unwatch(g)
+	return nil
+}
+
+// guardEpoch combines the partition's epoch with the version of the colocation rules.
+func (r *Replica) guardEpoch() uint64 { return r.host.Stamp(0) + r.host.Cluster.Epoch(r.p)<<40 }
+
+// HasStaleGuards reports whether a guard is from before the node joined, the partition was recreated or split, or keys moved.
+func (r *Replica) HasStaleGuards(guards []engine.Guard) bool {
+	return slices.ContainsFunc(guards, func(g engine.Guard) bool { return g.Owner == 0 || g.Epoch != r.guardEpoch() })
+}
+
+// ShareGuards logs the leader's guards, so that its successor tracks them too. The caller must have suspended the
+// lease, which keeps further guards from being taken. After a failure, the successor reports the guards as lost.
+func (r *Replica) ShareGuards(ctx context.Context) {
+	if !r.host.Supports(meta.FeatureRelease10) {
+		return
+	}
+	for ids := r.host.Engine.GuardsIn(r.p); len(ids) > 0; {
+		var rest []engine.GuardID
+		done := make(chan error, 1)
+		b := r.moveRequest(wire.KindGuards, nil, func(err error) { done <- err })
+		term := r.Term()
+		b.move.encode = func() (body []byte) {
+			body, rest = r.host.Engine.ExportGuards(pack.AppendUvarints(nil, term, r.host.Stamp(0)), ids, pieceSize)
+			return body
+		}
+		r.host.Go(func() { r.push(b, false) }) // push may work on the queue for longer than ctx allows
+		select {
+		case err := <-done:
+			if err != nil {
+				return
+			}
+			ids = rest
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// importGuards applies a wire.KindGuards entry. If it was logged in a later term, writes may lie between the export
+// and the entry. If this node has other colocation rules, it does not record all changes.
+func (r *Replica) importGuards(e *wire.Entry, d *pack.Reader) {
+	if term, stamp := d.Uvarint(), d.Uvarint(); term == e.Term && stamp == r.host.Stamp(0) && e.Proposer != r.host.Origin() {
+		r.host.Engine.ImportGuards(r.p, d)
+	}
+}
