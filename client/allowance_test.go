@@ -12,10 +12,13 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-const callerTime = 300 * time.Millisecond
+const (
+	callerTime = 300 * time.Millisecond
+	loadTime   = callerTime * 55 / 100
+)
 
 // stallingServer gives every read the same answer. Once it has sent a number of replies, it hangs
-// until thaw is called. Like the transport, it may ignore contexts.
+// until thaw is called. Reads also end with their context.
 type stallingServer struct {
 	leaser
 	answer   answer
@@ -42,31 +45,38 @@ func stallingCache(t *testing.T, s state, replies int64, p Policy) (*Cache[int],
 	return NewCache(c, "n", JSON[int](), p), srv
 }
 
-func (s *stallingServer) stall() {
-	if s.replies.Add(-1) < 0 {
-		<-s.thawed
+func (s *stallingServer) stall(ctx context.Context) error {
+	if s.replies.Add(-1) >= 0 {
+		return nil
+	}
+	select {
+	case <-s.thawed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
 func (s *stallingServer) write(count *atomic.Int64) error {
-	if s.stall(); s.refusals.Add(-1) >= 0 {
+	if s.stall(context.Background()); s.refusals.Add(-1) >= 0 {
 		return ErrUnavailable
 	}
 	count.Add(1)
 	return nil
 }
 
-func (s *stallingServer) peek(context.Context, string) (answer, error) {
-	s.stall()
-	return s.answer, nil
+func (s *stallingServer) peek(ctx context.Context, _ string) (answer, error) {
+	return s.answer, s.stall(ctx)
 }
 
 func (s *stallingServer) one(ctx context.Context, key string, _ time.Duration) (answer, error) {
 	return s.peek(ctx, key)
 }
 
-func (s *stallingServer) read(_ context.Context, keys []string, _ time.Duration) (all []answer, _ error) {
-	s.stall()
+func (s *stallingServer) read(ctx context.Context, keys []string, _ time.Duration) (all []answer, _ error) {
+	if err := s.stall(ctx); err != nil {
+		return nil, err
+	}
 	for range keys {
 		all = append(all, s.answer)
 	}
@@ -89,14 +99,13 @@ func (s *stallingServer) giveUp(context.Context, string, token, time.Duration) e
 func (s *stallingServer) invalidate(context.Context, []string) error { return s.write(&s.invalidated) }
 
 func (s *stallingServer) hold(context.Context, string, time.Duration) error {
-	s.stall()
-	return nil
+	return s.stall(context.Background())
 }
 
 // load takes more than half of the caller's time.
 func (s *stallingServer) load(context.Context) (Loaded[int], error) {
 	s.loads.Add(1)
-	time.Sleep(callerTime * 55 / 100)
+	time.Sleep(loadTime)
 	return Loaded[int]{Value: 7}, nil
 }
 
@@ -165,10 +174,15 @@ func TestReadsMeetTheirDeadlineWhereverTheCacheHangs(t *testing.T) {
 func TestOverdueRepliesOpenTheBreakerUntilTheCacheReplies(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isHit, 0, Policy{})
-		for range sickAfter + 1 {
-			srv.expect(t, k, FromDirect)
+		for i := range sickAfter + 1 {
+			began, want := time.Now(), loadTime
+			if i < sickAfter {
+				want += callerTime / allowanceShare
+			}
+			if srv.expect(t, k, FromDirect); time.Since(began) != want {
+				t.Errorf("read %d took %v, want %v", i, time.Since(began), want)
+			}
 		}
-		expectCount(t, "replies left", &srv.replies, -sickAfter)
 		srv.thaw()
 		time.Sleep(time.Millisecond)
 		srv.expect(t, k, FromServer)
@@ -229,6 +243,7 @@ func TestWaitersBypassALeaseOnlyAfterAnOutage(t *testing.T) {
 func TestUnusedLeasesAreReleased(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isLoad, 0, Policy{})
+		k.c.health.noteIncident() // only then do requests outlast their allowance
 		srv.expectMany(t, k, 3)
 		srv.thaw()
 		time.Sleep(time.Second)

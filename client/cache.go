@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,8 @@ type Cache[T any] struct {
 	under  flights[T]
 
 	uncached flights[T] // direct loads, which must not queue behind a flight that waits for the cache
+
+	reclaiming sync.Map // the ids for which reclaim is running
 }
 
 // Loader brings the value of an id, or an error; ErrNotFound (wrapped or not)
@@ -45,7 +48,6 @@ func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T]
 	}
 	k.under.init()
 	k.uncached.init()
-	k.uncached.direct = true
 	if p.Near && c.near == nil {
 		c.opts.misuseLogger().Warn("client: Policy.Near has no effect because the client has no near cache; pass WithNearCache to Dial to create one", "cache", name)
 		k.policy.Near = false
@@ -70,17 +72,18 @@ func (k *Cache[T]) key(id string) string { return k.prefix + id }
 // ErrNotFound from it is returned, and remembered for Policy.NegativeTTL.
 //
 // If ctx has a deadline, the cache gets a quarter of the remaining time to reply. After that,
-// GetOrLoad loads the value directly, unless Policy.OnDown is Fail. If the late reply is a miss,
-// load runs again in the background to fill the cache.
+// GetOrLoad also loads the value directly, unless Policy.OnDown is Fail, and returns the first result.
+// A direct load is canceled when no caller waits for it. If the late reply is a miss, load may
+// run again in the background to fill the cache.
 func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T, Meta, error) {
 	if k.policy.Near {
 		if v, meta, err, ok := k.fromNear(id); ok {
 			return v, meta, err
 		}
-	} else if asking := k.tryBrief(ctx, id); asking != nil {
+	} else if asking, limited := k.tryBrief(ctx, id); asking != nil {
 		// The usual call. Its hit is handled here: by way of once it would take a twentieth longer.
 		key := k.key(id)
-		m, err := k.c.call(ctx, briefLease(key))
+		m, err := k.c.call(limited, briefLease(key))
 		if value, age, hit := briefHit(&m); hit && err == nil {
 			asking.Add(-1)
 			asking = nil
@@ -90,7 +93,7 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 				return v, Meta{Age: age}, nil
 			}
 		}
-		if v, meta, err, again := k.afterBrief(ctx, id, load, asking, &m, err); !again {
+		if v, meta, err, again := k.afterBrief(ctx, id, load, asking, &m, k.overdue(limited, "LEASE", err, id)); !again {
 			return v, meta, err
 		}
 	}
@@ -102,16 +105,20 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 	}
 }
 
-// tryBrief is tryUnshared where the server is to be asked by briefLease.
-func (k *Cache[T]) tryBrief(ctx context.Context, id string) *atomic.Int32 {
+// tryBrief is tryUnshared where the server is to be asked by briefLease. It also returns the result of limit.
+func (k *Cache[T]) tryBrief(ctx context.Context, id string) (*atomic.Int32, context.Context) {
 	l := k.c.link.Load()
-	if l == nil || k.c.health.sick() || k.c.closed.Load() || k.lease() != defaultLease || ctx.Err() != nil || k.allowance(ctx) != unlimited {
-		return nil
+	if l == nil || k.c.health.sick() || k.c.closed.Load() || k.lease() != defaultLease || ctx.Err() != nil {
+		return nil, nil
 	}
 	if n, ok := l.leases.(native); !ok || n.full.Load() {
-		return nil
+		return nil, nil
 	}
-	return k.under.tryUnshared(id)
+	limited := k.limit(ctx, k.allowance(ctx))
+	if limited == nil {
+		return nil, nil
+	}
+	return k.under.tryUnshared(id), limited
 }
 
 // afterBrief is the rest of once for a reply to briefLease that is no hit, or one that the codec
@@ -138,11 +145,15 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 	if k.c.health.down(allowed) {
 		return k.loadDirect(ctx, id, load, errSick)
 	}
-	if allowed != unlimited {
+	limited := k.limit(ctx, allowed)
+	if limited == nil {
 		return k.onceWithin(ctx, allowed, id, load)
 	}
 	var o outcome[T]
-	k.lookUp(ctx, id, load, &o)
+	k.lookUp(limited, id, load, &o)
+	if o.err = k.overdue(limited, "LEASE", o.err, id); errors.Is(o.err, errOverdue) {
+		return k.loadDirect(ctx, id, load, o.err)
+	}
 	return k.result(ctx, id, load, &o)
 }
 

@@ -33,13 +33,14 @@ type Client struct {
 
 	handshakes handshakes   // of the connections that belong to no connGroup
 	pending    atomic.Int32 // calls that wait for an answer
+	waiters    waiters
+	address    atomic.Uint32 // selects the address of the URL that is in use
 
 	closed  atomic.Bool
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 	mu      sync.Mutex // guards that no worker starts once Close waits for them
 	workers sync.WaitGroup
-	runners runners
 }
 
 // Dial makes a Client for a URL in one of these forms:
@@ -67,6 +68,7 @@ func Dial(ctx context.Context, url string, opts ...Option) (*Client, error) {
 	if t.tls && c.opts.tls == nil {
 		c.opts.tls = t.tlsConfig()
 	}
+	c.opts.tls = t.addRoots(c.opts.tls)
 	if t.unix && c.opts.routing == Auto {
 		c.opts.routing = Single
 	}
@@ -111,7 +113,8 @@ const patience = 5 * time.Second
 // cannot be reached.
 func (c *Client) mayPass(err error) bool {
 	var network *net.OpError
-	return len(c.target.addrs) > 1 && !c.opts.lazy && errors.As(err, &network)
+	var dial *dialError
+	return len(c.target.addrs) > 1 && !c.opts.lazy && (errors.As(err, &network) || errors.As(err, &dial) && dial.stalled)
 }
 
 // use has calls go by l from now on.
@@ -196,7 +199,7 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Client: rc, cluster: rc.Mode() == rueidis.ClientModeCluster}
+	l := &link{Client: c.newTransport(rc, &c.handshakes), cluster: rc.Mode() == rueidis.ClientModeCluster}
 	if l.cluster && !track {
 		err = c.startRouter(ctx, l, true)
 	}
@@ -328,12 +331,14 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 		ForceSingleClient: one,
 		ConnWriteTimeout:  c.opts.timeout,
 		PipelineMultiplex: c.opts.conns,
-		Dialer:            net.Dialer{Timeout: c.opts.dialTimeout, KeepAlive: time.Second},
+		Dialer:            net.Dialer{Timeout: c.opts.dialTimeout, KeepAlive: keepaliveEvery},
 		DialCtxFn:         c.dialer(first, one),
-		ClientSetInfo:     []string{"cached-go", version},
+		ClientSetInfo:     []string{library, version},
 
 		ReadBufferEachConn:  connBuffer,
 		WriteBufferEachConn: connBuffer,
+		BlockingPoolCleanup: trimPoolEvery,
+		BlockingPoolMinSize: idleConns,
 	}
 	if track {
 		o.NewCacheStoreFn = func(rueidis.CacheStoreOption) rueidis.CacheStore { return &tracker{near: c.near} }
@@ -352,6 +357,9 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 	return o
 }
 
+// library is the name that connections announce with CLIENT SETINFO.
+const library = "cached-go"
+
 // version repeats server.Version, which this package cannot import. A test in tests/release compares them.
 const version = "0.6.0"
 
@@ -359,38 +367,46 @@ const version = "0.6.0"
 // connection, so rueidis's 512 KiB are too much. Longer values bypass the buffers.
 const connBuffer = 64 << 10
 
+// Blocking calls and transactions take their connections from a pool per node. Every trimPoolEvery,
+// rueidis closes all but idleConns of the unused ones.
+const (
+	trimPoolEvery = 15 * time.Second
+	idleConns     = 4
+)
+
 // dialer makes connections. A connection that cannot be made is marked, since
 // then nothing was sent. One address in use at a time: the next is tried when
-// it fails. The first connections are bound to Dial's context as well.
+// a dial or a handshake fails. The first connections are bound to Dial's context as well.
 func (c *Client) dialer(first *opening, rotate bool) func(context.Context, string, *net.Dialer, *tls.Config) (net.Conn, error) {
-	var next atomic.Uint32
+	h := cmp.Or(first.handshakes, &c.handshakes)
 	return func(ctx context.Context, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
+		if ctx.Value(waiterKey{}) != nil {
+			h.due.Store(true)
+			return nil, errMustDetach
+		}
 		ctx, done := first.scope(ctx)
 		defer done()
+		dial := func() (net.Conn, error) { return c.dialConn(ctx, first, addr, d, t) }
 		if !rotate {
-			return c.dialOne(ctx, first, addr, d, t)
+			return h.track(c.life, func() {}, dial)
 		}
 		var err error
 		for range c.target.addrs {
-			at := next.Load()
-			addr := c.target.addrs[int(at)%len(c.target.addrs)]
+			at := c.address.Load()
+			addr = c.target.addrs[int(at)%len(c.target.addrs)]
 			var conn net.Conn
-			if conn, err = c.dialOne(ctx, first, addr, d, t); err == nil {
+			if conn, err = h.track(c.life, func() { c.address.CompareAndSwap(at, at+1) }, dial); err == nil {
 				return conn, nil
 			}
-			next.CompareAndSwap(at, at+1)
 		}
 		return nil, err
 	}
 }
 
-func (c *Client) dialOne(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
-	return cmp.Or(first.handshakes, &c.handshakes).track(func() (net.Conn, error) { return c.dialConn(ctx, first, addr, d, t) })
-}
-
 func (c *Client) dialConn(ctx context.Context, first *opening, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.dialTimeout)
 	defer cancel()
+	defer context.AfterFunc(c.life, cancel)()
 	dial := d.DialContext
 	if c.opts.dial != nil {
 		dial = c.opts.dial

@@ -20,6 +20,9 @@ var (
 		ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN ZSCORE ZUNION HTTL HPTTL HEXPIRETIME HPEXPIRETIME
 		LEASEINFO BF.CARD BF.EXISTS BF.INFO BF.MEXISTS BF.SCANDUMP
 		JSON.ARRINDEX JSON.ARRLEN JSON.DEBUG JSON.GET JSON.MGET JSON.OBJKEYS JSON.OBJLEN JSON.RESP JSON.STRLEN JSON.TYPE`)
+	// leaderReads are the reads that a cached follower forwards even if it holds a read lease.
+	leaderReads = set(`DUMP EVALSHA_RO EVAL_RO FCALL_RO HPTTL HRANDFIELD HSCAN HTTL LEASEINFO PTTL
+		SORT_RO SRANDMEMBER SSCAN TOUCH TTL ZRANDMEMBER ZSCAN`)
 	waits = set(`BLPOP BRPOP BRPOPLPUSH BLMOVE BLMPOP BZPOPMIN BZPOPMAX BZMPOP WAIT WAITAOF`)
 	// waitWords have commands wait that else answer at once.
 	waitWords = map[string]string{"XREAD": "BLOCK", "XREADGROUP": "BLOCK", "LEASE": "WAIT", "INVALIDATIONS": "BLOCK"}
@@ -60,6 +63,11 @@ func kindOf(name string, args []string) kind {
 		return read
 	}
 	return write
+}
+
+// reads reports whether q is a read or a Cache's lookup, which writes only after a miss.
+func (q *request) reads() bool {
+	return q.kind == read || q.kind == repeat && q.name == "LEASE"
 }
 
 // routeOf returns the index of the argument that routes the command, or -1.

@@ -14,31 +14,32 @@ import (
 type connGroup struct {
 	c          *Client
 	addr       string   // empty for the addresses in the URL
-	transports sync.Map // ReadFrom to rueidis.Client
+	library    string   // announced to the node
+	transports sync.Map // ReadFrom to *transport
 	handshakes handshakes
 	life       context.Context
 	abort      context.CancelFunc // closes all connections and refuses new ones
 }
 
 func newConnGroup(c *Client, addr string) *connGroup {
-	g := &connGroup{c: c, addr: addr}
+	g := &connGroup{c: c, addr: addr, library: anyKeyLibrary}
 	g.life, g.abort = context.WithCancel(context.Background())
 	g.handshakes.due.Store(true) // the first call opens a connection
 	return g
 }
 
 // transport returns the transport for a consistency level. It connects on first use.
-func (g *connGroup) transport(from ReadFrom) rueidis.Client {
+func (g *connGroup) transport(from ReadFrom) *transport {
 	rc, ok := g.transports.Load(from)
 	if !ok {
 		rc, _ = g.transports.LoadOrStore(from, g.newTransport(from))
 	}
-	return rc.(rueidis.Client)
+	return rc.(*transport)
 }
 
-func (g *connGroup) newTransport(from ReadFrom) rueidis.Client {
+func (g *connGroup) newTransport(from ReadFrom) *transport {
 	o := g.c.transportOptions(&opening{done: true, handshakes: &g.handshakes}, g.addr == "", false)
-	o.ForceSingleClient, o.ClientSetInfo = true, []string{anyKeyLibrary, version}
+	o.ForceSingleClient, o.ClientSetInfo = true, []string{g.library, version}
 	if g.addr != "" {
 		o.InitAddress = []string{g.addr}
 	}
@@ -67,7 +68,7 @@ func (g *connGroup) newTransport(from ReadFrom) rueidis.Client {
 	rc, _ := rueidis.NewClient(o)
 	created.Store(true)
 	context.AfterFunc(g.life, rc.Close)
-	return rc
+	return g.c.newTransport(rc, &g.handshakes)
 }
 
 type groupConn struct {
@@ -83,6 +84,6 @@ func (c groupConn) Close() error {
 // drain waits for the replies on the shared connections, and closes them.
 func (g *connGroup) drain() {
 	for _, rc := range g.transports.Range {
-		rc.(rueidis.Client).Close()
+		rc.(*transport).Close()
 	}
 }

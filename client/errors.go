@@ -152,11 +152,14 @@ func (c *Client) judge(ctx context.Context, q *request, err error) verdict {
 	return verdict{&Error{q.name, q.lost(), err}, true}
 }
 
-// judgeStall judges a request that waited in vain for a handshake. It is retried only if the router has
-// a healthy node, because each attempt on a hung server would take another timeout.
+// judgeStall judges a request that waited in vain for a handshake. It is retried only if another server
+// can take it, and if the command timeout has not ended the wait.
 func (c *Client) judgeStall(ctx context.Context, q *request, err error) verdict {
-	r := c.link.Load().router.Load()
-	again := ctx.Err() == nil && r != nil && r.anyHealthy()
+	l := c.link.Load()
+	r := l.router.Load()
+	rotated := !l.cluster && len(c.target.addrs) > 1
+	timeLeft := ctx.Err() == nil && c.opts.dialTimeout < c.opts.timeout && !errors.Is(err, os.ErrDeadlineExceeded)
+	again := timeLeft && (rotated || r != nil && r.anyHealthy())
 	switch {
 	case !q.repeatable():
 		return verdict{&Error{q.name, ErrUnavailable, cmp.Or(ctx.Err(), err)}, again}

@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// evictionGuard protects the keys of a Queue or a Sessions from eviction if its policy says so, and
+// evictionGuard protects the keys of a Queue, Sessions or Locks from eviction if its policy says so, and
 // logs a warning if the server can evict them. It never fails a call, because queues and sessions
 // also run on servers that have no prefix rules, and for users who may not set them.
 type evictionGuard struct {
 	c        *Client
-	kind     string   // "queue" or "sessions": the log attribute that holds name
+	kind     string   // "queue", "sessions" or "locks": the log attribute that holds name
 	name     string   // followed by a colon, it is the prefix to protect
 	keys     []string // the keys, or the text that all of them start with
 	volatile bool     // the keys have a TTL, so the volatile-* policies evict them too
@@ -90,9 +90,9 @@ func (g *evictionGuard) check() (pause time.Duration, done bool) {
 	case policy == "":
 		g.warned = ""
 	case ruleErr == nil:
-		g.warn("client: the server may evict queue or session keys; to prevent this, set the Protect field in the policy of the queue or session store", "policy", policy)
+		g.warn("client: the server may evict queue, session or lock keys; to prevent this, set the Protect field in the policy of the queue, session store or locks", "policy", policy)
 	default:
-		g.warn("client: the server may evict queue or session keys. To protect them, let this user run the PREFIX command (cached servers only), or set maxmemory-policy noeviction",
+		g.warn("client: the server may evict queue, session or lock keys. To protect them, let this user run the PREFIX command (cached servers only), or set maxmemory-policy noeviction",
 			"policy", policy, "err", ruleErr)
 	}
 	return guardRecheck, true

@@ -10,7 +10,6 @@ import (
 // flights are the loads under way in this process, at most one that may be
 // joined for each id.
 type flights[T any] struct {
-	direct   bool // these flights never use the cache
 	seed     maphash.Seed
 	shards   [flightShards]flightShard[T]
 	unshared [1024]atomic.Int32 // callers that ask alone, by the hash of their id
@@ -56,6 +55,10 @@ type flight[T any] struct {
 	old    []byte     // a value for those who wait no longer; nil: there is none
 	oldAge time.Duration
 
+	waiting  int    // callers of a direct load
+	deserted bool   // all its callers have left
+	cancel   func() // ends the direct load; may be nil
+
 	remote bool          // it was opened without a lease, so it may wait for another process
 	probe  chan struct{} // the pending result of checkCache, or nil
 
@@ -95,12 +98,13 @@ func (fs *flights[T]) home(id string) *flightShard[T] { return &fs.shards[fs.has
 // board takes a place in f, or in the one after it; called with the lock held.
 func (f *flight[T]) board() seat[T] {
 	if f.direct {
-		if f.next == nil {
+		if f.next == nil || f.next.deserted {
 			f.next = f.home.newFlight(f.id)
 		}
 		f = f.next
 	}
 	f.joined++
+	f.waiting++
 	return seat[T]{f, f.begun}
 }
 
@@ -115,7 +119,7 @@ func (fs *flights[T]) open(id string, replace bool) (s seat[T], fresh bool) {
 		return f.board(), false
 	}
 	f := home.newFlight(id)
-	f.remote = !replace && !fs.direct
+	f.remote, f.waiting = !replace, 1
 	home.set(id, f)
 	return seat[T]{f, false}, true
 }
@@ -146,11 +150,37 @@ func (f *flight[T]) outdated() ([]byte, time.Duration) {
 	return f.old, f.oldAge
 }
 
-// beginDirect is called before the loader when the cache is down.
-func (f *flight[T]) beginDirect() {
+// beginDirect is called before the loader when the cache is down. It returns false if no caller is left.
+func (f *flight[T]) beginDirect() bool {
 	f.home.mu.Lock()
 	defer f.home.mu.Unlock()
 	f.begun, f.direct = true, true
+	return !f.deserted
+}
+
+// desert takes a caller out of a direct load. The last caller cancels the load.
+func (f *flight[T]) desert() {
+	f.home.mu.Lock()
+	defer f.home.mu.Unlock()
+	if f.waiting--; f.waiting > 0 {
+		return
+	}
+	f.deserted = true
+	if !f.direct && f.home.m[f.id] == f { // a running load stays, so that the next one waits for it
+		f.home.set(f.id, nil)
+	}
+	if f.cancel != nil {
+		f.cancel()
+	}
+}
+
+// onDeserted has cancel called once no caller waits for f.
+func (f *flight[T]) onDeserted(cancel func()) {
+	f.home.mu.Lock()
+	defer f.home.mu.Unlock()
+	if f.cancel = cancel; f.deserted {
+		cancel()
+	}
 }
 
 // succeed closes f, and puts the flight of those who came after it began in its
@@ -158,6 +188,9 @@ func (f *flight[T]) beginDirect() {
 func (f *flight[T]) succeed() *flight[T] {
 	f.home.mu.Lock()
 	defer f.home.mu.Unlock()
+	if f.next != nil && f.next.deserted {
+		f.next = nil
+	}
 	f.home.set(f.id, f.next)
 	return f.next
 }

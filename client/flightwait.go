@@ -8,10 +8,8 @@ import (
 // wait returns the result of a flight. If the cache fails or delays the flight, wait loads
 // the value directly. If again is true, the result may be too old for this caller.
 func (k *Cache[T]) wait(ctx context.Context, s seat[T], load Loader[T]) (v T, meta Meta, err error, again bool) {
-	var late, check, overdue <-chan time.Time
-	if k.policy.FillTimeout > k.policy.LoadTimeout { // the load may outlast this caller
-		late = time.After(k.policy.LoadTimeout + lastWord)
-	}
+	var check, overdue <-chan time.Time
+	late := k.patience()
 	var loaded, probed <-chan struct{}
 	allowed := k.allowance(ctx)
 	if allowed != unlimited && s.needsCache() {
@@ -48,7 +46,7 @@ func (k *Cache[T]) wait(ctx context.Context, s seat[T], load Loader[T]) (v T, me
 			// while the cache responds. After an outage, however, the lease may have no owner.
 			if s.needsCache() {
 				overdue = time.After(allowed)
-				if !k.c.health.troubledWithin(k.policy.LockTTL + time.Second) {
+				if !k.leasesMayBeLost() {
 					probed = k.checkCache(ctx, s.flight)
 				}
 			}
@@ -62,13 +60,25 @@ func (k *Cache[T]) wait(ctx context.Context, s seat[T], load Loader[T]) (v T, me
 	}
 }
 
+// patience returns a channel that ends a caller's wait for a load, or nil if loads cannot outlast their callers.
+func (k *Cache[T]) patience() <-chan time.Time {
+	if k.policy.FillTimeout > k.policy.LoadTimeout {
+		return time.After(k.policy.LoadTimeout + lastWord)
+	}
+	return nil
+}
+
 // outwaited returns the result for a caller that has waited for Policy.LoadTimeout.
 func (k *Cache[T]) outwaited(f *flight[T]) (v T, meta Meta, err error) {
 	old, age := f.outdated()
 	if v, meta, ok := k.decodeOld(f.id, old, age); ok {
 		return v, meta, nil
 	}
-	return v, meta, failuref(ErrLoader, errSlow, "cannot load a value for cache %q", k.name)
+	return v, meta, k.slowLoad()
+}
+
+func (k *Cache[T]) slowLoad() error {
+	return failuref(ErrLoader, errSlow, "cannot load a value for cache %q", k.name)
 }
 
 // checkCache returns a channel that is closed if the cache replies to a read of f's key.

@@ -3,16 +3,12 @@ package client
 import (
 	"context"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"github.com/redis/rueidis"
 )
 
 // handshakes tracks whether a call may have to wait for a connection that another call is opening.
-// The transport ignores the caller's context during that wait, which a hung server extends to the dial timeout.
+// rueidis ignores the caller's context during that wait, which a hung server extends to the dial timeout.
 type handshakes struct {
 	open atomic.Int32 // dials and connections without a first reply
 	due  atomic.Bool  // a connection has closed since the last reply on any other
@@ -21,24 +17,31 @@ type handshakes struct {
 	retired atomic.Uint64 // greeted connections that are closed
 }
 
-// track counts a connection from its dial to its first reply.
-func (h *handshakes) track(dial func() (net.Conn, error)) (net.Conn, error) {
+// pending reports whether a connection is being opened, or is likely to be opened by the next call.
+func (h *handshakes) pending() bool { return h.open.Load() != 0 || h.due.Load() }
+
+// track counts a connection from its dial to its first reply, and calls failed if the server does not complete
+// the handshake. If life ends before the first command, track closes the connection, which rueidis would leak.
+func (h *handshakes) track(life context.Context, failed func(), dial func() (net.Conn, error)) (net.Conn, error) {
 	h.open.Add(1)
 	conn, err := dial()
 	if err != nil {
 		h.due.Store(true)
 		h.open.Add(-1)
+		failed()
 		return nil, err
 	}
-	return &handshakeConn{Conn: conn, h: h}, nil
+	return &handshakeConn{Conn: conn, h: h, failed: failed, unbind: context.AfterFunc(life, func() { conn.Close() })}, nil
 }
 
 // handshakeConn returns a dialError for every failure that precedes its first command. The transport writes
 // its whole handshake and then waits for the replies, so only a write after a reply can contain a command.
 type handshakeConn struct {
 	net.Conn
-	h    *handshakes
-	used atomic.Bool // a command may have been sent; set under mu
+	h      *handshakes
+	failed func()
+	unbind func() bool
+	used   atomic.Bool // a command may have been sent; set under mu
 
 	mu              sync.Mutex
 	greeted, closed bool
@@ -71,6 +74,7 @@ func (c *handshakeConn) Write(p []byte) (int, error) {
 	err := c.failure
 	if err == nil && c.greeted {
 		c.used.Store(true)
+		c.unbind()
 	}
 	c.mu.Unlock()
 	if err != nil {
@@ -91,12 +95,16 @@ func (c *handshakeConn) classify(err error) error {
 	if stalled {
 		err = context.DeadlineExceeded // the transport would replace an error that wraps os.ErrDeadlineExceeded
 	}
+	if stalled || !c.greeted {
+		c.failed()
+	}
 	c.failure = &dialError{err: err, handshake: true, stalled: stalled}
 	return c.failure
 }
 
 func (c *handshakeConn) Close() error {
 	c.h.due.Store(true)
+	c.unbind()
 	err := c.Conn.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,51 +117,4 @@ func (c *handshakeConn) Close() error {
 	}
 	c.closed = true
 	return err
-}
-
-// guard returns a transport whose calls end with their context. That costs a goroutine per call, so
-// it returns rc itself while all connections are established.
-func (h *handshakes) guard(rc rueidis.Client) rueidis.Client {
-	if h.open.Load() == 0 && !h.due.Load() {
-		return rc
-	}
-	return interruptible{rc, h}
-}
-
-type interruptible struct {
-	rueidis.Client
-	h *handshakes // tracks all connections of Client; may be nil
-}
-
-func (c interruptible) Do(ctx context.Context, cmd rueidis.Completed) rueidis.RedisResult {
-	return untilDone(ctx, c.h, func() rueidis.RedisResult { return c.Client.Do(ctx, cmd) }, rueidis.NewErrorResult)
-}
-
-func (c interruptible) DoCache(ctx context.Context, cmd rueidis.Cacheable, ttl time.Duration) rueidis.RedisResult {
-	return untilDone(ctx, c.h, func() rueidis.RedisResult { return c.Client.DoCache(ctx, cmd, ttl) }, rueidis.NewErrorResult)
-}
-
-func (c interruptible) DoMulti(ctx context.Context, cmds ...rueidis.Completed) []rueidis.RedisResult {
-	return untilDone(ctx, c.h, func() []rueidis.RedisResult { return c.Client.DoMulti(ctx, cmds...) }, func(err error) []rueidis.RedisResult {
-		return slices.Repeat([]rueidis.RedisResult{rueidis.NewErrorResult(err)}, len(cmds))
-	})
-}
-
-func untilDone[T any](ctx context.Context, h *handshakes, call func() T, failed func(error) T) T {
-	var retired uint64
-	if h != nil {
-		retired = h.retired.Load()
-	}
-	done := make(chan T, 1)
-	go func() { done <- call() }()
-	select {
-	case result := <-done:
-		return result
-	case <-ctx.Done():
-		if h != nil && h.greeted.Load() == retired {
-			// No connection was usable during the call, and the transport checks ctx before it uses a new one.
-			return failed(&dialError{err: ctx.Err(), stalled: true})
-		}
-		return failed(ctx.Err())
-	}
 }

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +24,10 @@ type mockCluster struct {
 	failed atomic.Bool  // the slot map reports the leader as failed
 	writes atomic.Int64 // INCR commands that any node received
 	direct atomic.Int64 // INCR commands that the leader received
+	conns  atomic.Int64 // open connections
+
+	// override may delay a command, and replaces its reply unless it returns "". It may be nil.
+	override func(command []protocol.Reply) string
 }
 
 // leaderFault makes the leader hang, or close the connection, when it receives a command.
@@ -48,8 +54,11 @@ func (m *mockCluster) dial(t *testing.T, hosts string, opts ...Option) *Client {
 }
 
 func (m *mockCluster) serve(conn net.Conn, leader bool) {
+	m.conns.Add(1)
+	defer m.conns.Add(-1)
 	defer conn.Close()
-	for in := protocol.NewDecoder(conn); ; {
+	// The buffer stands in for a socket's, so that a client can write a long pipeline before it reads.
+	for in := protocol.NewDecoder(bufio.NewReaderSize(conn, 128<<10)); ; {
 		command, err := in.Read()
 		if err != nil {
 			return
@@ -66,7 +75,11 @@ func (m *mockCluster) serve(conn net.Conn, leader bool) {
 			}
 			return
 		}
-		io.WriteString(conn, m.reply(name))
+		reply := ""
+		if m.override != nil {
+			reply = m.override(command.Elems)
+		}
+		io.WriteString(conn, cmp.Or(reply, m.reply(name)))
 	}
 }
 
@@ -81,6 +94,10 @@ func (m *mockCluster) reply(command string) string {
 			health = "failed"
 		}
 		return fmt.Sprintf("*1\r\n*5\r\n:0\r\n:16383\r\n"+node+node+node, "a", health, "b", "online", "c", "online")
+	case "PING":
+		return "+PONG\r\n"
+	case "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE": // rueidis sends these when it returns a connection to its pool
+		return fmt.Sprintf(">3\r\n+%s\r\n_\r\n:0\r\n", strings.ToLower(command))
 	case "TIME":
 		return string(wire(fmt.Sprint(time.Now().Unix()), "0"))
 	case "COMMAND", "EXEC":
@@ -119,7 +136,7 @@ func forEachWrite(t *testing.T, prefix string, test func(*testing.T, *mockCluste
 // dialIdle returns a client that considers the leader healthy, but has no connection for requests to it.
 func (m *mockCluster) dialIdle(t *testing.T) *Client {
 	c := m.dial(t, "b:1")
-	c.link.Load().router.Load().table.Load().replicasOf("k")[0].disconnect()
+	c.link.Load().router.Load().table.Load().rangeOf("k").replicas[0].disconnect()
 	time.Sleep(time.Millisecond)
 	return c
 }

@@ -35,18 +35,21 @@ func (h *health) saw(down bool) {
 		h.failed.reset()
 		h.slow.reset()
 	}
-	h.incident.Store(time.Now().UnixNano())
+	h.noteIncident()
 }
 
 // sawOverdue records a request that outlasted its caller's allowance.
 func (h *health) sawOverdue() {
 	h.slow.fail()
-	h.incident.Store(time.Now().UnixNano())
+	h.noteIncident()
 }
+
+func (h *health) noteIncident() { h.incident.Store(time.Now().UnixNano()) }
 
 // troubledWithin reports whether the cache failed or recovered during the last d.
 func (h *health) troubledWithin(d time.Duration) bool {
-	return time.Now().UnixNano()-h.incident.Load() < int64(d)
+	at := h.incident.Load()
+	return at != 0 && time.Now().UnixNano()-at < int64(d)
 }
 
 // breaker opens after sickAfter consecutive failures. It then admits one call per sickFor.

@@ -144,7 +144,7 @@ func (c *Client) mget(ctx context.Context, keys []string, mayLag bool) (map[stri
 }
 
 // MSet stores values, for ttl, or for good when ttl is 0. In a cluster it is
-// split by node or slot and not atomic as a whole. Before Redis 8.4 and Valkey 9.1 each key is set for
+// atomic only within each slot. Before Redis 8.4 and Valkey 9.1 each key is set for
 // itself if there is a ttl. A negative ttl removes the keys, as in Set.
 func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Duration) error {
 	if len(values) == 0 {
@@ -179,8 +179,12 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 	if !c.takesRecent() {
 		return false, nil
 	}
+	groups, err := c.atomicGroups(ctx, keys)
+	if err != nil {
+		return true, err
+	}
 	var qs []*request
-	for _, group := range c.bySlot(keys) {
+	for _, group := range groups {
 		q := &request{name: "MSETEX", args: []string{strconv.Itoa(len(group))}, route: 1, keys: len(group)}
 		for _, k := range group {
 			q.args = append(q.args, k, string(values[k]))
@@ -200,6 +204,19 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 	return true, err
 }
 
+// atomicGroups groups keys for a command that is atomic, such as MSETEX. Across the partitions of a cached
+// cluster it would be a distributed transaction, and a few of those move all leaders to one node.
+func (c *Client) atomicGroups(ctx context.Context, keys []string) ([][]string, error) {
+	groups := groupBy(keys, Slot)
+	if len(groups) == 1 {
+		return groups, nil
+	}
+	if partitioned, err := c.partitioned(ctx); !partitioned {
+		return [][]string{keys}, err
+	}
+	return groups, nil
+}
+
 // bySlot groups keys so that each group may stand in one command: by leader for cached, and by slot for Redis Cluster.
 func (c *Client) bySlot(keys []string) [][]string {
 	l := c.link.Load()
@@ -208,7 +225,7 @@ func (c *Client) bySlot(keys []string) [][]string {
 	}
 	if r := l.router.Load(); r != nil {
 		t := r.table.Load()
-		return groupBy(keys, func(key string) *member { return t.replicasOf(key)[0] })
+		return groupBy(keys, func(key string) *member { return t.rangeOf(key).replicas[0] })
 	}
 	return groupBy(keys, Slot)
 }

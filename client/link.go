@@ -12,8 +12,10 @@ type link struct {
 	rueidis.Client                        // unused once there is a router
 	router         atomic.Pointer[router] // set for a cached cluster
 	cluster        bool                   // requests are routed by slot
+	partitioned    atomic.Pointer[bool]   // caches the result of Client.partitioned
 	leases         leaser
 	readers        readers
+	redirector     redirector
 	offset         atomic.Int64 // the server's clock less ours, in milliseconds
 }
 
@@ -33,13 +35,7 @@ func (l *link) route(q *request) (rueidis.Client, *member) {
 // Do sends a command without keys.
 func (l *link) Do(ctx context.Context, cmd rueidis.Completed) rueidis.RedisResult {
 	rc, _ := l.route(&request{route: -1})
-	return interruptible{Client: rc}.Do(ctx, cmd)
-}
-
-// Dedicate reserves a connection for commands without keys.
-func (l *link) Dedicate() (rueidis.DedicatedClient, func()) {
-	rc, _ := l.route(&request{route: -1})
-	return rc.Dedicate()
+	return rc.(*transport).patiently().Do(ctx, cmd)
 }
 
 // Nodes returns the transports of the usable nodes by address.
@@ -61,5 +57,6 @@ func (l *link) Close() {
 	if r := l.router.Load(); r != nil {
 		r.close()
 	}
+	l.redirector.close()
 	l.Client.Close()
 }

@@ -84,14 +84,13 @@ func (l *listener) open() *ear {
 // run holds the subscription until it breaks, is idle, or the client is closed.
 func (l *listener) run(e *ear) {
 	defer l.lost(e)
-	link, err := l.c.up(l.c.life, &request{name: "SUBSCRIBE"})
+	conn, err := l.c.dedicate(l.c.life, &request{name: "SUBSCRIBE", route: -1})
 	if err != nil {
 		e.err = err
 		close(e.ready)
 		return
 	}
-	conn, release := link.Dedicate()
-	defer release()
+	defer conn.release()
 	broken := conn.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: func(m rueidis.PubSubMessage) { l.wake(m.Message) }})
 	ctx, cancel := context.WithTimeout(l.c.life, l.c.opts.timeout)
 	err = conn.Do(ctx, conn.B().Subscribe().Channel(wakeChannel).Build()).Error()

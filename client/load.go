@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 )
 
@@ -151,7 +150,7 @@ func (k *Cache[T]) loadLeased(ctx context.Context, f *flight[T], load Loader[T],
 	f.beginWith(a.value, a.age)
 	stop := k.keepLeases(ctx, []string{f.id}, []token{a.token})
 	began := time.Now()
-	got, err := guard(ctx, k, nil, k.policy.FillTimeout, load)
+	got, err := guard(k.detached(ctx), k, nil, k.policy.FillTimeout, load)
 	took := time.Since(began)
 	stop()
 	f.close()
@@ -290,83 +289,15 @@ func (k *Cache[T]) keepLeases(ctx context.Context, ids []string, tokens []token)
 // loadUnfilled loads while the key is held for a change.
 func (k *Cache[T]) loadUnfilled(ctx context.Context, f *flight[T], load Loader[T]) {
 	f.begin()
-	got, err := guard(ctx, k, nil, k.policy.LoadTimeout, load)
+	got, err := guard(k.detached(ctx), k, nil, k.policy.LoadTimeout, load)
 	f.close()
 	f.land(got.Value, Meta{Source: FromLoad}, err, false)
-}
-
-// loadDirect follows Policy.OnDown. Concurrent callers share the loads of an id.
-func (k *Cache[T]) loadDirect(ctx context.Context, id string, load Loader[T], why error) (v T, meta Meta, err error, again bool) {
-	if _, batched := ctx.(batchContext); batched {
-		return v, meta, &batchFallback{why}, false
-	}
-	s, fresh := k.uncached.open(id, false)
-	if fresh {
-		k.background(s.flight, func() { k.flyDirect(ctx, s.flight, load, why) })
-	}
-	return k.wait(ctx, s, load)
-}
-
-// flyDirect runs a direct load, and starts the next one if more callers arrived meanwhile.
-func (k *Cache[T]) flyDirect(ctx context.Context, f *flight[T], load Loader[T], why error) {
-	p, err := k.turn(why)
-	if err != nil {
-		f.fail(err)
-		return
-	}
-	defer p.leave()
-	k.c.stats.direct.add(1)
-	f.beginDirect()
-	got, err := guard(ctx, k, p, k.policy.LoadTimeout, load)
-	next := f.succeed()
-	f.land(got.Value, Meta{Source: FromDirect}, err, false)
-	if next != nil {
-		k.background(next, func() { k.flyDirect(ctx, next, load, why) })
-	}
-}
-
-// place is one among the direct loads. It is free again when the load and all loaders
-// that it left running have ended. Other loads have none: nil.
-type place struct {
-	direct chan struct{}
-	users  atomic.Int32
-}
-
-func (p *place) enter() {
-	if p != nil {
-		p.users.Add(1)
-	}
-}
-
-func (p *place) leave() {
-	if p != nil && p.users.Add(-1) == 0 {
-		<-p.direct
-	}
-}
-
-// turn waits for a place among the direct loads, and enters it.
-func (k *Cache[T]) turn(why error) (*place, error) {
-	if k.policy.OnDown.limit < 0 {
-		return nil, &Error{"LEASE", ErrUnavailable, why}
-	}
-	timer := time.NewTimer(k.policy.LoadTimeout)
-	defer timer.Stop()
-	select {
-	case k.direct <- struct{}{}:
-		p := &place{direct: k.direct}
-		p.enter()
-		return p, nil
-	case <-timer.C:
-		return nil, failuref(ErrOverloaded, why, "too many loader calls are running (see Policy.OnDown) while cache %q is down", k.name)
-	case <-k.c.life.Done():
-		return nil, &Error{"LEASE", ErrClosed, why}
-	}
 }
 
 // guard runs what loads, for most at the longest, its panics caught, and its hooks. An error
 // of it that is not ErrNotFound is an ErrLoader.
 func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Duration, load func(context.Context) (R, error)) (got R, err error) {
-	ctx, cancel := context.WithTimeout(k.detached(ctx), most)
+	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	k.c.stats.loads.add(1)
 	err = k.c.chain.load(ctx, k.name, func(ctx context.Context) (err error) {
@@ -376,7 +307,7 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 		}
 		return failuref(ErrLoader, err, "the loader for cache %q failed", k.name)
 	})
-	if err != nil && !errors.Is(err, ErrNotFound) {
+	if err != nil && !errors.Is(err, ErrNotFound) && ctx.Err() != context.Canceled {
 		k.c.stats.loadFails.add(1)
 	}
 	return got, err

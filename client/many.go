@@ -31,7 +31,7 @@ func (k *Cache[T]) GetOrLoadMany(ctx context.Context, ids []string, load ManyLoa
 		if !k.useless(ctx, err) {
 			return out, err
 		}
-		return out, k.loadMany(ctx, out, ids, nil, load, err)
+		return out, k.loadManyDirect(ctx, out, ids, load, err)
 	}
 	var mine, others, bad []string
 	var leases []answer
@@ -53,7 +53,7 @@ func (k *Cache[T]) GetOrLoadMany(ctx context.Context, ids []string, load ManyLoa
 	}
 	k.c.stats.misses.add(int64(len(mine) + len(others)))
 	if len(mine) > 0 {
-		failed = errors.Join(failed, k.loadMany(ctx, out, mine, leases, load, nil))
+		failed = errors.Join(failed, k.loadMany(ctx, out, mine, leases, load))
 	}
 	failed = errors.Join(failed, k.awaitMany(ctx, out, others, load))
 	if len(bad) > 0 {
@@ -67,7 +67,7 @@ func (k *Cache[T]) replaceMany(ctx context.Context, out map[string]T, ids []stri
 	err := k.c.within(ctx, k.allowance(ctx), "INVALIDATE", func(ctx context.Context) error { return k.discard(ctx, why, ids...) })
 	if err != nil {
 		if k.useless(ctx, err) {
-			return k.loadMany(ctx, out, ids, nil, load, err)
+			return k.loadManyDirect(ctx, out, ids, load, err)
 		}
 		return err
 	}
@@ -116,13 +116,19 @@ func (k *Cache[T]) askManyInTime(ctx context.Context, ids []string) ([]answer, [
 	var answers []answer
 	var tickets []ticket
 	replied := make(chan struct{})
-	err := k.c.within(ctx, allowed, "MLEASE", func(ctx context.Context) (err error) {
+	ask := func(ctx context.Context) (err error) {
 		defer close(replied)
 		if answers, tickets, err = k.askMany(ctx, ids); err == nil {
 			k.c.health.saw(false)
 		}
 		return err
-	})
+	}
+	var err error
+	if limited := k.limit(ctx, allowed); limited != nil {
+		err = k.overdue(limited, "MLEASE", ask(limited), ids...)
+	} else {
+		err = k.c.within(ctx, allowed, "MLEASE", ask)
+	}
 	if err == nil {
 		return answers, tickets, nil
 	}
@@ -149,6 +155,9 @@ func (k *Cache[T]) askMany(ctx context.Context, ids []string) ([]answer, []ticke
 		keys := make([]string, len(ids))
 		for i, id := range ids {
 			keys[i] = k.key(id)
+		}
+		if k.policy.RefreshAhead > 0 {
+			ctx = ReadingFrom(ctx, Leader) // only a lease request can start an early refresh
 		}
 		answers, err := l.leases.read(ctx, keys, k.lease())
 		return answers, tickets, err
@@ -234,7 +243,7 @@ func (k *Cache[T]) awaitMany(ctx context.Context, out map[string]T, ids []string
 		return err
 	})
 	if len(rest) > 0 {
-		failed = errors.Join(failed, k.loadMany(ctx, out, rest, nil, load, down.Load().error))
+		failed = errors.Join(failed, k.loadManyDirect(ctx, out, rest, load, down.Load().error))
 	}
 	return failed
 }
@@ -247,14 +256,14 @@ type batchContext struct{ context.Context }
 type batchFallback struct{ error }
 
 // loadMany loads ids by one call, in the background, and fills those for which
-// there are leases. down: why there are none.
-func (k *Cache[T]) loadMany(ctx context.Context, out map[string]T, ids []string, leases []answer, load ManyLoader[T], down error) error {
+// there are leases.
+func (k *Cache[T]) loadMany(ctx context.Context, out map[string]T, ids []string, leases []answer, load ManyLoader[T]) error {
 	batch := make([]*flight[T], len(ids))
 	for i, id := range ids {
 		s, _ := k.under.open(id, true)
 		batch[i] = s.flight
 	}
-	if !k.c.work(func() { k.flyMany(ctx, batch, leases, load, down) }) {
+	if !k.c.work(func() { k.flyMany(ctx, batch, leases, load) }) {
 		for _, f := range batch {
 			f.fail(&Error{"MLEASE", ErrClosed, errClosedCall})
 		}
@@ -273,33 +282,15 @@ func (k *Cache[T]) loadMany(ctx context.Context, out map[string]T, ids []string,
 	return failed
 }
 
-func (k *Cache[T]) flyMany(ctx context.Context, batch []*flight[T], leases []answer, load ManyLoader[T], down error) {
-	var p *place
-	if down != nil {
-		var err error
-		if p, err = k.turn(down); err != nil {
-			for _, f := range batch {
-				f.fail(err)
-			}
-			return
-		}
-		defer p.leave()
-		k.c.stats.direct.add(1)
-	}
+func (k *Cache[T]) flyMany(ctx context.Context, batch []*flight[T], leases []answer, load ManyLoader[T]) {
 	ids := make([]string, len(batch))
-	most := k.policy.LoadTimeout
 	for i, f := range batch {
 		ids[i] = f.id
-		if leases == nil {
-			f.begin()
-			continue
-		}
-		most = k.policy.FillTimeout
 		f.beginWith(leases[i].value, leases[i].age)
 	}
 	stop := k.keepMany(ctx, ids, leases)
 	began := time.Now()
-	got, err := guard(ctx, k, p, most, func(ctx context.Context) (map[string]Loaded[T], error) {
+	got, err := guard(k.detached(ctx), k, nil, k.policy.FillTimeout, func(ctx context.Context) (map[string]Loaded[T], error) {
 		return load(ctx, append([]string(nil), ids...))
 	})
 	took := time.Since(began)
@@ -338,13 +329,9 @@ func (k *Cache[T]) landOne(ctx context.Context, f *flight[T], leases []answer, i
 	if err == nil && !ok {
 		err = ErrNotFound
 	}
-	switch {
-	case leases == nil:
-		f.land(one.Value, Meta{Source: FromDirect}, err, false)
-	case leases[i].state == isBypass:
-		f.land(one.Value, Meta{Source: FromLoad}, err, false)
-	default:
+	if leases[i].state != isBypass {
 		return k.offer(ctx, f, leases[i], one, took, err)
 	}
+	f.land(one.Value, Meta{Source: FromLoad}, err, false)
 	return nil
 }

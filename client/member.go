@@ -69,7 +69,7 @@ func (m *member) check() int32 {
 	giveUp := max(2*silentAfter, opts.timeout/3)
 	ctx, cancel := context.WithTimeout(m.life, giveUp+opts.dialTimeout)
 	defer cancel()
-	rc, began, done := m.control.transport(Leader), time.Now(), make(chan []rueidis.RedisResult, 1)
+	rc, began, done := m.control.transport(Leader).patiently(), time.Now(), make(chan []rueidis.RedisResult, 1)
 	go func() { done <- rc.DoMulti(ctx, rc.B().Ping().Build(), rc.B().Hello().Build()) }()
 	for wait := silentAfter; ; wait = checkEvery / 2 {
 		select {

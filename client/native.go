@@ -19,18 +19,38 @@ type native struct {
 	full *atomic.Bool // a server was met that is older than BRIEF
 }
 
+// read takes leases with MLEASE, which is a write that only leaders serve. If followers may serve
+// reads, it first gets the hits with MGET. Pipelining LEASE instead would commit the misses one by one.
 func (n native) read(ctx context.Context, keys []string, lease time.Duration) ([]answer, error) {
-	var qs []*request
-	at := map[string]int{}
-	for i, k := range keys {
-		at[k] = i
+	var hits map[string][]byte
+	if n.c.spreadsReads(ctx) {
+		var err error
+		if hits, err = n.c.mget(ctx, keys, false); err != nil && !refuses(err) {
+			return nil, err
+		}
 	}
-	for _, group := range n.c.bySlot(keys) {
+	answers, at := make([]answer, len(keys)), map[string]int{}
+	var rest []string
+	for i, k := range keys {
+		if value, hit := hits[k]; hit {
+			answers[i] = answer{state: isHit, value: value, left: -1, age: -1}
+		} else {
+			at[k], rest = i, append(rest, k)
+		}
+	}
+	if len(rest) == 0 {
+		return answers, nil
+	}
+	groups, err := n.c.atomicGroups(ctx, rest)
+	if err != nil {
+		return nil, err
+	}
+	var qs []*request
+	for _, group := range groups {
 		args := append([]string{ms(lease)}, group...)
 		qs = append(qs, &request{name: "MLEASE", args: args, route: 1, keys: len(group), kind: repeat})
 	}
-	answers := make([]answer, len(keys))
-	err := n.c.each(ctx, qs, func(i int, v Value) error {
+	err = n.c.each(ctx, qs, func(i int, v Value) error {
 		rows, err := v.Array()
 		for j, row := range rows {
 			a, e := readAnswer(row)
@@ -82,12 +102,12 @@ const brief = "BRIEF"
 
 // briefLease asks for a lease of the default length.
 func briefLease(key string) *request {
-	return &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat, lookup: true}
+	return &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat}
 }
 
 func leaseOf(key string, lease time.Duration, more ...string) *request {
 	args := append([]string{key, "FOR", ms(lease)}, more...)
-	return &request{name: "LEASE", args: args, keys: 1, kind: repeat, lookup: true}
+	return &request{name: "LEASE", args: args, keys: 1, kind: repeat}
 }
 
 func (n native) lease(ctx context.Context, q *request) (answer, error) {
@@ -100,7 +120,7 @@ func (n native) lease(ctx context.Context, q *request) (answer, error) {
 
 // peek is a plain read: a fresh value is an ordinary string.
 func (n native) peek(ctx context.Context, key string) (answer, error) {
-	m, err := n.c.call(ctx, &request{name: "GET", route: alone, key: key, keys: 1, kind: read, lookup: true})
+	m, err := n.c.call(ctx, &request{name: "GET", route: alone, key: key, keys: 1, kind: read})
 	if err != nil {
 		return answer{state: isLoad, age: -1}, ignore(err, ErrNotFound)
 	}

@@ -41,6 +41,7 @@ func defaults() options {
 		dialTimeout: 2 * time.Second,
 		timeout:     3 * time.Second,
 		retry:       RetryPolicy{Attempts: 3, Base: 5 * time.Millisecond, Cap: 200 * time.Millisecond, Ratio: 0.1},
+		readFrom:    Linearizable,
 		logger:      slog.New(slog.DiscardHandler),
 		name:        "cached-go",
 		now:         time.Now,
@@ -49,7 +50,7 @@ func defaults() options {
 
 // WithTLS has connections made over TLS. A rediss:// URL alone does so with the
 // system's roots. If c has no ServerName, each node's certificate must be valid for
-// the host that the client dials.
+// the host that the client dials. If c has no RootCAs, the URL's CA file applies.
 func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
 
 // WithCredentials has each new connection ask who it is, so that passwords can
@@ -74,12 +75,12 @@ func WithTimeouts(dial, command time.Duration) Option {
 // WithRetry changes how often and how soon requests that may be repeated are.
 func WithRetry(p RetryPolicy) Option { return func(o *options) { o.retry = p } }
 
-// WithReadFrom has reads of a cluster answered by copies, too. The default is Leader; see
-// ReadingFrom for single calls.
+// WithReadFrom selects the nodes of a cluster that serve reads. The default is Linearizable.
+// ReadingFrom overrides it for one call.
 func WithReadFrom(r ReadFrom) Option { return func(o *options) { o.readFrom = r } }
 
 // WithZone says in which zone the program runs, as nodes are told theirs (cached's --zone,
-// Valkey's availability-zone): Nearest reads from there.
+// Valkey's availability-zone): Linearizable and Nearest prefer the nodes of that zone.
 func WithZone(name string) Option { return func(o *options) { o.zone = name } }
 
 // WithRouting says who finds the node of a key. The default is Auto.

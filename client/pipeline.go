@@ -61,7 +61,9 @@ func (r Result) String() string {
 // clients' commands may run between them; see Tx. The error is the first of the results'.
 //
 // In a cached cluster, a pipeline that writes goes to one node, which orders its commands
-// as for any client. In a Redis Cluster, only the commands for the same node run in order.
+// as for any client. In a Redis Cluster, only the commands for the same key run in order.
+// A command that the server refuses or redirects is not retried if a later write may have run, so a
+// pipeline that returns an error may be partly applied.
 //
 // A pipeline may change the state of its connection only if it also restores it, as a
 // complete block from MULTI to EXEC does. In a Redis Cluster, all keys of such
@@ -78,7 +80,7 @@ func (p *Pipeline) Exec(ctx context.Context) ([]Result, error) {
 	}
 	writes := slices.ContainsFunc(qs, func(q *request) bool { return q.kind != read })
 	for _, q := range qs {
-		q.bound, q.ordered = stateful, writes
+		q.piped, q.bound, q.ordered = true, stateful, writes
 	}
 	results := p.c.batch(ctx, qs)
 	for _, r := range results {
@@ -126,6 +128,9 @@ func (c *Client) sendBatch(ctx context.Context, qs []*request) []Result {
 	}
 	for attempt := 1; len(open) > 0; attempt++ {
 		again, replaced := c.attempt(ctx, qs, open, results, attempt)
+		if len(again) > 0 && qs[0].piped {
+			again = c.keepOrder(qs, open, again, results)
+		}
 		if len(again) == 0 {
 			break
 		}
@@ -165,7 +170,12 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 		first := qs[parts[p][0]]
 		if first.ordered {
 			first = firstKeyed(qs)
+			if _, keyed := first.home(); keyed && l.redirects() {
+				replies[p] = l.redirector.send(ctx, c, l, qs, parts[p])
+				return
+			}
 		}
+		first.shared = len(parts[p]) > 1
 		rc, node := c.route(l, first, from)
 		cmds := make(rueidis.Commands, len(parts[p]))
 		for j, i := range parts[p] {
@@ -192,6 +202,9 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 			}
 			replaced = nodes[p].failOver(ctx, err) || replaced
 			v := c.judge(ctx, qs[i], err)
+			if qs[i].ordered && l.redirects() && redirected(v.err) {
+				v = verdict{&Error{qs[i].name, qs[i].undone(ErrUnavailable), v.err}, true}
+			}
 			results[i] = Result{err: v.err}
 			if v.again {
 				again = append(again, i)
@@ -212,7 +225,7 @@ func (l *link) divide(qs []*request, open []int) [][]int {
 	t := r.table.Load()
 	return groupBy(open, func(i int) *member {
 		if key, keyed := qs[i].home(); keyed {
-			return t.replicasOf(key)[0]
+			return t.rangeOf(key).replicas[0]
 		}
 		return nil
 	})

@@ -54,7 +54,8 @@ type OnDown struct {
 
 // LoadDirect has values loaded without the cache, at most limit loads at a time
 // in this Cache, so that the database behind is not crushed. Callers wait for
-// their turn as long as a load may take, then get ErrOverloaded.
+// their turn as long as a load may take, then get ErrOverloaded. They take the cached value
+// instead if the cache recovers first.
 func LoadDirect(limit int) OnDown { return OnDown{max(limit, 1)} }
 
 // Fail has callers get the cache's error. The cache may use their whole deadline.

@@ -51,7 +51,7 @@ func TestQueueLosesAndRepeatsNothing(t *testing.T) {
 	for i := range 300 {
 		want = append(want, fmt.Sprintf("letter %03d", i))
 	}
-	out, err := exec.Command(queue, append(args, want...)...).CombinedOutput()
+	out, err := suite.EndWithParent(exec.CommandContext(timeout(t), queue, append(args, want...)...)).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -21,6 +21,9 @@ import (
 // LOADING, TRYAGAIN or OOM. It returns an error if the client is closed or the refusal is permanent,
 // such as NOPERM or WRONGTYPE.
 //
+// After ctx ends, Work waits up to 2 s for its last fetch, because jobs that the server has already sent would
+// otherwise wait for Policy.LockTTL. It records the handlers' results until 2 s after their contexts end.
+//
 // A handler that returns nil has done its job. Else, or when it panics, the job is tried again later. Its
 // context has the values of ctx. It ends Policy.Grace after ctx, and when the job went to
 // another worker since this one was not heard of for Policy.LockTTL.
@@ -32,14 +35,33 @@ func (q *Queue[T]) Work(ctx context.Context, handle func(ctx context.Context, j 
 	keeping, stop := context.WithCancel(w.values)
 	var keeper sync.WaitGroup
 	keeper.Go(func() { w.keep(keeping) })
+	var release func()
+	w.fetching, release = outlast(ctx)
+	defer release()
 	err := w.receive(ctx)
+	leaving := w.fetching
+	draining := len(w.runningNow()) > 0
 	grace := time.AfterFunc(q.policy.Grace, w.cancelAll)
 	w.handlers.Wait()
 	grace.Stop()
 	stop()
 	keeper.Wait()
-	w.leave()
+	if draining { // the handlers may have taken all the time of the last fetch
+		leaving, release = outlast(ctx)
+		defer release()
+	}
+	w.leave(leaving)
 	return err
+}
+
+// outlast returns a context that ends queueStop after ctx, or after this call if ctx has already ended.
+func outlast(ctx context.Context) (_ context.Context, release func()) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		sleep(later, queueStop)
+		cancel()
+	})
+	return later, func() { stop(); cancel() }
 }
 
 // worker is one call of Work, and one consumer of the stream's group.
@@ -48,6 +70,7 @@ type worker[T any] struct {
 	name     string
 	handle   func(context.Context, Job[T]) error
 	values   context.Context // of Work's caller; it does not end
+	fetching context.Context // outlasts the context of Work
 	free     chan struct{}   // has a token for each handler that runs
 	handlers sync.WaitGroup
 
@@ -59,7 +82,8 @@ type worker[T any] struct {
 }
 
 const (
-	queueBlock = time.Second // how long a worker waits for a job at a time, and for those whose time comes
+	queueBlock = time.Second    // how long a worker waits for a job at a time, and for those whose time comes
+	queueStop  = 2 * queueBlock // how long a stopping worker waits for the server
 	queuePause = 100 * time.Millisecond
 
 	promoteBatch = 100 // limits the duration of one script, not the rate of promotion
@@ -129,7 +153,7 @@ func (w *worker[T]) promote() (backlog bool) {
 	if now.Sub(w.promoted) < queueBlock {
 		return false
 	}
-	m, err := promoteJobs.call(w.values, w.q.c, []string{w.q.later, w.q.jobs}, []string{strconv.Itoa(promoteBatch)}, repeat)
+	m, err := promoteJobs.call(w.fetching, w.q.c, []string{w.q.later, w.q.jobs}, []string{strconv.Itoa(promoteBatch)}, repeat)
 	w.note(err)
 	if moved, _ := (Value{m}).Int(); err == nil && moved == promoteBatch {
 		return true
@@ -174,10 +198,9 @@ func (w *worker[T]) tryPlace() bool {
 	}
 }
 
-// read reads up to n jobs. If block is set, it waits a while for new ones. It does not end with the caller's
-// context: what the server has sent by then would wait for LockTTL.
+// read reads up to n jobs. If block is set, it waits a while for new ones.
 func (w *worker[T]) read(n int, from string, block bool) (list []delivery, err error) {
-	ctx, cancel := context.WithTimeout(w.values, queueBlock+w.q.c.opts.timeout)
+	ctx, cancel := context.WithTimeout(w.fetching, queueBlock+w.q.c.opts.timeout)
 	defer cancel()
 	args := []any{"XREADGROUP", "GROUP", "workers", w.name, "COUNT", n}
 	if block {
@@ -215,14 +238,14 @@ func permanent(err error) bool {
 func (w *worker[T]) pardon(ctx context.Context, err error) error {
 	var answer *ServerError
 	switch {
-	case err == nil:
+	case err == nil, w.fetching.Err() != nil:
 		return nil
 	case errors.As(err, &answer) && answer.Code == "UNBLOCKED": // the stream was deleted
 		return nil
 	case errors.As(err, &answer) && answer.Code == "NOGROUP":
-		_, err = w.q.c.Do(w.values, "XGROUP", "CREATE", w.q.jobs, "workers", "0", "MKSTREAM")
+		_, err = w.q.c.Do(w.fetching, "XGROUP", "CREATE", w.q.jobs, "workers", "0", "MKSTREAM")
 		if errors.As(err, &answer) && answer.Code == "OOM" {
-			err = createGroupWhenFull.run(w.values, w.q.c, []string{w.q.jobs}, nil, repeat)
+			err = createGroupWhenFull.run(w.fetching, w.q.c, []string{w.q.jobs}, nil, repeat)
 		}
 		if errors.As(err, &answer) && answer.Code == "BUSYGROUP" {
 			return nil
@@ -258,7 +281,7 @@ func (w *worker[T]) begin(d delivery) {
 func (w *worker[T]) do(ctx context.Context, d delivery) {
 	keys := []string{w.q.jobs, w.q.later}
 	if d.Fields == nil { // it was ended by another worker
-		w.tell(endJob, keys[:1], d.ID)
+		w.tell(ctx, endJob, keys[:1], d.ID)
 		return
 	}
 	j, err := w.q.decode(d.Entry)
@@ -274,15 +297,15 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 	}
 	switch {
 	case err == nil:
-		w.tell(endJob, keys[:1], d.ID)
+		w.tell(ctx, endJob, keys[:1], d.ID)
 	case ctx.Err() != nil: // it is no fault of the job's
-		w.tell(retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt-1), "0")
+		w.tell(ctx, retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt-1), "0")
 	case errors.Is(err, ErrNoRetry) || j.Attempt >= w.q.policy.Attempts:
 		w.q.c.opts.logger.Warn("client: job failed permanently", "queue", w.q.name, "id", j.ID, "err", err)
-		w.tell(buryJob, []string{w.q.jobs, w.q.dead}, d.ID, w.name, strconv.Itoa(j.Attempt), err.Error(), strconv.Itoa(w.q.policy.KeepDead))
+		w.tell(ctx, buryJob, []string{w.q.jobs, w.q.dead}, d.ID, w.name, strconv.Itoa(j.Attempt), err.Error(), strconv.Itoa(w.q.policy.KeepDead))
 	default:
 		w.q.c.opts.logger.Info("client: job failed and will be retried", "queue", w.q.name, "id", j.ID, "err", err)
-		w.tell(retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt), ms(w.q.policy.pause(j.Attempt)))
+		w.tell(ctx, retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt), ms(w.q.policy.pause(j.Attempt)))
 	}
 }
 
@@ -312,8 +335,10 @@ func (p *QueuePolicy) pause(attempts int) time.Duration {
 
 // tell runs a script about a job, until the server has surely run it or another worker may have the job. All
 // of these may be run twice.
-func (w *worker[T]) tell(s script, keys []string, args ...string) {
-	ctx, cancel := context.WithTimeout(w.values, w.q.policy.LockTTL)
+func (w *worker[T]) tell(job context.Context, s script, keys []string, args ...string) {
+	ctx, release := outlast(job)
+	defer release()
+	ctx, cancel := context.WithTimeout(ctx, w.q.policy.LockTTL)
 	defer cancel()
 	for {
 		err := s.run(ctx, w.q.c, keys, args, repeat)
@@ -366,7 +391,7 @@ func (w *worker[T]) keepRunning(ctx context.Context) error {
 
 // takeOver takes up to n jobs of workers that have died.
 func (w *worker[T]) takeOver(n int) (taken []delivery, err error) {
-	m, err := takeOver.call(w.values, w.q.c, []string{w.q.jobs}, []string{w.name, ms(w.q.policy.LockTTL), strconv.Itoa(n)}, repeat)
+	m, err := takeOver.call(w.fetching, w.q.c, []string{w.q.jobs}, []string{w.name, ms(w.q.policy.LockTTL), strconv.Itoa(n)}, repeat)
 	if err != nil {
 		return nil, err
 	}
@@ -396,8 +421,8 @@ func (w *worker[T]) cancelAll() {
 }
 
 // leave takes the worker out of the group.
-func (w *worker[T]) leave() {
-	ctx, cancel := context.WithTimeout(w.values, w.q.c.opts.timeout)
+func (w *worker[T]) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, w.q.c.opts.timeout)
 	defer cancel()
 	w.note(leaveQueue.run(ctx, w.q.c, []string{w.q.jobs}, []string{w.name}, repeat))
 }

@@ -12,16 +12,19 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// ReadFrom says who may answer reads by Get, MGet, Do and pipelines that only read.
-// It does not apply to Caches, whose reads are always linearizable.
+// ReadFrom selects the nodes that serve reads. Caches and Sessions always read linearizably, so
+// only Get, MGet, Do and pipelines that only read can return stale data.
 //
-// Such reads have connections of their own for each ReadFrom in use, so that no other
-// call is touched by it. When they fail, the leader answers.
+// Each ReadFrom that allows stale data has its own connections, so that it affects no other
+// call. A read that fails is retried on the leader.
 type ReadFrom int64
 
-// Who may answer reads.
+// The nodes that serve reads.
 const (
-	// Leader reads are linearizable. It is the default.
+	// Linearizable is the default. In a cached cluster it spreads reads over the replicas of
+	// their keys, and prefers the client's zone (WithZone). Elsewhere it is the same as Leader.
+	Linearizable ReadFrom = -3
+	// Leader sends all reads to the leader, including those of Caches. They are linearizable too.
 	Leader ReadFrom = 0
 	// AnyReplica reads by READONLY: from cached what is at most the server's
 	// readonly-max-age old (1 s), from a Redis Cluster whatever a replica has.
@@ -59,25 +62,42 @@ type readers struct {
 	m  map[ReadFrom]rueidis.Client // nil: being made, or failed a moment ago
 }
 
-// readFrom returns who may answer q. Retries go to the leader.
+// readFrom returns the nodes that may serve q. Retries go to the leader.
 func (c *Client) readFrom(ctx context.Context, q *request, attempt int) ReadFrom {
-	if !q.mayLag || attempt > 1 {
+	if attempt > 1 || q.ordered || !q.reads() {
 		return Leader
 	}
-	if r, ok := ctx.Value(readFromKey{}).(ReadFrom); ok {
-		return r
+	from, ok := ctx.Value(readFromKey{}).(ReadFrom)
+	if !ok {
+		from = c.opts.readFrom
 	}
-	return c.opts.readFrom
+	if from != Leader && !q.mayLag {
+		return Linearizable
+	}
+	return from
+}
+
+// spreadsReads reports whether followers serve the linearizable reads made with ctx.
+func (c *Client) spreadsReads(ctx context.Context) bool {
+	return c.link.Load().router.Load() != nil && c.readFrom(ctx, &request{kind: read}, 1) != Leader
+}
+
+// consistency returns the ReadFrom whose connections r uses. A follower serves an ordinary
+// connection linearizably, because it either holds a read lease or forwards the read.
+func (r ReadFrom) consistency() ReadFrom {
+	if r == Linearizable {
+		return Leader
+	}
+	return r
 }
 
 // route returns the transport for q. The member is nil without a router.
 func (c *Client) route(l *link, q *request, from ReadFrom) (rueidis.Client, *member) {
 	if r := l.router.Load(); r != nil {
 		m := r.pick(q, from)
-		g := m.data.Load()
-		return g.handshakes.guard(g.transport(from)), m
+		return m.transport(from.consistency()), m
 	}
-	return c.handshakes.guard(c.reader(l, from)), nil
+	return c.reader(l, from.consistency()), nil
 }
 
 // reader returns the transport of a link without a router: its own, or one that reads replicas.
@@ -115,7 +135,7 @@ func (c *Client) makeReader(l *link, from ReadFrom, cached bool) {
 		delete(l.readers.m, from)
 		return
 	}
-	l.readers.m[from] = rc
+	l.readers.m[from] = c.newTransport(rc, &c.handshakes)
 }
 
 func (c *Client) dialReader(l *link, from ReadFrom, cached bool) (rueidis.Client, error) {

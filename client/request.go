@@ -22,7 +22,8 @@ type request struct {
 	kind  kind
 	// A read by the caller himself, which ReadFrom is about.
 	mayLag  bool
-	lookup  bool          // a Cache's read, which any replica can serve linearizably
+	piped   bool          // part of a Pipeline, whose order a retry must keep
+	shared  bool          // other requests of its batch are sent to the node that its key selects
 	ordered bool          // part of a pipeline that writes, so its commands must reach one node in order
 	doubt   bool          // an idempotent write, an attempt at which may have been run
 	bound   bool          // part of a pipeline whose commands depend on the state of one connection

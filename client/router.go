@@ -39,6 +39,7 @@ type routeTable struct {
 type slotRange struct {
 	last     uint16
 	replicas []*member // the leader is first
+	common   []*member // the replicas that also store all other ranges of this leader
 }
 
 // startRouter gives l a router if every node of its cluster supports one. It asks all nodes and takes the first
@@ -73,6 +74,9 @@ func (c *Client) startRouter(ctx context.Context, l *link, idle bool) error {
 		}
 	}
 	if !first.slots.routable() {
+		if len(first.slots.shards) > 0 {
+			l.redirector.shards.Store(&first.slots.shards)
+		}
 		return first.err
 	}
 	r := &router{c: c, members: map[string]*member{}, checked: make(chan struct{}, 1)}
@@ -134,8 +138,9 @@ func (r *router) adopt(slots slotMap) {
 		for _, n := range s.Replicas {
 			replicas = append(replicas, r.members[n.Addr])
 		}
-		t.ranges = append(t.ranges, slotRange{s.Last, replicas})
+		t.ranges = append(t.ranges, slotRange{last: s.Last, replicas: replicas})
 	}
+	t.findCommonReplicas()
 	r.table.Store(t)
 	for addr, m := range r.members {
 		health, listed := slots.health[addr]
@@ -164,7 +169,7 @@ func (r *router) followSlotMap() {
 			}
 		}
 		ctx, cancel := context.WithTimeout(r.c.life, limit)
-		slots, err := readSlotMap(ctx, interruptible{Client: m.control.transport(Leader)})
+		slots, err := readSlotMap(ctx, m.control.transport(Leader).patiently())
 		cancel()
 		if err == nil && slots.routable() {
 			r.adopt(slots)
@@ -172,19 +177,37 @@ func (r *router) followSlotMap() {
 	}
 }
 
-func (t *routeTable) replicasOf(key string) []*member {
+func (t *routeTable) findCommonReplicas() {
+	byLeader := map[*member][]*member{}
+	for _, r := range t.ranges {
+		common, seen := byLeader[r.replicas[0]]
+		if !seen {
+			common = slices.Clone(r.replicas)
+		}
+		byLeader[r.replicas[0]] = slices.DeleteFunc(common, func(m *member) bool { return !slices.Contains(r.replicas, m) })
+	}
+	for i, r := range t.ranges {
+		t.ranges[i].common = byLeader[r.replicas[0]]
+	}
+}
+
+func (t *routeTable) rangeOf(key string) *slotRange {
 	if len(t.ranges) == 1 {
-		return t.ranges[0].replicas
+		return &t.ranges[0]
 	}
 	slot := Slot(key)
-	return t.ranges[sort.Search(len(t.ranges)-1, func(i int) bool { return t.ranges[i].last >= slot })].replicas
+	return &t.ranges[sort.Search(len(t.ranges)-1, func(i int) bool { return t.ranges[i].last >= slot })]
 }
 
 // pick returns the node for q.
 func (r *router) pick(q *request, from ReadFrom) (m *member) {
 	key, keyed := q.home()
 	if keyed {
-		replicas := r.table.Load().replicasOf(key)
+		slots := r.table.Load().rangeOf(key)
+		replicas := slots.replicas
+		if from == Linearizable && (q.keys > 1 || q.shared) {
+			replicas = slots.common // keys are grouped by leader, and other followers would forward some
+		}
 		m = r.best(replicas, r.preferred(replicas, q, from))
 	} else if m = r.home.Load(); m == nil || !m.healthy() {
 		members, old := r.table.Load().members, m
@@ -199,16 +222,15 @@ func (r *router) pick(q *request, from ReadFrom) (m *member) {
 // preferred returns the index of the replica that should serve q.
 func (r *router) preferred(replicas []*member, q *request, from ReadFrom) int {
 	switch {
-	case len(replicas) == 1:
+	case len(replicas) == 1 || from == Leader:
 		return 0
 	case from == Nearest:
 		return nearestMember(replicas)
-	case from != Leader:
+	case from != Linearizable:
 		return 1 + rand.IntN(len(replicas)-1)
-	case !q.lookup || q.kind == blocking:
+	case leaderReads[q.name]:
 		return 0
 	}
-	// A follower serves a hit under a read lease and forwards everything else, so lookups stay linearizable.
 	start := rand.IntN(len(replicas))
 	for i := range replicas {
 		if at := (start + i) % len(replicas); replicas[at].inZone.Load() {

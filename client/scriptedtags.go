@@ -25,10 +25,11 @@ if new <= old then new = old + 1 end
 redis.call('SET', KEYS[1], string.format('%.0f', new))
 return string.format('%.0f', new)`)
 
-	// raiseTag notes an invalidation: number, ms to remember it.
+	// raiseTag notes an invalidation: number, ms to remember it. It returns 0 if the tag had no key.
 	raiseTag = newScript(`
-if tonumber(redis.call('GET', KEYS[1]) or '0') < tonumber(ARGV[1]) then redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end
-return 1`)
+local old = redis.call('GET', KEYS[1])
+if tonumber(old or '0') < tonumber(ARGV[1]) then redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end
+return old and 1 or 0`)
 )
 
 // clock reads the tags' clock, and starts it when there is none.
@@ -60,13 +61,42 @@ func (s scripted) invalidateTags(ctx context.Context, tags []string) error {
 	if err != nil {
 		return err
 	}
+	created, err := s.raise(ctx, tags, n)
+	if err == nil {
+		_, err = s.confirm(ctx, created, n)
+	}
+	return err
+}
+
+// confirm reports whether the clock is still n, the number with which the keys of tags were created. If
+// not, a later invalidation may have been evicted in between, so confirm invalidates the tags again.
+func (s scripted) confirm(ctx context.Context, tags []string, n uint64) (bool, error) {
+	if len(tags) == 0 {
+		return true, nil
+	}
+	latest, err := s.clock(ctx)
+	if err != nil || latest == n {
+		return err == nil, err
+	}
+	_, err = s.raise(ctx, tags, latest)
+	return false, err
+}
+
+// raise invalidates the values that carry one of the tags and were loaded before the clock reached n.
+// It returns the tags that had no key.
+func (s scripted) raise(ctx context.Context, tags []string, n uint64) (created []string, err error) {
 	qs := make([]*request, len(tags))
 	for i, t := range tags {
 		args := []string{strconv.FormatUint(n, 10), ms(tagLife)}
 		qs[i] = raiseTag.request([]string{tagPrefix + t}, args, repeat)
 	}
-	_, err = s.scripts(ctx, raiseTag, qs)
-	return err
+	rows, err := s.scripts(ctx, raiseTag, qs)
+	for i, row := range rows {
+		if existed, _ := row.Int(); existed == 0 {
+			created = append(created, tags[i])
+		}
+	}
+	return created, err
 }
 
 // plant gives tags that have no number the clock's, before a value that carries
@@ -85,12 +115,20 @@ func (s scripted) plant(ctx context.Context, tags []string, stamp uint64) (curre
 		qs[i] = &request{name: "SET", args: args, keys: 1, kind: repeat}
 	}
 	current = true
-	err = s.c.each(ctx, qs, func(_ int, v Value) error {
+	var planted []string
+	err = s.c.each(ctx, qs, func(i int, v Value) error {
+		if v.IsNull() {
+			planted = append(planted, tags[i])
+		}
 		old, err := tagNumber(v, n)
 		current = current && old <= stamp
 		return err
 	})
-	return current, err
+	if err != nil {
+		return false, err
+	}
+	confirmed, err := s.confirm(ctx, planted, n)
+	return current && confirmed, err
 }
 
 // tagNumber is a tag's number, or planted when there was none.

@@ -18,12 +18,14 @@ import (
 // hashes, so that nobody signs in with what he reads there.
 //
 // By default, a server that is out of memory evicts sessions. Set SessionPolicy.Protect to prevent that.
+// The loss of a key can sign a user out, but does not restore a session that has ended.
 type Sessions[T any] struct {
 	c      *Client
 	name   string
 	codec  Codec[T]
 	policy SessionPolicy
 	guard  *evictionGuard
+	sweep  *sessionSweep
 
 	// startsExpired is set by a negative TTL or MaxAge. The policy then holds the defaults,
 	// because EndAll must still outlast the sessions that other processes start.
@@ -45,6 +47,9 @@ type SessionPolicy struct {
 	// Protect exempts the sessions from eviction. It works like QueuePolicy.Protect, on all keys
 	// that start with the store's name and a colon.
 	Protect bool
+	// SkipScan stops EndAll from scanning the keyspace for the sessions that it has revoked. Set it
+	// once no program has used the store with release 0.6.0 or earlier of this package for MaxAge.
+	SkipScan bool
 }
 
 // Session is one sign-in.
@@ -70,7 +75,7 @@ func NewSessions[T any](c *Client, name string, codec Codec[T], p SessionPolicy)
 		c: c, kind: "sessions", name: name, keys: []string{name + ":{"}, volatile: true, protect: p.Protect,
 		checked: make(chan struct{}),
 	}
-	return &Sessions[T]{c, name, codec, p, guard, startsExpired}
+	return &Sessions[T]{c, name, codec, p, guard, &sessionSweep{c: c, name: name}, startsExpired}
 }
 
 // A token is the hash of its user, then random bytes. The former is in the keys' slot tag, so that the
@@ -147,7 +152,7 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	}
 	s.guard.ensure(ctx)
 	life := min(s.policy.TTL, s.policy.MaxAge)
-	if err = startSession.run(ctx, s.c, []string{k.key, k.stamp}, []string{string(b), ms(life)}, repeat); err != nil {
+	if err = startSession.run(ctx, s.c, []string{k.key, k.stamp}, []string{string(b), ms(life), ms(s.policy.MaxAge)}, repeat); err != nil {
 		return "", err
 	}
 	return token, nil
@@ -191,13 +196,25 @@ func (s *Sessions[T]) get(ctx context.Context, k *sessionKeys) (found Session[T]
 	if err != nil {
 		return found, nil, err
 	}
-	if ended, err := pair[1].Int(); err == nil && begun <= ended {
+	if revoked(stored, begun, pair[1]) {
 		return Session[T]{}, nil, ErrNotFound
 	}
 	if left, err := results[1].Int(); err == nil && time.Duration(left)*time.Millisecond < s.policy.TTL-s.policy.TTL/10 {
 		s.renew(ctx, k)
 	}
 	return found, stored, nil
+}
+
+// needsStamp is the first byte of a session that is valid only while its user's stamp exists.
+const needsStamp = '0'
+
+// revoked reports whether the user's stamp, or its absence, ends a stored session.
+func revoked(stored []byte, begun int64, stamp Value) bool {
+	at, err := stamp.Int()
+	if stored[0] == needsStamp {
+		return err != nil || begun <= max(at, -at)
+	}
+	return err == nil && begun <= at
 }
 
 // renew has the session last for TTL from now. If that fails it is as long as it was.
@@ -242,7 +259,8 @@ func (s *Sessions[T]) Update(ctx context.Context, token string, change func(v *T
 		if err := change(&found.Value); err != nil {
 			return err
 		}
-		head := fmt.Appendf(nil, "%d:%d:%s", found.Begun.UnixMicro(), len(found.User), found.User)
+		begun, _, _ := bytes.Cut(stored, []byte(":")) // including needsStamp
+		head := fmt.Appendf(nil, "%s:%d:%s", begun, len(found.User), found.User)
 		b, err := s.codec.Append(head, k.tag, found.Value)
 		if err != nil {
 			return failuref(ErrCodec, err, "cannot encode a session for store %q", s.name)
@@ -292,7 +310,7 @@ func (s *Sessions[T]) replace(ctx context.Context, old sessionKeys, fresh, salt,
 	if err != nil {
 		return "", err
 	}
-	m, err := rotateSession.call(ctx, s.c, []string{old.key, saltKey(old.key), k.key, current.key},
+	m, err := rotateSession.call(ctx, s.c, []string{old.key, saltKey(old.key), k.key, current.key, k.stamp},
 		[]string{salt, ms(s.policy.Grace), ms(s.policy.MaxAge), mode}, repeat)
 	if err != nil {
 		return "", err
@@ -307,6 +325,14 @@ func (s *Sessions[T]) End(ctx context.Context, token string) error {
 	k, err := s.keys(token)
 	if err != nil {
 		return nil //nolint:nilerr // there is no such session
+	}
+	// The salt leads to the next token even if the pointer was evicted.
+	if salt, err := s.c.Get(ReadingFrom(ctx, Leader), saltKey(k.key)); err == nil {
+		if err := s.End(ctx, successor(k.user, token, string(salt))); err != nil {
+			return err
+		}
+	} else if !errors.Is(err, ErrNotFound) {
+		return err
 	}
 	var visited []string
 	for key := k.key; key != ""; {
@@ -323,8 +349,21 @@ func (s *Sessions[T]) End(ctx context.Context, token string) error {
 }
 
 // EndAll ends all sessions of a user, however many there are. Those that begin later are not touched.
+//
+// One write revokes the sessions. Releases up to 0.6.0 depend on the key of that write, so EndAll also
+// scans for the sessions and deletes them, unless SessionPolicy.SkipScan is set. It waits up to
+// 250 ms for the scan, which then continues in the background until the client is closed.
 func (s *Sessions[T]) EndAll(ctx context.Context, user string) error {
-	return endSessions.run(ctx, s.c, []string{s.tag(s.hash(user)) + ":ended"}, []string{ms(s.policy.MaxAge)}, repeat)
+	tag := s.tag(s.hash(user))
+	m, err := endSessions.call(ctx, s.c, []string{tag + ":ended"}, []string{ms(s.policy.MaxAge)}, repeat)
+	if err != nil || s.policy.SkipScan {
+		return err
+	}
+	stamp, err := Value{m}.Int()
+	if err == nil {
+		s.sweep.remove(ctx, tag, stamp)
+	}
+	return err
 }
 
 // A session is stored as
@@ -334,11 +373,21 @@ func (s *Sessions[T]) EndAll(ctx context.Context, user string) error {
 // by the server's clock. It has ended if the user's stamp is not before that. A token that was replaced has
 // the new one's key instead, behind ">", and its saltKey holds the salt from which the new token is derived.
 // Earlier releases of this package read and write the same format, but store no salt.
+//
+// Start writes needsStamp before the time, and creates a missing stamp as the negated current time. The
+// new stamp ends every older session with needsStamp, because a lost stamp may have revoked it. Releases up
+// to 0.6.0 read needsStamp as a leading zero, and a negative stamp ends none of their sessions.
 var (
-	// startSession: the session and the stamp; what stands behind the time, and the life in ms.
+	// startSession: the session and the stamp; what stands behind the time, the life and MaxAge in ms.
 	startSession = newScript(sessionTime + `
-now = math.max(now, (tonumber(redis.call('GET', KEYS[2])) or 0) + 1)
-return redis.call('SET', KEYS[1], string.format('%.0f', now) .. ':' .. ARGV[1], 'PX', ARGV[2])`)
+local stamp = tonumber(redis.call('GET', KEYS[2]))
+if not stamp then
+  stamp = -now
+  redis.call('SET', KEYS[2], string.format('%.0f', stamp), 'PX', ARGV[3])
+end
+now = math.max(now, math.abs(stamp) + 1)
+redis.call('SET', KEYS[1], string.format('0%.0f', now) .. ':' .. ARGV[1], 'PX', ARGV[2])
+return redis.call('PEXPIRE', KEYS[2], ARGV[3], 'GT')`)
 
 	// renewSession: the session; the life from now, and that from its beginning, in ms.
 	renewSession = newScript(sessionTime + `
@@ -354,11 +403,13 @@ return redis.call('PEXPIRE', KEYS[1], math.floor(math.min(tonumber(ARGV[1]), lef
 	// invalidate the token that that release returned. The new key then becomes an alias: a pointer
 	// to the session that outlasts the grace period.
 	//
-	// KEYS: the old key, its saltKey, the new key, and the key at which the caller found the session.
+	// KEYS: the old key, its saltKey, the new key, the key at which the caller found the session, and the stamp.
 	// ARGV: the proposed salt, Grace and MaxAge in ms, and the mode.
 	rotateSession = newScript(`
 local stored = redis.call('GET', KEYS[1])
 if not stored then return false end
+local begun = tonumber(string.match(stored, '^%d+'))
+if begun and begun <= (tonumber(redis.call('GET', KEYS[5])) or 0) then return false end
 local salt = redis.call('GET', KEYS[2])
 if salt then return salt end
 local life = redis.call('PTTL', KEYS[1])
@@ -385,10 +436,11 @@ if stored and string.sub(stored, 1, 1) == '>' then return string.sub(stored, 2) 
 for _, key in ipairs(KEYS) do redis.call('DEL', key) end
 return ''`)
 
-	// endSessions: the stamp; its life in ms.
+	// endSessions: the stamp; its life in ms. It returns the new stamp.
 	endSessions = newScript(sessionTime + `
-now = math.max(now, (tonumber(redis.call('GET', KEYS[1])) or 0) + 1)
-return redis.call('SET', KEYS[1], string.format('%.0f', now), 'PX', ARGV[1])`)
+now = string.format('%.0f', math.max(now, math.abs(tonumber(redis.call('GET', KEYS[1])) or 0) + 1))
+redis.call('SET', KEYS[1], now, 'PX', ARGV[1])
+return now`)
 )
 
 // sessionTime is before scripts that need the server's clock, in us.

@@ -217,3 +217,33 @@ func TestEndCanBeRetriedAfterAnyRoundTripFails(t *testing.T) {
 		}
 	})
 }
+
+func TestReadingASessionCountsNoMiss(t *testing.T) {
+	t.Parallel()
+	clocked(t, func(t *testing.T, w world) {
+		c := w.dial(t)
+		misses := func() string {
+			v, err := c.Do(t.Context(), "INFO", "stats")
+			text, _ := v.Text()
+			_, rest, found := strings.Cut(text, "keyspace_misses:")
+			if err != nil || !found {
+				t.Fatal(text, err)
+			}
+			return strings.Fields(rest)[0]
+		}
+		s := baskets(c, client.SessionPolicy{})
+		token, err := s.Start(t.Context(), "ann", basket{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := misses()
+		for range 100 {
+			if _, err := s.Get(t.Context(), token); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if after := misses(); after != before {
+			t.Errorf("keyspace_misses grew from %s to %s", before, after)
+		}
+	})
+}

@@ -21,6 +21,9 @@ type Message struct {
 // connection of its own, and ends with the loop or with ctx, whose error then
 // comes last. When the connection breaks, the range gets ErrGap once messages
 // may have been missed, and goes on with a new connection unless the loop ends.
+//
+// The subscription buffers up to 32 MiB of messages while the loop is busy, however long that
+// takes. If the loop falls further behind, it may get ErrGap after the buffered messages.
 func (c *Client) Subscribe(ctx context.Context, channels ...string) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
 		plain, patterns := split(channels)
@@ -68,15 +71,9 @@ func (c *Client) listen(ctx context.Context, plain, patterns []string, yield fun
 	if err != nil {
 		return false, err
 	}
-	messages := make(chan Message)
-	gone := make(chan struct{})
+	messages := newInbox(subscriptionBuffer)
 	lost := conn.SetPubSubHooks(rueidis.PubSubHooks{OnMessage: func(m rueidis.PubSubMessage) {
-		// While the loop is busy the connection is not read: the server holds what
-		// comes, up to its limit for subscribers, and then breaks the link.
-		select {
-		case messages <- Message{m.Channel, m.Pattern, []byte(m.Message)}:
-		case <-gone:
-		}
+		messages.put(Message{m.Channel, m.Pattern, []byte(m.Message)})
 	}})
 	// Messages may come before the last channel is confirmed, so that is waited for
 	// on the side.
@@ -85,31 +82,38 @@ func (c *Client) listen(ctx context.Context, plain, patterns []string, yield fun
 	var wg sync.WaitGroup
 	defer func() {
 		stop()
-		close(gone)
-		wg.Wait()
+		messages.close()
 		if err != errEnough {
 			conn.node.failOver(ctx, err)
 		}
-		c.aside(ctx, conn.release)
+		c.aside(ctx, func() {
+			wg.Wait() // in a Redis Cluster, the handshake ignores cancellation
+			conn.release()
+		})
 	}()
 	wg.Go(func() { ready <- subscribe(asking, conn, plain, patterns) })
-	for {
+	for broken := false; ; {
 		select {
-		case err := <-ready:
-			if err != nil {
-				return false, err
-			}
-			began, ready = true, nil
-		case m := <-messages:
-			if !yield(m, nil) {
-				return began, errEnough
-			}
-		case err := <-lost:
-			return began, err
+		case err = <-ready:
+			began, broken = err == nil, err != nil
+		case err = <-lost:
+			broken = true
+		case <-messages.filled:
 		case <-ctx.Done():
 			return began, ctx.Err()
 		case <-c.life.Done():
 			return began, errClosedCall
+		}
+		if broken {
+			messages.close() // the messages that arrived before the failure are still delivered
+		}
+		for n := messages.len(); n > 0 && ctx.Err() == nil && c.life.Err() == nil; n-- {
+			if !yield(messages.take(), nil) {
+				return began, errEnough
+			}
+		}
+		if broken {
+			return began, err
 		}
 	}
 }

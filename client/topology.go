@@ -53,6 +53,28 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 	return Topology{Cluster: true, Shards: slots.shards}, nil
 }
 
+// partitioned reports whether the server is a cluster, even if the client uses only one address of it.
+func (c *Client) partitioned(ctx context.Context) (bool, error) {
+	q := &request{name: "CLUSTER", args: []string{"SLOTS"}, route: -1, kind: read}
+	l, err := c.up(ctx, q)
+	if err != nil {
+		return false, err
+	}
+	if _, cached := l.leases.(native); l.cluster || !cached {
+		return l.cluster, nil
+	}
+	if known := l.partitioned.Load(); known != nil {
+		return *known, nil
+	}
+	_, err = c.send(ctx, q)
+	if _, refused := err.(*ServerError); err != nil && !refused {
+		return false, err
+	}
+	partitioned := err == nil
+	l.partitioned.Store(&partitioned)
+	return partitioned, nil
+}
+
 // slotMap is a reply to CLUSTER SLOTS.
 type slotMap struct {
 	shards []Shard

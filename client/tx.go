@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 
@@ -19,6 +21,8 @@ type Tx struct {
 	queued []*request
 	err    error
 	result []Value
+
+	sending sync.WaitGroup // commands in flight on conn
 
 	mu       sync.Mutex // lets the function read from several goroutines
 	failure  verdict    // of the last command that failed
@@ -84,8 +88,14 @@ func (tx *Tx) try(ctx context.Context, watch []string, fn func(*Tx) error) (done
 		if tx.over = true; tx.conn == nil {
 			return
 		}
-		tx.c.aside(ctx, func() {
-			if !ran { // the connection goes back to the pool with nothing watched
+		wait, cancel := context.WithCancel(ctx)
+		if IsDown(tx.failure.err) {
+			cancel() // the server is unlikely to reply
+		}
+		defer cancel()
+		tx.c.aside(wait, func() {
+			tx.sending.Wait() // UNWATCH must not overtake an EXEC whose caller has left
+			if !ran {         // the connection goes back to the pool with nothing watched
 				tx.c.stats.commands.add(1)
 				tx.conn.Do(context.WithoutCancel(ctx), tx.conn.B().Unwatch().Build())
 			}
@@ -152,7 +162,7 @@ type dedicated struct {
 }
 
 // dedicate takes a connection for one caller. The transport's way to one knows no context:
-// when ctx ends first, what comes of it is given back in the background.
+// when ctx ends or the command timeout passes first, what comes of it is given back in the background.
 func (c *Client) dedicate(ctx context.Context, q *request) (*dedicated, error) {
 	l, err := c.up(ctx, q)
 	if err != nil {
@@ -160,11 +170,13 @@ func (c *Client) dedicate(ctx context.Context, q *request) (*dedicated, error) {
 	}
 	rc, node := l.route(q)
 	taken := make(chan *dedicated)
+	wait, cancel := context.WithTimeout(ctx, c.opts.timeout)
+	defer cancel()
 	if !c.work(func() {
 		conn, release := rc.Dedicate()
 		select {
 		case taken <- &dedicated{conn, release, node, l.cluster && node == nil}:
-		case <-ctx.Done():
+		case <-wait.Done():
 			release()
 		}
 	}) {
@@ -173,12 +185,12 @@ func (c *Client) dedicate(ctx context.Context, q *request) (*dedicated, error) {
 	select {
 	case conn := <-taken:
 		return conn, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	case <-wait.Done():
+		return nil, cmp.Or(ctx.Err(), error(&Error{q.name, ErrUnavailable, os.ErrDeadlineExceeded}))
 	}
 }
 
-// aside runs f, which knows no context either, and waits for it while ctx lasts.
+// aside runs f, which knows no context either, and waits for it while ctx lasts, at most for the command timeout.
 func (c *Client) aside(ctx context.Context, f func()) {
 	done := make(chan struct{})
 	if !c.work(func() { f(); close(done) }) {
@@ -187,6 +199,7 @@ func (c *Client) aside(ctx context.Context, f func()) {
 	}
 	select {
 	case <-done:
+	case <-time.After(c.opts.timeout):
 	case <-ctx.Done():
 	}
 }
@@ -257,7 +270,7 @@ func (tx *Tx) send(ctx context.Context, q *request) (rueidis.RedisMessage, error
 		return tx.c.send(ctx, q)
 	}
 	tx.c.stats.commands.add(1)
-	m, err := tx.conn.Do(ctx, q.build(tx.conn.B())).ToMessage()
+	m, err := tx.roundTrip(ctx, q.build(tx.conn.B()))[0].ToMessage()
 	if err != nil {
 		return m, tx.fail(ctx, q, err)
 	}
@@ -276,7 +289,17 @@ func (tx *Tx) exec(ctx context.Context) (done bool, err error) {
 	}
 	cmds = append(cmds, tx.conn.B().Exec().Build())
 	tx.c.stats.commands.add(int64(len(cmds)))
-	return tx.outcome(ctx, tx.conn.DoMulti(ctx, cmds...))
+	return tx.outcome(ctx, tx.roundTrip(ctx, cmds...))
+}
+
+// roundTrip sends commands on the transaction's connection.
+func (tx *Tx) roundTrip(ctx context.Context, cmds ...rueidis.Completed) []rueidis.RedisResult {
+	tx.sending.Add(1)
+	blocks := len(cmds) == 1 && cmds[0].IsBlock() // no command blocks inside MULTI
+	return detach(ctx, nil, tx.c.opts.timeout, len(cmds), blocks, func(ctx context.Context) []rueidis.RedisResult {
+		defer tx.sending.Done()
+		return tx.conn.DoMulti(ctx, cmds...)
+	})
 }
 
 func (tx *Tx) outcome(ctx context.Context, answers []rueidis.RedisResult) (done bool, err error) {

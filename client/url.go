@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -20,8 +21,9 @@ type target struct {
 	unix       bool     // addrs holds the path of a socket
 	options    []Option // from the query
 
-	skipVerify     bool // accept any certificate
-	verifyNodeHost bool // verify each node's certificate against its own host, not the URL's first host
+	roots          *x509.CertPool // from the CA file; nil for the system's
+	skipVerify     bool           // accept any certificate
+	verifyNodeHost bool           // verify each node's certificate against its own host, not the URL's first host
 }
 
 // network returns the network of addr, which is the URL's or a cluster node's address.
@@ -34,9 +36,18 @@ func (t *target) network(addr string) string {
 
 // tlsConfig returns the configuration for a rediss:// URL.
 func (t *target) tlsConfig() *tls.Config {
-	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.skipVerify}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: t.roots, InsecureSkipVerify: t.skipVerify}
 	if !t.verifyNodeHost {
 		config.ServerName, _, _ = net.SplitHostPort(t.addrs[0])
+	}
+	return config
+}
+
+// addRoots returns config with the URL's CA certificates, unless it has its own.
+func (t *target) addRoots(config *tls.Config) *tls.Config {
+	if t.roots != nil && config.RootCAs == nil {
+		config = config.Clone()
+		config.RootCAs = t.roots
 	}
 	return config
 }

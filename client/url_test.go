@@ -26,13 +26,17 @@ func TestURLsOfGoRedis(t *testing.T) {
 		"rediss://h?skip_verify=true":                   `tls="h",true`,
 		"rediss://h?tls_verify_node_host=1":             `tls="",false`,
 
-		"redis://h?password=secret": `unknown option "password"; remove it, or use one of addr, `,
-		"redis://h?dial_timeout=x":  `option dial_timeout: "x" is not a duration`,
-		"redis://h?db=-1":           `database "-1"`,
-		"redis://h?skip_verify=1":   "requires a rediss://",
-		"redis://h?db=%zz":          "malformed",
-		"unix://":                   "use unix:///path",
-		"unix://:secret@relative":   "use unix:///path",
+		"redis://h?password=secret":                    `unknown option "password"; remove it, or use one of addr, `,
+		"redis://h?dial_timeout=x":                     `option dial_timeout: "x" is not a duration`,
+		"redis://h?db=-1":                              `database "-1"`,
+		"redis://h?skip_verify=1":                      "requires a rediss://",
+		"redis://h?ssl_ca_certs=ca.crt":                "requires a rediss://",
+		"rediss://h?ssl_ca_certs=absent.crt":           "cannot read the CA file: open absent.crt",
+		"rediss://h?ssl_ca_certs=url.go":               "url.go contains no PEM certificate",
+		"rediss://h?ssl_ca_certs=ca.crt&skip_verify=1": "remove one of the two options",
+		"redis://h?db=%zz":                             "malformed",
+		"unix://":                                      "use unix:///path",
+		"unix://:secret@relative":                      "use unix:///path",
 	} {
 		u, err := parseURL(in)
 		got := fmt.Sprint(err)

@@ -1,10 +1,12 @@
 package client
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +14,7 @@ import (
 )
 
 // urlOptions are the query options of go-redis's ParseURL and ParseClusterURL that have an
-// equivalent here. They are applied in the order of their names.
+// equivalent here, and redis-py's ssl_ca_certs. They are applied in the order of their names.
 var urlOptions = map[string]func(t *target, value string) error{
 	"addr": func(t *target, v string) error {
 		if t.unix {
@@ -50,15 +52,39 @@ var urlOptions = map[string]func(t *target, value string) error{
 	"route_by_latency": urlOption(urlBool, readFromIf(Nearest)),
 	"skip_verify": func(t *target, v string) (err error) {
 		if !t.tls {
-			return errors.New("this TLS option requires a rediss:// URL")
+			return errNeedsTLS
 		}
 		t.skipVerify, err = urlBool(v)
 		return err
 	},
+	"ssl_ca_certs": (*target).readCAFile,
 	"tls_verify_node_host": func(t *target, v string) (err error) {
 		t.verifyNodeHost, err = urlBool(v)
 		return err
 	},
+}
+
+var errNeedsTLS = errors.New("this TLS option requires a rediss:// URL")
+
+// readCAFile trusts the certificates in a PEM file instead of the system's.
+func (t *target) readCAFile(path string) error {
+	switch {
+	case !t.tls:
+		return errNeedsTLS
+	case t.skipVerify:
+		return errors.New("skip_verify disables verification, so the CA file would be ignored; remove one of the two options")
+	}
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("cannot read the CA file: %w", err)
+	}
+	if t.roots == nil {
+		t.roots = x509.NewCertPool()
+	}
+	if !t.roots.AppendCertsFromPEM(pem) {
+		return fmt.Errorf("%s contains no PEM certificate; use the CA's certificate, such as ca.crt from cached init", path)
+	}
+	return nil
 }
 
 // ignoredURLOptions tune parts of go-redis that this client does not have, such as its pool.

@@ -23,7 +23,7 @@ func readsFromItsZone(t *testing.T, cl *cachetest.Cluster) {
 		t.Cleanup(func() { c.Close() })
 		nodes[i] = c
 	}
-	leaders := cl.Client(client.WithRouting(client.Cluster))
+	leaders := cl.Client(client.WithRouting(client.Cluster), client.WithReadFrom(client.Leader))
 	for i, zone := range zones {
 		key := ledElsewhere(t, leaders, nodes[i])
 		c := cl.Client(client.WithRouting(client.Cluster), client.WithReadFrom(client.Nearest), client.WithZone(zone))

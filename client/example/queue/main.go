@@ -24,7 +24,13 @@ func main() {
 	}
 	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 4, LockTTL: 5 * time.Second, Protect: true})
 	for _, letter := range os.Args[2:] {
-		if _, err := mail.Put(ctx, letter); err != nil {
+		id, err := mail.Put(ctx, letter)
+		for client.IsDown(err) && ctx.Err() == nil { // for example, during a failover
+			log.Print("retrying: ", err)
+			time.Sleep(100 * time.Millisecond)
+			_, err = mail.Put(ctx, letter, client.JobID(id)) // the handler skips a duplicate ID
+		}
+		if err != nil {
 			log.Fatal(err)
 		}
 	}
@@ -35,7 +41,7 @@ func main() {
 		return c.Tx(ctx, []string{"{mail}:done"}, func(tx *client.Tx) error {
 			done, err := tx.Do(ctx, "SISMEMBER", "{mail}:done", j.ID)
 			if again, _ := done.Bool(); err != nil || again {
-				return err // a worker died between the effect and its acknowledgement
+				return err // the job was put or delivered twice
 			}
 			tx.Queue("SADD", "{mail}:done", j.ID) // with the effect, or not at all
 			tx.Queue("RPUSH", "{mail}:sent", j.Value)
