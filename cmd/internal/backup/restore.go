@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
@@ -104,6 +105,9 @@ func (d *Destination) Restore(ctx context.Context, b *Backup, p *Progress) (load
 	s := sharing{Destination: d, target: t, of: &b.Shared}
 	if err := s.begin(); err != nil {
 		return load.Count{}, err
+	}
+	for _, text := range retention.Warnings(b.Shared.RetentionWithRules(), retention.Read(t.Ask)) { // with the restored settings
+		d.Notice("the target " + text)
 	}
 	before, err := t.Evicted()
 	if err != nil {

@@ -146,6 +146,9 @@ func (s *sharing) settings() {
 	for _, name := range slices.Sorted(maps.Keys(s.of.Settings)) {
 		value := s.of.Settings[name]
 		have, set := s.have.Settings[name]
+		if name == "maxmemory-policy" && s.have.Retention.Policy == "noeviction" { // a cluster's Settings omit its configuration files
+			have, set = s.have.Retention.Policy, true
+		}
 		switch {
 		case set && have == value:
 			continue

@@ -89,6 +89,19 @@ const (
 )
 
 func (t *target) dial() (*asked, error) {
+	a, err := t.open()
+	if err != nil {
+		return nil, err
+	}
+	if err := a.authenticate(t); err != nil {
+		a.close()
+		return nil, err
+	}
+	return a, nil
+}
+
+// open connects to the node without logging in.
+func (t *target) open() (*asked, error) {
 	addr := t.addr
 	host, _, _ := net.SplitHostPort(addr)
 	conn, err := t.connect(host)
@@ -99,12 +112,7 @@ func (t *target) dial() (*asked, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &asked{conn: respconn.New(conn), addr: addr, target: t}
-	if err := a.authenticate(t); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return a, nil
+	return &asked{conn: respconn.New(conn), addr: addr, target: t}, nil
 }
 
 // connect opens a connection to t.addr. With TLS, the certificate must be valid for serverName.

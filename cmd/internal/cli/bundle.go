@@ -30,8 +30,8 @@ func newSupportBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "support-bundle",
 		Short: "Collect diagnostics into an archive, excluding keys, values and secrets",
-		Long: `Collect diagnostics into one archive. The archive contains the cluster status. It also
-contains each node's INFO output, settings, metrics, slow command timings and statistics for
+		Long: `Collect diagnostics into one archive. The archive contains the cluster status and events. It
+also contains each node's INFO output, settings, metrics, slow command timings and statistics for
 the last hour. For a node on this machine, the archive also includes the command line and the
 end of the log.
 
@@ -146,6 +146,9 @@ func (b *bundle) gather() error {
 	case !isStandalone(err):
 		b.lack("status.json", err)
 	}
+	var events timeline
+	b.lack("events.json", a.view(&events, "NODE", "EVENTS"))
+	b.addJSON("events.json", redactEvents(events))
 	for name, addr := range addrs { // order: each has a folder
 		b.lack(name, b.node(name, addr, httpPorts[name]))
 	}
@@ -178,7 +181,7 @@ func (b *bundle) node(name, addr string, httpPort int) error {
 	b.addJSON(name+"/settings.json", settings)
 	var now activity.Now
 	b.lack(name+"/activity.json", a.view(&now, "NODE", "ACTIVITY"))
-	now.HotKeys, now.Prefixes, now.Slow, now.Clients = nil, nil, nil, nil
+	now.HotKeys, now.Prefixes, now.Slow, now.Clients, now.Events = nil, nil, nil, nil, redactEvents(now.Events)
 	b.addJSON(name+"/activity.json", &now)
 	var hour activity.History
 	b.lack(name+"/history.json", a.view(&hour, "NODE", "HISTORY"))

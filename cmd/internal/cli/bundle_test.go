@@ -34,6 +34,7 @@ func TestASupportBundleHasNoSecrets(t *testing.T) {
 		"ACL SETUSER bob on >" + planted + "10 bad" + planted, "ACL SETUSER " + planted + "11 on nopass", "PREFIX SET " + planted + "12: QUOTA 1mb",
 		`EVAL "return redis.error_reply('` + strings.ToUpper(planted) + `13 x')" 0`, "DEBUG LOG " + planted + "14", "CONFIG SET requirepass " + planted + "15 nope " + planted,
 		planted + "16 x", "SET " + planted + "12:a " + planted, "SELECT " + planted, "FUNCTION LOAD " + planted,
+		"SET " + planted + "17 v", "RM 0 COUNT 4096 MATCH " + planted + "17*", "CONFIG SET masterauth " + planted + "18",
 	} {
 		if got := p.say(command); got == "" {
 			t.Errorf("%s: no answer", command)
@@ -56,7 +57,7 @@ func TestASupportBundleHasNoSecrets(t *testing.T) {
 	for name, want := range map[string]string{
 		"node/info.txt": "cached_version:", "node/settings.json": "slowlog-log-slower-than", "node/activity.json": "commands_per_second", "node/history.json": "step_seconds",
 		"node/slowlog.json": `"command": "`, "node/metrics.txt": "redis_up", "node/goroutines.txt": "goroutine profile", "node/log.txt": "cached is ready",
-		"node/command-line.txt": "--logfile", "doctor.json": "machine", "missing.json": "",
+		"node/command-line.txt": "--logfile", "doctor.json": "machine", "events.json": "RM deleted", "missing.json": "",
 	} {
 		if text, ok := files["cached-support/"+name]; !ok || !strings.Contains(text, want) {
 			t.Errorf("%s: %v, no %q in %.300s", name, ok, want, text)

@@ -179,6 +179,9 @@ func (d *diagnosis) standalone(info map[string]string) {
 	if p, down := linkProblem(info); down {
 		d.warn("cluster", p.Remedy, "%s", p.What)
 	}
+	for _, f := range symptomsIn(info, d.commands.Suggest) {
+		d.warn("cluster", f.Remedy, "%s", f.What)
+	}
 }
 
 const (
@@ -195,6 +198,11 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 			d.problem(about, p.Remedy, "%s", p.What)
 		} else {
 			d.warn(about, p.Remedy, "%s", p.What)
+		}
+	}
+	for _, f := range s.Symptoms(d.commands.Suggest) {
+		if f.Advisory { // the others are among the problems
+			d.warn(about, f.Remedy, "%s", f.What)
 		}
 	}
 	if len(s.Problems) == 0 {

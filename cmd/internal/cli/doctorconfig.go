@@ -21,7 +21,7 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 		if o.Warning != "" {
 			c.Warn(o.Warning)
 		}
-		if !o.Changed() || slices.Contains(unread, o.Name) {
+		if !o.Changed() && o.Name != "maxmemory-policy" || slices.Contains(unread, o.Name) { // evict changes that default
 			continue
 		}
 		if o.Name == "user" { // there are users, so somebody may have a password

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/cmd/internal/progress"
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/rdb"
 
 	"github.com/spf13/cobra"
@@ -70,6 +71,9 @@ func (o *importOptions) run(file string, std streams) error {
 		return err
 	}
 	server, _ := t.Identify() // a user who may not ask that may import: a Redis Cluster is noticed later
+	for _, text := range retention.Warnings(retention.Settings{}, retention.Read(t.Ask)) {
+		fmt.Fprintln(std.err, "note: the target", text)
+	}
 	bar := progressBar{out: o.out, shown: node.IsTerminal(o.out), total: size}
 	began := time.Now()
 	before, infoErr := t.Evicted()

@@ -70,6 +70,10 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	c := newInitCluster(t, 4)
 	printed := c.create()
 	c.useSDK("app", c.password("app"), "shop")
+	url := regexp.MustCompile(`Go SDK: +(\S+)`).FindStringSubmatch(printed)[1]
+	sdk, err := client.Dial(t.Context(), strings.Replace(url, "PASSWORD", c.password("app"), 1), client.WithTimeouts(time.Minute, time.Minute))
+	c.check(err)
+	c.check(sdk.Close())
 	for _, line := range regexp.MustCompile(`(?m)^  cached (.*)`).FindAllStringSubmatch(printed, -1) {
 		c.run(line[1]) // status, backup and renewal
 	}
@@ -341,7 +345,7 @@ func (c *initCluster) useManualExamples(page string) {
 
 func (c *initCluster) useReports() {
 	c.run("status" + c.as("metrics"))
-	for _, line := range []string{"nodes", "partitions --verify", "top --once --interval 100ms", "advise", "hotkeys", "bigkeys", "prefixes", "mirrors",
+	for _, line := range []string{"nodes", "partitions --verify", "top --once --interval 100ms", "advise", "hotkeys", "bigkeys", "explain shop:key", "prefixes", "mirrors", "events",
 		"config show", "support-bundle"} {
 		c.run(line + c.as("operator"))
 	}

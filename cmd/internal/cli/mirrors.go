@@ -31,6 +31,11 @@ the output includes the reason.`,
 		if err != nil {
 			return err
 		}
+		for _, m := range list {
+			if m.Warning != "" && output.value != "json" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: mirror %s: %s\n", m.Name, m.Warning)
+			}
+		}
 		return output.print(cmd.OutOrStdout(), list)
 	}
 	return cmd
@@ -48,6 +53,7 @@ type mirror struct {
 	Fault     string   `json:"fault,omitempty"`
 	Refused   int64    `json:"refused"`
 	Refusal   string   `json:"refusal,omitempty"`
+	Warning   string   `json:"warning,omitempty"`
 }
 
 type mirrors []mirror
@@ -78,7 +84,7 @@ func readMirror(row protocol.Reply) mirror {
 		Name: string(v["name"].Str), Addresses: string(v["addresses"].Str), Prefixes: []string{},
 		Lag:    (time.Duration(v["lag-ms"].Int) * time.Millisecond).Seconds(),
 		ToSend: v["to-send"].Int, Sent: v["sent"].Int, Lost: v["lost"].Int, Dropped: v["dropped"].Int, Fault: string(v["fault"].Str),
-		Refused: v["refused"].Int, Refusal: string(v["refusal"].Str),
+		Refused: v["refused"].Int, Refusal: string(v["refusal"].Str), Warning: string(v["warning"].Str),
 	}
 	for _, prefix := range v["prefixes"].Elems {
 		m.Prefixes = append(m.Prefixes, string(prefix.Str))

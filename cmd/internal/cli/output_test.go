@@ -21,6 +21,7 @@ func TestToolsTellPeopleAndPrograms(t *testing.T) {
 		{append([]string{"hotkeys"}, at...), "per second"},
 		{append([]string{"prefixes"}, at...), "quota"},
 		{append([]string{"bigkeys"}, at...), `"mine"`},
+		{append([]string{"explain", "mine"}, at...), "exists"},
 		{append([]string{"top", "--once"}, at...), "requests/s"},
 		{append([]string{"config", "show"}, at...), "--maxmemory"},
 		{append([]string{"doctor"}, at...), "checks need attention"},

@@ -20,9 +20,9 @@ func newPrefixesCommand() *cobra.Command {
 		Use:   "prefixes",
 		Short: "Show memory use, quota and hit ratio by key prefix",
 		Long: `Show statistics by key prefix for a server or for the whole cluster: keys, bytes, hit ratio,
-keys without a TTL, and the share of keys that were written but never read. Up to 32 prefixes
-are detected automatically. Prefixes defined with PREFIX SET also show their quota, evictions,
-and writes refused for lack of memory. To find the largest keys, run cached bigkeys.`,
+evictions, expirations, keys without a TTL, and the share of keys that were written but never read.
+Up to 32 prefixes are detected automatically. Prefixes defined with PREFIX SET also show their quota
+and the writes refused for lack of memory. To find the largest keys, run cached bigkeys.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
@@ -51,6 +51,7 @@ type prefix struct {
 	HasReads  bool     `json:"has_reads"`
 	NoTTL     *int64   `json:"keys_without_ttl,omitempty"`
 	NeverRead *float64 `json:"never_read_ratio,omitempty"`
+	Expired   *int64   `json:"expired,omitempty"` // nil if removals are not counted by prefix
 }
 
 type prefixes []prefix
@@ -77,6 +78,9 @@ func (s *keySource) prefixes(stderr io.Writer) (prefixes, error) {
 			Name: p.Prefix, Keys: p.Keys, Bytes: p.Bytes, Quota: p.Quota, Found: found, Evicted: p.Evicted, Refused: p.Refused,
 			Policy: p.Policy, Rule: p.Rule, HasReads: hasReads, NoTTL: &p.NoTTL, NeverRead: &neverRead,
 		})
+		if r.CountsRemovals {
+			list[len(list)-1].Expired = &p.Expired
+		}
 	}
 	return list, nil
 }
@@ -115,7 +119,7 @@ func readPrefix(text string) prefix {
 
 func (l prefixes) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tprefix\tno TTL\tnever read %\t")
+	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tprefix\tno TTL\tnever read %\texpired\t")
 	for _, p := range l {
 		fmt.Fprintln(w, strings.Join(p.cells(), "\t")+"\t")
 	}
@@ -135,10 +139,13 @@ func (p *prefix) cells() []string {
 	}
 	cells := []string{
 		fmt.Sprint(p.Keys), fmt.Sprint(p.Bytes), known(p.Quota > 0, "%d", p.Quota), known(p.Quota > 0, "%.1f", 100*float64(p.Bytes)/float64(p.Quota)),
-		known(p.Rule || p.HasReads, "%.1f", 100*p.Found), known(p.Rule, "%d", p.Evicted), known(p.Rule, "%d", p.Refused), orDash(p.Policy), name,
+		known(p.Rule || p.HasReads, "%.1f", 100*p.Found), known(p.Rule || p.Expired != nil, "%d", p.Evicted), known(p.Rule, "%d", p.Refused), orDash(p.Policy), name,
 	}
 	if p.NoTTL != nil {
-		cells = append(cells, fmt.Sprint(*p.NoTTL), known(p.Keys > 0, "%.1f", *p.NeverRead*100))
+		cells = append(cells, fmt.Sprint(*p.NoTTL), known(p.Keys > 0, "%.1f", *p.NeverRead*100), "-")
+	}
+	if p.Expired != nil {
+		cells[len(cells)-1] = fmt.Sprint(*p.Expired)
 	}
 	return cells
 }

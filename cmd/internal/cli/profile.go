@@ -60,35 +60,6 @@ func (t *target) useProfile(p profile.Profile) error {
 	if t.endpoint.host != "" {
 		candidates = candidates[:1]
 	}
-	t.setEndpoint(t.firstReachable(candidates))
+	t.setEndpoint(t.bestEndpoint(candidates))
 	return nil
-}
-
-// firstReachable returns the first endpoint that accepts a connection. If none does, it returns the
-// first one, so that the subcommand reports the error.
-func (t *target) firstReachable(list []endpoint) endpoint {
-	probe := func(e endpoint) <-chan bool {
-		node, ok := *t, make(chan bool, 1)
-		node.setEndpoint(e)
-		go func() {
-			conn, err := node.connect(e.host)
-			if ok <- err == nil; err == nil {
-				conn.Close()
-			}
-		}()
-		return ok
-	}
-	if len(list) == 1 || <-probe(list[0]) {
-		return list[0]
-	}
-	var results []<-chan bool // concurrent, so that the timeouts do not add up
-	for _, e := range list[1:] {
-		results = append(results, probe(e))
-	}
-	for i, ok := range results {
-		if <-ok {
-			return list[i+1]
-		}
-	}
-	return list[0]
 }

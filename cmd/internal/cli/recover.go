@@ -36,7 +36,8 @@ held only by those nodes cannot be recovered, even if they were acknowledged.
 
 Do not restart a surviving node, because its memory may hold the only copy of the data. Never
 recover both halves of a split cluster: that creates two independent clusters. Make sure that
-the nodes in --lost cannot start again.
+the nodes in --lost cannot start again. The command first tries to reach these nodes, and
+refuses to continue if one of them serves clients.
 
 Use --saved instead of --lost only when cached status advises it. This happens when a partition's
 only remaining data is a copy that a node saved at shutdown. That copy may lack later writes.`,
@@ -77,6 +78,9 @@ func (c *change) recover(names []string) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkLost(s, lost, c.std.out); err != nil {
+		return err
+	}
 	best := newest(s)
 	fmt.Fprintf(c.std.out, "The metadata will be recovered from node %s, which has the newest copy (Raft log index %d, term %d).\n", best.ID, best.MetaIndex, best.MetaTerm)
 	fmt.Fprintf(c.std.out, "Nodes to remove: %s. Changes to members, settings or users will be lost if no surviving node received them.\n", strings.Join(lost, ", "))
@@ -110,7 +114,7 @@ func (c *change) recover(names []string) error {
 
 // givenUp are the nodes named, if they may be given up.
 func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
-	if s.Meta.Alive >= s.Meta.Needed && len(s.Meta.Voters) > 0 {
+	if hasQuorum(s) {
 		return nil, remedy.Errorf("recovery is not needed: the cluster still has quorum. To replace a permanently lost node, run %s", remedy.Cached("remove", "NODE", "--dead"))
 	}
 	for _, name := range names {

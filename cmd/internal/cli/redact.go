@@ -29,6 +29,14 @@ func redactInfo(text []byte) []byte {
 	return out.Bytes()
 }
 
+// redactEvents removes the user names and the details, which may name keys.
+func redactEvents(events timeline) timeline {
+	for i := range events {
+		events[i].User, events[i].Detail = "", ""
+	}
+	return events
+}
+
 // metricLabels are those whose values come from the server, never from clients.
 var metricLabels = []string{"cmd", "db", "quantile", "le", "event_name", "role", "redis_version", "redis_build_id", "redis_mode", "os", "maxmemory_policy", "tcp_port",
 	"run_id", "process_id", "master_replid", "node", "partition", "part", "version", "state", "slave_ip", "slave_port", "slave_state", "master_host", "master_port", "read_only"}

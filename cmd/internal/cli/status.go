@@ -21,7 +21,7 @@ const (
 type shown struct {
 	what  string // NODE's subcommand
 	write func(w io.Writer, reply []byte, look style) (state string, err error)
-	hints bool // mention a cache that is too small
+	hints bool // mention a cache that is too small, or a node that is only cut off
 }
 
 func newStatusCommand() *cobra.Command {
@@ -31,12 +31,12 @@ func newStatusCommand() *cobra.Command {
 in progress, and suggests a fix for each problem. You can connect to any node of the cluster.
 
 The exit code is 0 if all partitions are available and 3 if the cluster is down. A degraded
-cluster serves all keys but tolerates fewer failures than usual. For a degraded cluster, the
-exit code is 0 by default and 4 with --strict.
+cluster has a leader for all keys, but tolerates fewer failures than usual, refuses writes or
+keeps returning errors. For a degraded cluster, the exit code is 0 by default and 4 with --strict.
 
 The command also works on a standalone node, with the same exit codes. A standalone node is
-down if it cannot write its append-only log. It is degraded if its last snapshot failed or if
-the link to its master is down.`
+down if it cannot write its append-only log. It is degraded if its last snapshot failed, if
+the link to its master is down, or if it refuses writes or keeps returning errors.`
 	cmd.Example = `  cached status --watch
   cached status --strict > /dev/null || echo "look at the cluster"`
 	cmd.Flags().Bool("strict", false, "exit with code 4 if the cluster is degraded")
@@ -124,6 +124,9 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 			return "", fmt.Errorf("cannot parse the reply from %s: %w", a.addr, err)
 		}
 		if s.hints {
+			if state == "down" {
+				t.noteMajority(&page, reply)
+			}
 			if hint := a.sizeHint(); hint != "" {
 				fmt.Fprintf(&page, "\nnote: %s Run %s for details.\n", hint, t.command("advise"))
 			}

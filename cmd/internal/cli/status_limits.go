@@ -26,6 +26,9 @@ func writeLimits(w io.Writer, s *cluster.Status) {
 			limit += fmt.Sprintf(" and %d more", count-1)
 		}
 		fmt.Fprintf(w, "capacity    about %s of data, limited by the memory of %s\n", size(c.Bytes), limit)
+		if c.Floor > 0 {
+			fmt.Fprintf(w, "floor       %s of data can be displaced only by new data\n", size(c.Floor))
+		}
 	}
 }
 

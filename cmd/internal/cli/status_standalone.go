@@ -11,6 +11,8 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/expiry"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/cluster/remedy"
+	"github.com/cachedserver/cached/cluster/symptom"
 	"github.com/cachedserver/cached/internal/errcode"
 )
 
@@ -33,6 +35,7 @@ type standaloneStatus struct {
 	Evicted    int64             `json:"evicted_keys"`
 	Problems   []cluster.Problem `json:"problems"`
 	Notes      []string          `json:"notes,omitempty"`
+	Commands   remedy.List       `json:"commands,omitempty"`
 
 	Certificates expiry.Set `json:"certificates,omitzero"`
 }
@@ -89,7 +92,19 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 		s.add(p)
 	}
 	s.judgeCertificates(info)
+	for _, f := range symptomsIn(info, s.Commands.Suggest) {
+		if f.Advisory {
+			s.Notes = append(s.Notes, f.What+". To fix this, "+f.Remedy)
+		} else {
+			s.add(cluster.Problem{What: f.What, Remedy: f.Remedy})
+		}
+	}
 	return s
+}
+
+// symptomsIn returns the failures that the clients of a standalone node experience.
+func symptomsIn(info map[string]string, suggest func(...string) string) []symptom.Finding {
+	return symptom.Explain(map[string]symptom.Report{"": symptom.Report(info["cached_client_symptoms"])}, suggest)
 }
 
 // overloadProblem reports whether the node is short of CPU.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/internal/errcode"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/command"
 )
 
@@ -37,7 +38,19 @@ func (m *migration) checkAccess() error {
 	if err := p.inspectSide("target", m.To, p.probeTarget); err != nil {
 		return err
 	}
+	p.compareRetention()
 	return p.report()
+}
+
+// compareRetention warns of every target node with weaker eviction or persistence settings than a source node.
+func (p *preflight) compareRetention() {
+	for _, from := range p.servers {
+		for _, to := range p.servers {
+			if from.side == "source" && to.side == "target" && from.retention != nil && to.retention != nil {
+				to.warnings = withNew(to.warnings, retention.Warnings(*from.retention, *to.retention))
+			}
+		}
+	}
 }
 
 // withCutoverObstacle completes the report of checkAccess, so that the operator can fix everything at once.
@@ -89,6 +102,9 @@ func (p *preflight) connect(side, addr string, e Endpoint) (*inspection, fields,
 		return in, fields{}, err
 	}
 	info, err := in.info()
+	if err == nil && mode(info) != "sentinel" {
+		in.retention = new(retention.Read(in.do))
+	}
 	return in, info, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/internal/errcode"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -60,6 +61,8 @@ func (p probe) rule() string { return "+" + strings.ToLower(strings.ReplaceAll(p
 type inspection struct {
 	node
 	side string // "source" or "target"
+
+	retention *retention.Settings // nil if the server was not probed
 
 	denied, rules []string // commands that the user may not run, and the ACL rules that permit them
 	keysDenied    bool

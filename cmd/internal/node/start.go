@@ -1,9 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -77,6 +80,7 @@ func views(srv *server.Server) []httpport.View {
 	return []httpport.View{
 		keys("keys", false),
 		keys("keys/local", true),
+		{Name: "explain", Look: func(_ context.Context, v httpport.Visitor) (any, error) { return explain(srv, v) }},
 		view("status", func(s *cluster.Status) any { return s }),
 		view("nodes", func(s *cluster.Status) any { return s.Nodes }),
 		view("partitions", func(s *cluster.Status) any { return s.Partitions }),
@@ -84,6 +88,16 @@ func views(srv *server.Server) []httpport.View {
 		{Name: "history", Look: func(context.Context, httpport.Visitor) (any, error) { return srv.History(), nil }},
 		{Name: "advice", Look: func(context.Context, httpport.Visitor) (any, error) { return srv.Advice(), nil }},
 	}
+}
+
+// explain describes the key that the query parameters "key" and "db" name.
+func explain(srv *server.Server, v httpport.Visitor) (*activity.Explanation, error) {
+	query, err := url.ParseQuery(v.Query)
+	db, dbErr := strconv.Atoi(cmp.Or(query.Get("db"), "0"))
+	if err != nil || dbErr != nil || !query.Has("key") {
+		return nil, errors.New("the query must be key=NAME, optionally with db=NUMBER")
+	}
+	return srv.Explain(db, []byte(query.Get("key")), rights(srv, v))
 }
 
 // host is a word of bind as package net wants it.

@@ -12,9 +12,9 @@ import (
 	"github.com/cachedserver/cached/cluster/secret"
 )
 
-// users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX.
+// users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX, and Sentinel clients need ROLE.
 var users = []struct{ name, rules string }{
-	{"app", "~* &* +@all -@dangerous +info +prefix|list +prefix|set"},
+	{"app", "~* &* +@all -@dangerous +info +role +prefix|list +prefix|set"},
 	{"backup", "%R~* +ping +backup"},
 	{"metrics", "+ping +info +node|status"},
 	{"operator", "~* &* +@all"},
@@ -25,9 +25,10 @@ func PasswordFile(dir, user string) string { return filepath.Join(dir, "password
 
 // access holds the credentials that are the same in every node's configuration.
 type access struct {
-	secret    string
-	userLines []string
-	hashes    map[string]string // the password rule of each user
+	secret           string
+	sentinelPassword string
+	userLines        []string
+	hashes           map[string]string // the password rule of each user
 }
 
 var passwordRules = regexp.MustCompile(`( #[0-9a-f]{64})+`)
@@ -49,6 +50,11 @@ func (r *run) loadAccess() (a access, err error) {
 	}
 	if _, err := secret.ParseRing(a.secret); err != nil {
 		return a, fmt.Errorf("%s: %w", r.path(secretFile), err)
+	}
+	if r.manifest.SentinelPort != 0 {
+		if a.sentinelPassword, err = r.loadSecret(PasswordFile(r.Dir, "sentinel"), rand.Text()); err != nil {
+			return a, err
+		}
 	}
 	a.hashes = map[string]string{}
 	for _, u := range users {

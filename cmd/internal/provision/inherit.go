@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -46,6 +47,35 @@ func (r *run) inheritedSettings(a access) (Settings, error) {
 	}
 	r.result.Source = r.path(nodesDir)
 	return r.merge(peers), nil
+}
+
+// existingCerts returns the readable certificates of the existing hosts.
+func (r *run) existingCerts() (certs []*x509.Certificate) {
+	for _, host := range r.existing {
+		if chain, err := readCerts(filepath.Join(NodeDir(r.Dir, host), NodeCertFile)); err == nil {
+			certs = append(certs, chain[0])
+		}
+	}
+	return certs
+}
+
+// inheritedNames returns the --names of all earlier runs. Release 0.6.0 kept those of later runs only in the certificates.
+func (r *run) inheritedNames() []string {
+	names := r.manifest.Names
+	for _, cert := range r.existingCerts() {
+		names = union(names, namesIn(cert))
+	}
+	return names
+}
+
+// warnOfOtherAuthority warns if added hosts default to a CA that a renewal has replaced. The key of the new CA is not stored.
+func (r *run) warnOfOtherAuthority() {
+	for _, cert := range r.existingCerts() {
+		if len(r.added) > 0 && r.CACert == "" && cert.CheckSignatureFrom(r.ca.chain[0]) != nil {
+			r.warn("other hosts have certificates from the CA %q; to use it for the new hosts, run --renew with --ca-cert and --ca-key", cert.Issuer)
+			return
+		}
+	}
 }
 
 func (r *run) configPath(host string) string { return filepath.Join(NodeDir(r.Dir, host), ConfigFile) }

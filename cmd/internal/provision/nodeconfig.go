@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/server/config"
 )
 
 const (
@@ -21,6 +23,14 @@ type Ports struct{ Client, Cluster, Replica, HTTP, Bus int }
 // would start without a default port that is taken.
 func portsFrom(client int) Ports {
 	return Ports{client, client + 1000, client + 2000, client + 2742, client + busOffset}
+}
+
+// DefaultSentinel returns the Sentinel port that goes with p, which is 26379 for the default ports.
+func (p Ports) DefaultSentinel() int {
+	if port := p.Client + 20000; port <= 65535 {
+		return port
+	}
+	return p.Client + 3000
 }
 
 const configFormat = `# Start the node in this directory, because paths are relative: cached cached.conf
@@ -42,7 +52,7 @@ tls-cert-file node.crt
 tls-key-file node.key
 tls-ca-cert-file ca.crt
 tls-auth-clients no
-
+%s
 # The secret authenticates and encrypts the traffic between nodes.
 bus-port %d
 cluster-secret %q
@@ -52,10 +62,7 @@ join %s
 partitions auto
 port-mode standalone
 %s
-# Keys are evicted at maxmemory. Set "appendonly yes" to keep them when all nodes stop.
-maxmemory 50%%
-appendonly no
-dir .
+%sdir .
 
 # The passwords are SHA-256 hashes.
 user default off
@@ -80,6 +87,33 @@ func (r *run) nodeConfig(host string, peers []string, a access) string {
 	if rules := r.manifest.Colocate; len(rules) > 0 {
 		colocate = fmt.Sprintf("\n# Keys with these prefixes stay in one partition when the cluster grows.\ncolocate %q\n", strings.Join(rules, " "))
 	}
-	return fmt.Sprintf(configFormat, bindOf(host), host, name, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus,
-		a.secret, strings.Join(join, ","), bootstrap, colocate, strings.Join(a.userLines, "\n"))
+	return fmt.Sprintf(configFormat, bindOf(host), host, name, p.Client, p.Cluster, p.Replica, p.HTTP, r.sentinelConfig(a), p.Bus,
+		a.secret, strings.Join(join, ","), bootstrap, colocate, evictionConfig(r.manifest.Evict), strings.Join(a.userLines, "\n"))
+}
+
+func (r *run) sentinelConfig(a access) string {
+	if r.manifest.SentinelPort == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\n# Sentinel clients ask this port for a live node.\nsentinel-port %d\n%s", r.manifest.SentinelPort, settingLine("sentinel-password", a.sentinelPassword))
+}
+
+// evictionConfig spells out the defaults that the evict setting implies, so that operators can see and edit them.
+func evictionConfig(e config.Evict) string {
+	const limit = "maxmemory 50%\n"
+	const cache = "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to keep the keys when all nodes stop.\n" + limit + "appendonly no\n"
+	switch e {
+	case "":
+		return cache
+	case config.EvictAll:
+		return cache + settingLine("evict", string(e))
+	}
+	text := "# Only keys with a prefix in \"evict\" can be evicted. After the first start, change their rules with\n" +
+		"# PREFIX SET and PREFIX DEL. All keys are stored on disk, and commands wait for a slow failover.\n" + limit + settingLine("evict", string(e))
+	for _, p := range e.Defaults() {
+		if p.Name != "port-mode" { // configFormat sets it
+			text += settingLine(p.Name, p.Value)
+		}
+	}
+	return text
 }

@@ -8,8 +8,6 @@
 package provision
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,6 +19,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/profile"
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/config"
 )
 
 // Names in the output directory and in the directory of a node.
@@ -38,6 +37,9 @@ const (
 	targetsFile  = "prometheus-targets.json"
 )
 
+// DefaultDays is the default lifetime of node certificates.
+const DefaultDays = 730
+
 // Options are the arguments of cached init.
 type Options struct {
 	Dir           string
@@ -46,6 +48,9 @@ type Options struct {
 	Port          int      // 0 selects the port of the first run, or 6379
 	CACert, CAKey string   // files of the user's own CA
 	Days          int      // lifetime of node certificates
+	InheritDays   bool     // added hosts get the lifetime of the latest certificates instead, if it is recorded
+	Evict         config.Evict
+	SentinelPort  *int // nil selects the default port if Evict is set, and otherwise none
 	Renew         bool
 	Colocate      []string // rules of the colocate setting
 	Update        bool     // requires ReadCluster
@@ -58,19 +63,12 @@ type Options struct {
 type Result struct {
 	Written  []string // hosts with a new directory, updated settings or a renewed certificate
 	Kept     []string // hosts whose directory already existed
+	Hosts    []string // all hosts of the cluster, unless the run updates or renews
+	Settings Settings // of one host in Written or Kept, likewise
 	Ports    Ports
 	Expires  time.Time // of the new certificates
 	Source   string    // of the copied settings, if any
 	Warnings []string
-}
-
-// manifest records the choices of the first run.
-type manifest struct {
-	Port           int      `json:"port"`
-	BootstrapHosts []string `json:"bootstrap_hosts"`
-	Names          []string `json:"names,omitempty"`
-	Colocate       []string `json:"colocate,omitempty"`
-	NamedNodes     bool     `json:"named_nodes,omitempty"` // the bootstrap hosts have a node-id
 }
 
 // run is the state of one call of Run.
@@ -94,7 +92,7 @@ func Run(o Options) (Result, error) {
 	} else if o.Update {
 		prepare = r.updateNodes
 	}
-	for _, step := range []func() error{r.validate, r.loadManifest, r.findExisting, r.loadAuthority, prepare, r.writeProfile, r.writePrometheus} {
+	for _, step := range []func() error{r.validate, r.loadManifest, r.findExisting, r.loadAuthority, prepare, r.writeManifest, r.writeProfile, r.writePrometheus} {
 		if err := step(); err != nil {
 			return Result{}, err
 		}
@@ -124,33 +122,6 @@ func (r *run) validate() (err error) {
 		return err
 	}
 	r.Names, err = parseHosts("--names", r.Names, parseCertName)
-	return err
-}
-
-func (r *run) loadManifest() error {
-	path := r.path(manifestFile)
-	text, err := os.ReadFile(path)
-	switch r.first = errors.Is(err, fs.ErrNotExist); {
-	case r.first && r.Renew:
-		return fmt.Errorf("cannot renew certificates: %s was not created by cached init", r.Dir)
-	case r.first && r.Update:
-		return fmt.Errorf("cannot update settings: %s was not created by cached init", r.Dir)
-	case r.first:
-		r.manifest = manifest{cmp.Or(r.Port, defaultPort), r.Hosts, r.Names, r.Colocate, true}
-		text, err = json.MarshalIndent(r.manifest, "", "  ")
-		r.add(path, append(text, '\n'), public)
-	case err == nil:
-		if json.Unmarshal(text, &r.manifest) != nil || r.manifest.Port < 1 || r.manifest.Port > maxPort {
-			return fmt.Errorf("%s is damaged or was not written by cached init", path)
-		}
-		if len(r.Colocate) > 0 && !slices.Equal(r.Colocate, r.manifest.Colocate) {
-			return fmt.Errorf("--colocate applies only to a new cluster; to add prefixes to the one in %s, use cached colocate", r.Dir)
-		}
-		if r.Port != 0 && r.Port != r.manifest.Port {
-			return fmt.Errorf("the cluster in %s uses port %d; omit --port", r.Dir, r.manifest.Port)
-		}
-	}
-	r.result.Ports = portsFrom(r.manifest.Port)
 	return err
 }
 
@@ -201,6 +172,11 @@ func (r *run) addNodes() error {
 	for _, host := range r.Hosts {
 		if slices.Contains(r.existing, host) {
 			r.result.Kept = append(r.result.Kept, host)
+			text, err := r.readConfig(host)
+			if err != nil {
+				return err
+			}
+			r.result.Settings = parseSettings(text)
 		} else {
 			r.added = append(r.added, host)
 		}
@@ -209,17 +185,21 @@ func (r *run) addNodes() error {
 	if err != nil {
 		return err
 	}
+	r.result.Hosts = union(r.knownHosts(), r.Hosts)
+	names := union(peers, r.inheritedNames())
+	r.warnOfOtherAuthority()
 	for _, host := range r.added {
 		text := r.nodeConfig(host, peers, access)
 		if inherited != nil {
 			text = inherited.applyTo(text)
 		}
+		r.result.Settings = parseSettings(text)
 		key, keyPEM, err := newKey()
 		if err != nil {
 			return err
 		}
 		// The certificate names all peers, because some cluster clients verify every node against the host in their URL.
-		cert, err := r.issue(host, key.Public(), union(peers, r.manifest.Names))
+		cert, err := r.issue(host, key.Public(), names)
 		if err != nil {
 			return err
 		}
@@ -245,7 +225,7 @@ func (r *run) renewNodes() error {
 		if err != nil {
 			return fmt.Errorf("cannot renew the certificate of %s: %w", host, err)
 		}
-		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), r.existing))
+		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), r.existing, r.manifest.Names))
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -26,11 +27,26 @@ var (
 )
 
 // Set stores a value in the form that CONFIG SET accepts.
-func (s Settings) Set(name, value string) {
+func (s Settings) Set(name, value string) { s[name] = settingLine(name, value) }
+
+// settingLine returns a line of a configuration file, with the value quoted if necessary.
+func settingLine(name, value string) string {
 	if !plainValue.MatchString(value) {
 		value = `"` + escapedByte.ReplaceAllStringFunc(value, func(c string) string { return fmt.Sprintf(`\x%02x`, c) }) + `"`
 	}
-	s[name] = name + " " + value + "\n"
+	return name + " " + value + "\n"
+}
+
+// Get returns the value of a setting that has one line, without its quotes. It returns "" if the setting is absent.
+func (s Settings) Get(name string) string {
+	if s[name] == "" {
+		return ""
+	}
+	value := strings.TrimSpace(s[name][len(name):])
+	if plain, err := strconv.Unquote(value); err == nil {
+		return plain
+	}
+	return strings.Trim(value, "'")
 }
 
 // settingOf returns the name of the setting on a line, or "" for a comment or an empty line.

@@ -34,7 +34,7 @@ func users(space string) []user {
 		{Worker, "~" + space + "*" + values + " +prefix|list"},
 		{Edge, "~" + space + "cdn*" + values},
 		{Ops, "~ops:* ~exercise:*" + values + " +info +config|set +node|status +prefix|set +mirror|add +mirror|list"},
-		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select"},
+		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select +info +prefix|list"},
 		{Admin, "~* &* +@all"},
 	}
 }

@@ -45,8 +45,7 @@ func All() []Drill {
 		{"freeze-cache", "Freeze the whole cache under pages and jobs; expect working pages and no lost jobs", true,
 			stack.Options{Stage: 5, DBDelay: near}, 2 * time.Minute, freezeCache},
 		{"grow-cache", "Grow the cache from three nodes to six under pages and jobs; expect no failed pages or lost jobs", true,
-			stack.Options{Stage: 5, DBDelay: near, CacheWait: 15 * time.Second}, // waits for the cache, as stampede does
-			3 * time.Minute, growCache},
+			stack.Options{Stage: 5, DBDelay: near}, 3 * time.Minute, growCache},
 		{"sessions", "Restart web servers and cache nodes one by one; expect no lost sessions", false,
 			stack.Options{DBDelay: near}, 3 * time.Minute, sessions},
 		{"stock", "Let 200 buyers compete for 50 licences; expect exactly 50 orders", false,

@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/cmd/internal/provision"
+	"github.com/cachedserver/cached/server/config"
+)
+
+func writeInitResult(w io.Writer, o provision.Options, r provision.Result) {
+	for _, host := range r.Kept {
+		fmt.Fprintf(w, "%s already exists and was not changed. Use --update to refresh its settings.\n", provision.NodeDir(o.Dir, host))
+	}
+	if r.Source != "" {
+		fmt.Fprintf(w, "These files have the settings and users of %s:\n", r.Source)
+		for _, host := range r.Written {
+			fmt.Fprintf(w, "  %s\n", filepath.Join(provision.NodeDir(o.Dir, host), provision.ConfigFile))
+		}
+	}
+	if o.Update {
+		return
+	}
+	if o.Renew {
+		fmt.Fprintln(w, "Copy each certificate into the node's directory on its host. Running nodes load it within 5 s.")
+		for _, host := range r.Written {
+			fmt.Fprintf(w, "  %s\n", filepath.Join(provision.NodeDir(o.Dir, host), provision.NodeCertFile))
+		}
+	} else {
+		writeStartSteps(w, o.Dir, r)
+		writeFailoverAddresses(w, o.Dir, r)
+		writeEvictionSummary(w, r.Settings)
+	}
+	if len(r.Written) == 0 {
+		return
+	}
+	renew := "cached init " + shellWord(o.Dir) + " --renew"
+	if o.CACert != "" {
+		renew += " --ca-cert " + shellWord(o.CACert)
+	}
+	if o.CAKey != "" {
+		renew += " --ca-key " + shellWord(o.CAKey)
+	}
+	fmt.Fprintf(w, "\nThe new certificates expire on %s. Keep %s in a private place, and renew them with:\n  %s\n", r.Expires.Format(time.DateOnly), o.Dir, renew)
+}
+
+func writeStartSteps(w io.Writer, dir string, r provision.Result) {
+	hosts, p := append(r.Written, r.Kept...), r.Ports
+	fmt.Fprintf(w, `Open these ports:
+  %5d  TCP          for clients and operators
+  %5d  TCP          for Redis Cluster clients and the Go SDK
+  %5d  TCP          for their replica reads
+  %5d  TCP          for metrics, health checks and the console
+  %5d  TCP and UDP  between the nodes only
+`, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus)
+	if port := sentinelPortOf(r.Settings); port != 0 {
+		fmt.Fprintf(w, "  %5d  TCP          for Sentinel clients\n", port)
+	}
+	fmt.Fprintln(w, "\nCopy each directory to any path on its host, and start the node inside it:")
+	for _, host := range hosts {
+		fmt.Fprintf(w, "  (cd %s && cached %s)\n", shellWord(provision.NodeDir(dir, host)), provision.ConfigFile)
+	}
+	ca := shellWord(filepath.Join(dir, provision.CACertFile))
+	addr := func(port int) string { return net.JoinHostPort(hosts[0], strconv.Itoa(port)) }
+	password := func(user string) string { return shellWord(provision.PasswordFile(dir, user)) }
+	fmt.Fprintf(w, `
+When all nodes are running, connect with --profile, or set CACHED_PROFILE to the same path:
+  cached status --profile %[1]s
+  cached backup first-backup --profile %[1]s --user backup
+`, shellWord(dir))
+	fmt.Fprintf(w, "  REDISCLI_AUTH=\"$(cat %s)\" redis-cli -h %s -p %d --tls --cacert %s --user app\n", password("app"), hosts[0], p.Client, ca)
+	fmt.Fprintf(w, "\nGive clients the CA certificate %s and their password:\n", ca)
+	fmt.Fprintf(w, "  Applications: rediss://app:PASSWORD@%s, password in %s\n", addr(p.Client), password("app"))
+	fmt.Fprintf(w, "  Prometheus:   https://%s/metrics, user metrics, password in %s\n", addr(p.HTTP), password("metrics"))
+	fmt.Fprintf(w, "%s configures Prometheus to scrape all nodes.\n", filepath.Join(dir, provision.PrometheusFile))
+}
+
+func sentinelPortOf(s provision.Settings) int {
+	port, _ := strconv.Atoi(s.Get("sentinel-port")) // 0 if the setting is absent
+	return port
+}
+
+// writeFailoverAddresses prints the ways to connect that do not depend on one host.
+func writeFailoverAddresses(w io.Writer, dir string, r provision.Result) {
+	all := func(port int) string {
+		var addrs []string
+		for _, host := range r.Hosts {
+			addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(port)))
+		}
+		return strings.Join(addrs, ",")
+	}
+	line := func(label, format string, args ...any) {
+		fmt.Fprintf(w, "  %-14s %s\n", label, fmt.Sprintf(format, args...))
+	}
+	fmt.Fprintln(w, "\nA URL with one host fails with that host. In production, connect in one of these ways:")
+	ca := strings.ReplaceAll(url.QueryEscape(filepath.Join(dir, provision.CACertFile)), "%2F", "/")
+	line("Go SDK:", "rediss://app:PASSWORD@%s?ssl_ca_certs=%s", all(r.Ports.Client), ca)
+	if port := sentinelPortOf(r.Settings); port == 0 {
+		line("Sentinel:", "disabled; to enable it, set sentinel-port %d and sentinel-password on every node", r.Ports.DefaultSentinel())
+	} else {
+		line("Sentinel:", "%s with TLS, master name %s", all(port), cmp.Or(r.Settings.Get("sentinel-master-name"), "mymaster"))
+		line("", "Log in to the master as app, and to the Sentinels with %s", sentinelLogin(dir, r.Settings))
+	}
+	line("Load balancer:", "forward TCP to port %d of all hosts, and check /readyz with HTTPS on port %d.", r.Ports.Client, r.Ports.HTTP)
+	line("", "The certificates need the balancer's name; add it with --renew --names NAME.")
+	if len(r.Hosts) < 3 {
+		fmt.Fprintln(w, "The cluster needs three hosts to survive the failure of one.")
+	}
+}
+
+// sentinelLogin describes where the current Sentinel password is.
+func sentinelLogin(dir string, s provision.Settings) string {
+	password, path := s.Get("sentinel-password"), provision.PasswordFile(dir, "sentinel")
+	if password == "" {
+		return "no password"
+	}
+	if saved, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(saved)) != password {
+		return "the sentinel-password in " + provision.ConfigFile
+	}
+	return "the password in " + shellWord(path)
+}
+
+func writeEvictionSummary(w io.Writer, s provision.Settings) {
+	evict, policy := config.Evict(s.Get("evict")), s.Get("maxmemory-policy")
+	switch protected := policy == "noeviction" || policy == "" && evict.Defaults() != nil; {
+	case !protected:
+		fmt.Fprintln(w, "\nJobs, locks and sessions can be evicted when memory is full.")
+		if evict == "" {
+			fmt.Fprintln(w, "To keep them, create the cluster with --evict PREFIXES or --evict none, or see docs/develop/job-queues.md.")
+		}
+	case len(evict.Prefixes()) > 0:
+		fmt.Fprintf(w, "\nOnly keys that start with %s can be evicted. Each prefix may use %d%% of maxmemory.\n", strings.Join(evict.Prefixes(), " or "), evict.Quota())
+		fmt.Fprintln(w, "PREFIX SET changes these rules. If other keys fill the memory, writes fail with OOM.")
+	default:
+		fmt.Fprintln(w, "\nNo key is evicted unless a prefix rule allows it. When memory is full, writes fail with OOM.")
+	}
+}
