@@ -45,8 +45,8 @@ func TestClient(t *testing.T) {
 	})
 }
 
-// count is a transaction on a connection of its own. It does not run if another node began
-// to lead after WATCH.
+// count is a transaction on a connection of its own. It does not run if the leader crashed
+// after WATCH.
 func (s *scenario) count() (ran bool, err error) {
 	c, err := peer.Dial(s.addr)
 	if err != nil {

@@ -125,14 +125,14 @@ func TestHeadlineQuotesFailoversTheBestPolicyAndTheWeakestPatterns(t *testing.T)
 	const reliability = "| Fault | Failover, `cached` | Failover, Redis | Lost writes, `cached` | Lost writes, Redis |\n|---|--:|--:|--:|--:|\n" +
 		"| a | 0.7 s | 2.2 s | 0 | 1,877 |\n| b | 0.1 s | 3.0 s | 0 | 0 |\n\n| other | 9 | 9 | 9 | 9 |\n"
 	var r report
-	for _, v := range []float64{0.6, 0.8, 0.4, 0.5} {
+	for pattern, v := range map[string]float64{"a": 0.6, "b": 0.8, "c": 0.4, "d": 0.5} {
 		for shape, ratio := range map[string]float64{recommended.name: v, sixNodes.name: v / 100, colocatedName: v / 2} {
-			r.Rows = append(r.Rows, row{Chapter: librariesChapter, What: "a" + shapeSeparator + shape, Ratio: ratio})
+			r.Rows = append(r.Rows, row{Chapter: librariesChapter, What: pattern + shapeSeparator + shape, Ratio: ratio})
 		}
 		r.Steady = append(r.Steady, cacheResult{cacheSetup: cacheSetup{Server: currentRedis}, HitPercent: 100 * v, PeakRSSMiB: 200 * v})
 	}
 	got, err := r.headline(reliability)
-	for _, want := range []string{"| 0 | 0 to 1,877 |", "| 0.1 to 0.7 s | 2.2 to 3.0 s |", "| 80.0 % (", "160 MiB", "reaches 0.40×", "0.004× on six nodes (0.20×"} {
+	for _, want := range []string{"| 0 | 0 to 1,877 |", "| 0.1 to 0.7 s | 2.2 to 3.0 s |", "| 80.0 % (", "160 MiB", "0.40× (c) on three nodes", "0.004× (c) on six nodes", "six nodes is 0.20× (c)"} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("error %v; want %q in:\n%s", err, want, got)
 		}

@@ -25,7 +25,7 @@ func (r *report) headline(reliability string) (string, error) {
 			return "", err
 		}
 		t.set(fmt.Sprintf("Acknowledged writes lost in a failover, [%d kinds of fault](%s)", len(lost), reliabilityPage), headlineColumns[i], span(lost, whole))
-		t.set("Failover time", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
+		t.set("Failover time, one trial per fault", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
 	}
 	add := func(title, anchor, detail, ours, theirs string) {
 		name := fmt.Sprintf("[%s](%s#%s)%s", title, manualPage, anchor, detail)
@@ -77,17 +77,20 @@ func (r *report) steadySummary(server string) (hits, peak string) {
 	return cmp.Or(strings.Join(percents, " and "), "NaN"), fmt.Sprintf("peak of %.0f MiB with `%dmb`", largest.PeakRSSMiB, largest.MaxmemoryMiB)
 }
 
-// weakestResults returns a sentence with the lowest throughputs relative to a baseline that also waits for a replica.
+// weakestResults returns a paragraph with the lowest throughputs relative to a baseline that also waits for a replica.
+// It names each workload, because the weakest one differs between deployments.
 func (r *report) weakestResults() string {
 	weakest := func(shape string) string {
 		rows := slices.DeleteFunc(r.rowsOf(librariesChapter), func(w row) bool { return !strings.HasSuffix(w.What, shapeSeparator+shape) })
 		if len(rows) == 0 {
 			return times(unmeasuredRow.Ratio)
 		}
-		return times(slices.Min(each(rows, func(w row) float64 { return w.Ratio })))
+		w := slices.MinFunc(rows, func(a, b row) int { return cmp.Compare(a.Ratio, b.Ratio) })
+		return fmt.Sprintf("%s (%s)", times(w.Ratio), strings.TrimSuffix(w.What, shapeSeparator+shape))
 	}
-	return fmt.Sprintf("\nWhen Redis also waits for a replica, the weakest [application pattern](%s#application-patterns) reaches %s Redis's\n"+
-		"throughput on three nodes, and %s on six nodes (%s with [colocated prefixes](docs/operate/colocation.md)), with all servers on %d shared cores.\n",
+	return fmt.Sprintf("\nWhen Redis also waits for a replica, the lowest relative throughput of any [application pattern](%s#application-patterns)\n"+
+		"is %s on three nodes and %s on six nodes. With [colocated prefixes](docs/operate/colocation.md), the lowest on\n"+
+		"six nodes is %s. All servers shared %d cores.\n",
 		manualPage, weakest(recommended.name), weakest(sixNodes.name), weakest(colocatedName), r.Runs[librariesChapter].Machine.Cores)
 }
 

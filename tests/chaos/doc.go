@@ -26,6 +26,8 @@
 //	pipelines of APPEND, STRLEN, EVAL, EVALSHA   applied once, linearizable across keys, and in the
 //	and MULTI/EXEC, with WATCH or without        documented order of their connection
 //
+// The random simulations also check that EXEC reports a conflict if, and only if, a watched key was written.
+//
 // Such traffic gathers the leaders on one node. Half of the runs and a third of the simulations
 // therefore turn leaders-follow-traffic off.
 //

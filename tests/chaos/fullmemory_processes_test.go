@@ -23,7 +23,10 @@ func (p plan) withFullMemory() plan {
 }
 
 // underPressure runs faults, with full memory if the plan uses that mode, and returns the violations.
-func (p plan) underPressure(t *testing.T, c *testcluster.Cluster, notes *notes, faults func()) []string {
+func (p plan) underPressure(t *testing.T, c *testcluster.Cluster, notes *notes, faults func()) (violations []string) {
+	defer func() {
+		violations = append(violations, checkFloor(p.fullMemory, func() []floorReading { return readFloors(c) })...)
+	}()
 	if !p.fullMemory {
 		faults()
 		return nil

@@ -12,6 +12,7 @@ import (
 
 const (
 	simulatedMaxMemory = 2 << 20
+	roomyMaxMemory     = 1 << 30 // of the other seeds
 	simulatedValueSize = 4 << 10
 )
 
@@ -46,6 +47,11 @@ func (w *world) fillMemory() {
 
 // underPressure runs faults, with full memory if the seed uses that mode.
 func (w *world) underPressure(faults func()) {
+	defer func() {
+		for _, violation := range checkFloor(w.pressure != nil, w.readFloors) {
+			w.t.Error(violation)
+		}
+	}()
 	if w.pressure == nil {
 		faults()
 		return

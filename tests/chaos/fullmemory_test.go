@@ -38,10 +38,26 @@ type memoryPressure struct {
 	removals func() removals // reads the servers' counters, which a restart resets
 }
 
+// writingTime limits a loop of writes to a minute. Each iteration counts for a second at most, because one lost message
+// can stall a transaction for 10 s, and a lossy simulation has several such stalls while it fills the cluster.
+type writingTime struct {
+	last  time.Time
+	spent time.Duration
+}
+
+// isOver must be called once per iteration.
+func (w *writingTime) isOver() bool {
+	if !w.last.IsZero() {
+		w.spent += min(time.Since(w.last), time.Second)
+	}
+	w.last = time.Now()
+	return w.spent > time.Minute
+}
+
 // fill writes until the cluster evicts.
 func (p *memoryPressure) fill() error {
-	for end := time.Now().Add(time.Minute); p.removals().evicted == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
+	for limit := new(writingTime); p.removals().evicted == 0; time.Sleep(time.Millisecond) {
+		if limit.isOver() {
 			return fmt.Errorf("no key was evicted while filling the cluster: %v", p)
 		}
 		p.eachClient((*cacheClient).load)
@@ -74,12 +90,12 @@ func (p *memoryPressure) during(faults func()) (violations []string) {
 // memory, so it may have to fill the cluster again.
 func (p *memoryPressure) awaitRemovals() error {
 	before := p.removals()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+	for limit := new(writingTime); ; time.Sleep(50 * time.Millisecond) {
 		now := p.removals()
 		if now.evicted > before.evicted && now.expired > before.expired {
 			return nil
 		}
-		if time.Now().After(end) {
+		if limit.isOver() {
 			return fmt.Errorf("want evictions and expirations after the faults, but the counters went from %+v to %+v", before, now)
 		}
 		p.eachClient(func(c *cacheClient) {

@@ -95,11 +95,16 @@ func TestJobsSurviveNodeFailures(t *testing.T) {
 }
 
 // injectAll injects a fault into a follower and the leader of the first partition, and at night repeatedly.
+// Idle workers of the other nodes disconnect during each fault.
 func (c *jobCluster) injectAll(f jobFault) {
 	for round := range suite.Nightly(2, 8) {
 		leaders, err := c.cluster.Leaders()
 		c.must(err)
-		c.inject(f, (leaders[0].Index+1-round%2)%c.nodes)
+		node := (leaders[0].Index + 1 - round%2) % c.nodes
+		workers, err := c.PrepareDeparture(node)
+		c.must(err)
+		f.during = workers.Leave
+		c.inject(f, node)
 	}
 }
 

@@ -11,6 +11,7 @@ type jobFault struct {
 	name     string
 	graceful bool
 	begin    func(node int)
+	during   func()         // runs before the fault is detected; may be nil
 	end      func(node int) // returns when the cluster is healthy
 }
 
@@ -31,6 +32,9 @@ func (r jobRun) inject(f jobFault, node int) {
 		f.begin(node)
 		r.t.Logf("%v to %v: %s of node %d", began, r.ledger.Now(), f.name, node)
 	})
+	if f.during != nil {
+		f.during()
+	}
 	if r.ledger.AwaitDetection(); r.nodes > 1 {
 		r.WakeIdle((node + 1) % r.nodes)
 	}

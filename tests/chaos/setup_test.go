@@ -56,7 +56,7 @@ func startBinary(t testing.TB, binary, dir string, nodes int, args ...string) (*
 	}
 	return testcluster.Run(t, testcluster.Options{
 		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir, Binary: binary,
-		Args: append([]string{"--protected-mode", "no", "--maxmemory", "64mb", "--maxmemory-policy", "noeviction",
+		Args: append([]string{"--protected-mode", "no", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru", "--enable-debug-command", "yes",
 			"--drain-timeout", "15"}, args...),
 		DefaultWriteTimeout: true, // it is part of the outages that these tests measure
 		Setup: func(n *testcluster.Node) error {

@@ -54,7 +54,7 @@ type world struct {
 	timeout   time.Duration // cluster-write-timeout; 0: writeTimeout
 	replicas  int           // 0: three
 	resets    bool          // partition-loss-policy reset
-	maxMemory int64         // of each node; 0: unlimited
+	maxMemory int64         // of each node; 0: roomyMaxMemory
 	policy    string        // maxmemory-policy
 
 	rules    []replica.Rule  // prefix rules, which a server reads from the cluster metadata
@@ -129,10 +129,12 @@ func (w *world) boot(i int) {
 		return entropy.Uint64()
 	}
 	parts := cmp.Or(w.parts, shares)
-	ks, err := store.Open(store.Options{Partitions: parts, Databases: w.databases, Seed: draw(), MaxMemory: w.maxMemory, Policy: w.policy})
+	ks, err := store.Open(store.Options{Partitions: parts, Databases: w.databases, Seed: draw(),
+		MaxMemory: cmp.Or(w.maxMemory, roomyMaxMemory), Policy: cmp.Or(w.policy, "allkeys-lru")})
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	ks.SetFloor(func(maxMemory int64) int64 { return maxMemory / 4 * 3 }) // the real formula leaves such small nodes almost none
 	n := &simulated{ks: ks, world: w, clock: clock.New(w.machine(i).wallClock)}
 	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Keyspace: ks, Limit: 1 << 30})
 	quiet := slog.New(slog.DiscardHandler)
@@ -681,7 +683,14 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 		w.chooseLayout()
 		defer w.end()
 		w.start()
-		w.storm(rounds, 6, w.visitor)
+		w.storm(rounds, 6, func(id int, stop chan struct{}) {
+			var watching sync.WaitGroup
+			defer watching.Wait()
+			if id%2 == 0 && !w.lossy { // a transaction whose answer is lost waits for resetConnections
+				watching.Go(func() { w.watcher(id, stop) })
+			}
+			w.visitor(id, stop)
+		})
 		w.compareReplicas()
 		w.judge()
 		if len(w.nodes) == 5 && !w.lossy { // a lost message puts any write in doubt

@@ -102,6 +102,8 @@ func (n *simulated) transact(b *engine.Batch, t *transaction) {
 	switch {
 	case b.Err != nil:
 		b.Out.Error(b.Err)
+	case b.Broken && b.Lost:
+		b.Out.Error(errGuardLost)
 	case b.Broken:
 		b.Out.NullArray()
 	}

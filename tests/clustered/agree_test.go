@@ -18,10 +18,11 @@ const doubling = "#!lua name=sums\nredis.register_function('double', function(ke
 func TestSettingsUsersAndFunctionsAreTheClusters(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+	testcluster.RunVirtual(t, settingsUsersAndFunctionsAreTheClusters)
+}
+
+func settingsUsersAndFunctionsAreTheClusters(t *testing.T, c *testcluster.InProcess) {
+	c.Start(3)
 	a, b := harness.DialWire(t, c.Nodes[1].Addr()), harness.DialWire(t, c.Nodes[2].Addr())
 	sha := strings.Trim(a.DoArgs(t, "SCRIPT", "LOAD", "return 7"), `"`)
 	for _, x := range [][2]string{

@@ -163,10 +163,11 @@ func blockingCallsWaitAtTheLeader(t *testing.T, c *testcluster.InProcess) {
 // TestAKilledLeaderLosesAndDoublesNothing counts while a node dies at once.
 func TestAKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+	testcluster.RunVirtual(t, aKilledLeaderLosesAndDoublesNothing)
+}
+
+func aKilledLeaderLosesAndDoublesNothing(t *testing.T, c *testcluster.InProcess) {
+	c.Start(3)
 	const keys = 40
 	var acked, unclear atomic.Int64
 	var load sync.WaitGroup

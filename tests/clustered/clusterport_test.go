@@ -14,12 +14,16 @@ import (
 )
 
 // keyLedBy is a key that a node leads.
-func keyLedBy(c *testcluster.InProcess, i int, name string) string {
-	for k := 0; ; k++ {
-		if key := fmt.Sprintf("{%s%d}", name, k); c.Leader(key) == i {
-			return key
+func keyLedBy(c *testcluster.InProcess, i int, name string) (key string) {
+	c.Await(fmt.Sprintf("node %d to lead a partition", i), func() bool {
+		for k := range 1000 {
+			if key = fmt.Sprintf("{%s%d}", name, k); c.Leader(key) == i {
+				return true
+			}
 		}
-	}
+		return false
+	})
+	return key
 }
 
 func theClusterPortSendsClientsToTheLeader(t *testing.T, c *testcluster.InProcess) {
@@ -355,10 +359,11 @@ func messagesReachTheClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
 func TestCommandsOfAClusterPortOutliveALeader(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
+	testcluster.RunVirtual(t, commandsOfAClusterPortOutliveALeader)
+}
+
+func commandsOfAClusterPortOutliveALeader(t *testing.T, c *testcluster.InProcess) {
+	c.Start(3)
 	key := keyLedBy(c, 0, "k")
 	w := harness.DialWire(t, c.Nodes[1].AddrCluster())
 	c.Nodes[0].Node().Close()

@@ -2,14 +2,14 @@ package clustered
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -49,18 +49,21 @@ func (k workerKeys) reset(t *testing.T, w *harness.Wire, line string) {
 
 func TestIdleWorkers(t *testing.T) {
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := &testcluster.InProcess{T: t, Options: server.Options{Heartbeat: 2 * time.Second}}
+	testcluster.RunVirtual(t, idleWorkers)
+}
+
+func idleWorkers(t *testing.T, c *testcluster.InProcess) {
 	c.Start(3)
 	var apart workerKeys
 	apart.a, apart.b, apart.z = keysApart(c, "idle")
 	together := workerKeys{"{idle}a", "{idle}b", "{idle}z"}
-	t.Run("PollsOfSeveralPartitionsWriteNothing", func(t *testing.T) { pollsWriteNothing(t, c, apart) })
-	t.Run("PollsOfOnePartitionWriteNothing", func(t *testing.T) { pollsWriteNothing(t, c, together) })
-	t.Run("PollsSeeEarlierWrites", func(t *testing.T) { pollsSeeEarlierWrites(t, c, apart) })
-	t.Run("PushWakesTheEarliestWorker", func(t *testing.T) { pushWakesTheEarliestWorker(t, c, apart) })
+	c.Run("PollsOfSeveralPartitionsWriteNothing", func(t *testing.T, c *testcluster.InProcess) { pollsWriteNothing(t, c, apart) })
+	c.Run("PollsOfOnePartitionWriteNothing", func(t *testing.T, c *testcluster.InProcess) { pollsWriteNothing(t, c, together) })
+	c.Run("PollsOfSeveralPartitionsRefreshTheConsumer", func(t *testing.T, c *testcluster.InProcess) { pollsRefreshTheConsumer(t, c, apart) })
+	c.Run("PollsOfOnePartitionRefreshTheConsumer", func(t *testing.T, c *testcluster.InProcess) { pollsRefreshTheConsumer(t, c, together) })
+	c.Run("RenameKeepsActiveTimes", func(t *testing.T, c *testcluster.InProcess) { renameKeepsActiveTimes(t, c, apart) })
+	c.Run("PollsSeeEarlierWrites", func(t *testing.T, c *testcluster.InProcess) { pollsSeeEarlierWrites(t, c, apart) })
+	c.Run("PushWakesTheEarliestWorker", func(t *testing.T, c *testcluster.InProcess) { pushWakesTheEarliestWorker(t, c, apart) })
 }
 
 // logEntries returns the number of entries that the partitions' leaders have applied.
@@ -125,7 +128,7 @@ func pollsWriteNothing(t *testing.T, c *testcluster.InProcess, k workerKeys) {
 		for range polls {
 			harness.Expect(t, w, poll, "(nil)")
 		}
-		// The count of entries includes the end of reset's transactions, and elections on a stalled machine.
+		// The count of entries includes the end of reset's transactions.
 		if e, x := logEntries(c)-entries, blockingTransactions(c)-transactions; e >= polls || x > 0 {
 			t.Errorf("%d calls of %s caused %d log entries and %d transactions", polls, poll, e, x)
 		}
@@ -133,6 +136,56 @@ func pollsWriteNothing(t *testing.T, c *testcluster.InProcess, k workerKeys) {
 		harness.Expect(t, w, k.fill(cmd.push, 0), "...")
 		if reply := worker.BlockedReply(t, k.fill(cmd.line, 0)); !strings.Contains(reply, `"job"`) {
 			t.Errorf("%s replied %s after %s", cmd.line, reply, cmd.push)
+		}
+	}
+}
+
+// consumerField returns a number that XINFO CONSUMERS reports for the only consumer of group g.
+func consumerField(t *testing.T, w *harness.Wire, key, field string) int {
+	reply := w.Do(t, "XINFO CONSUMERS "+key+" g")
+	match := regexp.MustCompile(`"` + field + `"\s+\d+\) \(integer\) (-?\d+)`).FindStringSubmatch(reply)
+	if match == nil {
+		t.Fatalf("XINFO CONSUMERS has no %s: %s", field, reply)
+	}
+	n, _ := strconv.Atoi(match[1])
+	return n
+}
+
+func pollsRefreshTheConsumer(t *testing.T, c *testcluster.InProcess, k workerKeys) {
+	const pause = 5 * time.Second
+	poll := k.fill("XREADGROUP GROUP g c BLOCK $m STREAMS $a $b $z > > >", 1)
+	for i, srv := range c.Nodes {
+		w := harness.DialWire(t, srv.Addr())
+		k.reset(t, w, poll)
+		harness.Expect(t, w, poll, "(nil)") // creates the consumer
+		transactions := blockingTransactions(c)
+		time.Sleep(pause)
+		if idle := consumerField(t, w, k.a, "idle"); idle < 4000 {
+			t.Errorf("node %d: the consumer is idle for %d ms after a pause of %v", i, idle, pause)
+		}
+		harness.Expect(t, w, poll, "(nil)")
+		for _, key := range []string{k.a, k.b, k.z} {
+			if idle, inactive := consumerField(t, w, key, "idle"), consumerField(t, w, key, "inactive"); idle >= 1000 || inactive != -1 {
+				t.Errorf("node %d: after a poll of %s, idle is %d and inactive is %d", i, key, idle, inactive)
+			}
+		}
+		if n := blockingTransactions(c) - transactions; n > 0 {
+			t.Errorf("node %d: the refresh caused %d transactions", i, n)
+		}
+	}
+}
+
+func renameKeepsActiveTimes(t *testing.T, c *testcluster.InProcess, k workerKeys) {
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	k.reset(t, w, "XREADGROUP")
+	harness.Expect(t, w, k.fill("XGROUP CREATECONSUMER $a g c", 0), "(integer) 1")
+	harness.Expect(t, w, k.fill("RENAME $a $z", 0), "OK")
+	for i, srv := range c.Nodes {
+		local := harness.DialWire(t, srv.Addr())
+		harness.Expect(t, local, "CLIENT CONSISTENCY LOCAL", "OK")
+		local.AwaitReply(t, "XINFO GROUPS "+k.z, w.Do(t, "XINFO GROUPS "+k.z))
+		if inactive := consumerField(t, local, k.z, "inactive"); inactive != -1 {
+			t.Errorf("node %d: inactive is %d for a consumer that has never read an entry", i, inactive)
 		}
 	}
 }

@@ -16,10 +16,11 @@ import (
 func TestLeasesInACluster(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t, "--maxclients", "20000")
+	testcluster.RunVirtual(t, leasesInACluster)
+}
+
+func leasesInACluster(t *testing.T, c *testcluster.InProcess) {
+	c.Start(3, "--maxclients", "20000")
 	c.Run("AnotherLoadsWhenTheLoaderIsDead", anotherLoadsWhenTheLoaderIsDead)
 	c.Run("OneOfThousandsLoads", oneOfThousandsLoads)
 	c.Run("ATagIsInvalidatedInAllPartitions", aTagIsInvalidatedInAllPartitions) // last, because it closes a node
@@ -90,14 +91,12 @@ func oneOfThousandsLoads(t *testing.T, c *testcluster.InProcess) {
 func TestOneTokenIsGoodThoughTheLeaderDies(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := testcluster.RunInProcess(t)
-	key := "k"
-	for i := 0; c.Leader(key) != 0; i++ {
-		key = fmt.Sprint("k", i)
-	}
+	testcluster.RunVirtual(t, oneTokenIsGoodThoughTheLeaderDies)
+}
+
+func oneTokenIsGoodThoughTheLeaderDies(t *testing.T, c *testcluster.InProcess) {
+	c.Start(3)
+	key := keyLedBy(c, 0, "k")
 	holder, rival := harness.DialWire(t, c.Nodes[1].Addr()), harness.DialWire(t, c.Nodes[2].Addr())
 	state, token := leasedAnswer(holder.Do(t, "LEASE "+key+" FOR 20000"))
 	if state != "load" {

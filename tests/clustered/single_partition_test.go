@@ -171,10 +171,10 @@ func tellsOfAllDatabases(t *testing.T, c *testcluster.InProcess) {
 func TestAReplicaIsFilledWithAllDatabases(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := &testcluster.InProcess{T: t}
+	testcluster.RunVirtual(t, aReplicaIsFilledWithAllDatabases)
+}
+
+func aReplicaIsFilledWithAllDatabases(t *testing.T, c *testcluster.InProcess) {
 	c.Add("--cluster-enabled", "yes", "--partitions", "1")
 	c.Await("the first node leads", func() bool { return c.Healthy(1) })
 	first := harness.DialWire(t, c.Nodes[0].Addr())

@@ -42,6 +42,7 @@ eviction:        internal/keyuse internal/prefetch internal/textfile
 protocol:        internal/bufpool
 internal/respconn: protocol
 internal/layout: protocol
+internal/retention: protocol
 internal/errcode: internal/respconn protocol
 server/value:    internal/prefetch protocol
 cluster/ring:
@@ -87,7 +88,7 @@ server/shard/localread: server/shard/replica +server/shard/replica
 server/shard/txn: server/shard/replica server/shard/scatter server/transfer +server/shard/replica
 server/shard/route: server/shard/txn server/shard/localread server/slots +server/shard/txn
 server/shard: server/shard/route server/shard/machine server/shard/verify +server/shard/route
-server/mirror:   internal/respconn server/shard/host server/shard/marks cluster cluster/clock server/engine +server/engine
+server/mirror:   internal/retention internal/errcode internal/respconn server/shard/host server/shard/marks cluster cluster/clock server/engine +server/engine
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest internal/atomicfile internal/textfile server/command +server/command
@@ -95,10 +96,10 @@ server/network: server/internal/admit internal/bufpool internal/errtext internal
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: internal/handshake server/advice server/activity server/stats
 server/ratelimit:
-server/backup:
+server/backup: internal/retention
 server/internal/argv:
 server/internal/membership: cluster
-server/internal/pubsubrelay: server/internal/admit cluster server/internal/membership server/pubsub protocol
+server/internal/pubsubrelay: server/reserve server/internal/admit cluster server/internal/membership server/pubsub protocol
 server/internal/admin: internal/errcode server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: cluster internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
@@ -111,6 +112,7 @@ server/internal/hotkeys: server/internal/admin server/internal/argv server/inter
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
 server/internal/replication: server/reserve internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
 server/internal/clustersetup: server/reserve server/internal/certs server/acl server/config cluster cluster/secret
+server/internal/giveway: cluster server/reserve server/shard/budget server/store
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
@@ -128,15 +130,15 @@ server/internal/cpuwatch: server/internal/scripting internal/handshake cluster s
 server/internal/info: server/internal/admit internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
-server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
-server/internal/recorder: server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
+server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
+server/internal/recorder: cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
-server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
+server/internal/backupsource: internal/retention server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
 server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
@@ -148,9 +150,9 @@ cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/profile: internal/textfile
-cmd/internal/provision: cluster/secret cmd/internal/profile internal/textfile
-cmd/internal/backup: cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/migrate: internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
+cmd/internal/provision: server/config cluster/secret cmd/internal/profile internal/textfile
+cmd/internal/backup: internal/retention cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
+cmd/internal/migrate: internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
 cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli

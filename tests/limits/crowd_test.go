@@ -344,7 +344,7 @@ func (c *crowd) pauseLeader() *testcluster.Node {
 }
 
 // exchange sends a request, and reads until want payload bytes have arrived.
-// A leader change aborts a transaction with WATCH, which is then sent again, as an application would do.
+// A failover aborts a transaction with WATCH, which is then sent again, as an application would do.
 func exchange(conn net.Conn, request []byte, late, want int) (err error) {
 	for range maxAborts {
 		if err = exchangeOnce(conn, request, late, want); !errors.Is(err, errAborted) {

@@ -150,7 +150,7 @@ func TestTheDocumentedUsersCanMigrate(t *testing.T) {
 	redis := func(t *testing.T) string { return startRedis(t, newerServer(t, "Redis8")) }
 	valkey := func(t *testing.T) string { return startRedis(t, newerServer(t, "Valkey")) }
 	standalone := func(t *testing.T) string { return startStandalone(t) }
-	cluster := func(t *testing.T) string { return startCluster(t).Node(0).Addr() }
+	cluster := func(t *testing.T) string { return startCluster(t, "--maxmemory-policy", "noeviction").Node(0).Addr() }
 	for name, sides := range map[string][2]func(*testing.T) string{
 		"Redis to a cluster": {redis, cluster}, "a cluster to Valkey": {cluster, valkey}, "standalone to Redis": {standalone, redis},
 	} {

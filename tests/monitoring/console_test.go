@@ -38,7 +38,7 @@ func addJSONNames(t reflect.Type, names map[string]bool) {
 // TestTheConsoleReadsWhatThereIs: JavaScript takes a name that is not there for undefined.
 func TestTheConsoleReadsWhatThereIs(t *testing.T) {
 	names := map[string]bool{}
-	for _, answer := range []any{activity.Now{}, activity.History{}, activity.Keys{}, advice.Report{}, cluster.Status{}, cluster.PartitionStatus{}} {
+	for _, answer := range []any{activity.Now{}, activity.History{}, activity.Keys{}, activity.Explanation{}, advice.Report{}, cluster.Status{}, cluster.PartitionStatus{}} {
 		addJSONNames(reflect.TypeOf(answer), names)
 	}
 	for name := range activity.NewSeries(1, 1).Columns().Figures {
@@ -110,10 +110,11 @@ func TestTheConsoleInABrowser(t *testing.T) {
 		harness.Must(t, c, "SET", hostile+":1", "v")
 	}
 	harness.Must(t, c, "SET", hostile+":2", "v")
-	page := browse(t, "http://"+addr+"/console/")
+	harness.Must(t, c, "ACL", "SETUSER", hostile)
+	page := browse(t, "http://"+addr+"/console/?key="+url.QueryEscape(hostile+":1"))
 	text := strings.ReplaceAll(strings.ReplaceAll(hostile, "<", "&lt;"), ">", "&gt;")
 	for part, want := range map[string]string{
-		"slow": "SET " + text, "clients": text, "prefixes": text, "largest": text, "keys": text, "commands": "config set", "events": "this node started",
+		"slow": "SET " + text, "clients": text, "prefixes": text, "largest": text, "explanation": text, "keys": text, "commands": "config set", "events": text,
 	} {
 		_, table, _ := strings.Cut(page, `<table id="`+part+`"`)
 		table, _, _ = strings.Cut(table, "</table>")

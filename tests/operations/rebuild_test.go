@@ -39,6 +39,6 @@ func TestRebuildWaitsForRoom(t *testing.T) {
 		t.Error("the metrics do not count the partitions without room")
 	}
 
-	wantReply(t, n, "CONFIG SET maxmemory-policy allkeys-lru", "OK")
+	wantReply(t, n, "CONFIG SET maxmemory-policy allkeys-lru rebuild-evicts yes", "OK")
 	noError(t, n.AwaitStatus("the rebuild", testcluster.Timeout, func(s *cluster.Status) bool { return s.Healthy == s.Count }))
 }

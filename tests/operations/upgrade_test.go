@@ -10,14 +10,15 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // lastRelease is the version that users upgrade from.
-const lastRelease = "0.5.0"
+const lastRelease = "0.6.0"
 
 // releaseCommits maps each released version to its commit.
-var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315"}
+var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315", "0.6.0": "25007d4"}
 
 // earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
 // If the git history lacks the release, the test is skipped, or fails if CI is set.
@@ -70,10 +71,11 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 		{"full memory before a split", lastRelease, slices.Concat(auto, evicting), true, withRollback},
 		{splitCase, lastRelease, slices.Concat(auto, durable), false, withRollback},
 		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), true, direct},
-		{"skipping a release", "0.4.0", slices.Concat(durable, evicting), true, direct},
-		{"skipping two releases", "0.3.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping a release", "0.5.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping two releases", "0.4.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping three releases", "0.3.0", slices.Concat(durable, evicting), true, direct},
 		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
-		{"skipping three releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping four releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
 	}
 	cases = cases[:suite.Nightly(2, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
@@ -157,13 +159,14 @@ func copyLargeValue(t *testing.T, c *testcluster.Cluster) {
 }
 
 // checkNodesBehind checks that the status of an upgraded node names exactly the nodes that still run the old version.
+// It must name none while this source still has the version number of that release.
 func checkNodesBehind(t *testing.T, c *testcluster.Cluster, upgraded *testcluster.Node, old string) {
 	t.Helper()
 	status, err := upgraded.Status()
 	noError(t, err)
 	notes := strings.Join(status.Notes, "\n")
 	for _, n := range c.Nodes() {
-		if behind := n.Binary != upgraded.Binary; strings.Contains(notes, n.ID+" ("+old+")") != behind {
+		if behind := n.Binary != upgraded.Binary && old != server.Version; strings.Contains(notes, n.ID+" ("+old+")") != behind {
 			t.Errorf("node %s runs %s: %t, but the status has these notes:\n%s", n.ID, old, behind, notes)
 		}
 	}

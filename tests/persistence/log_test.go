@@ -254,6 +254,9 @@ func TestWhatWasEvictedStaysAway(t *testing.T) {
 			}
 		}
 	}
+	// A node this small has no floor, so its Go heap evicts keys during a large request or a replay. With enough
+	// memory from here on, only the log decides which keys return.
+	harness.Must(t, c, "CONFIG", "SET", "maxmemory", "64mb")
 	exists := []string{"EXISTS"}
 	for i := range 20_000 {
 		exists = append(exists, fmt.Sprint("k", i))
@@ -264,10 +267,10 @@ func TestWhatWasEvictedStaysAway(t *testing.T) {
 	}
 	p.Kill()
 	<-p.Ended()
-	_, c = harness.Restart(t, settings...)
+	_, c = harness.Restart(t, harness.AOFFlags(dir, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")...)
 	n, err := c.Int("DBSIZE")
-	if err != nil || n > there || n < there*9/10 {
-		t.Errorf("%d keys, want %d (%v)", n, there, err)
+	if err != nil || n != there || there == 20_000 {
+		t.Errorf("%d keys, want %d and fewer than were written (%v)", n, there, err)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	releasedChart = "c833315:deploy/helm/cached" // 0.5.0
+	releasedChart = "25007d4:deploy/helm/cached" // 0.6.0
 	podsPath      = "/api/v1/namespaces/default/pods"
 )
 
@@ -43,7 +43,7 @@ func TestChart(t *testing.T) {
 	t.Log("upgrade from the released chart")
 	sh(t, `git -C ../.. archive "$1" | tar -x -C "$2"; helm install cached "$2"`, releasedChart, t.TempDir())
 	k.run(0, 1, 2)
-	upgrade("nodes=3", 2)
+	upgrade("nodes=3,image.tag=next", 2) // the chart may still have the released version number
 	finishRollout()
 
 	t.Log("scale without restarts")

@@ -38,7 +38,7 @@ func TestWhatTheClientSaysIsOneOrder(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for i, routing := range []client.Routing{client.Single, client.Single, client.Cluster, client.Single, client.Cluster, client.Single} {
-		c := h.cl.Client(client.WithRouting(routing), client.WithTimeouts(time.Second, 2*time.Second), client.WithReadFrom(client.Leader))
+		c := h.cl.Client(client.WithRouting(routing), client.WithTimeouts(time.Second, 2*time.Second))
 		wg.Go(func() { h.use(ctx, i, c) })
 	}
 	if d == 0 {

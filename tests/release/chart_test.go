@@ -164,8 +164,8 @@ func TestChartScalesWithoutChangingThePodTemplate(t *testing.T) {
 func TestChartLetsAStoppingPodStayWhileItIsNeeded(t *testing.T) {
 	suite.Long(t)
 	pod := renderChart(t, "").podTemplate
-	if strings.Contains(pod, "--drain-timeout") || !strings.Contains(pod, "CACHED_DRAIN_KEEP_QUORUM") || !strings.Contains(pod, "terminationGracePeriodSeconds: 31536000\n") {
-		t.Errorf("want drain-keep-quorum, no drain-timeout and a grace period of a year:\n%s", pod)
+	if strings.Contains(pod, "--drain-timeout") || !strings.Contains(pod, "CACHED_DRAIN_KEEP_QUORUM") || !strings.Contains(pod, "terminationGracePeriodSeconds: 3600\n") {
+		t.Errorf("want drain-keep-quorum, no drain-timeout and a grace period of an hour:\n%s", pod)
 	}
 }
 
@@ -254,5 +254,21 @@ func TestComposeLimitsTheMemoryOfEveryNode(t *testing.T) {
 	shared, services, _ := strings.Cut(string(text), "\nservices:\n")
 	if !strings.Contains(shared, "\n  mem_limit: ") || strings.Count(services, "<<: *node") != strings.Count(services, "hostname:") {
 		t.Error("a node has no mem_limit, so its maxmemory is a share of the whole host")
+	}
+}
+
+func TestChartPassesEvictAsText(t *testing.T) {
+	for value, want := range map[string]string{`none`: "none", `"cache:,page:"`: "cache:,page:", `["a:", "$(ZONE)#"]`: "a:,$$(ZONE)#"} {
+		if args := renderChart(t, "evict: "+value).args; !slices.Contains(args, "--evict="+want) {
+			t.Errorf("evict: %s gives %q", value, args)
+		}
+	}
+	if args := renderChart(t, "evict: null").args; strings.Contains(fmt.Sprint(args), "evict") {
+		t.Errorf("without evict, the arguments are %q", args)
+	}
+	for _, value := range []string{"no", "\n- cache:"} {
+		if out, _ := helmTemplate(t, "evict: "+value); !strings.Contains(out, "put the prefixes in quotes") {
+			t.Errorf("evict: %s was not refused:\n%s", value, out)
+		}
 	}
 }

@@ -106,7 +106,7 @@ func callsLeaveHungLeader(t *testing.T, cl *testcluster.Cluster) {
 		}
 		return nil
 	})
-	if got, err := c.Get(t.Context(), "k"); string(got) != "v" {
+	if got, err := c.Get(client.ReadingFrom(t.Context(), client.Leader), "k"); string(got) != "v" {
 		t.Errorf("got %q, %v", got, err)
 	}
 	other := cl.Node((leader.Index + 1) % cl.Size())

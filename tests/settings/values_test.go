@@ -58,6 +58,7 @@ var listedValues = map[string][]string{
 	"rename-command":                         {"KEYS OTHER"},
 	"save":                                   {"3600 1", "900 1 5 100"},
 	"partitions":                             {"1", "32"},
+	"evict":                                  {"all", ""},
 	"colocate":                               {"bull: session:", ""},
 	"unixsocketperm":                         {"700", "770"},
 	"tls-protocols":                          {"TLSv1.3", "TLSv1.2 TLSv1.3", ""},

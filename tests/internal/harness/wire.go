@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // Wire is a RESP connection that returns replies formatted as redis-cli prints them.
@@ -21,7 +22,7 @@ type Wire struct {
 // DialWire connects to addr. The connection is closed when the test ends.
 func DialWire(t testing.TB, addr string) *Wire {
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := testcluster.Dial(addr)
 	if err != nil {
 		t.Fatal(err)
 	}

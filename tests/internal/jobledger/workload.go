@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type Workload struct {
 	dial       func(node int) (Conn, error)
 	rnd        *rand.Rand
 	busy, idle []*queue
+	departed   []*queue
 
 	stopping    atomic.Bool
 	idleWorkers atomic.Int32
@@ -126,7 +128,7 @@ func (w *Workload) Finish() Report {
 	w.stopping.Store(true)
 	w.WakeIdle(0)
 	stopped := await(func() bool { return w.idleWorkers.Load()+w.busyClients.Load() == 0 })
-	w.each(append(w.busy, w.idle...), 0, func(c *client) {
+	w.each(slices.Concat(w.busy, w.idle, w.departed), 0, func(c *client) {
 		for c.pop(100 * time.Millisecond) {
 		}
 	})

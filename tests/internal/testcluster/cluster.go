@@ -7,6 +7,7 @@
 // take a testing.TB fail a test. A package that calls Run or Prepare calls peer.Clean in TestMain.
 //
 // InProcess is the alternative for tests that need the race detector or the Go API of the servers.
+// RunVirtual runs such a cluster in virtual time. Prefer it unless the test needs sockets or processes.
 package testcluster
 
 import (

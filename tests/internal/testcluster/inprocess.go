@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/internal/test/virtual"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
 
 // InProcess is a cluster whose servers run inside the test's process, where the race detector sees
-// them and the test can call their Go API. The test must start with suite.RunsAlone.
+// them and the test can call their Go API. The test must use RunVirtual or start with suite.RunsAlone.
 // Tests of memory limits, signals or crashes need a Cluster.
 type InProcess struct {
 	T     testing.TB
@@ -27,6 +27,11 @@ type InProcess struct {
 	// Options applies to the servers created afterwards. A long Heartbeat keeps leaders in place on
 	// a busy machine. Without a Logger, servers log to standard error only if CACHED_LOG is set.
 	Options server.Options
+
+	// Network is the simulated network between the nodes inside RunVirtual, and otherwise nil.
+	Network *sim.Sim
+
+	dirs []string // the directory argument of each virtual node
 }
 
 // RunInProcess returns a started three-node cluster.
@@ -37,9 +42,15 @@ func RunInProcess(t testing.TB, args ...string) *InProcess {
 	return c
 }
 
-// Run runs a subtest on the cluster, so that several tests can share it.
+// Run runs a subtest on the cluster, so that several tests can share it. Virtual time does not allow
+// subtests, so there it logs the name and calls test.
 func (c *InProcess) Run(name string, test func(*testing.T, *InProcess)) {
 	parent := c.T.(*testing.T)
+	if c.Network != nil {
+		parent.Log("part", name)
+		test(parent, c)
+		return
+	}
 	parent.Run(name, func(t *testing.T) {
 		c.T = t
 		test(t, c)
@@ -48,6 +59,7 @@ func (c *InProcess) Run(name string, test func(*testing.T, *InProcess)) {
 }
 
 // Start creates a cluster and waits until every node has a replica of every partition.
+// In virtual time, it also waits until the leaders are balanced.
 func (c *InProcess) Start(nodes int, args ...string) {
 	c.T.Helper()
 	c.Add(append([]string{"--cluster-enabled", "yes"}, args...)...)
@@ -55,6 +67,10 @@ func (c *InProcess) Start(nodes int, args ...string) {
 		c.Add(append([]string{"--join", c.BusAddr(0)}, args...)...)
 	}
 	c.Await("all partitions have a leader and their replicas", func() bool { return c.Healthy(nodes) })
+	if c.Network != nil {
+		c.Await("balanced leaders", func() bool { return c.Healthy(nodes) && c.balanced() })
+		c.setBusLatency(latency)
+	}
 }
 
 // Add is Listen followed by Join. The flags must include --cluster-enabled or --join.
@@ -72,6 +88,9 @@ func (c *InProcess) Listen(dir string, args ...string) *server.Server {
 	c.T.Helper()
 	if !suite.IsAlone() {
 		c.T.Fatal("a test with cluster nodes in its process must start with suite.RunsAlone")
+	}
+	if c.Network != nil {
+		args = append(c.virtualFlags(dir), args...)
 	}
 	cfg := config.New()
 	args = append([]string{"--port", "1", "--http-port", "0", "--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
@@ -112,6 +131,7 @@ func defaultLogger() *slog.Logger {
 // Join has a server from Listen create or join its cluster, and appends it to Nodes.
 func (c *InProcess) Join(srv *server.Server) {
 	c.T.Helper()
+	c.setBusLatency(0)
 	if err := srv.OpenCluster(); err != nil {
 		c.T.Fatal(err)
 	}
@@ -130,6 +150,9 @@ func CloseServers(timeout time.Duration, servers ...*server.Server) {
 // BusAddr returns the address at which other nodes join node i.
 func (c *InProcess) BusAddr(i int) string {
 	c.T.Helper()
+	if c.Network != nil {
+		return c.Network.Addr(c.Nodes[i].Node().ID())
+	}
 	node, busPort := c.Nodes[i].Node(), 0
 	c.Await("a bus port", func() bool {
 		for _, n := range node.Topology().Nodes {
@@ -160,20 +183,12 @@ func (c *InProcess) Await(what string, ok func() bool) {
 // Healthy reports whether every node is ready and sees each partition with a leader and that many replicas.
 func (c *InProcess) Healthy(replicas int) bool {
 	for _, srv := range c.Nodes {
-		partitions := srv.Node().Topology().Partitions
-		for _, p := range partitions {
-			if p.Leader == "" || len(p.Replicas) != replicas || slices.ContainsFunc(p.Replicas, isResyncing) {
-				return false
-			}
-		}
-		if ready, _ := srv.Node().Ready(); !ready || len(partitions) == 0 {
+		if !virtual.Healthy(srv.Node(), replicas) {
 			return false
 		}
 	}
 	return true
 }
-
-func isResyncing(r cluster.Replica) bool { return r.Role == meta.Learner || r.Role == meta.Promoting }
 
 // Leader returns the index of the node that leads the key's partition according to node 0, or -1.
 func (c *InProcess) Leader(key string) int {

@@ -1,0 +1,122 @@
+package monitoring
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/server"
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+func timelineOf(srv *server.Server) []activity.Event {
+	return srv.Activity(func(command string) bool { return command == "NODE EVENTS" }).Events
+}
+
+func eventsWith(events []activity.Event, text string) []activity.Event {
+	return slices.DeleteFunc(slices.Clone(events), func(e activity.Event) bool { return !strings.Contains(e.Text, text) })
+}
+
+func oneEvent(t *testing.T, events []activity.Event, text string) activity.Event {
+	t.Helper()
+	found := eventsWith(events, text)
+	if len(found) != 1 {
+		t.Fatalf("%d events have %q: %+v", len(found), text, events)
+	}
+	return found[0]
+}
+
+func TestEveryNodeHasTheTimelineOfTheCluster(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		c.Start(3)
+		w := harness.DialWire(t, c.Nodes[0].Addr())
+		time.Sleep(5 * time.Second)
+		started := timelineOf(c.Nodes[0])
+		for i := range 30 {
+			harness.Expect(t, w, fmt.Sprintf("SET k%d v", i), "OK")
+			time.Sleep(time.Second)
+		}
+		if quiet := timelineOf(c.Nodes[0]); !slices.Equal(quiet, started) || len(eventsWith(quiet, "failover")) > 0 {
+			t.Fatalf("a healthy cluster has the events %+v, and began with %+v", quiet, started)
+		}
+
+		harness.Expect(t, w, "ACL SETUSER deployer on >hunter2 ~* +@all", "OK", "AUTH deployer hunter2", "OK",
+			"CONFIG SET maxmemory-policy volatile-lru", "OK", "CONFIG SET masterauth hunter2", "OK", "PREFIX SET job: QUOTA 1mb", "OK")
+		w.Do(t, "RM 0 MATCH k* COUNT 4096")
+		w.Do(t, "FLUSHALL NONSENSE")
+		harness.Expect(t, w, "FLUSHALL", "OK")
+		for _, line := range []string{"WATCH a", "SET a 1", "MULTI", "FLUSHALL", "EXEC", "MULTI", "SELECT 2", "FLUSHDB", "SELECT 0", "EXEC"} {
+			w.Do(t, line) // the first transaction aborts
+		}
+		for i := range 12 { // most run on another node
+			w.DoArgs(t, "EVAL", "redis.call('SET', KEYS[1], 1) return redis.call('FLUSHDB')", "1", fmt.Sprint("k", i))
+		}
+		time.Sleep(3 * time.Second)
+
+		dead := string(c.Nodes[0].Node().ID())
+		c.Nodes[0].Node().Close()
+		c.Nodes = c.Nodes[1:]
+		c.Await("the failover", func() bool { return len(eventsWith(timelineOf(c.Nodes[0]), dead+" is unreachable")) > 0 })
+		time.Sleep(5 * time.Second)
+		newcomer := c.Add("--join", c.BusAddr(0))
+		c.Await("equal timelines", func() bool { return slices.Equal(timelineOf(newcomer), timelineOf(c.Nodes[0])) })
+
+		events := timelineOf(newcomer)
+		oneEvent(t, events, "failover from leader "+dead)
+		oneEvent(t, events, "failover from")
+		oneEvent(t, events, dead+" is unreachable")
+		client := oneEvent(t, events, "FLUSHALL").Client
+		for _, text := range []string{
+			`maxmemory-policy from "noeviction" to "volatile-lru"`, "changed masterauth", "PREFIX SET", "RM deleted keys",
+			"FLUSHALL of all databases", "FLUSHDB of database 2 in a transaction", "FLUSHDB of database 0 in a script (12 times",
+		} {
+			if e := oneEvent(t, events, text); e.User != "deployer" || e.Client != client || strings.HasPrefix(client, "cluster") {
+				t.Errorf("event %+v does not name deployer at %s", e, client)
+			}
+		}
+		if all := fmt.Sprint(events); strings.Contains(all, "hunter2") {
+			t.Errorf("the events have a password: %s", all)
+		}
+	})
+}
+
+func TestAStandaloneNodeKeepsItsTimelineAcrossARestart(t *testing.T) {
+	t.Parallel()
+	flags := harness.AOFFlags(t.TempDir(), "--enable-debug-command", "yes")
+	p, c := harness.Restart(t, flags...)
+	read := func() (events []activity.Event) {
+		if err := json.Unmarshal([]byte(harness.Text(harness.Must(t, c, "NODE", "EVENTS"))), &events); err != nil {
+			t.Fatal(err)
+		}
+		return events
+	}
+	harness.Must(t, c, "FLUSHALL")
+	harness.Must(t, c, "DEBUG", "SLEEP", "0.15")
+	harness.Must(t, c, "CONFIG", "SET", "min-replicas-to-write", "1")
+	_, _ = c.Do("SET", "k", "v") // the event proves the refusal
+	for end := time.Now().Add(time.Minute); len(eventsWith(read(), "NOREPLICAS")) == 0 && time.Now().Before(end); {
+		time.Sleep(20 * time.Millisecond)
+	}
+	if err := p.Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(p.Log(), "FLUSHALL of all databases") {
+		t.Errorf("the log lacks the FLUSHALL: %s", p.Log())
+	}
+	_, c = harness.Restart(t, flags...)
+	for _, text := range []string{"FLUSHALL of all databases", "slow command DEBUG SLEEP", "changed min-replicas-to-write", "refused with NOREPLICAS"} {
+		oneEvent(t, read(), text)
+	}
+
+	harness.Must(t, c, "ACL", "SETUSER", "viewer", "on", ">pw", "+node|activity")
+	harness.Must(t, c, "AUTH", "viewer", "pw")
+	if now := harness.Text(harness.Must(t, c, "NODE", "ACTIVITY")); !strings.Contains(now, "refused with NOREPLICAS") ||
+		strings.Contains(now, "FLUSHALL of") || strings.Contains(now, `"user":`) || strings.Contains(now, `"client":`) {
+		t.Errorf("a user who may not run NODE EVENTS sees %s", now)
+	}
+}
