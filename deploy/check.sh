@@ -55,7 +55,7 @@ chart() {
 }
 
 have shellcheck shellcheck &&
-  check scripts shellcheck .ci/{run,lint,api,affected} deploy/*.sh deploy/debian/{build.sh,postinst,prerm,postrm} tests/platform/testdata/*.sh
+  check scripts shellcheck .ci/{run,lint,api,affected,race} deploy/*.sh deploy/debian/{build.sh,postinst,prerm,postrm} tests/platform/testdata/*.sh
 have systemd-analyze && check 'systemd unit' unit
 have helm kubernetes-helm && check 'helm chart' chart
 have actionlint actionlint && check 'GitHub actions' actionlint .github/workflows/*.yml

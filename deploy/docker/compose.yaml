@@ -6,6 +6,9 @@
 # Each node may use 512 MiB, so the cluster needs 1.5 GiB. For another limit per node, set NODE_MEMORY=2g
 # before the first start. After any change, "up" recreates all nodes together, which empties the cache.
 # deploy/README.md shows how to keep the keys.
+#
+# By default, any key can be evicted. To keep jobs, locks and sessions, put a line such as
+# CACHED_EVICT=cache:,page: or CACHED_EVICT=none in the file .env beside this one.
 name: cached
 
 x-node: &node
@@ -16,6 +19,7 @@ x-node: &node
   command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3", "--partitions", "auto"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}
+    CACHED_EVICT: # passed on if it is set
     CACHED_MAXMEMORY: 75% # of mem_limit; the rest is for the kernel and for commands such as cached backup
   mem_limit: ${NODE_MEMORY:-512m}
   restart: unless-stopped

@@ -68,6 +68,35 @@ groups:
           remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and start the stopped ones with their data directories. Do not restart a running node, because its memory may hold the last copy of some keys."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
+      - alert: CachedWritesRefused
+        expr: rate(redis_errors_total{err=~"OOM|MISCONF|NOREPLICAS|READONLY"}[1m]) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes with {{ $labels.err }}"
+          remedy: "Run `cached status` for the cause and the fix. For OOM, `cached prefixes` shows which keys fill the memory."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
+      - alert: CachedClientErrors
+        expr: rate(redis_errors_total{err=~"CLUSTERDOWN|UNKNOWNOUTCOME|TRYAGAIN|BUSY|MASTERDOWN|WRONGPASS|NOAUTH|NOPERM"}[1m]) > 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to {{ $labels.instance }} keep failing with {{ $labels.err }}"
+          remedy: "Run `cached status` for the cause and the fix. For authentication and permission errors, `ACL LOG` names the client."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
+      - alert: CachedQueuesEvicted
+        expr: increase(cached_evicted_queues_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} evicted lists or streams; if they were queues, their jobs are lost"
+          remedy: "Limit eviction to cached data with the `evict` setting, or protect the queues with `PREFIX SET name POLICY noeviction`. If all keys are cached data, set `evict all`."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
       - alert: CachedCopiesMissing
         expr: cached_cluster_copies_fewest < cached_cluster_copies_wanted
         for: 15m
@@ -227,13 +256,14 @@ groups:
           remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
+      # Forwarding is normal for clients that see one server, so it matters only on a node that is short of CPU.
       - alert: CachedCommandsForwarded
-        expr: rate(cached_cluster_commands_forwarded_total[10m]) > 0.5 * rate(redis_commands_processed_total[10m])
+        expr: rate(cached_cluster_commands_forwarded_total[10m]) > 0.5 * rate(redis_commands_processed_total[10m]) and on (job, instance) max_over_time(cached_cpu_overloaded[30m]) > 0
         for: 1h
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.instance }} forwards most commands to other nodes"
+          summary: "{{ $labels.instance }} is short of CPU, and forwards most commands to other nodes"
           remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/develop/connecting.md#redis-cluster-clients
 

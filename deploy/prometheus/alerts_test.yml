@@ -297,6 +297,16 @@ tests:
         values: "0+700x500"
       - series: redis_commands_processed_total{instance="bad"}
         values: "0+1000x500"
+      - series: cached_cpu_overloaded{instance="bad",source="commands"}
+        values: "1x500"
+      - series: cached_cluster_commands_forwarded_total{instance="follower"}
+        values: "0+1000x500"
+      - series: redis_commands_processed_total{instance="follower"}
+        values: "0+1000x500"
+      - series: cached_cpu_overloaded{instance="follower",source="none"}
+        values: "0x500"
+      - series: cached_cpu_overloaded{instance="good",source="commands"}
+        values: "1x500"
       - series: cached_cluster_commands_forwarded_total{instance="good"}
         values: "0+300x500"
       - series: redis_commands_processed_total{instance="good"}
@@ -311,7 +321,7 @@ tests:
               severity: info
               instance: bad
             exp_annotations:
-              summary: "bad forwards most commands to other nodes"
+              summary: "bad is short of CPU, and forwards most commands to other nodes"
               remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/develop/connecting.md#redis-cluster-clients
 
@@ -573,3 +583,75 @@ tests:
               summary: "The ca certificate of bad has expired or expires within 3 days"
               remedy: "Renew the certificate now, because new connections fail once it has expired. Nodes load the new files without a restart."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#certificate-expiry
+
+  - interval: 10s
+    input_series:
+      - series: redis_errors_total{instance="bad",err="OOM"}
+        values: "0+5x30 150x30"
+      - series: redis_errors_total{instance="brief",err="OOM"}
+        values: "0x6 100x54"
+      - series: redis_errors_total{instance="good",err="WRONGTYPE"}
+        values: "0+5x60"
+    alert_rule_test:
+      - alertname: CachedWritesRefused
+        eval_time: 1m
+      - alertname: CachedWritesRefused
+        eval_time: 8m
+      - alertname: CachedWritesRefused
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              instance: bad
+              err: OOM
+            exp_annotations:
+              summary: "bad refuses writes with OOM"
+              remedy: "Run `cached status` for the cause and the fix. For OOM, `cached prefixes` shows which keys fill the memory."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
+  - interval: 10s
+    input_series:
+      - series: redis_errors_total{instance="bad",err="TRYAGAIN"}
+        values: "0+50x60"
+      - series: redis_errors_total{instance="failover",err="CLUSTERDOWN"}
+        values: "0x30 900x30"
+      - series: redis_errors_total{instance="good",err="TRYAGAIN"}
+        values: "0+1x60"
+      - series: redis_errors_total{instance="good",err="MOVED"}
+        values: "0+500x60"
+    alert_rule_test:
+      - alertname: CachedClientErrors
+        eval_time: 4m
+      - alertname: CachedClientErrors
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+              err: TRYAGAIN
+            exp_annotations:
+              summary: "Requests to bad keep failing with TRYAGAIN"
+              remedy: "Run `cached status` for the cause and the fix. For authentication and permission errors, `ACL LOG` names the client."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
+  - interval: 10s
+    input_series:
+      - series: cached_evicted_queues_total{instance="bad"}
+        values: "0x12 1x120"
+      - series: cached_evicted_queues_total{instance="good"}
+        values: "0x132"
+    alert_rule_test:
+      - alertname: CachedQueuesEvicted
+        eval_time: 1m
+      - alertname: CachedQueuesEvicted
+        eval_time: 20m
+      - alertname: CachedQueuesEvicted
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "bad evicted lists or streams; if they were queues, their jobs are lost"
+              remedy: "Limit eviction to cached data with the `evict` setting, or protect the queues with `PREFIX SET name POLICY noeviction`. If all keys are cached data, set `evict all`."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see

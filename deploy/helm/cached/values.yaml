@@ -32,6 +32,10 @@ tls:
     # Anyone with a certificate from that CA can join the cluster.
     existingSecret: ""
 
+# Keys that may be evicted: quoted prefixes such as "cache:,page:", none or all. By default, jobs, locks and
+# sessions can be evicted too. Prefixes and none also store all keys on the volume, so check storage.size.
+evict: ""
+
 # Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}
 # For a new cluster, add partitions: auto. An existing cluster keeps its layout.
 settings: {}
@@ -46,7 +50,7 @@ storage:
   className: "" # defaults to the cluster's default storage class
 
 # The longest time that a stopping node stays while the cluster needs its data or its vote.
-# auto is as long as a quorum depends on the node, or a transfer of its data makes progress.
+# auto is as long as a quorum depends on the node, or a transfer of its data makes progress, up to one hour.
 drainSeconds: auto
 # Time a stopping pod keeps serving while it is removed from the Service. Ignored before Kubernetes 1.30.
 stopDelaySeconds: 5

@@ -33,6 +33,17 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 {{- end }}
 
+{{/* cached.evict is the evict value as text. YAML reads an unquoted prefix that ends with a colon as a map. */}}
+{{- define "cached.evict" -}}
+{{- $items := ternary .Values.evict (list .Values.evict) (kindIs "slice" .Values.evict) }}
+{{- range $items }}
+  {{- if not (or (kindIs "string" .) (kindIs "invalid" .)) }}
+    {{- fail "evict must be all, none or key prefixes: put the prefixes in quotes" }}
+  {{- end }}
+{{- end }}
+{{- join "," $items }}
+{{- end }}
+
 {{/*
 cached.password is the configured password, or else the one in the Secret, or else a new one.
 A new password is stored in .Values so that all templates see the same one.

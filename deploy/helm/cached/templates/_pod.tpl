@@ -19,8 +19,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  # A pod cannot extend its grace period. The default is a year, and the node exits as soon as that is safe.
-  terminationGracePeriodSeconds: {{ if $drain }}{{ add $drain $stopDelay 30 }}{{ else }}31536000{{ end }}
+  # A pod cannot extend its grace period. The node exits as soon as that is safe.
+  # Karpenter ignores the disruption budget if the period exceeds its drain limit, so the default is one hour.
+  terminationGracePeriodSeconds: {{ if $drain }}{{ add $drain $stopDelay 30 }}{{ else }}3600{{ end }}
   {{- with .Values.podSecurityContext }}
   securityContext: {{- toYaml . | nindent 4 }}
   {{- end }}
@@ -70,6 +71,10 @@ spec:
         {{- if $acl }}
         - --aclfile=/etc/cached/acl/users.acl
         - {{ printf "--masteruser=%s" .Values.acl.user | quote }}
+        {{- end }}
+        {{- with include "cached.evict" . }}
+        {{- /* Kubernetes expands $(NAME) in arguments, and reads $$ as $. */}}
+        - {{ printf "--evict=%s" . | replace "$" "$$" | quote }}
         {{- end }}
         {{- range $name, $value := .Values.settings }}
         {{- if not (kindIs "invalid" $value) }}
