@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run check test test-long test-apptier test-root test-platform platform-tools race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
+.PHONY: help build release run check test test-long test-apptier test-root test-platform platform-tools race race-long fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -19,8 +19,9 @@ run: ## Run a node on 127.0.0.1:6379
 # Runs some tests, prints the outcome, and fails when there were none.
 SOME = go run ./tests/internal/run
 
-check: ## Run the linters, and the fast tests that the current change affects (BASE=origin/main)
+check: ## Run the linters, the fast tests that the change affects, and the race detector on changed packages (BASE=origin/main)
 	packages=$$(.ci/affected) && go test $$packages
+	packages=$$(.ci/affected --direct) && .ci/race -short -timeout=30m $$packages
 	.ci/lint
 
 test: ## Run the fast tests and lint checks
@@ -40,6 +41,10 @@ test-platform: $(if $(BINARY),,build) ## Test the package, Compose, a memory lim
 
 race: ## Run the tests with the race detector
 	go test -race -timeout 20m ./...
+
+# Packages run one at a time, because clusters that lack CPU time hold elections. The timeout applies to each package.
+race-long: ## Run the fast and long tests with the race detector, except measurements (PACKAGES=./...)
+	TESTS=long .ci/race -count=1 -p=1 -timeout=120m $(or $(PACKAGES),./...)
 
 # By default, Go minimizes each input that adds coverage for up to a minute, which can use all of FUZZTIME.
 fuzz: ## Fuzz each parser (FUZZTIME=30s)
@@ -86,7 +91,7 @@ docs: ## Update the generated documentation
 	go generate ./...
 
 # Packages run one at a time, because server/store measures lock hold times. The timeout applies to each package.
-soak: ## Run the soak tests: memory, hit ratios, malformed input, lock hold times and new random seeds
+soak: ## Run the soak tests: memory, hit ratios, malformed input, lock hold times, wakeups and new random seeds
 	$(SOME) soak -p 1 -timeout 80m
 
 chaos: ## Inject faults into real clusters under load (CHAOS=200 runs, CHAOS_MINUTES=120 limit)

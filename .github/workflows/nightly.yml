@@ -38,6 +38,24 @@ jobs:
         with: {go-version: "1.26", check-latest: true}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME env "PATH=$PATH" NIGHTLY=1 .ci/run ${{ matrix.part }}
+  race:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        packages:
+          - ./tests/...
+          - ./server/...
+          - ./client/... ./cluster/... ./cmd/... ./eviction/... ./internal/... ./protocol/...
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo --preserve-env=HOME,CI env "PATH=$PATH" make peers race-long "PACKAGES=$PACKAGES"
+        env: {PACKAGES: "${{ matrix.packages }}"}
   platform:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
