@@ -14,7 +14,7 @@ import (
 
 // Applications clear a cache with KEYS and one DEL. A full cluster would evict other keys for each copy of that request.
 // It therefore spools the request and compresses its keys. A transaction expands and deletes them one block at a time, and
-// logs them compressed (engine/deletions.go). Like any DEL, it is atomic in each partition, or as a whole with strict-order.
+// logs them compressed (engine/deletions.go). Like any DEL, it is atomic in each partition, or as a whole if its keys are strict.
 
 // deleteRoute lists the copies of an ordinary deletion.
 const deleteRoute = reserve.Appended | reserve.Detached | reserve.Sent | reserve.Logged
@@ -73,11 +73,13 @@ func (s clusterSession) packKeys(c *engine.Call, sp *requestSpool) ([]keypack.Li
 	layout := s.cluster.shards.Layout()
 	shares := keypack.NewLists(layout.Count())
 	var refusal error
+	whole := s.strict.all
 	err := eachPiece(sp, func(args [][]byte) bool {
 		if s.limited() && !s.may(c.Cmd, args) {
 			refusal = s.forbid(c.Cmd, args, c.Now)
 			return false
 		}
+		whole = whole || s.hasStrictKey(c.Cmd, args)
 		for _, key := range args[1:] {
 			shares[layout.Of(key)].Add(key)
 		}
@@ -86,7 +88,7 @@ func (s clusterSession) packKeys(c *engine.Call, sp *requestSpool) ([]keypack.Li
 	if err != nil {
 		return nil, err
 	}
-	if s.strictOrder {
+	if whole {
 		shares = []keypack.List{keypack.Join(shares)}
 	}
 	return shares, refusal

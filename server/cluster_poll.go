@@ -102,7 +102,7 @@ func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, 
 	found, err := w.Interpret(reply)
 	found.MustRun = found.MustRun || torn && len(found.Ready) == 0 // a transaction may have moved an element
 	// strict-order promises that lists are seen at one instant, and several leaders cannot do that without locks.
-	found.MustRun = found.MustRun || s.strictOrder && !local && !w.Streams()
+	found.MustRun = found.MustRun || s.strict.all && !local && !w.Streams()
 	if err == nil && len(found.Refresh) > 0 && len(found.Ready) == 0 && !found.MustRun {
 		s.refreshConsumer(c, found.Refresh)
 	}

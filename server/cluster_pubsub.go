@@ -24,7 +24,7 @@ func (s clusterSession) awaitPublished() {
 }
 
 func (m *clusterMode) sequence(s *session, message pubsub.Message) bool {
-	if s.sequenced == nil && (!m.srv.strictOrder.Load() || !m.srv.member.Supports(meta.FeatureRelease8)) {
+	if s.sequenced == nil && (!m.srv.strict.Load().all || !m.srv.member.Supports(meta.FeatureRelease8)) {
 		return false
 	}
 	if !s.onWorker() {

@@ -64,6 +64,27 @@ func TestAutomaticSplitColocatesPrefixesFromBeforeARestart(t *testing.T) {
 	})
 }
 
+func TestAutomaticSplitColocatesStrictKeysThatAreUsedTogether(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
+		c := g.clients[0]
+		c.expect(`CONFIG SET strict-keys "* !page:"`, "OK")
+		c.do("SETRANGE page:large 500000 x")
+		for i := range 40 {
+			c.do(fmt.Sprintf("MSET cart:%d x cart:all x", i))
+			c.do(fmt.Sprintf("MSET page:%d x page:all x", i))
+			c.do(fmt.Sprintf("SET lock:%d x", i))
+			c.send(fmt.Sprintf("SET session:%d x", i), "SET page:a x", "SET page:b x", fmt.Sprintf("SET user:%d x", i))
+			c.replies(4)
+			time.Sleep(100 * time.Millisecond)
+		}
+		addSpare()
+		g.await("the split", g.partitioned)
+		if got := g.servers[0].Node().Meta().Colocation.Rules.String(); got != "cart: session: user:" {
+			t.Errorf("the rules are %q", got)
+		}
+	})
+}
+
 func TestNewClusterSplitsImmediatelyAndDetectsPrefixesLater(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		began := time.Now()

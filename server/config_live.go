@@ -51,7 +51,7 @@ func (srv *Server) followConfig() {
 	})
 	on([]string{"cluster-secret"}, srv.adoptSecrets)
 	on([]string{"encryption-key-file"}, srv.encryption.Load)
-	on([]string{"strict-order"}, srv.adoptStrictOrder)
+	on([]string{"strict-order", "strict-keys"}, srv.adoptStrictness)
 	srv.mode.followConfig() // after TLS and the encryption keys, which new listeners and logs use
 	on([]string{"notify-keyspace-events"}, srv.adoptEvents)
 	on([]string{"cluster-port-events"}, srv.adoptClusterPortEvents)
@@ -63,7 +63,7 @@ func (srv *Server) followConfig() {
 	srv.adoptFigures()
 	srv.adoptClientBound()
 	_ = srv.adoptCompression()    // it cannot fail
-	_ = srv.adoptStrictOrder()    // it cannot fail
+	_ = srv.adoptStrictness()     // it cannot fail
 	_ = srv.adoptRemovalRecords() // it cannot fail
 }
 

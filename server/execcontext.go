@@ -135,7 +135,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Origin, c.Node = s.origin()
 	c.Writes = &s.writes
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
-	c.Routed = s.routed
+	c.Routed, c.StrictKeys = s.routed, s.strict.keys
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()
@@ -189,7 +189,7 @@ func (l *execContext) showHot(c *engine.Call) {
 
 // beginServe lends the context to a session for one call of Serve.
 func (l *execContext) beginServe(s *session) {
-	s.strictOrder = s.srv.strictOrder.Load()
+	s.strict = s.srv.strictnessFor(s)
 	l.begin(s, s.conn.Out(), s.conn.Now())
 	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
 	l.probesStripes = s.srv.net.Stalled()

@@ -23,6 +23,7 @@ type inflight struct {
 	reads, readBytes int // calls that are reads, and the size of their replies
 	localBytes       int // of the immediate replies between the calls
 	writes           writeRun
+	strict           strictCall
 	unknownAt        int // mark of the first reply that a closed connection replaces, or -1
 
 	shard         *stats.Shard
@@ -63,12 +64,12 @@ func newInflight() *inflight {
 
 // release gives back one whose calls are answered.
 func (f *inflight) release() {
-	if f.blocking != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept || cap(f.args) > argBytesKept {
+	if f.blocking != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept || cap(f.args)+cap(f.strict.key) > argBytesKept {
 		return
 	}
 	clear(f.calls)
 	clear(f.noted)
-	f.calls, f.noted, f.args = f.calls[:0], f.noted[:0], f.args[:0]
+	f.calls, f.noted, f.args, f.strict.exists = f.calls[:0], f.noted[:0], f.args[:0], false
 	f.reads, f.readBytes, f.localBytes, f.writes = 0, 0, 0, writeRun{}
 	f.answers, f.session, f.shard = nil, nil, nil
 	inflights.Put(f)
@@ -112,6 +113,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 		m.ns = l.begun.calls[len(l.begun.calls)-1].ns
 		l.begun.calls[len(l.begun.calls)-1].measured = &m
 	}
+	l.begun.strict.add(s.strict.keys, cmd, l.call.Args)
 	s.noteWrite(cmd, l.call.Args)
 	if l.call.Tracked && s.caches() {
 		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)

@@ -91,12 +91,12 @@ type Server struct {
 	dataImport *dataimport.Importer
 
 	// Settings, in the form in which the hot path reads them.
-	shared      *sharedconfig.Store
-	settings    atomic.Pointer[command.Settings]
-	limits      atomic.Pointer[requestLimits]
-	notify      atomic.Uint32 // classes of keyspace events to publish
-	eventScope  eventScope
-	strictOrder atomic.Bool
+	shared     *sharedconfig.Store
+	settings   atomic.Pointer[command.Settings]
+	limits     atomic.Pointer[requestLimits]
+	notify     atomic.Uint32 // classes of keyspace events to publish
+	eventScope eventScope
+	strict     atomic.Pointer[strictness]
 
 	// Connections.
 	net          *network.Server

@@ -77,7 +77,7 @@ type consistency struct {
 	age   command.Age
 	chose bool // it is the client's choice, so that prefixes have no say
 
-	strictOrder bool // a copy of the setting, which does not change while a command runs
+	strict strictness // a copy of the settings, which does not change while a command runs
 }
 
 // identity is what a client says of itself, and who it proved to be. Replaced

@@ -48,7 +48,7 @@ func ParseRules(words ...string) (*Rules, error) {
 			}
 		}
 		if slices.Contains(list, rule{prefix, exception}) {
-			return nil, fmt.Errorf("prefix %q is both colocated and an exception", prefix)
+			return nil, fmt.Errorf("prefix %q is both a rule and an exception", prefix)
 		}
 		if list = append(list, rule{prefix, !exception}); len(list) > MaxRules {
 			return nil, errTooManyRules
@@ -56,7 +56,7 @@ func ParseRules(words ...string) (*Rules, error) {
 	}
 	for _, x := range list {
 		if !x.colocated && !slices.ContainsFunc(list, func(wider rule) bool { return wider.colocated && strings.HasPrefix(x.prefix, wider.prefix) }) {
-			return nil, fmt.Errorf(`%q is not an exception to any rule; write "* %s" to colocate all other keys`, x, x)
+			return nil, fmt.Errorf(`%q is not an exception to any rule; write "* %s" to select all other keys`, x, x)
 		}
 	}
 	return newRules(list), nil
@@ -68,7 +68,7 @@ var errTooManyRules = fmt.Errorf("a cluster can have at most %d colocation rules
 func CheckPrefix(prefix string) error {
 	switch {
 	case prefix == "" || len(prefix) > MaxPrefixLength:
-		return fmt.Errorf("a colocated prefix must have 1 to %d bytes", MaxPrefixLength)
+		return fmt.Errorf("a prefix must have 1 to %d bytes", MaxPrefixLength)
 	case strings.ContainsAny(prefix, "{}"):
 		return fmt.Errorf("prefix %q contains a brace; a key with a hash tag is matched by the text between its braces", prefix)
 	case strings.ContainsAny(prefix, "*, ") || prefix[0] == '!':
@@ -145,18 +145,26 @@ func (r *Rules) Words() (words []string) {
 func (r *Rules) String() string { return strings.Join(r.Words(), " ") }
 
 // Match reports whether a key is colocated.
-func (r *Rules) Match(key []byte) bool { return r != nil && r.find(key).colocated }
+func (r *Rules) Match(key []byte) bool { return r != nil && r.find(HashedPart(key)).colocated }
+
+// MatchName reports whether the rules select a key by its whole name. Unlike in Match, "*" selects every name.
+func (r *Rules) MatchName(key []byte) bool {
+	if len(key) == 0 || key[0] == 0 {
+		return r.covers("")
+	}
+	return r != nil && r.find(key).colocated
+}
 
 // RuleOf returns the word of the rule that colocates a key, or "".
 func (r *Rules) RuleOf(key []byte) string {
 	if !r.Match(key) {
 		return ""
 	}
-	return r.find(key).String()
+	return r.find(HashedPart(key)).String()
 }
 
 func (r *Rules) find(key []byte) rule {
-	if key = HashedPart(key); len(key) > 0 {
+	if len(key) > 0 {
 		for _, x := range r.byFirst[key[0]] {
 			if len(key) >= len(x.prefix) && string(key[:len(x.prefix)]) == x.prefix {
 				return x

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Evict is a value of the evict setting: empty, EvictAll, EvictNone, or sorted prefixes separated by commas.
@@ -68,7 +70,13 @@ func (e Evict) Defaults() []Pair {
 	if e == "" || e == EvictAll {
 		return nil
 	}
-	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"cluster-write-timeout", "10"}, {"port-mode", "standalone"}}
+	strict := "*"
+	for _, prefix := range e.Prefixes() {
+		if layout.CheckPrefix(prefix) == nil { // otherwise its keys are strict too, which is only slower
+			strict += " !" + prefix
+		}
+	}
+	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"cluster-write-timeout", "10"}, {"port-mode", "standalone"}, {"strict-keys", strict}}
 }
 
 // Evict returns the evict setting.

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/cachedserver/cached/server/command"
+import (
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/command"
+)
 
 // Call is a call of a command with what the engine and the log know of it. Its handler gets the
 // command.Call in it alone.
@@ -14,6 +17,9 @@ type Call struct {
 
 	// Writes are the client's earlier writes. It may be nil.
 	Writes WriteHistory
+
+	// StrictKeys selects the keys that the client uses atomically across partitions. It may be nil.
+	StrictKeys *layout.Rules
 
 	// ReplyUnused is set if a script ignores the reply unless it is an error.
 	ReplyUnused bool

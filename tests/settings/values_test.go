@@ -59,6 +59,7 @@ var listedValues = map[string][]string{
 	"save":                                   {"3600 1", "900 1 5 100"},
 	"partitions":                             {"1", "32"},
 	"evict":                                  {"all", ""},
+	"strict-keys":                            {"* !cache:", ""},
 	"colocate":                               {"bull: session:", ""},
 	"unixsocketperm":                         {"700", "770"},
 	"tls-protocols":                          {"TLSv1.3", "TLSv1.2 TLSv1.3", ""},

@@ -136,7 +136,7 @@ func writeSplitEffects(w io.Writer, s *cluster.Status, p *cluster.ColocationProp
 	}
 	fmt.Fprint(w, `ordering  Pipelined commands for different partitions can take effect out of order, and
           commands such as MSET, MGET and DEL are atomic only within each partition.
-          To prevent both, set strict-order yes. Transactions and scripts stay atomic.
+          strict-keys or strict-order yes prevents both. Transactions and scripts stay atomic.
 
 `)
 }

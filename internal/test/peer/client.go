@@ -26,8 +26,11 @@ func Dial(addr string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{conn: c, r: bufio.NewReaderSize(c, 64<<10)}, nil
+	return NewClient(c), nil
 }
+
+// NewClient returns a client on an open connection.
+func NewClient(c net.Conn) *Client { return &Client{conn: c, r: bufio.NewReaderSize(c, 64<<10)} }
 
 // Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }

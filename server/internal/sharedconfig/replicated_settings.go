@@ -11,13 +11,14 @@ import (
 	"github.com/cachedserver/cached/server/config"
 )
 
-// recentSettings lists the values of cluster-wide settings that older nodes would ignore.
+// recentSettings lists the values of cluster-wide settings that older nodes would ignore. "*" stands for any but the empty value.
 var recentSettings = []struct {
 	name, value string
 	needs       uint32
 }{
 	{"cluster-port-events", "local", meta.FeatureRelease7},
 	{"port-mode", "standalone", meta.FeatureRelease6},
+	{"strict-keys", "*", meta.FeatureRelease10},
 	{"strict-order", "yes", meta.FeatureRelease6},
 }
 
@@ -126,7 +127,8 @@ func splitSettings(cfg *config.Config, pairs []string) (own []string, shared map
 func (r *Replicated) checkUpgraded(settings map[string]string) error {
 	node := r.cluster.Member.Node()
 	for _, recent := range recentSettings {
-		if node != nil && node.Feature() < recent.needs && strings.EqualFold(settings[recent.name], recent.value) {
+		value := settings[recent.name]
+		if node != nil && node.Feature() < recent.needs && (strings.EqualFold(value, recent.value) || recent.value == "*" && value != "") {
 			return &config.SetError{Setting: recent.name, Reason: "some cluster nodes do not support this setting: upgrade all nodes first"}
 		}
 	}

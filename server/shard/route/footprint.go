@@ -46,7 +46,7 @@ func (rt *Router) countCall(c *engine.Call) {
 	if !rt.host.Layout().CanSplit() {
 		return
 	}
-	if s := rt.sample(isAtomic(c.Cmd)); s != nil {
+	if s := rt.sample(isAtomic(c)); s != nil {
 		s.Call(c)
 		rt.countSample(s)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/scatter"
@@ -18,6 +19,31 @@ func (rt *Router) MayOvertake(calls engine.Inflight, cmd *command.Command, args 
 	return slices.ContainsFunc(calls.(*inflight).batches, func(b *batch) bool {
 		return (!one || b.Partition != p) && (!writesOnly || b.Has(wire.FlagWrites))
 	})
+}
+
+// StrictKey returns the first key of a command that the rules of strict-keys select.
+func StrictKey(rules *layout.Rules, cmd *command.Command, args [][]byte) (key []byte, ok bool) {
+	if rules == nil {
+		return nil, false
+	}
+	if i := cmd.OneKey(); i != 0 {
+		return args[i], rules.MatchName(args[i])
+	}
+	keys := cmd.KeysOf(args, nil)
+	if i := slices.IndexFunc(keys, rules.MatchName); i >= 0 {
+		return keys[i], true
+	}
+	return nil, false
+}
+
+// KeyMayOvertake reports whether a command on key could take effect before a collected call on the key earlier.
+// The caller would then wait, so the pair counts as a transaction in the choice of prefixes to colocate.
+func (rt *Router) KeyMayOvertake(earlier, key []byte) bool {
+	if s := rt.sample(true); s != nil {
+		s.addKeys(earlier, key)
+		rt.countSample(s)
+	}
+	return rt.host.Layout().Of(earlier) != rt.host.Layout().Of(key)
 }
 
 // SharesCommit reports whether a command on keys can join a batch that began with the key first, without calls

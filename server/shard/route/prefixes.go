@@ -65,9 +65,16 @@ func (s *prefixSample) endStep() {
 	s.first, s.group, s.spans = len(s.prefixes), -1, false
 }
 
-// isAtomic reports whether a command would lock its partitions if its keys were in several.
-func isAtomic(cmd *command.Command) bool {
-	return (cmd.OneKey() == 0 || cmd.Apart != nil) && !scatter.Splits(cmd) && !cmd.Is(command.AllKeys)
+// isAtomic reports whether a call would lock its partitions if its keys were in several.
+func isAtomic(c *engine.Call) bool {
+	switch cmd := c.Cmd; {
+	case cmd.OneKey() != 0 && cmd.Apart == nil || cmd.Is(command.AllKeys):
+		return false
+	case scatter.Splits(cmd):
+		_, strict := StrictKey(c.StrictKeys, cmd, c.Args)
+		return strict
+	}
+	return true
 }
 
 // countRouted samples a command on the cluster port. Its keys share a slot, so the first stands for all.
