@@ -100,6 +100,14 @@ func (c *controller) leadershipChanged(leads bool) {
 	c.planSoon()
 }
 
+// started reports whether leadershipChanged has started this node's turn. The group leads slightly before that,
+// when the controller has no observations, or those of an earlier turn.
+func (c *controller) started() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.since.IsZero()
+}
+
 func (c *controller) planSoon() {
 	select {
 	case c.wake <- struct{}{}:
@@ -164,7 +172,7 @@ func (c *controller) run() {
 		case <-tick.C:
 			tick.Reset(alarm.UntilNext(planEvery))
 		}
-		if !n.metadata.leads() {
+		if !n.metadata.leads() || !c.started() {
 			clear(c.held.since)
 			continue
 		}
