@@ -26,6 +26,7 @@ const (
 	kindExtendLease              // extend my node lease (meta.FeatureRelease7)
 	kindGather                   // gather the leaders of these partitions (meta.FeatureRelease8)
 	kindSplit                    // take this step of a split (meta.FeatureRelease8)
+	kindDemand                   // where would a move need memory? (meta.FeatureRelease10)
 )
 
 // KindUser is the first kind that packages above the cluster may use.
@@ -42,6 +43,7 @@ func (n *Node) serve() {
 	n.bus.Handle(kindOrder, n.serveOrder)
 	n.bus.Handle(kindGather, n.serveGather)
 	n.bus.Handle(kindSplit, n.serveSplit)
+	n.bus.Handle(kindDemand, n.serveDemand)
 	n.bus.Handle(kindClock, n.serveClock)
 	n.bus.Handle(kindAccount, n.serveAccount)
 	n.bus.Handle(kindHealth, n.serveHealth)

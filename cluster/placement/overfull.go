@@ -20,7 +20,7 @@ func (v *view) overfull() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		room := v.seen.Memory.Room[r.Node]
-		if room.Relief < ShedReplicas || r.Role != meta.Voter || r.Node == v.group.Leader || v.keptOn(r.Node) <= room.withoutEvictions() {
+		if room.Relief < ShedReplicas || r.Role != meta.Voter || r.Node == v.group.Leader || v.keptOn(r.Node) <= room.WithoutEvictions() {
 			continue
 		}
 		if v.healthyOthers(r) >= max(v.state.Replicas/2+1, v.possible()-1) && v.quorumWithout(r.Node, r.Generation) {

@@ -69,7 +69,7 @@ func (pl *planner) shareFits(id NodeID, mayEvict bool) bool {
 	if room == (Room{}) {
 		return true
 	}
-	pinned, stored := room.Capacity, room.withoutEvictions()
+	pinned, stored := room.Capacity, room.WithoutEvictions()
 	if !room.Crowded {
 		stored = max(stored, withDrift(min(pl.provenRoom(id, m.Stored), room.Ceiling)))
 	}
@@ -94,8 +94,8 @@ func (pl *planner) aloneLacksReplicas(id NodeID) bool {
 	return true
 }
 
-// withoutEvictions returns the data that the node can take without evicting any. An idle node's capacity overstates that.
-func (r Room) withoutEvictions() int64 { return min(r.forWrites(), cmp.Or(r.Usable, r.Capacity)) }
+// WithoutEvictions returns the data that the node can take without evicting any. An idle node's capacity overstates that.
+func (r Room) WithoutEvictions() int64 { return min(r.forWrites(), cmp.Or(r.Usable, r.Capacity)) }
 
 // forWrites returns the data with which the node still has room for writes.
 func (r Room) forWrites() int64 { return r.Capacity - r.Capacity/headroomShare }
@@ -118,7 +118,7 @@ func (v *view) fitsWithHeadroom(id NodeID) bool {
 	room, reported := v.seen.Memory.Room[id]
 	sizes, limit := v.required(id), room.forWrites()
 	if !v.mayEvict(id) {
-		limit = room.withoutEvictions()
+		limit = room.WithoutEvictions()
 	}
 	held, _ := v.bytesOn(id, sizes)
 	return reported && (room == Room{} || held+sizes[v.p] <= limit)

@@ -1,0 +1,51 @@
+package shard
+
+import (
+	"context"
+	"errors"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+var _ cluster.DemandMeter = (*Log)(nil)
+
+// MeasureDemand implements cluster.DemandMeter.
+func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[string]*cluster.GroupDemand, error) {
+	if !l.replicas[p].Leads() {
+		return nil, errors.New("its leader has changed")
+	}
+	ks, now := l.Keyspace, l.Layout()
+	next := layout.New(now.MaxCount()).With(to)
+	rest := &cluster.GroupDemand{Stored: ks.PartitionSize(p), Sent: make([]int64, next.Count())}
+	groups := map[string]*cluster.GroupDemand{"": rest}
+	for _, g := range ks.Groups() {
+		pinned := ks.Protected(p, g.Prefix)
+		if g.Quota == 0 && g.Percent == 0 {
+			rest.Pinned += pinned
+			continue
+		}
+		stored := ks.PrefixBytes(p, g.Prefix)
+		groups[g.Prefix] = &cluster.GroupDemand{Quota: g.Quota, Percent: g.Percent, Stored: stored, Pinned: pinned, Sent: make([]int64, next.Count())}
+		rest.Stored -= stored
+	}
+	moves := func(key []byte) bool { return to.Match(key) != now.Rules().Match(key) && next.Of(key) != p }
+	if now.CanSplit() {
+		moves = to.Match
+	}
+	db := ks.View()
+	db.RestrictTo(p)
+	for batch := range db.Entries(moves) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		for _, name := range batch {
+			g := groups[ks.QuotaPrefix(p, name.Key)]
+			if g == nil || name.Mark {
+				g = rest
+			}
+			g.Sent[next.Of(name.Key)] += name.Bytes
+		}
+	}
+	return groups, nil
+}
