@@ -17,6 +17,9 @@ import (
 
 const errSplitting = protocol.Error("CLUSTERDOWN This node is waiting for a partition split or a move of keys to finish; nothing was changed")
 
+// plannedSplitPause is how long a split may take to be decided, and then to elect its leaders.
+const plannedSplitPause = 4 * time.Second
+
 // splitter implements cluster.Splitter.
 type splitter struct{ *clusterMode }
 
@@ -30,7 +33,7 @@ func (m splitter) CheckSplit() error {
 func (m splitter) Pause(ctx context.Context) error {
 	timeout := m.srv.callTimeout()
 	if node := m.srv.Node(); node != nil {
-		timeout += node.Meta().Colocation.Timeout
+		timeout += max(node.Meta().Colocation.Timeout, plannedSplitPause)
 	}
 	m.srv.splitPause.Close(timeout)
 	m.wakeups.Suspend()

@@ -72,6 +72,7 @@ type Host struct {
 	up, closed, abandoned, fenced atomic.Bool
 	formed                        atomic.Bool  // every partition has had a leader
 	requests                      atomic.Int64 // see Enter
+	pausedUntil                   atomic.Int64 // see ExtendForPause
 	colocation                    atomic.Pointer[meta.Colocation]
 	background                    Tasks
 
@@ -100,6 +101,7 @@ func New(c Config, entropy func() uint64) *Host {
 func (h *Host) Join(c Cluster) {
 	h.Cluster = c
 	c.Handle(callReserve, h.serveReserve)
+	c.Handle(castPause, h.servePause)
 }
 
 // Start is called once the cluster node has started. changed is called after each change of the topology.

@@ -151,6 +151,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 	case wire.KindRetime:
 		r.retime(e, &d)
 	case wire.KindImport, wire.KindSettle:
+		defer r.host.AnnouncePause()()
 		r.applyMove(e, &d)
 	case wire.KindGuards:
 		r.importGuards(e, &d)

@@ -71,6 +71,7 @@ func (rt *Router) retry(b *batch, err error) {
 	if held && (b.tries == 0 || b.blocking.until != 0) || unknown && b.tx != nil && now-b.tx.begun > timeout/2 { // leave time for a failover
 		b.Deadline = now + timeout
 	}
+	b.Deadline = rt.host.ExtendForPause(b.Deadline)
 	switch b.tries++; {
 	case (waiting || !full && rt.mayRetry(b, now)) && rt.retries.add(b):
 	case b.maybeLogged && b.Has(wire.FlagWrites) && (b.tx == nil || !rt.onlyReads(b.tx)):

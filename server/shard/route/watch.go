@@ -20,7 +20,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 		return engine.Guard{}, host.ErrDown
 	}
 	p := rt.host.Layout().Of(key)
-	for end := time.Now().Add(rt.host.Timeout()); ; time.Sleep(retryEvery) {
+	for end := rt.host.Deadline(); ; time.Sleep(retryEvery) {
 		id := rt.newGuardID()
 		g, err := rt.tryWatch(id, db, p, key, end)
 		if g == nil || g.GuardID != id {
@@ -32,10 +32,12 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 		if err != nil {
 			return engine.Guard{}, err
 		}
-		if time.Now().After(end) && rt.leaders.HasLeader(p) {
+		end = rt.host.ExtendForPause(end)
+		late := clock.Steady() > end
+		if late && rt.leaders.HasLeader(p) {
 			return engine.Guard{}, rt.leaders.BlameDisks(p, host.ErrLocked)
 		}
-		if time.Now().After(end) || rt.leaders.NoMajority(p) || rt.host.Closed() {
+		if late || rt.leaders.NoMajority(p) || rt.host.Closed() {
 			return engine.Guard{}, rt.leaders.BlameDisks(p, host.ErrDown)
 		}
 	}
@@ -45,7 +47,7 @@ func (rt *Router) Watch(db *store.DB, now int64, key []byte) (engine.Guard, erro
 const watchTableFull = "\xff"
 
 // tryWatch makes one attempt to take a guard. It returns neither a guard nor an error if the caller should retry.
-func (rt *Router) tryWatch(id engine.GuardID, db *store.DB, p int, key []byte, deadline time.Time) (*engine.Guard, error) {
+func (rt *Router) tryWatch(id engine.GuardID, db *store.DB, p int, key []byte, deadline int64) (*engine.Guard, error) {
 	if rt.leaders.Leads(p) {
 		taken := make(chan *engine.Guard, 1)
 		rt.replicas[p].Watch(id, db, key, func(g *engine.Guard) { taken <- g })
@@ -56,7 +58,7 @@ func (rt *Router) tryWatch(id engine.GuardID, db *store.DB, p int, key []byte, d
 		kind, body = host.CallGuard, pack.AppendUvarints(make([]byte, 0, 32+len(key)), id.Owner, id.Serial)
 	}
 	body = pack.AppendUvarints(body, rt.host.Stamp(uint64(p)), uint64(db.Index()))
-	answer := <-rt.leaders.Ask(p, kind, append(body, key...), clock.SteadyAt(deadline))
+	answer := <-rt.leaders.Ask(p, kind, append(body, key...), deadline)
 	if string(answer) == watchTableFull {
 		return nil, host.ErrWatchTableFull
 	}
