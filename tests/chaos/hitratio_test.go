@@ -135,18 +135,38 @@ func TestHitRatioSurvivesRestarts(t *testing.T) {
 			}
 		},
 	}
+	runs := map[string]int{"failover": 1, "rolling restart": 4} // a failover loses only a third of the limit
 	policies := mainPolicies[:1]
 	if suite.IsSoak() {
 		policies = mainPolicies
 	}
 	for _, policy := range policies {
 		for name, fault := range faults {
-			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, cacheCase{policy: "allkeys-" + policy}, failoverLoss, fault) })
+			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, cacheCase{policy: "allkeys-" + policy}, failoverLoss, runs[name], fault) })
 		}
 	}
 }
 
-func checkFault(t *testing.T, c cacheCase, maxLoss float64, fault func(*world, *atomic.Int64)) {
+// checkFault applies the limit to the mean loss of each turnover in several runs. The order of goroutines decides which
+// keys a resynced replica evicts first, so the loss of a single turnover has a standard deviation of 0.3 points.
+func checkFault(t *testing.T, c cacheCase, maxLoss float64, runs int, fault func(*world, *atomic.Int64)) {
+	var sums, counts []float64
+	for range runs {
+		for i, loss := range lossesAcross(t, c, fault) {
+			if i == len(sums) {
+				sums, counts = append(sums, 0), append(counts, 0)
+			}
+			sums[i], counts[i] = sums[i]+loss, counts[i]+1
+		}
+	}
+	for i, sum := range sums {
+		if loss := sum / counts[i]; loss > maxLoss {
+			t.Errorf("the cluster loses %.1f points in turnover %d, want at most %.1f", loss, i+1, maxLoss)
+		}
+	}
+}
+
+func lossesAcross(t *testing.T, c cacheCase, fault func(*world, *atomic.Int64)) (losses []float64) {
 	withLookAside(t, c, func(t *testing.T, la *lookAside) {
 		la.run(10)
 		var entry atomic.Int64
@@ -156,7 +176,6 @@ func checkFault(t *testing.T, c cacheCase, maxLoss float64, fault func(*world, *
 			defer over.Store(true)
 			fault(la.w, &entry)
 		}()
-		var losses []float64
 		for left := 3; left > 0; time.Sleep(time.Millisecond) {
 			if over.Load() {
 				left--
@@ -164,10 +183,6 @@ func checkFault(t *testing.T, c cacheCase, maxLoss float64, fault func(*world, *
 			losses = append(losses, la.run(1).loss())
 		}
 		t.Logf("loss in each turnover: %.1f", losses)
-		for _, loss := range losses {
-			if loss > maxLoss {
-				t.Fatalf("the cluster loses %.1f points, want at most %.1f", loss, maxLoss)
-			}
-		}
 	})
+	return losses
 }

@@ -118,7 +118,7 @@ func TestLeaderTransfersReturnNoErrors(t *testing.T) {
 
 func TestHitRatioSurvivesFollowingTheTraffic(t *testing.T) {
 	suite.Long(t)
-	checkFault(t, cacheCase{policy: "allkeys-" + eviction.Default, leaderMode: followRealTraffic}, steadyLoss, func(w *world, entry *atomic.Int64) {
+	checkFault(t, cacheCase{policy: "allkeys-" + eviction.Default, leaderMode: followRealTraffic}, steadyLoss, 1, func(w *world, entry *atomic.Int64) {
 		entry.Store(1)
 		time.Sleep(20 * time.Second)
 		partitions := w.node(1).node.Topology().Partitions
