@@ -64,8 +64,69 @@ func (pl *planner) balanceLeaders() {
 		led[g.Leader]--
 		led[to.Node]++
 		given++
-		pl.steps = append(pl.steps, Step{Action: Transfer, Partition: p, Epoch: part.Epoch, Leader: g.Leader,
-			Config: g.Config, Replica: *to, Why: why, Optional: pl.mayLead(g.Leader)})
+		pl.transfer(p, *to, why)
+	}
+	if counted && !pl.seen.Streaming && pl.atRest() {
+		pl.shortenChain(led)
+	}
+}
+
+// transfer orders the leader of partition p to hand over to a replica.
+func (pl *planner) transfer(p int, to meta.Replica, why string) {
+	g := pl.group(p)
+	pl.steps = append(pl.steps, Step{Action: Transfer, Partition: p, Epoch: pl.state.Partitions[p].Epoch, Leader: g.Leader,
+		Config: g.Config, Replica: to, Why: why, Optional: pl.mayLead(g.Leader)})
+}
+
+// atRest reports whether no step is planned, and no replica is moving or on a node that is down.
+// Otherwise the leaders are about to change anyway.
+func (pl *planner) atRest() bool {
+	down := func(r meta.Replica) bool {
+		h, known := pl.seen.Nodes[r.Node]
+		return known && !h.Alive
+	}
+	return len(pl.steps) == 0 && len(pl.taking) == 0 && !slices.ContainsFunc(pl.state.Partitions, func(part *meta.Partition) bool {
+		return !part.Resting() || slices.ContainsFunc(part.Replicas, down)
+	})
+}
+
+// shortenChain handles an imbalance that no single transfer reduces, because the busy node shares no partition with
+// an idle one. It finds a chain of transfers between the two, and orders only the last. That transfer makes no node
+// busier than its source was, so the chain may be abandoned at any point. The next plan finds a shorter chain, and
+// the busiest nodes come first, so the process ends. The leaders are then as even as the replicas allow.
+func (pl *planner) shortenChain(led map[NodeID]int) {
+	movable := map[NodeID][]int{}
+	var leaders []NodeID
+	for p := range pl.state.Partitions {
+		if l := pl.group(p).Leader; l != "" && DesiredLeader(pl.state, pl.seen.Affinities, p, l) == "" {
+			if movable[l] = append(movable[l], p); len(movable[l]) == 1 {
+				leaders = append(leaders, l)
+			}
+		}
+	}
+	slices.SortStableFunc(leaders, func(a, b NodeID) int { return led[b] - led[a] })
+	// A node that a failed search has reached leads to no node that is idle enough for a later search.
+	reached := map[NodeID]bool{}
+	for len(leaders) > 0 {
+		var queue []NodeID
+		level := led[leaders[0]]
+		for ; len(leaders) > 0 && led[leaders[0]] == level; leaders = leaders[1:] {
+			queue, reached[leaders[0]] = append(queue, leaders[0]), true
+		}
+		for ; len(queue) > 0; queue = queue[1:] {
+			for _, p := range movable[queue[0]] {
+				for _, r := range pl.state.Partitions[p].Replicas {
+					switch {
+					case reached[r.Node] || pl.eligibility(p, r.Node) < ready:
+					case led[r.Node] <= level-2:
+						pl.transfer(p, r, "balancing leaders")
+						return
+					default:
+						queue, reached[r.Node] = append(queue, r.Node), true
+					}
+				}
+			}
+		}
 	}
 }
 
