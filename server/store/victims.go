@@ -19,98 +19,116 @@ import (
 type VictimFunc func(db int, key []byte) bool
 
 // ChooseVictims names the coldest keys of a partition until they have so many bytes of dataset, at most max
-// keys: those of the node's policy, or of a prefix that has one of its own. Its stripes must be locked by db.
-// It stops early at a key that is much warmer than the first: see stepLimit.
+// keys: those of the node's policy, or of a prefix that has one of its own. It stops early at a key that is much
+// warmer than the first: see stepLimit. It locks one stripe at a time, unless db holds them, and calls take in between.
 func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take VictimFunc) (chosen int64) {
-	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
-		ix := s.ids[e.index()]
-		if ix.db < 0 { // flushed: no replica serves it
+	var n int
+	var key []byte
+	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) {
+		if n = s.ids[e.index()].db; n < 0 { // flushed: no replica serves it
 			s.evictVictim(handle, Departure{})
-			return true
+			return
 		}
-		s.policyOf(handle, e).Evict(handle, s.sum(s.key(e)))
-		if s.victims == nil {
-			s.victims = map[uint32]bool{}
-		}
-		s.victims[handle] = true
-		return take(ix.db, s.key(e))
-	})
+		key = append(key[:0], s.key(e)...)
+		s.policyOf(handle, e).Evict(handle, s.sum(key))
+		s.addVictim(handle)
+	}, func() bool { return n < 0 || take(n, key) })
 }
 
-// EvictIn is ChooseVictims that deletes the keys at once.
+// EvictIn is ChooseVictims that deletes the keys at once. It calls visit with the key's stripe locked.
 func (db *DB) EvictIn(p int, prefix string, bytes int64, max int, visit func(db int, key []byte)) (freed int64) {
-	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
+	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) {
 		if ix := s.ids[e.index()]; ix.db >= 0 {
 			visit(ix.db, s.key(e))
 		}
 		s.evictVictim(handle, db.v.eviction(s, e))
-		return true
-	})
+	}, func() bool { return true })
 }
 
 // eachVictim has remove take the coldest entries out of their policy, and returns the bytes of those that count.
-func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func(*stripe, uint32, entry) (counts bool)) (sum int64) {
-	ks, part := db.v.ks, db.v.ks.of(p)
-	g := ks.groups.now.Load().find(prefix)
-	if g == nil && prefix != "" {
+// remove runs under the lock of the entry's stripe, and counts after it.
+func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func(*stripe, uint32, entry), counts func() bool) int64 {
+	v, ks := db.v, db.v.ks
+	x := victimSearch{part: ks.of(p), group: ks.groups.now.Load().find(prefix)}
+	if x.group == nil && prefix != "" {
 		return 0 // it was forgotten meanwhile
 	}
-	db.v.wrote = true
-	for i := range part {
-		part[i].endCopies()
-		part[i].victimOf(g)
+	v.wrote = true
+	for i := range x.part {
+		v.step(x.part[i].number, func(s *stripe) {
+			s.endCopies()
+			s.victimOf(x.group)
+		})
 	}
-	var limit uint64
-	for ; max > 0 && sum < bytes; max-- {
-		s := ks.coldestIn(part, g)
+	for ; max > 0 && x.sum < bytes && !x.warm; max-- {
+		s := ks.coldestIn(x.part, x.group)
 		if s == nil {
 			break
 		}
-		if g != nil && s.flushedSize > 0 { // flushed keys count against their quota until they are freed
-			before := ks.bytesIn(g, p)
-			s.freeGarbage()
-			sum += before - ks.bytesIn(g, p)
-			continue
+		var size int64
+		if v.step(s.number, func(s *stripe) { size = x.removeNext(s, remove) }); size > 0 && counts() {
+			x.sum += size
 		}
-		handle, cold := s.victimOf(g)
-		if handle == 0 {
-			continue // another stripe's, then
-		}
-		if sum == 0 {
-			limit = ks.stepLimit(g, cold)
-		} else if cold < limit {
-			break
-		}
-		e := entry(s.heap.Bytes(handle))
-		if s.isCaptured(e) {
-			defer s.setAside(handle, e)()
-			s.victimOf(g)
-			continue
-		}
-		size := s.charge(e)
-		if g == nil { // quotas count uncompressed bytes
-			size -= s.saving(e)
-		}
-		if remove(s, handle, e) {
-			sum += size
-		}
-		s.victimOf(g)
 	}
-	for i := range part {
-		part[i].tell()
+	for _, c := range slices.Backward(x.captured) {
+		v.step(c.s.number, func(s *stripe) { s.spareVictim(c.handle) })
 	}
-	return sum
+	for i := range x.part {
+		v.step(x.part[i].number, (*stripe).tell)
+	}
+	return x.sum
 }
 
-// setAside takes an entry out of its policy, so that the policy names the next victim, until back is called.
-func (s *stripe) setAside(handle uint32, e entry) (back func()) {
-	hash := s.sum(s.key(e))
-	s.policyOf(handle, e).Remove(handle)
-	if s.victims == nil {
-		s.victims = map[uint32]bool{}
+// victimSearch is the state of eachVictim. Reads and writes may change a stripe between two of its victims.
+type victimSearch struct {
+	part  []stripe
+	group *prefixGroup // nil for the node's policy
+
+	sum      int64  // bytes so far
+	limit    uint64 // see stepLimit
+	warm     bool   // the next victim is below the limit
+	captured []capturedEntry
+}
+
+// capturedEntry is out of its policy until the search ends, so that the policy names the next victim.
+type capturedEntry struct {
+	s      *stripe
+	handle uint32
+}
+
+// removeNext passes the victim of a locked stripe to remove and returns its size, or 0 if it has removed none.
+func (x *victimSearch) removeNext(s *stripe, remove func(*stripe, uint32, entry)) (size int64) {
+	ks, g := s.ks, x.group
+	if g != nil && s.flushedSize > 0 { // flushed keys count against their quota until they are freed
+		held := &g.parts[s.number].bytes
+		before := held.Load()
+		s.freeGarbage()
+		x.sum += before - held.Load()
+		return 0
 	}
-	s.victims[handle] = true // so that a change of policy does not add it meanwhile
-	return func() { s.track(handle, hash, nil) }
+	expected := ks.coldOf(g, s.number).Load()
+	handle, cold := s.victimOf(g)
+	switch {
+	case handle == 0, cold < expected && ks.coldestIn(x.part, g) != s: // another stripe's, then
+		return 0
+	case x.sum == 0:
+		x.limit = ks.stepLimit(g, cold)
+	case cold < x.limit:
+		x.warm = true
+		return 0
+	}
+	if e := entry(s.heap.Bytes(handle)); s.isCaptured(e) {
+		s.policyOf(handle, e).Remove(handle)
+		s.addVictim(handle) // so that a change of policy does not add it meanwhile
+		x.captured = append(x.captured, capturedEntry{s, handle})
+	} else {
+		if size = s.charge(e); g == nil { // quotas count uncompressed bytes
+			size -= s.saving(e)
+		}
+		remove(s, handle, e)
+	}
+	s.victimOf(g)
+	return size
 }
 
 // coldestIn is the stripe with the coldest victim, as far as they have been asked; nil:
@@ -175,6 +193,21 @@ func (s *stripe) spareVictims() {
 	victims := s.victims
 	s.victims = nil
 	for _, handle := range slices.Sorted(maps.Keys(victims)) {
+		s.track(handle, s.sum(s.key(s.heap.Bytes(handle))), nil)
+	}
+}
+
+// addVictim notes that an entry has left its policy.
+func (s *stripe) addVictim(handle uint32) {
+	if s.victims == nil {
+		s.victims = map[uint32]bool{}
+	}
+	s.victims[handle] = true
+}
+
+// spareVictim gives an entry back to its policy, unless it has been written or deleted since addVictim.
+func (s *stripe) spareVictim(handle uint32) {
+	if s.victims[handle] {
 		s.track(handle, s.sum(s.key(s.heap.Bytes(handle))), nil)
 	}
 }

@@ -32,7 +32,7 @@ func (a *Account) BeginEviction(bytes int64, prefix string) *Eviction {
 }
 
 // Due returns the bytes to evict. It returns 0 if the policy has changed while the eviction was queued,
-// because maxmemory may have risen with it. The partition's stripes must be locked.
+// because maxmemory may have risen with it.
 func (x *Eviction) Due() int64 {
 	if x.policy != x.account.c.ks.Policy() {
 		return 0

@@ -57,15 +57,13 @@ func (r *Replica) proposeEviction(pr *proposal) {
 	empty := len(entry)
 	db := r.host.Keyspace.View()
 	db.RestrictTo(r.p)
-	db.LockAll()
 	freed := db.ChooseVictims(r.p, x.Prefix, x.Due(), r.exec.maxVictims(), func(n int, key []byte) bool {
-		if named[string(key)] {
+		if named[string(key)] || x.Due() == 0 { // the policy may change between two victims
 			return false
 		}
 		entry = appendEvicted(entry, e.Version, n, key, r.exec.loggedCause(x))
 		return true
 	})
-	db.Unlock()
 	x.Chosen(freed)
 	if len(entry) == empty {
 		r.untrack(pr)
@@ -151,6 +149,18 @@ func (ex *executor) loggedCause(x *memory.Eviction) store.Cause {
 func appendEvicted(effects []byte, version uint8, db int, key []byte, cause store.Cause) []byte {
 	e := protocol.Entry{Version: version, Seed: uint64(cause), DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
 	return pack.AppendBytes(effects, protocol.AppendEntry(nil, &e))
+}
+
+// replayEviction deletes the victims in an effect of appendEvicted. It locks only the stripe of each.
+func (ex *executor) replayEviction(e *wire.Entry, effect *protocol.Entry) {
+	db := ex.call.DB
+	for _, args := range effect.Commands {
+		db.LockKey(args[1])
+		db.Begin(e.Now, true)
+		db.SetEvictionCause(store.Cause(effect.Seed))
+		db.Evicted(args[1])
+		db.Unlock()
+	}
 }
 
 // maxLateSamples limits the samples on a node that wait for a busy stripe.

@@ -294,16 +294,18 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 		effect := &effects.Entry
 		c.DB.Select(int(effect.DB))
 		c.DB.SetVersion(effect.Version)
+		if effect.Now == 0 { // chosen by the leader's policy
+			if held > 0 {
+				c.DB.Unlock()
+				held = 0
+			}
+			ex.replayEviction(e, effect)
+			continue
+		}
 		if held == 0 {
 			c.DB.LockAll()
 		}
 		for _, args := range effect.Commands {
-			if effect.Now == 0 { // chosen by the leader's policy
-				c.DB.Begin(e.Now, true)
-				c.DB.SetEvictionCause(store.Cause(effect.Seed))
-				c.DB.Evicted(args[1])
-				continue
-			}
 			cmd, err := ex.host.Table.Resolve(args)
 			if err != nil || cmd.Run == nil {
 				continue
