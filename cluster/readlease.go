@@ -31,6 +31,13 @@ func (n *Node) GrantReadLease(p int, to NodeID, epoch, term uint64, fresh func()
 	return r.group.GrantReadLease(to, term, fresh)
 }
 
+// AnnounceTo sends the commit index of p to a node that holds a read lease, unless the node already has it.
+func (n *Node) AnnounceTo(p int, to NodeID) {
+	if r := n.replicaOf(p); r != nil {
+		r.group.AnnounceTo(to)
+	}
+}
+
 // HasReadLeases reports whether a follower may be serving reads of p under a lease from this node.
 func (n *Node) HasReadLeases(p int) bool {
 	r := n.replicaOf(p)

@@ -315,3 +315,25 @@ func (g *Group) announced(commit uint64) uint64 {
 	}
 	return min(commit, g.Applied())
 }
+
+// AnnounceTo sends the commit index to the lease holder on a node, unless the holder already has it.
+func (g *Group) AnnounceTo(node string) {
+	term := g.Leads()
+	if id, ok := g.holds.holderOn(node, term); ok {
+		if p := g.peers.get(raft.ServerID(id), term); p.committed.Load() < g.announced(g.committed()) {
+			g.tell(p, term)
+		}
+	}
+}
+
+// holderOn returns the follower on a node, if it holds a lease from the given term.
+func (r *readHolds) holderOn(node string, term uint64) (id ServerID, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, h := range r.holds {
+		if h.term == term && h.id.node() == node && r.group.opts.Now() < h.until {
+			return h.id, true
+		}
+	}
+	return "", false
+}

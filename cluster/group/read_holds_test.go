@@ -194,3 +194,28 @@ func TestNoReadLeaseWithoutItsConditions(t *testing.T) {
 		}
 	})
 }
+
+func TestAnnounceToReachesOnlyALeaseHolder(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, other, holder, _ := l.leased()
+		informed := 0 // a heartbeat may inform any follower
+		for i := range 10 {
+			grant(lead, holder)
+			if _, err := lead.do(op{Kind: "set", Key: "k"}); err != nil {
+				t.Fatal(err)
+			}
+			lead.AnnounceTo(holder.node)
+			lead.AnnounceTo(other.node)
+			other.AnnounceTo(holder.node)
+			if time.Sleep(2 * time.Millisecond); holder.Applied() != lead.Applied() {
+				t.Fatalf("write %d: the holder has applied %d of %d entries", i, holder.Applied(), lead.Applied())
+			}
+			if other.Applied() == lead.Applied() {
+				informed++
+			}
+		}
+		if informed > 2 {
+			t.Errorf("the follower without a lease learned of %d commits", informed)
+		}
+	})
+}

@@ -137,5 +137,6 @@ func until(t *testing.T, what string, is func() bool) {
 func (n *node) GrantReadLease(int, cluster.NodeID, uint64, uint64, func() bool) (cluster.ReadLease, bool) {
 	return cluster.ReadLease{}, false
 }
-func (n *node) HasReadLeases(p int) bool   { return n.fake.leased[p].Load() }
-func (n *node) WithoutReadLeases(f func()) { f() }
+func (n *node) AnnounceTo(int, cluster.NodeID) {}
+func (n *node) HasReadLeases(p int) bool       { return n.fake.leased[p].Load() }
+func (n *node) WithoutReadLeases(f func())     { f() }

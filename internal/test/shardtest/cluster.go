@@ -153,6 +153,9 @@ func (c *Cluster) GrantReadLease(int, cluster.NodeID, uint64, uint64, func() boo
 	return cluster.ReadLease{}, false
 }
 
+// AnnounceTo implements host.Cluster.
+func (c *Cluster) AnnounceTo(int, cluster.NodeID) {}
+
 // HasReadLeases implements host.Cluster.
 func (c *Cluster) HasReadLeases(int) bool { return false }
 

@@ -41,6 +41,7 @@ type Cluster interface {
 	Feature() uint32
 	Recovering() bool
 	GrantReadLease(p int, to cluster.NodeID, epoch, term uint64, fresh func() bool) (cluster.ReadLease, bool)
+	AnnounceTo(p int, to cluster.NodeID)
 	HasReadLeases(p int) bool
 	WithoutReadLeases(f func())
 }

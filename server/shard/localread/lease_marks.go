@@ -18,6 +18,8 @@ type leaseState struct {
 	latest      atomic.Int64     // ms; the latest time of an entry
 
 	lease atomic.Pointer[readLease] // nil until the first grant
+
+	stall commitStall
 }
 
 // Stored implements cluster.LogObserver (rule F2 of cluster/group/READS.md).

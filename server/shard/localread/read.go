@@ -179,7 +179,7 @@ func (r *Reader) lookAt(views []replicaView, keys [][]byte, c *engine.Call, look
 	if horizon == 0 {
 		return r.lookAsLeader(views, keys, c, look)
 	}
-	if c.Now > horizon || r.anyKey(views, keys, replicaView.hides) {
+	if c.Now > horizon || r.refusesKey(views, keys, replicaView.hides) {
 		return false
 	}
 	c.Leased = true
@@ -222,7 +222,7 @@ func (r *Reader) tryLook(c *engine.Call, look lookFunc, valid func() bool) bool 
 
 // stillValid reports whether the values that were read were committed and the latest.
 func (r *Reader) stillValid(views []replicaView, keys [][]byte) bool {
-	if r.anyKey(views, keys, replicaView.changes) {
+	if r.refusesKey(views, keys, replicaView.changes) {
 		return false
 	}
 	until := int64(math.MaxInt64)
@@ -244,14 +244,15 @@ func (r *Reader) stillValid(views []replicaView, keys [][]byte) bool {
 	return until == math.MaxInt64 || int64(r.host.Cluster.Now()) < until
 }
 
-// anyKey reports whether f is true of a key in a follower's view. It skips the views that have no marks.
-func (r *Reader) anyKey(views []replicaView, keys [][]byte, f func(replicaView, []byte) bool) bool {
+// refusesKey reports whether f is true of a key in a follower's view, and notes the refusal. It skips the views that have no marks.
+func (r *Reader) refusesKey(views []replicaView, keys [][]byte, f func(replicaView, []byte) bool) bool {
 	for _, v := range views {
 		if v.lease == nil || v.pending.uncommitted.Last() <= v.applied && !v.src.Undecided() {
 			continue
 		}
 		for _, key := range keys {
 			if f(v, key) && (len(views) == 1 || r.host.Layout().Of(key) == v.src.p) {
+				v.pending.stall.noteRefusal(v.pending.uncommitted.Last(), r.host.Cluster.Now())
 				return true
 			}
 		}

@@ -22,6 +22,8 @@ const (
 	allowanceUnit = 4 << 10
 	// lookupBit, which no partition number uses, carries Request.Lookup since meta.FeatureRelease10.
 	lookupBit = 1 << (partitionBits - 1)
+	// announceBit, which no partition number uses either, asks for the leader's commit index since meta.FeatureRelease10.
+	announceBit = lookupBit >> 1
 	// minAllowance is the least allowance of one batch among many.
 	minAllowance = reserve.ShortReply / 4
 )
@@ -31,11 +33,14 @@ func (rt *Router) address(b *batch) uint64 {
 	if b.Lookup && rt.host.Supports(meta.FeatureRelease10) { // an older leader pops, and the session puts the element back
 		n |= lookupBit
 	}
+	if !hasWrites(b) && rt.reads.WantsCommitIndex(b.Partition) && rt.host.Supports(meta.FeatureRelease10) {
+		n |= announceBit
+	}
 	return n
 }
 
 func (b *batch) setAddress(n uint64) {
-	b.Partition, b.Lookup, b.Allowance = int(n%lookupBit), n&lookupBit != 0, int64(n>>partitionBits)*allowanceUnit
+	b.Partition, b.Lookup, b.Allowance = int(n%announceBit), n&lookupBit != 0, int64(n>>partitionBits)*allowanceUnit
 }
 
 func (rt *Router) defersReplies() bool {

@@ -59,6 +59,9 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			reply(nil)
 			return
 		}
+		if address&announceBit != 0 {
+			rt.host.Cluster.AnnounceTo(b.Partition, from)
+		}
 		s.list = append(s.list, b)
 		rt.taken.Add(int64(b.Count))
 	}
