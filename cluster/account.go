@@ -92,7 +92,7 @@ func (n *Node) account() nodeAccount {
 	a.Ready, a.Why = n.Ready()
 	if n.Feature() >= meta.FeatureRelease9 {
 		a.Received = n.bus.Stats().StreamBytesIn
-		a.History = n.mix.history()
+		a.History = n.mix.history(n.Feature() >= meta.FeatureRelease10)
 	}
 	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
 	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())

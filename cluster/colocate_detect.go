@@ -16,6 +16,8 @@ const (
 	// A prefix is the bulk of the data if it holds more than 1/bulkShare of at least substantialBytes.
 	bulkShare        = 4
 	substantialBytes = 16 << 20
+	// All colocated keys together may hold 1/totalShare of a dataset of any size, because a small one will grow.
+	totalShare = 2
 	// namespaceBytes is the size from which a wide prefix can be recognized as the namespace of unrelated keys.
 	namespaceBytes = 1 << 20
 )
@@ -35,6 +37,8 @@ type prefixChooser struct {
 	budget  int64 // bytes that may still move
 	measure func(*layout.Rules) (map[string]KeySize, error)
 
+	colocated int64 // bytes under the present and the chosen rules
+
 	chosen  []string
 	skipped []SkippedPrefix
 }
@@ -50,6 +54,13 @@ func (c *prefixChooser) choose() error {
 	if c.history.Used[""]+c.history.Busy[""] > 0 && !slices.Contains(c.present.Words(), "*") {
 		c.skipped = append(c.skipped, SkippedPrefix{Why: "they have no common prefix", Busy: c.history.Busy[""] > 0})
 	}
+	defer c.skipBursts()
+	if len(wide) == 0 {
+		return nil
+	}
+	if err := c.measurePresent(); err != nil {
+		return err
+	}
 	wide, wideSizes, err := c.bySize(wide)
 	if err != nil {
 		return err
@@ -64,6 +75,27 @@ func (c *prefixChooser) choose() error {
 	}
 	err = c.chooseIndexes()
 	slices.Sort(c.chosen)
+	return err
+}
+
+// skipBursts reports the busy prefixes that were not considered, in case they are more than a bulk load.
+func (c *prefixChooser) skipBursts() {
+	for _, prefix := range slices.Sorted(maps.Keys(c.history.Bursts)) {
+		covers := func(other string) bool { return other != "" && strings.HasPrefix(prefix, other) }
+		listed := slices.ContainsFunc(c.chosen, covers) || slices.ContainsFunc(c.skipped, func(x SkippedPrefix) bool { return covers(x.Prefix) })
+		if prefix != "" && !listed && !c.present.Match([]byte(prefix)) {
+			c.skipped = append(c.skipped, SkippedPrefix{Prefix: prefix, Why: "they have only been used in a burst"})
+		}
+	}
+}
+
+// measurePresent sets colocated to the size of the keys that the present rules match.
+func (c *prefixChooser) measurePresent() error {
+	if c.present == nil {
+		return nil
+	}
+	_, others, err := c.bySize([]string{"*"})
+	c.colocated = max(c.dataset-others["*"].Bytes, 0)
 	return err
 }
 
@@ -110,7 +142,7 @@ func (c *prefixChooser) decide(prefix string, bytes int64) {
 		c.skipped = append(c.skipped, SkippedPrefix{prefix, why, anyWithin(c.history.Busy, prefix)})
 		return
 	}
-	c.chosen, c.budget = append(c.chosen, prefix), c.budget-bytes
+	c.chosen, c.budget, c.colocated = append(c.chosen, prefix), c.budget-bytes, c.colocated+bytes
 }
 
 // objection returns the reason not to colocate a prefix, or "".
@@ -123,6 +155,10 @@ func (c *prefixChooser) objection(prefix string, bytes int64) string {
 		return "the rules make an exception for them"
 	case c.dataset >= substantialBytes && bytes > c.dataset/bulkShare:
 		return "they are more than a quarter of the data"
+	case c.dataset == 0:
+		return "the cluster is empty, so their share of the data is unknown"
+	case bytes > 0 && c.colocated+bytes > c.dataset/totalShare:
+		return "most of the data would be colocated"
 	case anyWithin(c.history.Routed, prefix):
 		return "clients of the cluster port use them"
 	case bytes > c.budget:

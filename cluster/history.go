@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +22,7 @@ type mixAverage struct {
 	mu       sync.Mutex
 	counts   meta.Mix
 	prefixes meta.PrefixTraffic
+	activity prefixActivity
 	seconds  float64
 	past     meta.History
 	sinceAge time.Duration // since past has last aged
@@ -31,10 +34,25 @@ func (a *mixAverage) add(t *meta.Traffic, elapsed time.Duration) {
 	kept := math.Exp(-elapsed.Seconds() / mixWindow.Seconds())
 	a.counts, a.seconds = t.Mix.Plus(a.counts, kept), elapsed.Seconds()+a.seconds*kept
 	a.prefixes.Decay(kept)
-	a.prefixes.Add(t.Prefixes, 1)
+	a.activity.advance(elapsed)
+	a.addPrefixes(t.Prefixes)
 	if a.sinceAge += elapsed; a.sinceAge >= time.Hour || len(t.Prefixes.Transactions)+len(t.Prefixes.Routed) > 0 {
-		a.past = a.past.Merge(meta.HistoryOf(a.prefixRatesLocked()), int(a.sinceAge/time.Hour))
+		a.past = a.past.Merge(meta.HistoryOf(a.prefixRates(a.activity.sustained)), int(a.sinceAge/time.Hour))
 		a.sinceAge %= time.Hour
+	}
+}
+
+// addPrefixes compares the samples before and after, because a full table counts a prefix under another name.
+func (a *mixAverage) addPrefixes(t meta.PrefixTraffic) {
+	before := map[string]float64{}
+	for prefix, n := range a.prefixes.Transactions { // order: fills a map
+		before[prefix] = n.Samples
+	}
+	a.prefixes.Add(t, 1)
+	for _, prefix := range slices.Sorted(maps.Keys(a.prefixes.Transactions)) {
+		if a.prefixes.Transactions[prefix].Samples > before[prefix] {
+			a.activity.use(prefix)
+		}
 	}
 }
 
@@ -51,21 +69,29 @@ func (a *mixAverage) rates() meta.Mix {
 	return meta.Mix{}.Plus(a.counts, 1/max(a.seconds, 1))
 }
 
-func (a *mixAverage) prefixRates() meta.PrefixTraffic {
+// sustainedRates returns the rates to remember, and whether ongoing transactions are too recent to be among them.
+func (a *mixAverage) sustainedRates() (rates meta.PrefixTraffic, unproven bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.prefixRatesLocked()
+	return a.prefixRates(a.activity.sustained), len(a.prefixRates(a.activity.unproven).Transactions) > 0
 }
 
-func (a *mixAverage) prefixRatesLocked() (rates meta.PrefixTraffic) {
+// prefixRates omits the transactions on prefixes that fail a test. The caller must hold a.mu.
+func (a *mixAverage) prefixRates(keep func(prefix string) bool) (rates meta.PrefixTraffic) {
 	rates.Add(a.prefixes, 1/max(a.seconds, 1))
+	maps.DeleteFunc(rates.Transactions, func(prefix string, _ *meta.PrefixCount) bool { return !keep(prefix) })
 	return rates
 }
 
-func (a *mixAverage) history() meta.History {
+// history includes ongoing transactions for as long as they last, so that a split does not slow them down unnoticed.
+func (a *mixAverage) history(withBursts bool) meta.History {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.past
+	recent := meta.HistoryOf(a.prefixRates(a.activity.unproven))
+	if withBursts {
+		recent.Bursts = meta.HistoryOf(a.prefixRates(func(prefix string) bool { return !a.activity.sustained(prefix) })).Busy
+	}
+	return a.past.Merge(recent, 0)
 }
 
 // historySteps returns the command that updates the stored history, if it has changed.

@@ -35,7 +35,8 @@ func (n *Node) reportUsage() *placement.Usage {
 	}
 	u.Manual = n.options.AutoSplit != nil && !n.options.AutoSplit()
 	if n.Feature() >= meta.FeatureRelease9 {
-		u.Prefixes = n.mix.prefixRates()
+		u.Prefixes, u.Unproven = n.mix.sustainedRates()
+		u.Unproven = u.Unproven && n.Feature() >= meta.FeatureRelease10
 	}
 	return u
 }
@@ -77,10 +78,14 @@ func (a *autoSplit) decide(s *meta.State, o *placement.Observations, usage map[N
 	if active != a.active { // the operator may be replacing several nodes
 		a.active, a.spareAt, a.veto = active, now, ""
 	}
+	wait := delay
 	if placement.ParentFull(s, o.Memory) {
 		delay /= fullDelayShare
+		wait = delay
+	} else if slices.ContainsFunc(s.NodeIDs(), func(id NodeID) bool { return usage[id].Unproven }) {
+		wait *= 2 // until the transactions end or prove to be sustained
 	}
-	if a.dueAt = a.spareAt.Add(delay); a.rules != s.Colocation.Version || now.Sub(a.vetoAt) >= delay {
+	if a.dueAt = a.spareAt.Add(wait); a.rules != s.Colocation.Version || now.Sub(a.vetoAt) >= delay {
 		a.rules, a.veto = s.Colocation.Version, ""
 	}
 	attempts := s.Split.Attempt + s.Colocation.Decided - s.Colocation.Version // also those of an operator or an earlier controller

@@ -33,9 +33,10 @@ func withGrowingCluster(t *testing.T, test func(t *testing.T, g *faultyCluster, 
 	})
 }
 
-// runTransactions runs each kind of transaction on its own prefixes, beside commands that need no rule.
+// runTransactions runs each kind of transaction on its own prefixes for some minutes, beside commands that need no rule.
 func runTransactions(c *client) {
-	for i := range 20 {
+	c.do("SETRANGE page:large 500000 x")
+	for i := range 40 {
 		for _, line := range []string{
 			"MULTI", "SET session:$ x", "SADD user:$ x", "EXEC",
 			"WATCH cart:$", "MULTI", "INCR carts", "EXEC",
@@ -45,15 +46,14 @@ func runTransactions(c *client) {
 		} {
 			c.do(strings.ReplaceAll(line, "$", fmt.Sprint(i)))
 		}
+		time.Sleep(9 * time.Second)
 	}
-	time.Sleep(5 * time.Second) // the nodes report their samples
 }
 
 const transactionPrefixes = "bull: cart: carts job: queue: session: user:"
 
 func TestAutomaticSplitColocatesPrefixesFromBeforeARestart(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
-		g.clients[0].do("SETRANGE page:large 500000 x")
 		runTransactions(g.clients[0])
 		g.restart()
 		addSpare()
@@ -75,12 +75,30 @@ func TestAutomaticSplitColocatesStrictKeysThatAreUsedTogether(t *testing.T) {
 			c.do(fmt.Sprintf("SET lock:%d x", i))
 			c.send(fmt.Sprintf("SET session:%d x", i), "SET page:a x", "SET page:b x", fmt.Sprintf("SET user:%d x", i))
 			c.replies(4)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(9 * time.Second)
 		}
 		addSpare()
 		g.await("the split", g.partitioned)
 		if got := g.servers[0].Node().Meta().Colocation.Rules.String(); got != "cart: session: user:" {
 			t.Errorf("the rules are %q", got)
+		}
+	})
+}
+
+func TestSplitIgnoresAFinishedBulkLoad(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
+		c := g.clients[0]
+		c.expect(`CONFIG SET strict-keys *`, "OK")
+		c.do("SETRANGE page:large 500000 x")
+		for i := range 300 {
+			if c.do(fmt.Sprintf("MSET item:%d x item:all x", i)); i == 250 {
+				addSpare() // the delay ends during the load
+			}
+			time.Sleep(time.Duration(50+i/250*200) * time.Millisecond)
+		}
+		g.await("the split", g.partitioned)
+		if rules := g.servers[0].Node().Meta().Colocation.Rules; rules != nil {
+			t.Errorf("the rules are %q", rules)
 		}
 	})
 }
@@ -114,11 +132,14 @@ func TestAutomaticSplitWaitsForARequest(t *testing.T) {
 			if want == placement.SplitDisabled {
 				g.clients[0].expect("CONFIG SET auto-split no", "OK")
 			}
-			for range 300 {
-				g.clients[0].do(line)
+			if want == placement.SplitNoGain {
+				g.clients[0].do("NODE COLOCATE job:")
 			}
 			addSpare()
-			time.Sleep(15 * time.Second)
+			for range 500 { // the transactions have only just begun
+				g.clients[0].do(line)
+				time.Sleep(50 * time.Millisecond)
+			}
 			g.await(string(want), func() bool { return g.servers[0].Node().Status(t.Context()).Split.Reason == want })
 			g.clients[0].expect("NODE SPLIT", "OK")
 		})

@@ -98,6 +98,9 @@ type History struct {
 	Used   RecentPrefixes `json:"used,omitempty"`   // by transactions
 	Busy   RecentPrefixes `json:"busy,omitempty"`   // by so many transactions that a split must not slow them down
 	Routed RecentPrefixes `json:"routed,omitempty"` // by clients of the cluster port
+
+	// Bursts has the busy prefixes that a node has seen too briefly to propose them. It is not stored. Since FeatureRelease10.
+	Bursts RecentPrefixes `json:"bursts,omitempty"`
 }
 
 // RecentPrefixes holds the hours for which each prefix is still remembered.
@@ -135,12 +138,14 @@ func (h History) Merge(other History, hours int) History {
 		}
 		return all
 	}
-	return History{h.Established || other.Established, merge(h.Used, other.Used), merge(h.Busy, other.Busy), merge(h.Routed, other.Routed)}
+	return History{h.Established || other.Established, merge(h.Used, other.Used), merge(h.Busy, other.Busy), merge(h.Routed, other.Routed),
+		merge(h.Bursts, other.Bursts)}
 }
 
 // Equal reports whether both histories have the same content.
 func (h History) Equal(other History) bool {
-	return h.Established == other.Established && maps.Equal(h.Used, other.Used) && maps.Equal(h.Busy, other.Busy) && maps.Equal(h.Routed, other.Routed)
+	return h.Established == other.Established && maps.Equal(h.Used, other.Used) && maps.Equal(h.Busy, other.Busy) && maps.Equal(h.Routed, other.Routed) &&
+		maps.Equal(h.Bursts, other.Bursts)
 }
 
 // IsZero reports whether nothing is recorded.

@@ -29,6 +29,9 @@ type Usage struct {
 
 	Manual   bool               `json:"manual,omitempty"`  // the node forbids automatic splits
 	Prefixes meta.PrefixTraffic `json:"prefixes,omitzero"` // like Rates; since meta.FeatureRelease9
+
+	// Unproven is set while transactions run that are too recent to be in Prefixes. Since meta.FeatureRelease10.
+	Unproven bool `json:"unproven,omitempty"`
 }
 
 // SplitReason explains why a cluster does or does not split now. The values appear in JSON output.

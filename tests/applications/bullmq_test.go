@@ -20,7 +20,7 @@ func TestBullMQ(t *testing.T) {
 	env := []string{nodePath(t)}
 	d := newDeployment(t, "auto", "--port-mode", "standalone", "--maxmemory-policy", "volatile-lru")
 	app := d.start(folder(t, "deployment.cjs", "bullmq_app.cjs"), env, "node", "bullmq_app.cjs")
-	keys := d.grow(app)
+	keys := d.grow(app, "bull:")
 	d.checkColocated("bull:squares:", "bull:sums:")
 	d.checkDoubled(keys)
 	d.growAgain(app)

@@ -2,9 +2,11 @@ package applications
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,8 +18,9 @@ import (
 )
 
 // grow takes a full cluster with partitions auto from three nodes to six, under the application, transfers and
-// web traffic. No client may see an error. It returns the number of filler keys that three nodes held.
-func (d *deployment) grow(app *program) int {
+// web traffic. No client may see an error. It splits when the application's prefix is detected, and returns the number
+// of filler keys that three nodes held.
+func (d *deployment) grow(app *program, prefix string) int {
 	t, first := d.t, d.cluster.Node(0)
 	load := &traffic{deployment: d}
 	load.ctx, load.cancel = context.WithCancel(t.Context())
@@ -37,6 +40,7 @@ func (d *deployment) grow(app *program) int {
 
 	d.addNodes()
 	load.connect(d.cluster.Node(nodes)) // this node has no replica until the split
+	d.awaitProposal(prefix)
 	d.split()
 	check(t, d.cluster.AwaitSettled(patience))
 	app.awaitRounds(1)
@@ -96,6 +100,19 @@ func (d *deployment) checkDoubled(before int) {
 	if t.Logf("%d keys on six nodes (%.2fx)", after, float64(after)/float64(before)); after < before*3/2 {
 		t.Errorf("want about twice the %d keys of three nodes", before)
 	}
+}
+
+// awaitProposal waits until the transactions on a prefix have run for long enough to be proposed.
+func (d *deployment) awaitProposal(prefix string) {
+	var reply any
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Second) {
+		var p struct{ Added []string }
+		reply, _ = d.cluster.Node(0).Do("NODE", "COLOCATION")
+		if json.Unmarshal(fmt.Appendf(nil, "%s", reply), &p) == nil && slices.Contains(p.Added, prefix) {
+			return
+		}
+	}
+	d.t.Fatalf("%s is not proposed: %s", prefix, reply)
 }
 
 // split requests the split, because a cluster that is in use would wait for minutes.

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -17,10 +18,15 @@ func TestSplitAndColocateCommands(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Run(t, options(1, "--partitions", "auto", "--replicas", "1", "--leaders-follow-traffic", "no", "--cluster-max-write", "1mb"))
 	client := c.Node(0).Client(t)
-	for range 5000 { // keeps the average above the threshold for minutes
-		_, err := client.Do("EVAL", "return redis.call('EXISTS', KEYS[1]) + redis.call('EXISTS', 'job:1')", "1", "queue:a")
-		noError(t, err)
-	}
+	worker, stopped := c.Node(0).Client(t), make(chan struct{})
+	ctx, stop := context.WithCancel(t.Context())
+	go func() {
+		defer close(stopped)
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+			worker.Do("EVAL", "return redis.call('EXISTS', KEYS[1]) + redis.call('EXISTS', 'job:1')", "1", "queue:a") //nolint:errcheck // only the traffic matters
+		}
+	}()
+	defer func() { stop(); <-stopped }()
 	noError(t, c.Node(0).AwaitStatus("the scripts are counted", time.Minute, func(s *cluster.Status) bool { return s.Split.Rates.ManyTransactions() }))
 	for i := range 4 {
 		must(t, client, "SET", fmt.Sprint("large:", i), strings.Repeat("x", 400<<10))
@@ -32,6 +38,10 @@ func TestSplitAndColocateCommands(t *testing.T) {
 	noError(t, spare.AwaitReady(time.Minute))
 	noError(t, spare.AwaitStatus("the cluster waits", time.Minute, func(s *cluster.Status) bool {
 		return s.Split != nil && s.Split.Reason == placement.SplitDelayed
+	}))
+	noError(t, spare.AwaitStatus("the scripts are detected", time.Minute, func(*cluster.Status) bool {
+		proposal, _ := spare.Do("NODE", "COLOCATION")
+		return strings.Contains(fmt.Sprintf("%s", proposal), `"added":["job:","queue:"]`)
 	}))
 	if got, err := spare.Do("CONFIG", "GET", "partitions"); !strings.Contains(fmt.Sprintf("%s", got), "auto") {
 		t.Errorf("CONFIG GET partitions: %v, %v", got, err)

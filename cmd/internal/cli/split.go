@@ -23,7 +23,8 @@ func newSplitCommand() *cobra.Command {
 		Long: `Split a cluster that was created with --partitions auto, so that its keys and leaders can spread
 over all nodes. Clients pause briefly. A split cannot be undone.
 
-The prefixes that recent transactions used are colocated in one partition, so that they stay fast.
+The prefixes of sustained or ongoing transactions are colocated in one partition, so that they stay
+fast, unless they hold most of the data.
 The command first shows these prefixes, the capacity to be gained, the share of recent commands that
 would span partitions, and the ordering that changes. It then asks for confirmation. It succeeds
 without changes if the cluster has already been split.
@@ -70,6 +71,7 @@ func (c *change) split(dryRun, colocate bool, timeout time.Duration) error {
 		return err
 	}
 	writeSplitEffects(c.std.out, s, p)
+	warnOfSlowTransactions(c.std.err, p)
 	if dryRun {
 		c.outcome.State, c.outcome.Split = "unchanged", s.Split
 		return nil
@@ -139,6 +141,15 @@ func writeSplitEffects(w io.Writer, s *cluster.Status, p *cluster.ColocationProp
           strict-keys or strict-order yes prevents both. Transactions and scripts stay atomic.
 
 `)
+}
+
+// warnOfSlowTransactions names the busy prefixes that the split does not colocate.
+func warnOfSlowTransactions(w io.Writer, p *cluster.ColocationProposal) {
+	for _, x := range p.Skipped {
+		if x.Busy && x.Prefix != "" {
+			fmt.Fprintf(w, "warning: the split slows down frequent transactions on %s keys. If their speed matters more than spreading them, pass that prefix to cached colocate\n", x.Prefix)
+		}
+	}
 }
 
 // writeSplitStatus shows that a cluster has split, or explains why it has not.
