@@ -28,6 +28,7 @@ type controller struct {
 	arrivals   arrivals
 	memory     memoryReports
 	room       placement.Memory
+	surplus    placement.SurplusWatch
 	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
 	renewals   map[NodeID]seenRenewal
 	conflicts  map[string]time.Time
@@ -87,6 +88,7 @@ func newController(n *Node) *controller { return &controller{node: n, wake: make
 func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
 	c.since, c.gatherer, c.gatherCalls = time.Time{}, placement.Gatherer{}, nil
+	c.surplus = placement.SurplusWatch{}
 	c.split = autoSplit{running: c.split.running}
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
@@ -198,7 +200,7 @@ func (c *controller) plan() {
 		c.planSoon()
 		return
 	}
-	steps := append(placement.Plan(state, seen), c.memorySteps(state)...)
+	steps := slices.Concat(placement.Plan(state, seen), c.memorySteps(state), c.surplusSteps(state, seen))
 	c.held.tell(c.node.log, held, time.Now())
 	batch := c.historySteps(state)
 	for _, s := range steps {
@@ -230,6 +232,12 @@ func (c *controller) plan() {
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
 	}
+}
+
+func (c *controller) surplusSteps(s *meta.State, o *placement.Observations) []placement.Step {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.surplus.Steps(s, o.Memory, time.Now())
 }
 
 // noteLayout discards all observations after a split, so that the new partitions do not seem to have long been leaderless.

@@ -44,6 +44,8 @@ func describePlacement(c meta.Command) string {
 		return fmt.Sprintf("moving all replicas off node %s", c.ID)
 	case meta.Depart:
 		return fmt.Sprintf("removing node %s from the cluster", c.ID)
+	case meta.SetSurplus:
+		return "updating the partition sizes that are used to place replicas"
 	case meta.SetMemory:
 		return fmt.Sprintf("updating the memory size that is used to place replicas on node %s", c.ID)
 	}

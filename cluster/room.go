@@ -19,6 +19,12 @@ type roomMeter interface {
 	Occupied(p int) int64
 }
 
+// quotaMeter is a Machine with prefix quotas.
+type quotaMeter interface {
+	// QuotaNeeds returns placement.Room.MaxMemory, and placement.Memory.QuotaNeeds for some partitions.
+	QuotaNeeds(partitions []int) (maxMemory int64, needs map[int]map[string]int64)
+}
+
 // floorKeeper is a Machine that evicts no data below a floor.
 type floorKeeper interface{ FloorState() FloorState }
 
@@ -39,6 +45,8 @@ type roomReport struct {
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
 	Stored map[int]int64 `json:"stored,omitempty"` // likewise; since meta.FeatureRelease9
 	Floor  int64         `json:"floor,omitempty"`  // since meta.FeatureRelease10
+
+	QuotaNeeds map[int]map[string]int64 `json:"quota_needs,omitempty"` // since meta.FeatureRelease10
 }
 
 func (n *Node) reportRoom(led []int) (r roomReport) {
@@ -51,6 +59,9 @@ func (n *Node) reportRoom(led []int) (r roomReport) {
 		f := keeper.FloorState()
 		r.Usable = n.usableMemory()
 		r.Floor, r.Crowded, r.Relief, r.KeepsKeys = f.Bytes, f.Crowded, f.Relief, f.Bytes > 0 && !f.RebuildEvicts
+	}
+	if quotas, ok := n.options.Machine.(quotaMeter); ok && n.Feature() >= meta.FeatureRelease10 {
+		r.MaxMemory, r.QuotaNeeds = quotas.QuotaNeeds(led)
 	}
 	r.Pinned, r.Stored = map[int]int64{}, map[int]int64{}
 	for _, p := range led {
@@ -73,6 +84,7 @@ func (c *controller) addRoom(from NodeID, r *report) {
 	for _, g := range r.Groups {
 		c.room.Pinned[g.Partition] = r.Room.Pinned[g.Partition]
 		c.room.Stored[g.Partition] = r.Room.Stored[g.Partition]
+		c.room.QuotaNeeds[g.Partition] = r.Room.QuotaNeeds[g.Partition]
 	}
 }
 
@@ -87,14 +99,14 @@ func (c *controller) observeRoom(s *meta.State) placement.Memory {
 	}
 	for p, bytes := range c.room.Pinned {
 		if p < len(s.Partitions) {
-			m.Pinned[p], m.Stored[p] = bytes, c.room.Stored[p]
+			m.Pinned[p], m.Stored[p], m.QuotaNeeds[p] = bytes, c.room.Stored[p], c.room.QuotaNeeds[p]
 		}
 	}
 	return m
 }
 
 func newMemory() placement.Memory {
-	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}}
+	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}, QuotaNeeds: map[int]map[string]int64{}}
 }
 
 // lacksRoom reports whether a partition needs another replica, for which no node has room.

@@ -84,6 +84,7 @@ func (g *statusBuilder) memory() placement.Memory {
 	for p, l := range g.led {
 		m.Pinned[p] = g.accounts[l.node].Room.Pinned[p]
 		m.Stored[p] = g.accounts[l.node].Room.Stored[p]
+		m.QuotaNeeds[p] = g.accounts[l.node].Room.QuotaNeeds[p]
 	}
 	return m
 }

@@ -93,6 +93,8 @@ func (s *State) apply(c *Command) error {
 		return s.applyColocation(c)
 	case SetHistory:
 		return s.setHistory(c.History)
+	case SetSurplus:
+		return s.setSurplus(c.Surplus)
 	case SetMemory:
 		return s.setMemory(c)
 	case Assign:

@@ -48,6 +48,7 @@ type Command struct {
 	Attempt    uint64            `json:"attempt,omitempty"`
 	Rules      *layout.Rules     `json:"rules,omitempty"`
 	History    History           `json:"history,omitzero"`
+	Surplus    []int64           `json:"surplus,omitempty"`
 }
 
 // Kind says what a command does.
@@ -105,6 +106,7 @@ const (
 	AbortColocation  Kind = "abortmove"    // Attempt; since FeatureRelease9
 	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
 	SetHistory       Kind = "history"      // History; since FeatureRelease9
+	SetSurplus       Kind = "surplus"      // Surplus: replaces State.Surplus; since FeatureRelease10
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

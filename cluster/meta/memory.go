@@ -1,6 +1,10 @@
 package meta
 
-import "github.com/cachedserver/cached/internal/errtext"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/errtext"
+)
 
 // joiningMemory returns the Memory to store for a node that joins.
 func (s *State) joiningMemory(n *Node) int64 {
@@ -24,5 +28,18 @@ func (s *State) setMemory(c *Command) error {
 	next := *n
 	next.Memory = c.Memory
 	s.Nodes[c.ID] = &next
+	return nil
+}
+
+func (s *State) setSurplus(surplus []int64) error {
+	switch {
+	case s.Feature < FeatureRelease10:
+		return errtext.Reword(ErrRefused, "cannot balance replicas by partition size until all nodes are upgraded")
+	case len(surplus) != len(s.Partitions) || len(surplus) == 0 || slices.Min(surplus) < 0:
+		return errtext.Reword(ErrStale, "the sizes do not match the partitions")
+	case slices.Max(surplus) == 0:
+		surplus = nil
+	}
+	s.Surplus = surplus
 	return nil
 }

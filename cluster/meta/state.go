@@ -163,6 +163,10 @@ type State struct {
 	// Colocation is zero until the first rule. Since FeatureRelease9.
 	Colocation Colocation `json:"colocation,omitzero"`
 
+	// Surplus has the bytes by which each partition exceeds a typical one, as far as the placement allows for them. It
+	// is nil if the partitions count as equal. Since FeatureRelease10.
+	Surplus []int64 `json:"surplus,omitempty"`
+
 	// Anchors is indexed by partition, or nil if no leaders are gathered; see Anchor. Since FeatureRelease8.
 	Anchors []NodeID `json:"anchors,omitempty"`
 

@@ -9,12 +9,13 @@ import (
 )
 
 // WhyNoCapacity returns why the cluster could hold as much data without the given node, and what would help.
-// It returns "" if the node adds capacity, is needed for the replica count, or waits for a split.
+// It returns "" if the node adds capacity, is needed for the replica count, or waits for a split, and also if the
+// partitions differ in size.
 func WhyNoCapacity(s *meta.State, m Memory, id NodeID) string {
 	pl := &planner{state: s, seen: &Observations{Memory: m}}
 	nodes := pl.members()
 	unknown := slices.ContainsFunc(nodes, func(n ring.Node) bool { return n.Weight == 0 })
-	if !s.Born() || s.CanSplit() || unknown || !pl.mayCarry(id) || len(nodes) <= s.Replicas {
+	if !s.Born() || s.CanSplit() || s.Surplus != nil || unknown || !pl.mayCarry(id) || len(nodes) <= s.Replicas {
 		return ""
 	}
 	pl.placeWithinRoom()

@@ -231,6 +231,7 @@ func (pl *planner) place(limits ring.Limits) [][]NodeID {
 	if s.CanSplit() {
 		keepParentInPlace(nodes, current[0])
 	}
+	limits.Surplus = s.Surplus
 	return ring.PlaceWithin(len(s.Partitions), s.Replicas, nodes, current, limits)
 }
 

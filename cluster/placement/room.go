@@ -26,6 +26,7 @@ type Room struct {
 	Crowded   bool   `json:"crowded,omitempty"`    // other memory leaves less room than the floor, so Ceiling is out of reach
 	Usable    int64  `json:"usable,omitempty"`     // the current meta.Node.Memory, which allows for the buffers of a busy node
 	Relief    Relief `json:"relief,omitempty"`
+	MaxMemory int64  `json:"maxmemory,omitempty"`
 }
 
 // Memory is what the nodes have reported about their memory.
@@ -33,6 +34,10 @@ type Memory struct {
 	Room   map[NodeID]Room // of the nodes that have reported
 	Pinned map[int]int64   // by partition, from its last leader
 	Stored map[int]int64   // like Pinned, but including the evictable keys; since meta.FeatureRelease9
+
+	// QuotaNeeds has, by partition and prefix, the maxmemory at which the keys would exactly fill their percentage
+	// quota. Since meta.FeatureRelease10.
+	QuotaNeeds map[int]map[string]int64
 }
 
 // NodesWithoutRoom returns the nodes that could not hold their share of the replicas if the given node were replaced.
@@ -155,6 +160,9 @@ func (v *view) roomFor(id NodeID, want []NodeID) (target NodeID, known bool) {
 		}
 		if room, limited := v.limits.Room[id]; limited && v.storedOn(id)+v.limits.Sizes[v.p] > room {
 			return "", true // other replicas must leave the node first
+		}
+		if v.quotaExcess(id, func(p int) bool { return p == v.p || v.holds(p, id) }) > 0 {
+			return "", true
 		}
 	}
 	if _, measured := v.seen.Memory.Stored[v.p]; !measured && v.measuresSpace() && !v.mayEvict(id) {

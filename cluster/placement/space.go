@@ -25,7 +25,7 @@ func (pl *planner) placeWithinRoom() {
 		return
 	}
 	pl.limits = ring.Limits{Sizes: pl.sizes(), Room: map[NodeID]int64{}, Capped: map[NodeID]bool{}}
-	share, held := map[NodeID]int64{}, map[NodeID]int64{}
+	share, held := map[NodeID]int64{}, pl.heldByVoters(pl.limits.Sizes)
 	gains, optional := map[NodeID]bool{}, map[NodeID]bool{}
 	for p, row := range pl.ideal {
 		for _, id := range row {
@@ -34,14 +34,14 @@ func (pl *planner) placeWithinRoom() {
 				gains[id], optional[id] = true, optional[id] || pl.hasAllReplicas(p)
 			}
 		}
-		for _, r := range pl.state.Partitions[p].Replicas {
-			if r.CertainlyVotes() && !pl.state.Dead(&r) {
-				held[r.Node] += pl.limits.Sizes[p]
-			}
-		}
 	}
+	restores := func(id NodeID) bool { return gains[id] && !optional[id] }
+	pl.limits.Quotas = pl.quotaLimits(restores)
 	for _, id := range pl.state.NodeIDs() {
-		if room := pl.spaceOn(id, held, gains[id] && !optional[id]); room > 0 {
+		if pl.quotaExcess(id, func(p int) bool { return slices.Contains(pl.ideal[p], id) }) > 0 {
+			pl.limits.Capped[id] = true
+		}
+		if room := pl.spaceOn(id, held, restores(id)); room > 0 {
 			pl.limits.Room[id] = room
 			if gains[id] && share[id] > room {
 				pl.limits.Capped[id] = true
@@ -51,6 +51,19 @@ func (pl *planner) placeWithinRoom() {
 	if len(pl.limits.Capped) > 0 {
 		pl.desired = pl.place(pl.limits)
 	}
+}
+
+// heldByVoters adds up the sizes of each node's voting replicas.
+func (pl *planner) heldByVoters(sizes []int64) map[NodeID]int64 {
+	held := map[NodeID]int64{}
+	for p, part := range pl.state.Partitions {
+		for _, r := range part.Replicas {
+			if r.CertainlyVotes() && !pl.state.Dead(&r) {
+				held[r.Node] += sizes[p]
+			}
+		}
+	}
+	return held
 }
 
 // sizes returns the bytes of each partition. It assumes the average for those that have not been reported.
@@ -147,7 +160,8 @@ func Shortages(s *meta.State, m Memory) (all []Shortage) {
 				incoming += pl.limits.Sizes[p]
 			}
 		}
-		if missing := pl.storedOn(id) + incoming - pl.limits.Room[id]; incoming > 0 && missing > 0 {
+		forQuotas := pl.quotaExcess(id, func(p int) bool { return pl.holds(p, id) || slices.Contains(pl.ideal[p], id) })
+		if missing := max(pl.storedOn(id)+incoming-pl.limits.Room[id], forQuotas); incoming > 0 && missing > 0 {
 			all = append(all, Shortage{id, missing})
 		}
 	}

@@ -1,6 +1,9 @@
 package ring
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // level moves copies from the most to the least loaded nodes while shouldMove
 // allows it. A move makes no zone more crowded. The loop ends, because each move
@@ -32,7 +35,7 @@ func (pl *placement) levelOnce() (moved bool) {
 func (pl *placement) lightest(stuck []bool) int {
 	best := -1
 	for n := range pl.nodes {
-		if !stuck[n] && (best < 0 || pl.hasMoreRoom(n, best)) {
+		if !stuck[n] && (best < 0 || pl.hasMoreRoom(n, best, 0)) {
 			best = n
 		}
 	}
@@ -43,7 +46,7 @@ func (pl *placement) lightest(stuck []bool) int {
 func (pl *placement) relieve(taker int) bool {
 	var givers []int
 	for n := range pl.nodes {
-		if pl.shouldMove(n, taker) {
+		if pl.shouldMove(n, taker, 0) {
 			givers = append(givers, n)
 		}
 	}
@@ -60,14 +63,18 @@ func (pl *placement) relieve(taker int) bool {
 }
 
 // gift picks which of giver's partitions taker gets, by the hash of the pair,
-// or -1 if none may go there.
+// or -1 if none may go there. It prefers the smallest surplus, which is the least data to copy.
 func (pl *placement) gift(giver, taker int) int {
 	best, bestHash := -1, uint64(0)
 	for _, p := range pl.carried[giver] {
 		if slices.Contains(pl.table[p], taker) || !pl.mayMove(p, giver, taker) || !pl.fits(p, taker) {
 			continue
 		}
-		if h := hash(pl.nodes[taker].ID, uint64(p)<<1|1); best < 0 || h > bestHash {
+		if pl.surplus(p) > 0 && !pl.shouldMove(giver, taker, pl.surplus(p)) {
+			continue
+		}
+		h := hash(pl.nodes[taker].ID, uint64(p)<<1|1)
+		if best < 0 || cmp.Or(cmp.Compare(pl.surplus(best), pl.surplus(p)), cmp.Compare(h, bestHash)) > 0 {
 			best, bestHash = p, h
 		}
 	}

@@ -7,6 +7,17 @@ type Limits struct {
 
 	// Capped nodes do not exceed their proportional share of the replicas for the sake of the zones.
 	Capped map[NodeID]bool
+
+	// Surplus has the bytes by which each partition exceeds the others, or is nil. They reduce the weight of its nodes.
+	Surplus []int64
+
+	Quotas []Quota
+}
+
+// Quota is a further limit, on a part of the keys. Its fields are like those of Limits.
+type Quota struct {
+	Sizes []int64
+	Room  map[NodeID]int64
 }
 
 // filter reports whether a node may receive a replica of partition p.
@@ -14,14 +25,23 @@ type filter func(p, node int) bool
 
 // fits reports whether a node has room for p in addition to its other replicas.
 func (pl *placement) fits(p, node int) bool {
-	room, limited := pl.limits.Room[pl.nodes[node].ID]
+	for _, q := range pl.limits.Quotas {
+		if q.Sizes[p] > 0 && !pl.fitsInto(q, p, node) {
+			return false
+		}
+	}
+	return pl.fitsInto(Quota{pl.limits.Sizes, pl.limits.Room}, p, node)
+}
+
+func (pl *placement) fitsInto(limit Quota, p, node int) bool {
+	room, limited := limit.Room[pl.nodes[node].ID]
 	if !limited {
 		return true
 	}
 	for _, q := range pl.carried[node] {
-		room -= pl.limits.Sizes[q]
+		room -= limit.Sizes[q]
 	}
-	return pl.limits.Sizes[p] <= room
+	return limit.Sizes[p] <= room
 }
 
 // accepts reports whether p fits on a node that has not reached its cap.

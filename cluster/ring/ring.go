@@ -64,9 +64,10 @@ func PlaceWithin(partitions, replicas int, nodes []Node, current [][]NodeID, lim
 	if replicas == 0 {
 		return make([][]NodeID, partitions)
 	}
-	pl := newPlacement(partitions, replicas, nodes)
+	pl := newPlacement(partitions, nodes)
 	pl.limits = limits
 	pl.keep(replicas, current)
+	pl.divide(partitions * replicas)
 	for p := range pl.table {
 		for len(pl.table[p]) < replicas {
 			pl.add(p, pl.walk(p, pl.candidates(p)))
@@ -77,7 +78,7 @@ func PlaceWithin(partitions, replicas int, nodes []Node, current [][]NodeID, lim
 	return pl.names()
 }
 
-func newPlacement(partitions, replicas int, nodes []Node) *placement {
+func newPlacement(partitions int, nodes []Node) *placement {
 	pl := &placement{
 		nodes:   slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.ID, b.ID) }),
 		zone:    make([]int, len(nodes)),
@@ -85,7 +86,7 @@ func newPlacement(partitions, replicas int, nodes []Node) *placement {
 		carried: make([][]int, len(nodes)),
 		points:  make([]point, 0, len(nodes)*pointsPerNode),
 	}
-	pl.weigh(partitions * replicas)
+	pl.weigh()
 	numbers := map[string]int{}
 	for i, n := range pl.nodes {
 		z, known := numbers[n.Zone]
@@ -154,7 +155,7 @@ func (pl *placement) inZone(p, zone int) int {
 }
 
 // walk picks a node for one more copy of p: of the least crowded zone, the
-// first clockwise that has room, else the least loaded.
+// first clockwise that has room, else the least loaded. A partition with a surplus always gets the least loaded.
 func (pl *placement) walk(p int, allowed filter) int {
 	crowd := pl.leastCrowd(p, allowed)
 	fallback := -1
@@ -166,10 +167,10 @@ func (pl *placement) walk(p int, allowed filter) int {
 		if slices.Contains(pl.table[p], n) || pl.inZone(p, pl.zone[n]) > crowd || !allowed(p, n) {
 			continue
 		}
-		if len(pl.carried[n]) < pl.share[n] {
+		if len(pl.carried[n]) < pl.share[n] && pl.surplus(p) == 0 {
 			return n
 		}
-		if fallback < 0 || pl.hasMoreRoom(n, fallback) {
+		if fallback < 0 || pl.hasMoreRoom(n, fallback, pl.surplus(p)) {
 			fallback = n
 		}
 	}

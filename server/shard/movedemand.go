@@ -49,3 +49,23 @@ func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[s
 	}
 	return groups, nil
 }
+
+// QuotaNeeds returns this node's maxmemory. For each of the partitions, it also returns the maxmemory at which its keys
+// would exactly fill each percentage quota.
+func (l *Log) QuotaNeeds(partitions []int) (maxMemory int64, needs map[int]map[string]int64) {
+	for _, g := range l.Keyspace.Groups() {
+		if g.Percent == 0 {
+			continue
+		}
+		if needs == nil {
+			needs = map[int]map[string]int64{}
+		}
+		for _, p := range partitions {
+			if needs[p] == nil {
+				needs[p] = map[string]int64{}
+			}
+			needs[p][g.Prefix] = l.Keyspace.PrefixBytes(p, g.Prefix) * 100 / g.Percent
+		}
+	}
+	return l.Keyspace.MaxMemory(), needs
+}
