@@ -16,17 +16,46 @@ const scanCount = 512
 // may be given twice. An error ends the walk.
 func (c *Client) Scan(ctx context.Context, match string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		nodes, err := c.scanNodes(ctx)
-		if err != nil {
-			yield("", err)
-			return
-		}
-		for _, n := range nodes {
-			if !c.scanNode(ctx, n, match, yield) {
+		for repeat := true; repeat; {
+			var err error
+			if repeat, err = c.scanOnce(ctx, match, yield); err != nil {
+				yield("", err)
 				return
 			}
 		}
 	}
+}
+
+// scanOnce walks all nodes, and reports whether it may have missed keys because they moved.
+func (c *Client) scanOnce(ctx context.Context, match string, yield func(string, error) bool) (repeat bool, err error) {
+	nodes, err := c.scanNodes(ctx)
+	var before string
+	if err == nil && len(nodes) > 1 { // a single server restarts its own scan
+		before, err = c.scanStart(ctx, nodes[0])
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, n := range nodes {
+		if !c.scanNode(ctx, n, match, yield) {
+			return false, nil
+		}
+	}
+	if before == "" {
+		return false, nil
+	}
+	after, err := c.scanStart(ctx, nodes[len(nodes)-1])
+	return after != before, err
+}
+
+// scanStart returns the first cursor of CLUSTERSCAN, or "" if the server or the user lacks that command. The cursor
+// changes when a colocation rule is withdrawn, which can move keys to a node that a walk has passed.
+func (c *Client) scanStart(ctx context.Context, n rueidis.Client) (string, error) {
+	cursor, _, err := c.scanStep(ctx, n, &request{name: "CLUSTERSCAN", args: []string{"0", "SLOT", "0"}, route: -1, kind: read})
+	if _, refused := err.(*ServerError); refused { //nolint:errorlint // an Error wraps the replies that are not final
+		return "", nil
+	}
+	return cursor, err
 }
 
 // scanNodes returns a transport for each node whose keys are to be walked.

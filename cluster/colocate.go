@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/layout"
 )
 
-// This file coordinates a move of keys to the last partition. COLOCATION.md has the protocol and its safety argument.
+// This file coordinates a move of keys from one set of rules to another. COLOCATION.md has the protocol and its safety argument.
 
 // Colocator is a Machine that can keep keys in the last partition. Its node needs a Splitter to pause clients.
 type Colocator interface {
@@ -29,6 +28,17 @@ type Colocator interface {
 	Settled(p int) bool
 }
 
+// Releaser is a Colocator that can also withdraw rules. Its methods are called on the leader of the last partition.
+type Releaser interface {
+	Colocator
+	// MeasureColocated returns the size of the last partition's keys that match rules, and of the evictable ones among them.
+	MeasureColocated(ctx context.Context, rules *layout.Rules) (all, evictable KeySize, err error)
+	// DropColocated evicts such keys until they amount to bytes, or no evictable one is left.
+	DropColocated(ctx context.Context, rules *layout.Rules, bytes int64) error
+	// ReleaseKeys is CopyKeys for the keys that leave the last partition. It returns an index for each partition.
+	ReleaseKeys(ctx context.Context, c meta.Colocation) (indexes []uint64, err error)
+}
+
 // KeySize is the size of a set of keys in one replica.
 type KeySize struct {
 	Keys  int64 `json:"keys"`
@@ -40,104 +50,93 @@ func (s KeySize) Plus(other KeySize) KeySize {
 	return KeySize{s.Keys + other.Keys, s.Bytes + other.Bytes}
 }
 
-// ColocationPlan describes the effect of adding rules.
-type ColocationPlan struct {
-	Rules    []string           `json:"rules"`    // all rules afterwards
-	Changes  bool               `json:"changes"`  // false if the present rules already cover the new ones
-	Prefixes map[string]KeySize `json:"prefixes"` // the keys that become colocated, by new rule
-	Total    KeySize            `json:"total"`
-	Limit    int64              `json:"limit"` // of Total.Bytes
-	Pause    time.Duration      `json:"pause"` // an estimate
-}
-
-// ErrMoveTooLarge means that the keys of new rules exceed ColocationPlan.Limit.
-var ErrMoveTooLarge = errors.New("too much data to colocate")
-
-const (
-	// measureTimeout limits the scan that precedes an attempt. Clients are not paused during it.
-	measureTimeout = time.Minute
-
-	// These estimate the pause. The copy and the deletion each scan the keys too.
-	basePause    = 100 * time.Millisecond
-	pausePerKey  = 5 * time.Microsecond
-	pausePerByte = 15 * time.Nanosecond
-)
-
-// PlanColocation measures the keys that rules would colocate, and changes nothing. The rules have the syntax of the
-// colocate setting. The plan is also valid if the error is ErrMoveTooLarge.
-func (n *Node) PlanColocation(ctx context.Context, rules ...string) (plan ColocationPlan, err error) {
-	s := n.Meta()
-	added, err := layout.ParseRules(rules...)
-	if err != nil {
-		return plan, err
-	}
-	next, err := s.Colocation.Rules.Union(added)
-	if err != nil {
-		return plan, err
-	}
-	machine, ok := n.options.Machine.(Colocator)
-	if !ok {
-		return plan, errNoColocator
-	}
-	plan = ColocationPlan{Rules: next.Words(), Changes: !next.Equal(s.Colocation.Rules), Prefixes: map[string]KeySize{}, Limit: machine.LargestWrite()}
-	if !plan.Changes {
-		return plan, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
-	defer cancel()
-	began := time.Now()
-	if plan.Prefixes, err = n.measureRules(ctx, added); err != nil {
-		return plan, err
-	}
-	for _, size := range plan.Prefixes { // order: a sum
-		plan.Total = plan.Total.Plus(size)
-	}
-	if plan.Pause = basePause; s.MaxPartitions() == 1 { // no key moves
-		return plan, nil
-	}
-	plan.Pause += 2*time.Since(began) + time.Duration(plan.Total.Keys)*pausePerKey + time.Duration(plan.Total.Bytes)*pausePerByte
-	if plan.Total.Bytes > plan.Limit {
-		return plan, errtext.Reword(ErrMoveTooLarge, "the keys take %d MiB, but at most %d MiB (cluster-max-write) can move at once; nothing was changed. "+
-			"Colocate fewer keys at a time, or create a cluster with the colocate setting and move to it with cached migrate", (plan.Total.Bytes-1)>>20+1, plan.Limit>>20)
-	}
-	return plan, nil
-}
-
-// Colocate makes one attempt to add rules and to move their keys. Any member can call it. After ErrUnknown, the
-// metadata shows the outcome. After any other error, the rules are unchanged.
+// Colocate makes one attempt to change the rules and to move their keys. It is ChangeColocation without options.
 func (n *Node) Colocate(ctx context.Context, rules ...string) (ColocationPlan, error) {
-	plan, err := n.PlanColocation(ctx, rules...)
-	if err != nil || !plan.Changes {
-		return plan, err
+	return n.ChangeColocation(ctx, ColocationChange{Rules: rules})
+}
+
+// ChangeColocation makes one attempt to change the rules and to move their keys. Any member can call it. After
+// ErrUnknown, the metadata shows the outcome. After any other error, the rules are unchanged, but keys may have been
+// dropped if the change allows that.
+func (n *Node) ChangeColocation(ctx context.Context, c ColocationChange) (ColocationPlan, error) {
+	s := n.Meta() // the attempt's number ties the plan to these rules
+	m, err := n.planMove(ctx, s, c)
+	if err != nil || !m.Changes {
+		return m.ColocationPlan, err
 	}
-	next, err := layout.ParseRules(plan.Rules...)
-	if err != nil {
-		return plan, err
+	r := splitRequest{Move: true, Attempt: s.Colocation.Decided + 1}
+	if m.Drop > 0 {
+		if m, err = n.dropForMove(ctx, s, c, m, r); err != nil {
+			return m.ColocationPlan, err
+		}
 	}
-	timeout := splitTimeout + 3*plan.Pause
+	return m.ColocationPlan, n.attemptMove(ctx, m, r)
+}
+
+// dropForMove evicts the keys that a move cannot take, and returns the plan for the others.
+func (n *Node) dropForMove(ctx context.Context, s *meta.State, c ColocationChange, m move, r splitRequest) (move, error) {
+	if err := n.checkMove(ctx, r); err != nil {
+		return m, err
+	}
+	if n.Meta().Colocation != s.Colocation {
+		return m, errors.New("another move has begun")
+	}
+	bytes := m.Drop
+	if bytes == m.Evictable.Bytes { // this includes the keys that were written after the measurement
+		bytes = math.MaxInt64
+	}
+	dropping, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	if _, err := n.askLastLeader(dropping, splitRequest{Step: stepDrop, Move: true, Rules: m.released, Bytes: bytes}); err != nil {
+		return m, err
+	}
+	n.log.Info("dropped evictable keys to withdraw a colocation rule", "prefixes", m.released.String(), "bytes", m.Drop)
+	rest, err := n.planMove(ctx, s, c)
+	if err == nil && rest.Drop > 0 {
+		err = errors.New("clients have rewritten the dropped keys too quickly")
+	}
+	rest.Drop = m.Drop
+	return rest, err
+}
+
+// checkMove returns the reason why a member cannot take part in a move now, or nil.
+func (n *Node) checkMove(ctx context.Context, r splitRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
+	defer cancel()
+	_, err := n.askAllToSplit(ctx, n.Meta().NodeIDs(), r.at(stepCheck))
+	return err
+}
+
+func (n *Node) attemptMove(ctx context.Context, m move, r splitRequest) error {
+	timeout := splitTimeout + 3*m.Pause
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r := splitRequest{Move: true, Attempt: n.Meta().Colocation.Decided + 1}
-	if _, err := n.askAllToSplit(ctx, n.Meta().NodeIDs(), r.at(stepCheck)); err != nil {
-		return plan, err
+	if err := n.checkMove(ctx, r); err != nil {
+		return err
 	}
-	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.BeginColocation, Attempt: r.Attempt, Rules: next, Period: timeout}); err != nil {
-		return plan, err
+	begin := meta.Command{Kind: meta.BeginColocation, Attempt: r.Attempt, Rules: m.next, Period: timeout}
+	if m.released != nil {
+		begin.Kind = meta.BeginRelease
 	}
-	if err = n.prepareMove(ctx, r); err == nil {
+	err := n.proposeMeta(ctx, begin)
+	if err != nil {
+		return err
+	}
+	if err = n.prepareMove(ctx, m, r); err == nil {
 		err = n.proposeMeta(ctx, meta.Command{Kind: meta.CommitColocation, Attempt: r.Attempt})
 	}
 	if err != nil {
 		n.abortAttempt(r.id())
-		return plan, err
+		return err
 	}
 	n.askAllToSplit(ctx, n.Meta().NodeIDs(), r.at(stepSettled)) //nolint:errcheck // the move is committed, and a late node settles by itself
-	n.log.Info("colocated keys", "rules", next.String(), "keys", plan.Total.Keys, "bytes", plan.Total.Bytes)
-	return plan, nil
+	moved := m.Total.Plus(m.Released)
+	n.log.Info("changed the colocation rules", "rules", m.next.String(), "keys", moved.Keys, "bytes", moved.Bytes)
+	return nil
 }
 
-// prepareMove pauses and seals all members, and gives the last partition a durable copy of the keys.
-func (n *Node) prepareMove(ctx context.Context, r splitRequest) error {
+// prepareMove pauses and seals all members, and gives the new partitions of the keys a durable copy.
+func (n *Node) prepareMove(ctx context.Context, m move, r splitRequest) error {
 	s := n.Meta()
 	for _, step := range []splitStep{stepPause, stepSeal} {
 		if _, err := n.askAllToSplit(ctx, s.NodeIDs(), r.at(step)); err != nil {
@@ -145,6 +144,14 @@ func (n *Node) prepareMove(ctx context.Context, r splitRequest) error {
 		}
 	}
 	last := len(s.Partitions) - 1
+	if m.released != nil {
+		a, err := n.askLastLeader(ctx, r.at(stepRelease))
+		if err != nil {
+			return err
+		}
+		r.Indexes = a.Indexes
+	}
+	// Each copy begins with an empty entry, from which the followers learn that the released keys are committed.
 	answers, err := n.askLeaders(ctx, 0, last, r.at(stepCopy))
 	if err != nil {
 		return err
@@ -168,4 +175,14 @@ func (n *Node) askLeaders(ctx context.Context, first, end int, r splitRequest) (
 		}
 	}
 	return n.askAllToSplit(ctx, slices.Compact(slices.Sorted(slices.Values(r.Leaders[first:]))), r)
+}
+
+// askLastLeader sends a request to the leader of the last partition.
+func (n *Node) askLastLeader(ctx context.Context, r splitRequest) (splitAnswer, error) {
+	count := len(n.Meta().Partitions)
+	answers, err := n.askLeaders(ctx, count-1, count, r)
+	if err != nil {
+		return splitAnswer{}, err
+	}
+	return answers[0], nil
 }

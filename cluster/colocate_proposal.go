@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
@@ -24,9 +25,15 @@ type ColocationProposal struct {
 	After  *Capacity `json:"capacity_after,omitempty"`
 }
 
-// ProposeColocation describes the effect of adding rules, and changes nothing. Without rules, it proposes the prefixes
-// that recent transactions have used.
+// ProposeColocation is ProposeChange without options.
 func (n *Node) ProposeColocation(ctx context.Context, rules ...string) (p ColocationProposal, err error) {
+	return n.ProposeChange(ctx, ColocationChange{Rules: rules})
+}
+
+// ProposeChange describes the effect of a change, and changes nothing. Without rules, it proposes the prefixes that
+// recent transactions have used.
+func (n *Node) ProposeChange(ctx context.Context, change ColocationChange) (p ColocationProposal, err error) {
+	rules := change.Rules
 	ctx, cancel := context.WithTimeout(ctx, 2*measureTimeout)
 	defer cancel()
 	g := n.buildStatus(ctx)
@@ -47,24 +54,38 @@ func (n *Node) ProposeColocation(ctx context.Context, rules ...string) (p Coloca
 		if p.Added, p.Skipped = c.chosen, c.skipped; err != nil {
 			return p, err
 		}
+		p.skipWithdrawn(g.state.Colocation.Withdrawn, c.history)
 	}
-	if p.ColocationPlan, err = n.PlanColocation(ctx, p.Added...); errors.Is(err, ErrMoveTooLarge) {
+	change.Rules = p.Added
+	m, err := n.planMove(ctx, g.state, change)
+	if p.ColocationPlan = m.ColocationPlan; errors.Is(err, ErrMoveTooLarge) {
 		p.Refusal = err.Error()
 	} else if err != nil {
 		return p, err
 	}
 	colocated := g.colocatedBytes()
 	if g.state.CanSplit() && g.state.Colocation.Rules != nil {
-		everything, _ := layout.ParseRules("*") // a valid rule
-		others, err := measure(everything)
+		others, err := measure(layout.Everything())
 		if err != nil {
 			return p, err
 		}
 		colocated = max(p.Dataset-others["*"].Bytes, 0)
 	}
-	p.Share = g.shareOf(colocated + p.Total.Bytes)
+	p.Share = g.shareOf(max(colocated+p.Total.Bytes-p.Released.Bytes, 0))
 	p.Before, p.After = g.spreadCapacity(g.shareOf(colocated)), g.spreadCapacity(p.Share)
 	return p, nil
+}
+
+// skipWithdrawn skips the detected prefixes that would colocate withdrawn keys again.
+func (p *ColocationProposal) skipWithdrawn(withdrawn *layout.Rules, history meta.History) {
+	p.Added = slices.DeleteFunc(p.Added, func(prefix string) bool {
+		rule, _ := layout.ParseRules(prefix) // a detected prefix is valid
+		if !withdrawn.Overlaps(rule) {
+			return false
+		}
+		p.Skipped = append(p.Skipped, SkippedPrefix{Prefix: prefix, Why: "their rule was withdrawn", Busy: anyWithin(history.Busy, prefix)})
+		return true
+	})
 }
 
 // history merges the stored history with those of the nodes. An unsplit cluster can do without the latter.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -15,11 +16,20 @@ const (
 	stepCopy    splitStep = "copy"
 	stepSync    splitStep = "sync"
 	stepSettled splitStep = "settled" // waits until the node's replicas have applied the outcome
+
+	// The leader of the last partition takes these steps. Since meta.FeatureRelease10.
+	stepMeasureRelease splitStep = "measurerelease"
+	stepDrop           splitStep = "drop"
+	stepRelease        splitStep = "release"
 )
+
+func (s splitStep) onlyMoves() bool {
+	return slices.Contains([]splitStep{stepMeasure, stepCopy, stepSync, stepSettled, stepMeasureRelease, stepDrop, stepRelease}, s)
+}
 
 var errNoColocator = errors.New("the state machine cannot colocate keys")
 
-// movedKey is set in the store of the last partition, only because that syncs the WAL.
+// movedKey is set in the store of a partition that has received copies, only because that syncs the WAL.
 var movedKey = []byte("moved")
 
 func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
@@ -28,7 +38,7 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 		return a, errNoColocator
 	}
 	s, timeout := n.Meta(), measureTimeout
-	if r.Step == stepCopy || r.Step == stepSync {
+	if r.Step == stepCopy || r.Step == stepRelease || r.Step == stepSync {
 		if timeout = s.Colocation.Timeout; !r.id().pendingIn(s) {
 			return a, errAttemptOver
 		}
@@ -37,7 +47,12 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 	defer cancel()
 	switch r.Step {
 	case stepSync:
-		return a, n.syncCopies(ctx, len(s.Partitions)-1, r.Index)
+		indexes := make([]uint64, len(s.Partitions))
+		copy(indexes, r.Indexes)
+		indexes[len(indexes)-1] = r.Index
+		return a, n.syncCopies(ctx, indexes)
+	case stepMeasureRelease, stepDrop, stepRelease:
+		return n.takeReleaseStep(ctx, r, s.Colocation)
 	case stepSettled:
 		return a, pollEvery(ctx, splitPoll, func() bool {
 			settled := n.split.decided.Load() >= r.Attempt
@@ -67,19 +82,38 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 	return a, nil
 }
 
-// syncCopies waits until the local replica of p has the copies, and makes them durable whatever appendfsync says.
-func (n *Node) syncCopies(ctx context.Context, p int, index uint64) error {
-	r := n.replicaOf(p)
-	if r == nil || index == 0 {
+func (n *Node) takeReleaseStep(ctx context.Context, r splitRequest, c meta.Colocation) (a splitAnswer, err error) {
+	switch machine, ok := n.options.Machine.(Releaser); {
+	case !ok:
+		err = errNoColocator
+	case r.Step == stepMeasureRelease:
+		a.Released, a.Evictable, err = machine.MeasureColocated(ctx, r.Rules)
+	case r.Step == stepDrop:
+		err = machine.DropColocated(ctx, r.Rules, r.Bytes)
+	default:
+		a.Indexes, err = machine.ReleaseKeys(ctx, c)
+	}
+	return a, err
+}
+
+// syncCopies waits until the local replicas have the copies, and makes them durable whatever appendfsync says. indexes
+// has an entry for each partition, which is 0 if it received nothing.
+func (n *Node) syncCopies(ctx context.Context, indexes []uint64) error {
+	var last *replica
+	for p, index := range indexes {
+		r := n.replicaOf(p)
+		if r == nil || index == 0 {
+			continue
+		}
+		if pollEvery(ctx, splitPoll, func() bool { return n.Applied(p) >= index }) != nil {
+			return errors.New("its replica is behind the leader")
+		}
+		last = r
+	}
+	if n.wal == nil || last == nil {
 		return nil
 	}
-	if pollEvery(ctx, splitPoll, func() bool { return n.Applied(p) >= index }) != nil {
-		return errors.New("its replica is behind the leader")
-	}
-	if n.wal == nil {
-		return nil
-	}
-	return n.wal.Store(logKey(p, r.generation)).SetUint64(movedKey, index)
+	return n.wal.Store(logKey(last.p, last.generation)).SetUint64(movedKey, indexes[last.p]) // all replicas share the WAL
 }
 
 // followColocation gives the Machine the outcome of the decided attempts. It returns false if that must be retried.

@@ -34,6 +34,10 @@ type splitRequest struct {
 	Move    bool          `json:"move,omitempty"`
 	Rules   *layout.Rules `json:"rules,omitempty"`
 	Leaders []NodeID      `json:"leaders,omitempty"` // by partition; each takes the step for its partitions
+
+	// These fields belong to a move that releases keys. Since meta.FeatureRelease10.
+	Indexes []uint64 `json:"indexes,omitempty"` // Index for the partitions before the last one
+	Bytes   int64    `json:"bytes,omitempty"`   // of stepDrop
 }
 
 func (r splitRequest) at(step splitStep) splitRequest {
@@ -78,6 +82,10 @@ type splitAnswer struct {
 	Refusal      string      `json:"refusal,omitempty"`
 
 	Sizes map[string]KeySize `json:"sizes,omitempty"` // of stepMeasure
+
+	Released  KeySize  `json:"released,omitzero"`  // of stepMeasureRelease
+	Evictable KeySize  `json:"evictable,omitzero"` // the part of Released that may be dropped
+	Indexes   []uint64 `json:"indexes,omitempty"`  // of stepRelease
 }
 
 // splitState is a node's part in a split.
@@ -113,7 +121,7 @@ func (n *Node) serveSplit(r bus.Request) {
 
 func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer) {
 	var err error
-	if r.Step == stepMeasure || r.Step == stepCopy || r.Step == stepSync || r.Step == stepSettled {
+	if r.Step.onlyMoves() {
 		a, err = n.takeMoveStep(ctx, r)
 	} else {
 		a, err = n.takePauseStep(ctx, r)

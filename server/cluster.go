@@ -31,7 +31,7 @@ func (m *clusterMode) openLog() {
 	m.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.noteSlowOnReplica,
-		Run: m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: func() { m.broker.KeysMoved() },
+		Run: m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: m.keysMoved,
 		Mirrors: srv.mirrors, Publish: srv.notifyOf, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.Listen == nil,

@@ -47,6 +47,14 @@ func TestExplanationsSurviveSplitsAndMoves(t *testing.T) {
 		if !g.partitioned() {
 			t.Error("the cluster has not split")
 		}
+		g.colocate("!early:")
+		for key, want := range g.want {
+			if strings.HasPrefix(key, "early:") && (want != "state exists" || g.clients[0].do("EXISTS "+key).Int == 0) {
+				g.want[key] = "records go back to" // and not a removal from before the key was colocated
+			}
+		}
+		g.awaitRest()
+		g.check("after a removal")
 	})
 }
 
@@ -56,7 +64,10 @@ func (g *explainedKeys) awaitRest() {
 
 func (g *explainedKeys) colocate(prefix string) {
 	g.awaitRest()
-	if plan, err := g.servers[1].Node().Colocate(g.t.Context(), prefix); err != nil || plan.Total.Keys == 0 {
+	quota := "PREFIX SET " + strings.TrimPrefix(prefix, "!") + "page: POLICY allkeys-lru QUOTA "
+	g.dial(0).expect(quota+"100000", "OK") // a move needs room for the copies
+	defer g.dial(0).expect(quota+"20000", "OK")
+	if plan, err := g.servers[1].Node().Colocate(g.t.Context(), prefix); err != nil || plan.Total.Keys+plan.Released.Keys == 0 {
 		g.t.Fatalf("plan %+v, error %v", plan, err)
 	}
 }

@@ -21,15 +21,18 @@ func TestKeysKeepTheirStateAcrossAMove(t *testing.T) {
 				defer g.close()
 				defer g.kill()
 				g.await("resting replicas", func() bool { return g.servers[0].Node().Meta().CheckColocation() == nil })
-				checks := g.prepareCases(valuesOfEveryType, watchesAndTokens, blockedCommands, keyMetadata, subscribers)
-				stop := sendPipelines([]*client{newClient(t, g.ports[0].Dial()), newClient(t, g.ports[nodes-1].Dial())})
-				time.Sleep(10 * linkDelay)
-				if plan, err := g.servers[1].Node().Colocate(t.Context(), "* !other"); err != nil || plan.Total.Keys == 0 {
-					t.Errorf("plan %+v, error %v", plan, err)
-				}
-				stop()
-				for _, check := range checks {
-					check()
+				for _, change := range []string{"* !other", "!*"} {
+					checks := g.prepareCases(valuesOfEveryType, watchesAndTokens, blockedCommands, keyMetadata, subscribers, scanCursors, trackedReads)
+					stop := sendPipelines([]*client{newClient(t, g.ports[0].Dial()), newClient(t, g.ports[nodes-1].Dial())})
+					time.Sleep(10 * linkDelay)
+					if plan, err := g.servers[1].Node().Colocate(t.Context(), change); err != nil || plan.Total.Keys+plan.Released.Keys == 0 {
+						t.Errorf("plan %+v, error %v", plan, err)
+					}
+					stop()
+					for _, check := range checks {
+						check()
+					}
+					g.dial(0).expect("FLUSHALL", "OK")
 				}
 				refusesALargeMove(g)
 			})

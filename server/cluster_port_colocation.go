@@ -39,3 +39,11 @@ func (m *clusterMode) dividesSlot(cmd *command.Command, args [][]byte) bool {
 	keys := cmd.KeysOf(args, nil)
 	return len(keys) > 1 && !l.Together(keys)
 }
+
+// keysMoved invalidates the client-side caches of the partitions that a move may have given keys.
+func (m *clusterMode) keysMoved() {
+	m.broker.KeysMoved()
+	if c := m.shards.Colocation(); c.Released == c.Version {
+		m.broker.KeysReleased()
+	}
+}

@@ -151,13 +151,13 @@ func scanCursors(g *splitCluster, node int) func() {
 func keyMetadata(g *splitCluster, node int) func() {
 	p := g.dial(node)
 	p.do("SET $t v EX 600; LEASEFILL $a * VALUE v EX 600 TAGS 1 $early; LEASEFILL $b * VALUE v EX 600 TAGS 1 $late; INVALIDATETAG $early")
-	p.expect("PREFIX SET $q POLICY noeviction QUOTA 100000; SETRANGE $qa 59999 x", "OK; 60000")
+	p.expect("PREFIX SET $q POLICY noeviction QUOTA 100000; SETRANGE $qa 39999 x", "OK; 40000") // a move needs room for the copy
 	expiry := p.do("PEXPIRETIME $t")
 	return func() {
 		p.expect("PEXPIRETIME $t; GET $a; GET $b", expiry+"; -; v")
 		p.do("INVALIDATETAG $late")
 		p.expect("GET $b; SET $qb v", "-; OK")
-		if got := p.do("SET $qc " + strings.Repeat("x", 60000)); got != "OOM" {
+		if got := p.do("SET $qc " + strings.Repeat("x", 70000)); got != "OOM" {
 			g.t.Errorf("a write beyond the quota returned %q", got)
 		}
 	}

@@ -89,7 +89,7 @@ func (s *State) apply(c *Command) error {
 		return s.setAnchors(c.Anchors)
 	case BeginSplit, AbortSplit, CommitSplit:
 		return s.applySplit(c)
-	case BeginColocation, AbortColocation, CommitColocation:
+	case BeginColocation, BeginRelease, AbortColocation, CommitColocation:
 		return s.applyColocation(c)
 	case SetHistory:
 		return s.setHistory(c.History)

@@ -7,20 +7,33 @@ import (
 	"github.com/cachedserver/cached/internal/layout"
 )
 
-// Colocation holds the rules that keep keys in the last partition, and the attempts to extend them.
+// Colocation holds the rules that keep keys in the last partition, and the attempts to change them.
 // See ../COLOCATION.md.
 type Colocation struct {
 	Rules   *layout.Rules `json:"rules,omitempty"`
 	Version uint64        `json:"version,omitempty"` // counts the changes of Rules
 	Decided uint64        `json:"decided,omitempty"` // counts the attempts that were committed or aborted
 
+	// These fields are zero until a rule is withdrawn. Since FeatureRelease10.
+	Released  uint64        `json:"released,omitempty"`  // the last Version that took keys out of the last partition
+	Withdrawn *layout.Rules `json:"withdrawn,omitempty"` // the keys that were colocated, and that detection must leave alone
+
 	// These fields are set while attempt Decided+1 is pending.
-	Next    *layout.Rules `json:"next,omitempty"`
-	Timeout time.Duration `json:"timeout,omitempty"`
+	Next      *layout.Rules `json:"next,omitempty"`
+	Releasing bool          `json:"releasing,omitempty"` // Next lacks some keys of Rules, and may be nil
+	Timeout   time.Duration `json:"timeout,omitempty"`
 }
 
-// Colocating reports whether an attempt to colocate more keys is undecided.
-func (s *State) Colocating() bool { return s.Colocation.Next != nil }
+// Colocating reports whether an attempt to change the rules is undecided.
+func (s *State) Colocating() bool { return s.Colocation.Next != nil || s.Colocation.Releasing }
+
+// CheckRelease returns an error if some node cannot withdraw a rule.
+func (s *State) CheckRelease() error {
+	if s.Feature < FeatureRelease10 {
+		return errtext.Reword(ErrRefused, "some nodes cannot withdraw a colocation rule; upgrade all nodes first")
+	}
+	return nil
+}
 
 // CheckColocation returns the reason why the metadata does not allow a new rule now, or nil.
 func (s *State) CheckColocation() error {
@@ -33,12 +46,12 @@ func (s *State) CheckColocation() error {
 func (s *State) applyColocation(c *Command) error {
 	x := &s.Colocation
 	switch {
-	case c.Kind == BeginColocation:
+	case c.Kind == BeginColocation || c.Kind == BeginRelease:
 		return s.beginColocation(c)
 	case !s.Colocating() || c.Attempt != x.Decided+1:
 		return errAttemptEnded
 	case c.Kind == CommitColocation:
-		x.Rules, x.Version = x.Next, x.Version+1
+		x.commit()
 	}
 	x.endAttempt()
 	return nil
@@ -52,6 +65,9 @@ func (s *State) beginColocation(c *Command) error {
 	if s.Splitting() || s.Colocating() || c.Attempt != x.Decided+1 {
 		return errAttemptPending
 	}
+	if c.Kind == BeginRelease {
+		return s.beginRelease(c)
+	}
 	next, err := x.Rules.Union(c.Rules)
 	if err != nil {
 		return errtext.Reword(ErrRefused, "%v", err)
@@ -63,4 +79,32 @@ func (s *State) beginColocation(c *Command) error {
 	return nil
 }
 
-func (x *Colocation) endAttempt() { x.Decided, x.Next, x.Timeout = x.Decided+1, nil, 0 }
+func (s *State) beginRelease(c *Command) error {
+	if err := s.CheckRelease(); err != nil {
+		return err
+	}
+	x := &s.Colocation
+	if c.Rules.Covers(x.Rules) {
+		return errtext.Reword(ErrStale, "these keys are not colocated")
+	}
+	x.Next, x.Releasing, x.Timeout = c.Rules, true, c.Period
+	return nil
+}
+
+func (x *Colocation) commit() {
+	if x.Version++; x.Releasing {
+		x.Released = x.Version
+	}
+	ever, err := x.Withdrawn.Union(x.Rules)
+	if err == nil {
+		x.Withdrawn, err = ever.Without(x.Next)
+	}
+	if err != nil { // there are too many prefixes to list
+		x.Withdrawn = layout.Everything()
+	}
+	x.Rules = x.Next
+}
+
+func (x *Colocation) endAttempt() {
+	x.Decided, x.Next, x.Releasing, x.Timeout = x.Decided+1, nil, false, 0
+}

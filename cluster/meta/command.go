@@ -103,6 +103,7 @@ const (
 	AbortSplit       Kind = "abortsplit"   // Attempt; since FeatureRelease8
 	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas), Anchors; since FeatureRelease8
 	BeginColocation  Kind = "beginmove"    // Attempt (the next one), Rules (to add), Period (the timeout); since FeatureRelease9
+	BeginRelease     Kind = "beginrelease" // as BeginColocation, but Rules replaces the present rules; since FeatureRelease10
 	AbortColocation  Kind = "abortmove"    // Attempt; since FeatureRelease9
 	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
 	SetHistory       Kind = "history"      // History; since FeatureRelease9

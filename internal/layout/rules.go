@@ -30,7 +30,7 @@ type rule struct {
 
 func (r rule) String() string {
 	if !r.colocated {
-		return "!" + r.prefix
+		return "!" + cmp.Or(r.prefix, "*")
 	}
 	return cmp.Or(r.prefix, "*")
 }
@@ -39,20 +39,9 @@ func (r rule) String() string {
 // colocates everything, and "!cache:" is an exception to a shorter rule. Rules without an effect are dropped, so the
 // result is nil if no key is colocated.
 func ParseRules(words ...string) (*Rules, error) {
-	var list []rule
-	for word := range strings.FieldsFuncSeq(strings.Join(words, " "), func(c rune) bool { return c == ',' || unicode.IsSpace(c) }) {
-		prefix, exception := strings.CutPrefix(strings.TrimSuffix(word, "*"), "!")
-		if word != "*" {
-			if err := CheckPrefix(prefix); err != nil {
-				return nil, err
-			}
-		}
-		if slices.Contains(list, rule{prefix, exception}) {
-			return nil, fmt.Errorf("prefix %q is both a rule and an exception", prefix)
-		}
-		if list = append(list, rule{prefix, !exception}); len(list) > MaxRules {
-			return nil, errTooManyRules
-		}
+	list, err := parseWords(words, "*")
+	if err != nil {
+		return nil, err
 	}
 	for _, x := range list {
 		if !x.colocated && !slices.ContainsFunc(list, func(wider rule) bool { return wider.colocated && strings.HasPrefix(x.prefix, wider.prefix) }) {
@@ -61,6 +50,29 @@ func ParseRules(words ...string) (*Rules, error) {
 	}
 	return newRules(list), nil
 }
+
+// parseWords parses a list of rules. Only the wildcards may have an empty prefix.
+func parseWords(words []string, wildcards ...string) (list []rule, err error) {
+	for word := range strings.FieldsFuncSeq(strings.Join(words, " "), isSeparator) {
+		prefix, exception := strings.CutPrefix(strings.TrimSuffix(word, "*"), "!")
+		if !slices.Contains(wildcards, word) {
+			if err := CheckPrefix(prefix); err != nil {
+				return nil, err
+			}
+		}
+		if slices.Contains(list, rule{prefix, exception}) {
+			return nil, fmt.Errorf("prefix %q is both a rule and an exception", cmp.Or(prefix, "*"))
+		}
+		if list = append(list, rule{prefix, !exception}); len(list) > MaxRules {
+			return nil, errTooManyRules
+		}
+	}
+	return list, nil
+}
+
+func isSeparator(c rune) bool { return c == ',' || unicode.IsSpace(c) }
+
+func compareRules(a, b rule) int { return strings.Compare(a.prefix, b.prefix) }
 
 var errTooManyRules = fmt.Errorf("a cluster can have at most %d colocation rules; use shorter prefixes", MaxRules)
 
@@ -80,7 +92,7 @@ func CheckPrefix(prefix string) error {
 }
 
 func newRules(list []rule) *Rules {
-	slices.SortFunc(list, func(a, b rule) int { return strings.Compare(a.prefix, b.prefix) })
+	slices.SortFunc(list, compareRules)
 	r := new(Rules)
 	for _, x := range list {
 		if r.covers(x.prefix) == x.colocated {
@@ -115,19 +127,6 @@ func (r *Rules) covers(prefix string) (colocated bool) {
 		}
 	}
 	return colocated
-}
-
-// Union returns the rules that colocate the keys of both r and other.
-func (r *Rules) Union(other *Rules) (*Rules, error) {
-	list := slices.Concat(r.all(), other.all())
-	for i, x := range list {
-		list[i].colocated = r.covers(x.prefix) || other.covers(x.prefix)
-	}
-	union := newRules(list)
-	if len(union.all()) > MaxRules {
-		return nil, errTooManyRules
-	}
-	return union, nil
 }
 
 // Equal reports whether both colocate the same keys.

@@ -189,6 +189,12 @@ func (b *Broker) KeysMoved() {
 	}
 }
 
+// KeysReleased is KeysMoved for all other partitions.
+func (b *Broker) KeysReleased() {
+	l := b.o.Shards.Layout()
+	b.invalidate(l.AllExcept(l.Last()))
+}
+
 // invalidate has clients forget all that they cache of partitions.
 func (b *Broker) invalidate(lost []int) {
 	if len(lost) == 0 || b.ownWants() == 0 {

@@ -17,7 +17,7 @@ import (
 type ClusterCursor struct {
 	order    uint16 // the keyspace's; see store.Keyspace.Order
 	slot     int    // of the partition that is read, or the only one that is
-	position uint64 // how far the partition has been read; 0: not at all
+	position uint64 // how far the partition has been read; see store.Keyspace.ClientCursor
 }
 
 // CursorOfSlot is where the partition of a slot begins.
@@ -35,10 +35,16 @@ func ReadClusterCursor(arg []byte) (c ClusterCursor, ok bool) {
 	return ClusterCursor{uint16(o), int(protocol.Slot(tag)), n}, found && len(tag) > 0 && err == nil && err2 == nil
 }
 
+// In returns the cursor as a client of the keyspace gets it.
+func (c ClusterCursor) In(ks *store.Keyspace) string {
+	c.position = ks.ClientCursor(c.position)
+	return c.String()
+}
+
 // Slot is whose leader has what the cursor points at.
 func (c ClusterCursor) Slot() int { return c.slot }
 
-// String is the cursor as clients get it.
+// String formats the cursor.
 func (c ClusterCursor) String() string {
 	return fmt.Sprintf("%x-{%s}-%d", c.order, slotTags()[c.slot], c.position)
 }
@@ -75,12 +81,17 @@ func clusterScan(c *Call) {
 	if slot, one := slotOfPattern(s.pattern); one && !s.oneSlot && (begins || at.slot == slot) {
 		s.slot, s.oneSlot = slot, true
 	}
+	ks, current := c.DB.Keyspace(), false
+	at.position, current = ks.Position(at.position)
 	switch {
-	case !s.oneSlot:
-	case begins: // the client is to ask the slot's leader
-		c.beginPage().endAt(CursorOfSlot(s.slot).String())
+	case s.oneSlot && (begins || !current): // the client is to ask the slot's leader
+		c.beginPage().endAt(CursorOfSlot(s.slot).In(ks))
 		return
-	case s.slot != at.slot && at.slot != colocatedSlot(c.DB.Keyspace()):
+	case !begins && !current:
+		c.beginPage().endAt(CursorOfSlot(0).In(ks))
+		return
+	case !s.oneSlot:
+	case s.slot != at.slot && at.slot != colocatedSlot(ks):
 		c.Out.Error(ErrCursorSlot)
 		return
 	default:
@@ -115,12 +126,12 @@ func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *scanPage) (
 	case colocated < 0:
 		return "0"
 	case slot != colocated:
-		return CursorOfSlot(colocated).String()
+		return CursorOfSlot(colocated).In(ks)
 	}
 	if position := to - ks.SlotCursor(slot); position > 0 {
-		return ClusterCursor{ks.Order(), slot, position}.String()
+		return ClusterCursor{ks.Order(), slot, position}.In(ks)
 	}
-	return CursorOfSlot(slot).String()
+	return CursorOfSlot(slot).In(ks)
 }
 
 // colocatedSlot returns the first slot of the last partition, where the scan of any slot ends, or -1 without rules.

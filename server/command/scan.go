@@ -66,12 +66,16 @@ func scan(c *Call) {
 	if !ok {
 		return
 	}
-	found := c.beginPage()
-	next := c.DB.ScanFiltered(cursor, s.count, store.ScanFilter{Prefix: s.matcher.prefix, Hidden: s.hidden}, func(key []byte, v store.Value) {
+	ks, found := c.DB.Keyspace(), c.beginPage()
+	from, _ := ks.Position(cursor)
+	next := c.DB.ScanFiltered(from, s.count, store.ScanFilter{Prefix: s.matcher.prefix, Hidden: s.hidden}, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
 		}
 	})
+	if next != 0 {
+		next = ks.ClientCursor(next)
+	}
 	found.end(next)
 }
 

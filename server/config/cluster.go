@@ -22,7 +22,7 @@ func clusterSettings() []Setting {
 		{Name: "auto-split", Kind: Bool(), Default: "yes", Ours: true,
 			Doc: "Lets a cluster with \"partitions auto\" split by itself when it has more nodes than replicas. A cluster that is in use does so only if it gains at least 20 % capacity and its transactions keep their speed. With \"no\" on any node, only cached split splits the cluster."},
 		{Name: "colocate", Kind: Words("key prefixes, * for all keys, and !PREFIX for exceptions", 0, checkColocation), Fixed: true, Ours: true,
-			Doc: "Key prefixes that a new cluster keeps in one partition, so that their transactions, scripts and queues stay fast on any number of nodes. \"* !cache:\" colocates everything except the keys that begin with \"cache:\". The setting applies only when the cluster is created. To add a prefix later, run cached colocate."},
+			Doc: "Key prefixes that a new cluster keeps in one partition, so that their transactions, scripts and queues stay fast on any number of nodes. \"* !cache:\" colocates everything except the keys that begin with \"cache:\". The setting applies only when the cluster is created. To add or withdraw a prefix later, run cached colocate."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
@@ -45,7 +45,8 @@ func clusterSettings() []Setting {
 			Doc: "How long a request can wait while its partition has no leader or no quorum. The default timeout is long enough for a failover to complete. By default, a request fails early if too few replicas are reachable to elect a leader. Setting this timeout yourself, even to the default value, turns off that early failure."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
 			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
-				"are refused. Repeated APPEND or SETRANGE calls can still build a value that is larger than this limit."},
+				"are refused. Repeated APPEND or SETRANGE calls can still build a value that is larger than this limit. " +
+				"It also limits the data that cached colocate moves at once."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
 			Doc: "Makes a partition's leader confirm that it is still the leader before it serves a read. The confirmation takes a round trip to a majority of the replicas. It applies to reads at the default consistency level, LINEARIZABLE. With this setting, those reads stay consistent even if the nodes' clocks are unreliable."},
 		{Name: "read-leases", Kind: Bool(), Default: "yes", Ours: true,

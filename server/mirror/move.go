@@ -1,8 +1,8 @@
 package mirror
 
-// Keys that move to the last partition may be missing from the target whatever their marks say, for example during the
-// first copy. That partition therefore sends all its keys again after a move. To survive a failover, the need follows
-// from the logged cursor, whose Peer includes the version of the colocation rules under which it was confirmed.
+// Keys that move may be missing from the target whatever their marks say, for example during the first copy. A partition
+// that may have received keys therefore sends all its keys again. To survive a failover, the need follows from the
+// logged cursor, whose Peer includes the version of the colocation rules under which it was confirmed.
 
 const rulesShift = 48
 
@@ -18,5 +18,14 @@ func isPeer(peer, life, rules uint64) bool {
 // needsAll reports whether the target may lack any key of a partition.
 func (m *Mirror) needsAll(pt *partition) bool {
 	l := m.o.Keyspace.Layout()
-	return pt.next.Time == 0 || pt.next.Peer != pt.peer && pt.p == l.Last() && !l.Single()
+	switch confirmed := (pt.next.Peer^pt.peer)>>rulesShift ^ pt.rules; {
+	case pt.next.Time == 0:
+		return true
+	case l.Single():
+		return false
+	case pt.p == l.Last():
+		return confirmed != pt.rules
+	default:
+		return confirmed < pt.released
+	}
 }

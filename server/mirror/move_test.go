@@ -14,7 +14,7 @@ type fixedState struct {
 
 func (f fixedState) MirrorState(int, string, uint64) marks.MirrorState { return f.state }
 
-func TestNewLeaderOfLastPartitionSendsAllKeysAfterAMove(t *testing.T) {
+func TestNewLeaderOfAReceivingPartitionSendsAllKeysAfterAMove(t *testing.T) {
 	ks, err := store.Open(store.Options{Partitions: 16, Policy: "allkeys-lru"})
 	if err != nil {
 		t.Fatal(err)
@@ -24,9 +24,13 @@ func TestNewLeaderOfLastPartitionSendsAllKeysAfterAMove(t *testing.T) {
 	for _, c := range []struct {
 		partition int
 		peer      uint64
+		released  uint64
 		all       bool
-	}{{15, life, true}, {15, peerOf(life, 1), true}, {15, peerOf(life, 2), false}, {0, life, false}, {0, peerOf(life+1, 2), true}} {
-		s := marks.MirrorState{Term: 1, Known: true, Rules: 2, Time: 5, Cursor: marks.Cursor{Time: 5, Peer: c.peer}}
+	}{
+		{15, life, 0, true}, {15, peerOf(life, 1), 0, true}, {15, peerOf(life, 2), 0, false}, {0, life, 0, false}, {0, peerOf(life+1, 2), 0, true},
+		{0, life, 1, true}, {0, peerOf(life, 1), 1, false}, {0, peerOf(life, 1), 2, true}, {0, peerOf(life, 2), 2, false},
+	} {
+		s := marks.MirrorState{Term: 1, Known: true, Rules: 2, Released: c.released, Time: 5, Cursor: marks.Cursor{Time: 5, Peer: c.peer}}
 		m := New(Options{Target: Target{Names: true}, Keyspace: ks, Source: fixedState{state: s}})
 		pt := &m.parts[c.partition]
 		m.begin(pt, s, life)

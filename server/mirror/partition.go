@@ -29,14 +29,15 @@ type partition struct {
 	stuck        atomic.Bool  // see noteProgress
 
 	// What follows belongs to Run.
-	owner   leadership   // in which cursor was confirmed
-	rules   uint64       // the version of the colocation rules at the last begin
-	peer    uint64       // for new cursors; see move.go
-	next    marks.Cursor // confirmed, once all that was sent is answered
-	sweep   bool         // the other cluster has keys that it may have to drop: see sweep.go
-	flushed []int        // the same, only in these databases
-	walk    *walk        // nil: the queue has all
-	refused refusedKeys
+	owner    leadership   // in which cursor was confirmed
+	rules    uint64       // the version of the colocation rules at the last begin
+	released uint64       // see marks.MirrorState
+	peer     uint64       // for new cursors; see move.go
+	next     marks.Cursor // confirmed, once all that was sent is answered
+	sweep    bool         // the other cluster has keys that it may have to drop: see sweep.go
+	flushed  []int        // the same, only in these databases
+	walk     *walk        // nil: the queue has all
+	refused  refusedKeys
 
 	waitsSince time.Time // see noteProgress
 }

@@ -35,6 +35,7 @@ func (m *Mirror) begin(pt *partition, s marks.MirrorState, life uint64) {
 	if owner := (leadership{s.Epoch, s.Term}); owner != pt.owner { // otherwise ours is more recent than the log's
 		pt.owner, pt.cursor = owner, s.Cursor
 	}
+	pt.released = s.Released
 	if pt.rules, pt.peer = s.Rules, peerOf(life, s.Rules); !isPeer(pt.cursor.Peer, life, s.Rules) {
 		pt.cursor = marks.Cursor{Peer: pt.peer}
 	}

@@ -141,6 +141,7 @@ func (l *Log) Join(c host.Cluster) {
 	l.txns.Join()
 	l.Router.Join()
 	l.Handle(host.CallImport, l.serveImport)
+	l.Handle(host.CallRelease, l.serveRelease)
 }
 
 // Start starts the background goroutines. The cluster node must have started.

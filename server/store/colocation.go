@@ -97,6 +97,8 @@ type EntryName struct {
 	Key   []byte
 	Mark  bool
 	Bytes int64 // in the dataset
+
+	Evictable bool // by the policy of its prefix or the node
 }
 
 // Misplaced yields the entries of the view that the given rules would store in another stripe. See Entries.
@@ -137,11 +139,21 @@ func (s *stripe) appendEntries(batch []EntryName, n int, from uint64, match func
 	next := s.dbs[n].nextEntries(from, func(_, handle uint32) bool {
 		if e := entry(s.heap.Bytes(handle)); match(s.key(e)) {
 			name.Key, name.Bytes = bytes.Clone(s.key(e)), s.charge(e)
+			name.Evictable = !name.Mark && s.schemeFor(name.Key).covers(e)
 			batch = append(batch, name)
 		}
 		return true
 	})
 	return batch, next
+}
+
+// IsEvictable reports whether a key exists and is evictable now.
+func (db *DB) IsEvictable(name EntryName) bool {
+	db.LockKey(name.Key)
+	defer db.Unlock()
+	s, hash := db.v.stripeOf(name.Key)
+	handle, e := s.findEntry(s.dbs[name.DB], hash, name.Key)
+	return handle != 0 && s.schemeFor(name.Key).covers(e)
 }
 
 // DropEntry deletes an entry whose stripe is locked, and reports no event.

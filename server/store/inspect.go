@@ -31,10 +31,7 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 	db.LockKey(key)
 	defer db.Unlock()
 	s, hash := db.v.stripeOf(key)
-	sc := s.scheme
-	if h := s.prefixes.of(key); h != nil && h.group != nil {
-		sc = h.scheme
-	}
+	sc := s.schemeFor(key)
 	in := Inspection{Rule: s.ledger.Load().PrefixOf(key), Policy: sc.name}
 	switch handle, e := s.findEntry(s.dbs[n], hash, key); {
 	case handle == 0:
@@ -50,6 +47,14 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 		in.ExpireAt, in.Evictable = Value{db.v, s, heap.Lend(e, handle)}.ExpireAt(), sc.covers(e)
 	}
 	return in
+}
+
+// schemeFor returns the eviction policy that applies to a key.
+func (s *stripe) schemeFor(key []byte) *scheme {
+	if h := s.prefixes.of(key); h != nil && h.group != nil {
+		return h.scheme
+	}
+	return s.scheme
 }
 
 // length returns the number of elements of a collection, the bytes of a string, or -1 for other kinds.

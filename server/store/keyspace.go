@@ -74,10 +74,11 @@ const (
 // goroutine.
 type Keyspace struct {
 	o            Options
-	layout       layout.Layout // as opened; Layout returns the current one
-	unsplit      atomic.Bool   // see SetUnsplit
-	rules        rulesCell     // of the node; see colocation.go
-	storedRules  []rulesCell   // by partition
+	layout       layout.Layout             // as opened; Layout returns the current one
+	unsplit      atomic.Bool               // see SetUnsplit
+	rules        rulesCell                 // of the node; see colocation.go
+	storedRules  []rulesCell               // by partition
+	releases     atomic.Pointer[[]release] // see release.go
 	hash         hasher
 	bits         uint // log2 of the number of stripes
 	stripes      []stripe

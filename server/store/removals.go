@@ -200,7 +200,22 @@ type KeyHistory struct {
 	Database  Departure // a flush or swap that may have removed the key after Last
 }
 
+// history returns the records of a key. They begin at its last release, because the last partition recorded the
+// removals before it.
 func (s *stripe) history(db int, hash uint64, key []byte) KeyHistory {
+	h := s.recorded(db, hash, key)
+	if at := s.ks.releasedAt(key); h.Recording && at != 0 {
+		if h.Since = max(h.Since, at); h.Last.At < at {
+			h.Last = Departure{}
+		}
+		if h.Database.At < at {
+			h.Database = Departure{}
+		}
+	}
+	return h
+}
+
+func (s *stripe) recorded(db int, hash uint64, key []byte) KeyHistory {
 	r := &s.ks.removals
 	if r.limit.Load() == 0 {
 		return KeyHistory{}

@@ -16,7 +16,8 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// TestClientsStayCorrectAcrossColocation moves the keys of go-redis's cluster client, and of the SDK on both ports.
+// TestClientsStayCorrectAcrossColocation moves the keys of go-redis's cluster client, and of the SDK on both ports,
+// to the last partition and back.
 func TestClientsStayCorrectAcrossColocation(t *testing.T) {
 	t.Parallel()
 	suite.Long(t)
@@ -34,7 +35,7 @@ func TestClientsStayCorrectAcrossColocation(t *testing.T) {
 		text, _, err := output(t, compat, compatEnv(c, "COMPAT_LOAD="+flag), bin, "-test.v", "-test.run", "^TestLoadGoRedisAcrossMove$")
 		t.Run("go-redis", func(t *testing.T) { judge(t, text, err, goVerdict, 1) })
 	})
-	var scans, caches []func()
+	var caches []func()
 	clients := map[string]*client.Client{}
 	for name, routing := range map[string]client.Routing{"app:single": client.Single, "app:cluster": client.Cluster} {
 		dial := func(node int) *client.Client {
@@ -52,19 +53,25 @@ func TestClientsStayCorrectAcrossColocation(t *testing.T) {
 		})
 	}
 	awaitFiles(t, flag, 1)
-	for name, sdk := range clients {
-		scans = append(scans, beginScans(t, sdk, name+":scan:")...)
-	}
-	moved := false
-	noError(t, c.Await("the move", time.Minute, func(n *testcluster.Node) (err error) {
-		if !moved { // a move is aborted if a node is slow to pause
-			_, err = n.Do("NODE", "COLOCATE", "app:")
-			moved = err == nil
+	for _, change := range []string{"app:", "!app:"} {
+		var scans []func()
+		for name, sdk := range clients {
+			scans = append(scans, beginScans(t, sdk, name+":scan:")...)
 		}
-		return err
-	}))
+		moved := false
+		noError(t, c.Await("the move", time.Minute, func(n *testcluster.Node) (err error) {
+			if !moved { // a move is aborted if a node is slow to pause
+				_, err = n.Do("NODE", "COLOCATE", change)
+				moved = err == nil
+			}
+			return err
+		}))
+		for _, check := range scans {
+			check()
+		}
+	}
 	noError(t, os.Remove(flag))
-	for _, check := range append(scans, caches...) {
+	for _, check := range caches {
 		check()
 	}
 }

@@ -33,9 +33,11 @@ func TestBackupsAndFeedsCannotCrossAMove(t *testing.T) {
 	}
 	expect("BACKUP SHARED", `"colocated":["a:","b:"],"rules":2`)
 	expect("FEED PARTITIONS", " 2 a: b:]")
+	colocate(c, "!*")
+	expect("FEED PARTITIONS", " 3 ]")
 	for command, accepted := range map[string]string{"BACKUP BEGIN ": "copy", "FEED SYNC ": "FULLRESYNC"} {
 		for args, want := range map[string]string{
-			"1": "after 0.5.0", "1 16": "after 0.5.0", "1 16 RULES 1": "have changed", "1 16 RULES x": "syntax", "1 16 RULES 2": accepted,
+			"1": "after 0.5.0", "1 16": "after 0.5.0", "1 16 RULES 1": "have changed", "1 16 RULES x": "syntax", "1 16 RULES 3": accepted,
 		} {
 			expect(command+args, want)
 		}
@@ -48,7 +50,12 @@ func TestMirrorSendsChangesFromBeforeAMove(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	l := connectClusters(t, lone(t, "--maxmemory", "128mb"), lone(t))
+	t.Run("added", func(t *testing.T) { mirrorAcrossMove(t, "other:", "session:") })
+	t.Run("withdrawn", func(t *testing.T) { mirrorAcrossMove(t, "session:", "!session:") })
+}
+
+func mirrorAcrossMove(t *testing.T, rules, change string) {
+	l := connectClusters(t, lone(t, "--maxmemory", "128mb", "--colocate", rules), lone(t))
 	harness.Expect(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX {session:", l.way.Addr()), "OK")
 	for i := range 60 {
 		harness.Expect(t, l.home, fmt.Sprintf("SET {session:%d} old", i), "OK")
@@ -62,7 +69,7 @@ func TestMirrorSendsChangesFromBeforeAMove(t *testing.T) {
 	const exhaustTombstones = "for i = 1, 10000 do redis.call('SET', KEYS[1] .. i, 1) redis.call('DEL', KEYS[1] .. i) end return 1"
 	harness.Must(t, dialAddr(t, l.from.Nodes[0].Addr()), "EVAL", exhaustTombstones, "1", "{session:1}")
 	harness.Expect(t, l.home, "DEL {session:1}lost", "(integer) 1")
-	colocate(l.from, "session:")
+	colocate(l.from, change)
 	colocate(l.to, "session:1")
 	l.way.lead(l.to.Nodes[0].Addr())
 	for i := range 20 {
@@ -84,6 +91,9 @@ func TestMirrorSendsQueuedChangesAcrossMoves(t *testing.T) {
 			harness.Expect(t, l.home, fmt.Sprintf("SET session:%d:%d v", round, i), "OK")
 		}
 		colocate(l.from, fmt.Sprint("session:", round))
+		if round%2 == 1 {
+			colocate(l.from, "!session:")
+		}
 		l.away.AwaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", 30*(round+1)))
 	}
 	l.settle(t)

@@ -51,7 +51,7 @@ func (s *sharing) begin() error {
 	return nil
 }
 
-// colocation reports the colocation rules that a target cluster lacks. It adds none, because a rule cannot be removed.
+// colocation reports the colocation rules that a target cluster lacks. It adds none, because a move pauses clients.
 func (s *sharing) colocation() {
 	wanted, err := layout.ParseRules(s.of.Colocated...)
 	present, err2 := layout.ParseRules(s.have.Colocated...)

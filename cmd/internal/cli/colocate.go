@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,39 +32,80 @@ func newColocateCommand() *cobra.Command {
 		Short: "Keep the keys that transactions use in one partition",
 		Long: `Keep all keys with these prefixes in one partition, so that their transactions, scripts and queues
 stay fast on any number of nodes. Existing keys move atomically while clients pause briefly.
-A rule cannot be removed. '*' means all keys, and '!PREFIX' is an exception.
+'*' means all keys, and '!PREFIX' is an exception. With --remove, the keys of the prefixes spread
+over the partitions again. An exception does the same for keys that are colocated.
 
 Without arguments, the command proposes the prefixes that recent transactions used. It shows the
-size of the keys, the effect on capacity and the pause, and asks for confirmation.
+resulting rules, the size of the keys, the effect on capacity and the pause, and asks for confirmation.
 
-If the keys exceed cluster-max-write (64 MB by default), nothing changes. In that case, create a
-cluster with the colocate setting, and move to it with cached migrate.
+If the keys exceed cluster-max-write (64 MB by default), nothing changes. In that case, raise that
+setting, name longer prefixes, or add --drop-evictable to a removal.
 
 A move requires every node, and waits for resyncs, backups and migrations.`,
 		Example: `  cached colocate --dry-run
   cached colocate bull: session: --yes
-  cached colocate '*' '!cache:'`,
-		Args: func(_ *cobra.Command, args []string) error {
-			rules, err := layout.ParseRules(args...)
-			if err == nil && rules == nil && len(args) > 0 {
-				return errors.New("a prefix cannot be empty")
-			}
-			return err
-		},
+  cached colocate '*' '!cache:'
+  cached colocate --remove cache: --drop-evictable`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
+	remove := f.Bool("remove", false, "withdraw the prefixes instead of adding them")
+	drop := f.Bool("drop-evictable", false, "if the move is too large, evict withdrawn keys that their policy may evict")
 	dryRun := f.Bool("dry-run", false, "show the effects, but change nothing")
 	timeout := f.Duration("timeout", 2*time.Minute, "how long to retry while the keys cannot move")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return c.run(func(c *change) error { return c.colocate(args, *dryRun, *timeout) })(cmd, nil)
+	var request cluster.ColocationChange
+	cmd.Args = func(_ *cobra.Command, args []string) (err error) {
+		request, err = colocationChange(args, *remove, *drop)
+		return err
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return c.run(func(c *change) error { return c.colocate(request, *dryRun, *timeout) })(cmd, nil)
 	}
 	return cmd
 }
 
-func (c *change) colocate(rules []string, dryRun bool, timeout time.Duration) error {
+// colocationChange returns the request that the arguments and flags stand for.
+func colocationChange(args []string, remove, drop bool) (cluster.ColocationChange, error) {
+	parsed, err := layout.ParseChange(args...)
+	request := cluster.ColocationChange{Rules: parsed.Words(), Drop: drop}
+	switch {
+	case err != nil:
+		return request, err
+	case len(request.Rules) == 0 && len(args) > 0:
+		return request, errors.New("a prefix cannot be empty")
+	case len(request.Rules) == 0 && remove:
+		return request, errors.New("--remove needs a prefix, or '*' for all rules")
+	case remove && slices.ContainsFunc(request.Rules, isException):
+		return request, errors.New("--remove takes no exceptions; to remove an exception, colocate its prefix")
+	case drop && !remove && !slices.ContainsFunc(request.Rules, isException):
+		return request, errors.New("--drop-evictable applies only to --remove and to exceptions")
+	case remove:
+		for i, rule := range request.Rules {
+			request.Rules[i] = "!" + rule
+		}
+	}
+	return request, nil
+}
+
+func isException(rule string) bool { return strings.HasPrefix(rule, "!") }
+
+// changeArgs returns the arguments of NODE COLOCATE. The rules are one argument, so that none is read as an option.
+func changeArgs(request cluster.ColocationChange) (args []string) {
+	if len(request.Rules) > 0 {
+		args = append(args, strings.Join(request.Rules, " "))
+	}
+	if request.Drop {
+		args = append(args, "DROPEVICTABLE")
+	}
+	if request.From != nil {
+		args = append(args, "IFRULES", *request.From)
+	}
+	return args
+}
+
+func (c *change) colocate(request cluster.ColocationChange, dryRun bool, timeout time.Duration) error {
 	a, err := c.dial()
 	if err != nil {
 		return err
@@ -79,8 +121,13 @@ func (c *change) colocate(rules []string, dryRun bool, timeout time.Duration) er
 		return fmt.Errorf("%s has not joined a cluster yet; run cached status for the reason", a.addr)
 	case s.Feature < meta.FeatureRelease9:
 		return errors.New("some nodes do not support colocated prefixes; upgrade all nodes first")
+	case s.Feature < meta.FeatureRelease10:
+		if err := checkOnlyAdds(s, request); err != nil {
+			return err
+		}
+		request.Drop = false
 	}
-	p, err := c.propose(a, rules, timeout)
+	p, err := c.propose(a, changeArgs(request), timeout)
 	if err != nil {
 		return err
 	}
@@ -95,16 +142,50 @@ func (c *change) colocate(rules []string, dryRun bool, timeout time.Duration) er
 	if err := c.confirm("colocate"); err != nil {
 		return err
 	}
-	if err := c.retry(timeout, func() error {
-		_, err := a.askFor(scanPatience, append([]string{"NODE", "COLOCATE"}, p.Added...)...)
-		return err
-	}); err != nil {
+	request.Rules, request.Drop = p.Added, p.Drop > 0
+	if err := c.retry(timeout, func() error { return requestChange(a, s, request, p) }); err != nil {
 		return err
 	}
 	c.outcome.State = "colocated"
-	fmt.Fprintf(c.std.out, "The keys are colocated. The rules are now: %s\n", strings.Join(p.Rules, " "))
+	done := "The keys are colocated"
+	if len(p.Withdrawn) > 0 {
+		c.outcome.State, done = "withdrawn", "The keys have moved"
+	}
+	fmt.Fprintf(c.std.out, "%s. The rules are now: %s\n", done, ruleList(p.Rules))
 	return nil
 }
+
+// requestChange makes one attempt to reach exactly the rules of a proposal.
+func requestChange(a *asked, s *cluster.Status, request cluster.ColocationChange, p *cluster.ColocationProposal) error {
+	if s.Feature >= meta.FeatureRelease10 {
+		request.From = &p.From
+	} else if now, err := a.proposal(changeArgs(request)...); err != nil { // an older node would take IFRULES for a prefix
+		return err
+	} else if !slices.Equal(now.Rules, p.Rules) {
+		return errors.New("the rules have changed since the preview; nothing was changed. Run the command again")
+	}
+	_, err := a.askFor(scanPatience, append([]string{"NODE", "COLOCATE"}, changeArgs(request)...)...)
+	return err
+}
+
+// checkOnlyAdds refuses a request that withdraws keys. A node of release 0.6.0 would ignore that part of it.
+func checkOnlyAdds(s *cluster.Status, request cluster.ColocationChange) error {
+	var present *layout.Rules
+	if s.Colocation != nil {
+		present, _ = layout.ParseRules(s.Colocation.Rules...) //nolint:errcheck // the cluster has accepted them
+	}
+	parsed, _ := layout.ParseChange(request.Rules...) //nolint:errcheck // colocationChange has parsed them
+	next, err := parsed.Apply(present)
+	if err != nil {
+		return err
+	}
+	if _, err := layout.ParseRules(request.Rules...); err != nil || !next.Covers(present) {
+		return errors.New("some nodes cannot withdraw a colocation rule; upgrade all nodes first")
+	}
+	return nil
+}
+
+func ruleList(rules []string) string { return cmp.Or(strings.Join(rules, " "), "none") }
 
 // propose returns the effect of rules, or of the detected prefixes if there are none, and adds it to the outcome.
 func (c *change) propose(a *asked, rules []string, timeout time.Duration) (*cluster.ColocationProposal, error) {
@@ -151,6 +232,9 @@ func writeColocationEffects(w io.Writer, s *cluster.Status, p *cluster.Colocatio
 	case len(p.Added) == 0:
 		fmt.Fprintln(w, "Recent transactions suggest no new rule. To add one anyway, name its prefix.")
 		return
+	case !p.Changes && !slices.ContainsFunc(p.Added, func(rule string) bool { return !isException(rule) }):
+		fmt.Fprintf(w, "These keys are not colocated. The rules are: %s\n", ruleList(p.Rules))
+		return
 	case !p.Changes:
 		fmt.Fprintln(w, "These keys are already colocated.")
 		return
@@ -167,19 +251,30 @@ func writeColocationEffects(w io.Writer, s *cluster.Status, p *cluster.Colocatio
 	default:
 		fmt.Fprintf(w, "capacity  about %s instead of %s%s, if that share stays the same\n", size(p.After.Bytes), size(p.Before.Bytes), when)
 	}
-	fmt.Fprint(w, "\nColocated keys must fit on one node. A rule cannot be removed.\n")
+	fmt.Fprintln(w)
+	if len(p.Withdrawn) > 0 {
+		fmt.Fprintln(w, "Transactions on the withdrawn keys may span partitions, which is slower.")
+	}
+	if len(p.Rules) > 0 {
+		fmt.Fprintln(w, "Colocated keys must fit on one node.")
+	}
 }
 
 func writeProposedPrefixes(w io.Writer, p *cluster.ColocationProposal) {
 	if p.Changes {
 		for _, rule := range p.Added {
-			if prefix, exception := strings.CutPrefix(rule, "!"); exception {
-				fmt.Fprintf(w, "except    %s\n", prefix)
-			} else {
+			if !isException(rule) {
 				fmt.Fprintf(w, "colocate  %s (%d keys, %s)\n", rule, p.Prefixes[rule].Keys, size(p.Prefixes[rule].Bytes))
 			}
 		}
-		fmt.Fprintf(w, "move      %s (the limit is %s); %.0f %% of the data is then colocated\n", size(p.Total.Bytes), size(p.Limit), 100*p.Share)
+		if len(p.Withdrawn) > 0 {
+			fmt.Fprintf(w, "withdraw  %s (%d keys, %s, of which %s is evictable)\n", ruleList(p.Withdrawn), p.Released.Keys, size(p.Released.Bytes), size(p.Evictable.Bytes))
+		}
+		if p.Drop > 0 {
+			fmt.Fprintf(w, "drop      about %s of the evictable keys\n", size(p.Drop))
+		}
+		fmt.Fprintf(w, "rules     %s\n", ruleList(p.Rules))
+		fmt.Fprintf(w, "move      %s (the limit is %s); %.0f %% of the data is then colocated\n", size(p.Moved()), size(p.Limit), 100*p.Share)
 		fmt.Fprintf(w, "pause     about %s\n", p.Pause.Round(10*time.Millisecond))
 	}
 	for _, x := range p.Skipped {
@@ -202,7 +297,7 @@ func (d *diagnosis) colocation(x *cluster.ColocationStatus) {
 	switch {
 	case x == nil || x.Room == 0:
 	case float64(x.Bytes) >= colocatedWarning*float64(x.Room):
-		d.warn("cluster", "raise maxmemory on "+strings.Join(x.Nodes, ", ")+", or delete colocated keys. They cannot spread to further nodes",
+		d.warn("cluster", "raise maxmemory on "+strings.Join(x.Nodes, ", ")+", delete colocated keys, or let a prefix spread with cached colocate --remove PREFIX",
 			"the colocated keys take about %s of the %s that their nodes have room for", size(x.Bytes), size(x.Room))
 	default:
 		d.ok("cluster", "the colocated keys take about %s of at most %s", size(x.Bytes), size(x.Room))

@@ -91,7 +91,7 @@ func (h Handler) partitions(c *engine.Call) {
 	}
 	shards, topology := h.Source.o.Shards, node.Topology()
 	l, colocation, fields := shards.Layout(), shards.Colocation(), 4
-	if colocation.Rules != nil {
+	if colocation.Version != 0 {
 		fields = 6
 	}
 	c.Out.Array(l.Count())
@@ -105,7 +105,7 @@ func (h Handler) partitions(c *engine.Call) {
 		c.Out.Int(int64(l.LastSlot(p)))
 		c.Out.BulkString(leader.Host)
 		c.Out.Int(int64(leader.Port))
-		if colocation.Rules != nil {
+		if colocation.Version != 0 {
 			c.Out.Int(int64(colocation.Version))
 			c.Out.BulkString(colocation.Rules.String())
 		}

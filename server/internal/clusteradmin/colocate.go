@@ -8,30 +8,49 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 func (h Handler) nodeColocate(c *engine.Call) {
-	rules, ok := parseRules(c, c.Args[2:])
+	change, ok := parseChange(c)
 	if !ok {
 		return
 	}
 	if node, ok := h.joined(c); ok {
-		plan, err := node.Colocate(context.Background(), rules...)
+		plan, err := node.ChangeColocation(context.Background(), change)
 		replyColocation(c, plan, err)
 	}
 }
 
 func (h Handler) nodeColocation(c *engine.Call) {
-	rules, ok := parseRules(c, c.Args[2:])
+	change, ok := parseChange(c)
 	if !ok {
 		return
 	}
-	if len(rules) == 0 && !h.Conn.MayRun("HOTKEYS") {
+	if len(change.Rules) == 0 && !h.Conn.MayRun("HOTKEYS") {
 		c.Out.Error(errMayNotDetect)
 	} else if node, ok := h.joined(c); ok {
-		proposal, err := node.ProposeColocation(context.Background(), rules...)
+		proposal, err := node.ProposeChange(context.Background(), change)
 		replyColocation(c, proposal, err)
 	}
+}
+
+// parseChange parses [prefix ...] [DROPEVICTABLE] [IFRULES rules], or replies with an error.
+func parseChange(c *engine.Call) (change cluster.ColocationChange, ok bool) {
+	args := c.Args[2:]
+	if n := len(args); n > 2 && argv.Is(args[n-2], "IFRULES") {
+		from := string(args[n-1])
+		change.From, args = &from, args[:n-2]
+	}
+	if n := len(args); n > 1 && argv.Is(args[n-1], "DROPEVICTABLE") {
+		change.Drop, args = true, args[:n-1]
+	}
+	parsed, err := layout.ParseChange(string(bytes.Join(args, []byte(" "))))
+	if err != nil {
+		c.Out.Error(errRulesRefused(err))
+	}
+	change.Rules = parsed.Words()
+	return change, err == nil
 }
 
 // parseRules returns the colocation rules in args, or replies with an error.
@@ -49,7 +68,7 @@ func replyColocation(c *engine.Call, result any, err error) {
 		replyJSON(c, result)
 	case errors.Is(err, cluster.ErrUnknown):
 		c.Out.Error(errColocationUnknown)
-	case errors.Is(err, cluster.ErrMoveTooLarge):
+	case errors.Is(err, cluster.ErrMoveTooLarge), errors.Is(err, cluster.ErrChangeRefused):
 		c.Out.Error(errRulesRefused(err))
 	default:
 		c.Out.Error(errCannotColocate(err))

@@ -40,14 +40,17 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeAdvice},
 			{Command: command.Command{
-				Name: "COLOCATE", Syntax: "prefix [prefix ...]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Name: "COLOCATE", Syntax: "prefix [prefix ...] [DROPEVICTABLE] [IFRULES rules]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Summary: "Keeps the keys with some prefixes in one partition, and moves the existing ones there.",
-				Notes:   []string{"A rule cannot be removed. Use cached colocate, which shows the consequences first."},
-				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+				Notes: []string{
+					"`!prefix` withdraws a prefix, and `!*` withdraws all. Use cached colocate, which shows the consequences first.",
+					"DROPEVICTABLE allows evicting withdrawn keys if the move is too large otherwise. With IFRULES, the command fails if the rules differ from that space-separated list.",
+				},
+				Flags: admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeColocate},
 			{Command: command.Command{
-				Name: "COLOCATION", Syntax: "[prefix [prefix ...]]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
-				Summary: "Returns the effect of colocating some prefixes as JSON, and changes nothing.",
+				Name: "COLOCATION", Syntax: "[prefix [prefix ...] [DROPEVICTABLE]]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Returns the effect of NODE COLOCATE as JSON, and changes nothing.",
 				Notes:   []string{"Without arguments, it proposes the prefixes that recent transactions used. That requires permission to run HOTKEYS."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeColocation},

@@ -36,6 +36,8 @@ func (h Handler) nodeSplit(c *engine.Call) {
 		c.Out.OK()
 	case errors.Is(err, cluster.ErrUnknown):
 		c.Out.Error(errSplitUnknown)
+	case errors.Is(err, cluster.ErrMoveTooLarge), errors.Is(err, cluster.ErrChangeRefused):
+		c.Out.Error(errRulesRefused(err))
 	default:
 		c.Out.Error(errCannotSplit(err))
 	}

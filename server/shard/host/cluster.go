@@ -173,6 +173,7 @@ const (
 	CallGuard                                   // takes a guard that the sender owns; replaces CallWatch since meta.FeatureRelease10
 	CastGuards                                  // see route/watch_owner.go; since meta.FeatureRelease10
 	castPause                                   // see pause.go; since meta.FeatureRelease10
+	CallRelease                                 // see ../colocation.go; since meta.FeatureRelease10
 )
 
 // Retain returns a message or a log entry that stays valid after its handler has returned.

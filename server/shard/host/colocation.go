@@ -1,6 +1,9 @@
 package host
 
-import "github.com/cachedserver/cached/cluster/meta"
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+)
 
 // versionShift is the position of the rules' version in the partition number of a request.
 const versionShift = 48
@@ -10,7 +13,13 @@ func (h *Host) Colocation() *meta.Colocation { return h.colocation.Load() }
 
 // AdoptColocation makes the node route by c. The node must be sealed if the rules change.
 func (h *Host) AdoptColocation(c meta.Colocation) {
-	h.colocation.Store(&c)
+	if was := h.colocation.Swap(&c); c.Released != was.Released {
+		released, err := was.Rules.Without(c.Rules)
+		if err != nil || c.Version != was.Version+1 { // this node has not seen the previous rules
+			released = layout.Everything()
+		}
+		h.Keyspace.NoteRelease(c.Released, released)
+	}
 	h.Keyspace.SetRules(c.Rules)
 }
 

@@ -19,7 +19,8 @@ func (m *Machine) MirrorState(p int, name string, version uint64) marks.MirrorSt
 	if r := m.replicas[p]; r.Leads() {
 		s := r.Marks.Progress(name, version, r.Term(), r.Clock.Now())
 		s.Moving = m.host.Sealed() || !r.Settled() // in this order, so that Moving or Rules shows a move that s includes
-		s.Rules = m.host.Colocation().Version
+		c := m.host.Colocation()
+		s.Rules, s.Released = c.Version, c.Released
 		return s
 	}
 	return marks.MirrorState{}

@@ -65,8 +65,9 @@ func NewStates(h *host.Host) []*State {
 	all := make([]*State, h.Layout().Count())
 	list := func() {
 		h.Engine.ListChanges(func(key []byte) bool {
-			l := h.Layout() // a replica may still be applying entries from before the key was colocated
-			return all[l.Of(key)].MayHaveMark(key) || l.Rules().Match(key) && all[l.With(nil).Of(key)].MayHaveMark(key)
+			l := h.Layout() // a replica may still be applying entries from before the key moved
+			mayMove := l.Rules().Match(key) || h.Colocation().Released != 0
+			return all[l.With(nil).Of(key)].MayHaveMark(key) || mayMove && all[l.Last()].MayHaveMark(key)
 		})
 	}
 	for p := range all {

@@ -39,6 +39,8 @@ type MirrorState struct {
 	Time    int64          // ms; the partition's
 	Moving  bool           // keys may be moving between partitions
 	Rules   uint64         // the version of the colocation rules
+
+	Released uint64 // the last version that took keys out of the last partition
 }
 
 // Progress returns the state of the mirror with the given name and version.

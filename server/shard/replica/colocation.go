@@ -13,14 +13,14 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// This file has a partition's part in a move of keys to the last partition. See cluster/COLOCATION.md.
+// This file has a partition's part in a move of keys to or from the last partition. See cluster/COLOCATION.md.
 
-// pieceSize is the memory of the keys from which they are sent as one entry.
+// pieceSize is the memory of the keys from which they are sent.
 const pieceSize = 512 << 10
 
 var errRetiming = errors.New("its clock is being corrected")
 
-// moveEntry is a wire.KindImport, wire.KindSettle or wire.KindGuards entry that waits in the queue.
+// moveEntry is a wire.KindImport, wire.KindSettle, wire.KindGuards or wire.KindEffects entry that waits in the queue.
 type moveEntry struct {
 	kind uint8
 	body []byte
@@ -44,9 +44,16 @@ func (r *Replica) Settle() {
 	}), false)
 }
 
-// Export passes the keys that a pending move takes from this partition to send, as the bodies of import entries.
-// All nodes must be sealed.
-func (r *Replica) Export(ctx context.Context, c meta.Colocation, send func(piece []byte, memory, now int64) error) error {
+// Piece is the body of an import entry for a partition.
+type Piece struct {
+	Partition int
+	Body      []byte
+	Memory    int64 // of its keys
+}
+
+// Export passes the keys that a pending move takes from this partition to send. targets lists the partitions that may
+// receive some, in ascending order. All nodes must be sealed.
+func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, send func(pieces []Piece, now int64) error) error {
 	// Any write with an unknown outcome, and any prepared transaction, ends before this entry.
 	if err := r.Drain(ctx); err != nil {
 		return err
@@ -57,36 +64,52 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, send func(piece
 		return errRetiming
 	case !r.Settled() || generation&1 != 0:
 		return errResynced
-	case r.p == r.host.Layout().Last():
+	case len(targets) == 0:
 		return nil
 	}
-	db, term := r.host.Keyspace.View(), r.Term()
+	db, term, l := r.host.Keyspace.View(), r.Term(), r.host.Layout()
 	db.RestrictTo(r.p)
-	head := binary.AppendUvarint(appendMove(nil, c.Decided+1, c.Next), r.host.Keyspace.LedgerNumber(r.p))
-	piece, memory := slices.Clip(head), int64(0)
+	during, err := l.During(c.Next, targets[0]) // the same for all targets
+	if err != nil {
+		return err
+	}
+	head := slices.Clip(binary.AppendUvarint(appendMove(nil, c.Decided+1, during), r.host.Keyspace.LedgerNumber(r.p)))
+	emptyPieces := func() (pieces []Piece) {
+		for _, p := range targets {
+			pieces = append(pieces, Piece{Partition: p, Body: head})
+		}
+		return pieces
+	}
+	pieces, memory := emptyPieces(), int64(0)
 	for batch := range db.Misplaced(c.Next) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		for _, name := range batch {
+			i, found := slices.BinarySearch(targets, l.With(c.Next).Of(name.Key))
+			if !found { // the attempt has ended, and the stored rules have changed again
+				return errResynced
+			}
+			piece := &pieces[i]
 			db.LockKey(name.Key)
-			piece, memory = appendMovedKey(piece, db, name), memory+name.Bytes
-			if db.Unlock(); memory < pieceSize {
+			piece.Body, piece.Memory = appendMovedKey(piece.Body, db, name), piece.Memory+name.Bytes
+			db.Unlock()
+			if memory += name.Bytes; memory < pieceSize {
 				continue
 			}
-			if err := send(piece, memory, r.Clock.Committed()); err != nil {
+			if err := send(slices.DeleteFunc(pieces, func(p Piece) bool { return p.Memory == 0 }), r.Clock.Committed()); err != nil {
 				return err
 			}
-			piece, memory = slices.Clip(head), 0
+			pieces, memory = emptyPieces(), 0
 		}
 	}
 	if r.Generation() != generation || !r.Leads() || r.Term() != term {
 		return errLeadershipLost
 	}
-	return send(piece, memory, r.Clock.Committed()) // even without keys, so that no lease token is reused
+	return send(pieces, r.Clock.Committed()) // even without keys, so that no lease token is reused
 }
 
-// Import logs a piece from Export in the last partition, once there is memory for its keys.
+// Import logs a piece from Export, once there is memory for its keys.
 func (r *Replica) Import(piece []byte, memory int64, done func(error)) {
 	b := r.moveRequest(wire.KindImport, piece, done)
 	b.Flags, b.growth = b.Flags|wire.FlagMemory, memory+memory/8

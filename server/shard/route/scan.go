@@ -2,7 +2,6 @@ package route
 
 import (
 	"slices"
-	"strconv"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
@@ -60,12 +59,11 @@ func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bo
 		rt.beginClusterScan(f, c)
 		return false
 	}
-	cursor, ok := command.Cursor(c.Args[1])
-	p := rt.host.Keyspace.PartitionAt(cursor)
+	p, ok := scatter.ScanPartition(rt.host.Keyspace, c.Args[1])
 	if master := rt.master(c); ok && c.Home && p < rt.host.Layout().Count() && rt.leaders.Leader(p) != master {
 		if p = rt.nextLedBy(master, p); p < rt.host.Layout().Count() {
 			args := slices.Clone(c.Args)
-			args[1] = strconv.AppendUint(nil, rt.host.Keyspace.CursorOf(p), 10)
+			args[1] = scatter.CursorAt(rt.host.Layout(), rt.host.Keyspace, c.Cmd, p)
 			f.add(c, p, args, false)
 			return false
 		}

@@ -44,9 +44,16 @@ func (g *Gather) scan(out *protocol.Writer, readAll func(p int, next []byte) boo
 // CursorAt returns the SCAN or CLUSTERSCAN cursor for the start of partition p.
 func CursorAt(l layout.Layout, ks *store.Keyspace, cmd *command.Command, p int) []byte {
 	if cmd.HasKeys() {
-		return []byte(command.CursorOfSlot(l.FirstSlot(p)).String())
+		return []byte(command.CursorOfSlot(l.FirstSlot(p)).In(ks))
 	}
-	return strconv.AppendUint(nil, ks.CursorOf(p), 10)
+	return strconv.AppendUint(nil, ks.ClientCursor(ks.CursorOf(p)), 10)
+}
+
+// ScanPartition returns the partition of a SCAN cursor, which may not exist.
+func ScanPartition(ks *store.Keyspace, cursor []byte) (p int, valid bool) {
+	n, valid := command.Cursor(cursor)
+	position, _ := ks.Position(n)
+	return ks.PartitionAt(position), valid
 }
 
 // ClusterScanPartition returns the partition of a CLUSTERSCAN cursor.

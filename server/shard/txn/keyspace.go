@@ -65,8 +65,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 // scan runs SCAN. It continues in the next partition if one ends before COUNT keys are found.
 func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	m := co.manager
-	cursor, valid := command.Cursor(c.Args[1])
-	p := m.host.Keyspace.PartitionAt(cursor)
+	p, valid := scatter.ScanPartition(m.host.Keyspace, c.Args[1])
 	if !valid || !m.host.Layout().Has(p) { // every partition gives the same reply
 		_, reply := co.runIn(tx, co.id.Home, m.calls.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
