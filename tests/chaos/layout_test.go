@@ -55,6 +55,9 @@ func (s *sessions) run(out *protocol.Writer, command func(*simulated, *protocol.
 			return
 		}
 	}
+	if n.isDead() { // it crashed during the wait, and a closed node would never answer
+		return
+	}
 	s.busy.Add(1) // the seeded runtime does not preempt
 	defer s.busy.Add(-1)
 	command(n, out)

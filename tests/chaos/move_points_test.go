@@ -36,6 +36,12 @@ func (m tracedMachine) CopyKeys(ctx context.Context, p int, c meta.Colocation) (
 	return m.Log.CopyKeys(ctx, p, c)
 }
 
+func (m tracedMachine) ReleaseKeys(ctx context.Context, c meta.Colocation) ([]uint64, error) {
+	m.step("release")
+	defer m.step("released")
+	return m.Log.ReleaseKeys(ctx, c)
+}
+
 func (m tracedMachine) SetColocation(c meta.Colocation) {
 	clear(m.counts)
 	m.step("adopt")
@@ -47,11 +53,17 @@ func (m tracedMachine) Apply(p int, index, term uint64, entry []byte) {
 	case wire.KindImport:
 		m.step("import")
 	case wire.KindSettle:
-		if m.step("settle"); p == m.Layout().Last() && m.sessions.index == m.trial.roles[followerRole] && e.Proposer != m.Origin() {
+		if m.step("settle"); m.reloads(p) && e.Proposer != m.Origin() {
 			m.reload(p)
 		}
 	}
 	m.Log.Apply(p, index, term, entry)
+}
+
+// reloads reports whether this node reloads a partition that may hold copies.
+func (m tracedMachine) reloads(p int) bool {
+	x := m.trial
+	return x.roles != nil && m.sessions.index == x.roles[followerRole] && (p == m.Layout().Last() || p < 2 && x.from != "")
 }
 
 // reload replaces a replica with its own snapshot, as a resync between the import and settle entries would.

@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/internal/jobledger"
 )
-
-// mostKeys leaves some keys of the workloads behind, so that transactions still span partitions.
-const mostKeys = "* !a0 !n0 !l0 !s0 !list:1 !bag:0 !busy:bz"
 
 // moveTrial is a trial whose faults hit a move.
 type moveTrial struct {
@@ -32,7 +30,11 @@ func (x *moveTrial) run(d *diary, promise durability) (events []map[string]int) 
 		x.attemptUnderJobs()
 		defer x.jobs.Abort()
 	}
-	x.moveAndSettle(mostKeys, 1)
+	version := uint64(1)
+	if x.from != "" {
+		version++
+	}
+	x.moveAndSettle(x.change, version)
 	events = x.reachedEvents()
 	for _, end := range x.outages {
 		end()
@@ -40,7 +42,7 @@ func (x *moveTrial) run(d *diary, promise durability) (events []map[string]int) 
 	if w.auto {
 		x.splitAndSettle()
 	}
-	x.moveAndSettle("a0 list:1", 2) // a leaked pass would prevent this
+	x.moveAndSettle("a0 list:1 !s0 !a1 bag:1", version+1) // a leaked pass would prevent this
 	if x.withJobs && promise == keepsAllWrites {
 		w.t.Log(x.jobs.check())
 	}
@@ -56,6 +58,7 @@ func (x *moveTrial) start() {
 		w.logBytes, w.timeout = 0, 10*time.Second
 	}
 	w.configure = func(i int, n *simulated, o *cluster.Options) {
+		o.Colocate, _ = layout.ParseRules(x.from) // a constant
 		o.Machine = tracedMachine{n.log, x, n.sessions, map[string]int{}}
 		w.machine(i).onDiskOp = func(op, path string) error { return x.reachFile(i, op, path) }
 	}
@@ -92,7 +95,7 @@ func (x *moveTrial) attemptUnderJobs() {
 	w, ledger := x.world, jobledger.New(1500*time.Millisecond)
 	x.jobs = &jobRun{jobledger.Start(ledger, x.nodes, w.seed, w.dialJobs), w.t, ledger, x.nodes}
 	x.jobs.Busy(func() {
-		for x.attempt(mostKeys); x.attempting && x.active == nil; {
+		for x.attempt(x.change); x.attempting && x.active == nil; {
 			time.Sleep(time.Millisecond)
 		}
 	})

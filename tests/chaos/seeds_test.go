@@ -51,7 +51,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{".", "TestMachineFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, len(machineFaults))},
 		{".", "TestDegradedNodes", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/100, len(degradedScenarios))},
 		{".", "TestSplitSurvivesFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", min(max(seeds/20, 8), len(splitScenarios))},
-		{".", "TestMoveSurvivesFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", min(max(seeds/20, 4), len(moveScenarios))},
+		{".", "TestMoveSurvivesFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", min(max(seeds/20, 5), len(moveScenarios))},
 	} {
 		t.Run(s.test, func(t *testing.T) {
 			program, err := programs[s.folder]()
