@@ -108,7 +108,8 @@ func (d *deployment) awaitProposal(prefix string) {
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Second) {
 		var p struct{ Added []string }
 		reply, _ = d.cluster.Node(0).Do("NODE", "COLOCATION")
-		if json.Unmarshal(fmt.Appendf(nil, "%s", reply), &p) == nil && slices.Contains(p.Added, prefix) {
+		covers := func(rule string) bool { return strings.HasPrefix(prefix, rule) }
+		if json.Unmarshal(fmt.Appendf(nil, "%s", reply), &p) == nil && slices.ContainsFunc(p.Added, covers) {
 			return
 		}
 	}
