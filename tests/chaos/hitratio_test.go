@@ -142,7 +142,9 @@ func TestHitRatioSurvivesRestarts(t *testing.T) {
 	}
 	for _, policy := range policies {
 		for name, fault := range faults {
-			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, cacheCase{policy: "allkeys-" + policy}, failoverLoss, runs[name], fault) })
+			t.Run(name+"/"+policy, func(t *testing.T) {
+				checkFault(t, cacheCase{policy: "allkeys-" + policy}, failoverLoss, runs[name], fault)
+			})
 		}
 	}
 }
