@@ -93,6 +93,8 @@ type Part struct {
 	Partition int
 	Deadline  int64 // ms, by clock.Steady; 0 for none
 	Ended     bool  // guarded by remoteCalls.mu until the answer arrives
+
+	OnFollower bool // the node need not lead, and the part ends at its deadline
 }
 
 // probeAfter is how long a call may be unanswered before its node is probed.
@@ -197,6 +199,9 @@ func (l *Leaders) EndOverdue() {
 	now := clock.Steady()
 	unresponsive := l.probe(now)
 	ended := l.remote.overdue(func(node cluster.NodeID, part *Part) bool {
+		if part.OnFollower {
+			return part.Deadline <= now
+		}
 		leader := l.Leader(part.Partition)
 		hopeless := unresponsive[node] || l.host.Abandoned()
 		return leader != "" && leader != node || hopeless && part.Deadline != 0 && (part.Deadline <= now || l.NoMajority(part.Partition))

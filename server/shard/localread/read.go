@@ -30,6 +30,8 @@ type Reader struct {
 	sources []*source
 	asking  sync.Map // the set of nodes with a CallApplied in flight
 	leases  leaseSwitch
+
+	partCalls sync.Pool // *partCall
 }
 
 // New returns the reader of a node's replicas.
@@ -85,17 +87,20 @@ func (r *Reader) lookHere(c *engine.Call, p int, look lookFunc) bool {
 
 // ReadUnsplit is lookHere for a read of c.Keys that would otherwise be split by partition.
 func (r *Reader) ReadUnsplit(c *engine.Call) bool {
+	return len(c.Keys) <= maxLocalReadKeys && r.lookAtKeys(c, tryRead)
+}
+
+// tryRead runs a read of c.Keys, unless it would wait or fail.
+func tryRead(e *engine.Engine, c *engine.Call) bool {
+	// Waiting for one busy stripe would also block the clients of the stripes that are already locked.
+	if !c.DB.TryLockKeys(c.Keys) {
+		return false
+	}
 	failures := c.Out.Errors()
-	return len(c.Keys) <= maxLocalReadKeys && r.lookAtKeys(c, func(e *engine.Engine, c *engine.Call) bool {
-		// Waiting for one busy stripe would also block the clients of the stripes that are already locked.
-		if !c.DB.TryLockKeys(c.Keys) {
-			return false
-		}
-		beginLocalRead(c)
-		e.ReadAndUnlock(c)
-		// A reply that exceeds the limit of one call may still fit when the read is split.
-		return endLocalRead(c) && c.Out.Errors() == failures
-	})
+	beginLocalRead(c)
+	e.ReadAndUnlock(c)
+	// A reply that exceeds the limit of one call may still fit when the read is split.
+	return endLocalRead(c) && c.Out.Errors() == failures
 }
 
 // lookAtKeys is lookHere for a call of c.Keys. look must hold the stripes of all keys at once.

@@ -20,6 +20,7 @@ type batch struct {
 	sending
 
 	listsKeys bool // its answer is a part of the reply to KEYS, which is sent without a copy
+	leasable  bool // it has a part of a split read that lease holders may serve; see cover.go
 }
 
 // sending is the state of a batch on the node of its client.

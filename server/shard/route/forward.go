@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -79,7 +80,7 @@ func (rt *Router) forward(list []*batch) {
 			}
 			continue
 		}
-		rt.call(node, same)
+		rt.call(node, same, nil)
 	}
 }
 
@@ -88,15 +89,15 @@ func newMessage(size int) []byte { return bufpool.Get(max(size, bufpool.Smallest
 
 // encodeMessage encodes one transaction, or plain batches. The caller must release the body. CallBatches has:
 //
-//	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize)
-func (rt *Router) encodeMessage(list []*batch) (kind uint8, body []byte) {
+//	how many | (partition and allowance, batch)* | the client of each | optional read checks (see checkSize) | optional leaseExchange
+func (rt *Router) encodeMessage(list []*batch, x *leaseExchange) (kind uint8, body []byte) {
 	if list[0].tx != nil {
 		return host.CallTransact, rt.encodeTransaction(list[0])
 	}
 	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
 		return host.CallBatches, b.Enclose(binary.AppendUvarint([]byte{1}, rt.host.Stamp(rt.address(b))), binary.AppendUvarint(nil, b.Client))
 	}
-	size := 8
+	size := 8 + maskSize
 	for _, b := range list {
 		size += b.Size() + 16 + checkSize
 	}
@@ -111,6 +112,9 @@ func (rt *Router) encodeMessage(list []*batch) (kind uint8, body []byte) {
 		for _, b := range list {
 			body = b.check.appendRequest(body)
 		}
+	}
+	if x != nil {
+		body = binary.LittleEndian.AppendUint64(body, x.missed)
 	}
 	return host.CallBatches, body
 }
@@ -131,9 +135,9 @@ func readResult(kind uint8, d *pack.Reader, err error) (end uint8, reply []byte)
 	return end, reply
 }
 
-// call sends batches to the node that leads their partitions.
-func (rt *Router) call(node cluster.NodeID, list []*batch) {
-	kind, body := rt.encodeMessage(list)
+// call sends batches to the node that leads their partitions or, with x, to a node of a cover.
+func (rt *Router) call(node cluster.NodeID, list []*batch, x *leaseExchange) {
+	kind, body := rt.encodeMessage(list, x)
 	defer bufpool.Release(body)
 	parts := make([]host.Part, len(list))
 	for i, b := range list {
@@ -142,15 +146,31 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 		if b.Has(wire.FlagBlocks) {
 			parts[i].Deadline = max(b.Deadline, b.blocking.until)
 			rt.blockedAt(b, node)
+		} else if b.check.mode == checkLeased {
+			parts[i].Deadline, parts[i].OnFollower = clock.Steady()+holderTimeout, true
 		}
 	}
-	ended := func(i int, err error) { list[i].Done(err) }
+	ended := func(i int, err error) {
+		if parts[i].OnFollower {
+			rt.askLeaders(list[i])
+		} else {
+			list[i].Done(err)
+		}
+	}
 	rt.leaders.CallParts(node, kind, body, parts, ended, func(answer []byte, err error) {
+		if x != nil {
+			x.readAnswer(answer, len(list), rt.host.Cluster.Now())
+		}
+		var refused []*batch
 		d := pack.Reader{Rest: answer}
 		for i, b := range list {
 			end, reply := readResult(kind, &d, err)
 			if parts[i].Ended {
 				continue // the batch has been retried or freed
+			}
+			if parts[i].OnFollower && end != endDone {
+				refused = append(refused, b)
+				continue
 			}
 			if len(reply) > cluster.RecycleLimit || b.tx != nil && len(reply) > wire.MaxEntry { // the client's writer takes it over
 				b.SetAnswer(slices.Clip(host.Retain(reply)))
@@ -179,5 +199,6 @@ func (rt *Router) call(node cluster.NodeID, list []*batch) {
 				b.Done(cluster.ErrUnknown)
 			}
 		}
+		rt.askLeaders(refused...)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -38,6 +39,10 @@ type inflight struct {
 	hasSplitRead bool     // see splitread.go
 	lockFree     bool     // see NewPoll
 	readSlots    *slotSet // hash slots of the split reads, if there are any
+
+	leasable    bool          // a batch is; see cover.go
+	leasedParts bool          // lease holders were asked for parts
+	began       time.Duration // by Cluster.Now, before any part was read; set if leasable
 }
 
 // replySlot is where the reply of a call belongs.
@@ -112,6 +117,9 @@ func (f *inflight) Submit(completed func()) {
 	f.left.Store(int32(len(f.batches)) + 1)
 	now := clock.Steady()
 	deadline := now + rt.host.Timeout().Milliseconds()
+	if f.leasable {
+		f.began = rt.host.Cluster.Now()
+	}
 	var remote []*batch
 	for _, b := range f.batches {
 		b.Deadline, b.waits, b.Done = deadline, now, b.answered
@@ -124,6 +132,9 @@ func (f *inflight) Submit(completed func()) {
 		default:
 			remote = append(remote, b)
 		}
+	}
+	if f.leasable {
+		remote = rt.cover(f, remote)
 	}
 	rt.forward(remote)
 	f.batchDone()
@@ -254,6 +265,7 @@ func (f *inflight) clear() {
 	}
 	f.answerBytes.Store(0)
 	f.hasSplitRead, f.lockFree, f.recipient, f.unclaimed = false, false, nil, nil
+	f.leasable, f.leasedParts = false, false
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

@@ -19,6 +19,11 @@ func (f *inflight) reread() {
 	rt, list := f.router, f.detachReads()
 	started := rt.host.Go(func() {
 		defer f.notify()
+		if f.leasedParts { // the versions of those parts are outdated, which must not be a reason to take locks
+			if rt.readUnlocked(list); !f.mayBeTorn() {
+				return
+			}
+		}
 		for range maxRereads {
 			if rt.readUnlocked(list); !f.mayBeTorn() || f.lockFree || rt.readLocked(list) {
 				return

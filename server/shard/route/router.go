@@ -39,6 +39,7 @@ type Router struct {
 	retries       retries
 	moved         chan struct{} // a partition may have another leader
 	deferredReads deferredReads
+	holders       atomic.Pointer[holders]
 	sent, taken   atomic.Int64 // see Forwarded
 }
 
@@ -48,6 +49,7 @@ type target struct {
 	blocking                blockingSequence
 	replies                 replyWindow
 	leaderVersion           atomic.Uint64 // of the remote leader's history, as last reported
+	leaderOnlyUntil         atomic.Int64  // by Cluster.Now; see refusalBackoff
 }
 
 // Services are the components to which a Router passes its work.

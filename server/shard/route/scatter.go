@@ -24,10 +24,13 @@ func (rt *Router) scatter(f *inflight, c *engine.Call, writes bool) (done bool) 
 			return true
 		}
 	}
+	leasable := !writes && rt.reads.MayLeaseParts(c)
 	for at := range g.Parts {
 		p := &g.Parts[at]
 		p.Source, p.Index = f.put(c, p.Partition, args[at], writes)
+		batchOf(*p).leasable = leasable
 	}
+	f.leasable = f.leasable || leasable
 	f.addSlot(replySlot{gather: g})
 	return false
 }

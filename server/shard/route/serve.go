@@ -25,7 +25,8 @@ type forwardedBatches struct {
 	ends   []uint8
 	left   atomic.Int32
 
-	marksHeld bool // all members know endHeld
+	marksHeld   bool // all members know endHeld
+	listsLeases bool // see leaseExchange
 }
 
 // serveBatches runs batches that another node sends.
@@ -74,6 +75,9 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 			b.Reread = b.check.mode == checkRepeat
 		}
 	}
+	if s.listsLeases = d.More(); s.listsLeases {
+		rt.reads.CountMissedParts(d.U64())
+	}
 	if owned {
 		s.list[0].Adopt(body)
 	}
@@ -88,7 +92,11 @@ func (rt *Router) serveBatches(from cluster.NodeID, body []byte, reply func([]by
 		if b.Has(wire.FlagBlocks) {
 			s.caller.blocking.Add(1)
 		}
-		if !rt.leaders.Leads(b.Partition) {
+		if b.check.mode == checkLeased && rt.servePart(b) {
+			b.Done(nil)
+			continue
+		}
+		if b.check.mode == checkLeased || !rt.leaders.Leads(b.Partition) {
 			b.Done(host.ErrNotLogged)
 			continue
 		}
@@ -135,7 +143,7 @@ func (s *forwardedBatches) end(i int, err error) {
 	if s.left.Add(-1) != 0 {
 		return
 	}
-	size := 0
+	size := maskSize
 	for _, b := range s.list {
 		size += len(b.Result()) + 7 + checkSize
 	}
@@ -164,6 +172,9 @@ func (s *forwardedBatches) end(i int, err error) {
 	checked := slices.ContainsFunc(s.list, wantsCheck)
 	if checked || slices.Contains(s.ends, endHeld) {
 		out = append(out, s.ends...)
+	}
+	if s.listsLeases {
+		out = binary.LittleEndian.AppendUint64(out, s.router.reads.LeasedPartitions())
 	}
 	for _, b := range s.list {
 		if checked {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
@@ -31,6 +32,7 @@ const (
 	checkNone   checkMode = iota // the batch has no part of a split read
 	checkFirst                   // the first attempt
 	checkRepeat                  // a later attempt, whose hits and misses are already counted
+	checkLeased                  // the first attempt on a lease holder, whose result has a duration as its version; see checkQuiet
 )
 
 // slotSet is a set of hash slots.
@@ -111,6 +113,15 @@ func (rt *Router) checkRead(b *batch) {
 	c.version, c.checked = now, true
 }
 
+// checkQuiet is the check of a part that a lease holder has served. A follower's versions mean nothing here, so it
+// reports how long ago a transaction last changed the keys. That must be before the read began, even if its clock
+// is 25 % faster than this node's.
+func (rt *Router) checkQuiet(b *batch, quiet time.Duration) {
+	const resolution = time.Millisecond
+	b.check.checked = true
+	b.check.conflict = quiet != math.MaxInt64 && quiet <= (rt.host.Cluster.Now()-b.inflight.began)*5/4+resolution
+}
+
 // mayBeTorn reports whether an answered split read may have seen part of a transaction.
 func (f *inflight) mayBeTorn() bool {
 	conflicts := func(p scatter.Part) bool { return batchOf(p).check.conflict }
@@ -147,8 +158,12 @@ func (c *readCheck) appendResult(b []byte) []byte {
 // readCheckResult takes the result for a batch from an answer. The batch is the fromEnd-th last of its message.
 func (rt *Router) readCheckResult(b *batch, answer []byte, fromEnd int) {
 	d := pack.Reader{Rest: answer[max(len(answer)-fromEnd*checkSize, 0):]}
-	c := &b.check
-	c.conflict, c.version, c.checked = d.Byte() != 0, d.U64(), true
+	c, conflict, version := &b.check, d.Byte() != 0, d.U64()
+	if c.mode == checkLeased {
+		rt.checkQuiet(b, time.Duration(version))
+		return
+	}
+	c.conflict, c.version, c.checked = conflict, version, true
 	if known := &rt.targets[b.Partition].leaderVersion; known.Load() != c.version {
 		known.Store(c.version)
 	}
