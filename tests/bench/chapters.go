@@ -46,6 +46,7 @@ func chapters() []chapter {
 		{sizesChapter, speedGroup, (*bench).valueSizes, firstRival, 5, `^1,000 KB|full memory`},
 		{oneAddressChapter, speedGroup, (*bench).oneAddress, firstRival, 5, `^(GET|SET|MSET)`},
 		{spreadChapter, speedGroup, (*bench).spread, firstRival, 5, `^([GS]ET|script.*), 100 B / [^,]*$|^script.*colocated`},
+		{scalingChapter, speedGroup, (*bench).scaling, firstRival, 5, ""},
 		{idleChapter, speedGroup, (*bench).idle, firstRival, 5, ""},
 		{joinChapter, speedGroup, (*bench).join, firstRival, 5, ""},
 		{jobsChapter, speedGroup, (*bench).jobs, firstRival, 5, ""},

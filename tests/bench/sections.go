@@ -94,6 +94,14 @@ var sections = []section{
 			"The default layout avoids that by [gathering its leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.",
 	},
 	{
+		title: "More hosts",
+		method: "The table shows the CPU time of the busiest host in microseconds per request, with 64 requests in flight per host, or 16 for 20 keys. " +
+			"The baseline is Redis Cluster with a primary and two replicas on each host. A *plain client* uses the client port of any node, " +
+			"and a *cluster client* sends each key to its leader.",
+		chapters: []string{scalingChapter},
+		notes:    "If a number halves, the cluster can serve twice as many requests. [Sizing](../operate/sizing.md#cpu) explains the differences between the clients.",
+	},
+	{
 		title: "Application patterns",
 		method: "These workloads are the [command sequences of common libraries](../../tests/bench/WORKLOADS.md#libraries), on 48 connections. " +
 			"Packets between servers are delayed by 0.5 ms in each direction. The baseline's clients send `WAIT 1` with their writes, so that both systems wait for a replica.",
