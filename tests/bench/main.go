@@ -1,7 +1,7 @@
 // Command bench compares cached with current Redis and Valkey, in interleaved runs on
 // one machine. It writes docs/reference/performance.md, docs/reference/performance.json and the figures in the README.
 //
-//	go run ./tests/bench                            the chapters that measure speed: about 25 minutes
+//	go run ./tests/bench                            the chapters that measure speed: about 30 minutes
 //	go run ./tests/bench -only counts -corpus DIRS  the chapters that count bytes, keys and hits
 //	go run ./tests/bench -only tls,jobs             some chapters; the page keeps the others
 //	go run ./tests/bench -only commands -rows ^ZADD some rows, without saving them

@@ -41,7 +41,7 @@ To show the noise, a second instance of one baseline takes part in every round o
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and the job queues
-make bench                            # all speed tables: about 25 minutes, as root, on an idle machine
+make bench                            # all speed tables: about 30 minutes, as root, on an idle machine
 go run ./tests/bench -only counts -corpus packages:html   # memory, hit ratio and capacity
 go run ./tests/bench -only spread     # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms   # any data command; saves nothing
