@@ -7,16 +7,19 @@ import (
 	"strings"
 	"time"
 
+	slots "github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/port"
-	"github.com/cachedserver/cached/protocol"
 )
 
 // redisCopies is the number of processes on each host of a Redis Cluster, and of the copies of each key.
 const redisCopies = 3
 
 // firstSlot returns the first slot of a host's primary in a Redis Cluster.
-func firstSlot(host, hosts int) int { return protocol.Slots * host / hosts }
+func firstSlot(host, hosts int) int {
+	const ranges = 4096 // a Layout needs a power of two
+	return slots.New(ranges).FirstSlot(ranges * host / hosts)
+}
 
 // startCluster starts a Redis Cluster. Each host has redisCopies consecutive nodes: a primary, followed by replicas
 // of the primaries of the next hosts.
