@@ -21,7 +21,7 @@ if $PROGRAM_NAME == __FILE__
       Report.set(queue: "kept").perform_async(n)
       puts n
       Report.perform_async(n)
-    rescue Redis::BaseError => e
+    rescue Redis::BaseError, Errno::ECONNRESET => e # redis-rb 4 does not wrap a reset during connect
       warn e.inspect
     end
     sleep 0.02
