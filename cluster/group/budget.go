@@ -21,6 +21,8 @@ type Budget struct {
 	fill chan struct{}
 	// slicedWork is the time, in nanoseconds, that all resyncs have worked (yield.go).
 	slicedWork atomic.Int64
+	// largeUntil is when Group.nearLargeEntry ends, by Options.Now.
+	largeUntil atomic.Int64
 }
 
 // NewBudget makes a budget of so many bytes.

@@ -39,13 +39,11 @@ type fastPath struct {
 	released  atomic.Uint64 // how much of the committed log the holders of read leases have
 	wake      chan struct{} // released has grown
 
-	mu           sync.Mutex  // order: fastPath.mu, then log.mu
-	followers    []*progress // the quorum followers and the holders of read leases
-	needed       int         // how many of them make a majority with the leader
-	stored       uint64      // this replica has stored all up to it
-	commitSentAt time.Duration
-	commitSent   uint64 // the index that quorum followers were told of then
-	bytesSince   int64  // bytes sent since
+	mu        sync.Mutex  // order: fastPath.mu, then log.mu
+	followers []*progress // the quorum followers and the holders of read leases
+	needed    int         // how many of them make a majority with the leader
+	stored    uint64      // this replica has stored all up to it
+	commit    batchedCommit
 }
 
 // progress is a quorum follower's part, from one start of the fast path to its end.
@@ -205,7 +203,7 @@ func (x *fastPath) sendAll(term uint64, entries []*raft.Log) bool {
 	if !slices.ContainsFunc(x.followers, func(t *progress) bool { return t.next.PrevLogEntry < last }) {
 		return true
 	}
-	x.batchCommitIndex(entries)
+	x.commit.advance(x.group, x.group.committed(), entries)
 	for _, t := range x.followers {
 		next := t.next.PrevLogEntry + 1
 		if entries[0].Index > next {
@@ -222,7 +220,7 @@ func (x *fastPath) sendAll(term uint64, entries []*raft.Log) bool {
 // send sends a quorum follower the entries that come next. It must be called with mu held.
 func (x *fastPath) send(t *progress, entries []*raft.Log) bool {
 	g := x.group
-	t.next.Entries, t.next.LeaderCommitIndex = entries, min(x.commitSent, t.next.PrevLogEntry)
+	t.next.Entries, t.next.LeaderCommitIndex = entries, min(x.commit.index, t.next.PrevLogEntry)
 	t.peer.toldCommit(t.next.LeaderCommitIndex)
 	if g.wire.muted() || g.opts.Transport.(asyncTransport).AppendAsync(raft.ServerID(t.peer.id), &t.next, t.done) != nil {
 		return false
@@ -230,17 +228,6 @@ func (x *fastPath) send(t *progress, entries []*raft.Log) bool {
 	last := entries[len(entries)-1]
 	t.next.PrevLogEntry, t.next.PrevLogTerm, t.next.Entries = last.Index, last.Term, nil
 	return true
-}
-
-// batchCommitIndex has quorum followers learn how far the leader has committed once in lazyInterval, unless much was
-// sent (see pipeline.tell). It must be called with mu held.
-func (x *fastPath) batchCommitIndex(entries []*raft.Log) {
-	if now, _ := x.group.batchInterval(); now != x.commitSentAt || x.bytesSince > lazyBytes {
-		x.commitSentAt, x.commitSent, x.bytesSince = now, x.group.announced(x.group.committed()), 0
-	}
-	for _, e := range entries {
-		x.bytesSince += cost(e)
-	}
 }
 
 // onAppendResponse counts an answer. It is called by connections' readers.

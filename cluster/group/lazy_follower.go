@@ -141,7 +141,7 @@ func (g *Group) setPhase(c Configuration) {
 func (g *Group) delayLazyFollower(args *raft.AppendEntriesRequest) {
 	now := g.opts.Now()
 	n := len(args.Entries)
-	if n == 0 || n > maxAppend/2 || int64(now) < g.eagerUntil.Load() || !g.log.mayDelay(args.Entries) {
+	if n == 0 || n > maxAppend/2 || int64(now) < g.eagerUntil.Load() || g.nearLargeEntry() || !g.log.mayDelay(args.Entries) {
 		return
 	}
 	sent := args.Entries[n-1].Index
@@ -156,6 +156,30 @@ func (g *Group) delayLazyFollower(args *raft.AppendEntriesRequest) {
 		g.eagerUntil.Store(int64(g.opts.Now() + eagerFor))
 	}
 }
+
+// batchedCommit is the commit index that followers are sent. It advances once per lazyInterval unless much has been
+// sent, so that a follower applies many entries together, and none while a client waits for its answer.
+type batchedCommit struct {
+	index    uint64
+	interval time.Duration // in which it last advanced; see batchInterval
+	bytes    int64         // sent since then
+}
+
+// advance updates the index for a message with entries.
+func (c *batchedCommit) advance(g *Group, committed uint64, entries []*raft.Log) {
+	if now, _ := g.batchInterval(); now != c.interval || c.bytes > lazyBytes || g.nearLargeEntry() {
+		*c = batchedCommit{index: g.announced(committed), interval: now}
+	}
+	for _, e := range entries {
+		if c.bytes += cost(e); cost(e) > lazyBytes {
+			g.log.budget.largeUntil.Store(int64(g.opts.Now() + lazyInterval))
+		}
+	}
+}
+
+// nearLargeEntry reports whether a group of this node has just sent a large entry. Followers apply those without delay.
+// They must then not wait for small entries either, which may be the evictions that have made room for the large ones.
+func (g *Group) nearLargeEntry() bool { return int64(g.opts.Now()) < g.log.budget.largeUntil.Load() }
 
 // committedBeyond reports whether something was committed that a lazy follower has not, unless it has all.
 func (g *Group) committedBeyond(sent uint64) bool {

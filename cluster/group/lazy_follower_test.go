@@ -3,6 +3,7 @@ package group_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -99,6 +100,26 @@ func TestLazyFollowerGetsEntriesInBatches(t *testing.T) {
 			}
 			if got, want := r.machine.get("k"), lead.machine.get("k"); got != want {
 				t.Errorf("%s has %s, the leader %s", r.id, got, want)
+			}
+		}
+	})
+}
+
+func TestFollowersApplySmallEntriesPromptlyAfterALargeOne(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		all := l.found(abc...)
+		lead := l.leader(all)
+		writes(t, lead, 500)
+		began := time.Now()
+		for range 40 {
+			if _, err := lead.do(op{Kind: "set", Key: "large", Value: strings.Repeat("x", 40<<10)}); err != nil {
+				t.Fatal(err)
+			}
+			writes(t, lead, 4)
+			for _, r := range others(all, lead) { // a batch that was already waiting takes up to 35 ms
+				if behind := lead.Applied() - r.Applied(); behind > 1 && time.Since(began) > 40*time.Millisecond {
+					t.Fatalf("after %v, %s is %d entries behind", time.Since(began), r.id, behind)
+				}
 			}
 		}
 	})

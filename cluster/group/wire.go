@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -243,9 +242,7 @@ type pipeline struct {
 	id   raft.ServerID
 	peer *peer // nil before the first
 
-	told   time.Duration // when it was told of a commit index, in units of lazyInterval
-	commit uint64        // that index
-	untold int64         // bytes sent since then
+	commit batchedCommit
 }
 
 // AppendEntries implements raft.AppendPipeline.
@@ -284,17 +281,10 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	return f, nil
 }
 
-// tell has the follower learn how far this leader has committed once in lazyInterval, unless
-// much has gathered: so it applies many entries together, and none while a client waits
-// for its answer. An old commit index is always a true one.
+// tell sets the commit index of a request.
 func (p *pipeline) tell(args *raft.AppendEntriesRequest) {
-	if now, _ := p.wire.group.batchInterval(); now != p.told || p.untold > lazyBytes {
-		p.told, p.commit, p.untold = now, p.wire.group.announced(args.LeaderCommitIndex), 0
-	}
-	for _, e := range args.Entries {
-		p.untold += cost(e)
-	}
-	args.LeaderCommitIndex = p.commit
+	p.commit.advance(p.wire.group, args.LeaderCommitIndex, args.Entries)
+	args.LeaderCommitIndex = p.commit.index
 	args.LeaderCommitIndex = provenCommit(args)
 	p.peer.toldCommit(args.LeaderCommitIndex)
 }
