@@ -58,8 +58,7 @@ func (srv *Server) evictedClients() int64 { return srv.clientMemory.evicted.Load
 func (srv *Server) charge(delta int64) {
 	srv.ks.Charge(reserve.Clients, delta)
 	if delta >= reserve.Slack && srv.mode.hasCluster() { // a reply from another node is already charged as Go heap
-		srv.cron.heapStale.Store(true)
-		srv.cron.wakeNow()
+		srv.cron.measureHeapSoon()
 	}
 	held, bound := srv.clientMemory.held.Add(delta), srv.clientMemory.bound.Load()
 	crossedMiB := held>>20 != (held-delta)>>20

@@ -40,6 +40,7 @@ const (
 func startCron(srv *Server) *cron {
 	c := &cron{srv: srv, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 	c.guard = giveway.New(srv.mode.guardedNode(), srv.ks, srv.logger)
+	srv.ks.TrackUncollected(c.measureHeapSoon)
 	go c.run()
 	return c
 }
@@ -55,6 +56,13 @@ func (c *cron) wakeNow() {
 	select {
 	case c.wake <- struct{}{}:
 	default: // it will look anyway
+	}
+}
+
+// measureHeapSoon has the Go heap measured before the next sample. Any goroutine may call it.
+func (c *cron) measureHeapSoon() {
+	if !c.heapStale.Swap(true) {
+		c.wakeNow()
 	}
 }
 

@@ -104,6 +104,7 @@ type Keyspace struct {
 	maintenance
 	compression compression
 	removals    removalState
+	uncollected uncollected
 	snapshots   struct {
 		mu   sync.Mutex  // guards the stripes' reading
 		open []*Snapshot // guarded by mu; without savepoints and captures

@@ -199,6 +199,7 @@ func (ks *Keyspace) Dataset() int64 { return ks.dataset.Load() }
 
 // Charge adds to the memory that counts against maxmemory beside the keyspace itself.
 func (ks *Keyspace) Charge(class reserve.Class, delta int64) {
+	ks.uncollected.noteCharge(class, delta)
 	ks.external.Charge(class, delta)
 	ks.updateTight()
 }
@@ -249,8 +250,8 @@ func (ks *Keyspace) updateTight() {
 	}
 }
 
-// Resident returns the bytes that are held from the system or charged, including the pages of deleted keys.
-// It excludes retained runs, which are released as soon as their memory is needed.
+// Resident returns the bytes that are held from the system or charged, including the pages of deleted keys
+// and uncollected buffers. It excludes retained runs, which are released as soon as their memory is needed.
 func (ks *Keyspace) Resident() int64 {
-	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Total()
+	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Total() + ks.Uncollected()
 }

@@ -89,11 +89,13 @@ func (a *Account) Update(mem store.Memory, nowMs int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.policy, a.pinned, a.postponed = mem.Policy, mem.Pinned, 0
+	released := a.ks.Uncollected()
 	charge := a.measure(a.Free(), nowMs)
 	// A standalone node would evict immediately for an overdraft that is usually garbage by the next update.
 	jumped := a.log == nil && charge-a.Charged()-2*reserve.Slack > a.Free()
 	if a.skipped = jumped && !a.skipped; !a.skipped {
 		a.setCharge(charge)
+		a.ks.Collected(released)
 	}
 }
 
@@ -102,7 +104,7 @@ func (a *Account) Squeeze(shortage int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.shortage = shortage; shortage > 0 {
-		a.setCharge(a.measure(0, time.Since(a.started).Milliseconds()))
+		a.recharge(0, time.Since(a.started).Milliseconds())
 	}
 }
 
@@ -143,7 +145,7 @@ func (a *Account) chargeNow(coming int64, burst bool) (grown int64) {
 		p.nextForced = 0
 		defer func() { p.nextForced = nextForced }()
 	}
-	a.setCharge(a.measure(max(a.Free()-coming, 0), nowMs))
+	a.recharge(max(a.Free()-coming, 0), nowMs)
 	return max(p.charged.Load()-before, 0)
 }
 
@@ -196,6 +198,13 @@ func (a *Account) poolLimit(free int64) int64 {
 	}
 	usual := reserve.BuffersWhenFull.Of(a.ks.MaxMemory())
 	return max(share-max(temporary-usual-free, 0)-a.shortage, 0)
+}
+
+// recharge measures the heap and charges the result. It must be called with a.mu held.
+func (a *Account) recharge(free, nowMs int64) {
+	released := a.ks.Uncollected()
+	a.setCharge(a.measure(free, nowMs))
+	a.ks.Collected(released)
 }
 
 func (a *Account) setCharge(charge int64) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -160,5 +161,37 @@ func TestSuddenGrowthIsChargedOnlyIfItLasts(t *testing.T) {
 		if a.Update(store.Memory{}, int64(100*i)); a.Charged() != want {
 			t.Errorf("update %d charged %d bytes, want %d", i, a.Charged(), want)
 		}
+	}
+}
+
+func TestReleasedBacklogIsResidentUntilTheHeapIsMeasured(t *testing.T) {
+	const backlog, chunk = 28 << 20, 64 << 10
+	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 32 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	a, heap, asked := NewStandalone(ks, time.Now()), &modelHeap{}, false
+	a.Reset(heap)
+	ks.TrackUncollected(func() { asked = true })
+	empty, over := ks.Resident(), ks.Over()
+
+	for range backlog / chunk {
+		ks.Charge(reserve.Feeds, chunk)
+		ks.Charge(reserve.Feeds, -chunk)
+	}
+	if grown := ks.Resident() - empty; asked || grown > chunk {
+		t.Errorf("a feed that keeps up left %d bytes resident; measurement requested: %v", grown, asked)
+	}
+
+	ks.Charge(reserve.Feeds, backlog)
+	ks.Charge(reserve.Feeds, -backlog)
+	heap.garbage = backlog
+	if grown := ks.Resident() - empty; !asked || grown != backlog || ks.Over() != over {
+		t.Errorf("a dropped backlog left %d bytes resident and %d used; measurement requested: %v", grown, ks.Over()-over, asked)
+	}
+	a.Update(store.Memory{}, 0)
+	if grown := ks.Resident() - empty; grown != a.Charged() {
+		t.Errorf("after the measurement, %d bytes are resident and %d are charged", grown, a.Charged())
 	}
 }
