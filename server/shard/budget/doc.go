@@ -24,6 +24,7 @@
 // falls below its reserve, every leader looks for the coldest partition under that limit. They
 // see the same reports, so they find the same partition. Its leader evicts one step and reports
 // immediately, which passes the turn on. If that leader does not act, the others skip it.
+// Turns can overlap while reports are in flight, so the leaders share the room above a floor; see overlap.go.
 //
 // # Admission
 //

@@ -101,8 +101,12 @@ func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*nod
 		if len(pl.parts) == 1 {
 			x.Bytes = max(x.Bytes, min(missing, MaxSteps*x.Bytes))
 		}
-		if leader == nil || leader == pl.self {
-			return x, leader != nil, colder
+		if leader == nil {
+			break
+		}
+		if leader == pl.self {
+			x.Bytes = pl.keepAboveFloor(l, x.Bytes)
+			return x, x.Bytes > 0, colder
 		}
 		if colder = append(colder, leader); !pl.overdue(leader.turnAt) {
 			break

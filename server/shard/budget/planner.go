@@ -25,6 +25,7 @@ type Local struct {
 	Floor     int64 // eviction treats a lower Capacity as this one; 0: the node has no floor
 	Shortage  int64 // the other memory that the node must free; see store.Room
 	Reserving int64 // bytes that Capacity omits for reservations that still wait for eviction
+	Evicted   int64 // the size of all victims that this node has chosen so far; Led includes them
 	Savings   Savings
 	Led       []Partition // the partitions that this node leads
 	Followed  []Partition // its other replicas; used while no leader reports them
@@ -48,6 +49,7 @@ type Planner struct {
 	sentAt        int64  // ms
 	mustReport    bool
 	announcedWith uint64 // the round that announces self.announced
+	confirmation  confirmation
 
 	forQuota bool // see ForQuota
 }
@@ -108,6 +110,7 @@ func (pl *Planner) Update(local Local) {
 	pl.expireReports()
 	pl.mergePartitions()
 	pl.buildLimits()
+	pl.confirmEvictions()
 }
 
 // mergePartitions takes each partition's usage from its leader, or else from the local replica.

@@ -79,6 +79,7 @@ type Controller struct {
 	tolerance atomic.Int64  // Planner.Tolerance at the last update
 	tight     atomic.Bool   // see budget.Planner.Tight
 	backlog   atomic.Int64  // see Backlog
+	evicted   atomic.Int64  // see budget.Local
 
 	rebuildEvicts atomic.Bool // see budget.Local
 

@@ -43,6 +43,7 @@ func (x *Eviction) Due() int64 {
 // Chosen records the size of the victims, which counts as free from now on.
 func (x *Eviction) Chosen(bytes int64) {
 	x.freed.Store(bytes)
+	x.account.c.evicted.Add(bytes)
 	x.account.choosing.CompareAndSwap(x, nil)
 	x.account.c.wake()
 }
