@@ -15,9 +15,9 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// application sends pipelined scripts, WATCH transactions and jobs through every node. Its clients leave
-// a node before it restarts, as behind a load balancer. Every request must therefore succeed, and
-// the final counts are exact. All its keys start with "app:".
+// application sends pipelined scripts, WATCH transactions, jobs, and reads of changing keys through every node.
+// Its clients leave a node before it restarts, as behind a load balancer. Every request must therefore
+// succeed, and the final counts are exact. All its keys start with "app:".
 type application struct {
 	t       *testing.T
 	cluster *testcluster.Cluster
@@ -40,16 +40,19 @@ type appClient struct {
 	connected sync.Mutex // held while the client has a connection
 }
 
-// These keys are in different partitions.
+// These keys are in different partitions, unless a rule colocates the queues.
 var (
-	appQueues   = []string{"app:queue:{a}", "app:queue:{b}", "app:queue:{c}"}
+	appQueues   = []string{"app:queue:a", "app:queue:b", "app:queue:c"}
 	appCounters = []string{"app:watched:{a}", "app:watched:{b}"}
 )
 
 func (a *application) start() {
 	a.t.Cleanup(a.stop)
+	hot, rows := newCounters("app:hot:", 1), newCounters("app:row:", 6)
 	for _, n := range a.cluster.Nodes() {
-		for _, step := range []func(*peer.Client) (bool, error){scriptPipeline(n.ID), a.transact, a.push, a.pop} {
+		for _, step := range []func(*peer.Client) (bool, error){
+			scriptPipeline(n.ID), a.transact, a.push, a.pop, hot.increment, hot.read, rows.increment, rows.read,
+		} {
 			c := &appClient{node: n, step: step}
 			a.clients = append(a.clients, c)
 			a.running.Go(func() {

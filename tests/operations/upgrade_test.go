@@ -46,38 +46,47 @@ func earlier(t *testing.T, version string) string {
 }
 
 // TestAnUpgradeUnderLoad upgrades a cluster of an earlier release node by node, with one rollback, while
-// clients write, run scripts and transactions, and process jobs, and while memory is full.
-// No acknowledged write to a protected prefix may be lost, the
+// clients read, write, run scripts and transactions, and process jobs, and while memory is full.
+// No read may be stale, no job or acknowledged write to a protected prefix may be lost, the
 // replicas of both versions must evict the same keys, and the status must name the nodes that are behind.
 func TestAnUpgradeUnderLoad(t *testing.T) {
 	suite.Long(t)
 	evicting := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"}
 	durable := []string{"--appendonly", "yes"}
 	auto := []string{"--partitions", "auto"}
-	const splitCase = "appendonly after a split"
+	colocating := []string{"--colocate", "app:queue: " + sessionPrefix, "--auto-split", "no"}
+	// With four nodes, no node has every partition. The values are maxmemory, or empty to keep that of the case.
+	three, four, unequal := make([]string, 3), make([]string, 4), []string{"64mb", "128mb", "64mb", "96mb"}
 	type step struct {
 		node     int
 		rollback bool
 	}
 	direct := []step{{node: 0}, {node: 1}, {node: 2}}
 	withRollback := []step{{node: 0}, {node: 1}, {node: 0, rollback: true}, {node: 0}, {node: 2}}
+	directOnFour := append(slices.Clone(direct), step{node: 3})
+	withRollbackOnFour := append(slices.Clone(withRollback), step{node: 3})
 	cases := []struct {
 		name  string
 		from  string
 		args  []string
+		nodes []string
+		split bool
 		full  bool
 		steps []step
 	}{
-		{"full memory before a split", lastRelease, slices.Concat(auto, evicting), true, withRollback},
-		{splitCase, lastRelease, slices.Concat(auto, durable), false, withRollback},
-		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), true, direct},
-		{"skipping a release", "0.5.0", slices.Concat(durable, evicting), true, direct},
-		{"skipping two releases", "0.4.0", slices.Concat(durable, evicting), true, direct},
-		{"skipping three releases", "0.3.0", slices.Concat(durable, evicting), true, direct},
+		{"full memory before a split", lastRelease, slices.Concat(auto, evicting), three, false, true, withRollback},
+		{"appendonly after a split", lastRelease, slices.Concat(auto, durable), three, true, false, withRollback},
+		{"full memory and colocated queues", lastRelease, slices.Concat(auto, evicting, colocating), four, true, true, directOnFour},
+		{"full memory on unequal nodes", lastRelease, evicting, unequal, false, true, directOnFour},
+		{"colocated on unequal nodes with appendonly", lastRelease, slices.Concat(durable, evicting, colocating), unequal, false, true, withRollbackOnFour},
+		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), three, false, true, direct},
+		{"skipping a release", "0.5.0", slices.Concat(durable, evicting), three, false, true, direct},
+		{"skipping two releases", "0.4.0", slices.Concat(durable, evicting), three, false, true, direct},
+		{"skipping three releases", "0.3.0", slices.Concat(durable, evicting), three, false, true, direct},
 		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
-		{"skipping four releases", "0.2.0", slices.Concat(durable, evicting), true, direct},
+		{"skipping four releases", "0.2.0", slices.Concat(durable, evicting), three, false, true, direct},
 	}
-	cases = cases[:suite.Nightly(2, len(cases))]
+	cases = cases[:suite.Nightly(4, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
 	released := map[string]string{}
 	for _, tc := range cases {
@@ -88,22 +97,34 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			o := options(3, tc.args...)
+			o := options(len(tc.nodes), tc.args...)
 			o.Binary = released[tc.from]
+			o.Setup = func(n *testcluster.Node) error {
+				if size := tc.nodes[n.Index]; size != "" {
+					n.Args = append(n.Args, "--maxmemory", size)
+				}
+				return nil
+			}
 			c := testcluster.Run(t, o)
 			for _, prefix := range []string{"set:", "count:", "app:"} { // the keys that the load checks
 				must(t, c.Node(0).Client(t), "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
 			}
-			if tc.name == splitCase {
+			if tc.split {
 				noError(t, c.AwaitHealthy(testcluster.Timeout))
 				must(t, c.Node(0).Client(t), "NODE", "SPLIT")
 				noError(t, c.AwaitHealthy(testcluster.Timeout))
 			}
+			storeSessions(t, c.Node(0))
 			next := 0
 			if tc.full {
 				next = fillUntilEviction(t, c.Node(0), next)
 			}
-			l := startLoad(t, c, 6, false)
+			// Four nodes need much more CPU time, so they get less load except at night.
+			light, writers := len(tc.nodes) > suite.Nightly(3, 4), 6
+			if light {
+				writers = 1
+			}
+			l := startLoad(t, c, writers, false)
 			app := &application{t: t, cluster: c}
 			if tc.from == lastRelease {
 				app.start()
@@ -124,12 +145,13 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				app.avoid(nil)
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
-					if tc.from != "0.2.0" || i == len(tc.steps)-1 { // a leader of 0.2.0 does not evict for a large write
+					if !light && (tc.from != "0.2.0" || i == len(tc.steps)-1) { // a leader of 0.2.0 does not evict for a large write
 						copyLargeValue(t, c)
 					}
 				}
 				l.wrote(1000)
 				app.awaitProgress()
+				checkSessions(t, c)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
 				if !step.rollback && os.Getenv("RELEASE") == "" {
 					checkNodesBehind(t, c, n, tc.from)
@@ -186,7 +208,7 @@ func fillUntilEviction(t *testing.T, n *testcluster.Node, next int) int {
 		next += batch
 		after, err := client.Int("DBSIZE")
 		noError(t, err)
-		if after < before+batch {
+		if after < before+batch-int64(len(appQueues)) { // an empty queue has no key
 			t.Logf("%d keys remain after %d were written", after, next)
 			return next
 		}
