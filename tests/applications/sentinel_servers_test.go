@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,8 +80,8 @@ func startCachedSentinels(t *testing.T, network *netns.Network, partitions strin
 	return s
 }
 
-// startRedisSentinels starts a Redis 8 primary, two replicas and three Sentinels.
-func startRedisSentinels(t *testing.T, network *netns.Network) *sentinelServers {
+// startRedisSentinels starts a Redis 8 primary, two replicas and three Sentinels. The flags in args apply to the servers.
+func startRedisSentinels(t *testing.T, network *netns.Network, args ...string) *sentinelServers {
 	t.Helper()
 	bin := ""
 	for release, path := range suite.NewerServers(t) {
@@ -97,7 +98,7 @@ func startRedisSentinels(t *testing.T, network *netns.Network) *sentinelServers 
 	}
 	var primary []string // host and port
 	for i := range 3 {
-		settings := append([]string{"--repl-diskless-sync-delay", "0"}, fullMemory...)
+		settings := slices.Concat([]string{"--repl-diskless-sync-delay", "0"}, fullMemory, args)
 		if i > 0 {
 			settings = append(settings, "--replicaof", primary[0], primary[1])
 		}

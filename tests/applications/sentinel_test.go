@@ -81,14 +81,16 @@ func TestSentinelFaults(t *testing.T) {
 		t.Skip("takes several minutes and needs root: make sentinel runs it")
 	}
 	clients, env := sentinelClients(t)
-	for _, servers := range []string{"cached", "one partition", "Redis"} {
+	// A lag of one second is the strictest limit that Redis offers, because 0 turns the check off.
+	redisArgs := map[string][]string{"Redis": nil, "min-replicas": {"--min-replicas-to-write", "1", "--min-replicas-max-lag", "1"}}
+	for _, servers := range []string{"cached", "one partition", "Redis", "min-replicas"} {
 		for _, f := range sentinelFaults {
 			t.Run(servers+"/"+f.name, func(t *testing.T) {
 				for run := range runs {
 					t.Run(fmt.Sprint(run+1), func(t *testing.T) {
 						network := threeNamespaces(t)
-						if servers == "Redis" {
-							startRedisSentinels(t, network).suffer(t, f, clients, env)
+						if args, ok := redisArgs[servers]; ok {
+							startRedisSentinels(t, network, args...).suffer(t, f, clients, env)
 							return
 						}
 						partitions := map[string]string{"cached": "16", "one partition": "1"}[servers]
