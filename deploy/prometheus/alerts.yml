@@ -242,7 +242,7 @@ groups:
           severity: warning
         annotations:
           summary: "The time of {{ $value }} partitions on {{ $labels.instance }} is in the future, so their keys do not expire on time"
-          remedy: "Run `cached status`. The repair is automatic once all nodes are upgraded and their clocks agree."
+          remedy: "Run `cached status`. The repair is automatic once the clocks of all nodes agree."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       # A restart causes a few elections, so alert only if they continue.

@@ -268,7 +268,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "The time of 5 partitions on bad is in the future, so their keys do not expire on time"
-              remedy: "Run `cached status`. The repair is automatic once all nodes are upgraded and their clocks agree."
+              remedy: "Run `cached status`. The repair is automatic once the clocks of all nodes agree."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s

@@ -27,7 +27,7 @@ A setting that needs a restart, such as appendonly in a cluster, is only saved, 
 lists the nodes to restart. The change is rolled back if a node fails to apply it, or if it
 prevents you from opening a new connection.
 
-Nothing changes if a node finds a value invalid, is unreachable, or runs release 0.4.0 or older.
+Nothing changes if a node finds a value invalid or is unreachable.
 Quote a value that contains spaces. Put -- before the settings if a value starts with a dash.`,
 		Example: `  cached config set maxmemory 2gb
   cached config set maxmemory 4gb --node n3
