@@ -74,7 +74,19 @@ server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   internal/bufpool server/command +server/command
 cluster/datadir: internal/atomicfile internal/errtext cluster cluster/atrest cluster/syncdir
-cluster:         internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
+cluster/internal/wire:      cluster internal/errtext
+cluster/internal/quorum:    cluster/internal/wire +cluster/internal/wire
+cluster/internal/workload:  cluster/internal/quorum +cluster/internal/quorum
+cluster/internal/local:     internal/atomicfile cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
+cluster/internal/status:    cluster/internal/local +cluster/internal/local
+cluster/internal/metagroup: cluster/internal/status +cluster/internal/status
+cluster/internal/peers:     cluster/internal/metagroup +cluster/internal/metagroup
+cluster/internal/watch:     cluster/internal/peers +cluster/internal/peers
+cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal/watch +cluster/internal/watch
+cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
+cluster/internal/control:   cluster/internal/join +cluster/internal/join
+cluster/internal/nodetest:  internal/test cluster/internal/control +cluster/internal/control
+cluster:         cluster/internal/* internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
