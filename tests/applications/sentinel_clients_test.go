@@ -55,13 +55,17 @@ type runningClient struct {
 	numbers []int         // that it has printed
 	last    time.Time     // when it last printed a number
 	pause   time.Duration // the longest time between two numbers since the field was reset
+
+	mayExit, exited bool
 }
 
 // poll reads the program's new output.
 func (c *runningClient) poll() {
 	select {
 	case <-c.process.done:
-		c.process.t.Fatalf("%s exited: %v", c.name, c.process.err)
+		if c.exited = true; !c.mayExit {
+			c.process.t.Fatalf("%s exited: %v", c.name, c.process.err)
+		}
 	default:
 	}
 	text := c.process.out.String()[c.read:]

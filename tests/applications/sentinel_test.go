@@ -113,6 +113,10 @@ func (s *sentinelServers) suffer(t *testing.T, f fault, clients []sentinelClient
 	others := slices.DeleteFunc(slices.Clone(s.machines), func(m *machine) bool { return m == victim })
 	running := startSentinelClients(t, clients, append(env, "SENTINELS="+victim.sentinel+","+strings.Join(sentinelAddrs(others), ",")))
 
+	for _, c := range running {
+		c.mayExit = victim.node == nil // a Celery worker exits after NOREPLICAS
+	}
+
 	var successor *machine
 	switched, began := make(chan error, 1), time.Now()
 	go func() {
@@ -135,7 +139,9 @@ func (s *sentinelServers) suffer(t *testing.T, f fault, clients []sentinelClient
 	lost := countLost(t, running, successor)
 	report := fmt.Sprintf("switch %.2f s; %d writes lost; longest pause:", took.Seconds(), lost)
 	for _, c := range running {
-		if stuck[c.name] {
+		if c.exited {
+			report += fmt.Sprintf(" %s exited,", c.name)
+		} else if stuck[c.name] {
 			report += fmt.Sprintf(" %s stuck,", c.name)
 		} else {
 			report += fmt.Sprintf(" %s %.1f s,", c.name, c.pause.Seconds())
