@@ -61,7 +61,7 @@ function drawNodes(s, partitions, notReady) {
   $('cluster').hidden = !s;
   if (!s) return;
   nodes = s.nodes;
-  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partitions, ${s.copies} replicas each${hitRatioOf(s)}`;
+  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partition${s.partitions === 1 ? '' : 's'}, ${s.copies} replicas each${hitRatioOf(s)}`;
   drawLayout(s);
   fill('nodes', s.nodes.map((n) => {
     const memory = make('span', {}, n.memory_max ? bar(n.memory_used / n.memory_max) : '', n.memory_max ? percent(n.memory_used / n.memory_max) : bytes(n.memory_used));
