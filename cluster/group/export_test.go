@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // HearOfLoss is Raft's word that leadership was lost.
 func (g *Group) HearOfLoss() { g.leadership.lost() }
@@ -38,3 +42,9 @@ func (g *Group) MayVoteForItself() bool { return !g.forbidsVote(g.opts.Local, g.
 
 // StopFastPath stops the fast path until the next heartbeat.
 func (g *Group) StopFastPath() { g.fastPath.stop(g.Term()) }
+
+// SendTimeoutNow sends only the last message of a hand-over.
+func (g *Group) SendTimeoutNow(to ServerID) error {
+	request := raft.TimeoutNowRequest{RPCHeader: g.wire.header()}
+	return g.wire.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &request, &raft.TimeoutNowResponse{})
+}

@@ -30,7 +30,7 @@ var (
 
 // TransferLeadership hands leadership to the first of the given voters ("": any voter) that
 // answers and has nearly all of the log. The lease ends before the order is sent to it. If
-// that fails afterwards, reads of this term need barriers. For the last entries and the
+// it neither refuses nor takes over, reads of this term need barriers. For the last entries and the
 // order proposals are refused with ErrBusy, and wait where they are queued.
 //
 // Raft's own transfer is not used. It leaves its orders to a follower's

@@ -111,3 +111,31 @@ func TestWritesWaitForAHandOver(t *testing.T) {
 		}
 	})
 }
+
+func TestLeasesReturnAfterARefusedHandOver(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, _, target, _ := l.leased()
+		target.SetCandidacy(group.LastResort)
+		if err := lead.TransferLeadership(within(t, 5*time.Second), target.id); !errors.Is(err, group.ErrTransfer) {
+			t.Fatalf("the hand-over ended with %v", err)
+		}
+		l.eventually("the leader's lease", time.Second, lead.LeaseHolds)
+		l.awaitLease(lead, target)
+	})
+}
+
+func TestLeaseStaysOffAfterAnUnansweredHandOver(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, refuser, silent, _ := l.leased()
+		refuser.SetCandidacy(group.LastResort)
+		l.sim.Cut(lead.node, silent.node)
+		for _, to := range []*replica{silent, refuser} {
+			if lead.SendTimeoutNow(to.id) == nil {
+				t.Fatalf("%s accepted the order", to.id)
+			}
+		}
+		if time.Sleep(time.Second); !lead.Readable() || lead.LeaseHolds() {
+			t.Errorf("leads: %v, lease: %v; want a leader without a lease", lead.Readable(), lead.LeaseHolds())
+		}
+	})
+}

@@ -23,7 +23,7 @@ import (
 // A change of the voters suspends the lease until it is committed, so that the
 // quorum is always of the configuration in force. Once this leader has asked
 // another to take over, that one may be elected against all promises: the lease
-// is void for the rest of the term.
+// is void for the rest of the term, unless that replica refuses.
 //
 // A barrier asks no clock but the order of two readings of this machine's: it
 // ends when a quorum has answered heartbeats sent after it began.
@@ -34,8 +34,7 @@ type lease struct {
 	mu        sync.Mutex
 	term      uint64 // 0: not leading
 	sent      map[ServerID]time.Duration
-	suspended int  // changes of voters on their way
-	void      bool // for this term
+	suspended int // changes of voters on their way, and orders to take over that were not refused
 	waiting   []waiter
 	probing   map[ServerID]bool
 }
@@ -50,7 +49,7 @@ const forever = time.Duration(1<<63 - 1)
 func (l *lease) begin(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.term, l.void, l.suspended = term, false, 0
+	l.term, l.suspended = term, 0
 	l.sent = map[ServerID]time.Duration{}
 	l.probing = map[ServerID]bool{}
 	l.update()
@@ -88,7 +87,7 @@ func (l *lease) update() []waiter {
 		return nil
 	}
 	quorum := l.quorumSent()
-	if l.suspended == 0 && !l.void && !l.group.opts.Strict && quorum > 0 {
+	if l.suspended == 0 && !l.group.opts.Strict && quorum > 0 {
 		until := forever
 		if quorum != forever {
 			until = quorum + l.group.opts.Timings.Lease
@@ -147,14 +146,6 @@ func (l *lease) resume(term uint64) {
 	if l.term == term && l.suspended > 0 {
 		l.suspended--
 	}
-	l.mu.Unlock()
-}
-
-// endForTerm ends the lease for the rest of the term.
-func (l *lease) endForTerm() {
-	l.mu.Lock()
-	l.void = true
-	l.until.Store(0)
 	l.mu.Unlock()
 }
 

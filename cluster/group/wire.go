@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -335,18 +336,23 @@ func (g *Group) forbidsVote(candidate ServerID, term uint64, transfer bool) bool
 }
 
 // TimeoutNow implements raft.Transport. Whoever is told to take over may be
-// elected against all promises, so the lease ends first, for the whole term.
+// elected against all promises, so the lease ends first. It returns
+// in this term only if the order is refused, because an unanswered one may still arrive.
 func (w *wire) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	g := w.group
 	term := g.leadership.openTerm.Load()
 	if w.muted() || !g.current(term) {
 		return errMuted
 	}
-	g.lease.endForTerm()
+	g.lease.suspend()
 	g.leadership.incumbent.Store(false)
 	own := *args
 	own.Addr = binary.BigEndian.AppendUint64(append(bytes.Clone(args.Addr), 0), term)
-	return w.Transport.TimeoutNow(id, to, &own, resp)
+	err := w.Transport.TimeoutNow(id, to, &own, resp)
+	if err != nil && strings.HasSuffix(err.Error(), errMayNot.Error()) { // only the text of an error crosses the bus
+		g.lease.resume(term)
+	}
+	return err
 }
 
 // InstallSnapshot implements raft.Transport. The log is held for the peer
