@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -91,7 +92,7 @@ func (w *blockingCall) completed() {
 
 // discard puts back the elements that an answered call has popped for a closed session.
 func (w *blockingCall) discard() {
-	if isBlockingPop(w.cmd) {
+	if request.IsBlockingPop(w.cmd) {
 		var out protocol.Writer
 		w.of.answers.Complete(&out, func(int, *protocol.Writer, int) {})
 		w.of.session.putBack(w.cmd, w.args, out.Drain())
@@ -194,11 +195,11 @@ func (w *blockingCall) end() {
 // account enters a blocking call in the figures, with the time that it waited, as Redis does.
 func (w *blockingCall) account(f *inflight, served, failed bool) {
 	s := f.session
-	ns, outcome := int64(time.Since(w.began)), outcomeOf(failed)
+	ns, outcome := int64(time.Since(w.began)), request.OutcomeOf(failed)
 	if failed && w.err.Code() == auth.CodeNoPermission {
 		ns, outcome = 0, stats.Rejected
 	}
-	f.shard.Record(figureOf(w.cmd), ns, outcome)
+	f.shard.Record(request.FigureOf(w.cmd), ns, outcome)
 	if served { // waiting is no work: what the command took is next to nothing
 		s.noteSlowCall(w.cmd, w.args, s.srv.clock.Millis(), 0)
 	}

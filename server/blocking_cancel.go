@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -30,7 +31,7 @@ func (srv *Server) awaitClaims() {
 
 // admitsBlocking reports whether a blocking command may start. During a shutdown, a pop closes its session instead.
 func (s *session) admitsBlocking(l *execContext, cmd *command.Command) bool {
-	if !isBlockingPop(cmd) || l.pipeline != nil || l.begun != nil { // closing now would drop earlier replies
+	if !request.IsBlockingPop(cmd) || l.pipeline != nil || l.begun != nil { // closing now would drop earlier replies
 		return true
 	}
 	if s.srv.isClosing() {

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // A blocking pop takes its elements before its session can reply. The session either writes the reply or puts the
@@ -25,7 +26,7 @@ var temporaryRefusals = []string{"CLUSTERDOWN", "TRYAGAIN", "BUSY", "OOM", "MISC
 // withholdPop is called with the reply that starts at mark. If that would carry popped elements to a departed client,
 // it puts them back and closes the connection instead. Otherwise it tracks the reply.
 func (s *session) withholdPop(cmd *command.Command, args [][]byte, out *protocol.Writer, mark int) {
-	if isBlockingPop(cmd) && (s.wait.hungUp || s.conn.Ending()) && s.putBack(cmd, args, out.AppendSince(nil, mark)) {
+	if request.IsBlockingPop(cmd) && (s.wait.hungUp || s.conn.Ending()) && s.putBack(cmd, args, out.AppendSince(nil, mark)) {
 		s.closeAt(mark)
 	} else {
 		s.trackPop(cmd, args, out, mark)
@@ -35,7 +36,7 @@ func (s *session) withholdPop(cmd *command.Command, args [][]byte, out *protocol
 // trackPop puts back the elements in the reply that starts at mark if the connection closes before all of the reply is
 // written. A client cannot use a part of a reply.
 func (s *session) trackPop(cmd *command.Command, args [][]byte, out *protocol.Writer, mark int) {
-	if !isBlockingPop(cmd) || out.SizeSince(mark) <= len("*-1\r\n") {
+	if !request.IsBlockingPop(cmd) || out.SizeSince(mark) <= len("*-1\r\n") {
 		return
 	}
 	s.conn.IfUnsent(out, mark, s.putBackLater(cmd, args))
@@ -43,7 +44,7 @@ func (s *session) trackPop(cmd *command.Command, args [][]byte, out *protocol.Wr
 
 // putBackUnclaimed puts back the elements of a pop that fails with an unknown outcome, once the log has found its reply.
 func (w *blockingCall) putBackUnclaimed() {
-	if calls, ok := w.of.answers.(interface{ OnUnclaimed(func([]byte)) }); ok && isBlockingPop(w.cmd) {
+	if calls, ok := w.of.answers.(interface{ OnUnclaimed(func([]byte)) }); ok && request.IsBlockingPop(w.cmd) {
 		calls.OnUnclaimed(w.of.session.putBackLater(w.cmd, w.args))
 	}
 }
@@ -53,7 +54,7 @@ func (s *session) putBackLater(cmd *command.Command, args [][]byte) func(reply [
 	srv, db := s.srv, int(s.db.Load()) // a later SELECT may run first
 	var kept [][]byte
 	if cmd.Name == "BLMPOP" { // undoOf reads no other command's arguments
-		kept = copyArgs(args)
+		kept = request.CopyArgs(args)
 	}
 	return func(reply []byte) { srv.undoPop(db, undoOf(cmd, kept, reply)) }
 }
@@ -110,7 +111,7 @@ func (srv *Server) proposeUndo(db int, args [][]byte) (failure string) {
 		calls.Complete(&out, func(int, *protocol.Writer, int) {})
 	}
 	srv.borrowed.Add(int64(c.Changes))
-	if reply := out.Drain(); isErrorReply(reply) {
+	if reply := out.Drain(); request.IsErrorReply(reply) {
 		return string(bytes.TrimSpace(reply[1:]))
 	}
 	return ""

@@ -1,6 +1,10 @@
 package server
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/cachedserver/cached/server/internal/request"
+)
 
 // maxUndoBytes is the size from which a write that puts back elements takes no further one.
 const maxUndoBytes = 64 << 10
@@ -47,7 +51,7 @@ func (q *undoQueues) next(key undoKey) (write [][]byte) {
 	for size := 0; len(list) > 0 && string(list[0][0]) == name; {
 		undo := list[0]
 		element := undo[head : head+width]
-		if size += requestSize(element); size > maxUndoBytes && len(write) > head {
+		if size += request.Size(element); size > maxUndoBytes && len(write) > head {
 			break
 		}
 		write = append(write, element...)

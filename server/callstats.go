@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -43,24 +44,8 @@ func (s *session) account(l *execContext, ns, worked int64, failed bool) {
 	} else if l.call.Cmd.Is(command.Agreed) {
 		s.notePrefixRule(l.call.Args)
 	}
-	l.times.Shard.Record(figureOf(l.call.Cmd), ns, outcomeOf(failed))
+	l.times.Shard.Record(request.FigureOf(l.call.Cmd), ns, request.OutcomeOf(failed))
 	l.measured.ns = worked
-}
-
-// figureOf is under whose ID a call is counted. To Redis what DEBUG does are not
-// subcommands, so they count as DEBUG.
-func figureOf(cmd *command.Command) int {
-	if p := cmd.Parent(); p != nil && cmd.Is(command.Protected) {
-		return p.ID()
-	}
-	return cmd.ID()
-}
-
-func outcomeOf(failed bool) stats.Outcome {
-	if failed {
-		return stats.Failed
-	}
-	return stats.OK
 }
 
 // executionClock returns a time in ns that stands still while a batch waits for the lock of another partition.
@@ -129,9 +114,9 @@ func (s *session) logCommand(log *stats.CommandLog, cmd *command.Command, args [
 }
 
 // noteLargeRequest logs a command that took much to send.
-func (s *session) noteLargeRequest(l *execContext, c parsed) {
-	if cmd, err := s.srv.table.Resolve(c.args); err == nil {
-		s.logCommand(&s.srv.stats.LargeRequests, cmd, c.args, l.call.Now, int64(c.size))
+func (s *session) noteLargeRequest(l *execContext, c request.Parsed) {
+	if cmd, err := s.srv.table.Resolve(c.Args); err == nil {
+		s.logCommand(&s.srv.stats.LargeRequests, cmd, c.Args, l.call.Now, int64(c.Size))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/persistence"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // checkDebug refuses DEBUG and the like where enable-debug-command does.
@@ -93,7 +94,7 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 
 // leavesBatch reports whether a command uses a key or channel outside the running batch.
 func leavesBatch(tx *engine.Tx, cmd *command.Command, args [][]byte) bool {
-	return tx.TouchesOtherKeys(cmd, args) || publishes(cmd) && tx.Probes(args[1])
+	return tx.TouchesOtherKeys(cmd, args) || request.Publishes(cmd) && tx.Probes(args[1])
 }
 
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.
@@ -112,7 +113,7 @@ func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]b
 		!l.evictFirst && !s.readWindowFull(l) && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
 		return nil
 	}
-	s.sendsBatches = s.sendsBatches || isBlockingPop(cmd)
+	s.sendsBatches = s.sendsBatches || request.IsBlockingPop(cmd)
 	return errWait // submit parks the session
 }
 

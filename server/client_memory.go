@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -84,7 +85,7 @@ func (s *session) QueuedInput() int64 {
 // checkQueueMemory makes a transaction wait before it queues a command while client buffers overflow.
 func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args [][]byte) error {
 	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil ||
-		!s.awaitsBuffers(s.conn.AdmitInput(int64(requestSize(args)))) {
+		!s.awaitsBuffers(s.conn.AdmitInput(int64(request.Size(args)))) {
 		return nil
 	}
 	return errWait

@@ -29,10 +29,10 @@ func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Comma
 	s.begin(l, cmd)
 	muted := l.begun.calls[0].muted
 	for _, q := range tx.queue {
-		s.audit(q.cmd, q.args)
-		l.begun.add(inflightCall{cmd: q.cmd, muted: muted}, q.args)
+		s.audit(q.Cmd, q.Args)
+		l.begun.add(inflightCall{cmd: q.Cmd, muted: muted}, q.Args)
 	}
-	tx.copies.release() // the batch has its own copy
+	tx.copies.Release() // the batch has its own copy
 	srv.dropTransaction(s.tx.Swap(nil))
 	l.begun.seal() // what follows waits, as behind any EXEC
 	return true

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/keypack"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/host"
 )
@@ -28,7 +29,7 @@ func (s *session) packsDeletion(cmd *command.Command, size int64) bool {
 }
 
 // spooledDeletion returns the spool of the deletion that the session's worker runs, or nil.
-func (s *session) spooledDeletion() *requestSpool {
+func (s *session) spooledDeletion() *request.Spool {
 	if p := s.wait.call.Load(); p != nil {
 		if w, ok := p.work.(*workerCall); ok && w.long != nil {
 			return w.long.deletion
@@ -38,7 +39,7 @@ func (s *session) spooledDeletion() *requestSpool {
 }
 
 // runDeletion runs a spooled deletion, of which c has only the first arguments.
-func (s clusterSession) runDeletion(c *engine.Call, sp *requestSpool) {
+func (s clusterSession) runDeletion(c *engine.Call, sp *request.Spool) {
 	shares, err := s.packKeys(c, sp)
 	var deleted int64
 	applied, mark := false, c.Out.Mark()
@@ -50,7 +51,7 @@ func (s clusterSession) runDeletion(c *engine.Call, sp *requestSpool) {
 		err = s.deletePacked(c, blocks)
 		switch reply, _ := c.Out.Since(mark); {
 		case err != nil:
-		case isErrorReply(reply):
+		case request.IsErrorReply(reply):
 			err = protocol.Error(bytes.TrimSpace(reply[1:]))
 		default:
 			deleted, applied = deleted+deletedKeys(reply), true
@@ -69,12 +70,12 @@ func (s clusterSession) runDeletion(c *engine.Call, sp *requestSpool) {
 }
 
 // packKeys checks the permissions for all keys of a spooled deletion, and returns one list for each transaction.
-func (s clusterSession) packKeys(c *engine.Call, sp *requestSpool) ([]keypack.List, error) {
+func (s clusterSession) packKeys(c *engine.Call, sp *request.Spool) ([]keypack.List, error) {
 	layout := s.cluster.shards.Layout()
 	shares := keypack.NewLists(layout.Count())
 	var refusal error
 	whole := s.strict.all
-	err := eachPiece(sp, func(args [][]byte) bool {
+	err := sp.EachPiece(func(args [][]byte) bool {
 		if s.limited() && !s.may(c.Cmd, args) {
 			refusal = s.forbid(c.Cmd, args, c.Now)
 			return false
@@ -112,7 +113,7 @@ func (s clusterSession) deletePacked(c *engine.Call, blocks [][]byte) error {
 	}
 	b.Undeclared = !layout.Single()
 	b.Encode = func() []byte {
-		return s.pack(&b, []queued{{c.Cmd, append([][]byte{name}, blocks...)}}, remoteDeletion)
+		return s.pack(&b, []request.Call{{Cmd: c.Cmd, Args: append([][]byte{name}, blocks...)}}, remoteDeletion)
 	}
 	s.identify(&b)
 	b.Attempt = s.newAttempt(c)
@@ -125,7 +126,7 @@ func (s clusterSession) deletePacked(c *engine.Call, blocks [][]byte) error {
 			c.Args, _ = new(keypack.Reader).Command(name, block) // events may keep the keys
 			t.Run(c)
 			reply, _ := c.Out.Since(mark)
-			if t.Attempt().Unwound() || isErrorReply(reply) { // only the log can fail the call, and it then rolls back
+			if t.Attempt().Unwound() || request.IsErrorReply(reply) { // only the log can fail the call, and it then rolls back
 				return
 			}
 			deleted += deletedKeys(reply)

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/stats"
@@ -55,19 +56,19 @@ func (s clusterSession) runSpanning(c *engine.Call) {
 
 // transactOne runs a call as a transaction.
 func (s clusterSession) transactOne(c *engine.Call) {
-	call := queued{c.Cmd, c.Args}
-	reads, mark := s.noteQueued([]queued{call}), c.Out.Mark()
+	call := request.Call{Cmd: c.Cmd, Args: c.Args}
+	reads, mark := s.noteQueued([]request.Call{call}), c.Out.Mark()
 	if began := stats.Nanotime(); s.cluster.shards.ReadLocal(c) {
 		s.noteExecution(stats.Nanotime() - began)
 		s.srv.notifier.Check(reads)
 		return
 	}
 	b := engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Routed: s.routed, Command: c.Cmd}
-	b.Add(call.cmd, call.args)
+	b.Add(call.Cmd, call.Args)
 	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
 		b.Queue, b.Caller = [][][]byte{c.Args}, c
 	}
-	b.Encode = func() []byte { return s.pack(&b, []queued{call}, 0) }
+	b.Encode = func() []byte { return s.pack(&b, []request.Call{call}, 0) }
 	b.LockLazily = multikey.TakesFromFirst(c.Cmd)
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
 	b.HasWrites = c.Cmd.Is(command.Write)
@@ -77,7 +78,7 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	if s.remote == nil && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) { // its data may be missing here, so a guess is not enough
 		b.Attempt.Recipient = recipient{s.session}
 	}
-	if s.remote == nil && isBlockingPop(c.Cmd) {
+	if s.remote == nil && request.IsBlockingPop(c.Cmd) {
 		b.Unclaimed = s.putBackLater(c.Cmd, c.Args)
 	}
 	held, executed := c.Budget.Held, int64(0)

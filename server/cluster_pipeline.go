@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -30,7 +31,7 @@ const (
 type pipeline struct {
 	session clusterSession
 	steps   []pipelineStep
-	copies  argCopies // of the steps, until the worker takes them over
+	copies  request.Copies // of the steps, until the worker takes them over
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
 	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
@@ -39,7 +40,7 @@ type pipeline struct {
 
 // pipelineStep is a script, a data command or an EXEC.
 type pipelineStep struct {
-	queued
+	request.Call
 	tx   *transaction // of an EXEC
 	keys [][]byte
 
@@ -50,28 +51,20 @@ type pipelineStep struct {
 }
 
 // calls returns the commands that the step runs.
-func (st *pipelineStep) calls() []queued {
+func (st *pipelineStep) calls() []request.Call {
 	if st.tx != nil {
 		return st.tx.queue
 	}
-	return []queued{st.queued}
-}
-
-func runsScript(cmd *command.Command) bool {
-	return cmd.Group == "scripting" && cmd.Is(command.NoMandatoryKeys)
-}
-
-func isBlockingPop(cmd *command.Command) bool {
-	return cmd.Is(command.Blocking) && (cmd.Group == "list" || cmd.Group == "sorted-set")
+	return []request.Call{st.Call}
 }
 
 // endsBatch reports whether a call is a blocking pop in one partition. One that spans partitions polls first, so
 // that idle workers take no locks.
 func (s clusterSession) endsBatch(cmd *command.Command, args [][]byte) bool {
-	return isBlockingPop(cmd) && !s.spans(cmd, args)
+	return request.IsBlockingPop(cmd) && !s.spans(cmd, args)
 }
 
-func (p *pipeline) endsWithPop() bool { return isBlockingPop(p.steps[len(p.steps)-1].cmd) }
+func (p *pipeline) endsWithPop() bool { return request.IsBlockingPop(p.steps[len(p.steps)-1].Cmd) }
 
 func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	if l.pipeline == nil && !m.beginPipeline(s, l, cmd, args) {
@@ -83,7 +76,7 @@ func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, 
 
 // beginPipeline starts a batch if the command may write, and a script, a transaction or a pop follows.
 func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
-	session, plain := m.session(s), !s.inMulti() && !runsScript(cmd)
+	session, plain := m.session(s), !s.inMulti() && !request.RunsScript(cmd)
 	s.sendsBatches = s.sendsBatches || !plain
 	if len(l.following) == 0 || !session.mayPipeline(l) || !s.mayWrite(cmd, args) || plain && !session.leadsToBatch(l, cmd, args) {
 		return false
@@ -116,13 +109,13 @@ func (s clusterSession) leadsToBatch(l *execContext, cmd *command.Command, args 
 			continue
 		}
 		last := cmd.Name == "EXEC" || !inMulti && s.endsBatch(cmd, args)
-		if !last && !s.isBrief(queued{cmd, args}) {
+		if !last && !s.isBrief(request.Call{Cmd: cmd, Args: args}) {
 			return false
 		}
 		if keys = cmd.KeysOf(args, keys); len(keys) == 0 || !s.cluster.shards.SharesCommit(keys[0], keys, true) {
 			return false
 		}
-		if keys = keys[:1]; last || runsScript(cmd) && !inMulti {
+		if keys = keys[:1]; last || request.RunsScript(cmd) && !inMulti {
 			return true
 		}
 	}
@@ -159,7 +152,7 @@ func (s *session) mayWrite(cmd *command.Command, args [][]byte) bool {
 	if s.inMulti() {
 		return s.tx.Load().flags&writes != 0
 	}
-	return cmd.Is(command.Write) || runsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
+	return cmd.Is(command.Write) || request.RunsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
 }
 
 // continues reports whether a script, transaction or pop soon follows the current command. The data commands after the
@@ -171,7 +164,7 @@ func (p *pipeline) continues(l *execContext) bool {
 	}
 	n := 0
 	for cmd, args := range p.session.upcoming(l) {
-		if runsScript(cmd) || cmd.Name == "MULTI" || p.session.endsBatch(cmd, args) {
+		if request.RunsScript(cmd) || cmd.Name == "MULTI" || p.session.endsBatch(cmd, args) {
 			p.ahead = n
 			return true
 		}
@@ -188,8 +181,8 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 	case cmd.Name == "MULTI":
 		joins = true
 	case s.inMulti() && !own.exec: // a larger queue reserves memory, but the batch owns the session's reservation
-		joins = !own.atOnce && int(s.tx.Load().bytes.Load())+requestSize(args) < maxPipelineBytes && len(args) <= mostInspected
-	case own.run == nil && !isBlockingPop(cmd):
+		joins = !own.atOnce && int(s.tx.Load().bytes.Load())+request.Size(args) < maxPipelineBytes && len(args) <= mostInspected
+	case own.run == nil && !request.IsBlockingPop(cmd):
 		stale := s.age != command.Newest && s.age != command.ByLease
 		joins = !stale && p.continues(l) && p.fits(cmd, args)
 	default:
@@ -210,10 +203,10 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	var keys [][]byte
 	size := p.bytes
 	for _, q := range s.callsOf(cmd, args) {
-		if size += requestSize(q.args); size > maxPipelineBytes || !s.isBrief(q) && !s.endsBatch(cmd, args) {
+		if size += request.Size(q.Args); size > maxPipelineBytes || !s.isBrief(q) && !s.endsBatch(cmd, args) {
 			return false
 		}
-		keys = q.cmd.KeysOf(q.args, keys)
+		keys = q.Cmd.KeysOf(q.Args, keys)
 	}
 	if len(keys) == 0 {
 		return false
@@ -227,26 +220,26 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 
 // isBrief reports whether a call is a data command on named keys, or a cached script, that is expected to end soon.
 // A write that can store more than its arguments does not qualify, because its admission needs a forecast.
-func (s clusterSession) isBrief(q queued) bool {
-	if runsScript(q.cmd) {
+func (s clusterSession) isBrief(q request.Call) bool {
+	if request.RunsScript(q.Cmd) {
 		traits, known := s.traitsOf(q)
 		return known && traits.brief
 	}
 	const excluded = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking | command.Agreed | command.NoMulti
-	return s.srv.locals[q.cmd.ID()].run == nil && q.cmd.Flags&excluded == 0 && q.cmd.HasKeys() && q.cmd.Growth == nil
+	return s.srv.locals[q.Cmd.ID()].run == nil && q.Cmd.Flags&excluded == 0 && q.Cmd.HasKeys() && q.Cmd.Growth == nil
 }
 
 // add appends a command that has passed all checks.
 func (p *pipeline) add(l *execContext, cmd *command.Command, args [][]byte) {
 	s := p.session
-	st := pipelineStep{queued: queued{cmd, p.copies.add(cmd, args)}, earlyEnd: p.early.Len()}
+	st := pipelineStep{Call: request.Call{Cmd: cmd, Args: p.copies.Add(cmd, args)}, earlyEnd: p.early.Len()}
 	if s.inMulti() {
 		st.tx = s.tx.Swap(nil)
 		p.copies, st.tx.copies = append(p.copies, st.tx.copies...), nil
 	}
 	for _, q := range st.calls() {
-		s.audit(q.cmd, q.args)
-		st.keys, p.bytes = q.cmd.KeysOf(q.args, st.keys), p.bytes+requestSize(q.args)
+		s.audit(q.Cmd, q.Args)
+		st.keys, p.bytes = q.Cmd.KeysOf(q.Args, st.keys), p.bytes+request.Size(q.Args)
 	}
 	l.load(cmd, args) // samples hot keys
 	p.steps = append(p.steps, st)
@@ -271,8 +264,8 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 	early, written := p.early.Drain(), 0
 	ns /= int64(len(p.steps))
 	for _, st := range p.steps {
-		if isBlockingPop(st.cmd) {
-			if st.reply == nil || isNullReply(st.reply) {
+		if request.IsBlockingPop(st.Cmd) {
+			if st.reply == nil || request.IsNullReply(st.reply) {
 				break
 			}
 			s.answered = int32(p.popSize)
@@ -284,16 +277,14 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 		if st.failure != "" {
 			s.srv.stats.Errors.Add(st.failure)
 		}
-		shard.Record(figureOf(st.cmd), ns, outcomeOf(isErrorReply(st.reply)))
-		s.noteSlowCall(st.cmd, st.args, l.call.Now, st.ns)
-		s.noteLargeReply(l, st.cmd, st.args, len(st.reply))
-		if s.signalOutage(st.cmd, out, mark) {
+		shard.Record(request.FigureOf(st.Cmd), ns, request.OutcomeOf(request.IsErrorReply(st.reply)))
+		s.noteSlowCall(st.Cmd, st.Args, l.call.Now, st.ns)
+		s.noteLargeReply(l, st.Cmd, st.Args, len(st.reply))
+		if s.signalOutage(st.Cmd, out, mark) {
 			s.closeAt(mark)
 			return
 		}
-		s.withholdPop(st.cmd, st.args, out, mark)
+		s.withholdPop(st.Cmd, st.Args, out, mark)
 	}
 	out.Raw(early[written:])
 }
-
-func isErrorReply(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -38,7 +39,7 @@ func (p *pipeline) run(l *execContext) {
 			n++
 		}
 		if l.call.Now = s.srv.clock.Millis(); n > 1 {
-			n = p.runTogether(l.load(steps[0].cmd, steps[0].args), steps[:n])
+			n = p.runTogether(l.load(steps[0].Cmd, steps[0].Args), steps[:n])
 			refused = n == 0
 		} else {
 			p.runAlone(l, &steps[0])
@@ -53,22 +54,22 @@ func (p *pipeline) run(l *execContext) {
 }
 
 func (p *pipeline) runAlone(l *execContext, st *pipelineStep) {
-	if isBlockingPop(st.cmd) {
+	if request.IsBlockingPop(st.Cmd) {
 		return // the session reads it again
 	}
 	s, failures := p.session.session, l.out.Errors()
 	if st.tx != nil {
-		s.newExecution(l.load(st.cmd, st.args)).run(st.tx)
+		s.newExecution(l.load(st.Cmd, st.Args)).run(st.tx)
 	} else {
-		s.run(l, st.cmd, st.args)
+		s.run(l, st.Cmd, st.Args)
 	}
 	if w := s.wait.call.Load().worker(); w != nil {
 		st.ns, w.executed = w.executed, 0
 	}
 	if st.reply = l.out.Drain(); l.out.Errors() != failures {
 		st.failure = l.out.LastErrorCode()
-	} else if isErrorReply(st.reply) {
-		st.failure = codeOf(st.reply)
+	} else if request.IsErrorReply(st.reply) {
+		st.failure = request.CodeOf(st.reply)
 	}
 }
 
@@ -76,7 +77,7 @@ func (p *pipeline) runAlone(l *execContext, st *pipelineStep) {
 func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 	b := p.session.transactSteps(c, steps)
 	result := c.Out.Drain()
-	if b.Err != nil || isErrorReply(result) {
+	if b.Err != nil || request.IsErrorReply(result) {
 		if !b.Uncertain {
 			return 0
 		}
@@ -85,24 +86,24 @@ func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
 			cause = host.ErrUnknownOutcome
 		}
 		for i := range steps {
-			if slices.ContainsFunc(steps[i].calls(), func(q queued) bool { return !q.cmd.Is(command.Read) }) {
+			if slices.ContainsFunc(steps[i].calls(), func(q request.Call) bool { return !q.Cmd.Is(command.Read) }) {
 				c.Out.Error(cause)
 			} else {
 				c.Out.Error(host.ErrReplyLost)
 			}
 			reply := c.Out.Drain()
-			steps[i].reply, steps[i].failure = reply, codeOf(reply)
+			steps[i].reply, steps[i].failure = reply, request.CodeOf(reply)
 		}
 		return len(steps)
 	}
 	for i, reply := range stepReplies(result) {
 		st := &steps[i]
 		st.reply, n = reply, i+1
-		if !isErrorReply(st.reply) {
+		if !request.IsErrorReply(st.reply) {
 			st.failure = ""
 			p.countQueue(st)
 		} else if b.Elsewhere {
-			st.failure = codeOf(st.reply)
+			st.failure = request.CodeOf(st.reply)
 		}
 	}
 	return n
@@ -126,9 +127,9 @@ func stepReplies(result []byte) iter.Seq2[int, []byte] {
 // putBackStep returns the engine.Batch.Unclaimed of steps that end with a pop.
 func (s clusterSession) putBackStep(steps []pipelineStep) func(result []byte) {
 	last := len(steps) - 1
-	putBack := s.putBackLater(steps[last].cmd, steps[last].args)
+	putBack := s.putBackLater(steps[last].Cmd, steps[last].Args)
 	return func(result []byte) {
-		if isErrorReply(result) {
+		if request.IsErrorReply(result) {
 			return
 		}
 		for i, reply := range stepReplies(result) {
@@ -150,11 +151,11 @@ func (p *pipeline) countQueue(st *pipelineStep) {
 	}
 	counters := p.session.srv.stats
 	for i, q := range st.tx.queue {
-		failed := i < len(replies) && isErrorReply(replies[i])
+		failed := i < len(replies) && request.IsErrorReply(replies[i])
 		if failed {
-			counters.Errors.Add(codeOf(replies[i]))
+			counters.Errors.Add(request.CodeOf(replies[i]))
 		}
-		counters.Shared().Record(figureOf(q.cmd), 0, outcomeOf(failed))
+		counters.Shared().Record(request.FigureOf(q.Cmd), 0, request.OutcomeOf(failed))
 	}
 }
 
@@ -173,7 +174,7 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 			brief = i + 1
 		}
 	}
-	if s.remote == nil && isBlockingPop(steps[len(steps)-1].cmd) {
+	if s.remote == nil && request.IsBlockingPop(steps[len(steps)-1].Cmd) {
 		b.Unclaimed = s.putBackStep(steps)
 	}
 	s.identify(b)
@@ -191,20 +192,20 @@ func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *eng
 }
 
 // addCall adds the keys and the needs of a call to a batch.
-func (s clusterSession) addCall(b *engine.Batch, q queued) {
-	if !runsScript(q.cmd) {
-		b.Add(q.cmd, q.args)
-		b.HasWrites = b.HasWrites || q.cmd.Is(command.Write)
+func (s clusterSession) addCall(b *engine.Batch, q request.Call) {
+	if !request.RunsScript(q.Cmd) {
+		b.Add(q.Cmd, q.Args)
+		b.HasWrites = b.HasWrites || q.Cmd.Is(command.Write)
 		return
 	}
 	traits, _ := s.traitsOf(q)
-	b.Keys = q.cmd.KeysOf(q.args, b.Keys)
-	b.Want(q.args)
+	b.Keys = q.Cmd.KeysOf(q.Args, b.Keys)
+	b.Want(q.Args)
 	b.All = b.All || !traits.declared
 	b.Undeclared = b.Undeclared || traits.undeclared
 	b.MayRunLong = b.MayRunLong || !traits.brief
 	if traits.undeclared || b.Command == nil {
-		b.Command, b.Script = q.cmd, traits.name
+		b.Command, b.Script = q.Cmd, traits.name
 	}
 }
 
@@ -223,7 +224,7 @@ func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
 			x.runQueue(st.tx, out)
 		} else {
 			start := executionClock(tx)
-			x.runQueued(st.queued)
+			x.runQueued(st.Call)
 			st.ns = executionClock(tx) - start
 		}
 		if out.Errors() != failures {
@@ -238,31 +239,31 @@ func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
 }
 
 // flattenSteps returns the commands of steps as the client sent them.
-func (srv *Server) flattenSteps(steps []pipelineStep) []queued {
+func (srv *Server) flattenSteps(steps []pipelineStep) []request.Call {
 	name := []byte("MULTI")
-	calls, multi := make([]queued, 0, len(steps)), queued{srv.table.Lookup(name), [][]byte{name}}
+	calls, multi := make([]request.Call, 0, len(steps)), request.Call{Cmd: srv.table.Lookup(name), Args: [][]byte{name}}
 	for _, st := range steps {
 		if st.tx != nil {
 			calls = append(append(calls, multi), st.tx.queue...)
 		}
-		calls = append(calls, st.queued)
+		calls = append(calls, st.Call)
 	}
 	return calls
 }
 
 // parseSteps reverses flattenSteps. It returns nil if a transaction has no EXEC.
-func parseSteps(calls []queued) []pipelineStep {
+func parseSteps(calls []request.Call) []pipelineStep {
 	steps := make([]pipelineStep, 0, len(calls))
 	for ; len(calls) > 0; calls = calls[1:] {
 		var tx *transaction
-		if calls[0].cmd.Name == "MULTI" {
-			end := slices.IndexFunc(calls, func(q queued) bool { return q.cmd.Name == "EXEC" })
+		if calls[0].Cmd.Name == "MULTI" {
+			end := slices.IndexFunc(calls, func(q request.Call) bool { return q.Cmd.Name == "EXEC" })
 			if end < 0 {
 				return nil
 			}
 			tx, calls = &transaction{queue: calls[1:end]}, calls[end:]
 		}
-		steps = append(steps, pipelineStep{queued: calls[0], tx: tx})
+		steps = append(steps, pipelineStep{Call: calls[0], tx: tx})
 	}
 	return steps
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/shard/host"
 )
@@ -96,7 +97,7 @@ func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, 
 	if w.Streams() && !s.srv.member.Supports(meta.FeatureRelease7) {
 		return multikey.Found{MustRun: true}, nil
 	}
-	tracked := s.noteQueued([]queued{{c.Cmd, c.Args}})
+	tracked := s.noteQueued([]request.Call{{Cmd: c.Cmd, Args: c.Args}})
 	reply, local, torn := s.readKeys(c, w.Poll)
 	s.srv.notifier.Check(tracked)
 	found, err := w.Interpret(reply)
@@ -159,9 +160,5 @@ func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []b
 // foundNothing reports whether the reply that begins at mark is a null.
 func foundNothing(out *protocol.Writer, mark int) bool {
 	reply, ok := out.Since(mark)
-	return ok && isNullReply(reply)
-}
-
-func isNullReply(reply []byte) bool {
-	return len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
+	return ok && request.IsNullReply(reply)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/slots"
@@ -135,43 +136,14 @@ func (s clusterSession) redirect(slot int, need command.Flags) error {
 func (s *session) slotOf(cmd *command.Command, args [][]byte) (slot int, err error) {
 	slot = -1
 	if !s.srv.locals[cmd.ID()].exec {
-		return commonSlot(slot, cmd, args)
+		return request.CommonSlot(slot, cmd, args)
 	}
 	if tx := s.tx.Load(); tx != nil && !tx.failed {
 		for i := 0; i < len(tx.queue) && err == nil; i++ {
-			slot, err = commonSlot(slot, tx.queue[i].cmd, tx.queue[i].args)
+			slot, err = request.CommonSlot(slot, tx.queue[i].Cmd, tx.queue[i].Args)
 		}
 	}
 	return slot, err
-}
-
-// commonSlot is the slot of a command's keys and of those before it.
-func commonSlot(slot int, cmd *command.Command, args [][]byte) (int, error) {
-	if i := cmd.OneKey(); i != 0 {
-		return sameSlot(slot, args[i])
-	}
-	if !cmd.HasKeys() {
-		return slot, nil
-	}
-	var room [16]command.KeyRef
-	refs, err := cmd.KeyRefs(args, room[:0])
-	if err != nil {
-		return slot, nil //nolint:nilerr // the handler refuses it, in its own words
-	}
-	for _, r := range refs {
-		if slot, err = sameSlot(slot, args[r.Pos]); err != nil {
-			return slot, err
-		}
-	}
-	return slot, nil
-}
-
-func sameSlot(slot int, key []byte) (int, error) {
-	n := int(protocol.Slot(key))
-	if slot >= 0 && slot != n {
-		return slot, protocol.ErrCrossSlot
-	}
-	return n, nil
 }
 
 // isRedirection tells whether a refusal is of the cluster port's kind: EXEC hands it on as

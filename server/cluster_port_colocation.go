@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // The slot map does not show colocation rules. The leader of a colocated key's slot forwards commands to the key's
@@ -23,11 +24,11 @@ func (s clusterSession) servesAsOwner(slot int, cmd *command.Command, args [][]b
 	if !mayRead && !shards.Leads(l.Last()) {
 		return false
 	}
-	colocated := func(q queued) bool { return slices.ContainsFunc(q.cmd.KeysOf(q.args, nil), l.Rules().Match) }
+	colocated := func(q request.Call) bool { return slices.ContainsFunc(q.Cmd.KeysOf(q.Args, nil), l.Rules().Match) }
 	if tx := s.tx.Load(); tx != nil && s.srv.locals[cmd.ID()].exec {
 		return slices.ContainsFunc(tx.queue, colocated)
 	}
-	return colocated(queued{cmd, args})
+	return colocated(request.Call{Cmd: cmd, Args: args})
 }
 
 // dividesSlot reports whether only some keys of a single-slot command are colocated.

@@ -3,9 +3,9 @@ package server
 import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/pubsub"
 )
 
@@ -61,16 +61,11 @@ func (s *session) replyWhenSequenced(c *engine.Call, receivers int64) {
 func (m *clusterMode) peerCongestion() *admit.Barrier { return m.relay.PeerCongestion() }
 
 // mayPublish reports whether a call can publish a message.
-func mayPublish(q queued) bool { return q.cmd.Group == "scripting" || publishes(q.cmd) }
-
-// publishes tells whether a command sends a message.
-func publishes(cmd *command.Command) bool {
-	return cmd.Channels == command.PublishTo && cmd.Group == "pubsub"
-}
+func mayPublish(q request.Call) bool { return q.Cmd.Group == "scripting" || request.Publishes(q.Cmd) }
 
 // publishAfterCommit replies to a PUBLISH or SPUBLISH in a speculative run, and holds back its message.
 func (s *session) publishAfterCommit(tx *engine.Tx, c *engine.Call) {
-	args := copyArgs(c.Args)
+	args := request.CopyArgs(c.Args)
 	m := pubsub.Message{Channel: args[1], Payload: args[2], Sharded: c.Cmd.Name == "SPUBLISH"}
 	c.Out.Int(int64(s.subscribers().Receivers(m)))
 	tx.AfterCommit(func(certain bool) {

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // member is a node that is a cluster of its own, and a connection to its cluster port.
@@ -175,4 +176,4 @@ func TestRefusalIsRepeatedForItsSlotUntilPipelineEnds(t *testing.T) {
 	expect("in the next pipeline", 7, nil)
 }
 
-func slotOfKey(key string) int { n, _ := sameSlot(-1, []byte(key)); return n }
+func slotOfKey(key string) int { n, _ := request.SameSlot(-1, []byte(key)); return n }

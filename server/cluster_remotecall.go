@@ -11,12 +11,12 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/shard/route"
-
-	"github.com/cachedserver/cached/protocol/pack"
 )
 
 // A transaction or script runs on the node that leads the partition of its keys. What
@@ -85,14 +85,14 @@ func (s *session) clientAddr() string {
 }
 
 // sendsAddress reports whether the leader may have to name the client: a script can be slow, flush a database or be denied a command.
-func (s *session) sendsAddress(calls []queued) bool {
-	return slices.ContainsFunc(calls, func(q queued) bool { return runsScript(q.cmd) }) &&
+func (s *session) sendsAddress(calls []request.Call) bool {
+	return slices.ContainsFunc(calls, func(q request.Call) bool { return request.RunsScript(q.Cmd) }) &&
 		s.srv.member.Supports(meta.FeatureRelease10)
 }
 
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
 // delivery of the session's earlier messages. The router releases the result.
-func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byte {
+func (s clusterSession) pack(t *engine.Batch, calls []request.Call, flags uint8) []byte {
 	if (s.published || s.sequenced != nil) && slices.ContainsFunc(calls, mayPublish) {
 		s.awaitPublished()
 	}
@@ -132,16 +132,16 @@ func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byt
 	b = binary.AppendUvarint(b, uint64(len(calls)))
 	size := route.ForwardHeader + listedHashSize
 	for _, q := range calls {
-		size += (1 + len(q.args)) * binary.MaxVarintLen32
-		for _, a := range q.args {
+		size += (1 + len(q.Args)) * binary.MaxVarintLen32
+		for _, a := range q.Args {
 			size += len(a)
 		}
 	}
 	buf := bufpool.Get(len(b) + size) // growing in steps would copy large values repeatedly
 	b = append(buf, b...)
 	for _, q := range calls {
-		b = binary.AppendUvarint(b, uint64(len(q.args)))
-		for _, a := range q.args {
+		b = binary.AppendUvarint(b, uint64(len(q.Args)))
+		for _, a := range q.Args {
 			b = pack.AppendBytes(b, a)
 		}
 	}
@@ -217,7 +217,7 @@ func countFailure(out *protocol.Writer, mark int) (failed bool) {
 	return true
 }
 
-func (srv *Server) unpackCalls(u *pack.Reader) (calls []queued, guards []engine.Guard, ok bool) {
+func (srv *Server) unpackCalls(u *pack.Reader) (calls []request.Call, guards []engine.Guard, ok bool) {
 	for range u.Uvarint() {
 		g := engine.ReadGuard(u)
 		if u.Bad {
@@ -238,13 +238,13 @@ func (srv *Server) unpackCalls(u *pack.Reader) (calls []queued, guards []engine.
 		if err != nil {
 			return nil, nil, false
 		}
-		calls = append(calls, queued{cmd, args})
+		calls = append(calls, request.Call{Cmd: cmd, Args: args})
 	}
 	return calls, guards, !u.Bad
 }
 
 // runFor is what the session was made for.
-func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint8) ([]byte, error) {
+func (s clusterSession) runFor(calls []request.Call, guards []engine.Guard, flags uint8) ([]byte, error) {
 	var out protocol.Writer
 	l := s.srv.contexts.Get().(*execContext)
 	defer s.srv.giveBack(l)
@@ -253,32 +253,32 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 	if flags&remoteDeletion == remoteExec {
 		tx := &transaction{queue: calls, guards: guards, lent: true}
 		for _, q := range calls {
-			tx.flags |= q.cmd.Flags
+			tx.flags |= q.Cmd.Flags
 		}
 		tx.n.Store(int32(len(calls)))
 		s.tx.Store(tx)
-		calls = []queued{s.srv.execCall()}
+		calls = []request.Call{s.srv.execCall()}
 	}
 	switch {
 	case flags&remoteDeletion == remoteDeletion:
-		if len(calls) != 1 || !calls[0].cmd.DeletesKeys() {
+		if len(calls) != 1 || !calls[0].Cmd.DeletesKeys() {
 			return nil, errRemoteCall
 		}
-		s.remote.err = s.deletePacked(l.load(calls[0].cmd, calls[0].args[:1]), calls[0].args[1:])
+		s.remote.err = s.deletePacked(l.load(calls[0].Cmd, calls[0].Args[:1]), calls[0].Args[1:])
 	case flags&remotePipeline != 0:
 		steps := parseSteps(calls)
 		if len(steps) == 0 {
 			return nil, errRemoteCall
 		}
-		s.remote.err = s.transactSteps(l.load(steps[0].cmd, steps[0].args), steps).Err
+		s.remote.err = s.transactSteps(l.load(steps[0].Cmd, steps[0].Args), steps).Err
 		for _, st := range steps {
-			s.noteSlowCall(st.cmd, st.args, l.call.Now, st.ns)
+			s.noteSlowCall(st.Cmd, st.Args, l.call.Now, st.ns)
 		}
 	case len(calls) == 1:
-		l.call.Cmd, l.call.Args = calls[0].cmd, calls[0].args
+		l.call.Cmd, l.call.Args = calls[0].Cmd, calls[0].Args
 		s.acquireForBatch(&l.call)
-		if s.run(l, calls[0].cmd, calls[0].args); w.executed > 0 || runsScript(calls[0].cmd) {
-			s.noteSlowCall(calls[0].cmd, calls[0].args, l.call.Now, w.executed)
+		if s.run(l, calls[0].Cmd, calls[0].Args); w.executed > 0 || request.RunsScript(calls[0].Cmd) {
+			s.noteSlowCall(calls[0].Cmd, calls[0].Args, l.call.Now, w.executed)
 		}
 	default:
 		return nil, errRemoteCall
@@ -294,9 +294,9 @@ func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint
 }
 
 // execCall is the call that runs a transaction.
-func (srv *Server) execCall() queued {
+func (srv *Server) execCall() request.Call {
 	name := []byte("EXEC")
-	return queued{srv.table.Lookup(name), [][]byte{name}}
+	return request.Call{Cmd: srv.table.Lookup(name), Args: [][]byte{name}}
 }
 
 // failRemoteCall notes that a batch which came from elsewhere was not run to its end.
@@ -307,13 +307,13 @@ func (s *session) failRemoteCall(err error) {
 }
 
 // portableCall is the call as any node can run it: with the script and not its sum.
-func (h *scriptHost) portableCall() queued {
+func (h *scriptHost) portableCall() request.Call {
 	c := h.call
 	if !strings.HasPrefix(c.Cmd.Name, "EVALSHA") {
-		return queued{c.Cmd, c.Args}
+		return request.Call{Cmd: c.Cmd, Args: c.Args}
 	}
 	args := append([][]byte(nil), c.Args...)
 	args[0] = []byte(strings.Replace(c.Cmd.Name, "SHA", "", 1))
 	args[1] = []byte(h.script.Body)
-	return queued{c.Cmd, args}
+	return request.Call{Cmd: c.Cmd, Args: args}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -21,7 +22,7 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 	}
 	s := srv.newSession(network.Detached(0))
 	s.identity.Store(&identity{user: srv.auth.Users().Lookup("default")})
-	body := m.session(s).pack(&engine.Batch{Guards: []engine.Guard{g}}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, remoteExec)
+	body := m.session(s).pack(&engine.Batch{Guards: []engine.Guard{g}}, []request.Call{{Cmd: cmd, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, remoteExec)
 	for i, want := range []string{"+OK", "*-1"} { // the second finds the key modified by the first
 		reply, err := m.serveRemoteCall(body, 0, 1, uint64(i+1))
 		if err != nil || !strings.Contains(string(reply), want) {

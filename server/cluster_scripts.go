@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/shard/host"
 )
@@ -25,15 +26,15 @@ func (s *session) sendsHashes(t *engine.Batch) bool {
 }
 
 // appendScripts appends the hash or the source of each cached script that the calls name by hash.
-func (srv *Server) appendScripts(b []byte, calls []queued, byHash bool) []byte {
+func (srv *Server) appendScripts(b []byte, calls []request.Call, byHash bool) []byte {
 	sent := map[*script.Script]bool{}
 	for _, q := range calls {
 		var hashes [][]byte
-		switch q.cmd.FullName() {
+		switch q.Cmd.FullName() {
 		case "evalsha", "evalsha_ro":
-			hashes = q.args[1:2]
+			hashes = q.Args[1:2]
 		case "script|exists", "script|show":
-			hashes = q.args[2:]
+			hashes = q.Args[2:]
 		}
 		for _, hash := range hashes {
 			if sc := srv.scripts.Find(hash); sc != nil && !sent[sc] {
@@ -82,22 +83,22 @@ type scriptTraits struct {
 }
 
 // traitsOf returns the traits of the script or function that a call runs, and whether the node has it.
-func (s *session) traitsOf(q queued) (traits scriptTraits, known bool) {
+func (s *session) traitsOf(q request.Call) (traits scriptTraits, known bool) {
 	var sc *script.Script
-	switch q.cmd.Name {
+	switch q.Cmd.Name {
 	case "EVAL", "EVAL_RO":
-		sc = s.srv.scripts.FindBody(q.args[1])
+		sc = s.srv.scripts.FindBody(q.Args[1])
 	case "EVALSHA", "EVALSHA_RO":
-		sc = s.findScript(q.args[1])
+		sc = s.findScript(q.Args[1])
 	default:
-		if f := s.srv.scripts.Function(q.args[1]); f != nil {
-			return scriptTraits{name: f.Name, brief: f.WasBrief.Load() || !s.mayRunLong(q.cmd, q.args), undeclared: f.Undeclared.Load()}, true
+		if f := s.srv.scripts.Function(q.Args[1]); f != nil {
+			return scriptTraits{name: f.Name, brief: f.WasBrief.Load() || !s.mayRunLong(q.Cmd, q.Args), undeclared: f.Undeclared.Load()}, true
 		}
 	}
 	if sc == nil {
 		return traits, false
 	}
-	return scriptTraits{sc.SHA, sc.WasBrief.Load() || sc.Shape.Brief(len(q.args)), sc.Shape.Declared, sc.Undeclared.Load()}, true
+	return scriptTraits{sc.SHA, sc.WasBrief.Load() || sc.Shape.Brief(len(q.Args)), sc.Shape.Declared, sc.Undeclared.Load()}, true
 }
 
 // findScript returns the script with the given hash, or nil.
@@ -109,11 +110,11 @@ func (s *session) findScript(hash []byte) *script.Script {
 }
 
 // cacheScripts also covers a transaction that failed in a failover, because ioredis sends a body only once per connection.
-func (m *clusterMode) cacheScripts(queue []queued) {
+func (m *clusterMode) cacheScripts(queue []request.Call) {
 	for _, q := range slices.Backward(queue) {
-		switch q.cmd.FullName() {
+		switch q.Cmd.FullName() {
 		case "eval", "eval_ro":
-			_, _ = m.srv.scripts.Eval(q.args[1]) // the call that runs the script reports a compile error
+			_, _ = m.srv.scripts.Eval(q.Args[1]) // the call that runs the script reports a compile error
 		case "script|flush":
 			return
 		}
@@ -127,10 +128,10 @@ func (m *clusterMode) prepareScript(h *scriptHost) {
 			h.session.restoreDB(h.call, h.db) // a discarded run may have called SELECT
 			s := m.session(h.session)
 			if !strings.HasPrefix(h.call.Cmd.Name, "EVALSHA") || !s.sendsHashes(&h.batch) {
-				return s.pack(&h.batch, []queued{h.portableCall()}, 0)
+				return s.pack(&h.batch, []request.Call{h.portableCall()}, 0)
 			}
 			// The hash is listed even if the cache has been flushed, because a retry must not get NOSCRIPT.
-			return pack.AppendBytes(s.pack(&h.batch, []queued{{h.call.Cmd, h.call.Args}}, remoteHashes), h.script.SHA)
+			return pack.AppendBytes(s.pack(&h.batch, []request.Call{{Cmd: h.call.Cmd, Args: h.call.Args}}, remoteHashes), h.script.SHA)
 		}
 	}
 	h.batch.Encode, h.batch.Prefetcher = h.encode, h.prefetcher

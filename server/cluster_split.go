@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -90,7 +91,7 @@ func (s *session) checkSplit(cmd *command.Command) error {
 }
 
 func (s *session) usesKeys(cmd *command.Command) bool {
-	return cmd.HasKeys() || cmd.Is(command.AllKeys) || runsScript(cmd) || s.srv.locals[cmd.ID()].exec
+	return cmd.HasKeys() || cmd.Is(command.AllKeys) || request.RunsScript(cmd) || s.srv.locals[cmd.ID()].exec
 }
 
 // drain withdraws the session's blocking call, and reports whether no command on keys is in progress.

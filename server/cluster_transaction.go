@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/pubsub"
 )
 
@@ -39,9 +40,9 @@ func (srv *Server) answersHere(tx *transaction, cmd *command.Command) bool {
 }
 
 // runsThere are the commands of a queue that another node is to run.
-func (srv *Server) runsThere(tx *transaction) []queued {
+func (srv *Server) runsThere(tx *transaction) []request.Call {
 	queue := tx.queue
-	stays := func(q queued) bool { return srv.runsHere(tx, q.cmd) }
+	stays := func(q request.Call) bool { return srv.runsHere(tx, q.Cmd) }
 	if !slices.ContainsFunc(queue, stays) {
 		return queue
 	}
@@ -50,10 +51,10 @@ func (srv *Server) runsThere(tx *transaction) []queued {
 
 // mixesPubSub reports whether a queue both changes subscriptions and publishes, but not from a script. Subscriptions
 // belong to this node, and messages must follow the commit. To keep their order, all of them run here afterwards.
-func (srv *Server) mixesPubSub(queue []queued) bool {
-	return slices.ContainsFunc(queue, func(q queued) bool { return publishes(q.cmd) }) &&
-		slices.ContainsFunc(queue, func(q queued) bool { return srv.locals[q.cmd.ID()].confirms }) &&
-		!slices.ContainsFunc(queue, func(q queued) bool { return runsScript(q.cmd) })
+func (srv *Server) mixesPubSub(queue []request.Call) bool {
+	return slices.ContainsFunc(queue, func(q request.Call) bool { return request.Publishes(q.Cmd) }) &&
+		slices.ContainsFunc(queue, func(q request.Call) bool { return srv.locals[q.Cmd.ID()].confirms }) &&
+		!slices.ContainsFunc(queue, func(q request.Call) bool { return request.RunsScript(q.Cmd) })
 }
 
 // doubtMessages reports a gap for the messages that this node has held back, if the reply at mark is an unknown outcome.
@@ -63,9 +64,9 @@ func (x *execution) doubtMessages(tx *transaction, mark int) {
 		return
 	}
 	for _, q := range tx.queue {
-		if publishes(q.cmd) && srv.member.Supports(meta.FeatureRelease10) {
-			args := copyArgs(q.args)
-			srv.pubsub.Doubt(pubsub.Message{Channel: args[1], Payload: args[2], Sharded: q.cmd.Name == "SPUBLISH"})
+		if request.Publishes(q.Cmd) && srv.member.Supports(meta.FeatureRelease10) {
+			args := request.CopyArgs(q.Args)
+			srv.pubsub.Doubt(pubsub.Message{Channel: args[1], Payload: args[2], Sharded: q.Cmd.Name == "SPUBLISH"})
 		}
 	}
 }
@@ -87,7 +88,7 @@ func (x *execution) completeHere(tx *transaction, mark int) {
 		return // it was refused, or a watched key had changed
 	}
 	srv.mode.cacheScripts(queue)
-	if !slices.ContainsFunc(queue, func(q queued) bool { return srv.answersHere(tx, q.cmd) }) {
+	if !slices.ContainsFunc(queue, func(q request.Call) bool { return srv.answersHere(tx, q.Cmd) }) {
 		x.show(queue...)
 		return
 	}
@@ -100,10 +101,10 @@ func (x *execution) completeHere(tx *transaction, mark int) {
 	x.times.Start()
 	for _, q := range queue {
 		var reply []byte
-		if !srv.runsHere(tx, q.cmd) {
+		if !srv.runsHere(tx, q.Cmd) {
 			reply, theirs = theirs[0], theirs[1:]
 		}
-		if srv.answersHere(tx, q.cmd) {
+		if srv.answersHere(tx, q.Cmd) {
 			x.runHere(q)
 			continue
 		}
@@ -113,25 +114,25 @@ func (x *execution) completeHere(tx *transaction, mark int) {
 }
 
 // runHere runs a command of the server's own behind a transaction that ran elsewhere.
-func (x *execution) runHere(q queued) {
+func (x *execution) runHere(q request.Call) {
 	c, s := x.call, x.session
-	if err := s.forbidQueued(q.cmd, q.args, c.Now); err != nil {
+	if err := s.forbidQueued(q.Cmd, q.Args, c.Now); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	failures := c.Out.Errors()
-	c.Cmd, c.Args = q.cmd, q.args
-	s.srv.locals[q.cmd.ID()].run(s, c)
+	c.Cmd, c.Args = q.Cmd, q.Args
+	s.srv.locals[q.Cmd.ID()].run(s, c)
 	x.account(q, c.Out, c.Out.Errors() != failures)
 }
 
 // show reports commands that another node ran and timed to monitors, and to a slow log that lists all commands.
-func (x *execution) show(queue ...queued) {
+func (x *execution) show(queue ...request.Call) {
 	s := x.session
 	for _, q := range queue {
-		s.noteSlowCall(q.cmd, q.args, x.call.Now, 0)
+		s.noteSlowCall(q.Cmd, q.Args, x.call.Now, 0)
 		if s.srv.monitors.Active() {
-			monitorConn{s}.show(q.cmd, q.args)
+			monitorConn{s}.show(q.Cmd, q.Args)
 		}
 	}
 }

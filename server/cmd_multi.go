@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -57,9 +58,9 @@ type transaction struct {
 	guards    []engine.Guard
 	known     map[watched]struct{} // guards, once there are many: a client may watch a million
 	lent      bool                 // the guards belong to a session of another node, which releases them
-	queue     []queued
+	queue     []request.Call
 	long      []*longCommand // that arguments in the queue are of
-	copies    argCopies
+	copies    request.Copies
 	failed    bool          // a command was refused when it was to be queued
 	unguarded bool          // a WATCH has failed, so EXEC must abort
 	flags     command.Flags // that any in the queue has
@@ -80,11 +81,6 @@ type watched struct {
 
 // fewGuards are looked through one by one.
 const fewGuards = 16
-
-type queued struct {
-	cmd  *command.Command
-	args [][]byte
-}
 
 // inMulti tells whether commands are queued.
 func (s *session) inMulti() bool {
@@ -113,7 +109,7 @@ func (srv *Server) dropTransaction(tx *transaction) {
 		for _, long := range tx.long {
 			long.release()
 		}
-		tx.copies.detach() // a worker or the cluster may still read the queue
+		tx.copies.Detach() // a worker or the cluster may still read the queue
 		srv.chargeQueue(-tx.bytes.Load())
 	}
 }
@@ -140,7 +136,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 	if long != nil {
 		tx.long = append(tx.long, long)
 	}
-	q := queued{cmd, args}
+	q := request.Call{Cmd: cmd, Args: args}
 	size := int64(unsafe.Sizeof(q))
 	for _, a := range args {
 		size += int64(len(a)) + int64(unsafe.Sizeof(a))
@@ -306,19 +302,19 @@ func (s *session) exec(c *engine.Call) {
 	s.execLen.Store(tx.n.Load() + 1)
 	defer s.execLen.Store(0)
 	for _, q := range tx.queue {
-		s.audit(q.cmd, q.args)
+		s.audit(q.Cmd, q.Args)
 	}
 	if tx.long != nil && s.srv.log.MayBlock() {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
 	}
 	if tx.bytes.Load() > reserve.Slack {
-		tx.copies.detach()
+		tx.copies.Detach()
 	}
 	flushes, mark := s.queuedFlushes(tx), c.Out.Mark()
 	s.newExecution(c).run(tx)
 	s.noteQueuedFlushes(flushes, c.Out, mark)
-	tx.copies.release()
+	tx.copies.Release()
 }
 
 func (s *session) newExecution(c *engine.Call) *execution {
@@ -328,7 +324,7 @@ func (s *session) newExecution(c *engine.Call) *execution {
 // detachArguments copies the queue's arguments to the Go heap, and releases the buffers that held them.
 func (tx *transaction) detachArguments() {
 	for i, q := range tx.queue {
-		tx.queue[i].args = copyArgs(q.args)
+		tx.queue[i].Args = request.CopyArgs(q.Args)
 	}
 	for _, long := range tx.long {
 		long.release()
@@ -356,7 +352,7 @@ type execution struct {
 // INFO does: it would wait for stripes that EXEC holds, so it runs when they are
 // free again. Its reply stands where it belongs.
 type deferredCall struct {
-	queued
+	request.Call
 	out  protocol.Writer // its reply
 	rest protocol.Writer // what the commands behind it replied
 }
@@ -374,13 +370,13 @@ func (x *execution) run(tx *transaction) {
 	b.OutOfMemory = func() error { return errExecRefused(protocol.ErrOOM) }
 	b.HasWrites = tx.flags&command.Write != 0
 	b.Writes = x.session.quotaWrites(tx.queue...)
-	b.MayRunLong = slices.ContainsFunc(tx.queue, func(q queued) bool {
-		return q.cmd.Is(command.Unbounded) || x.session.mayRunLong(q.cmd, q.args)
+	b.MayRunLong = slices.ContainsFunc(tx.queue, func(q request.Call) bool {
+		return q.Cmd.Is(command.Unbounded) || x.session.mayRunLong(q.Cmd, q.Args)
 	})
 	x.session.identify(&b)
 	b.Attempt = x.session.newAttempt(c)
 	for _, q := range tx.queue {
-		x.add(&b, q.cmd, q.args)
+		x.add(&b, q.Cmd, q.Args)
 	}
 	b.Caller = c
 	x.session.srv.mode.prepareExec(x.session, &b, tx, rewind)
@@ -456,27 +452,27 @@ func (s *session) restoreDB(c *engine.Call, db int32) {
 
 // plainCalls is the arguments of a queue whose commands touch nothing but keys, and may all run; nil: it
 // has others.
-func (s *session) plainCalls(queue []queued) (calls [][][]byte) {
+func (s *session) plainCalls(queue []request.Call) (calls [][][]byte) {
 	for _, q := range queue {
-		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) || s.checkOneSlot(q.cmd, q.args) != nil {
+		if s.srv.locals[q.Cmd.ID()].run != nil || s.limited() && !s.may(q.Cmd, q.Args) || s.checkOneSlot(q.Cmd, q.Args) != nil {
 			return nil
 		}
-		calls = append(calls, q.args)
+		calls = append(calls, q.Args)
 	}
 	return calls
 }
 
 // noteQueued notes what a client that caches is about to read, perhaps elsewhere. What it
 // is told of these keys is held back: EXEC is on a worker.
-func (s *session) noteQueued(queue []queued) (list []broadcast.Noted) {
+func (s *session) noteQueued(queue []request.Call) (list []broadcast.Noted) {
 	if s.tracker.Load() == nil {
 		return nil
 	}
 	caches := s.caches()
 	for _, q := range queue {
-		caches = caches || q.cmd.FullName() == "client|caching" // if EXEC is forwarded, this runs after the reads
-		if caches && (cacheable(q.cmd) || q.cmd.Group == "scripting") {
-			list = s.srv.notifier.Note(list, s.conn.ID(), q.cmd, q.args)
+		caches = caches || q.Cmd.FullName() == "client|caching" // if EXEC is forwarded, this runs after the reads
+		if caches && (request.Cacheable(q.Cmd) || q.Cmd.Group == "scripting") {
+			list = s.srv.notifier.Note(list, s.conn.ID(), q.Cmd, q.Args)
 			s.watchUndeclared(q)
 		}
 	}
@@ -517,21 +513,21 @@ func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 		if x.runQueued(q); x.consumes {
 			x.consumeQueued(tx, &tx.queue[i])
 		} else if x.uncounted {
-			x.session.noteSlowCall(q.cmd, q.args, x.call.Now, x.times.Lap())
+			x.session.noteSlowCall(q.Cmd, q.Args, x.call.Now, x.times.Lap())
 		}
 	}
 }
 
 // runQueued runs one command of the queue.
-func (x *execution) runQueued(q queued) {
+func (x *execution) runQueued(q request.Call) {
 	c, s := x.call, x.session
-	if err := s.check(inExec, checkState{exec: x}, q.cmd, q.args); err != nil {
+	if err := s.check(inExec, checkState{exec: x}, q.Cmd, q.Args); err != nil {
 		c.Out.Error(err)
 		return
 	}
-	own := s.srv.locals[q.cmd.ID()].run
-	if own != nil && (mayWait(q.cmd) || s.coversAllNodes(q.cmd) || x.defersPubSub && q.cmd.Group == "pubsub") {
-		last := &deferredCall{queued: q}
+	own := s.srv.locals[q.Cmd.ID()].run
+	if own != nil && (request.MayWait(q.Cmd) || s.coversAllNodes(q.Cmd) || x.defersPubSub && q.Cmd.Group == "pubsub") {
+		last := &deferredCall{Call: q}
 		x.deferred = append(x.deferred, last)
 		x.partial()
 		last.out.SetProto(c.Out.Proto())
@@ -540,18 +536,18 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	failures, lockWait := c.Out.Errors(), x.tx.LockWait()
-	c.Cmd, c.Args = q.cmd, q.args
+	c.Cmd, c.Args = q.Cmd, q.Args
 	c.Rand = c.Rand.Fork()
-	if own != nil && publishes(q.cmd) && x.tx.Attempt().Speculative() {
+	if own != nil && request.Publishes(q.Cmd) && x.tx.Attempt().Speculative() {
 		s.publishAfterCommit(x.tx, c)
 	} else if own != nil {
 		own(s, c)
 	} else {
-		c.Tracked = s.tracks(q.cmd)
+		c.Tracked = s.tracks(q.Cmd)
 		c.Budget.QuotaAdmitted = true
 		x.tx.Run(c)
 		c.Budget.QuotaAdmitted = false
-		if q.cmd.Is(command.Write) {
+		if q.Cmd.Is(command.Write) {
 			s.srv.borrowed.Add(int64(c.Changes))
 		}
 	}
@@ -560,40 +556,31 @@ func (x *execution) runQueued(q queued) {
 	}
 }
 
-// mayWait tells which of the server's commands cannot run while stripes are held.
-func mayWait(cmd *command.Command) bool {
-	switch cmd.Group {
-	case "connection", "pubsub", "scripting", "transactions":
-		return false
-	}
-	return true
-}
-
 // runDeferred runs a deferred command and puts its reply, and those behind it, in place.
 func (x *execution) runDeferred(l *deferredCall, out *protocol.Writer) {
 	c, s := x.call, x.session
-	c.Out, c.Cmd, c.Args = &l.out, l.cmd, l.args
+	c.Out, c.Cmd, c.Args = &l.out, l.Cmd, l.Args
 	x.times.Start()
-	s.srv.locals[l.cmd.ID()].run(s, c)
-	x.account(l.queued, c.Out, l.out.Errors() != 0)
+	s.srv.locals[l.Cmd.ID()].run(s, c)
+	x.account(l.Call, c.Out, l.out.Errors() != 0)
 	l.out.MoveTo(out)
 	l.rest.MoveTo(out)
 }
 
 // account enters a call of the queue in the figures, and shows it to monitors.
-func (x *execution) account(q queued, out *protocol.Writer, failed bool) {
+func (x *execution) account(q request.Call, out *protocol.Writer, failed bool) {
 	s, ns := x.session, x.times.Lap()
 	outcome := stats.OK
 	if failed {
 		outcome = stats.Failed
 		s.srv.stats.Errors.Add(out.LastErrorCode())
 	}
-	if q.cmd.Is(command.Agreed) && !failed {
-		s.notePrefixRule(q.args)
+	if q.Cmd.Is(command.Agreed) && !failed {
+		s.notePrefixRule(q.Args)
 	}
-	x.times.Shard.Record(figureOf(q.cmd), ns, outcome)
-	s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)
+	x.times.Shard.Record(request.FigureOf(q.Cmd), ns, outcome)
+	s.noteSlowCall(q.Cmd, q.Args, x.call.Now, ns)
 	if s.srv.monitors.Active() {
-		monitorConn{s}.show(q.cmd, q.args)
+		monitorConn{s}.show(q.Cmd, q.Args)
 	}
 }

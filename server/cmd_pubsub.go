@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -222,7 +223,7 @@ func (s *session) publishTo(c *engine.Call, sharded bool) {
 
 // checkCongestion makes a publisher wait while unsent messages displace keys.
 func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
-	if !publishes(cmd) || l.begun != nil || l.pipeline != nil {
+	if !request.Publishes(cmd) || l.begun != nil || l.pipeline != nil {
 		return nil
 	}
 	for _, barrier := range [...]*admit.Barrier{s.srv.net.Congestion(), s.srv.mode.peerCongestion()} {
@@ -290,7 +291,7 @@ func (s *session) subscribers() pubsub.View {
 
 // pubsubMayRunLong reports whether a pub/sub command may wait, or visits too many names for an event loop.
 func (s *session) pubsubMayRunLong(cmd *command.Command, args [][]byte) bool {
-	if publishes(cmd) {
+	if request.Publishes(cmd) {
 		return s.subscribers().SlowToPublish(args[1])
 	}
 	if cmd.Parent() != nil && s.srv.mode.pendingCounts(s) != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -153,7 +154,7 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 	s.srv.stats.Errors.Add(l.out.LastErrorCode())
 	s.signalOutage(cmd, l.out, mark)
 	if cmd != nil {
-		l.times.Shard.Record(figureOf(cmd), 0, stats.Rejected)
+		l.times.Shard.Record(request.FigureOf(cmd), 0, stats.Rejected)
 	} else {
 		s.noteUnknownCommand(args)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -17,11 +18,11 @@ import (
 // sessions; goroutines of connections and workers borrow one each.
 type execContext struct {
 	call       engine.Call
-	out        *protocol.Writer // where the replies of the session at hand go
-	readAhead  readAhead        // what is read of the session's input
-	times      stats.Run        // takes the calls' times
-	rand       command.Rand     // each call gets a fork
-	until      uint32           // so many calls until one is shown to hot
+	out        *protocol.Writer  // where the replies of the session at hand go
+	readAhead  request.ReadAhead // what is read of the session's input
+	times      stats.Run         // takes the calls' times
+	rand       command.Rand      // each call gets a fork
+	until      uint32            // so many calls until one is shown to hot
 	hot        *stats.HotKeys
 	hotRate    stats.HotRate
 	hotKeys    [][]byte      // room for those of the present call
@@ -64,17 +65,13 @@ func (srv *Server) changes() (sum int64) {
 	return sum + srv.borrowed.Load()
 }
 
-// What one command leaves behind is bounded: maxIdleArgs its arguments,
-// maxIdleInput the buffer that they lie in.
-const (
-	maxIdleArgs  = 1024
-	maxIdleInput = 64 << 10
-)
+// maxIdleInput limits the input buffer that the arguments of one command keep alive.
+const maxIdleInput = 64 << 10
 
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
 	l := &execContext{times: stats.Run{Shard: shard}, rand: command.NewRand(srv.entropy()), hot: srv.hotKeys.Sampled()}
 	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
-	l.readAhead.args = make([][]byte, 0, readAheadArgs)
+	l.readAhead.Init()
 	return l
 }
 
@@ -97,9 +94,7 @@ func (srv *Server) statsOf(c *network.Conn) *stats.Shard {
 
 func (srv *Server) leave(c *network.Conn, l *execContext) {
 	srv.noteChanges(l)
-	if cap(l.readAhead.args) > maxIdleArgs {
-		l.readAhead.args = make([][]byte, 0, readAheadArgs)
-	}
+	l.readAhead.Trim()
 	if c.Loop() >= len(srv.loops) {
 		srv.giveBack(l)
 	}
@@ -114,7 +109,7 @@ func (srv *Server) giveBack(l *execContext) {
 	l.call.Writes = nil
 	l.call.Budget.Join(nil)
 	l.call.Budget.Own = command.Attempt{}
-	if cap(l.call.Keys) > readAheadArgs {
+	if cap(l.call.Keys) > request.ArgsRoom {
 		l.call.Keys = nil
 	}
 	clear(l.call.Keys[:cap(l.call.Keys)])
@@ -139,7 +134,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()
-	l.readAhead.forget() // what a panic left, as the next
+	l.readAhead.Forget() // what a panic left, as the next
 	if l.pipeline, l.following = nil, nil; l.begun != nil {
 		l.begun, l.collects = nil, nil
 	}
@@ -149,9 +144,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 // that they came in.
 func (l *execContext) releaseInput() {
 	l.call.Args = nil
-	clear(l.readAhead.args[:cap(l.readAhead.args)])
-	clear(l.readAhead.calls[:])
-	clear(l.readAhead.keys[:])
+	l.readAhead.ReleaseInput()
 }
 
 // load makes a command the execution context's call.
@@ -219,4 +212,10 @@ func (l *execContext) endServe(s *session, mark, used, size int) {
 	if size > maxIdleInput {
 		l.releaseInput()
 	}
+}
+
+// prefetch prefetches the first keys of several connections of a loop, in the database that it used last.
+func (srv *Server) prefetch(loop int, inputs [][]byte) {
+	l := srv.loops[loop]
+	l.readAhead.Prefetch(l.call.DB, inputs)
 }

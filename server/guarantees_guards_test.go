@@ -68,7 +68,7 @@ func TestExecThatAWorkerRefusesEndsTheTransaction(t *testing.T) {
 	var out protocol.Writer
 	l, exec := srv.contexts.Get().(*execContext), srv.execCall()
 	l.out, l.call.Now = &out, srv.clock.Millis()
-	l.call.Cmd, l.call.Args, l.evictFirst = exec.cmd, exec.args, true
+	l.call.Cmd, l.call.Args, l.evictFirst = exec.Cmd, exec.Args, true
 	s.newWorkerCall(l).perform()
 	if reply := string(out.Drain()); !strings.HasPrefix(reply, "-EXECABORT") || s.inMulti() {
 		t.Errorf("EXEC replied %q; still in MULTI: %v", reply, s.inMulti())

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -156,7 +157,7 @@ func (f *inflight) suspend() {
 
 func (s *session) beginInflight(cmd *command.Command, args [][]byte) (f *inflight) {
 	if cmd.Is(command.Blocking) {
-		return s.newBlocking(cmd, copyArgs(args))
+		return s.newBlocking(cmd, request.CopyArgs(args))
 	}
 	if f, _ = inflights.Get().(*inflight); f == nil {
 		f = newInflight()
@@ -167,7 +168,7 @@ func (s *session) beginInflight(cmd *command.Command, args [][]byte) (f *infligh
 
 // runsBatch tells whether a command runs a batch, or prepares one.
 func (s *session) runsBatch(cmd *command.Command, args [][]byte) bool {
-	return s.srv.locals[cmd.ID()].exec || runsScript(cmd) ||
+	return s.srv.locals[cmd.ID()].exec || request.RunsScript(cmd) ||
 		cmd.Group == "transactions" && cmd.HasKeys() || // WATCH
 		s.spans(cmd, args)
 }
@@ -236,12 +237,12 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'
 	if failed {
-		f.session.srv.stats.Errors.Add(codeOf(reply))
+		f.session.srv.stats.Errors.Add(request.CodeOf(reply))
 	}
 	if f.blocking != nil {
 		f.blocking.account(f, served, failed)
 	} else {
-		f.shard.RecordWaited(figureOf(t.cmd), t.ns, f.waited, outcomeOf(failed))
+		f.shard.RecordWaited(request.FigureOf(t.cmd), t.ns, f.waited, request.OutcomeOf(failed))
 		if s := f.session; s.srv.isSlow(t.ns) { // the replica that executes the call times the rest
 			s.accountSlow(t.cmd, f.args[t.argsAt:], s.conn.Now(), t.ns)
 		}
@@ -266,14 +267,4 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	case f.blocking != nil:
 		f.session.withholdPop(t.cmd, f.blocking.args, out, mark)
 	}
-}
-
-// codeOf is the code of an error reply.
-func codeOf(reply []byte) string {
-	for i, c := range reply[1:] {
-		if c == ' ' || c == '\r' {
-			return string(reply[1 : 1+i])
-		}
-	}
-	return "ERR"
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -36,8 +37,8 @@ type longCommand struct {
 	fitting  int64         // size that admitLong has accepted
 	delayed  bool          // it has waited for deletionLag
 
-	spooled  *spooledRequest // holds the text while the request may be too large; usually nil
-	deletion *requestSpool   // holds the keys of a large deletion; usually nil
+	spooled  *request.Spooled // holds the text while the request may be too large; usually nil
+	deletion *request.Spool   // holds the keys of a large deletion; usually nil
 }
 
 // longArgument is an argument that does not lie in the text of its command.
@@ -153,7 +154,7 @@ func (s *session) dispatchLong(l *execContext, long *longCommand, args [][]byte,
 		return false
 	}
 	if size > l.largeRequest {
-		s.noteLargeRequest(l, parsed{args, size})
+		s.noteLargeRequest(l, request.Parsed{Args: args, Size: size})
 	}
 	s.endRun(l) // the slow log may want the arguments
 	return true
@@ -187,10 +188,10 @@ func (s *session) endLong(long *longCommand) {
 // keepArgs returns the arguments of the command at hand for use after its turn, and the long command that they
 // are of, which the caller must release. Those of other commands are copied. If copies is not nil, it may receive
 // pooled buffers.
-func (s *session) keepArgs(cmd *command.Command, args [][]byte, copies *argCopies) ([][]byte, *longCommand) {
+func (s *session) keepArgs(cmd *command.Command, args [][]byte, copies *request.Copies) ([][]byte, *longCommand) {
 	long := s.long.Load()
 	if long == nil || cmd.Is(command.Blocking) { // nobody knows when that one's wait is over
-		return copies.add(cmd, args), nil
+		return copies.Add(cmd, args), nil
 	}
 	long.refs.Add(1)
 	return args, long
@@ -247,7 +248,7 @@ func (long *longCommand) next() []byte {
 func (long *longCommand) held() int {
 	n := cap(long.text) + long.bufferBytes()
 	if long.spooled != nil {
-		n += long.spooled.inMemory
+		n += long.spooled.InMemory()
 	}
 	return n
 }
@@ -272,7 +273,7 @@ func (long *longCommand) countBuffers() {
 func (long *longCommand) release() {
 	if long != nil && long.refs.Add(-1) == 0 {
 		if long.releaseBuffers(); long.deletion != nil {
-			long.deletion.close()
+			long.deletion.Close()
 		}
 	}
 }

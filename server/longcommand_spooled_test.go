@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -31,23 +30,5 @@ func TestRequestThatOnlyLooksOversizedSucceeds(t *testing.T) {
 		push := slices.Concat([]string{"RPUSH", "l", first}, slices.Repeat([]string{value}, 6), make([]string, 50_000))
 		c.write(encode(push, []string{"LINDEX", "l", "0"}, []string{"LINDEX", "l", "6"}, []string{"DEL", "l"}))
 		c.awaitReplies("(integer) 50007", first, value, "(integer) 1")
-	}
-}
-
-func TestSpoolStopsAtTheLastByteHoweverTheRequestIsCut(t *testing.T) {
-	text := encode([]string{"MSET", "", "\r\n$1\r\n", "key", "0123456789"})
-	in := append(slices.Clone(text), "PING\r\n"...)
-	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "missing")} {
-		for cut := range in {
-			r := spooledRequest{requestSpool: newSpool(dir), limit: 100}
-			r.following, r.missing = argumentCount(text)
-			used, _ := r.take(in[:cut], nil)
-			_, _ = r.take(in[used:], nil)
-			got, err := r.read(0)
-			r.close()
-			if err != nil || !slices.Equal(got, text[:len(text)-1]) {
-				t.Fatalf("cut at %d: got %q, %v", cut, got, err)
-			}
-		}
 	}
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -24,27 +25,11 @@ func (srv *Server) measures(now int64) bool {
 // measure notes a call before it runs: EXEC forgets its commands then.
 func (s *session) measure(l *execContext, cmd *command.Command, args [][]byte) {
 	slot, _ := s.slotOf(cmd, args) // of keys of several slots, the first key's
-	m := measured{slot: slot, size: requestSize(args), bySlot: s.srv.stats.CountSlots()}
+	m := measured{slot: slot, size: request.Size(args), bySlot: s.srv.stats.CountSlots()}
 	if h := s.srv.hotKeys.Session(); h.Active(l.call.Now) {
-		m.hot, m.keys = h, copyArgs(cmd.KeysOf(args, nil))
+		m.hot, m.keys = h, request.CopyArgs(cmd.KeysOf(args, nil))
 	}
 	l.measured = m
-}
-
-// requestSize is how long a command is on the wire.
-func requestSize(args [][]byte) (n int) {
-	n = len("*\r\n") + digits(len(args))
-	for _, a := range args {
-		n += len("$\r\n\r\n") + digits(len(a)) + len(a)
-	}
-	return n
-}
-
-func digits(n int) (d int) {
-	for d = 1; n > 9; d++ {
-		n /= 10
-	}
-	return d
 }
 
 // done enters the call, whose reply has so many bytes, in the figures.

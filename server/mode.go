@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -95,7 +96,7 @@ type modeMemory interface {
 	// writeRoute returns the temporary copies of a long write whose arguments begin with head.
 	writeRoute(head [][]byte) reserve.Route
 	// batchRoute returns the temporary copies of a script's or queued command's arguments.
-	batchRoute(q queued) reserve.Route
+	batchRoute(q request.Call) reserve.Route
 	// checkWriteSize refuses a write that is too large for the log.
 	checkWriteSize(bytes int64) error
 	// largestWrite returns the size of the largest write for which this node can make room.
@@ -119,7 +120,7 @@ type modeBatches interface {
 	// It runs on a worker. If it returns false, the caller submits the command to the log.
 	coordinate(s *session, c *engine.Call) (handled bool)
 	// cacheScripts caches the EVAL scripts of a transaction that did not run on this node.
-	cacheScripts(queue []queued)
+	cacheScripts(queue []request.Call)
 	// scriptAborted is called when shutdown has interrupted a script that has written.
 	scriptAborted()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
@@ -188,8 +189,8 @@ func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
 	return route
 }
 
-func (*clusterMode) batchRoute(q queued) reserve.Route {
-	if q.cmd.Group == "scripting" || requestSize(q.args) >= store.LongString { // others were copied when they were queued
+func (*clusterMode) batchRoute(q request.Call) reserve.Route {
+	if q.Cmd.Group == "scripting" || request.Size(q.Args) >= store.LongString { // others were copied when they were queued
 		return reserve.Logged | reserve.Detached
 	}
 	return reserve.Logged

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -87,7 +88,7 @@ func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecas
 	cmd, args := c.Cmd, c.Args
 	c.Budget.BeginCall()
 	for i, q := range tx.queue {
-		c.Cmd, c.Args = q.cmd, q.args
+		c.Cmd, c.Args = q.Cmd, q.Args
 		m.srv.engine.Forecast(&f, c, i == 0)
 	}
 	if c.Cmd, c.Args = cmd, args; !f.Large() || f.Bytes <= c.Budget.Free() || !m.srv.ks.Evicts() {
@@ -108,9 +109,9 @@ func (m *standaloneMode) writeRoute([][]byte) reserve.Route {
 	return reserve.Logged
 }
 
-func (m *standaloneMode) batchRoute(q queued) (route reserve.Route) {
-	if q.cmd.Is(command.Write) || q.cmd.Group == "scripting" && !q.cmd.Is(command.Read) {
-		route = m.writeRoute(q.args)
+func (m *standaloneMode) batchRoute(q request.Call) (route reserve.Route) {
+	if q.Cmd.Is(command.Write) || q.Cmd.Group == "scripting" && !q.Cmd.Is(command.Read) {
+		route = m.writeRoute(q.Args)
 	}
 	if m.callsStatefulFunction(q) {
 		route |= reserve.Detached
@@ -119,11 +120,11 @@ func (m *standaloneMode) batchRoute(q queued) (route reserve.Route) {
 }
 
 // callsStatefulFunction reports whether q runs a function whose library could keep its arguments.
-func (m *standaloneMode) callsStatefulFunction(q queued) bool {
-	if !strings.HasPrefix(q.cmd.Name, "FCALL") {
+func (m *standaloneMode) callsStatefulFunction(q request.Call) bool {
+	if !strings.HasPrefix(q.Cmd.Name, "FCALL") {
 		return false
 	}
-	f := m.srv.scripts.Function(q.args[1])
+	f := m.srv.scripts.Function(q.Args[1])
 	return f != nil && f.Stateful()
 }
 
@@ -140,7 +141,7 @@ func (*standaloneMode) prepareExec(*session, *engine.Batch, *transaction, func()
 
 func (*standaloneMode) prepareScript(*scriptHost)              {}
 func (*standaloneMode) coordinate(*session, *engine.Call) bool { return false }
-func (*standaloneMode) cacheScripts([]queued)                  {}
+func (*standaloneMode) cacheScripts([]request.Call)            {}
 
 // scriptAborted prevents the final snapshot, because the script's writes cannot be rolled back.
 func (m *standaloneMode) scriptAborted() { m.srv.scripts.MarkTorn() }

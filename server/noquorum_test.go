@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // inBothLayouts runs a test on three nodes in virtual time.
@@ -118,7 +119,9 @@ func TestEveryCommandEndsWithoutQuorum(t *testing.T) {
 		calls := sampleCalls(g.servers[0].table)
 		lines := slices.Sorted(maps.Keys(calls))
 		// Administrative commands would queue for a few workers.
-		runsAlone := func(cmd *command.Command) bool { return cmd.Group == "scripting" || cmd.Run == nil && mayWait(cmd) }
+		runsAlone := func(cmd *command.Command) bool {
+			return cmd.Group == "scripting" || cmd.Run == nil && request.MayWait(cmd)
+		}
 		var replies sync.WaitGroup
 		g.isolate(0)
 		g.isolate(1)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
@@ -32,7 +33,7 @@ func (s *session) wantsRedisSignals(cmd *command.Command) bool {
 // outcome is unknown instead, in which case the caller must call closeAt.
 func (s *session) signalOutage(cmd *command.Command, out *protocol.Writer, mark int) (unknown bool) {
 	reply, _ := out.Since(mark)
-	if !isErrorReply(reply) || !s.wantsRedisSignals(cmd) {
+	if !request.IsErrorReply(reply) || !s.wantsRedisSignals(cmd) {
 		return false
 	}
 	failure := protocol.Error(bytes.TrimSpace(reply[1:]))

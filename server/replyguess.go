@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -31,12 +32,12 @@ func (s *session) guessScript(stored int64, declared bool) int64 {
 }
 
 // guessCall guesses the reply of one call from this node's data. known is false if the node cannot read that data.
-func (s *session) guessCall(l *execContext, q queued, negligible int64) (size int64, known bool) {
-	if !runsScript(q.cmd) && !q.cmd.ReturnsData(q.args) {
+func (s *session) guessCall(l *execContext, q request.Call, negligible int64) (size int64, known bool) {
+	if !request.RunsScript(q.Cmd) && !q.Cmd.ReturnsData(q.Args) {
 		return 0, true
 	}
-	db, keys, declared := l.call.DB, q.cmd.KeysOf(q.args, nil), true
-	if runsScript(q.cmd) {
+	db, keys, declared := l.call.DB, q.Cmd.KeysOf(q.Args, nil), true
+	if request.RunsScript(q.Cmd) {
 		traits, _ := s.traitsOf(q)
 		declared = traits.declared
 	}
@@ -45,11 +46,11 @@ func (s *session) guessCall(l *execContext, q queued, negligible int64) (size in
 		return 0, false
 	}
 	defer db.Unlock()
-	if runsScript(q.cmd) {
+	if request.RunsScript(q.Cmd) {
 		db.Begin(l.call.Now, false)
 		return s.guessScript(command.StoredSize(db, keys), declared), true
 	}
-	return l.call.ReplySize(q.cmd, q.args, keys, negligible), true
+	return l.call.ReplySize(q.Cmd, q.Args, keys, negligible), true
 }
 
 // guessReply guesses the size of a request's reply.
@@ -62,7 +63,7 @@ func (s *session) guessReply(l *execContext, cmd *command.Command, args [][]byte
 		if size += n; !known {
 			least = max(least, s.guessUnknown())
 		}
-		if runsScript(q.cmd) || len(calls) > 1 && q.cmd.ReturnsData(q.args) { // it may read its own writes
+		if request.RunsScript(q.Cmd) || len(calls) > 1 && q.Cmd.ReturnsData(q.Args) { // it may read its own writes
 			least = max(least, s.srv.ks.Reservations().UnforeseenReply())
 		}
 	}

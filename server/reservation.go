@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -126,7 +128,7 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 	calls, limit := s.callsOf(cmd, args), s.srv.ks.MaxMemory()
 	var size, copies int64
 	for _, q := range calls {
-		n := int64(requestSize(q.args))
+		n := int64(request.Size(q.Args))
 		size, copies = size+n, copies+reserve.Estimate(n, s.srv.mode.batchRoute(q), limit)
 	}
 	if size > reserve.Eviction.Of(limit) && s.srv.log.MayBlock() { // a cluster runs it only if the memory is free
@@ -142,7 +144,7 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 // acquireForBatch waits for the memory of a batch in a cluster. The caller must be a worker that holds no lock.
 func (s *session) acquireForBatch(c *engine.Call) {
 	if need := s.batchNeed(c.Cmd, c.Args, 0); need.Bytes > 0 {
-		need.Patient, need.Buffered = s.remote == nil, int64(requestSize(c.Args))+s.queueBytes()
+		need.Patient, need.Buffered = s.remote == nil, int64(request.Size(c.Args))+s.queueBytes()
 		c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
 	}
 }
@@ -168,12 +170,12 @@ func (s *session) checkBatchMemory(l *execContext, cmd *command.Command, args []
 
 // consumeQueued frees a command that a standalone EXEC has run, so that the data of a large transaction is not
 // held twice. Long arguments stay in their buffers, which the keyspace can take over.
-func (x *execution) consumeQueued(tx *transaction, q *queued) {
-	srv, size := x.session.srv, requestSize(q.args)
+func (x *execution) consumeQueued(tx *transaction, q *request.Call) {
+	srv, size := x.session.srv, request.Size(q.Args)
 	if tx.long != nil && size >= store.LongString {
 		return
 	}
-	q.args = nil
+	q.Args = nil
 	if x.consumed += int64(size); x.consumed >= reserve.GCHeadroom.Of(srv.ks.MaxMemory()) {
 		tx.bytes.Add(-x.consumed)
 		srv.chargeQueue(-x.consumed)
@@ -183,9 +185,9 @@ func (x *execution) consumeQueued(tx *transaction, q *queued) {
 }
 
 // callsOf returns the queue if cmd is an EXEC, and otherwise the command itself.
-func (s *session) callsOf(cmd *command.Command, args [][]byte) []queued {
+func (s *session) callsOf(cmd *command.Command, args [][]byte) []request.Call {
 	if !s.srv.locals[cmd.ID()].exec || !s.inMulti() {
-		return []queued{{cmd, args}}
+		return []request.Call{{Cmd: cmd, Args: args}}
 	}
 	if tx := s.tx.Load(); !tx.failed {
 		return tx.queue
@@ -238,3 +240,21 @@ func (s *session) dispatched(l *execContext) {
 
 // Reservations returns the statistics of the memory that is reserved for requests.
 func (srv *Server) Reservations() reserve.Stats { return srv.ks.Reservations().Stats() }
+
+// detachKeptArgs leaves the arguments of a finished batch to the garbage collector if the log may still read them.
+func (s *session) detachKeptArgs(b *engine.Batch, calls ...request.Call) {
+	if !b.KeepsArgs {
+		return
+	}
+	if s.remote != nil {
+		bufpool.Detach(s.remote.message)
+		return
+	}
+	for _, q := range calls {
+		for _, a := range q.Args {
+			if len(a) >= bufpool.Smallest {
+				bufpool.Detach(a)
+			}
+		}
+	}
+}

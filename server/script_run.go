@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/script"
@@ -179,10 +180,10 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		h.batch.OutOfMemory = h.outOfMemory
 		undeclared := h.undeclared()
 		h.batch.Undeclared = undeclared.Load()
-		reads, mark := s.noteQueued([]queued{{c.Cmd, c.Args}}), c.Out.Mark()
+		reads, mark := s.noteQueued([]request.Call{{Cmd: c.Cmd, Args: c.Args}}), c.Out.Mark()
 		h.transact()
 		s.noteExecution(h.took)
-		s.detachKeptArgs(&h.batch, queued{c.Cmd, c.Args})
+		s.detachKeptArgs(&h.batch, request.Call{Cmd: c.Cmd, Args: c.Args})
 		s.srv.notifier.Check(reads)
 		s.settleUndeclared(&h.batch, mark)
 		if h.batch.Undeclared {
@@ -422,7 +423,7 @@ func (h *scriptHost) name() string {
 func (h *scriptHost) Refused(cmd *command.Command, text string) {
 	h.count(text, protocol.Error(text).Code())
 	if cmd != nil {
-		h.session.srv.stats.Shared().Record(figureOf(cmd), 0, stats.Rejected)
+		h.session.srv.stats.Shared().Record(request.FigureOf(cmd), 0, stats.Rejected)
 	}
 }
 
@@ -434,7 +435,7 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 // blocks tells whether a command would wait for the stripes that the script holds.
 func (h *scriptHost) blocks(cmd *command.Command, args [][]byte) bool {
 	own := &h.session.srv.locals[cmd.ID()]
-	return own.run != nil && mayWait(cmd) && cmd.Flags&(command.Fast|command.NoScript) == 0 &&
+	return own.run != nil && request.MayWait(cmd) && cmd.Flags&(command.Fast|command.NoScript) == 0 &&
 		(own.unlocked == nil || !own.unlocked(h.session, args))
 }
 
@@ -447,10 +448,10 @@ func (h *scriptHost) allowedInTests(cmd *command.Command) bool {
 // they are in several, or in another than the script's, if that is bound to one.
 func (h *scriptHost) leavesSlot(cmd *command.Command, args [][]byte) bool {
 	if h.anySlot {
-		_, err := commonSlot(-1, cmd, args)
+		_, err := request.CommonSlot(-1, cmd, args)
 		return err != nil
 	}
-	slot, err := commonSlot(h.slot, cmd, args)
+	slot, err := request.CommonSlot(h.slot, cmd, args)
 	h.slot = slot
 	return err != nil
 }
@@ -498,13 +499,13 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if timed {
 		began = executionClock(h.tx)
 	}
-	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && h.tx.Attempt().Speculative() {
+	if own := s.srv.locals[cmd.ID()].run; own != nil && request.Publishes(cmd) && h.tx.Attempt().Speculative() {
 		s.publishAfterCommit(h.tx, c)
 	} else if own != nil {
 		own(s, c)
 	} else {
 		c.Tracked, c.ReplyUnused = s.tracks(cmd), h.run.ReplyUnused()
-		if s.undeclared != nil && cacheable(cmd) {
+		if s.undeclared != nil && request.Cacheable(cmd) {
 			h.noteUndeclared(cmd, args)
 		}
 		if h.changes != 0 {
@@ -526,7 +527,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	} else if cmd.Is(command.Empties) {
 		h.noteFlush(cmd, args)
 	}
-	s.srv.stats.Shared().Record(figureOf(cmd), 0, outcomeOf(failed))
+	s.srv.stats.Shared().Record(request.FigureOf(cmd), 0, request.OutcomeOf(failed))
 	if s.srv.monitors.Active() {
 		monitorConn{s}.showCalled(cmd, args)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // A cluster node must track a key before it is read, which is impossible for the undeclared keys of a forwarded
@@ -38,8 +39,8 @@ type undeclaredReads struct {
 func newUndeclaredReads() *undeclaredReads { return &undeclaredReads{keys: map[string]bool{}} }
 
 // watchUndeclared prepares for a tracked call, if it may read undeclared keys. settleUndeclared must follow.
-func (s *session) watchUndeclared(q queued) {
-	if s.undeclared == nil && runsScript(q.cmd) && s.srv.mode.hasCluster() {
+func (s *session) watchUndeclared(q request.Call) {
+	if s.undeclared == nil && request.RunsScript(q.Cmd) && s.srv.mode.hasCluster() {
 		if traits, _ := s.traitsOf(q); !traits.declared {
 			s.undeclared = newUndeclaredReads()
 		}

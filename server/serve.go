@@ -69,36 +69,36 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 // serveShort is serve until a command has a long argument that is still to come.
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	for used < len(in) && s.conn.More() {
-		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
-		if l.pipeline != nil && (err != nil || c.size == 0) { // it is read again after the batch
+		c, err := l.readAhead.Take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
+		if l.pipeline != nil && (err != nil || c.Size == 0) { // it is read again after the batch
 			s.parser.Reset()
 			break
 		}
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
-		if c.size == 0 {
+		if c.Size == 0 {
 			used = s.receiveRest(l, in, used)
 			break
 		}
-		l.following = in[used+c.size:]
-		if s.viaSentinel.inspects() && s.awaitsHandshake(c.args, l.following) || len(c.args) > 0 && !s.dispatch(l, c.args) {
+		l.following = in[used+c.Size:]
+		if s.viaSentinel.inspects() && s.awaitsHandshake(c.Args, l.following) || len(c.Args) > 0 && !s.dispatch(l, c.Args) {
 			s.parser.Reset()
 			break
 		}
 		if l.pipeline != nil && l.pipeline.endsWithPop() {
-			l.pipeline.popSize = c.size
+			l.pipeline.popSize = c.Size
 			s.parser.Reset()
 			break
 		}
-		if c.size > l.largeRequest {
+		if c.Size > l.largeRequest {
 			s.noteLargeRequest(l, c)
 		}
 		s.dispatched(l)
-		used += c.size
+		used += c.Size
 	}
 	l.following = nil
-	l.readAhead.drop(&s.parser)
+	l.readAhead.Drop(&s.parser)
 	s.endRun(l)
 	return used
 }

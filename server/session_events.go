@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // This file describes a session's commands for the timeline of events, which package recorder keeps.
@@ -55,11 +56,11 @@ func (s *session) queuedFlushes(tx *transaction) (list []recorder.Deletion) {
 	}
 	db := int64(s.db.Load())
 	for _, q := range tx.queue {
-		if q.cmd.Name == "SELECT" {
-			if n, ok := protocol.ParseInt(q.args[1]); ok && n >= 0 && n < int64(s.srv.ks.Databases()) {
+		if q.Cmd.Name == "SELECT" {
+			if n, ok := protocol.ParseInt(q.Args[1]); ok && n >= 0 && n < int64(s.srv.ks.Databases()) {
 				db = n
 			}
-		} else if d, ok := describeFlush(q.cmd, q.args, db); ok && s.may(q.cmd, q.args) {
+		} else if d, ok := describeFlush(q.Cmd, q.Args, db); ok && s.may(q.Cmd, q.Args) {
 			d.Text += " in a transaction"
 			list = append(list, d)
 		}
@@ -73,7 +74,7 @@ func (s *session) noteQueuedFlushes(list []recorder.Deletion, out *protocol.Writ
 		return
 	}
 	reply, _ := out.Since(mark)
-	if isNullReply(reply) || isErrorReply(reply) && codeOf(reply) != "UNKNOWNOUTCOME" {
+	if request.IsNullReply(reply) || request.IsErrorReply(reply) && request.CodeOf(reply) != "UNKNOWNOUTCOME" {
 		return
 	}
 	for _, d := range list {
@@ -99,7 +100,7 @@ func (h *scriptHost) noteFlush(cmd *command.Command, args [][]byte) {
 // scriptLabel names the script or function that a call runs. It returns "" for other commands.
 func scriptLabel(cmd *command.Command, args [][]byte) string {
 	switch {
-	case !runsScript(cmd) || len(args) < 2:
+	case !request.RunsScript(cmd) || len(args) < 2:
 		return ""
 	case strings.HasPrefix(cmd.Name, "FCALL"):
 		return "function " + string(args[1])

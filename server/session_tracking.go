@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/tracking"
 )
@@ -35,15 +36,13 @@ func (s *session) untrack() {
 
 // tracks tells whether the keys that a command reads are to be noted.
 func (s *session) tracks(cmd *command.Command) bool {
-	return cacheable(cmd) && s.caches()
+	return request.Cacheable(cmd) && s.caches()
 }
-
-func cacheable(cmd *command.Command) bool { return cmd.Is(command.Read) || cmd.Quick != nil }
 
 // reportsReads reports whether the notifier must learn of a command's reads. In a cluster this includes the
 // reads of a BCAST client, because a follower may return a value whose invalidation was already sent.
 func (s *session) reportsReads(cmd *command.Command) bool {
-	return s.tracks(cmd) || cacheable(cmd) && s.tracker.Load().Bcast() && s.srv.mode.hasCluster()
+	return s.tracks(cmd) || request.Cacheable(cmd) && s.tracker.Load().Bcast() && s.srv.mode.hasCluster()
 }
 
 // caches tells whether what the client reads now is to be noted.
@@ -86,10 +85,10 @@ func (s *session) orderPushes(cmd *command.Command) {
 	if cmd.Is(command.Blocking) {
 		s.tracker.Load().ClearNotified()
 	}
-	if !s.srv.runsInline && cacheable(cmd) {
+	if !s.srv.runsInline && request.Cacheable(cmd) {
 		s.holdPushes(false)
 	}
-	if cacheable(cmd) || runsScript(cmd) || s.srv.locals[cmd.ID()].exec {
+	if request.Cacheable(cmd) || request.RunsScript(cmd) || s.srv.locals[cmd.ID()].exec {
 		s.holdRedirects()
 	}
 }
@@ -98,7 +97,7 @@ func (s *session) orderPushes(cmd *command.Command) {
 // Invalidations are not held while a client blocks, because it may block forever.
 func (s *session) repeatPushes(w *blockingCall) {
 	s.holdRedirects()
-	if t := s.tracker.Load(); t != nil && cacheable(w.cmd) && t.ClearNotified() {
+	if t := s.tracker.Load(); t != nil && request.Cacheable(w.cmd) && t.ClearNotified() {
 		s.holdPushes(false)
 		for _, key := range w.cmd.KeysOf(w.args, nil) {
 			t.Invalidate(key)

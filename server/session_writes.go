@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // ownWrites records when a session's writes were acknowledged, so that its stale reads can see them
@@ -44,7 +45,7 @@ func (w *ownWrites) LastWrite(key []byte) (at time.Duration, pipelined bool) {
 func (s *session) noteWrite(cmd *command.Command, args [][]byte) {
 	switch w := &s.writes; {
 	case cmd.Is(command.Read):
-	case !cmd.Is(command.Write) && !runsScript(cmd) && !s.srv.locals[cmd.ID()].exec:
+	case !cmd.Is(command.Write) && !request.RunsScript(cmd) && !s.srv.locals[cmd.ID()].exec:
 	case w.byBucket != nil && cmd.OneKey() != 0:
 		w.inFlight |= 1 << writeBucket(args[cmd.OneKey()])
 	default:

@@ -17,7 +17,7 @@ func (s *session) checkStripes(l *execContext, cmd *command.Command, args [][]by
 		keys = storedKeys(keys, cmd, args)
 	} else if s.srv.locals[cmd.ID()].exec {
 		for _, q := range s.tx.Load().queue {
-			keys = storedKeys(keys, q.cmd, q.args)
+			keys = storedKeys(keys, q.Cmd, q.Args)
 		}
 	}
 	if len(keys) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/process"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/throttle"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
@@ -88,7 +89,7 @@ func (srv *Server) awaitsFailover() bool {
 // checkTurn makes a command wait if it is likely to add work in flight. Commands without keys, such as PING,
 // INFO and SCRIPT KILL, never wait. Reads do not wait while the node answers them from its own memory.
 func (s *session) checkTurn(l *execContext, cmd *command.Command) error {
-	addsWork := runsScript(cmd) || s.srv.locals[cmd.ID()].exec || cmd.HasKeys() && (cmd.Is(command.Write) || s.turn.wasInFlight)
+	addsWork := request.RunsScript(cmd) || s.srv.locals[cmd.ID()].exec || cmd.HasKeys() && (cmd.Is(command.Write) || s.turn.wasInFlight)
 	if addsWork && s.awaitsTurn(l) {
 		return errWait
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicas"
 )
@@ -69,7 +70,7 @@ func (h replicaHost) EvictToLimit(now int64)            { h.s.srv.evictToLimit(n
 func (h replicaHost) UnblockClients()                   { h.s.srv.unblockAll() }
 
 func (h replicaHost) Record(c *engine.Call, ns int64, failed bool) {
-	h.s.srv.stats.Shared().Record(figureOf(c.Cmd), ns, outcomeOf(failed))
+	h.s.srv.stats.Shared().Record(request.FigureOf(c.Cmd), ns, request.OutcomeOf(failed))
 	h.s.srv.borrowed.Add(int64(c.Changes))
 }
 

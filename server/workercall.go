@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -23,7 +24,7 @@ type workerCall struct {
 	reread   bool         // the loop has begun the read, and has counted its hits and misses
 	blocks   bool         // it waits for something to take
 	long     *longCommand // that the arguments are of; nil: they are copies
-	copies   argCopies
+	copies   request.Copies
 	script   *scriptCall // what more it needs to run scripts; nil: it runs none
 
 	pipeline *pipeline // instead of one command
@@ -70,7 +71,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 	w.exec.evictFirst, w.reread = l.evictFirst, l.call.Later && l.call.Budget.Own.Unwound() && cmd.Is(command.Read)
 	// Eviction may pause for seconds. The copy counts as input meanwhile, so that further uploads stay in their sockets.
 	if w.holdsInput = l.evictFirst && w.long == nil && !s.srv.log.MayBlock(); w.holdsInput {
-		s.conn.SetHeld(requestSize(args))
+		s.conn.SetHeld(request.Size(args))
 	}
 	if w.reread {
 		w.deferred = l.call.Budget.Own.Deferred()
@@ -138,7 +139,7 @@ func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Work
 			keys = append(keys, tx.guards[i].Key)
 		}
 		for _, q := range tx.queue {
-			keys = q.cmd.KeysOf(q.args, keys)
+			keys = q.Cmd.KeysOf(q.Args, keys)
 		}
 	}
 	if len(keys) == 0 || !s.srv.mode.hasOneLeader(keys) {
@@ -169,7 +170,7 @@ func (w *workerCall) run() {
 func (w *workerCall) executionTime() int64 {
 	s, c := w.session, &w.exec.call
 	logged := s.srv.locals[c.Cmd.ID()].run == nil && c.Cmd.Is(command.Write)
-	if runsScript(c.Cmd) || s.srv.log.MayBlock() && (logged || c.Cmd.Group == "transactions" || s.spans(c.Cmd, c.Args)) {
+	if request.RunsScript(c.Cmd) || s.srv.log.MayBlock() && (logged || c.Cmd.Group == "transactions" || s.spans(c.Cmd, c.Args)) {
 		return w.executed
 	}
 	return w.worked
@@ -196,7 +197,7 @@ func (w *workerCall) perform() {
 		s.acquireForBatch(&l.call)
 	}
 	if w.long != nil && replicatedBatch {
-		l.call.Args, l.call.Keys = w.copies.add(l.call.Cmd, l.call.Args), nil // a cluster may keep a batch after it has answered
+		l.call.Args, l.call.Keys = w.copies.Add(l.call.Cmd, l.call.Args), nil // a cluster may keep a batch after it has answered
 		w.releaseArguments()
 	} else if w.long != nil && l.call.Cmd.Run != nil {
 		l.call.ReleaseArgs = w.releaseArguments
@@ -223,7 +224,7 @@ func (w *workerCall) perform() {
 
 // releaseArguments frees a long command's buffers once the log has its own copy of the arguments.
 func (w *workerCall) releaseArguments() {
-	w.copies.retain(w.exec.call.Args[0])
+	w.copies.Retain(w.exec.call.Args[0])
 	w.long.release()
 	w.long = nil
 	w.session.conn.Post(func(c *network.Conn) { c.SetHeld(0) })
@@ -234,7 +235,7 @@ func (w *workerCall) releaseArguments() {
 func (w *workerCall) reply(c *network.Conn) {
 	s, l := w.session, w.exec
 	defer s.srv.giveBack(l)
-	defer w.copies.release()
+	defer w.copies.Release()
 	defer w.out.Release()
 	if w.long != nil || w.holdsInput {
 		defer c.SetHeld(0)
@@ -294,12 +295,12 @@ func (w *workerCall) release() {
 		w.session.putBack(c.Cmd, c.Args, w.out.Drain())
 	case w.pipeline != nil && w.pipeline.endsWithPop():
 		pop := w.pipeline.steps[len(w.pipeline.steps)-1]
-		w.session.putBack(pop.cmd, pop.args, pop.reply)
+		w.session.putBack(pop.Cmd, pop.Args, pop.reply)
 	}
 	w.out.Release()
 	w.exec.call.Ticket = nil
 	w.long.release()
-	w.copies.release()
+	w.copies.Release()
 	w.session.reservation.Release()
 	w.session.srv.giveBack(w.exec)
 }

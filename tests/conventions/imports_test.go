@@ -150,6 +150,7 @@ server/internal/backupsource: internal/retention server/reserve server/internal/
 server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
+server/internal/request: internal/spool protocol server/command server/reserve server/stats server/store
 server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster

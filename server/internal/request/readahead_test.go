@@ -1,4 +1,4 @@
-package server
+package request
 
 import (
 	"fmt"
@@ -69,29 +69,29 @@ func TestReadingAheadFindsTheCommandsOfTheStream(t *testing.T) {
 // inPieces reads a stream that arrives in pieces as sessions do, and stops now
 // and then after a command as they may.
 func inPieces(rng *rand.Rand, table *command.Table, db *store.DB, in []byte) (cmds []string, failed bool) {
-	var a readAhead
+	var a ReadAhead
 	var p protocol.Parser
 	for start, end := 0, 0; end < len(in) || start < end; {
 		end = min(len(in), end+1+rng.IntN(200))
 		stuck := true
 		for start < end {
-			c, err := a.take(&p, in[start:end:end], nil, table, db)
+			c, err := a.Take(&p, in[start:end:end], nil, table, db)
 			if err != nil {
 				return cmds, true
 			}
-			if c.size == 0 {
+			if c.Size == 0 {
 				break
 			}
-			if len(c.args) > 0 {
-				cmds = append(cmds, words(c.args))
+			if len(c.Args) > 0 {
+				cmds = append(cmds, words(c.Args))
 			}
-			start += c.size
+			start += c.Size
 			stuck = false
 			if rng.IntN(8) == 0 {
 				break
 			}
 		}
-		a.drop(&p)
+		a.Drop(&p)
 		if stuck && end == len(in) {
 			break
 		}

@@ -1,4 +1,4 @@
-package server
+package request
 
 import (
 	"bytes"
@@ -16,9 +16,9 @@ const maxSpoolFiles = 4
 // spoolFiles counts the open spool files of the process.
 var spoolFiles atomic.Int32
 
-// requestSpool stores bytes in an encrypted temporary file.
+// Spool stores bytes in an encrypted temporary file.
 // It uses memory instead if the file cannot be created or written.
-type requestSpool struct {
+type Spool struct {
 	file     *os.File
 	writer   *spool.Writer
 	inFile   spool.Block
@@ -26,17 +26,17 @@ type requestSpool struct {
 	inMemory int
 }
 
-func newSpool(dir string) *requestSpool {
+func newSpool(dir string) *Spool {
 	if spoolFiles.Add(1) <= maxSpoolFiles {
 		if file, err := spool.Create(dir, "request-*.tmp"); err == nil {
-			return &requestSpool{file: file, writer: spool.NewWriter(file, 0, make([]byte, 32<<10))}
+			return &Spool{file: file, writer: spool.NewWriter(file, 0, make([]byte, 32<<10))}
 		}
 	}
 	spoolFiles.Add(-1)
-	return &requestSpool{}
+	return &Spool{}
 }
 
-func (sp *requestSpool) write(b []byte) {
+func (sp *Spool) write(b []byte) {
 	if len(b) == 0 {
 		return
 	}
@@ -50,8 +50,8 @@ func (sp *requestSpool) write(b []byte) {
 	sp.chunks, sp.inMemory = append(sp.chunks, bytes.Clone(b)), sp.inMemory+len(b)
 }
 
-// read returns all bytes, with room for spare more.
-func (sp *requestSpool) read(spare int) ([]byte, error) {
+// Load returns all bytes, with room for spare more.
+func (sp *Spool) Load(spare int) ([]byte, error) {
 	b, err := sp.inFile.Load(sp.inMemory + spare)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the request from its temporary file: %w", err)
@@ -63,7 +63,7 @@ func (sp *requestSpool) read(spare int) ([]byte, error) {
 }
 
 // reader returns all bytes as a stream.
-func (sp *requestSpool) reader() io.Reader {
+func (sp *Spool) reader() io.Reader {
 	parts := []io.Reader{sp.inFile.Reader()}
 	for _, chunk := range sp.chunks {
 		parts = append(parts, bytes.NewReader(chunk))
@@ -71,11 +71,17 @@ func (sp *requestSpool) reader() io.Reader {
 	return io.MultiReader(parts...)
 }
 
-// close discards the bytes. It may be called more than once.
-func (sp *requestSpool) close() {
+// Close discards the bytes. It may be called more than once.
+func (sp *Spool) Close() {
 	if sp.file != nil {
 		spool.Discard(sp.file)
 		spoolFiles.Add(-1)
 	}
-	*sp = requestSpool{}
+	*sp = Spool{}
 }
+
+// InFile returns the number of bytes in the file.
+func (sp *Spool) InFile() int64 { return sp.inFile.Size }
+
+// InMemory returns the number of bytes that are not in the file.
+func (sp *Spool) InMemory() int { return sp.inMemory }

@@ -1,4 +1,4 @@
-package server
+package request
 
 import (
 	"bytes"
@@ -8,37 +8,37 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// readAhead is how far an execution context has read into a pipeline. Commands are parsed some at a
+// ReadAhead is how far an execution context has read into a pipeline. Commands are Parsed some at a
 // time, so that the memory of all their keys is on its way before the first of
 // them runs. Nothing else is done early: checks, limits and time are each
 // command's own when its turn comes.
 //
 // Arguments are slices of the input, which the caller keeps as it is.
-type readAhead struct {
-	calls [store.MaxPrefetch]parsed
+type ReadAhead struct {
+	calls [store.MaxPrefetch]Parsed
 	keys  [store.MaxPrefetch][]byte
 	next  int // calls[next:n] are still to run
 	n     int
 	args  [][]byte // memory of the calls' arguments
 }
 
-// parsed is a command read from the input.
-type parsed struct {
-	args [][]byte // none: an empty line
-	size int      // bytes of input
+// Parsed is a command read from the input.
+type Parsed struct {
+	Args [][]byte // none: an empty line
+	Size int      // bytes of input
 }
 
 const (
-	readAheadArgs = 16 * store.MaxPrefetch // room for arguments; more is made for one command
-	leastRoom     = 8                      // for the arguments of another command
+	ArgsRoom  = 16 * store.MaxPrefetch // room for arguments; more is made for one command
+	leastRoom = 8                      // for the arguments of another command
 )
 
-// take returns the next command of in, whose beginning is where the one before
-// ended. size = 0: it is not yet complete.
-func (a *readAhead) take(p *protocol.Parser, in []byte, lim *protocol.Limits, table *command.Table, db *store.DB) (c parsed, err error) {
+// Take returns the next command of in, whose beginning is where the one before
+// ended. Size = 0: it is not yet complete.
+func (a *ReadAhead) Take(p *protocol.Parser, in []byte, lim *protocol.Limits, table *command.Table, db *store.DB) (c Parsed, err error) {
 	if a.next == a.n {
 		if err := a.read(p, in, lim); err != nil || a.n == 0 {
-			return parsed{}, err
+			return Parsed{}, err
 		}
 		if a.n > 1 {
 			a.warm(table, db)
@@ -50,8 +50,8 @@ func (a *readAhead) take(p *protocol.Parser, in []byte, lim *protocol.Limits, ta
 
 // read parses what is whole. A fault behind other commands is left for when
 // they have run.
-func (a *readAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) error {
-	a.forget()
+func (a *ReadAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) error {
+	a.Forget()
 	room := a.args[:0]
 	for a.n < len(a.calls) && len(in) > 0 {
 		size, args, err := p.Next(in, room, lim)
@@ -62,7 +62,7 @@ func (a *readAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) er
 		if err != nil || size == 0 {
 			return err
 		}
-		a.calls[a.n] = parsed{args, size}
+		a.calls[a.n] = Parsed{args, size}
 		a.n++
 		if cap(args) > cap(a.args) {
 			a.args = args[:0]
@@ -77,10 +77,10 @@ func (a *readAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) er
 
 // warm has the keys' memory fetched. Nearly all commands name their key first;
 // to be wrong about the others costs them nothing.
-func (a *readAhead) warm(table *command.Table, db *store.DB) {
+func (a *ReadAhead) warm(table *command.Table, db *store.DB) {
 	n := 0
 	for i := range a.calls[:a.n] {
-		if args := a.calls[i].args; len(args) > 1 && (n == 0 || !bytes.Equal(args[1], a.keys[n-1])) {
+		if args := a.calls[i].Args; len(args) > 1 && (n == 0 || !bytes.Equal(args[1], a.keys[n-1])) {
 			a.keys[n] = args[1]
 			n++
 		}
@@ -102,8 +102,8 @@ var elementLast = map[string]bool{
 }
 
 // warmElements is warm for commands on one key. All are taken to be like the first.
-func (a *readAhead) warmElements(table *command.Table, db *store.DB) {
-	first := a.calls[0].args
+func (a *ReadAhead) warmElements(table *command.Table, db *store.DB) {
+	first := a.calls[0].Args
 	if len(first) < 3 {
 		return
 	}
@@ -116,7 +116,7 @@ func (a *readAhead) warmElements(table *command.Table, db *store.DB) {
 		return
 	}
 	db.PrefetchElements(first[1], a.n, func(i int) []byte {
-		switch args := a.calls[i].args; {
+		switch args := a.calls[i].Args; {
 		case len(args) < 3:
 			return nil
 		case last:
@@ -127,26 +127,45 @@ func (a *readAhead) warmElements(table *command.Table, db *store.DB) {
 	})
 }
 
-// prefetch is warm for the first commands of several connections of a loop, in the database that it used last.
+// Drop forgets what was read and not run: it will be read again.
+func (a *ReadAhead) Drop(p *protocol.Parser) {
+	if a.next < a.n {
+		a.Forget()
+		p.Reset()
+	}
+}
+
+// Forget empties the queue.
+func (a *ReadAhead) Forget() { a.next, a.n = 0, 0 }
+
+// maxIdleArgs limits the room for arguments that one command leaves behind.
+const maxIdleArgs = 1024
+
+// Init makes the room for arguments.
+func (a *ReadAhead) Init() { a.args = make([][]byte, 0, ArgsRoom) }
+
+// Trim gives up the room that a command with very many arguments has needed.
+func (a *ReadAhead) Trim() {
+	if cap(a.args) > maxIdleArgs {
+		a.Init()
+	}
+}
+
+// ReleaseInput forgets the arguments of the last commands, which keep their input buffer alive.
+func (a *ReadAhead) ReleaseInput() {
+	clear(a.args[:cap(a.args)])
+	clear(a.calls[:])
+	clear(a.keys[:])
+}
+
+// Prefetch is warm for the first commands of several connections of a loop.
 // Without pipelines the waits for memory were a tenth of a GET.
-func (srv *Server) prefetch(loop int, inputs [][]byte) {
-	l := srv.loops[loop]
-	keys := l.readAhead.keys[:0]
+func (a *ReadAhead) Prefetch(db *store.DB, inputs [][]byte) {
+	keys := a.keys[:0]
 	for _, in := range inputs[:min(len(inputs), cap(keys))] {
 		if key := protocol.FirstArgument(in); key != nil {
 			keys = append(keys, key)
 		}
 	}
-	l.call.DB.Prefetch(keys)
+	db.Prefetch(keys)
 }
-
-// drop forgets what was read and not run: it will be read again.
-func (a *readAhead) drop(p *protocol.Parser) {
-	if a.next < a.n {
-		a.forget()
-		p.Reset()
-	}
-}
-
-// forget empties the queue.
-func (a *readAhead) forget() { a.next, a.n = 0, 0 }

@@ -1,4 +1,4 @@
-package server
+package request
 
 import (
 	"bufio"
@@ -12,8 +12,8 @@ import (
 // spooledPiece is the size of the pieces in which a spooled request is read.
 const spooledPiece = 64 << 10
 
-// eachPiece visits a spooled request as commands of about spooledPiece bytes, until visit returns false.
-func eachPiece(sp *requestSpool, visit func(args [][]byte) (more bool)) error {
+// EachPiece visits a spooled request as commands of about spooledPiece bytes, until visit returns false.
+func (sp *Spool) EachPiece(visit func(args [][]byte) (more bool)) error {
 	const argumentCost = 24   // a slice header
 	const fewestArguments = 8 // so that the first piece passes the arity check
 	in := spooledArguments{r: bufio.NewReaderSize(sp.reader(), spooledPiece), limit: sp.inFile.Size + int64(sp.inMemory)}

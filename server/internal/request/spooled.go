@@ -1,0 +1,88 @@
+package request
+
+import (
+	"bytes"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// Spooled is a request of many short arguments that may turn out to exceed the request limit.
+//
+// RESP does not announce a request's size. Buffering the request would evict keys before it is refused, and
+// refusing it on an estimate would refuse valid requests. It therefore waits in a spool until its size is known.
+type Spooled struct {
+	*Spool
+	limit     int64
+	size      int64  // bytes so far, including long arguments that came earlier
+	payload   int64  // bytes of the spooled arguments, without their framing
+	missing   int    // bytes until the next argument's header
+	following int    // arguments whose header has not been read
+	header    []byte // scratch space of scan
+}
+
+// NewSpooled returns an empty spool in dir for the request that begins with text. The request is too large from limit
+// bytes on. omitted counts its bytes outside text.
+func NewSpooled(dir string, text []byte, omitted, limit int64) *Spooled {
+	r := &Spooled{Spool: newSpool(dir), limit: limit, size: omitted}
+	r.following, r.missing = ArgumentCount(text)
+	return r
+}
+
+// Size returns the size of the request so far.
+func (r *Spooled) Size() int64 { return r.size }
+
+// Payload returns the size of the spooled arguments, without their framing.
+func (r *Spooled) Payload() int64 { return r.payload }
+
+// Limit returns the size from which the request is too large.
+func (r *Spooled) Limit() int64 { return r.limit }
+
+// AtLastArgument reports whether the headers of all arguments have been read.
+func (r *Spooled) AtLastArgument() bool { return r.following == 0 }
+
+// TooLarge reports whether the request has reached its limit.
+func (r *Spooled) TooLarge() bool { return r.size >= r.limit }
+
+// Take spools the request's bytes at the start of in, or discards them once the request is too large.
+func (r *Spooled) Take(in []byte, limits *protocol.Limits) (used int, err error) {
+	used, err = r.scan(in, limits)
+	if r.size += int64(used); r.TooLarge() {
+		r.Close()
+	} else {
+		r.write(in[:used])
+	}
+	return used, err
+}
+
+// scan advances through in. It stops before an incomplete header, and before the request's last byte, which
+// stays in the connection's input until the request can be answered.
+func (r *Spooled) scan(in []byte, limits *protocol.Limits) (used int, err error) {
+	const prefix = "*1\r\n" // lets the parser validate a single header
+	for r.following > 0 && used+r.missing < len(in) {
+		used, r.missing = used+r.missing, 0
+		line := in[used:]
+		if end := bytes.IndexByte(line, '\r'); end >= 0 {
+			line = line[:min(len(line), end+2)]
+		}
+		r.header = append(append(r.header[:0], prefix...), line...)
+		var p protocol.Parser
+		if _, _, err = p.Next(r.header, nil, limits); err != nil || p.Need() == 0 {
+			return used, err //nolint:wrapcheck // it is the reply
+		}
+		_, length, _ := p.Pending()
+		r.missing, r.payload = p.Need()-len(prefix), r.payload+int64(length)
+		if r.following--; r.following == 0 {
+			r.missing--
+		}
+	}
+	n := min(r.missing, len(in)-used)
+	r.missing -= n
+	return used + n, nil
+}
+
+// ArgumentCount returns the number of arguments and the length of the first line of a valid request.
+func ArgumentCount(text []byte) (count, line int) {
+	end := bytes.IndexByte(text, '\r')
+	n, _ := protocol.ParseInt(text[1:end])
+	return int(n), end + len("\r\n")
+}
