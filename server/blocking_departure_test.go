@@ -125,7 +125,7 @@ func TestJobThatStaysInTheOutputBufferIsPutBack(t *testing.T) {
 		mark := c.Out().Mark()
 		c.Out().Raw([]byte("*2\r\n$1\r\nq\r\n*1\r\n$4\r\nlast\r\n"))
 		s.withholdPop(cmd, args, c.Out(), mark)
-		s.db.Store(1)
+		s.caller.SetDB(1)
 	})
 	eventually(t, "the output stalls", func() bool { return conn.OutputSize() > 0 })
 	conn.Kill(network.ErrKilled)

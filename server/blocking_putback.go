@@ -51,7 +51,7 @@ func (w *blockingCall) putBackUnclaimed() {
 
 // putBackLater returns a function that is like putBack, and may outlive the session and args.
 func (s *session) putBackLater(cmd *command.Command, args [][]byte) func(reply []byte) {
-	srv, db := s.srv, int(s.db.Load()) // a later SELECT may run first
+	srv, db := s.srv, s.caller.DB() // a later SELECT may run first
 	var kept [][]byte
 	if cmd.Name == "BLMPOP" { // undoOf reads no other command's arguments
 		kept = request.CopyArgs(args)
@@ -62,7 +62,7 @@ func (s *session) putBackLater(cmd *command.Command, args [][]byte) func(reply [
 // putBack starts to return the elements in a reply that will not be written, and reports whether there are any.
 // Any goroutine may call it, even with stripes locked.
 func (s *session) putBack(cmd *command.Command, args [][]byte, reply []byte) bool {
-	return s.srv.undoPop(int(s.db.Load()), undoOf(cmd, args, reply))
+	return s.srv.undoPop(s.caller.DB(), undoOf(cmd, args, reply))
 }
 
 func (srv *Server) undoPop(db int, undo [][]byte) bool {

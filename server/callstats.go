@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/stats"
@@ -13,7 +12,7 @@ import (
 // time takes the time of the call that has just ended. Calls of one short
 // command that follow each other share a reading of the clock.
 func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
-	if failed || l.measures || !sharesClock(cmd) {
+	if failed || l.measures || !request.SharesClock(cmd) {
 		ns := l.times.Lap()
 		s.account(l, ns, ns, failed)
 		s.noteSlow(l, ns)
@@ -22,11 +21,6 @@ func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
 	if ns := l.times.Note(cmd.ID()); ns > 0 {
 		s.noteSlow(l, ns)
 	}
-}
-
-// sharesClock reports whether a command is usually too short to be worth timing by itself.
-func sharesClock(cmd *command.Command) bool {
-	return (cmd.Is(command.Fast) || cmd.OneKey() != 0) && !cmd.Is(command.Protected)
 }
 
 // endRun records the calls that have shared a reading of the clock.
@@ -42,14 +36,11 @@ func (s *session) account(l *execContext, ns, worked int64, failed bool) {
 	if failed {
 		s.srv.stats.Errors.Add(l.out.LastErrorCode())
 	} else if l.call.Cmd.Is(command.Agreed) {
-		s.notePrefixRule(l.call.Args)
+		s.srv.recorder.NotePrefixRule(s.actor(), l.call.Args)
 	}
 	l.times.Shard.Record(request.FigureOf(l.call.Cmd), ns, request.OutcomeOf(failed))
 	l.measured.ns = worked
 }
-
-// executionClock returns a time in ns that stands still while a batch waits for the lock of another partition.
-func executionClock(tx *engine.Tx) int64 { return stats.Nanotime() - tx.LockWait() }
 
 // noteExecution gives the call on the session's worker the execution time of its batch, for the slow log.
 func (s *session) noteExecution(ns int64) {
@@ -65,7 +56,7 @@ func (s *session) noteSlow(l *execContext, ns int64) {
 
 func (s *session) noteSlowCall(cmd *command.Command, args [][]byte, now, ns int64) {
 	if ns >= int64(recorder.Spike) {
-		s.srv.noteSpike(s.caller(), cmd, args, time.Duration(ns))
+		s.srv.noteSpike(s.actor(), cmd, args, time.Duration(ns))
 	}
 	if s.srv.isSlow(ns) {
 		s.accountSlow(cmd, stats.SavedArgs(nil).Append(s.redact(cmd, args)), now, ns)
@@ -77,7 +68,7 @@ func (srv *Server) isSlow(ns int64) bool {
 }
 
 func (s *session) accountSlow(cmd *command.Command, args stats.SavedArgs, now, ns int64) {
-	s.srv.logSlow(cmd, args, now, ns, s.clientAddr(), s.identity.Load().name)
+	s.srv.logSlow(cmd, args, now, ns, s.caller.Addr(), s.caller.Identity().Name)
 }
 
 // noteSlowOnReplica logs a data command that a replica has executed. The replica does not know the client.
@@ -109,7 +100,7 @@ func (srv *Server) logSlow(cmd *command.Command, args stats.SavedArgs, now, ns i
 // logCommand enters a command in one of the logs, without its secrets.
 func (s *session) logCommand(log *stats.CommandLog, cmd *command.Command, args [][]byte, now, amount int64) {
 	if !cmd.Is(command.SkipSlowlog) {
-		log.Add(now/1000, amount, s.redact(cmd, args), s.conn.RemoteAddr(), s.identity.Load().name)
+		log.Add(now/1000, amount, s.redact(cmd, args), s.conn.RemoteAddr(), s.caller.Identity().Name)
 	}
 }
 

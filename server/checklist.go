@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/script"
+	"github.com/cachedserver/cached/server/internal/batch"
 )
 
 // What a check returns besides nil, which passes the command on, and the error that its client
@@ -19,33 +19,27 @@ var (
 type checkContext uint8
 
 const (
-	fromClient    checkContext = iota // a client has sent the command
-	inExec                            // EXEC runs a command that passed fromClient when it was queued
-	atScriptStart                     // EVAL or FCALL starts a script, which is checked by the flags that it declares
-	inScript                          // a script calls the command
+	fromClient    checkContext = 0                                 // a client has sent the command
+	inExec                     = checkContext(batch.InExec)        // EXEC runs a command that passed fromClient when it was queued
+	atScriptStart              = checkContext(batch.AtScriptStart) // EVAL or FCALL starts a script, which is checked by the flags that it declares
+	inScript                   = checkContext(batch.InScript)      // a script calls the command
 )
 
-// checkState is the state of a checkContext. Exactly one field is set.
-type checkState struct {
-	loop   *execContext // fromClient
-	exec   *execution   // inExec
-	script *scriptHost  // atScriptStart and inScript
-}
-
 // check runs the pre-command checks of a context in Redis's order, and returns the first error.
+// l is nil unless the context is fromClient, and site is nil if it is. Package batch then checks its own locks and memory.
 //
 // Each row has a cheap condition, its contexts, and then the check. The condition comes first if it is rarely
 // true and safe to read in every context, so GET and SET leave most rows after one test.
 // A check runs at most once, because its result may change and some have side effects.
 // The rows are plain if statements because a switch with an error-storing helper costs about 100 more instructions.
-func (s *session) check(at checkContext, state checkState, cmd *command.Command, args [][]byte) error {
-	srv, l, x, h := s.srv, state.loop, state.exec, state.script
-	flags, inMulti := cmd.Flags, at == fromClient && s.inMulti()
+func (s *session) check(at checkContext, l *execContext, site *batch.Site, cmd *command.Command, args [][]byte) error {
+	srv := s.srv
+	flags, inMulti := cmd.Flags, at == fromClient && s.batch.InMulti()
 	if inMulti {
 		flags = s.flagsInMulti(cmd, args)
 		l.flags = flags
 	} else if at == atScriptStart {
-		flags = h.startFlags()
+		flags = site.Flags
 	}
 	writes, grows := flags&command.Write != 0, flags&command.DenyOOM != 0
 
@@ -83,7 +77,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 			return err
 		}
 	}
-	if at == inScript && cmd.Is(command.NoScript) && !h.allowedInTests(cmd) {
+	if at == inScript && cmd.Is(command.NoScript) && !s.allowedInTests(cmd) {
 		return errScriptForbid
 	}
 	if at == fromClient && s.limited() {
@@ -92,12 +86,12 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 		}
 	}
 	if at == inExec {
-		if err := s.forbidQueued(cmd, args, x.call.Now); err != nil {
+		if err := s.forbidQueued(cmd, args, site.Call.Now); err != nil {
 			return err
 		}
 	}
 	if at == inScript {
-		if err := s.forbidScript(h.call, cmd, args); err != nil {
+		if err := s.forbidScript(site.Call, cmd, args); err != nil {
 			return err
 		}
 	}
@@ -113,11 +107,11 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 			return err
 		}
 	}
-	if at == atScriptStart && h.flags&script.NoCluster != 0 && srv.mode.sharded(s) {
+	if at == atScriptStart && site.NoCluster && srv.mode.sharded(s) {
 		return errScriptNoCluster
 	}
 	if at == inExec || at == inScript {
-		if err := s.checkOneSlot(cmd, args); err != nil {
+		if err := s.batch.CheckOneSlot(cmd, args); err != nil {
 			return err
 		}
 	}
@@ -126,7 +120,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 			return err
 		}
 	}
-	if s.onClusterPort && at == fromClient {
+	if s.caller.OnClusterPort() && at == fromClient {
 		if err := srv.mode.checkClusterPort(s, cmd, args, flags); err != nil {
 			return err
 		}
@@ -138,7 +132,7 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 			return err
 		}
 	}
-	if writes && (at == fromClient || at == atScriptStart || at == inScript && !h.run.Wrote()) {
+	if writes && (at == fromClient || at == atScriptStart || at == inScript && !site.Wrote) {
 		if err := srv.checkWritable(); err != nil {
 			return err
 		}
@@ -176,33 +170,18 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 			return err
 		}
 	}
-	if at == atScriptStart && s.execTx == nil && !srv.evictForScript(h.call.Now, s.onWorker()) {
-		if err := h.refuseForMemory(); err != nil {
-			return err
-		}
-	}
-	if at == inScript && grows && h.noRoom && h.changes == 0 {
+	if at == inScript && grows && site.NoRoom {
 		return errScriptCommand
 	}
 
-	// The locks that the transaction or script holds.
-	if at == inScript {
-		if err := h.checkLocks(cmd, args); err != nil {
-			return err
-		}
-	}
-	if at == inExec && leavesBatch(x.tx, cmd, args) {
-		return errExecForeign
+	// Commands that would wait for the script's own stripes.
+	if at == inScript && s.blocksScript(cmd, args) {
+		return errScriptForbid
 	}
 
 	// Prefix quotas.
 	if (cmd.Is(command.Write) || grows) && srv.ks.Bounded() && at == fromClient {
 		if err := s.enforceQuotas(l, cmd, args); err != nil {
-			return err
-		}
-	}
-	if at == inScript && h.tx != nil && h.changes == 0 && srv.ks.Bounded() {
-		if err := h.tx.AdmitQuotas(cmd, args); err != nil {
 			return err
 		}
 	}
@@ -257,22 +236,6 @@ func (s *session) check(at checkContext, state checkState, cmd *command.Command,
 		if err := s.checkWorker(l, cmd, args); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// checkLocks refuses a command that would block, or that needs keys which the script has not locked.
-func (h *scriptHost) checkLocks(cmd *command.Command, args [][]byte) error {
-	s := h.session
-	switch {
-	case h.blocks(cmd, args):
-		return errScriptForbid
-	case h.declared && !h.declaresKeys(cmd, args):
-		return errUndeclared
-	case s.onClusterPort && !h.declared && h.leavesSlot(cmd, args):
-		return errScriptSlots
-	case h.tx != nil && leavesBatch(h.tx, cmd, args):
-		return s.severalSlots(errScriptForeign)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (s *session) checkMulti(cmd *command.Command) error {
 // checkMemory evicts for a write, and refuses it if nothing more may be evicted. What a loop
 // cannot wait for is left to a worker.
 func (s *session) checkMemory(l *execContext, cmd *command.Command) error {
-	if l.probesStripes && s.srv.runsInline && !s.inMulti() && s.srv.ks.Over() > 0 {
+	if l.probesStripes && s.srv.runsInline && !s.batch.InMulti() && s.srv.ks.Over() > 0 {
 		l.evictFirst = true // the victim's stripe may stay locked for long
 		return nil
 	}
@@ -92,14 +92,9 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 	return status != engine.EvictFailed
 }
 
-// leavesBatch reports whether a command uses a key or channel outside the running batch.
-func leavesBatch(tx *engine.Tx, cmd *command.Command, args [][]byte) bool {
-	return tx.TouchesOtherKeys(cmd, args) || request.Publishes(cmd) && tx.Probes(args[1])
-}
-
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.
 func (s *session) checkSubscriber(cmd *command.Command) error {
-	if s.subscribed() && s.proto.Load() == 2 && !s.srv.locals[cmd.ID()].listening {
+	if s.subscribed() && s.caller.Proto() == 2 && !s.srv.locals[cmd.ID()].listening {
 		return errListening(cmd)
 	}
 	return nil
@@ -109,7 +104,7 @@ func (s *session) checkSubscriber(cmd *command.Command) error {
 // MULTI or can be submitted with them.
 func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]byte) error {
 	own := &s.srv.locals[cmd.ID()]
-	if s.inMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking|command.Agreed) == 0 &&
+	if s.batch.InMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking|command.Agreed) == 0 &&
 		!l.evictFirst && !s.readWindowFull(l) && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
 		return nil
 	}
@@ -133,4 +128,16 @@ func (s *session) checkWorker(l *execContext, cmd *command.Command, args [][]byt
 		return errWorker
 	}
 	return nil
+}
+
+// blocksScript tells whether a command would wait for the stripes that the calling script holds.
+func (s *session) blocksScript(cmd *command.Command, args [][]byte) bool {
+	own := &s.srv.locals[cmd.ID()]
+	return own.run != nil && request.MayWait(cmd) && cmd.Flags&(command.Fast|command.NoScript) == 0 &&
+		(own.unlocked == nil || !own.unlocked(s, args))
+}
+
+// allowedInTests tells whether a command flagged noscript may run in scripts that were opened to such.
+func (s *session) allowedInTests(cmd *command.Command) bool {
+	return s.srv.locals[cmd.ID()].tested && (!cmd.Is(command.Protected) || s.mayDebug())
 }

@@ -39,7 +39,9 @@ func (s *session) memory() int64 {
 }
 
 // requestBytes returns the buffers of the session's requests and replies.
-func (s *session) requestBytes() int64 { return int64(s.conn.MemoryUse()) + s.queueBytes() }
+func (s *session) requestBytes() int64 {
+	return int64(s.conn.MemoryUse()) + s.batch.Transaction().Bytes()
+}
 
 // clientBytes returns the memory of all sessions, without visiting them. It omits the arguments of blocked
 // commands.
@@ -76,8 +78,8 @@ func (srv *Server) chargeQueue(delta int64) {
 
 // QueuedInput implements network.QueueingSession. A client that only watches keys has no unfinished request.
 func (s *session) QueuedInput() int64 {
-	if tx := s.tx.Load(); tx != nil && tx.n.Load() > 0 {
-		return tx.bytes.Load()
+	if s.batch.QueueLen() > 0 {
+		return s.batch.Transaction().Bytes()
 	}
 	return 0
 }
@@ -112,7 +114,7 @@ func (srv *Server) feedBacklogs() int64 {
 // mayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
 func (srv *Server) mayCloseStalled(c *network.Conn) bool {
 	s, ok := c.Session.(*session)
-	return ok && srv.ks.Evicts() && !s.settings.NoEvict() && srv.config.Int("maxmemory-clients") == 0
+	return ok && srv.ks.Evicts() && !s.caller.Settings().NoEvict() && srv.config.Int("maxmemory-clients") == 0
 }
 
 // evictClients closes the sessions that hold most memory until all together
@@ -126,7 +128,7 @@ func (srv *Server) evictClients() {
 	all, sum := srv.sessions(), int64(0)
 	held := make(map[*session]int64, len(all))
 	for _, s := range all {
-		if !s.settings.NoEvict() {
+		if !s.caller.Settings().NoEvict() {
 			held[s] = s.memory()
 			sum += held[s]
 		}

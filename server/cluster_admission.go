@@ -22,7 +22,7 @@ func (s *session) checkMember(cmd *command.Command) error {
 	if s.srv.locals[cmd.ID()].early && !s.needsNodeNumber(cmd) {
 		return nil
 	}
-	if cmd.Group == "pubsub" && !s.inMulti() && s.wantsRedisSignals(cmd) {
+	if cmd.Group == "pubsub" && !s.batch.InMulti() && s.wantsRedisSignals(cmd) {
 		return s.awaitJoining()
 	}
 	err := s.awaitBarrier(forJoining, s.srv.joining.Wait(s.wake), cmd)

@@ -135,7 +135,7 @@ func (w *spanningWait) run(likely bool) {
 		nothing = !s.attempt(c, found, err)
 	}
 	s.srv.giveBack(l)
-	s.reservation.Release()
+	s.caller.Reservation().Release()
 	w.mu.Lock()
 	if nothing && !w.ended {
 		w.phase = waitIdle

@@ -40,7 +40,7 @@ type strictness struct {
 // among the nodes, so strict-keys could not order them.
 func (srv *Server) strictnessFor(s *session) strictness {
 	strict := *srv.strict.Load()
-	if s.routed {
+	if s.caller.Routed() {
 		strict.keys = nil
 	}
 	return strict
@@ -80,7 +80,7 @@ func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Com
 // split by partition. Reads are included, because a split MGET could see the second of two
 // consecutive SETs and miss the first. A connection that accepts stale reads keeps them.
 func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
-	always := s.strict.all || s.onClusterPort || s.remote != nil // for a forwarded call, the client's node has decided
+	always := s.strict.all || s.caller.OnClusterPort() || s.caller.Forwarded() // for a forwarded call, the client's node has decided
 	if !always && s.strict.keys == nil {
 		return false
 	}

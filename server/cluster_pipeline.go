@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
@@ -30,32 +31,12 @@ const (
 // pipeline is a batch of one session's commands.
 type pipeline struct {
 	session clusterSession
-	steps   []pipelineStep
+	steps   []batch.Step
 	copies  request.Copies // of the steps, until the worker takes them over
 	bytes   int
 	ahead   int             // commands before the next script or transaction, if one has been seen
 	popSize int             // bytes of input that the last step occupies, if it is a blocking pop
 	early   protocol.Writer // the replies that were known immediately, such as QUEUED
-}
-
-// pipelineStep is a script, a data command or an EXEC.
-type pipelineStep struct {
-	request.Call
-	tx   *transaction // of an EXEC
-	keys [][]byte
-
-	earlyEnd int // length of pipeline.early when the step arrived
-	reply    []byte
-	failure  string // the error code to count, or ""
-	ns       int64  // execution time on this node
-}
-
-// calls returns the commands that the step runs.
-func (st *pipelineStep) calls() []request.Call {
-	if st.tx != nil {
-		return st.tx.queue
-	}
-	return []request.Call{st.Call}
 }
 
 // endsBatch reports whether a call is a blocking pop in one partition. One that spans partitions polls first, so
@@ -76,7 +57,7 @@ func (m *clusterMode) collect(s *session, l *execContext, cmd *command.Command, 
 
 // beginPipeline starts a batch if the command may write, and a script, a transaction or a pop follows.
 func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
-	session, plain := m.session(s), !s.inMulti() && !request.RunsScript(cmd)
+	session, plain := m.session(s), !s.batch.InMulti() && !request.RunsScript(cmd)
 	s.sendsBatches = s.sendsBatches || !plain
 	if len(l.following) == 0 || !session.mayPipeline(l) || !s.mayWrite(cmd, args) || plain && !session.leadsToBatch(l, cmd, args) {
 		return false
@@ -142,17 +123,18 @@ func (s clusterSession) upcoming(l *execContext) iter.Seq2[*command.Command, [][
 
 // mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
 func (s clusterSession) mayPipeline(l *execContext) bool {
-	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.caches() && !s.tracker.Load().Said() &&
+	return !l.measures && !s.srv.monitors.Active() && !s.caller.Settings().MayMute() && !s.caches() && !s.tracker.Load().Said() &&
 		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
 }
 
 // mayWrite reports whether a command may need a commit.
 func (s *session) mayWrite(cmd *command.Command, args [][]byte) bool {
 	const writes = command.Write | command.MayReplicate
-	if s.inMulti() {
-		return s.tx.Load().flags&writes != 0
+	if s.batch.InMulti() {
+		has, _ := s.batch.Transaction().Flags()
+		return has&writes != 0
 	}
-	return cmd.Is(command.Write) || request.RunsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
+	return cmd.Is(command.Write) || request.RunsScript(cmd) && s.srv.batches.FlagsOf(cmd, args)&writes != 0
 }
 
 // continues reports whether a script, transaction or pop soon follows the current command. The data commands after the
@@ -180,8 +162,8 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 	switch {
 	case cmd.Name == "MULTI":
 		joins = true
-	case s.inMulti() && !own.exec: // a larger queue reserves memory, but the batch owns the session's reservation
-		joins = !own.atOnce && int(s.tx.Load().bytes.Load())+request.Size(args) < maxPipelineBytes && len(args) <= mostInspected
+	case s.batch.InMulti() && !own.exec: // a larger queue reserves memory, but the batch owns the session's reservation
+		joins = !own.atOnce && int(s.batch.Transaction().Bytes())+request.Size(args) < maxPipelineBytes && len(args) <= mostInspected
 	case own.run == nil && !request.IsBlockingPop(cmd):
 		stale := s.age != command.Newest && s.age != command.ByLease
 		joins = !stale && p.continues(l) && p.fits(cmd, args)
@@ -197,7 +179,7 @@ func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) er
 // fits reports whether a command can be the next step.
 func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	s := p.session
-	if tx := s.tx.Load(); len(p.steps) == maxPipelineSteps || s.inMulti() && (!tx.unconditional() || tx.long != nil) {
+	if len(p.steps) == maxPipelineSteps || s.batch.InMulti() && !s.batch.Transaction().Plain() {
 		return false
 	}
 	var keys [][]byte
@@ -213,17 +195,17 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	}
 	first := keys[0]
 	if len(p.steps) > 0 {
-		first = p.steps[0].keys[0]
+		first = p.steps[0].Keys[0]
 	}
-	return s.cluster.shards.SharesCommit(first, keys, s.oneSlot())
+	return s.cluster.shards.SharesCommit(first, keys, s.caller.OneSlot())
 }
 
 // isBrief reports whether a call is a data command on named keys, or a cached script, that is expected to end soon.
 // A write that can store more than its arguments does not qualify, because its admission needs a forecast.
 func (s clusterSession) isBrief(q request.Call) bool {
 	if request.RunsScript(q.Cmd) {
-		traits, known := s.traitsOf(q)
-		return known && traits.brief
+		traits, known := s.batch.TraitsOf(q)
+		return known && traits.Brief
 	}
 	const excluded = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking | command.Agreed | command.NoMulti
 	return s.srv.locals[q.Cmd.ID()].run == nil && q.Cmd.Flags&excluded == 0 && q.Cmd.HasKeys() && q.Cmd.Growth == nil
@@ -232,14 +214,13 @@ func (s clusterSession) isBrief(q request.Call) bool {
 // add appends a command that has passed all checks.
 func (p *pipeline) add(l *execContext, cmd *command.Command, args [][]byte) {
 	s := p.session
-	st := pipelineStep{Call: request.Call{Cmd: cmd, Args: p.copies.Add(cmd, args)}, earlyEnd: p.early.Len()}
-	if s.inMulti() {
-		st.tx = s.tx.Swap(nil)
-		p.copies, st.tx.copies = append(p.copies, st.tx.copies...), nil
+	st := batch.Step{Call: request.Call{Cmd: cmd, Args: p.copies.Add(cmd, args)}, Offset: p.early.Len()}
+	if s.batch.InMulti() {
+		st.Tx = s.batch.Take(&p.copies)
 	}
-	for _, q := range st.calls() {
+	for _, q := range st.Calls() {
 		s.audit(q.Cmd, q.Args)
-		st.keys, p.bytes = q.Cmd.KeysOf(q.Args, st.keys), p.bytes+request.Size(q.Args)
+		st.Keys, p.bytes = q.Cmd.KeysOf(q.Args, st.Keys), p.bytes+request.Size(q.Args)
 	}
 	l.load(cmd, args) // samples hot keys
 	p.steps = append(p.steps, st)
@@ -265,21 +246,21 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 	ns /= int64(len(p.steps))
 	for _, st := range p.steps {
 		if request.IsBlockingPop(st.Cmd) {
-			if st.reply == nil || request.IsNullReply(st.reply) {
+			if st.Reply == nil || request.IsNullReply(st.Reply) {
 				break
 			}
 			s.answered = int32(p.popSize)
 		}
-		out.Raw(early[written:st.earlyEnd])
+		out.Raw(early[written:st.Offset])
 		mark := out.Mark()
-		out.RawOwned(st.reply)
-		written = st.earlyEnd
-		if st.failure != "" {
-			s.srv.stats.Errors.Add(st.failure)
+		out.RawOwned(st.Reply)
+		written = st.Offset
+		if st.Failure != "" {
+			s.srv.stats.Errors.Add(st.Failure)
 		}
-		shard.Record(request.FigureOf(st.Cmd), ns, request.OutcomeOf(request.IsErrorReply(st.reply)))
-		s.noteSlowCall(st.Cmd, st.Args, l.call.Now, st.ns)
-		s.noteLargeReply(l, st.Cmd, st.Args, len(st.reply))
+		shard.Record(request.FigureOf(st.Cmd), ns, request.OutcomeOf(request.IsErrorReply(st.Reply)))
+		s.noteSlowCall(st.Cmd, st.Args, l.call.Now, st.Nanos)
+		s.noteLargeReply(l, st.Cmd, st.Args, len(st.Reply))
 		if s.signalOutage(st.Cmd, out, mark) {
 			s.closeAt(mark)
 			return

@@ -97,7 +97,7 @@ func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, 
 	if w.Streams() && !s.srv.member.Supports(meta.FeatureRelease7) {
 		return multikey.Found{MustRun: true}, nil
 	}
-	tracked := s.noteQueued([]request.Call{{Cmd: c.Cmd, Args: c.Args}})
+	tracked := s.batch.NoteReads(request.Call{Cmd: c.Cmd, Args: c.Args})
 	reply, local, torn := s.readKeys(c, w.Poll)
 	s.srv.notifier.Check(tracked)
 	found, err := w.Interpret(reply)

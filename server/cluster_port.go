@@ -5,9 +5,9 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -27,14 +27,13 @@ const leaderlessFor = 3 * time.Second
 // clusterListener serves clients of Redis Cluster.
 type clusterListener struct {
 	connHandler
-	replica bool // it serves the replica port (cluster_replicaport.go)
+	port batch.Port // the cluster port, or the replica port (cluster_replicaport.go)
 }
 
 // Opened makes the session of a new connection.
 func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
-	s := d.srv.newSession(c)
-	s.onClusterPort, s.lossesSeen = true, d.srv.outages.Losses()
-	s.routed, s.onReplicaPort = true, d.replica
+	s := d.srv.newSession(c, d.port)
+	s.lossesSeen = d.srv.outages.Losses()
 	return s, d.srv.protectedModeRefusal(c)
 }
 
@@ -60,8 +59,8 @@ func (s clusterSession) checkSlot(cmd *command.Command, args [][]byte, need comm
 	if err == nil && slot >= 0 && !endsShardSubscription(cmd) && !s.servesAsOwner(slot, cmd, args, need) {
 		err = s.routeSlot(slot, need)
 	}
-	if err == nil && !s.inMulti() {
-		err = s.checkOneSlot(cmd, args)
+	if err == nil && !s.batch.InMulti() {
+		err = s.batch.CheckOneSlot(cmd, args)
 	}
 	return err
 }
@@ -70,30 +69,6 @@ func (s clusterSession) checkSlot(cmd *command.Command, args [][]byte, need comm
 // a subscription stays on its connection when the slot moves, so no other node could end it.
 func endsShardSubscription(cmd *command.Command) bool {
 	return cmd.Is(command.PubSub) && cmd.FullName() == "sunsubscribe"
-}
-
-// checkOneSlot is why the cluster port refuses a command that may concern other slots than its
-// keys', or another database; nil: it does not. Where all slots are in one partition nobody
-// else refuses it.
-func (s *session) checkOneSlot(cmd *command.Command, args [][]byte) error {
-	switch {
-	case !s.onClusterPort:
-		return nil
-	case cmd.OtherDB != nil:
-		return cmd.OtherDB(args)
-	case cmd.Apart != nil:
-		return cmd.ApartUnder(s.srv.ks.Layout().Rules(), args)
-	}
-	return nil
-}
-
-// severalSlots words a refusal of keys in several slots: clients of the cluster port know
-// what to do, others are told.
-func (s *session) severalSlots(err error) error {
-	if s.onClusterPort {
-		return err
-	}
-	return host.SeveralSlots(err, true)
 }
 
 // redirect says where a command of a slot that has these flags belongs, nil: here.
@@ -138,10 +113,9 @@ func (s *session) slotOf(cmd *command.Command, args [][]byte) (slot int, err err
 	if !s.srv.locals[cmd.ID()].exec {
 		return request.CommonSlot(slot, cmd, args)
 	}
-	if tx := s.tx.Load(); tx != nil && !tx.failed {
-		for i := 0; i < len(tx.queue) && err == nil; i++ {
-			slot, err = request.CommonSlot(slot, tx.queue[i].Cmd, tx.queue[i].Args)
-		}
+	queue := s.batch.Transaction().Calls()
+	for i := 0; i < len(queue) && err == nil; i++ {
+		slot, err = request.CommonSlot(slot, queue[i].Cmd, queue[i].Args)
 	}
 	return slot, err
 }

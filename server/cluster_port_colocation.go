@@ -25,8 +25,8 @@ func (s clusterSession) servesAsOwner(slot int, cmd *command.Command, args [][]b
 		return false
 	}
 	colocated := func(q request.Call) bool { return slices.ContainsFunc(q.Cmd.KeysOf(q.Args, nil), l.Rules().Match) }
-	if tx := s.tx.Load(); tx != nil && s.srv.locals[cmd.ID()].exec {
-		return slices.ContainsFunc(tx.queue, colocated)
+	if tx := s.batch.Transaction(); tx != nil && s.srv.locals[cmd.ID()].exec {
+		return slices.ContainsFunc(tx.Calls(), colocated)
 	}
 	return colocated(request.Call{Cmd: cmd, Args: args})
 }

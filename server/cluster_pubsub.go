@@ -60,9 +60,6 @@ func (s *session) replyWhenSequenced(c *engine.Call, receivers int64) {
 
 func (m *clusterMode) peerCongestion() *admit.Barrier { return m.relay.PeerCongestion() }
 
-// mayPublish reports whether a call can publish a message.
-func mayPublish(q request.Call) bool { return q.Cmd.Group == "scripting" || request.Publishes(q.Cmd) }
-
 // publishAfterCommit replies to a PUBLISH or SPUBLISH in a speculative run, and holds back its message.
 func (s *session) publishAfterCommit(tx *engine.Tx, c *engine.Call) {
 	args := request.CopyArgs(c.Args)

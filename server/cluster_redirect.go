@@ -43,7 +43,7 @@ const (
 // mustRedirect tells whether the client is to be told by a command that could be served here, and
 // suspends the session first. A transaction is not broken for it.
 func (s clusterSession) mustRedirect() bool {
-	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.Losses() {
+	if s.redirecting != 0 || s.batch.Transaction() != nil || s.lossesSeen == s.srv.outages.Losses() {
 		return s.redirecting != 0
 	}
 	if !needsSelfRedirect(s.library()) {

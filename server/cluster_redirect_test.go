@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/request"
 )
 
@@ -150,8 +151,7 @@ func TestRefusalIsRepeatedForItsSlotUntilPipelineEnds(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv, _ := member(t)
-	s := clusterOf(srv).session(&session{srv: srv})
-	s.identity.Store(&identity{})
+	s := clusterOf(srv).session(srv.allocSession(nil, batch.ClientPort))
 	expect := func(when string, slot int, want error) {
 		t.Helper()
 		if got := s.routeSlot(slot, command.Write); got != want {

@@ -1,48 +1,64 @@
 package server
 
 import (
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// TestAShippedTransactionGivesNoGuardBack: its guards were taken for a session of another
-// node, which may send it again; one given back too often leaves another session's guard
-// without anybody who notes what is modified.
-func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
-	srv := start(t)
-	m := &clusterMode{srv: srv} // the call needs no other node
-	g := srv.engine.Watch(srv.ks.View(), 1, []byte("k"))
-	cmd, err := srv.table.Resolve([][]byte{[]byte("SET"), []byte("k"), []byte("v")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := srv.newSession(network.Detached(0))
-	s.identity.Store(&identity{user: srv.auth.Users().Lookup("default")})
-	body := m.session(s).pack(&engine.Batch{Guards: []engine.Guard{g}}, []request.Call{{Cmd: cmd, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, remoteExec)
-	for i, want := range []string{"+OK", "*-1"} { // the second finds the key modified by the first
-		reply, err := m.serveRemoteCall(body, 0, 1, uint64(i+1))
-		if err != nil || !strings.Contains(string(reply), want) {
-			t.Errorf("run %d: %q, %v", i, reply, err)
-		}
-		if n := srv.engine.Guards(); n != 1 {
-			t.Errorf("%d guards are left after run %d, of one", n, i)
-		}
+// A node of the previous release neither sends nor understands the address and the name. While it is a member, the
+// leader's logs lack them.
+func TestForwardedScriptNamesItsClient(t *testing.T) {
+	for name, oldMember := range map[string]bool{"upgraded": false, "mixed": true} {
+		t.Run(name, func(t *testing.T) {
+			suite.Virtual(t, func(t *testing.T) {
+				var log logBuffer
+				v := newVirtual(t, 3, "--partitions", "auto", "--audit-log", "yes")
+				v.adjust = func(i int, o *Options) {
+					if o.Logger = slog.New(slog.NewTextHandler(&log, nil)); oldMember && i == 0 {
+						o.Protocol = meta.FeatureRelease9
+					}
+				}
+				v.start()
+				defer v.close()
+				v.clients[0].expect("ACL SETUSER app on >secret ~* +@all -del", "OK")
+				named := 0
+				for i := range v.servers {
+					if denialNamesClient(v, i, &log) {
+						named++
+					}
+				}
+				if !oldMember && named != len(v.servers) || oldMember && named == len(v.servers) {
+					t.Errorf("%d of %d denials name their client", named, len(v.servers))
+				}
+			})
+		})
 	}
 }
 
-func TestRejectedRemoteCallNamesTheCause(t *testing.T) {
-	m := &clusterMode{srv: build(t)}
-	for body, want := range map[string]string{
-		"\x00\x02\x00\x03bob":     `ACL user "bob" does not exist on the node that holds the keys`,
-		"\x00\x02\x63\x07default": "database 99 does not exist on the node that holds the keys",
-		"\x00\x02\x00\x07def":     errRemoteCall.Error(),
-	} {
-		if _, err := m.serveRemoteCall([]byte(body), 0, 1, 1); err == nil || err.Error() != want {
-			t.Errorf("%q: got %v, want %s", body, err, want)
-		}
+// denialNamesClient runs a script through node i that calls a forbidden command. It reports whether the audit log has
+// the client's address, and ACL LOG its address and name.
+func denialNamesClient(v *virtualNodes, i int, log *logBuffer) bool {
+	c := newClient(v.t, v.ports[i].Dial())
+	eventually(v.t, "the user reaches the node", func() bool { return strings.Contains(c.text("ACL USERS"), "app") })
+	for _, admin := range v.clients {
+		admin.expect("ACL LOG RESET", "OK")
 	}
+	c.expect("AUTH app secret", "OK", "CLIENT SETNAME billing", "OK")
+	addr := strings.Fields(c.text("CLIENT INFO"))[1]
+	log.take()
+	if got := c.text(`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('DEL', KEYS[1])" 1 invoice`); !strings.Contains(got, "no permissions") {
+		v.t.Errorf("node %d replied %q", i, got)
+	}
+	audited := slices.ContainsFunc(strings.Split(log.take(), "\n"), func(line string) bool {
+		return strings.Contains(line, "audit: denied") && strings.Contains(line, strings.TrimPrefix(addr, "addr="))
+	})
+	return audited && slices.ContainsFunc(v.clients, func(admin *client) bool {
+		entries := admin.text("ACL LOG")
+		return strings.Contains(entries, " "+addr+" ") && strings.Contains(entries, " name=billing ")
+	})
 }

@@ -17,7 +17,7 @@ import (
 
 // checkClusterPort returns the redirect or refusal for a command on the cluster port or the replica port.
 func (m *clusterMode) checkClusterPort(s *session, cmd *command.Command, args [][]byte, flags command.Flags) error {
-	if !s.onReplicaPort {
+	if !s.caller.OnReplicaPort() {
 		return m.session(s).checkSlot(cmd, args, flags)
 	}
 	slot, err := s.slotOf(cmd, args)
@@ -29,8 +29,8 @@ func (m *clusterMode) checkClusterPort(s *session, cmd *command.Command, args []
 		return protocol.ErrReadOnly
 	case slot >= 0 && (writes || s.age == command.Newest && !cmd.Is(command.PubSub)):
 		return m.redirectToMaster(s, slot)
-	case !s.inMulti():
-		return s.checkOneSlot(cmd, args)
+	case !s.batch.InMulti():
+		return s.batch.CheckOneSlot(cmd, args)
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (m *clusterMode) redirectToMaster(s *session, slot int) error {
 
 // master returns the member whose slots the session's port serves. The cluster node must have started.
 func (s *session) master() cluster.NodeID {
-	if s.onReplicaPort {
+	if s.caller.OnReplicaPort() {
 		return slots.MasterOf(s.srv.Node().Topology())
 	}
 	return s.srv.Node().ID()
@@ -63,7 +63,7 @@ func (s *session) master() cluster.NodeID {
 
 // scope returns the member whose keys INFO counts for the session, or "" for all members.
 func (s clusterSession) scope() cluster.NodeID {
-	if !s.onClusterPort || !s.cluster.shards.Up() {
+	if !s.caller.OnClusterPort() || !s.cluster.shards.Up() {
 		return ""
 	}
 	return s.master()

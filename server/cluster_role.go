@@ -29,7 +29,7 @@ func (m *clusterMode) slotView(viewer slots.Viewer) *slots.View {
 // slotView returns the cluster as the session's client sees it.
 func (s *session) slotView() *slots.View {
 	return s.srv.mode.slotView(slots.Viewer{
-		OnReplicaPort: s.onReplicaPort, AllCopies: s.isSDK(), Encrypted: s.encrypted(),
+		OnReplicaPort: s.caller.OnReplicaPort(), AllCopies: s.isSDK(), Encrypted: s.encrypted(),
 		Health: s.isSDK() && s.srv.member.Supports(meta.FeatureRelease9),
 	})
 }
@@ -90,14 +90,14 @@ type clusterPlace struct {
 
 // clusterPlace returns the place of the session's port.
 func (s *session) clusterPlace() (at clusterPlace) {
-	if !s.onClusterPort {
+	if !s.caller.OnClusterPort() {
 		return clusterPlace{leader: s.sentinelMaster()}
 	}
 	view := s.srv.mode.slotView(slots.Viewer{Encrypted: s.encrypted()})
 	switch {
-	case s.onReplicaPort && view.Me < 0:
+	case s.caller.OnReplicaPort() && view.Me < 0:
 		at.leader = &slots.Node{Host: "?"} // the node has not joined yet
-	case s.onReplicaPort:
+	case s.caller.OnReplicaPort():
 		at.leader = &view.Nodes[view.Followed]
 	case view.Me >= 0:
 		for _, i := range view.ReplicasOf(view.Me) {
@@ -109,7 +109,7 @@ func (s *session) clusterPlace() (at clusterPlace) {
 
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
-	if s.srv.isReplica() || s.onReplicaPort || s.sentinelMaster() != nil {
+	if s.srv.isReplica() || s.caller.OnReplicaPort() || s.sentinelMaster() != nil {
 		return "replica"
 	}
 	return "master"

@@ -19,7 +19,7 @@ func (srv *Server) exactPubSub() bool {
 	return srv.member.Supports(meta.FeatureRelease10) && (srv.standalonePort() || srv.sentinel.Enabled())
 }
 
-func (s *session) exactPubSub() bool { return !s.oneSlot() && s.srv.exactPubSub() }
+func (s *session) exactPubSub() bool { return !s.caller.OneSlot() && s.srv.exactPubSub() }
 
 // closeForGap implements pubsub.Subscriber.OnGap.
 func (s *session) closeForGap(known bool) {
@@ -56,7 +56,7 @@ func (m *clusterMode) pendingCounts(s *session) (await func()) {
 
 // knownSubscribers is subscribers for PUBSUB, which waits on a node that has just started unless it holds keys.
 func (s *session) knownSubscribers(c *engine.Call) pubsub.View {
-	if await := s.srv.mode.pendingCounts(s); await != nil && s.onWorker() && s.execTx == nil && !c.Scripted {
+	if await := s.srv.mode.pendingCounts(s); await != nil && s.onWorker() && !s.batch.InExec() && !c.Scripted {
 		await()
 	}
 	return s.subscribers()

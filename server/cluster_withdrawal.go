@@ -87,7 +87,7 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	s.resume(stats.Nanotime())
 	w.end()
 	if w.of.calls[0].muted {
-		s.settings.MuteAgain()
+		s.caller.Settings().MuteAgain()
 	}
 	l := s.srv.enter(c)
 	defer s.srv.leave(c, l)
@@ -107,6 +107,6 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	if next := s.blockedIn(); next != nil {
 		s.withdrawalOf(next)
 	} else if s.wait.call.Load() == nil {
-		s.reservation.Release()
+		s.caller.Reservation().Release()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/network"
 )
@@ -130,7 +131,7 @@ func (s *session) reset(c *engine.Call) {
 	s.detach()
 	s.conn.SetClass(network.Normal)
 	s.resetState()
-	s.rename(func(who *identity) { who.name, who.user = "", s.srv.auth.Default() })
+	s.caller.Rename(func(who *batch.Identity) { who.Name, who.User = "", s.srv.auth.Default() })
 	setReplyProto(c, 2)
 	c.Out.Simple("RESET")
 }
@@ -142,12 +143,12 @@ func (s *session) selectDB(c *engine.Call) {
 		c.Out.Error(protocol.ErrNotInteger)
 	case n != int64(int32(n)):
 		c.Out.Error(admin.ErrRange(math.MinInt32, math.MaxInt32))
-	case s.onClusterPort && n != 0:
+	case s.caller.OnClusterPort() && n != 0:
 		c.Out.Error(errSelectInCluster)
 	case n < 0 || n >= int64(s.srv.ks.Databases()):
 		c.Out.Error(protocol.ErrDBIndex)
 	default:
-		s.db.Store(int32(n))
+		s.caller.SetDB(int(n))
 		c.DB.Select(int(n))
 		c.Out.OK()
 	}
@@ -168,10 +169,10 @@ func (s *session) hello(c *engine.Call) {
 		return
 	}
 	if h.named {
-		s.rename(func(who *identity) { who.name = string(h.name) })
+		s.caller.Rename(func(who *batch.Identity) { who.Name = string(h.name) })
 	}
 	if h.proto != 0 {
-		s.proto.Store(int32(h.proto))
+		s.caller.SetProto(int(h.proto))
 		setReplyProto(c, int(h.proto))
 	}
 	s.replyHello(c.Out)
@@ -225,7 +226,7 @@ func secretOfHello(_ *session, args [][]byte, i int) bool {
 
 // mode is "cluster" where clients are told who leads a slot.
 func (s *session) mode() string {
-	if s.onClusterPort {
+	if s.caller.OnClusterPort() {
 		return "cluster"
 	}
 	return "standalone"
@@ -256,7 +257,7 @@ func (s *session) replyHello(out *protocol.Writer) {
 	out.BulkString("version")
 	out.BulkString(redisVersion)
 	out.BulkString("proto")
-	out.Int(int64(s.proto.Load()))
+	out.Int(int64(s.caller.Proto()))
 	out.BulkString("id")
 	out.Uint(s.publicID())
 	out.BulkString("mode")

@@ -143,7 +143,7 @@ func TestWatchOfManyKeysIsBounded(t *testing.T) {
 	}
 	watch := "WATCH " + strings.Join(keys, " ")
 	c.expect(watch, "OK", watch, "OK") // the second adds nothing
-	if held := srv.sessions()[0].queueBytes(); held < 20000*16 || held > 8<<20 {
+	if held := srv.sessions()[0].batch.Transaction().Bytes(); held < 20000*16 || held > 8<<20 {
 		t.Errorf("20,000 guards are charged with %d bytes", held)
 	}
 	dial(t, srv).expect("SET k777 v", "OK")

@@ -144,7 +144,7 @@ func (s *session) listen(c *engine.Call, w *way) {
 	if s.exactPubSub() && s.onWorker() {
 		s.uncounted = true
 		s.beginHold(true)
-	} else if s.exactPubSub() && s.execTx == nil {
+	} else if s.exactPubSub() && !s.batch.InExec() {
 		out = new(protocol.Writer)
 		out.SetProto(c.Out.Proto())
 		s.beginHold(true)
@@ -196,7 +196,7 @@ func (s *session) leave(c *engine.Call, w *way) {
 		confirm(&said, w.end, nil, w.count(subs))
 	}
 	s.classify()
-	if s.execTx != nil || s.onWorker() || !listened { // EXEC has it in its reply
+	if s.batch.InExec() || s.onWorker() || !listened { // EXEC has it in its reply
 		s.uncounted = s.uncounted || listened && s.exactPubSub()
 		said.MoveTo(c.Out)
 		return
@@ -214,7 +214,7 @@ func (s *session) publishToShard(c *engine.Call) { s.publishTo(c, true) }
 func (s *session) publishTo(c *engine.Call, sharded bool) {
 	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
 	receivers := int64(s.sendMessage(m, c.Args))
-	if s.sequenced != nil && s.execTx == nil && !c.Scripted {
+	if s.sequenced != nil && !s.batch.InExec() && !c.Scripted {
 		s.replyWhenSequenced(c, receivers)
 		return
 	}
@@ -283,7 +283,7 @@ func (s *session) countSubscribers(c *engine.Call, sharded bool) {
 // subscribers returns the subscribers that the session's replies count. As in Redis Cluster, the
 // cluster port counts only those of one node.
 func (s *session) subscribers() pubsub.View {
-	if s.oneSlot() {
+	if s.caller.OneSlot() {
 		return s.srv.pubsub.Local()
 	}
 	return s.srv.pubsub.Cluster()
@@ -336,7 +336,7 @@ func (s *session) SendParts(head, body []byte) {
 }
 
 // Proto is the version of the protocol that the client speaks.
-func (s *session) Proto() int { return int(s.proto.Load()) }
+func (s *session) Proto() int { return s.caller.Proto() }
 
 // classify puts the session under the output limit that it falls under by now.
 func (s *session) classify() {

@@ -20,7 +20,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		}
 		l.skipsCommit = l.skipsCommit && ignoresData(cmd)
 		l.flags, l.evictFirst = cmd.Flags, false
-		err = s.check(fromClient, checkState{loop: l}, cmd, args)
+		err = s.check(fromClient, l, nil, cmd, args)
 		if cmd.Is(command.Blocking) && (err == nil || err == errWorker) && !s.admitsBlocking(l, cmd) {
 			return false
 		}
@@ -166,12 +166,12 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 // mutes tells whether a client does not want the reply of a command, by CLIENT REPLY. It is asked
 // once a command, for SKIP is about one.
 func (s *session) mutes(cmd *command.Command) bool {
-	return s.settings.MayMute() && s.skipsReply(cmd)
+	return s.caller.Settings().MayMute() && s.skipsReply(cmd)
 }
 
 // skipsReply is the slow path of mutes. Inlining it would make mutes too costly to inline.
 //
 //go:noinline
 func (s *session) skipsReply(cmd *command.Command) bool {
-	return s.settings.Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
+	return s.caller.Settings().Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -38,7 +39,7 @@ func TestTheFirstCheckDecides(t *testing.T) {
 // the network.
 func benchmarkDispatch(b *testing.B, args ...string) {
 	srv := start(b)
-	s := srv.newSession(network.Detached(0))
+	s := srv.newSession(network.Detached(0), batch.ClientPort)
 	var out protocol.Writer
 	l := srv.newExecContext(srv.stats.Shared())
 	l.begin(s, &out, srv.now().UnixMilli())

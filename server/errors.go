@@ -49,31 +49,17 @@ const (
 	errNoMulti      = protocol.Error("ERR Command not allowed inside a transaction")
 )
 
-func errExecRefused(why error) error {
-	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))
-}
-
 func errListening(cmd *command.Command) error {
 	return protocol.Errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.FullName())
 }
 
 // Texts about scripts and functions, in Redis's words.
 const (
-	errNoScript        = protocol.Error("NOSCRIPT No matching script. Please use EVAL.")
-	errKeysMany        = protocol.Error("ERR Number of keys can't be greater than number of args")
-	errKeysNegative    = protocol.Error("ERR Number of keys can't be negative")
 	errWriteInRO       = protocol.Error("ERR Can not execute a script with write flag using *_ro command.")
-	errScriptOOM       = protocol.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'")
 	errScriptCommand   = protocol.Error("OOM command not allowed when used memory > 'maxmemory'.")
 	errScriptNoCluster = protocol.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	errScriptStale     = protocol.Error("ERR Can not execute the command on a stale replica")
 	errScriptForbid    = protocol.Error("ERR This Redis command is not allowed from script")
-	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare in KEYS.")
-	errExecForeign     = protocol.Error("ERR In a cluster, this command cannot run in a transaction. Run it outside MULTI")
-	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys.")
-	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
-	errBadKeys         = protocol.Error("ERR Bad number of keys provided")
-	errNoFunction      = protocol.Error("ERR Function not found")
 )
 
 // Texts of the cluster port and of CLUSTER, in Redis's words where it has them.

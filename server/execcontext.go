@@ -119,18 +119,18 @@ func (srv *Server) giveBack(l *execContext) {
 // begin makes the execution context run for a session: its database, protocol version and
 // the clock of this iteration.
 func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
-	out.SetProto(int(s.proto.Load()))
+	out.SetProto(s.caller.Proto())
 	l.out = out
 	c := &l.call
 	c.Out, c.Now = out, now
-	c.DB.Select(int(s.db.Load()))
+	c.DB.Select(s.caller.DB())
 	c.Settings = s.srv.settings.Load()
-	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
-	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = &s.reservation, nil, nil
-	c.Origin, c.Node = s.origin()
+	c.NoTouch, c.Budget.Copied = s.caller.Settings().NoTouch(), s.caller.Forwarded()
+	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = s.caller.Reservation(), nil, nil
+	c.Origin, c.Node = s.caller.Origin()
 	c.Writes = &s.writes
-	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
-	c.Routed, c.StrictKeys = s.routed, s.strict.keys
+	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.caller.OnClusterPort(), s.caller.OnReplicaPort()
+	c.Routed, c.StrictKeys = s.caller.Routed(), s.strict.keys
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/replicate"
 )
 
@@ -62,15 +63,15 @@ func TestExecThatAWorkerRefusesEndsTheTransaction(t *testing.T) {
 	srv := start(t, "--maxmemory", "256mb", "--maxmemory-policy", "volatile-random")
 	c := dial(t, srv)
 	c.do("SETRANGE ballast 40000000 x")
-	s := &session{srv: srv}
-	s.transaction().n.Store(0)
+	s := srv.allocSession(nil, batch.ClientPort)
+	s.batch.Multi()
 	c.expect("CONFIG SET maxmemory 32mb", "OK")
 	var out protocol.Writer
-	l, exec := srv.contexts.Get().(*execContext), srv.execCall()
+	l := srv.contexts.Get().(*execContext)
 	l.out, l.call.Now = &out, srv.clock.Millis()
-	l.call.Cmd, l.call.Args, l.evictFirst = exec.Cmd, exec.Args, true
+	l.call.Cmd, l.call.Args, l.evictFirst = srv.table.Find("exec"), [][]byte{[]byte("EXEC")}, true
 	s.newWorkerCall(l).perform()
-	if reply := string(out.Drain()); !strings.HasPrefix(reply, "-EXECABORT") || s.inMulti() {
-		t.Errorf("EXEC replied %q; still in MULTI: %v", reply, s.inMulti())
+	if reply := string(out.Drain()); !strings.HasPrefix(reply, "-EXECABORT") || s.batch.InMulti() {
+		t.Errorf("EXEC replied %q; still in MULTI: %v", reply, s.batch.InMulti())
 	}
 }

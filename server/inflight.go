@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
@@ -232,7 +233,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	t := &f.calls[i]
 	served := f.blocking == nil || f.blocking.settle(out, mark)
 	if f.session.srv.locals[t.cmd.ID()].exec {
-		wrapInExecAbort(out, mark)
+		batch.WrapInExecAbort(out, mark)
 	}
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'

@@ -81,7 +81,7 @@ func (s *session) checkIsolatedReply(mark int) {
 		return
 	}
 	out := s.conn.Out()
-	if reply, _ := out.Since(mark); len(reply) == 0 || reply[0] != '-' || s.remote != nil || administers(s.last.Load()) {
+	if reply, _ := out.Since(mark); len(reply) == 0 || reply[0] != '-' || s.caller.Forwarded() || administers(s.last.Load()) {
 		return
 	}
 	s.switchTo(failedCutOff, cutOffFor > 0)

@@ -25,7 +25,7 @@ func (srv *Server) adoptClusterPortEvents() error {
 }
 
 func (m *clusterMode) keyEventFilter(s *session) func(origin cluster.NodeID) bool {
-	if !s.onClusterPort {
+	if !s.caller.OnClusterPort() {
 		return nil
 	}
 	return m.session(s).acceptsKeyEvent
@@ -39,7 +39,7 @@ func (s clusterSession) acceptsKeyEvent(origin cluster.NodeID) bool {
 	switch {
 	case !scope.local.Load():
 		return true
-	case !s.onReplicaPort || !s.cluster.shards.Up():
+	case !s.caller.OnReplicaPort() || !s.cluster.shards.Up():
 		return origin == ""
 	}
 	t := s.srv.Node().Topology()

@@ -182,19 +182,18 @@ func (s *session) endLong(long *longCommand) {
 		held = long.held()
 	}
 	s.conn.SetHeld(held)
-	long.release()
+	long.Release()
 }
 
-// keepArgs returns the arguments of the command at hand for use after its turn, and the long command that they
-// are of, which the caller must release. Those of other commands are copied. If copies is not nil, it may receive
-// pooled buffers.
-func (s *session) keepArgs(cmd *command.Command, args [][]byte, copies *request.Copies) ([][]byte, *longCommand) {
+// retainLong returns the long command that the arguments of the command at hand are of, which the caller must release.
+// If it returns nil, arguments that are used after the command's turn must be copied.
+func (s *session) retainLong(cmd *command.Command) *longCommand {
 	long := s.long.Load()
 	if long == nil || cmd.Is(command.Blocking) { // nobody knows when that one's wait is over
-		return copies.Add(cmd, args), nil
+		return nil
 	}
 	long.refs.Add(1)
-	return args, long
+	return long
 }
 
 // append adds to the text, which is known to need so many bytes.
@@ -269,8 +268,8 @@ func (long *longCommand) countBuffers() {
 	long.buffered = bytes
 }
 
-// release gives up one reference; long may be nil.
-func (long *longCommand) release() {
+// Release gives up one reference; long may be nil.
+func (long *longCommand) Release() {
 	if long != nil && long.refs.Add(-1) == 0 {
 		if long.releaseBuffers(); long.deletion != nil {
 			long.deletion.Close()

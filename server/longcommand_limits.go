@@ -39,7 +39,7 @@ func (s *session) requestLimit() int64 {
 		return 0
 	}
 	limit := reserve.PartialRequests.Of(srv.ks.MaxMemory())
-	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
+	if srv.config.Int("maxmemory-clients") == 0 && !s.caller.Settings().NoEvict() { // if set, it closes the client as in Redis
 		limit = min(limit, srv.clientMemory.bound.Load())
 	}
 	return limit - requestSlack
@@ -77,7 +77,7 @@ func (s *session) foreseeRefusal(cmd *command.Command, size int64) error {
 	if cmd == nil || !cmd.Is(command.Write) || !srv.mode.hasCluster() {
 		return nil
 	}
-	if err := srv.mode.checkWriteSize(size); err != nil && !s.inMulti() {
+	if err := srv.mode.checkWriteSize(size); err != nil && !s.batch.InMulti() {
 		return err
 	}
 	if !cmd.Is(command.DenyOOM) || !srv.ks.Evicts() || cmd.OneKey() == 0 && !srv.ks.Layout().Single() { // its parts may fit
@@ -108,5 +108,5 @@ func (s *session) beginsForbidden(cmd *command.Command, text []byte) bool {
 func (long *longCommand) refuse(err error) {
 	long.refusal = err
 	long.releaseBuffers()
-	long.session.reservation.Release()
+	long.session.caller.Reservation().Release()
 }

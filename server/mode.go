@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -112,17 +113,11 @@ type modeBatches interface {
 	hasOneLeader(keys [][]byte) bool
 	// stores reports whether this node has a replica of the key's partition.
 	stores(key []byte) bool
-	// prepareExec lets the log run a transaction's batch on other nodes. rewind undoes a discarded run.
-	prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func())
-	// prepareScript lets the log run a script's batch on other nodes.
-	prepareScript(h *scriptHost)
 	// coordinate does the part of a data command that involves several partitions or the metadata group.
 	// It runs on a worker. If it returns false, the caller submits the command to the log.
 	coordinate(s *session, c *engine.Call) (handled bool)
-	// cacheScripts caches the EVAL scripts of a transaction that did not run on this node.
-	cacheScripts(queue []request.Call)
-	// scriptAborted is called when shutdown has interrupted a script that has written.
-	scriptAborted()
+	// multiKeyParts returns the runners of commands with keys in several partitions, or nil.
+	multiKeyParts() *multikey.Pool
 }
 
 // chooseMode returns the mode that the configuration asks for.

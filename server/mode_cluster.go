@@ -149,11 +149,11 @@ func (m *clusterMode) appliedTime(p int) int64 { return m.shards.AppliedTime(p) 
 
 // sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
 func (m *clusterMode) sharded(s *session) bool {
-	return s.onClusterPort || m.shards.Layout().MaxCount() > 1
+	return s.caller.OnClusterPort() || m.shards.Layout().MaxCount() > 1
 }
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
-	return (!s.oneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
+	return (!s.caller.OneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
 }
 
 func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
@@ -168,7 +168,7 @@ func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {
 	if m.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM) { // every node stores a function library
 		return m.shards.AnyFull()
 	}
-	return s.inMulti() && m.shards.Full()
+	return s.batch.InMulti() && m.shards.Full()
 }
 
 func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
@@ -222,5 +222,4 @@ func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
 	return false
 }
 
-// scriptAborted does nothing, because the partition rolls the script back.
-func (*clusterMode) scriptAborted() {}
+func (m *clusterMode) multiKeyParts() *multikey.Pool { return m.parts }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/internal/backupsource"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/changefeed"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/dataimport"
@@ -93,8 +94,8 @@ func (m *clusterMode) configureSentinel(o *sentinel.Options) {
 }
 
 func (m *clusterMode) configurePorts(o *listen.Options) {
-	o.ClusterHandler = clusterListener{connHandler: connHandler{m.srv}}
-	o.ReplicaHandler = clusterListener{connHandler: connHandler{m.srv}, replica: true}
+	o.ClusterHandler = clusterListener{connHandler: connHandler{m.srv}, port: batch.ClusterPort}
+	o.ReplicaHandler = clusterListener{connHandler: connHandler{m.srv}, port: batch.ReplicaPort}
 }
 
 func (m *clusterMode) configureDebug(h *debugcmd.Handler) {

@@ -29,7 +29,7 @@ func (*clusterMode) unlockedInfo() info.Sections { return info.SectionServer }
 
 // infoAsksPeers is true for the key counts, which cover all nodes except on the cluster port.
 func (*clusterMode) infoAsksPeers(r infoRequest) bool {
-	return r.sections.Has(info.SectionKeyspace) && r.client != nil && !r.client.onClusterPort
+	return r.sections.Has(info.SectionKeyspace) && r.client != nil && !r.client.caller.OnClusterPort()
 }
 
 func (m *clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {

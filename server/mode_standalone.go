@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -81,13 +82,13 @@ func (*standaloneMode) fullForScripts() bool                            { return
 
 // forecast is needed because a transaction cannot unwind on a standalone node.
 func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecast) {
-	tx := s.tx.Load()
-	if !s.inMulti() || tx.failed {
+	queue := s.batch.Transaction().Calls()
+	if len(queue) == 0 {
 		return f
 	}
 	cmd, args := c.Cmd, c.Args
 	c.Budget.BeginCall()
-	for i, q := range tx.queue {
+	for i, q := range queue {
 		c.Cmd, c.Args = q.Cmd, q.Args
 		m.srv.engine.Forecast(&f, c, i == 0)
 	}
@@ -137,11 +138,6 @@ func (*standaloneMode) collect(*session, *execContext, *command.Command, [][]byt
 	return false
 }
 
-func (*standaloneMode) prepareExec(*session, *engine.Batch, *transaction, func()) {}
-
-func (*standaloneMode) prepareScript(*scriptHost)              {}
 func (*standaloneMode) coordinate(*session, *engine.Call) bool { return false }
-func (*standaloneMode) cacheScripts([]request.Call)            {}
 
-// scriptAborted prevents the final snapshot, because the script's writes cannot be rolled back.
-func (m *standaloneMode) scriptAborted() { m.srv.scripts.MarkTorn() }
+func (*standaloneMode) multiKeyParts() *multikey.Pool { return nil }

@@ -19,7 +19,7 @@ const outagePrefix = "LOADING The dataset is unavailable: "
 
 // wantsRedisSignals reports whether an outage must look like a Redis outage to cmd, which may be nil.
 func (s *session) wantsRedisSignals(cmd *command.Command) bool {
-	if cmd == nil || !s.srv.mode.hasCluster() || s.remote != nil || s.onClusterPort || s.isSDK() {
+	if cmd == nil || !s.srv.mode.hasCluster() || s.caller.Forwarded() || s.caller.OnClusterPort() || s.isSDK() {
 		return false
 	}
 	if administers(cmd) || configures(cmd) || cmd.Name == "RM" { // cached delete sends RM

@@ -41,7 +41,7 @@ func (p *pending) finish(c *network.Conn) {
 	s := p.session
 	s.wait.call.Store(nil)
 	s.resume(stats.Nanotime())
-	s.reservation.Release()
+	s.caller.Reservation().Release()
 	if p.blocking != nil {
 		p.blocking.end()
 	}

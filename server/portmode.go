@@ -18,11 +18,11 @@ func (srv *Server) standalonePort() bool {
 }
 
 // onStandalonePort reports whether port-mode standalone applies to the session.
-func (s *session) onStandalonePort() bool { return !s.oneSlot() && s.srv.standalonePort() }
+func (s *session) onStandalonePort() bool { return !s.caller.OneSlot() && s.srv.standalonePort() }
 
 // seesOneServer reports whether INFO and CLUSTER hide the cluster from the session's client.
 func (s *session) seesOneServer() bool {
-	return s.onStandalonePort() || !s.oneSlot() && s.mayUseSentinel()
+	return s.onStandalonePort() || !s.caller.OneSlot() && s.mayUseSentinel()
 }
 
 // sharedRunID returns the run_id of the one server, or "" before the node has joined. Like that of Redis, it changes

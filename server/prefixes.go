@@ -1,12 +1,9 @@
 package server
 
 import (
-	"slices"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // enforceQuotas evicts for a write within the quotas of its keys' prefixes. What a loop cannot
@@ -36,19 +33,4 @@ func (srv *Server) enforceQuotas(now int64, cmd *command.Command, args [][]byte)
 			return protocol.PrefixFull(full)
 		}
 	}
-}
-
-// quotaWrites returns the calls of a transaction that count against prefix quotas. A script without
-// flags may only read or delete, so it counts only beside a call that is known to need memory.
-func (s *session) quotaWrites(calls ...request.Call) (writes []engine.Write) {
-	if !s.srv.ks.Bounded() {
-		return nil
-	}
-	grows := slices.ContainsFunc(calls, func(q request.Call) bool { return s.flagsOfCall(q.Cmd, q.Args)&command.DenyOOM != 0 })
-	for _, q := range calls {
-		if q.Cmd.Is(command.Write) || grows && s.flagsOfCall(q.Cmd, q.Args)&command.MayReplicate != 0 {
-			writes = append(writes, engine.Write{Cmd: q.Cmd, Args: q.Args})
-		}
-	}
-	return writes
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -38,8 +39,8 @@ func (s *session) guessCall(l *execContext, q request.Call, negligible int64) (s
 	}
 	db, keys, declared := l.call.DB, q.Cmd.KeysOf(q.Args, nil), true
 	if request.RunsScript(q.Cmd) {
-		traits, _ := s.traitsOf(q)
-		declared = traits.declared
+		traits, _ := s.batch.TraitsOf(q)
+		declared = traits.Declared
 	}
 	elsewhere := slices.ContainsFunc(keys, func(key []byte) bool { return !s.srv.mode.stores(key) })
 	if elsewhere || !db.TryLockKeys(keys) { // a script may hold a stripe for long
@@ -76,8 +77,8 @@ func (s *session) needsGuess(cmd *command.Command, args [][]byte) bool {
 	switch {
 	case s.srv.runsInline: // a lease shares its value
 		return s.srv.ks.Reservations().RepliesFull() && cmd.Quick == nil
-	case s.inMulti():
-		return len(s.tx.Load().guards) > 0
+	case s.batch.InMulti():
+		return len(s.batch.Transaction().Guards()) > 0
 	}
 	return !cmd.Is(command.Blocking) && s.spans(cmd, args)
 }
@@ -103,19 +104,15 @@ func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]
 	return errWait
 }
 
-// postponed is checkReplyTurn for a standalone script on a worker, which may have waited for its stripes behind
+// postponeScript is checkReplyTurn for a standalone script on a worker, which may have waited for its stripes behind
 // many others. If it returns true, the script must not start.
-func (h *scriptHost) postponed() bool {
-	s := h.session
-	if !s.needsReplyTurn() || s.execTx != nil || !s.onWorker() {
-		return false
-	}
-	w := s.wait.call.Load().work.(*workerCall)
-	if w.script == nil {
+func (s *session) postponeScript(eval *engine.Call, keys [][]byte, declared bool) bool {
+	w := s.wait.call.Load().worker()
+	if !s.needsReplyTurn() || w.script == nil {
 		return false
 	}
 	pool := s.srv.ks.Reservations()
-	size := max(s.guessScript(command.StoredSize(h.call.DB, h.keys), h.declared), pool.UnforeseenReply())
+	size := max(s.guessScript(command.StoredSize(eval.DB, keys), declared), pool.UnforeseenReply())
 	if size > pool.ReplyAllowance() {
 		w.deferred, s.reply.guess = size, size
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -12,7 +11,6 @@ import (
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // A session has one reservation, which belongs to its current request from the first byte to the reply.
@@ -38,7 +36,7 @@ func (s *session) reserve(bytes, size int64) bool {
 
 func (s *session) request(need reserve.Need) (granted bool) {
 	need.Patient, need.Buffered = true, s.requestBytes()
-	if !s.reservation.Waiting() && s.reservation.Request(need, s.memoryGranted) {
+	if !s.caller.Reservation().Waiting() && s.caller.Reservation().Request(need, s.memoryGranted) {
 		return true
 	}
 	s.park(forMemory, admit.NewTicket(s.wake), stats.Nanotime())
@@ -48,7 +46,7 @@ func (s *session) request(need reserve.Need) (granted bool) {
 // memoryGranted grants the ticket of request, which is allocated only if the request has to wait.
 func (s *session) memoryGranted() {
 	s.conn.Post(func(*network.Conn) {
-		if s.wait.reason() == forMemory && !s.reservation.Waiting() {
+		if s.wait.reason() == forMemory && !s.caller.Reservation().Waiting() {
 			s.wait.ticket.Grant()
 		}
 	})
@@ -62,10 +60,10 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	if received > largeRequest || pressed {
 		size = max(size, s.projectedSize(text))
 	}
-	if pressed && s.inMulti() { // the size of a transaction is unknown until it ends
+	if pressed && s.batch.InMulti() { // the size of a transaction is unknown until it ends
 		size = max(size, 2*largeRequest)
 	}
-	if l.begun == nil && (s.inMulti() || !s.reservation.Held()) && s.awaitsBuffers(s.conn.AdmitCommand(size, received)) {
+	if l.begun == nil && (s.batch.InMulti() || !s.caller.Reservation().Held()) && s.awaitsBuffers(s.conn.AdmitCommand(size, received)) {
 		return false
 	}
 	if size <= largeRequest || limit == 0 || !s.is(authenticated) {
@@ -74,11 +72,11 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	if l.begun != nil {
 		return false // submit parks the session until the earlier commands are answered
 	}
-	if pressed && !s.reservation.Held() {
+	if pressed && !s.caller.Reservation().Held() {
 		return s.request(reserve.Need{Peak: size, Deadline: time.Now().Add(uploadWait)})
 	}
 	route := reserve.Appended
-	if received >= reserve.Slack && !s.srv.log.MayBlock() && !s.inMulti() && s.beginsWrite(text) {
+	if received >= reserve.Slack && !s.srv.log.MayBlock() && !s.batch.InMulti() && s.beginsWrite(text) {
 		route |= s.srv.mode.writeRoute(nil) // in a cluster, the leader admits these copies
 	}
 	return s.reserve(reserve.Estimate(received-received%reserve.Slack, route, limit), size)
@@ -108,7 +106,7 @@ func (s *session) reserveLong(long *longCommand) {
 		return
 	}
 	total := size + reserve.Estimate(size, long.route, limit)
-	if s.inMulti() || !long.cmd.Is(command.DenyOOM) { // the copies are reserved when it runs, if it ever does
+	if s.batch.InMulti() || !long.cmd.Is(command.DenyOOM) { // the copies are reserved when it runs, if it ever does
 		total = size
 	}
 	s.reserve(max(min(total, reserveAhead*long.buffered)-long.buffered, 0), size)
@@ -117,7 +115,7 @@ func (s *session) reserveLong(long *longCommand) {
 // reserveQueue pauses a transaction whose queue grows faster than the node evicts.
 func (s *session) reserveQueue(before, after int64) {
 	if before/queueStep != after/queueStep {
-		s.reservation.Spend(s.reservation.Size())
+		s.caller.Reservation().Spend(s.caller.Reservation().Size())
 		s.reserve(queueStep, after)
 	}
 }
@@ -138,14 +136,14 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 		return reserve.Need{}
 	}
 	bytes := min(copies, size+reserve.Eviction.Of(limit)) + results
-	return reserve.Need{Bytes: bytes, Deadline: reserve.Deadline(bytes), Exact: true, Expedited: s.remote != nil || results > 0}
+	return reserve.Need{Bytes: bytes, Deadline: reserve.Deadline(bytes), Exact: true, Expedited: s.caller.Forwarded() || results > 0}
 }
 
 // acquireForBatch waits for the memory of a batch in a cluster. The caller must be a worker that holds no lock.
 func (s *session) acquireForBatch(c *engine.Call) {
 	if need := s.batchNeed(c.Cmd, c.Args, 0); need.Bytes > 0 {
-		need.Patient, need.Buffered = s.remote == nil, int64(request.Size(c.Args))+s.queueBytes()
-		c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
+		need.Patient, need.Buffered = !s.caller.Forwarded(), int64(request.Size(c.Args))+s.batch.Transaction().Bytes()
+		c.Budget.Own.Blocked(func() { s.caller.Reservation().Acquire(need) })
 	}
 }
 
@@ -153,9 +151,8 @@ func (s *session) acquireForBatch(c *engine.Call) {
 // because other clients are locked out of its stripes by then.
 func (s *session) checkBatchMemory(l *execContext, cmd *command.Command, args [][]byte) error {
 	var results int64
-	if tx := s.tx.Load(); s.inMulti() && s.srv.locals[cmd.ID()].exec {
-		tx.results = max(tx.results, s.srv.mode.forecast(s, &l.call).Bytes)
-		results = tx.results
+	if tx := s.batch.Transaction(); s.batch.InMulti() && s.srv.locals[cmd.ID()].exec {
+		results = tx.ExpectResults(s.srv.mode.forecast(s, &l.call).Bytes)
 	}
 	need := s.batchNeed(cmd, args, results)
 	if need.Bytes == 0 {
@@ -164,50 +161,16 @@ func (s *session) checkBatchMemory(l *execContext, cmd *command.Command, args []
 	if !s.request(need) {
 		return errWait
 	}
-	s.reservation.Spend(results)
+	s.caller.Reservation().Spend(results)
 	return errWorker
-}
-
-// consumeQueued frees a command that a standalone EXEC has run, so that the data of a large transaction is not
-// held twice. Long arguments stay in their buffers, which the keyspace can take over.
-func (x *execution) consumeQueued(tx *transaction, q *request.Call) {
-	srv, size := x.session.srv, request.Size(q.Args)
-	if tx.long != nil && size >= store.LongString {
-		return
-	}
-	q.Args = nil
-	if x.consumed += int64(size); x.consumed >= reserve.GCHeadroom.Of(srv.ks.MaxMemory()) {
-		tx.bytes.Add(-x.consumed)
-		srv.chargeQueue(-x.consumed)
-		srv.ks.Reservations().Overdraw(x.consumed)
-		x.consumed = 0
-	}
 }
 
 // callsOf returns the queue if cmd is an EXEC, and otherwise the command itself.
 func (s *session) callsOf(cmd *command.Command, args [][]byte) []request.Call {
-	if !s.srv.locals[cmd.ID()].exec || !s.inMulti() {
+	if !s.srv.locals[cmd.ID()].exec || !s.batch.InMulti() {
 		return []request.Call{{Cmd: cmd, Args: args}}
 	}
-	if tx := s.tx.Load(); !tx.failed {
-		return tx.queue
-	}
-	return nil
-}
-
-// newAttempt returns the attempt of a transaction or script. A Redis replica reserves nothing, because its
-// master decides what is evicted.
-func (s *session) newAttempt(c *engine.Call) command.Attempt {
-	if s.srv.isReplica() {
-		return command.Attempt{}
-	}
-	a := command.Attempt{Reservation: &s.reservation, Scheduler: c.Budget.Own.Scheduler}
-	if s.remote != nil {
-		a.Allowance = s.remote.allowance
-	} else if c.Cmd.Flags&(command.Write|command.Blocking) == 0 {
-		a.Recipient = c.Budget.Own.Recipient
-	}
-	return a
+	return s.batch.Transaction().Calls()
 }
 
 // retryWithMemory continues a command that has unwound on a standalone node. A loop leaves that to a worker.
@@ -233,28 +196,10 @@ func (s *session) retryWithMemory(c *engine.Call) {
 
 // dispatched releases the reservation if the request has been answered. Otherwise pending.finish does.
 func (s *session) dispatched(l *execContext) {
-	if s.reservation.Held() && l.begun == nil && s.wait.call.Load() == nil && !s.inMulti() {
-		s.reservation.Release()
+	if s.caller.Reservation().Held() && l.begun == nil && s.wait.call.Load() == nil && !s.batch.InMulti() {
+		s.caller.Reservation().Release()
 	}
 }
 
 // Reservations returns the statistics of the memory that is reserved for requests.
 func (srv *Server) Reservations() reserve.Stats { return srv.ks.Reservations().Stats() }
-
-// detachKeptArgs leaves the arguments of a finished batch to the garbage collector if the log may still read them.
-func (s *session) detachKeptArgs(b *engine.Batch, calls ...request.Call) {
-	if !b.KeepsArgs {
-		return
-	}
-	if s.remote != nil {
-		bufpool.Detach(s.remote.message)
-		return
-	}
-	for _, q := range calls {
-		for _, a := range q.Args {
-			if len(a) >= bufpool.Smallest {
-				bufpool.Detach(a)
-			}
-		}
-	}
-}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/batch"
 )
 
 // Scripts and functions are refused what commands are refused.
@@ -147,9 +148,9 @@ func TestTransactionsOfScriptsOnAReplica(t *testing.T) {
 		"REPLICAOF NO ONE", "OK", "MULTI", "OK", writes, "QUEUED",
 	)
 	other.expect(follow, "OK")
-	c.expect("EXEC", errExecRefused(errReadOnly).Error(), "MULTI", "OK", reads, "QUEUED")
+	c.expect("EXEC", batch.ExecRefused(errReadOnly).Error(), "MULTI", "OK", reads, "QUEUED")
 	other.expect("CONFIG SET replica-serve-stale-data no", "OK")
-	c.expect("EXEC", errExecRefused(errMasterDown).Error())
+	c.expect("EXEC", batch.ExecRefused(errMasterDown).Error())
 }
 
 // A command that may not run in a script counts as one that was rejected.

@@ -2,9 +2,11 @@ package server
 
 import (
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -39,7 +41,7 @@ func (s *session) runScripts(w *workerCall, l *execContext) {
 	w.start(s.srv.scripts.Workers())
 	if w.overSoon(l) {
 		w.finish(s.conn)
-		l.call.DB.Select(int(s.db.Load())) // an EXEC with scripts may have changed it
+		l.call.DB.Select(s.caller.DB()) // an EXEC with scripts may have changed it
 		return
 	}
 	s.park(forWorker, nil, stats.Nanotime())
@@ -89,4 +91,47 @@ func (srv *Server) settleLoops(own *execContext) {
 			runtime.Gosched()
 		}
 	}
+}
+
+// scripted tells whether a command on a worker may run scripts.
+func (s *session) scripted(cmd *command.Command) bool {
+	return cmd.Group == "scripting" || s.srv.locals[cmd.ID()].exec
+}
+
+// longText is how long a JSON text is that takes some milliseconds to read.
+const longText = 1 << 20
+
+// mayRunLong tells whether a command runs a script that may take long, writes long arguments, reads a long text,
+// or matches very many patterns, so that it must run on a worker.
+func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
+	if cmd.Group == "pubsub" {
+		return s.pubsubMayRunLong(cmd, args)
+	}
+	long := s.long.Load() != nil
+	if long && cmd.Run != nil && cmd.Is(command.Write) && !cmd.Is(command.Blocking) {
+		return true
+	}
+	if cmd.Group == "json" && cmd.Is(command.Write) {
+		return slices.ContainsFunc(args, func(a []byte) bool { return len(a) > longText })
+	}
+	if cmd.Group != "scripting" || !cmd.Is(command.NoMandatoryKeys) {
+		return false
+	}
+	if long || s.srv.scripts.Unrestricted() { // it may call DEBUG SLEEP
+		return true
+	}
+	sc := s.srv.scripts.Known(cmd.Name[0] == 'F', cmd.Name == "EVAL" || cmd.Name == "EVAL_RO", args[1])
+	return sc == nil || !sc.Brief(len(args))
+}
+
+// evictForScript makes room before a script, which may write what nobody can
+// foresee. On a loop one step must do.
+func (srv *Server) evictForScript(now int64, wait bool) bool {
+	if srv.mode.fullForScripts() {
+		return false
+	}
+	if wait {
+		return srv.evictToLimit(now)
+	}
+	return srv.evictsOnWorker() || srv.log.PerformEvictions(now) != engine.EvictFailed
 }

@@ -43,7 +43,7 @@ func (s *session) noteUnknownCommand(args [][]byte) {
 }
 
 func (s *session) expectHandshake() {
-	if s.viaSentinel.phase == handshakeNone && !s.routed && s.srv.sentinel.Adapts() {
+	if s.viaSentinel.phase == handshakeNone && !s.caller.Routed() && s.srv.sentinel.Adapts() {
 		s.viaSentinel.phase = handshakeExpected
 	}
 }

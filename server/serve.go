@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -12,7 +13,7 @@ type connHandler struct{ srv *Server }
 
 // Opened makes the session of a new connection.
 func (d connHandler) Opened(c *network.Conn) (any, []byte) {
-	return d.srv.newSession(c), d.srv.protectedModeRefusal(c)
+	return d.srv.newSession(c, batch.ClientPort), d.srv.protectedModeRefusal(c)
 }
 
 // Serve parses, admits and runs the commands that arrived, and then hands over their replies.
@@ -146,7 +147,7 @@ func (s *session) abort(l *execContext, all int, err error) int {
 // detach ends what ties the session to others: transaction, subscriptions,
 // tracking.
 func (s *session) detach() {
-	s.srv.dropTransaction(s.tx.Swap(nil))
+	s.batch.Discard()
 	s.unsubscribeAll()
 	s.untrack()
 }
@@ -162,11 +163,11 @@ func (s *session) close() {
 	s.detach()
 	s.redirects.Load().flush(s)
 	if !s.onWorker() { // otherwise the worker still uses the memory
-		s.reservation.Release()
+		s.caller.Reservation().Release()
 	}
 	if long := s.long.Swap(nil); long != nil {
 		long.closeSpool()
-		long.release()
+		long.Release()
 	}
 	if r := s.replica.Load(); r != nil {
 		r.Left()

@@ -22,6 +22,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/advisor"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/backupsource"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/changefeed"
 	"github.com/cachedserver/cached/server/internal/clients"
@@ -106,26 +107,26 @@ type Server struct {
 	certs        *certs.Store
 	handshakes   ratelimit.Limiter // failed TLS handshakes by address
 	auth         *auth.Authority
-	nobody       *identity // shared by the sessions that have not logged in or set a name
+	nobody       *batch.Identity // shared by the sessions that have not logged in or set a name
 	clients      *clients.Registry
 	clientMemory clientMemory
 
 	// Running commands.
-	table       *command.Table
-	locals      []localHandler  // by command ID
-	loops       []*execContext  // of the event loops, by index
-	contexts    sync.Pool       // of *execContext, for goroutine connections and workers
-	borrowed    atomic.Int64    // changes made with execution contexts from the pool
-	workers     *engine.Workers // run slow commands
-	readers     *engine.Workers // run commands that mostly wait
-	scripts     *scripting.Scheduler
-	scriptHosts sync.Pool     // of *scriptHost
-	blocked     blockedCount  // sessions in blocking commands
-	pauses      pause.Gate    // sessions suspended by CLIENT PAUSE
-	splitPause  admit.Barrier // see cluster_split.go
-	joining     admit.Barrier // see cluster_admission.go
-	throttle    throttle.Gate // sessions that wait because too much work is in flight
-	waits       waitMeters
+	table      *command.Table
+	locals     []localHandler  // by command ID
+	loops      []*execContext  // of the event loops, by index
+	contexts   sync.Pool       // of *execContext, for goroutine connections and workers
+	borrowed   atomic.Int64    // changes made with execution contexts from the pool
+	workers    *engine.Workers // run slow commands
+	readers    *engine.Workers // run commands that mostly wait
+	scripts    *scripting.Scheduler
+	batches    *batch.Service
+	blocked    blockedCount  // sessions in blocking commands
+	pauses     pause.Gate    // sessions suspended by CLIENT PAUSE
+	splitPause admit.Barrier // see cluster_split.go
+	joining    admit.Barrier // see cluster_admission.go
+	throttle   throttle.Gate // sessions that wait because too much work is in flight
+	waits      waitMeters
 
 	// Messages to clients.
 	pubsub   *pubsub.Hub
@@ -145,13 +146,14 @@ type Server struct {
 	advisor  *advisor.Advisor
 
 	// Other servers.
-	master       *replication.Follower
-	replicas     *replicas.Set
-	mirrors      *mirroring.Mirrors
-	member       membership.Membership
-	outages      *outage.Tracker
-	isolation    outage.Isolation
-	clusterAdmin *clusteradmin.Cluster
+	master         *replication.Follower
+	replicaSession *session // runs the master's commands; it has no connection
+	replicas       *replicas.Set
+	mirrors        *mirroring.Mirrors
+	member         membership.Membership
+	outages        *outage.Tracker
+	isolation      outage.Isolation
+	clusterAdmin   *clusteradmin.Cluster
 }
 
 // minWorkers keeps a few slow commands from holding up the others that need a
@@ -224,6 +226,7 @@ func (srv *Server) build() (err error) {
 	srv.openDataImport()
 	srv.keyStats = srv.newKeyStats()
 	srv.recorder = srv.newRecorder()
+	srv.openBatches()
 	srv.openClients()
 	srv.openClusterAdmin()
 	srv.ks.Reservations().SetReclaimer(reclaimer{srv.heap, srv})

@@ -4,15 +4,12 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/clients"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/replicas"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/tracking"
 )
 
@@ -23,35 +20,27 @@ import (
 // Its own execution context alone changes it. What CLIENT LIST and KILL read from elsewhere
 // is atomic or, as a whole, replaced.
 type session struct {
-	srv         *Server
-	conn        *network.Conn
-	parser      protocol.Parser
-	long        atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
-	tx          atomic.Pointer[transaction]       // what WATCH and MULTI began
-	subs        atomic.Pointer[pubsub.Subscriber] // the channels it listens to
-	tracker     atomic.Pointer[tracking.Tracker]  // how it caches
-	replica     atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
-	remote      *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
-	execTx      *engine.Tx                        // the EXEC that is running
-	held        atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
-	redirects   atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
-	undeclared  *undeclaredReads                  // nil unless the current command runs tracked scripts in a cluster
-	sequenced   *pubsubrelay.Batch                // has the last message of the current command, with strict-order
-	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
-	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
-	reservation reserve.Reservation               // the temporary memory of its current request
-	wait        wait
-	turn        turn
-	reply       replyState
-	writes      ownWrites
+	srv       *Server
+	conn      *network.Conn
+	caller    batch.Caller
+	batch     batch.Runner
+	parser    protocol.Parser
+	long      atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
+	subs      atomic.Pointer[pubsub.Subscriber] // the channels it listens to
+	tracker   atomic.Pointer[tracking.Tracker]  // how it caches
+	replica   atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
+	held      atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
+	redirects atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
+	sequenced *pubsubrelay.Batch                // has the last message of the current command, with strict-order
+	wait      wait
+	turn      turn
+	reply     replyState
+	writes    ownWrites
 
-	identity atomic.Pointer[identity]        // never nil
-	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
-	created  int64                           // ms
-	state    atomic.Uint32                   // bits below
-	db       atomic.Int32                    // selected database
-	proto    atomic.Int32                    // 2 or 3
-	window   readWindow
+	last    atomic.Pointer[command.Command] // last command, published at the end of an iteration
+	created int64                           // ms
+	state   atomic.Uint32                   // bits below
+	window  readWindow
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
@@ -64,12 +53,9 @@ type session struct {
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.
 type clusterPortState struct {
-	routed        bool          // it connected to the cluster port or the replica port; never changes
-	onClusterPort bool          // the rules of Redis Cluster apply; see anyKeyLibrary
-	onReplicaPort bool          // implies onClusterPort
-	lossesSeen    uint32        // of leaders, that it was told of
-	redirecting   redirectPhase // it is being told of more
-	refused       refusedSlots
+	lossesSeen  uint32        // of leaders, that it was told of
+	redirecting redirectPhase // it is being told of more
+	refused     refusedSlots
 }
 
 // consistency is how old the state may be that reads see.
@@ -78,14 +64,6 @@ type consistency struct {
 	chose bool // it is the client's choice, so that prefixes have no say
 
 	strict strictness // a copy of the settings, which does not change while a command runs
-}
-
-// identity is what a client says of itself, and who it proved to be. Replaced
-// as a whole, never changed.
-type identity struct {
-	name, libName, libVer string
-	claimedLibrary        string // see session_library.go
-	user                  *acl.User
 }
 
 // state bits
@@ -112,18 +90,17 @@ func (s *session) switchTo(bits uint32, on bool) {
 	}
 }
 
-// rename replaces the identity with a changed copy.
-func (s *session) rename(change func(*identity)) {
-	who := *s.identity.Load()
-	change(&who)
-	s.identity.Store(&who)
+// allocSession returns a session that has not logged in, and has no protocol yet. c is nil if it has no client.
+func (srv *Server) allocSession(c *network.Conn, port batch.Port) *session {
+	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
+	s.caller.Init(c, port, srv.nobody, srv.ks.Reservations())
+	s.batch.Init(srv.batches, &s.caller, batchSession{s})
+	return s
 }
 
-func (srv *Server) newSession(c *network.Conn) *session {
-	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
-	s.reservation.Init(srv.ks.Reservations())
+func (srv *Server) newSession(c *network.Conn, port batch.Port) *session {
+	s := srv.allocSession(c, port)
 	s.wait.shard = uint8(c.Loop() % len(srv.waits))
-	s.identity.Store(srv.nobody)
 	s.switchTo(unixSocket, c.Unix())
 	s.resetState()
 	s.loginByCertificate()
@@ -132,10 +109,10 @@ func (srv *Server) newSession(c *network.Conn) *session {
 
 // resetState puts the session in the state of a fresh connection.
 func (s *session) resetState() {
-	s.db.Store(0)
-	s.proto.Store(2)
+	s.caller.SetDB(0)
+	s.caller.SetProto(2)
 	s.age, s.chose = command.Newest, false
-	s.settings.Reset()
+	s.caller.Settings().Reset()
 	s.clear(monitoring)
 	s.switchTo(authenticated, !s.srv.auth.NeedsPassword())
 }

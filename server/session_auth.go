@@ -12,7 +12,7 @@ import (
 // This file has the per-session checks that dispatch calls. Package auth makes the decisions.
 
 // user returns the user that the session is logged in as.
-func (s *session) user() *acl.User { return s.identity.Load().user }
+func (s *session) user() *acl.User { return s.caller.Identity().User }
 
 // limited reports whether the user's permissions need checking. Every command calls it.
 func (s *session) limited() bool { return !s.user().Rules().Unlimited() }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/sentinel"
 )
 
@@ -20,11 +21,11 @@ const anyKeyLibrary = "cached-go(any-key)"
 func (s *session) isSDK() bool { return s.library() == "cached-go" || s.library() == anyKeyLibrary }
 
 // library returns the name that the client has claimed, or "".
-func (s *session) library() string { return s.identity.Load().claimedLibrary }
+func (s *session) library() string { return s.caller.Identity().ClaimedLibrary }
 
 // setLibrary runs CLIENT SETINFO LIB-NAME.
 func (s *session) setLibrary(name string) {
-	s.rename(func(who *identity) { who.libName = name })
+	s.caller.Rename(func(who *batch.Identity) { who.LibName = name })
 	s.claimLibrary(name)
 }
 
@@ -36,9 +37,9 @@ func (s *session) noteForbidden(cmd *command.Command, args [][]byte) {
 }
 
 func (s *session) claimLibrary(name string) {
-	s.rename(func(who *identity) { who.claimedLibrary = name })
-	if name == anyKeyLibrary && s.onClusterPort && !s.onReplicaPort {
-		s.onClusterPort = false
+	s.caller.Rename(func(who *batch.Identity) { who.ClaimedLibrary = name })
+	if name == anyKeyLibrary {
+		s.caller.AllowAnyKey()
 	}
 	if s.viaSentinel.library = sentinel.IsStackExchange(name); s.viaSentinel.library {
 		s.expectHandshake()

@@ -19,7 +19,7 @@ func (s *session) track(t *tracking.Tracker) error {
 		if s.onWorker() { // inside EXEC, whose later commands may read
 			s.holdPushes(false)
 		}
-		if s.execTx != nil {
+		if s.batch.InExec() {
 			s.holdRedirects()
 		}
 		s.conn.SetReceivesPushes(t.Bcast()) // other invalidations are limited by the tracking table
@@ -52,7 +52,7 @@ func (s *session) caches() bool { return s.tracker.Load().Notes() }
 // for: the next one that is not queued.
 func (s *session) endCachingOption(cmd *command.Command) {
 	t := s.tracker.Load()
-	if !t.Said() || s.inMulti() {
+	if !t.Said() || s.batch.InMulti() {
 		return
 	}
 	if p := cmd.Parent(); p == nil || p.FullName() != "client" {

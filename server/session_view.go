@@ -33,40 +33,23 @@ func (s *session) describe(b []byte, now int64) []byte {
 
 // Describe implements clients.Client.
 func (c clientConn) Describe() clients.Description {
-	s, conn, who := c.s, c.s.conn, c.s.identity.Load()
+	s, conn, who := c.s, c.s.conn, c.s.caller.Identity()
 	d := clients.Description{
-		ID: conn.ID(), RemoteAddr: s.clientAddr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
+		ID: conn.ID(), RemoteAddr: s.caller.Addr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
 		Created: s.created, LastActive: conn.LastActive(),
-		Name: who.name, LibName: who.libName, LibVersion: who.libVer, User: who.user,
-		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
+		Name: who.Name, LibName: who.LibName, LibVersion: who.LibVersion, User: who.User,
+		DB: s.caller.DB(), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
 		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
-		Unix: s.is(unixSocket), OnClusterPort: s.routed, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
-		Queued: int(s.queueLen()), Wait: s.wait.name(),
+		Unix: s.is(unixSocket), OnClusterPort: s.caller.Routed(), NoEvict: s.caller.Settings().NoEvict(), NoTouch: s.caller.Settings().NoTouch(),
+		Queued: s.batch.QueueLen(), Wait: s.wait.name(),
 		Input: conn.InputSize(), InputFree: conn.InputFree(),
 		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),
-		ArgumentBytes: s.argumentBytes(), QueueBytes: s.queueBytes(), Memory: s.memory(),
+		ArgumentBytes: s.argumentBytes(), QueueBytes: s.batch.Transaction().Bytes(), Memory: s.memory(),
 	}
 	if subs := s.subs.Load(); subs != nil {
 		d.Channels, d.Patterns, d.ShardChannels = subs.Count(pubsub.Channels), subs.Count(pubsub.Patterns), subs.Count(pubsub.Shards)
 	}
 	return d
-}
-
-// queueLen returns the number of commands that MULTI has queued, or -1 outside a transaction.
-func (s *session) queueLen() int32 {
-	n := s.execLen.Load() - 1
-	if tx := s.tx.Load(); tx != nil {
-		n = tx.n.Load()
-	}
-	return n
-}
-
-// queueBytes returns the size of the commands that MULTI has queued.
-func (s *session) queueBytes() int64 {
-	if tx := s.tx.Load(); tx != nil {
-		return tx.bytes.Load()
-	}
-	return 0
 }
 
 // argumentBytes returns the size of the arguments that the session has copied for a blocking command.

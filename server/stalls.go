@@ -13,10 +13,10 @@ const stripeRetry = 10 * time.Millisecond
 // so that the other clients of that call's stripes do not stall a loop one after the other.
 func (s *session) checkStripes(l *execContext, cmd *command.Command, args [][]byte) error {
 	var keys [][]byte
-	if !s.inMulti() {
+	if !s.batch.InMulti() {
 		keys = storedKeys(keys, cmd, args)
 	} else if s.srv.locals[cmd.ID()].exec {
-		for _, q := range s.tx.Load().queue {
+		for _, q := range s.batch.Transaction().Calls() {
 			keys = storedKeys(keys, q.Cmd, q.Args)
 		}
 	}

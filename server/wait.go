@@ -99,7 +99,7 @@ func (s *session) awaitBarrier(reason waitReason, ticket *admit.Ticket, cmd *com
 		ticket.Cancel()
 		return rule.timeout
 	}
-	s.wait.blocking = cmd.Is(command.Blocking) && !s.inMulti()
+	s.wait.blocking = cmd.Is(command.Blocking) && !s.batch.InMulti()
 	s.park(reason, ticket, stats.Nanotime())
 	return errWait
 }

@@ -252,7 +252,7 @@ func (f *waitFixture) checkQueues() {
 	eventually(f.t, "no ticket is queued", func() bool {
 		behindScripts := srv.scripts.SampleLoad().Waiting - srv.scripts.Reservations()
 		return srv.blockedClients()+srv.joining.Len()+srv.splitPause.Len()+srv.throttle.Stats().Waiting+behindScripts == 0 &&
-			!f.session.reservation.Waiting() && !f.session.reply.turn.Load().Waiting()
+			!f.session.caller.Reservation().Waiting() && !f.session.reply.turn.Load().Waiting()
 	})
 }
 

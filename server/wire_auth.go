@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -23,7 +24,7 @@ func (srv *Server) openAuth() (err error) {
 	if err != nil {
 		return err
 	}
-	srv.nobody = &identity{user: srv.auth.Default()}
+	srv.nobody = &batch.Identity{User: srv.auth.Default()}
 	return nil
 }
 
@@ -99,9 +100,9 @@ func (a authSessions) All() (all []auth.Session) {
 type authConn struct{ s *session }
 
 func (c authConn) User() *acl.User                     { return c.s.user() }
-func (c authConn) SetUser(u *acl.User)                 { c.s.rename(func(who *identity) { who.user = u }) }
-func (c authConn) RemoteAddr() string                  { return c.s.clientAddr() }
-func (c authConn) InMulti() bool                       { return c.s.inMulti() }
+func (c authConn) SetUser(u *acl.User)                 { c.s.caller.Rename(func(who *batch.Identity) { who.User = u }) }
+func (c authConn) RemoteAddr() string                  { return c.s.caller.Addr() }
+func (c authConn) InMulti() bool                       { return c.s.batch.InMulti() }
 func (c authConn) SetLastCommand(cmd *command.Command) { c.s.last.Store(cmd) }
 func (c authConn) Describe(now int64) string           { return string(c.s.describe(nil, now)) }
 func (c authConn) Kill()                               { c.s.conn.Kill(errKilled) }

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/tracking"
 )
@@ -62,7 +63,7 @@ func (m masterConn) Break(match func(remote, local string) bool) bool {
 type clientConn struct{ s *session }
 
 func (c clientConn) ID() uint64                  { return c.s.conn.ID() }
-func (c clientConn) Settings() *clients.Settings { return &c.s.settings }
+func (c clientConn) Settings() *clients.Settings { return c.s.caller.Settings() }
 func (c clientConn) Push(message []byte)         { c.s.Push(message) }
 func (c clientConn) Kill()                       { c.s.conn.Kill(errKilled) }
 func (c clientConn) CloseAfterReply()            { c.s.set(closing) }
@@ -72,10 +73,12 @@ func (c clientConn) Unblock(reason protocol.Error) bool {
 	return w != nil && w.giveUp(reason)
 }
 
-func (c clientConn) Name() string           { return c.s.identity.Load().name }
-func (c clientConn) SetName(v string)       { c.s.rename(func(who *identity) { who.name = v }) }
-func (c clientConn) SetLibName(v string)    { c.s.setLibrary(v) }
-func (c clientConn) SetLibVersion(v string) { c.s.rename(func(who *identity) { who.libVer = v }) }
+func (c clientConn) Name() string        { return c.s.caller.Identity().Name }
+func (c clientConn) SetName(v string)    { c.s.caller.Rename(func(who *batch.Identity) { who.Name = v }) }
+func (c clientConn) SetLibName(v string) { c.s.setLibrary(v) }
+func (c clientConn) SetLibVersion(v string) {
+	c.s.caller.Rename(func(who *batch.Identity) { who.LibVersion = v })
+}
 
 func (c clientConn) SetLastCommand(cmd *command.Command) { c.s.last.Store(cmd) }
 
@@ -89,11 +92,11 @@ func (c clientConn) Track(t *tracking.Tracker) error { return c.s.track(t) }
 func (c clientConn) Untrack()                        { c.s.untrack() }
 
 func (c clientConn) CoversAllNodes(cmd *command.Command) bool { return c.s.coversAllNodes(cmd) }
-func (c clientConn) InExec() bool                             { return c.s.execTx != nil }
+func (c clientConn) InExec() bool                             { return c.s.batch.InExec() }
 func (c clientConn) OnWorker() bool                           { return c.s.onWorker() }
 
 func (c clientConn) PausesAllNodes() bool {
-	return !c.s.onClusterPort && !c.InExec() && c.s.conn != nil
+	return !c.s.caller.OnClusterPort() && !c.InExec() && c.s.conn != nil
 }
 
 func (c clientConn) Defer(call *engine.Call, finish func(*protocol.Writer)) {

@@ -75,8 +75,8 @@ type clusterAdminConn struct{ s *session }
 
 func (c clusterAdminConn) SeesCluster() bool        { return c.s.mayDiscoverCluster() }
 func (c clusterAdminConn) Local() bool              { return c.s.onThisMachine() }
-func (c clusterAdminConn) OnClusterPort() bool      { return c.s.onClusterPort }
-func (c clusterAdminConn) OnReplicaPort() bool      { return c.s.onReplicaPort }
+func (c clusterAdminConn) OnClusterPort() bool      { return c.s.caller.OnClusterPort() }
+func (c clusterAdminConn) OnReplicaPort() bool      { return c.s.caller.OnReplicaPort() }
 func (c clusterAdminConn) Master() cluster.NodeID   { return c.s.master() }
 func (c clusterAdminConn) Slots() *slots.View       { return c.s.slotView() }
 func (c clusterAdminConn) MayRun(words string) bool { return c.s.mayRun(words) }

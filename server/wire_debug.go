@@ -20,7 +20,7 @@ func debugHandler(s *session) debugcmd.Handler {
 // debugConn implements debugcmd.Conn and debugcmd.Switches.
 type debugConn struct{ s *session }
 
-func (c debugConn) DB() int                 { return int(c.s.db.Load()) }
+func (c debugConn) DB() int                 { return c.s.caller.DB() }
 func (c debugConn) Flush()                  { c.s.srv.mode.flush() }
 func (c debugConn) PauseCron(paused bool)   { c.s.srv.cron.paused.Store(paused) }
 func (c debugConn) PauseExpiry(paused bool) { c.s.srv.cron.frozen.Store(paused) }

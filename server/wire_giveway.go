@@ -68,7 +68,7 @@ func (n guardedNode) Clients() (clients []giveway.Client, message int64) {
 		if !ok {
 			return
 		}
-		c := giveway.Client{Request: s.requestBytes() + s.reservation.Charged() + min(pinned, int64(conn.OutputSize()))}
+		c := giveway.Client{Request: s.requestBytes() + s.caller.Reservation().Charged() + min(pinned, int64(conn.OutputSize()))}
 		if w := s.blockedIn(); w != nil {
 			c.Waits = blockingBytes(w.args)
 		}
@@ -76,7 +76,7 @@ func (n guardedNode) Clients() (clients []giveway.Client, message int64) {
 		if c.Bytes = sessionSize + tls + c.Request + c.Tables; conn.Class() != network.Normal {
 			c.Request = 0 // other clients cause its output
 		}
-		if !s.settings.NoEvict() && conn.Class() != network.Replica {
+		if !s.caller.Settings().NoEvict() && conn.Class() != network.Replica {
 			c.Conn = evictable{s}
 		}
 		clients = append(clients, c)

@@ -44,7 +44,7 @@ func (c monitorConn) showCalled(cmd *command.Command, args [][]byte) {
 }
 
 func (c monitorConn) send(source string, cmd *command.Command, args [][]byte) {
-	c.s.srv.monitors.Send(int(c.s.db.Load()), source, c.s.redact(cmd, args))
+	c.s.srv.monitors.Send(c.s.caller.DB(), source, c.s.redact(cmd, args))
 }
 
 func (c monitorConn) source() string {

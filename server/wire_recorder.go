@@ -67,10 +67,10 @@ func (n recorderNode) LargestClients(limit int) (list []activity.Client) {
 	}
 	slices.SortStableFunc(all, func(a, b *session) int { return cmp.Compare(memory[b], memory[a]) })
 	for _, s := range all[:min(len(all), limit)] {
-		who := s.identity.Load()
+		who := s.caller.Identity()
 		list = append(list, activity.Client{
-			ID: s.publicID(), Address: s.conn.RemoteAddr(), Name: activity.Text(who.name), User: activity.Text(who.user.Name()),
-			Library: activity.Text(who.libName), Command: s.lastName(), Age: (now - s.created) / 1000,
+			ID: s.publicID(), Address: s.conn.RemoteAddr(), Name: activity.Text(who.Name), User: activity.Text(who.User.Name()),
+			Library: activity.Text(who.LibName), Command: s.lastName(), Age: (now - s.created) / 1000,
 			Idle: max(now-s.conn.LastActive(), 0) / 1000, Memory: memory[s],
 		})
 	}

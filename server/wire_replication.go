@@ -18,9 +18,7 @@ func (srv *Server) openReplication() {
 		Config: srv.config, Keyspace: srv.ks, Engine: srv.engine, Disk: srv.disk, Table: srv.table,
 		Logger: srv.logger, Keys: srv.encryption.Ring(), RunID: srv.runID, Closing: srv.shutdown.Closing(),
 	})
-	host := replicaHost{&session{srv: srv}}
-	host.s.identity.Store(srv.nobody)
-	host.s.set(authenticated)
+	host := replicaHost{srv}
 	o := replication.Options{
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Disk: srv.disk, Replicas: srv.replicas,
 		Scripts: srv.scripts.Interpreter, Tracking: srv.tracking, Logger: srv.logger,
@@ -52,26 +50,28 @@ func (c replicationConn) Replica() *replicas.Replica {
 	return r
 }
 
-func (c replicationConn) InTransaction() bool           { return c.s.inMulti() || c.s.execTx != nil }
-func (c replicationConn) MayBlock() bool                { return c.s.execTx == nil && c.s.conn != nil }
+func (c replicationConn) InTransaction() bool           { return c.s.batch.InMulti() || c.s.batch.InExec() }
+func (c replicationConn) MayBlock() bool                { return !c.s.batch.InExec() && c.s.conn != nil }
 func (c replicationConn) ClusterRole(call *engine.Call) { c.s.clusterRole(call) }
 
 func (c replicationConn) Background(call *engine.Call, work func(*protocol.Writer, func() bool)) {
 	c.s.putAside(forReplicas, call, work)
 }
 
-// replicaHost implements replication.Dispatcher and replication.Node. Its session has no connection.
-type replicaHost struct{ s *session }
+// replicaHost implements replication.Dispatcher and replication.Node.
+type replicaHost struct{ srv *Server }
 
-func (h replicaHost) IsLocal(cmd *command.Command) bool { return h.s.srv.locals[cmd.ID()].run != nil }
-func (h replicaHost) RunLocal(c *engine.Call)           { h.s.runOwn(h.s.srv.locals[c.Cmd.ID()].run, c) }
-func (h replicaHost) Settings() *command.Settings       { return h.s.srv.settings.Load() }
-func (h replicaHost) EvictToLimit(now int64)            { h.s.srv.evictToLimit(now) }
-func (h replicaHost) UnblockClients()                   { h.s.srv.unblockAll() }
+func (h replicaHost) IsLocal(cmd *command.Command) bool { return h.srv.locals[cmd.ID()].run != nil }
+func (h replicaHost) RunLocal(c *engine.Call) {
+	h.srv.replicaSession.runOwn(h.srv.locals[c.Cmd.ID()].run, c)
+}
+func (h replicaHost) Settings() *command.Settings { return h.srv.settings.Load() }
+func (h replicaHost) EvictToLimit(now int64)      { h.srv.evictToLimit(now) }
+func (h replicaHost) UnblockClients()             { h.srv.unblockAll() }
 
 func (h replicaHost) Record(c *engine.Call, ns int64, failed bool) {
-	h.s.srv.stats.Shared().Record(request.FigureOf(c.Cmd), ns, request.OutcomeOf(failed))
-	h.s.srv.borrowed.Add(int64(c.Changes))
+	h.srv.stats.Shared().Record(request.FigureOf(c.Cmd), ns, request.OutcomeOf(failed))
+	h.srv.borrowed.Add(int64(c.Changes))
 }
 
 // diskMaster implements persist.Master. It finds the follower on each call, because the follower

@@ -5,6 +5,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -19,7 +20,6 @@ func (srv *Server) openScripting() {
 	}
 	srv.mode.configureScripting(&o)
 	srv.scripts = scripting.New(o)
-	srv.scriptHosts.New = newHost
 }
 
 // libraries returns the function libraries of this node, for snapshots and journals.
@@ -36,15 +36,11 @@ func scriptAdminCommands() []local {
 // scriptConn implements scripting.Conn.
 type scriptConn struct{ s *session }
 
-func (c scriptConn) FindScript(sha []byte) *script.Script { return c.s.findScript(sha) }
-func (c scriptConn) InExec() bool                         { return c.s.execTx != nil }
-func (c scriptConn) OnClusterPort() bool                  { return c.s.oneSlot() }
+func (c scriptConn) FindScript(sha []byte) *script.Script { return c.s.batch.FindScript(sha) }
+func (c scriptConn) InExec() bool                         { return c.s.batch.InExec() }
+func (c scriptConn) OnClusterPort() bool                  { return c.s.caller.OneSlot() }
 
-func (c scriptConn) ForgetScripts() {
-	if c.s.remote != nil {
-		c.s.remote.scripts = nil
-	}
-}
+func (c scriptConn) ForgetScripts() { c.s.batch.ForgetScripts() }
 
 func (c scriptConn) Background(call *engine.Call, work func(*protocol.Writer, func() bool)) {
 	c.s.putAside(forPeers, call, work)
@@ -59,4 +55,20 @@ func (c scriptClient) Wake(admit.State)                  { c.s.conn.Wake() }
 func (c scriptClient) MayRun(cmd *command.Command, args [][]byte) bool {
 	s := c.s
 	return (s.is(authenticated) || !s.srv.auth.NeedsPassword()) && (!s.limited() || s.may(cmd, args))
+}
+
+// openBatches prepares the running of transactions and scripts, and the session that runs a master's commands.
+func (srv *Server) openBatches() {
+	local := make([]bool, len(srv.locals))
+	for id := range local {
+		local[id] = srv.locals[id].run != nil
+	}
+	srv.batches = batch.New(batch.Options{
+		Log: srv.log, Keyspace: srv.ks, Table: srv.table, Local: local, Scripts: srv.scripts, Users: srv.auth.Users(),
+		Clock: srv.clock, Logger: srv.logger, Node: batchNode{srv},
+		Stats: srv.stats, Changes: &srv.borrowed, Monitors: &srv.monitors, Timeline: srv.recorder, Notifier: srv.notifier,
+		Member: &srv.member, Parts: srv.mode.multiKeyParts(),
+	})
+	srv.replicaSession = srv.allocSession(nil, batch.ClientPort)
+	srv.replicaSession.set(authenticated)
 }

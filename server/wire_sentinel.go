@@ -49,7 +49,7 @@ func (s *session) closeForSentinel(how sentinel.Closing) {
 		}
 		how, last = sentinel.CloseAfterReply, nil // its periodic INFO does not make it an operator's connection
 	}
-	if how == sentinel.CloseOutdated || administers(last) || s.routed {
+	if how == sentinel.CloseOutdated || administers(last) || s.caller.Routed() {
 		return
 	}
 	if s.conn.Linger(); s.wait.call.Load() == nil {

@@ -58,7 +58,9 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
 	s.noteWrite(cmd, args)
 	w.out.SetPooled(!w.blocks)
-	w.exec.call.Args, w.long = s.keepArgs(cmd, args, &w.copies)
+	if w.exec.call.Args, w.long = args, s.retainLong(cmd); w.long == nil {
+		w.exec.call.Args = w.copies.Add(cmd, args)
+	}
 	if w.exec.measures {
 		s.measure(w.exec, cmd, args)
 	}
@@ -134,11 +136,11 @@ const mostInspected = 256
 func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Workers {
 	var room [8][]byte
 	keys := cmd.KeysOf(args, room[:0])
-	if tx := s.tx.Load(); tx != nil && s.srv.locals[cmd.ID()].exec && len(tx.guards)+len(tx.queue) <= mostInspected {
-		for i := range tx.guards {
-			keys = append(keys, tx.guards[i].Key)
+	if tx := s.batch.Transaction(); s.srv.locals[cmd.ID()].exec && len(tx.Guards())+len(tx.Calls()) <= mostInspected {
+		for i := range tx.Guards() {
+			keys = append(keys, tx.Guards()[i].Key)
 		}
-		for _, q := range tx.queue {
+		for _, q := range tx.Calls() {
 			keys = q.Cmd.KeysOf(q.Args, keys)
 		}
 	}
@@ -225,7 +227,7 @@ func (w *workerCall) perform() {
 // releaseArguments frees a long command's buffers once the log has its own copy of the arguments.
 func (w *workerCall) releaseArguments() {
 	w.copies.Retain(w.exec.call.Args[0])
-	w.long.release()
+	w.long.Release()
 	w.long = nil
 	w.session.conn.Post(func(c *network.Conn) { c.SetHeld(0) })
 	w.session.srv.cron.wakeNow() // it returns the pages to the system
@@ -239,7 +241,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	defer w.out.Release()
 	if w.long != nil || w.holdsInput {
 		defer c.SetHeld(0)
-		defer w.long.release()
+		defer w.long.Release()
 	}
 	defer s.releasePushes(c.Out())
 	if w.pipeline != nil {
@@ -295,13 +297,13 @@ func (w *workerCall) release() {
 		w.session.putBack(c.Cmd, c.Args, w.out.Drain())
 	case w.pipeline != nil && w.pipeline.endsWithPop():
 		pop := w.pipeline.steps[len(w.pipeline.steps)-1]
-		w.session.putBack(pop.Cmd, pop.Args, pop.reply)
+		w.session.putBack(pop.Cmd, pop.Args, pop.Reply)
 	}
 	w.out.Release()
 	w.exec.call.Ticket = nil
-	w.long.release()
+	w.long.Release()
 	w.copies.Release()
-	w.session.reservation.Release()
+	w.session.caller.Reservation().Release()
 	w.session.srv.giveBack(w.exec)
 }
 

@@ -66,3 +66,8 @@ func OutcomeOf(failed bool) stats.Outcome {
 	}
 	return stats.OK
 }
+
+// SharesClock reports whether a command is usually too short to be worth timing by itself.
+func SharesClock(cmd *command.Command) bool {
+	return (cmd.Is(command.Fast) || cmd.OneKey() != 0) && !cmd.Is(command.Protected)
+}

@@ -1,4 +1,4 @@
-package server
+package batch
 
 import (
 	"bytes"
@@ -39,37 +39,37 @@ type undeclaredReads struct {
 func newUndeclaredReads() *undeclaredReads { return &undeclaredReads{keys: map[string]bool{}} }
 
 // watchUndeclared prepares for a tracked call, if it may read undeclared keys. settleUndeclared must follow.
-func (s *session) watchUndeclared(q request.Call) {
-	if s.undeclared == nil && request.RunsScript(q.Cmd) && s.srv.mode.hasCluster() {
-		if traits, _ := s.traitsOf(q); !traits.declared {
-			s.undeclared = newUndeclaredReads()
+func (r *Runner) watchUndeclared(q request.Call) {
+	if r.undeclared == nil && request.RunsScript(q.Cmd) && r.srv.clustered() {
+		if traits, _ := r.TraitsOf(q); !traits.Declared {
+			r.undeclared = newUndeclaredReads()
 		}
 	}
 }
 
 // noteUndeclared records the undeclared keys of a read that the script is about to run.
 func (h *scriptHost) noteUndeclared(cmd *command.Command, args [][]byte) {
-	s, r := h.session, h.session.undeclared
-	known := len(r.keys)
+	r, reads := h.runner, h.runner.undeclared
+	known := len(reads.keys)
 	for _, key := range cmd.KeysOf(args, nil) {
-		if !r.incomplete && !r.keys[string(key)] && !h.declares(key) {
-			r.keys[string(key)] = true
-			r.bytes += len(key) + undeclaredKeyCost
-			r.incomplete = r.bytes > maxUndeclaredBytes
+		if !reads.incomplete && !reads.keys[string(key)] && !h.declares(key) {
+			reads.keys[string(key)] = true
+			reads.bytes += len(key) + undeclaredKeyCost
+			reads.incomplete = reads.bytes > maxUndeclaredBytes
 		}
 	}
-	if s.remote == nil && len(r.keys) > known {
-		r.noted = s.srv.notifier.Note(r.noted, s.ID(), cmd, args)
+	if r.caller.remote == nil && len(reads.keys) > known {
+		reads.noted = r.srv.o.Notifier.Note(reads.noted, r.caller.conn.ID(), cmd, args)
 	}
 }
 
-// writeTrailer appends the keys to the reply of a forwarded call. r may be nil.
-func (r *undeclaredReads) writeTrailer(out *protocol.Writer) {
-	if r == nil || r.incomplete {
+// writeTrailer appends the keys to the reply of a forwarded call. reads may be nil.
+func (reads *undeclaredReads) writeTrailer(out *protocol.Writer) {
+	if reads == nil || reads.incomplete {
 		return
 	}
 	var b []byte
-	for key := range r.keys { // order: each key is invalidated separately
+	for key := range reads.keys { // order: each key is invalidated separately
 		b = pack.AppendBytes(b, key)
 	}
 	out.Raw(append(binary.LittleEndian.AppendUint32(b, uint32(len(b))), 0))
@@ -92,23 +92,23 @@ func cutTrailer(out *protocol.Writer, mark int) (keys []byte, found bool) {
 }
 
 // settleUndeclared invalidates the keys that a finished batch has read untracked. Its reply starts at mark.
-func (s *session) settleUndeclared(b *engine.Batch, mark int) {
-	r := s.undeclared
-	if r == nil {
+func (r *Runner) settleUndeclared(b *engine.Batch, mark int) {
+	reads := r.undeclared
+	if reads == nil {
 		return
 	}
-	if s.remote != nil {
-		r.incomplete = r.incomplete || b.Elsewhere // the reply comes from the reply cache
+	if r.caller.remote != nil {
+		reads.incomplete = reads.incomplete || b.Elsewhere // the reply comes from the reply cache
 		return
 	}
-	s.undeclared = nil
-	s.srv.notifier.Check(r.noted)
-	keys, complete := []byte(nil), !r.incomplete
+	r.undeclared = nil
+	r.srv.o.Notifier.Check(reads.noted)
+	keys, complete := []byte(nil), !reads.incomplete
 	if b.Elsewhere {
 		keys, complete = cutTrailer(b.Out, mark)
 	}
 	reply, _ := b.Out.Since(mark)
-	switch t := s.tracker.Load(); {
+	switch t := r.session.Tracker(); {
 	case t == nil || b.Err != nil || bytes.HasPrefix(reply, []byte("-")):
 	case complete:
 		for u := (pack.Reader{Rest: keys}); u.More(); {

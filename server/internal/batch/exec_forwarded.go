@@ -1,15 +1,13 @@
-package server
+package batch
 
 import (
 	"bytes"
 	"slices"
+	"strings"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/pubsub"
 )
 
 // A transaction that runs on another node leaves behind what concerns the client's connection or
@@ -18,8 +16,8 @@ import (
 
 // runsHere tells whether a command is left behind. PUBLISH normally is not, so that messages are sent in the
 // order of the transactions, nor are SELECT, HELLO and AUTH, by which the commands after them run.
-func (srv *Server) runsHere(tx *transaction, cmd *command.Command) bool {
-	if srv.locals[cmd.ID()].run == nil {
+func (srv *Service) runsHere(tx *Transaction, cmd *command.Command) bool {
+	if !srv.isLocal(cmd) {
 		return false
 	}
 	switch cmd.Group {
@@ -35,12 +33,12 @@ func (srv *Server) runsHere(tx *transaction, cmd *command.Command) bool {
 
 // answersHere tells whether a command's reply is this node's: it was left behind, or changes the
 // session here as it did there.
-func (srv *Server) answersHere(tx *transaction, cmd *command.Command) bool {
-	return srv.runsHere(tx, cmd) || srv.locals[cmd.ID()].run != nil && cmd.Group == "connection"
+func (srv *Service) answersHere(tx *Transaction, cmd *command.Command) bool {
+	return srv.runsHere(tx, cmd) || srv.isLocal(cmd) && cmd.Group == "connection"
 }
 
 // runsThere are the commands of a queue that another node is to run.
-func (srv *Server) runsThere(tx *transaction) []request.Call {
+func (srv *Service) runsThere(tx *Transaction) []request.Call {
 	queue := tx.queue
 	stays := func(q request.Call) bool { return srv.runsHere(tx, q.Cmd) }
 	if !slices.ContainsFunc(queue, stays) {
@@ -51,43 +49,34 @@ func (srv *Server) runsThere(tx *transaction) []request.Call {
 
 // mixesPubSub reports whether a queue both changes subscriptions and publishes, but not from a script. Subscriptions
 // belong to this node, and messages must follow the commit. To keep their order, all of them run here afterwards.
-func (srv *Server) mixesPubSub(queue []request.Call) bool {
+func mixesPubSub(queue []request.Call) bool {
 	return slices.ContainsFunc(queue, func(q request.Call) bool { return request.Publishes(q.Cmd) }) &&
-		slices.ContainsFunc(queue, func(q request.Call) bool { return srv.locals[q.Cmd.ID()].confirms }) &&
+		slices.ContainsFunc(queue, func(q request.Call) bool {
+			return q.Cmd.Group == "pubsub" && strings.HasSuffix(q.Cmd.Name, "SUBSCRIBE")
+		}) &&
 		!slices.ContainsFunc(queue, func(q request.Call) bool { return request.RunsScript(q.Cmd) })
 }
 
 // doubtMessages reports a gap for the messages that this node has held back, if the reply at mark is an unknown outcome.
-func (x *execution) doubtMessages(tx *transaction, mark int) {
-	srv := x.session.srv
+func (x *execution) doubtMessages(tx *Transaction, mark int) {
 	if reply, _ := x.call.Out.Since(mark); !tx.pubSubLast || !bytes.HasPrefix(reply, []byte("-UNKNOWNOUTCOME")) {
 		return
 	}
 	for _, q := range tx.queue {
-		if request.Publishes(q.Cmd) && srv.member.Supports(meta.FeatureRelease10) {
-			args := request.CopyArgs(q.Args)
-			srv.pubsub.Doubt(pubsub.Message{Channel: args[1], Payload: args[2], Sharded: q.Cmd.Name == "SPUBLISH"})
+		if request.Publishes(q.Cmd) {
+			x.runner.session.DoubtMessage(q)
 		}
 	}
 }
 
-func (m *clusterMode) prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func()) {
-	b.Queue = s.plainCalls(tx.queue)
-	tx.pubSubLast = m.srv.mixesPubSub(tx.queue)
-	b.Encode = func() []byte {
-		rewind()
-		return m.session(s).pack(b, m.srv.runsThere(tx), remoteExec)
-	}
-}
-
 // completeHere completes a transaction that ran elsewhere, whose reply was written from mark on.
-func (x *execution) completeHere(tx *transaction, mark int) {
-	srv, out, queue := x.session.srv, x.call.Out, tx.queue
+func (x *execution) completeHere(tx *Transaction, mark int) {
+	srv, out, queue := x.runner.srv, x.call.Out, tx.queue
 	written, _ := out.Since(mark)
 	if len(written) == 0 || written[0] != '*' || bytes.HasPrefix(written, []byte("*-")) {
 		return // it was refused, or a watched key had changed
 	}
-	srv.mode.cacheScripts(queue)
+	srv.cacheScripts(queue)
 	if !slices.ContainsFunc(queue, func(q request.Call) bool { return srv.answersHere(tx, q.Cmd) }) {
 		x.show(queue...)
 		return
@@ -115,24 +104,24 @@ func (x *execution) completeHere(tx *transaction, mark int) {
 
 // runHere runs a command of the server's own behind a transaction that ran elsewhere.
 func (x *execution) runHere(q request.Call) {
-	c, s := x.call, x.session
-	if err := s.forbidQueued(q.Cmd, q.Args, c.Now); err != nil {
+	c, r := x.call, x.runner
+	if err := r.session.Check(Site{Stage: AfterExec, Call: c}, q.Cmd, q.Args); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	failures := c.Out.Errors()
 	c.Cmd, c.Args = q.Cmd, q.Args
-	s.srv.locals[q.Cmd.ID()].run(s, c)
+	r.session.RunLocal(c, nil)
 	x.account(q, c.Out, c.Out.Errors() != failures)
 }
 
 // show reports commands that another node ran and timed to monitors, and to a slow log that lists all commands.
 func (x *execution) show(queue ...request.Call) {
-	s := x.session
+	r := x.runner
 	for _, q := range queue {
-		s.noteSlowCall(q.Cmd, q.Args, x.call.Now, 0)
-		if s.srv.monitors.Active() {
-			monitorConn{s}.show(q.Cmd, q.Args)
+		r.session.NoteSlow(q.Cmd, q.Args, x.call.Now, 0)
+		if r.srv.o.Monitors.Active() {
+			r.session.Show(ByClient, q.Cmd, q.Args)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package batch
 
 import (
 	"sync/atomic"
@@ -9,10 +9,7 @@ import (
 
 // scriptPrefetcher implements engine.Prefetcher. It requests copies only after an earlier run of the
 // script could have used one, so scripts that only write pay nothing.
-type scriptPrefetcher struct {
-	h     *scriptHost
-	parts *multikey.Pool
-}
+type scriptPrefetcher struct{ h *scriptHost }
 
 func (p scriptPrefetcher) wanted() *atomic.Bool {
 	if p.h.function != nil {
@@ -33,7 +30,7 @@ func (p scriptPrefetcher) Read(c *engine.Call, fetched []byte) (reply []byte) {
 	case !multikey.ReadsCopy(c.Cmd, c.Args):
 	case fetched != nil:
 		// Without a runner, reply stays nil and the call is sent to its partition.
-		_ = p.parts.With(func(r *multikey.Runner) { reply = r.ReadCopy(&c.Call, fetched) })
+		_ = p.h.runner.srv.o.Parts.With(func(r *multikey.Runner) { reply = r.ReadCopy(&c.Call, fetched) })
 	case p.h.declares(c.Args[1]):
 		p.wanted().Store(true)
 	}
