@@ -192,7 +192,7 @@ func (s *session) check(at checkContext, l *execContext, site *batch.Site, cmd *
 			return err
 		}
 	}
-	if s.subs.Load() != nil && at == fromClient {
+	if s.push.Subscriber() != nil && at == fromClient {
 		if err := s.checkSubscriber(cmd); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/persistence"
 	"github.com/cachedserver/cached/server/internal/request"
 )
@@ -94,7 +95,7 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.
 func (s *session) checkSubscriber(cmd *command.Command) error {
-	if s.subscribed() && s.caller.Proto() == 2 && !s.srv.locals[cmd.ID()].listening {
+	if s.push.Subscribed() && s.caller.Proto() == 2 && !s.srv.locals[cmd.ID()].listening {
 		return errListening(cmd)
 	}
 	return nil
@@ -141,3 +142,21 @@ func (s *session) blocksScript(cmd *command.Command, args [][]byte) bool {
 func (s *session) allowedInTests(cmd *command.Command) bool {
 	return s.srv.locals[cmd.ID()].tested && (!cmd.Is(command.Protected) || s.mayDebug())
 }
+
+// checkCongestion makes a publisher wait while unsent messages displace keys.
+func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
+	if !request.Publishes(cmd) || l.begun != nil || l.pipeline != nil {
+		return nil
+	}
+	for _, barrier := range [...]*admit.Barrier{s.srv.net.Congestion(), s.srv.mode.peerCongestion()} {
+		if barrier == nil {
+			continue
+		}
+		if ticket := barrier.Wait(s.wake); ticket.Waiting() && s.awaitsBuffers(ticket) {
+			return errWait
+		}
+	}
+	return nil
+}
+
+func (m *clusterMode) peerCongestion() *admit.Barrier { return m.relay.PeerCongestion() }

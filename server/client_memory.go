@@ -35,7 +35,7 @@ func (s *session) onThisMachine() bool {
 
 // memory is what a session costs with its buffers.
 func (s *session) memory() int64 {
-	return sessionSize + s.requestBytes() + s.argumentBytes() + s.subscriptionBytes()
+	return sessionSize + s.requestBytes() + s.argumentBytes() + s.push.SubscriptionBytes()
 }
 
 // requestBytes returns the buffers of the session's requests and replies.

@@ -32,7 +32,7 @@ func (m *clusterMode) openLog() {
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.noteSlowOnReplica,
 		Run: m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: m.keysMoved,
-		Mirrors: srv.mirrors, Publish: srv.notifyOf, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
+		Mirrors: srv.mirrors, Publish: srv.events.Publish, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.Listen == nil,
 		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
@@ -226,4 +226,17 @@ func (m *clusterMode) closeCluster() error {
 	m.broker.Close()
 	m.relay.Close()
 	return m.closeNode()
+}
+
+// notifyWhenCommitted publishes an event in a cluster, where a change can still be rolled back.
+func (m *clusterMode) notifyWhenCommitted(ev *command.Event) {
+	if m.srv.events.Classes()&ev.Class != 0 {
+		m.shards.Publish(ev)
+	}
+}
+
+func (m *clusterMode) doubtEvents() {
+	if m.srv.events.Classes() != 0 && m.srv.member.Supports(meta.FeatureRelease10) {
+		m.srv.pubsub.DoubtEvents()
+	}
 }

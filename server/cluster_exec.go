@@ -12,7 +12,7 @@ func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Comma
 	if !srv.locals[cmd.ID()].exec || !s.batch.InMulti() || l.call.Inflight == nil {
 		return false
 	}
-	if l.measures || l.evictFirst || srv.monitors.Active() || s.tracker.Load() != nil { // they look at each call where it runs
+	if l.measures || l.evictFirst || srv.monitors.Active() || s.push.Tracker() != nil { // they look at each call where it runs
 		return false
 	}
 	tx := s.batch.Transaction()

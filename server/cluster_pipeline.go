@@ -123,7 +123,7 @@ func (s clusterSession) upcoming(l *execContext) iter.Seq2[*command.Command, [][
 
 // mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
 func (s clusterSession) mayPipeline(l *execContext) bool {
-	return !l.measures && !s.srv.monitors.Active() && !s.caller.Settings().MayMute() && !s.caches() && !s.tracker.Load().Said() &&
+	return !l.measures && !s.srv.monitors.Active() && !s.caller.Settings().MayMute() && !s.push.Caches() && !s.push.Tracker().Said() &&
 		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
 }
 
@@ -233,7 +233,7 @@ func (p *pipeline) submit(l *execContext) {
 	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
 	w.exec.begin(s.session, &w.out, l.call.Now)
 	w.pipeline, w.copies, p.copies = p, p.copies, nil
-	s.holdPushes(true)
+	s.push.Hold(true)
 	s.park(forWorker, nil, stats.Nanotime())
 	w.start(s.srv.scripts.OrderedWorkers())
 	w.cost += len(p.steps) * workerCost / 4 // the steps share a goroutine and a commit

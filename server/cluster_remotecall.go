@@ -18,8 +18,8 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	if err != nil {
 		return nil, err
 	}
-	defer s.unsubscribeAll() // nodes of the first release send SUBSCRIBE, too
-	defer m.session(s).awaitPublished()
+	defer s.push.UnsubscribeAll() // nodes of the first release send SUBSCRIBE, too
+	defer s.push.AwaitPublished()
 
 	var out protocol.Writer
 	l := srv.contexts.Get().(*execContext)

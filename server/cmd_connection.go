@@ -93,7 +93,7 @@ func (s *session) ping(c *engine.Call) {
 		c.Out.Error(errIsolated)
 		return
 	}
-	if len(c.Args) < 3 && s.subscribed() && c.Out.Proto() == 2 {
+	if len(c.Args) < 3 && s.push.Subscribed() && c.Out.Proto() == 2 {
 		s.pingAmongMessages(c)
 		return
 	}
@@ -128,7 +128,9 @@ func (s *session) reset(c *engine.Call) {
 	if s.is(monitoring) {
 		s.srv.monitors.Remove(s.conn)
 	}
-	s.detach()
+	s.batch.Discard()
+	s.push.UnsubscribeAll()
+	s.push.Untrack()
 	s.conn.SetClass(network.Normal)
 	s.resetState()
 	s.caller.Rename(func(who *batch.Identity) { who.Name, who.User = "", s.srv.auth.Default() })

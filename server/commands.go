@@ -82,6 +82,7 @@ func adminRows[H any](commands []admin.Command[H], handler func(*session) H) []l
 			Command: c.Command, sub: adminRows(c.Subcommands, handler),
 			early: has(admin.Early), lingers: has(admin.Lingers), makesReplica: has(admin.MakesReplica),
 			allNodes: has(admin.AllNodes), tested: has(admin.ScriptableInTests),
+			listening: has(admin.Subscribes), confirms: has(admin.Subscribes),
 		}
 		if c.Run != nil {
 			row.run = func(s *session, call *engine.Call) { c.Run(handler(s), call) }

@@ -179,3 +179,14 @@ func (srv *Server) adoptClientBound() error {
 	srv.cron.wakeNow()
 	return nil
 }
+
+// adoptEvents puts notify-keyspace-events in force.
+func (srv *Server) adoptEvents() error {
+	srv.engine.Hear(srv.events.SetClasses(srv.config.String("notify-keyspace-events")))
+	return nil
+}
+
+func (srv *Server) adoptClusterPortEvents() error {
+	srv.events.SetScope(srv.config.String("cluster-port-events"))
+	return nil
+}

@@ -15,8 +15,8 @@ import (
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.table.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
-		if s.tracker.Load() != nil {
-			s.orderPushes(cmd)
+		if s.push.Tracker() != nil {
+			s.push.BeforeCommand(cmd)
 		}
 		l.skipsCommit = l.skipsCommit && ignoresData(cmd)
 		l.flags, l.evictFirst = cmd.Flags, false
@@ -80,7 +80,7 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	if l.out.Len() > l.largeReply {
 		s.noteLargeReply(l, cmd, args, l.out.SizeSince(mark))
 	}
-	s.endCachingOption(cmd)
+	s.push.EndCachingOption(cmd)
 	if s.mutes(cmd) {
 		l.out.Truncate(mark)
 	} else if cmd.Is(command.Blocking) && !s.onWorker() {
@@ -96,7 +96,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		s.noteFlush(cmd, args)
 	}
 	c := l.load(cmd, args)
-	c.Tracked = s.tracker.Load() != nil && s.reportsReads(cmd)
+	c.Tracked = s.push.Tracker() != nil && s.push.ReportsReads(cmd)
 	s.limitReply(&c.Budget.Own)
 	if own := s.srv.locals[cmd.ID()].run; own != nil {
 		s.runOwn(own, c)

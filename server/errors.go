@@ -98,7 +98,5 @@ func errWriteCannotFit(size, room int64) protocol.Error {
 // errImporting is why a node is not ready while its cluster imports standalone data.
 var errImporting = errors.New("the cluster is loading its data")
 
-const errPublishUnknown = protocol.Error("UNKNOWNOUTCOME The message may or may not be delivered: the node that orders messages did not reply")
-
 // errCancelled marks a wait that cancelBlocking has ended. No client receives it.
 const errCancelled = protocol.Error("ERR the blocking command was cancelled")

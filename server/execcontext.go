@@ -188,18 +188,18 @@ func (l *execContext) beginServe(s *session) {
 	l.probesStripes = s.srv.net.Stalled()
 	l.openInflight(s.srv.log)
 	l.call.Budget.Own.Recipient = recipient{s}
-	l.skipsCommit = s.long.Load() == nil && s.held.Load() == nil && s.tracker.Load() == nil
+	l.skipsCommit = s.long.Load() == nil && !s.push.Holds() && s.push.Tracker() == nil
 }
 
 // endServe submits the collected calls, and hands over the replies after mark. Serve has used a part of size bytes.
 func (l *execContext) endServe(s *session, mark, used, size int) {
 	c := s.conn
-	if l.skipsCommit && s.held.Load() == nil {
+	if l.skipsCommit && !s.push.Holds() {
 		c.SkipCommit()
 	}
 	s.submit(l)
-	if s.held.Load() != nil && !s.wait.owesReply() {
-		s.releasePushes(c.Out())
+	if s.push.Holds() && !s.wait.owesReply() {
+		s.push.Release(c.Out())
 	}
 	s.handOverReplies(c.Out(), mark)
 	if !s.srv.runsInline {

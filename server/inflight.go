@@ -117,10 +117,10 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	}
 	l.begun.strict.add(s.strict.keys, cmd, l.call.Args)
 	s.noteWrite(cmd, l.call.Args)
-	if l.call.Tracked && s.caches() {
+	if l.call.Tracked && s.push.Caches() {
 		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)
 	}
-	s.endCachingOption(cmd)
+	s.push.EndCachingOption(cmd)
 	l.out = l.collects.Out()
 	l.call.Out = l.out
 	if cmd.Is(command.Read) {
@@ -217,13 +217,13 @@ func (f *inflight) reply(c *network.Conn) {
 		c.CloseAfterFlush()
 	}
 	if f.blocking != nil {
-		s.repeatPushes(f.blocking)
+		s.push.RepeatInvalidations(f.blocking.cmd, f.blocking.args)
 	}
 	if len(f.noted) > 0 {
 		s.srv.notifier.Check(f.noted)
 	}
-	if s.held.Load() != nil {
-		s.releasePushes(out)
+	if s.push.Holds() {
+		s.push.Release(out)
 	}
 	f.release()
 }

@@ -45,7 +45,7 @@ func (srv *Server) checkIsolation(now time.Time) {
 func (s *session) closeForIsolation(c *network.Conn) {
 	last := s.last.Load()
 	// A new connection that has only logged in may be an operator's.
-	loggingIn := (last == nil || last.Group == "connection") && !s.subscribed() && time.Since(c.Opened()) < s.srv.isolation.Duration()
+	loggingIn := (last == nil || last.Group == "connection") && !s.push.Subscribed() && time.Since(c.Opened()) < s.srv.isolation.Duration()
 	readsLocalPrefix := s.srv.ks.Leveled() && last != nil && last.Is(command.Read)
 	switch p := s.wait.call.Load(); {
 	case !s.srv.isolation.Active(), administers(last), configures(last):

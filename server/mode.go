@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -11,12 +10,11 @@ import (
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
 // mode is the behaviour in which a standalone node differs from a cluster node, apart from engine.Log
-// and keyEventNotifier. New chooses standaloneMode or clusterMode, and each holds the state that only it needs.
+// and push.Notifier. New chooses standaloneMode or clusterMode, and each holds the state that only it needs.
 type mode interface {
 	modeLifecycle
 	modeComponents
@@ -61,14 +59,6 @@ type modeChecks interface {
 	checkClusterPort(s *session, cmd *command.Command, args [][]byte, flags command.Flags) error
 	// waitsForOrder reports whether a data command must wait for the calls that l has collected.
 	waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
-	// keyEventFilter returns the filter for a subscriber's keyspace notifications, or nil if it receives all.
-	keyEventFilter(s *session) func(origin cluster.NodeID) bool
-	// sequence sends a message through the sequencer if strict-order requires it, and reports whether it did.
-	sequence(s *session, message pubsub.Message) bool
-	// awaitCounted waits until the other nodes count the current subscribers of this node.
-	awaitCounted()
-	// pendingCounts returns a function that waits for the first subscriber counts of the other nodes, or nil.
-	pendingCounts(s *session) (await func())
 	// sharded reports whether the session sees a keyspace that is divided among several nodes.
 	sharded(s *session) bool
 	// hasCluster reports whether there is a cluster to show to clients, or to hide with port-mode.

@@ -27,7 +27,7 @@ type clusterMode struct {
 
 	shards        *shard.Log               // the node's engine.Log
 	replicated    *sharedconfig.Replicated // the cluster side of Server.shared
-	broker        *broadcast.Broker        // the node's keyEventNotifier
+	broker        *broadcast.Broker        // the node's push.Notifier
 	relay         *pubsubrelay.Relay
 	ofNodes       *command.Table    // Server.table, and the commands that only nodes send
 	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it

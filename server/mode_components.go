@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/mirroring"
+	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
@@ -26,6 +27,7 @@ import (
 type modeComponents interface {
 	configureKeyspace(*store.Options)
 	configurePubSub(*pubsub.Options)
+	configurePush(*push.Options)
 	configureScripting(*scripting.Options)
 	configureDisk(*persist.Options)
 	configureBackups(*backupsource.Options)
@@ -51,6 +53,10 @@ func (m *clusterMode) configurePubSub(o *pubsub.Options) {
 	o.ChargeRemote = m.srv.ks.Account(reserve.Clients)
 	o.KeepsCounts = m.srv.exactPubSub
 	o.CanMarkEvents = func() bool { return m.srv.member.Supports(meta.FeatureRelease7) }
+}
+
+func (m *clusterMode) configurePush(o *push.Options) {
+	o.Relay, o.Shards = m.relay, m.shards
 }
 
 func (*clusterMode) configureScripting(o *scripting.Options) {
@@ -116,6 +122,7 @@ func (m *standaloneMode) configureMigrate(h *migrate.Handler) { h.Migrator = m.m
 
 func (*standaloneMode) configureKeyspace(*store.Options)            {}
 func (*standaloneMode) configurePubSub(*pubsub.Options)             {}
+func (*standaloneMode) configurePush(*push.Options)                 {}
 func (*standaloneMode) configureScripting(*scripting.Options)       {}
 func (*standaloneMode) configureDisk(*persist.Options)              {}
 func (*standaloneMode) configureBackups(*backupsource.Options)      {}

@@ -4,14 +4,13 @@ import (
 	"context"
 	"strings"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -26,7 +25,7 @@ func (*standaloneMode) join() error { return nil }
 
 func (m *standaloneMode) openLog() {
 	srv := m.srv
-	srv.log, srv.notifier, srv.runsInline = engine.Solo{Engine: srv.engine}, localNotifier{srv}, true
+	srv.log, srv.notifier, srv.runsInline = engine.Solo{Engine: srv.engine}, push.NewLocalNotifier(srv.events, srv.tracking, srv.stale), true
 	m.migrator = newMigrator(srv)
 	m.clock = newStandaloneClock(srv)
 }
@@ -66,12 +65,7 @@ func (*standaloneMode) waitsForOrder(*session, *execContext, *command.Command, [
 	return false
 }
 
-func (*standaloneMode) keyEventFilter(*session) func(cluster.NodeID) bool { return nil }
-
 func (*standaloneMode) checkQueueable(*command.Command) error           { return nil }
-func (*standaloneMode) sequence(*session, pubsub.Message) bool          { return false }
-func (*standaloneMode) awaitCounted()                                   {}
-func (*standaloneMode) pendingCounts(*session) func()                   { return nil }
 func (*standaloneMode) peerCongestion() *admit.Barrier                  { return nil }
 func (*standaloneMode) appliedTime(int) int64                           { return 0 }
 func (*standaloneMode) hasCluster() bool                                { return false }

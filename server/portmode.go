@@ -59,3 +59,8 @@ func (s *session) needsNodeNumber(cmd *command.Command) bool {
 	name := cmd.FullName()
 	return s.onStandalonePort() && (s.srv.locals[cmd.ID()].allNodes || name == "client|id" || name == "client|info")
 }
+
+// exactPubSub reports whether the cluster presents itself as one server, and all its nodes number their messages.
+func (srv *Server) exactPubSub() bool {
+	return srv.member.Supports(meta.FeatureRelease10) && (srv.standalonePort() || srv.sentinel.Enabled())
+}

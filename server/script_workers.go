@@ -105,7 +105,7 @@ const longText = 1 << 20
 // or matches very many patterns, so that it must run on a worker.
 func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
 	if cmd.Group == "pubsub" {
-		return s.pubsubMayRunLong(cmd, args)
+		return s.push.MayRunLong(cmd, args)
 	}
 	long := s.long.Load() != nil
 	if long && cmd.Run != nil && cmd.Is(command.Write) && !cmd.Is(command.Blocking) {

@@ -144,14 +144,6 @@ func (s *session) abort(l *execContext, all int, err error) int {
 	return all
 }
 
-// detach ends what ties the session to others: transaction, subscriptions,
-// tracking.
-func (s *session) detach() {
-	s.batch.Discard()
-	s.unsubscribeAll()
-	s.untrack()
-}
-
 // close forgets what the server holds for the session.
 func (s *session) close() {
 	if s.is(monitoring) {
@@ -160,8 +152,8 @@ func (s *session) close() {
 	s.wait.set(&s.srv.waits, notWaiting, nil, stats.Nanotime()) // resume would write to a connection that its loop may still read
 	s.releaseTurn()
 	s.reply.close()
-	s.detach()
-	s.redirects.Load().flush(s)
+	s.batch.Discard()
+	s.push.Close()
 	if !s.onWorker() { // otherwise the worker still uses the memory
 		s.caller.Reservation().Release()
 	}

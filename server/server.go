@@ -40,6 +40,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/pause"
+	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
@@ -73,11 +74,10 @@ type Server struct {
 
 	jumpedClock atomic.Pointer[standaloneClock] // set while a standalone node has a forward step to take
 
-	warned    sync.Map     // messages that warnOnce has logged
-	gapLogged atomic.Int64 // Unix time of the last warning of logGap
-	halt      func()       // exits immediately; tests replace it
-	cron      *cron
-	shutdown  *shutdown.State
+	warned   sync.Map // messages that warnOnce has logged
+	halt     func()   // exits immediately; tests replace it
+	cron     *cron
+	shutdown *shutdown.State
 
 	// Data and its files.
 	ks         *store.Keyspace
@@ -92,12 +92,10 @@ type Server struct {
 	dataImport *dataimport.Importer
 
 	// Settings, in the form in which the hot path reads them.
-	shared     *sharedconfig.Store
-	settings   atomic.Pointer[command.Settings]
-	limits     atomic.Pointer[requestLimits]
-	notify     atomic.Uint32 // classes of keyspace events to publish
-	eventScope eventScope
-	strict     atomic.Pointer[strictness]
+	shared   *sharedconfig.Store
+	settings atomic.Pointer[command.Settings]
+	limits   atomic.Pointer[requestLimits]
+	strict   atomic.Pointer[strictness]
 
 	// Connections.
 	net          *network.Server
@@ -134,7 +132,9 @@ type Server struct {
 	traces   tracing.Traces
 	tracking *tracking.Table
 	stale    *invalidations.Ring // invalidations for near caches
-	notifier keyEventNotifier
+	notifier push.Notifier
+	events   *push.Events
+	pushes   *push.Service
 
 	// Statistics.
 	stats    *stats.Stats
@@ -196,16 +196,17 @@ func (srv *Server) build() (err error) {
 	}
 	srv.ks.SetEpochs(srv.entropy())
 	srv.engine = engine.New(srv.ks, srv.broken)
-	srv.engine.Listen(events{srv})
 	srv.stale = invalidations.New(invalidations.Options{
 		Epoch: srv.entropy() >> 16, Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, // short to write
 	})
 	srv.readers = engine.NewWorkers(mostReaders)
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
+	srv.events = push.NewEvents(srv.pubsub)
 	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, Find: srv.caching})
 	srv.openMirrors()
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()
+	srv.engine.Listen(push.NewListener(srv.notifier, srv.tracking))
 	srv.heap = srv.mode.newHeapAccount()
 	srv.openThrottle()
 	srv.openScripting()
@@ -226,6 +227,7 @@ func (srv *Server) build() (err error) {
 	srv.openDataImport()
 	srv.keyStats = srv.newKeyStats()
 	srv.recorder = srv.newRecorder()
+	srv.openPushes()
 	srv.openBatches()
 	srv.openClients()
 	srv.openClusterAdmin()

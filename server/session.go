@@ -6,11 +6,9 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
-	"github.com/cachedserver/cached/server/internal/pubsubrelay"
+	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/replicas"
-	"github.com/cachedserver/cached/server/tracking"
 )
 
 // session is what the server knows of one connection. Ten thousand idle ones
@@ -20,22 +18,18 @@ import (
 // Its own execution context alone changes it. What CLIENT LIST and KILL read from elsewhere
 // is atomic or, as a whole, replaced.
 type session struct {
-	srv       *Server
-	conn      *network.Conn
-	caller    batch.Caller
-	batch     batch.Runner
-	parser    protocol.Parser
-	long      atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
-	subs      atomic.Pointer[pubsub.Subscriber] // the channels it listens to
-	tracker   atomic.Pointer[tracking.Tracker]  // how it caches
-	replica   atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
-	held      atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
-	redirects atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
-	sequenced *pubsubrelay.Batch                // has the last message of the current command, with strict-order
-	wait      wait
-	turn      turn
-	reply     replyState
-	writes    ownWrites
+	srv     *Server
+	conn    *network.Conn
+	caller  batch.Caller
+	batch   batch.Runner
+	push    push.Client
+	parser  protocol.Parser
+	long    atomic.Pointer[longCommand]      // the command with long arguments that it reads; nil: none
+	replica atomic.Pointer[replicas.Replica] // what it gets as one that follows us
+	wait    wait
+	turn    turn
+	reply   replyState
+	writes  ownWrites
 
 	last    atomic.Pointer[command.Command] // last command, published at the end of an iteration
 	created int64                           // ms
@@ -44,8 +38,6 @@ type session struct {
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
-	uncounted    bool  // its call on a worker has changed subscriptions that other nodes must count
-	published    bool  // its messages may still be in flight to other nodes
 	drains       uint8 // see minDrains
 	sendsBatches bool  // it has sent a script, a transaction or a pipelined pop to a cluster
 	answered     int32 // bytes at the start of the input that a batch has already answered
@@ -95,6 +87,7 @@ func (srv *Server) allocSession(c *network.Conn, port batch.Port) *session {
 	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
 	s.caller.Init(c, port, srv.nobody, srv.ks.Reservations())
 	s.batch.Init(srv.batches, &s.caller, batchSession{s})
+	s.push.Init(srv.pushes, c, &s.caller, &s.batch, pushSession{s})
 	return s
 }
 

@@ -1,12 +1,10 @@
 package server
 
 import (
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/tracking"
 )
 
@@ -31,15 +29,10 @@ func (b batchSession) CoversAllNodes(cmd *command.Command) bool  { return b.s.co
 func (b batchSession) OnWorker() bool                            { return b.s.onWorker() }
 func (b batchSession) NoteExecution(ns int64)                    { b.s.noteExecution(ns) }
 func (b batchSession) Audit(cmd *command.Command, args [][]byte) { b.s.audit(cmd, args) }
-func (b batchSession) Tracker() *tracking.Tracker                { return b.s.tracker.Load() }
-func (b batchSession) AwaitPublished()                           { b.s.srv.mode.(*clusterMode).session(b.s).awaitPublished() }
+func (b batchSession) Tracker() *tracking.Tracker                { return b.s.push.Tracker() }
+func (b batchSession) AwaitPublished()                           { b.s.push.AwaitPublished() }
 
-func (b batchSession) DoubtMessage(q request.Call) {
-	if srv := b.s.srv; srv.member.Supports(meta.FeatureRelease10) {
-		args := request.CopyArgs(q.Args)
-		srv.pubsub.Doubt(pubsub.Message{Channel: args[1], Payload: args[2], Sharded: q.Cmd.Name == "SPUBLISH"})
-	}
-}
+func (b batchSession) DoubtMessage(q request.Call) { b.s.push.Doubt(q) }
 
 func (b batchSession) Check(site batch.Site, cmd *command.Command, args [][]byte) error {
 	if site.Stage == batch.AfterExec {
@@ -50,7 +43,7 @@ func (b batchSession) Check(site batch.Site, cmd *command.Command, args [][]byte
 
 func (b batchSession) RunLocal(c *engine.Call, tx *engine.Tx) {
 	if tx != nil && request.Publishes(c.Cmd) && tx.Attempt().Speculative() {
-		b.s.publishAfterCommit(tx, c)
+		b.s.push.PublishAfterCommit(tx, c)
 	} else {
 		b.s.srv.locals[c.Cmd.ID()].run(b.s, c)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // outputOf returns the unsent and withheld bytes of a client.
-func outputOf(srv *Server, id int64) int { return srv.caching(uint64(id)).(*session).conn.OutputSize() }
+func outputOf(srv *Server, id int64) int { return srv.net.ByID(uint64(id)).OutputSize() }
 
 func TestRedirectedInvalidationWaitsForTheSocket(t *testing.T) {
 	srv := start(t)
@@ -48,9 +48,9 @@ func TestHeldPushesCountTowardsOutputLimits(t *testing.T) {
 		writer.expect("CONFIG SET client-output-buffer-limit '"+limit+"'", "OK")
 		tracker.do("HELLO 3")
 		tracker.expect("CLIENT TRACKING ON BCAST", "OK")
-		s := srv.caching(uint64(tracker.do("CLIENT ID").Int)).(*session)
+		s := srv.net.ByID(uint64(tracker.do("CLIENT ID").Int)).Session.(*session)
 		tracker.send("WAIT 1 0")
-		eventually(t, "pushes are held", func() bool { return s.held.Load() != nil })
+		eventually(t, "pushes are held", func() bool { return s.push.Holds() })
 		for range 20 {
 			writer.do("SET " + strings.Repeat("k", 4000) + " v")
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/tracking"
 )
 
 // The functions in this file inspect sessions from any goroutine.
@@ -38,7 +39,7 @@ func (c clientConn) Describe() clients.Description {
 		ID: conn.ID(), RemoteAddr: s.caller.Addr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
 		Created: s.created, LastActive: conn.LastActive(),
 		Name: who.Name, LibName: who.LibName, LibVersion: who.LibVersion, User: who.User,
-		DB: s.caller.DB(), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
+		DB: s.caller.DB(), Proto: s.caller.Proto(), LastCommand: s.lastName(), Tracker: s.push.Tracker(),
 		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
 		Unix: s.is(unixSocket), OnClusterPort: s.caller.Routed(), NoEvict: s.caller.Settings().NoEvict(), NoTouch: s.caller.Settings().NoTouch(),
 		Queued: s.batch.QueueLen(), Wait: s.wait.name(),
@@ -46,7 +47,7 @@ func (c clientConn) Describe() clients.Description {
 		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),
 		ArgumentBytes: s.argumentBytes(), QueueBytes: s.batch.Transaction().Bytes(), Memory: s.memory(),
 	}
-	if subs := s.subs.Load(); subs != nil {
+	if subs := s.push.Subscriber(); subs != nil {
 		d.Channels, d.Patterns, d.ShardChannels = subs.Count(pubsub.Channels), subs.Count(pubsub.Patterns), subs.Count(pubsub.Shards)
 	}
 	return d
@@ -72,3 +73,13 @@ func (s *session) lastName() string {
 
 // encrypted reports whether the client is connected to this node with TLS.
 func (s *session) encrypted() bool { return s.conn != nil && s.conn.Encrypted() }
+
+// caching finds a client that caches, or whom one named; nil: it is gone.
+func (srv *Server) caching(id uint64) tracking.Client {
+	if conn := srv.net.ByID(srv.clients.LocalID(id)); conn != nil {
+		if s, ok := conn.Session.(*session); ok {
+			return s.push.Receiver()
+		}
+	}
+	return nil
+}

@@ -117,11 +117,11 @@ func (c authConn) Blocked() *auth.Wait {
 }
 
 func (c authConn) WithSubscriptions(f func(*pubsub.Subscriber)) {
-	if c.s.subs.Load() == nil {
+	if c.s.push.Subscriber() == nil {
 		return
 	}
 	c.s.conn.Post(func(*network.Conn) {
-		if subs := c.s.subs.Load(); subs != nil {
+		if subs := c.s.push.Subscriber(); subs != nil {
 			f(subs)
 		}
 	})

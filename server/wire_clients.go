@@ -64,7 +64,7 @@ type clientConn struct{ s *session }
 
 func (c clientConn) ID() uint64                  { return c.s.conn.ID() }
 func (c clientConn) Settings() *clients.Settings { return c.s.caller.Settings() }
-func (c clientConn) Push(message []byte)         { c.s.Push(message) }
+func (c clientConn) Push(message []byte)         { c.s.push.Push(message) }
 func (c clientConn) Kill()                       { c.s.conn.Kill(errKilled) }
 func (c clientConn) CloseAfterReply()            { c.s.set(closing) }
 
@@ -87,9 +87,9 @@ func (c clientConn) SetReadAge(call *engine.Call, age command.Age) {
 	c.s.chose, call.Chosen = true, true
 }
 
-func (c clientConn) Tracker() *tracking.Tracker      { return c.s.tracker.Load() }
-func (c clientConn) Track(t *tracking.Tracker) error { return c.s.track(t) }
-func (c clientConn) Untrack()                        { c.s.untrack() }
+func (c clientConn) Tracker() *tracking.Tracker      { return c.s.push.Tracker() }
+func (c clientConn) Track(t *tracking.Tracker) error { return c.s.push.Track(t) }
+func (c clientConn) Untrack()                        { c.s.push.Untrack() }
 
 func (c clientConn) CoversAllNodes(cmd *command.Command) bool { return c.s.coversAllNodes(cmd) }
 func (c clientConn) InExec() bool                             { return c.s.batch.InExec() }

@@ -72,7 +72,7 @@ func (n guardedNode) Clients() (clients []giveway.Client, message int64) {
 		if w := s.blockedIn(); w != nil {
 			c.Waits = blockingBytes(w.args)
 		}
-		c.Tables = c.Waits + s.subscriptionBytes()
+		c.Tables = c.Waits + s.push.SubscriptionBytes()
 		if c.Bytes = sessionSize + tls + c.Request + c.Tables; conn.Class() != network.Normal {
 			c.Request = 0 // other clients cause its output
 		}

@@ -78,7 +78,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 	if w.reread {
 		w.deferred = l.call.Budget.Own.Deferred()
 	}
-	s.holdPushes(s.runsBatch(cmd, args))
+	s.push.Hold(s.runsBatch(cmd, args))
 	l.call.Cmd = cmd // for publish
 	s.last.Store(cmd)
 	workers := s.srv.workersOf(cmd)
@@ -107,8 +107,8 @@ func (w *workerCall) start(workers *engine.Workers) {
 // but wait. work replies to out; gone tells that nobody wants the reply any more.
 func (s *session) putAside(reason waitReason, c *engine.Call, work func(out *protocol.Writer, gone func() bool)) {
 	w := s.moveCall(c.Cmd, c.Args, c.Now)
-	s.holdPushes(false)
-	s.releaseRedirects() // the wait may be long
+	s.push.Hold(false)
+	s.push.ReleaseRedirects() // the wait may be long
 	s.park(reason, nil, stats.Nanotime())
 	go func() {
 		began := stats.Nanotime()
@@ -155,8 +155,7 @@ func (w *workerCall) run() {
 	w.exec.times.Start()
 	w.performInTurn()
 	w.out.Recycle(0)
-	w.session.awaitSequenced()
-	w.session.awaitCounted()
+	w.session.push.AwaitPeers()
 	w.ns = w.exec.times.Lap()
 	w.worked = w.ns
 	if w.script != nil && w.end.CompareAndSwap(0, finished) {
@@ -243,7 +242,7 @@ func (w *workerCall) reply(c *network.Conn) {
 		defer c.SetHeld(0)
 		defer w.long.Release()
 	}
-	defer s.releasePushes(c.Out())
+	defer s.push.Release(c.Out())
 	if w.pipeline != nil {
 		s.writes.inFlight = allBuckets
 		w.pipeline.reply(c, l, w.ns)
@@ -267,7 +266,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	if w.out.Len() > l.largeReply {
 		s.noteLargeReply(l, l.call.Cmd, l.call.Args, w.out.Len())
 	}
-	s.endCachingOption(l.call.Cmd)
+	s.push.EndCachingOption(l.call.Cmd)
 	mark := c.Out().Mark()
 	w.out.MoveTo(c.Out())
 	if s.mutes(l.call.Cmd) {

@@ -41,6 +41,9 @@ const (
 	// ScriptableInTests allows a command in scripts after DEBUG SET-DISABLE-DENY-SCRIPTS 1. The
 	// command must neither wait for a stripe nor change its session.
 	ScriptableInTests
+	// Subscribes marks a command that changes subscriptions. A subscribed RESP2 client may call it, and
+	// CLIENT REPLY OFF does not mute its confirmations.
+	Subscribes
 )
 
 // Flags that many administrative commands share.

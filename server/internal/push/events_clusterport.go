@@ -1,17 +1,9 @@
-package server
+package push
 
 import (
-	"sync/atomic"
-
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/slots"
 )
-
-// eventScope implements the setting cluster-port-events.
-type eventScope struct {
-	local    atomic.Bool
-	followed atomic.Pointer[followedMaster] // a cache, because slots.MasterOf visits every partition
-}
 
 // followedMaster is the member that the replica port follows in one topology.
 type followedMaster struct {
@@ -19,30 +11,29 @@ type followedMaster struct {
 	id       cluster.NodeID
 }
 
-func (srv *Server) adoptClusterPortEvents() error {
-	srv.eventScope.local.Store(srv.config.String("cluster-port-events") == "local")
-	return nil
-}
+// SetScope applies cluster-port-events.
+func (e *Events) SetScope(setting string) { e.local.Store(setting == "local") }
 
-func (m *clusterMode) keyEventFilter(s *session) func(origin cluster.NodeID) bool {
-	if !s.caller.OnClusterPort() {
+// keyEventFilter returns the filter for a subscriber's keyspace notifications, or nil if it receives all.
+func (p *Client) keyEventFilter() func(origin cluster.NodeID) bool {
+	if !p.caller.OnClusterPort() {
 		return nil
 	}
-	return m.session(s).acceptsKeyEvent
+	return p.acceptsKeyEvent
 }
 
 // acceptsKeyEvent reports whether a subscriber on the cluster port or the replica port receives a
 // notification that the node origin produced. The origin is empty for this node. The key's current leader
 // does not matter, because it may have changed since.
-func (s clusterSession) acceptsKeyEvent(origin cluster.NodeID) bool {
-	scope := &s.srv.eventScope
+func (p *Client) acceptsKeyEvent(origin cluster.NodeID) bool {
+	scope := p.srv.o.Events
 	switch {
 	case !scope.local.Load():
 		return true
-	case !s.caller.OnReplicaPort() || !s.cluster.shards.Up():
+	case !p.caller.OnReplicaPort() || !p.srv.o.Shards.Up():
 		return origin == ""
 	}
-	t := s.srv.Node().Topology()
+	t := p.srv.o.Member.Node().Topology()
 	master := scope.followed.Load()
 	if master == nil || master.topology != t {
 		master = &followedMaster{t, slots.MasterOf(t)}

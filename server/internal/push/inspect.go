@@ -1,0 +1,91 @@
+package push
+
+import (
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// This file answers PUBSUB.
+
+func (p *Client) pubsubChannels(c *engine.Call) { p.listChannels(c, false) }
+
+func (p *Client) pubsubShardChannels(c *engine.Call) { p.listChannels(c, true) }
+
+func (p *Client) pubsubNumSub(c *engine.Call) { p.countSubscribers(c, false) }
+
+func (p *Client) pubsubShardNumSub(c *engine.Call) { p.countSubscribers(c, true) }
+
+func (p *Client) pubsubNumPat(c *engine.Call) {
+	c.Out.Int(int64(p.knownSubscribers(c).NumPatterns()))
+}
+
+func (p *Client) listChannels(c *engine.Call, sharded bool) {
+	if len(c.Args) > 3 {
+		c.Out.Error(admin.ErrSubcommand(c))
+		return
+	}
+	var pattern []byte
+	if len(c.Args) == 3 {
+		pattern = c.Args[2]
+	}
+	names := p.knownSubscribers(c).Names(sharded, pattern)
+	c.Out.Array(len(names))
+	for _, name := range names {
+		c.Out.BulkString(name)
+	}
+}
+
+func (p *Client) countSubscribers(c *engine.Call, sharded bool) {
+	c.Out.Array(2 * (len(c.Args) - 2))
+	for _, name := range c.Args[2:] {
+		c.Out.Bulk(name)
+		c.Out.Int(int64(p.knownSubscribers(c).Count(sharded, name)))
+	}
+}
+
+// subscribers returns the subscribers that the session's replies count. As in Redis Cluster, the
+// cluster port counts only those of one node.
+func (p *Client) subscribers() pubsub.View {
+	if p.caller.OneSlot() {
+		return p.srv.o.Hub.Local()
+	}
+	return p.srv.o.Hub.Cluster()
+}
+
+// knownSubscribers is subscribers for PUBSUB, which waits on a node that has just started unless it holds keys.
+func (p *Client) knownSubscribers(c *engine.Call) pubsub.View {
+	if await := p.pendingCounts(); await != nil && p.session.OnWorker() && !p.batch.InExec() && !c.Scripted {
+		await()
+	}
+	return p.subscribers()
+}
+
+// pendingCounts returns a function that waits for the first subscriber counts of the other nodes, or nil.
+func (p *Client) pendingCounts() (await func()) {
+	if !p.srv.clustered() || p.srv.o.Relay.HasCounts() || !p.exactPubSub() {
+		return nil
+	}
+	return p.srv.o.Relay.AwaitCounts
+}
+
+// MayRunLong reports whether a pub/sub command may wait, or visits too many names for an event loop.
+func (p *Client) MayRunLong(cmd *command.Command, args [][]byte) bool {
+	if request.Publishes(cmd) {
+		return p.subscribers().SlowToPublish(args[1])
+	}
+	if cmd.Parent() != nil && p.pendingCounts() != nil {
+		return true
+	}
+	switch cmd.FullName() {
+	case "pubsub|channels":
+		return p.subscribers().SlowToList(pubsub.Channels)
+	case "pubsub|shardchannels":
+		return p.subscribers().SlowToList(pubsub.Shards)
+	case "pubsub|numpat":
+		return p.subscribers().SlowToList(pubsub.Patterns)
+	}
+	return false
+}

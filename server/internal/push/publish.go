@@ -1,0 +1,115 @@
+package push
+
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// A forwarded script or transaction publishes on the node that runs it, so that its messages follow
+// the order of the partition's transactions. Messages from different nodes can overtake each other.
+// To keep a connection's order, a node therefore waits for the delivery of the connection's messages
+// before it forwards such a call, and before it replies to one.
+
+func (p *Client) publishMessage(c *engine.Call) { p.publishTo(c, false) }
+
+func (p *Client) publishToShard(c *engine.Call) { p.publishTo(c, true) }
+
+func (p *Client) publishTo(c *engine.Call, sharded bool) {
+	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
+	receivers := int64(p.sendMessage(m, c.Args))
+	if p.sequenced != nil && !p.batch.InExec() && !c.Scripted {
+		p.replyWhenSequenced(c, receivers)
+		return
+	}
+	c.Out.Int(receivers)
+}
+
+// sendMessage publishes the message of a call, and returns the number of its receivers.
+func (p *Client) sendMessage(m pubsub.Message, args [][]byte) int {
+	defer p.srv.o.Replicas.Tell(args...)
+	if p.sequence(m) {
+		return p.subscribers().Receivers(m)
+	}
+	p.published = true
+	return p.subscribers().Publish(m)
+}
+
+// AwaitPublished waits until the session's messages have reached the other nodes.
+func (p *Client) AwaitPublished() {
+	p.awaitSequenced()
+	if p.published {
+		p.srv.o.Relay.AwaitDelivery()
+	}
+	p.published = false
+}
+
+// sequence sends a message through the sequencer if strict-order requires it, and reports whether it did.
+func (p *Client) sequence(message pubsub.Message) bool {
+	if p.sequenced == nil && (!p.srv.clustered() || !p.srv.o.Node.StrictOrder() || !p.srv.o.Member.Supports(meta.FeatureRelease8)) {
+		return false
+	}
+	if !p.session.OnWorker() {
+		p.Hold(true)
+	}
+	p.sequenced, p.published = p.srv.o.Relay.Sequence(message, p.published), false
+	return true
+}
+
+// awaitSequenced waits for the messages that the session has sent to the sequencer, and reports whether the
+// last one was confirmed.
+func (p *Client) awaitSequenced() (confirmed bool) {
+	b := p.sequenced
+	p.sequenced = nil
+	return b == nil || b.Wait()
+}
+
+// replyWhenSequenced replies to a PUBLISH outside a script or transaction after all nodes have its message.
+func (p *Client) replyWhenSequenced(c *engine.Call, receivers int64) {
+	reply := func(out *protocol.Writer, _ func() bool) {
+		if p.awaitSequenced() {
+			out.Int(receivers)
+		} else {
+			out.Error(errPublishUnknown)
+		}
+	}
+	if p.session.OnWorker() {
+		reply(c.Out, nil)
+	} else {
+		p.session.PutAside(c, true, reply)
+	}
+}
+
+// PublishAfterCommit replies to a PUBLISH or SPUBLISH in a speculative run, and holds back its message.
+func (p *Client) PublishAfterCommit(tx *engine.Tx, c *engine.Call) {
+	m, args := copyMessage(c.Cmd, c.Args)
+	c.Out.Int(int64(p.subscribers().Receivers(m)))
+	tx.AfterCommit(func(certain bool) {
+		if certain {
+			p.sendMessage(m, args)
+		} else {
+			p.srv.doubt(m)
+		}
+	})
+}
+
+// Doubt reports a gap to the subscribers of a PUBLISH or SPUBLISH that may have been lost.
+func (p *Client) Doubt(publish request.Call) {
+	m, _ := copyMessage(publish.Cmd, publish.Args)
+	p.srv.doubt(m)
+}
+
+func (srv *Service) doubt(m pubsub.Message) {
+	if srv.o.Member.Supports(meta.FeatureRelease10) {
+		srv.o.Hub.Doubt(m)
+	}
+}
+
+// copyMessage returns the message of a PUBLISH or SPUBLISH, and the copy of the arguments that it refers to.
+func copyMessage(cmd *command.Command, args [][]byte) (pubsub.Message, [][]byte) {
+	args = request.CopyArgs(args)
+	return pubsub.Message{Channel: args[1], Payload: args[2], Sharded: cmd.Name == "SPUBLISH"}, args
+}
