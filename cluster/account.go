@@ -84,18 +84,18 @@ type peerAccount struct {
 // account says how this node stands.
 func (n *Node) account() nodeAccount {
 	a := nodeAccount{
-		Uptime: int64(time.Since(n.started) / time.Second), Durable: n.wal != nil,
-		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.count(), Lineage: n.lineage,
+		Uptime: int64(time.Since(n.proc.Started()) / time.Second), Durable: n.replicas.currentWAL() != nil,
+		LogBytes: n.proc.Budget().Used(), LogBound: n.proc.Budget().Total(), Elections: n.replicas.electionsWon(), Lineage: n.proc.Lineage(),
 	}
 	clockStatus := n.options.Clock.Status()
-	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
+	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.replicas.futurePartitions()
 	a.Ready, a.Why = n.Ready()
 	if n.Feature() >= meta.FeatureRelease9 {
-		a.Received = n.bus.Stats().StreamBytesIn
+		a.Received = n.proc.Bus().Stats().StreamBytesIn
 		a.History = n.mix.history(n.Feature() >= meta.FeatureRelease10)
 	}
-	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
-	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())
+	a.Memory, a.Misannounced = n.proc.usableMemory(), n.peers.misannouncedPeers()
+	a.Fault, a.Health = n.watch.diskFault(), healthStatus(n.Health(n.me.Node))
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()
 	if n.options.Vitals != nil {
 		a.Vitals = n.options.Vitals()
@@ -103,57 +103,63 @@ func (n *Node) account() nodeAccount {
 			a.Ready, a.Why = false, a.Vitals.Unready
 		}
 	}
+	n.replicas.fillAccount(&a)
+	a.Joining = !n.metadata.isMember()
+	if n.Feature() >= meta.FeatureRelease8 {
+		a.Costly = n.costs.costly(time.Now())
+	}
+	a.Unanswered, a.Overload = n.watch.lacksReplies(clockStatus), n.watch.cpuOverload()
+	if n.Meta().CanSplit() {
+		a.Rates, a.Split = n.mix.rates(), n.controller.splitStatus()
+	}
+	if n.metadata.leads() {
+		a.Voters, a.Learners = n.metadata.metaMembers()
+		a.Preferred = n.controller.preferredLeaders()
+	}
+	return a
+}
+
+// fillAccount sets the fields of an account that describe the node's replicas.
+func (h *replicaHost) fillAccount(a *nodeAccount) {
 	var led []int
-	n.each(func(r *replica) {
+	h.each(func(r *replica) {
 		if r.group.Readable() {
 			a.Led, led = append(a.Led, r.account()), append(led, r.p)
 		} else if leader, _ := r.group.Leader(); leader == "" {
 			a.LogEnds = append(a.LogEnds, r.reportLeaderless())
 		}
 	})
-	a.Copies, a.Room, a.Joining = n.copies(), n.reportRoom(led), !n.isMember()
-	for _, r := range n.reportRecoverable(n.Meta()) {
-		if r.Index == 0 && !r.withheld {
+	a.Copies, a.Room = h.copies(), h.reportRoom(led)
+	for _, r := range h.reportRecoverable(h.metadata.Meta()) {
+		if r.Index == 0 && !r.Withheld {
 			a.Unreadable = append(a.Unreadable, r.Partition)
 		}
 	}
-	if n.Feature() >= meta.FeatureRelease8 {
-		a.Costly = n.costs.costly(time.Now())
-	}
-	a.Unanswered, a.Overload = n.lacksReplies(clockStatus), n.cpuOverload()
-	if n.Meta().CanSplit() {
-		a.Rates, a.Split = n.mix.rates(), n.controller.splitStatus()
-	}
-	if n.metadata.leads() {
-		a.Voters, a.Learners = n.metaMembers()
-		a.Preferred = n.controller.preferredLeaders()
-	}
-	return a
 }
 
 func (r *replica) account() groupAccount {
 	g := groupAccount{Partition: r.p, Epoch: r.epoch, Term: r.group.Term(), Index: r.group.Applied()}
-	if size := r.node.options.Size; size != nil {
+	if size := r.host.options.Size; size != nil {
 		g.Bytes, g.Keys = size(r.p)
 	}
-	if evictions := r.node.options.Evictions; evictions != nil {
+	if evictions := r.host.options.Evictions; evictions != nil {
 		g.Evicted = evictions(r.p)
 	}
 	for _, p := range r.group.Progress() {
 		_, generation := serverOf(p.ID)
-		g.Others = append(g.Others, peerAccount{generation, p.Lag, p.CaughtUp, p.Filling, p.Filled, p.Waits})
+		g.Others = append(g.Others, peerAccount{Generation: generation, Lag: p.Lag, CaughtUp: p.CaughtUp, Filling: p.Filling, Filled: p.Filled, Waits: p.Waits})
 	}
 	return g
 }
 
 // metaMembers are who votes in the meta group, and who does not, as this node knows.
-func (n *Node) metaMembers() (voters, learners []NodeID) {
-	g := n.metadata.group.Load()
+func (t *metadata) metaMembers() (voters, learners []NodeID) {
+	g := t.group.Load()
 	if g == nil {
 		return nil, nil
 	}
 	c := g.Configuration()
-	if n.awaitsMetaLeader() {
+	if t.awaitsMetaLeader() {
 		c = g.Latest()
 	}
 	for _, s := range c.Servers {
@@ -167,11 +173,11 @@ func (n *Node) metaMembers() (voters, learners []NodeID) {
 }
 
 func (n *Node) serveAccount(r bus.Request) {
-	n.background.Go(func() { r.Reply(encode(n.account())) }) // sums up figures of all partitions
+	n.proc.Go(func() { r.Reply(encode(n.account())) }) // sums up figures of all partitions
 }
 
 // Answers says whether a member is there and answers.
-func (n *Node) Answers(id NodeID) bool { return n.answers(n.ctx, id) }
+func (n *Node) Answers(id NodeID) bool { return n.answers(n.proc.Context(), id) }
 
 func (n *Node) answers(ctx context.Context, id NodeID) bool {
 	if id == n.me.Node {
@@ -179,7 +185,7 @@ func (n *Node) answers(ctx context.Context, id NodeID) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
-	_, err := n.bus.Call(ctx, id, kindClock, nil)
+	_, err := n.proc.Bus().Call(ctx, id, kindClock, nil)
 	return err == nil
 }
 
@@ -190,7 +196,7 @@ func (n *Node) accounts(ctx context.Context, s *meta.State) (all map[NodeID]node
 	all, rejections = map[NodeID]nodeAccount{n.me.Node: n.account()}, map[NodeID]error{}
 	var asked sync.WaitGroup
 	peers := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return id == n.me.Node })
-	voters, _ := n.metaMembers()
+	voters, _ := n.metadata.metaMembers()
 	for _, id := range voters { // a removed node may still vote
 		if id != n.me.Node && !slices.Contains(peers, id) {
 			peers = append(peers, id)
@@ -199,7 +205,7 @@ func (n *Node) accounts(ctx context.Context, s *meta.State) (all map[NodeID]node
 	for _, peer := range peers {
 		asked.Go(func() {
 			var a nodeAccount
-			b, err := n.bus.Call(ctx, peer, kindAccount, nil)
+			b, err := n.proc.Bus().Call(ctx, peer, kindAccount, nil)
 			mu.Lock()
 			defer mu.Unlock()
 			if errors.Is(err, bus.ErrUnproven) || errors.Is(err, bus.ErrHandshake) {

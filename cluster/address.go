@@ -18,12 +18,12 @@ import (
 // node says of itself now is newer than what the metadata says; what is kept in the
 // dir serves until there is metadata.
 type addressBook struct {
-	node  *Node
-	mu    sync.Mutex
-	said  map[NodeID]toldAddress // by the node itself, to this one
-	saved map[NodeID]string      // from the dir
-	seen  map[NodeID]time.Time   // last sign of life
-	lost  map[NodeID]time.Time   // since when gossip takes a node to be dead; a sign of life ends it
+	directory *directory
+	mu        sync.Mutex
+	said      map[NodeID]toldAddress // by the node itself, to this one
+	saved     map[NodeID]string      // from the dir
+	seen      map[NodeID]time.Time   // last sign of life
+	lost      map[NodeID]time.Time   // since when gossip takes a node to be dead; a sign of life ends it
 }
 
 // toldAddress is where an incarnation of a node said that it lives.
@@ -33,33 +33,32 @@ type toldAddress struct {
 	gossiped    bool // addr comes from gossip, which cannot carry a name
 }
 
-func newAddressBook(n *Node) *addressBook {
-	b := &addressBook{node: n, said: map[NodeID]toldAddress{}, saved: map[NodeID]string{}, seen: map[NodeID]time.Time{}, lost: map[NodeID]time.Time{}}
-	if n.me.Dir() != "" {
-		b.load()
-	}
-	return b
+func newAddressBook(d *directory) *addressBook {
+	return &addressBook{directory: d, said: map[NodeID]toldAddress{}, saved: map[NodeID]string{}, seen: map[NodeID]time.Time{}, lost: map[NodeID]time.Time{}}
 }
 
 // load reads the peers' addresses that the dir has. They are a hint: without it the
 // metadata and the join list serve.
 func (b *addressBook) load() {
-	n, path := b.node, filepath.Join(b.node.me.Dir(), datadir.PeersFile)
-	kept, err := datadir.ReadPeers(n.me.Dir())
+	if b.directory.me.Dir() == "" {
+		return
+	}
+	d, path := b.directory, filepath.Join(b.directory.me.Dir(), datadir.PeersFile)
+	kept, err := datadir.ReadPeers(d.me.Dir())
 	moved := ""
 	switch {
-	case errors.Is(err, os.ErrNotExist) && !n.before.Peers:
+	case errors.Is(err, os.ErrNotExist) && !d.proc.Before().Peers:
 		return
-	case err == nil && kept[n.me.Node] == "":
+	case err == nil && kept[d.me.Node] == "":
 		b.saved = kept
 		return
 	case err == nil:
 		err = errors.New("the file belongs to another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
-		moved = n.me.DiscardPeers()
+		moved = d.me.DiscardPeers()
 	}
-	n.log.Warn("cannot load the saved addresses of the other cluster nodes", "file", path, "why", err, "moved_to", moved,
+	d.log.Warn("cannot load the saved addresses of the other cluster nodes", "file", path, "why", err, "moved_to", moved,
 		"remedy", "the file is rebuilt automatically when another node responds. If no node responds, specify running nodes with --join")
 }
 
@@ -78,7 +77,7 @@ func (b *addressBook) lookup(id NodeID) string {
 	b.mu.Lock()
 	said, kept := b.said[id], b.saved[id]
 	b.mu.Unlock()
-	m := b.node.Meta().Nodes[id]
+	m := b.directory.metadata.Meta().Nodes[id]
 	switch {
 	case said.gossiped && m != nil && isName(m.Host):
 		return addressOf(m)
@@ -99,7 +98,7 @@ func (b *addressBook) heard(id NodeID, incarnation uint64, addr string) {
 
 // note is heard for an address from any source.
 func (b *addressBook) note(id NodeID, told toldAddress) {
-	m := b.node.Meta().Nodes[id]
+	m := b.directory.metadata.Meta().Nodes[id]
 	byIP := m != nil && !isName(m.Host)
 	b.mu.Lock()
 	was := b.said[id]
@@ -116,7 +115,7 @@ func (b *addressBook) note(id NodeID, told toldAddress) {
 	b.said[id] = told
 	b.mu.Unlock()
 	if newer && was.addr != "" && was.addr != told.addr {
-		b.node.bus.Forget(id)
+		b.directory.proc.Bus().Forget(id)
 	}
 }
 
@@ -138,7 +137,7 @@ func (b *addressBook) lostSince(id NodeID) (t time.Time, missed bool) {
 }
 
 // silentAfter is how long a node may say nothing and count as alive.
-func (n *Node) silentAfter() time.Duration { return 4 * n.reportEvery() }
+func (p *process) silentAfter() time.Duration { return 4 * p.reportEvery() }
 
 func (b *addressBook) silence(id NodeID) (d time.Duration, known bool) {
 	b.mu.Lock()
@@ -149,16 +148,16 @@ func (b *addressBook) silence(id NodeID) (d time.Duration, known bool) {
 
 func (b *addressBook) alive(id NodeID) bool {
 	d, known := b.silence(id)
-	return (known && d < b.node.silentAfter()) || b.node.gossipAlive(id)
+	return (known && d < b.directory.proc.silentAfter()) || b.directory.gossipAlive(id)
 }
 
 // save writes the peers' addresses into the dir, if they changed.
 func (b *addressBook) save() {
-	if b.node.me.Dir() == "" {
+	if b.directory.me.Dir() == "" {
 		return
 	}
 	now := map[NodeID]string{}
-	for _, id := range b.node.peers() {
+	for _, id := range b.directory.metadata.peers() {
 		now[id] = b.lookup(id)
 	}
 	b.mu.Lock()
@@ -170,8 +169,8 @@ func (b *addressBook) save() {
 	}
 	b.mu.Unlock()
 	if changed {
-		if err := datadir.WriteFile(filepath.Join(b.node.me.Dir(), datadir.PeersFile), next); err != nil {
-			b.node.log.Warn("cannot save the addresses of the other cluster nodes; check the disk", "error", err)
+		if err := datadir.WriteFile(filepath.Join(b.directory.me.Dir(), datadir.PeersFile), next); err != nil {
+			b.directory.log.Warn("cannot save the addresses of the other cluster nodes; check the disk", "error", err)
 		}
 	}
 }
@@ -186,7 +185,7 @@ func (b *addressBook) hasSaved() bool {
 // addresses lists all that is known of peers' addresses, to be asked in turn.
 func (b *addressBook) addresses() []string {
 	var out []string
-	for _, id := range b.node.peers() {
+	for _, id := range b.directory.metadata.peers() {
 		if addr := b.lookup(id); addr != "" {
 			out = append(out, addr)
 		}

@@ -48,16 +48,16 @@ func (c *addressCheck) failures() map[NodeID]misannounced {
 }
 
 // checkAnnouncedAddresses probes the peers that are heard only from other hosts. Only gossipLoop calls it.
-func (n *Node) checkAnnouncedAddresses() {
-	c, probes := &n.addresses, map[NodeID]addressProbe{}
+func (d *directory) checkAnnouncedAddresses() {
+	c, probes := &d.addresses, map[NodeID]addressProbe{}
 	var mu sync.Mutex
 	var probing sync.WaitGroup
-	for id, peer := range n.heardElsewhere() {
+	for id, peer := range d.heardElsewhere() {
 		probing.Go(func() {
 			last, known := c.probes[id]
 			known = known && last.Incarnation == peer.Incarnation && last.Announced == peer.Announced
 			p := addressProbe{misannounced: peer}
-			if confirmed := known && last.failures == 0; !confirmed && !n.respondsAt(id, peer.Announced) {
+			if confirmed := known && last.failures == 0; !confirmed && !d.respondsAt(id, peer.Announced) {
 				if p.failures = 1; known {
 					p.failures += last.failures
 				}
@@ -74,30 +74,30 @@ func (n *Node) checkAnnouncedAddresses() {
 }
 
 // heardElsewhere returns the members that have live connections, but none with their announced host.
-func (n *Node) heardElsewhere() map[NodeID]misannounced {
-	s, elsewhere, atHome := n.Meta(), map[NodeID]misannounced{}, map[NodeID]bool{}
-	for _, l := range n.bus.Links() {
+func (d *directory) heardElsewhere() map[NodeID]misannounced {
+	s, elsewhere, atHome := d.metadata.Meta(), map[NodeID]misannounced{}, map[NodeID]bool{}
+	for _, l := range d.proc.Bus().Links() {
 		m := s.Nodes[l.Node]
-		if m == nil || m.ID == n.me.Node || m.Incarnation != l.Peer.Incarnation || atHome[m.ID] {
+		if m == nil || m.ID == d.me.Node || m.Incarnation != l.Peer.Incarnation || atHome[m.ID] {
 			continue
 		}
 		if host, _, _ := net.SplitHostPort(l.Peer.Addr); host == m.Host { //nolint:errcheck // the bus's own
 			atHome[m.ID] = true
 			delete(elsewhere, m.ID)
-		} else if l.Heard < n.silentAfter() {
-			elsewhere[m.ID] = misannounced{m.Incarnation, addressOf(m), host}
+		} else if l.Heard < d.proc.silentAfter() {
+			elsewhere[m.ID] = misannounced{Incarnation: m.Incarnation, Announced: addressOf(m), Seen: host}
 		}
 	}
 	return elsewhere
 }
 
-func (n *Node) respondsAt(id NodeID, addr string) bool {
+func (d *directory) respondsAt(id NodeID, addr string) bool {
 	if addr == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(d.proc.Context(), joinTimeout)
 	defer cancel()
-	_, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
+	_, peer, err := d.proc.Bus().CallAddr(ctx, addr, kindHello, nil)
 	return err == nil && peer.Node == id
 }
 
@@ -116,7 +116,18 @@ func (g *statusBuilder) judgeAddresses() {
 		}
 	}
 	// A single node has no witness, and cannot tell a wrong address from a forwarded one.
-	if ip, err := netip.ParseAddr(g.node.options.Advertise); err == nil && len(ids) == 1 && ip.IsGlobalUnicast() && !slices.Contains(machineAddresses(), ip) {
-		g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node. "+restartCaution, g.node.me.Node, ip)
+	if ip := g.in.ForeignAddress; len(ids) == 1 && ip.IsValid() {
+		g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node. "+restartCaution, g.in.Asked, ip)
 	}
+}
+
+// misannouncedPeers returns the peers that do not respond at their announced address.
+func (d *directory) misannouncedPeers() map[NodeID]misannounced { return d.addresses.failures() }
+
+// foreignAddress returns the address that this node announces if its machine does not have it, or else the zero value.
+func (d *directory) foreignAddress() netip.Addr {
+	if ip, err := netip.ParseAddr(d.options.Advertise); err == nil && ip.IsGlobalUnicast() && !slices.Contains(machineAddresses(), ip) {
+		return ip
+	}
+	return netip.Addr{}
 }

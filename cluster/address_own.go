@@ -10,23 +10,23 @@ import (
 
 // ownHost returns the host that this node announces. The metadata's record of an earlier
 // incarnation does not count, because the node may have restarted at another address.
-func (n *Node) ownHost() string {
-	if host := n.reachedAt(); host != "" {
+func (d *directory) ownHost() string {
+	if host := d.reachedAt(); host != "" {
 		return host
 	}
-	if m := n.Meta().Nodes[n.me.Node]; m != nil && m.Incarnation == n.me.Incarnation && m.Host != "" {
+	if m := d.metadata.Meta().Nodes[d.me.Node]; m != nil && m.Incarnation == d.me.Incarnation && m.Host != "" {
 		return m.Host
 	}
-	return n.machineHost()
+	return d.machineHost()
 }
 
 // machineHost chooses one of this machine's addresses for a node that listens on all of them.
-func (n *Node) machineHost() string {
+func (d *directory) machineHost() string {
 	var previous netip.Addr
-	if m := n.Meta().Nodes[n.me.Node]; m != nil {
+	if m := d.metadata.Meta().Nodes[d.me.Node]; m != nil {
 		previous, _ = netip.ParseAddr(m.Host) // a name matches no address
 	}
-	return chooseAddress(previous, sourceAddresses(n.book.addresses()), machineAddresses()).String()
+	return chooseAddress(previous, sourceAddresses(d.book.addresses()), machineAddresses()).String()
 }
 
 // chooseAddress keeps the previous address if the machine still has it. Otherwise it prefers an
@@ -74,20 +74,20 @@ func machineAddresses() (all []netip.Addr) {
 
 // atCurrentAddress returns a member's record with the address of its running incarnation. The
 // metadata has the old address until the member has joined again, which needs a majority.
-func (n *Node) atCurrentAddress(m *meta.Node) *meta.Node {
-	if m.ID == n.me.Node {
-		if m.Incarnation == n.me.Incarnation || n.bus == nil {
+func (d *directory) atCurrentAddress(m *meta.Node) *meta.Node {
+	if m.ID == d.me.Node {
+		if m.Incarnation == d.me.Incarnation || d.proc.Bus() == nil {
 			return m
 		}
-		moved, now := *m, n.record()
-		moved.Host, moved.Port, moved.ClusterPort, moved.BusPort, moved.HTTPPort = n.ownHost(), now.Port, now.ClusterPort, now.BusPort, now.HTTPPort
+		moved, now := *m, d.record()
+		moved.Host, moved.Port, moved.ClusterPort, moved.BusPort, moved.HTTPPort = d.ownHost(), now.Port, now.ClusterPort, now.BusPort, now.HTTPPort
 		moved.TLSPort = now.TLSPort
 		if moved.ReplicaPort != 0 { // see announcesPorts
 			moved.ReplicaPort = now.ReplicaPort
 		}
 		return &moved
 	}
-	pool := n.pool.Load()
+	pool := d.pool.Load()
 	if pool == nil || net.ParseIP(m.Host) == nil { // a name follows its node
 		return m
 	}

@@ -40,10 +40,10 @@ func TestAdvertisedNameOverridesGossipedAndSavedAddresses(t *testing.T) {
 		a := start(t, Options{Partitions: 1, NodeID: "a"})
 		eventually(t, time.Minute, "one node", formed(1, a))
 		named := &meta.Node{ID: "b", Incarnation: 1, Lineage: 1, Host: "cache2", BusPort: 16379, Version: protocolVersion}
-		if err := a.proposeMeta(t.Context(), meta.Command{Kind: meta.Join, Node: named}); err != nil {
+		if err := a.metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.Join, Node: named}); err != nil {
 			t.Fatal(err)
 		}
-		book := newAddressBook(a.Node)
+		book := newAddressBook(a.peers)
 		book.saved["b"] = "127.0.1.1:16379"
 		for incarnation := range uint64(3) {
 			book.note("b", toldAddress{incarnation: incarnation, addr: "127.0.1.1:16379", gossiped: true})
@@ -63,7 +63,7 @@ func TestNewAddressIsAnnouncedWithoutAMajority(t *testing.T) {
 		}
 		eventually(t, time.Minute, "five voters", func() string {
 			for _, n := range all {
-				if voters, _ := n.metaMembers(); len(voters) != 5 {
+				if voters, _ := n.metadata.metaMembers(); len(voters) != 5 {
 					return fmt.Sprint(voters)
 				}
 			}

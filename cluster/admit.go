@@ -15,7 +15,7 @@ import (
 
 // serveJoin takes applications: the meta group's leader decides, others pass
 // them on to it.
-func (n *Node) serveJoin(r bus.Request) {
+func (j *joiner) serveJoin(r bus.Request) {
 	var a joinRequest
 	if json.Unmarshal(r.Body, &a) != nil {
 		r.Refuse("malformed join request")
@@ -28,16 +28,16 @@ func (n *Node) serveJoin(r bus.Request) {
 		r.Refuse("cannot tell the joining node's address from a relayed request")
 		return
 	}
-	if n.metadata.leads() {
-		go n.admit(a, r.Reply)
+	if j.metadata.leads() {
+		go j.admit(a, r.Reply)
 		return
 	}
-	leader := n.metadata.leader()
-	if leader == "" || leader == n.me.Node || r.From == leader {
+	leader := j.metadata.leader()
+	if leader == "" || leader == j.me.Node || r.From == leader {
 		r.Reply(encode(joinResponse{Verdict: encodeVerdict(errtext.Classify(ErrNotLeader, errNoMetaLeader))}))
 		return
 	}
-	n.bus.CallAsync(leader, kindJoin, encode(a), 2*joinTimeout, func(b []byte, err error) {
+	j.proc.Bus().CallAsync(leader, kindJoin, encode(a), 2*joinTimeout, func(b []byte, err error) {
 		if err != nil {
 			b = encode(joinResponse{Verdict: encodeVerdict(busError(err))})
 		}
@@ -45,50 +45,50 @@ func (n *Node) serveJoin(r bus.Request) {
 	})
 }
 
-func (n *Node) admit(a joinRequest, reply func([]byte)) {
-	ctx, cancel := context.WithTimeout(n.ctx, 2*joinTimeout)
+func (j *joiner) admit(a joinRequest, reply func([]byte)) {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), 2*joinTimeout)
 	defer cancel()
-	err := n.admitNode(ctx, a)
-	if err != nil && n.joinLog.Allow(a.Node.ID+" "+err.Error()) {
-		n.log.Warn("rejected a join request", "applicant", a.Node.ID, "host", a.Node.Host, "why", err)
+	err := j.admitNode(ctx, a)
+	if err != nil && j.joinLog.Allow(a.Node.ID+" "+err.Error()) {
+		j.log.Warn("rejected a join request", "applicant", a.Node.ID, "host", a.Node.Host, "why", err)
 	}
-	reply(encode(joinResponse{Cluster: n.Meta().ClusterID, Host: a.Node.Host, Secret: n.Meta().Secret, Verdict: encodeVerdict(err)}))
+	reply(encode(joinResponse{Cluster: j.metadata.Meta().ClusterID, Host: a.Node.Host, Secret: j.metadata.Meta().Secret, Verdict: encodeVerdict(err)}))
 }
 
-func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
-	s := n.Meta()
+func (j *joiner) admitNode(ctx context.Context, a joinRequest) error {
+	s := j.metadata.Meta()
 	if !s.Born() {
 		return errtext.Reword(ErrNotLeader, "the cluster is still bootstrapping")
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
 		return errtext.Reword(meta.ErrRefused, "the joining node already belongs to another cluster (id %s). To add it to cluster %s, restart it with an empty --dir", a.Cluster, s.Name)
 	}
-	if err := n.fits(a.Node.ID, a.Partitions); err != nil {
+	if err := j.fits(a.Node.ID, a.Partitions); err != nil {
 		return errtext.Classify(meta.ErrRefused, err)
 	}
-	if err := n.checkTwin(s, &a.Node); err != nil {
+	if err := j.checkTwin(s, &a.Node); err != nil {
 		return err
 	}
 	if err := s.Admits(&a.Node); err != nil { // else it would be in the meta group for a moment, each time that it asks
 		return err
 	}
-	n.book.heard(a.Node.ID, a.Node.Incarnation, addressOf(&a.Node))
-	if err := n.admitToMeta(ctx, &a.Node); err != nil {
+	j.peers.Book().heard(a.Node.ID, a.Node.Incarnation, addressOf(&a.Node))
+	if err := j.admitToMeta(ctx, &a.Node); err != nil {
 		return err
 	}
-	return n.proposeMeta(ctx, meta.Command{Kind: meta.Join, Node: &a.Node})
+	return j.metadata.proposeMeta(ctx, meta.Command{Kind: meta.Join, Node: &a.Node})
 }
 
 // checkTwin refuses a second process that claims the id of one that is alive
 // (a copied dir, the same --node-id twice).
-func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
+func (j *joiner) checkTwin(s *meta.State, applicant *meta.Node) error {
 	known := s.Nodes[applicant.ID]
 	if known == nil || known.Incarnation == applicant.Incarnation || addressOf(known) == addressOf(applicant) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(j.proc.Context(), 500*time.Millisecond)
 	defer cancel()
-	b, _, err := n.bus.CallAddr(ctx, addressOf(known), kindHello, nil)
+	b, _, err := j.proc.Bus().CallAddr(ctx, addressOf(known), kindHello, nil)
 	var h hello
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
@@ -98,8 +98,8 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 
 // admitToMeta makes the node a learner of the meta group. The same node on
 // another disk is proven dead there: it goes first.
-func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
-	g := n.metadata.group.Load()
+func (j *joiner) admitToMeta(ctx context.Context, applicant *meta.Node) error {
+	g := j.metadata.raftGroup()
 	want := metaServer(applicant.ID, applicant.Disk)
 	for range 10 {
 		c := g.Configuration()
@@ -122,7 +122,7 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			return outcome(err)
 		}
 		if err != nil {
-			n.sleepOrStop(20 * time.Millisecond)
+			j.proc.sleepOrStop(20 * time.Millisecond)
 		}
 	}
 	return errtext.Reword(ErrBusy, "other membership changes are still in progress")

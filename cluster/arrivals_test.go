@@ -5,15 +5,12 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestNodeIsNotUnreachableForTheTimeBeforeItJoined(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		n, err := New(Options{Machine: newToy(), Logger: testLogger(t)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := n.controller
+	suite.Virtual(t, func(t *testing.T) {
+		c := idleController(t, Options{})
 		c.leadershipChanged(true)
 		c.addReport("restarted", &report{})
 		time.Sleep(time.Hour)

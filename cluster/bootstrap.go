@@ -38,23 +38,23 @@ type bootstrapVoteAnswer struct {
 }
 
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
-func (n *Node) bootstrap(heard []hello) error {
-	if err := n.discovery.existingCluster(); err != nil {
+func (j *joiner) bootstrap(heard []hello) error {
+	if err := j.discovery.existingCluster(); err != nil {
 		return fmt.Errorf("a cluster may already exist: %w. If that cluster is gone, restart this node to create a new one", err)
 	}
-	expect := n.options.BootstrapExpect
+	expect := j.options.BootstrapExpect
 	ids := map[NodeID]hello{}
 	for _, h := range heard {
 		if h.Expect != expect {
 			return fmt.Errorf("node %s at %s expects %d nodes, but this node expects %d: use the same --bootstrap-expect on all nodes", h.Node, h.addr, h.Expect, expect)
 		}
-		if h.Partitions != 0 && h.Partitions != n.options.Partitions {
-			return fmt.Errorf("node %s at %s was started with %d partitions, but this node was started with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
+		if h.Partitions != 0 && h.Partitions != j.options.Partitions {
+			return fmt.Errorf("node %s at %s was started with %d partitions, but this node was started with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, j.options.Partitions)
 		}
-		if h.Unsplit != n.options.StartUnsplit {
+		if h.Unsplit != j.options.StartUnsplit {
 			return fmt.Errorf("only one of this node and node %s at %s was started with partitions auto: use the same --partitions on all nodes", h.Node, h.addr)
 		}
-		if own := n.options.Colocate.String(); h.Colocate != own {
+		if own := j.options.Colocate.String(); h.Colocate != own {
 			return fmt.Errorf("node %s at %s colocates %q, but this node colocates %q: use the same --colocate on all nodes", h.Node, h.addr, h.Colocate, own)
 		}
 		ids[h.Node] = h
@@ -62,33 +62,33 @@ func (n *Node) bootstrap(heard []hello) error {
 	if len(ids)+1 < expect {
 		return fmt.Errorf("found %d of %d expected nodes (--bootstrap-expect); waiting for the rest to start", len(ids)+1, expect)
 	}
-	hasData := n.importer() != ""
+	hasData := j.importer() != ""
 	for id, h := range ids {
-		if h.HasData && !hasData || h.HasData == hasData && id < n.me.Node {
+		if h.HasData && !hasData || h.HasData == hasData && id < j.me.Node {
 			return fmt.Errorf("waiting for node %s to bootstrap the cluster", id)
 		}
 	}
-	if !n.voteForSelf() {
+	if !j.voteForSelf() {
 		return fmt.Errorf("waiting for another node to bootstrap the cluster")
 	}
-	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
+	ask := bootstrapVoteRequest{Founder: j.me.Node, Incarnation: j.me.Incarnation, Expect: expect}
 	for _, h := range ids {
-		if err := n.requestBootstrapVote(h.addr, ask); err != nil {
+		if err := j.requestBootstrapVote(h.addr, ask); err != nil {
 			return err
 		}
 	}
-	return n.createCluster()
+	return j.createCluster()
 }
 
 // voteForSelf gives this node's vote to itself.
-func (n *Node) voteForSelf() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.grantBootstrapVote(n.me.Node, n.me.Incarnation)
+func (j *joiner) voteForSelf() bool {
+	j.voteMu.Lock()
+	defer j.voteMu.Unlock()
+	return j.grantBootstrapVote(j.me.Node, j.me.Incarnation)
 }
 
-func (n *Node) grantBootstrapVote(to NodeID, incarnation uint64) bool {
-	mine := &n.bootstrapVote
+func (j *joiner) grantBootstrapVote(to NodeID, incarnation uint64) bool {
+	mine := &j.bootstrapVote
 	if mine.to != "" && mine.to != to && time.Now().Before(mine.until) {
 		return false
 	}
@@ -96,10 +96,10 @@ func (n *Node) grantBootstrapVote(to NodeID, incarnation uint64) bool {
 	return true
 }
 
-func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (j *joiner) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), joinTimeout)
 	defer cancel()
-	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
+	b, _, err := j.proc.Bus().CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
 		return err
 	}
@@ -113,29 +113,29 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	return nil
 }
 
-func (n *Node) serveBootstrapVote(r bus.Request) {
+func (j *joiner) serveBootstrapVote(r bus.Request) {
 	var ask bootstrapVoteRequest
 	if json.Unmarshal(r.Body, &ask) != nil {
 		r.Refuse("malformed request to bootstrap a cluster")
 		return
 	}
-	r.Reply(encode(n.answerBootstrapVote(ask)))
+	r.Reply(encode(j.answerBootstrapVote(ask)))
 }
 
-func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (j *joiner) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer {
+	j.voteMu.Lock()
+	defer j.voteMu.Unlock()
 	switch {
-	case n.bus.ClusterID() != "":
-		return bootstrapVoteAnswer{Why: n.me.Node + " already belongs to a cluster"}
-	case n.me.Lost():
-		return bootstrapVoteAnswer{Why: "the data directory of " + n.me.Node + " contains files from an earlier cluster"}
-	case n.discovery.existingCluster() != nil:
-		return bootstrapVoteAnswer{Why: n.me.Node + " has contacted a peer that may belong to a running cluster"}
-	case ask.Expect != n.options.BootstrapExpect:
-		return bootstrapVoteAnswer{Why: fmt.Sprintf("--bootstrap-expect is %d on %s but %d on %s; use the same value on all nodes", n.options.BootstrapExpect, n.me.Node, ask.Expect, ask.Founder)}
-	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
-		return bootstrapVoteAnswer{Why: "node " + n.bootstrapVote.to + " is already trying to create the cluster"}
+	case j.proc.Bus().ClusterID() != "":
+		return bootstrapVoteAnswer{Why: j.me.Node + " already belongs to a cluster"}
+	case j.me.Lost():
+		return bootstrapVoteAnswer{Why: "the data directory of " + j.me.Node + " contains files from an earlier cluster"}
+	case j.discovery.existingCluster() != nil:
+		return bootstrapVoteAnswer{Why: j.me.Node + " has contacted a peer that may belong to a running cluster"}
+	case ask.Expect != j.options.BootstrapExpect:
+		return bootstrapVoteAnswer{Why: fmt.Sprintf("--bootstrap-expect is %d on %s but %d on %s; use the same value on all nodes", j.options.BootstrapExpect, j.me.Node, ask.Expect, ask.Founder)}
+	case !j.grantBootstrapVote(ask.Founder, ask.Incarnation):
+		return bootstrapVoteAnswer{Why: "node " + j.bootstrapVote.to + " is already trying to create the cluster"}
 	}
 	return bootstrapVoteAnswer{Given: true}
 }

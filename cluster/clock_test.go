@@ -56,6 +56,8 @@ func clockProblems(n *peer) (list []string) {
 	return list
 }
 
+func isBarred(n *peer) bool { return n.watch.clockIsOff() }
+
 func leadsNothing(n *peer) func() string {
 	return func() string {
 		if led := n.Figures().Led; led > 0 {
@@ -83,15 +85,15 @@ func TestANodeWhoseClockStepsKeepsItsTimeAndStopsLeading(t *testing.T) {
 				time.Sleep(15 * time.Second)
 				rest := []*peer{all[0], all[2]}
 				checkTimes(t, rest, 0)
-				if all[0].clockIsOff() || !all[2].clockIsOff() {
-					t.Errorf("a is barred: %t, c is barred: %t", all[0].clockIsOff(), all[2].clockIsOff())
+				if all[0].watch.clockIsOff() || !all[2].watch.clockIsOff() {
+					t.Errorf("a is barred: %t, c is barred: %t", all[0].watch.clockIsOff(), all[2].watch.clockIsOff())
 				}
 				checkKept(t, rest, 1)
 
 				walls[2].set(0)
 				time.Sleep(2 * clockPeriod)
-				if got := clockProblems(all[0]); all[2].clockIsOff() || len(got) > 0 {
-					t.Errorf("after the correction, c is barred: %t, and status reports %q", all[2].clockIsOff(), got)
+				if got := clockProblems(all[0]); all[2].watch.clockIsOff() || len(got) > 0 {
+					t.Errorf("after the correction, c is barred: %t, and status reports %q", all[2].watch.clockIsOff(), got)
 				}
 			})
 		})
@@ -126,7 +128,7 @@ func TestAllNodesFollowACommonStepWithoutLosingLeaders(t *testing.T) {
 				}
 			}
 			checkTimes(t, all, to)
-			if slices.ContainsFunc(all, (*peer).clockIsOff) {
+			if slices.ContainsFunc(all, isBarred) {
 				t.Error("a node is still barred")
 			}
 		}
@@ -139,7 +141,7 @@ func TestASlowNetworkStillChecksClocks(t *testing.T) {
 		network(t).Set(sim.Options{MinDelay: 130 * time.Millisecond, MaxDelay: 200 * time.Millisecond, Loss: 0.1})
 		for range 100 {
 			time.Sleep(300 * time.Millisecond)
-			if slices.ContainsFunc(all, (*peer).clockIsOff) {
+			if slices.ContainsFunc(all, isBarred) {
 				t.Fatal("a node with a correct clock is barred")
 			}
 		}
@@ -157,7 +159,7 @@ func TestAClusterFormsWithoutWaitingForTheClockLoop(t *testing.T) {
 		}
 		for end := time.Now().Add(time.Minute); all[0].Figures().Nodes == 0 || all[0].Figures().Led == 0; time.Sleep(time.Millisecond) {
 			for _, n := range all {
-				if n.Figures().Replicas > 0 && n.clockIsOff() {
+				if n.Figures().Replicas > 0 && n.watch.clockIsOff() {
 					t.Fatalf("node %s has opened replicas before its clock was checked", n.ID())
 				}
 			}

@@ -212,10 +212,10 @@ func TestADrainedNodeLeadsNothing(t *testing.T) {
 			}
 		}
 		for _, n := range all[1:] {
-			n.each(func(r *replica) {
+			n.replicas.each(func(r *replica) {
 				hand(r.group)
 			})
-			hand(n.metadata.group.Load())
+			hand(n.metadata.raftGroup())
 		}
 		time.Sleep(5 * time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -223,12 +223,12 @@ func TestADrainedNodeLeadsNothing(t *testing.T) {
 		if err := leaving.Drain(ctx); err != nil {
 			t.Error(err)
 		}
-		leaving.each(func(r *replica) {
+		leaving.replicas.each(func(r *replica) {
 			if r.group.Elects() {
 				t.Errorf("partition %d is led by a node that may go", r.p)
 			}
 		})
-		if leaving.metadata.group.Load().Elects() {
+		if leaving.metadata.raftGroup().Elects() {
 			t.Error("the meta group is led by a node that may go")
 		}
 		handing.Wait()

@@ -51,34 +51,34 @@ func (s KeySize) Plus(other KeySize) KeySize {
 }
 
 // Colocate makes one attempt to change the rules and to move their keys. It is ChangeColocation without options.
-func (n *Node) Colocate(ctx context.Context, rules ...string) (ColocationPlan, error) {
-	return n.ChangeColocation(ctx, ColocationChange{Rules: rules})
+func (co *coordinator) Colocate(ctx context.Context, rules ...string) (ColocationPlan, error) {
+	return co.ChangeColocation(ctx, ColocationChange{Rules: rules})
 }
 
 // ChangeColocation makes one attempt to change the rules and to move their keys. Any member can call it. After
 // ErrUnknown, the metadata shows the outcome. After any other error, the rules are unchanged, but keys may have been
 // dropped if the change allows that.
-func (n *Node) ChangeColocation(ctx context.Context, c ColocationChange) (ColocationPlan, error) {
-	s := n.Meta() // the attempt's number ties the plan to these rules
-	m, err := n.planMove(ctx, s, c)
+func (co *coordinator) ChangeColocation(ctx context.Context, c ColocationChange) (ColocationPlan, error) {
+	s := co.metadata.Meta() // the attempt's number ties the plan to these rules
+	m, err := co.planMove(ctx, s, c)
 	if err != nil || !m.Changes {
 		return m.ColocationPlan, err
 	}
 	r := splitRequest{Move: true, Attempt: s.Colocation.Decided + 1}
 	if m.Drop > 0 {
-		if m, err = n.dropForMove(ctx, s, c, m, r); err != nil {
+		if m, err = co.dropForMove(ctx, s, c, m, r); err != nil {
 			return m.ColocationPlan, err
 		}
 	}
-	return m.ColocationPlan, n.attemptMove(ctx, m, r)
+	return m.ColocationPlan, co.attemptMove(ctx, m, r)
 }
 
 // dropForMove evicts the keys that a move cannot take, and returns the plan for the others.
-func (n *Node) dropForMove(ctx context.Context, s *meta.State, c ColocationChange, m move, r splitRequest) (move, error) {
-	if err := n.checkMove(ctx, r); err != nil {
+func (co *coordinator) dropForMove(ctx context.Context, s *meta.State, c ColocationChange, m move, r splitRequest) (move, error) {
+	if err := co.checkMove(ctx, r); err != nil {
 		return m, err
 	}
-	if n.Meta().Colocation != s.Colocation {
+	if co.metadata.Meta().Colocation != s.Colocation {
 		return m, errors.New("another move has begun")
 	}
 	bytes := m.Drop
@@ -87,11 +87,11 @@ func (n *Node) dropForMove(ctx context.Context, s *meta.State, c ColocationChang
 	}
 	dropping, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	if _, err := n.askLastLeader(dropping, splitRequest{Step: stepDrop, Move: true, Rules: m.released, Bytes: bytes}); err != nil {
+	if _, err := co.askLastLeader(dropping, splitRequest{Step: stepDrop, Move: true, Rules: m.released, Bytes: bytes}); err != nil {
 		return m, err
 	}
-	n.log.Info("dropped evictable keys to withdraw a colocation rule", "prefixes", m.released.String(), "bytes", m.Drop)
-	rest, err := n.planMove(ctx, s, c)
+	co.log.Info("dropped evictable keys to withdraw a colocation rule", "prefixes", m.released.String(), "bytes", m.Drop)
+	rest, err := co.planMove(ctx, s, c)
 	if err == nil && rest.Drop > 0 {
 		err = errors.New("clients have rewritten the dropped keys too quickly")
 	}
@@ -100,59 +100,59 @@ func (n *Node) dropForMove(ctx context.Context, s *meta.State, c ColocationChang
 }
 
 // checkMove returns the reason why a member cannot take part in a move now, or nil.
-func (n *Node) checkMove(ctx context.Context, r splitRequest) error {
+func (co *coordinator) checkMove(ctx context.Context, r splitRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
-	_, err := n.askAllToSplit(ctx, n.Meta().NodeIDs(), r.at(stepCheck))
+	_, err := co.replicas.askAllToSplit(ctx, co.metadata.Meta().NodeIDs(), r.at(stepCheck))
 	return err
 }
 
-func (n *Node) attemptMove(ctx context.Context, m move, r splitRequest) error {
+func (co *coordinator) attemptMove(ctx context.Context, m move, r splitRequest) error {
 	timeout := splitTimeout + 3*m.Pause
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := n.checkMove(ctx, r); err != nil {
+	if err := co.checkMove(ctx, r); err != nil {
 		return err
 	}
 	begin := meta.Command{Kind: meta.BeginColocation, Attempt: r.Attempt, Rules: m.next, Period: timeout}
 	if m.released != nil {
 		begin.Kind = meta.BeginRelease
 	}
-	err := n.proposeMeta(ctx, begin)
+	err := co.metadata.proposeMeta(ctx, begin)
 	if err != nil {
 		return err
 	}
-	if err = n.prepareMove(ctx, m, r); err == nil {
-		err = n.proposeMeta(ctx, meta.Command{Kind: meta.CommitColocation, Attempt: r.Attempt})
+	if err = co.prepareMove(ctx, m, r); err == nil {
+		err = co.metadata.proposeMeta(ctx, meta.Command{Kind: meta.CommitColocation, Attempt: r.Attempt})
 	}
 	if err != nil {
-		n.abortAttempt(r.id())
+		co.replicas.abort(r)
 		return err
 	}
-	n.askAllToSplit(ctx, n.Meta().NodeIDs(), r.at(stepSettled)) //nolint:errcheck // the move is committed, and a late node settles by itself
+	co.replicas.askAllToSplit(ctx, co.metadata.Meta().NodeIDs(), r.at(stepSettled)) //nolint:errcheck // the move is committed, and a late node settles by itself
 	moved := m.Total.Plus(m.Released)
-	n.log.Info("changed the colocation rules", "rules", m.next.String(), "keys", moved.Keys, "bytes", moved.Bytes)
+	co.log.Info("changed the colocation rules", "rules", m.next.String(), "keys", moved.Keys, "bytes", moved.Bytes)
 	return nil
 }
 
 // prepareMove pauses and seals all members, and gives the new partitions of the keys a durable copy.
-func (n *Node) prepareMove(ctx context.Context, m move, r splitRequest) error {
-	s := n.Meta()
+func (co *coordinator) prepareMove(ctx context.Context, m move, r splitRequest) error {
+	s := co.metadata.Meta()
 	for _, step := range []splitStep{stepPause, stepSeal} {
-		if _, err := n.askAllToSplit(ctx, s.NodeIDs(), r.at(step)); err != nil {
+		if _, err := co.replicas.askAllToSplit(ctx, s.NodeIDs(), r.at(step)); err != nil {
 			return err
 		}
 	}
 	last := len(s.Partitions) - 1
 	if m.released != nil {
-		a, err := n.askLastLeader(ctx, r.at(stepRelease))
+		a, err := co.askLastLeader(ctx, r.at(stepRelease))
 		if err != nil {
 			return err
 		}
 		r.Indexes = a.Indexes
 	}
 	// Each copy begins with an empty entry, from which the followers learn that the released keys are committed.
-	answers, err := n.askLeaders(ctx, 0, last, r.at(stepCopy))
+	answers, err := co.askLeaders(ctx, 0, last, r.at(stepCopy))
 	if err != nil {
 		return err
 	}
@@ -160,27 +160,27 @@ func (n *Node) prepareMove(ctx context.Context, m move, r splitRequest) error {
 		r.Index = max(r.Index, a.End.Index)
 	}
 	// The last partition only logs an empty entry, from which its followers learn that the copies are committed.
-	if _, err = n.askLeaders(ctx, last, last+1, r.at(stepCopy)); err == nil {
-		_, err = n.askAllToSplit(ctx, s.NodeIDs(), r.at(stepSync))
+	if _, err = co.askLeaders(ctx, last, last+1, r.at(stepCopy)); err == nil {
+		_, err = co.replicas.askAllToSplit(ctx, s.NodeIDs(), r.at(stepSync))
 	}
 	return err
 }
 
 // askLeaders sends a request to the leaders of the partitions from first to end-1.
-func (n *Node) askLeaders(ctx context.Context, first, end int, r splitRequest) ([]splitAnswer, error) {
+func (co *coordinator) askLeaders(ctx context.Context, first, end int, r splitRequest) ([]splitAnswer, error) {
 	r.Leaders = make([]NodeID, end)
 	for p := first; p < end; p++ {
-		if r.Leaders[p] = n.Topology().Partition(p).Leader; r.Leaders[p] == "" {
+		if r.Leaders[p] = co.peers.Topology().Partition(p).Leader; r.Leaders[p] == "" {
 			return nil, fmt.Errorf("partition %d has no leader", p)
 		}
 	}
-	return n.askAllToSplit(ctx, slices.Compact(slices.Sorted(slices.Values(r.Leaders[first:]))), r)
+	return co.replicas.askAllToSplit(ctx, slices.Compact(slices.Sorted(slices.Values(r.Leaders[first:]))), r)
 }
 
 // askLastLeader sends a request to the leader of the last partition.
-func (n *Node) askLastLeader(ctx context.Context, r splitRequest) (splitAnswer, error) {
-	count := len(n.Meta().Partitions)
-	answers, err := n.askLeaders(ctx, count-1, count, r)
+func (co *coordinator) askLastLeader(ctx context.Context, r splitRequest) (splitAnswer, error) {
+	count := len(co.metadata.Meta().Partitions)
+	answers, err := co.askLeaders(ctx, count-1, count, r)
 	if err != nil {
 		return splitAnswer{}, err
 	}

@@ -25,10 +25,10 @@ type demandAnswer struct {
 }
 
 // measureDemand returns the result of DemandMeter.MeasureDemand for each partition.
-func (n *Node) measureDemand(ctx context.Context, s *meta.State, to *layout.Rules) ([]map[string]*GroupDemand, error) {
+func (co *coordinator) measureDemand(ctx context.Context, s *meta.State, to *layout.Rules) ([]map[string]*GroupDemand, error) {
 	led := map[NodeID][]int{}
 	for p := range s.Partitions {
-		leader := n.Topology().Partition(p).Leader
+		leader := co.peers.Topology().Partition(p).Leader
 		if leader == "" {
 			return nil, fmt.Errorf("partition %d has no leader", p)
 		}
@@ -44,9 +44,9 @@ func (n *Node) measureDemand(ctx context.Context, s *meta.State, to *layout.Rule
 		}
 		asked.Go(func() {
 			var a demandAnswer
-			if id == n.me.Node {
-				a = n.answerDemand(ctx, r)
-			} else if b, err := n.bus.Call(ctx, id, kindDemand, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
+			if id == co.me.Node {
+				a = co.answerDemand(ctx, r)
+			} else if b, err := co.proc.Bus().Call(ctx, id, kindDemand, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
 				failures[i] = fmt.Errorf("node %s does not respond", id)
 			}
 			if a.Refusal != "" {
@@ -61,17 +61,17 @@ func (n *Node) measureDemand(ctx context.Context, s *meta.State, to *layout.Rule
 	return demand, cmp.Or(failures...)
 }
 
-func (n *Node) serveDemand(r bus.Request) {
+func (co *coordinator) serveDemand(r bus.Request) {
 	var request demandRequest
 	if json.Unmarshal(r.Body, &request) != nil {
 		r.Refuse("malformed request to measure a move")
 		return
 	}
-	n.background.Go(func() { r.Reply(encode(n.answerDemand(n.ctx, request))) })
+	co.proc.Go(func() { r.Reply(encode(co.answerDemand(co.proc.Context(), request))) })
 }
 
-func (n *Node) answerDemand(ctx context.Context, r demandRequest) (a demandAnswer) {
-	meter, ok := n.options.Machine.(DemandMeter)
+func (co *coordinator) answerDemand(ctx context.Context, r demandRequest) (a demandAnswer) {
+	meter, ok := co.options.Machine.(DemandMeter)
 	if !ok {
 		return a
 	}
@@ -79,7 +79,7 @@ func (n *Node) answerDemand(ctx context.Context, r demandRequest) (a demandAnswe
 	defer cancel()
 	a.Groups = map[int]map[string]*GroupDemand{}
 	for _, p := range r.Partitions {
-		if p < 0 || p >= len(n.Meta().Partitions) {
+		if p < 0 || p >= len(co.metadata.Meta().Partitions) {
 			return demandAnswer{Refusal: fmt.Sprintf("it does not know partition %d yet", p)}
 		}
 		groups, err := meter.MeasureDemand(ctx, p, r.To)

@@ -14,8 +14,7 @@ import (
 
 const (
 	// A prefix is the bulk of the data if it holds more than 1/bulkShare of at least substantialBytes.
-	bulkShare        = 4
-	substantialBytes = 16 << 20
+	bulkShare = 4
 	// All colocated keys together may hold 1/totalShare of a dataset of any size, because a small one will grow.
 	totalShare = 2
 	// namespaceBytes is the size from which a wide prefix can be recognized as the namespace of unrelated keys.

@@ -44,24 +44,24 @@ type GroupDemand struct {
 //
 // A refusal is an ErrMoveTooLarge that names the cause and the remedy. Any other error is temporary. The check scans
 // all keys, and pauses no client.
-func (n *Node) checkMoveFits(ctx context.Context, from, to *layout.Rules, size KeySize, dropsEvictable bool) error {
-	s := n.Meta()
+func (co *coordinator) checkMoveFits(ctx context.Context, from, to *layout.Rules, size KeySize, dropsEvictable bool) error {
+	s := co.metadata.Meta()
 	both, _ := from.Union(to) // nil if there are too many rules, which withdrawing cannot cause
 	if size.Bytes == 0 || s.MaxPartitions() == 1 || s.Feature < meta.FeatureRelease10 || s.CanSplit() && both.Equal(from) {
 		return nil
 	}
-	demand, err := n.measureDemand(ctx, s, to)
+	demand, err := co.measureDemand(ctx, s, to)
 	if err != nil {
 		return err
 	}
-	g := n.buildStatus(ctx)
+	g := co.hooks.Survey(ctx)
 	f := moveFit{demand: demand, dropsEvictable: dropsEvictable, table: placement.Current(s), memory: g.memory(), maxMemory: map[NodeID]int64{}}
 	for _, id := range s.NodeIDs() {
-		a, answered := g.accounts[id]
+		bytes, answered := g.MaxMemory(id)
 		if !answered {
 			return fmt.Errorf("node %s does not respond", id)
 		}
-		f.maxMemory[id] = a.Vitals.MemoryMax
+		f.maxMemory[id] = bytes
 	}
 	if s.CanSplit() {
 		return f.checkSplit(placement.DesiredAfterSplit(s))
@@ -164,7 +164,7 @@ func (f *moveFit) checkMemory(id NodeID) error {
 // checkSplit checks the percentage quotas, because a node with less maxmemory may get the colocated keys. No key is
 // copied before the split, and the planner moves no replica to a node that lacks the memory.
 func (f *moveFit) checkSplit(table [][]NodeID) error {
-	groups, last, counts := f.demand[0], len(table)-1, countReplicas(table)
+	groups, last, counts := f.demand[0], len(table)-1, placement.CountReplicas(table)
 	for _, prefix := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[prefix]
 		if g.Percent == 0 || len(g.Sent) <= last || g.Sent[last] == 0 {

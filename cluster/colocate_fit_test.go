@@ -38,7 +38,7 @@ func TestMoveMustFitQuotasAndMemory(t *testing.T) {
 		"dropped, full cache":     {demand: withdraws(GroupDemand{Stored: 20 * mb}, 80*mb), drops: true},
 		"pinned keys are kept":    {demand: withdraws(GroupDemand{Stored: 20 * mb, Pinned: 20 * mb}, 80*mb), drops: true, refusal: "node a"},
 	} {
-		f := moveFit{demand: tc.demand, dropsEvictable: tc.drops, table: [][]NodeID{{"a"}, {"b"}}, memory: newMemory(), maxMemory: map[NodeID]int64{}}
+		f := moveFit{demand: tc.demand, dropsEvictable: tc.drops, table: [][]NodeID{{"a"}, {"b"}}, memory: placement.NewMemory(), maxMemory: map[NodeID]int64{}}
 		for p, id := range []NodeID{"a", "b"} {
 			f.maxMemory[id], f.memory.Room[id] = 100*mb, placement.Room{Capacity: 90 * mb}
 			for _, g := range tc.demand[p] {

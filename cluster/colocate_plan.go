@@ -52,10 +52,10 @@ var (
 	ErrChangeRefused = errors.New("the colocation rules cannot be changed")
 )
 
-const (
-	// measureTimeout limits the scan that precedes an attempt. Clients are not paused during it.
-	measureTimeout = time.Minute
+// measureTimeout limits the scan that precedes an attempt. Clients are not paused during it.
+const measureTimeout = time.Minute
 
+const (
 	// These estimate the pause. The copy and the deletion each scan the keys too.
 	basePause    = 100 * time.Millisecond
 	pausePerKey  = 5 * time.Microsecond
@@ -75,16 +75,16 @@ type move struct {
 
 // PlanColocation measures the keys that ColocationChange.Rules would move, and changes nothing. The plan is also valid
 // if the error is ErrMoveTooLarge.
-func (n *Node) PlanColocation(ctx context.Context, rules ...string) (plan ColocationPlan, err error) {
-	m, err := n.planMove(ctx, n.Meta(), ColocationChange{Rules: rules})
+func (co *coordinator) PlanColocation(ctx context.Context, rules ...string) (plan ColocationPlan, err error) {
+	m, err := co.planMove(ctx, co.metadata.Meta(), ColocationChange{Rules: rules})
 	return m.ColocationPlan, err
 }
 
-func (n *Node) planMove(ctx context.Context, s *meta.State, c ColocationChange) (m move, err error) {
+func (co *coordinator) planMove(ctx context.Context, s *meta.State, c ColocationChange) (m move, err error) {
 	if m, err = resolveChange(s, c); err != nil {
 		return m, errtext.Reword(ErrChangeRefused, "%v", err)
 	}
-	machine, ok := n.options.Machine.(Colocator)
+	machine, ok := co.options.Machine.(Colocator)
 	if !ok {
 		return m, errNoColocator
 	}
@@ -92,14 +92,14 @@ func (n *Node) planMove(ctx context.Context, s *meta.State, c ColocationChange) 
 		return m, nil
 	}
 	began := time.Now()
-	if err := n.measureMove(ctx, &m); err != nil {
+	if err := co.measureMove(ctx, &m); err != nil {
 		return m, err
 	}
 	if m.Pause = basePause; s.MaxPartitions() == 1 { // no key moves
 		return m, nil
 	}
 	scan := time.Since(began)
-	err = n.fitMove(ctx, s.Colocation.Rules, &m, c.Drop)
+	err = co.fitMove(ctx, s.Colocation.Rules, &m, c.Drop)
 	keys := m.Total.Keys + m.Released.Keys - int64(float64(m.Evictable.Keys)*float64(m.Drop)/float64(max(m.Evictable.Bytes, 1)))
 	m.Pause += 2*scan + time.Duration(keys)*pausePerKey + time.Duration(m.Moved())*pausePerByte
 	return m, err
@@ -107,11 +107,11 @@ func (n *Node) planMove(ctx context.Context, s *meta.State, c ColocationChange) 
 
 // fitMove checks a move against its limit, the quotas and the memory of the nodes. If it fits only without some
 // evictable keys, fitMove sets Drop if that is allowed, and suggests it otherwise.
-func (n *Node) fitMove(ctx context.Context, from *layout.Rules, m *move, mayDrop bool) error {
+func (co *coordinator) fitMove(ctx context.Context, from *layout.Rules, m *move, mayDrop bool) error {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	size := m.Total.Plus(m.Released)
-	noRoom := n.checkMoveFits(ctx, from, m.next, size, false)
+	noRoom := co.checkMoveFits(ctx, from, m.next, size, false)
 	if noRoom != nil && !errors.Is(noRoom, ErrMoveTooLarge) || noRoom == nil && size.Bytes <= m.Limit {
 		return noRoom
 	}
@@ -119,7 +119,7 @@ func (n *Node) fitMove(ctx context.Context, from *layout.Rules, m *move, mayDrop
 	helps := m.Evictable.Bytes > 0 && size.Bytes-m.Evictable.Bytes <= m.Limit
 	if noRoom != nil && helps {
 		drop = m.Evictable.Bytes
-		err := n.checkMoveFits(ctx, from, m.next, size, m.Total.Bytes == 0) // keys that become colocated are never dropped
+		err := co.checkMoveFits(ctx, from, m.next, size, m.Total.Bytes == 0) // keys that become colocated are never dropped
 		if helps = err == nil; !helps && !errors.Is(err, ErrMoveTooLarge) {
 			return err
 		}
@@ -189,13 +189,13 @@ func resolveChange(s *meta.State, c ColocationChange) (m move, err error) {
 	return m, err
 }
 
-func (n *Node) measureMove(ctx context.Context, m *move) (err error) {
+func (co *coordinator) measureMove(ctx context.Context, m *move) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	if m.added == nil {
-		err = n.Meta().CheckColocation()
+		err = co.metadata.Meta().CheckColocation()
 	} else {
-		m.Prefixes, err = n.measureRules(ctx, m.added)
+		m.Prefixes, err = co.measureRules(ctx, m.added)
 	}
 	for _, size := range m.Prefixes { // order: a sum
 		m.Total = m.Total.Plus(size)
@@ -203,7 +203,7 @@ func (n *Node) measureMove(ctx context.Context, m *move) (err error) {
 	if err != nil || m.released == nil {
 		return err
 	}
-	a, err := n.askLastLeader(ctx, splitRequest{Step: stepMeasureRelease, Move: true, Rules: m.released})
+	a, err := co.askLastLeader(ctx, splitRequest{Step: stepMeasureRelease, Move: true, Rules: m.released})
 	m.Released, m.Evictable = a.Released, a.Evictable
 	return err
 }

@@ -26,45 +26,46 @@ type ColocationProposal struct {
 }
 
 // ProposeColocation is ProposeChange without options.
-func (n *Node) ProposeColocation(ctx context.Context, rules ...string) (p ColocationProposal, err error) {
-	return n.ProposeChange(ctx, ColocationChange{Rules: rules})
+func (co *coordinator) ProposeColocation(ctx context.Context, rules ...string) (p ColocationProposal, err error) {
+	return co.ProposeChange(ctx, ColocationChange{Rules: rules})
 }
 
 // ProposeChange describes the effect of a change, and changes nothing. Without rules, it proposes the prefixes that
 // recent transactions have used.
-func (n *Node) ProposeChange(ctx context.Context, change ColocationChange) (p ColocationProposal, err error) {
+func (co *coordinator) ProposeChange(ctx context.Context, change ColocationChange) (p ColocationProposal, err error) {
 	rules := change.Rules
 	ctx, cancel := context.WithTimeout(ctx, 2*measureTimeout)
 	defer cancel()
-	g := n.buildStatus(ctx)
-	if g.out.Data == nil || g.out.Led < g.out.Count {
+	g := co.hooks.Survey(ctx)
+	s, st := g.State(), g.Status()
+	if st.Data == nil || st.Led < st.Count {
 		return p, errors.New("a partition has no leader")
 	}
-	p.Added, p.Dataset = rules, g.out.Data.Bytes.Total
-	machine, ok := n.options.Machine.(Colocator)
-	if !ok || len(rules) == 0 && (g.state.Feature < meta.FeatureRelease9 || g.state.MaxPartitions() == 1) {
+	p.Added, p.Dataset = rules, st.Data.Bytes.Total
+	machine, ok := co.options.Machine.(Colocator)
+	if !ok || len(rules) == 0 && (s.Feature < meta.FeatureRelease9 || s.MaxPartitions() == 1) {
 		return p, nil
 	}
-	measure := func(r *layout.Rules) (map[string]KeySize, error) { return n.measureRules(ctx, r) }
+	measure := func(r *layout.Rules) (map[string]KeySize, error) { return co.measureRules(ctx, r) }
 	if len(rules) == 0 {
-		c := prefixChooser{present: g.state.Colocation.Rules, dataset: p.Dataset, budget: machine.LargestWrite(), measure: measure}
+		c := prefixChooser{present: s.Colocation.Rules, dataset: p.Dataset, budget: machine.LargestWrite(), measure: measure}
 		if c.history, err = g.history(); err == nil {
 			err = c.choose()
 		}
 		if p.Added, p.Skipped = c.chosen, c.skipped; err != nil {
 			return p, err
 		}
-		p.skipWithdrawn(g.state.Colocation.Withdrawn, c.history)
+		p.skipWithdrawn(s.Colocation.Withdrawn, c.history)
 	}
 	change.Rules = p.Added
-	m, err := n.planMove(ctx, g.state, change)
+	m, err := co.planMove(ctx, s, change)
 	if p.ColocationPlan = m.ColocationPlan; errors.Is(err, ErrMoveTooLarge) {
 		p.Refusal = err.Error()
 	} else if err != nil {
 		return p, err
 	}
 	colocated := g.colocatedBytes()
-	if g.state.CanSplit() && g.state.Colocation.Rules != nil {
+	if s.CanSplit() && s.Colocation.Rules != nil {
 		others, err := measure(layout.Everything())
 		if err != nil {
 			return p, err
@@ -102,12 +103,12 @@ func (g *statusBuilder) history() (meta.History, error) {
 }
 
 // measureRules returns the size of the keys that each rule would newly colocate.
-func (n *Node) measureRules(ctx context.Context, rules *layout.Rules) (map[string]KeySize, error) {
-	s := n.Meta()
+func (co *coordinator) measureRules(ctx context.Context, rules *layout.Rules) (map[string]KeySize, error) {
+	s := co.metadata.Meta()
 	if err := s.CheckColocation(); err != nil {
 		return nil, err
 	}
-	answers, err := n.askLeaders(ctx, 0, len(s.Partitions), splitRequest{Step: stepMeasure, Move: true, Rules: rules})
+	answers, err := co.askLeaders(ctx, 0, len(s.Partitions), splitRequest{Step: stepMeasure, Move: true, Rules: rules})
 	sizes := map[string]KeySize{}
 	for _, a := range answers {
 		for rule, size := range a.Sizes { // order: sums

@@ -32,12 +32,12 @@ var errNoColocator = errors.New("the state machine cannot colocate keys")
 // movedKey is set in the store of a partition that has received copies, only because that syncs the WAL.
 var movedKey = []byte("moved")
 
-func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
-	machine, ok := n.options.Machine.(Colocator)
-	if !ok || n.options.Splitter == nil {
+func (h *replicaHost) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
+	machine, ok := h.options.Machine.(Colocator)
+	if !ok || h.options.Splitter == nil {
 		return a, errNoColocator
 	}
-	s, timeout := n.Meta(), measureTimeout
+	s, timeout := h.metadata.Meta(), measureTimeout
 	if r.Step == stepCopy || r.Step == stepRelease || r.Step == stepSync {
 		if timeout = s.Colocation.Timeout; !r.id().pendingIn(s) {
 			return a, errAttemptOver
@@ -50,13 +50,13 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 		indexes := make([]uint64, len(s.Partitions))
 		copy(indexes, r.Indexes)
 		indexes[len(indexes)-1] = r.Index
-		return a, n.syncCopies(ctx, indexes)
+		return a, h.syncCopies(ctx, indexes)
 	case stepMeasureRelease, stepDrop, stepRelease:
-		return n.takeReleaseStep(ctx, r, s.Colocation)
+		return h.takeReleaseStep(ctx, r, s.Colocation)
 	case stepSettled:
 		return a, pollEvery(ctx, splitPoll, func() bool {
-			settled := n.split.decided.Load() >= r.Attempt
-			n.each(func(r *replica) { settled = settled && machine.Settled(r.p) })
+			settled := h.split.decided.Load() >= r.Attempt
+			h.each(func(r *replica) { settled = settled && machine.Settled(r.p) })
 			return settled
 		})
 	}
@@ -65,7 +65,7 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 		var sizes map[string]KeySize
 		var index uint64
 		switch {
-		case leader != n.me.Node:
+		case leader != h.me.Node:
 		case r.Step == stepMeasure:
 			sizes, err = machine.MeasureKeys(ctx, p, r.Rules)
 		default:
@@ -82,8 +82,8 @@ func (n *Node) takeMoveStep(ctx context.Context, r splitRequest) (a splitAnswer,
 	return a, nil
 }
 
-func (n *Node) takeReleaseStep(ctx context.Context, r splitRequest, c meta.Colocation) (a splitAnswer, err error) {
-	switch machine, ok := n.options.Machine.(Releaser); {
+func (h *replicaHost) takeReleaseStep(ctx context.Context, r splitRequest, c meta.Colocation) (a splitAnswer, err error) {
+	switch machine, ok := h.options.Machine.(Releaser); {
 	case !ok:
 		err = errNoColocator
 	case r.Step == stepMeasureRelease:
@@ -98,40 +98,40 @@ func (n *Node) takeReleaseStep(ctx context.Context, r splitRequest, c meta.Coloc
 
 // syncCopies waits until the local replicas have the copies, and makes them durable whatever appendfsync says. indexes
 // has an entry for each partition, which is 0 if it received nothing.
-func (n *Node) syncCopies(ctx context.Context, indexes []uint64) error {
+func (h *replicaHost) syncCopies(ctx context.Context, indexes []uint64) error {
 	var last *replica
 	for p, index := range indexes {
-		r := n.replicaOf(p)
+		r := h.replicaOf(p)
 		if r == nil || index == 0 {
 			continue
 		}
-		if pollEvery(ctx, splitPoll, func() bool { return n.Applied(p) >= index }) != nil {
+		if pollEvery(ctx, splitPoll, func() bool { return h.Applied(p) >= index }) != nil {
 			return errors.New("its replica is behind the leader")
 		}
 		last = r
 	}
-	if n.wal == nil || last == nil {
+	if h.wal == nil || last == nil {
 		return nil
 	}
-	return n.wal.Store(logKey(last.p, last.generation)).SetUint64(movedKey, indexes[last.p]) // all replicas share the WAL
+	return h.wal.Store(logKey(last.p, last.generation)).SetUint64(movedKey, indexes[last.p]) // all replicas share the WAL
 }
 
 // followColocation gives the Machine the outcome of the decided attempts. It returns false if that must be retried.
-func (n *Node) followColocation(c meta.Colocation) bool {
-	x := &n.split
+func (h *replicaHost) followColocation(c meta.Colocation) bool {
+	x := &h.split
 	if x.decided.Load() == c.Decided {
 		return true
 	}
-	machine, ok := n.options.Machine.(Colocator)
-	if !ok || n.options.Splitter == nil {
-		n.log.Error("cannot serve a cluster with colocated prefixes", "err", errNoColocator)
+	machine, ok := h.options.Machine.(Colocator)
+	if !ok || h.options.Splitter == nil {
+		h.log.Error("cannot serve a cluster with colocated prefixes", "err", errNoColocator)
 		return false
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.rulesVersion.Load() != c.Version && !x.sealed { // this process took no part in the move
-		defer n.options.Splitter.Resume()
-		if n.options.Splitter.Pause(n.ctx) != nil || n.options.Splitter.Seal(n.ctx) != nil {
+		defer h.options.Splitter.Resume()
+		if h.options.Splitter.Pause(h.proc.Context()) != nil || h.options.Splitter.Seal(h.proc.Context()) != nil {
 			return false
 		}
 	}
@@ -140,3 +140,6 @@ func (n *Node) followColocation(c meta.Colocation) bool {
 	x.decided.Store(c.Decided)
 	return true
 }
+
+// rulesVersion returns the version of the colocation rules that the Machine has adopted.
+func (h *replicaHost) rulesVersion() uint64 { return h.split.rulesVersion.Load() }

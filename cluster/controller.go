@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/cluster/secret"
@@ -19,7 +21,16 @@ import (
 // package meta for the next steps and has them done. It holds nothing that
 // matters: another node's controller takes over from the metadata and the next reports.
 type controller struct {
-	node       *Node
+	proc        *process
+	options     *Options
+	log         *slog.Logger
+	me          *datadir.Identity
+	metadata    *metadata
+	peers       *directory
+	watch       *watcher
+	replicas    *replicaHost // executes the orders for the partitions that this node leads
+	coordinator *coordinator
+
 	wake       chan struct{}
 	mu         sync.Mutex // guards what follows
 	since      time.Time  // it leads; zero: it does not
@@ -76,13 +87,29 @@ type heardNode struct {
 }
 
 const (
-	planEvery    = time.Second
-	planPause    = 10 * time.Millisecond
-	tendPause    = 100 * time.Millisecond
-	orderTimeout = 10 * time.Second
+	planEvery = time.Second
+	planPause = 10 * time.Millisecond
+	tendPause = 100 * time.Millisecond
 )
 
-func newController(n *Node) *controller { return &controller{node: n, wake: make(chan struct{}, 1)} }
+// orderTimeout is how long the controller waits for the reply to an order.
+const orderTimeout = 10 * time.Second
+
+// newController returns a controller that is idle until leadershipChanged starts its turn.
+func newController(p *process, metadata *metadata, peers *directory, watch *watcher, replicas *replicaHost, coordinator *coordinator) *controller {
+	return &controller{
+		proc: p, options: p.Options(), log: p.Log(), me: p.Identity(),
+		metadata: metadata, peers: peers, watch: watch, replicas: replicas, coordinator: coordinator, wake: make(chan struct{}, 1),
+	}
+}
+
+// serve registers the bus handlers.
+func (c *controller) serve() {
+	b := c.proc.Bus()
+	b.Handle(kindReport, c.serveReport)
+	b.Handle(kindGather, c.serveGather)
+	b.Handle(kindExtendLease, c.serveExtendLease)
+}
 
 // leadershipChanged begins or ends this node's turn.
 func (c *controller) leadershipChanged(leads bool) {
@@ -93,12 +120,12 @@ func (c *controller) leadershipChanged(leads bool) {
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
-		c.renewals, c.arrivals, c.room = map[NodeID]seenRenewal{}, nil, newMemory()
+		c.renewals, c.arrivals, c.room = map[NodeID]seenRenewal{}, nil, placement.NewMemory()
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[orderTarget]time.Time{}, map[string]time.Time{}
 	}
 	c.mu.Unlock()
-	c.node.reportNow()
+	c.proc.reportNow()
 	c.planSoon()
 }
 
@@ -161,20 +188,19 @@ func (c *controller) addReport(from NodeID, r *report) {
 }
 
 func (c *controller) run() {
-	n := c.node
 	tick := time.NewTimer(alarm.UntilNext(planEvery))
 	defer tick.Stop()
 	lastMeta := time.Time{}
-	for n.ctx.Err() == nil {
+	for c.proc.Context().Err() == nil {
 		select {
-		case <-n.ctx.Done():
+		case <-c.proc.Context().Done():
 			return
 		case <-c.wake:
-			n.sleepOrStop(planPause)
+			c.proc.sleepOrStop(planPause)
 		case <-tick.C:
 			tick.Reset(alarm.UntilNext(planEvery))
 		}
-		if !n.metadata.leads() || !c.started() {
+		if !c.metadata.leads() || !c.started() {
 			clear(c.held.since)
 			continue
 		}
@@ -189,11 +215,11 @@ func (c *controller) run() {
 // plan asks for the next steps and sees to them: what is to be committed goes in
 // one command, orders go to the partitions' leaders.
 func (c *controller) plan() {
-	term := c.node.metadata.group.Load().Leads() // before observe; see meta.State.CheckTerm
-	state := c.node.Meta()
+	term := c.metadata.raftGroup().Leads() // before observe; see meta.State.CheckTerm
+	state := c.metadata.Meta()
 	c.noteLayout(state)
 	seen, held := c.observe(state), votelessReplicas{}
-	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
+	seen.Waits, seen.MetaVoters = held.note, c.metadata.electorate()
 	c.followTraffic(state, seen)
 	c.considerSplit(state, seen)
 	if c.updateAnchors(state, seen) {
@@ -201,11 +227,11 @@ func (c *controller) plan() {
 		return
 	}
 	steps := slices.Concat(placement.Plan(state, seen), c.memorySteps(state), c.surplusSteps(state, seen))
-	c.held.tell(c.node.log, held, time.Now())
+	c.held.tell(c.log, held, time.Now())
 	batch := c.historySteps(state)
 	for _, s := range steps {
 		if s.Action == placement.Commit {
-			c.node.log.Info(describePlacement(s.Command), "do", string(s.Command.Kind), "partition", s.Partition,
+			c.log.Info(describePlacement(s.Command), "do", string(s.Command.Kind), "partition", s.Partition,
 				"replica", s.Command.ID, "instead", s.Command.Replaces, "why", s.Why)
 			batch = append(batch, s.Command)
 		} else {
@@ -218,16 +244,16 @@ func (c *controller) plan() {
 	if len(batch) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.node.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(c.proc.Context(), 5*time.Second)
 	defer cancel()
 	cmd := meta.Command{Kind: meta.Many, Batch: batch}
 	if state.Feature >= meta.FeatureRelease7 {
 		cmd.Term = term
 	}
-	err := c.node.proposeMeta(ctx, cmd)
-	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
-	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
-		c.node.log.Warn("an automatic cluster maintenance task failed", "error", err)
+	err := c.metadata.proposeMeta(ctx, cmd)
+	deposed := errors.Is(err, ErrNotLeader) || !c.metadata.leads() // the next leader plans again
+	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.proc.Context().Err() == nil {
+		c.log.Warn("an automatic cluster maintenance task failed", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
@@ -243,7 +269,7 @@ func (c *controller) surplusSteps(s *meta.State, o *placement.Observations) []pl
 // noteLayout discards all observations after a split, so that the new partitions do not seem to have long been leaderless.
 func (c *controller) noteLayout(s *meta.State) {
 	if c.partitions == 1 && len(s.Partitions) > 1 {
-		c.leadershipChanged(c.node.metadata.leads())
+		c.leadershipChanged(c.metadata.leads())
 	}
 	c.partitions = len(s.Partitions)
 }
@@ -254,17 +280,17 @@ func (c *controller) observe(s *meta.State) *placement.Observations {
 	defer c.mu.Unlock()
 	now := time.Now()
 	o := &placement.Observations{
-		Nodes: map[NodeID]placement.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]placement.Group, len(s.Partitions)), DeadAfter: c.node.options.DeadAfter,
+		Nodes: map[NodeID]placement.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]placement.Group, len(s.Partitions)), DeadAfter: c.options.DeadAfter,
 	}
-	if o.ResetAfter = c.node.resetPeriod(); o.ResetAfter > 0 && !c.since.IsZero() {
+	if o.ResetAfter = c.proc.resetPeriod(); o.ResetAfter > 0 && !c.since.IsZero() {
 		o.Expired = c.expiredLeases(s, now)
 	}
-	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
+	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.fenceAfter()
 	o.Memory = c.observeRoom(s)
 	c.arrivals = c.arrivals.updated(s, now)
 	for id := range s.Nodes {
 		h := c.health(id, now)
-		h.Unhealthy, h.LastResort = c.node.Health(id).Demoted, c.nodes[id].lastResort
+		h.Unhealthy, h.LastResort = c.watch.Health(id).Demoted, c.nodes[id].lastResort
 		h.MayLead = h.MayLead && o.Memory.Room[id].Relief == placement.NoRelief
 		o.Nodes[id] = h
 	}
@@ -282,7 +308,7 @@ func (c *controller) observe(s *meta.State) *placement.Observations {
 		switch {
 		case !known || g.group.Epoch != s.Partitions[p].Epoch:
 			o.Partitions[p] = placement.Group{Epoch: s.Partitions[p].Epoch, Leaderless: now.Sub(c.since)}
-		case now.Sub(g.at) > 3*c.node.reportEvery():
+		case now.Sub(g.at) > 3*c.proc.reportEvery():
 			o.Partitions[p] = placement.Group{Epoch: g.group.Epoch, Leaderless: now.Sub(g.lastOK)}
 		default:
 			o.Partitions[p] = g.group
@@ -299,29 +325,29 @@ func (c *controller) observe(s *meta.State) *placement.Observations {
 // had its time to report: else a node would never be silent for long enough where the
 // meta group's leader changes more often than that.
 func (c *controller) health(id NodeID, now time.Time) placement.Health {
-	if id == c.node.me.Node {
-		return placement.Health{Alive: true, MayLead: c.node.mayLead()}
+	if id == c.me.Node {
+		return placement.Health{Alive: true, MayLead: c.watch.mayLead()}
 	}
 	h, heard := c.nodes[id]
 	if !heard {
 		h = heardNode{at: c.since, mayLead: true}
 	}
-	if lost, missed := c.node.book.lostSince(id); !heard && missed && lost.Before(h.at) && now.Sub(c.since) > c.node.silentAfter() {
+	if lost, missed := c.peers.Book().lostSince(id); !heard && missed && lost.Before(h.at) && now.Sub(c.since) > c.proc.silentAfter() {
 		h.at = lost
 	}
 	silence := now.Sub(h.at)
-	if c.node.gossipAlive(id) {
+	if c.peers.gossipAlive(id) {
 		return placement.Health{Alive: true, MayLead: h.mayLead}
 	}
-	exited := c.node.Meta().IsStopped(id) // it announced its shutdown, and gossip has lost it
+	exited := c.metadata.Meta().IsStopped(id) // it announced its shutdown, and gossip has lost it
 	deadFor := min(silence, now.Sub(c.arrivals[id].at))
-	return placement.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: deadFor, MayLead: h.mayLead}
+	return placement.Health{Alive: heard && !exited && silence < c.proc.silentAfter(), DeadFor: deadFor, MayLead: h.mayLead}
 }
 
 // witnesses are what was reported lately of a group without a leader.
 func (c *controller) witnesses(p int, epoch uint64, now time.Time) (all []meta.LogEnd) {
 	for _, w := range c.leaderless[p] {
-		if w.Epoch == epoch && now.Sub(w.at) < c.node.reportEvery() {
+		if w.Epoch == epoch && now.Sub(w.at) < c.proc.reportEvery() {
 			all = append(all, w.LogEnd)
 		}
 	}
@@ -338,18 +364,17 @@ func (c *controller) order(s placement.Step) {
 	}
 	c.orders[targetOf(s)] = time.Now().Add(orderTimeout)
 	c.mu.Unlock()
-	n := c.node
-	n.log.Debug("asking "+s.Leader+" to "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
+	c.log.Debug("asking "+s.Leader+" to "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
 	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Survivors: s.Survivors, Optional: s.Optional}
-	if s.Leader == n.me.Node {
-		go n.execute(o, done)
+	if s.Leader == c.me.Node {
+		go c.replicas.execute(o, done)
 		return
 	}
-	n.bus.CallAsync(s.Leader, kindOrder, encode(o), orderTimeout, func(b []byte, err error) {
+	c.proc.Bus().CallAsync(s.Leader, kindOrder, encode(o), orderTimeout, func(b []byte, err error) {
 		if err == nil {
-			err = n.orderAnswered(s.Leader, b)
+			err = c.orderAnswered(s.Leader, b)
 		}
 		done(err)
 	})
@@ -359,7 +384,7 @@ func (c *controller) orderDone(s placement.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug(s.Leader+" could not "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition,
+		c.log.Debug(s.Leader+" could not "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()
@@ -369,13 +394,13 @@ func (c *controller) orderDone(s placement.Step, err error) {
 }
 
 // orderAnswered takes in the answer to an order: how it ended, and how the group stands now.
-func (n *Node) orderAnswered(from NodeID, b []byte) error {
+func (c *controller) orderAnswered(from NodeID, b []byte) error {
 	var a orderAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
 		return err
 	}
 	if a.Group != nil {
-		n.controller.addReport(from, &report{Incarnation: 0, MayLead: true, Groups: []groupReport{*a.Group}})
+		c.addReport(from, &report{Incarnation: 0, MayLead: true, Groups: []groupReport{*a.Group}})
 	}
 	return decodeVerdict(a.Verdict)
 }

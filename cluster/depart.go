@@ -138,7 +138,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 		began := time.Now()
 		lastAnswer := began
 		nobodyStays := func() bool {
-			rest := n.departure.notLeaving(n.peers())
+			rest := n.departure.notLeaving(n.metadata.peers())
 			if slices.ContainsFunc(rest, func(id NodeID) bool { return n.answers(until, id) }) {
 				lastAnswer = time.Now()
 				return false
@@ -148,7 +148,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 			if len(n.departure.leftSince(began.Add(-stopWindow))) > 0 {
 				patience = scaleDownDelay
 			}
-			return len(n.peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
+			return len(n.metadata.peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
 		}
 		n.hearStopped()
 		n.present(until) // tells the others that this node leaves
@@ -172,7 +172,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 func (n *Node) hearStopped() {
 	n.departure.mu.Lock()
 	defer n.departure.mu.Unlock()
-	for _, id := range n.peers() {
+	for _, id := range n.metadata.peers() {
 		if n.Meta().IsStopped(id) {
 			n.departure.hear(id, leaving)
 		}
@@ -188,7 +188,7 @@ func (n *Node) serveLeave(r bus.Request) {
 		n.departure.noteRequest(r.From)
 	}
 	stage := n.departure.asked(r.From, r.From < n.me.Node)
-	r.Reply(binary.LittleEndian.AppendUint64([]byte{stage}, n.lineage))
+	r.Reply(binary.LittleEndian.AppendUint64([]byte{stage}, n.proc.Lineage()))
 }
 
 // leave decides to go if the others suffice; else it says what is in the way.
@@ -217,9 +217,9 @@ func (n *Node) present(ctx context.Context) map[NodeID]uint64 {
 	var mu sync.Mutex
 	there := map[NodeID]uint64{}
 	var asked sync.WaitGroup
-	for _, peer := range n.peers() {
+	for _, peer := range n.metadata.peers() {
 		asked.Go(func() {
-			b, err := n.bus.Call(ctx, peer, kindLeave, nil)
+			b, err := n.proc.Bus().Call(ctx, peer, kindLeave, nil)
 			if err != nil || len(b) != 9 {
 				return
 			}

@@ -115,3 +115,9 @@ func (d *discovery) existingCluster() error {
 	addr := slices.Min(slices.Collect(maps.Keys(d.members)))
 	return fmt.Errorf("node %s at %s reported that it is a member", d.members[addr], addr)
 }
+
+// obstacles returns what keeps this node from joining or creating a cluster.
+func (j *joiner) obstacles() joinObstacles {
+	d := &j.discovery
+	return joinObstacles{ClientPorts: d.ports.problems(), Refusal: d.refusal(), ExistingCluster: d.existingCluster()}
+}

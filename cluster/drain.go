@@ -35,13 +35,13 @@ const (
 // If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout. With
 // Options.KeepQuorum, it does not give up while a quorum depends on this node.
 func (n *Node) Drain(ctx context.Context) error {
-	n.draining.Store(true)
+	n.proc.beginDrain()
 	n.departure.begin()
-	n.applyMayLead()
+	n.watch.applyMayLead()
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
 	scale, extend := n.newScaleDown(ctx), func() {}
-	if _, limited := ctx.Deadline(); !limited && n.bus != nil {
+	if _, limited := ctx.Deadline(); !limited && n.proc.Bus() != nil {
 		var giveUp context.CancelFunc
 		ctx, giveUp = context.WithCancel(ctx)
 		defer giveUp()
@@ -56,7 +56,7 @@ func (n *Node) Drain(ctx context.Context) error {
 			extend()
 		})()
 	}
-	n.awaitNewAnchor(ctx)
+	n.gathering.awaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
 	for why := ""; ; {
 		latest := n.handOver(ctx, scale)
@@ -80,7 +80,7 @@ func (n *Node) Drain(ctx context.Context) error {
 				return nil
 			}
 			return errors.New(why)
-		case <-n.ctx.Done():
+		case <-n.proc.Context().Done():
 			return errtext.Reword(ErrClosed, "the graceful shutdown was interrupted")
 		case <-time.After(drainStep):
 		}
@@ -100,15 +100,7 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 		return ""
 	}
 	moving := scale.step(ctx)
-	why := ""
-	n.each(func(r *replica) {
-		if !r.group.Readable() {
-			return
-		}
-		if w := r.handOver(ctx); w != "" {
-			why = w
-		}
-	})
+	why := n.replicas.handOverPartitions(ctx)
 	if why == "" {
 		why = n.handMetaOver(ctx)
 	}
@@ -123,15 +115,34 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 
 // elected says what this node has come to lead since it was to leave: an election, or
 // another node's hand-over to it, was under way. Nobody would lead that for a while.
-func (n *Node) elected() (why string) {
-	n.each(func(r *replica) {
+func (n *Node) elected() string {
+	why := n.replicas.electedPartition()
+	if g := n.metadata.raftGroup(); g != nil && g.Elects() {
+		why = "this node became the leader of the cluster metadata during the shutdown"
+	}
+	return why
+}
+
+// handOverPartitions transfers the leaderships of all partitions. It returns why one has to stay, or "".
+func (h *replicaHost) handOverPartitions(ctx context.Context) (why string) {
+	h.each(func(r *replica) {
+		if !r.group.Readable() {
+			return
+		}
+		if w := r.handOver(ctx); w != "" {
+			why = w
+		}
+	})
+	return why
+}
+
+// electedPartition describes a partition that this stopping node leads or is about to lead, or returns "".
+func (h *replicaHost) electedPartition() (why string) {
+	h.each(func(r *replica) {
 		if r.group.Elects() {
 			why = fmt.Sprintf("this node became the leader of partition %d during the shutdown", r.p)
 		}
 	})
-	if g := n.metadata.group.Load(); g != nil && g.Elects() {
-		why = "this node became the leader of the cluster metadata during the shutdown"
-	}
 	return why
 }
 
@@ -146,16 +157,16 @@ func (r *replica) handOver(ctx context.Context) string {
 			}
 		}
 	}
-	needed := neededOf(voters, copiesWanted(r.node.Meta()))
+	needed := neededOf(voters, copiesWanted(r.host.metadata.Meta()))
 	switch {
 	case voters == 1:
-		return onlyReplica(r.node.Meta(), r.p, r.node.me.Node)
+		return onlyReplica(r.host.metadata.Meta(), r.p, r.host.me.Node)
 	case healthy < needed:
 		return fmt.Sprintf("without this node, partition %d has only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := r.node.transferLeadership(ctx, r.group, r.node.Meta().Anchor(r.p)); err != nil {
+	if err := r.host.watch.transferLeadership(ctx, r.group, r.host.metadata.Meta().Anchor(r.p)); err != nil {
 		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
 	}
 	return ""
@@ -177,7 +188,7 @@ func onlyReplica(s *meta.State, p int, voter NodeID) string {
 
 // handMetaOver leaves the meta group's leadership.
 func (n *Node) handMetaOver(ctx context.Context) string {
-	g := n.metadata.group.Load()
+	g := n.metadata.raftGroup()
 	if g == nil || !n.metadata.leads() {
 		return ""
 	}
@@ -186,7 +197,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := n.transferLeadership(ctx, g, ""); err != nil {
+	if err := n.watch.transferLeadership(ctx, g, ""); err != nil {
 		return "cannot transfer leadership of the cluster metadata: " + err.Error()
 	}
 	return ""

@@ -22,49 +22,46 @@ import (
 // "synced" stands behind it while all that the log was told is on the disk: it goes
 // before the first write that need not be, and comes back once all has been synced.
 
-// syncs are the modes of appendfsync.
-var syncs = map[string]wal.Sync{"always": wal.Always, "everysec": wal.EverySecond, "no": wal.Never}
-
 // inherit finds out whether the partitions' data outlived the last process:
 // all of it is there after a crash of the process; after one of the machine only
 // what was synced, however this one is going to sync. Else a new lineage begins, empty.
-func (n *Node) inherit() error {
-	me, path := n.me, filepath.Join(n.me.Dir(), datadir.WALDir)
-	if err := n.findSaved(); err != nil {
+func (h *replicaHost) inherit() error {
+	me, path := h.me, filepath.Join(h.me.Dir(), datadir.WALDir)
+	if err := h.findSaved(); err != nil {
 		return err
 	}
-	n.lineage = n.lineageWithoutWAL()
-	if since, _, err := datadir.ReadLineage(path); n.saved != nil && err == nil && since == n.lineage {
+	h.proc.SetLineage(h.lineageWithoutWAL())
+	if since, _, err := datadir.ReadLineage(path); h.saved != nil && err == nil && since == h.proc.Lineage() {
 		// The last start created this WAL for the saved replicas, but stopped before loading them.
 		if err := os.RemoveAll(path); err != nil {
 			return fmt.Errorf("cannot delete an unused WAL that an interrupted startup left behind: %w", err)
 		}
 	}
-	if !n.options.Durable || me.Dir() == "" {
+	if !h.options.Durable || me.Dir() == "" {
 		if me.Lineage != 0 {
-			n.log.Warn("running in memory-only mode; the existing WAL is ignored, and will not be loaded even if you enable appendonly again",
+			h.log.Warn("running in memory-only mode; the existing WAL is ignored, and will not be loaded even if you enable appendonly again",
 				"dir", path, "remedy", "if this is a mistake, start the other nodes with appendonly yes. If no other node has the keys, restore a backup")
 		}
 		me.Lineage = 0
 		return me.Save()
 	}
-	boot, was := n.boot, cmp.Or(me.Boot, n.before.Boot) // node.json may have been made again
+	boot, was := h.proc.Boot(), cmp.Or(me.Boot, h.proc.Before().Boot) // node.json may have been made again
 	me.Boot = boot
-	n.logWrittenAt = lastWritten(path)
-	why, damaged := n.unfit(path, boot != "" && boot == was)
+	h.logWrittenAt = lastWritten(path)
+	why, damaged := h.unfit(path, boot != "" && boot == was)
 	if why == "" {
-		n.lineage = me.Lineage
+		h.proc.SetLineage(me.Lineage)
 		return me.Save()
 	}
-	return n.startOver(why, damaged)
+	return h.startOver(why, damaged)
 }
 
 // unfit says why the log on disk cannot be continued, "": it can. Damaged means that
 // something is missing which was there, so that what is left does not tell what there was.
-func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
-	me, noted := n.me, n.before
+func (h *replicaHost) unfit(path string, sameBoot bool) (why string, damaged bool) {
+	me, noted := h.me, h.proc.Before()
 	since, synced, err := datadir.ReadLineage(path)
-	segment, bytes := wal.LastSegment(n.options.LogFS, filepath.Join(path, "log"))
+	segment, bytes := wal.LastSegment(h.options.LogFS, filepath.Join(path, "log"))
 	switch {
 	case me.Lost():
 		return "cannot determine which node wrote the WAL", false
@@ -78,16 +75,16 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 		return "the WAL belongs to another node, or does not match the identity file of this node", true
 	case !synced && !sameBoot:
 		return "the machine rebooted before all writes were fsynced", false
-	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == n.boot:
+	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == h.proc.Boot():
 		return "part of the WAL is missing", true
 	}
 	return "", false
 }
 
 // startOver moves the log aside, if there is any, and begins a new lineage.
-func (n *Node) startOver(why string, damaged bool) error {
-	me, path := n.me, filepath.Join(n.me.Dir(), datadir.WALDir)
-	n.lineage = n.lineageWithoutWAL()
+func (h *replicaHost) startOver(why string, damaged bool) error {
+	me, path := h.me, filepath.Join(h.me.Dir(), datadir.WALDir)
+	h.proc.SetLineage(h.lineageWithoutWAL())
 	if damaged {
 		me.Aside = me.Lineage
 	}
@@ -110,23 +107,23 @@ func (n *Node) startOver(why string, damaged bool) error {
 	const remedy = "no action is needed unless cached status keeps reporting partitions with no leader; in that case, see Log messages in docs/recover/troubleshooting.md"
 	switch {
 	case !missing:
-		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to, "remedy", remedy)
+		h.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to, "remedy", remedy)
 	case had:
-		n.log.Warn("WAL is missing; resyncing from peers", "dir", path, "remedy", remedy)
+		h.log.Warn("WAL is missing; resyncing from peers", "dir", path, "remedy", remedy)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cannot create the WAL directory: %w", err)
 	}
-	if err := n.mark(false); err != nil {
+	if err := h.mark(false); err != nil {
 		return err
 	}
-	me.Lineage = n.lineage
+	me.Lineage = h.proc.Lineage()
 	return me.Save()
 }
 
 // mark writes the lineage into the directory.
-func (n *Node) mark(synced bool) error {
-	return datadir.WriteLineage(filepath.Join(n.me.Dir(), datadir.WALDir), n.lineage, synced)
+func (h *replicaHost) mark(synced bool) error {
+	return datadir.WriteLineage(filepath.Join(h.me.Dir(), datadir.WALDir), h.proc.Lineage(), synced)
 }
 
 // bootID is another one after each start of the machine; "" where it is not told.
@@ -138,23 +135,26 @@ func bootID() string {
 	return strings.TrimSpace(string(b))
 }
 
-func (n *Node) openWAL() error {
-	if !n.options.Durable || n.me.Dir() == "" {
+// currentWAL returns the log of all partitions, or nil in memory-only mode. It is set by openWAL.
+func (h *replicaHost) currentWAL() *wal.WAL { return h.wal }
+
+func (h *replicaHost) openWAL() error {
+	if !h.options.Durable || h.me.Dir() == "" {
 		return nil
 	}
-	w, err := n.openLog()
+	w, err := h.openLog()
 	if damage(err) {
-		if err := n.startOver(err.Error(), true); err != nil {
+		if err := h.startOver(err.Error(), true); err != nil {
 			return err
 		}
-		w, err = n.openLog()
+		w, err = h.openLog()
 	}
 	if err != nil {
 		return fmt.Errorf("cannot open the WAL: %w", err)
 	}
-	n.wal = w
-	n.openRecoverableLogs()
-	return n.SetSync(n.options.Sync)
+	h.wal = w
+	h.openRecoverableLogs()
+	return h.SetSync(h.options.Sync)
 }
 
 // sealGroup is no partition's: its part of the log says which start had it last.
@@ -166,20 +166,20 @@ var openedKey = []byte("opened")
 var errForeign = errors.New("the WAL is an outdated copy or belongs to another node")
 
 // openLog opens the log if it has all that it had, and notes that this start has it.
-func (n *Node) openLog() (*wal.WAL, error) {
-	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.me.Dir(), datadir.WALDir, "log"), FS: n.options.LogFS, Logger: n.log, Keys: n.options.Keys, Spare: n.spendReserve})
+func (h *replicaHost) openLog() (*wal.WAL, error) {
+	w, err := wal.Open(wal.Options{Dir: filepath.Join(h.me.Dir(), datadir.WALDir, "log"), FS: h.options.LogFS, Logger: h.log, Keys: h.options.Keys, Spare: h.proc.spendReserve})
 	if err != nil {
 		return nil, err
 	}
-	if err := n.checkLog(w); err != nil {
+	if err := h.checkLog(w); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
 }
 
-func (n *Node) checkLog(w *wal.WAL) error {
-	me, seal := n.me, w.Store(wal.Key{Group: sealGroup})
-	if n.lineage != n.lineageWithoutWAL() {
+func (h *replicaHost) checkLog(w *wal.WAL) error {
+	me, seal := h.me, w.Store(wal.Key{Group: sealGroup})
+	if h.proc.Lineage() != h.lineageWithoutWAL() {
 		opened, _ := seal.GetUint64(openedKey) //nolint:errcheck // 0: not noted
 		if me.Opened != 0 && (opened < me.Opened || opened > me.PreviousIncarnation()) {
 			return errForeign
@@ -209,90 +209,90 @@ func damage(err error) bool {
 
 // SetSync changes Options.Sync, for the logs of all partitions. After "always" all that
 // was acknowledged before is on the disk, too.
-func (n *Node) SetSync(mode string) error {
-	if n.wal == nil {
+func (h *replicaHost) SetSync(mode string) error {
+	if h.wal == nil {
 		return nil
 	}
-	n.syncing.Lock()
-	defer n.syncing.Unlock()
-	if syncs[mode] != wal.Always {
-		if err := n.mark(false); err != nil {
+	h.syncing.Lock()
+	defer h.syncing.Unlock()
+	if syncMode(mode) != wal.Always {
+		if err := h.mark(false); err != nil {
 			return err
 		}
-		return n.wal.SetSync(syncs[mode])
+		return h.wal.SetSync(syncMode(mode))
 	}
-	if err := n.wal.SetSync(wal.Always); err != nil {
+	if err := h.wal.SetSync(wal.Always); err != nil {
 		return fmt.Errorf("cannot apply appendfsync always: %w", err)
 	}
-	return n.mark(true)
+	return h.mark(true)
 }
 
 // disk is where a replica keeps itself; nil in memory.
-func (n *Node) disk(p int, generation uint64) *group.Disk {
-	if n.wal == nil {
+func (h *replicaHost) disk(p int, generation uint64) *group.Disk {
+	if h.wal == nil {
 		return nil
 	}
 	k := logKey(p, generation)
-	return &group.Disk{Log: n.wal.Store(k), Stable: n.wal.Store(k), Snapshots: n.wal.Snapshots(k)}
+	return &group.Disk{Log: h.wal.Store(k), Stable: h.wal.Store(k), Snapshots: h.wal.Snapshots(k)}
 }
 
 // forget deletes the log of a replica that has left, or moves it aside if its partition was reset.
-func (n *Node) forget(p int, generation uint64) {
-	if n.wal == nil {
+func (h *replicaHost) forget(p int, generation uint64) {
+	if h.wal == nil {
 		return
 	}
 	k := logKey(p, generation)
-	if n.Meta().WasReset(generation) {
-		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
-		if err := n.wal.MoveAside(k, dir); err != nil {
-			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
+	if h.metadata.Meta().WasReset(generation) {
+		dir := filepath.Join(h.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
+		if err := h.wal.MoveAside(k, dir); err != nil {
+			h.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset and its keys were lost. The node keeps the partition's old files, which may be the only copy, but does not load them. "+restoreAdvice, "partition", p, "dir", dir)
+			h.log.Warn("a partition was reset and its keys were lost. The node keeps the partition's old files, which may be the only copy, but does not load them. "+restoreAdvice, "partition", p, "dir", dir)
 		}
 		return
 	}
-	if err := n.wal.Drop(k); err != nil {
-		n.log.Warn("cannot delete the WAL entries of a removed replica", "partition", p, "error", err)
+	if err := h.wal.Drop(k); err != nil {
+		h.log.Warn("cannot delete the WAL entries of a removed replica", "partition", p, "error", err)
 	}
 }
 
 // sweep drops what is kept of replicas that left while the node was down.
-func (n *Node) sweep(s *meta.State) {
-	if n.wal == nil {
+func (h *replicaHost) sweep(s *meta.State) {
+	if h.wal == nil {
 		return
 	}
-	for _, k := range n.wal.Keys() {
+	for _, k := range h.wal.Keys() {
 		p := int(k.Group) - 1
-		if p < 0 || p >= len(s.Partitions) || k.Generation == s.Split.Parent(n.me.Node) { // settleSplit deletes the parent
+		if p < 0 || p >= len(s.Partitions) || k.Generation == s.Split.Parent(h.me.Node) { // settleSplit deletes the parent
 			continue
 		}
-		r := s.Partitions[p].Find(n.me.Node)
-		if r != nil && (r.Generation == k.Generation || n.begins(p, r, k.Generation)) {
+		r := s.Partitions[p].Find(h.me.Node)
+		if r != nil && (r.Generation == k.Generation || h.begins(p, r, k.Generation)) {
 			continue
 		}
-		n.forget(p, k.Generation)
+		h.forget(p, k.Generation)
 	}
 }
 
 // begins says that a replica is still to begin from what an earlier one left here.
-func (n *Node) begins(p int, r *meta.Replica, earlier uint64) bool {
-	if n.Meta().Partitions[p].SeedGeneration != earlier {
+func (h *replicaHost) begins(p int, r *meta.Replica, earlier uint64) bool {
+	if h.metadata.Meta().Partitions[p].SeedGeneration != earlier {
 		return false
 	}
-	metas, err := n.disk(p, r.Generation).Snapshots.List()
+	metas, err := h.disk(p, r.Generation).Snapshots.List()
 	return err != nil || len(metas) == 0
 }
 
-func (n *Node) closeWAL() error {
-	if n.wal == nil {
+func (h *replicaHost) closeWAL() error {
+	if h.wal == nil {
 		return nil
 	}
-	for _, old := range n.oldWALs.all() {
-		n.oldWALs.close(old)
+	for _, old := range h.oldWALs.all() {
+		h.oldWALs.close(old)
 	}
 	var err error
-	if n.draining.Load() && n.wal.Fault() == nil {
-		err = n.SetSync("always") // marks the WAL as synced, so that the replicas survive a reboot
+	if h.proc.Draining() && h.wal.Fault() == nil {
+		err = h.SetSync("always") // marks the WAL as synced, so that the replicas survive a reboot
 	}
-	return errors.Join(err, n.wal.Close())
+	return errors.Join(err, h.wal.Close())
 }

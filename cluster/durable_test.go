@@ -52,9 +52,9 @@ func TestDiskGoneIsNoDisk(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(all[2].opts.Dir, datadir.WALDir)); err != nil {
 			t.Fatal(err)
 		}
-		was := all[2].lineage
+		was := all[2].proc.Lineage()
 		all[2] = again(t, all[2], all[0])
-		if all[2].lineage == was {
+		if all[2].proc.Lineage() == was {
 			t.Error("the lineage goes on without its data")
 		}
 		eventually(t, 20*time.Second, "c is back", formed(3, all...))
@@ -84,14 +84,14 @@ func TestALogIsTrustedAsItWasWritten(t *testing.T) {
 			}
 			a.Close()
 			if x.old {
-				if err := a.mark(false); err != nil {
+				if err := a.replicas.mark(false); err != nil {
 					t.Fatal(err)
 				}
 			}
 			o := a.opts
 			o.Sync, o.BootID = x.now, "two"
 			b := start(t, o)
-			if kept := b.lineage == a.lineage; kept != x.kept {
+			if kept := b.proc.Lineage() == a.proc.Lineage(); kept != x.kept {
 				t.Errorf("%+v: trusted %v", x, kept)
 			}
 			b.Close()

@@ -42,7 +42,7 @@ func snapshotsOnDisk(t *testing.T, n *peer) {
 			continue
 		}
 		p := int(k.Group) - 1
-		r := &replica{node: n.Node, p: p, generation: k.Generation}
+		r := &replica{host: n.replicas, p: p, generation: k.Generation}
 		local := serverID(*n.Meta().Partitions[p].Find(n.ID()))
 		if err := group.SeedFromLog(recoverableLog(w, k), r, recoverableLog(w, k), local); err != nil {
 			t.Fatal(err)
@@ -75,9 +75,9 @@ func TestTheTopologyComesBeforeReplicas(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { n.Close() })
-		n.loop(n.joinLoop) // and no reconcile loop yet
+		n.proc.loop(n.joiner.joinLoop) // and no reconcile loop yet
 		eventually(t, 10*time.Second, "the metadata is here", func() string {
-			if !n.isMember() {
+			if !n.metadata.isMember() {
 				return "not a member yet"
 			}
 			return ""

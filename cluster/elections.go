@@ -47,8 +47,11 @@ func (e *elections) count() uint64 {
 }
 
 // Failovers returns how often this node has replaced each leader of a partition by an election.
-func (n *Node) Failovers() map[NodeID]uint64 {
-	n.elections.mu.Lock()
-	defer n.elections.mu.Unlock()
-	return maps.Clone(n.elections.replaced)
+func (h *replicaHost) Failovers() map[NodeID]uint64 {
+	h.elections.mu.Lock()
+	defer h.elections.mu.Unlock()
+	return maps.Clone(h.elections.replaced)
 }
+
+// electionsWon returns how many elections this node has won.
+func (h *replicaHost) electionsWon() uint64 { return h.elections.count() }

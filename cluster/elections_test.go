@@ -6,7 +6,7 @@ import (
 )
 
 func TestOnlyAnElectionThatReplacesALeaderIsAFailover(t *testing.T) {
-	n := new(Node)
+	n := new(replicaHost)
 	e := &n.elections
 	e.win(0) // the first election
 	e.lead(0)

@@ -13,26 +13,26 @@ import (
 // This file detects stalled partitions and carries out takeovers. See ARBITRATION.md.
 
 // fenceAfter returns how long a replica must be leaderless before its peer is fenced.
-func (n *Node) fenceAfter() time.Duration { return n.options.Heartbeat * 3 / 2 }
+func (c *controller) fenceAfter() time.Duration { return c.options.Heartbeat * 3 / 2 }
 
 // openingGrace returns the additional time that a newly opened replica gives its peer to open.
-func (n *Node) openingGrace() time.Duration { return 20 * n.options.Heartbeat }
+func (h *replicaHost) openingGrace() time.Duration { return 20 * h.options.Heartbeat }
 
 // noteLeaderChange restarts the replica's stall timer.
 func (r *replica) noteLeaderChange(leader group.ServerID) {
-	r.stallsFrom.Store(int64(r.node.Now()))
-	if leader == "" && r.node.Meta().Arbitrates() {
-		r.node.reportNow()
+	r.stallsFrom.Store(int64(r.host.proc.Now()))
+	if leader == "" && r.host.metadata.Meta().Arbitrates() {
+		r.host.proc.reportNow()
 	}
 }
 
 // stalledFor returns how long a leaderless replica has waited. It returns 0 if the cluster does not
 // arbitrate or the replica cannot take over.
 func (r *replica) stalledFor() time.Duration {
-	if !r.node.Meta().Arbitrates() || r.broken.Load() {
+	if !r.host.metadata.Meta().Arbitrates() || r.broken.Load() {
 		return 0
 	}
-	return max(0, r.node.Now()-time.Duration(r.stallsFrom.Load()))
+	return max(0, r.host.proc.Now()-time.Duration(r.stallsFrom.Load()))
 }
 
 // stalledReplicas returns the current reports of leaderless replicas by partition. Such replicas
@@ -41,7 +41,7 @@ func (c *controller) stalledReplicas(now time.Time) map[int][]placement.Stalled 
 	stalled := map[int][]placement.Stalled{}
 	for p, reports := range c.leaderless {
 		for _, r := range reports { // order: looked up by generation
-			if now.Sub(r.at) < reportSoon+c.node.options.Heartbeat {
+			if now.Sub(r.at) < reportSoon+c.options.Heartbeat {
 				stalled[p] = append(stalled[p], placement.Stalled{LogEnd: r.LogEnd, For: r.Stalled})
 			}
 		}
@@ -57,7 +57,7 @@ func (r *replica) takeOver(ctx context.Context, o order) error {
 	}
 	removed, err := r.group.TakeOver(ctx, serverID(o.Replica), survivors)
 	if removed {
-		r.node.log.Warn("an unreachable replica was fenced (removed from its partition). The partition stays available. Redundancy is reduced until a new replica has resynced", "partition", r.p, "fenced", o.Replica.Node)
+		r.host.log.Warn("an unreachable replica was fenced (removed from its partition). The partition stays available. Redundancy is reduced until a new replica has resynced", "partition", r.p, "fenced", o.Replica.Node)
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (r *replica) takeOver(ctx context.Context, o order) error {
 // needsFence reports whether one of the given voters is a live peer in an arbitrating cluster.
 // Such a peer must be fenced before it is removed, or it could be chosen as the survivor itself.
 func (r *replica) needsFence(voters []uint64) bool {
-	s := r.node.Meta()
+	s := r.host.metadata.Meta()
 	return s.Arbitrates() && slices.ContainsFunc(s.Partition(r.p).Replicas, func(peer meta.Replica) bool {
 		return peer.Generation != r.generation && slices.Contains(voters, peer.Generation) && !s.Dead(&peer)
 	})

@@ -42,12 +42,12 @@ func (n *Node) MetaLeader() NodeID { return n.metadata.leader() }
 func (n *Node) Figures() Figures {
 	s := n.Meta()
 	f := Figures{
-		Nodes: len(s.Nodes), Elections: n.elections.count(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
-		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(),
-		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.monitor.State(),
+		Nodes: len(s.Nodes), Elections: n.replicas.electionsWon(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
+		Lost: len(s.Lost), LogBytes: n.proc.Budget().Used(), LogBound: n.proc.Budget().Total(),
+		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.Health(n.me.Node),
 	}
 	clockStatus := n.options.Clock.Status()
-	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.futurePartitions())
+	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.replicas.futurePartitions())
 	f.Ready, _ = n.Ready()
 	for _, m := range n.Topology().Nodes {
 		if m.Alive {
@@ -60,7 +60,8 @@ func (n *Node) Figures() Figures {
 		}
 	}
 	f.copies(s, n.me.Node)
-	n.each(f.replica)
+	t := n.replicas.totals()
+	f.Replicas, f.Led, f.Lag, f.Behind = t.Replicas, t.Led, t.Lag, t.Behind
 	return f
 }
 
@@ -68,7 +69,7 @@ func (n *Node) Figures() Figures {
 func (n *Node) Held() (held, of int) {
 	s := n.Meta()
 	for p, part := range s.Partitions {
-		if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) && n.replicaOf(p) != nil {
+		if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) && n.replicas.hosts(p) {
 			held++
 		}
 	}
@@ -83,9 +84,9 @@ type Behind struct {
 
 // Replication is how many entries this node's copies have applied, of all partitions
 // together, and what other nodes' copies lack of those that are led here.
-func (n *Node) Replication() (applied uint64, behind map[NodeID]Behind) {
+func (h *replicaHost) Replication() (applied uint64, behind map[NodeID]Behind) {
 	behind = map[NodeID]Behind{}
-	n.each(func(r *replica) {
+	h.each(func(r *replica) {
 		applied += r.group.Applied()
 		if !r.group.Readable() {
 			return
@@ -127,16 +128,29 @@ func (f *Figures) copies(s *meta.State, self NodeID) {
 	}
 }
 
-func (f *Figures) replica(r *replica) {
-	f.Replicas++
+// replicaTotals summarizes the open replicas of a node.
+type replicaTotals struct {
+	Replicas, Led int
+	Lag           uint64 // entries, of the follower that is furthest behind a leader here
+	Behind        int    // followers of the leaders here that are not caught up
+}
+
+// totals counts the open replicas and the followers of those that lead.
+func (h *replicaHost) totals() (t replicaTotals) {
+	h.each(t.add)
+	return t
+}
+
+func (t *replicaTotals) add(r *replica) {
+	t.Replicas++
 	if !r.group.Readable() {
 		return
 	}
-	f.Led++
+	t.Led++
 	for _, p := range r.group.Progress() {
-		f.Lag = max(f.Lag, p.Lag)
+		t.Lag = max(t.Lag, p.Lag)
 		if !p.CaughtUp {
-			f.Behind++
+			t.Behind++
 		}
 	}
 }

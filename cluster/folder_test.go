@@ -251,7 +251,7 @@ func TestAStartInMemoryDeletesNoLog(t *testing.T) {
 			}
 			if i == 2 {
 				eventually(t, 10*time.Second, "it is told that the log is kept", func() string {
-					if len(a.oldWALs.all()) > 0 {
+					if len(a.replicas.oldWALs.all()) > 0 {
 						return "not yet"
 					}
 					return ""
@@ -283,11 +283,11 @@ func TestAnOldCopyOfAFolderIsNoReplica(t *testing.T) {
 		all[2] = again(t, all[2], all[0])
 		eventually(t, 30*time.Second, "c is back", formed(3, all...))
 		fill(t, all)
-		lineage, disk := all[2].lineage, all[2].me.Disk
+		lineage, disk := all[2].proc.Lineage(), all[2].me.Disk
 		all[2].Close()
 		all[2].opts.Dir = old
 		all[2] = again(t, all[2], all[0])
-		if all[2].lineage == lineage || all[2].me.Disk == disk {
+		if all[2].proc.Lineage() == lineage || all[2].me.Disk == disk {
 			t.Error("it comes back as what it was later")
 		}
 		eventually(t, 30*time.Second, "c is filled", formed(3, all...))
@@ -304,7 +304,7 @@ func TestANodeWithoutIdentityBootstrapsNoCluster(t *testing.T) {
 		fill(t, all)
 		id := all[0].Meta().ClusterID
 		eventually(t, 10*time.Second, "it knows its peers", func() string {
-			if !all[0].book.hasSaved() {
+			if !all[0].peers.Book().hasSaved() {
 				return "not yet"
 			}
 			return ""

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 )
@@ -23,6 +24,23 @@ const (
 	// maxGatherCalls limits the requests that queue up while the controller is blocked.
 	maxGatherCalls = 256
 )
+
+// gathering asks the controller to move the leaders of a transaction's partitions to one node.
+type gathering struct {
+	proc       *process
+	options    *Options
+	me         *datadir.Identity
+	metadata   *metadata
+	peers      *directory
+	controller *controller // takes the requests while this node leads the metadata group
+
+	gatherLimits gatherLimits
+}
+
+// newGathering returns the source of a node's requests to gather leaders.
+func newGathering(p *process, metadata *metadata, peers *directory, controller *controller) *gathering {
+	return &gathering{proc: p, options: p.Options(), me: p.Identity(), metadata: metadata, peers: peers, controller: controller}
+}
 
 // gatherLimits limits the requests that a node sends to the controller.
 type gatherLimits struct {
@@ -53,47 +71,47 @@ func (l *gatherLimits) fail() {
 
 // NoteTransaction reports a transaction on two or more partitions, so that their leaders gather if
 // such transactions recur. It does not block or retain its argument.
-func (n *Node) NoteTransaction(partitions []int) {
-	s := n.Meta()
+func (g *gathering) NoteTransaction(partitions []int) {
+	s := g.metadata.Meta()
 	anchor := s.Anchor(partitions[0])
 	gathered := anchor != "" && !slices.ContainsFunc(partitions, func(p int) bool { return s.Anchor(p) != anchor })
-	if !gathered && n.mayGather(partitions) && n.gatherLimits.allow(false) {
-		n.requestAnchor(placement.GatherRequest{Partitions: slices.Clone(partitions)}, func(NodeID) {})
+	if !gathered && g.mayGather(partitions) && g.gatherLimits.allow(false) {
+		g.requestAnchor(placement.GatherRequest{Partitions: slices.Clone(partitions)}, func(NodeID) {})
 	}
 }
 
 // Gather asks the controller to move the leaders of two or more partitions to one node immediately, and
 // reports whether it has agreed. The caller should then release its locks and call AwaitGathered.
-func (n *Node) Gather(partitions []int) bool {
-	if !n.mayGather(partitions) || !n.gatherLimits.allow(true) {
+func (g *gathering) Gather(partitions []int) bool {
+	if !g.mayGather(partitions) || !g.gatherLimits.allow(true) {
 		return false
 	}
 	granted := make(chan NodeID, 1)
-	n.requestAnchor(placement.GatherRequest{Partitions: partitions, Urgent: true}, func(anchor NodeID) { granted <- anchor })
+	g.requestAnchor(placement.GatherRequest{Partitions: partitions, Urgent: true}, func(anchor NodeID) { granted <- anchor })
 	select {
 	case anchor := <-granted:
 		return anchor != ""
 	case <-time.After(anchorTimeout):
-		n.gatherLimits.fail()
+		g.gatherLimits.fail()
 		return false
 	}
 }
 
 // AwaitGathered waits briefly until the anchor of partition p leads all of its partitions. After a
 // timeout, Gather returns false for a while.
-func (n *Node) AwaitGathered(p int) {
-	for end := time.Now().Add(gatherTimeout); !n.isGathered(p) && n.ctx.Err() == nil; n.sleepOrStop(gatherPoll) {
+func (g *gathering) AwaitGathered(p int) {
+	for end := time.Now().Add(gatherTimeout); !g.isGathered(p) && g.proc.Context().Err() == nil; g.proc.sleepOrStop(gatherPoll) {
 		if time.Now().After(end) {
-			n.gatherLimits.fail()
+			g.gatherLimits.fail()
 			return
 		}
 	}
 }
 
-func (n *Node) isGathered(p int) bool {
-	s := n.Meta()
+func (g *gathering) isGathered(p int) bool {
+	s := g.metadata.Meta()
 	anchor := s.Anchor(p)
-	for q, part := range n.Topology().Partitions {
+	for q, part := range g.peers.Topology().Partitions {
 		if s.Anchor(q) == anchor && part.Leader != anchor {
 			return false
 		}
@@ -101,20 +119,20 @@ func (n *Node) isGathered(p int) bool {
 	return anchor != ""
 }
 
-func (n *Node) mayGather(partitions []int) bool {
-	s, source := n.Meta(), n.options.Traffic
+func (g *gathering) mayGather(partitions []int) bool {
+	s, source := g.metadata.Meta(), g.options.Traffic
 	return s.Feature >= meta.FeatureRelease8 && source != nil && source.FollowsTraffic() && s.ShareNode(partitions)
 }
 
 // requestAnchor sends a request to the controller. It calls done at most once, with "" for a refusal.
-func (n *Node) requestAnchor(r placement.GatherRequest, done func(NodeID)) {
-	switch leader := n.metadata.leader(); leader {
+func (g *gathering) requestAnchor(r placement.GatherRequest, done func(NodeID)) {
+	switch leader := g.metadata.leader(); leader {
 	case "":
 		done("")
-	case n.me.Node:
-		n.controller.addGatherCall(gatherCall{r, done})
+	case g.me.Node:
+		g.controller.addGatherCall(gatherCall{r, done})
 	default:
-		n.bus.CallAsync(leader, kindGather, encode(r), 2*anchorTimeout, func(anchor []byte, err error) {
+		g.proc.Bus().CallAsync(leader, kindGather, encode(r), 2*anchorTimeout, func(anchor []byte, err error) {
 			if err != nil {
 				anchor = nil
 			}
@@ -123,20 +141,20 @@ func (n *Node) requestAnchor(r placement.GatherRequest, done func(NodeID)) {
 	}
 }
 
-func (n *Node) serveGather(r bus.Request) {
+func (c *controller) serveGather(r bus.Request) {
 	call := gatherCall{done: func(anchor NodeID) { r.Reply([]byte(anchor)) }}
 	if json.Unmarshal(r.Body, &call.request) != nil {
 		r.Refuse("malformed request to gather partition leaders")
 		return
 	}
-	n.controller.addGatherCall(call)
+	c.addGatherCall(call)
 }
 
 // awaitNewAnchor waits briefly until this node is no anchor, so that it hands its partitions to one successor.
-func (n *Node) awaitNewAnchor(ctx context.Context) {
+func (g *gathering) awaitNewAnchor(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, anchorTimeout)
 	defer cancel()
-	for ctx.Err() == nil && slices.Contains(n.Meta().Anchors, n.me.Node) {
+	for ctx.Err() == nil && slices.Contains(g.metadata.Meta().Anchors, g.me.Node) {
 		time.Sleep(gatherPoll)
 	}
 }
@@ -170,7 +188,7 @@ func (c *controller) updateAnchors(s *meta.State, o *placement.Observations) (ch
 	for i := range calls {
 		requests[i] = calls[i].request
 	}
-	anchors, granted := c.gatherer.Next(s, o, requests, time.Now(), c.node.options.TrafficWindow)
+	anchors, granted := c.gatherer.Next(s, o, requests, time.Now(), c.options.TrafficWindow)
 	c.mu.Unlock()
 	if !slices.Equal(anchors, s.Anchors) {
 		if changed = c.commitAnchors(anchors); !changed {
@@ -184,10 +202,10 @@ func (c *controller) updateAnchors(s *meta.State, o *placement.Observations) (ch
 }
 
 func (c *controller) commitAnchors(anchors []NodeID) bool {
-	ctx, cancel := context.WithTimeout(c.node.ctx, gatherTimeout)
+	ctx, cancel := context.WithTimeout(c.proc.Context(), gatherTimeout)
 	defer cancel()
-	if err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.SetAnchors, Anchors: anchors}); err != nil {
-		c.node.log.Debug("cannot change where partition leaders are gathered", "error", err)
+	if err := c.metadata.proposeMeta(ctx, meta.Command{Kind: meta.SetAnchors, Anchors: anchors}); err != nil {
+		c.log.Debug("cannot change where partition leaders are gathered", "error", err)
 		return false
 	}
 	counts := map[NodeID]int{}
@@ -195,6 +213,6 @@ func (c *controller) commitAnchors(anchors []NodeID) bool {
 		counts[node]++
 	}
 	delete(counts, "")
-	c.node.log.Info("changing where partition leaders are gathered for transactions", "partitions", counts)
+	c.log.Info("changing where partition leaders are gathered for transactions", "partitions", counts)
 	return true
 }

@@ -50,141 +50,146 @@ func (w *diskWatch) probeSoon() {
 	}
 }
 
-func (n *Node) watchDiskLoop() {
-	if n.me.Dir() == "" {
+func (w *watcher) watchDiskLoop() {
+	if w.me.Dir() == "" {
 		return
 	}
-	w := &n.diskWatch
+	disk := &w.diskWatch
 	for tick := time.NewTimer(0); ; {
 		select {
-		case <-n.ctx.Done():
+		case <-w.proc.Context().Done():
 			return
-		case <-w.wake:
-			n.watchDisk(true)
+		case <-disk.wake:
+			w.watchDisk(true)
 		case <-tick.C:
-			n.watchDisk(w.probeDue.Swap(false) || w.probedAt == 0 || n.Now()-w.probedAt >= probeDiskEvery-alarm.Tick)
+			w.watchDisk(disk.probeDue.Swap(false) || disk.probedAt == 0 || w.proc.Now()-disk.probedAt >= probeDiskEvery-alarm.Tick)
 			tick.Reset(alarm.UntilNext(watchDiskEvery))
 		}
 	}
 }
 
-func (n *Node) watchDisk(probe bool) {
-	w := &n.diskWatch
-	w.busySince.Store(max(1, int64(n.Now())))
-	defer w.busySince.Store(0)
-	if failed := n.diskError() != nil; failed || probe {
-		w.probedAt = n.Now()
-		err := n.probeDisk(failed)
-		w.err.Store(&err)
+func (w *watcher) watchDisk(probe bool) {
+	disk := &w.diskWatch
+	disk.busySince.Store(max(1, int64(w.proc.Now())))
+	defer disk.busySince.Store(0)
+	if failed := w.diskError() != nil; failed || probe {
+		disk.probedAt = w.proc.Now()
+		err := w.probeDisk(failed)
+		disk.err.Store(&err)
 	}
-	n.noteWritten()
-	n.book.save()
+	w.noteWritten()
+	w.peers.Book().save()
 }
 
 // probeDisk tries a write. After a failure, it lets the WAL resume once a whole reserve fits again.
-func (n *Node) probeDisk(failed bool) error {
+func (w *watcher) probeDisk(failed bool) error {
 	if !failed {
-		if err := n.probeReserve(); !errors.Is(err, fs.ErrNotExist) {
+		if err := w.proc.probeReserve(); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	err := n.keepReserve()
-	if err == nil && n.wal != nil {
-		n.wal.Mend()
+	err := w.proc.keepReserve()
+	if err == nil && w.hooks.WAL() != nil {
+		w.hooks.WAL().Mend()
 	}
 	return err
 }
 
 // diskError returns the error of the latest write to the WAL or of the latest probe, or nil.
-func (n *Node) diskError() error {
-	if n.wal != nil && n.wal.Fault() != nil {
-		return n.wal.Fault()
+func (w *watcher) diskError() error {
+	if w.hooks.WAL() != nil && w.hooks.WAL().Fault() != nil {
+		return w.hooks.WAL().Fault()
 	}
-	if err := n.diskWatch.err.Load(); err != nil {
+	if err := w.diskWatch.err.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
 // diskFault returns why the disk cannot be written, or "".
-func (n *Node) diskFault() string {
-	if fault := n.diskWatch.fault.Load(); fault != nil {
+func (w *watcher) diskFault() string {
+	if fault := w.diskWatch.fault.Load(); fault != nil {
 		return *fault
 	}
 	return ""
 }
 
 // observeDisk returns the state of the disk, and records slow writes. It is called once per interval.
-func (n *Node) observeDisk(now, interval time.Duration) health.Disk {
-	var raftWait, probeWait time.Duration
-	n.each(func(r *replica) { raftWait = max(raftWait, r.group.DiskWait()) })
-	n.monitor.DiskBusy(now, raftWait, interval)
-	if g := n.metadata.group.Load(); g != nil {
+func (w *watcher) observeDisk(now, interval time.Duration) health.Disk {
+	raftWait, probeWait := w.hooks.DiskWait(), time.Duration(0)
+	w.monitor.DiskBusy(now, raftWait, interval)
+	if g := w.metadata.raftGroup(); g != nil {
 		raftWait = max(raftWait, g.DiskWait())
 	}
-	if since := n.diskWatch.busySince.Load(); since != 0 {
+	if since := w.diskWatch.busySince.Load(); since != 0 {
 		probeWait = now - time.Duration(since)
 	}
 	// A write that was interrupted by a pause of the whole process says nothing about the disk.
-	running := n.monitor.Running(now)
+	running := w.monitor.Running(now)
 	raftWait, probeWait = min(raftWait, running), min(probeWait, running)
 
-	err, wait := n.diskError(), max(raftWait, probeWait)
+	err, wait := w.diskError(), max(raftWait, probeWait)
 	if err == nil {
-		n.diskWatch.workedAt = now
+		w.diskWatch.workedAt = now
 	}
-	disk, fault := health.Disk{Suspect: err != nil || wait >= diskSuspectAfter, HoldsData: n.wal != nil}, ""
-	switch stillHung := n.monitor.State().Cause == health.DiskHung && disk.Suspect; {
-	case err != nil && now-n.diskWatch.workedAt >= diskErrorAfter:
+	disk, fault := health.Disk{Suspect: err != nil || wait >= diskSuspectAfter, HoldsData: w.hooks.WAL() != nil}, ""
+	switch stillHung := w.monitor.State().Cause == health.DiskHung && disk.Suspect; {
+	case err != nil && now-w.diskWatch.workedAt >= diskErrorAfter:
 		disk.Fault, fault = health.DiskError, err.Error()
 	case raftWait >= diskHungAfter || probeWait >= probeHungAfter || stillHung:
 		disk.Fault, fault = health.DiskHung, "a disk write does not return"
 	}
-	n.diskWatch.fault.Store(&fault)
-	n.diskWatch.refusesWrites.Store(n.wal != nil && disk.Fault == health.DiskError && !n.anyPartitionWritable())
+	w.diskWatch.fault.Store(&fault)
+	w.diskWatch.refusesWrites.Store(w.hooks.WAL() != nil && disk.Fault == health.DiskError && !w.anyPartitionWritable())
 	return disk
+}
+
+// diskWait returns how long the slowest running Raft write of a replica has taken so far.
+func (h *replicaHost) diskWait() (longest time.Duration) {
+	h.each(func(r *replica) { longest = max(longest, r.group.DiskWait()) })
+	return longest
 }
 
 // DisksFull reports whether this node's disk and so many others have write errors that no partition
 // can commit a write. Reads continue in that state.
-func (n *Node) DisksFull() bool { return n.diskWatch.refusesWrites.Load() }
+func (w *watcher) DisksFull() bool { return w.diskWatch.refusesWrites.Load() }
 
 // WALFailed reports whether the cluster keeps a WAL and a member's disk has write errors.
-func (n *Node) WALFailed(id NodeID) bool {
-	return n.wal != nil && n.Health(id).Cause == health.DiskError
+func (h *replicaHost) WALFailed(id NodeID) bool {
+	return h.wal != nil && h.watch.Health(id).Cause == health.DiskError
 }
 
 // Unwritable reports whether this node leads a partition that cannot commit entries because of disk
 // errors, and that no other node can take over. Writes keep waiting for a disk that only hangs.
-func (n *Node) Unwritable(p int) bool {
-	r := n.replicaOf(p)
-	if r == nil || n.wal == nil || r.group.Leads() == 0 {
+func (h *replicaHost) Unwritable(p int) bool {
+	r := h.replicaOf(p)
+	if r == nil || h.wal == nil || r.group.Leads() == 0 {
 		return false
 	}
-	works := func(id NodeID) bool { return n.Health(id).Cause != health.DiskError }
+	works := func(id NodeID) bool { return h.watch.Health(id).Cause != health.DiskError }
 	voters := votersOf(r.group)
-	canFence := !isMajority(voters, works) && n.Meta().Arbitrates() && isMajority(n.metadata.electorate(), works)
-	return !works(n.me.Node) || !canCommit(voters, canFence, works)
+	canFence := !isMajority(voters, works) && h.metadata.Meta().Arbitrates() && isMajority(h.metadata.electorate(), works)
+	return !works(h.me.Node) || !canCommit(voters, canFence, works)
 }
 
 // disksAllowTransfer reports whether the disks would let a new leader on the given node commit its opener.
 // Until then it cannot serve reads, whereas the current leader needs no disk for them.
 func (r *replica) disksAllowTransfer(to NodeID) bool {
-	n := r.node
+	h := r.host
 	works := func(id NodeID) bool {
-		if id == n.me.Node {
-			return n.diskError() == nil // a leader whose disk is only slow should hand over
+		if id == h.me.Node {
+			return h.watch.diskError() == nil // a leader whose disk is only slow should hand over
 		}
-		return !n.Health(id).DiskSuspect
+		return !h.watch.Health(id).DiskSuspect
 	}
-	canFence := n.Meta().Arbitrates() && isMajority(n.metadata.electorate(), works)
-	return n.wal == nil || works(to) && canCommit(votersOf(r.group), canFence, works)
+	canFence := h.metadata.Meta().Arbitrates() && isMajority(h.metadata.electorate(), works)
+	return h.wal == nil || works(to) && canCommit(votersOf(r.group), canFence, works)
 }
 
-func (n *Node) anyPartitionWritable() bool {
-	s := n.Meta()
-	works := func(id NodeID) bool { return id != n.me.Node && n.Health(id).Cause != health.DiskError }
-	electorate := n.metadata.electorate()
+func (w *watcher) anyPartitionWritable() bool {
+	s := w.metadata.Meta()
+	works := func(id NodeID) bool { return id != w.me.Node && w.Health(id).Cause != health.DiskError }
+	electorate := w.metadata.electorate()
 	return slices.ContainsFunc(s.Partitions, func(part *meta.Partition) bool { return isWritable(s, part, electorate, works) })
 }
 

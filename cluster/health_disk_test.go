@@ -39,7 +39,7 @@ func TestLeadersStayWhileMostDisksFail(t *testing.T) {
 			}
 		}
 		time.Sleep(probeDiskEvery + diskErrorAfter + 3*time.Second)
-		if all[1].mayLead() || all[2].mayLead() {
+		if all[1].watch.mayLead() || all[2].watch.mayLead() {
 			t.Fatal("a node has not noticed its failed disk")
 		}
 		if after := terms(); !slices.Equal(after, before) {

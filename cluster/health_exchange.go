@@ -26,8 +26,6 @@ type healthExchange struct {
 	mu        sync.Mutex // guards the fields below
 	neighbors []NodeID
 	probing   map[NodeID]bool
-	hint      metaHint
-	hintAt    time.Duration
 }
 
 // neighborsOf returns the nodes next to self in a sorted ring that includes it.
@@ -42,49 +40,49 @@ func neighborsOf(ring []NodeID, self NodeID) (neighbors []NodeID) {
 }
 
 // exchangeHealth probes each neighbor that has no probe in flight, and announces an abnormal or changed state.
-func (n *Node) exchangeHealth(changed bool) {
-	s, x := n.Meta(), &n.exchange
+func (w *watcher) exchangeHealth(changed bool) {
+	s, x := w.metadata.Meta(), &w.exchange
 	if s.Feature < meta.FeatureRelease7 {
 		return
 	}
-	ring := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return id != n.me.Node && !n.book.alive(id) })
-	neighbors := neighborsOf(ring, n.me.Node)
+	ring := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return id != w.me.Node && !w.peers.Book().alive(id) })
+	neighbors := neighborsOf(ring, w.me.Node)
 	x.mu.Lock()
 	x.neighbors = neighbors
 	x.mu.Unlock()
 	for _, id := range neighbors {
-		n.probeHealth(id)
+		w.probeHealth(id)
 	}
-	if now := n.Now(); changed || now-x.announcedAt >= announceEvery {
+	if now := w.proc.Now(); changed || now-x.announcedAt >= announceEvery {
 		x.announcedAt = now
-		n.monitor.Retain(func(id string) bool { return s.Nodes[id] != nil })
-		if changed || !n.monitor.State().Normal() || n.cpuOverload() != overload.None {
-			n.announceHealth(slices.DeleteFunc(ring, func(id NodeID) bool { return id == n.me.Node || slices.Contains(neighbors, id) }))
+		w.monitor.Retain(func(id string) bool { return s.Nodes[id] != nil })
+		if changed || !w.monitor.State().Normal() || w.cpuOverload() != overload.None {
+			w.announceHealth(slices.DeleteFunc(ring, func(id NodeID) bool { return id == w.me.Node || slices.Contains(neighbors, id) }))
 		}
 	}
 }
 
-func (n *Node) announceHealth(to []NodeID) {
+func (w *watcher) announceHealth(to []NodeID) {
 	for _, id := range to {
-		n.bus.Cast(id, kindHealth, n.healthMessageFor(id))
+		w.proc.Bus().Cast(id, kindHealth, w.healthMessageFor(id))
 	}
 }
 
-func (n *Node) probeHealth(id NodeID) {
-	if n.exchange.setProbing(id, true) {
+func (w *watcher) probeHealth(id NodeID) {
+	if w.exchange.setProbing(id, true) {
 		return
 	}
-	sent := n.Now()
-	n.bus.Probe(id, kindHealth, n.healthMessageFor(id), probeTimeout, func(b []byte, err error) {
-		defer n.exchange.setProbing(id, false)
+	sent := w.proc.Now()
+	w.proc.Bus().Probe(id, kindHealth, w.healthMessageFor(id), probeTimeout, func(b []byte, err error) {
+		defer w.exchange.setProbing(id, false)
 		m, ok := decodeHealthMessage(b)
 		if err != nil || !ok {
-			n.monitor.Unanswered(id)
+			w.monitor.Unanswered(id)
 			return
 		}
-		now := n.Now()
-		n.monitor.Answered(now, id, m.Report, now-sent)
-		n.noteHealth(now, id, m)
+		now := w.proc.Now()
+		w.monitor.Answered(now, id, m.Report, now-sent)
+		w.noteHealth(now, id, m)
 	})
 }
 
@@ -102,56 +100,71 @@ func (x *healthExchange) setProbing(id NodeID, probing bool) (was bool) {
 	return was
 }
 
-func (n *Node) serveHealth(r bus.Request) {
+func (w *watcher) serveHealth(r bus.Request) {
 	m, ok := decodeHealthMessage(r.Body)
 	if !ok {
 		r.Refuse("malformed health report")
 		return
 	}
-	now := n.Now()
-	n.monitor.Heard(now, r.From, m.Report)
-	n.noteHealth(now, r.From, m)
+	now := w.proc.Now()
+	w.monitor.Heard(now, r.From, m.Report)
+	w.noteHealth(now, r.From, m)
 	if r.Respondable() {
-		r.Reply(n.healthMessageFor(r.From))
+		r.Reply(w.healthMessageFor(r.From))
 	}
 }
 
-func (n *Node) noteHealth(now time.Duration, from NodeID, m healthMessage) {
-	n.overloads.note(now, from, m.Overload)
+func (w *watcher) noteHealth(now time.Duration, from NodeID, m healthMessage) {
+	w.overloads.note(now, from, m.Overload)
 	if m.DiskSuspect { // the cause may be shared, and the peer must know before it relies on this node
-		n.diskWatch.probeSoon()
+		w.diskWatch.probeSoon()
 	}
-	x := &n.exchange
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if m.Meta.Leader != "" && (m.Meta.Term >= x.hint.Term || now-x.hintAt > announceEvery) {
-		x.hint, x.hintAt = m.Meta, now
-	}
+	w.metadata.noteHint(now, m.Meta)
 }
 
-func (n *Node) healthMessageFor(id NodeID) []byte {
-	m := healthMessage{Report: health.Report{State: n.monitor.State(), Incarnation: n.me.Incarnation}}
-	n.exchange.mu.Lock()
-	isNeighbor := slices.Contains(n.exchange.neighbors, id)
-	n.exchange.mu.Unlock()
+func (w *watcher) healthMessageFor(id NodeID) []byte {
+	m := healthMessage{Report: health.Report{State: w.monitor.State(), Incarnation: w.me.Incarnation}}
+	w.exchange.mu.Lock()
+	isNeighbor := slices.Contains(w.exchange.neighbors, id)
+	w.exchange.mu.Unlock()
 	if isNeighbor {
-		m.View = new(n.monitor.View(n.Now(), id))
+		m.View = new(w.monitor.View(w.proc.Now(), id))
 	}
 	if !m.DiskSuspect {
-		m.Meta = n.metadata.raftLeader()
+		m.Meta = w.metadata.raftLeader()
 	}
-	if n.Feature() >= meta.FeatureRelease8 {
-		m.Overload = n.cpuOverload()
+	if w.metadata.Feature() >= meta.FeatureRelease8 {
+		m.Overload = w.cpuOverload()
 	}
 	return m.encode()
 }
 
-// hintedMetaLeader returns the metadata leader that a peer has named recently, or the zero value.
-func (n *Node) hintedMetaLeader() metaHint {
-	x := &n.exchange
+// hintLasts is how long a peer's word about the metadata leader counts.
+const hintLasts = time.Second
+
+// lastHint is the newest metaHint that a peer has sent.
+type lastHint struct {
+	mu   sync.Mutex // guards the fields below
+	hint metaHint
+	at   time.Duration
+}
+
+// noteHint records the metadata leader that a peer has named.
+func (t *metadata) noteHint(now time.Duration, hint metaHint) {
+	x := &t.hinted
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.hint.Leader == n.me.Node || n.Now()-x.hintAt > announceEvery {
+	if hint.Leader != "" && (hint.Term >= x.hint.Term || now-x.at > hintLasts) {
+		x.hint, x.at = hint, now
+	}
+}
+
+// hintedMetaLeader returns the metadata leader that a peer has named recently, or the zero value.
+func (t *metadata) hintedMetaLeader() metaHint {
+	x := &t.hinted
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.hint.Leader == t.me.Node || t.proc.Now()-x.at > hintLasts {
 		return metaHint{}
 	}
 	return x.hint

@@ -96,7 +96,7 @@ func (a *mixAverage) history(withBursts bool) meta.History {
 
 // historySteps returns the command that updates the stored history, if it has changed.
 func (c *controller) historySteps(s *meta.State) []meta.Command {
-	delay := c.node.options.SplitDelay
+	delay := c.options.SplitDelay
 	if !s.CanSplit() || s.Feature < meta.FeatureRelease9 || delay < 0 {
 		return nil
 	}

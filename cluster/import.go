@@ -42,37 +42,37 @@ var errSeedLost = errors.New("a replica failed (see the server log)")
 // Import waits until the node is a member. If the cluster is waiting for this node's data, Import
 // calls load to fill the Machine and replicates the result. It reports whether the cluster has
 // imported this node's data, now or earlier. Call it once, after Start.
-func (n *Node) Import(ctx context.Context, load func() error) (imported bool, err error) {
-	if err := pollUntil(ctx, func() bool { return n.isMember() && n.Topology().ClusterID != "" }); err != nil {
+func (j *joiner) Import(ctx context.Context, load func() error) (imported bool, err error) {
+	if err := pollUntil(ctx, func() bool { return j.metadata.isMember() && j.peers.Topology().ClusterID != "" }); err != nil {
 		return false, err
 	}
-	if s := n.Meta(); s.Importing() && s.Import.Node == n.me.Node {
-		if err := n.runImport(ctx, load); err != nil {
+	if s := j.metadata.Meta(); s.Importing() && s.Import.Node == j.me.Node {
+		if err := j.runImport(ctx, load); err != nil {
 			return false, err
 		}
 	}
-	if i := n.Meta().Import; i == nil || i.Node != n.me.Node {
-		n.recordImport("")
+	if i := j.metadata.Meta().Import; i == nil || i.Node != j.me.Node {
+		j.recordImport("")
 		return false, nil
 	}
-	n.recordImport(ImportDone)
+	j.recordImport(ImportDone)
 	return true, nil
 }
 
-func (n *Node) runImport(ctx context.Context, load func() error) error {
+func (j *joiner) runImport(ctx context.Context, load func() error) error {
 	if err := load(); err != nil {
 		return err
 	}
 	propose := func(kind meta.Kind) {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
-		if err := n.proposeMeta(ctx, meta.Command{Kind: kind, ID: n.me.Node, Generation: n.me.Incarnation}); err != nil {
-			n.log.Debug("failed to report the progress of the data import to the cluster", "error", err)
+		if err := j.metadata.proposeMeta(ctx, meta.Command{Kind: kind, ID: j.me.Node, Generation: j.me.Incarnation}); err != nil {
+			j.log.Debug("failed to report the progress of the data import to the cluster", "error", err)
 		}
 	}
 	var failed error
 	err := pollUntil(ctx, func() bool {
-		switch s := n.Meta(); {
+		switch s := j.metadata.Meta(); {
 		case !s.Importing():
 			return true
 		case s.AwaitsSeed():
@@ -81,7 +81,7 @@ func (n *Node) runImport(ctx context.Context, load func() error) error {
 			}
 		case !s.SeedsIntact():
 			failed = errSeedLost
-		case n.importReplicated(s):
+		case j.importReplicated(s):
 			propose(meta.FinishImport)
 		}
 		return failed != nil
@@ -91,8 +91,8 @@ func (n *Node) runImport(ctx context.Context, load func() error) error {
 
 // importReplicated reports whether every partition has a leader and as many voters as it would
 // have started with in an empty cluster. The first write is then as safe as any later one.
-func (n *Node) importReplicated(s *meta.State) bool {
-	topology := n.Topology()
+func (j *joiner) importReplicated(s *meta.State) bool {
+	topology := j.peers.Topology()
 	usable := 0
 	for _, node := range topology.Nodes {
 		if node.State == "alive" || node.State == "suspected" {
@@ -115,45 +115,47 @@ func (n *Node) importReplicated(s *meta.State) bool {
 }
 
 // importer returns the node whose data a cluster bootstrapped by this node starts with, if any.
-func (n *Node) importer() NodeID {
-	if !n.options.HasData || n.options.Protocol < meta.FeatureRelease6 {
+func (j *joiner) importer() NodeID {
+	if !j.options.HasData || j.options.Protocol < meta.FeatureRelease6 {
 		return ""
 	}
-	return n.me.Node
+	return j.me.Node
 }
 
 // loadsImport reports whether the import owns the Machine, so that no replica may be opened.
-func (n *Node) loadsImport(s *meta.State) bool { return s.AwaitsSeed() && s.Import.Node == n.me.Node }
+func (h *replicaHost) loadsImport(s *meta.State) bool {
+	return s.AwaitsSeed() && s.Import.Node == h.me.Node
+}
 
 // holdsImport reports whether the replica starts from the imported data in the Machine.
 func (r *replica) holdsImport() bool {
-	s, me := r.node.Meta(), r.node.me
+	s, me := r.host.metadata.Meta(), r.host.me
 	return s.Importing() && s.Import.Node == me.Node && s.Import.Incarnation == me.Incarnation && r.generation <= s.Import.Generation
 }
 
 // seedFromImport makes the Machine's contents the initial state of the replica's group.
 func (r *replica) seedFromImport(local group.ServerID) (*group.Seed, error) {
 	seed := &group.Seed{Term: 1, Index: 1}
-	disk := r.node.disk(r.p, r.generation)
+	disk := r.host.disk(r.p, r.generation)
 	if disk == nil {
 		return seed, nil
 	}
-	r.node.seeding.Lock()
-	defer r.node.seeding.Unlock()
+	r.host.seeding.Lock()
+	defer r.host.seeding.Unlock()
 	return seed, group.SeedFromMachine(r, *disk, local)
 }
 
 // ImportPending reports whether the node's directory records an unfinished import.
-func (n *Node) ImportPending() bool {
-	return n.me.Dir() != "" && !n.me.Lost() && readImportState(n.me.Dir()) == ImportPending
+func (j *joiner) ImportPending() bool {
+	return j.me.Dir() != "" && !j.me.Lost() && readImportState(j.me.Dir()) == ImportPending
 }
 
-func (n *Node) recordImport(state ImportState) {
-	if n.me.Dir() == "" || readImportState(n.me.Dir()) == state {
+func (j *joiner) recordImport(state ImportState) {
+	if j.me.Dir() == "" || readImportState(j.me.Dir()) == state {
 		return
 	}
-	if err := datadir.WriteFile(filepath.Join(n.me.Dir(), importFile), []byte(state)); err != nil {
-		n.log.Warn("cannot save the status of the data import; check the disk", "error", err)
+	if err := datadir.WriteFile(filepath.Join(j.me.Dir(), importFile), []byte(state)); err != nil {
+		j.log.Warn("cannot save the status of the data import; check the disk", "error", err)
 	}
 }
 

@@ -45,7 +45,7 @@ func TestInterruptedImportStartsOverAndFinishesOnce(t *testing.T) {
 				}
 				interruptImport(t, n)
 				if tt.seeded {
-					if err := n.proposeMeta(t.Context(), meta.Command{Kind: meta.SeedPartitions, ID: n.ID(), Generation: n.Incarnation()}); err != nil {
+					if err := n.metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.SeedPartitions, ID: n.ID(), Generation: n.Incarnation()}); err != nil {
 						t.Fatal(err)
 					}
 					read(t, all, 0, "stale")
@@ -87,7 +87,7 @@ func TestRemovingTheImporterCancelsTheImport(t *testing.T) {
 		if state := b.Status(t.Context()).State; state != statusDown || !b.Meta().Importing() {
 			t.Fatalf("the cluster is %s and does not wait for the importer", state)
 		}
-		if err := b.proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: "a"}); err != nil {
+		if err := b.metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: "a"}); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, time.Minute, "the cluster starts empty", formed(2, b, c))

@@ -49,69 +49,73 @@ type joinResponse struct {
 	Verdict []byte `json:"verdict"`
 }
 
+// The pace of requests that a node sends while it looks for its cluster.
 const (
 	joinRetryEvery = 300 * time.Millisecond
 	joinTimeout    = 2 * time.Second
-	joinWarnAfter  = 10 * time.Second // the other nodes may still be starting until then
-	joinWarnEvery  = time.Minute
+)
+
+const (
+	joinWarnAfter = 10 * time.Second // the other nodes may still be starting until then
+	joinWarnEvery = time.Minute
 )
 
 // createCluster makes this node the first of a new cluster.
-func (n *Node) createCluster() error {
-	n.me.Cluster, n.me.Name, n.me.Founder, n.me.Partitions = randomHex(16), n.options.Name, true, n.options.Partitions
-	n.beginSecret()
-	if n.importer() != "" {
-		n.recordImport(ImportPending)
+func (j *joiner) createCluster() error {
+	j.me.Cluster, j.me.Name, j.me.Founder, j.me.Partitions = randomHex(16), j.options.Name, true, j.options.Partitions
+	j.peers.beginSecret()
+	if j.importer() != "" {
+		j.recordImport(ImportPending)
 	}
-	if err := n.me.Save(); err != nil {
+	if err := j.me.Save(); err != nil {
 		return err
 	}
-	n.bus.SetClusterID(n.me.Cluster)
-	n.log.Info("bootstrapping a new cluster", "cluster", n.me.Cluster, "name", n.options.Name)
-	return n.metadata.open([]group.ServerID{metaServer(n.me.Node, n.me.Disk)})
+	j.proc.Bus().SetClusterID(j.me.Cluster)
+	j.log.Info("bootstrapping a new cluster", "cluster", j.me.Cluster, "name", j.options.Name)
+	return j.metadata.open([]group.ServerID{metaServer(j.me.Node, j.me.Disk)})
 }
 
 // joinLoop goes on until this incarnation is a member, and again when the metadata
 // says that it is none any more.
-func (n *Node) joinLoop() {
+func (j *joiner) joinLoop() {
 	told := "" // what was logged last: each obstacle is told once
 	warnAt := time.Now().Add(joinWarnAfter)
-	for n.ctx.Err() == nil {
-		if n.isMember() {
+	for j.proc.Context().Err() == nil {
+		if j.metadata.isMember() {
 			told = ""
-			if err := n.noteSecretInIdentity(); err != nil {
-				n.log.Warn("cannot save the cluster secret; retrying", "error", err)
+			if err := j.peers.noteSecretInIdentity(); err != nil {
+				j.log.Warn("cannot save the cluster secret; retrying", "error", err)
 			}
-			n.sleepOrStop(time.Second)
-			if err := n.me.Renew(); err != nil {
-				n.log.Warn("cannot re-encrypt the node identity file with the new encryption key", "error", err)
+			j.proc.sleepOrStop(time.Second)
+			if err := j.me.Renew(); err != nil {
+				j.log.Warn("cannot re-encrypt the node identity file with the new encryption key", "error", err)
 			}
-			if s := n.Meta(); s.Partitions[0].Epoch == 0 && len(s.Nodes) < s.Expect {
-				n.helloAll() // Ready must notice if an expected node stops before it has joined
+			if s := j.metadata.Meta(); s.Partitions[0].Epoch == 0 && len(s.Nodes) < s.Expect {
+				j.helloAll() // Ready must notice if an expected node stops before it has joined
 			}
-			if n.tellsSecret() && n.announcesPorts() {
+			if j.peers.tellsSecret() && j.announcesPorts() {
 				continue
 			}
 		}
-		if err := n.tryJoin(); err != nil && n.ctx.Err() == nil {
-			if err.Error() != told && !n.awaitsOwnElection(err) {
+		if err := j.tryJoin(); err != nil && j.proc.Context().Err() == nil {
+			if err.Error() != told && !j.awaitsOwnElection(err) {
 				told = err.Error()
-				n.log.Log(n.ctx, joinFailureLevel(err), "cannot join the cluster yet; retrying", "why", told)
+				j.log.Log(j.proc.Context(), joinFailureLevel(err), "cannot join the cluster yet; retrying", "why", told)
 			}
 			if errors.Is(err, errJoinUnanswered) && time.Now().After(warnAt) {
 				warnAt = time.Now().Add(joinWarnEvery)
-				n.log.Warn("no address in --join responds; this node cannot serve keys until it has joined", "why", err.Error())
+				j.log.Warn("no address in --join responds; this node cannot serve keys until it has joined", "why", err.Error())
 			}
-			n.sleepOrStop(joinRetryEvery)
+			j.proc.sleepOrStop(joinRetryEvery)
 		}
 	}
 }
 
 // awaitsOwnElection reports whether a join failed only because this node is the sole voter and has
 // not elected itself yet. That happens at every first start.
-func (n *Node) awaitsOwnElection(err error) bool {
-	voters, _ := n.metaMembers()
-	return errors.Is(err, errNoMetaLeader) && len(voters) == 1 && voters[0] == n.me.Node
+func (j *joiner) awaitsOwnElection(err error) bool {
+	voters, _ := j.metadata.metaMembers()
+	return errors.Is(err, errNoMetaLeader) && len(voters) == 1 && voters[0] == j.me.Node
 }
 
 // joinFailureLevel returns LevelWarn for a refusal, which usually needs an operator.
@@ -122,43 +126,45 @@ func joinFailureLevel(err error) slog.Level {
 	return slog.LevelInfo
 }
 
-func (n *Node) isMember() bool {
-	self := n.Meta().Nodes[n.me.Node]
-	return self != nil && self.Incarnation == n.me.Incarnation
+func (t *metadata) isMember() bool {
+	self := t.Meta().Nodes[t.me.Node]
+	return self != nil && self.Incarnation == t.me.Incarnation
 }
 
+// errNoMetaLeader means that this node knows no leader of the metadata group.
+var errNoMetaLeader = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
+
 var (
-	errNoMetaLeader   = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
 	errMalformedReply = errors.New("malformed reply")
 	errJoinUnanswered = errors.New("no address in --join responds")
 	errNoPeers        = errors.New("this node does not know the address of any other node; specify running nodes with --join")
 )
 
-func (n *Node) tryJoin() error {
-	if n.metadata.leads() {
-		return n.joinAsLeader()
+func (j *joiner) tryJoin() error {
+	if j.metadata.leads() {
+		return j.joinAsLeader()
 	}
-	if err := n.askSecret(); err != nil {
+	if err := j.peers.askSecret(); err != nil {
 		return err
 	}
-	a := joinRequest{Node: n.record(), Cluster: n.me.Cluster, Partitions: n.options.Partitions}
-	if l := n.metadata.leader(); l != "" && l != n.me.Node {
-		if b, ok := n.askLeaderToJoin(l, a); ok {
-			return n.joinAnswered(b)
+	a := joinRequest{Node: j.peers.record(), Cluster: j.me.Cluster, Partitions: j.options.Partitions}
+	if l := j.metadata.leader(); l != "" && l != j.me.Node {
+		if b, ok := j.askLeaderToJoin(l, a); ok {
+			return j.joinAnswered(b)
 		}
 	}
 	var errs []error
-	heard, silent := n.helloAll()
+	heard, silent := j.helloAll()
 	for _, h := range heard {
 		if h.Cluster == "" {
 			continue
 		}
-		if n.me.Cluster != "" && h.Cluster != n.me.Cluster {
+		if j.me.Cluster != "" && h.Cluster != j.me.Cluster {
 			errs = append(errs, fmt.Errorf("%s belongs to another cluster; check the addresses in --join", h.addr))
 			continue
 		}
-		if err := n.requestJoin(a, h.addr); err != nil {
-			n.discovery.recordJoin(h.addr, err)
+		if err := j.requestJoin(a, h.addr); err != nil {
+			j.discovery.recordJoin(h.addr, err)
 			errs = append(errs, err)
 			continue
 		}
@@ -168,39 +174,39 @@ func (n *Node) tryJoin() error {
 		return errtext.Join(errs...)
 	}
 	if len(heard) == 0 {
-		if err := n.renewSecret(silent); err != nil {
+		if err := j.peers.renewSecret(silent); err != nil {
 			return err
 		}
 	}
 	switch {
-	case n.me.Cluster != "" && !n.Meta().Born() && !n.me.Founder && len(heard) == 0 && silent == nil:
+	case j.me.Cluster != "" && !j.metadata.Meta().Born() && !j.me.Founder && len(heard) == 0 && silent == nil:
 		return errNoPeers
-	case n.me.Cluster != "":
+	case j.me.Cluster != "":
 		return errNoMetaLeader
 	}
-	if n.me.Lost() {
+	if j.me.Lost() {
 		return errors.New("no member of this node's cluster is reachable. List running members in --join. To create a new cluster instead, start with an empty --dir")
 	}
-	if n.options.BootstrapExpect > 0 {
-		return n.bootstrap(heard)
+	if j.options.BootstrapExpect > 0 {
+		return j.bootstrap(heard)
 	}
-	return errNobodyToJoin(n.options.Join, heard, silent)
+	return errNobodyToJoin(j.options.Join, heard, silent)
 }
 
 // askLeaderToJoin returns the leader's reply. A request without a host must not be relayed,
 // because the receiver takes the host from the connection.
-func (n *Node) askLeaderToJoin(leader NodeID, a joinRequest) (reply []byte, ok bool) {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (j *joiner) askLeaderToJoin(leader NodeID, a joinRequest) (reply []byte, ok bool) {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), joinTimeout)
 	defer cancel()
 	if a.Node.Host != "" {
-		reply, err := n.bus.Call(ctx, leader, kindJoin, encode(a))
+		reply, err := j.proc.Bus().Call(ctx, leader, kindJoin, encode(a))
 		return reply, err == nil
 	}
-	addr := n.book.lookup(leader)
+	addr := j.peers.Book().lookup(leader)
 	if addr == "" {
 		return nil, false
 	}
-	reply, peer, err := n.bus.CallAddr(ctx, addr, kindJoin, encode(a))
+	reply, peer, err := j.proc.Bus().CallAddr(ctx, addr, kindJoin, encode(a))
 	return reply, err == nil && peer.Node == leader
 }
 
@@ -222,18 +228,18 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 }
 
 // requestJoin asks for membership at an address.
-func (n *Node) requestJoin(a joinRequest, addr string) error {
-	ctx, cancel := context.WithTimeout(n.ctx, 3*joinTimeout)
+func (j *joiner) requestJoin(a joinRequest, addr string) error {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), 3*joinTimeout)
 	defer cancel()
-	b, _, err := n.bus.CallAddr(ctx, addr, kindJoin, encode(a))
+	b, _, err := j.proc.Bus().CallAddr(ctx, addr, kindJoin, encode(a))
 	if err != nil {
 		return err
 	}
-	return n.joinAnswered(b)
+	return j.joinAnswered(b)
 }
 
 // joinAnswered takes in the answer to an application.
-func (n *Node) joinAnswered(b []byte) error {
+func (j *joiner) joinAnswered(b []byte) error {
 	var adm joinResponse
 	if err := json.Unmarshal(b, &adm); err != nil {
 		return fmt.Errorf("malformed join response: %w", err)
@@ -242,52 +248,51 @@ func (n *Node) joinAnswered(b []byte) error {
 		return err
 	}
 	if adm.Secret != "" { // the log begins with earlier times
-		n.secret.required.Store(true)
-		n.bus.RequireSecret()
+		j.peers.requireSecret()
 	}
-	if n.me.Cluster == "" && adm.Cluster != "" {
-		n.me.Cluster, n.me.Name, n.me.Partitions = adm.Cluster, n.options.Name, n.options.Partitions
-		if err := n.me.Save(); err != nil {
+	if j.me.Cluster == "" && adm.Cluster != "" {
+		j.me.Cluster, j.me.Name, j.me.Partitions = adm.Cluster, j.options.Name, j.options.Partitions
+		if err := j.me.Save(); err != nil {
 			return err
 		}
-		n.bus.SetClusterID(adm.Cluster)
-		if err := n.metadata.open(nil); err != nil {
+		j.proc.Bus().SetClusterID(adm.Cluster)
+		if err := j.metadata.open(nil); err != nil {
 			return err
 		}
-		n.log.Info("joined the cluster", "cluster", adm.Cluster)
+		j.log.Info("joined the cluster", "cluster", adm.Cluster)
 	}
 	for range 50 { // until the log has come here
-		if n.isMember() {
+		if j.metadata.isMember() {
 			return nil
 		}
-		n.sleepOrStop(20 * time.Millisecond)
+		j.proc.sleepOrStop(20 * time.Millisecond)
 	}
 	return errors.New("join request accepted; waiting for the cluster metadata")
 }
 
 // joinAsLeader makes this node, which leads the meta group, a member; the first
 // of all also gives birth.
-func (n *Node) joinAsLeader() error {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (j *joiner) joinAsLeader() error {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), joinTimeout)
 	defer cancel()
-	if !n.Meta().Born() {
+	if !j.metadata.Meta().Born() {
 		birth := &meta.Birth{
-			ClusterID: n.me.Cluster, Name: n.options.Name, Partitions: n.options.Partitions,
-			Replicas: n.options.Replicas, HashSeed: randomUint64(), Expect: n.options.BootstrapExpect,
-			Secret: n.secretID(), SecretText: n.me.OwnSecret, Importer: n.importer(), Unsplit: n.options.StartUnsplit, Colocated: n.options.Colocate,
+			ClusterID: j.me.Cluster, Name: j.options.Name, Partitions: j.options.Partitions,
+			Replicas: j.options.Replicas, HashSeed: randomUint64(), Expect: j.options.BootstrapExpect,
+			Secret: j.peers.secretID(), SecretText: j.me.OwnSecret, Importer: j.importer(), Unsplit: j.options.StartUnsplit, Colocated: j.options.Colocate,
 		}
-		if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Born, Birth: birth}); err != nil {
+		if err := j.metadata.proposeMeta(ctx, meta.Command{Kind: meta.Born, Birth: birth}); err != nil {
 			return err
 		}
 	}
-	record := n.record()
-	record.Host = n.ownHost() // no other node sees this request and fills it in
-	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Join, Node: &record}); err != nil {
+	record := j.peers.record()
+	record.Host = j.peers.ownHost() // no other node sees this request and fills it in
+	if err := j.metadata.proposeMeta(ctx, meta.Command{Kind: meta.Join, Node: &record}); err != nil {
 		return err
 	}
-	if n.me.Founder {
-		n.me.Founder = false
-		return n.me.Save()
+	if j.me.Founder {
+		j.me.Founder = false
+		return j.me.Save()
 	}
 	return nil
 }
@@ -299,32 +304,32 @@ func (n *Node) joinAsLeader() error {
 const protocolVersion = meta.FeatureRelease10
 
 // record is this node as the metadata shall know it.
-func (n *Node) record() meta.Node {
-	_, port, _ := net.SplitHostPort(n.bus.Addr()) //nolint:errcheck // the bus's own
-	busPort, _ := strconv.Atoi(port)              //nolint:errcheck // the same
+func (d *directory) record() meta.Node {
+	_, port, _ := net.SplitHostPort(d.proc.Bus().Addr()) //nolint:errcheck // the bus's own
+	busPort, _ := strconv.Atoi(port)                     //nolint:errcheck // the same
 	return meta.Node{
-		ID: n.me.Node, Incarnation: n.me.Incarnation, Lineage: n.lineage, Disk: n.me.Disk,
-		Host: n.reachedAt(), Port: n.options.Port, TLSPort: n.options.TLSPort, ClusterPort: n.options.ClusterPort, BusPort: busPort,
-		HTTPPort: n.options.HTTPPort, Zone: n.options.Zone, Version: n.options.Protocol, Release: n.options.Release,
-		Secret: n.secretID(), TakesSecret: n.passwords() != nil, Memory: n.usableMemory(), ReplicaPort: n.options.ReplicaPort,
+		ID: d.me.Node, Incarnation: d.me.Incarnation, Lineage: d.proc.Lineage(), Disk: d.me.Disk,
+		Host: d.reachedAt(), Port: d.options.Port, TLSPort: d.options.TLSPort, ClusterPort: d.options.ClusterPort, BusPort: busPort,
+		HTTPPort: d.options.HTTPPort, Zone: d.options.Zone, Version: d.options.Protocol, Release: d.options.Release,
+		Secret: d.secretID(), TakesSecret: d.passwords() != nil, Memory: d.proc.usableMemory(), ReplicaPort: d.options.ReplicaPort,
 	}
 }
 
 // announcesPorts reports whether the metadata has this node's replica port and TLS port, as far as it can store them.
-func (n *Node) announcesPorts() bool {
-	s := n.Meta()
-	self := s.Nodes[n.me.Node]
-	return self == nil || (s.Feature < meta.FeatureRelease7 || self.ReplicaPort == n.options.ReplicaPort) &&
-		(s.Feature < meta.FeatureRelease8 || self.TLSPort == n.options.TLSPort)
+func (j *joiner) announcesPorts() bool {
+	s := j.metadata.Meta()
+	self := s.Nodes[j.me.Node]
+	return self == nil || (s.Feature < meta.FeatureRelease7 || self.ReplicaPort == j.options.ReplicaPort) &&
+		(s.Feature < meta.FeatureRelease8 || self.TLSPort == j.options.TLSPort)
 }
 
 // reachedAt is the host that others reach this node at: as told, as bound, or "" to
 // be filled in by who sees the node.
-func (n *Node) reachedAt() string {
-	if n.options.Advertise != "" {
-		return n.options.Advertise
+func (d *directory) reachedAt() string {
+	if d.options.Advertise != "" {
+		return d.options.Advertise
 	}
-	host, _, _ := net.SplitHostPort(n.bus.Addr()) //nolint:errcheck // the bus's own
+	host, _, _ := net.SplitHostPort(d.proc.Bus().Addr()) //nolint:errcheck // the bus's own
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		return ""
 	}
@@ -333,8 +338,8 @@ func (n *Node) reachedAt() string {
 
 // helloAll asks everybody that may be a peer who they are, and says why some did not
 // answer.
-func (n *Node) helloAll() (heard []hello, silent error) {
-	addrs := append(n.book.addresses(), n.joinAddresses()...)
+func (j *joiner) helloAll() (heard []hello, silent error) {
+	addrs := append(j.peers.Book().addresses(), j.peers.joinAddresses()...)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	answers, errs := make([]hello, len(addrs)), make([]error, len(addrs))
@@ -343,22 +348,22 @@ func (n *Node) helloAll() (heard []hello, silent error) {
 		wait.Add(1)
 		go func() {
 			defer wait.Done()
-			answers[i], errs[i] = n.hello(addr)
+			answers[i], errs[i] = j.hello(addr)
 		}()
 	}
 	wait.Wait()
-	n.discovery.recordHellos(n.me.Node, addrs, answers, errs)
-	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), errtext.Join(errs...)
+	j.discovery.recordHellos(j.me.Node, addrs, answers, errs)
+	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == j.me.Node }), errtext.Join(errs...)
 }
 
-func (n *Node) hello(addr string) (h hello, err error) {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (j *joiner) hello(addr string) (h hello, err error) {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), joinTimeout)
 	defer cancel()
-	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
+	b, peer, err := j.proc.Bus().CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
-		n.log.Debug("cannot contact a node during discovery", "addr", addr, "error", err)
+		j.log.Debug("cannot contact a node during discovery", "addr", addr, "error", err)
 		if peer.Node == "" { // otherwise the handshake succeeded, so this is a bus port
-			n.checkClientPort(addr, err)
+			j.checkClientPort(addr, err)
 		}
 		return hello{}, err
 	}
@@ -366,14 +371,14 @@ func (n *Node) hello(addr string) (h hello, err error) {
 		return hello{}, fmt.Errorf("%w from %s: %w", errMalformedReply, addr, err)
 	}
 	h.addr, h.member = addr, h.Cluster != "" || peer.ClusterID != ""
-	n.book.heard(h.Node, h.Incarnation, addr)
+	j.peers.Book().heard(h.Node, h.Incarnation, addr)
 	return h, nil
 }
 
-func (n *Node) serveHello(r bus.Request) {
-	h := hello{Node: n.me.Node, Incarnation: n.me.Incarnation, Expect: n.options.BootstrapExpect, Partitions: n.options.Partitions, Unsplit: n.options.StartUnsplit,
-		Colocate: n.options.Colocate.String(), HasData: n.importer() != ""}
-	if s := n.Meta(); s.Born() {
+func (j *joiner) serveHello(r bus.Request) {
+	h := hello{Node: j.me.Node, Incarnation: j.me.Incarnation, Expect: j.options.BootstrapExpect, Partitions: j.options.Partitions, Unsplit: j.options.StartUnsplit,
+		Colocate: j.options.Colocate.String(), HasData: j.importer() != ""}
+	if s := j.metadata.Meta(); s.Born() {
 		h.Cluster, h.Partitions = s.ClusterID, s.MaxPartitions()
 		if asks := s.Nodes[r.From]; asks != nil {
 			h.Knows = asks.Incarnation

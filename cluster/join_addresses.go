@@ -16,22 +16,22 @@ const DefaultBusPort = 16379
 // joinAddresses turns the join list into addresses, looked up anew each time: names
 // change what they stand for. An entry is host[:port], a SRV name (_x._tcp.domain)
 // or file:PATH with one entry a line.
-func (n *Node) joinAddresses() []string {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (d *directory) joinAddresses() []string {
+	ctx, cancel := context.WithTimeout(d.proc.Context(), joinTimeout)
 	defer cancel()
-	addrs, err := lookUp(ctx, net.DefaultResolver, n.options.Join, n.options.JoinPort)
-	n.logUnreadJoins(err)
+	addrs, err := lookUp(ctx, net.DefaultResolver, d.options.Join, d.options.JoinPort)
+	d.logUnreadJoins(err)
 	return addrs
 }
 
 // logUnreadJoins logs what is of no use in the join list, once as long as it stays the same.
-func (n *Node) logUnreadJoins(err error) {
+func (d *directory) logUnreadJoins(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	if was := n.unread.Swap(&text); text != "" && (was == nil || *was != text) {
-		n.log.Warn("cannot get addresses from a file or DNS name in --join; skipping it", "why", text)
+	if was := d.unread.Swap(&text); text != "" && (was == nil || *was != text) {
+		d.log.Warn("cannot get addresses from a file or DNS name in --join; skipping it", "why", text)
 	}
 }
 

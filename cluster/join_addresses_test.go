@@ -89,7 +89,7 @@ func TestJoinErrorsNameTheCause(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		n.joinAddresses()
+		n.peers.joinAddresses()
 	}
 	if told := strings.Count(out.String(), "/nowhere/nodes"); told != 1 {
 		t.Errorf("told %d times: %s", told, out.String())
@@ -119,33 +119,35 @@ func TestUnansweredJoinIsAWarning(t *testing.T) {
 // TestNewControllerKnowsHowLongANodeIsSilent: the meta group's leader may change more often
 // than dead-after.
 func TestNewControllerKnowsHowLongANodeIsSilent(t *testing.T) {
-	n, err := New(Options{Machine: newToy(), Logger: testLogger(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, now := n.controller, time.Now()
-	c.leadershipChanged(true)
-	c.since = now.Add(-time.Hour)
-	n.book.heard("gone", 7, "10.0.0.1:1")
-	n.book.missed("gone", 6) // of an earlier life: not this one
-	if h := c.health("gone", now); h.Alive || h.DeadFor != time.Hour {
-		t.Errorf("before it was missed: %+v", h)
-	}
-	n.book.missed("gone", 7)
-	n.book.lost["gone"] = now.Add(-2 * time.Hour)
-	n.book.missed("gone", 7) // not from now on
-	if h := c.health("gone", now); h.Alive || h.DeadFor != 2*time.Hour {
-		t.Errorf("missed for two hours, leading for one: %+v", h)
-	}
-	c.since = now
-	if h := c.health("gone", now); h.DeadFor != 0 {
-		t.Errorf("it has had no time to report to the new controller: %+v", h)
-	}
-	c.since = now.Add(-time.Hour)
-	n.book.heard("gone", 8, "10.0.0.1:1")
-	if h := c.health("gone", now); h.DeadFor != time.Hour {
-		t.Errorf("heard again: %+v", h)
-	}
+	suite.Virtual(t, func(t *testing.T) {
+		c := idleController(t, Options{})
+		book := c.peers.Book()
+		c.leadershipChanged(true)
+		book.heard("gone", 7, "10.0.0.1:1")
+		book.missed("gone", 6) // of an earlier life: not this one
+		time.Sleep(2 * time.Hour)
+		c.since = time.Now().Add(-time.Hour)
+		if h := c.health("gone", time.Now()); h.Alive || h.DeadFor != time.Hour {
+			t.Errorf("before it was missed: %+v", h)
+		}
+		book.missed("gone", 7)
+		time.Sleep(2 * time.Hour)
+		book.missed("gone", 7) // not from now on
+		now := time.Now()
+		c.since = now.Add(-time.Hour)
+		if h := c.health("gone", now); h.Alive || h.DeadFor != 2*time.Hour {
+			t.Errorf("missed for two hours, leading for one: %+v", h)
+		}
+		c.since = now
+		if h := c.health("gone", now); h.DeadFor != 0 {
+			t.Errorf("it has had no time to report to the new controller: %+v", h)
+		}
+		c.since = now.Add(-time.Hour)
+		book.heard("gone", 8, "10.0.0.1:1")
+		if h := c.health("gone", now); h.DeadFor != time.Hour {
+			t.Errorf("heard again: %+v", h)
+		}
+	})
 }
 
 // TestANodeThatHasNotJoinedIsNotReady: clients sent to it would get nothing but errors. Only
@@ -204,14 +206,14 @@ func TestANodeOfSeveralNamesKeepsItsConnections(t *testing.T) {
 	a := start(t, fast(Options{NodeID: "a"}))
 	b := start(t, fast(Options{NodeID: "b", Join: []string{a.Addr()}}))
 	eventually(t, 20*time.Second, "two nodes", formed(2, a, b))
-	b.bus.Handle(200, func(r bus.Request) {
+	b.proc.Bus().Handle(200, func(r bus.Request) {
 		time.AfterFunc(100*time.Millisecond, func() { r.Reply(nil) })
 	})
 	_, port, _ := net.SplitHostPort(b.Addr()) //nolint:errcheck // the bus's own
 	answered := make(chan error, 1)
-	a.bus.CallAsync("b", 200, nil, 5*time.Second, func(_ []byte, err error) { answered <- err })
+	a.proc.Bus().CallAsync("b", 200, nil, 5*time.Second, func(_ []byte, err error) { answered <- err })
 	for _, name := range []string{b.Addr(), "", "localhost:" + port, ""} {
-		a.book.heard("b", b.Incarnation(), name)
+		a.peers.Book().heard("b", b.Incarnation(), name)
 	}
 	if err := <-answered; err != nil {
 		t.Error(err)

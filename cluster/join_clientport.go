@@ -37,21 +37,21 @@ type portProbe struct {
 
 // checkClientPort logs a warning if a bus call to a join address failed with err because the
 // address is a client port. Nodes that already belong to a cluster do not probe.
-func (n *Node) checkClientPort(addr string, err error) {
+func (j *joiner) checkClientPort(addr string, err error) {
 	var op *net.OpError
-	if n.bus.ClusterID() != "" || errors.Is(err, bus.ErrRefused) || errors.As(err, &op) && op.Op == "dial" {
+	if j.proc.Bus().ClusterID() != "" || errors.Is(err, bus.ErrRefused) || errors.As(err, &op) && op.Op == "dial" {
 		return
 	}
-	p := &n.discovery.ports
+	p := &j.discovery.ports
 	p.mu.Lock()
 	last := p.byAddr[addr]
 	p.mu.Unlock()
 	if time.Since(last.at) < portProbeEvery {
 		return
 	}
-	fix := n.probeClientPort(addr)
+	fix := j.probeClientPort(addr)
 	if fix != "" && fix != last.fix {
-		n.log.Warn("--join lists a client port instead of a bus port", "addr", addr, "remedy", fix)
+		j.log.Warn("--join lists a client port instead of a bus port", "addr", addr, "remedy", fix)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,10 +63,10 @@ func (n *Node) checkClientPort(addr string, err error) {
 
 // probeClientPort asks addr for its bus port in the Redis protocol, and returns a portProbe's
 // fix. It sends no password, because the peer is unauthenticated and the connection unencrypted.
-func (n *Node) probeClientPort(addr string) string {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (j *joiner) probeClientPort(addr string) string {
+	ctx, cancel := context.WithTimeout(j.proc.Context(), joinTimeout)
 	defer cancel()
-	conn, err := n.bus.DialRaw(ctx, addr)
+	conn, err := j.proc.Bus().DialRaw(ctx, addr)
 	if err != nil {
 		return ""
 	}

@@ -36,9 +36,11 @@ func TestTheBusPortOfAStartingNodeIsNotProbed(t *testing.T) {
 		return b
 	}
 	starting := open("starting")
-	var n Node
-	n.ctx, n.log, n.bus = t.Context(), log, open("joining")
-	if _, err := n.hello(starting.Addr()); err == nil {
+	j := testJoiner(t, Options{NodeID: "joining", OpenBus: func(o bus.Options) (*bus.Bus, error) { return open(o.Self), nil }})
+	if err := j.peers.openBus(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := j.hello(starting.Addr()); err == nil {
 		t.Fatal("a bus without handlers answered")
 	}
 	starting.Close()

@@ -113,45 +113,86 @@ func readLeadership(r *pack.Reader) (p int, l leadership, ok bool) {
 }
 
 // announce tells every member that this node leads p.
-func (n *Node) announce(p int, epoch, term uint64) {
-	l := leadership{epoch, term, n.me.Node}
-	if n.leaders.set(p, l) {
-		n.reconcileSoon()
+func (d *directory) announce(p int, epoch, term uint64) {
+	l := leadership{epoch, term, d.me.Node}
+	if d.leaders.set(p, l) {
+		d.proc.reconcileSoon()
 	}
 	now := time.Now()
-	n.leaders.electedAt.Store(&now)
-	n.reportNow()
+	d.leaders.electedAt.Store(&now)
+	d.proc.reportNow()
 	message := appendLeadership(nil, p, l)
-	for _, peer := range n.peers() {
-		n.bus.Cast(peer, kindLeads, message)
+	for _, peer := range d.metadata.peers() {
+		d.proc.Bus().Cast(peer, kindLeads, message)
 	}
 }
 
 // resign tells every member of partitions that this node led and that have had no leader
 // since. Who follows is announced; that nobody does is known here alone.
-func (n *Node) resign() {
-	var message []byte
-	n.each(func(r *replica) {
+func (h *replicaHost) resign() {
+	var ended []endedTerm
+	h.each(func(r *replica) {
 		term := r.ledIn.Load()
-		if leader, _ := r.group.Leader(); leader != "" || term == 0 || r.ledUntil.Load() == 0 {
-			return
+		if leader, _ := r.group.Leader(); leader == "" && term != 0 && r.ledUntil.Load() != 0 {
+			ended = append(ended, endedTerm{Partition: r.p, Epoch: r.epoch, Term: term})
 		}
-		if n.leaders.end(r.p, r.epoch, term) {
-			n.reconcileSoon()
-		}
-		message = appendLeadership(message, r.p, leadership{epoch: r.epoch, term: term})
 	})
-	for _, peer := range n.peers() {
+	h.peers.announceEnds(ended)
+}
+
+// endedTerm is a term in which this node has led a partition and no longer does.
+type endedTerm struct {
+	Partition   int
+	Epoch, Term uint64
+}
+
+// announceEnds tells every member that nobody leads in these terms.
+func (d *directory) announceEnds(ended []endedTerm) {
+	var message []byte
+	for _, e := range ended {
+		if d.leaders.end(e.Partition, e.Epoch, e.Term) {
+			d.proc.reconcileSoon()
+		}
+		message = appendLeadership(message, e.Partition, leadership{epoch: e.Epoch, term: e.Term})
+	}
+	for _, peer := range d.metadata.peers() {
 		if message != nil {
-			n.bus.Cast(peer, kindLeads, message)
+			d.proc.Bus().Cast(peer, kindLeads, message)
 		}
 	}
 }
 
-func (n *Node) serveLeads(r bus.Request) { n.hearLeaders(r.Body) }
+// noteLeader records the leader that the local replica of p sees, or "" for none. The known leader stays
+// if other nodes relay calls to it, because then only this node's link to it is cut.
+func (d *directory) noteLeader(p int, epoch, term uint64, node NodeID) {
+	was := d.leaders.get(p).node
+	if node == "" && d.proc.Bus().Relays(was) {
+		return
+	}
+	if d.leaders.set(p, leadership{epoch, term, node}) {
+		d.proc.reconcileSoon()
+	}
+	if node == "" && d.proc.Bus().Relays(was) { // since just now
+		d.askWhoLeads()
+	}
+}
+
+// leaderOf returns the last known leader of p, or "", and its epoch. Unlike Topology, it is never delayed.
+func (d *directory) leaderOf(p int) (leader NodeID, epoch uint64) {
+	l := d.leaders.get(p)
+	return l.node, l.epoch
+}
+
+// electedWithin reports whether this node has become the leader of a partition within the given time.
+func (d *directory) electedWithin(period time.Duration) bool {
+	at := d.leaders.electedAt.Load()
+	return at != nil && time.Since(*at) < period
+}
+
+func (d *directory) serveLeads(r bus.Request) { d.hearLeaders(r.Body) }
 
 // hearLeaders takes in a table, or a part of one.
-func (n *Node) hearLeaders(table []byte) {
+func (d *directory) hearLeaders(table []byte) {
 	news := false
 	for body := (pack.Reader{Rest: table}); body.More(); {
 		p, l, ok := readLeadership(&body)
@@ -159,13 +200,13 @@ func (n *Node) hearLeaders(table []byte) {
 			break
 		}
 		if l.node == "" {
-			news = n.leaders.end(p, l.epoch, l.term) || news
+			news = d.leaders.end(p, l.epoch, l.term) || news
 		} else {
-			news = n.leaders.set(p, l) || news
+			news = d.leaders.set(p, l) || news
 		}
 	}
 	if news {
-		n.reconcileSoon()
+		d.proc.reconcileSoon()
 	}
 }
 
@@ -173,25 +214,25 @@ func (n *Node) hearLeaders(table []byte) {
 // known or all have answered. It is done when this start of the node has become a
 // member: the greetings of others come when they know that it is one, which an idle
 // follower of the meta group learns by a heartbeat, and may be lost.
-func (n *Node) askWhoLeads() {
-	n.background.Go(func() {
-		for few := range slices.Chunk(n.peers(), 3) {
-			n.askSomeWhoLeads(few)
-			if n.ctx.Err() != nil || n.leaders.all(len(n.Meta().Partitions)) {
+func (d *directory) askWhoLeads() {
+	d.proc.Go(func() {
+		for few := range slices.Chunk(d.metadata.peers(), 3) {
+			d.askSomeWhoLeads(few)
+			if d.proc.Context().Err() != nil || d.leaders.all(len(d.metadata.Meta().Partitions)) {
 				return
 			}
 		}
 	})
 }
 
-func (n *Node) askSomeWhoLeads(peers []NodeID) {
-	ctx, cancel := context.WithTimeout(n.ctx, 2*n.options.Heartbeat)
+func (d *directory) askSomeWhoLeads(peers []NodeID) {
+	ctx, cancel := context.WithTimeout(d.proc.Context(), 2*d.options.Heartbeat)
 	defer cancel()
 	var asked sync.WaitGroup
 	for _, peer := range peers {
 		asked.Go(func() {
-			if table, err := n.bus.Call(ctx, peer, kindWhoLeads, nil); err == nil {
-				n.hearLeaders(table)
+			if table, err := d.proc.Bus().Call(ctx, peer, kindWhoLeads, nil); err == nil {
+				d.hearLeaders(table)
 			}
 		})
 	}
@@ -200,25 +241,25 @@ func (n *Node) askSomeWhoLeads(peers []NodeID) {
 
 // sendLeadersToNew tells members that have just started what this node leads: they have heard no
 // announcement, and their clients would wait for one.
-func (n *Node) sendLeadersToNew(s *meta.State) {
+func (d *directory) sendLeadersToNew(s *meta.State) {
 	for id, m := range s.Nodes {
-		if n.leaders.greeted[id] == m.Incarnation {
+		if d.leaders.greeted[id] == m.Incarnation {
 			continue
 		}
-		n.leaders.greeted[id] = m.Incarnation
-		n.reportNow() // the planner needs current sizes before it moves replicas to the member
-		if led := n.leaders.encode(n.me.Node); led != nil && id != n.me.Node {
-			n.bus.Cast(id, kindLeads, led)
+		d.leaders.greeted[id] = m.Incarnation
+		d.proc.reportNow() // the planner needs current sizes before it moves replicas to the member
+		if led := d.leaders.encode(d.me.Node); led != nil && id != d.me.Node {
+			d.proc.Bus().Cast(id, kindLeads, led)
 		}
 	}
 }
 
 // passLeadersOn sends the whole table to one peer, so that what was lost arrives in
 // the end.
-func (n *Node) passLeadersOn() {
-	if peers := n.peers(); len(peers) > 0 {
-		n.bus.Cast(peerInTurn(peers, n.me.Node, n.leaders.passed), kindLeads, n.leaders.encode(""))
-		n.leaders.passed++
+func (d *directory) passLeadersOn() {
+	if peers := d.metadata.peers(); len(peers) > 0 {
+		d.proc.Bus().Cast(peerInTurn(peers, d.me.Node, d.leaders.passed), kindLeads, d.leaders.encode(""))
+		d.leaders.passed++
 	}
 }
 
@@ -230,10 +271,10 @@ func peerInTurn(peers []NodeID, me NodeID, turn int) NodeID {
 }
 
 // peers are the other members.
-func (n *Node) peers() []NodeID {
+func (t *metadata) peers() []NodeID {
 	var ids []NodeID
-	for id := range n.Meta().Nodes {
-		if id != n.me.Node {
+	for id := range t.Meta().Nodes {
+		if id != t.me.Node {
 			ids = append(ids, id)
 		}
 	}

@@ -17,7 +17,7 @@ func TestANodeThatLosesAReplicaKnowsTheLeaders(t *testing.T) {
 		var was leadership
 		eventually(t, 5*time.Second, "another leads a partition", func() string { // leaders may be moving yet
 			p = (p + 1) % 16
-			if was = n.leaders.get(p); was.node == "" || was.node == n.ID() {
+			if was = n.peers.leaders.get(p); was.node == "" || was.node == n.ID() {
 				return "not partition " + strconv.Itoa(p)
 			}
 			return ""
@@ -38,12 +38,12 @@ func TestANodeThatLosesAReplicaKnowsTheLeaders(t *testing.T) {
 			}
 			return ""
 		})
-		if got := n.leaders.get(p); got.node == "" && got.term == was.term {
+		if got := n.peers.leaders.get(p); got.node == "" && got.term == was.term {
 			t.Errorf("who leads: %+v, before: %+v", got, was)
 		}
-		news := leadership{1, n.leaders.get(other).term + 100, all[0].ID()} // an unknown node counts as alive only just after startup
-		n.leaders.set(other, news)
-		n.reconcileSoon()
+		news := leadership{1, n.peers.leaders.get(other).term + 100, all[0].ID()} // an unknown node counts as alive only just after startup
+		n.peers.leaders.set(other, news)
+		n.proc.reconcileSoon()
 		eventually(t, 5*time.Second, "who leads another partition is told meanwhile", func() string {
 			if got := n.Topology().Partitions[other]; got.Leader != news.node || got.Term != news.term {
 				return "the leader is " + got.Leader + " in term " + strconv.FormatUint(got.Term, 10)
@@ -61,13 +61,13 @@ func TestALeaderThatRespondsLeadsThoughGossipHasLostIt(t *testing.T) {
 		n, leader := all[0], all[1]
 		p := 0
 		eventually(t, 5*time.Second, "the second node leads a partition", func() string {
-			if p = (p + 1) % 16; n.Topology().Partitions[p].Leader != leader.ID() || n.leaders.get(p).node != leader.ID() {
+			if p = (p + 1) % 16; n.Topology().Partitions[p].Leader != leader.ID() || n.peers.leaders.get(p).node != leader.ID() {
 				return "not partition " + strconv.Itoa(p)
 			}
 			return ""
 		})
-		n.book.missed(leader.ID(), leader.Incarnation())
-		if got := n.buildTopology(n.Meta()).Partitions[p].Leader; got != leader.ID() {
+		n.peers.Book().missed(leader.ID(), leader.Incarnation())
+		if got := n.peers.buildTopology(n.Meta()).Partitions[p].Leader; got != leader.ID() {
 			t.Errorf("partition %d is led by %q, want %q", p, got, leader.ID())
 		}
 	})

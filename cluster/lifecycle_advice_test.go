@@ -16,7 +16,7 @@ func (w *lifecycleWorld) status() *Status {
 	var asked *peer
 	eventually(w.t, time.Minute, "a running member", func() string {
 		for _, id := range w.nodeIDs() {
-			if n := w.running[id]; n != nil && n.isMember() && (asked == nil || n.Meta().Version > asked.Meta().Version) {
+			if n := w.running[id]; n != nil && n.metadata.isMember() && (asked == nil || n.Meta().Version > asked.Meta().Version) {
 				asked = n
 			}
 		}

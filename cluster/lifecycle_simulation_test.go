@@ -141,7 +141,7 @@ func (w *lifecycleWorld) startRefusedNodes() {
 	for _, id := range []NodeID{"x", "y"} {
 		n := start(w.t, Options{NodeID: id, Name: "other", BootstrapExpect: 2, Join: w.addresses("n0", "x", "y")})
 		w.watchers.Go(func() {
-			for ; n.ctx.Err() == nil; n.sleepOrStop(startupCheckEvery) {
+			for ; n.proc.Context().Err() == nil; n.proc.sleepOrStop(startupCheckEvery) {
 				if ready, _ := n.Ready(); ready || n.Meta().Born() {
 					w.t.Errorf("refused node %s: ready %t, bootstrapped %t", id, ready, n.Meta().Born())
 					return
@@ -188,7 +188,7 @@ func (w *lifecycleWorld) propose(c meta.Command) {
 	if n := w.metaLeader(); n != nil {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 		defer cancel()
-		w.logf("%s %s: %v", c.Kind, c.ID, n.proposeMeta(ctx, c))
+		w.logf("%s %s: %v", c.Kind, c.ID, n.metadata.proposeMeta(ctx, c))
 	}
 }
 
@@ -197,7 +197,7 @@ func (w *lifecycleWorld) propose(c meta.Command) {
 // Status has asked the node in between. clusterID is empty before the bootstrap.
 func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
 	wasReady, calls := false, w.statusCalls.Load()
-	for ; n.ctx.Err() == nil; n.sleepOrStop(startupCheckEvery) {
+	for ; n.proc.Context().Err() == nil; n.proc.sleepOrStop(startupCheckEvery) {
 		ready, why := n.Ready()
 		s := n.Meta()
 		undisturbed := calls%2 == 0 && calls == w.statusCalls.Load()
@@ -206,7 +206,7 @@ func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
 		case clusterID != "" && s.Born() && s.ClusterID != clusterID:
 			w.t.Errorf("%s belongs to a second cluster", n.ID())
 			return
-		case !s.Born() || s.Partitions[0].Epoch == 0 || n.draining.Load() || self == nil || self.State == meta.Removed:
+		case !s.Born() || s.Partitions[0].Epoch == 0 || n.proc.Draining() || self == nil || self.State == meta.Removed:
 		case wasReady && !ready:
 			w.t.Errorf("%s is no longer ready: %s", n.ID(), why)
 			return
@@ -245,7 +245,7 @@ func (w *lifecycleWorld) checkRestartIsSafe() {
 	members := w.status().Nodes
 	n := w.start(members[w.rand.IntN(len(members))].ID)
 	eventually(w.t, time.Minute, "readiness after a restart", func() string {
-		if n.startup.complete.Load() || n.wasRemoved(n.Meta()) {
+		if !n.Starting() || n.metadata.wasRemoved(n.Meta()) {
 			return ""
 		}
 		return n.ID() + " is still starting"

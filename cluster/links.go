@@ -8,20 +8,20 @@ import (
 )
 
 // Links are the bus's connections to other nodes.
-func (n *Node) Links() []bus.Link { return n.bus.Links() }
+func (n *Node) Links() []bus.Link { return n.proc.Bus().Links() }
 
 // Linked are the nodes that a connection stands to and that respond. To one that died none
 // does, long before gossip suspects it; to one that this node has not talked to yet neither.
 // One that hangs, or was cut off, keeps its connections and does not respond. One that other
 // nodes pass calls on to is linked.
-func (n *Node) Linked() map[NodeID]bool {
+func (d *directory) Linked() map[NodeID]bool {
 	nodes := map[NodeID]bool{}
-	for id, ago := range n.bus.Heard() { // order: each by itself
-		if n.probes.responds(n, id, ago) {
+	for id, ago := range d.proc.Bus().Heard() { // order: each by itself
+		if d.probes.responds(d, id, ago) {
 			nodes[id] = true
 		}
 	}
-	for _, id := range n.bus.Relayed() {
+	for _, id := range d.proc.Bus().Relayed() {
 		nodes[id] = true
 	}
 	return nodes
@@ -29,15 +29,15 @@ func (n *Node) Linked() map[NodeID]bool {
 
 // Responds tells whether a node does, as far as this one knows: one that was not asked lately
 // is asked, and taken to respond until it has had time to.
-func (n *Node) Responds(id NodeID) bool {
-	if id == n.me.Node {
+func (d *directory) Responds(id NodeID) bool {
+	if id == d.me.Node {
 		return true
 	}
-	ago, linked := n.bus.Heard()[id]
+	ago, linked := d.proc.Bus().Heard()[id]
 	if !linked {
 		ago = -1
 	}
-	return n.probes.responds(n, id, ago)
+	return d.probes.responds(d, id, ago)
 }
 
 // probes are questions to nodes that have been silent, to find out whether they respond.
@@ -63,7 +63,7 @@ const (
 )
 
 // responds judges a node that was heard so long ago; below 0: no connection stands.
-func (p *probes) responds(n *Node, id NodeID, ago time.Duration) bool {
+func (p *probes) responds(d *directory, id NodeID, ago time.Duration) bool {
 	p.mu.Lock()
 	if p.asked == nil {
 		p.asked = map[NodeID]*probe{}
@@ -86,7 +86,7 @@ func (p *probes) responds(n *Node, id NodeID, ago time.Duration) bool {
 	verdict := !q.failed && !late
 	p.mu.Unlock()
 	if ask {
-		n.bus.CallAsync(id, kindClock, nil, 4*answerIn, func(_ []byte, err error) {
+		d.proc.Bus().CallAsync(id, kindClock, nil, 4*answerIn, func(_ []byte, err error) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			q.open, q.failed = false, err != nil

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"os"
 	"path/filepath"
 
 	"github.com/cachedserver/cached/cluster/datadir"
@@ -28,8 +27,7 @@ func MemberIn(dir string) (m Member, lives bool) {
 	if me := datadir.PeekIdentity(dir); me != nil && me.Node != "" {
 		m.Node, m.Name, lives = me.Node, me.Name, me.Cluster != ""
 		m.Import, m.HasWAL, m.TLSPort = readImportState(dir), me.Lineage != 0, me.TLSPort
-		_, err := os.Stat(filepath.Join(dir, savedDir, manifestFile))
-		m.Saved = err == nil
+		m.Saved = hasSavedReplicas(dir)
 	} else {
 		lives = metadata // it tells who the node is
 		_, _, err := datadir.ReadLineage(filepath.Join(dir, datadir.WALDir))

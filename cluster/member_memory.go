@@ -18,11 +18,11 @@ const (
 )
 
 // usableMemory returns the bytes of data that this node can hold, or 0 if that is unknown.
-func (n *Node) usableMemory() int64 {
-	if n.options.UsableMemory == nil {
+func (p *process) usableMemory() int64 {
+	if p.options.UsableMemory == nil {
 		return 0
 	}
-	return n.options.UsableMemory()
+	return p.options.UsableMemory()
 }
 
 // memoryReports decides when the memory that members report is written to the metadata.

@@ -18,10 +18,10 @@ import (
 )
 
 func TestRefusedJoinIsLoggedAsAWarning(t *testing.T) {
-	n := &Node{}
-	n.metadata = newMetadata(n)
-	n.metadata.state.Store(&meta.State{ClusterID: "c", Partitions: make([]*meta.Partition, 32)})
-	refusal := n.admitNode(t.Context(), joinRequest{Node: meta.Node{ID: "b"}, Partitions: 16})
+	j := testJoiner(t, Options{})
+	born := meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: 32, Replicas: 1}}
+	j.metadata.Apply(1, 1, append(make([]byte, 8), born.Encode()...))
+	refusal := j.admitNode(t.Context(), joinRequest{Node: meta.Node{ID: "b"}, Partitions: 16})
 	for err, want := range map[error]slog.Level{refusal: slog.LevelWarn, ErrBusy: slog.LevelInfo} {
 		if got := joinFailureLevel(decodeVerdict(encodeVerdict(err))); got != want {
 			t.Errorf("%q is logged as %v, want %v", err, got, want)
@@ -35,14 +35,14 @@ func TestStartOverLogsWhatHappenedToTheWAL(t *testing.T) {
 	if err != nil || strings.Contains(out.String(), "WAL is") {
 		t.Fatalf("first start: %v, log: %s", err, &out)
 	}
-	if err := n.startOver("corrupt", true); err != nil || !strings.Contains(out.String(), "moved aside") {
+	if err := n.replicas.startOver("corrupt", true); err != nil || !strings.Contains(out.String(), "moved aside") {
 		t.Fatalf("corrupt WAL: %v, log: %s", err, &out)
 	}
 	out.Reset()
 	if err := os.RemoveAll(filepath.Join(n.me.Dir(), datadir.WALDir)); err != nil {
 		t.Fatal(err)
 	}
-	err = n.startOver("deleted", true)
+	err = n.replicas.startOver("deleted", true)
 	if log := out.String(); err != nil || !strings.Contains(log, "WAL is missing") || strings.Contains(log, "moved") {
 		t.Errorf("missing WAL: %v, log: %s", err, log)
 	}
@@ -73,10 +73,10 @@ func TestDescribeMetaStepNamesTheNode(t *testing.T) {
 
 func TestStatusSuggestsBusPortsOnlyAfterAFailedHandshake(t *testing.T) {
 	for err, want := range map[error]bool{bus.ErrHandshake: true, bus.ErrRefused: false} {
-		g := &statusBuilder{node: &Node{}, out: &Status{}}
-		g.node.discovery.recordHellos("self", []string{"a"}, []hello{{}}, []error{err})
-		g.judgeJoin()
-		if remedy := g.out.Problems[0].Remedy; strings.Contains(remedy, "bus ports") != want {
+		j := testJoiner(t, Options{})
+		j.discovery.recordHellos("self", []string{"a"}, []hello{{}}, []error{err})
+		st := build(statusInput{State: meta.New(), Join: j.obstacles()}).Status()
+		if remedy := st.Problems[0].Remedy; strings.Contains(remedy, "bus ports") != want {
 			t.Errorf("%v: unexpected remedy %q", err, remedy)
 		}
 	}
@@ -112,10 +112,9 @@ func TestNonMemberReportsTolerance(t *testing.T) {
 
 func TestRepeatedJoinRejectionIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
-	n := &Node{log: slog.New(slog.NewTextHandler(&out, nil))}
-	n.ctx, n.metadata = t.Context(), newMetadata(n)
+	j := testJoiner(t, Options{Logger: slog.New(slog.NewTextHandler(&out, nil))})
 	for _, id := range []NodeID{"b", "c", "b", "c"} {
-		n.admit(joinRequest{Node: meta.Node{ID: id}}, func([]byte) {})
+		j.admit(joinRequest{Node: meta.Node{ID: id}}, func([]byte) {})
 	}
 	if got := strings.Count(out.String(), "rejected a join request"); got != 2 {
 		t.Errorf("%d warnings for two nodes:\n%s", got, &out)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -21,20 +22,43 @@ import (
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
+// metadataHooks is what the metadata group needs from the components that are built on it.
+type metadataHooks interface {
+	// Avoids reports whether a server should neither be a quorum follower nor take over the leadership.
+	Avoids(group.ServerID) bool
+	// DiskSuspect reports whether this node may be unable to store a new term.
+	DiskSuspect() bool
+	// Deposed is called when this node loses the leadership involuntarily.
+	Deposed()
+	// LeadershipChanged is called when this node gains or loses the leadership.
+	LeadershipChanged(leads bool)
+}
+
 // metadata is this node's replica of the meta group: the state machine of package
 // meta behind a group, and the way for proposals to its leader.
 type metadata struct {
-	node   *Node
-	state  atomic.Pointer[meta.State]
-	group  atomic.Pointer[group.Group] // nil until the node belongs to a cluster
-	store  *datadir.MetaStore
-	losses atomic.Int64 // partitions recreated that were not told of yet
+	proc    *process
+	options *Options
+	log     *slog.Logger
+	me      *datadir.Identity
+	hooks   metadataHooks
 
-	isolated atomic.Bool // see Node.isolateReplicas
+	state            atomic.Pointer[meta.State]
+	group            atomic.Pointer[group.Group] // nil until the node belongs to a cluster
+	store            *datadir.MetaStore
+	storedGeneration uint64       // see begunBefore
+	losses           atomic.Int64 // partitions recreated that were not told of yet
+	isolated         atomic.Bool  // see isolate
+	hinted           lastHint
+	tidied           bool // see tidyMeta; the reconcile loop's own
 
 	mu      sync.Mutex // guards waiting
 	waiting map[uint64]func(error)
 	behind  []awaitedVersion // proposals that are committed, and not yet applied here
+
+	readersMu sync.Mutex // guards the fields below, and is held while a reader runs
+	readers   []func(*meta.State)
+	told      uint64 // version of the metadata that readers know
 }
 
 // awaitedVersion is a proposal whose effect this node has not yet seen.
@@ -43,11 +67,15 @@ type awaitedVersion struct {
 	done    func(error)
 }
 
-func newMetadata(n *Node) *metadata {
-	t := &metadata{node: n, waiting: map[uint64]func(error){}}
+// newMetadata returns a replica with empty metadata. It has no group until open.
+func newMetadata(p *process, hooks metadataHooks) *metadata {
+	t := &metadata{proc: p, options: p.Options(), log: p.Log(), me: p.Identity(), hooks: hooks, waiting: map[uint64]func(error){}}
 	t.state.Store(meta.New())
 	return t
 }
+
+// serve registers the bus handlers.
+func (t *metadata) serve() { t.proc.Bus().Handle(kindPropose, t.servePropose) }
 
 // metaServer is a node's replica of the meta group: bound to its dir, not to an
 // incarnation, since it comes back with all that it promised.
@@ -58,25 +86,24 @@ func metaServer(node NodeID, disk string) group.ServerID {
 // open starts the replica. founders is the list of one on the node that begins
 // a cluster, else empty.
 func (t *metadata) open(founders []group.ServerID) error {
-	n := t.node
 	disk, err := t.openDisk()
 	if err != nil {
 		return err
 	}
-	local := metaServer(n.me.Node, n.me.Disk)
-	transport := n.bus.Transport(0, raft.ServerID(local), 1)
+	local := metaServer(t.me.Node, t.me.Disk)
+	transport := t.proc.Bus().Transport(0, raft.ServerID(local), 1)
 	transport.Relay() // every node must know the newest metadata
 	g, err := group.Open(group.Options{
 		ID: 0, Local: local, Epoch: 1, Disk: disk, Founders: founders, Machine: t,
 		Transport: transport,
-		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("group", "meta"), Now: n.bus.Now,
-		Permit: func() bool { return !t.isolated.Load() }, Avoid: n.avoids,
+		Timings:   t.proc.timings(), Budget: t.proc.Budget(), Logger: t.log.With("group", "meta"), Now: t.proc.Bus().Now,
+		Permit: func() bool { return !t.isolated.Load() }, Avoid: t.hooks.Avoids,
 		Events: group.Events{
-			Leader:  func(group.ServerID, uint64) { n.reconcileSoon() },
-			Lead:    func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
-			Deposed: n.noteDeposed,
+			Leader:  func(group.ServerID, uint64) { t.proc.reconcileSoon() },
+			Lead:    func(_ uint64, leads bool) { t.hooks.LeadershipChanged(leads) },
+			Deposed: t.hooks.Deposed,
 			Broken: func(err error) {
-				n.log.Error("this node can no longer update its copy of the cluster metadata", "error", err)
+				t.log.Error("this node can no longer update its copy of the cluster metadata", "error", err)
 			},
 		},
 	})
@@ -88,11 +115,11 @@ func (t *metadata) open(founders []group.ServerID) error {
 }
 
 func (t *metadata) openDisk() (*group.Disk, error) {
-	if t.node.me.Dir() == "" {
+	if t.me.Dir() == "" {
 		mem := raft.NewInmemStore()
 		return &group.Disk{Log: mem, Stable: mem, Snapshots: raft.NewInmemSnapshotStore()}, nil
 	}
-	store, err := datadir.OpenMetaStore(filepath.Join(t.node.me.Dir(), datadir.MetaFile), t.node.options.Keys)
+	store, err := datadir.OpenMetaStore(filepath.Join(t.me.Dir(), datadir.MetaFile), t.options.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -100,11 +127,11 @@ func (t *metadata) openDisk() (*group.Disk, error) {
 	if err := t.recordOwner(store); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	snapshots, err := datadir.OpenMetaSnapshots(t.node.me.Dir(), t.node.options.Keys)
+	snapshots, err := datadir.OpenMetaSnapshots(t.me.Dir(), t.options.Keys)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	return &group.Disk{Log: store, Stable: reservedStore{store, t.node.spendReserve}, Snapshots: snapshots}, nil
+	return &group.Disk{Log: store, Stable: reservedStore{store, t.proc.spendReserve}, Snapshots: snapshots}, nil
 }
 
 // mayBegin notes that replicas up to a generation may begin groups from now on.
@@ -115,10 +142,13 @@ func (t *metadata) mayBegin(generation uint64) error {
 	return t.store.RaiseGeneration(generation)
 }
 
+// begunBefore returns the highest generation that earlier starts have passed to mayBegin, or 0.
+func (t *metadata) begunBefore() uint64 { return t.storedGeneration }
+
 // recordOwner notes in the store whose it is, and since when it is open.
 func (t *metadata) recordOwner(store *datadir.MetaStore) error {
-	me := t.node.me
-	t.node.openedGeneration = store.Generation()
+	me := t.me
+	t.storedGeneration = store.Generation()
 	if err := store.SetOwner(me.Disk, me.Incarnation); err != nil {
 		return fmt.Errorf("cannot write to the cluster metadata file: %w", err)
 	}
@@ -128,12 +158,21 @@ func (t *metadata) recordOwner(store *datadir.MetaStore) error {
 
 // founders is the meta group's first configuration where this node has begun
 // the cluster and is not done yet.
-func (n *Node) founders() []group.ServerID {
-	if !n.me.Founder {
+func (t *metadata) founders() []group.ServerID {
+	if !t.me.Founder {
 		return nil
 	}
-	return []group.ServerID{metaServer(n.me.Node, n.me.Disk)}
+	return []group.ServerID{metaServer(t.me.Node, t.me.Disk)}
 }
+
+// raftGroup returns the group, or nil until the node belongs to a cluster.
+func (t *metadata) raftGroup() *group.Group { return t.group.Load() }
+
+// diskStore returns the file that holds the group's log. It is nil before open, and without a data directory.
+func (t *metadata) diskStore() *datadir.MetaStore { return t.store }
+
+// isolate makes this replica behave like a dead one, or ends that.
+func (t *metadata) isolate(isolated bool) { t.isolated.Store(isolated) }
 
 func (t *metadata) close() error {
 	var err error
@@ -168,10 +207,10 @@ func (t *metadata) Apply(_, term uint64, data []byte) {
 			g.Announce() // who changes settings or users waits until all nodes have them
 		}
 		if cmd.Kind == meta.SetAnchors {
-			t.node.reportNow() // transfers need current reports
+			t.proc.reportNow() // transfers need current reports
 		}
 		t.endWaits()
-		t.node.reconcileSoon()
+		t.proc.reconcileSoon()
 	}
 }
 
@@ -235,7 +274,7 @@ func (t *metadata) Restore(r io.Reader) error {
 	}
 	t.state.Store(s)
 	t.endWaits()
-	t.node.reconcileSoon()
+	t.proc.reconcileSoon()
 	return nil
 }
 
@@ -293,7 +332,7 @@ func outcome(err error) error {
 // replica is behind, for example because it cannot store the new term.
 func (t *metadata) leader() NodeID {
 	own := t.raftLeader()
-	if hint := t.node.hintedMetaLeader(); own.Term > 0 && hint.Term > own.Term || hint.Term == own.Term && own.Leader == "" && t.node.monitor.State().DiskSuspect {
+	if hint := t.hintedMetaLeader(); own.Term > 0 && hint.Term > own.Term || hint.Term == own.Term && own.Leader == "" && t.hooks.DiskSuspect() {
 		return hint.Leader
 	}
 	return own.Leader
@@ -344,15 +383,15 @@ func (t *metadata) leads() bool {
 // ProposeMeta commits a change of the metadata, wherever the meta group's leader
 // is. done is called once: nil when the command was applied, there and here;
 // meta's errors when it was refused; ErrUnknown or ErrNotLeader otherwise.
-func (n *Node) ProposeMeta(cmd meta.Command, done func(error)) {
-	leader := n.metadata.leader()
+func (t *metadata) ProposeMeta(cmd meta.Command, done func(error)) {
+	leader := t.leader()
 	switch leader {
 	case "":
 		done(errtext.Classify(ErrNotLeader, errNoMetaLeader))
-	case n.me.Node:
-		n.metadata.propose(cmd, done)
+	case t.me.Node:
+		t.propose(cmd, done)
 	default:
-		n.bus.CallAsync(leader, kindPropose, cmd.Encode(), 5*time.Second, func(b []byte, err error) {
+		t.proc.Bus().CallAsync(leader, kindPropose, cmd.Encode(), 5*time.Second, func(b []byte, err error) {
 			version := uint64(0)
 			if err == nil && len(b) == 9 && b[0] == 0 {
 				version = binary.LittleEndian.Uint64(b[1:])
@@ -363,15 +402,15 @@ func (n *Node) ProposeMeta(cmd meta.Command, done func(error)) {
 				done(busError(err))
 				return
 			}
-			n.metadata.await(version, done)
+			t.await(version, done)
 		})
 	}
 }
 
 // proposeMeta is ProposeMeta that waits.
-func (n *Node) proposeMeta(ctx context.Context, cmd meta.Command) error {
+func (t *metadata) proposeMeta(ctx context.Context, cmd meta.Command) error {
 	c := make(chan error, 1)
-	n.ProposeMeta(cmd, func(err error) { c <- err })
+	t.ProposeMeta(cmd, func(err error) { c <- err })
 	select {
 	case err := <-c:
 		return err
@@ -380,18 +419,18 @@ func (n *Node) proposeMeta(ctx context.Context, cmd meta.Command) error {
 	}
 }
 
-func (n *Node) servePropose(r bus.Request) {
+func (t *metadata) servePropose(r bus.Request) {
 	cmd, err := meta.Decode(r.Body)
-	if err != nil || !n.metadata.leads() {
+	if err != nil || !t.leads() {
 		r.Refuse("this node does not lead the metadata group")
 		return
 	}
-	n.metadata.propose(cmd, func(err error) {
+	t.propose(cmd, func(err error) {
 		if err != nil {
 			r.Reply(encodeVerdict(err))
 			return
 		}
-		r.Reply(binary.LittleEndian.AppendUint64([]byte{0}, n.metadata.state.Load().Version))
+		r.Reply(binary.LittleEndian.AppendUint64([]byte{0}, t.state.Load().Version))
 	})
 }
 

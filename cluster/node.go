@@ -1,26 +1,17 @@
 package cluster
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
-	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/datadir"
-	"github.com/cachedserver/cached/cluster/gossip"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Node is one node of a cluster.
@@ -30,134 +21,54 @@ import (
 // leader is, a second one plans. A third one looks for the cluster until this
 // incarnation is a member.
 type Node struct {
-	options    Options
-	log        *slog.Logger
-	me         *datadir.Identity
-	lineage    uint64 // of the partitions' data: this incarnation, or an older one that a disk kept
-	bus        *bus.Bus
-	budget     *group.Budget
-	secret     knownSecret
-	metadata   *metadata
-	book       *addressBook
-	leaders    *leaderTable
-	probes     probes
-	lease      nodeLease
-	discovery  discovery
-	startup    startup
-	joinLog    bus.LogLimiter // for rejected join requests, which are retried several times per second
-	controller *controller    // plans while this node leads the meta group
+	proc    *process
+	options *Options
+	log     *slog.Logger
+	me      *datadir.Identity
 
-	gatherLimits gatherLimits
-	costs        costTable
+	// Each component uses those above it. It reaches the others through adapters.go.
+	metadata    *metadata
+	peers       *directory
+	watch       *watcher
+	replicas    *replicaHost
+	joiner      *joiner
+	coordinator *coordinator
+	controller  *controller // plans while this node leads the meta group
+	gathering   *gathering
 
-	reportDue chan struct{} // a report should not wait
-
-	replicas  atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
-	topology  atomic.Pointer[Topology]
-	started   time.Time
-	elections elections
+	mix   mixAverage
+	costs costTable
 
 	handlers     [256]func(from NodeID, body []byte, reply func([]byte))
 	noTimeout    [256]bool      // by kind; see Await
 	disconnected []func(NodeID) // see OnDisconnect
 
-	split     splitState
-	mix       mixAverage
-	restarted bool // the node belonged to a cluster before this start
-
-	diskState
-	healthState
-	savedState
-	lifecycle
-	subscribers
-	clockState
-	leaveState
-	gossipState
-}
-
-// diskState is what a node knows of the files in its folder.
-type diskState struct {
-	wal              *wal.WAL         // of all partitions; nil in memory
-	syncing          sync.Mutex       // one SetSync at a time
-	seeding          sync.Mutex       // imported partitions are written one at a time, to limit buffer memory
-	logWrittenAt     time.Time        // when the log on disk was written to last before this start; zero: there was none
-	swept            bool             // the reconcile loop's own
-	replaced         []string         // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
-	boot             string           // of the machine: another one after each of its starts; "" where that is not told
-	before           datadir.Progress // how far the files had come at the end of the last start
-	noted            datadir.Progress // what noteWritten wrote last; watchDiskLoop's own
-	openedGeneration uint64           // replicas up to this generation had their chance to begin a group: one without a log lost it
-	oldWALs          oldWALs          // WALs that were moved aside and may be needed
-}
-
-// lifecycle is the work in the background, and its end.
-type lifecycle struct {
-	reconcileNow chan struct{} // the reconcile loop has something to do
-	stop         context.CancelFunc
-	ctx          context.Context
-	loops        sync.WaitGroup
-	background   sync.WaitGroup // answers that a goroutine of their own works out
-	closing      sync.Once
-	closeErr     error
-}
-
-// subscribers are told of each newer topology and metadata. mu guards the vote as well.
-type subscribers struct {
-	mu            sync.Mutex // guards all of it
-	watchers      []func(*Topology)
-	readers       []func(*meta.State)
-	told          uint64 // version of the metadata that readers know
-	bootstrapVote bootstrapVote
-}
-
-// leaveState is how far a node is on its way out.
-type leaveState struct {
-	draining  atomic.Bool
+	restarted bool                      // the node belonged to a cluster before this start
+	joinedAt  atomic.Pointer[time.Time] // when readiness first checked the replicas
 	departure departure
-}
-
-// gossipState is how other nodes are found.
-type gossipState struct {
-	pool   atomic.Pointer[gossip.Pool]
-	unread atomic.Pointer[string] // what could not be made of the join list, as last logged
-
-	addresses addressCheck
+	closing   sync.Once
+	closeErr  error
 }
 
 // New makes a node that says and hears nothing until Start.
 func New(o Options) (*Node, error) {
-	o.defaults()
-	if err := o.validate(); err != nil {
-		return nil, err
-	}
-	me, err := datadir.LoadIdentity(o.Dir, o.NodeID, o.Keys, o.Logger)
+	p, err := newProcess(o)
 	if err != nil {
 		return nil, err
 	}
-	if me.TLSPort != o.TLSPort {
-		me.TLSPort = o.TLSPort
-		if err := me.Save(); err != nil {
-			return nil, err
-		}
-	}
-	n := &Node{
-		options: o, log: o.Logger.With("node", me.Node), me: me, lineage: me.Incarnation,
-		budget: group.NewBudget(o.LogBytes), leaders: newLeaderTable(),
-		reportDue: make(chan struct{}, 1), started: time.Now(), restarted: me.Cluster != "",
-	}
-	n.boot, n.reconcileNow = cmp.Or(o.BootID, bootID()), make(chan struct{}, 1)
-	if n.before, err = datadir.TakeProgress(o.Dir); err != nil {
+	n := &Node{proc: p, options: p.Options(), log: p.Log(), me: p.Identity(), restarted: p.Identity().Cluster != ""}
+	n.metadata = newMetadata(p, metadataAdapter{n})
+	n.peers = newDirectory(p, n.metadata, peersAdapter{n})
+	n.watch = newWatcher(p, n.metadata, n.peers, watchAdapter{n})
+	n.replicas = newReplicaHost(p, n.metadata, n.peers, n.watch, &n.mix, replicasAdapter{n})
+	n.joiner = newJoiner(p, n.metadata, n.peers, n.replicas)
+	n.coordinator = newCoordinator(p, n.metadata, n.peers, n.replicas, controlAdapter{n})
+	n.controller = newController(p, n.metadata, n.peers, n.watch, n.replicas, n.coordinator)
+	n.gathering = newGathering(p, n.metadata, n.peers, n.controller)
+	if err := n.replicas.inherit(); err != nil {
 		return nil, err
 	}
-	n.clockNews = make(chan struct{}, 1)
-	n.controller, n.diskWatch.wake = newController(n), make(chan struct{}, 1)
-	if err := n.inherit(); err != nil {
-		return nil, err
-	}
-	n.ctx, n.stop = context.WithCancel(context.Background())
-	n.metadata = newMetadata(n)
-	n.book = newAddressBook(n)
-	n.topology.Store(&Topology{Self: me.Node, index: map[NodeID]int{}})
+	n.peers.Book().load()
 	return n, nil
 }
 
@@ -167,73 +78,51 @@ func (n *Node) Start() error {
 	if err := n.open(); err != nil {
 		return err
 	}
-	n.replaced = n.me.Moved()
-	if n.options.BootstrapExpect > 0 && n.me.Cluster == "" {
-		n.helloAll() // Ready must know from its first call whether a cluster exists
-	}
-	n.loop(n.reconcileLoop)
-	n.loop(n.startupLoop)
-	n.loop(n.joinLoop)
-	n.loop(n.reportLoop)
-	n.loop(n.clockLoop)
-	n.loop(n.gossipLoop)
-	n.loop(n.watchDiskLoop)
-	n.loop(n.healthLoop)
+	n.joiner.discover() // Ready must know from its first call whether a cluster exists
+	n.proc.loop(n.reconcileLoop)
+	n.proc.loop(n.startupLoop)
+	n.proc.loop(n.joiner.joinLoop)
+	n.proc.loop(n.reportLoop)
+	n.proc.loop(n.watch.clockLoop)
+	n.proc.loop(n.peers.gossipLoop)
+	n.proc.loop(n.watch.watchDiskLoop)
+	n.proc.loop(n.watch.healthLoop)
 	if n.options.Keys != nil && n.me.Dir() != "" {
-		n.loop(n.renewLoop)
+		n.proc.loop(n.replicas.renewLoop)
 	}
 	if n.options.ResetOnLoss {
-		n.loop(n.leaseLoop)
+		n.proc.loop(n.replicas.leaseLoop)
 	}
-	n.loop(n.controller.run)
+	n.proc.loop(n.controller.run)
 	return nil
 }
 
 // LogBytes returns the bytes that the logs hold in memory.
-func (n *Node) LogBytes() int64 { return n.budget.Used() }
+func (n *Node) LogBytes() int64 { return n.proc.Budget().Used() }
 
 // SetLogBytes changes Options.LogBytes.
-func (n *Node) SetLogBytes(bytes int64) { n.budget.SetTotal(bytes) }
+func (n *Node) SetLogBytes(bytes int64) { n.proc.Budget().SetTotal(bytes) }
 
 // SetFillRate changes Options.FillRate.
-func (n *Node) SetFillRate(bytesPerSecond int64) { n.bus.SetSnapshotRate(bytesPerSecond) }
+func (n *Node) SetFillRate(bytesPerSecond int64) { n.proc.Bus().SetSnapshotRate(bytesPerSecond) }
 
 // open has the bus listen, and opens what is on the disk.
 func (n *Node) open() error {
 	if n.me.Cluster != "" && n.me.Name != n.options.Name {
 		return fmt.Errorf("data directory %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.Dir(), n.me.Name, n.options.Name, n.me.Name)
 	}
-	clear, err := n.resumeSecret()
-	if err != nil {
+	if err := n.peers.openBus(); err != nil {
 		return err
 	}
-	b, err := n.options.OpenBus(bus.Options{
-		Self: n.me.Node, Incarnation: n.me.Incarnation, ClusterName: n.options.Name, ClusterID: n.me.Cluster,
-		Listen: net.JoinHostPort(n.options.Bind[0], strconv.Itoa(n.options.BusPort)),
-		TLS:    n.options.TLS, Secrets: n.knownSecrets(), Passwords: n.passwords(), AllowClear: clear, Log: n.log, SnapshotRate: n.options.FillRate,
-	})
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return errtext.Reword(err, "bus port %d on %s is in use by another process. Stop that process, or choose another port with --bus-port",
-			n.options.BusPort, n.options.Bind[0])
-	}
-	if err != nil {
-		return fmt.Errorf("cannot start the cluster bus: %w", err)
-	}
-	n.bus = b
-	if err := n.outdated(); err != nil {
+	b := n.proc.Bus()
+	if err := n.joiner.outdated(); err != nil {
 		return errors.Join(err, b.Close())
 	}
-	if err := n.openWAL(); err != nil {
+	if err := n.replicas.openWAL(); err != nil {
 		return errors.Join(err, b.Close())
 	}
-	b.SetResolver(n.book.lookup)
-	b.OnRelay(func(NodeID) { n.askWhoLeads() }) // replicas may have taken their leaders there for lost
 	n.serve()
-	if n.me.Cluster != "" {
-		err = n.metadata.open(n.founders())
-	} else if len(n.options.Join) == 0 && !n.me.Lost() {
-		err = n.createCluster()
-	}
+	err := n.joiner.enter()
 	n.me.Opened = n.me.Incarnation
 	if err = errors.Join(err, n.me.Save()); err != nil {
 		return errors.Join(err, b.Close())
@@ -241,10 +130,10 @@ func (n *Node) open() error {
 	return nil
 }
 
-func (n *Node) loop(f func()) {
-	n.loops.Add(1)
+func (p *process) loop(f func()) {
+	p.loops.Add(1)
 	go func() {
-		defer n.loops.Done()
+		defer p.loops.Done()
 		f()
 	}()
 }
@@ -256,17 +145,17 @@ func (n *Node) ID() NodeID { return n.me.Node }
 func (n *Node) Incarnation() uint64 { return n.me.Incarnation }
 
 // Addr is the address that the bus listens on.
-func (n *Node) Addr() string { return n.bus.Addr() }
+func (n *Node) Addr() string { return n.proc.Bus().Addr() }
 
 // Meta is the metadata as this node has it. It never changes; a later call may give a newer one.
-func (n *Node) Meta() *meta.State { return n.metadata.state.Load() }
+func (t *metadata) Meta() *meta.State { return t.state.Load() }
 
-func (n *Node) timings() group.Timings { return group.Timings{Heartbeat: n.options.Heartbeat} }
+func (p *process) timings() group.Timings { return group.Timings{Heartbeat: p.options.Heartbeat} }
 
 // reconcileSoon has the reconcile loop look again.
-func (n *Node) reconcileSoon() {
+func (p *process) reconcileSoon() {
 	select {
-	case n.reconcileNow <- struct{}{}:
+	case p.reconcileNow <- struct{}{}:
 	default:
 	}
 }
@@ -281,13 +170,13 @@ func (n *Node) reconcileLoop() {
 	defer tick.Stop()
 	for {
 		select {
-		case <-n.ctx.Done():
+		case <-n.proc.Context().Done():
 			return
-		case <-n.reconcileNow:
-			n.sleepOrStop(reconcileDelay)
+		case <-n.proc.ReconcileRequests():
+			n.proc.sleepOrStop(reconcileDelay)
 		case <-tick.C:
 			tick.Reset(alarm.UntilNext(time.Second))
-			n.askAgain()
+			n.replicas.askAgain()
 		}
 		n.reconcile()
 	}
@@ -297,43 +186,43 @@ func (n *Node) reconcileLoop() {
 // metadata: a machine asks it for what it must know before it gets the first key.
 func (n *Node) reconcile() {
 	s := n.Meta()
-	if !n.followLayout(s) {
+	if !n.replicas.followLayout(s) {
 		return
 	}
-	n.publishMetadata(s)
-	n.publish(s)
-	barred := n.checkClockSoon()
-	n.reconcileReplicas(s)
-	if barred != n.clockIsOff() { // a replica that was being opened may have missed the change
-		n.applyMayLead()
+	n.metadata.publishMetadata(s)
+	n.peers.publish(s)
+	barred := n.watch.checkClockSoon()
+	n.replicas.reconcileReplicas(s)
+	if barred != n.watch.clockIsOff() { // a replica that was being opened may have missed the change
+		n.watch.applyMayLead()
 	}
-	n.settleSplit(s)
-	n.logLosses()
-	n.removeRecoverableLogs()
+	n.replicas.settleSplit(s)
+	n.metadata.logLosses()
+	n.replicas.removeRecoverableLogs()
 }
 
 // logLosses says loudly that partitions were recreated while this incarnation
 // was a member; what the log tells of earlier times was said then.
-func (n *Node) logLosses() {
-	lost := n.metadata.losses.Swap(0)
-	if lost == 0 || !n.isMember() {
+func (t *metadata) logLosses() {
+	lost := t.losses.Swap(0)
+	if lost == 0 || !t.isMember() {
 		return
 	}
-	s := n.Meta()
+	s := t.Meta()
 	last := s.Lost[len(s.Lost)-1]
 	what := "partitions were recreated empty; all their keys were lost"
 	if last.From != "" {
 		what = "partitions were recreated from the most complete surviving replica; any writes missing from that replica were lost"
 	}
-	n.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
+	t.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
 }
 
 // sleepOrStop waits, but not past the node's end.
-func (n *Node) sleepOrStop(d time.Duration) {
+func (p *process) sleepOrStop(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
-	case <-n.ctx.Done():
+	case <-p.ctx.Done():
 	case <-t.C:
 	}
 }
@@ -347,18 +236,15 @@ func (n *Node) Close() error {
 
 // close calls save while the node still holds the lock on its data directory.
 func (n *Node) close(save func() error) error {
-	if n.bus == nil {
+	if n.proc.Bus() == nil {
 		return nil
 	}
-	n.stop()
-	n.loops.Wait()
-	n.closePool()
+	n.proc.stopLoops()
+	n.peers.closePool()
 	err := save()
-	n.closeReplicas()
-	n.book.save() // a node that ends soon after it has joined must find its peers, too
-	err = errors.Join(err, n.metadata.close(), n.closeWAL())
-	n.noteWritten()
-	err = errors.Join(err, n.bus.Close())
-	n.background.Wait() // the bus begins no more
-	return err
+	n.replicas.closeReplicas()
+	n.peers.Book().save() // a node that ends soon after it has joined must find its peers, too
+	err = errors.Join(err, n.metadata.close(), n.replicas.closeWAL())
+	n.watch.noteWritten()
+	return errors.Join(err, n.proc.closeBus())
 }

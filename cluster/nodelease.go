@@ -18,70 +18,70 @@ type nodeLease struct {
 
 // resetPeriod returns how long a partition has no majority before it is reset, or 0 if it is never
 // reset. The minimum lets a lease outlast an election of the metadata group.
-func (n *Node) resetPeriod() time.Duration {
-	if !n.options.ResetOnLoss {
+func (p *process) resetPeriod() time.Duration {
+	if !p.options.ResetOnLoss {
 		return 0
 	}
-	return max(n.options.DeadAfter, 10*n.options.Heartbeat)
+	return max(p.options.DeadAfter, 10*p.options.Heartbeat)
 }
 
-func (n *Node) holdsLease() bool {
-	until := n.lease.until.Load()
-	return until == 0 || int64(n.Now()) < until
+func (h *replicaHost) holdsLease() bool {
+	until := h.lease.until.Load()
+	return until == 0 || int64(h.proc.Now()) < until
 }
 
 // permitted reports whether the replica may run: it is not isolated, and it is certain that its partition
 // has not been reset. It reads the lease before the epoch, because a renewal is visible only after the
 // metadata that precedes it.
 func (r *replica) permitted() bool {
-	n := r.node
-	return !r.isolated.Load() && (!n.options.ResetOnLoss || n.holdsLease() && n.Meta().Partitions[r.p].Epoch == r.epoch)
+	h := r.host
+	return !r.isolated.Load() && (!h.options.ResetOnLoss || h.holdsLease() && h.metadata.Meta().Partitions[r.p].Epoch == r.epoch)
 }
 
 // leaseLoop renews the lease until the node stops.
-func (n *Node) leaseLoop() {
-	for held := true; n.ctx.Err() == nil; {
-		s := n.Meta()
-		self := s.Nodes[n.me.Node]
-		if self == nil || self.Incarnation != n.me.Incarnation || s.Feature < meta.FeatureRelease6 {
-			n.sleepOrStop(reportSoon)
+func (h *replicaHost) leaseLoop() {
+	for held := true; h.proc.Context().Err() == nil; {
+		s := h.metadata.Meta()
+		self := s.Nodes[h.me.Node]
+		if self == nil || self.Incarnation != h.me.Incarnation || s.Feature < meta.FeatureRelease6 {
+			h.proc.sleepOrStop(reportSoon)
 			continue
 		}
-		if self.Lease.Renewal == 0 || n.Now()-time.Duration(n.lease.renewed.Load()) >= n.resetPeriod()/10 {
-			n.renewLease(self.Lease.Renewal != 0 && s.Feature >= meta.FeatureRelease7)
+		if self.Lease.Renewal == 0 || h.proc.Now()-time.Duration(h.lease.renewed.Load()) >= h.proc.resetPeriod()/10 {
+			h.renewLease(self.Lease.Renewal != 0 && s.Feature >= meta.FeatureRelease7)
 		}
-		holds := n.holdsLease()
+		holds := h.holdsLease()
 		if held && !holds {
-			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Restore the connection soon, or their keys may be discarded (partition-loss-policy is 'reset')")
+			h.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Restore the connection soon, or their keys may be discarded (partition-loss-policy is 'reset')")
 		}
 		held = holds
-		n.sleepOrStop(n.options.Heartbeat)
+		h.proc.sleepOrStop(h.options.Heartbeat)
 	}
 }
 
 // renewLease starts a renewal without waiting for it, because the metadata leader may hang. An extension
 // needs no disk. The metadata log is used only for the first lease and after a lease has expired.
-func (n *Node) renewLease(extend bool) {
-	now, period := n.Now(), n.resetPeriod()
+func (h *replicaHost) renewLease(extend bool) {
+	now, period := h.proc.Now(), h.proc.resetPeriod()
 	until := int64(now + period/10*7)
-	n.lease.until.CompareAndSwap(0, until) // the promise binds even if the reply is lost
+	h.lease.until.CompareAndSwap(0, until) // the promise binds even if the reply is lost
 	done := func(err error) {
-		if err == nil && until >= n.lease.until.Load() { // a race between replies can only shorten the lease
-			n.lease.renewed.Store(int64(now))
-			n.lease.until.Store(until)
+		if err == nil && until >= h.lease.until.Load() { // a race between replies can only shorten the lease
+			h.lease.renewed.Store(int64(now))
+			h.lease.until.Store(until)
 		}
 	}
 	commit := func() {
-		n.ProposeMeta(meta.Command{Kind: meta.RenewLease, ID: n.me.Node, Generation: n.me.Incarnation, Period: period}, done)
+		h.metadata.ProposeMeta(meta.Command{Kind: meta.RenewLease, ID: h.me.Node, Generation: h.me.Incarnation, Period: period}, done)
 	}
 	if !extend {
 		commit()
 		return
 	}
-	n.requestExtension(func(e extension) {
+	h.requestExtension(func(e extension) {
 		if !e.Granted {
 			commit()
-		} else if n.Meta().Resets >= e.Resets {
+		} else if h.metadata.Meta().Resets >= e.Resets {
 			done(nil)
 		}
 	})
@@ -94,17 +94,17 @@ type extension struct {
 }
 
 // requestExtension calls done if the metadata leader replies.
-func (n *Node) requestExtension(done func(extension)) {
-	switch leader := n.metadata.leader(); leader {
+func (h *replicaHost) requestExtension(done func(extension)) {
+	switch leader := h.metadata.leader(); leader {
 	case "":
-	case n.me.Node:
-		n.extendLease(n.me.Node, n.me.Incarnation, func(e extension, err error) {
+	case h.me.Node:
+		h.hooks.ExtendLease(h.me.Node, h.me.Incarnation, func(e extension, err error) {
 			if err == nil {
 				done(e)
 			}
 		})
 	default:
-		n.bus.CallAsync(leader, kindExtendLease, nil, 0, func(b []byte, err error) {
+		h.proc.Bus().CallAsync(leader, kindExtendLease, nil, 0, func(b []byte, err error) {
 			var e extension
 			if err == nil && json.Unmarshal(b, &e) == nil {
 				done(e)
@@ -113,8 +113,8 @@ func (n *Node) requestExtension(done func(extension)) {
 	}
 }
 
-func (n *Node) serveExtendLease(r bus.Request) {
-	n.extendLease(r.From, r.Peer.Incarnation, func(e extension, err error) {
+func (c *controller) serveExtendLease(r bus.Request) {
+	c.extendLease(r.From, r.Peer.Incarnation, func(e extension, err error) {
 		if err != nil {
 			r.Refuse("this node does not lead the metadata group")
 			return
@@ -125,17 +125,17 @@ func (n *Node) serveExtendLease(r bus.Request) {
 
 // extendLease restarts the controller's wait for a lease. The barrier proves that no later leader had
 // started its own wait when the request was sent.
-func (n *Node) extendLease(id NodeID, incarnation uint64, done func(extension, error)) {
-	if !n.metadata.leads() {
+func (c *controller) extendLease(id NodeID, incarnation uint64, done func(extension, error)) {
+	if !c.metadata.leads() {
 		done(extension{}, ErrNotLeader)
 		return
 	}
-	m := n.Meta().Nodes[id]
-	if m == nil || m.Incarnation != incarnation || m.State == meta.Removed || !n.controller.extend(id, m.Lease.Renewal) {
+	m := c.metadata.Meta().Nodes[id]
+	if m == nil || m.Incarnation != incarnation || m.State == meta.Removed || !c.extend(id, m.Lease.Renewal) {
 		done(extension{}, nil)
 		return
 	}
-	n.metadata.group.Load().Barrier(func(err error) { done(extension{Granted: true, Resets: n.Meta().Resets}, err) })
+	c.metadata.raftGroup().Barrier(func(err error) { done(extension{Granted: true, Resets: c.metadata.Meta().Resets}, err) })
 }
 
 // seenRenewal records when the controller first saw a renewal, or last extended it.

@@ -156,3 +156,15 @@ func (o *Options) validate() error {
 	fault(o.BootstrapExpect < 0, "bootstrap-expect %d is out of range: it must not be negative", o.BootstrapExpect)
 	return errors.Join(faults...)
 }
+
+// syncs are the modes of appendfsync.
+var syncs = map[string]wal.Sync{"always": wal.Always, "everysec": wal.EverySecond, "no": wal.Never}
+
+// syncMode returns the WAL's mode for a value of appendfsync.
+func syncMode(name string) wal.Sync { return syncs[name] }
+
+// withDefaults returns the options with their zero fields set to the defaults.
+func withDefaults(o Options) Options {
+	o.defaults()
+	return o
+}

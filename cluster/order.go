@@ -30,15 +30,15 @@ type orderAnswer struct {
 	Group   *groupReport `json:"group"`
 }
 
-func (n *Node) serveOrder(r bus.Request) {
+func (h *replicaHost) serveOrder(r bus.Request) {
 	var o order
 	if json.Unmarshal(r.Body, &o) != nil {
 		r.Refuse("malformed request to change a partition's replicas")
 		return
 	}
-	go n.execute(o, func(err error) {
+	go h.execute(o, func(err error) {
 		a := orderAnswer{Verdict: encodeVerdict(err)}
-		if rep := n.replicaOf(o.Partition); rep != nil && rep.epoch == o.Epoch && rep.group.Readable() {
+		if rep := h.replicaOf(o.Partition); rep != nil && rep.epoch == o.Epoch && rep.group.Readable() {
 			g := rep.report()
 			a.Group = &g
 		}
@@ -47,19 +47,19 @@ func (n *Node) serveOrder(r bus.Request) {
 }
 
 // execute does the step and tells how it ended.
-func (n *Node) execute(o order, done func(error)) {
-	ctx, cancel := context.WithTimeout(n.ctx, orderTimeout*9/10)
+func (h *replicaHost) execute(o order, done func(error)) {
+	ctx, cancel := context.WithTimeout(h.proc.Context(), orderTimeout*9/10)
 	defer cancel()
-	r := n.replicaOf(o.Partition)
+	r := h.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(errtext.Reword(ErrNotLeader, "node %s is not the partition's leader", n.me.Node))
+		done(errtext.Reword(ErrNotLeader, "node %s is not the partition's leader", h.me.Node))
 		return
 	}
 	err := r.step(ctx, o)
 	if errors.Is(err, group.ErrNotLeader) {
-		err = errtext.Reword(err, "node %s is not the partition's leader", n.me.Node)
+		err = errtext.Reword(err, "node %s is not the partition's leader", h.me.Node)
 	}
-	n.reportNow()
+	h.proc.reportNow()
 	done(err)
 }
 
@@ -72,7 +72,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	id := serverID(o.Replica)
 	switch o.Action {
 	case placement.AddLearner:
-		if m, ok := r.node.options.Machine.(resyncPreparer); ok {
+		if m, ok := r.host.options.Machine.(resyncPreparer); ok {
 			if err := m.PrepareResync(ctx, r.p, o.Replica.Node); err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case placement.Expel:
 		_, err = r.removeServer(ctx, o)
 	case placement.Transfer:
-		if o.Optional && r.node.streaming() { // it began after the last report
+		if o.Optional && r.host.streaming() { // it began after the last report
 			return errStreaming
 		}
 		if !r.disksAllowTransfer(o.Replica.Node) {
@@ -97,7 +97,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case placement.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request; upgrade that node", r.node.me.Node)
+		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request; upgrade that node", r.host.me.Node)
 	}
 	return err
 }
@@ -105,21 +105,21 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 // forceConfiguration has this replica go on alone, if the metadata as this node has it says so
 // too and nobody leads.
 func (r *replica) forceConfiguration(o order) error {
-	part := r.node.Meta().Partitions[r.p]
+	part := r.host.metadata.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" {
 		return errtext.Reword(meta.ErrStale, "the partition has a leader and no longer needs recovery")
 	}
 	if part.Sole != r.generation || part.Epoch != r.epoch {
-		return errtext.Reword(meta.ErrStale, "node %s has not received the cluster's approval for the recovery", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "node %s has not received the cluster's approval for the recovery", r.host.me.Node)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return errtext.Reword(meta.ErrStale, "node %s no longer has the partition's only replica", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "node %s no longer has the partition's only replica", r.host.me.Node)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
 	}
-	r.node.log.Warn("one of a partition's two replicas was lost; continuing with the surviving replica", "partition", r.p, "epoch", r.epoch)
+	r.host.log.Warn("one of a partition's two replicas was lost; continuing with the surviving replica", "partition", r.p, "epoch", r.epoch)
 	return r.group.ForceConfiguration([]group.ServerID{serverID(o.Replica)})
 }
 
@@ -157,26 +157,26 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 
 // prepareTransfer lets the Machine log state that the next leader needs.
 func (r *replica) prepareTransfer(ctx context.Context) {
-	if m, ok := r.node.options.Machine.(interface{ PrepareTransfer(context.Context, int) }); ok {
+	if m, ok := r.host.options.Machine.(interface{ PrepareTransfer(context.Context, int) }); ok {
 		m.PrepareTransfer(ctx, r.p)
 	}
 }
 
 // transferLeadership passes a group's leadership to a successor that the planner names. desired may be "".
-func (n *Node) transferLeadership(ctx context.Context, g *group.Group, desired NodeID) error {
+func (w *watcher) transferLeadership(ctx context.Context, g *group.Group, desired NodeID) error {
 	contact := map[group.ServerID]bool{}
 	for _, p := range g.Progress() {
-		contact[p.ID] = heardLately(p.Contact, n.options.Heartbeat)
+		contact[p.ID] = heardLately(p.Contact, w.options.Heartbeat)
 	}
 	voters, servers := map[NodeID]placement.Health{}, map[NodeID][]group.ServerID{}
 	for _, s := range g.Configuration().Servers {
-		if node, _ := serverOf(s.ID); s.Voter && node != n.me.Node {
-			voters[node] = placement.Health{Alive: voters[node].Alive || contact[s.ID], MayLead: true, Unhealthy: n.avoids(s.ID)}
+		if node, _ := serverOf(s.ID); s.Voter && node != w.me.Node {
+			voters[node] = placement.Health{Alive: voters[node].Alive || contact[s.ID], MayLead: true, Unhealthy: w.avoids(s.ID)}
 			servers[node] = append(servers[node], s.ID) // a node with a new disk is briefly listed twice
 		}
 	}
 	err := errors.New("all nodes that could take over are also shutting down")
-	for _, nodes := range placement.Successors(n.Meta(), voters, desired) {
+	for _, nodes := range placement.Successors(w.metadata.Meta(), voters, desired) {
 		var targets []group.ServerID
 		for _, node := range nodes {
 			targets = append(targets, servers[node]...)

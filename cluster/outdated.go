@@ -17,38 +17,43 @@ var errOutdated = errors.New("the data directory is an outdated copy, such as an
 
 // outdated has this node come back as a new replica of everything, if its folder is such a
 // copy. A cluster that was put back as a whole knows of nothing later.
-func (n *Node) outdated() error {
-	if n.me.Cluster == "" || n.me.PreviousIncarnation() == 0 || n.me.Dir() == "" || !n.knownLater() {
+func (j *joiner) outdated() error {
+	if j.me.Cluster == "" || j.me.PreviousIncarnation() == 0 || j.me.Dir() == "" || !j.knownLater() {
 		return nil
 	}
-	if n.me.Promised { // else that is known already
-		if err := n.me.DiscardMeta(n.log, errOutdated); err != nil {
+	if j.me.Promised { // else that is known already
+		if err := j.me.DiscardMeta(j.log, errOutdated); err != nil {
 			return err
 		}
 	}
-	if n.saved != nil {
-		if err := n.rejectSaved(errOutdated.Error()); err != nil {
+	return j.replicas.discardData(errOutdated.Error())
+}
+
+// discardData moves the saved replicas and the WAL aside, and begins a new lineage. Call it before openWAL.
+func (h *replicaHost) discardData(why string) error {
+	if h.saved != nil {
+		if err := h.rejectSaved(why); err != nil {
 			return err
 		}
 	}
-	if !n.options.Durable || n.lineage == n.me.Incarnation {
-		n.lineage = n.me.Incarnation
-		return n.me.Save()
+	if !h.options.Durable || h.proc.Lineage() == h.me.Incarnation {
+		h.proc.SetLineage(h.me.Incarnation)
+		return h.me.Save()
 	}
-	return n.startOver(errOutdated.Error(), false)
+	return h.startOver(why, false)
 }
 
 // knownLater asks all addresses that may be peers'.
-func (n *Node) knownLater() bool {
+func (j *joiner) knownLater() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), outdatedPatience)
 	defer cancel()
-	addrs := append(n.book.addresses(), n.joinAddresses()...)
+	addrs := append(j.peers.Book().addresses(), j.peers.joinAddresses()...)
 	answers := make(chan bool, len(addrs))
 	for _, addr := range addrs {
 		go func() {
 			var h hello
-			b, _, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
-			answers <- err == nil && json.Unmarshal(b, &h) == nil && h.Cluster == n.me.Cluster && h.Knows > n.me.PreviousIncarnation()
+			b, _, err := j.proc.Bus().CallAddr(ctx, addr, kindHello, nil)
+			answers <- err == nil && json.Unmarshal(b, &h) == nil && h.Cluster == j.me.Cluster && h.Knows > j.me.PreviousIncarnation()
 		}()
 	}
 	later := false

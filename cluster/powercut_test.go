@@ -70,7 +70,7 @@ func TestPowerCutsDuringRecoveryKeepSyncedData(t *testing.T) {
 			cutPower(t, all, time.Second)
 		}
 		for epoch := uint64(2); epoch <= 4; epoch++ {
-			begun := func(n *peer) bool { return n.isMember() && n.Meta().Partitions[0].Epoch >= epoch }
+			begun := func(n *peer) bool { return n.metadata.isMember() && n.Meta().Partitions[0].Epoch >= epoch }
 			for end := time.Now().Add(time.Minute); !slices.ContainsFunc(all, begun); time.Sleep(reconcileDelay / 4) {
 				if time.Now().After(end) {
 					t.Fatalf("epoch %d did not begin", epoch)
@@ -90,7 +90,7 @@ func TestTornTailIsCutAfterAPowerCut(t *testing.T) {
 		all := []*peer{start(t, fast(Options{Durable: true, BootID: "first", Dir: t.TempDir(), NodeID: "a"}))}
 		eventually(t, 20*time.Second, "one node", formed(1, all...))
 		fill(t, all)
-		_, synced := all[0].wal.End()
+		_, synced := all[0].replicas.currentWAL().End()
 		fill(t, all)
 		all[0].Close()
 		segments, err := dirlist.Match(filepath.Join(all[0].opts.Dir, "wal", "log"), "", ".wal")

@@ -16,15 +16,15 @@ type LogObserver interface {
 }
 
 func (r *replica) stored(index uint64, entry []byte) {
-	if m, ok := r.node.options.Machine.(LogObserver); ok {
+	if m, ok := r.host.options.Machine.(LogObserver); ok {
 		m.Stored(r.p, index, entry)
 	}
 }
 
 // GrantReadLease grants or extends the lease of a follower of p that is in the given epoch and term.
 // Before it starts a new lease, it calls fresh, which may refuse and must not block.
-func (n *Node) GrantReadLease(p int, to NodeID, epoch, term uint64, fresh func() bool) (ReadLease, bool) {
-	r := n.replicaOf(p)
+func (h *replicaHost) GrantReadLease(p int, to NodeID, epoch, term uint64, fresh func() bool) (ReadLease, bool) {
+	r := h.replicaOf(p)
 	if r == nil || r.epoch != epoch {
 		return ReadLease{}, false
 	}
@@ -32,23 +32,23 @@ func (n *Node) GrantReadLease(p int, to NodeID, epoch, term uint64, fresh func()
 }
 
 // AnnounceTo sends the commit index of p to a node that holds a read lease, unless the node already has it.
-func (n *Node) AnnounceTo(p int, to NodeID) {
-	if r := n.replicaOf(p); r != nil {
+func (h *replicaHost) AnnounceTo(p int, to NodeID) {
+	if r := h.replicaOf(p); r != nil {
 		r.group.AnnounceTo(to)
 	}
 }
 
 // HasReadLeases reports whether a follower may be serving reads of p under a lease from this node.
-func (n *Node) HasReadLeases(p int) bool {
-	r := n.replicaOf(p)
+func (h *replicaHost) HasReadLeases(p int) bool {
+	r := h.replicaOf(p)
 	return r != nil && r.group.HasReadLeases()
 }
 
 // WithoutReadLeases waits until all leases that this node has granted have ended, and grants none while f runs.
-func (n *Node) WithoutReadLeases(f func()) {
+func (h *replicaHost) WithoutReadLeases(f func()) {
 	var longest time.Duration
 	var resumes []func()
-	n.each(func(r *replica) {
+	h.each(func(r *replica) {
 		wait, resume := r.group.RevokeReadLeases()
 		longest, resumes = max(longest, wait), append(resumes, resume)
 	})

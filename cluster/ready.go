@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -27,12 +26,6 @@ const (
 	startupStallTimeout = 15 * time.Second
 )
 
-// startup is the progress of a node towards its first readiness.
-type startup struct {
-	joinedAt atomic.Pointer[time.Time] // when the replicas were first checked
-	complete atomic.Bool
-}
-
 // Ready reports whether this node should receive clients, and the reason if it should not.
 func (n *Node) Ready() (bool, string) {
 	why := n.unreadyReason()
@@ -47,7 +40,7 @@ func (n *Node) AwaitResync(ctx context.Context) {
 	defer stalled.Stop()
 	defer watchResyncs(n, func() { stalled.Reset(startupStallTimeout) })()
 	for n.Starting() {
-		if ready, _ := n.Ready(); ready || !n.isMember() && time.Since(began) >= startupJoinTimeout {
+		if ready, _ := n.Ready(); ready || !n.metadata.isMember() && time.Since(began) >= startupJoinTimeout {
 			return
 		}
 		if now := n.SaveProgress(); now != loaded {
@@ -65,38 +58,38 @@ func (n *Node) AwaitResync(ctx context.Context) {
 }
 
 // Starting reports whether this node's replicas have yet to catch up for the first time.
-func (n *Node) Starting() bool { return !n.startup.complete.Load() }
+func (p *process) Starting() bool { return !p.caughtUpOnce.Load() }
 
 // Recovering reports whether this node keeps its logs on disk and has not finished starting.
-func (n *Node) Recovering() bool { return n.wal != nil && n.Starting() }
+func (n *Node) Recovering() bool { return n.replicas.currentWAL() != nil && n.Starting() }
 
 func (n *Node) unreadyReason() string {
 	s := n.Meta()
-	switch self := s.Nodes[n.me.Node]; {
-	case n.draining.Load():
+	switch self, fault := s.Nodes[n.me.Node], n.replicas.fault(); {
+	case n.proc.Draining():
 		return "leaving"
-	case n.bus == nil:
+	case n.proc.Bus() == nil:
 		return "not started"
-	case n.loadFault.Load() != nil:
-		return *n.loadFault.Load()
-	case n.wal != nil && (n.diskFault() != "" || n.wal.Fault() != nil) && !n.diskFaultIsShared():
-		return "cannot write the WAL: " + cmp.Or(n.diskFault(), "the last write failed")
-	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
-		return n.outsiderReason()
-	case n.wasRemoved(s):
+	case fault != "":
+		return fault
+	case n.replicas.currentWAL() != nil && (n.watch.diskFault() != "" || n.replicas.currentWAL().Fault() != nil) && !n.diskFaultIsShared():
+		return "cannot write the WAL: " + cmp.Or(n.watch.diskFault(), "the last write failed")
+	case !s.Born() && n.proc.Bus().ClusterID() == "": // not me.Cluster, which joinLoop writes
+		return n.joiner.outsiderReason()
+	case n.metadata.wasRemoved(s):
 		return "this node was removed from the cluster"
 	case self == nil || self.Incarnation != n.me.Incarnation:
 		return "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
-		return n.formingReason(s.Expect)
-	case n.startup.complete.Load():
+		return n.joiner.formingReason(s.Expect)
+	case !n.Starting():
 		return ""
 	}
 	now := time.Now()
-	n.startup.joinedAt.CompareAndSwap(nil, &now)
+	n.joinedAt.CompareAndSwap(nil, &now)
 	voting, why := n.allVote(s)
 	if voting {
-		n.startup.complete.Store(true)
+		n.proc.finishStartup()
 	}
 	return why
 }
@@ -104,43 +97,43 @@ func (n *Node) unreadyReason() string {
 // diskFaultIsShared reports whether most other members also fail to write. This node then stays ready,
 // because it serves reads as well as they do.
 func (n *Node) diskFaultIsShared() bool {
-	return isMajority(n.peers(), func(id NodeID) bool { return n.Health(id).DiskSuspect })
+	return isMajority(n.metadata.peers(), func(id NodeID) bool { return n.Health(id).DiskSuspect })
 }
 
 // outsiderReason is unreadyReason for a node that belongs to no cluster.
-func (n *Node) outsiderReason() string {
-	if n.discovery.refusal() != nil {
+func (j *joiner) outsiderReason() string {
+	if j.discovery.refusal() != nil {
 		return "not a member of a cluster yet: a peer refused this node; see the node's log for the reason"
 	}
-	if n.options.BootstrapExpect == 0 || n.me.Lost() || n.discovery.existingCluster() != nil {
+	if j.options.BootstrapExpect == 0 || j.me.Lost() || j.discovery.existingCluster() != nil {
 		return "not a member of a cluster yet: see the node's log for the reason"
 	}
-	return n.formingReason(n.options.BootstrapExpect)
+	return j.formingReason(j.options.BootstrapExpect)
 }
 
 // formingReason is unreadyReason before the partitions exist. The node cannot serve yet, but it is ready
 // while expected nodes are missing, because a supervisor may start the next node only after that. The last
 // node to start finds all the others, so all nodes are ready together only when the cluster has formed.
-func (n *Node) formingReason(expected int) string {
-	if n.discovery.foundFewerThan(expected) {
+func (j *joiner) formingReason(expected int) string {
+	if j.discovery.foundFewerThan(expected) {
 		return ""
 	}
 	return "the cluster is being created"
 }
 
 // wasRemoved reports whether this incarnation has lost its membership.
-func (n *Node) wasRemoved(s *meta.State) bool {
-	if self := s.Nodes[n.me.Node]; self != nil {
-		return self.Incarnation == n.me.Incarnation && self.State == meta.Removed
+func (t *metadata) wasRemoved(s *meta.State) bool {
+	if self := s.Nodes[t.me.Node]; self != nil {
+		return self.Incarnation == t.me.Incarnation && self.State == meta.Removed
 	}
-	return s.Gone[n.me.Node] == n.me.Incarnation
+	return s.Gone[t.me.Node] == t.me.Incarnation
 }
 
 // startupLoop completes the startup even if nobody calls Ready.
 func (n *Node) startupLoop() {
-	for n.ctx.Err() == nil && !n.startup.complete.Load() {
+	for n.proc.Context().Err() == nil && n.Starting() {
 		n.Ready()
-		n.sleepOrStop(startupCheckEvery)
+		n.proc.sleepOrStop(startupCheckEvery)
 	}
 }
 
@@ -173,7 +166,7 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 		return false, fmt.Sprintf("%d of %d replicas on this node are still resyncing or joining their partitions", waiting, total)
 	case elsewhere > 0:
 		return false, fmt.Sprintf("%d partitions have lost a replica; the replacements are being built on other nodes", elsewhere)
-	case len(voters) < n.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
+	case len(voters) < n.peers.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
 		return false, "this node is waiting to become a voter of the Raft group that stores cluster metadata"
 	}
 	return true, ""
@@ -183,7 +176,7 @@ func isVoter(s *meta.State, r *meta.Replica) bool {
 	return (r.Role == meta.Voter || r.Role == meta.Leaving) && !s.Dead(r)
 }
 
-func (n *Node) startedEmpty() bool { return n.lineage == n.me.Incarnation }
+func (n *Node) startedEmpty() bool { return n.proc.Lineage() == n.me.Incarnation }
 
 // isBeingRebuilt reports whether partition p lacks a voter that a reachable node will provide.
 // Placement may give a replica that this node lost in its restart to another node.
@@ -197,15 +190,15 @@ func (n *Node) isBeingRebuilt(s *meta.State, p int, desired []NodeID) bool {
 
 // caughtUp reports whether this node's voter of partition p has applied what its leader committed.
 func (n *Node) caughtUp(s *meta.State, p int, r *meta.Replica) bool {
-	local := n.replicaOf(p)
-	if local == nil || local.generation != r.Generation {
+	age, fresh, open := n.replicas.freshness(p, r.Generation)
+	if !open {
 		return false
 	}
 	// It founded the group or was promoted because it had caught up. A founder waits for the first election.
-	if n.startedEmpty() && n.leaders.get(p).node != "" {
+	if leader, _ := n.peers.leaderOf(p); n.startedEmpty() && leader != "" {
 		return true
 	}
-	if age, known := local.group.Fresh(); known && age < n.silentAfter() {
+	if fresh && age < n.proc.silentAfter() {
 		return true
 	}
 	// Without a quorum there is no leader to catch up with, and the other partitions need this node.
@@ -228,7 +221,7 @@ func (n *Node) reachesQuorum(s *meta.State, part *meta.Partition) bool {
 
 // mayBeAlive reports whether a starting node has heard from a member, or has not had time to.
 func (n *Node) mayBeAlive(id NodeID) bool {
-	return id == n.me.Node || n.book.alive(id) || time.Since(*n.startup.joinedAt.Load()) < n.silentAfter()
+	return id == n.me.Node || n.peers.Book().alive(id) || time.Since(*n.joinedAt.Load()) < n.proc.silentAfter()
 }
 
 // ReachesMajority reports whether most members or most metadata voters respond to this node.

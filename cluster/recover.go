@@ -15,8 +15,8 @@ import (
 
 // MetaEnd tells what this node's log of the metadata ends with: of several
 // survivors the one with the largest (term, index) is the one to recover from.
-func (n *Node) MetaEnd() (term, index uint64) {
-	if g := n.metadata.group.Load(); g != nil {
+func (t *metadata) MetaEnd() (term, index uint64) {
+	if g := t.group.Load(); g != nil {
 		return g.End()
 	}
 	return 0, 0
@@ -28,12 +28,12 @@ func (n *Node) MetaEnd() (term, index uint64) {
 // those nodes will never come back: whatever they alone knew is lost. Partitions
 // that have lost their majority with them go on from the most complete copy that is left.
 func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
-	g := n.metadata.group.Load()
+	g := n.metadata.raftGroup()
 	s := n.StoredMeta()
 	if g == nil || !s.Born() {
 		return fmt.Errorf("this node has no cluster metadata to recover from; run %s", remedy.RecoverElsewhere)
 	}
-	voters, _ := n.metaMembers() // a removed node may still be one
+	voters, _ := n.metadata.metaMembers() // a removed node may still be one
 	for _, id := range lost {
 		if id == n.me.Node || s.Nodes[id] == nil && !slices.Contains(voters, id) {
 			return errtext.Reword(meta.ErrNoNode, "cannot declare %s lost: no such node among the other members of the cluster", id)
@@ -43,13 +43,13 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 		if err := n.leadMetaAlone(ctx, g, lost); err != nil {
 			return fmt.Errorf("cannot recover the cluster metadata: %w", err)
 		}
-		err := n.proposeMeta(ctx, meta.Command{Kind: meta.GiveUp, ID: lost[0]})
+		err := n.metadata.proposeMeta(ctx, meta.Command{Kind: meta.GiveUp, ID: lost[0]})
 		switch {
 		case err == nil, errors.Is(err, meta.ErrStale), errors.Is(err, meta.ErrNoNode): // or it was given up before
 			lost = lost[1:]
 		case ctx.Err() == nil && (errors.Is(err, ErrUnknown) || errors.Is(err, ErrNotLeader)):
 			// The leader had not noticed yet that its majority is gone.
-			n.sleepOrStop(20 * time.Millisecond)
+			n.proc.sleepOrStop(20 * time.Millisecond)
 		default:
 			return fmt.Errorf("recovery stopped while removing node %s: %w", lost[0], err)
 		}
@@ -87,7 +87,7 @@ func (n *Node) leaderless(ctx context.Context) bool {
 		if n.Answers(leader) {
 			return false
 		}
-		n.sleepOrStop(20 * time.Millisecond)
+		n.proc.sleepOrStop(20 * time.Millisecond)
 	}
 	return false
 }

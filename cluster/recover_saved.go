@@ -38,7 +38,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 			return errors.New("no partition is waiting to be recovered from saved data")
 		}
 		if batch := savedRecoveries(n.Meta(), accounts, keep); len(batch) >= waiting {
-			if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
+			if err := n.metadata.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 				return fmt.Errorf("recover --saved failed: %w", err)
 			}
 			return nil
@@ -98,12 +98,12 @@ func (g *statusBuilder) judgeSaved() {
 }
 
 // warnOfSaved logs once that a saved replica on this node is the last copy of its partition.
-func (n *Node) warnOfSaved() {
-	s := n.Meta()
-	n.each(func(r *replica) {
-		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partition(r.p), []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
-			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. Do not kill -9 this node: it has loaded these keys and deleted their files", "remedy", savedRemedy)
+func (h *replicaHost) warnOfSaved() {
+	s := h.metadata.Meta()
+	h.each(func(r *replica) {
+		if !h.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partition(r.p), []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
+			h.warnedOfSaved = true
+			h.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. Do not kill -9 this node: it has loaded these keys and deleted their files", "remedy", savedRemedy)
 		}
 	})
 }

@@ -100,7 +100,7 @@ func (o *oldWALs) logs() (list []recoverableReport) {
 	for _, old := range o.list {
 		for _, k := range old.logs {
 			if f, failed := o.failed[k.Generation]; failed && (f.damaged || time.Since(f.at) < seedRetryDelay) {
-				k.Term, k.Index, k.withheld = 0, 0, !f.damaged
+				k.Term, k.Index, k.Withheld = 0, 0, !f.damaged
 			}
 			list = append(list, k)
 		}
@@ -109,50 +109,50 @@ func (o *oldWALs) logs() (list []recoverableReport) {
 }
 
 // openRecoverableLogs opens the WALs that this start and earlier ones have moved aside.
-func (n *Node) openRecoverableLogs() {
-	dirs, _ := dirlist.Match(n.me.Dir(), recoverableDir, "") //nolint:errcheck // the current WAL was opened in the same directory
+func (h *replicaHost) openRecoverableLogs() {
+	dirs, _ := dirlist.Match(h.me.Dir(), recoverableDir, "") //nolint:errcheck // the current WAL was opened in the same directory
 	for _, dir := range dirs {
 		if _, err := os.Stat(filepath.Join(dir, keptFile)); err == nil {
 			continue
 		}
-		old := n.openOldWAL(dir)
-		n.oldWALs.add(old)
-		if old.wal != nil && len(old.logs) == 0 && old.lineage != 0 && old.lineage != n.me.Aside {
-			n.oldWALs.close(old)
+		old := h.openOldWAL(dir)
+		h.oldWALs.add(old)
+		if old.wal != nil && len(old.logs) == 0 && old.lineage != 0 && old.lineage != h.me.Aside {
+			h.oldWALs.close(old)
 			os.RemoveAll(dir) //nolint:errcheck // it holds no data, and the next start retries
 		}
 	}
-	if len(n.oldWALs.all()) == 0 {
-		n.me.Aside = 0 // an operator has deleted the damaged WAL, so there is nothing to wait for
+	if len(h.oldWALs.all()) == 0 {
+		h.me.Aside = 0 // an operator has deleted the damaged WAL, so there is nothing to wait for
 	}
 }
 
-func (n *Node) openOldWAL(dir string) *oldWAL {
+func (h *replicaHost) openOldWAL(dir string) *oldWAL {
 	lineage, synced, _ := datadir.ReadLineage(dir) //nolint:errcheck // Identity.Aside has the lineage of a damaged WAL
 	old := &oldWAL{dir: dir, lineage: lineage}
 	if _, err := os.Stat(filepath.Join(dir, "log")); err != nil {
 		return old
 	}
 	w, err := wal.Open(wal.Options{
-		Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys, AfterPowerLoss: !synced && lineage != n.me.Aside,
+		Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: h.log, Keys: h.options.Keys, AfterPowerLoss: !synced && lineage != h.me.Aside,
 	})
 	if err != nil {
-		n.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
+		h.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
 		return old
 	}
-	old.wal, old.logs = w, n.listLogs(w, dir)
+	old.wal, old.logs = w, h.listLogs(w, dir)
 	return old
 }
 
 // listLogs describes the logs in an old WAL.
-func (n *Node) listLogs(w *wal.WAL, dir string) (logs []recoverableReport) {
+func (h *replicaHost) listLogs(w *wal.WAL, dir string) (logs []recoverableReport) {
 	for _, k := range w.Keys() {
 		if k.Group == sealGroup || w.Store(k).Dropped() {
 			continue
 		}
 		term, index, err := recoverableLog(w, k).End()
 		if err != nil {
-			n.log.Warn("cannot read a partition from the old WAL", "dir", dir, "partition", k.Group-1, "error", err)
+			h.log.Warn("cannot read a partition from the old WAL", "dir", dir, "partition", k.Group-1, "error", err)
 		}
 		if err != nil || index > 0 {
 			logs = append(logs, recoverableReport{Partition: int(k.Group) - 1, Generation: k.Generation, Term: term, Index: index})
@@ -172,25 +172,25 @@ type recoverableReport struct {
 	Term       uint64 `json:"t"`
 	Index      uint64 `json:"i"` // 0 if the log cannot be read
 
-	withheld bool // Index is 0 only for seedRetryDelay
+	Withheld bool `json:"-"` // Index is 0 only for seedRetryDelay
 }
 
 // reportRecoverable returns the logs in the old WALs, and an entry for each log that is missing from them.
 // The result is complete only if s includes this incarnation's join.
-func (n *Node) reportRecoverable(s *meta.State) []recoverableReport {
-	all := n.oldWALs.all()
+func (h *replicaHost) reportRecoverable(s *meta.State) []recoverableReport {
+	all := h.oldWALs.all()
 	if len(all) == 0 {
 		return nil
 	}
-	damaged := []uint64{n.me.Aside}
+	damaged := []uint64{h.me.Aside}
 	for _, old := range all {
 		if old.wal == nil {
 			damaged = append(damaged, old.lineage)
 		}
 	}
-	list := n.oldWALs.logs()
+	list := h.oldWALs.logs()
 	for p, part := range s.Partitions {
-		for _, r := range n.formerReplicas(s, part) {
+		for _, r := range h.formerReplicas(s, part) {
 			listed := slices.ContainsFunc(list, func(k recoverableReport) bool { return k.Generation == r.Generation })
 			if !listed && r.Role != meta.Learner && r.Lineage != 0 && slices.Contains(damaged, r.Lineage) {
 				list = append(list, recoverableReport{Partition: p, Generation: r.Generation})
@@ -201,14 +201,14 @@ func (n *Node) reportRecoverable(s *meta.State) []recoverableReport {
 }
 
 // formerReplicas returns this node's replicas from whose logs a partition may still recover.
-func (n *Node) formerReplicas(s *meta.State, part *meta.Partition) []meta.Replica {
-	return slices.DeleteFunc(s.FormerReplicas(part), func(r meta.Replica) bool { return r.Node != n.me.Node })
+func (h *replicaHost) formerReplicas(s *meta.State, part *meta.Partition) []meta.Replica {
+	return slices.DeleteFunc(s.FormerReplicas(part), func(r meta.Replica) bool { return r.Node != h.me.Node })
 }
 
 // seedFromLog makes a recoverable log the beginning of this replica, unless that was done before.
 func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error {
-	n := r.node
-	fresh := n.disk(r.p, r.generation)
+	h := r.host
+	fresh := h.disk(r.p, r.generation)
 	if fresh == nil {
 		return errNoRecoverableLog
 	}
@@ -216,8 +216,8 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 	if err != nil || len(metas) > 0 {
 		return err
 	}
-	source := n.wal // has the log if its replica lived until now
-	for _, old := range n.oldWALs.all() {
+	source := h.wal // has the log if its replica lived until now
+	for _, old := range h.oldWALs.all() {
 		if slices.ContainsFunc(old.logs, func(k recoverableReport) bool { return k.Generation == part.SeedGeneration }) {
 			source = old.wal
 		}
@@ -228,70 +228,70 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 		err = errNoRecoverableLog
 	}
 	if err == nil {
-		n.options.Machine.Drop(r.p)
+		h.options.Machine.Drop(r.p)
 		err = group.SeedFromLog(log, r, *fresh, local)
 	}
 	if err == nil {
 		err = fresh.Stable.SetUint64(seededKey, part.SeedGeneration)
 	}
 	if err != nil {
-		n.options.Machine.Drop(r.p)
-		n.oldWALs.noteFailure(part.SeedGeneration, err)
+		h.options.Machine.Drop(r.p)
+		h.oldWALs.noteFailure(part.SeedGeneration, err)
 		return err
 	}
-	n.log.Warn("recovering a partition from this node's disk, because this node has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
+	h.log.Warn("recovering a partition from this node's disk, because this node has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
 	return nil
 }
 
 // removeRecoverableLogs deletes the old WALs that healthy partitions have replaced. It leaves a WAL to the
 // operator if one of its partitions has restarted empty. The reconcile loop calls it.
-func (n *Node) removeRecoverableLogs() {
-	s := n.Meta()
-	if !s.Born() || !n.isMember() || !n.hasLayoutOf(s) || s.Partitions[0].Epoch == 0 {
+func (h *replicaHost) removeRecoverableLogs() {
+	s := h.metadata.Meta()
+	if !s.Born() || !h.metadata.isMember() || !h.hasLayoutOf(s) || s.Partitions[0].Epoch == 0 {
 		return
 	}
-	n.tidyMeta()
-	for _, old := range n.oldWALs.all() {
-		if !n.isReplaced(s, old) {
+	h.metadata.tidyMeta()
+	for _, old := range h.oldWALs.all() {
+		if !h.isReplaced(s, old) {
 			continue
 		}
-		n.oldWALs.close(old)
+		h.oldWALs.close(old)
 		if p := old.emptiedPartition(s); p >= 0 {
-			n.keepOldWAL(old.dir, p)
+			h.keepOldWAL(old.dir, p)
 		} else if err := os.RemoveAll(old.dir); err != nil {
-			n.log.Warn("cannot remove the old WAL", "dir", old.dir, "error", err)
+			h.log.Warn("cannot remove the old WAL", "dir", old.dir, "error", err)
 		} else {
-			n.log.Info("removed the old WAL, which is no longer needed: all of its partitions have been recovered", "dir", old.dir)
+			h.log.Info("removed the old WAL, which is no longer needed: all of its partitions have been recovered", "dir", old.dir)
 		}
 	}
 }
 
-func (n *Node) keepOldWAL(dir string, p int) {
-	n.log.Warn("a partition restarted empty, and the old WAL may hold the only copy of its keys. The node keeps the directory but does not load it. "+restoreAdvice, "dir", dir, "partition", p)
+func (h *replicaHost) keepOldWAL(dir string, p int) {
+	h.log.Warn("a partition restarted empty, and the old WAL may hold the only copy of its keys. The node keeps the directory but does not load it. "+restoreAdvice, "dir", dir, "partition", p)
 	if err := datadir.WriteFile(filepath.Join(dir, keptFile), nil); err != nil {
-		n.log.Warn("cannot mark the old WAL as kept; check the disk", "dir", dir, "error", err)
+		h.log.Warn("cannot mark the old WAL as kept; check the disk", "dir", dir, "error", err)
 	}
 }
 
 // isReplaced reports whether no partition needs an old WAL any more.
-func (n *Node) isReplaced(s *meta.State, old *oldWAL) bool {
+func (h *replicaHost) isReplaced(s *meta.State, old *oldWAL) bool {
 	wanted := 0
 	for _, m := range s.Nodes {
 		if m.State == meta.Active && !m.Silent {
 			wanted = min(wanted+1, s.Replicas)
 		}
 	}
-	if len(n.oldWALs.all()) >= manyOldWALs {
+	if len(h.oldWALs.all()) >= manyOldWALs {
 		wanted = min(wanted, (s.Replicas+1)/2)
 	}
 	for p, part := range s.Partitions {
-		if len(n.formerReplicas(s, part)) > 0 {
+		if len(h.formerReplicas(s, part)) > 0 {
 			return false
 		}
 		if old.wal != nil && !slices.ContainsFunc(old.logs, func(k recoverableReport) bool { return k.Partition == p }) {
 			continue
 		}
-		if l := n.leaders.get(p); l.node == "" || l.epoch != part.Epoch || len(part.Fallbacks) > 0 || liveVoters(s, part) < wanted {
+		if leader, epoch := h.peers.leaderOf(p); leader == "" || epoch != part.Epoch || len(part.Fallbacks) > 0 || liveVoters(s, part) < wanted {
 			return false
 		}
 	}
@@ -322,11 +322,14 @@ func (old *oldWAL) emptiedPartition(s *meta.State) int {
 }
 
 // tidyMeta removes metadata that was moved aside: the cluster has filled this node since.
-func (n *Node) tidyMeta() {
-	for _, path := range n.replaced {
+func (t *metadata) tidyMeta() {
+	if t.tidied {
+		return
+	}
+	for _, path := range t.me.Moved() {
 		if err := os.RemoveAll(path); err != nil {
-			n.log.Warn("cannot delete an old copy of the cluster metadata that this node no longer needs", "file", path, "error", err)
+			t.log.Warn("cannot delete an old copy of the cluster metadata that this node no longer needs", "file", path, "error", err)
 		}
 	}
-	n.replaced = nil
+	t.tidied = true
 }

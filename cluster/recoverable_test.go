@@ -69,11 +69,11 @@ func TestOneMachineRestarted(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		all := trio(t, fast(Options{Durable: true, BootID: "one", DeadAfter: time.Minute}))
 		fill(t, all)
-		was := all[2].lineage
+		was := all[2].proc.Lineage()
 		all[2].Close()
 		all[2].opts.BootID = "two"
 		all[2] = again(t, all[2], all[0])
-		if all[2].lineage == was {
+		if all[2].proc.Lineage() == was {
 			t.Error("the lineage goes on")
 		}
 		eventually(t, 30*time.Second, "c is back", formed(3, all...))

@@ -19,42 +19,47 @@ const (
 )
 
 // renewLoop has all files follow the first key.
-func (n *Node) renewLoop() {
+func (h *replicaHost) renewLoop() {
 	var first string
 	var since, tried time.Time
 	var failed error
-	for ; n.ctx.Err() == nil; n.sleepOrStop(alarm.UntilNext(lookAtKeysEvery)) {
+	for ; h.proc.Context().Err() == nil; h.proc.sleepOrStop(alarm.UntilNext(lookAtKeysEvery)) {
 		now := time.Now()
-		if id := n.options.Keys.Keys().ID(); id != first || since.IsZero() {
+		if id := h.options.Keys.Keys().ID(); id != first || since.IsZero() {
 			first, since, tried = id, now, time.Time{}
 		}
 		if now.Sub(tried) < renewAgainAfter || now.Sub(since) > renewFor && failed == nil {
 			continue
 		}
 		tried = now
-		if failed = n.renewFiles(); failed != nil && n.ctx.Err() == nil {
-			n.log.Warn("cannot re-encrypt some files with the new encryption key; retrying. Do not remove the old keys from encryption-key-file yet", "dir", n.me.Dir(), "error", failed)
+		if failed = h.renewFiles(); failed != nil && h.proc.Context().Err() == nil {
+			h.log.Warn("cannot re-encrypt some files with the new encryption key; retrying. Do not remove the old keys from encryption-key-file yet", "dir", h.me.Dir(), "error", failed)
 		}
 	}
 }
 
-func (n *Node) renewFiles() error {
-	var faults []error
-	if n.metadata.group.Load() != nil && n.metadata.store != nil {
-		faults = append(faults, n.metadata.store.Renew())
-		snapshots, err := datadir.OpenMetaSnapshots(n.me.Dir(), n.options.Keys)
-		if err == nil {
-			err = snapshots.Renew()
-		}
-		faults = append(faults, err)
+func (h *replicaHost) renewFiles() error {
+	faults := h.metadata.renew()
+	if h.wal != nil {
+		faults = append(faults, h.wal.Renew())
 	}
-	if n.wal != nil {
-		faults = append(faults, n.wal.Renew())
-	}
-	for _, old := range n.oldWALs.all() {
+	for _, old := range h.oldWALs.all() {
 		if old.wal != nil {
 			faults = append(faults, old.wal.Renew())
 		}
 	}
 	return errtext.Join(faults...)
+}
+
+// renew rewrites the group's log and snapshots with the first encryption key, and returns the outcome of each.
+func (t *metadata) renew() []error {
+	if t.group.Load() == nil || t.store == nil {
+		return nil
+	}
+	logErr := t.store.Renew()
+	snapshots, err := datadir.OpenMetaSnapshots(t.me.Dir(), t.options.Keys)
+	if err == nil {
+		err = snapshots.Renew()
+	}
+	return []error{logErr, err}
 }

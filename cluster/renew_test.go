@@ -85,7 +85,7 @@ func TestFilesFollowTheFirstKey(t *testing.T) {
 		keys := &atrest.Ring{}
 		all := trio(t, fast(Options{Durable: true, BootID: "one", Passwords: rightPassword, Keys: keys}))
 		eventually(t, 20*time.Second, "the secret is required", closed(all...))
-		words := []string{"kept", all[0].knownSecrets()[0].Text()}
+		words := []string{"kept", all[0].peers.knownSecrets()[0].Text()}
 		fill(t, all)
 		if got := showing(t, all, words...); len(got) < 7 {
 			t.Errorf("in the clear each log, each meta.db and the first node.json show something, but: %q", got)

@@ -28,7 +28,7 @@ type replicaPlace struct {
 
 // replica is one hosted copy of a partition: the group and its way to the Machine.
 type replica struct {
-	node       *Node
+	host       *replicaHost
 	p          int
 	epoch      uint64
 	generation uint64
@@ -62,52 +62,65 @@ func serverOf(id group.ServerID) (NodeID, uint64) {
 }
 
 // replicaOf is the hosted replica of p, or nil.
-func (n *Node) replicaOf(p int) *replica {
-	slots := n.replicas.Load()
+func (h *replicaHost) replicaOf(p int) *replica {
+	slots := h.slots.Load()
 	if slots == nil || p < 0 || p >= len(*slots) {
 		return nil
 	}
 	return (*slots)[p].open.Load()
 }
 
-// places returns the places of all partitions, and creates them at the first call.
-func (n *Node) places(s *meta.State) []replicaPlace {
-	if n.replicas.Load() == nil {
-		slots := make([]replicaPlace, s.MaxPartitions())
-		n.replicas.Store(&slots)
+// hosts reports whether a replica of p is open.
+func (h *replicaHost) hosts(p int) bool { return h.replicaOf(p) != nil }
+
+// freshness returns the result of group.Group.Fresh for a replica of p, and whether that generation is open.
+func (h *replicaHost) freshness(p int, generation uint64) (age time.Duration, known, open bool) {
+	r := h.replicaOf(p)
+	if r == nil || r.generation != generation {
+		return 0, false, false
 	}
-	return *n.replicas.Load()
+	age, known = r.group.Fresh()
+	return age, known, true
+}
+
+// places returns the places of all partitions, and creates them at the first call.
+func (h *replicaHost) places(s *meta.State) []replicaPlace {
+	if h.slots.Load() == nil {
+		slots := make([]replicaPlace, s.MaxPartitions())
+		h.slots.Store(&slots)
+	}
+	return *h.slots.Load()
 }
 
 // reconcileReplicas opens and closes replicas as the metadata says.
-func (n *Node) reconcileReplicas(s *meta.State) {
+func (h *replicaHost) reconcileReplicas(s *meta.State) {
 	if !s.Born() {
 		return
 	}
-	n.sendLeadersToNew(s)
-	places := n.places(s)
-	self := s.Nodes[n.me.Node]
+	h.peers.sendLeadersToNew(s)
+	places := h.places(s)
+	self := s.Nodes[h.me.Node]
 	// Before this incarnation's own entry was applied, what the log says of this
 	// node is history.
-	current := self != nil && self.Incarnation == n.me.Incarnation && !n.loadsImport(s)
+	current := self != nil && self.Incarnation == h.me.Incarnation && !h.loadsImport(s)
 	if current {
-		if !n.loadSaved(s) {
+		if !h.loadSaved(s) {
 			return
 		}
-		n.noteBegun(s)
+		h.noteBegun(s)
 	}
-	if current && !n.swept {
-		n.swept = true
-		n.sweep(s)
-		n.reportNow() // a recovery may be waiting for the first report as a member
-		n.askWhoLeads()
+	if current && !h.swept {
+		h.swept = true
+		h.sweep(s)
+		h.proc.reportNow() // a recovery may be waiting for the first report as a member
+		h.peers.askWhoLeads()
 	}
 	var changes sync.WaitGroup
-	defer n.awaitReplicaChanges(&changes)
+	defer h.awaitReplicaChanges(&changes)
 	for p, part := range s.Partitions {
 		place := &places[p]
 		var want *meta.Replica
-		if r := part.Find(n.me.Node); current && r != nil && r.Lineage == n.lineage {
+		if r := part.Find(h.me.Node); current && r != nil && r.Lineage == h.proc.Lineage() {
 			want = r
 		}
 		have := place.open.Load()
@@ -118,7 +131,7 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 			changes.Add(1)
 			go func() {
 				defer changes.Done()
-				n.change(p, place, part, want)
+				h.change(p, place, part, want)
 			}()
 		}
 	}
@@ -126,27 +139,30 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 
 // noteBegun notes which replicas may have had state, before the first of them is opened. A
 // folder of a release that noted nothing may have had all that are its own by now.
-func (n *Node) noteBegun(s *meta.State) {
-	if n.wal == nil {
+func (h *replicaHost) noteBegun(s *meta.State) {
+	if h.wal == nil {
 		return
 	}
 	newest := uint64(0)
 	for _, part := range s.Partitions {
-		if r := part.Find(n.me.Node); r != nil && r.Lineage == n.lineage {
+		if r := part.Find(h.me.Node); r != nil && r.Lineage == h.proc.Lineage() {
 			newest = max(newest, r.Generation)
 		}
 	}
-	if !n.swept && n.openedGeneration == 0 && n.lineage != n.me.Incarnation {
-		n.openedGeneration = newest
+	if !h.swept {
+		h.openedGeneration = h.metadata.begunBefore()
+		if h.openedGeneration == 0 && h.proc.Lineage() != h.me.Incarnation {
+			h.openedGeneration = newest
+		}
 	}
-	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("cannot save the state of this node's replicas; check the disk", "error", err)
+	if err := h.metadata.mayBegin(newest); err != nil {
+		h.log.Warn("cannot save the state of this node's replicas; check the disk", "error", err)
 	}
 }
 
 // awaitReplicaChanges waits for changes of replicas. Emptying a large one takes a while, in which
 // others may get other leaders: whoever asks is told.
-func (n *Node) awaitReplicaChanges(changes *sync.WaitGroup) {
+func (h *replicaHost) awaitReplicaChanges(changes *sync.WaitGroup) {
 	done := make(chan struct{})
 	go func() {
 		changes.Wait()
@@ -156,20 +172,20 @@ func (n *Node) awaitReplicaChanges(changes *sync.WaitGroup) {
 		select {
 		case <-done:
 			return
-		case <-n.reconcileNow:
-			n.sleepOrStop(reconcileDelay)
-			if s := n.Meta(); n.hasLayoutOf(s) {
-				n.publishMetadata(s)
-				n.publish(s)
+		case <-h.proc.ReconcileRequests():
+			h.proc.sleepOrStop(reconcileDelay)
+			if s := h.metadata.Meta(); h.hasLayoutOf(s) {
+				h.metadata.publishMetadata(s)
+				h.peers.publish(s)
 			}
-			defer n.reconcileSoon() // the replicas are looked at again
+			defer h.proc.reconcileSoon() // the replicas are looked at again
 		}
 	}
 }
 
 // change closes what is open and opens what is wanted.
-func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *meta.Replica) {
-	if place.inherited != nil && n.openChild(p, place, part, want) {
+func (h *replicaHost) change(p int, place *replicaPlace, part *meta.Partition, want *meta.Replica) {
+	if place.inherited != nil && h.openChild(p, place, part, want) {
 		return
 	}
 	have := place.open.Load()
@@ -178,7 +194,7 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 	if have != nil {
 		place.open.Store(nil)
 		switch {
-		case begins && n.wal == nil:
+		case begins && h.wal == nil:
 			seed = have.finish()
 		case begins && have.needsParent():
 			if !have.finishOnDisk() {
@@ -188,10 +204,10 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 			have.close()
 		}
 		if seed == nil {
-			n.options.Machine.Drop(p)
+			h.options.Machine.Drop(p)
 		}
 		if !begins {
-			n.forget(p, have.generation)
+			h.forget(p, have.generation)
 		}
 	}
 	if want == nil {
@@ -200,10 +216,10 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 	suspended := place.suspended
 	place.suspended = nil
 	if want.Generation <= place.newest && suspended == nil {
-		n.requestRebuild(p, want.Generation, "the local replica has stopped and cannot be restarted from its old data")
+		h.requestRebuild(p, want.Generation, "the local replica has stopped and cannot be restarted from its old data")
 		return
 	}
-	r := &replica{node: n, p: p, epoch: part.Epoch, generation: want.Generation}
+	r := &replica{host: h, p: p, epoch: part.Epoch, generation: want.Generation}
 	if suspended != nil && want.Generation != place.newest {
 		end := suspended.Finish(r)
 		seed, suspended = &end, nil
@@ -212,15 +228,15 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 	r.resumed.Store(suspended != nil)
 	if err := r.start(*want, part, seed, suspended); err != nil {
 		if suspended != nil {
-			n.options.Machine.Drop(p)
+			h.options.Machine.Drop(p)
 		}
-		n.log.Error("cannot open a replica", "partition", p, "error", err)
-		n.requestRebuild(p, want.Generation, err.Error())
+		h.log.Error("cannot open a replica", "partition", p, "error", err)
+		h.requestRebuild(p, want.Generation, err.Error())
 		return
 	}
 	place.open.Store(r)
 	if begins {
-		n.forget(p, have.generation)
+		h.forget(p, have.generation)
 	}
 }
 
@@ -229,37 +245,37 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 func (r *replica) finish() *group.Seed {
 	seed, err := r.group.Finish()
 	if err != nil {
-		r.node.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
+		r.host.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
 		return nil
 	}
-	r.node.log.Warn("recovering a partition from the local replica, which is the most complete surviving replica", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
+	r.host.log.Warn("recovering a partition from the local replica, which is the most complete surviving replica", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
 	return &seed
 }
 
 // requestRebuild tells the meta group that a replica's state is gone, so that it gets a
 // new generation.
-func (n *Node) requestRebuild(p int, generation uint64, why string) {
-	n.log.Warn("this node's replica needs a full resync", "partition", p, "generation", generation, "why", why)
-	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
-	n.ProposeMeta(cmd, func(err error) {
+func (h *replicaHost) requestRebuild(p int, generation uint64, why string) {
+	h.log.Warn("this node's replica needs a full resync", "partition", p, "generation", generation, "why", why)
+	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: h.me.Node, Generation: generation, Why: why}
+	h.metadata.ProposeMeta(cmd, func(err error) {
 		if err != nil {
-			n.log.Warn("cannot schedule a full resync of a partition", "partition", p, "error", err)
+			h.log.Warn("cannot schedule a full resync of a partition", "partition", p, "error", err)
 		}
 	})
 }
 
 // askAgain tells the meta group once more of replicas that broke and are still here: it may
 // have had no leader when it was told.
-func (n *Node) askAgain() {
-	n.each(func(r *replica) {
+func (h *replicaHost) askAgain() {
+	h.each(func(r *replica) {
 		if r.broken.Load() {
-			n.requestRebuild(r.p, r.generation, "the replica failed")
+			h.requestRebuild(r.p, r.generation, "the replica failed")
 		}
 	})
 }
 
 func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.Seed, suspended *group.Suspended) error {
-	n := r.node
+	h := r.host
 	if seed == nil && suspended == nil && r.needsParent() {
 		return errEmptied
 	}
@@ -278,29 +294,29 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 			return err
 		}
 	}
-	disk := n.disk(r.p, want.Generation)
-	if disk != nil && suspended == nil && seed == nil && want.Generation <= n.openedGeneration && want.Role != meta.Learner {
+	disk := h.disk(r.p, want.Generation)
+	if disk != nil && suspended == nil && seed == nil && want.Generation <= h.openedGeneration && want.Role != meta.Learner {
 		if _, last, err := disk.End(); err != nil || last == 0 {
 			return cmp.Or(err, errEmptied)
 		}
 	}
 	var permit func() bool
-	if n.options.ResetOnLoss || disk != nil {
+	if h.options.ResetOnLoss || disk != nil {
 		permit = r.permitted
 	}
 	id := uint64(r.p) + 1
 	g, err := group.Open(group.Options{
-		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
-		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
-		Timings:   n.timings(), Budget: n.budget, SpillDir: n.options.Dir, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit, Avoid: n.avoids, Slow: n.isSlow,
-		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.win(r.p) }, Deposed: n.noteDeposed, Transferring: r.prepareTransfer,
+		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: h.options.Strict,
+		Transport: h.proc.Bus().Transport(id, raft.ServerID(local), part.Epoch),
+		Timings:   h.proc.timings(), Budget: h.proc.Budget(), SpillDir: h.options.Dir, Logger: h.log.With("partition", r.p), Now: h.proc.Bus().Now, Permit: permit, Avoid: h.watch.avoids, Slow: h.watch.isSlow,
+		Events: group.Events{Lead: r.lead, Elected: func() { h.elections.win(r.p) }, Deposed: h.watch.noteDeposed, Transferring: r.prepareTransfer,
 			Room: r.room, Leader: r.leader, Stored: r.stored, Broken: r.breaks},
 	})
 	if err != nil {
 		return err
 	}
-	g.SetCandidacy(n.candidacy())
-	r.stallsFrom.CompareAndSwap(0, int64(n.Now()+n.openingGrace()))
+	g.SetCandidacy(h.watch.candidacy())
+	r.stallsFrom.CompareAndSwap(0, int64(h.proc.Now()+h.openingGrace()))
 	r.group = g
 	return nil
 }
@@ -319,12 +335,12 @@ func contains(replicas []meta.Replica, generation uint64) bool {
 
 func (r *replica) close() {
 	if err := r.group.Close(); err != nil {
-		r.node.log.Warn("cannot close a replica", "partition", r.p, "error", err)
+		r.host.log.Warn("cannot close a replica", "partition", r.p, "error", err)
 	}
 }
 
-func (n *Node) closeReplicas() {
-	slots := n.replicas.Load()
+func (h *replicaHost) closeReplicas() {
+	slots := h.slots.Load()
 	if slots == nil {
 		return
 	}
@@ -342,8 +358,8 @@ func (n *Node) closeReplicas() {
 }
 
 // each calls f for every hosted replica.
-func (n *Node) each(f func(*replica)) {
-	slots := n.replicas.Load()
+func (h *replicaHost) each(f func(*replica)) {
+	slots := h.slots.Load()
 	if slots == nil {
 		return
 	}
@@ -356,35 +372,35 @@ func (n *Node) each(f func(*replica)) {
 
 // Apply implements group.Machine.
 func (r *replica) Apply(index, term uint64, data []byte) {
-	r.node.options.Machine.Apply(r.p, index, term, data)
+	r.host.options.Machine.Apply(r.p, index, term, data)
 }
 
 // Snapshot implements group.Machine.
-func (r *replica) Snapshot() (group.Snapshot, error) { return r.node.options.Machine.Snapshot(r.p) }
+func (r *replica) Snapshot() (group.Snapshot, error) { return r.host.options.Machine.Snapshot(r.p) }
 
 // Restore implements group.Machine.
-func (r *replica) Restore(from io.Reader) error { return r.node.options.Machine.Restore(r.p, from) }
+func (r *replica) Restore(from io.Reader) error { return r.host.options.Machine.Restore(r.p, from) }
 
 // ClientsActive makes the group's resyncs yield, if the Machine reports that it is serving clients.
 func (r *replica) ClientsActive() bool {
-	m, ok := r.node.options.Machine.(interface{ ClientsActive() bool })
+	m, ok := r.host.options.Machine.(interface{ ClientsActive() bool })
 	return ok && m.ClientsActive()
 }
 
 func (r *replica) lead(term uint64, leads bool) {
-	r.node.options.Machine.Lead(r.p, term, leads)
+	r.host.options.Machine.Lead(r.p, term, leads)
 	r.ledUntil.Store(time.Now().UnixNano())
 	if leads {
 		r.ledUntil.Store(0)
 		r.ledIn.Store(term)
-		r.node.elections.lead(r.p)
-		r.node.announce(r.p, r.epoch, term)
+		r.host.elections.lead(r.p)
+		r.host.peers.announce(r.p, r.epoch, term)
 	}
 }
 
 // room tells the Machine that the group takes entries again, if it wants to know.
 func (r *replica) room() {
-	if m, ok := r.node.options.Machine.(interface{ Room(p int) }); ok {
+	if m, ok := r.host.options.Machine.(interface{ Room(p int) }); ok {
 		m.Room(r.p)
 	}
 }
@@ -397,26 +413,17 @@ func (r *replica) leader(id group.ServerID, term uint64) {
 	r.noteLeaderChange(id)
 	node := NodeID("")
 	if id != "" {
-		if node, _ = serverOf(id); node != r.node.ID() {
-			r.node.elections.follow(r.p, node)
+		if node, _ = serverOf(id); node != r.host.me.Node {
+			r.host.elections.follow(r.p, node)
 		}
-	} else if r.broken.Load() || r.isolated.Load() || r.node.replicaOf(r.p) != r {
+	} else if r.broken.Load() || r.isolated.Load() || r.host.replicaOf(r.p) != r {
 		return
 	}
-	was := r.node.leaders.get(r.p).node
-	if node == "" && r.node.bus.Relays(was) {
-		return
-	}
-	if r.node.leaders.set(r.p, leadership{r.epoch, term, node}) {
-		r.node.reconcileSoon()
-	}
-	if node == "" && r.node.bus.Relays(was) { // since just now
-		r.node.askWhoLeads()
-	}
+	r.host.peers.noteLeader(r.p, r.epoch, term, node)
 }
 
 func (r *replica) breaks(why error) {
 	if !r.broken.Swap(true) {
-		r.node.requestRebuild(r.p, r.generation, why.Error())
+		r.host.requestRebuild(r.p, r.generation, why.Error())
 	}
 }

@@ -16,7 +16,7 @@ func TestABrokenReplicaIsRebuiltAfterALostRequest(t *testing.T) {
 		n := trio(t, fast(Options{}))[2]
 		var broken *replica
 		eventually(t, 5*time.Second, "it has a replica", func() string {
-			if broken = n.replicaOf(0); broken == nil {
+			if broken = n.replicas.replicaOf(0); broken == nil {
 				return "none"
 			}
 			return ""
@@ -24,7 +24,7 @@ func TestABrokenReplicaIsRebuiltAfterALostRequest(t *testing.T) {
 		broken.broken.Store(true) // said already
 		n.Broken(0, errors.New("for the test"))
 		eventually(t, 20*time.Second, "another replica stands there", func() string {
-			if r := n.replicaOf(0); r == nil || r == broken {
+			if r := n.replicas.replicaOf(0); r == nil || r == broken {
 				return "not yet"
 			}
 			return ""

@@ -55,17 +55,18 @@ type serverReport struct {
 }
 
 // reportEvery is how often a node reports without news: 2 s by default.
-func (n *Node) reportEvery() time.Duration { return 4 * n.options.Heartbeat }
+func (p *process) reportEvery() time.Duration { return 4 * p.options.Heartbeat }
 
-const (
-	reportSoon  = 100 * time.Millisecond // while a group that is led here is changing
-	reportPause = 20 * time.Millisecond  // between two reports
-)
+// reportSoon is the interval between reports while a group that is led here is changing.
+const reportSoon = 100 * time.Millisecond
+
+// reportPause is the shortest interval between two reports.
+const reportPause = 20 * time.Millisecond
 
 // reportNow has the next report sent at once.
-func (n *Node) reportNow() {
+func (p *process) reportNow() {
 	select {
-	case n.reportDue <- struct{}{}:
+	case p.reportDue <- struct{}{}:
 	default:
 	}
 }
@@ -74,16 +75,16 @@ func (n *Node) reportNow() {
 func (n *Node) reportLoop() {
 	lastRound := time.Time{}
 	meter := trafficMeter{since: time.Now()}
-	for n.ctx.Err() == nil {
-		r, changing := n.report()
+	for n.proc.Context().Err() == nil {
+		r, changing := n.replicas.report()
 		r.Traffic = n.reportTraffic(&meter)
 		r.Usage = n.reportUsage()
-		n.sendReport(r)
-		if time.Since(lastRound) >= n.reportEvery()*9/10 {
+		n.controller.sendReport(r)
+		if time.Since(lastRound) >= n.proc.reportEvery()*9/10 {
 			lastRound = time.Now()
 			n.periodic()
 		}
-		wait := alarm.UntilNext(n.reportEvery())
+		wait := alarm.UntilNext(n.proc.reportEvery())
 		if changing {
 			wait = reportSoon
 		}
@@ -97,54 +98,54 @@ func (n *Node) awaitNextReport(wait time.Duration) {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
-	case <-n.ctx.Done():
-	case <-n.reportDue:
+	case <-n.proc.Context().Done():
+	case <-n.proc.ReportRequests():
 	case <-timer.C:
 	}
 	if rest := reportPause - time.Since(began); rest > 0 {
-		n.sleepOrStop(rest)
+		n.proc.sleepOrStop(rest)
 	}
 }
 
 // periodic is what is done at every full report.
 func (n *Node) periodic() {
-	n.resign()
-	n.passLeadersOn()
-	n.warnOfSaved()
+	n.replicas.resign()
+	n.peers.passLeadersOn()
+	n.replicas.warnOfSaved()
 }
 
-func (n *Node) sendReport(r *report) {
-	switch leader := n.metadata.leader(); leader {
+func (c *controller) sendReport(r *report) {
+	switch leader := c.metadata.leader(); leader {
 	case "":
-	case n.me.Node:
-		n.controller.addReport(n.me.Node, r)
+	case c.me.Node:
+		c.addReport(c.me.Node, r)
 	default:
-		n.bus.Cast(leader, kindReport, encode(r))
+		c.proc.Bus().Cast(leader, kindReport, encode(r))
 	}
 }
 
-func (n *Node) serveReport(r bus.Request) {
+func (c *controller) serveReport(r bus.Request) {
 	var rep report
 	if json.Unmarshal(r.Body, &rep) != nil {
 		return
 	}
-	n.book.heard(r.From, rep.Incarnation, rep.Addr)
-	n.controller.addReport(r.From, &rep)
+	c.peers.Book().heard(r.From, rep.Incarnation, rep.Addr)
+	c.addReport(r.From, &rep)
 }
 
 // report says how things stand; changing is true while a group led here has a
 // learner or a member to let go, or is anchored on another node.
-func (n *Node) report() (r *report, changing bool) {
-	self := n.record()
-	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), LastResort: n.isLastResort()}
-	r.Joining = !n.isMember() || !n.hasLayoutOf(n.Meta())
-	state := n.Meta()
-	r.Recoverable = n.reportRecoverable(state)
+func (h *replicaHost) report() (r *report, changing bool) {
+	self := h.peers.record()
+	r = &report{Incarnation: h.me.Incarnation, Addr: addressOf(&self), MayLead: h.watch.mayLead(), LastResort: h.watch.isLastResort()}
+	r.Joining = !h.metadata.isMember() || !h.hasLayoutOf(h.metadata.Meta())
+	state := h.metadata.Meta()
+	r.Recoverable = h.reportRecoverable(state)
 	if state.Feature >= meta.FeatureRelease6 {
 		r.Memory = self.Memory
 	}
 	var led []int
-	n.each(func(rep *replica) {
+	h.each(func(rep *replica) {
 		if leader, _ := rep.group.Leader(); leader == "" {
 			r.LogEnds = append(r.LogEnds, rep.reportLeaderless())
 			changing = true
@@ -155,21 +156,20 @@ func (n *Node) report() (r *report, changing bool) {
 		g := rep.report()
 		r.Groups, led = append(r.Groups, g), append(led, rep.p)
 		changing = changing || rep.p < len(state.Partitions) && unsettled(&g, state.Partitions[rep.p])
-		changing = changing || cmp.Or(state.Anchor(rep.p), n.me.Node) != n.me.Node || n.awaitsFirstContact(&g)
+		changing = changing || cmp.Or(state.Anchor(rep.p), h.me.Node) != h.me.Node || h.awaitsFirstContact(&g)
 	})
-	r.Room = n.reportRoom(led)
+	r.Room = h.reportRoom(led)
 	return r, changing || r.Room.Crowded || r.Room.Relief != placement.NoRelief
 }
 
 // awaitsFirstContact reports whether a follower may not have replied to its new leader yet. Until the
 // next report, the controller cannot choose that follower as an anchor.
-func (n *Node) awaitsFirstContact(g *groupReport) bool {
-	at := n.leaders.electedAt.Load()
-	return at != nil && time.Since(*at) < n.reportEvery() && slices.ContainsFunc(g.Servers, func(s serverReport) bool { return !s.Contact })
+func (h *replicaHost) awaitsFirstContact(g *groupReport) bool {
+	return h.peers.electedWithin(h.proc.reportEvery()) && slices.ContainsFunc(g.Servers, func(s serverReport) bool { return !s.Contact })
 }
 
 func (r *replica) reportLeaderless() leaderlessReport {
-	t := leaderlessReport{Partition: r.p, Epoch: r.epoch, LogEnd: meta.LogEnd{Node: r.node.me.Node, Generation: r.generation}}
+	t := leaderlessReport{Partition: r.p, Epoch: r.epoch, LogEnd: meta.LogEnd{Node: r.host.me.Node, Generation: r.generation}}
 	t.Term, t.Index = r.group.End()
 	t.Resumed, t.Stalled = r.mayBeOutdated(), r.stalledFor()
 	for _, s := range r.group.Latest().Servers {
@@ -193,7 +193,7 @@ func (r *replica) report() groupReport {
 		}
 		for _, p := range peers {
 			if p.ID == s.ID {
-				out.CaughtUp, out.Contact = p.CaughtUp, heardLately(p.Contact, r.node.options.Heartbeat)
+				out.CaughtUp, out.Contact = p.CaughtUp, heardLately(p.Contact, r.host.options.Heartbeat)
 			}
 		}
 		g.Servers = append(g.Servers, out)

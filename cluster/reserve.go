@@ -20,18 +20,18 @@ const (
 )
 
 // keepReserve makes the reserve, anew if there is one: so it tells whether there is room.
-func (n *Node) keepReserve() error {
-	f, err := os.CreateTemp(n.me.Dir(), ".reserve-*")
+func (p *process) keepReserve() error {
+	f, err := os.CreateTemp(p.me.Dir(), ".reserve-*")
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(make([]byte, reserveBytes))
-	return atomicfile.Finish(f, filepath.Join(n.me.Dir(), reserveFile), err)
+	return atomicfile.Finish(f, filepath.Join(p.me.Dir(), reserveFile), err)
 }
 
 // probeReserve checks that the disk can allocate and sync a block, by extending the reserve briefly.
-func (n *Node) probeReserve() error {
-	f, err := os.OpenFile(filepath.Join(n.me.Dir(), reserveFile), os.O_WRONLY, 0)
+func (p *process) probeReserve() error {
+	f, err := os.OpenFile(filepath.Join(p.me.Dir(), reserveFile), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -42,8 +42,8 @@ func (n *Node) probeReserve() error {
 }
 
 // spendReserve makes room for a term or a vote; false: there is no more.
-func (n *Node) spendReserve() bool {
-	return n.me.Dir() != "" && os.Remove(filepath.Join(n.me.Dir(), reserveFile)) == nil
+func (p *process) spendReserve() bool {
+	return p.me.Dir() != "" && os.Remove(filepath.Join(p.me.Dir(), reserveFile)) == nil
 }
 
 // reservedStore is a meta store that has a reserve.

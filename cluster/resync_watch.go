@@ -17,7 +17,7 @@ const (
 // watchResyncs calls progressed whenever a resync has advanced, until stop is called. Every resync in
 // the cluster counts, because the resync that a node waits for may be queued behind any other.
 func watchResyncs(n *Node, progressed func()) (stop func()) {
-	ctx, cancel := context.WithCancel(n.ctx)
+	ctx, cancel := context.WithCancel(n.proc.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

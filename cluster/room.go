@@ -49,23 +49,23 @@ type roomReport struct {
 	QuotaNeeds map[int]map[string]int64 `json:"quota_needs,omitempty"` // since meta.FeatureRelease10
 }
 
-func (n *Node) reportRoom(led []int) (r roomReport) {
-	meter, ok := n.options.Machine.(roomMeter)
+func (h *replicaHost) reportRoom(led []int) (r roomReport) {
+	meter, ok := h.options.Machine.(roomMeter)
 	if !ok {
 		return r
 	}
 	r.Capacity, r.Ceiling = meter.Capacity()
-	if keeper, ok := n.options.Machine.(floorKeeper); ok && n.Feature() >= meta.FeatureRelease10 && r.Capacity > 0 {
+	if keeper, ok := h.options.Machine.(floorKeeper); ok && h.metadata.Feature() >= meta.FeatureRelease10 && r.Capacity > 0 {
 		f := keeper.FloorState()
-		r.Usable = n.usableMemory()
+		r.Usable = h.proc.usableMemory()
 		r.Floor, r.Crowded, r.Relief, r.KeepsKeys = f.Bytes, f.Crowded, f.Relief, f.Bytes > 0 && !f.RebuildEvicts
 	}
-	if quotas, ok := n.options.Machine.(quotaMeter); ok && n.Feature() >= meta.FeatureRelease10 {
+	if quotas, ok := h.options.Machine.(quotaMeter); ok && h.metadata.Feature() >= meta.FeatureRelease10 {
 		r.MaxMemory, r.QuotaNeeds = quotas.QuotaNeeds(led)
 	}
 	r.Pinned, r.Stored = map[int]int64{}, map[int]int64{}
 	for _, p := range led {
-		if bytes := meter.Occupied(p); bytes > 0 && n.Feature() >= meta.FeatureRelease9 {
+		if bytes := meter.Occupied(p); bytes > 0 && h.metadata.Feature() >= meta.FeatureRelease9 {
 			r.Stored[p] = bytes
 		}
 		if bytes := meter.Pinned(p); bytes > 0 {
@@ -91,7 +91,7 @@ func (c *controller) addRoom(from NodeID, r *report) {
 // observeRoom returns a copy of the measurements. It omits nodes that have restarted since they reported,
 // possibly with another maxmemory. The caller must hold c.mu.
 func (c *controller) observeRoom(s *meta.State) placement.Memory {
-	m := newMemory()
+	m := placement.NewMemory()
 	for id, room := range c.room.Room {
 		if n := s.Nodes[id]; n != nil && n.Incarnation == c.nodes[id].incarnation {
 			m.Room[id] = room
@@ -103,10 +103,6 @@ func (c *controller) observeRoom(s *meta.State) placement.Memory {
 		}
 	}
 	return m
-}
-
-func newMemory() placement.Memory {
-	return placement.Memory{Room: map[NodeID]placement.Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}, QuotaNeeds: map[int]map[string]int64{}}
 }
 
 // lacksRoom reports whether a partition needs another replica, for which no node has room.

@@ -38,70 +38,70 @@ type savedManifest struct {
 	Generations []uint64  `json:"generations"` // by partition: the last replica opened, whether or not it has a file
 }
 
-func (n *Node) savedPath(name string) string { return filepath.Join(n.me.Dir(), savedDir, name) }
+func (h *replicaHost) savedPath(name string) string { return filepath.Join(h.me.Dir(), savedDir, name) }
 
 func (m *savedManifest) fileName(p int) string {
 	return "partition-" + strconv.Itoa(p) + "." + strconv.FormatUint(m.SavedBy, 16)
 }
 
-func (n *Node) writeManifest(m *savedManifest) error {
-	m.Incarnation = n.me.Incarnation
+func (h *replicaHost) writeManifest(m *savedManifest) error {
+	m.Incarnation = h.me.Incarnation
 	b, err := json.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("internal error: %w", err)
 	}
-	return datadir.WriteFile(n.savedPath(manifestFile), b)
+	return datadir.WriteFile(h.savedPath(manifestFile), b)
 }
 
 // SaveAndClose closes the node and saves its in-memory replicas for the next start.
 // If retry is set, it repeats a failed write until the write succeeds.
 func (n *Node) SaveAndClose(retry bool) error {
-	n.closing.Do(func() { n.closeErr = n.close(func() error { return n.saveReplicas(retry) }) })
+	n.closing.Do(func() { n.closeErr = n.close(func() error { return n.replicas.saveReplicas(retry) }) })
 	return n.closeErr
 }
 
 // SaveProgress returns a counter that grows while replicas are being saved or loaded.
-func (n *Node) SaveProgress() int64 { return n.saveProgress.Load() }
+func (h *replicaHost) SaveProgress() int64 { return h.saveProgress.Load() }
 
 // saveReplicas stops all replicas and saves them. The reconcile loop must have stopped.
-func (n *Node) saveReplicas(retry bool) error {
-	if n.wal != nil || n.me.Dir() == "" || !n.swept {
+func (h *replicaHost) saveReplicas(retry bool) error {
+	if h.wal != nil || h.me.Dir() == "" || !h.swept {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
-	if n.Meta().Feature < meta.FeatureRelease6 {
-		n.log.Warn("cannot save this node's data to disk at shutdown, because some nodes run an older release that lacks this feature; upgrade all nodes")
+	if h.metadata.Meta().Feature < meta.FeatureRelease6 {
+		h.log.Warn("cannot save this node's data to disk at shutdown, because some nodes run an older release that lacks this feature; upgrade all nodes")
 		return nil
 	}
-	places := *n.replicas.Load()
-	m := &savedManifest{Node: n.me.Node, Lineage: n.lineage, SavedBy: n.me.Incarnation, SavedAt: time.Now()}
+	places := *h.slots.Load()
+	m := &savedManifest{Node: h.me.Node, Lineage: h.proc.Lineage(), SavedBy: h.me.Incarnation, SavedAt: time.Now()}
 	for p := range places {
 		m.Generations = append(m.Generations, places[p].newest)
 	}
-	unsaved := n.suspendReplicas(len(places))
+	unsaved := h.suspendReplicas(len(places))
 	for {
-		n.saveProgress.Add(1)
-		err := n.writeSaved(m, unsaved)
+		h.saveProgress.Add(1)
+		err := h.writeSaved(m, unsaved)
 		if err == nil {
-			n.log.Info("saved this node's data to disk", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
+			h.log.Info("saved this node's data to disk", "dir", h.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
 			return nil
 		}
 		if !retry {
 			return fmt.Errorf("cannot save this node's data to disk: %w", err)
 		}
-		n.log.Error("shutdown is blocked until the replicas are saved: free up disk space or fix the permissions. "+
-			"To exit now and lose this node's copy of the data, send another signal", "dir", n.savedPath(""), "error", err)
+		h.log.Error("shutdown is blocked until the replicas are saved: free up disk space or fix the permissions. "+
+			"To exit now and lose this node's copy of the data, send another signal", "dir", h.savedPath(""), "error", err)
 		time.Sleep(saveRetry)
 	}
 }
 
-func (n *Node) suspendReplicas(partitions int) []*group.Suspended {
+func (h *replicaHost) suspendReplicas(partitions int) []*group.Suspended {
 	states := make([]*group.Suspended, partitions)
 	var stopping sync.WaitGroup
-	n.each(func(r *replica) {
+	h.each(func(r *replica) {
 		stopping.Go(func() {
 			var err error
 			if states[r.p], err = r.group.Suspend(); err != nil {
-				n.log.Warn("cannot close a replica", "partition", r.p, "error", err)
+				h.log.Warn("cannot close a replica", "partition", r.p, "error", err)
 			}
 		})
 	})
@@ -110,34 +110,34 @@ func (n *Node) suspendReplicas(partitions int) []*group.Suspended {
 }
 
 // writeSaved writes the replicas in unsaved, removing each one that is done, and then the manifest.
-func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
-	if err := os.MkdirAll(n.savedPath(""), 0o700); err != nil {
+func (h *replicaHost) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
+	if err := os.MkdirAll(h.savedPath(""), 0o700); err != nil {
 		return err
 	}
 	for p, state := range unsaved {
 		if state == nil {
 			continue
 		}
-		if err := n.writeReplica(n.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
-			n.log.Warn("a replica has failed and cannot be saved at shutdown. The replica will resync after the node restarts", "partition", p)
+		if err := h.writeReplica(h.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
+			h.log.Warn("a replica has failed and cannot be saved at shutdown. The replica will resync after the node restarts", "partition", p)
 		} else if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}
 		unsaved[p] = nil
 	}
-	if err := errtext.Join(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
+	if err := errtext.Join(datadir.Sync(h.savedPath("")), datadir.Sync(h.me.Dir())); err != nil {
 		return err
 	}
-	return n.writeManifest(m)
+	return h.writeManifest(m)
 }
 
-func (n *Node) writeReplica(path string, state *group.Suspended) error {
+func (h *replicaHost) writeReplica(path string, state *group.Suspended) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	buffered := bufio.NewWriter(&savedFile{file: f, progress: &n.saveProgress})
-	sealed := n.options.Keys.NewWriter(buffered)
+	buffered := bufio.NewWriter(&savedFile{file: f, progress: &h.saveProgress})
+	sealed := h.options.Keys.NewWriter(buffered)
 	if err = state.Save(sealed); err == nil {
 		err = errtext.Join(sealed.Close(), buffered.Flush(), f.Sync())
 	}

@@ -65,7 +65,7 @@ func stopWithoutSaving(nodes ...*peer) {
 
 func hasReplica(n *peer) func() string {
 	return func() string {
-		if n.replicaOf(0) == nil {
+		if n.replicas.replicaOf(0) == nil {
 			return "partition 0 is not open"
 		}
 		return ""
@@ -105,7 +105,7 @@ func TestSavedReplicasAreLoadedOnlyOnce(t *testing.T) {
 		saveAndStop(t, all...)
 		copies := t.TempDir()
 		for _, n := range all {
-			if err := os.CopyFS(filepath.Join(copies, n.ID()), os.DirFS(n.savedPath(""))); err != nil {
+			if err := os.CopyFS(filepath.Join(copies, n.ID()), os.DirFS(n.replicas.savedPath(""))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -115,7 +115,7 @@ func TestSavedReplicasAreLoadedOnlyOnce(t *testing.T) {
 		wantCounter(t, all, 2)
 		stopWithoutSaving(all...)
 		for _, n := range all { // CopyFS fails if the files still exist
-			if err := os.CopyFS(n.savedPath(""), os.DirFS(filepath.Join(copies, n.ID()))); err != nil {
+			if err := os.CopyFS(n.replicas.savedPath(""), os.DirFS(filepath.Join(copies, n.ID()))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -183,7 +183,7 @@ func TestCorruptSavedReplicaResyncs(t *testing.T) {
 		saveAndStop(t, all...)
 		was := all[0].Meta().Partitions[0].Find("a").Generation
 		m := savedManifest{SavedBy: all[0].Incarnation()}
-		if err := errors.Join(os.Truncate(all[0].savedPath(m.fileName(0)), 100), os.Remove(all[0].savedPath(m.fileName(1)))); err != nil {
+		if err := errors.Join(os.Truncate(all[0].replicas.savedPath(m.fileName(0)), 100), os.Remove(all[0].replicas.savedPath(m.fileName(1)))); err != nil {
 			t.Fatal(err)
 		}
 		restartAll(t, all)
@@ -222,15 +222,15 @@ func TestSaveIsRetriedAndEncrypted(t *testing.T) {
 		all := []*peer{start(t, Options{NodeID: "a", Dir: t.TempDir(), Partitions: savedPartitions, Keys: keys})}
 		a := all[0]
 		increment(t, all)
-		if err := os.WriteFile(a.savedPath(""), nil, 0o600); err != nil { // blocks the directory
+		if err := os.WriteFile(a.replicas.savedPath(""), nil, 0o600); err != nil { // blocks the directory
 			t.Fatal(err)
 		}
-		time.AfterFunc(time.Minute, func() { os.Remove(a.savedPath("")) })
+		time.AfterFunc(time.Minute, func() { os.Remove(a.replicas.savedPath("")) })
 		if err := a.SaveAndClose(true); err != nil {
 			t.Fatal(err)
 		}
 		m := savedManifest{SavedBy: a.Incarnation()}
-		if b, err := os.ReadFile(a.savedPath(m.fileName(0))); err != nil || bytes.Contains(b, []byte("counter")) {
+		if b, err := os.ReadFile(a.replicas.savedPath(m.fileName(0))); err != nil || bytes.Contains(b, []byte("counter")) {
 			t.Fatalf("the file is unreadable or unencrypted: %v", err)
 		}
 		keyless := a.opts

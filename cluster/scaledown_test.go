@@ -155,7 +155,7 @@ func TestPreparedSequentialStopMovesNothing(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		all := filledCluster(t, 6, Options{Durable: true})
 		assignments := all[0].Meta().Generation
-		if err := all[0].proposeMeta(t.Context(), meta.Command{Kind: meta.PrepareStop}); err != nil {
+		if err := all[0].metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.PrepareStop}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range all {

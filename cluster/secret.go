@@ -38,70 +38,70 @@ type knownSecret struct {
 }
 
 // passwords are the options', nil where the cluster makes no secret of its own.
-func (n *Node) passwords() bus.Passwords {
-	if n.options.Secrets != nil || n.options.TLS != nil {
+func (d *directory) passwords() bus.Passwords {
+	if d.options.Secrets != nil || d.options.TLS != nil {
 		return nil
 	}
-	return n.options.Passwords
+	return d.options.Passwords
 }
 
 // knownSecrets are those that this node proves to others.
-func (n *Node) knownSecrets() secret.Ring {
-	if r := n.secret.ring.Load(); r != nil && n.options.TLS == nil {
+func (d *directory) knownSecrets() secret.Ring {
+	if r := d.secret.ring.Load(); r != nil && d.options.TLS == nil {
 		return *r
 	}
 	return nil
 }
 
 // secretID is the secret that this node is for, "": none.
-func (n *Node) secretID() string { return n.knownSecrets().ID() }
+func (d *directory) secretID() string { return d.knownSecrets().ID() }
 
 // SetSecrets changes Options.Secrets of a node that has some: first all nodes get the next
 // one before the present one, then the next one alone.
-func (n *Node) SetSecrets(r secret.Ring) error {
-	if n.options.Secrets == nil || len(r) == 0 {
+func (d *directory) SetSecrets(r secret.Ring) error {
+	if d.options.Secrets == nil || len(r) == 0 {
 		return errors.New("enabling or disabling cluster-secret requires a rolling restart")
 	}
-	r = n.withFormer(r)
-	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		if r.ID() == n.secretID() {
+	r = d.withFormer(r)
+	if id := d.metadata.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
+		if r.ID() == d.secretID() {
 			return errors.New("cannot finish the rotation yet, because other nodes may still use the current cluster-secret. Retry in a few seconds; cached status lists the nodes that have not confirmed the new secret")
 		}
 		return errors.New("cannot replace the secret in one step, because other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait a few seconds, then set it to \"<new secret>\" on every node")
 	}
-	n.knowSecrets(r)
+	d.knowSecrets(r)
 	return nil
 }
 
 // resumeSecret has this node know what it knew before its start, and tells whether it takes
 // connections in the clear: where its cluster does not require the secret yet, and where it
 // joins one by a password, of which it does not know that.
-func (n *Node) resumeSecret() (allowClear bool, err error) {
-	own, err := secret.ParseRing(n.me.OwnSecret)
+func (d *directory) resumeSecret() (allowClear bool, err error) {
+	own, err := secret.ParseRing(d.me.OwnSecret)
 	if err != nil {
-		return false, errtext.Reword(err, "the cluster secret saved in %s is corrupt", n.me.Dir())
+		return false, errtext.Reword(err, "the cluster secret saved in %s is corrupt", d.me.Dir())
 	}
-	known := n.options.Secrets
+	known := d.options.Secrets
 	switch {
-	case n.passwords() != nil:
+	case d.passwords() != nil:
 		known = own
-	case known != nil && own != nil && !known.Has(n.me.Secret):
-		n.secret.former = own
-		known = n.withFormer(known)
+	case known != nil && own != nil && !known.Has(d.me.Secret):
+		d.secret.former = own
+		known = d.withFormer(known)
 	}
-	n.secret.ring.Store(&known)
-	n.secret.required.Store(n.me.Secret != "")
-	if n.me.Secret == "" {
-		return n.me.Cluster != "" || n.passwords() != nil && len(n.options.Join) > 0, nil
+	d.secret.ring.Store(&known)
+	d.secret.required.Store(d.me.Secret != "")
+	if d.me.Secret == "" {
+		return d.me.Cluster != "" || d.passwords() != nil && len(d.options.Join) > 0, nil
 	}
-	switch id := n.secretID(); {
-	case n.options.TLS != nil || known.Has(n.me.Secret):
-	case id == "" && n.me.OwnSecret != "":
+	switch id := d.secretID(); {
+	case d.options.TLS != nil || known.Has(d.me.Secret):
+	case id == "" && d.me.OwnSecret != "":
 		return false, errors.New("this cluster requires authentication between nodes, which is off while a node has no password or listens only on loopback. Set requirepass, and set bind to a non-loopback address")
 	case id == "":
 		return false, errors.New("this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
-		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used. " +
+		d.log.Warn("this node's cluster-secret differs from the secret that the cluster last used. " +
 			"Restart this node with the secret that the other nodes use. If you rotated the secret, first update this node's secret file or configuration")
 	}
 	return false, nil
@@ -109,69 +109,75 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 
 // withFormer adds the secrets that the cluster made itself to those that were set in their
 // place, until all nodes know the new one: they are restarted one after the other.
-func (n *Node) withFormer(r secret.Ring) secret.Ring {
-	if n.secret.former == nil || r.Has(n.Meta().Secret) {
+func (d *directory) withFormer(r secret.Ring) secret.Ring {
+	if d.secret.former == nil || r.Has(d.metadata.Meta().Secret) {
 		return r
 	}
-	return slices.Concat(r, n.secret.former)
+	return slices.Concat(r, d.secret.former)
 }
 
 // beginSecret is that of a cluster that begins.
-func (n *Node) beginSecret() {
-	if n.passwords() != nil {
+func (d *directory) beginSecret() {
+	if d.passwords() != nil {
 		r := secret.Ring{secret.New()}
-		n.me.OwnSecret = r.Text()
-		n.knowSecrets(r)
+		d.me.OwnSecret = r.Text()
+		d.knowSecrets(r)
 	}
-	n.me.Secret = n.secretID()
-	n.bus.RequireSecret()
+	d.me.Secret = d.secretID()
+	d.proc.Bus().RequireSecret()
 }
 
-func (n *Node) knowSecrets(r secret.Ring) {
-	n.secret.ring.Store(&r)
-	n.bus.SetSecrets(r)
+// requireSecret makes connections prove the secret from now on, whatever older entries of the metadata log say.
+func (d *directory) requireSecret() {
+	d.secret.required.Store(true)
+	d.proc.Bus().RequireSecret()
+}
+
+func (d *directory) knowSecrets(r secret.Ring) {
+	d.secret.ring.Store(&r)
+	d.proc.Bus().SetSecrets(r)
 }
 
 // followSecret does what the metadata says of the secret. That all nodes know one closes this
 // node whatever it knows itself: it may have the next one already. Until this incarnation is a
 // member the log tells of earlier times, in which other secrets were in force.
-func (n *Node) followSecret(s *meta.State) {
-	if !s.Born() || n.options.TLS != nil {
+func (d *directory) followSecret(s *meta.State) {
+	if !s.Born() || d.options.TLS != nil {
 		return
 	}
-	self := s.Nodes[n.me.Node]
-	member := self != nil && self.Incarnation == n.me.Incarnation
+	self := s.Nodes[d.me.Node]
+	member := self != nil && self.Incarnation == d.me.Incarnation
 	if member {
-		if err := n.takeSecrets(ownSecrets(s)); err != nil {
-			n.log.Warn("cannot install the automatically generated cluster secret on this node", "error", err)
+		if err := d.takeSecrets(ownSecrets(s)); err != nil {
+			d.log.Warn("cannot install the automatically generated cluster secret on this node", "error", err)
 		}
 	}
 	switch {
-	case s.Secret != "" && member && n.secret.follows != s.Secret:
-		n.bus.RequireSecret()
-		n.dropFormer(s.Secret)
-		if err := n.noteSecret(s.Secret); err != nil {
-			n.log.Warn("cannot record on disk that the cluster now requires authentication; retrying", "error", err)
+	case s.Secret != "" && member && d.secret.follows != s.Secret:
+		d.proc.Bus().RequireSecret()
+		d.dropFormer(s.Secret)
+		if err := d.noteSecret(s.Secret); err != nil {
+			d.log.Warn("cannot record on disk that the cluster now requires authentication; retrying", "error", err)
 			return
 		}
-		n.secret.follows = s.Secret
-		n.log.Info("all nodes have the cluster secret; bus connections now require authentication")
+		d.secret.follows = s.Secret
+		d.log.Info("all nodes have the cluster secret; bus connections now require authentication")
 	case s.Secret != "":
-		n.bus.RequireSecret()
-	case !n.secret.required.Load() && n.secret.follows != clearAllowed: // not all nodes know it
-		n.bus.AllowClear()
-		n.secret.follows = clearAllowed
+		d.proc.Bus().RequireSecret()
+	case !d.secret.required.Load() && d.secret.follows != clearAllowed: // not all nodes know it
+		d.proc.Bus().AllowClear()
+		d.secret.follows = clearAllowed
 	}
 }
 
 // dropFormer forgets what withFormer added, once all nodes know what was set.
-func (n *Node) dropFormer(required string) {
-	former := n.secret.former
+func (d *directory) dropFormer(required string) {
+	former := d.secret.former
 	if former == nil || former.Has(required) {
 		return
 	}
-	if r := n.knownSecrets(); r.Has(former.ID()) {
-		n.knowSecrets(slices.DeleteFunc(slices.Clone(r), func(x *secret.Secret) bool { return former.Has(x.ID()) }))
+	if r := d.knownSecrets(); r.Has(former.ID()) {
+		d.knowSecrets(slices.DeleteFunc(slices.Clone(r), func(x *secret.Secret) bool { return former.Has(x.ID()) }))
 	}
 }
 
@@ -182,74 +188,74 @@ const clearAllowed = "clear"
 func ownSecrets(s *meta.State) string { return strings.TrimSpace(s.SecretText + " " + s.FormerText) }
 
 // takeSecrets has this node know the secrets that the cluster made.
-func (n *Node) takeSecrets(texts string) error {
-	if texts == "" || n.passwords() == nil || n.secret.taken == texts {
+func (d *directory) takeSecrets(texts string) error {
+	if texts == "" || d.passwords() == nil || d.secret.taken == texts {
 		return nil
 	}
 	r, err := secret.ParseRing(texts)
 	if err != nil {
 		return errtext.Reword(err, "the secret in the cluster metadata is corrupt")
 	}
-	if store := n.metadata.store; store != nil { // before anybody proves it
+	if store := d.metadata.diskStore(); store != nil { // before anybody proves it
 		if err := store.SetSecretText(texts); err != nil {
 			return err
 		}
 	}
-	n.secret.taken = texts
-	n.knowSecrets(r)
+	d.secret.taken = texts
+	d.knowSecrets(r)
 	return nil
 }
 
 // noteSecret writes down beside the metadata's log what connections prove.
-func (n *Node) noteSecret(id string) error {
-	if n.metadata.store == nil {
+func (d *directory) noteSecret(id string) error {
+	if d.metadata.diskStore() == nil {
 		return nil
 	}
-	return n.metadata.store.SetSecretID(id)
+	return d.metadata.diskStore().SetSecretID(id)
 }
 
 // noteSecretInIdentity writes down in node.json what meta.db has of the secret, in case that
 // one of the two is lost.
-func (n *Node) noteSecretInIdentity() error {
-	id, texts := n.Meta().Secret, ""
-	if n.passwords() != nil {
-		texts = n.knownSecrets().Text()
+func (d *directory) noteSecretInIdentity() error {
+	id, texts := d.metadata.Meta().Secret, ""
+	if d.passwords() != nil {
+		texts = d.knownSecrets().Text()
 	}
-	if id == "" || id == n.me.Secret && texts == n.me.OwnSecret {
+	if id == "" || id == d.me.Secret && texts == d.me.OwnSecret {
 		return nil
 	}
-	n.me.Secret, n.me.OwnSecret = id, texts
-	return n.me.Save()
+	d.me.Secret, d.me.OwnSecret = id, texts
+	return d.me.Save()
 }
 
 // tellsSecret tells whether the metadata has what this node knows of secrets. An older leader
 // that took it as a member has left that out.
-func (n *Node) tellsSecret() bool {
-	s := n.Meta()
-	self := s.Nodes[n.me.Node]
-	return s.Feature < meta.FeatureRelease2 || self == nil || self.Secret == n.secretID() && self.TakesSecret == (n.passwords() != nil)
+func (d *directory) tellsSecret() bool {
+	s := d.metadata.Meta()
+	self := s.Nodes[d.me.Node]
+	return s.Feature < meta.FeatureRelease2 || self == nil || self.Secret == d.secretID() && self.TakesSecret == (d.passwords() != nil)
 }
 
 // askSecret has this node know the cluster's secret before it joins, if it has one.
-func (n *Node) askSecret() error {
-	if n.passwords() == nil || n.knownSecrets() != nil {
+func (d *directory) askSecret() error {
+	if d.passwords() == nil || d.knownSecrets() != nil {
 		return nil
 	}
-	return n.askSecretByPassword()
+	return d.askSecretByPassword()
 }
 
 // renewSecret is askSecret for a node that was refused, where others answer, for the secret that
 // it knows.
-func (n *Node) renewSecret(refused error) error {
-	if n.passwords() == nil || n.knownSecrets() == nil || !errors.Is(refused, bus.ErrUnproven) {
+func (d *directory) renewSecret(refused error) error {
+	if d.passwords() == nil || d.knownSecrets() == nil || !errors.Is(refused, bus.ErrUnproven) {
 		return nil
 	}
-	return n.askSecretByPassword()
+	return d.askSecretByPassword()
 }
 
-func (n *Node) askSecretByPassword() error {
-	for _, addr := range append(n.book.addresses(), n.joinAddresses()...) {
-		text, err := n.askSecretAt(addr)
+func (d *directory) askSecretByPassword() error {
+	for _, addr := range append(d.book.addresses(), d.joinAddresses()...) {
+		text, err := d.askSecretAt(addr)
 		if err != nil { // whoever it is: joining tells what is in the way
 			continue
 		}
@@ -257,17 +263,17 @@ func (n *Node) askSecretByPassword() error {
 		if err != nil {
 			return errtext.Reword(err, "the node at %s sent an invalid cluster secret", addr)
 		}
-		n.knowSecrets(r)
-		n.bus.RequireSecret()
+		d.knowSecrets(r)
+		d.proc.Bus().RequireSecret()
 		return nil
 	}
 	return nil
 }
 
-func (n *Node) askSecretAt(addr string) (string, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+func (d *directory) askSecretAt(addr string) (string, error) {
+	ctx, cancel := context.WithTimeout(d.proc.Context(), joinTimeout)
 	defer cancel()
-	b, who, err := n.bus.CallAddrByPassword(ctx, addr, kindSecret, nil)
+	b, who, err := d.proc.Bus().CallAddrByPassword(ctx, addr, kindSecret, nil)
 	if err == nil && who.Proven == "" { // nobody's word is taken for it
 		err = errors.New("the peer is not authenticated")
 	}
@@ -275,9 +281,9 @@ func (n *Node) askSecretAt(addr string) (string, error) {
 }
 
 // serveSecret answers only who has proven a password, or the secret.
-func (n *Node) serveSecret(r bus.Request) {
-	known := n.knownSecrets()
-	if r.Peer == nil || r.Peer.Proven == "" || n.passwords() == nil || known == nil || n.bus.ClusterID() == "" {
+func (d *directory) serveSecret(r bus.Request) {
+	known := d.knownSecrets()
+	if r.Peer == nil || r.Peer.Proven == "" || d.passwords() == nil || known == nil || d.proc.Bus().ClusterID() == "" {
 		r.Refuse("the cluster secret cannot be sent over this connection")
 		return
 	}

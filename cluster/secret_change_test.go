@@ -22,7 +22,7 @@ func TestClusterOfPasswordsTakesASecretThatIsSet(t *testing.T) {
 		all := trio(t, Options{Passwords: rightPassword})
 		fill(t, all)
 		eventually(t, 20*time.Second, "the secret is required", closed(all...))
-		old, next := all[0].knownSecrets(), secret.New()
+		old, next := all[0].peers.knownSecrets(), secret.New()
 		for i, n := range all {
 			n.Close()
 			n.opts.Secrets = secret.Ring{next}
@@ -48,7 +48,7 @@ func TestNodeThatWasGivenUpComesBackAfterARotation(t *testing.T) {
 		next := ""
 		rotate := func() error {
 			s := secret.New()
-			err := all[0].proposeMeta(t.Context(), meta.Command{Kind: meta.RotateSecret, Secret: s.Text()})
+			err := all[0].metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.RotateSecret, Secret: s.Text()})
 			if err == nil {
 				next = s.ID()
 			}
@@ -67,12 +67,12 @@ func TestNodeThatWasGivenUpComesBackAfterARotation(t *testing.T) {
 			}
 			return ""
 		})
-		if err := all[0].proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: away.ID()}); err != nil {
+		if err := all[0].metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: away.ID()}); err != nil {
 			t.Fatal(err)
 		}
 		changed := func() string {
 			for _, n := range all[:2] {
-				if r := n.knownSecrets(); len(r) != 1 || r.ID() != next {
+				if r := n.peers.knownSecrets(); len(r) != 1 || r.ID() != next {
 					return n.ID() + " is not through"
 				}
 			}
@@ -126,11 +126,11 @@ func TestNodeStaysClosedWhileItReadsOfOpenTimes(t *testing.T) {
 				open, closed := meta.New(), meta.New()
 				open.ClusterID, closed.ClusterID, closed.Secret = "x", "x", present.ID()
 				if joined {
-					n.secret.required.Store(true) // as joinAnswered does
+					n.peers.secret.required.Store(true) // as joinAnswered does
 				}
-				n.followSecret(open)
+				n.peers.followSecret(open)
 				if !joined {
-					n.followSecret(closed)
+					n.peers.followSecret(closed)
 				}
 				refused(t, Options{}, "none", n)
 			})
@@ -169,7 +169,7 @@ func TestNodeThatLostItsPeersSaysTheRemedy(t *testing.T) {
 				if n.me.Founder {
 					t.Error("it begins a cluster")
 				}
-				if err := n.tryJoin(); err == nil || !strings.Contains(err.Error(), "--join") {
+				if err := n.joiner.tryJoin(); err == nil || !strings.Contains(err.Error(), "--join") {
 					t.Errorf("it says %v", err)
 				}
 			})
@@ -184,7 +184,7 @@ func TestANodeThatEndsAtOnceKnowsItsPeers(t *testing.T) {
 		a := start(t, Options{Dir: t.TempDir(), NodeID: "a"})
 		b := start(t, Options{Dir: t.TempDir(), NodeID: "b", Join: []string{a.Addr()}})
 		eventually(t, 20*time.Second, "b is a member", func() string {
-			if !b.isMember() {
+			if !b.metadata.isMember() {
 				return "not yet"
 			}
 			return ""

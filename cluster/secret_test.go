@@ -20,7 +20,7 @@ func proving(s *secret.Secret, all ...*peer) func() string {
 			if got := n.Meta().Secret; got != s.ID() {
 				return n.ID() + " has in its metadata: " + got
 			}
-			store := n.metadata.store
+			store := n.metadata.diskStore()
 			if noted, err := store.SecretID(); err != nil || noted != s.ID() {
 				return n.ID() + " has not noted it"
 			}
@@ -32,16 +32,16 @@ func proving(s *secret.Secret, all ...*peer) func() string {
 // refused checks that a node with these options does not get into the cluster of a member.
 func refused(t *testing.T, o Options, id string, member *peer) {
 	t.Helper()
-	before := member.bus.Stats().Refused
+	before := member.proc.Bus().Stats().Refused
 	o.NodeID, o.Dir, o.Join = id, t.TempDir(), []string{member.Addr()}
 	stranger := start(t, o)
 	eventually(t, 20*time.Second, "a refusal", func() string {
-		if member.bus.Stats().Refused < before+3 {
+		if member.proc.Bus().Stats().Refused < before+3 {
 			return "it was not refused three times yet"
 		}
 		return ""
 	})
-	if stranger.isMember() || member.Meta().Nodes[id] != nil {
+	if stranger.metadata.isMember() || member.Meta().Nodes[id] != nil {
 		t.Errorf("%s is a member", id)
 	}
 	stranger.Close()
@@ -70,7 +70,7 @@ func (p password) Of(user string) []*secret.Secret {
 // closed says why not all of them require a secret that the cluster made itself.
 func closed(all ...*peer) func() string {
 	return func() string {
-		known := all[0].knownSecrets()
+		known := all[0].peers.knownSecrets()
 		if known == nil {
 			return "there is no secret yet"
 		}
@@ -141,7 +141,7 @@ func TestEarlyRestartStaysClosed(t *testing.T) {
 			all = append(all, start(t, o))
 		}
 		eventually(t, 30*time.Second, "the cluster begins", func() string {
-			if all[0].bus.ClusterID() == "" {
+			if all[0].proc.Bus().ClusterID() == "" {
 				return "it does not"
 			}
 			return ""
@@ -199,13 +199,13 @@ func TestSecretIsRotatedWhileNodesRun(t *testing.T) {
 		virtual(t, func(t *testing.T) {
 			all := trio(t, Options{Passwords: rightPassword})
 			eventually(t, 20*time.Second, "the secret is required", closed(all...))
-			old := all[0].knownSecrets()
-			if err := all[1].proposeMeta(t.Context(), meta.Command{Kind: meta.RotateSecret, Secret: secret.New().Text()}); err != nil {
+			old := all[0].peers.knownSecrets()
+			if err := all[1].metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.RotateSecret, Secret: secret.New().Text()}); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, 30*time.Second, "another secret is required", func() string {
 				for _, n := range all {
-					if r := n.knownSecrets(); len(r) != 1 || r.ID() == old.ID() || n.Meta().Secret != r.ID() {
+					if r := n.peers.knownSecrets(); len(r) != 1 || r.ID() == old.ID() || n.Meta().Secret != r.ID() {
 						return n.ID() + " is not through"
 					}
 				}

@@ -33,31 +33,23 @@ const (
 const KindUser = 64
 
 func (n *Node) serve() {
-	n.bus.HandleStranger(kindHello, n.serveHello)
-	n.bus.HandleStranger(kindBootstrapVote, n.serveBootstrapVote)
-	n.bus.HandleStranger(kindJoin, n.serveJoin)
-	n.bus.HandleStranger(kindSecret, n.serveSecret)
-	n.bus.Handle(kindPropose, n.servePropose)
-	n.bus.Handle(kindLeads, n.serveLeads)
-	n.bus.Handle(kindReport, n.serveReport)
-	n.bus.Handle(kindOrder, n.serveOrder)
-	n.bus.Handle(kindGather, n.serveGather)
-	n.bus.Handle(kindSplit, n.serveSplit)
-	n.bus.Handle(kindDemand, n.serveDemand)
-	n.bus.Handle(kindClock, n.serveClock)
-	n.bus.Handle(kindAccount, n.serveAccount)
-	n.bus.Handle(kindHealth, n.serveHealth)
-	n.bus.Handle(kindExtendLease, n.serveExtendLease)
-	n.bus.Handle(kindLeave, n.serveLeave)
-	n.bus.Handle(kindWhoLeads, func(r bus.Request) { r.Reply(n.leaders.encode("")) })
-	n.bus.OnDisconnect(func(from NodeID) {
+	n.peers.serve() // first, because other handlers send requests
+	n.joiner.serve()
+	n.metadata.serve()
+	n.watch.serve()
+	n.replicas.serve()
+	n.controller.serve()
+	n.coordinator.serve()
+	n.proc.Bus().Handle(kindAccount, n.serveAccount)
+	n.proc.Bus().Handle(kindLeave, n.serveLeave)
+	n.proc.Bus().OnDisconnect(func(from NodeID) {
 		for _, f := range n.disconnected {
 			f(from)
 		}
 	})
 	for kind, f := range n.handlers {
 		if f != nil {
-			n.bus.Handle(uint8(kind), func(r bus.Request) { f(r.From, r.Body, r.Reply) })
+			n.proc.Bus().Handle(uint8(kind), func(r bus.Request) { f(r.From, r.Body, r.Reply) })
 		}
 	}
 }
@@ -94,7 +86,7 @@ func (n *Node) Call(ctx context.Context, node NodeID, kind uint8, body []byte) (
 	if node == n.me.Node {
 		return n.callSelf(ctx, kind, body)
 	}
-	b, err := n.bus.Call(ctx, node, kind, body)
+	b, err := n.proc.Bus().Call(ctx, node, kind, body)
 	return b, busError(err)
 }
 
@@ -129,13 +121,13 @@ func (n *Node) CallAsync(node NodeID, kind uint8, body []byte, done func([]byte,
 	if n.noTimeout[kind] {
 		timeout = longCall
 	}
-	n.bus.CallAsync(node, kind, body, timeout, func(b []byte, err error) { done(b, busError(err)) })
+	n.proc.Bus().CallAsync(node, kind, body, timeout, func(b []byte, err error) { done(b, busError(err)) })
 }
 
 // Cast tells a node something, once, without an answer; it may be lost.
 func (n *Node) Cast(node NodeID, kind uint8, body []byte) {
 	if node != n.me.Node {
-		n.bus.Cast(node, kind, body)
+		n.proc.Bus().Cast(node, kind, body)
 	} else if f := n.handlers[kind]; f != nil {
 		f(node, body, func([]byte) {})
 	}
@@ -147,8 +139,8 @@ func (n *Node) Cast(node NodeID, kind uint8, body []byte) {
 // committed later. The entry belongs to the cluster from now on, unless done gets ErrBusy,
 // before Propose returns: then the Machine's method Room(p), if it has one, is called when
 // entries are taken again. The caller keeps its own reference to an entry from bufpool.
-func (n *Node) Propose(p int, entry []byte, done func(error)) {
-	r := n.replicaOf(p)
+func (h *replicaHost) Propose(p int, entry []byte, done func(error)) {
+	r := h.replicaOf(p)
 	if r == nil {
 		done(ErrNotLeader)
 		return
@@ -160,21 +152,21 @@ func (n *Node) Propose(p int, entry []byte, done func(error)) {
 
 // Readable says whether this node leads p and has applied its term's first
 // entry: read, then ask LeaseHolds.
-func (n *Node) Readable(p int) bool {
-	r := n.replicaOf(p)
+func (h *replicaHost) Readable(p int) bool {
+	r := h.replicaOf(p)
 	return r != nil && r.group.Readable()
 }
 
 // LeaseHolds says, after a read, whether no other leader can have acknowledged
 // a write of p before the read ended.
-func (n *Node) LeaseHolds(p int) bool {
-	r := n.replicaOf(p)
+func (h *replicaHost) LeaseHolds(p int) bool {
+	r := h.replicaOf(p)
 	return r != nil && r.group.LeaseHolds()
 }
 
 // Leads is the term in which this node leads p and may read; 0: it does not.
-func (n *Node) Leads(p int) uint64 {
-	r := n.replicaOf(p)
+func (h *replicaHost) Leads(p int) uint64 {
+	r := h.replicaOf(p)
 	if r == nil {
 		return 0
 	}
@@ -182,11 +174,11 @@ func (n *Node) Leads(p int) uint64 {
 }
 
 // Now is the clock of leases: read it once, after the reads of a batch.
-func (n *Node) Now() time.Duration { return n.bus.Now() }
+func (p *process) Now() time.Duration { return p.bus.Now() }
 
 // Term is the term of p's group as this node knows it, 0 where it has no replica.
-func (n *Node) Term(p int) uint64 {
-	r := n.replicaOf(p)
+func (h *replicaHost) Term(p int) uint64 {
+	r := h.replicaOf(p)
 	if r == nil {
 		return 0
 	}
@@ -194,8 +186,8 @@ func (n *Node) Term(p int) uint64 {
 }
 
 // Epoch is that of this node's replica of p, 0 where it has none.
-func (n *Node) Epoch(p int) uint64 {
-	r := n.replicaOf(p)
+func (h *replicaHost) Epoch(p int) uint64 {
+	r := h.replicaOf(p)
 	if r == nil {
 		return 0
 	}
@@ -203,8 +195,8 @@ func (n *Node) Epoch(p int) uint64 {
 }
 
 // Applied is the index of the last entry that this node's Machine has seen of p.
-func (n *Node) Applied(p int) uint64 {
-	r := n.replicaOf(p)
+func (h *replicaHost) Applied(p int) uint64 {
+	r := h.replicaOf(p)
 	if r == nil || r.mayBeOutdated() || !r.permitted() { // clients must not read the values of a previous run or epoch
 		return 0
 	}
@@ -213,8 +205,8 @@ func (n *Node) Applied(p int) uint64 {
 
 // Barrier calls done with nil once a majority has confirmed, after the call,
 // that this node leads p: a read that begins then is linearizable.
-func (n *Node) Barrier(p int, done func(error)) {
-	r := n.replicaOf(p)
+func (h *replicaHost) Barrier(p int, done func(error)) {
+	r := h.replicaOf(p)
 	if r == nil {
 		done(ErrNotLeader)
 		return
@@ -224,8 +216,8 @@ func (n *Node) Barrier(p int, done func(error)) {
 
 // Broken tells that the Machine's state of p is not what the log says: the
 // replica answers nobody any more and is rebuilt under a new generation.
-func (n *Node) Broken(p int, why error) {
-	if r := n.replicaOf(p); r != nil {
+func (h *replicaHost) Broken(p int, why error) {
+	if r := h.replicaOf(p); r != nil {
 		r.group.Break(why)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // belongs to or will join. False: nobody could tell, and what the options say holds if
 // they begin a cluster.
 func PartitionsOf(o Options) (n int, known bool) {
-	o.defaults()
+	o = withDefaults(o)
 	if o.Dir != "" {
 		if me := datadir.PeekIdentity(o.Dir); me != nil && me.Cluster != "" && me.Partitions > 0 {
 			return me.Partitions, true
@@ -69,8 +69,8 @@ var errOtherShape = errors.New("restart it to use the cluster's partition count"
 
 // fits tells whether a node that was made for so many partitions can be one of the
 // cluster; 0: it did not say.
-func (n *Node) fits(id NodeID, partitions int) error {
-	if have := n.Meta().MaxPartitions(); partitions != 0 && have != partitions {
+func (j *joiner) fits(id NodeID, partitions int) error {
+	if have := j.metadata.Meta().MaxPartitions(); partitions != 0 && have != partitions {
 		return fmt.Errorf("node %s was started with %d partitions, but the cluster has %d; %w", id, partitions, have, errOtherShape)
 	}
 	return nil

@@ -38,7 +38,7 @@ func TestAJoinerLearnsHowManyPartitionsThereAre(t *testing.T) {
 	if n, known := PartitionsOf(Options{Join: []string{"127.0.0.1:1"}, Logger: testLogger(t)}); known {
 		t.Errorf("nobody answers, but %d", n)
 	}
-	if err := first.fits("x", 16); err == nil || !strings.Contains(err.Error(), "32") {
+	if err := first.joiner.fits("x", 16); err == nil || !strings.Contains(err.Error(), "32") {
 		t.Errorf("a node of another shape: %v", err)
 	}
 }

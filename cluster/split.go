@@ -41,72 +41,72 @@ const (
 )
 
 // CheckSplit returns the reason why the cluster cannot be split now, or nil. It asks every member.
-func (n *Node) CheckSplit(ctx context.Context) error {
-	s := n.Meta()
+func (co *coordinator) CheckSplit(ctx context.Context) error {
+	s := co.metadata.Meta()
 	if err := s.CheckSplit(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
-	_, err := n.askAllToSplit(ctx, s.NodeIDs(), splitRequest{Step: stepCheck})
+	_, err := co.replicas.askAllToSplit(ctx, s.NodeIDs(), splitRequest{Step: stepCheck})
 	return err
 }
 
 // Split makes one attempt to split the cluster's only partition. Any member can call it. After ErrUnknown, the
 // metadata shows the outcome. After any other error, this attempt has changed nothing.
-func (n *Node) Split(ctx context.Context) error { return n.splitPartition(ctx, true) }
+func (co *coordinator) Split(ctx context.Context) error { return co.splitPartition(ctx, true) }
 
 // ColocateAndSplit adds colocation rules, and then calls Split. The rules stay if only the split fails.
-func (n *Node) ColocateAndSplit(ctx context.Context, rules ...string) error {
+func (co *coordinator) ColocateAndSplit(ctx context.Context, rules ...string) error {
 	if len(rules) == 0 {
-		return n.Split(ctx)
+		return co.Split(ctx)
 	}
-	if err := n.CheckSplit(ctx); err != nil {
+	if err := co.CheckSplit(ctx); err != nil {
 		return err
 	}
-	plan, err := n.Colocate(ctx, rules...)
+	plan, err := co.Colocate(ctx, rules...)
 	if err != nil {
 		return err
 	}
-	return n.splitPartition(ctx, !plan.Changes)
+	return co.splitPartition(ctx, !plan.Changes)
 }
 
 // splitPartition implements Split. mayGather is false if the measured transactions predate the colocation rules.
-func (n *Node) splitPartition(ctx context.Context, mayGather bool) error {
-	if err := n.CheckSplit(ctx); err != nil {
+func (co *coordinator) splitPartition(ctx context.Context, mayGather bool) error {
+	if err := co.CheckSplit(ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, splitTimeout)
 	defer cancel()
-	attempt := n.Meta().Split.Attempt + 1
-	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.BeginSplit, Attempt: attempt}); err != nil {
+	attempt := co.metadata.Meta().Split.Attempt + 1
+	if err := co.metadata.proposeMeta(ctx, meta.Command{Kind: meta.BeginSplit, Attempt: attempt}); err != nil {
 		return err
 	}
-	commit, err := n.prepareSplit(ctx, attempt, mayGather)
+	commit, err := co.prepareSplit(ctx, attempt, mayGather)
 	if err == nil {
-		err = n.proposeMeta(ctx, commit)
+		err = co.metadata.proposeMeta(ctx, commit)
 	}
 	if err != nil {
-		n.abortAttempt(attemptID{number: attempt})
+		co.replicas.abort(splitRequest{Attempt: attempt})
 	}
 	return err
 }
 
 // prepareSplit pauses and seals all members, and returns the command that commits the attempt.
-func (n *Node) prepareSplit(ctx context.Context, attempt uint64, mayGather bool) (commit meta.Command, err error) {
-	members, leader := n.Meta().NodeIDs(), n.Topology().Partition(0).Leader
+func (co *coordinator) prepareSplit(ctx context.Context, attempt uint64, mayGather bool) (commit meta.Command, err error) {
+	members, leader := co.metadata.Meta().NodeIDs(), co.peers.Topology().Partition(0).Leader
 	if leader == "" {
 		return commit, errors.New("the partition has no leader")
 	}
-	if _, err = n.askAllToSplit(ctx, members, splitRequest{Step: stepPause, Attempt: attempt}); err != nil {
+	if _, err = co.replicas.askAllToSplit(ctx, members, splitRequest{Step: stepPause, Attempt: attempt}); err != nil {
 		return commit, err
 	}
-	first, err := n.askToSplit(ctx, leader, splitRequest{Step: stepSeal, Attempt: attempt})
+	first, err := co.replicas.askToSplit(ctx, leader, splitRequest{Step: stepSeal, Attempt: attempt})
 	if err != nil {
 		return commit, err
 	}
 	others := slices.DeleteFunc(members, func(id NodeID) bool { return id == leader })
-	answers, err := n.askAllToSplit(ctx, others, splitRequest{Step: stepSeal, Attempt: attempt, Index: first.End.Index})
+	answers, err := co.replicas.askAllToSplit(ctx, others, splitRequest{Step: stepSeal, Attempt: attempt, Index: first.End.Index})
 	commit = meta.Command{Kind: meta.CommitSplit, Attempt: attempt, ID: leader}
 	var transactions float64
 	for _, a := range slices.Insert(answers, 0, first) {
@@ -118,17 +118,20 @@ func (n *Node) prepareSplit(ctx context.Context, attempt uint64, mayGather bool)
 	return commit, err
 }
 
+// abort proposes to abort the attempt that a request belongs to.
+func (h *replicaHost) abort(r splitRequest) { h.abortAttempt(r.id()) }
+
 // abortAttempt proposes to abort an attempt. If the proposal is lost, every member repeats it after the timeout.
-func (n *Node) abortAttempt(id attemptID) {
+func (h *replicaHost) abortAttempt(id attemptID) {
 	kind := meta.AbortSplit
 	if id.move {
 		kind = meta.AbortColocation
 	}
-	n.ProposeMeta(meta.Command{Kind: kind, Attempt: id.number}, func(error) {})
+	h.metadata.ProposeMeta(meta.Command{Kind: kind, Attempt: id.number}, func(error) {})
 }
 
 // askAllToSplit sends a request to several nodes concurrently, and stops at the first error.
-func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest) ([]splitAnswer, error) {
+func (h *replicaHost) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest) ([]splitAnswer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers, failures := make([]splitAnswer, len(nodes)), make(chan error, len(nodes))
@@ -136,7 +139,7 @@ func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest
 	for i, id := range nodes {
 		asked.Go(func() {
 			var err error
-			if answers[i], err = n.askToSplit(ctx, id, r); err != nil {
+			if answers[i], err = h.askToSplit(ctx, id, r); err != nil {
 				failures <- err
 				cancel()
 			}
@@ -147,11 +150,11 @@ func (n *Node) askAllToSplit(ctx context.Context, nodes []NodeID, r splitRequest
 	return answers, <-failures
 }
 
-func (n *Node) askToSplit(ctx context.Context, id NodeID, r splitRequest) (splitAnswer, error) {
+func (h *replicaHost) askToSplit(ctx context.Context, id NodeID, r splitRequest) (splitAnswer, error) {
 	var a splitAnswer
-	if id == n.me.Node {
-		a = n.takeSplitStep(ctx, r)
-	} else if b, err := n.bus.Call(ctx, id, kindSplit, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
+	if id == h.me.Node {
+		a = h.takeSplitStep(ctx, r)
+	} else if b, err := h.proc.Bus().Call(ctx, id, kindSplit, encode(r)); err != nil || json.Unmarshal(b, &a) != nil {
 		return a, fmt.Errorf("node %s does not respond", id)
 	}
 	if a.Refusal != "" {

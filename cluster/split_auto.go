@@ -13,11 +13,12 @@ import (
 const (
 	// fullDelayShare divides the delay while the cluster is full of keys that cannot be evicted.
 	fullDelayShare = 10
-	// reconnectTime is how long clients may take to return to a restarted node.
-	reconnectTime = time.Minute
 	// splitCheckEvery applies to refusals that have paused no client.
 	splitCheckEvery = 500 * time.Millisecond
 )
+
+// reconnectTime is how long clients may take to return to a restarted node.
+const reconnectTime = time.Minute
 
 // sizeMeter is a Machine that knows the size of a partition without waiting for a lock.
 type sizeMeter interface {
@@ -29,7 +30,7 @@ func (n *Node) reportUsage() *placement.Usage {
 	if !n.Meta().CanSplit() || n.Starting() {
 		return nil
 	}
-	u := &placement.Usage{Rates: n.mix.rates(), Early: n.restarted && time.Since(n.started) < min(reconnectTime, n.options.SplitDelay)}
+	u := &placement.Usage{Rates: n.mix.rates(), Early: n.restarted && time.Since(n.proc.Started()) < min(reconnectTime, n.options.SplitDelay)}
 	if meter, ok := n.options.Machine.(sizeMeter); ok {
 		u.Bytes = meter.StoredBytes(0)
 	}
@@ -105,30 +106,29 @@ func (a *autoSplit) decide(s *meta.State, o *placement.Observations, usage map[N
 
 // considerSplit starts an attempt in the background if one is due.
 func (c *controller) considerSplit(s *meta.State, o *placement.Observations) {
-	n := c.node
-	if !s.CanSplit() || n.options.SplitDelay < 0 {
+	if !s.CanSplit() || c.options.SplitDelay < 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.split.reason
-	if c.split.decide(s, o, c.recentUsage(s), time.Now(), n.options.SplitDelay) {
-		n.background.Go(c.attemptSplit)
+	if c.split.decide(s, o, c.recentUsage(s), time.Now(), c.options.SplitDelay) {
+		c.proc.Go(c.attemptSplit)
 	}
 	if reason := c.split.reason; reason != before && (reason == placement.SplitDelayed || reason == placement.SplitNoGain) {
-		n.logPostponedSplit(reason)
+		c.logPostponedSplit(reason)
 	}
 }
 
-func (n *Node) logPostponedSplit(reason placement.SplitReason) {
-	n.log.Info("the cluster has more nodes than replicas, but does not split yet; see cached status", "why", string(reason))
+func (c *controller) logPostponedSplit(reason placement.SplitReason) {
+	c.log.Info("the cluster has more nodes than replicas, but does not split yet; see cached status", "why", string(reason))
 }
 
 // recentUsage must be called with c.mu held.
 func (c *controller) recentUsage(s *meta.State) map[NodeID]placement.Usage {
 	usage := map[NodeID]placement.Usage{}
 	for id, h := range c.nodes {
-		if m := s.Nodes[id]; h.usage != nil && m != nil && m.Incarnation == h.incarnation && time.Since(h.at) <= 3*c.node.reportEvery() {
+		if m := s.Nodes[id]; h.usage != nil && m != nil && m.Incarnation == h.incarnation && time.Since(h.at) <= 3*c.proc.reportEvery() {
 			usage[id] = *h.usage
 		}
 	}
@@ -137,17 +137,16 @@ func (c *controller) recentUsage(s *meta.State) map[NodeID]placement.Usage {
 
 // splitUnlessVetoed measures the prefixes of recent transactions, and splits if colocating them keeps their speed and the gain.
 func (c *controller) splitUnlessVetoed() (veto placement.SplitReason, err error) {
-	n := c.node
-	if err := n.CheckSplit(n.ctx); err != nil {
+	if err := c.coordinator.CheckSplit(c.proc.Context()); err != nil {
 		return "", err
 	}
-	p, err := n.ProposeColocation(n.ctx)
-	s, reason := n.Meta(), c.splitStatus().Reason // the decision may have changed during the scan
+	p, err := c.coordinator.ProposeColocation(c.proc.Context())
+	s, reason := c.metadata.Meta(), c.splitStatus().Reason // the decision may have changed during the scan
 	switch {
 	case err != nil || !reason.Due() || !s.CanSplit():
 		return "", err
 	case reason == placement.SplitEmpty:
-		if !placement.IsNew(s, map[NodeID]placement.Usage{n.me.Node: {Bytes: p.Dataset}}) { // the reports were too old
+		if !placement.IsNew(s, map[NodeID]placement.Usage{c.me.Node: {Bytes: p.Dataset}}) { // the reports were too old
 			return "", nil
 		}
 	case p.Refusal != "" || slices.ContainsFunc(p.Skipped, func(x SkippedPrefix) bool { return x.Busy }):
@@ -155,21 +154,20 @@ func (c *controller) splitUnlessVetoed() (veto placement.SplitReason, err error)
 	case !placement.SplitGains(s, p.Share) || p.Dataset == 0 && len(p.Rules) > 0:
 		return placement.SplitNoGain, nil
 	}
-	n.log.Info("splitting the partition, because the cluster has more nodes than replicas", "why", string(reason))
-	return "", n.ColocateAndSplit(n.ctx, p.Added...)
+	c.log.Info("splitting the partition, because the cluster has more nodes than replicas", "why", string(reason))
+	return "", c.coordinator.ColocateAndSplit(c.proc.Context(), p.Added...)
 }
 
 func (c *controller) attemptSplit() {
-	n := c.node
 	veto, err := c.splitUnlessVetoed()
 	if veto != "" {
-		n.logPostponedSplit(veto)
+		c.logPostponedSplit(veto)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.split.running, c.split.veto, c.split.vetoAt = false, veto, time.Now()
-	if err != nil && err.Error() != c.split.failure && n.ctx.Err() == nil && n.Meta().CanSplit() {
+	if err != nil && err.Error() != c.split.failure && c.proc.Context().Err() == nil && c.metadata.Meta().CanSplit() {
 		c.split.failure = err.Error()
-		n.log.Info("cannot split the partition yet; the cluster will retry", "err", err)
+		c.log.Info("cannot split the partition yet; the cluster will retry", "err", err)
 	}
 }

@@ -26,26 +26,26 @@ func logKey(p int, generation uint64) wal.Key {
 }
 
 // checkRoomForChildren reports whether the disk can hold the children's snapshots beside the parent's.
-func (n *Node) checkRoomForChildren() error {
-	if n.wal == nil || n.options.Size == nil {
+func (h *replicaHost) checkRoomForChildren() error {
+	if h.wal == nil || h.options.Size == nil {
 		return nil
 	}
-	if err := n.wal.Fault(); err != nil {
+	if err := h.wal.Fault(); err != nil {
 		return fmt.Errorf("cannot write the WAL: %w", err)
 	}
-	needed, _ := n.options.Size(0)
-	if free, known := diskspace.Free(n.me.Dir()); known && free < needed {
+	needed, _ := h.options.Size(0)
+	if free, known := diskspace.Free(h.me.Dir()); known && free < needed {
 		return fmt.Errorf("the split needs %d MiB of disk space, but only %d MiB are free", needed>>20+1, free>>20)
 	}
 	return nil
 }
 
 // syncParent makes the whole log of a sealed replica durable, whatever appendfsync says.
-func (n *Node) syncParent(generation uint64) error {
-	if n.wal == nil || generation == 0 {
+func (h *replicaHost) syncParent(generation uint64) error {
+	if h.wal == nil || generation == 0 {
 		return nil
 	}
-	return n.wal.Store(logKey(0, generation)).SetUint64(sealedKey, 1)
+	return h.wal.Store(logKey(0, generation)).SetUint64(sealedKey, 1)
 }
 
 // followsSealedLog reports whether a log has no snapshot, and may be the child of another log in the WAL.
@@ -63,19 +63,19 @@ func holdsParent(w *wal.WAL, s *meta.State, id NodeID) bool {
 
 // needsParent reports whether the replica was created by a split, and has no snapshot on disk.
 func (r *replica) needsParent() bool {
-	n := r.node
-	return r.generation == n.Meta().Split.Child(r.p, n.me.Node) && (n.wal == nil || !n.disk(r.p, r.generation).HasSnapshot())
+	h := r.host
+	return r.generation == h.metadata.Meta().Split.Child(r.p, h.me.Node) && (h.wal == nil || !h.disk(r.p, r.generation).HasSnapshot())
 }
 
 // childrenNeedParent reports whether a restart would need the parent's log.
-func (n *Node) childrenNeedParent(s *meta.State) bool {
-	if n.wal == nil {
+func (h *replicaHost) childrenNeedParent(s *meta.State) bool {
+	if h.wal == nil {
 		return false
 	}
-	keys := n.wal.Keys()
+	keys := h.wal.Keys()
 	for p := range layout.SplitCount {
-		k := logKey(p, s.Split.Child(p, n.me.Node))
-		if n.places(s)[p].inherited != nil || slices.Contains(keys, k) && !recoverableLog(n.wal, k).HasSnapshot() {
+		k := logKey(p, s.Split.Child(p, h.me.Node))
+		if h.places(s)[p].inherited != nil || slices.Contains(keys, k) && !recoverableLog(h.wal, k).HasSnapshot() {
 			return true
 		}
 	}
@@ -83,31 +83,31 @@ func (n *Node) childrenNeedParent(s *meta.State) bool {
 }
 
 // deleteParent deletes the parent's files, if there are any. It returns false if it must be called again.
-func (n *Node) deleteParent(s *meta.State) bool {
-	if n.wal == nil || !holdsParent(n.wal, s, n.me.Node) {
+func (h *replicaHost) deleteParent(s *meta.State) bool {
+	if h.wal == nil || !holdsParent(h.wal, s, h.me.Node) {
 		return true
 	}
 	for p := range layout.SplitCount { // a snapshot is visible before its name is durable
-		if err := n.wal.Snapshots(logKey(p, s.Split.Child(p, n.me.Node))).Sync(); err != nil {
-			n.log.Warn("cannot delete the WAL entries of a removed replica", "partition", 0, "error", err)
+		if err := h.wal.Snapshots(logKey(p, s.Split.Child(p, h.me.Node))).Sync(); err != nil {
+			h.log.Warn("cannot delete the WAL entries of a removed replica", "partition", 0, "error", err)
 			return false
 		}
 	}
-	n.forget(0, s.Split.Parent(n.me.Node))
-	return !holdsParent(n.wal, s, n.me.Node)
+	h.forget(0, s.Split.Parent(h.me.Node))
+	return !holdsParent(h.wal, s, h.me.Node)
 }
 
 // finishOnDisk closes a child that has no snapshot, and writes one so that its partition can recover from its disk.
 // It retries after a disk error, because the Machine may hold the best copy. It returns false if the node stops first.
 func (r *replica) finishOnDisk() bool {
-	n := r.node
+	h := r.host
 	end, broken := r.group.Finish()
-	for err := broken; n.ctx.Err() == nil; n.sleepOrStop(saveRetry) {
+	for err := broken; h.proc.Context().Err() == nil; h.proc.sleepOrStop(saveRetry) {
 		if broken == nil && r.needsParent() {
-			err = n.disk(r.p, r.generation).WriteSeed(r, end, serverIDs(n.Meta().Split.Founders(r.p)))
+			err = h.disk(r.p, r.generation).WriteSeed(r, end, serverIDs(h.metadata.Meta().Split.Founders(r.p)))
 		}
 		if err != nil {
-			n.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
+			h.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
 		}
 		if broken != nil || !r.needsParent() {
 			return true
@@ -118,37 +118,37 @@ func (r *replica) finishOnDisk() bool {
 
 // recoverChildren finishes a split that a restart has interrupted. It returns false if it must be called again.
 // It must be called with split.mu held.
-func (n *Node) recoverChildren(s *meta.State) bool {
-	if s.Split.Parent(n.me.Node) == 0 {
+func (h *replicaHost) recoverChildren(s *meta.State) bool {
+	if s.Split.Parent(h.me.Node) == 0 {
 		return true
 	}
-	if !n.split.failedAt.IsZero() && time.Since(n.split.failedAt) < seedRetryDelay {
+	if !h.split.failedAt.IsZero() && time.Since(h.split.failedAt) < seedRetryDelay {
 		return false
 	}
-	err := errors.Join(n.recoverFromSaved(s), n.recoverFromWAL(s, n.wal), n.recoverFromOldWALs(s))
+	err := errors.Join(h.recoverFromSaved(s), h.recoverFromWAL(s, h.wal), h.recoverFromOldWALs(s))
 	if err == nil {
-		n.loadFault.Store(nil)
+		h.loadFault.Store(nil)
 		return true
 	}
-	n.dropAll()
+	h.dropAll()
 	fault := "cannot finish the partition split: " + err.Error()
-	n.loadFault.Store(&fault)
-	n.split.failedAt = time.Now()
-	n.log.Error("cannot finish the partition split; will retry", "error", err, "remedy", "free up disk space or fix the disk")
+	h.loadFault.Store(&fault)
+	h.split.failedAt = time.Now()
+	h.log.Error("cannot finish the partition split; will retry", "error", err, "remedy", "free up disk space or fix the disk")
 	return false
 }
 
-func (n *Node) recoverFromSaved(s *meta.State) error {
-	if n.saved == nil || len(n.saved.Generations) == 0 || n.saved.Generations[0] != s.Split.Parent(n.me.Node) {
+func (h *replicaHost) recoverFromSaved(s *meta.State) error {
+	if h.saved == nil || len(h.saved.Generations) == 0 || h.saved.Generations[0] != s.Split.Parent(h.me.Node) {
 		return nil
 	}
-	name := n.saved.fileName(0)
-	if err := n.readSaved(name, group.VerifySuspended); damage(err) {
-		n.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", 0, "error", err)
+	name := h.saved.fileName(0)
+	if err := h.readSaved(name, group.VerifySuspended); damage(err) {
+		h.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", 0, "error", err)
 		return nil
 	}
-	err := n.loadAndSplit(s, func(parent group.Machine) error {
-		return n.readSaved(name, func(r io.Reader) error {
+	err := h.loadAndSplit(s, func(parent group.Machine) error {
+		return h.readSaved(name, func(r io.Reader) error {
 			_, err := group.ReadSuspended(r, parent) // a sealed replica has applied all its commands
 			return err
 		})
@@ -156,80 +156,80 @@ func (n *Node) recoverFromSaved(s *meta.State) error {
 	switch {
 	case err != nil:
 		return err
-	case n.wal != nil:
-		return n.writeChildren(s, n.wal)
+	case h.wal != nil:
+		return h.writeChildren(s, h.wal)
 	}
-	n.bequeath(s, true)
+	h.bequeath(s, true)
 	return nil
 }
 
-func (n *Node) recoverFromWAL(s *meta.State, w *wal.WAL) error {
-	k := logKey(0, s.Split.Parent(n.me.Node))
-	if w == nil || !holdsParent(w, s, n.me.Node) || w.Store(k).Dropped() || len(n.unwrittenChildren(s, w)) == 0 {
+func (h *replicaHost) recoverFromWAL(s *meta.State, w *wal.WAL) error {
+	k := logKey(0, s.Split.Parent(h.me.Node))
+	if w == nil || !holdsParent(w, s, h.me.Node) || w.Store(k).Dropped() || len(h.unwrittenChildren(s, w)) == 0 {
 		return nil
 	}
 	parent := recoverableLog(w, k)
 	if _, last, err := parent.End(); err != nil || last < s.Split.Index {
 		return cmp.Or(err, group.ErrIncomplete)
 	}
-	if err := n.loadAndSplit(s, parent.Replay); err != nil {
+	if err := h.loadAndSplit(s, parent.Replay); err != nil {
 		return err
 	}
-	return n.writeChildren(s, w)
+	return h.writeChildren(s, w)
 }
 
 // recoverFromOldWALs completes the children in a WAL that was moved aside. If the parent is damaged, it reports them
 // as unreadable, so that their partitions do not restart empty.
-func (n *Node) recoverFromOldWALs(s *meta.State) error {
-	for _, old := range n.oldWALs.all() {
-		if old.wal == nil || !holdsParent(old.wal, s, n.me.Node) {
+func (h *replicaHost) recoverFromOldWALs(s *meta.State) error {
+	for _, old := range h.oldWALs.all() {
+		if old.wal == nil || !holdsParent(old.wal, s, h.me.Node) {
 			continue
 		}
 		var unreadable []recoverableReport
-		if err := n.recoverFromWAL(s, old.wal); damage(err) {
-			n.log.Warn("cannot read a partition from the old WAL", "dir", old.dir, "partition", 0, "error", err)
-			n.dropAll()
-			for _, p := range n.unwrittenChildren(s, old.wal) {
-				unreadable = append(unreadable, recoverableReport{Partition: p, Generation: s.Split.Child(p, n.me.Node)})
+		if err := h.recoverFromWAL(s, old.wal); damage(err) {
+			h.log.Warn("cannot read a partition from the old WAL", "dir", old.dir, "partition", 0, "error", err)
+			h.dropAll()
+			for _, p := range h.unwrittenChildren(s, old.wal) {
+				unreadable = append(unreadable, recoverableReport{Partition: p, Generation: s.Split.Child(p, h.me.Node)})
 			}
 		} else if err != nil {
 			return err
 		}
-		logs := append(n.listLogs(old.wal, old.dir), unreadable...)
-		n.oldWALs.mu.Lock()
+		logs := append(h.listLogs(old.wal, old.dir), unreadable...)
+		h.oldWALs.mu.Lock()
 		old.logs = logs
-		n.oldWALs.mu.Unlock()
+		h.oldWALs.mu.Unlock()
 	}
 	return nil
 }
 
 // loadAndSplit loads the parent into the Machine and splits it. Loading needs the cluster's settings and hash seed.
 // Publishing them admits clients, which therefore stay paused until the children are open.
-func (n *Node) loadAndSplit(s *meta.State, load func(parent group.Machine) error) error {
-	n.log.Info("finishing a partition split that a restart has interrupted")
-	if n.split.paused.number == 0 {
-		n.split.paused, n.split.pausedAt = attemptID{number: s.Split.Attempt}, time.Now()
-		if err := n.options.Splitter.Pause(n.ctx); err != nil {
+func (h *replicaHost) loadAndSplit(s *meta.State, load func(parent group.Machine) error) error {
+	h.log.Info("finishing a partition split that a restart has interrupted")
+	if h.split.paused.number == 0 {
+		h.split.paused, h.split.pausedAt = attemptID{number: s.Split.Attempt}, time.Now()
+		if err := h.options.Splitter.Pause(h.proc.Context()); err != nil {
 			return err
 		}
 	}
-	if err := n.setUnsplit(true); err != nil {
+	if err := h.setUnsplit(true); err != nil {
 		return err
 	}
 	before := *s
 	before.Partitions = []*meta.Partition{{}}
-	n.publishMetadata(s)
-	n.publish(&before)
-	if err := load(&replica{node: n}); err != nil {
+	h.metadata.publishMetadata(s)
+	h.peers.publish(&before)
+	if err := load(&replica{host: h}); err != nil {
 		return err
 	}
-	return n.setUnsplit(false)
+	return h.setUnsplit(false)
 }
 
 // unwrittenChildren returns the partitions whose first replica on this node has no snapshot in w, but could use one.
-func (n *Node) unwrittenChildren(s *meta.State, w *wal.WAL) (list []int) {
+func (h *replicaHost) unwrittenChildren(s *meta.State, w *wal.WAL) (list []int) {
 	for p := range layout.SplitCount {
-		disk := recoverableLog(w, logKey(p, s.Split.Child(p, n.me.Node)))
+		disk := recoverableLog(w, logKey(p, s.Split.Child(p, h.me.Node)))
 		if first, err := disk.Log.FirstIndex(); err == nil && first <= s.Split.Index+1 {
 			if metas, err := disk.Snapshots.List(); err == nil && len(metas) == 0 {
 				list = append(list, p)
@@ -240,11 +240,11 @@ func (n *Node) unwrittenChildren(s *meta.State, w *wal.WAL) (list []int) {
 }
 
 // writeChildren moves the children's initial state from the Machine to w.
-func (n *Node) writeChildren(s *meta.State, w *wal.WAL) error {
-	defer n.dropAll()
-	for _, p := range n.unwrittenChildren(s, w) {
-		disk := recoverableLog(w, logKey(p, s.Split.Child(p, n.me.Node)))
-		if err := disk.WriteSeed(&replica{node: n, p: p}, seedOf(s.Split), serverIDs(s.Split.Founders(p))); err != nil {
+func (h *replicaHost) writeChildren(s *meta.State, w *wal.WAL) error {
+	defer h.dropAll()
+	for _, p := range h.unwrittenChildren(s, w) {
+		disk := recoverableLog(w, logKey(p, s.Split.Child(p, h.me.Node)))
+		if err := disk.WriteSeed(&replica{host: h, p: p}, seedOf(s.Split), serverIDs(s.Split.Founders(p))); err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}
 	}

@@ -22,71 +22,71 @@ type inheritance struct {
 }
 
 // hasLayoutOf reports whether the Machine has the partitions and rules of s. Only then may s be published.
-func (n *Node) hasLayoutOf(s *meta.State) bool {
-	return n.split.rulesVersion.Load() == s.Colocation.Version && (s.Split == nil || int(n.split.partitions.Load()) == len(s.Partitions))
+func (h *replicaHost) hasLayoutOf(s *meta.State) bool {
+	return h.split.rulesVersion.Load() == s.Colocation.Version && (s.Split == nil || int(h.split.partitions.Load()) == len(s.Partitions))
 }
 
 // followLayout gives the Machine the partitions and rules of s. It returns false if that must be retried.
-func (n *Node) followLayout(s *meta.State) bool {
-	if !n.followColocation(s.Colocation) {
+func (h *replicaHost) followLayout(s *meta.State) bool {
+	if !h.followColocation(s.Colocation) {
 		return false
 	}
-	if !n.hasLayoutOf(s) {
-		if !n.changeLayout(s) {
+	if !h.hasLayoutOf(s) {
+		if !h.changeLayout(s) {
 			return false
 		}
-		n.split.partitions.Store(int32(len(s.Partitions)))
+		h.split.partitions.Store(int32(len(s.Partitions)))
 	}
-	n.followAttempt(s)
+	h.followAttempt(s)
 	return true
 }
 
-func (n *Node) changeLayout(s *meta.State) bool {
-	n.split.mu.Lock()
-	defer n.split.mu.Unlock()
-	if parent := n.replicaOf(0); parent != nil {
-		n.splitReplica(s, parent)
-	} else if !n.recoverChildren(s) {
+func (h *replicaHost) changeLayout(s *meta.State) bool {
+	h.split.mu.Lock()
+	defer h.split.mu.Unlock()
+	if parent := h.replicaOf(0); parent != nil {
+		h.splitReplica(s, parent)
+	} else if !h.recoverChildren(s) {
 		return false
 	}
-	n.setUnsplit(s.CanSplit()) //nolint:errcheck // the Machine is empty, or has been split above
+	h.setUnsplit(s.CanSplit()) //nolint:errcheck // the Machine is empty, or has been split above
 	return true
 }
 
-func (n *Node) setUnsplit(unsplit bool) error {
-	if n.split.unsplit == unsplit {
+func (h *replicaHost) setUnsplit(unsplit bool) error {
+	if h.split.unsplit == unsplit {
 		return nil
 	}
-	n.split.unsplit = unsplit
-	return n.options.Splitter.SetUnsplit(unsplit)
+	h.split.unsplit = unsplit
+	return h.options.Splitter.SetUnsplit(unsplit)
 }
 
 // splitReplica closes the parent, and leaves its keys in the Machine for the children.
-func (n *Node) splitReplica(s *meta.State, parent *replica) {
-	n.places(s)[0].open.Store(nil)
-	err := errors.Join(parent.group.Retire(), n.setUnsplit(false))
+func (h *replicaHost) splitReplica(s *meta.State, parent *replica) {
+	h.places(s)[0].open.Store(nil)
+	err := errors.Join(parent.group.Retire(), h.setUnsplit(false))
 	switch {
-	case parent.generation != s.Split.Parent(n.me.Node): // it had already been moved away
-		n.dropAll()
-		n.forget(0, parent.generation)
+	case parent.generation != s.Split.Parent(h.me.Node): // it had already been moved away
+		h.dropAll()
+		h.forget(0, parent.generation)
 	case err != nil:
-		n.log.Warn("cannot split this node's replica; resyncing from peers", "error", err)
-		n.dropAll()
+		h.log.Warn("cannot split this node's replica; resyncing from peers", "error", err)
+		h.dropAll()
 	default:
-		n.bequeath(s, false)
+		h.bequeath(s, false)
 	}
 }
 
-func (n *Node) dropAll() {
+func (h *replicaHost) dropAll() {
 	for p := range layout.SplitCount {
-		n.options.Machine.Drop(p)
+		h.options.Machine.Drop(p)
 	}
 }
 
 // bequeath records that the Machine holds the initial state of all children.
-func (n *Node) bequeath(s *meta.State, saved bool) {
-	for p := range n.places(s) {
-		n.places(s)[p].inherited = &inheritance{generation: s.Split.Child(p, n.me.Node), seed: seedOf(s.Split), saved: saved}
+func (h *replicaHost) bequeath(s *meta.State, saved bool) {
+	for p := range h.places(s) {
+		h.places(s)[p].inherited = &inheritance{generation: s.Split.Child(p, h.me.Node), seed: seedOf(s.Split), saved: saved}
 	}
 }
 
@@ -94,18 +94,18 @@ func seedOf(x *meta.Split) group.Seed { return group.Seed{Term: x.Term, Index: x
 
 // openChild opens a replica on its inherited state. It returns false if the metadata no longer wants that replica.
 // After a disk error it keeps the state for another try, because all nodes may have failed alike.
-func (n *Node) openChild(p int, place *replicaPlace, part *meta.Partition, want *meta.Replica) bool {
+func (h *replicaHost) openChild(p int, place *replicaPlace, part *meta.Partition, want *meta.Replica) bool {
 	state := place.inherited
 	if want == nil || want.Generation != state.generation {
 		place.inherited, place.newest = nil, max(place.newest, state.generation)
-		n.options.Machine.Drop(p)
-		n.forget(p, state.generation)
+		h.options.Machine.Drop(p)
+		h.forget(p, state.generation)
 		return false
 	}
-	r := &replica{node: n, p: p, epoch: part.Epoch, generation: want.Generation}
+	r := &replica{host: h, p: p, epoch: part.Epoch, generation: want.Generation}
 	r.resumed.Store(state.saved)
 	if err := r.start(*want, part, &state.seed, nil); err != nil {
-		n.log.Error("cannot open a replica", "partition", p, "error", err)
+		h.log.Error("cannot open a replica", "partition", p, "error", err)
 		return true
 	}
 	place.inherited, place.newest = nil, want.Generation
@@ -114,48 +114,48 @@ func (n *Node) openChild(p int, place *replicaPlace, part *meta.Partition, want 
 }
 
 // settleSplit completes a split after the children have been opened.
-func (n *Node) settleSplit(s *meta.State) {
-	if s.SplitEpoch() == 0 || !n.swept {
+func (h *replicaHost) settleSplit(s *meta.State) {
+	if s.SplitEpoch() == 0 || !h.swept {
 		return
 	}
-	if !n.split.opened.Swap(true) {
-		if s.Split.Leader == n.me.Node && n.Topology().Partition(0).Leader == "" {
-			n.loop(func() { n.leadChildren(s.Split) })
+	if !h.split.opened.Swap(true) {
+		if s.Split.Leader == h.me.Node && h.peers.Topology().Partition(0).Leader == "" {
+			h.proc.loop(func() { h.leadChildren(s.Split) })
 		}
-		n.loop(n.resumeAfterSplit)
+		h.proc.loop(h.resumeAfterSplit)
 	}
-	if !n.split.settled && !n.childrenNeedParent(s) {
-		n.split.settled = n.deleteParent(s)
+	if !h.split.settled && !h.childrenNeedParent(s) {
+		h.split.settled = h.deleteParent(s)
 	}
 }
 
 // leadChildren starts the first elections as soon as the other replicas can vote.
-func (n *Node) leadChildren(x *meta.Split) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.options.Heartbeat)
+func (h *replicaHost) leadChildren(x *meta.Split) {
+	ctx, cancel := context.WithTimeout(h.proc.Context(), h.options.Heartbeat)
 	defer cancel()
 	var nodes []NodeID
 	for _, r := range x.Parents {
 		nodes = append(nodes, r.Node)
 	}
-	if _, err := n.askAllToSplit(ctx, nodes, splitRequest{Step: stepOpened}); err != nil {
+	if _, err := h.askAllToSplit(ctx, nodes, splitRequest{Step: stepOpened}); err != nil {
 		return // the election timeouts take over
 	}
-	n.each(func(r *replica) { r.group.CampaignFirst(ctx) }) //nolint:errcheck // likewise
+	h.each(func(r *replica) { r.group.CampaignFirst(ctx) }) //nolint:errcheck // likewise
 }
 
 // resumeAfterSplit ends the pause when all children have leaders, so that no client is told of an outage.
-func (n *Node) resumeAfterSplit() {
-	ctx, cancel := context.WithTimeout(n.ctx, splitTimeout)
+func (h *replicaHost) resumeAfterSplit() {
+	ctx, cancel := context.WithTimeout(h.proc.Context(), splitTimeout)
 	defer cancel()
 	pollEvery(ctx, splitPoll, func() bool { //nolint:errcheck // after a timeout, requests wait for their own leaders
-		return !slices.ContainsFunc(n.Topology().Partitions, func(p Partition) bool { return p.Leader == "" })
+		return !slices.ContainsFunc(h.peers.Topology().Partitions, func(p Partition) bool { return p.Leader == "" })
 	})
-	x := &n.split
+	x := &h.split
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.paused.number == 0 || x.paused.move {
 		return
 	}
-	n.endPause()
-	n.log.Info("the partition was split", "partitions", layout.SplitCount, "paused", time.Since(x.pausedAt).Round(time.Millisecond).String())
+	h.endPause()
+	h.log.Info("the partition was split", "partitions", layout.SplitCount, "paused", time.Since(x.pausedAt).Round(time.Millisecond).String())
 }

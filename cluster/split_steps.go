@@ -110,21 +110,21 @@ type splitState struct {
 
 var errAttemptOver = errors.New("the attempt was aborted")
 
-func (n *Node) serveSplit(r bus.Request) {
+func (h *replicaHost) serveSplit(r bus.Request) {
 	var request splitRequest
 	if json.Unmarshal(r.Body, &request) != nil {
 		r.Refuse("malformed request to split the partition")
 		return
 	}
-	n.background.Go(func() { r.Reply(encode(n.takeSplitStep(n.ctx, request))) })
+	h.proc.Go(func() { r.Reply(encode(h.takeSplitStep(h.proc.Context(), request))) })
 }
 
-func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer) {
+func (h *replicaHost) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer) {
 	var err error
 	if r.Step.onlyMoves() {
-		a, err = n.takeMoveStep(ctx, r)
+		a, err = h.takeMoveStep(ctx, r)
 	} else {
-		a, err = n.takePauseStep(ctx, r)
+		a, err = h.takePauseStep(ctx, r)
 	}
 	if err != nil {
 		a.Refusal = err.Error()
@@ -132,22 +132,22 @@ func (n *Node) takeSplitStep(ctx context.Context, r splitRequest) (a splitAnswer
 	return a
 }
 
-func (n *Node) takePauseStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
+func (h *replicaHost) takePauseStep(ctx context.Context, r splitRequest) (a splitAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	switch {
 	case r.Step == stepOpened:
-		err = pollEvery(ctx, splitPoll, n.split.opened.Load)
-	case !n.isMember() || n.options.Splitter == nil || !r.Move && n.split.partitions.Load() != 1:
+		err = pollEvery(ctx, splitPoll, h.split.opened.Load)
+	case !h.metadata.isMember() || h.options.Splitter == nil || !r.Move && h.split.partitions.Load() != 1:
 		err = errors.New("it is still starting")
 	case r.Step == stepCheck:
-		err = n.checkOwnSplit(r.Move)
+		err = h.checkOwnSplit(r.Move)
 	case r.Step == stepPause:
-		err = n.pauseForSplit(ctx, r.id())
+		err = h.pauseForSplit(ctx, r.id())
 	case r.Step == stepSeal:
-		a.Transactions = n.mix.rates().Transactions
-		if a.End, err = n.sealForSplit(ctx, r); err == nil {
-			err = n.syncParent(a.End.Generation)
+		a.Transactions = h.mix.rates().Transactions
+		if a.End, err = h.sealForSplit(ctx, r); err == nil {
+			err = h.syncParent(a.End.Generation)
 		}
 	default:
 		err = fmt.Errorf("unknown step %q", r.Step)
@@ -155,100 +155,100 @@ func (n *Node) takePauseStep(ctx context.Context, r splitRequest) (a splitAnswer
 	return a, err
 }
 
-func (n *Node) checkOwnSplit(move bool) error {
-	switch r := n.replicaOf(0); {
-	case n.draining.Load():
+func (h *replicaHost) checkOwnSplit(move bool) error {
+	switch r := h.replicaOf(0); {
+	case h.proc.Draining():
 		return errors.New("it is shutting down")
-	case n.Starting():
+	case h.proc.Starting():
 		return errors.New("it is still starting")
-	case len(n.futurePartitions()) > 0:
+	case len(h.futurePartitions()) > 0:
 		return errors.New("its clock is being corrected")
-	case n.diskFault() != "" && move:
+	case h.watch.diskFault() != "" && move:
 		return errors.New("it cannot write its WAL")
 	case r != nil && !move:
-		if age, known := r.group.Fresh(); !known || age > n.silentAfter() {
+		if age, known := r.group.Fresh(); !known || age > h.proc.silentAfter() {
 			return errors.New("its replica is behind the leader")
 		}
-		if err := n.checkRoomForChildren(); err != nil {
+		if err := h.checkRoomForChildren(); err != nil {
 			return err
 		}
 	}
-	return n.options.Splitter.CheckSplit()
+	return h.options.Splitter.CheckSplit()
 }
 
-func (n *Node) pauseForSplit(ctx context.Context, attempt attemptID) error {
+func (h *replicaHost) pauseForSplit(ctx context.Context, attempt attemptID) error {
 	if pollEvery(ctx, splitPoll, func() bool {
-		s := n.Meta()
-		return attempt.decidedIn(s) || attempt.pendingIn(s) && n.hasLayoutOf(s) && n.split.decided.Load() == s.Colocation.Decided
+		s := h.metadata.Meta()
+		return attempt.decidedIn(s) || attempt.pendingIn(s) && h.hasLayoutOf(s) && h.split.decided.Load() == s.Colocation.Decided
 	}) != nil {
 		return errors.New("its copy of the cluster metadata is behind")
 	}
-	n.split.mu.Lock()
-	defer n.split.mu.Unlock()
-	if !attempt.pendingIn(n.Meta()) || n.split.paused == attempt {
+	h.split.mu.Lock()
+	defer h.split.mu.Unlock()
+	if !attempt.pendingIn(h.metadata.Meta()) || h.split.paused == attempt {
 		return errAttemptOver
 	}
-	n.endPause() // of an earlier attempt
-	n.split.paused, n.split.pausedAt = attempt, time.Now()
-	err := n.options.Splitter.Pause(ctx)
+	h.endPause() // of an earlier attempt
+	h.split.paused, h.split.pausedAt = attempt, time.Now()
+	err := h.options.Splitter.Pause(ctx)
 	if err != nil {
-		n.endPause()
+		h.endPause()
 	}
 	return err
 }
 
-func (n *Node) sealForSplit(ctx context.Context, request splitRequest) (end meta.LogEnd, err error) {
-	n.split.mu.Lock()
-	defer n.split.mu.Unlock()
-	if !request.id().pendingIn(n.Meta()) || n.split.paused != request.id() {
+func (h *replicaHost) sealForSplit(ctx context.Context, request splitRequest) (end meta.LogEnd, err error) {
+	h.split.mu.Lock()
+	defer h.split.mu.Unlock()
+	if !request.id().pendingIn(h.metadata.Meta()) || h.split.paused != request.id() {
 		return end, errAttemptOver
 	}
-	if err := n.options.Splitter.Seal(ctx); err != nil {
+	if err := h.options.Splitter.Seal(ctx); err != nil {
 		return end, err
 	}
-	if r := n.replicaOf(0); r != nil && !request.Move {
+	if r := h.replicaOf(0); r != nil && !request.Move {
 		at, err := r.group.Seal(ctx, request.Index)
 		if err != nil {
 			return end, err
 		}
-		end = meta.LogEnd{Node: n.me.Node, Generation: r.generation, Term: at.Term, Index: at.Index}
+		end = meta.LogEnd{Node: h.me.Node, Generation: r.generation, Term: at.Term, Index: at.Index}
 	}
-	if err := n.options.Splitter.CheckSplit(); err != nil {
+	if err := h.options.Splitter.CheckSplit(); err != nil {
 		return end, err
 	}
-	n.split.sealed = true
+	h.split.sealed = true
 	return end, nil
 }
 
 // followAttempt aborts an overdue attempt, and resumes the clients once their attempt has ended. After a committed
 // split, resumeAfterSplit does that.
-func (n *Node) followAttempt(s *meta.State) {
-	x := &n.split
+func (h *replicaHost) followAttempt(s *meta.State) {
+	x := &h.split
 	if pending, timeout := pendingAttempt(s); pending.number != 0 {
 		if x.pending != pending {
 			x.pending, x.pendingAt = pending, time.Now()
-			time.AfterFunc(timeout, n.reconcileSoon)
+			time.AfterFunc(timeout, h.proc.reconcileSoon)
 		}
 		if time.Since(x.pendingAt) < timeout {
 			return
 		}
-		n.abortAttempt(pending)
+		h.abortAttempt(pending)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.paused.decidedIn(s) && (x.paused.move || s.CanSplit()) || x.paused.pendingIn(s) && !x.sealed {
-		n.endPause()
+		h.endPause()
 	}
 }
 
 // endPause must be called with split.mu held.
-func (n *Node) endPause() {
-	if n.split.paused.number == 0 {
+func (h *replicaHost) endPause() {
+	if h.split.paused.number == 0 {
 		return
 	}
-	if r := n.replicaOf(0); r != nil {
+	if r := h.replicaOf(0); r != nil {
 		r.group.Unseal()
 	}
-	n.options.Splitter.Resume()
-	n.split.paused, n.split.sealed = attemptID{}, false
+	h.options.Splitter.Resume()
+	h.split.paused, h.split.sealed = attemptID{}, false
 }

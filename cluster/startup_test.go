@@ -117,7 +117,7 @@ func TestAllNodesAreReadyOnlyWhenPartitionsHaveLeaders(t *testing.T) {
 			t.Fatal("all nodes are ready before the cluster exists")
 		}
 		for p := range last.Meta().Partitions {
-			if last.leaders.get(p).node == "" {
+			if leader, _ := last.peers.leaderOf(p); leader == "" {
 				t.Fatalf("all nodes are ready before partition %d has a leader", p)
 			}
 		}
@@ -130,7 +130,7 @@ func TestFounderIsReadyAgainIfAnExpectedNodeStopsBeforeJoining(t *testing.T) {
 		startAs := func(id NodeID) *peer { o.NodeID = id; return start(t, o) }
 		other := startAs("b")
 		founder := startAs("a")
-		for end := time.Now().Add(time.Minute); founder.bus.ClusterID() == "" && time.Now().Before(end); {
+		for end := time.Now().Add(time.Minute); founder.proc.Bus().ClusterID() == "" && time.Now().Before(end); {
 			time.Sleep(time.Millisecond)
 		}
 		other.Close()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -14,10 +15,40 @@ import (
 // accountPatience is how long members may take to say how they stand.
 const accountPatience = time.Second
 
-// statusBuilder is a Status being put together: the metadata as the asked node has it
-// and what the members said.
+// statusInput is everything that a Status is derived from.
+type statusInput struct {
+	Asked    NodeID
+	Now      time.Time
+	State    *meta.State            // as the asked node has it; see afterRejoins
+	Accounts map[NodeID]nodeAccount // of the members that replied
+	Rejected map[NodeID]error       // the members with which the handshake failed
+
+	// Members has the asked node's own view of each member, in the order of the IDs: its address, state,
+	// release, health and overload. An account takes precedence over it.
+	Members []NodeStatus
+
+	MetaLeader  NodeID
+	MetaVoters  []NodeID
+	VotesWanted int
+
+	// These describe the asked node.
+	Removed        bool          // it was removed, so State may be outdated
+	Join           joinObstacles // used until the cluster has formed
+	ForeignAddress netip.Addr    // the address that it announces, if its machine does not have it
+	DeadAfter      time.Duration
+	Durable, TLS   bool
+}
+
+// joinObstacles is what a node that belongs to no cluster has learned at its join addresses.
+type joinObstacles struct {
+	ClientPorts     []Problem // the addresses that are not bus ports
+	Refusal         error     // of a peer
+	ExistingCluster error     // the evidence that forbids a bootstrap
+}
+
+// statusBuilder is a Status together with the metadata and the accounts that it is derived from.
 type statusBuilder struct {
-	node     *Node
+	in       statusInput
 	state    *meta.State
 	accounts map[NodeID]nodeAccount
 	rejected map[NodeID]error // members with which the handshake failed
@@ -32,17 +63,44 @@ type ledBy struct {
 }
 
 // Status gathers how the cluster stands.
-func (n *Node) Status(ctx context.Context) *Status { return n.buildStatus(ctx).out }
+func (n *Node) Status(ctx context.Context) *Status { return n.buildStatus(ctx).Status() }
 
+// buildStatus asks all members for their accounts, and derives the status from them.
 func (n *Node) buildStatus(ctx context.Context) *statusBuilder {
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	s := n.StoredMeta()
-	g := &statusBuilder{node: n, led: map[int]ledBy{}}
-	g.accounts, g.rejected = n.accounts(ctx, s)
-	g.state = afterRejoins(s, g.accounts)
+	in := statusInput{Asked: n.me.Node, DeadAfter: n.options.DeadAfter, Durable: n.options.Durable, TLS: n.options.TLS != nil}
+	in.Accounts, in.Rejected = n.accounts(ctx, s)
+	s = afterRejoins(s, in.Accounts)
+	in.State, in.Now, in.MetaLeader, in.VotesWanted = s, time.Now(), n.metadata.leader(), n.peers.votesWanted(s)
+	in.MetaVoters, _ = n.metadata.metaMembers()
+	in.Removed, in.Join = n.metadata.wasRemoved(s) && !n.metadata.leads(), n.joiner.obstacles()
+	for _, id := range s.NodeIDs() {
+		in.Members = append(in.Members, n.memberStatus(s.Nodes[id]))
+	}
+	if len(s.Nodes) == 1 {
+		in.ForeignAddress = n.peers.foreignAddress()
+	}
+	return build(in)
+}
+
+// memberStatus returns what this node knows of a member, which may be too slow to reply in time.
+func (n *Node) memberStatus(m *meta.Node) NodeStatus {
+	info := n.peers.describe(m)
+	return NodeStatus{
+		ID: m.ID, State: info.State, Host: info.Host, Port: info.Port, ClusterPort: info.ClusterPort, ReplicaPort: info.ReplicaPort, BusPort: info.BusPort,
+		TLSPort: info.TLSPort, HTTPPort: info.HTTPPort, Zone: info.Zone, Release: info.Release, Protocol: m.Version,
+		Health: healthStatus(n.Health(m.ID)), Overload: n.watch.overloadOf(m.ID),
+	}
+}
+
+// build derives a Status from its input alone.
+func build(in statusInput) *statusBuilder {
+	s := in.State
+	g := &statusBuilder{in: in, state: s, accounts: in.Accounts, rejected: in.Rejected, led: map[int]ledBy{}, removed: in.Removed}
 	g.out = &Status{
-		Cluster: s.ClusterID, Name: s.Name, Asked: n.me.Node, Feature: s.Feature, Copies: s.Replicas,
+		Cluster: s.ClusterID, Name: s.Name, Asked: in.Asked, Feature: s.Feature, Copies: s.Replicas,
 		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.Partitions),
 		Commands: remedy.Common(),
 	}
@@ -54,6 +112,18 @@ func (n *Node) buildStatus(ctx context.Context) *statusBuilder {
 	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
 	g.out.Split, g.out.Zones, g.out.Colocation = g.split(), g.zones(), g.colocation()
 	return g
+}
+
+// Status returns the result.
+func (g *statusBuilder) Status() *Status { return g.out }
+
+// State returns the metadata that the status describes.
+func (g *statusBuilder) State() *meta.State { return g.state }
+
+// MaxMemory returns a member's maxmemory, and whether the member has replied.
+func (g *statusBuilder) MaxMemory(id NodeID) (bytes int64, answered bool) {
+	a, answered := g.accounts[id]
+	return a.Vitals.MemoryMax, answered
 }
 
 // leaders picks of those who say that they lead a partition the newest.
@@ -70,10 +140,9 @@ func (g *statusBuilder) leaders() {
 }
 
 func (g *statusBuilder) meta() {
-	m := MetaStatus{Leader: g.node.metadata.leader(), Wanted: g.node.votesWanted(g.state)}
-	m.Voters, _ = g.node.metaMembers()
+	m := MetaStatus{Leader: g.in.MetaLeader, Voters: slices.Clone(g.in.MetaVoters), Wanted: g.in.VotesWanted}
 	if leader, answers := g.accounts[m.Leader]; answers && len(leader.Voters) > 0 {
-		m.Voters = leader.Voters
+		m.Voters = slices.Clone(leader.Voters)
 	}
 	slices.Sort(m.Voters)
 	m.Needed = len(m.Voters)/2 + 1
@@ -189,14 +258,10 @@ func (g *statusBuilder) move(part *meta.Partition, r *meta.Replica, st *Partitio
 }
 
 func (g *statusBuilder) nodes() {
-	wanted := countReplicas(placement.Desired(g.state))
-	for _, id := range g.state.NodeIDs() {
-		info := g.node.describe(g.state.Nodes[id])
-		st := NodeStatus{
-			ID: id, State: info.State, Host: info.Host, Port: info.Port, ClusterPort: info.ClusterPort, ReplicaPort: info.ReplicaPort, BusPort: info.BusPort,
-			TLSPort: info.TLSPort, HTTPPort: info.HTTPPort, Zone: info.Zone, Release: info.Release, Protocol: g.state.Nodes[id].Version,
-			Replicas: g.state.Carries(id), Wanted: wanted[id], Meta: g.metaRole(id),
-		}
+	wanted := placement.CountReplicas(placement.Desired(g.state))
+	for _, st := range g.in.Members {
+		id := st.ID
+		st.Replicas, st.Wanted, st.Meta = g.state.Carries(id), wanted[id], g.metaRole(id)
 		if a, answers := g.accounts[id]; answers {
 			if st.State == "suspected" { // by gossip, which has not met it yet
 				st.State = "alive"
@@ -206,12 +271,8 @@ func (g *statusBuilder) nodes() {
 			st.DiskFault, st.Health, st.Overload = a.Fault, a.Health, a.Overload
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex
-		} else {
-			st.Health = healthStatus(g.node.Health(id)) // it may be too slow to answer in time
-			st.Overload = g.node.overloads.of(g.node.Now(), id)
-			if st.State == "alive" {
-				st.State = "suspected"
-			}
+		} else if st.State == "alive" {
+			st.State = "suspected"
 		}
 		for _, p := range g.out.Partitions {
 			for _, r := range p.Replicas {
@@ -235,15 +296,4 @@ func (g *statusBuilder) metaRole(id NodeID) string {
 		return "voter"
 	}
 	return "learner"
-}
-
-// countReplicas counts the replicas that a placement puts on each node.
-func countReplicas(table [][]NodeID) map[NodeID]int {
-	count := map[NodeID]int{}
-	for _, row := range table {
-		for _, id := range row {
-			count[id]++
-		}
-	}
-	return count
 }

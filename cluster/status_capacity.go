@@ -76,3 +76,6 @@ func (g *statusBuilder) noteNewestNode() {
 		g.note("node %s adds no capacity, because %s", newest, why)
 	}
 }
+
+// substantialBytes is the dataset size from which the share of a set of keys predicts their share in a full cluster.
+const substantialBytes = 16 << 20

@@ -18,7 +18,7 @@ func (s *Status) CheckCertificates(now time.Time) []expiry.Finding {
 // judgeCertificates leaves the state unchanged until a certificate has expired, because rolling
 // restarts wait for "ok", and some clusters always use short-lived certificates.
 func (g *statusBuilder) judgeCertificates() {
-	for _, f := range g.out.CheckCertificates(time.Now()) {
+	for _, f := range g.out.CheckCertificates(g.in.Now) {
 		if f.Failing {
 			g.problem(false, f.Remedy, "%s", f.What)
 		} else if f.Due {

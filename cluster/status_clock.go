@@ -10,13 +10,13 @@ import (
 )
 
 // futurePartitions returns how far ahead of this node's time its replicas are, if they are.
-func (n *Node) futurePartitions() map[int]time.Duration {
-	if n.options.TimeAhead == nil || !n.options.Clock.Status().Settled {
+func (h *replicaHost) futurePartitions() map[int]time.Duration {
+	if h.options.TimeAhead == nil || !h.options.Clock.Status().Settled {
 		return nil
 	}
 	var future map[int]time.Duration
-	n.each(func(r *replica) {
-		if ahead := n.options.TimeAhead(r.p); ahead > 0 {
+	h.each(func(r *replica) {
+		if ahead := h.options.TimeAhead(r.p); ahead > 0 {
 			if future == nil {
 				future = map[int]time.Duration{}
 			}

@@ -16,13 +16,12 @@ func StartingStatus(name string) *Status {
 
 // judgeJoin reports why this node does not belong to a cluster yet.
 func (g *statusBuilder) judgeJoin() {
-	d := &g.node.discovery
-	if problems := d.ports.problems(); len(problems) > 0 {
+	if problems := g.in.Join.ClientPorts; len(problems) > 0 {
 		g.out.Problems = append(g.out.Problems, problems...)
 		return
 	}
 	const checkPorts = "check that --join lists bus ports (by default, the client port + 10000)"
-	if err := d.refusal(); err != nil {
+	if err := g.in.Join.Refusal; err != nil {
 		remedy := "correct the configuration and restart this node"
 		if errors.Is(err, bus.ErrHandshake) {
 			remedy += ". Also " + checkPorts
@@ -30,7 +29,7 @@ func (g *statusBuilder) judgeJoin() {
 		g.problem(true, remedy, "this node cannot join a cluster: %v", err)
 		return
 	}
-	if err := d.existingCluster(); err != nil {
+	if err := g.in.Join.ExistingCluster; err != nil {
 		g.problem(true, "check that the existing cluster is running. To create a new cluster because the old one is gone, restart this node", "this node is waiting to join an existing cluster: %v", err)
 		return
 	}

@@ -17,18 +17,18 @@ type CPUWatcher interface {
 	Shortage() overload.Source
 }
 
-func (n *Node) cpuOverload() overload.Source {
-	if n.options.CPUWatcher == nil {
+func (w *watcher) cpuOverload() overload.Source {
+	if w.options.CPUWatcher == nil {
 		return overload.None
 	}
-	return n.options.CPUWatcher.Overload()
+	return w.options.CPUWatcher.Overload()
 }
 
-func (n *Node) cpuShortage() overload.Source {
-	if n.options.CPUWatcher == nil {
+func (w *watcher) cpuShortage() overload.Source {
+	if w.options.CPUWatcher == nil {
 		return overload.None
 	}
-	return n.options.CPUWatcher.Shortage()
+	return w.options.CPUWatcher.Shortage()
 }
 
 // peerOverloads remembers the overloads in health messages, because an overloaded node may miss the
@@ -76,3 +76,6 @@ func (g *statusBuilder) unlessOverloaded(remedy string, suspects ...NodeID) stri
 	}
 	return remedy
 }
+
+// overloadOf returns the overload that a peer has reported recently.
+func (w *watcher) overloadOf(id NodeID) overload.Source { return w.overloads.of(w.proc.Now(), id) }

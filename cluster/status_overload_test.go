@@ -28,9 +28,9 @@ func TestUnreachableNodesAreNotAdvisedToRestart(t *testing.T) {
 
 func TestPeerOverloadIsRememberedForAWindow(t *testing.T) {
 	m, _ := decodeHealthMessage((&healthMessage{Overload: overload.Scripts}).encode())
-	var n Node
-	n.noteHealth(0, "b", m)
-	if fresh, old := n.overloads.of(health.Window, "b"), n.overloads.of(health.Window+1, "b"); fresh != overload.Scripts || old != overload.None {
+	w := testWatcher(t, Options{})
+	w.noteHealth(0, "b", m)
+	if fresh, old := w.overloads.of(health.Window, "b"), w.overloads.of(health.Window+1, "b"); fresh != overload.Scripts || old != overload.None {
 		t.Errorf("got %q and then %q", fresh, old)
 	}
 }
@@ -42,12 +42,11 @@ func (f fixedOverload) Shortage() overload.Source { return overload.Source(f) }
 
 func TestLogDoesNotBlameDiskOrClockForCPUShortage(t *testing.T) {
 	var log bytes.Buffer
-	var n Node
-	n.log = slog.New(slog.NewTextHandler(&log, nil))
-	n.options.CPUWatcher, n.options.Clock = fixedOverload(overload.Handshakes), clock.New(nil)
-	n.options.Clock.Update(clock.Alone)
-	n.logHealth(health.State{}, health.State{Cause: health.DiskHung, Demoted: true})
-	n.logUnchecked(clock.Status{})
+	w := testWatcher(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), CPUWatcher: fixedOverload(overload.Handshakes)})
+	log.Reset()
+	w.options.Clock.Update(clock.Alone)
+	w.logHealth(health.State{}, health.State{Cause: health.DiskHung, Demoted: true})
+	w.logUnchecked(clock.Status{})
 	if text := log.String(); strings.Count(text, "tls-handshakes") != 3 || strings.Contains(text, "disk") || strings.Contains(text, "clock") {
 		t.Errorf("the log is:\n%s", text)
 	}

@@ -19,7 +19,7 @@ const (
 
 // judge says in words what is wrong and what helps.
 func (g *statusBuilder) judge() {
-	if g.removed = g.node.wasRemoved(g.state) && !g.node.metadata.leads(); g.removed {
+	if g.removed {
 		g.out.State = statusDown
 		g.problem(true, "run "+g.suggestStatus("on another node")+". Stop this node, or restart it to rejoin the cluster",
 			"this node was removed from the cluster, so its view of the cluster may be outdated")
@@ -257,7 +257,7 @@ func (g *statusBuilder) notes() {
 			how = "from node " + last.From + "'s replica"
 		}
 		g.note("%d of %d partitions have been recreated after data loss. The most recent was partition %d, which restarted %s. Cause: %s", len(affected), g.out.Count, last.Partition, how, last.Why)
-		if last.From == "" && !g.node.options.Durable {
+		if last.From == "" && !g.in.Durable {
 			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
 		}
 	}
@@ -265,7 +265,7 @@ func (g *statusBuilder) notes() {
 
 // noteSecret says who could join the cluster uninvited, and what is in the way of its secret.
 func (g *statusBuilder) noteSecret() {
-	if g.node.options.TLS != nil {
+	if g.in.TLS {
 		return
 	}
 	if g.state.Secret != "" {

@@ -77,7 +77,7 @@ func (g *statusBuilder) nodesWithoutRoom(id NodeID) []NodeID {
 
 // memory returns the measurements of the nodes that have replied.
 func (g *statusBuilder) memory() placement.Memory {
-	m := newMemory()
+	m := placement.NewMemory()
 	for node, a := range g.accounts {
 		m.Room[node] = a.Room.Room
 	}
@@ -91,7 +91,7 @@ func (g *statusBuilder) memory() placement.Memory {
 
 // replacementRemedy is for an unreachable node whose replicas other nodes can take over.
 func (g *statusBuilder) replacementRemedy(id NodeID) string {
-	deadAfter := g.node.options.DeadAfter
+	deadAfter := g.in.DeadAfter
 	after := g.state.ReplaceAfter(id, deadAfter)
 	if after == deadAfter {
 		return fmt.Sprintf("%s. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", startStopped(id), after)

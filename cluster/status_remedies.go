@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/remedy"
 )
@@ -81,7 +82,7 @@ func (g *statusBuilder) electionRemedy(leaderless []int) string {
 		for _, p := range g.accounts[n.ID].Unreadable {
 			if slices.Contains(leaderless, p) && g.out.Partitions[p].Copy == nil {
 				return fmt.Sprintf("restore the data directory of node %s, whose WAL is unreadable. "+
-					"To continue with empty partitions instead, delete its %s* directories and restart it", n.ID, recoverableDir)
+					"To continue with empty partitions instead, delete its %s* directories and restart it", n.ID, datadir.WALDir+datadir.AsideSuffix)
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func (g *statusBuilder) split() *SplitStatus {
 	for _, a := range g.accounts {
 		x.Rates = x.Rates.Plus(a.Rates, 1)
 	}
-	after := countReplicas(placement.DesiredAfterSplit(g.state))
+	after := placement.CountReplicas(placement.DesiredAfterSplit(g.state))
 	x.Capacity = g.spreadCapacity(0)
 	g.out.Commands = append(g.out.Commands, runSplit, previewSplit)
 	x.explain(g.state.Replicas, g.state.SplitAbove)

@@ -10,27 +10,27 @@ import (
 // a majority that never happens, so status and recovery read the log instead.
 
 // awaitsMetaLeader reports whether the node has not rejoined its cluster and sees no metadata leader.
-func (n *Node) awaitsMetaLeader() bool {
-	return n.metadata.group.Load() != nil && !n.isMember() && !n.wasRemoved(n.Meta()) && n.metadata.leader() == ""
+func (t *metadata) awaitsMetaLeader() bool {
+	return t.group.Load() != nil && !t.isMember() && !t.wasRemoved(t.Meta()) && t.leader() == ""
 }
 
 // StoredMeta returns Meta, except on a restarted node without a metadata leader. There it returns
 // the state that Recover would start from, which may include uncommitted changes.
-func (n *Node) StoredMeta() *meta.State {
-	s := n.Meta()
-	if !n.awaitsMetaLeader() {
+func (t *metadata) StoredMeta() *meta.State {
+	s := t.Meta()
+	if !t.awaitsMetaLeader() {
 		return s
 	}
-	entries, err := n.metadata.group.Load().Unapplied(func() { s = n.Meta() })
+	entries, err := t.group.Load().Unapplied(func() { s = t.Meta() })
 	if err != nil {
-		n.log.Warn("cannot read the latest changes to the cluster metadata", "error", err)
+		t.log.Warn("cannot read the latest changes to the cluster metadata", "error", err)
 	}
 	for _, data := range entries {
 		if cmd, err := meta.Decode(data[min(8, len(data)):]); err == nil { // see metadata.Apply for the format
 			s, _ = meta.Apply(s, cmd) //nolint:errcheck // a refused command changes nothing
 		}
 	}
-	return withLineage(s, n.me.Node, n.lineage)
+	return withLineage(s, t.me.Node, t.proc.Lineage())
 }
 
 // afterRejoins returns s with the lineages that the members have reported.

@@ -32,53 +32,53 @@ func (c *CopyStatus) better(than *CopyStatus) bool {
 }
 
 // copies are those here whose partition has no leader.
-func (n *Node) copies() (list []replicaAccount) {
-	n.each(func(r *replica) {
+func (h *replicaHost) copies() (list []replicaAccount) {
+	h.each(func(r *replica) {
 		if leader, _ := r.group.Leader(); leader != "" || r.broken.Load() {
 			return
 		}
-		c := replicaAccount{Partition: r.p, Epoch: r.epoch, CopyStatus: CopyStatus{Node: n.me.Node, Keys: -1, Age: n.age(r)}}
+		c := replicaAccount{Partition: r.p, Epoch: r.epoch, CopyStatus: CopyStatus{Node: h.me.Node, Keys: -1, Age: h.age(r)}}
 		if c.Term, c.Index = r.group.End(); c.Index == 0 {
 			return
 		}
-		if size := n.options.Size; size != nil {
+		if size := h.options.Size; size != nil {
 			_, c.Keys = size(r.p)
 		}
 		list = append(list, c)
 	})
-	s := n.StoredMeta()
-	if n.awaitsMetaLeader() { // its replicas are on disk and not open yet
+	s := h.metadata.StoredMeta()
+	if h.metadata.awaitsMetaLeader() { // its replicas are on disk and not open yet
 		for p, part := range s.Partitions {
-			if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) {
+			if r := part.Find(h.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) {
 				list = append(list, replicaAccount{Partition: p, Epoch: part.Epoch,
-					CopyStatus: CopyStatus{Node: n.me.Node, Keys: -1, Age: seconds(time.Since(n.logWrittenAt))}})
+					CopyStatus: CopyStatus{Node: h.me.Node, Keys: -1, Age: seconds(time.Since(h.logWrittenAt))}})
 			}
 		}
 	}
-	for _, k := range n.reportRecoverable(s) {
+	for _, k := range h.reportRecoverable(s) {
 		if k.Index == 0 || k.Partition >= len(s.Partitions) {
 			continue
 		}
-		if slices.ContainsFunc(n.formerReplicas(s, s.Partitions[k.Partition]), func(r meta.Replica) bool { return r.Generation == k.Generation }) {
+		if slices.ContainsFunc(h.formerReplicas(s, s.Partitions[k.Partition]), func(r meta.Replica) bool { return r.Generation == k.Generation }) {
 			list = append(list, replicaAccount{Partition: k.Partition, Epoch: s.Partitions[k.Partition].Epoch,
-				CopyStatus: CopyStatus{Node: n.me.Node, Term: k.Term, Index: k.Index, Keys: -1, Age: seconds(time.Since(n.logWrittenAt))}})
+				CopyStatus: CopyStatus{Node: h.me.Node, Term: k.Term, Index: k.Index, Keys: -1, Age: seconds(time.Since(h.logWrittenAt))}})
 		}
 	}
 	return list
 }
 
 // age is how old a copy's state may be: it has all that was acknowledged so long ago.
-func (n *Node) age(r *replica) int64 {
+func (h *replicaHost) age(r *replica) int64 {
 	age, known := r.group.Fresh()
 	if led := r.ledUntil.Load(); led != 0 && (!known || time.Since(time.Unix(0, led)) < age) {
 		age, known = time.Since(time.Unix(0, led)), true
 	}
 	switch {
 	case known:
-	case n.logWrittenAt.IsZero():
-		age = time.Since(n.started)
+	case h.logWrittenAt.IsZero():
+		age = time.Since(h.proc.Started())
 	default:
-		age = time.Since(n.logWrittenAt)
+		age = time.Since(h.logWrittenAt)
 	}
 	return seconds(age)
 }

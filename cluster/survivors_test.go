@@ -71,7 +71,7 @@ func TestTheLastCopyOutlivesRestarts(t *testing.T) {
 		all[1] = again(t, all[1], all[2])
 		left := all[1:]
 		eventually(t, 20*time.Second, "the one that was restarted is a member", func() string {
-			if !left[0].isMember() {
+			if !left[0].metadata.isMember() {
 				return "not yet"
 			}
 			return ""
@@ -85,7 +85,7 @@ func TestTheLastCopyOutlivesRestarts(t *testing.T) {
 			return ""
 		})
 		eventually(t, 10*time.Second, "the third is given up", func() string {
-			if err := left[0].proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: "a"}); err != nil {
+			if err := left[0].metadata.proposeMeta(t.Context(), meta.Command{Kind: meta.GiveUp, ID: "a"}); err != nil {
 				return err.Error()
 			}
 			return ""

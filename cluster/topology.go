@@ -8,56 +8,56 @@ import (
 )
 
 // Topology is the newest view of the cluster.
-func (n *Node) Topology() *Topology { return n.topology.Load() }
+func (d *directory) Topology() *Topology { return d.topology.Load() }
 
 // OnTopology has f called with each newer view, one call at a time, from the
 // node's own goroutine; first, at once, with the present one. It must be quick.
-func (n *Node) OnTopology(f func(*Topology)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.watchers = append(n.watchers, f)
-	f(n.Topology())
+func (d *directory) OnTopology(f func(*Topology)) {
+	d.watchersMu.Lock()
+	defer d.watchersMu.Unlock()
+	d.watchers = append(d.watchers, f)
+	f(d.Topology())
 }
 
 // publish makes a topology of metadata, leaders and health, if anything in it is new.
-func (n *Node) publish(s *meta.State) {
-	n.bus.SetRelay(s.Feature >= meta.FeatureRelease2)
-	n.followSecret(s)
-	next := n.buildTopology(s)
-	old := n.Topology()
+func (d *directory) publish(s *meta.State) {
+	d.proc.Bus().SetRelay(s.Feature >= meta.FeatureRelease2)
+	d.followSecret(s)
+	next := d.buildTopology(s)
+	old := d.Topology()
 	if same(old, next) {
 		return
 	}
 	next.Version = old.Version + 1
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.topology.Store(next)
-	for _, f := range n.watchers {
+	d.watchersMu.Lock()
+	defer d.watchersMu.Unlock()
+	d.topology.Store(next)
+	for _, f := range d.watchers {
 		f(next)
 	}
 }
 
-func (n *Node) buildTopology(s *meta.State) *Topology {
+func (d *directory) buildTopology(s *meta.State) *Topology {
 	t := &Topology{
-		ClusterID: s.ClusterID, Name: s.Name, Self: n.me.Node, HashSeed: s.HashSeed, Replicas: s.Replicas, Arbitrates: s.Arbitrates(),
+		ClusterID: s.ClusterID, Name: s.Name, Self: d.me.Node, HashSeed: s.HashSeed, Replicas: s.Replicas, Arbitrates: s.Arbitrates(),
 		SplitEpoch: s.SplitEpoch(), Colocated: s.Colocation.Rules,
 		Partitions: make([]Partition, len(s.Partitions)), index: make(map[NodeID]int, len(s.Nodes)),
 	}
 	for _, id := range s.NodeIDs() {
 		t.index[id] = len(t.Nodes)
-		t.Nodes = append(t.Nodes, n.describe(s.Nodes[id]))
+		t.Nodes = append(t.Nodes, d.describe(s.Nodes[id]))
 	}
-	linked := sync.OnceValue(n.Linked) // it probes quiet nodes, so only where gossip has lost a leader
+	linked := sync.OnceValue(d.Linked) // it probes quiet nodes, so only where gossip has lost a leader
 	for p, part := range s.Partitions {
-		t.Partitions[p] = n.locate(s, p, part, linked)
+		t.Partitions[p] = d.locate(s, p, part, linked)
 	}
 	return t
 }
 
-func (n *Node) locate(s *meta.State, p int, part *meta.Partition, linked func() map[NodeID]bool) Partition {
-	l := n.leaders.get(p)
+func (d *directory) locate(s *meta.State, p int, part *meta.Partition, linked func() map[NodeID]bool) Partition {
+	l := d.leaders.get(p)
 	out := Partition{Epoch: part.Epoch, Replicas: make([]Replica, 0, len(part.Replicas))}
-	if l.epoch == part.Epoch && n.mayStillLead(s, p, part, l.node, linked) {
+	if l.epoch == part.Epoch && d.mayStillLead(s, p, part, l.node, linked) {
 		out.Leader, out.Term = l.node, l.term
 	}
 	for _, r := range part.Replicas {
@@ -70,23 +70,23 @@ func (n *Node) locate(s *meta.State, p int, part *meta.Partition, linked func() 
 // announces that a partition has none. One whose replica is proven dead leads nothing, nor
 // does a node that gossip has lost, or that was never heard though there was time to, unless it
 // responds: gossip may declare a node dead for an outage that has ended.
-func (n *Node) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeID, linked func() map[NodeID]bool) bool {
-	if id == n.me.Node {
-		return n.replicaOf(p) != nil
+func (d *directory) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeID, linked func() map[NodeID]bool) bool {
+	if id == d.me.Node {
+		return d.hooks.Hosts(p)
 	}
 	if r := part.Find(id); r != nil && s.Dead(r) {
 		return false
 	}
-	_, missed := n.book.lostSince(id)
-	return !missed && (n.book.alive(id) || time.Since(n.started) < n.silentAfter()) || linked()[id]
+	_, missed := d.book.lostSince(id)
+	return !missed && (d.book.alive(id) || time.Since(d.proc.Started()) < d.proc.silentAfter()) || linked()[id]
 }
 
-func (n *Node) describe(m *meta.Node) NodeInfo {
-	m = n.atCurrentAddress(m)
+func (d *directory) describe(m *meta.Node) NodeInfo {
+	m = d.atCurrentAddress(m)
 	info := NodeInfo{
 		ID: m.ID, Incarnation: m.Incarnation, Host: m.Host, Port: m.Port, ClusterPort: m.ClusterPort, ReplicaPort: m.ReplicaPort,
 		TLSPort: m.TLSPort, BusPort: m.BusPort, HTTPPort: m.HTTPPort, Zone: m.Zone, Release: releaseOf(m),
-		Alive: m.ID == n.me.Node || n.book.alive(m.ID),
+		Alive: m.ID == d.me.Node || d.book.alive(m.ID),
 	}
 	switch {
 	case m.State != meta.Active:

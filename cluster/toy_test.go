@@ -200,7 +200,7 @@ func formed(copies int, peers ...*peer) func() string {
 					return fmt.Sprintf("%s: partition %d has replicas %+v", n.ID(), p, part.Replicas)
 				}
 			}
-			if n.metadata.voters() < n.votesWanted(n.Meta()) {
+			if n.metadata.voters() < n.peers.votesWanted(n.Meta()) {
 				return n.ID() + ": the metadata group lacks a voter"
 			}
 			if ok, why := n.Ready(); !ok {

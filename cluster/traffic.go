@@ -42,12 +42,12 @@ func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
 	if source == nil {
 		return trafficReport{}
 	}
-	if elapsed := time.Since(m.since); elapsed >= n.reportEvery()/2 {
+	if elapsed := time.Since(m.since); elapsed >= n.proc.reportEvery()/2 {
 		m.since, m.counts = time.Now(), source.TakeTraffic()
 		m.counts.Seconds = elapsed.Seconds()
 		m.counts.CPU = n.cpuShare(m, elapsed)
 		n.mix.add(m.counts, elapsed)
-		if version := n.split.rulesVersion.Load(); version != m.rules {
+		if version := n.replicas.rulesVersion(); version != m.rules {
 			m.rules = version
 			n.mix.forgetSpanning()
 			n.costs.reset()
@@ -74,7 +74,9 @@ func (n *Node) cpuShare(m *trafficMeter, elapsed time.Duration) float64 {
 	return (used - before).Seconds() / elapsed.Seconds() / cores
 }
 
-func (n *Node) streaming() bool { return n.options.Traffic != nil && n.options.Traffic.Streaming() }
+func (h *replicaHost) streaming() bool {
+	return h.options.Traffic != nil && h.options.Traffic.Streaming()
+}
 
 // followTraffic updates the affinities from the recent reports, and adds them to o.
 func (c *controller) followTraffic(s *meta.State, o *placement.Observations) {
@@ -83,14 +85,14 @@ func (c *controller) followTraffic(s *meta.State, o *placement.Observations) {
 	now := time.Now()
 	o.Traffic, o.Affinities = map[NodeID]*meta.Traffic{}, c.affinities
 	for id, h := range c.nodes {
-		if now.Sub(h.at) <= 3*c.node.reportEvery() {
+		if now.Sub(h.at) <= 3*c.proc.reportEvery() {
 			o.Traffic[id] = h.traffic.Counts
 			o.IgnoreTraffic = o.IgnoreTraffic || h.traffic.Disabled
 			o.Streaming = o.Streaming || h.traffic.Streaming
 		}
 	}
 	elapsed := min(now.Sub(c.followedAt), 2*planEvery) // a stall is no evidence of sustained traffic
-	o.Affinities = placement.FollowTraffic(s, o, elapsed, c.node.options.TrafficWindow)
+	o.Affinities = placement.FollowTraffic(s, o, elapsed, c.options.TrafficWindow)
 	c.affinities, c.followedAt = o.Affinities, now
 }
 
@@ -102,7 +104,7 @@ func (c *controller) preferredLeaders() map[int]NodeID {
 	if c.since.IsZero() {
 		return nil
 	}
-	preferred, s := map[int]NodeID{}, c.node.Meta()
+	preferred, s := map[int]NodeID{}, c.metadata.Meta()
 	for p := range c.affinities {
 		if node := placement.DesiredLeader(s, c.affinities, p, ""); node != "" {
 			preferred[p] = node

@@ -44,7 +44,7 @@ func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 		o.Dir, o.NodeID, o.Protocol, o.Join = t.TempDir(), "d", older, []string{all[1].Addr()}
 		late := start(t, o)
 		time.Sleep(time.Second)
-		if late.isMember() || all[0].Meta().Nodes["d"] != nil {
+		if late.metadata.isMember() || all[0].Meta().Nodes["d"] != nil {
 			t.Error("an older node was let in")
 		}
 	})

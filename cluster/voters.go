@@ -12,14 +12,13 @@ import (
 // This file observes the metadata group and executes the steps of placement.PlanVotes.
 
 // votesWanted returns the number of metadata voters that there should be, given the members that this node hears.
-func (n *Node) votesWanted(s *meta.State) int {
-	return placement.VotesWanted(s, func(id NodeID) bool { return id == n.me.Node || n.book.alive(id) })
+func (d *directory) votesWanted(s *meta.State) int {
+	return placement.VotesWanted(s, func(id NodeID) bool { return id == d.me.Node || d.book.alive(id) })
 }
 
 // tendMeta does the next step for the meta group's members, if there is one.
 func (c *controller) tendMeta() {
-	n := c.node
-	g, state := n.metadata.group.Load(), n.Meta()
+	g, state := c.metadata.raftGroup(), c.metadata.Meta()
 	config := g.Configuration()
 	step, ok := placement.PlanVotes(state, c.observe(state), c.observeMeta(state, g, config))
 	if !ok {
@@ -28,9 +27,9 @@ func (c *controller) tendMeta() {
 	if step.Action == placement.AddLearner {
 		step.Server = string(metaServer(step.Node, state.Nodes[step.Node].Disk))
 	}
-	n.log.Info("preparing to "+describeMetaStep(step.String()), "do", step.String(), "config", config.Index, "why", step.Why)
+	c.log.Info("preparing to "+describeMetaStep(step.String()), "do", step.String(), "config", config.Index, "why", step.Why)
 	if err := c.executeVoteStep(g, step, config.Index); err != nil {
-		n.log.Warn("the request to "+describeMetaStep(step.String())+" returned an error; rechecking the group", "do", step.String(), "error", err)
+		c.log.Warn("the request to "+describeMetaStep(step.String())+" returned an error; rechecking the group", "do", step.String(), "error", err)
 	}
 }
 
@@ -39,13 +38,13 @@ func (c *controller) observeMeta(s *meta.State, g *group.Group, config group.Con
 	for _, p := range g.Progress() {
 		progress[p.ID] = p
 	}
-	seen := placement.MetaGroup{Leader: c.node.me.Node, SilentAfter: c.node.silentAfter()}
+	seen := placement.MetaGroup{Leader: c.me.Node, SilentAfter: c.proc.silentAfter()}
 	for _, srv := range config.Servers {
 		node, _ := serverOf(srv.ID)
 		k := placement.MetaServer{ID: string(srv.ID), Node: node, Voter: srv.Voter, CaughtUp: progress[srv.ID].CaughtUp, Contact: progress[srv.ID].Contact}
 		if m := s.Nodes[node]; m != nil && metaServer(m.ID, m.Disk) == srv.ID {
 			c.forgetStranger(k.ID)
-			k.Member, k.DiskFailed = true, c.node.Health(node).Cause.DiskFailed()
+			k.Member, k.DiskFailed = true, c.watch.Health(node).Cause.DiskFailed()
 		} else {
 			k.UnlistedFor = c.strangerSince(k.ID)
 		}
@@ -55,7 +54,7 @@ func (c *controller) observeMeta(s *meta.State, g *group.Group, config group.Con
 }
 
 func (c *controller) executeVoteStep(g *group.Group, step placement.VoteStep, config uint64) (err error) {
-	ctx, cancel := context.WithTimeout(c.node.ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(c.proc.Context(), 5*time.Second)
 	defer cancel()
 	switch id := group.ServerID(step.Server); step.Action {
 	case placement.AddLearner:
@@ -69,7 +68,7 @@ func (c *controller) executeVoteStep(g *group.Group, step placement.VoteStep, co
 			_, err = g.AddLearner(ctx, id, config)
 		}
 	case placement.Transfer:
-		err = c.node.transferLeadership(ctx, g, "")
+		err = c.watch.transferLeadership(ctx, g, "")
 	}
 	return err
 }

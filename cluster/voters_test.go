@@ -32,7 +32,7 @@ func TestARemovedNodeThatAsksAgainLeavesTheMetaGroupAlone(t *testing.T) {
 		if err := <-removed; err != nil {
 			t.Fatal(err)
 		}
-		config := func() group.Configuration { return all[0].metadata.group.Load().Configuration() }
+		config := func() group.Configuration { return all[0].metadata.raftGroup().Configuration() }
 		eventually(t, 2*time.Minute, "three members of the meta group", func() string {
 			if n := len(config().Servers); n != 3 || all[0].Meta().Nodes["d"] != nil {
 				return fmt.Sprint(n, " members")

@@ -7,22 +7,22 @@ import (
 )
 
 // noteWritten is called every second, and at the end.
-func (n *Node) noteWritten() {
-	if n.me.Dir() == "" {
+func (w *watcher) noteWritten() {
+	if w.me.Dir() == "" {
 		return
 	}
-	w := datadir.Progress{Boot: n.boot, Peers: n.book.hasSaved()}
-	if g := n.metadata.group.Load(); g != nil {
-		w.MetaTerm, w.MetaIndex = g.Term(), g.Applied()
+	progress := datadir.Progress{Boot: w.proc.Boot(), Peers: w.peers.Book().hasSaved()}
+	if g := w.metadata.raftGroup(); g != nil {
+		progress.MetaTerm, progress.MetaIndex = g.Term(), g.Applied()
 	}
-	if n.wal != nil {
-		w.Segment, w.Bytes = n.wal.End()
+	if w.hooks.WAL() != nil {
+		progress.Segment, progress.Bytes = w.hooks.WAL().End()
 	}
-	if w == n.noted {
+	if progress == w.noted {
 		return
 	}
-	n.noted = w
-	if err := datadir.WriteProgress(n.me.Dir(), w); err != nil {
-		n.log.Debug("cannot save the file that tracks the current size of the WAL", "file", filepath.Join(n.me.Dir(), datadir.ProgressFile), "error", err)
+	w.noted = progress
+	if err := datadir.WriteProgress(w.me.Dir(), progress); err != nil {
+		w.log.Debug("cannot save the file that tracks the current size of the WAL", "file", filepath.Join(w.me.Dir(), datadir.ProgressFile), "error", err)
 	}
 }

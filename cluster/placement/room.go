@@ -40,6 +40,11 @@ type Memory struct {
 	QuotaNeeds map[int]map[string]int64
 }
 
+// NewMemory returns a Memory without reports, to which reports can be added.
+func NewMemory() Memory {
+	return Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}, Stored: map[int]int64{}, QuotaNeeds: map[int]map[string]int64{}}
+}
+
 // NodesWithoutRoom returns the nodes that could not hold their share of the replicas if the given node were replaced.
 func NodesWithoutRoom(s *meta.State, m Memory, replaced NodeID) []NodeID {
 	pl := &planner{state: s, seen: &Observations{Memory: m, Nodes: map[NodeID]Health{replaced: {}}}}

@@ -156,6 +156,17 @@ func Current(s *meta.State) [][]NodeID {
 	return table
 }
 
+// CountReplicas counts the replicas that a placement puts on each node.
+func CountReplicas(table [][]NodeID) map[NodeID]int {
+	count := map[NodeID]int{}
+	for _, row := range table {
+		for _, id := range row {
+			count[id]++
+		}
+	}
+	return count
+}
+
 // SplitBackoff returns how long to wait after a number of failed attempts, each of which may have paused the clients.
 func SplitBackoff(attempts uint64) time.Duration {
 	return min(time.Second<<min(attempts, 16), maxSplitBackoff)
