@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/internal/status"
+	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/wal"
 )
 
@@ -13,28 +15,34 @@ import (
 
 type metadataAdapter struct{ n *Node }
 
-func (a metadataAdapter) Avoids(id group.ServerID) bool { return a.n.watch.avoids(id) }
-func (a metadataAdapter) DiskSuspect() bool             { return a.n.watch.Health(a.n.me.Node).DiskSuspect }
-func (a metadataAdapter) Deposed()                      { a.n.watch.noteDeposed() }
-func (a metadataAdapter) LeadershipChanged(leads bool)  { a.n.controller.leadershipChanged(leads) }
+func (a metadataAdapter) Avoids(id group.ServerID) bool { return a.n.watch.Avoids(id) }
+
+func (a metadataAdapter) DiskSuspect() bool { return a.n.watch.Health(a.n.me.Node).DiskSuspect }
+
+func (a metadataAdapter) Deposed() { a.n.watch.NoteDeposed() }
+
+func (a metadataAdapter) LeadershipChanged(leads bool) { a.n.controller.LeadershipChanged(leads) }
 
 type peersAdapter struct{ n *Node }
 
-func (a peersAdapter) Hosts(p int) bool { return a.n.replicas.hosts(p) }
+func (a peersAdapter) Hosts(p int) bool { return a.n.replicas.Hosts(p) }
 
 type watchAdapter struct{ n *Node }
 
-func (a watchAdapter) WAL() *wal.WAL                   { return a.n.replicas.currentWAL() }
-func (a watchAdapter) DiskWait() time.Duration         { return a.n.replicas.diskWait() }
-func (a watchAdapter) SetCandidacy()                   { a.n.replicas.setCandidacy() }
-func (a watchAdapter) IsolateReplicas(diskFailed bool) { a.n.replicas.isolateReplicas(diskFailed) }
+func (a watchAdapter) WAL() *wal.WAL { return a.n.replicas.WAL() }
+
+func (a watchAdapter) DiskWait() time.Duration { return a.n.replicas.DiskWait() }
+
+func (a watchAdapter) SetCandidacy() { a.n.replicas.SetCandidacy() }
+
+func (a watchAdapter) IsolateReplicas(diskFailed bool) { a.n.replicas.IsolateReplicas(diskFailed) }
 
 type replicasAdapter struct{ n *Node }
 
-func (a replicasAdapter) ExtendLease(id NodeID, incarnation uint64, done func(extension, error)) {
-	a.n.controller.extendLease(id, incarnation, done)
+func (a replicasAdapter) ExtendLease(id NodeID, incarnation uint64, done func(wire.Extension, error)) {
+	a.n.controller.ExtendLease(id, incarnation, done)
 }
 
 type controlAdapter struct{ n *Node }
 
-func (a controlAdapter) Survey(ctx context.Context) *statusBuilder { return a.n.buildStatus(ctx) }
+func (a controlAdapter) Survey(ctx context.Context) *status.View { return a.n.buildStatus(ctx) }

@@ -1,136 +1,132 @@
 package cluster
 
 import (
-	"errors"
-	"io"
-
-	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/internal/control"
+	"github.com/cachedserver/cached/cluster/internal/join"
+	"github.com/cachedserver/cached/cluster/internal/local"
+	"github.com/cachedserver/cached/cluster/internal/peers"
+	"github.com/cachedserver/cached/cluster/internal/replicas"
+	"github.com/cachedserver/cached/cluster/internal/status"
+	"github.com/cachedserver/cached/cluster/internal/wire"
+	"github.com/cachedserver/cached/cluster/internal/workload"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/layout"
 )
+
+// The components define most of the exported names. Each has its full documentation there.
 
 // NodeID names a node for as long as its dir lives. It is never an address.
 type NodeID = meta.NodeID
 
-// Machine is what the partitions' groups replicate. Calls for one partition
-// never overlap; calls for different ones do.
-type Machine interface {
-	// Apply runs one committed entry, which is valid during the call. One above RecycleLimit stays valid.
-	Apply(p int, index, term uint64, entry []byte)
-	// Snapshot marks the state after the last Apply; it is read while Apply goes on.
-	Snapshot(p int) (Snapshot, error)
-	// Restore replaces the state. An error leaves it broken: the replica is rebuilt.
-	Restore(p int, r io.Reader) error
-	// Drop forgets the partition: its replica has left this node.
-	Drop(p int)
-	// Lead tells that leadership was gained (and the term's first entry
-	// applied) or lost.
-	Lead(p int, term uint64, leads bool)
-}
+// Slots is the number of hash slots that clients see.
+const Slots = 16384
 
-// Snapshot is a partition's state at one index.
-type Snapshot interface {
-	WriteTo(w io.Writer) (int64, error)
-	Close()
-}
+// DefaultBusPort is where a host of the join list is asked that names no port.
+const DefaultBusPort = peers.DefaultBusPort
+
+// What a node is given by its owner.
+type (
+	Options       = local.Options       // has a field for each setting
+	Machine       = local.Machine       // is what the groups of the partitions replicate
+	Snapshot      = local.Snapshot      // is the state of a partition at one index
+	Splitter      = local.Splitter      // changes the number of partitions
+	TrafficSource = local.TrafficSource // measures the traffic that leaders follow
+	CPUWatcher    = local.CPUWatcher    // reports a shortage of CPU
+	Vitals        = wire.Vitals         // are statistics of the process
+)
+
+// What a Machine may implement in addition, and the values that it returns.
+type (
+	LogObserver = replicas.LogObserver // sees entries before they are committed
+	ReadLease   = replicas.ReadLease   // lets a follower serve linearizable reads
+	FloorState  = replicas.FloorState  // describes the data that a node does not evict
+	Relief      = replicas.Relief      // is what an overfull node asks for
+	Colocator   = replicas.Colocator   // keeps keys in the last partition
+	Releaser    = replicas.Releaser    // also withdraws colocation rules
+	KeySize     = replicas.KeySize     // is the size of a set of keys
+	DemandMeter = control.DemandMeter  // predicts where a move needs memory
+	GroupDemand = control.GroupDemand  // describes the keys that share a quota
+)
 
 // What went wrong with a proposal or a call, for errors.Is.
 var (
-	// ErrNotLeader: the entry was surely not logged; this node does not lead the partition.
-	ErrNotLeader = errors.New("the request reached a node that is not the leader")
-	// ErrUnknown: the entry may be committed later, or the call may have been answered.
-	ErrUnknown = errors.New("the request was not confirmed and may or may not have taken effect")
-	// ErrUnsent: the call surely never left this node.
-	ErrUnsent = errors.New("the request was not sent")
-	// ErrBusy: the entry was surely not logged, since the log is at its bound, or leadership is
-	// being transferred; try again soon.
-	ErrBusy = errors.New("writes are paused because the Raft log is full or the leader is changing; retry shortly")
-	// ErrUnhandled: the node called does not know the kind of call, for it is of an earlier release.
-	ErrUnhandled = bus.ErrUnhandled
-	// ErrClosed: the node is closing; nothing was done.
-	ErrClosed = errors.New("this node is shutting down")
+	ErrNotLeader = wire.ErrNotLeader // surely not logged: this node does not lead
+	ErrUnknown   = wire.ErrUnknown   // may or may not have taken effect
+	ErrUnsent    = wire.ErrUnsent    // surely never left this node
+	ErrBusy      = wire.ErrBusy      // surely not logged: retry soon
+	ErrUnhandled = wire.ErrUnhandled // the other node runs an earlier release
+	ErrClosed    = wire.ErrClosed    // this node is closing, and nothing was done
 )
 
-// Topology is what this node knows of the cluster. It never changes; a newer
-// one has a larger Version.
-type Topology struct {
-	Version    uint64
-	ClusterID  string // "" before the node belongs to a cluster
-	Name       string
-	Self       NodeID
-	HashSeed   uint64 // secret: of the key hash
-	Replicas   int    // copies wanted of each partition
-	Arbitrates bool   // a partition can continue with one of two replicas
-	SplitEpoch uint64 // the epoch in which a split has created the partitions, or 0
-	Colocated  *layout.Rules
-	Partitions []Partition
-	Nodes      []NodeInfo // in order of ID
-	index      map[NodeID]int
-}
+// What a node knows of its cluster without asking.
+type (
+	Topology  = peers.Topology  // is an immutable view of the members and partitions
+	Partition = peers.Partition // has a partition's leader and replicas
+	Replica   = peers.Replica   // is one copy of a partition
+	NodeInfo  = peers.NodeInfo  // is one member
+	Behind    = replicas.Behind // is the lag of another node
+)
 
-// Partition is one partition's place.
-type Partition struct {
-	Leader   NodeID // "" while unknown
-	Term     uint64 // in which Leader was seen to lead
-	Epoch    uint64
-	Replicas []Replica
-}
+// A change of the colocation rules.
+type (
+	ColocationChange   = control.ColocationChange   // is the request
+	ColocationPlan     = control.ColocationPlan     // has the keys that it moves
+	ColocationProposal = control.ColocationProposal // adds the effect on the cluster
+	SkippedPrefix      = control.SkippedPrefix      // is a prefix that is not proposed
+)
 
-// Replica is one copy of a partition.
-type Replica struct {
-	Node NodeID
-	Role meta.Role
-	Dead bool // its data is proven lost, for example after a restart without persistence
-}
+// Why a change of the colocation rules was refused.
+var (
+	ErrMoveTooLarge  = control.ErrMoveTooLarge  // it exceeds a limit, a quota or the free memory
+	ErrChangeRefused = control.ErrChangeRefused // a retry would fail too
+)
 
-// NodeInfo is one member.
-type NodeInfo struct {
-	ID          NodeID
-	Incarnation uint64
-	Host        string
-	Port        int
-	ClusterPort int
-	ReplicaPort int // 0 if it has none
-	BusPort     int
-	HTTPPort    int
-	Zone        string
-	State       string // alive, suspected, dead, draining, removed
-	Alive       bool   // by gossip; a hint, never a proof
-	Release     string // of the program
-	TLSPort     int    // 0 if it has none; equal to Port if it accepts only TLS
-}
+// Transactions whose partitions cannot share a leader.
+type (
+	Workload       = workload.Workload       // identifies their origin
+	CostlyWorkload = workload.CostlyWorkload // has their cost
+)
 
-// ClientPort returns the member's port for a client that does or does not use TLS. If the member
-// has only one port, it returns that port.
-func (n *NodeInfo) ClientPort(encrypted bool) int {
-	if encrypted && n.TLSPort != 0 {
-		return n.TLSPort
-	}
-	return n.Port
-}
+// The result of Node.Status, and its parts.
+type (
+	Status           = status.Status
+	MetaStatus       = status.MetaStatus
+	NodeStatus       = status.NodeStatus
+	HealthStatus     = status.HealthStatus
+	PartitionStatus  = status.PartitionStatus
+	ReplicaStatus    = status.ReplicaStatus
+	CopyStatus       = status.CopyStatus
+	Move             = status.Move
+	Problem          = status.Problem
+	Lookups          = status.Lookups
+	DataStatus       = status.DataStatus
+	Spread           = status.Spread
+	Tolerance        = status.Tolerance
+	Capacity         = status.Capacity
+	ZoneStatus       = status.ZoneStatus
+	SplitStatus      = status.SplitStatus
+	ColocationStatus = status.ColocationStatus
+)
 
-// Node finds a member by its ID.
-func (t *Topology) Node(id NodeID) (*NodeInfo, bool) {
-	i, ok := t.index[id]
-	if !ok {
-		return nil, false
-	}
-	return &t.Nodes[i], true
-}
+// The persistence modes of a node.
+const (
+	PersistenceLog  = status.PersistenceLog
+	PersistenceSave = status.PersistenceSave
+	PersistenceNone = status.PersistenceNone
+)
 
-// Layout returns the mapping of keys to partitions. It has none until the cluster has formed.
-func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)).With(t.Colocated) }
+// StartingStatus returns the status of a server whose cluster node has not started yet.
+func StartingStatus(name string) *Status { return status.StartingStatus(name) }
 
-// Partition returns partition p, or the zero value if it does not exist yet.
-func (t *Topology) Partition(p int) Partition {
-	if p >= len(t.Partitions) {
-		return Partition{}
-	}
-	return t.Partitions[p]
-}
+// ImportState is the progress of a node's own import.
+type ImportState = join.ImportState
 
-// PartitionOf maps a slot (0..16383) to its partition.
-func (t *Topology) PartitionOf(slot int) int { return t.Layout().OfSlot(slot) }
+// The states of an import. A node that did not bootstrap its cluster with data has neither.
+const (
+	ImportPending = join.ImportPending
+	ImportDone    = join.ImportDone
+)
 
-// Slots is the number of hash slots that clients see.
-const Slots = 16384
+// PartitionsOf tells how many partitions the cluster has that a node with these options
+// belongs to or will join. False: nobody could tell, and what the options say holds if
+// they begin a cluster.
+func PartitionsOf(o Options) (n int, known bool) { return join.PartitionsOf(o) }

@@ -5,14 +5,14 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
-	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/internal/quorum"
+	"github.com/cachedserver/cached/cluster/internal/wire"
 )
 
 // A node that leaves must know that the others are a majority without it, not as
@@ -138,7 +138,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 		began := time.Now()
 		lastAnswer := began
 		nobodyStays := func() bool {
-			rest := n.departure.notLeaving(n.metadata.peers())
+			rest := n.departure.notLeaving(n.metadata.Peers())
 			if slices.ContainsFunc(rest, func(id NodeID) bool { return n.answers(until, id) }) {
 				lastAnswer = time.Now()
 				return false
@@ -148,7 +148,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 			if len(n.departure.leftSince(began.Add(-stopWindow))) > 0 {
 				patience = scaleDownDelay
 			}
-			return len(n.metadata.peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
+			return len(n.metadata.Peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
 		}
 		n.hearStopped()
 		n.present(until) // tells the others that this node leaves
@@ -172,7 +172,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 func (n *Node) hearStopped() {
 	n.departure.mu.Lock()
 	defer n.departure.mu.Unlock()
-	for _, id := range n.metadata.peers() {
+	for _, id := range n.metadata.Peers() {
 		if n.Meta().IsStopped(id) {
 			n.departure.hear(id, leaving)
 		}
@@ -207,7 +207,7 @@ func (n *Node) leave(ctx context.Context) string {
 func (n *Node) quorumAtRisk(ctx context.Context) string {
 	there := n.present(ctx)
 	s := n.Meta() // replicas may have moved while present waited for a node that is down
-	return cmp.Or(short(s, n.me.Node, there), shortOfVotes(n.metadata.electorate(), n.me.Node, there))
+	return cmp.Or(quorum.Short(s, n.me.Node, there), quorum.ShortOfVotes(n.metadata.Electorate(), n.me.Node, there))
 }
 
 // present are the lineages of the members that will be there when this node is gone.
@@ -217,9 +217,9 @@ func (n *Node) present(ctx context.Context) map[NodeID]uint64 {
 	var mu sync.Mutex
 	there := map[NodeID]uint64{}
 	var asked sync.WaitGroup
-	for _, peer := range n.metadata.peers() {
+	for _, peer := range n.metadata.Peers() {
 		asked.Go(func() {
-			b, err := n.proc.Bus().Call(ctx, peer, kindLeave, nil)
+			b, err := n.proc.Bus().Call(ctx, peer, wire.KindLeave, nil)
 			if err != nil || len(b) != 9 {
 				return
 			}
@@ -236,81 +236,4 @@ func (n *Node) present(ctx context.Context) map[NodeID]uint64 {
 	}
 	asked.Wait()
 	return there
-}
-
-// neededOf is how many of so many voters must be there besides one that leaves. Where
-// there are to be two copies, the other waits for it to come back. But two of three, while
-// the third is being filled, are not to become one, which would be no majority: the one
-// that leaves waits for the third.
-func neededOf(voters, copies int) int {
-	if voters == 2 && copies == 2 {
-		return 1
-	}
-	return voters/2 + 1
-}
-
-// shortOfVotes says whether the meta group would lose its live majority with a node. One
-// that votes alone may go: nothing changes in the cluster until it is back.
-func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) string {
-	others := 0
-	for _, node := range electorate {
-		if _, answers := there[node]; answers && node != without {
-			others++
-		}
-	}
-	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
-		return ""
-	}
-	return fmt.Sprintf("without this node, the cluster metadata has no quorum: only %d of %d voting nodes remain", others, len(electorate))
-}
-
-// short says which partition would lose its live majority with a node.
-func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
-	copies := copiesWanted(s)
-	for p, part := range s.Partitions {
-		mine := part.Find(without)
-		if mine == nil || mine.Role == meta.Learner && !replacesMissingVoter(s, part, without, there) || s.Dead(mine) {
-			continue
-		}
-		voters, others, unsure := tally(s, part, without, there)
-		if voters+unsure == 1 { // it may not lead yet, for example just after a recovery
-			if why := onlyReplica(s, p, without); why != "" {
-				return why
-			}
-		}
-		if voters+unsure > 1 && others < neededOf(voters, copies) {
-			return fmt.Sprintf("without this node, partition %d has no quorum: only %d of %d replicas remain", p, others, voters+unsure)
-		}
-	}
-	return ""
-}
-
-// replacesMissingVoter reports whether a node's learner may take over the vote of a node that is retired or down.
-// Such a learner must count itself as a voter, because it can still be promoted just after it exits.
-func replacesMissingVoter(s *meta.State, part *meta.Partition, learner NodeID, there map[NodeID]uint64) bool {
-	return !s.IsRetired(learner) && slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
-		lineage, answers := there[r.Node]
-		down := r.Role != meta.Learner && (!answers || lineage != r.Lineage)
-		return s.IsRetired(r.Node) || down && !s.StandsBy(learner)
-	})
-}
-
-// tally counts who votes in a partition, and who of them is there without a node. Unsure
-// are those that are there and about to get a vote, or to lose it: the others must suffice
-// without them, and then do so with them, too.
-func tally(s *meta.State, part *meta.Partition, without NodeID, there map[NodeID]uint64) (voters, others, unsure int) {
-	for i := range part.Replicas {
-		r := &part.Replicas[i]
-		lineage, answers := there[r.Node]
-		switch stays := r.Node != without && answers && lineage == r.Lineage && !s.Dead(r); {
-		case r.Role == meta.Learner && r.Node != without:
-		case !stays:
-			voters++
-		case r.Role == meta.Promoting || r.Role == meta.Expelling:
-			unsure++
-		default:
-			voters, others = voters+1, others+1
-		}
-	}
-	return voters, others, unsure
 }

@@ -7,6 +7,10 @@
 // a majority has it; each replica's Machine applies it; the proposer's done is
 // called. The life of one read: Readable, read, LeaseHolds - or Barrier first.
 //
+// Node assembles, starts and stops the components under internal, which own the
+// state; DESIGN.md lists them. It keeps what spans them all: readiness, reports,
+// draining and recovery.
+//
 // What entries mean, how clients' commands become entries and how replies find
 // their way back is left to the Machine and to those who propose.
 package cluster

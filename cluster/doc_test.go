@@ -1,5 +1,5 @@
 // Known ways in which a cluster like this one loses data or stands still, and the tests that
-// cover them; those of other packages are named with their package.
+// cover them; those outside this package and its components are named with their package.
 //
 //   - a node comes back empty at its address, twice in a row:
 //     TestRestartedEmptyNeverCounts; group: TestTheRestartTrap

@@ -4,23 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/errtext"
 )
-
-// copiesWanted is how many copies of a partition there are to be with the present members.
-func copiesWanted(s *meta.State) int {
-	active := 0
-	for _, m := range s.Nodes {
-		if m.State == meta.Active {
-			active++
-		}
-	}
-	return min(s.Replicas, active)
-}
 
 const (
 	drainStep     = 100 * time.Millisecond // how often Drain looks again
@@ -35,9 +22,9 @@ const (
 // If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout. With
 // Options.KeepQuorum, it does not give up while a quorum depends on this node.
 func (n *Node) Drain(ctx context.Context) error {
-	n.proc.beginDrain()
+	n.proc.BeginDrain()
 	n.departure.begin()
-	n.watch.applyMayLead()
+	n.watch.ApplyMayLead()
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
 	scale, extend := n.newScaleDown(ctx), func() {}
@@ -56,7 +43,7 @@ func (n *Node) Drain(ctx context.Context) error {
 			extend()
 		})()
 	}
-	n.gathering.awaitNewAnchor(ctx)
+	n.gathering.AwaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
 	for why := ""; ; {
 		latest := n.handOver(ctx, scale)
@@ -100,7 +87,7 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 		return ""
 	}
 	moving := scale.step(ctx)
-	why := n.replicas.handOverPartitions(ctx)
+	why := n.replicas.HandOverPartitions(ctx)
 	if why == "" {
 		why = n.handMetaOver(ctx)
 	}
@@ -116,88 +103,25 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 // elected says what this node has come to lead since it was to leave: an election, or
 // another node's hand-over to it, was under way. Nobody would lead that for a while.
 func (n *Node) elected() string {
-	why := n.replicas.electedPartition()
-	if g := n.metadata.raftGroup(); g != nil && g.Elects() {
+	why := n.replicas.ElectedPartition()
+	if g := n.metadata.Group(); g != nil && g.Elects() {
 		why = "this node became the leader of the cluster metadata during the shutdown"
 	}
 	return why
 }
 
-// handOverPartitions transfers the leaderships of all partitions. It returns why one has to stay, or "".
-func (h *replicaHost) handOverPartitions(ctx context.Context) (why string) {
-	h.each(func(r *replica) {
-		if !r.group.Readable() {
-			return
-		}
-		if w := r.handOver(ctx); w != "" {
-			why = w
-		}
-	})
-	return why
-}
-
-// electedPartition describes a partition that this stopping node leads or is about to lead, or returns "".
-func (h *replicaHost) electedPartition() (why string) {
-	h.each(func(r *replica) {
-		if r.group.Elects() {
-			why = fmt.Sprintf("this node became the leader of partition %d during the shutdown", r.p)
-		}
-	})
-	return why
-}
-
-// handOver gives a group's leadership away once its others are a caught-up majority.
-func (r *replica) handOver(ctx context.Context) string {
-	voters, healthy := 0, 0
-	for _, s := range r.report().Servers {
-		if s.Voter {
-			voters++
-			if s.CaughtUp && s.Contact && s.Generation != r.generation {
-				healthy++
-			}
-		}
-	}
-	needed := neededOf(voters, copiesWanted(r.host.metadata.Meta()))
-	switch {
-	case voters == 1:
-		return onlyReplica(r.host.metadata.Meta(), r.p, r.host.me.Node)
-	case healthy < needed:
-		return fmt.Sprintf("without this node, partition %d has only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	if err := r.host.watch.transferLeadership(ctx, r.group, r.host.metadata.Meta().Anchor(r.p)); err != nil {
-		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
-	}
-	return ""
-}
-
-// onlyReplica returns why the only voter of partition p must stay, or "" if no other replica will be built.
-func onlyReplica(s *meta.State, p int, voter NodeID) string {
-	active := 0
-	for _, m := range s.Nodes {
-		if m.State == meta.Active && m.ID != voter {
-			active++
-		}
-	}
-	if active == 0 || s.Replicas == 1 {
-		return ""
-	}
-	return fmt.Sprintf("this node has the only replica of partition %d", p)
-}
-
 // handMetaOver leaves the meta group's leadership.
 func (n *Node) handMetaOver(ctx context.Context) string {
-	g := n.metadata.raftGroup()
-	if g == nil || !n.metadata.leads() {
+	g := n.metadata.Group()
+	if g == nil || !n.metadata.Leads() {
 		return ""
 	}
-	if n.metadata.voters() == 1 {
+	if n.metadata.Voters() == 1 {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := n.watch.transferLeadership(ctx, g, ""); err != nil {
+	if err := n.watch.TransferLeadership(ctx, g, ""); err != nil {
 		return "cannot transfer leadership of the cluster metadata: " + err.Error()
 	}
 	return ""

@@ -1,50 +1,66 @@
-package cluster
+package cluster_test
 
 import (
 	"io"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
+	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/wal"
 )
 
 // knowing is a Machine that must know the cluster before it gets any state, as the
 // keyspace does: by the cluster's seed keys are found again.
 type knowing struct {
-	*toy
+	cluster.Machine
 	t        *testing.T
-	node     *Node
-	restored int // the reconcile loop's and those it waits for
+	node     *cluster.Node
+	restored atomic.Int32
 }
 
 func (m *knowing) Restore(p int, r io.Reader) error {
-	m.toy.mu.Lock()
-	m.restored++
-	m.toy.mu.Unlock()
+	m.restored.Add(1)
 	if top := m.node.Topology(); top.HashSeed == 0 || top.Partitions[p].Epoch == 0 {
 		m.t.Errorf("partition %d is filled before the topology tells the cluster's hash and its epoch", p)
 	}
-	return m.toy.Restore(p, r)
+	return m.Machine.Restore(p, r)
 }
 
+// toyPartition is the group.Machine of one partition of a toy.
+type toyPartition struct {
+	machine *nodetest.Toy
+	p       int
+}
+
+func (x toyPartition) Apply(index, term uint64, entry []byte) {
+	x.machine.Apply(x.p, index, term, entry)
+}
+
+func (x toyPartition) Snapshot() (group.Snapshot, error) { return x.machine.Snapshot(x.p) }
+
+func (x toyPartition) Restore(r io.Reader) error { return x.machine.Restore(x.p, r) }
+
 // snapshotsOnDisk gives all replicas of a closed node a snapshot, as an install does.
-func snapshotsOnDisk(t *testing.T, n *peer) {
+func snapshotsOnDisk(t *testing.T, n *nodetest.Peer) {
 	t.Helper()
-	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.opts.Dir, datadir.WALDir, "log")})
+	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.Opts.Dir, datadir.WALDir, "log")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, k := range w.Keys() {
-		if k.Group == sealGroup {
+		p := int(k.Group) - 1
+		if p >= len(n.Meta().Partitions) { // the WAL's own record
 			continue
 		}
-		p := int(k.Group) - 1
-		r := &replica{host: n.replicas, p: p, generation: k.Generation}
-		local := serverID(*n.Meta().Partitions[p].Find(n.ID()))
-		if err := group.SeedFromLog(recoverableLog(w, k), r, recoverableLog(w, k), local); err != nil {
+		disk := group.Disk{Log: w.Store(k), Stable: w.Store(k), Snapshots: w.Snapshots(k)}
+		local := wire.ServerID(*n.Meta().Partitions[p].Find(n.ID()))
+		if err := group.SeedFromLog(disk, toyPartition{n.Toy, p}, disk, local); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -56,35 +72,32 @@ func snapshotsOnDisk(t *testing.T, n *peer) {
 // TestTheTopologyComesBeforeReplicas: a node that comes back with its disk may learn the
 // whole metadata, itself in it, in one piece. Its replicas get their snapshots at once then.
 func TestTheTopologyComesBeforeReplicas(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		a := start(t, fast(Options{Durable: true, Sync: "always", Dir: t.TempDir(), NodeID: "a", BootID: "one"}))
-		eventually(t, 20*time.Second, "one node", formed(1, a))
-		fill(t, []*peer{a})
+	nodetest.Virtual(t, func(t *testing.T) {
+		a := nodetest.Start(t, nodetest.Fast(cluster.Options{Durable: true, Sync: "always", Dir: t.TempDir(), NodeID: "a", BootID: "one"}))
+		nodetest.Eventually(t, 20*time.Second, "one node", nodetest.Formed(1, a))
+		nodetest.Fill(t, []*nodetest.Peer{a})
 		a.Close()
 		snapshotsOnDisk(t, a)
 
-		m := &knowing{toy: newToy(), t: t}
-		o := a.opts
+		m := &knowing{Machine: nodetest.NewToy(), t: t}
+		o := a.Opts
 		o.Machine = m
-		n, err := New(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.node = n
-		if err := n.open(); err != nil {
+		n := nodetest.Assemble(t, o)
+		m.node = n.Node
+		if err := n.Open(); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { n.Close() })
-		n.proc.loop(n.joiner.joinLoop) // and no reconcile loop yet
-		eventually(t, 10*time.Second, "the metadata is here", func() string {
-			if !n.metadata.isMember() {
+		n.Proc.Loop(n.Joiner.JoinLoop) // and no reconcile loop yet
+		nodetest.Eventually(t, 10*time.Second, "the metadata is here", func() string {
+			if !n.Metadata.IsMember() {
 				return "not a member yet"
 			}
 			return ""
 		})
-		n.reconcile()
-		if m.restored != 16 {
-			t.Errorf("%d of 16 partitions were restored", m.restored)
+		n.Reconcile()
+		if m.restored.Load() != 16 {
+			t.Errorf("%d of 16 partitions were restored", m.restored.Load())
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/health"
+	"github.com/cachedserver/cached/cluster/internal/quorum"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -36,18 +37,18 @@ type Figures struct {
 }
 
 // MetaLeader is the node that leads the meta group, "" if this one knows of none.
-func (n *Node) MetaLeader() NodeID { return n.metadata.leader() }
+func (n *Node) MetaLeader() NodeID { return n.metadata.Leader() }
 
 // Figures reads them.
 func (n *Node) Figures() Figures {
 	s := n.Meta()
 	f := Figures{
-		Nodes: len(s.Nodes), Elections: n.replicas.electionsWon(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
+		Nodes: len(s.Nodes), Elections: n.replicas.ElectionsWon(), LeadsMeta: n.metadata.Leads(), MetaLeader: n.metadata.Leader() != "",
 		Lost: len(s.Lost), LogBytes: n.proc.Budget().Used(), LogBound: n.proc.Budget().Total(),
 		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.Health(n.me.Node),
 	}
 	clockStatus := n.options.Clock.Status()
-	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.replicas.futurePartitions())
+	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.replicas.FuturePartitions())
 	f.Ready, _ = n.Ready()
 	for _, m := range n.Topology().Nodes {
 		if m.Alive {
@@ -60,7 +61,7 @@ func (n *Node) Figures() Figures {
 		}
 	}
 	f.copies(s, n.me.Node)
-	t := n.replicas.totals()
+	t := n.replicas.Totals()
 	f.Replicas, f.Led, f.Lag, f.Behind = t.Replicas, t.Led, t.Lag, t.Behind
 	return f
 }
@@ -69,39 +70,11 @@ func (n *Node) Figures() Figures {
 func (n *Node) Held() (held, of int) {
 	s := n.Meta()
 	for p, part := range s.Partitions {
-		if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) && n.replicas.hosts(p) {
+		if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) && n.replicas.Hosts(p) {
 			held++
 		}
 	}
 	return held, len(s.Partitions)
-}
-
-// Behind is how far a node's copies are behind the leaders here.
-type Behind struct {
-	Entries uint64        // of all their logs together
-	Silent  time.Duration // since the copy answered that has not for longest; below 0: not yet in this term
-}
-
-// Replication is how many entries this node's copies have applied, of all partitions
-// together, and what other nodes' copies lack of those that are led here.
-func (h *replicaHost) Replication() (applied uint64, behind map[NodeID]Behind) {
-	behind = map[NodeID]Behind{}
-	h.each(func(r *replica) {
-		applied += r.group.Applied()
-		if !r.group.Readable() {
-			return
-		}
-		for _, p := range r.group.Progress() {
-			node, _ := serverOf(p.ID)
-			b := behind[node]
-			b.Entries += p.Lag
-			if p.Contact < 0 || b.Silent >= 0 && p.Contact > b.Silent {
-				b.Silent = p.Contact
-			}
-			behind[node] = b
-		}
-	})
-	return applied, behind
 }
 
 func (f *Figures) copies(s *meta.State, self NodeID) {
@@ -116,41 +89,14 @@ func (f *Figures) copies(s *meta.State, self NodeID) {
 				votes++
 			}
 		}
-		if lacksRoom(s, part) {
+		if quorum.LacksRoom(s, part) {
 			f.NoRoom++
 		}
-		if awaitsCopy(s, part) {
+		if quorum.AwaitsCopy(s, part) {
 			f.AwaitingCopy++
 		}
 		if p == 0 || votes < f.Fewest {
 			f.Fewest = votes
-		}
-	}
-}
-
-// replicaTotals summarizes the open replicas of a node.
-type replicaTotals struct {
-	Replicas, Led int
-	Lag           uint64 // entries, of the follower that is furthest behind a leader here
-	Behind        int    // followers of the leaders here that are not caught up
-}
-
-// totals counts the open replicas and the followers of those that lead.
-func (h *replicaHost) totals() (t replicaTotals) {
-	h.each(t.add)
-	return t
-}
-
-func (t *replicaTotals) add(r *replica) {
-	t.Replicas++
-	if !r.group.Readable() {
-		return
-	}
-	t.Led++
-	for _, p := range r.group.Progress() {
-		t.Lag = max(t.Lag, p.Lag)
-		if !p.CaughtUp {
-			t.Behind++
 		}
 	}
 }

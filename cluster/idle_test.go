@@ -1,4 +1,4 @@
-package cluster
+package cluster_test
 
 import (
 	"os"
@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -17,13 +19,13 @@ func TestIdleCost(t *testing.T) {
 	if err != nil {
 		t.Skip("CLUSTER_IDLE=10s to measure")
 	}
-	a := start(t, Options{NodeID: "a", Dir: t.TempDir(), Partitions: 64, Heartbeat: 500 * time.Millisecond})
-	all := []*peer{a}
+	a := nodetest.Start(t, cluster.Options{NodeID: "a", Dir: t.TempDir(), Partitions: 64, Heartbeat: 500 * time.Millisecond})
+	all := []*nodetest.Peer{a}
 	for _, id := range []string{"b", "c"} {
-		all = append(all, start(t, Options{NodeID: id, Dir: t.TempDir(), Partitions: 64, Heartbeat: 500 * time.Millisecond, Join: []string{a.Addr()}}))
+		all = append(all, nodetest.Start(t, cluster.Options{NodeID: id, Dir: t.TempDir(), Partitions: 64, Heartbeat: 500 * time.Millisecond, Join: []string{a.Addr()}}))
 	}
 	began := time.Now()
-	eventually(t, 60*time.Second, "three nodes", formed(3, all...))
+	nodetest.Eventually(t, 60*time.Second, "three nodes", nodetest.Formed(3, all...))
 	t.Logf("formed in %s", time.Since(began))
 	time.Sleep(3 * time.Second)
 	if path := os.Getenv("CLUSTER_PROFILE"); path != "" {
@@ -47,21 +49,21 @@ func TestFailoverTime(t *testing.T) {
 	if err != nil {
 		t.Skip("CLUSTER_FAILOVER=5 to measure")
 	}
-	o := Options{Partitions: 64, Heartbeat: 500 * time.Millisecond, Dir: t.TempDir(), NodeID: "a"}
-	all := []*peer{start(t, o)}
+	o := cluster.Options{Partitions: 64, Heartbeat: 500 * time.Millisecond, Dir: t.TempDir(), NodeID: "a"}
+	all := []*nodetest.Peer{nodetest.Start(t, o)}
 	o.Join = []string{all[0].Addr()}
 	for _, id := range []string{"b", "c"} {
 		o.Dir, o.NodeID = t.TempDir(), id
-		all = append(all, start(t, o))
+		all = append(all, nodetest.Start(t, o))
 	}
 	for i := range times {
-		eventually(t, 60*time.Second, "three nodes", formed(3, all...))
+		nodetest.Eventually(t, 60*time.Second, "three nodes", nodetest.Formed(3, all...))
 		time.Sleep(3 * time.Second)
 		victim := all[i%3]
-		rest := []*peer{all[(i+1)%3], all[(i+2)%3]}
+		rest := []*nodetest.Peer{all[(i+1)%3], all[(i+2)%3]}
 		began := time.Now()
 		go victim.Close()
-		eventually(t, 20*time.Second, "all led", func() string {
+		nodetest.Eventually(t, 20*time.Second, "all led", func() string {
 			for p := range 64 {
 				if l := rest[0].Topology().Partitions[p].Leader; l == victim.ID() || (!rest[0].Readable(p) && !rest[1].Readable(p)) {
 					return "partition " + strconv.Itoa(p)
@@ -71,6 +73,6 @@ func TestFailoverTime(t *testing.T) {
 		})
 		t.Logf("all 64 partitions led again after %s", time.Since(began).Round(time.Millisecond))
 		time.Sleep(time.Second)
-		all[i%3] = again(t, victim, rest[0])
+		all[i%3] = nodetest.Again(t, victim, rest[0])
 	}
 }

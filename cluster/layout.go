@@ -1,6 +1,9 @@
 package cluster
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // This file has the calls that change where keys and leaders are: splits, colocation and gathering.
 
@@ -56,3 +59,11 @@ func (n *Node) Gather(partitions []int) bool { return n.gathering.Gather(partiti
 // AwaitGathered waits briefly until the anchor of partition p leads all of its partitions. After a
 // timeout, Gather returns false for a while.
 func (n *Node) AwaitGathered(p int) { n.gathering.AwaitGathered(p) }
+
+// CanShareLeader reports whether some node has replicas of all the partitions, of which there must be at least one.
+func (n *Node) CanShareLeader(partitions []int) bool { return n.Meta().ShareNode(partitions) }
+
+// NoteCost records a run of a transaction whose partitions cannot share a leader.
+func (n *Node) NoteCost(w Workload, partitions int, took time.Duration) {
+	n.costs.Add(w, partitions, took, time.Now())
+}

@@ -1,4 +1,4 @@
-package cluster
+package cluster_test
 
 import (
 	"fmt"
@@ -8,15 +8,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // status asks the running member that has the newest metadata.
-func (w *lifecycleWorld) status() *Status {
-	var asked *peer
-	eventually(w.t, time.Minute, "a running member", func() string {
+func (w *lifecycleWorld) status() *cluster.Status {
+	var asked *nodetest.Peer
+	nodetest.Eventually(w.t, time.Minute, "a running member", func() string {
 		for _, id := range w.nodeIDs() {
-			if n := w.running[id]; n != nil && n.metadata.isMember() && (asked == nil || n.Meta().Version > asked.Meta().Version) {
+			if n := w.running[id]; n != nil && n.Metadata.IsMember() && (asked == nil || n.Meta().Version > asked.Meta().Version) {
 				asked = n
 			}
 		}
@@ -34,21 +36,21 @@ func (w *lifecycleWorld) status() *Status {
 }
 
 // settledStatus returns a status that has stopped changing and does not advise waiting.
-func (w *lifecycleWorld) settledStatus() *Status {
-	var st *Status
+func (w *lifecycleWorld) settledStatus() *cluster.Status {
+	var st *cluster.Status
 	previous := ""
 	for range 30 {
 		time.Sleep(4 * time.Second)
 		st = w.status()
-		waits := slices.ContainsFunc(st.Problems, func(p Problem) bool { return strings.HasPrefix(p.Remedy, "wait") })
-		starts := st.State == statusOK && slices.ContainsFunc(st.Nodes, func(n NodeStatus) bool { return n.Answers && !n.Ready })
+		waits := slices.ContainsFunc(st.Problems, func(p cluster.Problem) bool { return strings.HasPrefix(p.Remedy, "wait") })
+		starts := st.State == "ok" && slices.ContainsFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.Answers && !n.Ready })
 		current := fmt.Sprint(st.Problems)
 		if !waits && !starts && current == previous {
 			return st
 		}
 		previous = current
 	}
-	w.t.Fatalf("waiting does not help:\n%s", describeStatus(st))
+	w.t.Fatalf("waiting does not help:\n%s", nodetest.DescribeStatus(st))
 	return nil
 }
 
@@ -58,7 +60,7 @@ func (w *lifecycleWorld) followAdvice() {
 	followed := map[string]int{}
 	for range 20 {
 		st := w.settledStatus()
-		if st.State == statusOK {
+		if st.State == "ok" {
 			return
 		}
 		// Later problems may depend on the first.
@@ -70,12 +72,12 @@ func (w *lifecycleWorld) followAdvice() {
 		w.logf("advice: %s", p.Remedy)
 		actions[w.rand.IntN(len(actions))]()
 	}
-	w.t.Fatalf("the advice does not help:\n%s", describeStatus(w.status()))
+	w.t.Fatalf("the advice does not help:\n%s", nodetest.DescribeStatus(w.status()))
 }
 
 // parseAdvice returns one action for each command that a remedy names.
-func (w *lifecycleWorld) parseAdvice(p Problem, st *Status) (actions []func()) {
-	nodesIn := func(text string) []NodeID { return regexp.MustCompile(`\bn\d+`).FindAllString(text, -1) }
+func (w *lifecycleWorld) parseAdvice(p cluster.Problem, st *cluster.Status) (actions []func()) {
+	nodesIn := func(text string) []cluster.NodeID { return regexp.MustCompile(`\bn\d+`).FindAllString(text, -1) }
 	on := func(pattern string, do func(argument string)) {
 		if m := regexp.MustCompile(pattern).FindStringSubmatch(p.Remedy); m != nil {
 			actions = append(actions, func() { do(m[len(m)-1]) })
@@ -106,20 +108,4 @@ func (w *lifecycleWorld) parseAdvice(p Problem, st *Status) (actions []func()) {
 		w.propose(meta.Command{Kind: meta.SetReplicas, Generation: replicas})
 	})
 	return actions
-}
-
-func describeStatus(st *Status) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "asked %s: %s %v\nmetadata: %+v\n", st.Asked, st.State, st.Problems, st.Meta)
-	for _, n := range st.Nodes {
-		fmt.Fprintf(&b, "%s %s, answers %t %s\n", n.ID, n.State, n.Answers, n.Why)
-	}
-	for _, p := range st.Partitions {
-		fmt.Fprintf(&b, "partition %d, leader %q:", p.ID, p.Leader)
-		for _, r := range p.Replicas {
-			fmt.Fprintf(&b, " %s (%s, dead %t)", r.Node, r.Role, r.Dead)
-		}
-		b.WriteByte('\n')
-	}
-	return b.String()
 }

@@ -1,4 +1,4 @@
-package cluster
+package cluster_test
 
 import (
 	"context"
@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
+	"github.com/cachedserver/cached/cluster/internal/quorum"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
@@ -40,7 +43,7 @@ func TestLifecycleSimulation(t *testing.T) {
 	}
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			virtual(t, func(t *testing.T) {
+			nodetest.Virtual(t, func(t *testing.T) {
 				w := newLifecycleWorld(t, seed, 3+int(seed%3))
 				if seed%8 == 1 {
 					w.startRefusedNodes()
@@ -63,8 +66,8 @@ type lifecycleWorld struct {
 	rand      *rand.Rand
 	durable   bool
 	clusterID string
-	options   map[NodeID]Options // of every node that was ever started
-	running   map[NodeID]*peer
+	options   map[cluster.NodeID]cluster.Options // of every node that was ever started
+	running   map[cluster.NodeID]*nodetest.Peer
 
 	watchers    sync.WaitGroup
 	statusCalls atomic.Int64 // odd during a call of Status
@@ -72,7 +75,7 @@ type lifecycleWorld struct {
 
 func newLifecycleWorld(t *testing.T, seed uint64, nodes int) *lifecycleWorld {
 	w := &lifecycleWorld{t: t, rand: rand.New(rand.NewPCG(seed, 0)), durable: seed%2 == 1,
-		options: map[NodeID]Options{}, running: map[NodeID]*peer{}}
+		options: map[cluster.NodeID]cluster.Options{}, running: map[cluster.NodeID]*nodetest.Peer{}}
 	t.Cleanup(w.watchers.Wait)
 	for i := range nodes {
 		n := w.join()
@@ -81,8 +84,8 @@ func newLifecycleWorld(t *testing.T, seed uint64, nodes int) *lifecycleWorld {
 			t.Errorf("%s is not ready while it waits for the bootstrap: %s", n.ID(), why)
 		}
 	}
-	eventually(t, time.Minute, "the bootstrap", formed(3, slices.Collect(maps.Values(w.running))...))
-	time.Sleep(2 * startupCheckEvery) // the watchers must see this readiness before placement changes
+	nodetest.Eventually(t, time.Minute, "the bootstrap", nodetest.Formed(3, slices.Collect(maps.Values(w.running))...))
+	time.Sleep(2 * cluster.StartupCheckEvery) // the watchers must see this readiness before placement changes
 	w.clusterID = w.running["n0"].Meta().ClusterID
 	return w
 }
@@ -91,19 +94,19 @@ func (w *lifecycleWorld) logf(format string, args ...any) {
 	w.t.Logf("%s %s", time.Now().Format("04:05.000"), fmt.Sprintf(format, args...))
 }
 
-func (w *lifecycleWorld) addresses(ids ...NodeID) (addrs []string) {
+func (w *lifecycleWorld) addresses(ids ...cluster.NodeID) (addrs []string) {
 	for _, id := range ids {
-		addrs = append(addrs, network(w.t).Addr(id))
+		addrs = append(addrs, nodetest.Network(w.t).Addr(id))
 	}
 	return addrs
 }
 
-func (w *lifecycleWorld) nodeIDs() []NodeID { return slices.Sorted(maps.Keys(w.options)) }
+func (w *lifecycleWorld) nodeIDs() []cluster.NodeID { return slices.Sorted(maps.Keys(w.options)) }
 
 // join starts a new node. Like a pod of the Helm chart, it has bootstrap-expect.
-func (w *lifecycleWorld) join() *peer {
+func (w *lifecycleWorld) join() *nodetest.Peer {
 	id := fmt.Sprint("n", len(w.options))
-	o := Options{NodeID: id, Dir: w.t.TempDir(), Partitions: 4, BootstrapExpect: 3,
+	o := cluster.Options{NodeID: id, Dir: w.t.TempDir(), Partitions: 4, BootstrapExpect: 3,
 		Heartbeat: 500 * time.Millisecond, DeadAfter: 15 * time.Second}
 	if w.clusterID != "" && w.metaLeader() == nil {
 		o.BootstrapExpect = 0 // a cluster that is down cannot be told from none
@@ -115,7 +118,7 @@ func (w *lifecycleWorld) join() *peer {
 	return w.start(id)
 }
 
-func (w *lifecycleWorld) start(id NodeID) *peer {
+func (w *lifecycleWorld) start(id cluster.NodeID) *nodetest.Peer {
 	if w.running[id] != nil {
 		w.kill(id)
 	}
@@ -123,25 +126,25 @@ func (w *lifecycleWorld) start(id NodeID) *peer {
 	o := w.options[id]
 	o.Join = w.addresses(append(w.nodeIDs(), "n1", "n2")...)
 	time.Sleep(time.Millisecond) // incarnations are ordered by their start time
-	n, clusterID := start(w.t, o), w.clusterID
+	n, clusterID := nodetest.Start(w.t, o), w.clusterID
 	w.running[id] = n
 	w.watchers.Go(func() { w.watchReadiness(n, clusterID) })
 	return n
 }
 
-func (w *lifecycleWorld) kill(id NodeID) {
+func (w *lifecycleWorld) kill(id cluster.NodeID) {
 	w.logf("kill %s", id)
-	network(w.t).Crash(id)
+	nodetest.Network(w.t).Crash(id)
 	w.running[id].Close()
 	delete(w.running, id)
 }
 
 // startRefusedNodes starts enough nodes with a wrong cluster name to bootstrap on their own.
 func (w *lifecycleWorld) startRefusedNodes() {
-	for _, id := range []NodeID{"x", "y"} {
-		n := start(w.t, Options{NodeID: id, Name: "other", BootstrapExpect: 2, Join: w.addresses("n0", "x", "y")})
+	for _, id := range []cluster.NodeID{"x", "y"} {
+		n := nodetest.Start(w.t, cluster.Options{NodeID: id, Name: "other", BootstrapExpect: 2, Join: w.addresses("n0", "x", "y")})
 		w.watchers.Go(func() {
-			for ; n.proc.Context().Err() == nil; n.proc.sleepOrStop(startupCheckEvery) {
+			for ; n.Proc.Context().Err() == nil; n.Proc.SleepOrStop(cluster.StartupCheckEvery) {
 				if ready, _ := n.Ready(); ready || n.Meta().Born() {
 					w.t.Errorf("refused node %s: ready %t, bootstrapped %t", id, ready, n.Meta().Born())
 					return
@@ -174,9 +177,9 @@ func (w *lifecycleWorld) randomOperation() {
 	}
 }
 
-func (w *lifecycleWorld) metaLeader() *peer {
+func (w *lifecycleWorld) metaLeader() *nodetest.Peer {
 	for _, n := range w.running {
-		if n.metadata.leads() {
+		if n.Metadata.Leads() {
 			return n
 		}
 	}
@@ -188,16 +191,16 @@ func (w *lifecycleWorld) propose(c meta.Command) {
 	if n := w.metaLeader(); n != nil {
 		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 		defer cancel()
-		w.logf("%s %s: %v", c.Kind, c.ID, n.metadata.proposeMeta(ctx, c))
+		w.logf("%s %s: %v", c.Kind, c.ID, n.Metadata.CommitMeta(ctx, c))
 	}
 }
 
 // watchReadiness checks one incarnation until it is closed. It polls at the same virtual
 // instants as startupLoop, so it sees the metadata by which the node became ready, unless
 // Status has asked the node in between. clusterID is empty before the bootstrap.
-func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
+func (w *lifecycleWorld) watchReadiness(n *nodetest.Peer, clusterID string) {
 	wasReady, calls := false, w.statusCalls.Load()
-	for ; n.proc.Context().Err() == nil; n.proc.sleepOrStop(startupCheckEvery) {
+	for ; n.Proc.Context().Err() == nil; n.Proc.SleepOrStop(cluster.StartupCheckEvery) {
 		ready, why := n.Ready()
 		s := n.Meta()
 		undisturbed := calls%2 == 0 && calls == w.statusCalls.Load()
@@ -206,7 +209,7 @@ func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
 		case clusterID != "" && s.Born() && s.ClusterID != clusterID:
 			w.t.Errorf("%s belongs to a second cluster", n.ID())
 			return
-		case !s.Born() || s.Partitions[0].Epoch == 0 || n.proc.Draining() || self == nil || self.State == meta.Removed:
+		case !s.Born() || s.Partitions[0].Epoch == 0 || n.Proc.Draining() || self == nil || self.State == meta.Removed:
 		case wasReady && !ready:
 			w.t.Errorf("%s is no longer ready: %s", n.ID(), why)
 			return
@@ -218,7 +221,7 @@ func (w *lifecycleWorld) watchReadiness(n *peer, clusterID string) {
 	}
 }
 
-func (w *lifecycleWorld) checkReplicasVote(n *peer, s *meta.State) {
+func (w *lifecycleWorld) checkReplicasVote(n *nodetest.Peer, s *meta.State) {
 	for p, desired := range placement.Desired(s) {
 		r := s.Partitions[p].Find(n.ID())
 		if slices.Contains(desired, n.ID()) && (r == nil || s.Dead(r) || r.Role < meta.Voter) {
@@ -244,8 +247,8 @@ func (w *lifecycleWorld) restoreMajority() {
 func (w *lifecycleWorld) checkRestartIsSafe() {
 	members := w.status().Nodes
 	n := w.start(members[w.rand.IntN(len(members))].ID)
-	eventually(w.t, time.Minute, "readiness after a restart", func() string {
-		if !n.Starting() || n.metadata.wasRemoved(n.Meta()) {
+	nodetest.Eventually(w.t, time.Minute, "readiness after a restart", func() string {
+		if !n.Starting() || n.Metadata.WasRemoved(n.Meta()) {
 			return ""
 		}
 		return n.ID() + " is still starting"
@@ -253,7 +256,7 @@ func (w *lifecycleWorld) checkRestartIsSafe() {
 	s := n.Meta()
 	for p, part := range s.Partitions {
 		voters := slices.DeleteFunc(slices.Clone(part.Replicas), func(r meta.Replica) bool { return s.Dead(&r) || r.Role < meta.Voter })
-		if ready, _ := n.Ready(); ready && len(voters) < copiesWanted(s) {
+		if ready, _ := n.Ready(); ready && len(voters) < quorum.CopiesWanted(s) {
 			w.t.Errorf("%s is ready, but partition %d has replicas %+v", n.ID(), p, part.Replicas)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 
 	"github.com/cachedserver/cached/cluster/datadir"
+	"github.com/cachedserver/cached/cluster/internal/join"
+	"github.com/cachedserver/cached/cluster/internal/replicas"
 )
 
 // Member is what a folder tells of the node that lives in it.
@@ -26,8 +28,8 @@ func MemberIn(dir string) (m Member, lives bool) {
 	metadata := datadir.HasMeta(dir)
 	if me := datadir.PeekIdentity(dir); me != nil && me.Node != "" {
 		m.Node, m.Name, lives = me.Node, me.Name, me.Cluster != ""
-		m.Import, m.HasWAL, m.TLSPort = readImportState(dir), me.Lineage != 0, me.TLSPort
-		m.Saved = hasSavedReplicas(dir)
+		m.Import, m.HasWAL, m.TLSPort = join.ReadImportState(dir), me.Lineage != 0, me.TLSPort
+		m.Saved = replicas.HasSavedReplicas(dir)
 	} else {
 		lives = metadata // it tells who the node is
 		_, _, err := datadir.ReadLineage(filepath.Join(dir, datadir.WALDir))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
@@ -87,3 +88,6 @@ func (n *Node) Import(ctx context.Context, load func() error) (imported bool, er
 
 // ImportPending reports whether the node's directory records an unfinished import.
 func (n *Node) ImportPending() bool { return n.joiner.ImportPending() }
+
+// Links are the bus's connections to other nodes.
+func (n *Node) Links() []bus.Link { return n.proc.Bus().Links() }

@@ -10,8 +10,14 @@ import (
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/datadir"
-	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/internal/control"
+	"github.com/cachedserver/cached/cluster/internal/join"
+	"github.com/cachedserver/cached/cluster/internal/local"
+	"github.com/cachedserver/cached/cluster/internal/metagroup"
+	"github.com/cachedserver/cached/cluster/internal/peers"
+	"github.com/cachedserver/cached/cluster/internal/replicas"
+	"github.com/cachedserver/cached/cluster/internal/watch"
+	"github.com/cachedserver/cached/cluster/internal/workload"
 )
 
 // Node is one node of a cluster.
@@ -21,23 +27,23 @@ import (
 // leader is, a second one plans. A third one looks for the cluster until this
 // incarnation is a member.
 type Node struct {
-	proc    *process
+	proc    *local.Process
 	options *Options
 	log     *slog.Logger
 	me      *datadir.Identity
 
 	// Each component uses those above it. It reaches the others through adapters.go.
-	metadata    *metadata
-	peers       *directory
-	watch       *watcher
-	replicas    *replicaHost
-	joiner      *joiner
-	coordinator *coordinator
-	controller  *controller // plans while this node leads the meta group
-	gathering   *gathering
+	metadata    *metagroup.Replica
+	peers       *peers.Directory
+	watch       *watch.Watcher
+	replicas    *replicas.Host
+	joiner      *join.Joiner
+	coordinator *control.Coordinator
+	controller  *control.Controller // plans while this node leads the meta group
+	gathering   *control.Gathering
 
-	mix   mixAverage
-	costs costTable
+	mix   workload.MixAverage
+	costs workload.CostTable
 
 	handlers     [256]func(from NodeID, body []byte, reply func([]byte))
 	noTimeout    [256]bool      // by kind; see Await
@@ -52,23 +58,23 @@ type Node struct {
 
 // New makes a node that says and hears nothing until Start.
 func New(o Options) (*Node, error) {
-	p, err := newProcess(o)
+	p, err := local.New(o)
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{proc: p, options: p.Options(), log: p.Log(), me: p.Identity(), restarted: p.Identity().Cluster != ""}
-	n.metadata = newMetadata(p, metadataAdapter{n})
-	n.peers = newDirectory(p, n.metadata, peersAdapter{n})
-	n.watch = newWatcher(p, n.metadata, n.peers, watchAdapter{n})
-	n.replicas = newReplicaHost(p, n.metadata, n.peers, n.watch, &n.mix, replicasAdapter{n})
-	n.joiner = newJoiner(p, n.metadata, n.peers, n.replicas)
-	n.coordinator = newCoordinator(p, n.metadata, n.peers, n.replicas, controlAdapter{n})
-	n.controller = newController(p, n.metadata, n.peers, n.watch, n.replicas, n.coordinator)
-	n.gathering = newGathering(p, n.metadata, n.peers, n.controller)
-	if err := n.replicas.inherit(); err != nil {
+	n.metadata = metagroup.New(p, metadataAdapter{n})
+	n.peers = peers.New(p, n.metadata, peersAdapter{n})
+	n.watch = watch.New(p, n.metadata, n.peers, watchAdapter{n})
+	n.replicas = replicas.New(p, n.metadata, n.peers, n.watch, &n.mix, replicasAdapter{n})
+	n.joiner = join.New(p, n.metadata, n.peers, n.replicas)
+	n.coordinator = control.NewCoordinator(p, n.metadata, n.peers, n.replicas, controlAdapter{n})
+	n.controller = control.NewController(p, n.metadata, n.peers, n.watch, n.replicas, n.coordinator)
+	n.gathering = control.NewGathering(p, n.metadata, n.peers, n.controller)
+	if err := n.replicas.Inherit(); err != nil {
 		return nil, err
 	}
-	n.peers.Book().load()
+	n.peers.Book().Load()
 	return n, nil
 }
 
@@ -78,22 +84,22 @@ func (n *Node) Start() error {
 	if err := n.open(); err != nil {
 		return err
 	}
-	n.joiner.discover() // Ready must know from its first call whether a cluster exists
-	n.proc.loop(n.reconcileLoop)
-	n.proc.loop(n.startupLoop)
-	n.proc.loop(n.joiner.joinLoop)
-	n.proc.loop(n.reportLoop)
-	n.proc.loop(n.watch.clockLoop)
-	n.proc.loop(n.peers.gossipLoop)
-	n.proc.loop(n.watch.watchDiskLoop)
-	n.proc.loop(n.watch.healthLoop)
+	n.joiner.Discover() // Ready must know from its first call whether a cluster exists
+	n.proc.Loop(n.reconcileLoop)
+	n.proc.Loop(n.startupLoop)
+	n.proc.Loop(n.joiner.JoinLoop)
+	n.proc.Loop(n.reportLoop)
+	n.proc.Loop(n.watch.ClockLoop)
+	n.proc.Loop(n.peers.GossipLoop)
+	n.proc.Loop(n.watch.WatchDiskLoop)
+	n.proc.Loop(n.watch.HealthLoop)
 	if n.options.Keys != nil && n.me.Dir() != "" {
-		n.proc.loop(n.replicas.renewLoop)
+		n.proc.Loop(n.replicas.RenewLoop)
 	}
 	if n.options.ResetOnLoss {
-		n.proc.loop(n.replicas.leaseLoop)
+		n.proc.Loop(n.replicas.LeaseLoop)
 	}
-	n.proc.loop(n.controller.run)
+	n.proc.Loop(n.controller.Run)
 	return nil
 }
 
@@ -111,31 +117,23 @@ func (n *Node) open() error {
 	if n.me.Cluster != "" && n.me.Name != n.options.Name {
 		return fmt.Errorf("data directory %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.Dir(), n.me.Name, n.options.Name, n.me.Name)
 	}
-	if err := n.peers.openBus(); err != nil {
+	if err := n.peers.OpenBus(); err != nil {
 		return err
 	}
 	b := n.proc.Bus()
-	if err := n.joiner.outdated(); err != nil {
+	if err := n.joiner.Outdated(); err != nil {
 		return errors.Join(err, b.Close())
 	}
-	if err := n.replicas.openWAL(); err != nil {
+	if err := n.replicas.OpenWAL(); err != nil {
 		return errors.Join(err, b.Close())
 	}
 	n.serve()
-	err := n.joiner.enter()
+	err := n.joiner.Enter()
 	n.me.Opened = n.me.Incarnation
 	if err = errors.Join(err, n.me.Save()); err != nil {
 		return errors.Join(err, b.Close())
 	}
 	return nil
-}
-
-func (p *process) loop(f func()) {
-	p.loops.Add(1)
-	go func() {
-		defer p.loops.Done()
-		f()
-	}()
 }
 
 // ID is this node's name.
@@ -147,23 +145,6 @@ func (n *Node) Incarnation() uint64 { return n.me.Incarnation }
 // Addr is the address that the bus listens on.
 func (n *Node) Addr() string { return n.proc.Bus().Addr() }
 
-// Meta is the metadata as this node has it. It never changes; a later call may give a newer one.
-func (t *metadata) Meta() *meta.State { return t.state.Load() }
-
-func (p *process) timings() group.Timings { return group.Timings{Heartbeat: p.options.Heartbeat} }
-
-// reconcileSoon has the reconcile loop look again.
-func (p *process) reconcileSoon() {
-	select {
-	case p.reconcileNow <- struct{}{}:
-	default:
-	}
-}
-
-// reconcileDelay is how long the reconcile loop lets changes gather: they come in
-// bursts, one for each partition.
-const reconcileDelay = 2 * time.Millisecond
-
 // reconcileLoop keeps replicas and topology in step with the metadata.
 func (n *Node) reconcileLoop() {
 	tick := time.NewTimer(alarm.UntilNext(time.Second))
@@ -173,10 +154,10 @@ func (n *Node) reconcileLoop() {
 		case <-n.proc.Context().Done():
 			return
 		case <-n.proc.ReconcileRequests():
-			n.proc.sleepOrStop(reconcileDelay)
+			n.proc.SleepOrStop(local.ReconcileDelay)
 		case <-tick.C:
 			tick.Reset(alarm.UntilNext(time.Second))
-			n.replicas.askAgain()
+			n.replicas.AskAgain()
 		}
 		n.reconcile()
 	}
@@ -186,45 +167,19 @@ func (n *Node) reconcileLoop() {
 // metadata: a machine asks it for what it must know before it gets the first key.
 func (n *Node) reconcile() {
 	s := n.Meta()
-	if !n.replicas.followLayout(s) {
+	if !n.replicas.FollowLayout(s) {
 		return
 	}
-	n.metadata.publishMetadata(s)
-	n.peers.publish(s)
-	barred := n.watch.checkClockSoon()
-	n.replicas.reconcileReplicas(s)
-	if barred != n.watch.clockIsOff() { // a replica that was being opened may have missed the change
-		n.watch.applyMayLead()
+	n.metadata.PublishMetadata(s)
+	n.peers.Publish(s)
+	barred := n.watch.CheckClockSoon()
+	n.replicas.ReconcileReplicas(s)
+	if barred != n.watch.ClockIsOff() { // a replica that was being opened may have missed the change
+		n.watch.ApplyMayLead()
 	}
-	n.replicas.settleSplit(s)
-	n.metadata.logLosses()
-	n.replicas.removeRecoverableLogs()
-}
-
-// logLosses says loudly that partitions were recreated while this incarnation
-// was a member; what the log tells of earlier times was said then.
-func (t *metadata) logLosses() {
-	lost := t.losses.Swap(0)
-	if lost == 0 || !t.isMember() {
-		return
-	}
-	s := t.Meta()
-	last := s.Lost[len(s.Lost)-1]
-	what := "partitions were recreated empty; all their keys were lost"
-	if last.From != "" {
-		what = "partitions were recreated from the most complete surviving replica; any writes missing from that replica were lost"
-	}
-	t.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
-}
-
-// sleepOrStop waits, but not past the node's end.
-func (p *process) sleepOrStop(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-p.ctx.Done():
-	case <-t.C:
-	}
+	n.replicas.SettleSplit(s)
+	n.metadata.LogLosses()
+	n.replicas.RemoveRecoverableLogs()
 }
 
 // Close leaves the bus and stops all groups, without waiting for a good moment. When it
@@ -239,12 +194,19 @@ func (n *Node) close(save func() error) error {
 	if n.proc.Bus() == nil {
 		return nil
 	}
-	n.proc.stopLoops()
-	n.peers.closePool()
+	n.proc.StopLoops()
+	n.peers.ClosePool()
 	err := save()
-	n.replicas.closeReplicas()
-	n.peers.Book().save() // a node that ends soon after it has joined must find its peers, too
-	err = errors.Join(err, n.metadata.close(), n.replicas.closeWAL())
-	n.watch.noteWritten()
-	return errors.Join(err, n.proc.closeBus())
+	n.replicas.CloseReplicas()
+	n.peers.Book().Save() // a node that ends soon after it has joined must find its peers, too
+	err = errors.Join(err, n.metadata.Close(), n.replicas.CloseWAL())
+	n.watch.NoteWritten()
+	return errors.Join(err, n.proc.CloseBus())
+}
+
+// SaveAndClose closes the node and saves its in-memory replicas for the next start.
+// If retry is set, it repeats a failed write until the write succeeds.
+func (n *Node) SaveAndClose(retry bool) error {
+	n.closing.Do(func() { n.closeErr = n.close(func() error { return n.replicas.SaveReplicas(retry) }) })
+	return n.closeErr
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/internal/quorum"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 )
@@ -40,7 +41,7 @@ func (n *Node) AwaitResync(ctx context.Context) {
 	defer stalled.Stop()
 	defer watchResyncs(n, func() { stalled.Reset(startupStallTimeout) })()
 	for n.Starting() {
-		if ready, _ := n.Ready(); ready || !n.metadata.isMember() && time.Since(began) >= startupJoinTimeout {
+		if ready, _ := n.Ready(); ready || !n.metadata.IsMember() && time.Since(began) >= startupJoinTimeout {
 			return
 		}
 		if now := n.SaveProgress(); now != loaded {
@@ -57,31 +58,28 @@ func (n *Node) AwaitResync(ctx context.Context) {
 	}
 }
 
-// Starting reports whether this node's replicas have yet to catch up for the first time.
-func (p *process) Starting() bool { return !p.caughtUpOnce.Load() }
-
 // Recovering reports whether this node keeps its logs on disk and has not finished starting.
-func (n *Node) Recovering() bool { return n.replicas.currentWAL() != nil && n.Starting() }
+func (n *Node) Recovering() bool { return n.replicas.WAL() != nil && n.Starting() }
 
 func (n *Node) unreadyReason() string {
 	s := n.Meta()
-	switch self, fault := s.Nodes[n.me.Node], n.replicas.fault(); {
+	switch self, fault := s.Nodes[n.me.Node], n.replicas.Fault(); {
 	case n.proc.Draining():
 		return "leaving"
 	case n.proc.Bus() == nil:
 		return "not started"
 	case fault != "":
 		return fault
-	case n.replicas.currentWAL() != nil && (n.watch.diskFault() != "" || n.replicas.currentWAL().Fault() != nil) && !n.diskFaultIsShared():
-		return "cannot write the WAL: " + cmp.Or(n.watch.diskFault(), "the last write failed")
-	case !s.Born() && n.proc.Bus().ClusterID() == "": // not me.Cluster, which joinLoop writes
-		return n.joiner.outsiderReason()
-	case n.metadata.wasRemoved(s):
+	case n.replicas.WAL() != nil && (n.watch.DiskFault() != "" || n.replicas.WAL().Fault() != nil) && !n.diskFaultIsShared():
+		return "cannot write the WAL: " + cmp.Or(n.watch.DiskFault(), "the last write failed")
+	case !s.Born() && n.proc.Bus().ClusterID() == "": // not me.Cluster, which JoinLoop writes
+		return n.joiner.OutsiderReason()
+	case n.metadata.WasRemoved(s):
 		return "this node was removed from the cluster"
 	case self == nil || self.Incarnation != n.me.Incarnation:
 		return "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
-		return n.joiner.formingReason(s.Expect)
+		return n.joiner.FormingReason(s.Expect)
 	case !n.Starting():
 		return ""
 	}
@@ -89,7 +87,7 @@ func (n *Node) unreadyReason() string {
 	n.joinedAt.CompareAndSwap(nil, &now)
 	voting, why := n.allVote(s)
 	if voting {
-		n.proc.finishStartup()
+		n.proc.FinishStartup()
 	}
 	return why
 }
@@ -97,43 +95,14 @@ func (n *Node) unreadyReason() string {
 // diskFaultIsShared reports whether most other members also fail to write. This node then stays ready,
 // because it serves reads as well as they do.
 func (n *Node) diskFaultIsShared() bool {
-	return isMajority(n.metadata.peers(), func(id NodeID) bool { return n.Health(id).DiskSuspect })
-}
-
-// outsiderReason is unreadyReason for a node that belongs to no cluster.
-func (j *joiner) outsiderReason() string {
-	if j.discovery.refusal() != nil {
-		return "not a member of a cluster yet: a peer refused this node; see the node's log for the reason"
-	}
-	if j.options.BootstrapExpect == 0 || j.me.Lost() || j.discovery.existingCluster() != nil {
-		return "not a member of a cluster yet: see the node's log for the reason"
-	}
-	return j.formingReason(j.options.BootstrapExpect)
-}
-
-// formingReason is unreadyReason before the partitions exist. The node cannot serve yet, but it is ready
-// while expected nodes are missing, because a supervisor may start the next node only after that. The last
-// node to start finds all the others, so all nodes are ready together only when the cluster has formed.
-func (j *joiner) formingReason(expected int) string {
-	if j.discovery.foundFewerThan(expected) {
-		return ""
-	}
-	return "the cluster is being created"
-}
-
-// wasRemoved reports whether this incarnation has lost its membership.
-func (t *metadata) wasRemoved(s *meta.State) bool {
-	if self := s.Nodes[t.me.Node]; self != nil {
-		return self.Incarnation == t.me.Incarnation && self.State == meta.Removed
-	}
-	return s.Gone[t.me.Node] == t.me.Incarnation
+	return quorum.IsMajority(n.metadata.Peers(), func(id NodeID) bool { return n.Health(id).DiskSuspect })
 }
 
 // startupLoop completes the startup even if nobody calls Ready.
 func (n *Node) startupLoop() {
 	for n.proc.Context().Err() == nil && n.Starting() {
 		n.Ready()
-		n.proc.sleepOrStop(startupCheckEvery)
+		n.proc.SleepOrStop(startupCheckEvery)
 	}
 }
 
@@ -144,7 +113,7 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 		r, wanted := s.Partitions[p].Find(n.me.Node), slices.Contains(desired, n.me.Node)
 		if full := s.Partitions[p].NoRoom; r == nil && full != "" {
 			// A rolling restart must not continue without the replica. With a node missing, this one is needed to serve.
-			if n.startedEmpty() && s.AllActive() && lacksRoom(s, s.Partitions[p]) {
+			if n.startedEmpty() && s.AllActive() && quorum.LacksRoom(s, s.Partitions[p]) {
 				return false, fmt.Sprintf("a replica of partition %d does not fit into the maxmemory of node %s", p, full)
 			}
 			continue
@@ -156,24 +125,20 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 			continue
 		}
 		total++
-		if r == nil || !isVoter(s, r) || !n.caughtUp(s, p, r) {
+		if r == nil || !quorum.IsVoter(s, r) || !n.caughtUp(s, p, r) {
 			waiting++
 		}
 	}
-	voters := n.metadata.electorate()
+	voters := n.metadata.Electorate()
 	switch {
 	case waiting > 0:
 		return false, fmt.Sprintf("%d of %d replicas on this node are still resyncing or joining their partitions", waiting, total)
 	case elsewhere > 0:
 		return false, fmt.Sprintf("%d partitions have lost a replica; the replacements are being built on other nodes", elsewhere)
-	case len(voters) < n.peers.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
+	case len(voters) < n.peers.VotesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
 		return false, "this node is waiting to become a voter of the Raft group that stores cluster metadata"
 	}
 	return true, ""
-}
-
-func isVoter(s *meta.State, r *meta.Replica) bool {
-	return (r.Role == meta.Voter || r.Role == meta.Leaving) && !s.Dead(r)
 }
 
 func (n *Node) startedEmpty() bool { return n.proc.Lineage() == n.me.Incarnation }
@@ -182,23 +147,23 @@ func (n *Node) startedEmpty() bool { return n.proc.Lineage() == n.me.Incarnation
 // Placement may give a replica that this node lost in its restart to another node.
 func (n *Node) isBeingRebuilt(s *meta.State, p int, desired []NodeID) bool {
 	part := s.Partitions[p]
-	return liveVoters(s, part) < len(desired) && n.reachesQuorum(s, part) && slices.ContainsFunc(desired, func(id NodeID) bool {
+	return quorum.LiveVoters(s, part) < len(desired) && n.reachesQuorum(s, part) && slices.ContainsFunc(desired, func(id NodeID) bool {
 		r := part.Find(id)
-		return (r == nil || !isVoter(s, r)) && n.mayBeAlive(id)
+		return (r == nil || !quorum.IsVoter(s, r)) && n.mayBeAlive(id)
 	})
 }
 
 // caughtUp reports whether this node's voter of partition p has applied what its leader committed.
 func (n *Node) caughtUp(s *meta.State, p int, r *meta.Replica) bool {
-	age, fresh, open := n.replicas.freshness(p, r.Generation)
+	age, fresh, open := n.replicas.Freshness(p, r.Generation)
 	if !open {
 		return false
 	}
 	// It founded the group or was promoted because it had caught up. A founder waits for the first election.
-	if leader, _ := n.peers.leaderOf(p); n.startedEmpty() && leader != "" {
+	if leader, _ := n.peers.LeaderOf(p); n.startedEmpty() && leader != "" {
 		return true
 	}
-	if fresh && age < n.proc.silentAfter() {
+	if fresh && age < n.proc.SilentAfter() {
 		return true
 	}
 	// Without a quorum there is no leader to catch up with, and the other partitions need this node.
@@ -221,7 +186,7 @@ func (n *Node) reachesQuorum(s *meta.State, part *meta.Partition) bool {
 
 // mayBeAlive reports whether a starting node has heard from a member, or has not had time to.
 func (n *Node) mayBeAlive(id NodeID) bool {
-	return id == n.me.Node || n.peers.Book().alive(id) || time.Since(*n.joinedAt.Load()) < n.proc.silentAfter()
+	return id == n.me.Node || n.peers.Book().Alive(id) || time.Since(*n.joinedAt.Load()) < n.proc.SilentAfter()
 }
 
 // ReachesMajority reports whether most members or most metadata voters respond to this node.
@@ -236,5 +201,5 @@ func (n *Node) ReachesMajority() bool {
 		}
 		return 2*responding > len(nodes)
 	}
-	return mostRespond(n.metadata.electorate()) || mostRespond(n.Meta().NodeIDs())
+	return mostRespond(n.metadata.Electorate()) || mostRespond(n.Meta().NodeIDs())
 }

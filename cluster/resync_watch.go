@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/internal/status"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -21,7 +22,7 @@ func watchResyncs(n *Node, progressed func()) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		seen, previous := resyncs{}, map[NodeID]nodeAccount{}
+		seen, previous := resyncs{}, map[NodeID]status.Account{}
 		for {
 			select {
 			case <-ctx.Done():
@@ -46,7 +47,7 @@ func watchResyncs(n *Node, progressed func()) (stop func()) {
 
 // restoresQuorum reports whether a node has received more of a snapshot while one of its partitions is not
 // served. No leader reports on such a resync, although the partition's quorum may depend on it.
-func restoresQuorum(s *meta.State, before, now map[NodeID]nodeAccount) bool {
+func restoresQuorum(s *meta.State, before, now map[NodeID]status.Account) bool {
 	served := map[int]bool{}
 	for _, a := range now { // order: used as a set
 		for _, g := range a.Led {
@@ -73,7 +74,7 @@ type resyncTarget struct {
 }
 
 // update records the leaders' reports and returns whether any resync has advanced.
-func (rs resyncs) update(s *meta.State, accounts map[NodeID]nodeAccount) (advanced bool) {
+func (rs resyncs) update(s *meta.State, accounts map[NodeID]status.Account) (advanced bool) {
 	for _, a := range accounts { // order: any progress counts
 		for _, g := range a.Led {
 			if g.Partition >= len(s.Partitions) {
@@ -99,7 +100,7 @@ type resyncPosition struct {
 }
 
 // advance records one replica's position and returns whether it has come closer to its leader.
-func (rs resyncs) advance(target resyncTarget, now peerAccount) (advanced bool) {
+func (rs resyncs) advance(target resyncTarget, now status.PeerAccount) (advanced bool) {
 	pos := rs[target]
 	if pos == nil {
 		if now.CaughtUp {

@@ -3,24 +3,26 @@ package cluster
 import (
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/cluster/internal/status"
 )
 
 func TestOnlyAnAdvancingResyncCountsAsProgress(t *testing.T) {
-	sent := func(n int64) peerAccount { return peerAccount{Filling: true, Filled: n} }
+	sent := func(n int64) status.PeerAccount { return status.PeerAccount{Filling: true, Filled: n} }
 	for name, x := range map[string]struct {
-		reports []peerAccount
+		reports []status.PeerAccount
 		want    bool // for the last report
 	}{
-		"healthy replica":           {[]peerAccount{{CaughtUp: true}}, false},
-		"unreachable replica":       {[]peerAccount{{Lag: 100}, {Lag: 100}}, false},
-		"growing snapshot":          {[]peerAccount{sent(1), sent(2)}, true},
-		"stalled snapshot":          {[]peerAccount{sent(2), sent(2)}, false},
-		"retried snapshot":          {[]peerAccount{sent(9), sent(1), sent(2)}, true},
-		"endless retries":           {slices.Repeat([]peerAccount{sent(1), sent(2)}, maxResyncRestarts+2), false},
-		"shrinking lag":             {[]peerAccount{{Lag: 200}, {Lag: 100}}, true},
-		"oscillating lag":           {[]peerAccount{{Lag: 100}, {Lag: 200}, {Lag: 100}}, false},
-		"completed between reports": {[]peerAccount{{Waits: true}, {CaughtUp: true}}, true},
-		"flapping replica":          {slices.Repeat([]peerAccount{{Lag: 100}, {CaughtUp: true}}, 2), false},
+		"healthy replica":           {[]status.PeerAccount{{CaughtUp: true}}, false},
+		"unreachable replica":       {[]status.PeerAccount{{Lag: 100}, {Lag: 100}}, false},
+		"growing snapshot":          {[]status.PeerAccount{sent(1), sent(2)}, true},
+		"stalled snapshot":          {[]status.PeerAccount{sent(2), sent(2)}, false},
+		"retried snapshot":          {[]status.PeerAccount{sent(9), sent(1), sent(2)}, true},
+		"endless retries":           {slices.Repeat([]status.PeerAccount{sent(1), sent(2)}, maxResyncRestarts+2), false},
+		"shrinking lag":             {[]status.PeerAccount{{Lag: 200}, {Lag: 100}}, true},
+		"oscillating lag":           {[]status.PeerAccount{{Lag: 100}, {Lag: 200}, {Lag: 100}}, false},
+		"completed between reports": {[]status.PeerAccount{{Waits: true}, {CaughtUp: true}}, true},
+		"flapping replica":          {slices.Repeat([]status.PeerAccount{{Lag: 100}, {CaughtUp: true}}, 2), false},
 	} {
 		seen, got := resyncs{}, false
 		for _, r := range x.reports {

@@ -59,12 +59,12 @@ func (d *scaleDown) hurried() bool { return !time.Now().Before(*d.hurryAt.Load()
 func (d *scaleDown) step(ctx context.Context) string {
 	n := d.node
 	s := n.Meta()
-	if s.Feature < meta.FeatureRelease6 || len(s.Nodes) < 2 || !n.metadata.isMember() || n.departure.hasDecided() {
+	if s.Feature < meta.FeatureRelease6 || len(s.Nodes) < 2 || !n.metadata.IsMember() || n.departure.hasDecided() {
 		return ""
 	}
 	early := time.Now().Before(d.retireAt)
 	if !s.IsStopped(n.me.Node) {
-		keepsLog := n.replicas.currentWAL() != nil && n.watch.diskFault() == "" && s.Feature >= meta.FeatureRelease7
+		keepsLog := n.replicas.WAL() != nil && n.watch.DiskFault() == "" && s.Feature >= meta.FeatureRelease7
 		err := d.propose(ctx, meta.Command{Kind: meta.Stop, ID: n.me.Node, Generation: n.me.Incarnation, KeepsLog: keepsLog})
 		if err != nil && early {
 			return "cannot announce the shutdown to the cluster: " + err.Error()
@@ -94,7 +94,7 @@ func (d *scaleDown) step(ctx context.Context) string {
 func (d *scaleDown) otherStops(s *meta.State) (together, retiring bool) {
 	n := d.node
 	recent := n.departure.leftSince(d.began.Add(-stopWindow))
-	running := slices.DeleteFunc(n.metadata.peers(), func(id NodeID) bool { return !n.peers.gossipAlive(id) })
+	running := slices.DeleteFunc(n.metadata.Peers(), func(id NodeID) bool { return !n.peers.GossipAlive(id) })
 	for _, id := range append(recent, running...) {
 		retiring = retiring || s.Nodes[id] == nil || s.IsRetired(id)
 		together = together || retiring || s.IsStopped(id)
@@ -112,10 +112,10 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 		switch m := s.Nodes[id]; {
 		case id == n.me.Node:
 		case !m.Stopped:
-			otherStays = otherStays || m.State == meta.Active && n.peers.gossipAlive(id)
+			otherStays = otherStays || m.State == meta.Active && n.peers.GossipAlive(id)
 		default:
 			otherStopped = true
-			if !n.peers.gossipAlive(id) {
+			if !n.peers.GossipAlive(id) {
 				nodes = append(nodes, id)
 			}
 		}
@@ -145,7 +145,7 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 // pendingMoves describes what a retired node still waits for, or returns "". It waits for all
 // moves while there is time, and then only for those that a majority needs.
 func (d *scaleDown) pendingMoves(s *meta.State) string {
-	voters := d.node.metadata.electorate()
+	voters := d.node.metadata.Electorate()
 	if s.NeedsRetired(voters) {
 		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
@@ -169,5 +169,5 @@ func (d *scaleDown) propose(ctx context.Context, cmd meta.Command) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopProposalTimeout)
 	defer cancel()
-	return d.node.metadata.proposeMeta(ctx, cmd)
+	return d.node.metadata.CommitMeta(ctx, cmd)
 }

@@ -1,10 +1,13 @@
-package cluster
+package cluster_test
 
 import (
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/internal/local"
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
@@ -14,10 +17,10 @@ import (
 // older one cannot come back then.
 func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 	suite.Extended(t)
-	virtual(t, func(t *testing.T) {
-		const older, newer = protocolVersion, protocolVersion + 1
-		all := trio(t, fast(Options{DeadAfter: time.Minute, Protocol: older}))
-		fill(t, all)
+	nodetest.Virtual(t, func(t *testing.T) {
+		const older, newer = local.ProtocolVersion, local.ProtocolVersion + 1
+		all := nodetest.Trio(t, nodetest.Fast(cluster.Options{DeadAfter: time.Minute, Protocol: older}))
+		nodetest.Fill(t, all)
 		features := func(want uint32) func() string {
 			return func() string {
 				for _, n := range all {
@@ -33,36 +36,36 @@ func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 				t.Fatalf("before node %d is upgraded: %s", i, why)
 			}
 			all[i].Close()
-			all[i].opts.Protocol = newer
-			all[i] = again(t, all[i], all[(i+1)%3])
-			eventually(t, 20*time.Second, all[i].ID()+" is back", formed(3, all...))
-			add(t, all, i, "meanwhile")
+			all[i].Opts.Protocol = newer
+			all[i] = nodetest.Again(t, all[i], all[(i+1)%3])
+			nodetest.Eventually(t, 20*time.Second, all[i].ID()+" is back", nodetest.Formed(3, all...))
+			nodetest.Add(t, all, i, "meanwhile")
 		}
-		eventually(t, 5*time.Second, "the newer feature", features(newer))
-		checkKept(t, all, 1)
-		o := all[0].opts
+		nodetest.Eventually(t, 5*time.Second, "the newer feature", features(newer))
+		nodetest.CheckKept(t, all, 1)
+		o := all[0].Opts
 		o.Dir, o.NodeID, o.Protocol, o.Join = t.TempDir(), "d", older, []string{all[1].Addr()}
-		late := start(t, o)
+		late := nodetest.Start(t, o)
 		time.Sleep(time.Second)
-		if late.metadata.isMember() || all[0].Meta().Nodes["d"] != nil {
+		if late.Metadata.IsMember() || all[0].Meta().Nodes["d"] != nil {
 			t.Error("an older node was let in")
 		}
 	})
 }
 
 func TestReplicaPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
-	checkPortAfterUpgrade(t, meta.FeatureRelease7, func(o *Options, port int) { o.ReplicaPort = port }, func(n NodeInfo) int { return n.ReplicaPort })
+	checkPortAfterUpgrade(t, meta.FeatureRelease7, func(o *cluster.Options, port int) { o.ReplicaPort = port }, func(n cluster.NodeInfo) int { return n.ReplicaPort })
 }
 
 func TestTLSPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
-	checkPortAfterUpgrade(t, meta.FeatureRelease8, func(o *Options, port int) { o.TLSPort = port }, func(n NodeInfo) int { return n.TLSPort })
+	checkPortAfterUpgrade(t, meta.FeatureRelease8, func(o *cluster.Options, port int) { o.TLSPort = port }, func(n cluster.NodeInfo) int { return n.TLSPort })
 }
 
 // checkPortAfterUpgrade checks that members list a port only once all of them support the protocol version.
-func checkPortAfterUpgrade(t *testing.T, version uint32, set func(*Options, int), get func(NodeInfo) int) {
+func checkPortAfterUpgrade(t *testing.T, version uint32, set func(*cluster.Options, int), get func(cluster.NodeInfo) int) {
 	t.Helper()
-	virtual(t, func(t *testing.T) {
-		all := trio(t, fast(Options{DeadAfter: time.Minute, Protocol: version - 1}))
+	nodetest.Virtual(t, func(t *testing.T) {
+		all := nodetest.Trio(t, nodetest.Fast(cluster.Options{DeadAfter: time.Minute, Protocol: version - 1}))
 		ports := func(want int) func() string {
 			return func() string {
 				for _, n := range all {
@@ -80,11 +83,11 @@ func checkPortAfterUpgrade(t *testing.T, version uint32, set func(*Options, int)
 				t.Fatalf("before node %d is upgraded: %s", i, why)
 			}
 			all[i].Close()
-			all[i].opts.Protocol = version
-			set(&all[i].opts, 8379)
-			all[i] = again(t, all[i], all[(i+1)%3])
-			eventually(t, 20*time.Second, all[i].ID()+" is back", formed(3, all...))
+			all[i].Opts.Protocol = version
+			set(&all[i].Opts, 8379)
+			all[i] = nodetest.Again(t, all[i], all[(i+1)%3])
+			nodetest.Eventually(t, 20*time.Second, all[i].ID()+" is back", nodetest.Formed(3, all...))
 		}
-		eventually(t, 20*time.Second, "the ports", ports(8379))
+		nodetest.Eventually(t, 20*time.Second, "the ports", ports(8379))
 	})
 }

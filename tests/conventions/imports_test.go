@@ -78,15 +78,15 @@ cluster/internal/wire:      cluster internal/errtext
 cluster/internal/quorum:    cluster/internal/wire +cluster/internal/wire
 cluster/internal/workload:  cluster/internal/quorum +cluster/internal/quorum
 cluster/internal/local:     internal/atomicfile cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
-cluster/internal/status:    cluster/internal/local +cluster/internal/local
-cluster/internal/metagroup: cluster/internal/status +cluster/internal/status
-cluster/internal/peers:     cluster/internal/metagroup +cluster/internal/metagroup
+cluster/internal/status:    cluster/clock cluster/datadir cluster/internal/workload +cluster/internal/workload
+cluster/internal/metagroup: cluster/internal/status cluster/internal/local +cluster/internal/local
+cluster/internal/peers:     protocol cluster/internal/metagroup +cluster/internal/metagroup
 cluster/internal/watch:     cluster/internal/peers +cluster/internal/peers
 cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal/watch +cluster/internal/watch
 cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
 cluster/internal/control:   cluster/internal/join +cluster/internal/join
 cluster/internal/nodetest:  internal/test cluster/internal/control +cluster/internal/control
-cluster:         cluster/internal/* internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
+cluster:         internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock cluster/internal/control +cluster/internal/control
 server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
@@ -319,6 +319,31 @@ func TestPolicyRefusesUpwardImportsWithinShard(t *testing.T) {
 	for _, f := range sources(t, notTest) {
 		if under(f.dir, "server/shard") && !slices.Contains(above, f.dir) {
 			t.Errorf("%s: add %s to the policy and to this test", f.name, f.dir)
+		}
+	}
+}
+
+func TestPolicyRefusesUpwardImportsWithinCluster(t *testing.T) {
+	p := parsePolicy(t)
+	// These are the rows of the table in cluster/DESIGN.md, from the last to the first.
+	later := []string{"cluster/internal/nodetest"}
+	for _, name := range strings.Fields("control join replicas watch peers metagroup status local workload quorum wire") {
+		from := "cluster/internal/" + name
+		for _, to := range later {
+			if p.permits(p.home(from), p.home(to)) {
+				t.Errorf("the policy lets %s import %s", from, to)
+			}
+		}
+		later = append(later, from)
+	}
+	// The policy's line for cluster also stands for bus, meta and the other packages that the components build on.
+	for _, f := range sources(t, func(f file) bool { return !f.test && under(f.dir, "cluster") && f.dir != "cluster" }) {
+		component := under(f.dir, "cluster/internal")
+		if component && !slices.Contains(later, f.dir) {
+			t.Errorf("%s: add %s to the policy and to this test", f.name, f.dir)
+		}
+		if !component && slices.ContainsFunc(imports(f), func(path string) bool { return under(path, module+"/cluster/internal") }) {
+			t.Errorf("%s: only package cluster may import its components", f.name)
 		}
 	}
 }

@@ -1,0 +1,28 @@
+package control
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+func TestDetectionSkipsWithdrawnPrefixes(t *testing.T) {
+	withdrawn, _ := layout.ParseRules("cache: shop:page:")
+	p := ColocationProposal{Added: []string{"bull:", "cache:tags:", "shop:"}}
+	p.skipWithdrawn(withdrawn, meta.History{Busy: meta.RecentPrefixes{"shop:cart:": 1}})
+	if !slices.Equal(p.Added, []string{"bull:"}) || len(p.Skipped) != 2 || p.Skipped[0].Busy || !p.Skipped[1].Busy {
+		t.Errorf("the proposal is %+v", p)
+	}
+}
+
+func TestRemovalWaitsForAllNodesToBeUpgraded(t *testing.T) {
+	s := &meta.State{Feature: meta.FeatureRelease9}
+	s.Colocation.Rules, _ = layout.ParseRules("cache:")
+	for rules, refused := range map[string]bool{"!cache:": true, "* !cache:": true, "* !page:": false, "job:": false} {
+		if _, err := resolveChange(s, ColocationChange{Rules: []string{rules}}); (err != nil) != refused {
+			t.Errorf("%s: %v", rules, err)
+		}
+	}
+}

@@ -1,0 +1,25 @@
+package local
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+)
+
+// SilentAfter is how long a node may say nothing and count as alive.
+func (p *Process) SilentAfter() time.Duration { return 4 * p.ReportEvery() }
+
+// Timings returns the timings of the node's Raft groups.
+func (p *Process) Timings() group.Timings { return group.Timings{Heartbeat: p.options.Heartbeat} }
+
+// ResetPeriod returns how long a partition has no majority before it is reset, or 0 if it is never
+// reset. The minimum lets a lease outlast an election of the metadata group.
+func (p *Process) ResetPeriod() time.Duration {
+	if !p.options.ResetOnLoss {
+		return 0
+	}
+	return max(p.options.DeadAfter, 10*p.options.Heartbeat)
+}
+
+// ReportEvery is how often a node reports without news: 2 s by default.
+func (p *Process) ReportEvery() time.Duration { return 4 * p.options.Heartbeat }

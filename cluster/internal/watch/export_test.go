@@ -1,0 +1,9 @@
+package watch
+
+const ClockPeriod = clockPeriod
+
+const WatchDiskEvery = watchDiskEvery
+
+const ProbeDiskEvery = probeDiskEvery
+
+const DiskErrorAfter = diskErrorAfter

@@ -1,0 +1,26 @@
+package wire
+
+import (
+	"github.com/cachedserver/cached/cluster/expiry"
+	"github.com/cachedserver/cached/cluster/symptom"
+)
+
+// Vitals are figures of a node that its owner knows (Options.Vitals).
+type Vitals struct {
+	MemoryUsed int64 `json:"memory_used"`
+	MemoryMax  int64 `json:"memory_max"`
+	Dataset    int64 `json:"dataset"`
+	Keys       int64 `json:"keys"`
+
+	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog; "" from older releases
+
+	// Of the last second; 0 from nodes of releases that do not tell.
+	Commands float32 `json:"commands_per_second"`
+	P99      float32 `json:"p99_usec"`
+
+	Certificates expiry.Set `json:"certificates,omitzero"` // empty without TLS, and from older releases
+
+	Symptoms symptom.Report `json:"symptoms,omitempty"` // the failures that the node's clients experience
+
+	Unready string `json:"-"` // why clients should not come to a node that has all its replicas; "": they may
+}
