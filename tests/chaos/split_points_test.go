@@ -83,8 +83,9 @@ func (x *trial) readDisk(i int) error {
 func callerPhase(phase string) string {
 	var callers [48]uintptr
 	for _, pc := range callers[:runtime.Callers(2, callers[:])] {
-		if function := strings.TrimPrefix(filepath.Ext(runtime.FuncForPC(pc-1).Name()), "."); slices.Contains(diskPhases, function) {
-			phase = function
+		function := strings.TrimPrefix(filepath.Ext(runtime.FuncForPC(pc-1).Name()), ".")
+		if i := slices.IndexFunc(diskPhases, func(name string) bool { return strings.EqualFold(name, function) }); i >= 0 {
+			phase = diskPhases[i]
 		}
 	}
 	return phase

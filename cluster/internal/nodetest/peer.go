@@ -59,9 +59,8 @@ func Logger(t *testing.T) *slog.Logger {
 }
 
 type testWriter struct {
-	mu   sync.Mutex
-	t    *testing.T
-	over bool
+	mu sync.Mutex
+	t  *testing.T
 }
 
 func (w *testWriter) Write(b []byte) (int, error) {
