@@ -12,7 +12,7 @@ func TestThePartsOfMemoryAddUpToWhatIsUsed(t *testing.T) {
 	srv := start(t)
 	c := dial(t, srv)
 	for _, line := range []string{"SET a 1", "RPUSH l 1 2 3", "SET b 2 EX 100"} {
-		c.do(line)
+		c.Do(line)
 	}
 	m, sum := srv.Activity(func(string) bool { return false }).Memory, int64(0)
 	for _, p := range m.Parts {
@@ -28,12 +28,12 @@ func TestThePartsOfMemoryAddUpToWhatIsUsed(t *testing.T) {
 func TestActivityHasCommandsKeysAndClients(t *testing.T) {
 	srv := start(t)
 	c := dial(t, srv)
-	c.expect("CLIENT SETNAME <i>x", "OK", "CONFIG SET slowlog-log-slower-than 0", "OK")
+	c.Expect("CLIENT SETNAME <i>x", "OK", "CONFIG SET slowlog-log-slower-than 0", "OK")
 	for range 10 {
-		c.expect("SET page:1 v", "OK")
+		c.Expect("SET page:1 v", "OK")
 	}
 	var now activity.Now
-	if err := json.Unmarshal([]byte(c.text("NODE ACTIVITY")), &now); err != nil {
+	if err := json.Unmarshal([]byte(c.Text("NODE ACTIVITY")), &now); err != nil {
 		t.Fatal(err)
 	}
 	if i := slices.IndexFunc(now.Commands, func(c activity.Command) bool { return c.Name == "set" }); i < 0 || now.Commands[i].PerSecond <= 0 {
@@ -45,9 +45,9 @@ func TestActivityHasCommandsKeysAndClients(t *testing.T) {
 	if !slices.Equal(now.Slow[0].Args, []string{"SET", "page:1", "v"}) || now.Prefixes[0].Keys != 1 {
 		t.Errorf("slow %v, prefixes %v", now.Slow[0], now.Prefixes)
 	}
-	c.expect("ACL SETUSER ops on >pw +node", "OK", "AUTH ops pw", "OK")
+	c.Expect("ACL SETUSER ops on >pw +node", "OK", "AUTH ops pw", "OK")
 	now = activity.Now{}
-	if err := json.Unmarshal([]byte(c.text("NODE ACTIVITY")), &now); err != nil {
+	if err := json.Unmarshal([]byte(c.Text("NODE ACTIVITY")), &now); err != nil {
 		t.Fatal(err)
 	}
 	if len(now.Withheld) != 3 || len(now.Clients)+len(now.Slow)+len(now.HotKeys)+len(now.Prefixes) != 0 {
@@ -58,7 +58,7 @@ func TestActivityHasCommandsKeysAndClients(t *testing.T) {
 func TestTheHTTPPortShowsKeysToUsersWhoMayAskForThem(t *testing.T) {
 	srv := start(t)
 	c := dial(t, srv)
-	c.expect("ACL SETUSER ops on >pw +hotkeys", "OK", "ACL SETUSER free on nopass +@all", "OK")
+	c.Expect("ACL SETUSER ops on >pw +hotkeys", "OK", "ACL SETUSER free on nopass +@all", "OK")
 	const here, away = "127.0.0.1:1", "10.0.0.1:1"
 	may := func(rights func(string) bool, want bool, who string) {
 		t.Helper()
@@ -72,7 +72,7 @@ func TestTheHTTPPortShowsKeysToUsersWhoMayAskForThem(t *testing.T) {
 	may(srv.RightsOfNobody(here, true), true, "a client of this machine")
 	may(srv.RightsOfNobody(here, false), false, "another site's page")
 	may(srv.RightsOfNobody(away, true), false, "another machine")
-	c.expect("CONFIG SET requirepass secret", "OK")
+	c.Expect("CONFIG SET requirepass secret", "OK")
 	may(srv.RightsOfNobody(here, true), false, "a client that gave no password")
 }
 
@@ -81,7 +81,7 @@ func BenchmarkRecord(b *testing.B) {
 	srv.cron.paused.Store(true) // it records, too
 	c := dial(b, srv)
 	for _, line := range []string{"SET a 1", "GET a", "PING", "RPUSH l 1", "LPOP l", "HSET h f v", "HGET h f", "INCR n", "DEL n", "EXISTS a"} {
-		c.do(line)
+		c.Do(line)
 	}
 	for b.Loop() {
 		srv.recorder.Record()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 // wireBench sends the same bytes over a socket again and again, with memory of
@@ -26,10 +27,10 @@ func newWireBench(t testing.TB, srv *Server, request, reply string) *wireBench {
 }
 
 func (b *wireBench) once() {
-	if _, err := b.c.conn.Write(b.request); err != nil {
+	if _, err := b.c.Conn.Write(b.request); err != nil {
 		b.t.Fatal(err)
 	}
-	if _, err := io.ReadFull(b.c.conn, b.reply); err != nil {
+	if _, err := io.ReadFull(b.c.Conn, b.reply); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -46,7 +47,7 @@ func TestFrequentCommandsAllocateNothing(t *testing.T) {
 	srv := start(t)
 	srv.cron.stop() // it allocates now and then
 	srv.cron = startIdleCron(srv)
-	dial(t, srv).do("SCRIPT LOAD " + strconv.Quote(unlockScript))
+	dial(t, srv).Do("SCRIPT LOAD " + strconv.Quote(unlockScript))
 	unlock, unlocked := unlockRequest()
 	for _, c := range []struct{ name, request, reply string }{
 		{"SET", setRequest, setReply},
@@ -61,7 +62,7 @@ func TestFrequentCommandsAllocateNothing(t *testing.T) {
 		if string(b.reply) != c.reply {
 			t.Errorf("%s: %q", c.name, b.reply)
 		}
-		if underRace && c.name == "script" {
+		if servertest.UnderRace && c.name == "script" {
 			continue // a sync.Pool drops some of what it is given under the race detector
 		}
 		if n := b.allocsPerRun(2000); n != 0 {
@@ -93,7 +94,7 @@ func benchmarkPipeline(b *testing.B, request, reply string) {
 	const depth = 64
 	w := newWireBench(b, start(b), strings.Repeat(request, depth), strings.Repeat(reply, depth))
 	if request == getRequest {
-		w.c.expect("SET key:123 0123456789", "OK")
+		w.c.Expect("SET key:123 0123456789", "OK")
 	}
 	b.ReportAllocs()
 	for i := 0; i < b.N; i += depth {
@@ -111,7 +112,7 @@ func BenchmarkUnlock(b *testing.B) {
 	const depth = 32
 	request, reply := unlockRequest()
 	w := newWireBench(b, start(b), strings.Repeat(request, depth), strings.Repeat(reply, depth))
-	w.c.do("SCRIPT LOAD " + strconv.Quote(unlockScript))
+	w.c.Do("SCRIPT LOAD " + strconv.Quote(unlockScript))
 	b.ReportAllocs()
 	for i := 0; i < b.N; i += depth {
 		w.once()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -36,11 +37,18 @@ type queueOnly struct{ reclaimer }
 
 func (queueOnly) Reclaim(int64, bool) {}
 
+// newCall returns an empty call on the node's keyspace.
+func newCall(srv *Server) *engine.Call {
+	call := new(engine.Call)
+	call.DB, call.Budget.Node = srv.ks.View(), srv.ks
+	return call
+}
+
 // startFull starts a node with 16 MiB and fills it until it evicts.
 func startFull(t *testing.T, policy string) *client {
 	c := dial(t, startIsolated(t, "--maxmemory", "16mb", "--maxmemory-policy", policy))
 	for i := range 200 {
-		c.do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
+		c.Do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
 	}
 	return c
 }
@@ -57,7 +65,7 @@ func startWithValues(t *testing.T) *client {
 		"XADD stream 1-1 f " + long, "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >",
 		"BF.RESERVE bloom 0.001 1000000000",
 	} {
-		if r := c.do(line); r.Kind == protocol.ErrorKind {
+		if r := c.Do(line); r.Kind == protocol.ErrorKind {
 			t.Fatalf("%.40s: %s", line, r.Str)
 		}
 	}
@@ -69,19 +77,6 @@ func wantOOM(t *testing.T, line string, r protocol.Reply) {
 	if text := string(r.Str); r.Kind != protocol.ErrorKind || !strings.HasPrefix(text, "OOM ") || !strings.Contains(text, "maxmemory") {
 		t.Errorf("%.60s: got %.100q with %d elements, want an OOM error that names maxmemory", line, text, len(r.Elems))
 	}
-}
-
-// exec runs commands in a transaction and returns the reply of the last one.
-func (c *client) exec(lines ...string) protocol.Reply {
-	c.do("MULTI")
-	for _, line := range lines {
-		c.do(line)
-	}
-	r := c.do("EXEC")
-	if len(r.Elems) != len(lines) {
-		c.t.Fatalf("EXEC: %s", r.Str)
-	}
-	return r.Elems[len(lines)-1]
 }
 
 const callArguments = `EVAL "return redis.call(unpack(ARGV))" 0 `
@@ -101,51 +96,51 @@ func compressedZeros(size int) string {
 
 func TestWriteThatCannotFitIsRefusedWithoutEviction(t *testing.T) {
 	c := startWithValues(t)
-	c.do("SETRANGE half 34000000 x")
-	keys, text := c.text("DBSIZE"), ` '"`+strings.Repeat("y", 50_000)+`"'`
+	c.Do("SETRANGE half 34000000 x")
+	keys, text := c.Text("DBSIZE"), ` '"`+strings.Repeat("y", 50_000)+`"'`
 	for _, line := range []string{
 		"SETRANGE a 500000000 x", "SETRANGE half 70000000 x", "SETBIT a 4000000000 1", "BITFIELD a SET u8 #500000000 1",
 		"COPY half a", "BITOP NOT a half", "SORT list BY nosort GET * STORE a", "RESTORE a 0 " + compressedZeros(70e6),
 		"JSON.SET many $[*]" + text, "JSON.MSET many $[*]" + text, "JSON.MERGE many $[*]" + text,
 		"JSON.ARRAPPEND many $[*]" + text, "JSON.ARRINSERT many $[*] 0" + text, "JSON.STRAPPEND many $[*]" + text,
 	} {
-		wantOOM(t, line, c.do(line))
-		wantOOM(t, "MULTI "+line, c.exec(line))
-		wantOOM(t, "EVAL "+line, c.do(callArguments+line))
+		wantOOM(t, line, c.Do(line))
+		wantOOM(t, "MULTI "+line, c.Exec(line))
+		wantOOM(t, "EVAL "+line, c.Do(callArguments+line))
 	}
 	var items strings.Builder
 	for i := range 20_000 {
 		fmt.Fprint(&items, " ", i)
 	}
 	for _, line := range []string{"BF.MADD bloom", "BF.INSERT a CAPACITY 1000000000 ITEMS"} {
-		wantOOM(t, line, c.do(line+items.String()))
+		wantOOM(t, line, c.Do(line+items.String()))
 	}
-	c.expect("DBSIZE", keys)
+	c.Expect("DBSIZE", keys)
 }
 
 func TestLargeWriteEvictsBeforeItRuns(t *testing.T) {
 	c := startFull(t, "allkeys-lru")
-	before := c.do("DBSIZE").Int
+	before := c.Do("DBSIZE").Int
 	// Nothing can be evicted between the two commands.
-	if after := c.exec("SETRANGE a 2000000 x", "DBSIZE").Int; after > before-10 {
+	if after := c.Exec("SETRANGE a 2000000 x", "DBSIZE").Int; after > before-10 {
 		t.Errorf("%d of %d keys of 100 kB are left when 2 MB are written", after, before)
 	}
-	c.expect("COPY a b", "(integer) 1", "STRLEN b", "(integer) 2000001")
+	c.Expect("COPY a b", "(integer) 1", "STRLEN b", "(integer) 2000001")
 }
 
 func TestLargeWriteIsRefusedIfPolicyCannotFreeEnough(t *testing.T) {
 	for _, policy := range []string{"noeviction", "volatile-lru"} {
 		c := dial(t, startIsolated(t, "--maxmemory", "128mb", "--maxmemory-policy", policy))
-		c.do("SETRANGE kept 60000000 x")
-		c.do("SET volatile v EX 1000")
-		wantOOM(t, policy, c.do("SETRANGE a 100000000 x"))
-		wantOOM(t, policy, c.do(callArguments+"SETRANGE a 100000000 x"))
-		c.expect("DBSIZE", "(integer) 2")
+		c.Do("SETRANGE kept 60000000 x")
+		c.Do("SET volatile v EX 1000")
+		wantOOM(t, policy, c.Do("SETRANGE a 100000000 x"))
+		wantOOM(t, policy, c.Do(callArguments+"SETRANGE a 100000000 x"))
+		c.Expect("DBSIZE", "(integer) 2")
 	}
 }
 
 func TestWriteLargerThanQuotaIsRefusedWithoutEviction(t *testing.T) {
-	dial(t, startIsolated(t)).expect(
+	dial(t, startIsolated(t)).Expect(
 		"PREFIX SET page: QUOTA 1000000 POLICY allkeys-lru", "OK",
 		"SETRANGE page:a 500000 x", "(integer) 500001",
 		"SETRANGE page:b 2000000 x", protocol.PrefixFull("page:").Error(),
@@ -173,7 +168,7 @@ func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
 		fmt.Sprintf(table, "t"),
 	} {
 		before := allocatedBytes()
-		wantOOM(t, line, c.do(line))
+		wantOOM(t, line, c.Do(line))
 		if n := allocatedBytes() - before; n > 24<<20 {
 			t.Errorf("%.60s allocated %d bytes", line, n)
 		}
@@ -182,7 +177,7 @@ func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
 		"redis.call('EXISTS', unpack(t))", "redis.log(0, unpack(t))", "#cmsgpack.pack(t)", "#cjson.encode(t)", "#table.concat(t)",
 	} {
 		runtime.GC() // the limit is relative to the heap at the start
-		if got := c.text(fmt.Sprintf(table, use)); !strings.Contains(got, "not enough memory") {
+		if got := c.Text(fmt.Sprintf(table, use)); !strings.Contains(got, "not enough memory") {
 			t.Errorf("%s of 200 MB: %s", use, got)
 		}
 	}
@@ -199,8 +194,8 @@ func TestWorkingMemoryIsLimitedWhileItGrows(t *testing.T) {
 	} {
 		t.Run(strings.Fields(line)[0], func(t *testing.T) {
 			c := startWithValues(t)
-			c.do("SETRANGE ballast 40000000 x")
-			wantOOM(t, line, c.do(line))
+			c.Do("SETRANGE ballast 40000000 x")
+			wantOOM(t, line, c.Do(line))
 		})
 	}
 }
@@ -209,8 +204,8 @@ func TestTransactionSharesOneReplyBudget(t *testing.T) {
 	for _, line := range []string{"HGET hash f", "DUMP hash", "JSON.GET doc", callArguments + "GET string"} {
 		t.Run(strings.Fields(line)[0], func(t *testing.T) {
 			c := startWithValues(t)
-			c.do("SETRANGE ballast 45000000 x")
-			wantOOM(t, line, c.exec(slices.Repeat([]string{line}, 200)...))
+			c.Do("SETRANGE ballast 45000000 x")
+			wantOOM(t, line, c.Exec(slices.Repeat([]string{line}, 200)...))
 		})
 	}
 }
@@ -222,7 +217,7 @@ func TestLargeReplyWithinBudgetIsComplete(t *testing.T) {
 		callArguments + "ZRANDMEMBER zset -30": 30,
 		"SORT list BY nosort LIMIT 0 70 GET *": 70,
 	} {
-		r := c.do(line)
+		r := c.Do(line)
 		if len(r.Elems) != n || slices.ContainsFunc(r.Elems, func(e protocol.Reply) bool { return len(e.Str) != 100_000 }) {
 			t.Errorf("%s: %d elements, %s", line, len(r.Elems), r.Str)
 		}
@@ -241,8 +236,8 @@ func TestStoreCommandsGiveSameResultWhenMemoryIsShort(t *testing.T) {
 		"ZUNIONSTORE d" + keys, "ZINTERSTORE d" + keys + " AGGREGATE MIN", "ZDIFFSTORE d" + keys,
 		"ZDIFFSTORE d 11 s" + strings.Repeat(" z", 10), "ZUNIONSTORE d 10" + strings.Repeat(" d z", 5), "ZRANGESTORE d d 10 5000 REV",
 	} {
-		short.expect(line, unlimited.text(line))
-		if all := "ZRANGE d 0 -1 WITHSCORES"; short.text(all) != unlimited.text(all) {
+		short.Expect(line, unlimited.Text(line))
+		if all := "ZRANGE d 0 -1 WITHSCORES"; short.Text(all) != unlimited.Text(all) {
 			t.Errorf("%.60s: the results differ", line)
 		}
 	}
@@ -251,9 +246,9 @@ func TestStoreCommandsGiveSameResultWhenMemoryIsShort(t *testing.T) {
 func TestForecastMatchesResultAndChangesNothing(t *testing.T) {
 	srv := startIsolated(t)
 	c := dial(t, srv)
-	c.do(`EVAL "for i = 1, 6000 do local m = string.format('%060d', i)` +
+	c.Do(`EVAL "for i = 1, 6000 do local m = string.format('%060d', i)` +
 		` redis.call('GEOADD', 'z', i / 1000, 0, m) redis.call('SADD', 's', m) redis.call('SADD', 's' .. i % 2, m) end" 0`)
-	call := &srv.newExecContext(srv.stats.Shared()).call
+	call := newCall(srv)
 	call.Out = new(protocol.Writer)
 	for _, line := range []string{
 		"SUNIONSTORE d s s0 s1", "SINTERSTORE d s s0", "SINTERSTORE d s0 s1", "SDIFFSTORE d s s0", "COPY z d",
@@ -265,23 +260,23 @@ func TestForecastMatchesResultAndChangesNothing(t *testing.T) {
 		call.Cmd = srv.table.Lookup(call.Args[0])
 		var f command.Forecast
 		srv.engine.Forecast(&f, call, true)
-		c.expect("EXISTS d", "(integer) 0")
+		c.Expect("EXISTS d", "(integer) 0")
 		before := srv.ks.Memory().Dataset
-		c.do(line)
+		c.Do(line)
 		if grown := srv.ks.Memory().Dataset - before; f.Bytes < grown*2/3 || f.Bytes > grown*3/2 {
 			t.Errorf("%s: forecast %d bytes, stored %d", line, f.Bytes, grown)
 		}
-		c.do("DEL d")
+		c.Do("DEL d")
 	}
-	c.expect("GEORADIUS z 0 0 2000 km COUNT 1", fmt.Sprintf(`1) "%060d"`, 1), "GEORADIUS z 0 0 2000 km COUNT 1 DESC", fmt.Sprintf(`1) "%060d"`, 6000))
+	c.Expect("GEORADIUS z 0 0 2000 km COUNT 1", fmt.Sprintf(`1) "%060d"`, 1), "GEORADIUS z 0 0 2000 km COUNT 1 DESC", fmt.Sprintf(`1) "%060d"`, 6000))
 }
 
 // A cross-partition command runs in a scratch keyspace, which has no eviction policy.
 func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
 	node, scratch := startIsolated(t), startIsolated(t, "--maxmemory-policy", "noeviction")
-	dial(t, node).do("SETRANGE evictable 125000000 x")
-	dial(t, scratch).do("SETRANGE a 16000000 x")
-	call := &scratch.newExecContext(scratch.stats.Shared()).call
+	dial(t, node).Do("SETRANGE evictable 125000000 x")
+	dial(t, scratch).Do("SETRANGE a 16000000 x")
+	call := newCall(scratch)
 	call.Args, call.Out, call.Budget = bytes.Fields([]byte("COPY a b")), new(protocol.Writer), command.Budget{Node: node.ks}
 	call.Cmd = scratch.table.Lookup(call.Args[0])
 	scratch.engine.Apply(call)
@@ -292,32 +287,32 @@ func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
 
 func TestTransactionOnFullNodeIsLimitedByWorkingMemory(t *testing.T) {
 	c := dial(t, startIsolated(t, "--maxmemory", "128mb"))
-	c.do("HSET hash f " + strings.Repeat("x", 100_000))
-	c.do("SETRANGE ballast 130000000 x")
-	if r := c.exec(slices.Repeat([]string{"HGET hash f"}, 170)...); len(r.Str) != 100_000 {
+	c.Do("HSET hash f " + strings.Repeat("x", 100_000))
+	c.Do("SETRANGE ballast 130000000 x")
+	if r := c.Exec(slices.Repeat([]string{"HGET hash f"}, 170)...); len(r.Str) != 100_000 {
 		t.Errorf("17 MB of replies: %.100s", r.Str)
 	}
-	wantOOM(t, "19 MB of replies", c.exec(slices.Repeat([]string{"HGET hash f"}, 190)...))
-	c.expect(`EVAL "redis.call('SETRANGE', 'a', 16e6, 'x') redis.call('SET', 'b', 1) return redis.call('DEL', 'a')" 0`, "(integer) 1")
+	wantOOM(t, "19 MB of replies", c.Exec(slices.Repeat([]string{"HGET hash f"}, 190)...))
+	c.Expect(`EVAL "redis.call('SETRANGE', 'a', 16e6, 'x') redis.call('SET', 'b', 1) return redis.call('DEL', 'a')" 0`, "(integer) 1")
 	loop := `EVAL "for i = 1, 130 do redis.call('SETRANGE', i, 100000, 'x') end" 0`
-	wantOOM(t, loop, c.do(loop))
+	wantOOM(t, loop, c.Do(loop))
 }
 
 func TestConcurrentCommandsShareWorkingMemory(t *testing.T) {
 	srv := startIsolated(t, "--maxmemory", "16mb", "--maxmemory-policy", "noeviction")
 	c := dial(t, srv)
-	c.do("SADD set " + strings.Repeat("x", 100_000))
-	c.do("SETRANGE string 100000 x")
-	c.do("RPUSH list" + strings.Repeat(" string", 40))
+	c.Do("SADD set " + strings.Repeat("x", 100_000))
+	c.Do("SETRANGE string 100000 x")
+	c.Do("RPUSH list" + strings.Repeat(" string", 40))
 	others := new(reserve.Reservation).Init(srv.ks.Reservations())
 	for _, line := range []string{"SRANDMEMBER set -40", "SORT list BY * ALPHA"} {
 		others.Grow(40<<20, 0)
-		wantOOM(t, line, c.do(line))
-		if r := c.do("SRANDMEMBER set -20"); len(r.Elems) != 20 {
+		wantOOM(t, line, c.Do(line))
+		if r := c.Do("SRANDMEMBER set -20"); len(r.Elems) != 20 {
 			t.Errorf("a reply below 2 MiB: %s", r.Str)
 		}
 		others.Release()
-		if r := c.do(line); len(r.Elems) != 40 {
+		if r := c.Do(line); len(r.Elems) != 40 {
 			t.Errorf("%s without concurrent commands: %s", line, r.Str)
 		}
 		if n := srv.ks.ChargedTo(reserve.Requests); n != 0 {
@@ -328,7 +323,7 @@ func TestConcurrentCommandsShareWorkingMemory(t *testing.T) {
 
 func TestMirroredValueIsCheckedBeforeDecompression(t *testing.T) {
 	srv := startIsolated(t, "--maxmemory", "8mb")
-	call := &srv.newExecContext(srv.stats.Shared()).call
+	call := newCall(srv)
 	call.Args, call.Out = bytes.Fields([]byte("MIRROR APPLY a 1 2 3 0 payload S2")), new(protocol.Writer)
 	call.Cmd, _ = srv.table.Resolve(call.Args)
 	call.Args[7] = s2.Encode(nil, make([]byte, 1e6))

@@ -9,11 +9,8 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 )
 
-// now returns the node's time, by which commands run and keys expire. See package clock.
-func (srv *Server) now() time.Time { return srv.clock.Now() }
-
-// Now is the node's clock.
-func (srv *Server) Now() time.Time { return srv.now() }
+// Now returns the node's time, by which commands run and keys expire. See package clock.
+func (srv *Server) Now() time.Time { return srv.clock.Now() }
 
 // Advance moves the node's clock forward, so that tests need not wait for what expires.
 func (srv *Server) Advance(d time.Duration) { srv.clock.Advance(d) }

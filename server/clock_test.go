@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
@@ -26,33 +27,33 @@ func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := dial(t, srv)
-			eventually(t, "the node takes writes", func() bool { return c.text("SET plain v") == "OK" })
+			servertest.Eventually(t, "the node takes writes", func() bool { return c.Text("SET plain v") == "OK" })
 			step := func(to time.Duration) {
 				ahead.Store(int64(to))
-				eventually(t, "EXAT follows the wall clock", func() bool {
-					c.do(fmt.Sprint("SET token v EXAT ", wall().Unix()+300))
-					ttl := c.do("TTL token").Int
+				servertest.Eventually(t, "EXAT follows the wall clock", func() bool {
+					c.Do(fmt.Sprint("SET token v EXAT ", wall().Unix()+300))
+					ttl := c.Do("TTL token").Int
 					return 200 < ttl && ttl <= 300
 				})
-				c.expect("SET lock v PX 20", "OK")
-				eventually(t, "the lock expires", func() bool { return c.do("EXISTS lock").Int == 0 })
+				c.Expect("SET lock v PX 20", "OK")
+				servertest.Eventually(t, "the lock expires", func() bool { return c.Do("EXISTS lock").Int == 0 })
 			}
-			c.expect("SET {token}expired v EX 1800", "OK")
+			c.Expect("SET {token}expired v EX 1800", "OK")
 			ahead.Store(int64(24 * time.Hour))
-			c.expect("SET {token}session v EX 1800", "OK") // before the node has noticed the step
+			c.Expect("SET {token}session v EX 1800", "OK") // before the node has noticed the step
 			step(24 * time.Hour)
 			for _, to := range []time.Duration{0, time.Hour} {
 				step(to)
-				c.expect("EXISTS {token}expired", "(integer) 0", "EXISTS plain", "(integer) 1")
-				if ttl := c.do("TTL {token}session").Int; ttl < 1500 || ttl > 1800 {
+				c.Expect("EXISTS {token}expired", "(integer) 0", "EXISTS plain", "(integer) 1")
+				if ttl := c.Do("TTL {token}session").Int; ttl < 1500 || ttl > 1800 {
 					t.Errorf("with the clock ahead by %s, the session's TTL is %d", to, ttl)
 				}
 			}
 			ahead.Store(int64(72 * time.Hour)) // further than the clock was set back
-			c.expect("SET {token}session v EX 1800", "OK")
+			c.Expect("SET {token}session v EX 1800", "OK")
 			step(72 * time.Hour)
-			c.expect("EXISTS {token}session", "(integer) 1")
-			seconds, _ := strconv.ParseInt(string(c.do("TIME").Elems[0].Str), 10, 64)
+			c.Expect("EXISTS {token}session", "(integer) 1")
+			seconds, _ := strconv.ParseInt(string(c.Do("TIME").Elems[0].Str), 10, 64)
 			if off := wall().Sub(time.Unix(seconds, 0)); off.Abs() > time.Minute {
 				t.Errorf("TIME is behind the wall clock by %s", off)
 			}

@@ -1,24 +1,25 @@
 package server
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"net"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/internal/session"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
@@ -29,11 +30,11 @@ func (m *clusterMode) openLog() {
 	srv := m.srv
 	m.ofNodes = srv.table.With(multikey.Commands)
 	m.shards = shard.New(shard.Options{
-		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
-		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.noteSlowOnReplica,
-		Run: m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: m.keysMoved,
+		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: entropy, Logger: srv.logger, Clock: srv.clock,
+		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.sessions.NoteSlowOnReplica,
+		Run: srv.sessions.ServeRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: m.keysMoved,
 		Mirrors: srv.mirrors, Publish: srv.events.Publish, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
-		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
+		Timeout: clustersetup.CallTimeout(srv.config), Forming: clustersetup.ClientPatience(srv.config, session.AdmitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.Listen == nil,
 		Durable: srv.config.Bool("appendonly"), Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
@@ -47,22 +48,12 @@ func (m *clusterMode) openLog() {
 	m.shards.ObserveSpeculations(m.broker)
 	srv.log, srv.notifier = m.shards, m.broker
 	srv.outages = outage.New(m.shards, &srv.member)
-	m.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
-	srv.joining.Close(max(srv.clientPatience(admitFor), time.Nanosecond))
-}
+	srv.joining.Close(max(clustersetup.ClientPatience(srv.config, session.AdmitFor), time.Nanosecond))
+	srv.heap = goheap.NewClustered(srv.ks, m.shards, srv.started)
 
-// callTimeout is how long a call may wait for a leader.
-func (srv *Server) callTimeout() time.Duration {
-	return time.Duration(srv.config.Int("cluster-write-timeout")) * time.Second
-}
-
-// clientPatience is how long clients wait: cluster-write-timeout where somebody has set it, for that
-// is asking to wait, and else the usual time.
-func (srv *Server) clientPatience(usual time.Duration) time.Duration {
-	if srv.config.Given("cluster-write-timeout") {
-		return srv.callTimeout()
-	}
-	return usual
+	deps := &srv.cluster
+	deps.shards, deps.flush, deps.snapshots = m.shards, m.shards.Flush, clusterSnapshots{m}
+	deps.seed, deps.traffic, deps.admin = m.shards, m.shards, m.shards
 }
 
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
@@ -95,7 +86,7 @@ func (m *clusterMode) join() error {
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
-	node.Handle(membership.CallACLLog, authPeers{srv}.serve)
+	node.Handle(membership.CallACLLog, srv.sessions.ServeACLLog)
 	node.Handle(membership.CallTurn, m.serveTurn)
 	node.Handle(membership.CallSample, srv.advisor.ServeSample)
 	node.Handle(membership.CallSampleRules, srv.advisor.ServeSampleRules)
@@ -120,39 +111,6 @@ func (m *clusterMode) join() error {
 	return nil
 }
 
-// adoptWALSync applies appendfsync to the WAL.
-func (m *clusterMode) adoptWALSync() error {
-	if node := m.srv.Node(); node != nil {
-		return node.SetSync(m.srv.config.String("appendfsync"))
-	}
-	return nil // OpenCluster reads the setting
-}
-
-// Ready says why this node should get no clients yet; nil: it may have them.
-func (srv *Server) Ready() error {
-	if srv.Node() == nil {
-		return nil
-	}
-	if ready, why := srv.Node().Ready(); !ready {
-		return errors.New(why)
-	}
-	return srv.reachable()
-}
-
-// reachable says why clients should not come although the node has all its replicas.
-func (srv *Server) reachable() error {
-	if srv.Node().Meta().Born() && srv.joining.Closed() {
-		return errNotInForce
-	}
-	if srv.loads() {
-		return errImporting
-	}
-	if srv.outages.CutOff() {
-		return errCutOff
-	}
-	return nil
-}
-
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
 
@@ -169,63 +127,10 @@ func (m *clusterMode) unwritable(p int) bool {
 // SetProcessors tells how many processors the process has from now on.
 func (srv *Server) SetProcessors(n int) { srv.net.SetProcessors(n) }
 
-// vitals are what `cached nodes` tells of this node's memory.
-func (srv *Server) vitals() cluster.Vitals {
-	m, keys := srv.ks.Memory(), int64(0)
-	for _, db := range srv.ks.Stats().Databases {
-		keys += int64(db.Keys)
-	}
-	last, unready := srv.recorder.Last(), ""
-	if srv.Node() != nil { // others may ask before the start is over
-		if err := srv.reachable(); err != nil {
-			unready = err.Error()
-		}
-	}
-	persistence := cluster.PersistenceNone
-	if srv.config.Bool("appendonly") {
-		persistence = cluster.PersistenceLog
-	} else if srv.config.SavesReplicas() {
-		persistence = cluster.PersistenceSave
-	}
-	return cluster.Vitals{
-		Persistence: persistence, Symptoms: srv.samples.symptoms.Report(),
-
-		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
-		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready, Certificates: srv.certs.Expiry(),
-	}
-}
-
 func portOf(addr string) int {
 	_, port, _ := net.SplitHostPort(addr)
 	n, _ := strconv.Atoi(port)
 	return n
-}
-
-// drain hands over what this node leads.
-func (m *clusterMode) drain(ctx context.Context) {
-	if m.srv.Node() == nil {
-		return
-	}
-	var returned sync.WaitGroup
-	defer returned.Wait()
-	returned.Go(m.shards.ReturnReadLeases)
-	if err := m.srv.Node().Drain(ctx); err != nil {
-		m.srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
-	}
-}
-
-// closeCluster leaves the cluster.
-func (m *clusterMode) closeCluster() error {
-	m.srv.mirrors.Close()
-	m.wakeups.Close()
-	m.shards.Close()
-	m.parts.Close()
-	if m.srv.Node() == nil {
-		return nil
-	}
-	m.broker.Close()
-	m.relay.Close()
-	return m.closeNode()
 }
 
 // notifyWhenCommitted publishes an event in a cluster, where a change can still be rolled back.
@@ -238,5 +143,59 @@ func (m *clusterMode) notifyWhenCommitted(ev *command.Event) {
 func (m *clusterMode) doubtEvents() {
 	if m.srv.events.Classes() != 0 && m.srv.member.Supports(meta.FeatureRelease10) {
 		m.srv.pubsub.DoubtEvents()
+	}
+}
+
+// learnMetadata applies new metadata, and admits clients once it contains this incarnation of the node.
+func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
+	m.srv.clusterSetup().AdoptLayout(s)
+	m.replicated.Adopt(s)
+	m.srv.clients.AdoptNodeNumber(node, s)
+	if self := s.Nodes[node.ID()]; m.srv.joining.Closed() && self != nil && self.Incarnation == node.Incarnation() {
+		m.srv.joining.Open()
+		m.replicated.WarnOfReplicas(s)
+		m.replicated.LogOverrides()
+		m.replicated.AddEvictRules()
+		m.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
+	}
+}
+
+// ResolvePorts makes cfg report the ports that a node with these settings uses. They depend on the data
+// directory if a cluster member has closed its unencrypted port. New does this by itself.
+func ResolvePorts(cfg *config.Config) { clustersetup.KeepBasePort(cfg) }
+
+func (srv *Server) clusterSetup() *clustersetup.Setup {
+	var test *clustersetup.TestNode
+	if srv.o.AnyPort {
+		test = &clustersetup.TestNode{Dir: srv.o.ClusterDir, Protocol: srv.o.Protocol, Heartbeat: srv.o.Heartbeat}
+	}
+	return clustersetup.New(srv.config, srv.logger, srv.certs, srv.auth.Users(), test)
+}
+
+// clusterOptions connects the configured cluster node to this server's log, keyspace and ports.
+func (m *clusterMode) clusterOptions() (cluster.Options, error) {
+	srv := m.srv
+	o, err := srv.clusterSetup().Options(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), portOf(srv.AddrCluster()), portOf(srv.AddrReplica()))
+	if err != nil {
+		return o, err
+	}
+	o.TLSPort = portOf(srv.AddrTLS())
+	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Layout().Count(), Version
+	o.Splitter = splitter{m}
+	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
+	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead
+	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
+	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
+	if srv.o.AdjustCluster != nil {
+		srv.o.AdjustCluster(&o)
+	}
+	return o, nil
+}
+
+// keysMoved invalidates the client-side caches of the partitions that a move may have given keys.
+func (m *clusterMode) keysMoved() {
+	m.broker.KeysMoved()
+	if c := m.shards.Colocation(); c.Released == c.Version {
+		m.broker.KeysReleased()
 	}
 }

@@ -1,21 +1,23 @@
 package server
 
 import (
+	"bytes"
 	"math"
+	"sync"
+	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/batch"
-	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
-// At the plain port a command may have keys in several partitions. It runs on a worker, as a
-// transaction of one call, which package multikey takes apart. At the cluster port the rule
-// of Redis Cluster holds: one slot.
+// This file has the node's parts for commands with keys in several partitions. Package session runs such commands.
 
 func (m *clusterMode) openMultiKey() {
 	srv := m.srv
@@ -24,15 +26,7 @@ func (m *clusterMode) openMultiKey() {
 		limit = math.MaxInt64
 	}
 	m.parts = multikey.NewPool(multikey.Options{Table: srv.table, Keyspace: srv.ks, Limit: limit})
-	m.handles = make([]bool, srv.table.Len())
-	for _, cmd := range srv.table.All() {
-		m.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
-	}
 	m.wakeups = wakeup.New(signalSender{m})
-}
-
-func (s *session) spans(cmd *command.Command, args [][]byte) bool {
-	return s.srv.mode.spans(s, cmd, args)
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
@@ -45,29 +39,67 @@ func (m *clusterMode) runInParts(c *engine.Call, step engine.Step, makeRoom func
 	return done
 }
 
-// runSpanning runs a command with keys in several partitions, on a worker.
-func (s clusterSession) runSpanning(c *engine.Call) {
-	if !s.caller.Forwarded() && c.Cmd.Is(command.Blocking) {
-		s.runBlocking(c)
-		return
+// turnTimeout limits how long an unresponsive node delays a wakeup.
+const turnTimeout = 50 * time.Millisecond
+
+// signalSender implements wakeup.Cluster.
+type signalSender struct{ *clusterMode }
+
+func (s signalSender) Send(db int, args [][]byte, ended func(elements int)) (cancel func()) {
+	srv := s.srv
+	c := &engine.Call{Call: command.Call{Args: args, DB: srv.ks.View(), Now: srv.clock.Millis(), Settings: srv.settings.Load()}}
+	c.Cmd, _ = s.ofNodes.Resolve(args)
+	c.DB.Select(db)
+	f := srv.log.NewInflight()
+	c.Inflight, c.Out = f, f.Out()
+	srv.log.Read(c) // a call that is refused immediately has its reply in f too
+
+	var mu sync.Mutex
+	recycled := false // guarded by mu; Complete returns f to a pool
+	f.Submit(func() {
+		go func() {
+			mu.Lock()
+			recycled = true
+			mu.Unlock()
+			var out protocol.Writer
+			f.Complete(&out, func(int, *protocol.Writer, int) {})
+			ended(signaledElements(out.Drain()))
+		}()
+	})
+	return func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if !recycled {
+			f.Abandon()
+		}
 	}
-	s.transactOne(c)
 }
 
-// transactOne runs a call as a transaction, unless this node can read all its keys.
-func (s clusterSession) transactOne(c *engine.Call) {
-	reads := s.batch.NoteReads(request.Call{Cmd: c.Cmd, Args: c.Args})
-	if began := stats.Nanotime(); s.cluster.shards.ReadLocal(c) {
-		s.noteExecution(stats.Nanotime() - began)
-		s.srv.notifier.Check(reads)
-		return
+// signaledElements returns the number of elements that a signal's reply reports.
+func signaledElements(reply []byte) int {
+	switch r, _, err := protocol.DecodeReply(reply); {
+	case err != nil || r.Kind == protocol.ErrorKind:
+		return 0
+	case r.Kind == protocol.IntKind:
+		return int(r.Int)
 	}
-	how := batch.Spanning{SharesKnown: s.needsAtomicity(c.Cmd, c.Args)}
-	if !s.caller.Forwarded() && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) { // its data may be missing here, so a guess is not enough
-		how.Recipient = recipient{s.session}
+	return wakeup.Backlog // XREAD, and leaders before meta.FeatureRelease7, do not count
+}
+
+func (s signalSender) Flush() { s.shards.Flush() }
+
+func (s signalSender) AskPeers(request []byte) (answers [][]byte) {
+	if s.srv.member.Supports(meta.FeatureRelease7) {
+		s.srv.member.AskPeersWithin(turnTimeout, membership.CallTurn, request, func(answer []byte) bool {
+			answers = append(answers, answer)
+			return false
+		})
 	}
-	if !s.caller.Forwarded() && request.IsBlockingPop(c.Cmd) {
-		how.Unclaimed = s.putBackLater(c.Cmd, c.Args)
-	}
-	s.batch.RunSpanning(c, how)
+	return answers
+}
+
+// serveTurn handles membership.CallTurn on its own goroutine, because the hub's lock is held while signals are submitted.
+func (m *clusterMode) serveTurn(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	request := bytes.Clone(body)
+	go func() { reply(m.wakeups.Answer(request)) }()
 }

@@ -33,23 +33,23 @@ func TestListsOfAddressesKeepOthersOut(t *testing.T) {
 		return newClient(t, c)
 	}
 	stranger := from(far, srv.Addr())
-	if r := stranger.reply(); string(r.Str) != "DENIED your address is not allowed to connect to this port: add the address to the allow list with CONFIG SET port-allow" || !stranger.gone() {
+	if r := stranger.Reply(); string(r.Str) != "DENIED your address is not allowed to connect to this port: add the address to the allow list with CONFIG SET port-allow" || !stranger.Gone() {
 		t.Errorf("a stranger reads %q", r.Str)
 	}
-	if !from(far, srv.AddrTLS()).gone() {
+	if !from(far, srv.AddrTLS()).Gone() {
 		t.Error("TLS is offered to a stranger")
 	}
 	local := from("127.0.0.1", srv.ports.Addrs().Plain[1])
 	friend := from("192.0.2.2", srv.Addr())
-	friend.expect("PING", "PONG", "CONFIG SET port-allow 192.0.2.0/33", "ERR CONFIG SET failed (possibly related to argument 'port-allow') - \"192.0.2.0/33\" is neither an IP address nor a network in CIDR notation",
+	friend.Expect("PING", "PONG", "CONFIG SET port-allow 192.0.2.0/33", "ERR CONFIG SET failed (possibly related to argument 'port-allow') - \"192.0.2.0/33\" is neither an IP address nor a network in CIDR notation",
 		"CONFIG SET port-allow \"192.0.2.1 2001:db8::/32\"", "OK", "PING", "PONG")
-	from(far, srv.Addr()).expect("PING", "PONG")
-	if !from("192.0.2.2", srv.Addr()).gone() {
+	from(far, srv.Addr()).Expect("PING", "PONG")
+	if !from("192.0.2.2", srv.Addr()).Gone() {
 		t.Error("who was taken off the list comes in")
 	}
-	local.expect("PING", "PONG", "CONFIG SET port-allow ''", "OK")
-	from("192.0.2.2", srv.Addr()).expect("PING", "PONG")
-	if got := local.text("INFO stats"); !strings.Contains(got, "cached_address_refused_total:3\r\n") {
+	local.Expect("PING", "PONG", "CONFIG SET port-allow ''", "OK")
+	from("192.0.2.2", srv.Addr()).Expect("PING", "PONG")
+	if got := local.Text("INFO stats"); !strings.Contains(got, "cached_address_refused_total:3\r\n") {
 		t.Error(got)
 	}
 }
@@ -60,12 +60,12 @@ func TestProtectedModeRefusesInWordsThatClientsRead(t *testing.T) {
 		return
 	}
 	srv := start(t, "--bind", far, "127.0.0.1", "--requirepass", "secret")
-	dial(t, srv).expect("AUTH secret", "OK", "ACL SETUSER default nopass", "OK")
+	dial(t, srv).Expect("AUTH secret", "OK", "ACL SETUSER default nopass", "OK")
 	c := dial(t, srv)
-	if r := c.reply(); r.Kind != protocol.ErrorKind || string(r.Str) != string(auth.ErrProtected) {
+	if r := c.Reply(); r.Kind != protocol.ErrorKind || string(r.Str) != string(auth.ErrProtected) {
 		t.Errorf("got %+v", r)
 	}
-	if !c.gone() {
+	if !c.Gone() {
 		t.Error("the connection stays open")
 	}
 }

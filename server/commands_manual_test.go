@@ -5,6 +5,8 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"github.com/cachedserver/cached/server/internal/session"
 )
 
 //go:generate go test -run TestTheManualOfCommandsIsFresh . -update
@@ -12,12 +14,12 @@ import (
 var update = flag.Bool("update", false, "write docs/reference/commands.md anew")
 
 func TestTheManualOfCommandsIsFresh(t *testing.T) {
-	table, _, err := newTable()
+	commands, err := session.NewCommands()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var want bytes.Buffer
-	if err := table.WriteManual(&want); err != nil {
+	if err := commands.Table().WriteManual(&want); err != nil {
 		t.Fatal(err)
 	}
 	const path = "../docs/reference/commands.md"

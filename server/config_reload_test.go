@@ -20,7 +20,7 @@ func TestReloadPutsTheFilesNewSettingsInForce(t *testing.T) {
 	write("timeout 100\nslowlog-max-len 5\n")
 	srv := start(t, "--include", file)
 	c := dial(t, srv)
-	c.expect("CONFIG SET slowlog-max-len 9", "OK")
+	c.Expect("CONFIG SET slowlog-max-len 9", "OK")
 	write("timeout 200\nslowlog-max-len 5\n")
 	srv.Reload()
 	if cfg := srv.config; cfg.Int("timeout") != 200 || cfg.Int("slowlog-max-len") != 9 {

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/internal/giveway"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // cron is the node's background work: one goroutine that wakes hz times a
@@ -39,7 +40,7 @@ const (
 
 func startCron(srv *Server) *cron {
 	c := &cron{srv: srv, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
-	c.guard = giveway.New(srv.mode.guardedNode(), srv.ks, srv.logger)
+	c.guard = giveway.New(guardedNode{srv, srv.cluster.shards}, srv.ks, srv.logger)
 	srv.ks.TrackUncollected(c.measureHeapSoon)
 	go c.run()
 	return c
@@ -102,9 +103,9 @@ func (c *cron) work(now time.Time) (more bool) {
 	more = c.steps(now)
 	c.srv.ks.Reservations().Wake()
 	more = c.compression.run(c.srv) || more || c.srv.ks.Reservations().Pending() > 0
-	c.srv.evictClients()
+	c.srv.sessions.EvictClients()
 	c.srv.outages.Tick()
-	c.srv.checkIsolation(now)
+	c.srv.sessions.CheckIsolation(now)
 	c.srv.replicas.Tick(now)
 	c.srv.disk.Tick(now)
 	c.srv.certs.Tick(now)
@@ -149,20 +150,65 @@ func (c *cron) steps(now time.Time) (more bool) {
 // timed does a step, and tells the latency monitor when it took long.
 func (c *cron) timed(event string, step func(now int64) bool) (more bool) {
 	began := time.Now()
-	more = step(c.srv.now().UnixMilli())
-	c.srv.noteEvent(event, began)
+	more = step(c.srv.Now().UnixMilli())
+	c.srv.sessions.NoteEvent(event, began)
 	return more
-}
-
-// noteEvent tells the latency monitor of what began then and has just ended, if
-// it took long.
-func (srv *Server) noteEvent(event string, began time.Time) {
-	if took := time.Since(began); srv.stats.Latency.Slow(int64(took)) {
-		srv.stats.Latency.Add(event, began.Unix(), took.Milliseconds())
-	}
 }
 
 // expireCycleMs is the time that the background steps took since the start.
 func (srv *Server) expireCycleMs() int64 {
 	return time.Duration(srv.cron.spent.Load()).Milliseconds()
+}
+
+// Background compression rests for a multiple of the time that it has worked. It takes at most a quarter of
+// one core while it saves memory, and about 1% while it does not. On incompressible data, a slice is a single step.
+const (
+	productiveRest   = 3
+	unproductiveRest = 90 * slice
+	// longestSlice covers the longest value. A slice that seems longer was waiting for a CPU or a lock.
+	longestSlice = 4 * slice
+)
+
+func (srv *Server) adoptCompression() error {
+	mode := store.CompressionOff
+	if srv.config.Bool("value-compression") {
+		if mode = store.CompressionOn; srv.config.Bool("value-compression-forced") {
+			mode = store.CompressionForced
+		}
+	}
+	srv.ks.SetCompression(mode, srv.Now().UnixMilli())
+	return nil
+}
+
+// compressionPacer keeps background compression within its CPU budget.
+type compressionPacer struct {
+	restUntil time.Time
+	status    store.CompressStatus
+}
+
+// run compresses for one slice, unless it is resting. It reports whether it should be called again soon.
+func (p *compressionPacer) run(srv *Server) (more bool) {
+	if srv.ks.Compression() == store.CompressionOff || srv.loads() {
+		return false
+	}
+	if began := time.Now(); !began.Before(p.restUntil) {
+		pause := productiveRest * min(p.work(srv), longestSlice)
+		if p.status == store.CompressUnproductive || p.status == store.CompressWasted {
+			pause = unproductiveRest
+		}
+		// A late wake-up shortens the next rest, so that the cron's granularity does not reduce the budget.
+		p.restUntil = time.Now().Add(pause - min(began.Sub(p.restUntil), rest))
+	}
+	return p.status == store.CompressProductive
+}
+
+// work runs the steps of one slice and returns their duration. Other goroutines may run between the steps.
+func (p *compressionPacer) work(srv *Server) (worked time.Duration) {
+	for now := srv.Now().UnixMilli(); ; runtime.Gosched() {
+		began := time.Now()
+		p.status = srv.ks.CompressStep(now)
+		if worked += time.Since(began); p.status == store.CompressIdle || p.status == store.CompressWasted || worked >= slice {
+			return worked
+		}
+	}
 }

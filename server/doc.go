@@ -1,28 +1,15 @@
-// Package server connects the components of a node, and runs the sessions of its clients. The
-// components and their administrative commands are the packages under server/internal.
+// Package server assembles a node from its components, and starts and stops them. The components are the packages
+// under server and server/internal. Each owns its state, and none holds the [Server].
 //
-// The life of a SET: network calls connHandler.Serve with bytes; session.serve takes
-// one command from them; dispatch takes it through the checks (checklist.go) and
-// hands it to the log (engine.Log), which applies it; the handler writes its
-// reply to the writer that network flushes when Serve returns. Reading order:
-// server.go (what a node is made of), session.go, serve.go, dispatch.go, then
-// the families of commands.
-//
-// A session that must wait (for a worker, other nodes, a key, the end of CLIENT PAUSE)
-// is suspended and woken by whoever ends the wait (wait.go); no loop ever waits.
-//
-// Left to others: bytes and sockets (network), what data commands do (command),
-// how values are kept (store), what settings mean to their reader (config).
+// Package server/internal/session serves the clients. To follow a command, start there. To see what a node is made
+// of, start with server.go, which constructs the components in order.
 //
 // The first word of a file's name says what it is about:
 //
-//	wire_      constructs one component of server/internal, and adapts the session for its commands
+//	wire_      constructs the components of one subject, and supplies what they need from the node
 //	mode_      what a standalone node and a cluster node do differently
-//	cmd_       commands that need the session, such as MULTI; commands.go joins all rows
-//	cluster_   the parts of a session that only a cluster has: forwarding, redirects, blocking
-//	config_    applies settings at startup and when they change
-//	session_   the session's state for logins, tracking and CLIENT LIST
-//	script_    runs a script for a session
-//
-// The other files are the path of a command, and the node itself.
+//	cluster    assembles the parts that only a cluster node has
+//	config     applies settings at startup and when they change
+//	info       collects the node's statistics
+//	persist    opens and loads the node's files
 package server

@@ -52,9 +52,9 @@ func TestTheKeyFileIsFollowed(t *testing.T) {
 	look(second, 0)
 
 	c := dial(t, srv)
-	c.expect("ACL LOAD", "OK", "ACL SAVE", "OK")
+	c.Expect("ACL LOAD", "OK", "ACL SAVE", "OK")
 	look(second, 0)
-	if got := c.text(`CONFIG SET encryption-key-file ""`); !strings.Contains(got, "users.acl is encrypted with key "+second) {
+	if got := c.Text(`CONFIG SET encryption-key-file ""`); !strings.Contains(got, "users.acl is encrypted with key "+second) {
 		t.Errorf("without the keys: %s", got)
 	}
 	write(keys, old)

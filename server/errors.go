@@ -2,101 +2,23 @@ package server
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/command"
 )
 
-// Texts of connection and administration commands, in Redis's words where it
-// has them. Those that any layer may give stand in protocol, those of data
-// commands in command.
+// Reasons why a cluster node refuses a setting, or should get no clients.
 const (
-	errAuthUnset     = protocol.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
-	errHelloNoAuth   = protocol.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
-	errDebugOff      = protocol.Error("ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.")
-	errReadOnly      = protocol.Error("READONLY You can't write against a read only replica.")
-	errNowReplica    = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
-	errMasterDown    = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
 	errDoorsOfMember = protocol.Error("a cluster node cannot change its address or port at run time: edit the configuration and restart the node. Back up first unless other nodes hold replicas of its data")
 	errLogOfMember   = protocol.Error("a cluster node cannot change appendonly at run time: edit the configuration and restart the node. Back up first unless other nodes hold replicas of its data")
-	errFewReplicas   = protocol.Error("NOREPLICAS Not enough good replicas to write.")
+	errNotInForce    = protocol.Error("the cluster configuration has not been applied on this node yet")
+	errCutOff        = protocol.Error("this node cannot reach a majority of the cluster")
+	errLeaving       = protocol.Error("leaving")
 )
 
-// errNotUpgraded names the nodes that do not know a command, or the options that it came with.
-func errNotUpgraded(cmd *command.Command, older []string) error {
-	if len(older) == 0 {
-		return protocol.Errorf("ERR the cluster is finishing an upgrade: retry '%s' in a moment", cmd.FullName())
-	}
-	return protocol.Errorf("ERR some cluster nodes do not support this form of '%s': upgrade %s first", cmd.FullName(), strings.Join(older, ", "))
-}
-
-func errClientTable(table string, limit int64, advice string) error {
-	return protocol.Errorf("OOM the %s of this connection would exceed their limit of %d bytes: %s, or raise maxmemory", table, limit, advice)
-}
-
-func errHelloOption(opt []byte) error {
-	return protocol.Errorf("ERR Syntax error in HELLO option '%s'", opt)
-}
-
-// Texts of transactions and subscriptions, in Redis's words.
-const (
-	errNestedMulti  = protocol.Error("ERR MULTI calls can not be nested")
-	errExecAlone    = protocol.Error("ERR EXEC without MULTI")
-	errDiscardAlone = protocol.Error("ERR DISCARD without MULTI")
-	errWatchInMulti = protocol.Error("ERR WATCH inside MULTI is not allowed")
-	errNoMulti      = protocol.Error("ERR Command not allowed inside a transaction")
-)
-
-func errListening(cmd *command.Command) error {
-	return protocol.Errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.FullName())
-}
-
-// Texts about scripts and functions, in Redis's words.
-const (
-	errWriteInRO       = protocol.Error("ERR Can not execute a script with write flag using *_ro command.")
-	errScriptCommand   = protocol.Error("OOM command not allowed when used memory > 'maxmemory'.")
-	errScriptNoCluster = protocol.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
-	errScriptStale     = protocol.Error("ERR Can not execute the command on a stale replica")
-	errScriptForbid    = protocol.Error("ERR This Redis command is not allowed from script")
-)
-
-// Texts of the cluster port and of CLUSTER, in Redis's words where it has them.
-const (
-	errClusterDown     = protocol.Error("CLUSTERDOWN Hash slot not served: its partition has no leader")
-	errNotInForce      = protocol.Error("the cluster configuration has not been applied on this node yet")
-	errCutOff          = protocol.Error("this node cannot reach a majority of the cluster")
-	errSelectInCluster = protocol.Error("ERR SELECT is not allowed in cluster mode")
-	errNotMaster       = protocol.Error("ERR The specified node is not a master")
-)
-
-func errMoved(slot int, host string, port int) error {
-	return protocol.Errorf("MOVED %d %s:%d", slot, host, port)
-}
-
-// Texts about nodes of a cluster.
-const (
-	errLeaving = protocol.Error("leaving")
-)
+// errImporting is why a node is not ready while its cluster imports standalone data.
+var errImporting = errors.New("the cluster is loading its data")
 
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {
 	return protocol.Errorf("ERR cannot create temporary storage for this command: %v", err)
 }
-
-// errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
-func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d bytes. Send a smaller request, or raise maxmemory", size, limit, maxMemory))
-}
-
-// errWriteCannotFit refuses a write for which evictions cannot make room.
-func errWriteCannotFit(size, room int64) protocol.Error {
-	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write needs %d bytes, but at most %d bytes would be free after evicting keys.", size, room))
-}
-
-// errImporting is why a node is not ready while its cluster imports standalone data.
-var errImporting = errors.New("the cluster is loading its data")
-
-// errCancelled marks a wait that cancelBlocking has ended. No client receives it.
-const errCancelled = protocol.Error("ERR the blocking command was cancelled")

@@ -14,14 +14,14 @@ func TestRefillUsesGarbageBeforeLiveKeys(t *testing.T) {
 			t.Run(policy+"/"+remove, func(t *testing.T) {
 				srv := startIsolated(t, "--maxmemory", "10mb", "--maxmemory-policy", policy)
 				c := dial(t, srv)
-				c.do("SELECT 1")
-				c.expect(`EVAL "for i = 1, 2000 do redis.call('SETEX', i, 3600, i) end return 1" 0`, "(integer) 1",
+				c.Do("SELECT 1")
+				c.Expect(`EVAL "for i = 1, 2000 do redis.call('SETEX', i, 3600, i) end return 1" 0`, "(integer) 1",
 					"SELECT 0", "OK", fmt.Sprintf(fill, write), "(integer) 1")
-				c.do(remove)
+				c.Do(remove)
 				for i := range 70 {
-					c.expect(fmt.Sprintf("SETRANGE page%d 99999 x", i), "(integer) 100000")
+					c.Expect(fmt.Sprintf("SETRANGE page%d 99999 x", i), "(integer) 100000")
 				}
-				c.expect("DBSIZE", "(integer) 70", "SELECT 1", "OK", "DBSIZE", "(integer) 2000")
+				c.Expect("DBSIZE", "(integer) 70", "SELECT 1", "OK", "DBSIZE", "(integer) 2000")
 				if n := srv.ks.Resident(); n > 12<<20 {
 					t.Errorf("%d bytes are resident", n)
 				}
@@ -33,15 +33,15 @@ func TestRefillUsesGarbageBeforeLiveKeys(t *testing.T) {
 func TestQuotaReusesFlushedKeysBeforeLiveKeys(t *testing.T) {
 	for _, policy := range []string{"allkeys-lru", "noeviction"} {
 		c := dial(t, startIsolated(t))
-		c.expect("PREFIX SET page: QUOTA 3000000 POLICY "+policy, "OK", "SELECT 1", "OK",
+		c.Expect("PREFIX SET page: QUOTA 3000000 POLICY "+policy, "OK", "SELECT 1", "OK",
 			`EVAL "for i = 1, 2000 do redis.call('SET', 'page:' .. i, i) end return 1" 0`, "(integer) 1", "SELECT 0", "OK")
 		grow, write := "SETRANGE page:%d 99999 x", "APPEND page:%d "+strings.Repeat("x", 100_000)
 		for _, line := range []string{write, write, grow, callArguments + write} {
 			for i := range 25 {
-				c.expect(fmt.Sprintf(line, i), "(integer) 100000")
+				c.Expect(fmt.Sprintf(line, i), "(integer) 100000")
 			}
-			c.expect("DBSIZE", "(integer) 25", "FLUSHDB ASYNC", "OK")
+			c.Expect("DBSIZE", "(integer) 25", "FLUSHDB ASYNC", "OK")
 		}
-		c.expect("SELECT 1", "OK", "DBSIZE", "(integer) 2000")
+		c.Expect("SELECT 1", "OK", "DBSIZE", "(integer) 2000")
 	}
 }

@@ -19,7 +19,7 @@ func TestWhatALargeCommandTookIsGivenBack(t *testing.T) {
 	debug.FreeOSMemory()
 	srv := start(t, "--maxmemory", "640mb")
 	c := dial(t, srv)
-	c.expect("SET k "+strings.Repeat("v", 48<<20), "OK", "DEL k", "(integer) 1")
+	c.Expect("SET k "+strings.Repeat("v", 48<<20), "OK", "DEL k", "(integer) 1")
 	const most = 32 << 20
 	for end := time.Now().Add(time.Minute); srv.ks.Memory().External > most; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -42,12 +42,12 @@ func TestQueuesThatThePolicyMayEvictAreWarnedOfOnce(t *testing.T) {
 			t.Errorf("%d warnings, want %d: %s", got, want, &log)
 		}
 	}
-	c.expect("SET k v", "OK")
+	c.Expect("SET k v", "OK")
 	warned(0)
-	c.expect("CONFIG SET maxmemory-policy volatile-lru", "OK", "RPUSH jobs a", "(integer) 1")
+	c.Expect("CONFIG SET maxmemory-policy volatile-lru", "OK", "RPUSH jobs a", "(integer) 1")
 	warned(0)
-	c.expect("CONFIG SET maxmemory-policy allkeys-lru", "OK")
+	c.Expect("CONFIG SET maxmemory-policy allkeys-lru", "OK")
 	warned(1)
-	c.expect("RPUSH jobs2 a", "(integer) 1")
+	c.Expect("RPUSH jobs2 a", "(integer) 1")
 	warned(1)
 }

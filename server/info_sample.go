@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/symptom"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/cpuwatch"
 	"github.com/cachedserver/cached/server/internal/process"
 )
 
@@ -17,6 +19,8 @@ type samples struct {
 
 	process  atomic.Pointer[processSample]
 	symptoms symptom.Tracker
+
+	warnedOfQueues atomic.Bool
 }
 
 type processSample struct {
@@ -76,7 +80,47 @@ func (srv *Server) warnOfQueues() {
 	if !srv.ks.Queues() || srv.ks.MaxMemory() == 0 || !strings.HasPrefix(policy, "allkeys-") || srv.config.Evict() == config.EvictAll {
 		return
 	}
-	srv.warnOnce("the eviction policy can evict lists and streams when memory is full. If you use them as queues, limit eviction to the prefixes of cached data "+
+	if srv.samples.warnedOfQueues.Swap(true) {
+		return
+	}
+	srv.logger.Warn("the eviction policy can evict lists and streams when memory is full. If you use them as queues, limit eviction to the prefixes of cached data "+
 		"with the evict setting, or protect the queues with PREFIX SET name POLICY noeviction. If all keys are cached data, set evict to all. See docs/develop/job-queues.md",
 		"maxmemory-policy", policy)
+}
+
+// countSymptom returns how often a symptom has occurred on this node.
+func (srv *Server) countSymptom(name string) (n uint64) {
+	switch name {
+	case symptom.MaxClients:
+		return uint64(srv.net.Stats().Rejected)
+	case symptom.EvictedQueues:
+		return srv.evictedQueues()
+	case symptom.Quota:
+		if srv.ks.Bounded() {
+			for _, u := range srv.ks.PrefixUses() {
+				n += uint64(u.Refused)
+			}
+		}
+		return n
+	}
+	return srv.stats.Errors.Of(name)
+}
+
+// evictedQueues returns the number of evicted keys that may have been queues.
+func (srv *Server) evictedQueues() uint64 {
+	if srv.config.Evict() == config.EvictAll {
+		return 0
+	}
+	return srv.ks.EvictedQueues()
+}
+
+// cpuWork returns the counters from which package cpuwatch detects overload. It takes no stripes.
+func (srv *Server) cpuWork() cpuwatch.Work {
+	last, turns := srv.recorder.Last(), srv.sessions.Turns()
+	return cpuwatch.Work{
+		Network: srv.net.Stats(), Loops: srv.net.Loops(), Scripts: srv.scripts.SampleLoad(),
+		QueuedForTurns: turns.Waiting, Turns: turns.Granted,
+		Commands: float64(last[activity.Commands]),
+		P50:      time.Duration(last[activity.P50]) * time.Microsecond,
+	}
 }

@@ -42,7 +42,7 @@ func TestDoorsMoveUnderClientsThatStay(t *testing.T) {
 	srv := startAt(t, first)
 	set := func(pairs ...string) error { return srv.config.Set(pairs, true) }
 	guest := dial(t, srv)
-	guest.expect("PING", "PONG") // who is not accepted yet goes with the door
+	guest.Expect("PING", "PONG") // who is not accepted yet goes with the door
 
 	if err := set("port", second); err != nil {
 		t.Fatal(err)
@@ -50,8 +50,8 @@ func TestDoorsMoveUnderClientsThatStay(t *testing.T) {
 	if reaches("127.0.0.1:"+first) || !reaches("127.0.0.1:"+second) || srv.Addr() != "127.0.0.1:"+second {
 		t.Errorf("after port %s: at %s", second, srv.Addr())
 	}
-	guest.expect("PING", "PONG")
-	if got := guest.info("tcp_port"); got != second {
+	guest.Expect("PING", "PONG")
+	if got := guest.Info("tcp_port"); got != second {
 		t.Errorf("tcp_port:%s", got)
 	}
 	if err := set("bind", "127.0.0.1 127.0.0.2"); err != nil {

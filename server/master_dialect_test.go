@@ -71,7 +71,7 @@ func TestReplicaAppliesXNack(t *testing.T) {
 	want := []string{"1-0::3", "2-0::9223372036854775807", "3-0::5", "4-0::0", "5-0::0", "6-0::7"}
 	for name, c := range map[string]*client{"replica": dial(t, srv), "replayed journal": journal.replica(t)} {
 		var got []string
-		for _, e := range c.do("XPENDING s g - + 10").Elems {
+		for _, e := range c.Do("XPENDING s g - + 10").Elems {
 			got = append(got, fmt.Sprintf("%s:%s:%d", e.Elems[0].Str, e.Elems[1].Str, e.Elems[3].Int))
 		}
 		if !slices.Equal(got, want) {
@@ -86,8 +86,8 @@ func TestRecordsReplayByTheirOwnVersion(t *testing.T) {
 		srv := start(t)
 		srv.ks.SetVersion(version)
 		journal := recordWrites(srv)
-		dial(t, srv).expect("JSON.SET d $ [1,2]", "OK", "JSON.DEL d $[0]", "(integer) 1", "JSON.DEL d $[0]", "(integer) 1", "SET k v", "OK")
-		journal.replica(t).expect("EXISTS d", exists)
+		dial(t, srv).Expect("JSON.SET d $ [1,2]", "OK", "JSON.DEL d $[0]", "(integer) 1", "JSON.DEL d $[0]", "(integer) 1", "SET k v", "OK")
+		journal.replica(t).Expect("EXISTS d", exists)
 
 		var got []uint8
 		err := replicate.Entries(slices.Concat(journal.records...), func(e *protocol.Entry) error {
@@ -117,8 +117,8 @@ func TestReplicaLoadsAndEmptiesJSONLikeItsMaster(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := dial(t, srv)
-		c.expect("JSON.GET d", "[7]")
+		c.Expect("JSON.GET d", "[7]")
 		applyFromMaster(t, srv, "JSON.DEL d $[0]")
-		c.expect("EXISTS d", tc.exists)
+		c.Expect("EXISTS d", tc.exists)
 	}
 }

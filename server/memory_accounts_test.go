@@ -8,15 +8,16 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
 // memoryAccount returns the balance of a class from INFO.
 func (c *client) memoryAccount(class reserve.Class) int64 {
-	c.t.Helper()
-	n, err := strconv.ParseInt(c.info("mem_account_"+class.String()), 10, 64)
+	c.T.Helper()
+	n, err := strconv.ParseInt(c.Info("mem_account_"+class.String()), 10, 64)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	return n
 }
@@ -35,13 +36,13 @@ func TestInfoReportsTLSMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		clients[conn] = newClient(t, conn)
-		clients[conn].expect("PING", "PONG")
+		clients[conn].Expect("PING", "PONG")
 	}
 	if got := admin.memoryAccount(reserve.TLS); got < conns*4<<10 || got > conns*10<<10 {
 		t.Errorf("%d bytes for %d idle connections", got, conns)
 	}
 	for _, c := range clients {
-		c.expect("SET k "+strings.Repeat("x", 20000), "OK")
+		c.Expect("SET k "+strings.Repeat("x", 20000), "OK")
 	}
 	if got := admin.memoryAccount(reserve.TLS); runtime.GOOS == "linux" && got > conns*10<<10 {
 		t.Errorf("%d bytes for %d connections with large requests", got, conns)
@@ -52,19 +53,19 @@ func TestInfoReportsTLSMemory(t *testing.T) {
 	for conn := range clients {
 		conn.Close()
 	}
-	eventually(t, "the account is empty", func() bool { return admin.memoryAccount(reserve.TLS) == 0 })
+	servertest.Eventually(t, "the account is empty", func() bool { return admin.memoryAccount(reserve.TLS) == 0 })
 }
 
 func TestInfoSeparatesResyncsFromSnapshots(t *testing.T) {
 	srv := startIsolated(t)
 	c := dial(t, srv)
-	c.expect("SET k "+strings.Repeat("x", 1000), "OK")
+	c.Expect("SET k "+strings.Repeat("x", 1000), "OK")
 	sn, err := srv.ks.Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer sn.Close()
-	c.expect("SET k new", "OK")
+	c.Expect("SET k new", "OK")
 	copies := max(sn.Copies(), 1000)
 	expect := func(snapshots, resyncs int64) {
 		t.Helper()

@@ -1,52 +1,51 @@
 package server
 
 import (
-	"slices"
-	"sync/atomic"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
-	"github.com/cachedserver/cached/server/internal/replication"
-	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/internal/session"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/shard/replica"
 )
 
 // clusterMode is the mode of a node whose writes and evictions go through the partitions' logs.
 type clusterMode struct {
 	srv *Server
 
-	shards        *shard.Log               // the node's engine.Log
-	replicated    *sharedconfig.Replicated // the cluster side of Server.shared
-	broker        *broadcast.Broker        // the node's push.Notifier
-	relay         *pubsubrelay.Relay
-	ofNodes       *command.Table    // Server.table, and the commands that only nodes send
-	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
+	shards     *shard.Log               // the node's engine.Log
+	replicated *sharedconfig.Replicated // the cluster side of Server.shared
+	broker     *broadcast.Broker        // the node's push.Notifier
+	relay      *pubsubrelay.Relay
+	ofNodes    *command.Table // Server.table, and the commands that only nodes send
 
 	// Commands with keys in several partitions.
-	parts                *multikey.Pool
-	handles              []bool // by command ID: multikey can run the command in steps
-	wakeups              *wakeup.Hub
-	blockingTransactions atomic.Int64 // started so far by blocking commands
+	parts   *multikey.Pool
+	wakeups *wakeup.Hub
 }
 
-// clusterSession is a session with access to the cluster's state. Only clusterMode creates one,
-// so its methods cannot run on a standalone node.
-type clusterSession struct {
-	*session
-	cluster *clusterMode
+func (m *clusterMode) openSharedConfig() {
+	srv := m.srv
+	m.replicated = sharedconfig.NewReplicated(srv.sharedConfigOptions(), sharedconfig.ClusterOptions{
+		Member: &srv.member, Shards: m.shards, Admission: clusterSettings{srv}, Mirrors: srv.mirrors,
+	})
+	srv.shared, srv.cluster.metadata = m.replicated.Store, m.replicated
+	srv.cluster.sessions = &session.Cluster{Shards: m.shards, Metadata: m.replicated, Relay: m.relay, Parts: m.parts, Wakeups: m.wakeups}
 }
 
-func (m *clusterMode) session(s *session) clusterSession { return clusterSession{s, m} }
+// importPrefixRules lets the shard log call m.replicated, which is constructed after it.
+func (m *clusterMode) importPrefixRules(rules []replica.Rule) { m.replicated.ImportRules(rules) }
 
 func (m *clusterMode) followConfig() {
 	cfg := m.srv.config
@@ -99,6 +98,14 @@ func (m *clusterMode) adoptLargestWrite() error {
 	return nil
 }
 
+// adoptWALSync applies appendfsync to the WAL.
+func (m *clusterMode) adoptWALSync() error {
+	if node := m.srv.Node(); node != nil {
+		return node.SetSync(m.srv.config.String("appendfsync"))
+	}
+	return nil // OpenCluster reads the setting
+}
+
 // warnOfSave logs that a cluster does not follow the save schedule.
 func (m *clusterMode) warnOfSave() error {
 	if cfg := m.srv.config; cfg.SavesReplicas() {
@@ -108,8 +115,12 @@ func (m *clusterMode) warnOfSave() error {
 	return nil
 }
 
-func (*clusterMode) tick()              {}
-func (m *clusterMode) flush()           { m.shards.Flush() }
+func (*clusterMode) tick() {}
+
+func (m *clusterMode) loopClock() func(time.Time) int64 { return m.srv.clock.MillisAt }
+
+func (m *clusterMode) appliedTime(p int) int64 { return m.shards.AppliedTime(p) }
+
 func (m *clusterMode) abandonRequests() { m.shards.AbandonRequests() }
 
 func (m *clusterMode) closeLog() error {
@@ -117,109 +128,89 @@ func (m *clusterMode) closeLog() error {
 	return m.closeCluster()
 }
 
-// checkReplicas refuses writes after FEED FENCE, while the disks are full, and below min-replicas-to-write.
-func (m *clusterMode) checkReplicas() error {
-	if m.shards.Fenced() {
-		return host.ErrFenced
+// drain hands over what this node leads.
+func (m *clusterMode) drain(ctx context.Context) {
+	if m.srv.Node() == nil {
+		return
 	}
-	node := m.srv.Node()
-	if node == nil {
+	var returned sync.WaitGroup
+	defer returned.Wait()
+	returned.Go(m.shards.ReturnReadLeases)
+	if err := m.srv.Node().Drain(ctx); err != nil {
+		m.srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
+	}
+}
+
+// closeCluster leaves the cluster.
+func (m *clusterMode) closeCluster() error {
+	m.srv.mirrors.Close()
+	m.wakeups.Close()
+	m.shards.Close()
+	m.parts.Close()
+	if m.srv.Node() == nil {
 		return nil
 	}
-	if node.DisksFull() {
-		return host.ErrDisksFull
+	m.broker.Close()
+	m.relay.Close()
+	return m.closeNode()
+}
+
+// closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
+func (m *clusterMode) closeNode() error {
+	srv := m.srv
+	if !srv.config.SavesReplicas() || !srv.shutdown.Saves(true) {
+		return srv.Node().Close()
 	}
-	if n := m.srv.replicas.Required(); n > 0 && replication.LacksFollowers(node.Topology(), n) && m.srv.config.Int("min-replicas-max-lag") > 0 {
-		return errFewReplicas
+	srv.disk.CancelBackground() // a partition allows one snapshot at a time
+	return srv.Node().SaveAndClose(!srv.shutdown.Forced())
+}
+
+// clusterSnapshots is what snapshots need of the node's cluster.
+type clusterSnapshots struct{ *clusterMode }
+
+func (m clusterSnapshots) CatchUp() bool {
+	return m.srv.Node() == nil || m.shards.CatchUp(catchUpFor)
+}
+
+func (m clusterSnapshots) Part() string {
+	if m.srv.Node() == nil {
+		return ""
+	}
+	if held, of := m.srv.Node().Held(); held < of {
+		return fmt.Sprintf("%d of %d partitions", held, of)
+	}
+	return ""
+}
+
+// catchUpFor limits the wait for replicas on this node to catch up with their leaders.
+const catchUpFor = 2 * time.Second
+
+// plannedSplitPause is how long a split may take to be decided, and then to elect its leaders.
+const plannedSplitPause = 4 * time.Second
+
+// splitter implements cluster.Splitter.
+type splitter struct{ *clusterMode }
+
+func (m splitter) CheckSplit() error {
+	if m.shards.Streaming() || m.srv.backups.Active() {
+		return errors.New("a backup, migration or change feed is running")
 	}
 	return nil
 }
 
-// checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
-func (m *clusterMode) checkQueueable(cmd *command.Command) error {
-	if m.srv.locals[cmd.ID()].makesReplica {
-		return replication.ErrClusterNode
+func (m splitter) Seal(ctx context.Context) error { return m.shards.Seal(ctx) }
+
+func (m splitter) SetUnsplit(unsplit bool) error { return m.shards.SetUnsplit(unsplit) }
+
+func (m splitter) Pause(ctx context.Context) error {
+	timeout := clustersetup.CallTimeout(m.srv.config)
+	if node := m.srv.Node(); node != nil {
+		timeout += max(node.Meta().Colocation.Timeout, plannedSplitPause)
 	}
-	return nil
+	return m.srv.sessions.PauseForSplit(ctx, timeout)
 }
 
-func (*clusterMode) hasCluster() bool { return true }
-
-func (m *clusterMode) appliedTime(p int) int64 { return m.shards.AppliedTime(p) }
-
-// sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
-func (m *clusterMode) sharded(s *session) bool {
-	return s.caller.OnClusterPort() || m.shards.Layout().MaxCount() > 1
+func (m splitter) Resume() {
+	m.shards.Unseal()
+	m.srv.sessions.ResumeAfterSplit()
 }
-
-func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
-	return (!s.caller.OneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
-}
-
-func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
-
-func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
-	l := m.shards.Layout()
-	leader := m.shards.Leader(l.Of(keys[0]))
-	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(l.Of(key)) != leader })
-}
-
-func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {
-	if m.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM) { // every node stores a function library
-		return m.shards.AnyFull()
-	}
-	return s.batch.InMulti() && m.shards.Full()
-}
-
-func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
-
-// forecast returns nothing, because the partition's leader makes room for the results.
-func (*clusterMode) forecast(*session, *engine.Call) command.Forecast { return command.Forecast{} }
-
-func (m *clusterMode) checkWriteSize(bytes int64) error { return m.shards.CheckWriteSize(bytes) }
-
-func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
-	route := reserve.Logged
-	if len(head) > 1 && m.shards.Forwards(head[1]) { // this node keeps the request for a retry
-		route |= reserve.Sent
-	}
-	if m.srv.config.Bool("appendonly") {
-		route |= reserve.Persisted
-	}
-	return route
-}
-
-func (*clusterMode) batchRoute(q request.Call) reserve.Route {
-	if q.Cmd.Group == "scripting" || request.Size(q.Args) >= store.LongString { // others were copied when they were queued
-		return reserve.Logged | reserve.Detached
-	}
-	return reserve.Logged
-}
-
-func (m *clusterMode) largestWrite(free, evictable int64) int64 {
-	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
-	withEntry := func(room int64) int64 { return room * 8 / 17 }
-	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(m.srv.ks.MaxMemory())))
-}
-
-func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
-	if sp := s.spooledDeletion(); sp != nil {
-		m.session(s).runDeletion(c, sp)
-		return true
-	}
-	if m.spans(s, c.Cmd, c.Args) {
-		m.session(s).runSpanning(c)
-		return true
-	}
-	if c.Cmd.Is(command.Write) && c.Cmd.Is(command.Agreed) {
-		var err error
-		c.Budget.Own.Blocked(func() { err = m.replicated.SetPrefix(c.Args) })
-		if err != nil {
-			c.Out.Error(err)
-			return true
-		}
-	}
-	return false
-}
-
-func (m *clusterMode) multiKeyParts() *multikey.Pool { return m.parts }

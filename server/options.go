@@ -43,6 +43,6 @@ type Options struct {
 	// Listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
 	Listen func() net.Listener
 
-	// adjustCluster changes the cluster node's options, so that a test can simulate its disk.
-	adjustCluster func(*cluster.Options)
+	// AdjustCluster changes the cluster node's options, so that a test can simulate its disk.
+	AdjustCluster func(*cluster.Options)
 }

@@ -1,23 +1,25 @@
 package server
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/backupsource"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/dataimport"
+	"github.com/cachedserver/cached/server/internal/outlook"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/persist"
 )
 
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {
-	o := persist.Options{
+	srv.disk = persist.Open(persist.Options{
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
-		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn,
-	}
-	srv.mode.configureDisk(&o)
-	srv.disk = persist.Open(o)
+		Changes:  srv.sessions.Changes, Evict: func(now int64) { srv.sessions.EvictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
+		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn, Cluster: srv.cluster.snapshots,
+	})
 	srv.openBackups()
 }
 
@@ -42,16 +44,6 @@ func (srv *Server) loads() bool { return srv.disk.Loading() }
 // Loading tells whether the node is reading, or about to read, what it held before.
 func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.DelaysStartup() }
 
-// closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
-func (m *clusterMode) closeNode() error {
-	srv := m.srv
-	if !srv.config.SavesReplicas() || !srv.shutdown.Saves(true) {
-		return srv.Node().Close()
-	}
-	srv.disk.CancelBackground() // a partition allows one snapshot at a time
-	return srv.Node().SaveAndClose(!srv.shutdown.Forced())
-}
-
 // savesAtEnd tells whether the node's last act is a snapshot.
 func (srv *Server) savesAtEnd() bool {
 	if !srv.shutdown.Saves(srv.disk.SavePoints()) {
@@ -64,22 +56,47 @@ func (srv *Server) savesAtEnd() bool {
 	return true
 }
 
-// clusterSnapshots is what snapshots need of the node's cluster.
-type clusterSnapshots struct{ *clusterMode }
-
-func (m clusterSnapshots) CatchUp() bool {
-	return m.srv.Node() == nil || m.shards.CatchUp(catchUpFor)
+func (srv *Server) openBackups() {
+	srv.backups = backupsource.New(backupsource.Options{
+		Config: srv.config, Keyspace: srv.ks, Disk: srv.disk, Scripts: srv.scripts.Interpreter, Users: srv.auth.Users(),
+		Release: Version, Now: srv.Now, Member: &srv.member, Shards: srv.cluster.shards,
+	})
 }
 
-func (m clusterSnapshots) Part() string {
-	if m.srv.Node() == nil {
-		return ""
-	}
-	if held, of := m.srv.Node().Held(); held < of {
-		return fmt.Sprintf("%d of %d partitions", held, of)
-	}
-	return ""
+// libraries returns the function libraries of this node, for snapshots and journals.
+func (srv *Server) libraries() scripting.LibraryStore {
+	return scripting.LibraryStore{Interpreter: srv.scripts.Interpreter}
 }
 
-// catchUpFor limits the wait for replicas on this node to catch up with their leaders.
-const catchUpFor = 2 * time.Second
+func (srv *Server) openDataImport() {
+	srv.dataImport = dataimport.New(dataimport.Options{
+		Config: srv.config, Engine: srv.engine, Disk: srv.disk, Shutdown: srv.shutdown, Logger: srv.logger, Now: srv.Now,
+		Functions: scripting.SharedLibraryStore{LibraryStore: srv.libraries(), Catalog: srv.shared}, Log: srv.cluster.seed,
+	})
+}
+
+// fileLayout implements encryption.Layout.
+type fileLayout struct {
+	cfg     *config.Config
+	options *Options
+}
+
+func (l fileLayout) ACLFile() string { return auth.File(l.cfg) }
+
+func (l fileLayout) ClusterDir() string {
+	if l.options.AnyPort {
+		return l.options.ClusterDir
+	}
+	return clustersetup.Dir(l.cfg)
+}
+
+// CheckData adds notes and warnings to cfg about what a start does with the data on disk.
+// It returns an error if that start would fail.
+func CheckData(cfg *config.Config) error { return outlook.Check(cfg, redisVersion) }
+
+// UnusedData describes the data in dir that a node with these settings does not load.
+// It returns nothing if the encryption keys cannot be read.
+func UnusedData(cfg *config.Config, clustered bool) []string { return outlook.Unused(cfg, clustered) }
+
+// Durability describes which restarts the keys survive with these settings.
+func Durability(cfg *config.Config, clustered bool) string { return outlook.Durability(cfg, clustered) }

@@ -3,40 +3,36 @@ package server
 import (
 	"bytes"
 	"reflect"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/servertest"
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
-// fillReplyLane keeps all lanes full for over a minute, or until release is called.
-func fillReplyLane(srv *Server) (release func()) {
-	var turns []*reserve.ReplyTurn
-	for i := range 3000 {
-		turn := srv.ks.Reservations().NewReplyTurn(reserve.ReplyLane.Min() / 2 >> (i % 3))
-		turn.Request(func(bool) {})
-		turns = append(turns, turn)
-	}
-	return func() {
-		for _, turn := range turns {
-			turn.Release()
-		}
-	}
+// awaitsReplyTurn reports whether a session waits for a reply turn. It reads a private field, because no statistic
+// shows that wait for a command on a worker.
+func awaitsReplyTurn(srv *Server) (waits bool) {
+	srv.net.Each(func(c *network.Conn) {
+		field := reflect.ValueOf(c.Session).Elem().FieldByName("reply").FieldByName("turn")
+		turn := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Interface().(*atomic.Pointer[reserve.ReplyTurn])
+		waits = waits || turn.Load().Waiting()
+	})
+	return waits
 }
 
 func TestCopiedReplyWaitsForATurn(t *testing.T) {
 	srv := startIsolated(t, "--maxmemory", "16mb")
 	c, other, long := dial(t, srv), dial(t, srv), strings.Repeat("x", 60_000)
-	c.do("HSET hash short v f " + long)
-	c.do("SET string " + long)
-	c.do("RPUSH list " + long)
-	c.do(`JSON.SET doc $ '["` + long + `"]'`)
+	c.Do("HSET hash short v f " + long)
+	c.Do("SET string " + long)
+	c.Do("RPUSH list " + long)
+	c.Do(`JSON.SET doc $ '["` + long + `"]'`)
 	for _, lines := range [][]string{
 		{"HGET hash f"}, {"DUMP hash"}, {"JSON.GET doc $"}, {"MULTI", "HGET hash f", "EXEC"},
 		{`EVAL "return redis.call('GET', KEYS[1])" 1 string`},
@@ -45,68 +41,20 @@ func TestCopiedReplyWaitsForATurn(t *testing.T) {
 	} {
 		var want []protocol.Reply
 		for _, line := range lines {
-			want = append(want, c.do(line))
+			want = append(want, c.Do(line))
 		}
-		release := fillReplyLane(srv)
-		c.send(lines...)
-		eventually(t, lines[0]+" waits", func() bool {
-			return slices.ContainsFunc(srv.sessions(), func(s *session) bool { return s.reply.turn.Load().Waiting() })
-		})
-		if string(other.do("HGET hash short").Str) != "v" || string(other.do("GET string").Str) != long {
+		release := servertest.FillReplyLane(srv.ks.Reservations())
+		c.Send(lines...)
+		servertest.Eventually(t, lines[0]+" waits", func() bool { return awaitsReplyTurn(srv) })
+		if string(other.Do("HGET hash short").Str) != "v" || string(other.Do("GET string").Str) != long {
 			t.Error("a short or shared reply is wrong while the lane is full")
 		}
 		release()
 		for i, line := range lines {
-			if got := c.reply(); !reflect.DeepEqual(got, want[i]) {
+			if got := c.Reply(); !reflect.DeepEqual(got, want[i]) {
 				t.Errorf("%s: the reply has changed to %.60q", line, got.Str)
 			}
 		}
-	}
-}
-
-func TestClusterWriteWaitsForATurnBeforeItTakesEffect(t *testing.T) {
-	for _, partitions := range []string{"1", "16"} {
-		suite.Virtual(t, func(t *testing.T) {
-			v := startVirtual(t, 2, "--maxmemory", "128mb", "--partitions", partitions)
-			defer v.close()
-			long := strings.Repeat("x", 200_000)
-			for i, srv := range v.servers {
-				for _, test := range []struct{ before, request, after, count string }{
-					{"RPUSH b @ v", "BLPOP a b 0", "", "LLEN b"},
-					{"", "BLPOP a b 0", "RPUSH b @ v", "LLEN b"},
-					{"RPUSH b @ v", "BLMOVE b a LEFT LEFT 0", "", "LLEN b"},
-					{`JSON.SET b $ '[1,"@"]'`, "JSON.ARRPOP b", "", "JSON.ARRLEN b"},
-					{"RPUSH b a;SET a @", "SORT b ALPHA GET *", "", ""},
-				} {
-					if partitions == "1" && test.after != "" { // the entry of the push serves the waiting client
-						continue
-					}
-					c, other := v.clients[i], v.clients[1-i]
-					write := func(lines string) {
-						for line := range strings.FieldsFuncSeq(lines, func(r rune) bool { return r == ';' }) {
-							other.do(strings.ReplaceAll(line, "@", long))
-						}
-					}
-					write("DEL a b;" + test.before)
-					release := fillReplyLane(srv)
-					c.send(test.request)
-					time.Sleep(100 * time.Millisecond)
-					write(test.after)
-					time.Sleep(500 * time.Millisecond)
-					if !slices.ContainsFunc(srv.sessions(), func(s *session) bool { return s.reply.turn.Load().Waiting() }) {
-						t.Errorf("%s partitions, node %d: %v does not wait", partitions, i, test)
-					} else if test.count != "" {
-						other.expect(test.count, "(integer) 2")
-					}
-					release()
-					if got := protocol.Format(c.reply()); !strings.Contains(got, long) {
-						t.Errorf("%s returned %.60s", test.request, got)
-					} else if test.count != "" {
-						other.expect(test.count, "(integer) 1")
-					}
-				}
-			}
-		})
 	}
 }
 
@@ -130,17 +78,17 @@ func TestReplySizePredictsTheReplyAndChangesNothing(t *testing.T) {
 	} {
 		for request := range strings.SplitSeq(requests, ";") {
 			for line := range strings.SplitSeq("DEL k;"+setup, ";") {
-				c.do(strings.ReplaceAll(line, "@", long))
+				c.Do(strings.ReplaceAll(line, "@", long))
 			}
-			before, args := string(c.do("DUMP k").Str), bytes.Fields([]byte(request))
+			before, args := string(c.Do("DUMP k").Str), bytes.Fields([]byte(request))
 			cmd := srv.table.Lookup(args[0])
 			call := command.Call{DB: srv.ks.View(), Out: new(protocol.Writer), Now: srv.clock.Millis()}
 			call.DB.LockKeys(cmd.KeysOf(args, nil))
 			size := call.ReplySize(cmd, args, cmd.KeysOf(args, nil), 1000)
-			if call.DB.Unlock(); string(c.do("DUMP k").Str) != before {
+			if call.DB.Unlock(); string(c.Do("DUMP k").Str) != before {
 				t.Errorf("the preview of %s has changed the key", request)
 			}
-			if want := strings.Count(protocol.Format(c.do(request)), long); int(size)/len(long) != want {
+			if want := strings.Count(protocol.Format(c.Do(request)), long); int(size)/len(long) != want {
 				t.Errorf("%s: predicted %d bytes, want about %d", request, size, want*len(long))
 			}
 		}
@@ -152,7 +100,7 @@ func TestReadersShareALargeField(t *testing.T) {
 	c, get := dial(t, srv), [][]byte{[]byte("HGET"), []byte("hash"), []byte("f")}
 	var unsent [4]protocol.Writer
 	for i := range unsent { // two readers of each value
-		c.do(`EVAL "redis.call('HSET', KEYS[1], 'f', ARGV[1]:rep(300000))" 1 hash ` + "ab"[i/2:][:1])
+		c.Do(`EVAL "redis.call('HSET', KEYS[1], 'f', ARGV[1]:rep(300000))" 1 hash ` + "ab"[i/2:][:1])
 		var call engine.Call
 		call.DB, call.Out, call.Settings, call.Budget.Node = srv.ks.View(), &unsent[i], srv.settings.Load(), srv.ks
 		call.Cmd, call.Args, call.Now = srv.table.Lookup(get[0]), get, srv.clock.Millis()

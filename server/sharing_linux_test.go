@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 	"unsafe"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 // What GET and SET share between all event loops, and why. Whatever else all of them write or lock bounds the
@@ -44,7 +46,7 @@ type sharing struct {
 }
 
 func newSharing(t *testing.T, policy string) *sharing {
-	if underRace {
+	if servertest.UnderRace {
 		t.Skip("it reads the memory of a running node")
 	}
 	was := runtime.GOMAXPROCS(2 * sharingLoops)
@@ -54,7 +56,7 @@ func newSharing(t *testing.T, policy string) *sharing {
 	s.srv.cron = startIdleCron(s.srv)
 	for range sharingLoops {
 		c := dial(t, s.srv)
-		s.clients[s.srv.net.ByID(uint64(c.do("CLIENT ID").Int)).Loop()] = c
+		s.clients[s.srv.net.ByID(uint64(c.Do("CLIENT ID").Int)).Loop()] = c
 	}
 	for i := 0; slices.ContainsFunc(s.keys[:], func(keys []string) bool { return len(keys) < 400 }); i++ {
 		key := fmt.Sprint("key:", i)
@@ -72,7 +74,7 @@ func newSharing(t *testing.T, policy string) *sharing {
 func (s *sharing) use(loop int, keys []string) {
 	c, value := s.clients[loop], strings.Repeat("v", 500)
 	for _, key := range keys {
-		c.expect("SET "+key+" "+value, "OK", "GET "+key, value)
+		c.Expect("SET "+key+" "+value, "OK", "GET "+key, value)
 	}
 }
 
@@ -178,15 +180,17 @@ func TestLoopsWaitOnlyForStripes(t *testing.T) {
 	}
 	all.Wait()
 
-	first := mapMemory(s.srv).locks["srv.ks.stripes[0].mu"]
+	m := mapMemory(s.srv)
+	first := m.locks["srv.ks.stripes[0].mu"]
+	iteration := m.regions[slices.IndexFunc(m.regions, func(r region) bool { return r.name == "srv.sessions.loops[0].iteration" })]
 	first.Lock() // so that there is a wait to be found
-	s.clients[0].send("GET " + s.keys[0][0])
-	for s.srv.loops[0].iteration.Load()&1 == 0 {
+	s.clients[0].Send("GET " + s.keys[0][0])
+	for (*atomic.Uint32)(iteration.at).Load()&1 == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	time.Sleep(100 * time.Millisecond)
 	first.Unlock()
-	s.clients[0].reply()
+	s.clients[0].Reply()
 
 	allowed := regexp.MustCompile(`store\.\(\*DB\)\.(LockKey|Unlock)$|stats\.\(\*HotKeys\)\.Note$|heap\.\(\*Arena\)\.`)
 	waits := 0

@@ -64,28 +64,28 @@ func TestACertificateLogsItsUserIn(t *testing.T) {
 	srv := start(t, "--tls-port", "1", "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert,
 		"--tls-auth-clients-user", "CN", "--requirepass", "root")
 	admin := dial(t, srv)
-	admin.expect("AUTH root", "OK", "ACL SETUSER alice on +@all ~*", "OK", "ACL SETUSER dave off nopass +@all ~*", "OK",
+	admin.Expect("AUTH root", "OK", "ACL SETUSER alice on +@all ~*", "OK", "ACL SETUSER dave off nopass +@all ~*", "OK",
 		"ACL SETUSER spiffe://x/carol on +acl", "OK")
 	i := issuer{t, ca}
 
 	const none = "NOAUTH Authentication required."
-	i.dial(srv, "alice", "spiffe://x/carol").expect("ACL WHOAMI", "alice", "SET k v", "OK", "RESET", "RESET", "ACL WHOAMI", none, "AUTH root", "OK")
+	i.dial(srv, "alice", "spiffe://x/carol").Expect("ACL WHOAMI", "alice", "SET k v", "OK", "RESET", "RESET", "ACL WHOAMI", none, "AUTH root", "OK")
 	for _, name := range []string{"bob", "dave", "alice\x00.example", "Alice"} {
-		i.dial(srv, name).expect("ACL WHOAMI", none, "AUTH root", "OK", "ACL WHOAMI", "default")
+		i.dial(srv, name).Expect("ACL WHOAMI", none, "AUTH root", "OK", "ACL WHOAMI", "default")
 	}
-	i.dial(srv, "").expect("ACL WHOAMI", none)
-	if info := admin.text("INFO stats"); !strings.Contains(info, "acl_access_denied_tls_cert:4\r\n") {
+	i.dial(srv, "").Expect("ACL WHOAMI", none)
+	if info := admin.Text("INFO stats"); !strings.Contains(info, "acl_access_denied_tls_cert:4\r\n") {
 		t.Errorf("INFO stats: %s", info)
 	}
-	if log := admin.text("ACL LOG"); !strings.Contains(log, "tls-cert") || !strings.Contains(log, "dave") {
+	if log := admin.Text("ACL LOG"); !strings.Contains(log, "tls-cert") || !strings.Contains(log, "dave") {
 		t.Errorf("ACL LOG: %s", log)
 	}
 
-	admin.expect("CONFIG SET tls-auth-clients-user uri", "OK", "CONFIG GET tls-auth-clients-user", "1) \"tls-auth-clients-user\"\n2) \"URI\"")
-	i.dial(srv, "alice", "spiffe://x/nobody", "spiffe://x/carol").expect("ACL WHOAMI", "spiffe://x/carol")
-	i.dial(srv, "alice").expect("ACL WHOAMI", none)
-	admin.expect("CONFIG SET tls-auth-clients-user off", "OK")
-	i.dial(srv, "alice").expect("ACL WHOAMI", none)
+	admin.Expect("CONFIG SET tls-auth-clients-user uri", "OK", "CONFIG GET tls-auth-clients-user", "1) \"tls-auth-clients-user\"\n2) \"URI\"")
+	i.dial(srv, "alice", "spiffe://x/nobody", "spiffe://x/carol").Expect("ACL WHOAMI", "spiffe://x/carol")
+	i.dial(srv, "alice").Expect("ACL WHOAMI", none)
+	admin.Expect("CONFIG SET tls-auth-clients-user off", "OK")
+	i.dial(srv, "alice").Expect("ACL WHOAMI", none)
 }
 
 func TestAResumedSessionKeepsItsUserUntilItsAuthorityIsRemoved(t *testing.T) {
@@ -95,7 +95,7 @@ func TestAResumedSessionKeepsItsUserUntilItsAuthorityIsRemoved(t *testing.T) {
 	srv := start(t, "--tls-port", "1", "--tls-cert-file", dir+"/cert.pem", "--tls-key-file", dir+"/key.pem", "--tls-ca-cert-file", dir+"/cert.pem",
 		"--tls-auth-clients-user", "CN")
 	admin := dial(t, srv)
-	admin.expect("ACL SETUSER test on +@all", "OK")
+	admin.Expect("ACL SETUSER test on +@all", "OK")
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		config := &tls.Config{RootCAs: pool, ServerName: "localhost", Certificates: []tls.Certificate{own},
 			MaxVersion: version, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
@@ -103,16 +103,16 @@ func TestAResumedSessionKeepsItsUserUntilItsAuthorityIsRemoved(t *testing.T) {
 			setting string
 			resumes bool
 		}{{"tls-session-caching no", false}, {"tls-session-caching yes", false}, {"tls-key-file " + dir + "/./key.pem", true}} {
-			admin.expect("CONFIG SET tls-ca-cert-file "+dir+"/cert.pem "+step.setting, "OK")
+			admin.Expect("CONFIG SET tls-ca-cert-file "+dir+"/cert.pem "+step.setting, "OK")
 			conn, err := tls.Dial("tcp", srv.AddrTLS(), config)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if newClient(t, conn).expect("ACL WHOAMI", "test"); conn.ConnectionState().DidResume != step.resumes {
+			if newClient(t, conn).Expect("ACL WHOAMI", "test"); conn.ConnectionState().DidResume != step.resumes {
 				t.Errorf("%s after %s: resumed is not %v", tls.VersionName(version), step.setting, step.resumes)
 			}
 		}
-		admin.expect("CONFIG SET tls-ca-cert-file "+other+"/cert.pem", "OK")
+		admin.Expect("CONFIG SET tls-ca-cert-file "+other+"/cert.pem", "OK")
 		if conn, err := tls.Dial("tcp", srv.AddrTLS(), config); err == nil {
 			if conn.ConnectionState().DidResume {
 				t.Errorf("%s resumed the session of a certificate that is not trusted", tls.VersionName(version))

@@ -1,23 +1,26 @@
 package server
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net/netip"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/listen"
+	"github.com/cachedserver/cached/server/internal/sentinel"
+	"github.com/cachedserver/cached/server/network"
 )
 
 func (srv *Server) newPorts() {
 	srv.allowed = listen.NewAllowLists(srv.config, srv.logger)
-	o := listen.Options{
+	srv.ports = listen.New(listen.Options{
 		Config: srv.config, Logger: srv.logger, Network: srv.net, Certs: srv.certs, Allowed: srv.allowed,
-		Handler: connHandler{srv}, SentinelHandler: srv.sentinel, AnyPort: srv.o.AnyPort,
-	}
-	srv.mode.configurePorts(&o)
-	srv.ports = listen.New(o)
+		Handler: srv.sessions.Handler(batch.ClientPort), ClusterHandler: srv.sessions.Handler(batch.ClusterPort),
+		ReplicaHandler: srv.sessions.Handler(batch.ReplicaPort), SentinelHandler: srv.sentinel, AnyPort: srv.o.AnyPort,
+	})
 }
 
 // Listen opens the configured ports.
@@ -66,15 +69,40 @@ func first(list []string) string {
 	return list[0]
 }
 
-// loopbackPeer reports whether a client's address is a loopback address.
-func loopbackPeer(addr string) bool {
-	ap, err := netip.ParseAddrPort(addr)
-	return err == nil && ap.Addr().Unmap().IsLoopback()
-}
-
 // CheckCertificates adds the expiry of each TLS certificate to cfg as a note or a warning. It is a
 // check for config.Check, and never fails, because a node also starts with an expired certificate.
 func CheckCertificates(cfg *config.Config) error {
 	certs.CheckExpiry(cfg)
 	return nil
 }
+
+func (srv *Server) openSentinel() {
+	srv.sentinel = sentinel.New(sentinel.Options{
+		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.sessions.Charge, RunID: srv.runID, RedisVersion: redisVersion,
+		Member: srv.cluster.member,
+	})
+}
+
+// AddrSentinel is like Addr, for the Sentinel port.
+func (srv *Server) AddrSentinel() string { return first(srv.ports.Addrs().Sentinel) }
+
+// sentinelNode implements sentinel.Node.
+type sentinelNode struct{ srv *Server }
+
+func (n sentinelNode) Refusal(c *network.Conn) []byte { return n.srv.sessions.ProtectedModeRefusal(c) }
+
+func (n sentinelNode) Ready() error { return n.srv.Ready() }
+
+func (n sentinelNode) Leaving() bool { return n.srv.shutdown.Leaving() }
+
+func (n sentinelNode) CutOff() bool { return n.srv.outages.CutOff() }
+
+func (n sentinelNode) Ports(encrypted bool) (data, sentinel int) {
+	addr := cmp.Or(n.srv.Addr(), n.srv.AddrTLS())
+	if encrypted {
+		addr = cmp.Or(n.srv.AddrTLS(), addr)
+	}
+	return portOf(addr), portOf(n.srv.AddrSentinel())
+}
+
+func (n sentinelNode) CloseClients(how sentinel.Closing) { n.srv.sessions.CloseForSentinel(how) }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -17,12 +18,12 @@ func TestWriteThatWaitsForEvictionCountsAsClientInput(t *testing.T) {
 	defer srv.ks.Charge(reserve.Feeds, -4<<20)
 	charged := func() bool { return srv.ks.ChargedTo(reserve.Clients) >= size }
 
-	c.send("SET k " + strings.Repeat("v", size))
-	if !c.silent(50 * time.Millisecond) {
+	c.Send("SET k " + strings.Repeat("v", size))
+	if !c.Silent(50 * time.Millisecond) {
 		t.Fatal("the write did not wait for eviction")
 	}
-	eventually(t, "the arguments are charged", charged)
+	servertest.Eventually(t, "the arguments are charged", charged)
 	resume()
-	c.awaitReplies("OK")
-	eventually(t, "the charge ends", func() bool { return !charged() })
+	c.AwaitReplies("OK")
+	servertest.Eventually(t, "the charge ends", func() bool { return !charged() })
 }

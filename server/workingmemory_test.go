@@ -36,10 +36,10 @@ func startFullWithHeap(t *testing.T, heap *modelHeap) (*Server, *client) {
 		t.Fatal(err)
 	}
 	c := dial(t, srv)
-	c.do("CONFIG SET maxmemory 64mb")
-	c.do("HSET hash f " + strings.Repeat("x", 100_000))
+	c.Do("CONFIG SET maxmemory 64mb")
+	c.Do("HSET hash f " + strings.Repeat("x", 100_000))
 	for i := 0; i < 1000 && srv.ks.Over() < -512<<10; i++ {
-		c.do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
+		c.Do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
 	}
 	runtime.GC() // a script's memory is relative to the heap at its start
 	return srv, c
@@ -49,7 +49,7 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 	const mib = 1 << 20
 	live, garbage := modelHeap{live: goheap.Allowance + 6*mib}, modelHeap{garbage: 40 * mib}
 	eval := func(body string) func(*client) {
-		return func(c *client) { c.expect(`EVAL "`+body+` return 1" 1 hash`, "(integer) 1") }
+		return func(c *client) { c.Expect(`EVAL "`+body+` return 1" 1 hash`, "(integer) 1") }
 	}
 	allocate := eval("local s = string.rep('x', 3e6)")
 	for _, tc := range []struct {
@@ -63,8 +63,8 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 		{"garbage", garbage, allocate, 2, 3},
 		{"all stripes locked", live, eval("redis.call('DBSIZE') local s = string.rep('x', 3e6)"), 0, 0},
 		{"script writes", garbage, eval("local s = string.rep('x', 1e5) for i = 1, 60 do redis.call('HSET', KEYS[1], i, s) end"), 4, 9},
-		{"EXEC reply", live, func(c *client) { c.exec(slices.Repeat([]string{"HGET hash f"}, 30)...) }, 8, 10},
-		{"refused reply", live, func(c *client) { c.do("HRANDFIELD hash -2000 WITHVALUES") }, 0, 0},
+		{"EXEC reply", live, func(c *client) { c.Exec(slices.Repeat([]string{"HGET hash f"}, 30)...) }, 8, 10},
+		{"refused reply", live, func(c *client) { c.Do("HRANDFIELD hash -2000 WITHVALUES") }, 0, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			srv, c := startFullWithHeap(t, &tc.heap)
@@ -72,7 +72,7 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 			if mb := srv.ks.Stats().Evicted / 10; mb < tc.least || mb > tc.most {
 				t.Errorf("%d MB evicted, want %d to %d", mb, tc.least, tc.most)
 			}
-			c.expect("HSTRLEN hash f", "(integer) 100000")
+			c.Expect("HSTRLEN hash f", "(integer) 100000")
 		})
 	}
 }
@@ -80,7 +80,7 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 func TestRunawayScriptEvictsNoMoreThanItsLimit(t *testing.T) {
 	srv, c := startFullWithHeap(t, &modelHeap{})
 	line := `EVAL "local s = string.rep('x', 1e5) for i = 1, 1000 do redis.call('RPUSH', KEYS[1], s) end" 1 list`
-	wantOOM(t, line, c.do(line))
+	wantOOM(t, line, c.Do(line))
 	if n := srv.ks.Stats().Evicted; n > 120 {
 		t.Errorf("%d keys of 100 kB were evicted", n)
 	}
@@ -89,55 +89,55 @@ func TestRunawayScriptEvictsNoMoreThanItsLimit(t *testing.T) {
 func TestScriptFailsIfNodeCannotMakeRoom(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
 	const large = `EVAL "return #string.rep('x', 15e6)" 0`
-	c.expect("CONFIG SET maxmemory-policy noeviction", "OK", `EVAL "return #string.rep('x', 6e6)" 0`, "(integer) 6000000")
+	c.Expect("CONFIG SET maxmemory-policy noeviction", "OK", `EVAL "return #string.rep('x', 6e6)" 0`, "(integer) 6000000")
 	runtime.GC()
-	if got := c.text(large); !strings.Contains(got, "limit of 8388608 bytes") {
+	if got := c.Text(large); !strings.Contains(got, "limit of 8388608 bytes") {
 		t.Errorf("on a full node: %s", got)
 	}
-	c.expect("CONFIG SET maxmemory 128mb", "OK", large, "(integer) 15000000")
+	c.Expect("CONFIG SET maxmemory 128mb", "OK", large, "(integer) 15000000")
 }
 
 func TestJSONEditsCountAsWorkingMemory(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
-	c.do("JSON.SET doc $ [0" + strings.Repeat(",0", 99_999) + "]")
+	c.Do("JSON.SET doc $ [0" + strings.Repeat(",0", 99_999) + "]")
 	for _, line := range []string{"JSON.DEL doc $[*]", "JSON.NUMINCRBY doc $[*] 1", "JSON.CLEAR doc $[*]"} {
-		wantOOM(t, line, c.do(line))
-		wantOOM(t, "EVAL "+line, c.do(callArguments+line))
+		wantOOM(t, line, c.Do(line))
+		wantOOM(t, "EVAL "+line, c.Do(callArguments+line))
 	}
-	c.expect("JSON.DEL doc $[:10000]", "(integer) 10000", "JSON.ARRLEN doc", "(integer) 90000")
+	c.Expect("JSON.DEL doc $[:10000]", "(integer) 10000", "JSON.ARRLEN doc", "(integer) 90000")
 }
 
 func TestScriptThatLocksAllStripesGetsMemoryForReply(t *testing.T) {
 	srv, c := startFullWithHeap(t, &modelHeap{})
 	const read = `local list = redis.call('HRANDFIELD', 'hash', -80, 'WITHVALUES') for i = 1, 1 do end `
-	c.expect(`EVAL "`+read+`return #list[160] + redis.call('INCR', 'runs')" 0`, "(integer) 100001")
+	c.Expect(`EVAL "`+read+`return #list[160] + redis.call('INCR', 'runs')" 0`, "(integer) 100001")
 	if mb := srv.ks.Stats().Evicted / 10; mb < 6 || mb > 10 {
 		t.Errorf("%d MB evicted for a reply of 8 MB", mb)
 	}
-	c.do("SETRANGE refill 8000000 x")
-	c.do(`EVAL "redis.call('INCR', 'runs') ` + read + `" 0`)
-	c.expect("GET runs", "2") // a script that has written never runs again
+	c.Do("SETRANGE refill 8000000 x")
+	c.Do(`EVAL "redis.call('INCR', 'runs') ` + read + `" 0`)
+	c.Expect("GET runs", "2") // a script that has written never runs again
 }
 
 func TestScriptThatHasPublishedNeverRunsAgain(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
-	c.do(`EVAL "for i = 1, 2 do redis.call('HRANDFIELD', 'hash', -30 * i, 'WITHVALUES') redis.call('PUBLISH', 'c', i) end" 0`)
-	if got := string(c.do("INFO commandstats").Str); !strings.Contains(got, "cmdstat_publish:calls=2,") {
+	c.Do(`EVAL "for i = 1, 2 do redis.call('HRANDFIELD', 'hash', -30 * i, 'WITHVALUES') redis.call('PUBLISH', 'c', i) end" 0`)
+	if got := string(c.Do("INFO commandstats").Str); !strings.Contains(got, "cmdstat_publish:calls=2,") {
 		t.Errorf("want 2 calls of PUBLISH:\n%s", got)
 	}
 }
 
 func TestResultOfScriptMayUseAllWorkingMemory(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
-	if r := c.do(callArguments + "HRANDFIELD hash -92 WITHVALUES"); len(r.Elems) != 2*92 { // the limit is 9 MiB
+	if r := c.Do(callArguments + "HRANDFIELD hash -92 WITHVALUES"); len(r.Elems) != 2*92 { // the limit is 9 MiB
 		t.Errorf("%d elements: %s", len(r.Elems), r.Str)
 	}
 }
 
 func TestLongReplyInTransactionIsNotCopied(t *testing.T) {
 	srv, c := startFullWithHeap(t, &modelHeap{})
-	c.expect("MULTI", "OK", "ECHO a", "QUEUED", "HRANDFIELD hash -88 WITHVALUES", "QUEUED", "ECHO b", "QUEUED")
-	if r := c.do("EXEC").Elems; len(r) != 3 || string(r[0].Str) != "a" || len(r[1].Elems) != 2*88 || string(r[2].Str) != "b" {
+	c.Expect("MULTI", "OK", "ECHO a", "QUEUED", "HRANDFIELD hash -88 WITHVALUES", "QUEUED", "ECHO b", "QUEUED")
+	if r := c.Do("EXEC").Elems; len(r) != 3 || string(r[0].Str) != "a" || len(r[1].Elems) != 2*88 || string(r[2].Str) != "b" {
 		t.Error("the reply is incomplete")
 	}
 	if mb := srv.ks.Stats().Evicted / 10; mb > 12 {
@@ -150,10 +150,10 @@ func TestPopMakesRoomForItsReply(t *testing.T) {
 		t.Run(pop, func(t *testing.T) {
 			srv, c := startFullWithHeap(t, &modelHeap{})
 			for i := range 60 {
-				c.do(fmt.Sprintf("%s %0100000d", add, i))
+				c.Do(fmt.Sprintf("%s %0100000d", add, i))
 			}
 			before := srv.ks.Stats().Evicted
-			if r := c.do(pop + " k 50"); len(r.Elems) < 50 {
+			if r := c.Do(pop + " k 50"); len(r.Elems) < 50 {
 				t.Fatalf("%d elements: %s", len(r.Elems), r.Str)
 			}
 			if mb := (srv.ks.Stats().Evicted - before) / 10; mb < 3 || mb > 7 {

@@ -141,7 +141,7 @@ server/internal/clients: server/internal/admin server/internal/argv server/inter
 server/internal/cpuwatch: server/internal/scripting internal/handshake cluster server/internal/process server/network
 server/internal/info: server/internal/admit internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
-server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
+server/internal/sharedconfig: server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
 server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
 server/internal/recorder: server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
@@ -153,7 +153,9 @@ server/internal/debugcmd: server/internal/admin server/internal/argv server/inte
 server/internal/request: internal/spool protocol server/command server/reserve server/stats server/store
 server/internal/batch: cluster cluster/clock protocol server/acl server/broadcast server/command server/engine server/internal/admin server/internal/auth server/internal/clients server/internal/keypack server/internal/monitor server/internal/recorder server/internal/request server/internal/scripting server/multikey server/network server/reserve server/script server/shard/host server/shard/route server/stats server/store server/tracking
 server/internal/push: cluster cluster/clock protocol server/broadcast server/command server/engine server/internal/admin server/internal/batch server/internal/membership server/internal/pubsubrelay server/internal/request server/invalidations server/network server/pubsub server/replicas server/slots server/tracking
-server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/host server/shard/replica server/shard/route server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server/internal/session: cluster cluster/atrest cluster/clock internal/keyuse protocol server/acl server/activity server/broadcast server/command server/config server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/auth server/internal/backupsource server/internal/batch server/internal/certs server/internal/changefeed server/internal/clients server/internal/clusteradmin server/internal/clustersetup server/internal/debugcmd server/internal/diagnostics server/internal/giveway server/internal/goheap server/internal/hotkeys server/internal/info server/internal/keypack server/internal/membership server/internal/migrate server/internal/mirroring server/internal/monitor server/internal/outage server/internal/pause server/internal/persistence server/internal/process server/internal/pubsubrelay server/internal/push server/internal/recorder server/internal/replication server/internal/request server/internal/scripting server/internal/sentinel server/internal/sharedconfig server/internal/shutdown server/internal/throttle server/internal/tracing server/internal/wakeup server/invalidations server/multikey server/network server/persist server/pubsub server/replicas server/reserve server/script server/shard server/shard/host server/shard/route server/slots server/stats server/store server/tracking
+server/internal/servertest: protocol server/reserve
+server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/replica server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
@@ -344,6 +346,29 @@ func TestPolicyRefusesUpwardImportsWithinCluster(t *testing.T) {
 		}
 		if !component && slices.ContainsFunc(imports(f), func(path string) bool { return under(path, module+"/cluster/internal") }) {
 			t.Errorf("%s: only package cluster may import its components", f.name)
+		}
+	}
+}
+
+// sessionRows are the rows of the first table in server/DESIGN.md.
+var sessionRows = []string{"server/internal/request", "server/internal/batch", "server/internal/push", "server/internal/session"}
+
+func TestPolicyRefusesUpwardImportsAmongSessionPackages(t *testing.T) {
+	p := parsePolicy(t)
+	rows := append(slices.Clone(sessionRows), "server")
+	for i, from := range sessionRows {
+		if p.home(from) != from {
+			t.Errorf("%s needs its own line in the policy", from)
+		}
+		for _, to := range rows[i+1:] {
+			if p.permits(from, to) {
+				t.Errorf("the policy lets %s import %s", from, to)
+			}
+		}
+	}
+	for _, from := range p.order {
+		if under(from, "server/internal") && !slices.Contains(sessionRows, from) && (p.permits(from, "server") || p.permits(from, "server/internal/session")) {
+			t.Errorf("the policy lets the component %s import the node or its sessions", from)
 		}
 	}
 }

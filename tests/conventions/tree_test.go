@@ -17,7 +17,7 @@ const module = "github.com/cachedserver/cached"
 
 // file is one parsed Go source of the project.
 type file struct {
-	name string // slash path below the module's root, e.g. "server/dispatch.go"
+	name string // slash path below the module's root, e.g. "server/server.go"
 	dir  string // its package's directory, e.g. "server"
 	test bool
 	src  []byte

@@ -9,7 +9,8 @@ import (
 // A connection that is parked without a wait has no rule for a hang-up or a shutdown.
 func TestOneFunctionParksASessionAndOneResumesIt(t *testing.T) {
 	users := map[string][]string{}
-	for _, f := range sources(t, func(f file) bool { return !f.test && f.dir == "server" }) {
+	hasSessions := func(f file) bool { return !f.test && (f.dir == "server" || slices.Contains(sessionRows, f.dir)) }
+	for _, f := range sources(t, hasSessions) {
 		for _, decl := range f.ast.Decls {
 			where := f.name
 			if fn, ok := decl.(*ast.FuncDecl); ok {
@@ -23,7 +24,7 @@ func TestOneFunctionParksASessionAndOneResumesIt(t *testing.T) {
 			})
 		}
 	}
-	for method, want := range map[string]string{"Park": "server/wait.go:park", "Unpark": "server/wait.go:resume"} {
+	for method, want := range map[string]string{"Park": "server/internal/session/wait.go:park", "Unpark": "server/internal/session/wait.go:resume"} {
 		if !slices.Equal(users[method], []string{want}) {
 			t.Errorf("Conn.%s is used by %v, want only %s", method, users[method], want)
 		}

@@ -89,3 +89,14 @@ func (m *Membership) AskPeersWithin(timeout time.Duration, kind uint8, request [
 	}
 	return missing
 }
+
+// Replication counts entries where Redis counts bytes: an offset is how many of them this
+// node's copies have applied, all together, and a replica's is less by what it lacks of
+// the partitions that are led here. So the difference of the two tells the lag, and
+// offsets of several nodes are not to be compared.
+func (m *Membership) Replication() (applied uint64, behind map[cluster.NodeID]cluster.Behind) {
+	if m.Node() == nil {
+		return 0, nil
+	}
+	return m.Node().Replication()
+}

@@ -40,6 +40,9 @@ func (p *Client) sendMessage(m pubsub.Message, args [][]byte) int {
 
 // AwaitPublished waits until the session's messages have reached the other nodes.
 func (p *Client) AwaitPublished() {
+	if !p.published && p.sequenced == nil {
+		return
+	}
 	p.awaitSequenced()
 	if p.published {
 		p.srv.o.Relay.AwaitDelivery()

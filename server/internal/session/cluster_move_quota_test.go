@@ -1,0 +1,40 @@
+package session_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestMoveIsRefusedUntilItFitsTheQuota(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		g := &faultyCluster{order: []int{0, 1, 2}, keys: strings.NewReplacer()}
+		g.virtualNodes = newVirtual(t, 3, "--partitions", "16", "--maxmemory", "4gb")
+		g.start()
+		defer g.close()
+		defer g.kill()
+		c, node := g.clients[0], g.servers[0].Node()
+		c.Expect("PREFIX SET page: POLICY allkeys-lru QUOTA 1mb", "OK")
+		for i := range 100 {
+			c.Do(fmt.Sprintf("SETRANGE page:%d 7000 x", i))
+		}
+		time.Sleep(time.Second) // all nodes adopt the quota
+		var err error
+		move := func() bool {
+			_, err = node.Colocate(t.Context(), "page:")
+			return err == nil || errors.Is(err, cluster.ErrMoveTooLarge)
+		}
+		if g.await("a refusal", move); err == nil || !strings.Contains(err.Error(), "Raise the quota to 2mb") {
+			t.Fatalf("got %v", err)
+		}
+		c.Expect("PREFIX SET page: POLICY allkeys-lru QUOTA 2mb", "OK")
+		time.Sleep(time.Second)
+		g.await("the move", func() bool { return move() && err == nil })
+		c.Expect("DBSIZE", "(integer) 100")
+	})
+}

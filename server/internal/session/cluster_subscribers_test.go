@@ -1,0 +1,278 @@
+package session_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
+)
+
+func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
+	for _, nodes := range []int{3, 6} {
+		for _, partitions := range []string{"auto", "16"} {
+			t.Run(fmt.Sprint(nodes, " nodes, partitions ", partitions), func(t *testing.T) {
+				if nodes > 3 || partitions != "auto" {
+					suite.Long(t)
+				}
+				suite.Virtual(t, func(t *testing.T) {
+					g := &faultyCluster{keys: strings.NewReplacer()}
+					g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--port-mode", "standalone",
+						"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")
+					g.network.Set(sim.Options{MinDelay: linkDelay})
+					g.adjust = func(_ int, o *Options) {
+						o.AdjustCluster = func(o *cluster.Options) { o.DrainTimeout = 5 * time.Second }
+					}
+					g.start()
+					defer g.close()
+					defer g.kill()
+					for _, part := range []func(*faultyCluster){
+						confirmedSubscriptionsAreCounted, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
+						restartKeepsSubscribers, longCutClosesSubscribers, crashClosesSubscribers, removalKeepsSubscribers,
+					} {
+						g.await("a healthy cluster", g.healthy)
+						g.order = nil
+						for i := range nodes {
+							g.order = append(g.order, (g.leaderOf("0")+i)%nodes)
+						}
+						part(g)
+						for _, p := range g.conns {
+							p.Conn.Close()
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// messageRoutes publish the payload {0}#, by channel.
+var messageRoutes = map[string]string{
+	"plain":              "PUBLISH plain {0}#",
+	"script":             `EVAL "redis.call('INCR',KEYS[1])redis.call('PUBLISH','script',KEYS[1])" 1 {0}#`,
+	"across":             "MULTI; INCR {0}n; INCR {1}n; INCR {2}n; PUBLISH across {0}#; EXEC",
+	"__keyevent@0__:set": "SET {0}# v",
+}
+
+// publishDuring uses all routes on the node order[from] during a fault, with subscribers on order[to]. A subscriber
+// must receive each acknowledged message once, or be disconnected. Those of the channels in stay must remain connected.
+func (g *faultyCluster) publishDuring(what string, from, to int, fault func(), stay ...string) {
+	var running sync.WaitGroup
+	var over atomic.Bool
+	var checks []func()
+	for channel, route := range messageRoutes {
+		subscriber, publisher := g.dial(to), g.dial(from)
+		subscriber.do("SUBSCRIBE " + channel)
+		received, closed := map[string]int{}, make(chan struct{})
+		go func() {
+			defer close(closed)
+			for r := range subscriber.in {
+				received[string(r.Elems[2].Str)]++
+			}
+		}()
+		var acknowledged []string
+		running.Go(func() {
+			for n := 0; !over.Load(); n++ {
+				id := fmt.Sprint(channel, n)
+				publisher.send(strings.ReplaceAll(route, "#", id))
+				failed := false
+				for ; publisher.unread > 0; publisher.unread-- {
+					r, open := <-publisher.in
+					if !open {
+						return
+					}
+					failed = r.Kind == protocol.ErrorKind
+				}
+				if !failed {
+					acknowledged = append(acknowledged, "{0}"+id)
+				}
+				if failed || channel == "plain" || n > 30 { // at first, a write is always in flight
+					time.Sleep(50 * time.Millisecond)
+				}
+			}
+		})
+		checks = append(checks, func() {
+			select {
+			case <-closed:
+				if slices.Contains(stay, channel) {
+					g.t.Errorf("%s: the subscriber of %s was disconnected", what, channel)
+				}
+				return
+			default:
+			}
+			subscriber.Conn.Close()
+			<-closed
+			for _, id := range acknowledged {
+				if received[id] != 1 {
+					g.t.Errorf("%s: a connected subscriber received %s %d times", what, id, received[id])
+					return
+				}
+			}
+		})
+	}
+	time.Sleep(50*time.Millisecond + linkDelay/2)
+	fault()
+	time.Sleep(100 * time.Millisecond)
+	over.Store(true)
+	running.Wait()
+	time.Sleep(4 * time.Second)
+	for _, check := range checks {
+		check()
+	}
+}
+
+// cutFor returns a fault that separates the node order[i] from all others.
+func (g *faultyCluster) cutFor(i int, d time.Duration) func() {
+	return func() {
+		for _, other := range g.order {
+			if other != g.order[i] {
+				g.network.Cut(virtualID(g.order[i]), virtualID(other))
+				g.network.Cut(virtualID(other), virtualID(g.order[i]))
+			}
+		}
+		time.Sleep(d)
+		g.network.HealAll()
+	}
+}
+
+func confirmedSubscriptionsAreCounted(g *faultyCluster) {
+	s, other := g.dial(1), g.dial(2)
+	for _, step := range [][3]string{
+		{"SUBSCRIBE a", "PUBSUB NUMSUB a; PUBSUB CHANNELS", "a 1; a"},
+		{"PSUBSCRIBE p*", "PUBSUB NUMPAT", "1"},
+		{"SSUBSCRIBE a", "PUBSUB SHARDNUMSUB a", "a 1"},
+		{"UNSUBSCRIBE", "PUBLISH a m", "0"},
+		{"PUNSUBSCRIBE; SUNSUBSCRIBE", "PUBSUB NUMPAT; SPUBLISH a m", "0; 0"},
+		{"MULTI; SUBSCRIBE a; EXEC", "PUBSUB NUMSUB a", "a 1"},
+	} {
+		began := time.Now()
+		if s.do(step[0]); time.Since(began) > 10*linkDelay {
+			g.t.Errorf("%s took %v", step[0], time.Since(began))
+		}
+		other.expect(step[1], step[2])
+	}
+	g.isolate(1)
+	s.send("SUBSCRIBE b")
+	time.Sleep(1500 * time.Millisecond)
+	other.expect("PUBSUB NUMSUB a", "a 1")
+	g.dial(1).expect("PUBLISH b m", "1")
+	g.network.HealAll()
+	if got := s.replies(); got != "subscribe b 2" {
+		g.t.Errorf("got %q before the confirmation", got)
+	}
+	other.expect("PUBSUB NUMSUB a b", "a 1 b 1")
+	s.expectPush("message b m", time.Second)
+}
+
+func briefFaultsAreBridged(g *faultyCluster) {
+	g.publishDuring("reset", 0, 1, g.network.ResetConnections, "plain", "script")
+	for _, d := range []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond} {
+		g.publishDuring(fmt.Sprint("cut of ", d), 0, 1, g.cutFor(1, d), "plain")
+	}
+}
+
+func deposedLeaderLeavesNoGap(g *faultyCluster) {
+	g.publishDuring("deposed leader", 1, 2, func() {
+		for _, other := range g.order[1:] { // its entries arrive, but their acknowledgments do not
+			g.network.Cut(virtualID(other), virtualID(g.order[0]))
+		}
+		time.Sleep(1500 * time.Millisecond)
+		g.network.HealAll()
+	}, "plain")
+}
+
+func overflowClosesAffectedSubscribers(g *faultyCluster) {
+	g.configure("port-mode", "auto")
+	defer g.configure("port-mode", "standalone")
+	publisher, busy, pattern, quiet := g.dial(0), g.dial(1), g.dial(1), g.dial(1)
+	busy.do("SUBSCRIBE busy")
+	pattern.do("PSUBSCRIBE b*")
+	quiet.do("SUBSCRIBE quiet")
+	go g.cutFor(0, 4*time.Second)()
+	time.Sleep(time.Second)
+	began := time.Now()
+	for range 80 {
+		publisher.do("PUBLISH busy " + strings.Repeat("m", 32<<10))
+	}
+	if took := time.Since(began); took > 0 {
+		g.t.Errorf("the publisher waited %v for an unreachable node", took)
+	}
+	g.await("the affected subscribers to be closed", func() bool { return busy.closed() && pattern.closed() })
+	g.await("the end of the isolation", func() bool { return !g.servers[g.order[0]].Isolation.Active() })
+	g.dial(0).do("PUBLISH quiet m")
+	quiet.expectPush("message quiet m", time.Second)
+}
+
+// restartLeader stops the node order[0] and starts it again after a pause.
+func (g *faultyCluster) restartLeader(pause time.Duration) {
+	g.servers[g.order[0]].Close(context.Background()) //nolint:errcheck // it may have crashed
+	time.Sleep(pause)
+	g.startNode(g.order[0])
+	if err := g.servers[g.order[0]].Recover(); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+func restartKeepsSubscribers(g *faultyCluster) {
+	g.publishDuring("restart", 1, 2, func() {
+		g.restartLeader(4020 * time.Millisecond)
+		s := g.dial(0)
+		s.expect("PUBSUB NUMSUB plain", "plain 1")
+		s.await("SUBSCRIBE new", "subscribe new 1")
+		g.dial(1).expect("PUBLISH new m", "1")
+		s.expectPush("message new m", time.Second)
+	}, "plain", "script", "across")
+}
+
+func longCutClosesSubscribers(g *faultyCluster) {
+	subscribers := g.dialAll("SUBSCRIBE idle")
+	late := g.dial(0)
+	time.AfterFunc(time.Second, func() { late.client.Send("SUBSCRIBE late") })
+	g.cutFor(1, 3600*time.Millisecond)()
+	late.expectPush("subscribe late 1", linkDelay)
+	for i, s := range subscribers {
+		if !s.closed() {
+			g.t.Errorf("the subscriber on node %d is still connected", i)
+		}
+	}
+	time.Sleep(3 * time.Second)
+}
+
+func crashClosesSubscribers(g *faultyCluster) {
+	s := g.dial(1)
+	s.do("SUBSCRIBE idle")
+	g.publishDuring("crash", 1, 2, func() {
+		g.network.Crash(virtualID(g.order[0]))
+		g.servers[g.order[0]].Node().Close()
+		g.restartLeader(0)
+	})
+	if !s.closed() {
+		g.t.Error("a subscriber is still connected after a crash")
+	}
+}
+
+func removalKeepsSubscribers(g *faultyCluster) {
+	if len(g.servers) == 3 {
+		return
+	}
+	s, id := g.dial(1), virtualID(g.order[0])
+	s.do("SUBSCRIBE idle")
+	g.dial(1).expect("NODE REMOVE "+id, "OK")
+	g.await("the removal", func() bool {
+		_, member := g.servers[g.order[1]].Node().Topology().Node(id)
+		return !member
+	})
+	time.Sleep(5 * time.Second)
+	g.servers[g.order[0]].Close(context.Background()) //nolint:errcheck // close reports it
+	if time.Sleep(5 * time.Second); s.closed() {
+		g.t.Error("the removal of another node has disconnected a subscriber")
+	}
+}

@@ -1,0 +1,34 @@
+package session_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestOversizedRequestOfShortArgumentsEvictsNothing(t *testing.T) {
+	c := dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
+	c.Expect("SET kept 1", "OK")
+	for _, first := range []string{"short", longValue(2<<20, 1)} {
+		c.Write(fmt.Appendf(nil, "*703\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$%d\r\n%s\r\n", len(first), first))
+		element := fmt.Appendf(nil, "$100000\r\n%s\r\n", longValue(100_000, 2))
+		for range 700 {
+			c.Write(element)
+		}
+		if got := string(c.Reply().Str); !strings.Contains(got, "exceeds the limit of") {
+			t.Fatalf("got %q, want an error that names the limit", got)
+		}
+		c.Expect("EXISTS kept l", "(integer) 1")
+	}
+}
+
+func TestRequestThatOnlyLooksOversizedSucceeds(t *testing.T) {
+	c := dial(t, start(t, "--maxmemory", "1gb", "--dir", t.TempDir()))
+	value := longValue(500_000, 1)
+	for _, first := range []string{"short", longValue(2<<20, 2)} {
+		push := slices.Concat([]string{"RPUSH", "l", first}, slices.Repeat([]string{value}, 6), make([]string, 50_000))
+		c.Write(encode(push, []string{"LINDEX", "l", "0"}, []string{"LINDEX", "l", "6"}, []string{"DEL", "l"}))
+		c.AwaitReplies("(integer) 50007", first, value, "(integer) 1")
+	}
+}

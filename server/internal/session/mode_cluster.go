@@ -1,0 +1,164 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/info"
+	"github.com/cachedserver/cached/server/internal/pubsubrelay"
+	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/internal/sharedconfig"
+	"github.com/cachedserver/cached/server/internal/wakeup"
+	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// clusterMode is the mode of a node whose writes and evictions go through the partitions' logs.
+type clusterMode struct {
+	srv *Service
+
+	shards     *shard.Log
+	replicated *sharedconfig.Replicated
+	relay      *pubsubrelay.Relay
+
+	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
+
+	// Commands with keys in several partitions.
+	parts   *multikey.Pool
+	handles []bool // by command ID: multikey can run the command in steps
+	wakeups *wakeup.Hub
+}
+
+func newClusterMode(srv *Service, c *Cluster) *clusterMode {
+	m := &clusterMode{srv: srv, shards: c.Shards, replicated: c.Metadata, relay: c.Relay, parts: c.Parts, wakeups: c.Wakeups}
+	m.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
+	m.handles = make([]bool, srv.table.Len())
+	for _, cmd := range srv.table.All() {
+		m.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
+	}
+	return m
+}
+
+// clusterSession is a session with access to the cluster's state. Only clusterMode creates one,
+// so its methods cannot run on a standalone node.
+type clusterSession struct {
+	*session
+	cluster *clusterMode
+}
+
+func (m *clusterMode) session(s *session) clusterSession { return clusterSession{s, m} }
+
+func (m *clusterMode) flush() { m.shards.Flush() }
+
+// checkReplicas refuses writes after FEED FENCE, while the disks are full, and below min-replicas-to-write.
+func (m *clusterMode) checkReplicas() error {
+	if m.shards.Fenced() {
+		return host.ErrFenced
+	}
+	node := m.srv.member.Node()
+	if node == nil {
+		return nil
+	}
+	if node.DisksFull() {
+		return host.ErrDisksFull
+	}
+	if n := m.srv.replicas.Required(); n > 0 && replication.LacksFollowers(node.Topology(), n) && m.srv.config.Int("min-replicas-max-lag") > 0 {
+		return errFewReplicas
+	}
+	return nil
+}
+
+// checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
+func (m *clusterMode) checkQueueable(cmd *command.Command) error {
+	if m.srv.locals[cmd.ID()].makesReplica {
+		return replication.ErrClusterNode
+	}
+	return nil
+}
+
+// sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
+func (m *clusterMode) sharded(s *session) bool {
+	return s.caller.OnClusterPort() || m.shards.Layout().MaxCount() > 1
+}
+
+func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
+	return (!s.caller.OneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
+}
+
+func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
+
+func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
+	l := m.shards.Layout()
+	leader := m.shards.Leader(l.Of(keys[0]))
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(l.Of(key)) != leader })
+}
+
+func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {
+	if m.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM) { // every node stores a function library
+		return m.shards.AnyFull()
+	}
+	return s.batch.InMulti() && m.shards.Full()
+}
+
+func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
+
+// forecast returns nothing, because the partition's leader makes room for the results.
+func (*clusterMode) forecast(*session, *engine.Call) command.Forecast { return command.Forecast{} }
+
+func (m *clusterMode) checkWriteSize(bytes int64) error { return m.shards.CheckWriteSize(bytes) }
+
+func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
+	route := reserve.Logged
+	if len(head) > 1 && m.shards.Forwards(head[1]) { // this node keeps the request for a retry
+		route |= reserve.Sent
+	}
+	if m.srv.config.Bool("appendonly") {
+		route |= reserve.Persisted
+	}
+	return route
+}
+
+func (*clusterMode) batchRoute(q request.Call) reserve.Route {
+	if q.Cmd.Group == "scripting" || request.Size(q.Args) >= store.LongString { // others were copied when they were queued
+		return reserve.Logged | reserve.Detached
+	}
+	return reserve.Logged
+}
+
+func (m *clusterMode) largestWrite(free, evictable int64) int64 {
+	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
+	withEntry := func(room int64) int64 { return room * 8 / 17 }
+	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(m.srv.ks.MaxMemory())))
+}
+
+func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
+	if sp := s.spooledDeletion(); sp != nil {
+		m.session(s).runDeletion(c, sp)
+		return true
+	}
+	if m.spans(s, c.Cmd, c.Args) {
+		m.session(s).runSpanning(c)
+		return true
+	}
+	if c.Cmd.Is(command.Write) && c.Cmd.Is(command.Agreed) {
+		var err error
+		c.Budget.Own.Blocked(func() { err = m.replicated.SetPrefix(c.Args) })
+		if err != nil {
+			c.Out.Error(err)
+			return true
+		}
+	}
+	return false
+}
+
+// unlockedInfo omits Replication, whose offsets come from the partitions.
+func (*clusterMode) unlockedInfo() info.Sections { return info.SectionServer }
+
+func (m *clusterMode) peerCongestion() *admit.Barrier { return m.relay.PeerCongestion() }
