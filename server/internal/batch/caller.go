@@ -20,12 +20,12 @@ import (
 // the database and the protocol.
 type Caller struct {
 	conn        *network.Conn
+	settings    *clients.Settings        // the session's; NO-TOUCH is forwarded
 	remote      *remoteCall              // nil unless the client is connected to another node
 	identity    atomic.Pointer[Identity] // never nil
 	reservation reserve.Reservation      // the temporary memory of its current request
 	db          atomic.Int32
 	proto       atomic.Int32
-	settings    clients.Settings
 
 	routed        bool // it connected to the cluster port or the replica port; never changes
 	onClusterPort bool // the rules of Redis Cluster apply
@@ -51,8 +51,8 @@ const (
 )
 
 // Init prepares the Caller of a connection.
-func (c *Caller) Init(conn *network.Conn, port Port, who *Identity, memory *reserve.Pool) {
-	c.conn = conn
+func (c *Caller) Init(conn *network.Conn, port Port, who *Identity, settings *clients.Settings, memory *reserve.Pool) {
+	c.conn, c.settings = conn, settings
 	c.routed, c.onClusterPort, c.onReplicaPort = port != ClientPort, port != ClientPort, port == ReplicaPort
 	c.identity.Store(who)
 	c.reservation.Init(memory)
@@ -82,9 +82,6 @@ func (c *Caller) SetProto(version int) { c.proto.Store(int32(version)) }
 
 // Reservation returns the temporary memory of the client's current request.
 func (c *Caller) Reservation() *reserve.Reservation { return &c.reservation }
-
-// Settings returns the options that the client has set with CLIENT.
-func (c *Caller) Settings() *clients.Settings { return &c.settings }
 
 // Routed reports whether the client has connected to the cluster port or the replica port.
 func (c *Caller) Routed() bool { return c.routed }

@@ -76,7 +76,7 @@ func TestCallerSurvivesForwarding(t *testing.T) {
 	c := f.connect(ClusterPort)
 	c.caller.SetDB(9)
 	c.caller.SetProto(3)
-	c.caller.Settings().SetNoTouch(true)
+	c.caller.settings.SetNoTouch(true)
 	name := strings.Repeat("n", maxForwardedName)
 	c.caller.Rename(func(who *Identity) { who.Name = name + " is cut" })
 	for feature, wantName := range map[uint32]string{meta.FeatureRelease9: "", meta.FeatureRelease10: name} {
@@ -92,7 +92,7 @@ func TestCallerSurvivesForwarding(t *testing.T) {
 		got := &leader.caller
 		client, node := got.Origin()
 		f.expect(fmt.Sprint(got.DB(), got.Proto(), client, node), "9 3 7 4")
-		f.expect(fmt.Sprint(got.Forwarded(), got.OnClusterPort(), got.OneSlot(), got.Settings().NoTouch()), "true true true true")
+		f.expect(fmt.Sprint(got.Forwarded(), got.OnClusterPort(), got.OneSlot(), got.settings.NoTouch()), "true true true true")
 		f.expect(got.Identity().Name, wantName)
 	}
 }

@@ -104,7 +104,7 @@ func (s *session) awaitsBuffers(ticket *admit.Ticket) bool {
 // MayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
 func (srv *Service) MayCloseStalled(c *network.Conn) bool {
 	s, ok := c.Session.(*session)
-	return ok && srv.ks.Evicts() && !s.caller.Settings().NoEvict() && srv.config.Int("maxmemory-clients") == 0
+	return ok && srv.ks.Evicts() && !s.settings.NoEvict() && srv.config.Int("maxmemory-clients") == 0
 }
 
 // EvictClients closes the sessions that hold most memory until all together
@@ -118,7 +118,7 @@ func (srv *Service) EvictClients() {
 	all, sum := srv.sessions(), int64(0)
 	held := make(map[*session]int64, len(all))
 	for _, s := range all {
-		if !s.caller.Settings().NoEvict() {
+		if !s.settings.NoEvict() {
 			held[s] = s.memory()
 			sum += held[s]
 		}
@@ -161,7 +161,7 @@ func (srv *Service) GiveWayClients() (clients []giveway.Client) {
 		if c.Bytes = Size + tls + c.Request + c.Tables; conn.Class() != network.Normal {
 			c.Request = 0 // other clients cause its output
 		}
-		if !s.caller.Settings().NoEvict() && conn.Class() != network.Replica {
+		if !s.settings.NoEvict() && conn.Class() != network.Replica {
 			c.Conn = evictable{s}
 		}
 		clients = append(clients, c)

@@ -123,7 +123,7 @@ func (s clusterSession) upcoming(l *execContext) iter.Seq2[*command.Command, [][
 
 // mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
 func (s clusterSession) mayPipeline(l *execContext) bool {
-	return !l.measures && !s.srv.monitors.Active() && !s.caller.Settings().MayMute() && !s.push.Caches() && !s.push.Tracker().Said() &&
+	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.push.Caches() && !s.push.Tracker().Said() &&
 		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
 }
 
@@ -184,7 +184,7 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	}
 	var keys [][]byte
 	size := p.bytes
-	for _, q := range s.callsOf(cmd, args) {
+	for _, q := range s.callsOf(new([1]request.Call), cmd, args) {
 		if size += request.Size(q.Args); size > maxPipelineBytes || !s.isBrief(q) && !s.endsBatch(cmd, args) {
 			return false
 		}

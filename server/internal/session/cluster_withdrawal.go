@@ -87,7 +87,7 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	s.resume(stats.Nanotime())
 	w.end()
 	if w.of.calls[0].muted {
-		s.caller.Settings().MuteAgain()
+		s.settings.MuteAgain()
 	}
 	l := s.srv.enter(c)
 	defer s.srv.leave(c, l)

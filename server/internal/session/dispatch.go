@@ -166,12 +166,12 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 // mutes tells whether a client does not want the reply of a command, by CLIENT REPLY. It is asked
 // once a command, for SKIP is about one.
 func (s *session) mutes(cmd *command.Command) bool {
-	return s.caller.Settings().MayMute() && s.skipsReply(cmd)
+	return s.settings.MayMute() && s.skipsReply(cmd)
 }
 
 // skipsReply is the slow path of mutes. Inlining it would make mutes too costly to inline.
 //
 //go:noinline
 func (s *session) skipsReply(cmd *command.Command) bool {
-	return s.caller.Settings().Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
+	return s.settings.Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
 }

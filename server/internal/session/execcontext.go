@@ -125,7 +125,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Out, c.Now = out, now
 	c.DB.Select(s.caller.DB())
 	c.Settings = s.srv.settings.Load()
-	c.NoTouch, c.Budget.Copied = s.caller.Settings().NoTouch(), s.caller.Forwarded()
+	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.caller.Forwarded()
 	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = s.caller.Reservation(), nil, nil
 	c.Origin, c.Node = s.caller.Origin()
 	c.Writes = &s.writes

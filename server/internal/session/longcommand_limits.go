@@ -39,7 +39,7 @@ func (s *session) requestLimit() int64 {
 		return 0
 	}
 	limit := reserve.PartialRequests.Of(srv.ks.MaxMemory())
-	if srv.config.Int("maxmemory-clients") == 0 && !s.caller.Settings().NoEvict() { // if set, it closes the client as in Redis
+	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
 		limit = min(limit, srv.clientMemory.bound.Load())
 	}
 	return limit - requestSlack

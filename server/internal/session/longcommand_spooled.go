@@ -33,7 +33,7 @@ func (s *session) needsSpool(text []byte, omitted int) bool {
 	}
 	// A lower limit on client buffers closes the client, as in Redis.
 	clients := s.srv.clientMemory.bound.Load()
-	return s.srv.config.Int("client-query-buffer-limit") >= limit && (clients <= 0 || clients >= limit || s.caller.Settings().NoEvict())
+	return s.srv.config.Int("client-query-buffer-limit") >= limit && (clients <= 0 || clients >= limit || s.settings.NoEvict())
 }
 
 // beginSpool moves the incomplete request in text to a spool. It returns the number of bytes at the end of text

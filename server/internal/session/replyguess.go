@@ -57,7 +57,7 @@ func (s *session) guessCall(l *execContext, q request.Call, negligible int64) (s
 // guessReply guesses the size of a request's reply.
 func (s *session) guessReply(l *execContext, cmd *command.Command, args [][]byte) (size int64) {
 	var least int64
-	calls := s.callsOf(cmd, args)
+	calls := s.callsOf(new([1]request.Call), cmd, args)
 	inspected := calls[:min(len(calls), mostInspected)]
 	for _, q := range inspected {
 		n, known := s.guessCall(l, q, reserve.ShortReply/int64(2*len(calls)))

@@ -123,7 +123,7 @@ func (s *session) reserveQueue(before, after int64) {
 // batchNeed returns the memory for the copies of a transaction's or script's arguments, and for results of the
 // given size. Its Bytes are 0 if the batch is too small to wait.
 func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) reserve.Need {
-	calls, limit := s.callsOf(cmd, args), s.srv.ks.MaxMemory()
+	calls, limit := s.callsOf(new([1]request.Call), cmd, args), s.srv.ks.MaxMemory()
 	var size, copies int64
 	for _, q := range calls {
 		n := int64(request.Size(q.Args))
@@ -165,12 +165,13 @@ func (s *session) checkBatchMemory(l *execContext, cmd *command.Command, args []
 	return errWorker
 }
 
-// callsOf returns the queue if cmd is an EXEC, and otherwise the command itself.
-func (s *session) callsOf(cmd *command.Command, args [][]byte) []request.Call {
-	if !s.srv.locals[cmd.ID()].exec || !s.batch.InMulti() {
-		return []request.Call{{Cmd: cmd, Args: args}}
+// callsOf returns the queue if cmd is an EXEC. Otherwise it returns the command itself, in room, so that it allocates nothing.
+func (s *session) callsOf(room *[1]request.Call, cmd *command.Command, args [][]byte) []request.Call {
+	if s.srv.locals[cmd.ID()].exec && s.batch.InMulti() {
+		return s.batch.Transaction().Calls()
 	}
-	return s.batch.Transaction().Calls()
+	room[0] = request.Call{Cmd: cmd, Args: args}
+	return room[:]
 }
 
 // retryWithMemory continues a command that has unwound on a standalone node. A loop leaves that to a worker.

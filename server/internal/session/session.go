@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
+	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/replicas"
@@ -31,10 +32,11 @@ type session struct {
 	reply   replyState
 	writes  ownWrites
 
-	last    atomic.Pointer[command.Command] // last command, published at the end of an iteration
-	created int64                           // ms
-	state   atomic.Uint32                   // bits below
-	window  readWindow
+	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
+	created  int64                           // ms
+	state    atomic.Uint32                   // bits below
+	settings clients.Settings                // set by CLIENT
+	window   readWindow
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
@@ -85,7 +87,7 @@ func (s *session) switchTo(bits uint32, on bool) {
 // allocSession returns a session that has not logged in, and has no protocol yet. c is nil if it has no client.
 func (srv *Service) allocSession(c *network.Conn, port batch.Port) *session {
 	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
-	s.caller.Init(c, port, srv.nobody, srv.ks.Reservations())
+	s.caller.Init(c, port, srv.nobody, &s.settings, srv.ks.Reservations())
 	s.batch.Init(srv.batches, &s.caller, batchSession{s})
 	s.push.Init(srv.pushes, c, &s.caller, &s.batch, pushSession{s})
 	return s
@@ -105,7 +107,7 @@ func (s *session) resetState() {
 	s.caller.SetDB(0)
 	s.caller.SetProto(2)
 	s.age, s.chose = command.Newest, false
-	s.caller.Settings().Reset()
+	s.settings.Reset()
 	s.clear(monitoring)
 	s.switchTo(authenticated, !s.srv.auth.NeedsPassword())
 }

@@ -43,7 +43,7 @@ func (c clientConn) Describe() clients.Description {
 		Name: who.Name, LibName: who.LibName, LibVersion: who.LibVersion, User: who.User,
 		DB: s.caller.DB(), Proto: s.caller.Proto(), LastCommand: s.lastName(), Tracker: s.push.Tracker(),
 		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.wait.rule().showsBlocked, Closing: s.is(closing),
-		Unix: s.is(unixSocket), OnClusterPort: s.caller.Routed(), NoEvict: s.caller.Settings().NoEvict(), NoTouch: s.caller.Settings().NoTouch(),
+		Unix: s.is(unixSocket), OnClusterPort: s.caller.Routed(), NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
 		Queued: s.batch.QueueLen(), Wait: s.wait.name(),
 		Input: conn.InputSize(), InputFree: conn.InputFree(),
 		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),

@@ -53,7 +53,7 @@ func (d clientDirectory) ByID(id uint64) clients.Client {
 type clientConn struct{ s *session }
 
 func (c clientConn) ID() uint64                  { return c.s.conn.ID() }
-func (c clientConn) Settings() *clients.Settings { return c.s.caller.Settings() }
+func (c clientConn) Settings() *clients.Settings { return &c.s.settings }
 func (c clientConn) Push(message []byte)         { c.s.push.Push(message) }
 func (c clientConn) Kill()                       { c.s.conn.Kill(errKilled) }
 func (c clientConn) CloseAfterReply()            { c.s.set(closing) }
