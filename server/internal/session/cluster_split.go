@@ -69,7 +69,7 @@ func (s clusterSession) drain() (idle bool) {
 // PauseForSplit suspends new commands on keys for at most timeout, and waits until those in progress have ended.
 // ResumeAfterSplit must follow, also after an error. Only a cluster node may call them.
 func (srv *Service) PauseForSplit(ctx context.Context, timeout time.Duration) error {
-	m := srv.mode.(*clusterMode)
+	m := srv.cluster
 	srv.splitPause.Close(timeout)
 	m.wakeups.Suspend()
 	var busy []*draining
@@ -90,5 +90,5 @@ func (srv *Service) PauseForSplit(ctx context.Context, timeout time.Duration) er
 // ResumeAfterSplit ends the pause.
 func (srv *Service) ResumeAfterSplit() {
 	srv.splitPause.Open()
-	srv.cluster.Wakeups.Resume()
+	srv.cluster.wakeups.Resume()
 }

@@ -122,9 +122,13 @@ type Internals struct {
 }
 
 func (srv *Service) Internals() Internals {
+	var cluster *Cluster
+	if m := srv.cluster; m != nil {
+		cluster = &Cluster{Shards: m.shards, Metadata: m.replicated, Relay: m.relay, Parts: m.parts, Wakeups: m.wakeups}
+	}
 	return Internals{
 		Config: srv.config, Settings: srv.settings, Clock: srv.clock, Table: srv.table, Keyspace: srv.ks, Engine: srv.engine,
-		Log: srv.log, Cluster: srv.cluster, Disk: srv.disk, Master: srv.master, Network: srv.net, Auth: srv.auth,
+		Log: srv.log, Cluster: cluster, Disk: srv.disk, Master: srv.master, Network: srv.net, Auth: srv.auth,
 		Scripts: srv.scripts, Hub: srv.pubsub, Tracking: srv.tracking, Monitors: &srv.monitors, Counters: srv.stats, Readers: srv.readers,
 		Joining: srv.joining, SplitPause: &srv.splitPause, Pauses: srv.pauses, Throttle: &srv.throttle, Outages: srv.outages, Isolation: &srv.isolation,
 		HeldByClients: &srv.clientMemory.held, Blocked: &srv.blocked.n, PauseCron: srv.node.PauseCron,
@@ -135,7 +139,7 @@ func (srv *Service) All() []*Session                      { return srv.sessions(
 func (srv *Service) Detached() *Session                   { return srv.newSession(network.Detached(0), batch.ClientPort) }
 func (srv *Service) IsEarly(cmd *command.Command) bool    { return srv.locals[cmd.ID()].early }
 func (srv *Service) ProposeUndo(db int, args [][]byte)    { srv.proposeUndo(db, args) }
-func (srv *Service) SetRedirectPause(f func(wake func())) { srv.mode.(*clusterMode).pauseRedirect = f }
+func (srv *Service) SetRedirectPause(f func(wake func())) { srv.cluster.pauseRedirect = f }
 
 // ReplaceHandler gives a command another handler. No port may be open yet.
 func (srv *Service) ReplaceHandler(cmd *command.Command, run func(*Session, *engine.Call)) {
@@ -200,7 +204,7 @@ func (s *session) SetRefusalTime(slot int, at int64) {
 }
 
 func (s *session) RouteSlot(slot int, need command.Flags) error {
-	return s.srv.mode.(*clusterMode).session(s).routeSlot(slot, need)
+	return s.srv.cluster.session(s).routeSlot(slot, need)
 }
 
 // Dispatcher returns a function that dispatches a command as an event loop does, and replies to out.

@@ -163,7 +163,6 @@ type Service struct {
 
 	// From Components.
 	log          engine.Log
-	cluster      *Cluster
 	scripts      *scripting.Scheduler
 	heap         *goheap.Account
 	disk         *persist.Disk
@@ -190,6 +189,7 @@ type Service struct {
 
 	// Parts that only sessions use.
 	mode           mode
+	cluster        *clusterMode // the mode in a cluster, and otherwise nil
 	batches        *batch.Service
 	pushes         *push.Service
 	migrator       *migrate.Migrator // nil in a cluster, which refuses MIGRATE
@@ -239,14 +239,15 @@ func New(o Options) *Service {
 
 // Connect completes the Service. It must be called once, before any port opens.
 func (srv *Service) Connect(c Components) {
-	srv.log, srv.cluster, srv.scripts, srv.heap = c.Log, c.Cluster, c.Scripts, c.Heap
+	srv.log, srv.scripts, srv.heap = c.Log, c.Scripts, c.Heap
 	srv.disk, srv.keys, srv.master, srv.replicas = c.Disk, c.Keys, c.Master, c.Replicas
 	srv.net, srv.clients, srv.sentinel, srv.outages = c.Network, c.Clients, c.Sentinel, c.Outages
 	srv.pubsub, srv.events, srv.tracking, srv.notifier, srv.stale = c.Hub, c.Events, c.Tracking, c.Notifier, c.Stale
 	srv.stats, srv.hotKeys, srv.recorder = c.Stats, c.HotKeys, c.Recorder
 	srv.shared, srv.backups, srv.feeds, srv.mirrors, srv.clusterAdmin = c.Shared, c.Backups, c.Feeds, c.Mirrors, c.ClusterAdmin
 	if c.Cluster != nil {
-		srv.mode = newClusterMode(srv, c.Cluster)
+		srv.cluster = newClusterMode(srv, c.Cluster)
+		srv.mode = srv.cluster
 	} else {
 		srv.mode = &standaloneMode{srv}
 		srv.migrator = migrate.New(migrate.Options{Log: srv.log, Table: srv.table, Dialer: c.Certs, Now: srv.clock.Now, Changes: &srv.borrowed})

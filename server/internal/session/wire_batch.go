@@ -25,7 +25,7 @@ func (srv *Service) openBatches() {
 		o.Local[id] = srv.locals[id].run != nil
 	}
 	if srv.cluster != nil {
-		o.Parts = srv.cluster.Parts
+		o.Parts = srv.cluster.parts
 	}
 	srv.batches = batch.New(o)
 }

@@ -55,7 +55,7 @@ func (c infoConn) SeesOneServer() bool    { return c.s.seesOneServer() }
 func (c infoConn) OnStandalonePort() bool { return c.s.onStandalonePort() }
 
 func (c infoConn) Scope() cluster.NodeID {
-	if !c.s.caller.OnClusterPort() || !c.s.srv.cluster.Shards.Up() {
+	if !c.s.caller.OnClusterPort() || !c.s.srv.cluster.shards.Up() {
 		return ""
 	}
 	return c.s.master()
@@ -94,7 +94,7 @@ func debugHandler(s *session) debugcmd.Handler {
 		Scripts: srv.scripts, Leak: &srv.heap.Leak, Logger: srv.logger, Closing: srv.shutdown.Closing(),
 	}
 	if srv.cluster != nil {
-		h.Shards = srv.cluster.Shards
+		h.Shards = srv.cluster.shards
 	}
 	return h
 }

@@ -14,7 +14,7 @@ func (srv *Service) openPushes() {
 		Clock: srv.clock, Logger: srv.logger, Node: pushNode{srv},
 	}
 	if c := srv.cluster; c != nil {
-		o.Relay, o.Shards = c.Relay, c.Shards
+		o.Relay, o.Shards = c.relay, c.shards
 	}
 	srv.pushes = push.New(o)
 }

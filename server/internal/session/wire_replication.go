@@ -70,7 +70,7 @@ func mirrorCommands() []local {
 	return adminRows(mirroring.Commands(), func(s *session) mirroring.Handler {
 		h := mirroring.Handler{Mirrors: s.srv.mirrors}
 		if c := s.srv.cluster; c != nil {
-			h.Metadata = c.Metadata
+			h.Metadata = c.replicated
 		}
 		return h
 	})
