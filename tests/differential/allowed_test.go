@@ -121,7 +121,7 @@ var allowedDifferences = []difference{
 		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
 			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
 	}},
-	{"When `cached` replicates from Redis, it instead assigns the entry to a consumer with an empty name.", replyOnly, func(e exchange) bool {
+	{"When `cached` replicates or restores such a stream, it instead assigns the entry to a consumer with an empty name.", replyOnly, func(e exchange) bool {
 		return e.target.replica != nil && e.call.is("XINFO", "XPENDING") && e.equalWithoutUnnamedConsumer()
 	}},
 }
