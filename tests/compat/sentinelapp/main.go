@@ -34,8 +34,10 @@ func main() {
 }
 
 func openGoRedis(sentinels []string) pushFunc {
+	// go-redis asks its Sentinel as part of a dial, with up to four attempts. If the dial times out first,
+	// it keeps that Sentinel, and never recovers while the Sentinel is frozen.
 	c := redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: sentinels, DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout,
+		MasterName: "mymaster", SentinelAddrs: sentinels, DialTimeout: 5 * timeout, ReadTimeout: timeout, WriteTimeout: timeout,
 	})
 	return func(ctx context.Context, key, value string) error { return c.RPush(ctx, key, value).Err() }
 }
