@@ -14,6 +14,11 @@ var headlineColumns = [2]string{"`cached`, three nodes", "Redis with Sentinel, a
 
 // headline returns the README's table and its weakest results. A result that has not been measured appears as NaN.
 func (r *report) headline(reliability string) (string, error) {
+	limited, err := numericColumn(reliability, "Lost writes, Redis with `min-replicas-to-write`")
+	if err != nil {
+		return "", err
+	}
+	lossNotes := [2]string{"", ", or " + span(limited, whole) + " with `min-replicas-to-write`"}
 	var t table
 	for i, system := range []string{"`cached`", "Redis"} {
 		lost, err := numericColumn(reliability, "Lost writes, "+system)
@@ -24,8 +29,8 @@ func (r *report) headline(reliability string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		t.set(fmt.Sprintf("Acknowledged writes lost in a failover, [%d kinds of fault](%s)", len(lost), reliabilityPage), headlineColumns[i], span(lost, whole))
-		t.set("Failover time, one trial per fault", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
+		t.set(fmt.Sprintf("Acknowledged writes lost in a failover, [%d kinds of fault](%s)", len(lost), reliabilityPage), headlineColumns[i], span(lost, whole)+lossNotes[i])
+		t.set("Failover time, median of three trials per fault", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
 	}
 	add := func(title, anchor, detail, ours, theirs string) {
 		name := fmt.Sprintf("[%s](%s#%s)%s", title, manualPage, anchor, detail)

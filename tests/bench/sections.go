@@ -92,8 +92,7 @@ var sections = []section{
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. " +
 			"A script is slowest when its keys have leaders on different nodes, because it needs round trips between them. " +
 			"The default layout avoids that by [gathering its leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.\n\n" +
-			"The leader's pipelined GET is noisy. In a separate run of 13 rounds, it cost 1.16× the baseline's CPU time. " +
-			"With only 50 requests in flight, six nodes batch little work: a SET cost 46 µs on the busiest node, but 19 µs with 384 in flight.",
+			"With only 50 requests in flight, six nodes batch little work. [More hosts](#more-hosts) shows their lower cost under a load that grows with the cluster.",
 	},
 	{
 		title: "More hosts",
