@@ -159,7 +159,7 @@ func (h *Host) Deadline() int64 { return clock.Steady() + h.Timeout().Millisecon
 
 // Timeout returns the timeout of a request that begins now.
 func (h *Host) Timeout() time.Duration {
-	if h.formed.Load() {
+	if h.formed.Load() || !h.Up() { // other nodes can send requests before Start has set h.started
 		return h.RequestTimeout
 	}
 	return max(h.RequestTimeout, h.Forming-time.Since(h.started))
