@@ -47,16 +47,14 @@ func (m *Mirror) begin(pt *partition, s marks.MirrorState, life uint64) {
 }
 
 // startWalk begins a walk to what has changed up to now. What changes later is queued. Deletions whose marks
-// are gone are left to a sweep.
+// are gone are left to a sweep. The walk is needed even if the cursor equals the count of changes, because a change
+// is announced before it is counted, and the queue may have missed it.
 func (m *Mirror) startWalk(pt *partition) {
 	s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
 	if pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
 		pt.sweep = true
 	}
 	pt.walk = &walk{since: pt.next, end: marks.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.peer}, all: m.needsAll(pt)}
-	if !pt.walk.all && pt.next.Order == s.Changes {
-		pt.walk, pt.next = nil, pt.walk.end
-	}
 }
 
 // gather adds to the round what is to be sent of a partition. more: there is more.
