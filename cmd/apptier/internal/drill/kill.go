@@ -77,7 +77,10 @@ func allCacheDown(r *run) error {
 	photos := func(v, turn int) wish { return wish{path: fmt.Sprintf("/photo/%d", 1+(v*31+turn*17)%240)} }
 	l := r.visitors(visitors, photos, 10*time.Millisecond)
 	defer l.stop()
-	sleep(r.ctx, 2*time.Second)
+	// The limit applies only to loads that bypass the cache, so the peak must not include those that fill it.
+	if _, err := r.awaitWarm(); err != nil {
+		return err
+	}
 	before, err := r.resetMost()
 	if err != nil {
 		return err
@@ -116,22 +119,30 @@ func (r *run) awaitHits() error {
 		return err
 	}
 	began := time.Now()
-	hits := 0.0
-	for hits < 90 && time.Since(began) < recovered && r.ctx.Err() == nil { // what was there is loaded anew
-		before, err := r.figures()
-		if err != nil {
-			return err
-		}
-		sleep(r.ctx, 2*time.Second)
-		after, err := r.figures()
-		if err != nil {
-			return err
-		}
-		hits = ratio(before, after)
+	hits, err := r.awaitWarm()
+	if err != nil {
+		return err
 	}
 	r.note("time until the hit ratio recovered", short(time.Since(began)))
 	r.hold("hit ratio after recovery", fmt.Sprintf("%.1f %%", hits), "at least 90 %", hits >= 90)
 	return nil
+}
+
+// awaitWarm waits until the hit ratio reaches 90 % or the time is up, and returns the last ratio.
+func (r *run) awaitWarm() (hits float64, err error) {
+	for began := time.Now(); hits < 90 && time.Since(began) < recovered && r.ctx.Err() == nil; {
+		before, err := r.figures()
+		if err != nil {
+			return 0, err
+		}
+		sleep(r.ctx, 2*time.Second)
+		after, err := r.figures()
+		if err != nil {
+			return 0, err
+		}
+		hits = ratio(before, after)
+	}
+	return hits, nil
 }
 
 // recovered is how long after the cache is whole pages may take to be served by it, on
