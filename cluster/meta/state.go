@@ -284,3 +284,6 @@ const FeatureRelease9 = FeatureRelease8 + 1
 
 // FeatureRelease10 is the protocol version of cached 0.7.0, whose nodes report the floors under their data.
 const FeatureRelease10 = FeatureRelease9 + 1
+
+// FeatureRelease11 is the protocol version of cached 0.8.0.
+const FeatureRelease11 = FeatureRelease10 + 1

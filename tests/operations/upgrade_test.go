@@ -15,10 +15,10 @@ import (
 )
 
 // lastRelease is the version that users upgrade from.
-const lastRelease = "0.6.0"
+const lastRelease = "0.7.0"
 
 // releaseCommits maps each released version to its commit.
-var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315", "0.6.0": "25007d4"}
+var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315", "0.6.0": "25007d4", "0.7.0": "bdd64bc"}
 
 // earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
 // If the git history lacks the release, the test is skipped, or fails if CI is set.
