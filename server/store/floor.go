@@ -23,6 +23,7 @@ type floorState struct {
 	of func(maxMemory int64) int64 // guarded by mu; may be nil
 
 	bytes  atomic.Int64
+	ceded  atomic.Int64 // see LowerFloor
 	exempt atomic.Int64 // see ExemptRequest
 	kept   atomic.Int64 // the room that the live data keeps during a shortage
 }
@@ -46,7 +47,13 @@ func (ks *Keyspace) updateFloor() {
 }
 
 // Floor returns the floor in bytes of live data, or 0 if there is none.
-func (ks *Keyspace) Floor() int64 { return ks.floor.bytes.Load() }
+func (ks *Keyspace) Floor() int64 {
+	bytes := ks.floor.bytes.Load()
+	return max(bytes-ks.floor.ceded.Load(), min(bytes, 1))
+}
+
+// LowerFloor lowers the floor by the given bytes until the next call. It never removes the floor.
+func (ks *Keyspace) LowerFloor(bytes int64) { ks.floor.ceded.Store(bytes) }
 
 // hasFloor is false on a node that evicts nothing, and so needs no floor.
 func (ks *Keyspace) hasFloor() bool { return ks.Floor() > 0 && ks.Evicts() }
