@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -40,22 +39,14 @@ func (s *snapshots) retake(old *stream, p *peer, args *raft.InstallSnapshotReque
 	return fresh, nil
 }
 
-// awaitAnswer waits until a silent peer answers, about as long as a dial would. An error at once
-// would soon raise Raft's pause between two attempts to 10 s.
+// awaitAnswer waits until a silent peer answers. It has no timeout, because each error would lengthen
+// Raft's pause between two attempts (backoff.go).
 func (g *Group) awaitAnswer(p *peer, term uint64) error {
-	limit := time.NewTimer(4 * g.opts.Timings.Heartbeat)
-	defer limit.Stop()
-	look := time.NewTicker(g.opts.Timings.Heartbeat / 10)
-	defer look.Stop()
 	for g.isSilent(p) {
-		if !g.current(term) {
-			return ErrNotLeader
-		}
-		select {
-		case <-look.C:
-		case <-limit.C:
+		if !g.replicatesTo(p.id, term) {
 			return errNoAnswer
-		case <-g.wire.stop:
+		}
+		if !g.wire.sleep(g.opts.Timings.Heartbeat / 10) {
 			return errMuted
 		}
 	}

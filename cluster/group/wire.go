@@ -144,6 +144,18 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	if isHeartbeat(args) {
 		return w.raftHeartbeat(id, to, args, resp)
 	}
+
+	err := w.sendEntries(id, to, args, resp)
+	if err != nil {
+		// The entries are unpinned by now, so a long wait holds no memory of the log.
+		args.Entries = nil
+		w.awaitReturn(ServerID(id), args.Term)
+	}
+	return err
+}
+
+// sendEntries sends one request outside a pipeline, and records what the follower has.
+func (w *wire) sendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	defer w.group.log.pin(args.Entries).release()
 	if _, err := w.group.log.load(args); err != nil {
 		return err
