@@ -38,8 +38,11 @@ type LockPolicy struct {
 
 const (
 	lockPoll = 100 * time.Millisecond // the longest pause between attempts
-	// lockMemory is how long the server keeps a lock's last token, and refuses an owner that gave up.
-	lockMemory = time.Hour
+	// tokenMemory is how long the server keeps a lock's last token after its clock has passed that token.
+	// From then on, the clock alone yields a higher one.
+	tokenMemory = 5 * time.Second
+	// refusalMemory is how long the server refuses the delayed request of an owner that gave up.
+	refusalMemory = time.Minute
 )
 
 // NewLocks returns a set of locks. name is the prefix of its keys.
@@ -86,7 +89,7 @@ func (s *Locks) Acquire(ctx context.Context, id string) (*Lock, error) {
 	var err error
 	for pause := 2 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, lockPoll) {
 		sent := time.Now()
-		l.token, err = l.run(ctx, acquireLock, ms(s.ttl), ms(lockMemory))
+		l.token, err = l.run(ctx, acquireLock, ms(s.ttl), ms(tokenMemory))
 		if l.token > 0 && time.Since(sent) < s.ttl/2 {
 			return l.hold(sent)
 		}
@@ -164,7 +167,7 @@ func (l *Lock) renew(sent time.Time) {
 }
 
 // Token returns the fencing token, which is higher than that of every earlier holder of the lock.
-// If the server has lost the lock's keys, that holds unless its clock was also set back.
+// The server forgets a token after a few seconds, so that holds unless its clock is set back by more.
 func (l *Lock) Token() int64 { return l.token }
 
 // Context returns the context for the work that the lock guards. It has the values of Acquire's
@@ -225,7 +228,7 @@ func (l *Lock) free() error {
 	defer context.AfterFunc(l.locks.c.life, cancel)()
 	refuseFor := "0"
 	if l.doubt {
-		refuseFor = ms(lockMemory)
+		refuseFor = ms(refusalMemory)
 	}
 	for first := true; ; first = false {
 		freed, err := l.run(ctx, releaseLock, refuseFor)
@@ -241,7 +244,7 @@ func (l *Lock) free() error {
 // Each script takes three keys: the lock, which holds "owner:token"; the last token; and a marker that
 // the owner has given up. ARGV[1] is the owner. Each script can safely run twice.
 var (
-	// acquireLock takes the TTL and lockMemory in ms. It returns the token, or 0 if the lock is taken.
+	// acquireLock takes the TTL and tokenMemory in ms. It returns the token, or 0 if the lock is taken.
 	// A token is at least the server's time in us, so it rises even if the last token is lost or outdated.
 	// After a loss it starts a second ahead, because the previous leader's clock may have been ahead.
 	acquireLock = newScript(`
@@ -256,7 +259,7 @@ end
 local t = redis.call('TIME')
 local now = t[1] * 1000000 + t[2]
 local token = string.format('%.0f', math.max(now, (tonumber(redis.call('GET', KEYS[2])) or now + 1000000) + 1))
-redis.call('SET', KEYS[2], token, 'PX', ARGV[3])
+redis.call('SET', KEYS[2], token, 'PX', math.ceil((token - now) / 1000) + ARGV[3])
 redis.call('SET', KEYS[1], ARGV[1] .. ':' .. token, 'PX', ARGV[2])
 return token`)
 

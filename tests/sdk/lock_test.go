@@ -154,6 +154,51 @@ func TestLockRenewalAndAmbiguousReplies(t *testing.T) {
 	})
 }
 
+func TestReleasedLocksAreForgottenWhileTokensRise(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, cl *testcluster.InProcess) {
+		cl.Start(1, "--partitions", "1")
+		c, locks, _ := lockClient(t, cl, 0)
+		keys := func() int64 {
+			t.Helper()
+			reply, err := c.Do(t.Context(), "EXISTS", "job:{lock:1}:token")
+			must(t, err)
+			n, err := reply.Int()
+			must(t, err)
+			return n
+		}
+		var last int64
+		useLock := func() {
+			t.Helper()
+			lock, err := acquireWithin(locks, time.Second)
+			must(t, err)
+			if lock.Token() <= last {
+				t.Fatalf("got token %d after %d", lock.Token(), last)
+			}
+			last = lock.Token()
+			must(t, lock.Release(t.Context()))
+		}
+
+		for pause := time.Duration(0); pause < 8*time.Second; pause += 500 * time.Millisecond {
+			useLock()
+			time.Sleep(pause)
+		}
+		if keys() != 0 {
+			t.Fatal("the token of a released lock is still stored after 7 s")
+		}
+
+		// After the clock was set back by a minute, the last token must stay until the clock has passed it.
+		last = time.Now().Add(time.Minute).UnixMicro()
+		_, err := c.Do(t.Context(), "SET", "job:{lock:1}:token", last)
+		must(t, err)
+		useLock()
+		time.Sleep(30 * time.Second)
+		if keys() != 1 {
+			t.Fatal("a token that is ahead of the clock was forgotten")
+		}
+		useLock()
+	})
+}
+
 // lockEvent is an operation of the model: an acquisition, the end of a holder's context, or a flush.
 type lockEvent struct {
 	kind  string
