@@ -42,7 +42,7 @@ func TestReleasedAddressesLeadToTheirContent(t *testing.T) {
 }
 
 // TestOnlyEarlierReleasesUsePointerPages checks that current messages and links name the pages
-// that have the content, and that every such page is in one of the manual's directories.
+// that have the content, and that every such page but the index is in one of the manual's directories.
 func TestOnlyEarlierReleasesUsePointerPages(t *testing.T) {
 	pointers := map[string]bool{}
 	for address := range releasedAddresses {
@@ -50,7 +50,7 @@ func TestOnlyEarlierReleasesUsePointerPages(t *testing.T) {
 		pointers[page] = true
 	}
 	for name, text := range pages(t) {
-		if path.Dir(name) == "docs" && !pointers[name] {
+		if path.Dir(name) == "docs" && name != "docs/README.md" && !pointers[name] {
 			t.Errorf("%s belongs in a subdirectory of docs", name)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
