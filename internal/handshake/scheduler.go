@@ -44,7 +44,7 @@ const (
 
 // Stats describes the handshakes of the process. All fields except Waiting are totals since its start.
 type Stats struct {
-	Waiting   int // for a turn
+	Waiting   int // for a turn, or at a Gate
 	Completed int64
 	Failed    int64
 	Abandoned int64         // by peers that hung up
@@ -199,6 +199,13 @@ func (s *scheduler) next() *waiter {
 		}
 	}
 	return nil
+}
+
+// countAtGate records a change in the number of sockets that wait at a Gate.
+func (s *scheduler) countAtGate(delta int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stats.Waiting += delta
 }
 
 // count records the result of a handshake whose turns took the given time.

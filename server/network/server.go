@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/handshake"
 )
 
 // sharedShards is how many shard indexes the goroutine connections share.
@@ -50,6 +51,7 @@ type Server struct {
 	unsent  atomic.Int64 // bytes of replies that clients have not taken
 	partial atomic.Int64 // memory of incomplete commands
 
+	gate     handshake.Gate
 	messages messageMemory
 	pressure
 

@@ -18,8 +18,7 @@ const maxRefusals = 64
 
 // acceptTLS starts the handshake of a socket, which counts towards MaxClients from now on.
 func (s *Server) acceptTLS(d *endpoint, sock net.Conn) {
-	limits := s.limits.Load()
-	h := &handshake.Conn{Conn: sock, PerCycle: limits.HandshakesPerCycle}
+	h := &handshake.Conn{Conn: sock, PerCycle: s.limits.Load().HandshakesPerCycle}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	admitted := s.countArrival()
@@ -33,30 +32,49 @@ func (s *Server) acceptTLS(d *endpoint, sock net.Conn) {
 		h.Queue = handshake.Refused
 		s.refusals++
 	}
-	s.running.Go(func() {
-		t, err := s.negotiate(d, h, limits.Handshake)
-		if err == nil && admitted && s.establish(d, h, t) {
-			return
-		}
-		if err == nil && !admitted {
-			refuse(t.over(h), maxClientsReply)
-		}
-		s.dropHandshake(sock, t)
-	})
+	s.running.Go(func() { s.awaitHello(d, h, admitted) })
 }
 
-// negotiate runs the handshake. It returns no tlsSocket for a plain client of an endpoint that allows them.
-func (s *Server) negotiate(d *endpoint, h *handshake.Conn, timeout time.Duration) (*tlsSocket, error) {
-	defer h.SetDeadline(time.Time{}) //nolint:errcheck // the next read reports a closed socket
-	if d.allowPlain {
-		_ = h.SetDeadline(time.Now().Add(timeout))
-		if encrypted, err := h.IsTLS(); !encrypted {
-			if errors.Is(err, os.ErrDeadlineExceeded) { // only a plain client may stay idle before its first request
-				err = nil
-			}
-			return nil, err
+// awaitHello waits for the client's first bytes before it asks for a place at the gate, so a silent client holds none.
+func (s *Server) awaitHello(d *endpoint, h *handshake.Conn, admitted bool) {
+	deadline := time.Now().Add(s.limits.Load().Handshake)
+	_ = h.SetDeadline(deadline)
+	encrypted, err := h.IsTLS()
+	remaining := max(time.Until(deadline), time.Nanosecond) // the wait at the gate does not count
+
+	if d.allowPlain && !encrypted {
+		if errors.Is(err, os.ErrDeadlineExceeded) { // only a plain client may stay idle before its first request
+			err = nil
 		}
+		s.conclude(d, h, nil, admitted, err)
+		return
 	}
+
+	run := func() bool {
+		defer s.running.Done()
+		t, err := s.negotiate(d, h, remaining)
+		s.conclude(d, h, t, admitted, err)
+		return err == nil
+	}
+	drop := func() {
+		defer s.running.Done()
+		s.dropHandshake(h.Conn, nil)
+	}
+	s.running.Add(1)
+
+	// Refusals have their own limit, and the handshake of a failed socket only reports the failure.
+	if !admitted || err != nil {
+		run()
+		return
+	}
+	s.gate.Enter(handshake.Arrival{Conn: h, Run: run, Drop: drop})
+}
+
+// negotiate runs the handshake.
+func (s *Server) negotiate(d *endpoint, h *handshake.Conn, timeout time.Duration) (*tlsSocket, error) {
+	s.counts.tlsMemory.Add(handshakeState)
+	defer s.counts.tlsMemory.Add(-handshakeState)
+
 	t := &tlsSocket{Conn: h, srv: s}
 	t.session = tls.Server(t, d.tls)
 	err := h.Run(t.session, timeout)
@@ -64,6 +82,18 @@ func (s *Server) negotiate(d *endpoint, h *handshake.Conn, timeout time.Duration
 		s.handshakeFailed(peerOf(h).Addr(), err)
 	}
 	return t, err
+}
+
+// conclude serves, refuses or closes a socket whose handshake has ended with err. t is nil for a plain client.
+func (s *Server) conclude(d *endpoint, h *handshake.Conn, t *tlsSocket, admitted bool, err error) {
+	_ = h.SetDeadline(time.Time{}) // the next read reports a closed socket
+	if err == nil && admitted && s.establish(d, h, t) {
+		return
+	}
+	if err == nil && !admitted {
+		refuse(t.over(h), maxClientsReply)
+	}
+	s.dropHandshake(h.Conn, t)
 }
 
 // establish serves a socket after negotiate, on a loop if there is one. It returns false if the server is closing.

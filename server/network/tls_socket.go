@@ -15,8 +15,10 @@ const (
 	// tlsState is the Go heap of a TLS 1.3 connection besides its record buffer: the tls.Conn, its ciphers and its
 	// handshake buffer.
 	tlsState = 5 << 10
+	// arrivalState is the memory of a socket before its handshake starts.
+	arrivalState = 5 << 10
 	// handshakeState is the additional memory of a handshake, most of which is its goroutine's stack.
-	handshakeState = 16 << 10
+	handshakeState = 11 << 10
 	// tlsWriteSize is the plaintext of one system call. It limits the ciphertext kept for a slow reader.
 	tlsWriteSize = 32 << 10
 	// tlsWriteSizePressed replaces tlsWriteSize while that ciphertext displaces keys.
@@ -139,5 +141,5 @@ func (t *tlsSocket) release() {
 func (s *Server) TLSMemory() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.counts.tlsMemory.Load() + int64(len(s.handshaking)+s.refusals)*handshakeState
+	return s.counts.tlsMemory.Load() + int64(len(s.handshaking)+s.refusals)*arrivalState
 }

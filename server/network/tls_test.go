@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/internal/handshake"
 )
 
 func (w *world) useTLS() {
@@ -140,4 +142,28 @@ func TestCloseNotifyEndsABlockedClient(t *testing.T) {
 		w.must(c.Conn.(*tls.Conn).CloseWrite())
 		c.wantClosed()
 	}
+}
+
+func TestSilentAndStalledClientsDoNotBlockAHandshake(t *testing.T) {
+	const silent, stalled = 2 * handshake.Places, 2 * handshake.Places
+	w := start(t, Options{Limits: Limits{Handshake: time.Hour}})
+	w.addr = w.listen(Endpoint{Bind: []string{"127.0.0.1"}, TLS: certificate(t)})[0]
+	var clients []*client
+	for i := range silent + stalled {
+		clients = append(clients, w.dial())
+		if i >= silent {
+			clients[i].send("\x16") // the first byte of a handshake
+		}
+	}
+	w.eventually("sockets wait at the gate", func() bool {
+		return w.srv.Stats().Accepted == silent+stalled && handshake.ReadStats().Waiting > 0
+	})
+
+	c, _ := w.dialHeld(&tls.Config{})
+	c.ping()
+
+	for _, c := range clients {
+		c.Close()
+	}
+	w.eventually("only its memory remains", func() bool { return w.srv.TLSMemory() < 2*tlsState })
 }
