@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/internal/giveway"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/session"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
@@ -55,12 +56,13 @@ func (n guardedNode) Accounts() reserve.Balances {
 
 func (n guardedNode) Squeeze(bytes int64) { n.srv.heap.Squeeze(bytes) }
 
+func (n guardedNode) Collect() { n.srv.heap.Release() }
+
 func (n guardedNode) ShedFeeds(limit int64) int64 {
 	return n.srv.feeds.Shed(limit) + n.srv.replicas.Shed(limit)
 }
 
 func (n guardedNode) Restrict(r giveway.Restrictions) {
-	n.srv.net.CapClients(r.MaxClients)
 	n.srv.sessions.LimitTables(r.SmallTables)
 	// A cluster node uses its engine's eviction only for an import, which has no reason to wait.
 	if n.srv.engine.FailAtFloor(r.FailWrites || n.shards != nil); n.shards != nil {
@@ -70,6 +72,10 @@ func (n guardedNode) Restrict(r giveway.Restrictions) {
 
 func (n guardedNode) Clients() (clients []giveway.Client, message int64) {
 	return n.srv.sessions.GiveWayClients(), n.srv.net.LargestMessage()
+}
+
+func (n guardedNode) FixedBytes() int64 {
+	return n.srv.net.FixedMemory() + int64(n.srv.net.Len())*session.Size
 }
 
 // reclaimer is the node's reserve.Reclaimer. It keeps the heap account from evicting while that is not allowed.

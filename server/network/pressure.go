@@ -32,7 +32,6 @@ type pressure struct {
 	records        atomic.Int64 // memory of the TLS records that are being read
 	congestedSince atomic.Int64 // ms; 0 if subscribers keep up
 	shedAt         atomic.Int64 // ms
-	clientCap      atomic.Int64 // see CapClients
 	overflowed     atomic.Bool  // at the last sweep
 
 	largestClient atomic.Pointer[Conn] // at the last sweep
@@ -50,9 +49,6 @@ func (s *Server) chargeOutput(delta int64) {
 	}
 	s.buffersChanged(delta)
 }
-
-// CapClients sets a second limit beside Limits.MaxClients, or removes it if n is 0.
-func (s *Server) CapClients(n int) { s.clientCap.Store(int64(n)) }
 
 // LargestMessage returns the size of the largest message that waits for its receivers.
 func (s *Server) LargestMessage() int64 { return s.messages.largest() }

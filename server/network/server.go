@@ -310,8 +310,8 @@ func (s *Server) admit(c *Conn) bool {
 
 // countArrival reports whether there is room for a new socket, and counts the result. The caller holds mu.
 func (s *Server) countArrival() bool {
-	reached := func(limit int) bool { return limit > 0 && len(s.conns)+len(s.handshaking) >= limit }
-	if s.closing || reached(s.limits.Load().MaxClients) || reached(int(s.clientCap.Load())) {
+	limit := s.limits.Load().MaxClients
+	if s.closing || limit > 0 && len(s.conns)+len(s.handshaking) >= limit {
 		s.counts.rejected.Add(1)
 		return false
 	}

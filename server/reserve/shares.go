@@ -42,7 +42,9 @@ var (
 	SmallestDataset = Share{divisor: 16, max: 2 * mib}
 	// WriteWindow is the room that data below its floor claims for the writes in flight.
 	WriteWindow = Share{divisor: 32, min: 2 * mib, max: 32 * mib}
-	// ModestClients is the memory of all clients below which they are not the cause of a shortage.
+	// IdleClients is the fixed state of all connections that fits into the headroom. The rest lowers the floor.
+	IdleClients = Share{divisor: 64, min: 4 * mib}
+	// ModestClients is the other memory of all clients below which they are not the cause of a shortage.
 	ModestClients = Share{divisor: 32, min: 8 * mib}
 )
 

@@ -40,9 +40,13 @@ type Node interface {
 	Accounts() reserve.Balances
 	// Clients returns the clients, and the size of the largest message that waits for subscribers.
 	Clients() (clients []Client, message int64)
+	// FixedBytes estimates the memory of the handshakes, and that which all connections hold while they are idle.
+	FixedBytes() int64
 
 	// Squeeze reduces garbage and pools by up to the given bytes, until the next call.
 	Squeeze(bytes int64)
+	// Collect returns when the garbage has been collected, so that Pressure omits it.
+	Collect()
 	// ShedFeeds ends change feeds and Redis replicas that hold more than limit, and returns the bytes that this frees.
 	ShedFeeds(limit int64) int64
 	// Restrict replaces the restrictions.
@@ -51,7 +55,6 @@ type Node interface {
 
 // Restrictions are the measures that last until a shortage ends.
 type Restrictions struct {
-	MaxClients  int  // 0: only maxclients applies
 	SmallTables bool // the waits and subscriptions of a client are limited to SmallTable
 	Relief      placement.Relief
 	FailWrites  bool // on a standalone node; a cluster times out each write
@@ -66,6 +69,11 @@ type Guard struct {
 	now      time.Time // of the current run
 	pressure budget.Pressure
 	clients  census
+
+	smallTables int64     // at the last census
+	countedAt   time.Time // the last census
+	forLeader   int64     // the part of a leader's shortage for which waits were closed within leaderCollectTime
+	forLeaderAt time.Time // the first of those closings
 
 	restrictions Restrictions
 	shortAt      time.Time // the last run that found a shortage
@@ -103,7 +111,7 @@ func (g *Guard) Run(now time.Time) (again bool) {
 	if g.settled() && (g.exhausted.elapsed > feedPatience || clientsAreNext) {
 		g.endFeeds()
 	}
-	g.refuseClients(crowded && g.settled())
+	g.limitTables()
 	if g.settled() {
 		g.closeClients(crowded)
 	}
@@ -120,13 +128,20 @@ func (g *Guard) settled() bool { return g.now.Sub(g.freedAt) >= settleTime }
 
 // measure finds the shortage that remains after the largest request has had its exemption.
 func (g *Guard) measure() {
-	if g.pressure = g.node.Pressure(); !g.short() && g.clients.exempt == 0 {
+	g.lowerFloor()
+	g.pressure = g.node.Pressure()
+	recount := g.smallTables > 0 && g.now.Sub(g.countedAt) >= recountInterval
+	if !g.short() && g.clients.exempt == 0 && !recount {
 		g.clients = census{}
 		return
 	}
-	before := g.clients.exempt
-	if g.clients = takeCensus(g.node.Clients()); g.clients.exempt != before {
+
+	before := g.clients
+	g.clients = takeCensus(g.node.Clients())
+	g.smallTables, g.countedAt = g.clients.smallTables, g.now
+	if g.clients.exempt != before.exempt || g.clients.smallTables != before.smallTables {
 		g.ks.ExemptRequest(g.clients.exempt)
+		g.lowerFloor()
 		g.pressure = g.node.Pressure()
 	}
 	if g.short() {

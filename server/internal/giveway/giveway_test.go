@@ -22,13 +22,15 @@ type fakeNode struct {
 	measured budget.Pressure
 	conns    []*fakeConn
 	feeds    int64
+	fixed    int64
 	applied  Restrictions
 	output   strings.Builder
 }
 
 type fakeConn struct {
 	Client
-	closed bool
+	closed  bool
+	garbage int64 // what a collection frees after the close
 }
 
 func (c *fakeConn) Evict()       { c.closed = true }
@@ -36,8 +38,23 @@ func (c *fakeConn) Addr() string { return "client" }
 
 func (n *fakeNode) Pressure() budget.Pressure  { return n.measured }
 func (n *fakeNode) Accounts() reserve.Balances { return reserve.Balances{reserve.Heap: 1} }
+func (n *fakeNode) FixedBytes() int64          { return n.fixed }
 func (n *fakeNode) Squeeze(int64)              {}
 func (n *fakeNode) Restrict(r Restrictions)    { n.applied = r }
+
+// Collect takes the memory of closed clients out of the shortage, if a test has asked for that.
+func (n *fakeNode) Collect() {
+	for _, c := range n.conns {
+		if c.closed {
+			n.measured.Shortage, c.garbage = max(n.measured.Shortage-c.garbage, 0), 0
+		}
+	}
+}
+
+func (n *fakeNode) closed() (count int) {
+	open, _ := n.Clients()
+	return len(n.conns) - len(open)
+}
 
 func (n *fakeNode) ShedFeeds(int64) (freed int64) {
 	freed, n.feeds = n.feeds, 0
@@ -106,7 +123,7 @@ func TestStepsAreTakenInOrderAndLoggedWithTheirCause(t *testing.T) {
 		small := n.connect(100, Client{Bytes: 1000})
 		n.connect(12, Client{Bytes: 1 << 20})
 		n.runFor(maxWriteWait + time.Second)
-		steps := "(?s)garbage.*aborting snapshots.*change feed.*refusing new connections.*largest clients.*leadership.*giving up the replicas"
+		steps := "(?s)garbage.*aborting snapshots.*change feed.*largest clients.*leadership.*giving up the replicas"
 		log := n.output.String()
 		if !regexp.MustCompile(steps).MatchString(log) || strings.Count(log, "cause=heap") != strings.Count(log, "\n") {
 			t.Errorf("log:\n%s", log)
@@ -152,6 +169,57 @@ func TestFollowerClosesOnlyLargeWaitsForItsLeader(t *testing.T) {
 		large := n.connect(10, Client{Bytes: 100 << 10, Waits: 100 << 10})
 		if n.runFor(time.Second); reader.closed || worker.closed || !large.closed || n.applied != (Restrictions{SmallTables: true}) {
 			t.Errorf("closed: %t, %t and %t, restrictions: %+v", reader.closed, worker.closed, large.closed, n.applied)
+		}
+	})
+}
+
+func TestIdleClientsLowerTheFloorAndAreNotClosed(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, _ *store.Snapshot) {
+		const fixed, wait = 7 << 10, 2 << 10
+		floor := n.ks.Floor()
+		n.connect(2000, Client{})
+		n.connect(4000, Client{Bytes: wait + 100, Request: 100, Tables: wait, Waits: wait})
+		n.fixed = 6000 * fixed
+		n.runFor(time.Second)
+		if lowered := floor - n.ks.Floor(); n.closed() > 0 || lowered < n.fixed+4000*wait {
+			t.Errorf("%d clients were closed, and the floor fell by %d bytes", n.closed(), lowered)
+		}
+
+		n.measured, n.conns, n.fixed = budget.Pressure{}, nil, 100*fixed
+		n.runFor(2 * recountInterval)
+		if n.ks.Floor() != floor {
+			t.Errorf("with few clients, the floor is %d instead of %d", n.ks.Floor(), floor)
+		}
+	})
+}
+
+func TestOnlyTheClientsThatAShortageNeedsAreClosed(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, _ *store.Snapshot) {
+		const size = 64 << 10
+		want := int(n.measured.Shortage / size)
+		for range 1000 {
+			n.connect(1, Client{Bytes: size}).garbage = size
+		}
+		n.runFor(3 * time.Second)
+		if n.closed() != want {
+			t.Errorf("%d clients were closed, want %d", n.closed(), want)
+		}
+	})
+}
+
+func TestFollowerLetsItsLeaderCollectBeforeItClosesMoreWaits(t *testing.T) {
+	withBlockedNode(t, func(t *testing.T, n *fakeNode, _ *store.Snapshot) {
+		const size, want = 64 << 10, 10
+		n.measured = budget.Pressure{LeaderShortage: reserve.WriteWindow.Of(n.ks.MaxMemory()) + want*waitCopies*size}
+		n.connect(1000, Client{Bytes: size, Tables: size, Waits: size})
+		n.runFor(leaderCollectTime - Interval)
+		if n.closed() != want {
+			t.Errorf("%d clients were closed, want %d", n.closed(), want)
+		}
+
+		n.runFor(leaderCollectTime)
+		if n.closed() != 2*want {
+			t.Errorf("%d clients were closed for a lasting shortage, want %d", n.closed(), 2*want)
 		}
 	})
 }

@@ -108,6 +108,14 @@ func (a *Account) Squeeze(shortage int64) {
 	}
 }
 
+// Release collects the garbage now, whatever the pacing, and charges the heap that remains.
+func (a *Account) Release() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pacer.runtime.Release()
+	a.recharge(0, time.Since(a.started).Milliseconds())
+}
+
 // StopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
 func (a *Account) StopPacing() {
 	a.mu.Lock()

@@ -147,18 +147,20 @@ func loopbackPeer(addr string) bool {
 // GiveWayClients returns the memory of each session, from which package giveway chooses whom to close.
 func (srv *Service) GiveWayClients() (clients []giveway.Client) {
 	clients = make([]giveway.Client, 0, srv.net.Len())
-	tls, pinned := srv.net.TLSMemory()/int64(max(srv.net.Len(), 1)), srv.ks.ChargedTo(reserve.Pinned)
+	pinned := srv.ks.ChargedTo(reserve.Pinned)
 	srv.net.Each(func(conn *network.Conn) {
 		s, ok := conn.Session.(*session)
 		if !ok {
 			return
 		}
-		c := giveway.Client{Request: s.requestBytes() + s.caller.Reservation().Charged() + min(pinned, int64(conn.OutputSize()))}
+		buffers := conn.BufferMemory() + s.batch.Transaction().Bytes()
+		c := giveway.Client{Request: buffers + s.caller.Reservation().Charged() + min(pinned, int64(conn.OutputSize()))}
 		if w := s.blockedIn(); w != nil {
 			c.Waits = blockingBytes(w.args)
 		}
 		c.Tables = c.Waits + s.push.SubscriptionBytes()
-		if c.Bytes = Size + tls + c.Request + c.Tables; conn.Class() != network.Normal {
+		c.Bytes = c.Request + c.Tables
+		if conn.Class() != network.Normal {
 			c.Request = 0 // other clients cause its output
 		}
 		if !s.settings.NoEvict() && conn.Class() != network.Replica {
