@@ -68,17 +68,64 @@ func TestKeysStillDisplaceKeysAtTheFloor(t *testing.T) {
 	e.expectLive(t, testFloor)
 }
 
-func TestGrowthBelowTheFloorWaitsAndThenFails(t *testing.T) {
+func TestGrowthBelowTheFloorEvictsItsOwnSize(t *testing.T) {
 	e := newFlooredEngine(t, floorLimit/2)
+	kept := e.ks.Live() + reserve.WriteWindow.Of(floorLimit)
 	e.ks.Charge(reserve.Heap, floorLimit)
-	if !e.write(1<<20) || e.write(2<<20) || e.evict() != EvictRunning {
-		t.Error("the data must grow by its write window, and then wait")
+	if !e.write(1<<20) || e.ks.Stats().Evicted > 0 {
+		t.Error("the data must grow within its write window")
 	}
-	if e.FailAtFloor(true); e.evict() != EvictFailed {
-		t.Error("the write does not fail")
+	if !e.write(floorLimit) {
+		t.Error("a write was delayed")
 	}
-	if e.ks.Charge(reserve.Heap, -floorLimit); !e.write(4<<20) || e.ks.Stats().Evicted > 0 {
-		t.Errorf("writes must resume, and %d keys were evicted", e.ks.Stats().Evicted)
+	e.expectLive(t, kept)
+
+	evicted := e.ks.Stats().Evicted
+	e.ks.Charge(reserve.Heap, -floorLimit)
+	if !e.write(4<<20) || e.ks.Stats().Evicted > evicted {
+		t.Error("the data does not grow after the shortage")
+	}
+}
+
+func TestLargeRequestsDisplaceKeysOnlyInTheirOwnShortage(t *testing.T) {
+	const request = 4 << 20
+	e := newFlooredEngine(t, 0)
+	e.ks.Charge(reserve.Heap, floorLimit/2)
+	e.write(floorLimit)
+	full := e.ks.Live()
+
+	for _, leak := range []int64{0, floorLimit} {
+		e.ks.Charge(reserve.Heap, leak)
+		for range 3 {
+			e.ks.ExemptRequest(request)
+			e.ks.Charge(reserve.Clients, request)
+			e.evict()
+			e.ks.Charge(reserve.Clients, -request)
+			e.ks.ExemptRequest(0)
+			e.evict()
+		}
+		if lost := full - e.ks.Live(); lost < request-floorLimit/512 || lost > request+floorLimit/512 {
+			t.Errorf("with a leak of %d bytes, the requests have displaced %d bytes", leak, lost)
+		}
+	}
+}
+
+func TestWritesBelowTheFloorWaitOnlyForSnapshots(t *testing.T) {
+	e := newFlooredEngine(t, floorLimit/2)
+	sn, err := e.ks.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+
+	e.ks.Charge(reserve.Heap, floorLimit)
+	e.written = 0 // overwrites the keys, which the snapshot copies
+	if e.write(4<<20) || e.evict() != EvictRunning || e.ks.Stats().Evicted > 0 {
+		t.Error("a write must wait for the snapshot, and evict nothing")
+	}
+	sn.Abort(store.ErrNoRoom)
+	if e.evict() != EvictOK {
+		t.Error("a write waits for an aborted snapshot")
 	}
 }
 

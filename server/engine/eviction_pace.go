@@ -31,10 +31,8 @@ func (e *Engine) EvictionPaused() bool {
 	return e.BlockedAtFloor() && !e.failsAtFloor.Load()
 }
 
-// BlockedAtFloor reports whether the data has no room for another write, although it is not above its floor.
-func (e *Engine) BlockedAtFloor() bool {
-	return e.ks.Over() > 0 && e.ks.AtFloor() && e.ks.FlushedInSnapshots() == 0 && e.ks.Dataset() > e.ks.Room(e.ks.Capacity(), 0).Limit
-}
+// BlockedAtFloor reports whether writes wait for a snapshot, because the data may not be evicted for its copies.
+func (e *Engine) BlockedAtFloor() bool { return e.ks.AwaitsSnapshots() }
 
 // FailAtFloor sets whether the writes that are blocked at the floor fail instead of waiting.
 func (e *Engine) FailAtFloor(fail bool) { e.failsAtFloor.Store(fail) }

@@ -14,18 +14,22 @@ func (s *stripe) garbageBytes() int64 {
 	return min(s.deletedSize+s.flushedSize, s.heap.Live()+s.large)
 }
 
-// tellGarbage updates the keyspace's sums of garbage, and of flushed data that is not garbage yet.
+// tellGarbage updates the keyspace's sums of garbage, and of flushed or deleted data that is not garbage yet.
 func (s *stripe) tellGarbage() {
 	if n := s.garbageBytes(); n != s.toldGarbage.Load() {
 		s.ks.garbage.Add(n - s.toldGarbage.Swap(n))
 	}
-	var held int64
+	var held, removed int64
 	for _, p := range s.snapshots {
-		held = max(held, p.flushedBytes())
+		held, removed = max(held, p.flushedBytes()), max(removed, p.removed)
 	}
 	if held != s.toldHeld {
 		s.ks.flushedHeld.Add(held - s.toldHeld)
 		s.toldHeld = held
+	}
+	if removed != s.toldRemoved {
+		s.ks.snapshots.removed.Add(removed - s.toldRemoved)
+		s.toldRemoved = removed
 	}
 }
 

@@ -109,9 +109,10 @@ type Keyspace struct {
 		mu   sync.Mutex  // guards the stripes' reading
 		open []*Snapshot // guarded by mu; without savepoints and captures
 
-		copies atomic.Int64 // of the open ones
-		heap   atomic.Int64 // see SnapshotHeap
-		pacer  reserve.Pacer
+		copies  atomic.Int64 // of the open ones, and the heaps that flushes have left to them
+		removed atomic.Int64 // the chunks of deleted collections that the open ones have yet to read
+		heap    atomic.Int64 // see SnapshotHeap
+		pacer   reserve.Pacer
 	}
 	queues        atomic.Bool // see Queues
 	evictedQueues atomic.Uint64

@@ -194,6 +194,7 @@ func (c *snapshotTree) rollBack(owner uint32) {
 	}
 	for _, other := range c.others {
 		other.owner, other.p.trees[owner] = owner, other
+		other.discountRestored()
 	}
 	c.added, c.freed = nil, nil
 }

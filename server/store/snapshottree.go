@@ -3,6 +3,8 @@ package store
 import (
 	"bytes"
 
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/value"
 	"github.com/cachedserver/cached/server/value/tree"
 )
 
@@ -14,6 +16,9 @@ type snapshotTree struct {
 	bytes   int64                // of old
 	done    bool                 // end was called
 	removed []*removedChunks     // what was deleted of the collection since the mark
+
+	removedBytes int64 // of removed; 0 for a savepoint, whose deletions count as data until the commit
+	large        bool  // removedBytes is too much for writes to wait until it has been read
 
 	// A savepoint restores the collection in place, which needs these.
 	added   map[uint32]struct{} // chunks that are newer than the mark
@@ -130,8 +135,38 @@ func (s *stripe) freeAfterSnapshots(handle uint32, payload []byte) {
 		if c := p.trees[handle]; c != nil {
 			c.removed = append(c.removed, r)
 			r.trees++
+			c.setRemovedBytes(c.removedBytes + value.Charged(payload))
 		}
 	}
+}
+
+// setRemovedBytes updates removedBytes and the sums that include it. The stripe is locked.
+func (c *snapshotTree) setRemovedBytes(bytes int64) {
+	p := c.p
+	if p.sn.watch == nil || bytes == c.removedBytes {
+		return
+	}
+
+	if c.large {
+		p.removedLarge -= c.removedBytes
+	}
+	p.removed += bytes - c.removedBytes
+	c.removedBytes, c.large = bytes, bytes > reserve.BackupCopies.Of(p.s.ks.MaxMemory())
+	if c.large {
+		p.removedLarge += bytes
+	}
+	p.s.tellGarbage()
+}
+
+// discountRestored subtracts the chunks that a rollback has given back to the collection.
+func (c *snapshotTree) discountRestored() {
+	var bytes int64
+	for _, r := range c.removed {
+		if !r.restored {
+			bytes += value.Charged(r.payload)
+		}
+	}
+	c.setRemovedBytes(bytes)
 }
 
 // leaveChunksToSnapshots leaves the chunks of an entry that is going to the snapshots that want them.
@@ -176,6 +211,7 @@ func (c *snapshotTree) end() {
 		}
 		c.p.s.tell()
 	}
+	c.setRemovedBytes(0)
 	c.p.sn.charge(-c.bytes, -c.bytes)
 	*c = snapshotTree{p: c.p, done: true}
 }

@@ -25,6 +25,9 @@ type snapshotView struct {
 	trees    map[uint32]*snapshotTree // by the handle of their entries; made with the first
 	detached *detachedHeap            // nil: heap is the stripe's still
 
+	removed      int64 // the sum of snapshotTree.removedBytes
+	removedLarge int64 // the same, of the large trees only
+
 	dictionaries *dictionaryTable // of heap
 
 	// These belong to a savepoint; see compactundo.go.
@@ -86,6 +89,7 @@ func (p *snapshotView) end() {
 		if d.views--; d.views == 0 {
 			p.sn.ks.retired.throw(retiredHeap{Heap: p.heap})
 			p.sn.ks.Charge(reserve.Snapshots, -d.charged)
+			p.sn.ks.snapshots.copies.Add(-d.charged)
 		}
 		p.detached = nil
 	}
@@ -152,6 +156,7 @@ func (s *stripe) detach() *detachedHeap {
 	// Only a node with a floor can take this memory back from the snapshots, and never from a savepoint.
 	if s.ks.hasFloor() && !slices.ContainsFunc(s.snapshots, func(p *snapshotView) bool { return p.sn.watch == nil }) {
 		d.charged = s.heap.Live() + s.large
+		s.ks.snapshots.copies.Add(d.charged)
 	}
 	for _, p := range s.snapshots {
 		p.detached = d

@@ -51,8 +51,10 @@ func (ks *Keyspace) OpenSnapshots() []*Snapshot {
 	return slices.Clone(ks.snapshots.open)
 }
 
-// SnapshotCopies returns the sum of Copies over the open snapshots.
-func (ks *Keyspace) SnapshotCopies() int64 { return ks.snapshots.copies.Load() }
+// SnapshotCopies returns the bytes of old values, deleted collections and flushed stripes that the open snapshots keep.
+func (ks *Keyspace) SnapshotCopies() int64 {
+	return ks.snapshots.copies.Load() + ks.snapshots.removed.Load()
+}
 
 // Watch returns a writer to w whose output counts as the snapshot's progress, also within a large value.
 func (sn *Snapshot) Watch(w io.Writer) io.Writer { return progressWriter{w, sn} }
@@ -83,19 +85,21 @@ func (sn *Snapshot) StallTimeout() time.Duration { return time.Duration(sn.watch
 // SetStallTimeout changes StallTimeout.
 func (sn *Snapshot) SetStallTimeout(d time.Duration) { sn.watch.stallTimeout.Store(int64(d)) }
 
-// Flushed returns the bytes of flushed databases that the snapshot keeps in memory. Any goroutine may call it.
-func (sn *Snapshot) Flushed() (bytes int64) {
+// Deleted returns the bytes of deleted data that the snapshot keeps in memory beside its Copies. bulk is the flushed
+// databases and the large collections, and small is the other collections. Any goroutine may call it.
+func (sn *Snapshot) Deleted() (bulk, small int64) {
 	for i := range sn.views {
 		p := &sn.views[i]
 		p.s.mu.Lock()
 		if p.detached != nil {
-			bytes += p.detached.charged
+			bulk += p.detached.charged
 		} else {
-			bytes += p.flushedBytes()
+			bulk += p.flushedBytes() + p.removedLarge
+			small += p.removed - p.removedLarge
 		}
 		p.s.mu.Unlock()
 	}
-	return bytes
+	return bulk, small
 }
 
 // Abort makes the snapshot, and any others of its set, fail with the given error. It frees their memory in the

@@ -111,6 +111,7 @@ type stripeSize struct {
 	toldUsed, toldDataset, toldSaved int64 // what the node's sums have of this stripe
 
 	toldHeld    int64        // likewise; see FlushedInSnapshots
+	toldRemoved int64        // likewise; see snapshotView.removed
 	toldGarbage atomic.Int64 // likewise; read without the lock
 }
 

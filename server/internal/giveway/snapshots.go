@@ -30,8 +30,8 @@ func (g *Guard) watchSnapshots() {
 	g.snapshots = next
 }
 
-// abortSnapshots aborts the snapshots that hold flushed data, and those that have stalled with copies. Writes wait for
-// the others, so that resyncs and backups finish on a busy node.
+// abortSnapshots aborts the snapshots that hold flushed data or large deleted collections, and those that have
+// stalled with copies. Writes wait for the others, so that resyncs and backups finish on a busy node.
 func (g *Guard) abortSnapshots(exhausted, urgent bool) {
 	var victims []*store.Snapshot
 	var flushed, copies int64
@@ -39,16 +39,17 @@ func (g *Guard) abortSnapshots(exhausted, urgent bool) {
 		if sn.Err() != nil {
 			continue
 		}
-		held, idle := sn.Flushed(), g.now.Sub(p.at)
+		held, small := sn.Deleted()
+		copied, idle := sn.Copies()+small, g.now.Sub(p.at)
 		stalled := idle > sn.StallTimeout() || urgent && idle > briefStall
-		if held > 0 && (exhausted || idle > briefStall) || exhausted && stalled && sn.Copies() > 0 {
-			victims, flushed, copies = append(victims, sn), flushed+held, copies+sn.Copies()
+		if held > 0 && (exhausted || idle > briefStall) || exhausted && stalled && copied > 0 {
+			victims, flushed, copies = append(victims, sn), flushed+held, copies+copied
 		}
 	}
 	if flushed+copies <= negligible {
 		return
 	}
-	g.logStep(slog.LevelWarn, "aborting snapshots that have stalled or hold flushed data", "snapshots", len(victims), "flushed_bytes", flushed, "copied_bytes", copies)
+	g.logStep(slog.LevelWarn, "aborting snapshots that have stalled or hold deleted data", "snapshots", len(victims), "flushed_bytes", flushed, "copied_bytes", copies)
 	for _, sn := range victims {
 		sn.Abort(store.ErrNoRoom)
 	}

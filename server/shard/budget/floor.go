@@ -28,6 +28,7 @@ type fit struct {
 	proven    bool  // they have fitted into this maxmemory, so any excess is new data
 	shrankAt  int64 // when maxmemory last fell, or was too small
 	misfitAt  int64 // since when the node is a misfit; 0: it is not
+	floor     int64 // the last floor that the node has reported without a shortage, which can lower it
 }
 
 // Ahead returns how far below a node's limit evictions can take its data: by the reserve and one step.
@@ -43,6 +44,9 @@ func (pl *Planner) spareMisfits() {
 			continue
 		}
 		f := &l.owner.fit
+		if l.owner.shortage == 0 || l.owner.maxMemory != f.maxMemory {
+			f.floor = l.owner.floor
+		}
 		if pl.checkFit(l) {
 			oversized, f.shrankAt = append(oversized, l), now
 		} else {
@@ -122,7 +126,7 @@ func (pl *Planner) expireReports() {
 // and never delay a write.
 func (pl *Planner) limitAbsent() {
 	for _, n := range pl.absent {
-		l := pl.addMaxMemory(n, max(n.capacity, n.floor+reserve.PlacementOverhead.Of(n.maxMemory)))
+		l := pl.addMaxMemory(n, max(n.capacity, max(n.floor, n.fit.floor)+reserve.PlacementOverhead.Of(n.maxMemory)))
 		l.node, l.owner, l.overdraft = "", nil, math.MaxInt64/4
 		if l.total.Stored-l.total.Evictable > l.size-l.largest { // evictions could not keep the replicas within it
 			pl.limits = pl.limits[:len(pl.limits)-1]
@@ -146,7 +150,7 @@ type Pressure struct {
 	Shortage       int64 // the other memory that this node must free
 	LeaderShortage int64 // the largest shortage of another node that leads a partition
 	Outlier        bool  // fewer than half of the members have a shortage, and this node is among them
-	Blocked        bool  // writes wait until this node has freed other memory
+	Blocked        bool  // writes wait or fail until this node has freed other memory
 	Misfit         bool  // this node's maxmemory is too small for its replicas
 }
 

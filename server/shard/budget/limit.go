@@ -23,6 +23,7 @@ type limit struct {
 	prefix  string         // "": all keys count
 	covers  []bool         // by partition
 	size    int64
+	saved   int64 // the part of size that compression adds
 	floor   int64 // eviction treats a lower size as this one
 	reserve int64
 	largest int64 // the largest write that may cause evictions
@@ -36,7 +37,8 @@ type limit struct {
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
 
-// withheld returns the room below the floor that other memory takes. Writes wait for it, and nothing is evicted for it.
+// withheld returns the room between a node's capacity and its reported floor, for which nothing is evicted. Writes wait
+// for it, so a node reports such a floor only while its snapshots hold that room.
 func (l *limit) withheld() int64 {
 	if l.floor == 0 {
 		return 0
@@ -114,7 +116,7 @@ func (pl *Planner) buildLimits() {
 func (pl *Planner) addMaxMemory(n *node, capacity int64) *limit {
 	covers := pl.storedOn(n.id)
 	saved := pl.expectedSavings(n, covers)
-	l := limit{node: n.id, owner: n, covers: covers, size: capacity + saved, reserve: reserve.EvictAhead.Of(n.maxMemory),
+	l := limit{node: n.id, owner: n, covers: covers, size: capacity + saved, saved: saved, reserve: reserve.EvictAhead.Of(n.maxMemory),
 		largest: reserve.Eviction.Of(n.maxMemory)}
 	if n.floor > 0 {
 		l.floor = n.floor + saved

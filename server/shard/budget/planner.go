@@ -50,6 +50,7 @@ type Planner struct {
 	mustReport    bool
 	announcedWith uint64 // the round that announces self.announced
 	confirmation  confirmation
+	expectation   expectation
 
 	forQuota bool // see ForQuota
 }
@@ -111,6 +112,7 @@ func (pl *Planner) Update(local Local) {
 	pl.mergePartitions()
 	pl.buildLimits()
 	pl.confirmEvictions()
+	pl.updateExpectation()
 }
 
 // mergePartitions takes each partition's usage from its leader, or else from the local replica.

@@ -88,6 +88,12 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	if local.Savings.Enabled && c.ks.Evicts() && c.holdsLoadBuffers(local.Now) {
 		capacity += budget.LoadAllowance(local.MaxMemory, -c.ks.Over())
 	}
+
+	expected, gained := c.planner.Expected()
+	c.ks.ExpectDataset(expected)
+	if gained {
+		c.ks.ForgetRoom()
+	}
 	room := c.ks.Room(capacity, budget.Ahead(local.MaxMemory))
 	if local.Capacity, local.Shortage = room.Limit+undo, room.Shortage; room.Floor > 0 {
 		local.Floor = room.Floor + undo
