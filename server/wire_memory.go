@@ -37,14 +37,20 @@ type guardedNode struct {
 }
 
 func (n guardedNode) Pressure() budget.Pressure {
-	srv := n.srv
+	srv, ks := n.srv, n.srv.ks
+	var p budget.Pressure
 	switch {
 	case n.shards != nil:
-		return n.shards.Pressure()
+		p = n.shards.Pressure()
 	case srv.isReplica() && srv.config.Bool("replica-ignore-maxmemory"):
-		return budget.Pressure{}
+		return p
+	default:
+		p = budget.Pressure{Shortage: ks.Room(ks.Capacity(), 0).Shortage, Blocked: ks.AwaitsSnapshots()}
 	}
-	return budget.Pressure{Shortage: srv.ks.Room(srv.ks.Capacity(), 0).Shortage, Blocked: srv.engine.BlockedAtFloor()}
+
+	// Writes fail once the evictable keys are gone, so other memory must give way before that.
+	p.Blocked = p.Blocked || p.Shortage > 0 && ks.Evictable() < min(p.Shortage, reserve.WriteWindow.Of(ks.MaxMemory()))
+	return p
 }
 
 func (n guardedNode) Accounts() reserve.Balances {
@@ -64,8 +70,7 @@ func (n guardedNode) ShedFeeds(limit int64) int64 {
 
 func (n guardedNode) Restrict(r giveway.Restrictions) {
 	n.srv.sessions.LimitTables(r.SmallTables)
-	// A cluster node uses its engine's eviction only for an import, which has no reason to wait.
-	if n.srv.engine.FailAtFloor(r.FailWrites || n.shards != nil); n.shards != nil {
+	if n.shards != nil {
 		n.shards.RequestRelief(r.Relief)
 	}
 }

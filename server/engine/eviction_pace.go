@@ -23,29 +23,20 @@ func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
 }
 
 // EvictionPaused reports whether PerformEvictions returns EvictRunning without evicting, because
-// a snapshot or other memory must be freed first.
+// a snapshot must release memory first.
 func (e *Engine) EvictionPaused() bool {
 	if status, paced := e.pace(); paced {
 		return status == EvictRunning
 	}
-	return e.BlockedAtFloor() && !e.failsAtFloor.Load()
+	return e.ks.AwaitsSnapshots()
 }
-
-// BlockedAtFloor reports whether writes wait for a snapshot, because the data may not be evicted for its copies.
-func (e *Engine) BlockedAtFloor() bool { return e.ks.AwaitsSnapshots() }
-
-// FailAtFloor sets whether the writes that are blocked at the floor fail instead of waiting.
-func (e *Engine) FailAtFloor(fail bool) { e.failsAtFloor.Store(fail) }
 
 // statusAtFloor returns the status of a node that is above maxmemory, but may not evict.
 func (e *Engine) statusAtFloor() EvictStatus {
-	switch {
-	case !e.BlockedAtFloor():
-		return EvictOK
-	case e.failsAtFloor.Load():
-		return EvictFailed
+	if e.ks.AwaitsSnapshots() {
+		return EvictRunning
 	}
-	return EvictRunning
+	return EvictOK
 }
 
 // pace reports whether a snapshot ends the current step of eviction, and with which status.
@@ -72,3 +63,6 @@ func (e *Engine) AwaitsFlushed() bool {
 	over := e.ks.Over()
 	return over > 0 && over <= held && !e.ks.Pacer().Stalled(held, snapshotStall)
 }
+
+// BlockedAtFloor is Keyspace.AwaitsSnapshots.
+func (e *Engine) BlockedAtFloor() bool { return e.ks.AwaitsSnapshots() }

@@ -24,8 +24,6 @@ const (
 	feedPatience = 2 * time.Second
 	// reliefDelay is how long a node is overfull before it gives up its leaders, and again before it gives up replicas.
 	reliefDelay = 1500 * time.Millisecond
-	// maxWriteWait is how long the writes of a standalone node wait. It exceeds the stall timeout of its snapshots.
-	maxWriteWait = 8 * time.Second
 	// logInterval limits how often a step that continues is logged.
 	logInterval = 10 * time.Second
 	// negligible is the memory for which aborting a snapshot or a feed is not worthwhile.
@@ -57,7 +55,6 @@ type Node interface {
 type Restrictions struct {
 	SmallTables bool // the waits and subscriptions of a client are limited to SmallTable
 	Relief      placement.Relief
-	FailWrites  bool // on a standalone node; a cluster times out each write
 }
 
 // Guard ends the shortages of one node. It is not safe for concurrent use.
@@ -116,7 +113,7 @@ func (g *Guard) Run(now time.Time) (again bool) {
 		g.closeClients(crowded)
 	}
 	g.shedReplicas()
-	g.delayWrites()
+	g.warnOfBlockedWrites()
 
 	g.node.Restrict(g.restrictions)
 	return g.short()
@@ -177,10 +174,9 @@ func (g *Guard) shedReplicas() {
 	}
 }
 
-func (g *Guard) delayWrites() {
-	waited := g.blocked.run(g.pressure.Blocked, g.now)
-	if g.restrictions.FailWrites = waited > maxWriteWait; waited > time.Second {
-		g.logRarely(slog.LevelWarn, "writes wait for memory, and fail if none is freed. Raise maxmemory")
+func (g *Guard) warnOfBlockedWrites() {
+	if g.blocked.run(g.pressure.Blocked, g.now) > time.Second {
+		g.logRarely(slog.LevelWarn, "writes wait or fail until memory is freed. Raise maxmemory")
 	}
 }
 
