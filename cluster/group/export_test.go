@@ -48,3 +48,6 @@ func (g *Group) SendTimeoutNow(to ServerID) error {
 	request := raft.TimeoutNowRequest{RPCHeader: g.wire.header()}
 	return g.wire.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &request, &raft.TimeoutNowResponse{})
 }
+
+// OrderTakeOver runs only the last step of a hand-over.
+func (g *Group) OrderTakeOver(to ServerID) error { return g.orderTakeOver(g.Leads(), to) }

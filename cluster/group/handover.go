@@ -3,7 +3,9 @@ package group
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,13 +26,14 @@ const (
 var (
 	errBehind   = errors.New("the target node is unreachable or too far behind")
 	errIgnored  = errors.New("timed out waiting for the target node to become the leader")
+	errGaveUp   = errors.New("the leader called an election instead")
 	errNoTarget = errors.New("the chosen node is not eligible to become the leader")
 	errHanding  = errors.New("an earlier leadership transfer is still in progress")
 )
 
 // TransferLeadership hands leadership to the first of the given voters ("": any voter) that
 // answers and has nearly all of the log. The lease ends before the order is sent to it. If
-// it neither refuses nor takes over, reads of this term need barriers. For the last entries and the
+// it neither refuses nor takes over, this replica calls an election. For the last entries and the
 // order proposals are refused with ErrBusy, and wait where they are queued.
 //
 // Raft's own transfer is not used. It leaves its orders to a follower's
@@ -60,7 +63,7 @@ func (g *Group) TransferLeadership(ctx context.Context, targets ...ServerID) err
 	case <-g.stopped:
 		err = ErrClosed
 	}
-	if !g.current(term) {
+	if !g.current(term) && !errors.Is(err, errGaveUp) {
 		return nil
 	}
 	return errtext.Classify(ErrTransfer, err)
@@ -95,6 +98,31 @@ func (g *Group) handOver(ctx context.Context, term uint64, targets []ServerID) e
 	if _, err := g.awaitCaughtUp(ctx, g.opts.Timings.Election, term, 0, []ServerID{to}); err != nil {
 		return err
 	}
+	return g.orderTakeOver(term, to)
+}
+
+// orderTakeOver is the last step of a hand-over. It ends the term unless the target refuses.
+func (g *Group) orderTakeOver(term uint64, to ServerID) error {
+	err := g.sendOrder(term, to)
+	if err == nil || isRefusal(err) || !g.current(term) {
+		return err
+	}
+
+	// The order may still arrive, so this term can have no lease again. The next term makes the order stale.
+	g.voteLease.noteTimeoutNow(term)
+	if err := g.campaignNow(context.Background()); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w; %w", err, errGaveUp)
+}
+
+// isRefusal reports whether the target has refused an order to take over. Only the text of an error crosses the bus.
+func isRefusal(err error) bool {
+	return err != nil && strings.HasSuffix(err.Error(), errMayNot.Error())
+}
+
+// sendOrder tells a voter to campaign, and waits until the term has ended.
+func (g *Group) sendOrder(term uint64, to ServerID) error {
 	req := raft.TimeoutNowRequest{RPCHeader: g.wire.header()}
 	if err := g.wire.TimeoutNow(raft.ServerID(to), raft.ServerAddress(to), &req, &raft.TimeoutNowResponse{}); err != nil {
 		return err

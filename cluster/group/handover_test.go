@@ -124,6 +124,20 @@ func TestLeasesReturnAfterARefusedHandOver(t *testing.T) {
 	})
 }
 
+func TestLeaseReturnsInANewTermAfterAnUnansweredHandOver(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		all := l.found(abc...)
+		lead := l.leader(all)
+		silent, term := others(all, lead)[0], lead.Term()
+		l.sim.Cut(lead.node, silent.node)
+
+		if lead.OrderTakeOver(silent.id) == nil {
+			t.Fatal("the hand-over succeeded")
+		}
+		l.eventually("a lease in the next term", 200*time.Millisecond, func() bool { return lead.Leads() == term+1 && lead.LeaseHolds() })
+	})
+}
+
 func TestLeaseStaysOffAfterAnUnansweredHandOver(t *testing.T) {
 	bubble(t, func(t *testing.T, l *lab) {
 		lead, refuser, silent, _ := l.leased()
