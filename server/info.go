@@ -138,6 +138,7 @@ func collectStats(srv *Server, s *info.Snapshot) {
 		Calls: rate(rateOps), BytesIn: rate(rateInput), BytesOut: rate(rateOutput), Cycles: rate(rateCycles), BusyNs: rate(rateBusy),
 	}
 	st.Symptoms, st.EvictedQueues = string(srv.samples.symptoms.Report()), srv.evictedQueues()
+	st.LostWatches = srv.stats.LostWatches.Load()
 	st.FullSyncs, st.PartialSyncs, st.RefusedPartialSyncs = srv.replicas.Syncs()
 	st.BackgroundMs, st.EvictedClients = srv.expireCycleMs(), srv.sessions.Figures().Evicted
 	st.Channels, st.Patterns, st.ShardChannels = srv.pubsub.Len(pubsub.Channels), srv.pubsub.Len(pubsub.Patterns), srv.pubsub.Len(pubsub.Shards)

@@ -32,6 +32,8 @@ type Call struct {
 	Events []Event
 	Wanted NotifyClass
 
+	History ChangeHistory // nil unless DB is restricted to a partition
+
 	// Changes counts changes of the keyspace. 0 after a write: it had no effect,
 	// so there is nothing to log, to invalidate or to guard against.
 	Changes int

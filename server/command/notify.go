@@ -111,6 +111,19 @@ type Event struct {
 	Fields [][]byte // of a hash, that it is about; recorded only if NotifySubkeys are wanted
 }
 
+// ChangeHistory receives the changes that break a WATCH, whether or not events are wanted.
+type ChangeHistory interface {
+	// NoteChange records a change of a key in partition p. key is nil if any key may have changed.
+	NoteChange(p, db int, key []byte)
+}
+
+// remember passes a change to the History.
+func (c *Call) remember(db int, key []byte) {
+	if p := c.DB.Partition(); c.History != nil && p >= 0 {
+		c.History.NoteChange(p, db, key)
+	}
+}
+
 // Notify notes that key was changed, as the event that Redis would publish. It is
 // the one place through which handlers report changes of single keys.
 func (c *Call) Notify(class NotifyClass, event string, key []byte) {
@@ -119,6 +132,14 @@ func (c *Call) Notify(class NotifyClass, event string, key []byte) {
 
 // notifyAt is Notify for a key of another database (COPY, MOVE).
 func (c *Call) notifyAt(class NotifyClass, event string, key []byte, db int) {
+	if class&(NotifyTag|NotifyAside) == 0 {
+		c.remember(db, key)
+	}
+	c.addEvent(class, event, key, db)
+}
+
+// addEvent is notifyAt without the History.
+func (c *Call) addEvent(class NotifyClass, event string, key []byte, db int) {
 	if class&NotifyTag != 0 {
 		c.Changes++ // a tag is no key, and must not be listed as one
 	} else if class&NotifyAside == 0 {
@@ -141,7 +162,7 @@ func (c *Call) notifyEmptied(key []byte) {
 // notifyAside is Notify of a change of a stream's groups or figures, which Redis does
 // not count as one of the key: a transaction that watches it is run.
 func (c *Call) notifyAside(event string, key []byte) {
-	c.Notify(NotifyStream, event, key)
+	c.addEvent(NotifyStream, event, key, c.DB.Index())
 	if n := len(c.Events); n > 0 && c.Wanted&NotifyStream != 0 {
 		c.Events[n-1].Aside = true
 	}
@@ -153,6 +174,9 @@ func (c *Call) NotifyRemovedHidden(db int, key []byte) { c.notifyAt(NotifyLease,
 // notifyWhole notes that a whole database was changed.
 func (c *Call) notifyWhole(event string, db int) {
 	c.Changes++
+	if event == Swapped { // after a flush, the absence of a key shows its change
+		c.remember(db, nil)
+	}
 	if c.Wanted != 0 {
 		c.Events = append(c.Events, Event{Name: event, DB: db})
 	}

@@ -95,6 +95,10 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	c.Wanted, c.Now = e.wanted(), e.ks.Current(c.Now)
 	c.DB.Begin(c.Now, c.NoTouch && !c.Cmd.Is(command.Touches))
 	c.ListChanges(e.listedKeys())
+	c.History = nil
+	if c.DB.Partition() >= 0 && !c.Silent { // a silent call repeats changes that the history has
+		c.History = e
+	}
 	j := e.journals.Load()
 	if j == nil && batch == nil {
 		c.Kept, c.Instead, c.Behind = false, nil, nil // a call may be another's after one that was kept

@@ -67,10 +67,10 @@ func (e *Engine) wanted() command.NotifyClass {
 func (e *Engine) tell(c *Call, ready *readyKeys) {
 	for i := range c.Events {
 		ev := &c.Events[i]
+		e.noteWatched(c.DB, ev)
 		if c.DB.IsStray(ev.Key) {
 			continue
 		}
-		e.noteWatched(c.DB, ev)
 		if l := e.hearing.listener; l != nil {
 			l.Changed(c, ev)
 		}
@@ -101,6 +101,9 @@ var removals = [...]command.Event{
 func (e *Engine) Removed(db int, key []byte, why store.Removal) {
 	if j := e.journals.Load(); j != nil && why != store.FieldsExpired {
 		j.removed(e.partitionOf(key), db, key)
+	}
+	if why == store.FieldsExpired && e.ks.Layout().Partitioned() {
+		e.NoteChange(e.ks.Layout().Of(key), db, key)
 	}
 	if e.wanted()&removals[why].Class != 0 {
 		e.tellRemoved(db, key, why)

@@ -90,7 +90,7 @@ type Batch struct {
 
 	Err       error // the batch was refused, or its outcome is unknown
 	Broken    bool  // a key of Guards may have changed, so Body did not run
-	Lost      bool  // qualifies Broken: no change is known, but a guard is no longer tracked
+	Lost      bool  // qualifies Broken: no change is known, but a guard cannot be decided
 	Elsewhere bool  // the reply in Out is from another node or from the reply cache
 	Uncertain bool  // an attempt may have committed although the result is an error
 	KeepsArgs bool  // the log may still read the arguments of the calls

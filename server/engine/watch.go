@@ -15,22 +15,25 @@ type GuardID struct {
 	Serial uint64 // never reused by its owner
 }
 
-// Guard is one client's WATCH of one key. Only an engine that has tracked the guard without interruption can decide
-// whether the key has changed. On any other engine, the guard is lost.
+// Guard is one client's WATCH of one key. An engine that does not track the guard decides it by the partition's
+// history of changes. If that does not reach back to Position, the guard is lost.
 type Guard struct {
 	GuardID
 	Key   []byte // a copy
 	DB    int
 	Epoch uint64 // set and compared by the cluster; its low 32 bits must be 0
 
+	Position uint64 // set by the cluster, see Engine.Position; 0 if no history may decide the guard
+
 	ticket  uint32
 	existed bool
 }
 
-// Append encodes a guard for another node. The fields have the widths that nodes up to 0.6.0 relay.
+// Append encodes a guard for another node. The fields have the widths that nodes up to 0.6.0 relay. Nodes up to
+// 0.7.0 cannot decode a guard that has a Position.
 func (g *Guard) Append(b []byte) []byte {
 	return pack.AppendUvarints(pack.AppendBytes(b, g.Key), uint64(g.DB), g.Owner, g.Epoch|uint64(g.ticket),
-		g.Serial&math.MaxUint32, g.Serial>>32, bit(g.existed))
+		g.Serial&math.MaxUint32, g.Serial>>32, g.Position<<1|bit(g.existed))
 }
 
 func bit(set bool) uint64 {
@@ -45,7 +48,9 @@ func ReadGuard(r *pack.Reader) (g Guard) {
 	g.Key = bytes.Clone(r.Bytes())
 	g.DB, g.Owner, g.Epoch = int(r.Uvarint()), r.Uvarint(), r.Uvarint()
 	g.Epoch, g.ticket = g.Epoch&^math.MaxUint32, uint32(g.Epoch)
-	g.Serial, g.existed = r.Uvarint()|r.Uvarint()<<32, r.Uvarint() != 0
+	g.Serial = r.Uvarint() | r.Uvarint()<<32
+	last := r.Uvarint()
+	g.Position, g.existed = last>>1, last&1 != 0
 	return g
 }
 
@@ -78,6 +83,10 @@ func (e *Engine) Unwatch(guards ...Guard) {
 // BreakGuards breaks all guards. Call it when keys are loaded, because loading reports no modifications.
 func (e *Engine) BreakGuards() {
 	w := &e.watches
+	for p := range w.histories {
+		w.histories[p].forget()
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// order: each key is handled independently
@@ -113,6 +122,8 @@ func (e *Engine) checkGuards(b *Batch, guards []Guard) (broken, lost bool) {
 		return false, false
 	}
 	defer b.borrow()()
+
+	var untracked []*Guard
 	for i := range guards {
 		g := &guards[i]
 		_, exists := b.DB.At(g.DB).Peek(g.Key)
@@ -120,7 +131,30 @@ func (e *Engine) checkGuards(b *Batch, guards []Guard) (broken, lost bool) {
 		if changed || exists != g.existed {
 			return true, false
 		}
-		lost = lost || !tracked
+		if !tracked {
+			untracked = append(untracked, g)
+		}
 	}
-	return lost, lost
+	if len(untracked) == 0 {
+		return false, false
+	}
+	return e.adoptGuards(untracked)
+}
+
+// adoptGuards is checkGuards for untracked guards of one partition, whose stripes are locked.
+func (e *Engine) adoptGuards(guards []*Guard) (broken, lost bool) {
+	p := e.ks.Layout().Of(guards[0].Key)
+	changed, unknown := e.watches.histories[p].check(guards)
+	if changed || unknown {
+		return true, unknown
+	}
+
+	// The history keeps changes that are rolled back, so an untracked guard would conflict with its own transaction
+	// if that is retried.
+	for _, g := range guards {
+		if e.HasRoomForGuard(g.Key) {
+			e.watches.add(g.GuardID, g.DB, g.Key, trackedGuard{ticket: g.ticket, partition: uint16(p)})
+		}
+	}
+	return false, false
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/cachedserver/cached/server/reserve"
 )
 
-// This file manages the guards that an engine tracks for a cluster. Dropping a guard is always safe, because it is
-// then lost and its transaction does not run.
+// This file manages the guards that an engine tracks for a cluster. Dropping a guard is always safe, because the
+// history then decides it, or its transaction does not run.
 
 // HasRoomForGuard reports whether this node accepts a guard from another node.
 func (e *Engine) HasRoomForGuard(key []byte) bool {
@@ -70,8 +70,26 @@ func (e *Engine) GuardsIn(p int) (ids []GuardID) {
 	return ids
 }
 
-// DropGuards drops the guards of a partition whose changes this node may miss.
+// SplitGuards follows a change of the layout, in which all partitions continue the log of the first.
+func (e *Engine) SplitGuards() {
+	e.splitHistory()
+
+	w, layout := &e.watches, e.ks.Layout()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	// order: each guard is handled independently
+	for _, o := range w.owners {
+		// order: each guard is handled independently
+		for serial, g := range o.guards {
+			g.partition = uint16(layout.Of([]byte(g.key.key)))
+			o.guards[serial] = g
+		}
+	}
+}
+
+// DropGuards drops the guards and the history of a partition whose changes this node may miss.
 func (e *Engine) DropGuards(p int) {
+	e.watches.histories[p].reset()
 	for _, id := range e.GuardsIn(p) {
 		e.Unwatch(Guard{GuardID: id})
 	}

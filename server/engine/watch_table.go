@@ -23,6 +23,7 @@ type watches struct {
 	// filter counts the watched keys by hash, so that writers of other keys rarely take mu.
 	filter       atomic.Pointer[[filterSlots]atomic.Int32]
 	speculations []watchSpeculation // by partition
+	histories    []changeHistory    // by partition
 	lastSerial   atomic.Uint64
 
 	mu     sync.Mutex // taken after stripes; no other lock is taken while it is held
@@ -64,6 +65,10 @@ func (g trackedGuard) changed() bool {
 
 func (w *watches) open(partitions int) {
 	w.speculations = make([]watchSpeculation, max(partitions, 1))
+	w.histories = make([]changeHistory, len(w.speculations))
+	for p := range w.histories {
+		w.histories[p].position, w.histories[p].from = 1, 1
+	}
 	w.keys, w.owners = map[watchedName]*watchedKey{}, map[uint64]*guardOwner{}
 }
 

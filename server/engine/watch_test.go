@@ -99,3 +99,43 @@ func TestGuardsOfOtherNodesAreLimited(t *testing.T) {
 		t.Error("a released guard still counts")
 	}
 }
+
+func TestHistoryDecidesAGuardUntilItIsOverwritten(t *testing.T) {
+	b := newBench(t)
+	b.e.Keyspace().SetMaxMemory(32 << 20)
+	const capacity = 8192
+	index := uint64(0)
+	write := func(key string) {
+		index++
+		b.e.NoteChange(0, 0, []byte(key))
+		b.e.Applied(0, index)
+	}
+	untracked := func(key string) engine.Guard {
+		g := engine.Guard{GuardID: engine.GuardID{Owner: 7, Serial: index}, Key: []byte(key), Position: b.e.Position(0)}
+		return engine.ReadGuard(&pack.Reader{Rest: g.Append(nil)})
+	}
+
+	early := untracked("k")
+	write("k")
+	late := untracked("k")
+	for range capacity - 1 {
+		write("other")
+	}
+	b.expectGuards(t, "changed", early)
+	write("other")
+	b.expectGuards(t, "lost", early)
+	b.expectGuards(t, "intact", late)
+
+	write("other")
+	b.expectGuards(t, "intact", late) // it is tracked now
+	b.e.Unwatch(late)
+	b.expectGuards(t, "lost", late)
+
+	beforeResync := untracked("k")
+	b.e.DropGuards(0)
+	b.expectGuards(t, "lost", beforeResync)
+	index++ // the snapshot's last entry
+	write("other")
+	b.expectGuards(t, "lost", beforeResync)
+	b.expectGuards(t, "intact", untracked("k"))
+}

@@ -112,6 +112,7 @@ var ownHelp = map[string]string{
 
 	"cached_cpu_overloaded":                   "1 if a lack of CPU has delayed clients for several seconds. The source is tls-handshakes, commands, scripts, other-processes, cpu-quota or none.",
 	"cached_evicted_queues_total":             "Evicted lists and streams that had no TTL and no prefix with its own eviction policy. Always 0 if evict is all.",
+	"cached_watches_lost_total":               "Transactions that this node aborted because it could not determine whether a watched key had changed.",
 	"cached_script_seconds_total":             "Time for which scripts and functions have run on this node.",
 	"cached_tls_handshakes_waiting":           "TLS handshakes that are queued for CPU time.",
 	"cached_tls_handshakes_completed_total":   "TLS handshakes that succeeded.",

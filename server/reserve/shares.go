@@ -92,6 +92,8 @@ var (
 	ClientTable = Share{divisor: 8, min: 8 * mib}
 	// WatchTable is the memory of all watched keys above which a node tracks no more for other nodes.
 	WatchTable = Share{divisor: 4, min: 16 * mib}
+	// WatchHistory is the memory of the latest changes, by which a new leader decides a WATCH.
+	WatchHistory = Share{divisor: 256, min: 128 * kib, max: 4 * mib}
 	// SharedTable limits each table that all clients grow: the tracked keys, and the scripts that EVAL has cached.
 	SharedTable = Share{divisor: 32, min: mib}
 	// FeedBacklog limits all change feeds together.

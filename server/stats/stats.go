@@ -42,6 +42,8 @@ type Stats struct {
 	Errors  Errors
 	Rates   Rates
 
+	LostWatches atomic.Int64 // transactions that were aborted because a guard could not be decided
+
 	names  []string
 	loops  int
 	shards []*Shard
@@ -101,4 +103,5 @@ func (s *Stats) Reset() {
 	s.slotBase = s.sumSlots()
 	s.Errors.Reset()
 	s.Rates.Reset()
+	s.LostWatches.Store(0)
 }

@@ -50,5 +50,5 @@ func (w *world) watcher(id int, stop chan struct{}) {
 	}
 }
 
-// errGuardLost stands for the connection that a server closes if it cannot decide a guard.
+// errGuardLost distinguishes the null reply to a guard that cannot be decided from a conflict.
 const errGuardLost = protocol.Error("TRYAGAIN a guard was lost")

@@ -2,14 +2,13 @@ package clustered
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -86,37 +85,109 @@ func watchAcrossFaults(t *testing.T, nodes int, partitions string) {
 	})
 }
 
-func TestLostGuardClosesTheConnectionOfAStandalonePort(t *testing.T) {
-	loseGuards(t, true, "--port-mode", "standalone")
+// guardCases are the writes of another client before and after WATCH, and whether EXEC must then run. @ is the key.
+var guardCases = []struct {
+	before, after string
+	runs          bool
+}{
+	{"", "", true},
+	{"SET @ 1", "SET other@ 1", true},
+	{"MSET @ 1 other@ 1", "SETNX @ 2", true},
+	{"XADD @ 1 f v", "XGROUP CREATE @ g 0", true},
+	{"", "SELECT 1;SET @ 1;SELECT 0", true},
+	{"SET @ 1", "SET @ 1", false},
+	{"", "SET @ 1;DEL @", false},
+	{"SET @ 1", "EXPIRE @ 1000", false},
+	{"SET @ 1", "MSET other@ 1 @ 1", false},
+	{"SADD @ 1 2", "SPOP @", false},
+	{"SET @ 1", "EVAL redis.call('incr',KEYS[1]) 1 @", false},
+	{"SADD @ 1;SADD other@ 2", "SUNIONSTORE @ other@", false},
+	{"SET @ 1;SET other@ 2", "RENAME other@ @", false},
+	{"HSET @ a 1 b 2;HPEXPIRE @ 900 FIELDS 1 a", "", false},
 }
 
-func TestLostGuardClosesTheConnectionOfASentinelClient(t *testing.T) {
-	loseGuards(t, true, "--sentinel-port", "26379")
+// watchAcross opens a transaction for each of guardCases on each node, and returns the function that ends them.
+func watchAcross(t *testing.T, prefix string, addrs ...string) (exec func()) {
+	var execs []func()
+	for n, addr := range addrs {
+		other := harness.DialWire(t, addr)
+		for i, x := range guardCases {
+			w, key := harness.DialWire(t, addr), fmt.Sprint(prefix, n, ":", i)
+			write := func(lines string) {
+				for line := range strings.FieldsFuncSeq(strings.ReplaceAll(lines, "@", key), func(r rune) bool { return r == ';' }) {
+					if got := other.Do(t, line); strings.Contains(got, "ERR") {
+						t.Fatalf("%s: %s", line, got)
+					}
+				}
+			}
+			write(x.before)
+			harness.Expect(t, w, "WATCH "+key, "OK", "MULTI", "OK", "INCR count"+key, "QUEUED")
+			write(x.after)
+			execs = append(execs, func() {
+				if got := w.Do(t, "EXEC"); got != map[bool]string{true: "1) (integer) 1", false: "(nil)"}[x.runs] {
+					t.Errorf("%s; WATCH %s; %s; EXEC returned %s", x.before, key, x.after, got)
+				}
+			})
+		}
+	}
+	return func() {
+		time.Sleep(time.Second) // the field expires
+		for _, exec := range execs {
+			exec()
+		}
+	}
 }
 
-func TestLostGuardAbortsExecOnOtherPorts(t *testing.T) { loseGuards(t, false, "--port-mode", "auto") }
+// crash ends a node, and removes it from the cluster's list.
+func crash(c *testcluster.InProcess, node int) {
+	c.Nodes[node].Node().Close()
+	c.Nodes = slices.Delete(c.Nodes, node, node+1)
+}
 
-func loseGuards(t *testing.T, closes bool, flags ...string) {
+func TestWatchIsExactAcrossALeaderCrash(t *testing.T) {
+	for _, partitions := range []string{"auto", "16"} {
+		t.Run(partitions, func(t *testing.T) {
+			testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+				c.Start(3, "--partitions", partitions, "--port-mode", "standalone")
+				leader := c.Leader("k")
+				exec := watchAcross(t, "k", c.Nodes[(leader+1)%3].Addr(), c.Nodes[(leader+2)%3].Addr())
+				crash(c, leader)
+				exec()
+				if n := sumInfo(c, "stats", "cached_watches_lost_total"); n != 0 {
+					t.Errorf("%d guards were lost", n)
+				}
+			})
+		})
+	}
+}
+
+func TestWatchIsExactAcrossASplit(t *testing.T) {
 	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
-		c.Start(3, flags...)
+		c.Start(3, "--partitions", "auto", "--port-mode", "standalone")
 		leader := c.Leader("k")
-		dial := func(i int) *harness.Wire { return harness.DialWire(t, c.Nodes[(leader+1+i%2)%3].Addr()) }
-		var clients []*harness.Wire
-		for i := range 16 { // the guard is in the home partition or in a participant, and local or remote
-			clients = append(clients, dial(i))
-			harness.Expect(t, clients[i], "WATCH k", "OK", "MULTI", "OK", fmt.Sprint("INCR n", i), "QUEUED")
+		addrs := []string{c.Nodes[(leader+1)%3].Addr(), c.Nodes[(leader+2)%3].Addr()}
+		colocated, plain, crashed := watchAcross(t, "job:", addrs...), watchAcross(t, "a", addrs...), watchAcross(t, "b", addrs...)
+
+		c.Await("the split", func() bool { return c.Nodes[leader].Node().ColocateAndSplit(t.Context(), "job:") == nil })
+		colocated()
+		plain()
+
+		crash(c, leader)
+		crashed()
+	})
+}
+
+func TestGuardThatIsOlderThanTheHistoryAbortsExecAndIsCounted(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		c.Start(3, "--partitions", "auto", "--port-mode", "standalone")
+		leader := c.Leader("k")
+		w := harness.DialWire(t, c.Nodes[(leader+1)%3].Addr())
+		harness.Expect(t, w, "WATCH k", "OK", "SWAPDB 0 1", "OK", "MULTI", "OK", "INCR k", "QUEUED")
+
+		crash(c, leader)
+		harness.Expect(t, w, "EXEC", "(nil)", "WATCH k", "OK", "MULTI", "OK", "INCR k", "QUEUED", "EXEC", "1) (integer) 1")
+		if n := sumInfo(c, "stats", "cached_watches_lost_total"); n != 1 {
+			t.Errorf("%d lost guards were counted, want 1", n)
 		}
-		c.Nodes[leader].Node().Close()
-		for i, w := range clients {
-			if !closes {
-				harness.Expect(t, w, "EXEC", "(nil)")
-				continue
-			}
-			fmt.Fprintf(w.Conn, "EXEC\r\nINCR n%d\r\n", i)
-			if r, err := w.In.Read(); !errors.Is(err, io.EOF) {
-				t.Errorf("EXEC returned %s, %v; want a closed connection", protocol.Format(r), err)
-			}
-		}
-		harness.Expect(t, dial(0), "DBSIZE", "(integer) 0")
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -13,19 +12,16 @@ import (
 )
 
 // Exec runs the queued commands for a call of EXEC, and ends the transaction. The Runner must be in MULTI.
-//
-// If it returns true, it has written no reply: nothing has run because a guard was lost, although the watched keys may
-// be unchanged.
-func (r *Runner) Exec(c *engine.Call) (lostGuards bool) {
+func (r *Runner) Exec(c *engine.Call) {
 	tx := r.tx.Swap(nil)
 	defer r.Drop(tx)
 	if tx.failed {
 		c.Out.Error(protocol.ErrExecAbort)
-		return false
+		return
 	}
 	if tx.unguarded {
 		c.Out.NullArray()
-		return false
+		return
 	}
 	r.execLen.Store(tx.n.Load() + 1)
 	defer r.execLen.Store(0)
@@ -42,11 +38,9 @@ func (r *Runner) Exec(c *engine.Call) (lostGuards bool) {
 		tx.copies.Detach()
 	}
 	flushes, mark := r.queuedFlushes(tx), c.Out.Mark()
-	if lostGuards = r.runTransaction(c, tx); !lostGuards {
-		r.noteQueuedFlushes(flushes, c.Out, mark)
-	}
+	r.runTransaction(c, tx)
+	r.noteQueuedFlushes(flushes, c.Out, mark)
 	tx.copies.Release()
-	return lostGuards
 }
 
 // ExecTaken is Exec for a plain transaction that Take has returned.
@@ -61,7 +55,7 @@ type execBatch struct {
 	db          int32            // that was selected before
 }
 
-func (r *Runner) runTransaction(c *engine.Call, tx *Transaction) (lostGuards bool) {
+func (r *Runner) runTransaction(c *engine.Call, tx *Transaction) {
 	out, cmd, args := c.Out, c.Cmd, c.Args
 	defer func() { c.Out, c.Cmd, c.Args, c.Tracked = out, cmd, args, false }()
 	x := &execBatch{execution: r.newExecution(c), transaction: tx, out: out, db: r.caller.db.Load()}
@@ -77,25 +71,24 @@ func (r *Runner) runTransaction(c *engine.Call, tx *Transaction) (lostGuards boo
 		out.Error(b.Err)
 		x.doubtMessages(tx, mark)
 		r.srv.cacheScripts(tx.queue)
-		return false
+		return
 	case b.Elsewhere && len(tx.guards) > 0 && takeLostGuardsReply(out, mark):
-		return r.abortExec(out, true)
+		r.abortExec(out, true)
 	case b.Elsewhere:
 		if WrapInExecAbort(out, mark); countFailure(out, mark) {
 			x.doubtMessages(tx, mark)
 			r.srv.cacheScripts(tx.queue)
-			return false
+			return
 		}
 		x.completeHere(tx, mark)
 	case b.Broken:
-		return r.abortExec(out, b.Lost)
+		r.abortExec(out, b.Lost)
 	default:
 		for _, l := range x.deferred {
 			x.runDeferred(l, out)
 		}
 	}
 	out.Excuse(failures)
-	return false
 }
 
 func (x *execBatch) describe(b *engine.Batch) {
@@ -172,7 +165,7 @@ func WrapInExecAbort(out *protocol.Writer, mark int) {
 	}
 }
 
-// lostGuardsReply is the reply to a forwarded EXEC for which engine.Batch.Lost was set. It never reaches a client.
+// lostGuardsReply is the reply of a 0.7.0 leader to a forwarded EXEC with a lost guard. It never reaches a client.
 const lostGuardsReply = "-WATCHLOST\r\n"
 
 // takeLostGuardsReply removes lostGuardsReply from out, and reports whether it was there.
@@ -184,16 +177,12 @@ func takeLostGuardsReply(out *protocol.Writer, mark int) bool {
 	return true
 }
 
-// abortExec ends an EXEC that its guards have stopped. lost means that the watched keys may be unchanged. The session of
-// the client decides on the reply to that, so abortExec writes none and returns true.
-func (r *Runner) abortExec(out *protocol.Writer, lost bool) (unanswered bool) {
-	switch {
-	case lost && r.caller.remote == nil:
-		return true
-	case lost && r.srv.o.Member.Supports(meta.FeatureRelease10):
-		out.Raw([]byte(lostGuardsReply))
-	default:
-		out.NullArray()
+// abortExec ends an EXEC that its guards have stopped. lost means that the watched keys may be unchanged. The reply is
+// null even then: an error would end a retry loop, and after a closed connection redis-rb resends the transaction
+// without WATCH.
+func (r *Runner) abortExec(out *protocol.Writer, lost bool) {
+	if lost {
+		r.srv.o.Stats.LostWatches.Add(1)
 	}
-	return false
+	out.NullArray()
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -42,17 +41,22 @@ func TestExecRunsNothingAfterAChangeOrARefusal(t *testing.T) {
 	f.expect(c.exec("INCR k"), "*1 :2")
 }
 
-func TestLostGuardIsLeftToTheClientsSession(t *testing.T) {
+func TestLostGuardAbortsExecAndIsCounted(t *testing.T) {
 	f := newFixture(t)
 	c := f.connect(ClientPort)
 	message := f.forwarded(func() { c.exec("INCR k") })
 	c.replies()
+
 	f.transact = func(b *engine.Batch) { b.Broken, b.Lost = true, true }
-	f.expect(c.exec("INCR k"), "+lost")
-	for feature, want := range map[uint32]string{meta.FeatureRelease9: "*-1\r\n", meta.FeatureRelease10: lostGuardsReply} {
-		f.feature = feature
-		reply, _ := f.serve(message)
-		f.expect(reply, want)
+	f.expect(c.exec("INCR k"), "*-1")
+	reply, _ := f.serve(message)
+	f.expect(reply, "*-1\r\n")
+
+	f.transact = func(b *engine.Batch) { b.Elsewhere = true; b.Out.Raw([]byte(lostGuardsReply)) }
+	c.watch("k")
+	f.expect(c.exec("INCR k"), "*-1")
+	if n := c.srv.o.Stats.LostWatches.Load(); n != 3 {
+		t.Errorf("%d lost guards were counted, want 3", n)
 	}
 }
 

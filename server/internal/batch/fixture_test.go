@@ -124,9 +124,7 @@ func (c *connection) RunLocal(call *engine.Call, tx *engine.Tx) {
 		}
 	}
 	if call.Cmd.Name == "EXEC" {
-		if c.Exec(call) {
-			call.Out.Simple("lost")
-		}
+		c.Exec(call)
 		return
 	}
 	c.f.locals = append(c.f.locals, fmt.Sprint(call.Cmd.Name, " locked=", tx != nil))

@@ -21,19 +21,13 @@ func (p *pipedClient) expectReplies(want string) {
 
 func openTransactions(g *splitCluster, node int) func() {
 	open, stale, intact := g.dial(node), g.dial(node), g.dial(node)
-	stale.do("CLIENT SETINFO LIB-NAME cached-go") // the SDK gets null for a lost guard, even with a Sentinel port
 	stale.expect("WATCH $w; MULTI; INCR $w", "OK; OK; QUEUED")
 	intact.expect("WATCH $x; MULTI; INCR $x", "OK; OK; QUEUED")
 	open.expect("INCR $w; MULTI; INCR $a", "1; OK; QUEUED")
 	return func() {
 		open.expect("INCR $b; EXEC", "QUEUED; 1 1")
 		stale.expect("EXEC; WATCH $w; MULTI; INCR $w; EXEC", "-; OK; OK; QUEUED; 2")
-		if g.partitioned() {
-			intact.send("EXEC")
-			g.await("the connection of a lost guard to close", intact.closed)
-		} else {
-			intact.expect("EXEC", "1")
-		}
+		intact.expect("EXEC", "1")
 	}
 }
 

@@ -148,19 +148,11 @@ func (s *session) unwatch(c *engine.Call) {
 	c.Out.OK()
 }
 
-// exec runs EXEC. If a guard was lost, the watched keys may be unchanged. Applications written for one Redis server take
-// null as proof of a change, so they get the closed connection of a Redis failover.
 func (s *session) exec(c *engine.Call) {
 	if !s.batch.InMulti() {
 		c.Out.Error(errExecAlone)
 		return
 	}
 	s.last.Store(c.Cmd)
-	switch lostGuards := s.batch.Exec(c); {
-	case !lostGuards:
-	case !s.caller.OnClusterPort() && !s.isSDK() && (s.srv.standalonePort() || s.srv.sentinel.Enabled()):
-		s.set(closing)
-	default:
-		c.Out.NullArray()
-	}
+	s.batch.Exec(c)
 }

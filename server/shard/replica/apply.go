@@ -62,7 +62,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		done = r.commitRun(e) // a run may have applied the entry early in the meantime
 	}
 	if done {
-		r.Clock.latestEntryTime.Store(max(r.Clock.Committed(), e.Now))
+		r.noteCommitted(e)
 		r.admitWaiting()
 		return r.proposalOf(e), nil
 	}
@@ -70,7 +70,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		if err := r.finish(x, committed); err != nil {
 			return nil, err
 		}
-		r.Clock.latestEntryTime.Store(max(r.Clock.Committed(), e.Now))
+		r.noteCommitted(e)
 		pr = r.proposalOf(e)
 		r.openGate(speculating | undecided)
 		return pr, nil
@@ -108,8 +108,14 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 			r.shared.Speculations.CommitRun(r.p) // all readers of its keys now wait for the outcome
 		}
 	}
-	r.Clock.latestEntryTime.Store(max(r.Clock.Committed(), e.Now))
+	r.noteCommitted(e)
 	return pr, nil
+}
+
+// noteCommitted advances the time and the position past an entry, before its readers and writers are released.
+func (r *Replica) noteCommitted(e *wire.Entry) {
+	r.Clock.latestEntryTime.Store(max(r.Clock.Committed(), e.Now))
+	r.host.Engine.Applied(r.p, e.Index)
 }
 
 // apply executes an entry. If pr is not nil, its requests receive the answers.

@@ -82,6 +82,8 @@ type Replica struct {
 	settled  atomic.Uint64 // the last attempt of a move whose outcome is applied
 	settling atomic.Bool   // a settle entry is queued or in flight
 
+	settledAtSplit atomic.Uint64 // settled when the layout last changed
+
 	lastIndex    atomic.Uint64
 	evictedTo    atomic.Uint64 // lastIndex when an eviction last succeeded
 	duty         expiryDuty

@@ -37,6 +37,7 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 		r.inherit(parent)
 	}
 	change()
+	parent.host.Engine.SplitGuards()
 	for _, r := range all {
 		r.exec.db.RestrictTo(r.p)
 		r.applyMu.Unlock()
@@ -54,11 +55,11 @@ func (r *Replica) idle() bool {
 // across a split. r may be the parent.
 func (r *Replica) inherit(parent *Replica) {
 	r.generation.Add(2)
-	r.host.Engine.DropGuards(r.p)
 	r.exec.replies.clear()
 	r.compared = 0
 	r.exec.lastEntryVersion.Store(parent.exec.lastEntryVersion.Load())
 	r.settled.Store(parent.settled.Load())
+	r.settledAtSplit.Store(parent.settled.Load())
 	r.lastIndex.Store(parent.lastIndex.Load())
 
 	parent.duty.mu.Lock()

@@ -30,8 +30,9 @@ func (r *Replica) watchNow(id engine.GuardID, db *store.DB, key []byte, keys Key
 	if !r.Leads() || !r.Settled() || !admitted || !r.host.Cluster.Readable(r.p) {
 		return nil
 	}
+	position := r.guardPosition(key) // first, so that it cannot be past a change that follows the guard
 	g := r.host.Engine.WatchAs(id, uint32(r.host.NewSeed()), db, r.Clock.Now(), key)
-	g.Epoch = epoch
+	g.Epoch, g.Position = epoch, position
 	if r.gate.Load() == gate && r.host.Cluster.LeaseHolds(r.p) && r.Generation() == generation {
 		return &g
 	}
@@ -39,16 +40,51 @@ func (r *Replica) watchNow(id engine.GuardID, db *store.DB, key []byte, keys Key
 	return nil
 }
 
-// guardEpoch combines the partition's epoch with the version of the colocation rules.
-func (r *Replica) guardEpoch() uint64 { return r.host.Stamp(0) + r.host.Cluster.Epoch(r.p)<<40 }
+// guardPosition returns the value for engine.Guard.Position.
+func (r *Replica) guardPosition(key []byte) uint64 {
+	if !r.host.Supports(meta.FeatureRelease11) {
+		return 0
+	}
+	if x := r.ledger.prepared.Load(); x != nil && x.keys.has(key) { // a former leader has recorded its changes already
+		return 0
+	}
+	return r.host.Engine.Position(r.p)
+}
 
-// HasStaleGuards reports whether a guard is from before the node joined, the partition was recreated or split, or keys moved.
+// The partition's epoch takes the bits of engine.Guard.Epoch below the version of the colocation rules.
+const (
+	guardEpochShift = 40
+	guardEpochMask  = 0xff << guardEpochShift
+)
+
+// guardEpoch combines the partition's epoch with the version of the colocation rules.
+func (r *Replica) guardEpoch() uint64 {
+	return r.host.Stamp(0) + r.host.Cluster.Epoch(r.p)<<guardEpochShift
+}
+
+// HasStaleGuards reports whether a guard is from before the node joined, the partition was recreated, or keys moved
+// between partitions.
 func (r *Replica) HasStaleGuards(guards []engine.Guard) bool {
-	return slices.ContainsFunc(guards, func(g engine.Guard) bool { return g.Owner == 0 || g.Epoch != r.guardEpoch() })
+	return slices.ContainsFunc(guards, func(g engine.Guard) bool {
+		return g.Owner == 0 || g.Epoch != r.guardEpoch() && !r.continuesUnsplit(g.Epoch)
+	})
+}
+
+// continuesUnsplit reports whether a guard is from the unsplit partition, and all changes of its key since then are in
+// this partition's log. Rules that were added before the split do not matter, because no key left the log.
+func (r *Replica) continuesUnsplit(guardEpoch uint64) bool {
+	epoch := r.host.Cluster.Epoch(r.p)
+	if !r.host.Layout().CanSplit() {
+		if epoch != r.host.Cluster.Topology().SplitEpoch || r.host.Colocation().Decided != r.settledAtSplit.Load() {
+			return false
+		}
+		epoch--
+	}
+	return guardEpoch&guardEpochMask == epoch<<guardEpochShift&guardEpochMask
 }
 
 // ShareGuards logs the leader's guards, so that its successor tracks them too. The caller must have suspended the
-// lease, which keeps further guards from being taken. After a failure, the successor reports the guards as lost.
+// lease, which keeps further guards from being taken. After a failure, the successor has only its history of changes.
 func (r *Replica) ShareGuards(ctx context.Context) {
 	if !r.host.Supports(meta.FeatureRelease10) {
 		return
