@@ -56,6 +56,39 @@ func TestInfoReportsTLSMemory(t *testing.T) {
 	servertest.Eventually(t, "the account is empty", func() bool { return admin.memoryAccount(reserve.TLS) == 0 })
 }
 
+func TestIdleClientsHoldOnlyFixedMemory(t *testing.T) {
+	dir := t.TempDir()
+	pool, _ := peer.Authority(t, dir)
+	srv := startIsolated(t, "--tls-port", "1", "--tls-cert-file", dir+"/cert.pem", "--tls-key-file", dir+"/key.pem", "--tls-auth-clients", "no")
+	commands := []string{"PING", "SUBSCRIBE news", "BRPOP high low 0"}
+	for _, command := range commands {
+		conn, err := tls.Dial("tcp", srv.AddrTLS(), &tls.Config{RootCAs: pool, ServerName: "localhost"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newClient(t, conn)
+		c.Expect("PING", "PONG")
+		c.Send(command)
+	}
+
+	node := guardedNode{srv: srv}
+	servertest.Eventually(t, "the worker and the subscriber hold only their tables", func() bool {
+		clients, _ := node.Clients()
+		var withTables int
+		var buffers int64
+		for _, c := range clients {
+			buffers += c.Bytes - c.Tables
+			if c.Tables > 0 {
+				withTables++
+			}
+		}
+		return withTables == 2 && buffers <= 1<<10
+	})
+	if each := node.FixedBytes() / int64(len(commands)); each < 5<<10 {
+		t.Errorf("a TLS connection counts %d bytes", each)
+	}
+}
+
 func TestInfoSeparatesResyncsFromSnapshots(t *testing.T) {
 	srv := startIsolated(t)
 	c := dial(t, srv)
