@@ -131,7 +131,7 @@ func watchAcross(t *testing.T, prefix string, addrs ...string) (exec func()) {
 		}
 	}
 	return func() {
-		time.Sleep(time.Second) // the field expires
+		time.Sleep(3 * time.Second) // an expired field breaks a guard only once the background cycle has deleted it
 		for _, exec := range execs {
 			exec()
 		}
