@@ -23,8 +23,6 @@ import (
 // Engine runs calls on one keyspace. Safe for any number of goroutines, each
 // with calls (and store views) of its own.
 type Engine struct {
-	failsAtFloor atomic.Bool // see FailAtFloor
-
 	ks *store.Keyspace
 
 	hearing  hearing                  // who wants to know of changes
