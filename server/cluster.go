@@ -22,6 +22,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/session"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
+	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/shard"
 )
 
@@ -40,7 +41,10 @@ func (m *clusterMode) openLog() {
 	})
 	srv.mirrors.Attach(m.shards)
 	m.openMultiKey()
-	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, func() bool { return srv.net.Congested() }, srv.ks.MaxMemory)
+	m.relay = pubsubrelay.New(srv.pubsub, &srv.member, pubsubrelay.Options{
+		Congested: func() bool { return srv.net.Congested() }, MaxMemory: srv.ks.MaxMemory, Timeout: clustersetup.CallTimeout(srv.config),
+		Exact: func() bool { return srv.sessions.ExactPubSub() }, Notifies: m.notifies,
+	})
 	m.broker = broadcast.New(broadcast.Options{
 		Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: m.notifyWhenCommitted, PublishesExpiry: m.shards.PublishesExpiry,
@@ -57,7 +61,25 @@ func (m *clusterMode) openLog() {
 }
 
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
-func (m *clusterMode) leadershipChanged(p int, term uint64, leads bool) { m.broker.Led(p, term, leads) }
+func (m *clusterMode) leadershipChanged(p int, term uint64, leads bool) {
+	m.broker.Led(p, term, leads)
+	if leads && m.srv.events.Classes() != 0 {
+		m.relay.Claim(pubsub.EventClass)
+	}
+}
+
+// notifies reports whether this node may publish keyspace notifications.
+func (m *clusterMode) notifies() bool {
+	if m.srv.events.Classes() == 0 {
+		return false
+	}
+	for p := range m.shards.Layout().Count() {
+		if m.shards.Leads(p) {
+			return true
+		}
+	}
+	return m.shards.OwesExpiryEvents()
+}
 
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.

@@ -121,7 +121,10 @@ func (m *clusterMode) loopClock() func(time.Time) int64 { return m.srv.clock.Mil
 
 func (m *clusterMode) appliedTime(p int) int64 { return m.shards.AppliedTime(p) }
 
-func (m *clusterMode) abandonRequests() { m.shards.AbandonRequests() }
+func (m *clusterMode) abandonRequests() {
+	m.relay.StopClaiming()
+	m.shards.AbandonRequests()
+}
 
 func (m *clusterMode) closeLog() error {
 	defer m.shards.Wait()
@@ -139,18 +142,42 @@ func (m *clusterMode) drain(ctx context.Context) {
 	if err := m.srv.Node().Drain(ctx); err != nil {
 		m.srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
 	}
+	m.awaitEvents(ctx) // while this node's own subscribers are still connected
+}
+
+// lastEventsTimeout limits the wait for keyspace notifications that became due after the drain.
+const lastEventsTimeout = time.Second
+
+// owesEvents reports whether keyspace notifications that only this node can publish are outstanding.
+func (m *clusterMode) owesEvents() bool {
+	return m.srv.events.Classes() != 0 && (m.shards.OwesExpiryEvents() || m.srv.pubsub.Announcing())
+}
+
+// awaitEvents waits until the expired keys whose events belong to this node are deleted, and the events are published.
+func (m *clusterMode) awaitEvents(ctx context.Context) {
+	for m.owesEvents() && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // closeCluster leaves the cluster.
 func (m *clusterMode) closeCluster() error {
 	m.srv.mirrors.Close()
 	m.wakeups.Close()
+	if !m.srv.Hurried() {
+		ctx, cancel := context.WithTimeout(context.Background(), lastEventsTimeout)
+		defer cancel()
+		m.awaitEvents(ctx)
+	}
 	m.shards.Close()
 	m.parts.Close()
 	if m.srv.Node() == nil {
 		return nil
 	}
 	m.broker.Close()
+	if m.owesEvents() {
+		m.doubtEvents()
+	}
 	m.relay.Close()
 	return m.closeNode()
 }

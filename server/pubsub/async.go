@@ -48,6 +48,9 @@ func (h *Hub) Announce(channel, payload []byte) {
 	}
 }
 
+// Announcing reports whether events are still queued.
+func (h *Hub) Announcing() bool { return h.async.busy.Load() }
+
 // run publishes until nothing is left.
 func (c *asyncPublisher) run() {
 	for {

@@ -39,8 +39,19 @@ func (h *Hub) Lost(lost *BucketSet) {
 	})
 }
 
-// DoubtAll reports a possible gap to all local subscribers.
-func (h *Hub) DoubtAll() { h.reportGap(false, func(Kind, string) bool { return true }) }
+// DoubtScope reports a possible gap to the local subscribers of a scope, or to all if it is nil. It returns false if one
+// of them still wants the missing messages.
+func (h *Hub) DoubtScope(s *Scope) (closed bool) {
+	return h.reportGap(false, func(k Kind, name string) bool {
+		if s == nil || s.Events && mayCarryEvents(k, name) {
+			return true
+		}
+		if k == Patterns {
+			return s.HasChannels()
+		}
+		return s.Channels.has(bucketOf([]byte(name)))
+	})
+}
 
 // Doubt reports a possible gap to the subscribers of m on all nodes, instead of publishing it.
 // All nodes must be able to decode the notice.
@@ -79,7 +90,7 @@ func mayCarryEvents(k Kind, name string) bool {
 // invalidations is the channel of CLIENT TRACKING, which handles its own gaps.
 const invalidations = "__redis__:invalidate"
 
-func (h *Hub) reportGap(known bool, affected func(Kind, string) bool) {
+func (h *Hub) reportGap(known bool, affected func(Kind, string) bool) (closed bool) {
 	found := subscriberSet{}
 	for k := range kinds {
 		for _, name := range h.localNames(k) {
@@ -88,17 +99,19 @@ func (h *Hub) reportGap(known bool, affected func(Kind, string) bool) {
 			}
 		}
 	}
-	found.reportGap(known)
+	return found.reportGap(known)
 }
 
 type subscriberSet map[*Subscriber]struct{}
 
-func (set subscriberSet) reportGap(known bool) {
+func (set subscriberSet) reportGap(known bool) (closed bool) {
+	closed = true
 	for s := range set { // order: subscribers are independent
 		if s.OnGap != nil {
-			s.OnGap(known)
+			closed = s.OnGap(known) && closed
 		}
 	}
+	return closed
 }
 
 func (a *audience) collect(channel string, into subscriberSet) {

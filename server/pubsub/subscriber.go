@@ -13,9 +13,9 @@ type Subscriber struct {
 	// empty for this node. It must be set before the first Add, and is called with locks held.
 	AcceptsEvent func(origin string) bool
 
-	// OnGap, if set, is called when the client has missed a message, or may have if known is false. It must be set
-	// before the first Add. Any goroutine may call it.
-	OnGap func(known bool)
+	// OnGap, if set, is called when the client has missed a message, or may have if known is false. It returns false
+	// if the client still wants that message. It must be set before the first Add. Any goroutine may call it.
+	OnGap func(known bool) (closed bool)
 
 	hub    *Hub
 	to     Client

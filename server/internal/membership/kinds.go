@@ -13,6 +13,7 @@ const (
 	CastNumbered    = cluster.KindUser + 37 // a numbered pub/sub message; since meta.FeatureRelease10
 	CallPosition    = cluster.KindUser + 38 // asks which numbered messages have arrived; since meta.FeatureRelease10
 	CastResume      = cluster.KindUser + 39 // skips the messages that will not be resent; since meta.FeatureRelease10
+	CallClaim       = cluster.KindUser + 83 // the channels in which a failed node may have published; since meta.FeatureRelease11
 	CallAdopt       = cluster.KindUser + 40 // waits until a node has applied the shared configuration
 	CallKill        = cluster.KindUser + 43 // stops a running script
 	CallPause       = cluster.KindUser + 44 // pauses or resumes clients

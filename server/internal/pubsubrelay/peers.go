@@ -36,6 +36,7 @@ func (r *Relay) Observe(t *cluster.Topology) {
 	if r.closed {
 		return
 	}
+	r.startClaiming.Do(func() { r.background.Go(r.maintainClaim) })
 	for id, p := range r.peers { // order: peers are independent
 		if _, member := t.Node(id); !member {
 			p.stop()
@@ -104,6 +105,7 @@ func (r *Relay) Close() {
 	r.mu.Lock()
 	r.closed = true
 	r.mu.Unlock()
+	r.StopClaiming()
 	peers := r.listPeers()
 	for _, p := range peers {
 		p.stop()

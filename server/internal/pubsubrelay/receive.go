@@ -3,6 +3,7 @@ package pubsubrelay
 import (
 	"encoding/binary"
 	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -15,6 +16,9 @@ type inbound struct {
 	open     bool          // a stream has begun, and its sender has not ended it
 	counted  bool          // the node has reported its subscribers, or that it has none
 	absent   chan struct{} // closed while the node is known to have stopped, or is given up as unreachable
+
+	claim, previous claim   // the newest claims of the node's last two processes
+	verdict         verdict // of the last outage
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -51,12 +55,13 @@ func (r *Relay) lockInbound(id cluster.NodeID) *inbound {
 func (r *Relay) lockStream(from cluster.NodeID, p position) *inbound {
 	in := r.lockInbound(from)
 	if in.expected.incarnation != p.incarnation {
-		if in.open { // the previous process has crashed
-			r.hub.DoubtAll()
+		if in.open && !in.verdict.final { // the previous process has crashed
+			go r.judge(from, in.expected)
 		}
-		in.expected, in.open = position{p.incarnation, 0}, true
+		in.expected, in.open, in.verdict = position{p.incarnation, 0}, true, verdict{}
 		in.setAbsent(false)
 	}
+	in.verdict.final = false // the process is reachable, so it may publish again
 	if p.number > in.expected.number && !r.hub.HasSubscribers() {
 		in.expected = p
 	}
@@ -79,20 +84,30 @@ func (r *Relay) serveNumbered(from cluster.NodeID, body []byte, _ func([]byte)) 
 }
 
 func (r *Relay) servePosition(from cluster.NodeID, body []byte, reply func([]byte)) {
-	final, p, ok := cutPosition(body)
-	if !ok || len(final) == 0 {
+	request, p, ok := cutPosition(body)
+	if !ok || len(request) == 0 {
 		reply(nil)
 		return
 	}
 	in := r.lockStream(from, p)
+	if c, ok := readClaim(request[1:]); ok {
+		in.noteClaim(c)
+	}
+
+	// Subscribers that have reconnected after a verdict must not be disconnected again for the same messages.
+	age := r.hub.SubscribedFor()
+	if settled := in.verdict.settled; !settled.IsZero() {
+		age = min(age, max(time.Since(settled), 1))
+	}
+
 	next := in.expected.number
-	if final[0] != 0 && next >= p.number {
+	if request[0] != 0 && next >= p.number {
 		in.open = false
 		in.setAbsent(true)
 		r.hub.Forget(from)
 	}
 	in.mu.Unlock()
-	reply(binary.AppendUvarint(binary.AppendUvarint(nil, next), uint64(r.hub.SubscribedFor())))
+	reply(binary.AppendUvarint(binary.AppendUvarint(nil, next), uint64(age)))
 }
 
 // serveResume skips the messages that the sender will not resend.
@@ -118,16 +133,6 @@ func (r *Relay) absence(id cluster.NodeID) <-chan struct{} {
 	return in.absent
 }
 
-// giveUp reports a possible gap, once per outage, unless the node has ended its stream.
-func (r *Relay) giveUp(id cluster.NodeID) {
-	in := r.lockInbound(id)
-	defer in.mu.Unlock()
-	if !isClosed(in.absent) {
-		r.hub.DoubtAll()
-		in.setAbsent(true)
-	}
-}
-
 // ignoreIfUnheard gives up, without a gap, on a node that was gone before this one started.
 func (r *Relay) ignoreIfUnheard(id cluster.NodeID) {
 	in := r.lockInbound(id)
@@ -144,15 +149,4 @@ func (r *Relay) reached(id cluster.NodeID) {
 	if in.open {
 		in.setAbsent(false)
 	}
-}
-
-// removed ends the stream of a former member, and reports a possible gap unless it was reachable until then.
-// The position stays, because the process may still be running and would resend its messages.
-func (r *Relay) removed(id cluster.NodeID, reachable bool) {
-	in := r.lockInbound(id)
-	defer in.mu.Unlock()
-	if in.open && !reachable {
-		r.hub.DoubtAll()
-	}
-	in.open = false
 }

@@ -4,6 +4,7 @@
 package pubsubrelay
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,17 +19,23 @@ import (
 type Relay struct {
 	hub    *pubsub.Hub
 	member *membership.Membership
+	o      Options
 
 	congestion
 
 	queue      batchQueue
 	sequencing sync.Mutex // held while this node publishes a batch as the sequencer
 
-	started   time.Time
-	maxMemory func() int64
-	sending   sync.Mutex // held while messages are numbered and cast
-	backlog   backlog    // guarded by sending
-	inbound   sync.Map   // cluster.NodeID to *inbound
+	started time.Time
+	sending sync.Mutex // held while messages are numbered and cast
+	backlog backlog    // guarded by sending
+	inbound sync.Map   // cluster.NodeID to *inbound
+
+	claims        claims // guarded by sending
+	claimGrown    chan struct{}
+	claiming      context.Context
+	stopClaiming  context.CancelFunc
+	startClaiming sync.Once
 
 	hasCounts atomic.Bool // see HasCounts
 
@@ -39,13 +46,24 @@ type Relay struct {
 	closed bool                     // guarded by mu
 }
 
-// New returns a relay for hub. It sends nothing until member is attached. congested reports whether
-// publishers should wait for the subscribers of this node.
-func New(hub *pubsub.Hub, member *membership.Membership, congested func() bool, maxMemory func() int64) *Relay {
-	return &Relay{
-		hub: hub, member: member, congestion: congestion{congested: congested},
-		started: time.Now(), maxMemory: maxMemory, peers: map[cluster.NodeID]*peer{},
+// Options are the dependencies of a Relay.
+type Options struct {
+	Congested func() bool // publishers should wait for the subscribers of this node
+	MaxMemory func() int64
+	Exact     func() bool   // subscribers are disconnected after a possible gap
+	Notifies  func() bool   // this node leads a partition, and keyspace notifications are enabled
+	Timeout   time.Duration // for which publishers wait if too few nodes are reachable
+}
+
+// New returns a relay for hub. It sends nothing until member is attached.
+func New(hub *pubsub.Hub, member *membership.Membership, o Options) *Relay {
+	r := &Relay{
+		hub: hub, member: member, o: o, congestion: congestion{congested: o.Congested},
+		started: time.Now(), peers: map[cluster.NodeID]*peer{},
+		claims: claims{from: unclaimed, announced: make(chan struct{})}, claimGrown: make(chan struct{}, 1),
 	}
+	r.claiming, r.stopClaiming = context.WithCancel(context.Background())
+	return r
 }
 
 // Register installs the handlers for the messages of other nodes. The node must not have started.
@@ -56,6 +74,7 @@ func (r *Relay) Register(node *cluster.Node) {
 	})
 	node.Handle(membership.CastNumbered, r.serveNumbered)
 	node.Handle(membership.CallPosition, r.servePosition)
+	node.Handle(membership.CallClaim, r.serveClaim)
 	node.Handle(membership.CastResume, r.serveResume)
 	node.Handle(membership.CastCongested, r.serveCongested)
 	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })

@@ -19,7 +19,7 @@ func newHub() *pubsub.Hub {
 
 func TestOnlyValidSubscriberReportsAreAcknowledged(t *testing.T) {
 	local, remote := newHub(), newHub()
-	relay := New(local, new(membership.Membership), func() bool { return false }, nil)
+	relay := New(local, new(membership.Membership), Options{})
 	serve := func(update []byte) (accepted bool) {
 		relay.serveSubscribers("peer", update, func(reply []byte) { accepted = len(reply) > 0 })
 		return accepted

@@ -15,7 +15,7 @@ import (
 // The messages of one process form a stream, and are numbered from 0. Every request ends with a position in it:
 //
 //	CastNumbered: message | incarnation u64 | its number u64
-//	CallPosition: final u8 | incarnation u64 | next number u64
+//	CallPosition: final u8 | [claim] | incarnation u64 | next number u64
 //	CastResume:   [lost buckets] | incarnation u64 | next number u64
 //
 // The reply to CallPosition has two varints: the number that the receiver expects, and the age of its oldest
@@ -44,9 +44,10 @@ func (r *Relay) Spread(encoded []byte) {
 		r.castToPeers(membership.CastMessage, encoded)
 		return
 	}
-	bucket, limit := pubsub.BucketOf(encoded), backlogLimit(r.maxMemory())
+	bucket, class, limit := pubsub.BucketOf(encoded), pubsub.ClassOf(encoded), backlogLimit(r.o.MaxMemory())
 	r.sending.Lock()
 	defer r.sending.Unlock()
+	r.use(class)
 	body := r.position(r.backlog.next).append(encoded)
 	r.backlog.add(record{body, time.Since(r.started)}, bucket, limit)
 	r.castToPeers(membership.CastNumbered, body)
@@ -64,14 +65,27 @@ func (r *Relay) published() uint64 {
 	return r.backlog.next
 }
 
-// confirm reports whether a node has the first count messages, and otherwise resends them. If final is true,
-// no message will follow.
-func (r *Relay) confirm(ctx context.Context, id cluster.NodeID, count uint64, final bool) (complete bool, err error) {
-	request, asked := []byte{0}, time.Since(r.started)
+// positionRequest returns the body of a CallPosition.
+func (r *Relay) positionRequest(count uint64, final bool) []byte {
+	request := []byte{0}
 	if final {
 		request[0] = 1
 	}
-	reply, err := r.member.Node().Call(ctx, id, membership.CallPosition, r.position(count).append(request))
+
+	r.sending.Lock()
+	c := r.ownClaim()
+	r.sending.Unlock()
+	if c.version > 0 { // only since meta.FeatureRelease11
+		request = c.append(request)
+	}
+	return r.position(count).append(request)
+}
+
+// confirm reports whether a node has the first count messages, and otherwise resends them. If final is true,
+// no message will follow.
+func (r *Relay) confirm(ctx context.Context, id cluster.NodeID, count uint64, final bool) (complete bool, err error) {
+	asked := time.Since(r.started)
+	reply, err := r.member.Node().Call(ctx, id, membership.CallPosition, r.positionRequest(count, final))
 	if err != nil {
 		return false, err
 	}

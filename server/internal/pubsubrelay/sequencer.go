@@ -104,11 +104,10 @@ func (r *Relay) callSequencer(body []byte) (confirmed bool) {
 			return err == nil
 		}
 	}
-	r.publishBatch(body)
-	return true
+	return r.publishBatch(body)
 }
 
-// serveSequence publishes a batch of another node. A node that is still starting refuses it with an empty reply.
+// serveSequence publishes a batch of another node. A node that is starting or cut off refuses it with an empty reply.
 func (r *Relay) serveSequence(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	if !r.member.HasPeers() {
 		reply(nil)
@@ -118,7 +117,11 @@ func (r *Relay) serveSequence(_ cluster.NodeID, body []byte, reply func([]byte))
 		body = bytes.Clone(body)
 	}
 	go func() {
-		r.publishBatch(body)
+		published := r.publishBatch(body)
+		if !published {
+			reply(nil)
+			return
+		}
 		reply([]byte{1})
 	}()
 }
@@ -131,10 +134,18 @@ func eachMessage(batch []byte, f func(pubsub.Message)) {
 	}
 }
 
-func (r *Relay) publishBatch(body []byte) {
+// publishBatch publishes all messages of a batch, or none if their channels cannot be claimed.
+func (r *Relay) publishBatch(body []byte) bool {
+	claimed := true
+	eachMessage(body, func(m pubsub.Message) { claimed = claimed && r.awaitClaim(m.Class(), 0) })
+	if !claimed {
+		return false
+	}
+
 	r.sequencing.Lock()
 	eachMessage(body, func(m pubsub.Message) { r.hub.Publish(m) })
 	r.sequencing.Unlock()
 	r.reportCongestion()
 	r.AwaitDelivery()
+	return true
 }

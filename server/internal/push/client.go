@@ -73,13 +73,15 @@ type Client struct {
 	batch   *batch.Runner
 	session Session
 
-	subs      atomic.Pointer[pubsub.Subscriber] // the channels it listens to
-	tracker   atomic.Pointer[tracking.Tracker]  // how it caches
-	held      atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
-	redirects atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
-	sequenced *pubsubrelay.Batch                // has the last message of the current command, with strict-order
-	uncounted bool                              // its call on a worker has changed subscriptions that other nodes must count
-	published bool                              // its messages may still be in flight to other nodes
+	subs       atomic.Pointer[pubsub.Subscriber] // the channels it listens to
+	tracker    atomic.Pointer[tracking.Tracker]  // how it caches
+	held       atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
+	redirects  atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
+	sequenced  *pubsubrelay.Batch                // has the last message of the current command, with strict-order
+	uncounted  bool                              // it has changed subscriptions that other nodes must count
+	unclaimed  []pubsub.Class                    // of the messages of its call on a worker, whose reply waits for their claims
+	confirming bool                              // see Confirming
+	published  bool                              // its messages may still be in flight to other nodes
 }
 
 // Init prepares the Client of a connection.

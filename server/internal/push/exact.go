@@ -2,7 +2,6 @@ package push
 
 import (
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/engine"
 )
 
 // A client of a single Redis assumes that it has missed no message while it is connected, and that a confirmed
@@ -11,14 +10,17 @@ import (
 func (p *Client) exactPubSub() bool { return !p.caller.OneSlot() && p.srv.o.Node.ExactPubSub() }
 
 // closeForGap implements pubsub.Subscriber.OnGap.
-func (p *Client) closeForGap(known bool) {
+func (p *Client) closeForGap(known bool) (closed bool) {
 	if h := p.held.Load(); !known && h != nil && h.unconfirmed.Load() {
-		return // the gap precedes the subscription
+		return true // the gap precedes the subscription
 	}
-	if known || p.exactPubSub() {
-		p.conn.Kill(errMessageGap)
-		p.srv.logGap()
+	if !known && !p.exactPubSub() {
+		return false
 	}
+
+	p.conn.Kill(errMessageGap)
+	p.srv.logGap()
+	return true
 }
 
 // logGap logs at most once per second that subscribers are being disconnected.
@@ -28,17 +30,37 @@ func (srv *Service) logGap() {
 	}
 }
 
-// replyWhenCounted sends the confirmations of changed subscriptions once the other nodes count them.
-func (p *Client) replyWhenCounted(c *engine.Call, confirmations *protocol.Writer) {
-	p.session.PutAside(c, true, func(out *protocol.Writer, _ func() bool) {
-		p.srv.o.Relay.AwaitCounted()
-		confirmations.MoveTo(out)
-	})
+// holdConfirmations begins to hold the session's confirmations and messages until the other nodes count its changes.
+// It returns false if the command must reply directly.
+func (p *Client) holdConfirmations() bool {
+	if !p.confirming && p.exactPubSub() && !p.session.OnWorker() && !p.batch.InExec() {
+		p.confirming, p.uncounted = true, true
+		p.beginHold(true)
+		p.held.Load().unconfirmed.Store(!p.Subscribed())
+	}
+	return p.confirming
+}
+
+// Confirming reports whether confirmations are held. The session must then call AwaitPeers and Release before it runs a
+// command that does not change subscriptions.
+func (p *Client) Confirming() bool { return p.confirming }
+
+// HoldReply moves the reply at mark behind the held confirmations and messages.
+func (p *Client) HoldReply(out *protocol.Writer, mark int) {
+	if out.SizeSince(mark) > 0 {
+		p.held.Load().add(p, out.AppendSince(nil, mark))
+		out.Truncate(mark)
+	}
 }
 
 // AwaitPeers delays the reply of a call on a worker, such as EXEC, until the other nodes have its sequenced messages
 // and count its subscriptions.
 func (p *Client) AwaitPeers() {
+	claimed := p.awaitClaims()
+	if !claimed {
+		p.conn.Kill(errUnclaimed) // the outcome is unknown
+	}
+
 	if p.awaitSequenced(); p.uncounted {
 		p.uncounted = false
 		p.srv.o.Relay.AwaitCounted()

@@ -1,6 +1,8 @@
 package push
 
 import (
+	"slices"
+
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -20,6 +22,12 @@ func (p *Client) publishToShard(c *engine.Call) { p.publishTo(c, true) }
 
 func (p *Client) publishTo(c *engine.Call, sharded bool) {
 	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
+	claimed := p.claim(c, m)
+	if !claimed {
+		c.Out.Error(errPublishCutOff)
+		return
+	}
+
 	receivers := int64(p.sendMessage(m, c.Args))
 	if p.sequenced != nil && !p.batch.InExec() && !c.Scripted {
 		p.replyWhenSequenced(c, receivers)
@@ -28,9 +36,35 @@ func (p *Client) publishTo(c *engine.Call, sharded bool) {
 	c.Out.Int(receivers)
 }
 
+// claim waits until the other nodes know that this one publishes in the channel of m. A call that is not on a worker
+// has passed MayRunLong, which found the channel claimed. A script or transaction holds locks, so its reply waits instead.
+func (p *Client) claim(c *engine.Call, m pubsub.Message) (ok bool) {
+	if !p.session.OnWorker() || p.batch.InExec() || c.Scripted || p.claimed(m.Channel) {
+		return true
+	}
+	c.Budget.Own.Blocked(func() { ok = p.srv.o.Relay.AwaitClaim(m.Class()) })
+	return ok
+}
+
+// awaitClaims waits for the claims of the messages that a script or transaction has sent, and reports whether it got them.
+func (p *Client) awaitClaims() bool {
+	classes := p.unclaimed
+	p.unclaimed = nil
+	return !slices.ContainsFunc(classes, func(c pubsub.Class) bool { return !p.srv.o.Relay.AwaitClaim(c) })
+}
+
+// claimed reports whether a message can be published in a channel without waiting.
+func (p *Client) claimed(channel []byte) bool {
+	return !p.srv.clustered() || p.srv.o.Relay.Claim(pubsub.Message{Channel: channel}.Class())
+}
+
 // sendMessage publishes the message of a call, and returns the number of its receivers.
 func (p *Client) sendMessage(m pubsub.Message, args [][]byte) int {
 	defer p.srv.o.Replicas.Tell(args...)
+	if p.session.OnWorker() && !p.claimed(m.Channel) && !slices.Contains(p.unclaimed, m.Class()) {
+		p.unclaimed = append(p.unclaimed, m.Class())
+	}
+
 	if p.sequence(m) {
 		return p.subscribers().Receivers(m)
 	}
@@ -43,6 +77,7 @@ func (p *Client) AwaitPublished() {
 	if !p.published && p.sequenced == nil {
 		return
 	}
+	p.awaitClaims() // it fails only if this node is cut off, and so cannot forward a call or its reply
 	p.awaitSequenced()
 	if p.published {
 		p.srv.o.Relay.AwaitDelivery()
@@ -90,7 +125,16 @@ func (p *Client) replyWhenSequenced(c *engine.Call, receivers int64) {
 func (p *Client) PublishAfterCommit(tx *engine.Tx, c *engine.Call) {
 	m, args := copyMessage(c.Cmd, c.Args)
 	c.Out.Int(int64(p.subscribers().Receivers(m)))
+
+	// The claim precedes the commit, which survives a crash of this node.
+	relay := p.srv.o.Relay
+	if relay != nil {
+		relay.Pin(m.Class())
+	}
 	tx.AfterCommit(func(certain bool) {
+		if relay != nil {
+			defer relay.Unpin()
+		}
 		if certain {
 			p.sendMessage(m, args)
 		} else {

@@ -42,16 +42,10 @@ func (p *Client) listen(c *engine.Call, w *way) {
 		c.Out.Error(err)
 		return
 	}
-	out := c.Out
+	held := p.holdConfirmations()
 	if p.exactPubSub() && p.session.OnWorker() {
 		p.uncounted = true
 		p.beginHold(true)
-	} else if p.exactPubSub() && !p.batch.InExec() {
-		out = new(protocol.Writer)
-		out.SetProto(c.Out.Proto())
-		p.beginHold(true)
-		p.held.Load().unconfirmed.Store(!p.Subscribed())
-		defer p.replyWhenCounted(c, out)
 	}
 	for _, name := range c.Args[1:] {
 		name := string(name)
@@ -59,7 +53,11 @@ func (p *Client) listen(c *engine.Call, w *way) {
 		if !subs.Listens(w.Kind, name) {
 			count++
 		}
-		confirm(out, w.begin, []byte(name), count)
+		mark := c.Out.Mark()
+		confirm(c.Out, w.begin, []byte(name), count)
+		if held {
+			p.HoldReply(c.Out, mark)
+		}
 		subs.Add(w.Kind, name)
 	}
 	p.classify()
@@ -81,6 +79,7 @@ func confirm(out *protocol.Writer, kind string, name []byte, count int) {
 func (p *Client) leave(c *engine.Call, w *way) {
 	subs := p.subscriptions()
 	listened := p.Subscribed()
+	held := listened && p.holdConfirmations()
 	names := make([]string, 0, len(c.Args)-1)
 	for _, name := range c.Args[1:] {
 		names = append(names, string(name))
@@ -103,8 +102,8 @@ func (p *Client) leave(c *engine.Call, w *way) {
 		said.MoveTo(c.Out)
 		return
 	}
-	if p.exactPubSub() {
-		p.replyWhenCounted(c, &said)
+	if held {
+		p.HoldReply(&said, 0)
 		return
 	}
 	p.session.PutAside(c, false, func(out *protocol.Writer, _ func() bool) { said.MoveTo(out) })

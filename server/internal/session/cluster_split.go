@@ -62,6 +62,9 @@ func (s clusterSession) drain() (idle bool) {
 		}
 		return s.withdraw(p.blocking)
 	}
+	if _, confirms := p.work.(*confirmationWait); confirms {
+		return true
+	}
 	w, onWorker := p.work.(*workerCall)
 	return onWorker && w.pipeline == nil && !s.usesKeys(s.last.Load())
 }

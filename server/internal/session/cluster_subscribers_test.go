@@ -35,8 +35,9 @@ func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
 					defer g.close()
 					defer g.kill()
 					for _, part := range []func(*faultyCluster){
-						confirmedSubscriptionsAreCounted, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
-						restartKeepsSubscribers, longCutClosesSubscribers, crashClosesSubscribers, removalKeepsSubscribers,
+						confirmedSubscriptionsAreCounted, pipelinedSubscriptionsShareAWait, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
+						restartKeepsSubscribers, stopDeliversExpiryEvents, longCutClosesSubscribers, cutOffNodeStopsPublishing,
+						idleCrashKeepsSubscribers, crashClosesSubscribers, witnessesRevealAGap, removalKeepsSubscribers,
 					} {
 						g.await("a healthy cluster", g.healthy)
 						g.order = nil
@@ -163,13 +164,46 @@ func confirmedSubscriptionsAreCounted(g *faultyCluster) {
 	s.send("SUBSCRIBE b")
 	time.Sleep(1500 * time.Millisecond)
 	other.expect("PUBSUB NUMSUB a", "a 1")
-	g.dial(1).expect("PUBLISH b m", "1")
+	publisher := g.dial(1)
+	publisher.send("PUBLISH b m")
 	g.network.HealAll()
+	if got := publisher.replies(); got != "1" {
+		g.t.Errorf("PUBLISH returned %q after a brief cut", got)
+	}
 	if got := s.replies(); got != "subscribe b 2" {
 		g.t.Errorf("got %q before the confirmation", got)
 	}
 	other.expect("PUBSUB NUMSUB a b", "a 1 b 1")
 	s.expectPush("message b m", time.Second)
+}
+
+func pipelinedSubscriptionsShareAWait(g *faultyCluster) {
+	const count = 200
+	s, other := g.dial(1), g.dial(2)
+	for _, verb := range []string{"subscribe", "unsubscribe"} {
+		var commands, want []string
+		for i := range count {
+			left := i + 1
+			if verb == "unsubscribe" {
+				left = count - left
+			}
+			commands, want = append(commands, fmt.Sprint(verb, " c", i)), append(want, fmt.Sprint(verb, " c", i, " ", left))
+		}
+
+		began := time.Now()
+		s.expect(strings.Join(commands, "; "), strings.Join(want, "; "))
+		if took := time.Since(began); took > count/4*linkDelay {
+			g.t.Errorf("%d calls of %s took %v", count, verb, took)
+		}
+		other.expect("PUBSUB NUMSUB c199", map[string]string{"subscribe": "c199 1", "unsubscribe": "c199 0"}[verb])
+	}
+
+	// Other commands and refusals keep their places.
+	got := s.do("SUBSCRIBE a; UNSUBSCRIBE a; UNSUBSCRIBE a; SUBSCRIBE b; SUBSCRIBE; UNSUBSCRIBE b; PING")
+	before, after := "subscribe a 1; unsubscribe a 0; unsubscribe a 0; subscribe b 1; ", "; unsubscribe b 0; PONG"
+	if !strings.HasPrefix(got, before) || !strings.HasSuffix(got, after) {
+		g.t.Errorf("a mixed pipeline returned %q", got)
+	}
 }
 
 func briefFaultsAreBridged(g *faultyCluster) {
@@ -232,6 +266,28 @@ func restartKeepsSubscribers(g *faultyCluster) {
 	}, "plain", "script", "across")
 }
 
+func stopDeliversExpiryEvents(g *faultyCluster) {
+	const keys = 20000
+	g.configure("notify-keyspace-events", "xE")
+	defer g.configure("notify-keyspace-events", "$E")
+	s, writer, due := g.dial(1), g.dial(0), time.Now().Add(5*time.Second)
+	s.do("SUBSCRIBE __keyevent@0__:expired")
+	writer.do(fmt.Sprintf(`EVAL "for i=1,%d do redis.call('SET',KEYS[1]..i,1,'PXAT',ARGV[1]) end" 1 {0}timer %d`, keys, due.UnixMilli()))
+
+	<-s.in
+	var received atomic.Int64
+	received.Add(1)
+	go func() {
+		for range s.in {
+			received.Add(1)
+		}
+	}()
+	g.restartLeader(time.Second)
+	if got := received.Load(); got != keys {
+		g.t.Errorf("received %d of %d expiry events", got, keys)
+	}
+}
+
 func longCutClosesSubscribers(g *faultyCluster) {
 	subscribers := g.dialAll("SUBSCRIBE idle")
 	late := g.dial(0)
@@ -239,23 +295,104 @@ func longCutClosesSubscribers(g *faultyCluster) {
 	g.cutFor(1, 3600*time.Millisecond)()
 	late.expectPush("subscribe late 1", linkDelay)
 	for i, s := range subscribers {
-		if !s.closed() {
-			g.t.Errorf("the subscriber on node %d is still connected", i)
+		if closed := s.closed(); closed != (i == 1) {
+			g.t.Errorf("node 1 was cut off; the subscriber on node %d is disconnected: %t", i, closed)
 		}
 	}
 	time.Sleep(3 * time.Second)
 }
 
+// crash stops the node order[i] without warning, and starts it again after a pause.
+func (g *faultyCluster) crash(i int, pause func()) {
+	node := g.order[i]
+	g.network.Crash(virtualID(node))
+	g.servers[node].Node().Close()
+	g.servers[node].Close(context.Background()) //nolint:errcheck // it has crashed
+	pause()
+	g.startNode(node)
+	if err := g.servers[node].Recover(); err != nil {
+		g.t.Fatal(err)
+	}
+}
+
+// subscriber returns a connection to the node order[i] that has run a command and discards its messages.
+func (g *faultyCluster) subscriber(i int, command string) (closed *atomic.Bool) {
+	s := g.dial(i)
+	s.do(command)
+	closed = new(atomic.Bool)
+	go func() {
+		for range s.in {
+		}
+		closed.Store(true)
+	}()
+	return closed
+}
+
+func cutOffNodeStopsPublishing(g *faultyCluster) {
+	first, publisher := g.subscriber(0, "SUBSCRIBE busy"), g.dial(1)
+	publisher.do("PUBLISH busy m")
+	g.isolate(1)
+	publisher.expect("PUBLISH busy m", "1")
+	time.Sleep(4 * time.Second)
+	if !first.Load() {
+		g.t.Error("a subscriber that has missed a message is still connected")
+	}
+
+	// The resend must not disconnect the second subscriber, and nothing may be owed to it.
+	second, late := g.subscriber(0, "SUBSCRIBE busy"), g.dial(1)
+	late.client.Send("PUBLISH busy m")
+	time.Sleep(8 * time.Second)
+	if r, open := <-late.in; open && r.Kind != protocol.ErrorKind {
+		g.t.Error("a node that was given up has acknowledged a message")
+	}
+	g.network.HealAll()
+	time.Sleep(4 * time.Second)
+	if second.Load() {
+		g.t.Error("one cut has disconnected a subscriber twice")
+	}
+}
+
+func idleCrashKeepsSubscribers(g *faultyCluster) {
+	for _, pause := range []time.Duration{0, 5 * time.Second} {
+		channel, pattern := g.subscriber(1, "SUBSCRIBE news"), g.subscriber(1, "PSUBSCRIBE n*")
+		g.dial(2).do("PUBLISH news m")
+		time.Sleep(3 * time.Second)
+
+		g.crash(2, func() { time.Sleep(pause) })
+		g.await("a healthy cluster", g.healthy)
+		time.Sleep(time.Second)
+		if channel.Load() || pattern.Load() {
+			g.t.Errorf("a node that owed nothing was down for %v, and subscribers were disconnected", pause)
+		}
+	}
+}
+
 func crashClosesSubscribers(g *faultyCluster) {
-	s := g.dial(1)
-	s.do("SUBSCRIBE idle")
+	idle, script := g.subscriber(1, "SUBSCRIBE idle"), g.subscriber(1, "SUBSCRIBE script")
+	var second *atomic.Bool
 	g.publishDuring("crash", 1, 2, func() {
-		g.network.Crash(virtualID(g.order[0]))
-		g.servers[g.order[0]].Node().Close()
-		g.restartLeader(0)
-	})
-	if !s.closed() {
-		g.t.Error("a subscriber is still connected after a crash")
+		g.crash(0, func() {
+			time.Sleep(4 * time.Second)
+			second = g.subscriber(1, "SUBSCRIBE script")
+		})
+	}, "plain")
+
+	if idle.Load() || !script.Load() || second.Load() {
+		g.t.Errorf("disconnected: of an idle channel %t, of the leader's channel %t, after resubscribing %t", idle.Load(), script.Load(), second.Load())
+	}
+}
+
+// witnessesRevealAGap crashes a publisher whose claim has not reached the subscriber's node, with and without a release.
+func witnessesRevealAGap(g *faultyCluster) {
+	for _, idle := range []time.Duration{0, 2400 * time.Millisecond} {
+		closed, publisher := g.subscriber(1, "SUBSCRIBE rare"), g.dial(2)
+		g.isolate(1)
+		publisher.do("PUBLISH rare m")
+		time.Sleep(idle)
+		g.crash(2, g.network.HealAll)
+
+		g.await("the subscriber to be disconnected", closed.Load)
+		g.await("a healthy cluster", g.healthy)
 	}
 }
 

@@ -82,7 +82,8 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	for used < len(in) && s.conn.More() {
 		c, err := l.readAhead.Take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
-		if l.pipeline != nil && (err != nil || c.Size == 0) { // it is read again after the batch
+		confirming := s.push.Confirming()
+		if (l.pipeline != nil || confirming) && (err != nil || c.Size == 0) { // it is read again after the wait
 			s.parser.Reset()
 			break
 		}
@@ -94,7 +95,19 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 			break
 		}
 		l.following = in[used+c.Size:]
-		if s.viaSentinel.inspects() && s.awaitsHandshake(c.Args, l.following) || len(c.Args) > 0 && !s.dispatch(l, c.Args) {
+		if s.viaSentinel.inspects() && s.awaitsHandshake(c.Args, l.following) {
+			s.parser.Reset()
+			break
+		}
+		taken := true
+		switch {
+		case len(c.Args) == 0:
+		case confirming:
+			taken = s.dispatchUnconfirmed(l, c.Args)
+		default:
+			taken = s.dispatch(l, c.Args)
+		}
+		if !taken {
 			s.parser.Reset()
 			break
 		}
@@ -112,6 +125,9 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	l.following = nil
 	l.readAhead.Drop(&s.parser)
 	s.endRun(l)
+	if s.push.Confirming() {
+		s.awaitConfirmations()
+	}
 	return used
 }
 

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +44,11 @@ func (m *Machine) ExpireAll() {
 			next = time.After(expireRest)
 		}
 	}
+}
+
+// OwesExpiryEvents reports whether Replica.OwesExpiryEvents holds for any partition.
+func (m *Machine) OwesExpiryEvents() bool {
+	return slices.ContainsFunc(m.replicas[:m.host.Layout().Count()], (*replica.Replica).OwesExpiryEvents)
 }
 
 // expireRound deletes some expired data of every partition, and reports whether more is left.

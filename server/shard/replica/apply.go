@@ -205,6 +205,9 @@ func (r *Replica) Drop() {
 
 // reset clears the keys and all other state, and leaves the generation odd. It must be called with applyMu held.
 func (r *Replica) reset() {
+	if r.OwesExpiryEvents() {
+		r.doubtEvents()
+	}
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
 	r.host.Engine.DropGuards(r.p)

@@ -59,6 +59,14 @@ func (r *Replica) trimExpiryDuty() {
 	}
 }
 
+// OwesExpiryEvents reports whether this node has yet to delete expired data whose events no other node will publish.
+func (r *Replica) OwesExpiryEvents() bool {
+	d := &r.duty
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.from < d.to && r.host.Keyspace.DueIn(r.p) < d.to
+}
+
 // PublishesExpiry reports whether this node publishes the expiry that the keyspace is reporting for a key.
 func (r *Replica) PublishesExpiry(key []byte) bool {
 	deadline := r.host.Keyspace.ReportedDeadline(key)
