@@ -91,7 +91,7 @@ func early(t *testing.T, srv *server.Server, lines ...string) *harness.Wire {
 	t.Helper()
 	w := harness.DialWire(t, srv.Addr())
 	harness.Expect(t, w, "PING", "PONG")
-	if got := w.Do(t, "AUTH bob secret"); !strings.HasPrefix(got, "(error) CLUSTERDOWN This node is not a member") {
+	if got := w.Do(t, "AUTH bob secret"); !strings.HasPrefix(got, "(error) LOADING The dataset is unavailable: CLUSTERDOWN This node is not a member") {
 		t.Errorf("a user, before the node knows its users: %s", got)
 	}
 	if got := w.Do(t, "CLUSTER INFO"); !strings.Contains(got, "cluster_state:fail") {

@@ -27,12 +27,18 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 	}
 	srv.Joining.Close(time.Nanosecond) // as after cluster-write-timeout
 	const why = "CLUSTERDOWN This node is not a member of its cluster yet"
+	const loading = "LOADING The dataset is unavailable: " + why
 	for range 2 {
-		if got := string(early.Reply().Str); !strings.HasPrefix(got, why) {
+		if got := string(early.Reply().Str); !strings.HasPrefix(got, loading) {
 			t.Errorf("who came early: %s", got)
 		}
 	}
-	for _, line := range []string{"SET k v", "CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "EVAL 'return 1' 0", "PUBLISH c m", "MONITOR", "AUTH secret"} {
+	for _, line := range []string{"SET k v", "EVAL 'return 1' 0", "PUBLISH c m", "AUTH secret"} {
+		if got := c.Text(line); !strings.HasPrefix(got, loading) {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+	for _, line := range []string{"CONFIG SET maxmemory 1gb", "CONFIG GET *", "ACL LIST", "MONITOR"} {
 		if got := c.Text(line); !strings.HasPrefix(got, why) {
 			t.Errorf("%s: %s", line, got)
 		}

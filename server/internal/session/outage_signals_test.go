@@ -65,7 +65,7 @@ func TestSubscriberWaitsForItsNodeToJoin(t *testing.T) {
 		joining := g.servers[g.order[0]].Joining
 		joining.Close(time.Nanosecond)
 		first, second := g.dial(0), g.dial(0)
-		first.expect("GET k; BRPOP q 1", "CLUSTERDOWN; LOADING")
+		first.expect("GET k; BRPOP q 1", "LOADING; LOADING")
 		first.send("SUBSCRIBE c")
 		if time.Sleep(session.AdmitFor - time.Second); first.closed() {
 			t.Error("the subscriber was disconnected early")
