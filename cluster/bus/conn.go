@@ -336,6 +336,10 @@ func (c *conn) failIf(ends func() bool, why error) bool {
 	}
 	c.out, c.queued, c.shared, c.lanes, c.active = nil, 0, 0, nil, nil
 	if c.nc != nil {
+		// The pending calls are about to fail, so the kernel must not deliver them when the network recovers.
+		if len(c.pending) > 0 && !errors.Is(why, ErrClosed) {
+			discard(c.nc)
+		}
 		c.nc.Close()
 	}
 	if c.sweep != nil {

@@ -46,6 +46,7 @@ type Attempt struct {
 	Scheduler   Scheduler // may be nil
 	OnShortage  Shortage
 	Recipient   Recipient // nil unless the client is on this node
+	Client      Recipient // of a batch; like Recipient, but also set if the reply cannot be deferred
 	Allowance   int64     // bytes of copied replies that need no turn; 0 is unlimited
 
 	speculative bool

@@ -9,6 +9,8 @@ type Recipient interface {
 	ExpectReply() (allowance int64)
 	// RequestReplyTurn calls wake when the client has a turn, or has disconnected. wake must not block.
 	RequestReplyTurn(bytes int64, wake func(granted bool))
+	// Dismissed reports whether the server has closed the connection before the client did.
+	Dismissed() bool
 }
 
 // Deferred returns the size of the reply for which the attempt needs a turn, or 0.

@@ -54,6 +54,7 @@ type Conn struct {
 	// Atomics: read or set by any goroutine.
 	waking  atomic.Bool // a Wake is in the mailbox
 	gone    atomic.Bool // closed, or about to be
+	killed  atomic.Bool // Kill has set gone
 	greeted atomic.Bool // Session is set
 	pushes  atomic.Bool // see SetReceivesPushes
 	class   atomic.Uint32
@@ -190,6 +191,9 @@ func (c *Conn) ProbeUnread() bool { return c.Unread() || c.fd >= 0 && hasInput(c
 // Ending reports whether the connection was killed, or its loop has seen the peer close its sending side.
 func (c *Conn) Ending() bool { return c.state&hungUp != 0 || c.gone.Load() }
 
+// Killed reports whether Kill has ended the connection, and not its peer. Any goroutine may call it.
+func (c *Conn) Killed() bool { return c.killed.Load() }
+
 // Park stops Serve until Wake; input waits in the socket. A Wake that comes
 // before Park, but within the same Serve, ends the parking just the same.
 func (c *Conn) Park() { c.state |= parked }
@@ -253,6 +257,7 @@ func (c *Conn) Kill(reason error) {
 		reason = ErrKilled
 	}
 	if !c.gone.Swap(true) {
+		c.killed.Store(true)
 		if reason == ErrInputLimit || reason == ErrInputTotal {
 			c.srv.counts.inputCuts.Add(1)
 		}

@@ -169,7 +169,7 @@ func (st *stream) received(b []byte, err error) bool {
 // peer hung up has been answered.
 func (st *stream) lingers() bool {
 	c := st.c
-	if c.state&parked == 0 || !c.keepHungUp() {
+	if c.state&parked == 0 || c.Killed() || !c.keepHungUp() { // after Kill, the peer has not hung up
 		return false
 	}
 	for c.state&parked != 0 && !c.gone.Load() {
@@ -253,7 +253,7 @@ func (st *stream) returnWriter() {
 		st.srv.counts.sent(int(n))
 		st.writer.Advance(int(n))
 		c.noteSent(int(n), st.writer.Len())
-		if err != nil && c.state&parked != 0 && c.keepHungUp() {
+		if err != nil && c.state&parked != 0 && !c.Killed() && c.keepHungUp() {
 			st.writer.Advance(st.writer.Len()) // the commands that were received still run
 		} else if err != nil {
 			st.end(err)

@@ -153,3 +153,6 @@ func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
 		}
 	})
 }
+
+func (*turnLog) Dismissed() bool  { return false }
+func (turnQueue) Dismissed() bool { return false }

@@ -27,7 +27,7 @@ func (r *Runner) RunSpanning(c *engine.Call, how Spanning) {
 			b.Queue, b.Caller = [][][]byte{c.Args}, c
 		}
 		if how.Recipient != nil {
-			b.Attempt.Recipient = how.Recipient
+			b.Attempt.Recipient, b.Attempt.Client = how.Recipient, how.Recipient
 		}
 		b.Encode = func() []byte { return r.pack(b, []request.Call{call}, 0) }
 		b.Body = func(t *engine.Tx) {

@@ -29,6 +29,8 @@ func (r *Runner) submit(c *engine.Call, b *engine.Batch, w work) {
 	*b = engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: caller.OneSlot(), Routed: caller.routed}
 	if b.Attempt = r.newAttempt(c); remote != nil {
 		b.Origin, b.Seq, b.Home = remote.origin, remote.seq, remote.home
+	} else {
+		b.Attempt.Client = c.Budget.Own.Recipient
 	}
 	w.describe(b)
 

@@ -69,12 +69,13 @@ type faultyCluster struct {
 	conns []*pipedClient
 }
 
-func startFaultyCluster(t *testing.T, nodes int, partitions string) *faultyCluster {
+func startFaultyCluster(t *testing.T, nodes int, partitions string, args ...string) *faultyCluster {
 	g := &faultyCluster{offsets: make([]atomic.Int64, nodes)}
 	for range nodes {
 		g.disks = append(g.disks, simdisk.New())
 	}
 	g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--appendonly", "yes", "--appendfsync", "always", "--leaders-follow-traffic", "no")
+	g.args = append(g.args, args...)
 	g.network.Set(sim.Options{MinDelay: linkDelay})
 	g.adjust = func(i int, o *Options) {
 		o.WallClock = func() time.Time { return time.Now().Add(time.Duration(g.offsets[i].Load())) }

@@ -20,13 +20,17 @@ var errClosedIsolated = errors.New("disconnected the client because this node is
 // sentinelFailover is enough time for the majority to name another master to Sentinel clients.
 const sentinelFailover = 5 * time.Second
 
+// busAbortLag is the time from a peer's first counting as unresponsive until the bus has discarded the calls in its
+// sockets. A write of a client that was disconnected earlier could still arrive after the client's next writes.
+const busAbortLag = 300 * time.Millisecond
+
 // CheckIsolation disconnects the applications of a node that is cut off. A node with a Sentinel port does so
-// immediately, and even if it still serves some partitions, because the majority names another master.
+// after only busAbortLag, and even if it still serves some partitions, because the majority names another master.
 func (srv *Service) CheckIsolation(now time.Time) {
 	if srv.member.Node() == nil {
 		return
 	}
-	cutOff, delay := srv.outages.CutOff(), time.Duration(0)
+	cutOff, delay := srv.outages.CutOff(), busAbortLag
 	if cutOff && !srv.sentinel.Enabled() {
 		cutOff, delay = !srv.outages.ReachesLeader(), max(outage.IsolatedAfter, clustersetup.CallTimeout(srv.config))
 	}

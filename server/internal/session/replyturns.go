@@ -69,6 +69,9 @@ func (s recipient) RequestReplyTurn(bytes int64, wake func(granted bool)) {
 	s.requestReplyTurn(bytes, wake)
 }
 
+// Dismissed implements command.Recipient.
+func (s recipient) Dismissed() bool { return s.is(dismissed) }
+
 func (s *session) tryReplyTurn(bytes int64) (ok bool) {
 	t := s.srv.ks.Reservations().NewReplyTurn(bytes)
 	if ok = t.TryTake(); ok {

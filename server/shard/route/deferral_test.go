@@ -55,3 +55,5 @@ func TestRetriesWithLargeRepliesDoNotAllRunAtOnce(t *testing.T) {
 		shardtest.Equal(t, shardtest.Ready(t, length), ":2")
 	})
 }
+
+func (eagerRecipient) Dismissed() bool { return false }

@@ -49,6 +49,8 @@ func (rt *Router) Forwarded() (sent, taken int64) {
 // route starts an attempt of one batch.
 func (rt *Router) route(b *batch) {
 	switch {
+	case b.isDismissed():
+		rt.dismiss(b)
 	case b.tx != nil:
 		host.Signal(b.tx.due)
 	case b.unresolved != nil:

@@ -124,6 +124,8 @@ func (f *inflight) Submit(completed func()) {
 	for _, b := range f.batches {
 		b.Deadline, b.waits, b.Done = deadline, now, b.answered
 		switch r := rt.replicas[b.Partition]; {
+		case b.isDismissed():
+			rt.dismiss(b)
 		case !rt.number(b): // finish routes it when a number becomes free
 		case b.unresolved != nil:
 			rt.resolveLastIDs(b)
