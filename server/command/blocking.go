@@ -78,6 +78,7 @@ func (c *Call) blockingPop(e end) {
 			return
 		}
 		if found {
+			c.notePop(key)
 			c.Out.Array(2)
 			c.Out.Bulk(key)
 			c.popOne(l, key, e)
@@ -148,6 +149,7 @@ func (c *Call) blockingZPop(high bool) {
 			return
 		}
 		if s.there {
+			c.notePop(key)
 			c.Out.Array(3)
 			c.Out.Bulk(key)
 			s.pop(high, 1, pairsBare)

@@ -57,6 +57,9 @@ type Call struct {
 	Wait   *Wait
 	NoWait bool
 
+	// Popped is set by a blocking pop that has taken elements. Other calls leave it unchanged.
+	Popped Popped
+
 	// MayBeRetry tells Quick that an earlier attempt of this call may have been committed.
 	MayBeRetry bool
 

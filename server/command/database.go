@@ -34,6 +34,7 @@ func dbSize(c *Call) { c.Out.Int(int64(c.DB.Len())) }
 func flushAll(c *Call) {
 	if async, ok := c.flushMode(); ok {
 		c.DB.FlushAll(async)
+		c.DB.NoteFlush(0, c.DB.Databases()-1, c.Now)
 		c.notifyWhole(SweptAll, -1)
 		c.Out.OK()
 	}
@@ -42,6 +43,7 @@ func flushAll(c *Call) {
 func flushDB(c *Call) {
 	if async, ok := c.flushMode(); ok {
 		c.DB.Flush(async)
+		c.DB.NoteFlush(c.DB.Index(), c.DB.Index(), c.Now)
 		c.notifyWhole(Swept, c.DB.Index())
 		c.Out.OK()
 	}

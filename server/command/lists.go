@@ -169,6 +169,7 @@ func (c *Call) lmpop(m mpopArgs) (done bool) {
 			return true
 		}
 		if found {
+			c.notePop(key)
 			c.Out.Array(2)
 			c.Out.Bulk(key)
 			c.popInto(l, key, end(m.first), m.count)

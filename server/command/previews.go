@@ -16,7 +16,7 @@ func (c *Command) newPreview() *Command {
 	if c.parent != nil || c.Run == nil {
 		return nil
 	}
-	if run := previewHandler(c.Name); run != nil {
+	if run := previewHandler(strings.TrimPrefix(c.Name, NotedPopPrefix)); run != nil {
 		return &Command{Name: c.Name, Group: c.Group, Flags: Read, full: c.full, Run: func(call *Call) {
 			call.Budget.limit = math.MaxInt64 // a pop has no reply limit
 			run(call)

@@ -278,6 +278,7 @@ func (c *Call) zmpop(m mpopArgs) (done bool) {
 			return true
 		}
 		if s.there {
+			c.notePop(key)
 			c.Out.Array(2)
 			c.Out.Bulk(key)
 			s.pop(!m.first, m.count, pairsNested)

@@ -109,6 +109,9 @@ func (w *Waiter) Complete(out *protocol.Writer, each func(i int, out *protocol.W
 	each(0, out, mark)
 }
 
+// Popped describes the pop of a call that was served.
+func (w *Waiter) Popped() command.Popped { return w.call.Popped }
+
 // Till is when the wait is to be cancelled, in ms since the epoch; 0: never.
 func (w *Waiter) Till() int64 { return w.wait.Till }
 

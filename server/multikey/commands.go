@@ -91,7 +91,7 @@ func keysFrom(i int, f command.KeyFlags) []command.KeySpec {
 }
 
 // Commands are those that steps and signals alone use, for nodes to find them.
-var Commands, _ = command.NewTable(append(own, transfer.Commands()...)) // a test looks at the error
+var Commands, _ = command.NewTable(own, transfer.Commands(), command.PutBackCommands()) // a test looks at the error
 
 // Command returns one of them; nil: it is none.
 func Command(name []byte) *command.Command { return Commands.Lookup(name) }

@@ -19,6 +19,9 @@ func (sn *Snapshot) RollBack() bool {
 	db.RestrictTo(sn.lo / sn.ks.stripesPerPartition())
 	db.LockAll()
 	defer db.Unlock()
+	for i := range sn.views { // also if the caller must reload the partition
+		sn.views[i].s.flushTimes = sn.views[i].flushTimes
+	}
 	for i := range sn.views {
 		if !sn.views[i].hasSameDatabases() {
 			return false

@@ -25,6 +25,9 @@ func (ks *Keyspace) Savepoint(p int) *Snapshot {
 	defer db.Unlock()
 	sn := &Snapshot{WithMarks: true, savepoint: true, limit: math.MaxInt64}
 	ks.markAs(sn, db.v.lo, db.v.hi)
+	for i := range sn.views {
+		sn.views[i].flushTimes = sn.views[i].s.flushTimes
+	}
 	for i := db.v.lo; i < db.v.hi; i++ {
 		if l := ks.stripes[i].removals; l != nil {
 			l.savepoint++

@@ -35,6 +35,8 @@ type snapshotView struct {
 	unreadDeltas []uint32              // the order in which nextDelta returns them
 	examined     int                   // records of saved that Compact has left as they are
 	writtenTrees []*snapshotTree       // with chunks that were copied since the last Compact
+
+	flushTimes flushTimes // of the stripe at the mark; set only for a savepoint
 }
 
 type snapshotIndex struct {

@@ -45,6 +45,8 @@ type stripe struct {
 	openSets      atomic.Int32    // snapshots of SnapshotSets that start at this stripe
 	snapshots     []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]
 
+	flushTimes flushTimes
+
 	stripeSize
 	stripeCompression
 	stripeRemovals

@@ -60,6 +60,7 @@ func TestThreeNodes(t *testing.T) {
 		{"CommandsUseKeysOfSeveralPartitions", commandsUseKeysOfSeveralPartitions},
 		{"CallsBlockOnKeysOfSeveralPartitions", callsBlockOnKeysOfSeveralPartitions},
 		{"CallsTakeNothingForClientsThatLeft", callsTakeNothingForClientsThatLeft},
+		{"HalfClosedPopsThatDoNotWaitGetTheirReplies", halfClosedPopsThatDoNotWaitGetTheirReplies},
 		{"ReplicaOfSpoilsATransaction", replicaOfSpoilsATransaction},
 		{"ReadsOfReplicasKeepTheirBound", readsOfReplicasKeepTheirBound},
 		{"MessagesReachTheClientsOfAllNodes", messagesReachTheClientsOfAllNodes},

@@ -99,8 +99,33 @@ func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *testcluster.InProcess)
 	harness.Expect(t, w, fmt.Sprintf("EXISTS %s %s %s", a, b, z), "(integer) 0")
 }
 
+// halfClosedPopsThatDoNotWaitGetTheirReplies sends pops as "nc -N" does.
+func halfClosedPopsThatDoNotWaitGetTheirReplies(t *testing.T, c *testcluster.InProcess) {
+	a, b, _ := keysApart(c, "piped")
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	for _, srv := range c.Nodes {
+		for _, call := range [][]string{{"BLPOP", a, "0"}, {"BLPOP", b, a, "0"}} {
+			for _, job := range []string{"job", strings.Repeat("j", 400<<10)} {
+				w.Send("RPUSH", a, job)
+				w.Reply(t)
+
+				worker, began := harness.DialWire(t, srv.Addr()), time.Now()
+				worker.Send(call...)
+				worker.Conn.(*net.TCPConn).CloseWrite()
+				got, err := io.ReadAll(worker.Conn)
+
+				if len(got) == 0 && time.Since(began) > 500*time.Millisecond { // a stall of the machine made it wait
+					c.Await("the job", func() bool { return w.Do(t, "DEL "+a) == "(integer) 1" })
+				} else if !strings.HasSuffix(string(got), "\n"+job+"\r\n") {
+					t.Fatalf("%q: got %.40q for a job of %d bytes: %v", call, got, len(job), err)
+				}
+			}
+		}
+	}
+}
+
 // callsTakeNothingForClientsThatLeft has clients leave while their calls wait for a partition that a script holds: what
-// the calls take then is put back. Their list had a TTL, so that it shows: one that is made anew has none.
+// the calls take then is put back, with the TTL of its list.
 func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) {
 	a, b, _ := keysApart(c, "gone")
 	w, busy := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
@@ -128,7 +153,7 @@ func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) 
 		}
 		c.Await("the call", there)
 		gone.Conn.(*net.TCPConn).CloseWrite()
-		gone.Conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		gone.Conn.SetReadDeadline(time.Now().Add(600 * time.Millisecond)) // a prompter pop gets its reply
 		reply, _ := io.ReadAll(gone.Conn)
 		gone.Conn.Close()
 		harness.Expect(t, w, "SCRIPT KILL", "OK")
@@ -137,10 +162,8 @@ func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) 
 		if len(reply) > 0 { // it was served before the script held the partition
 			return true
 		}
-		for end := time.Now().Add(10 * time.Second); w.Do(t, "TTL "+a) != "(integer) -1" && time.Now().Before(end); {
-			time.Sleep(10 * time.Millisecond) // what was taken is put back, without the TTL; or nothing was taken
-		}
-		harness.Expect(t, w, "LRANGE "+a+" 0 -1", before, "DEL "+a, "(integer) 1")
+		c.Await("the elements", func() bool { return w.Do(t, "LRANGE "+a+" 0 -1") == before })
+		harness.Expect(t, w, "PERSIST "+a, "(integer) 1", "DEL "+a, "(integer) 1")
 		return false
 	}
 	for call, list := range map[string]string{"BLPOP $a $b 0": "x", "BRPOP $b $a 0": "x", "BLMPOP 0 2 $b $a RIGHT COUNT 5": "x y"} {

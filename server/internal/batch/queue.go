@@ -75,7 +75,10 @@ func (x *execution) runQueue(tx *Transaction, out *protocol.Writer) {
 }
 
 // runQueued runs one command of the queue.
-func (x *execution) runQueued(q request.Call) {
+func (x *execution) runQueued(q request.Call) { x.runCall(q, q) }
+
+// runCall checks and counts q, and runs the equivalent call as.
+func (x *execution) runCall(q, as request.Call) {
 	c, r := x.call, x.runner
 	if err := x.check(q); err != nil {
 		c.Out.Error(err)
@@ -92,7 +95,7 @@ func (x *execution) runQueued(q request.Call) {
 		return
 	}
 	failures, lockWait := c.Out.Errors(), x.tx.LockWait()
-	c.Cmd, c.Args = q.Cmd, q.Args
+	c.Cmd, c.Args = as.Cmd, as.Args
 	c.Rand = c.Rand.Fork()
 	if own {
 		r.session.RunLocal(c, x.tx)

@@ -35,11 +35,17 @@ func (r *Runner) RunSpanning(c *engine.Call, how Spanning) {
 			c.Budget.Held = held // a discarded attempt has counted its reply
 			c.Budget.Join(t.Attempt())
 			began := executionClock(t)
+			noted := r.notedPop(call)
+			c.Cmd, c.Args = noted.Cmd, noted.Args
 			t.Run(c)
+			c.Cmd, c.Args = call.Cmd, call.Args
 			executed = executionClock(t) - began
 		}
 	}})
 	r.session.NoteExecution(executed)
+	if request.IsBlockingPop(c.Cmd) && r.caller.remote == nil {
+		c.Popped = cutPopped(c.Out, mark)
+	}
 	switch {
 	case b.Err != nil:
 		c.Out.Truncate(mark)

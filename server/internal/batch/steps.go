@@ -27,8 +27,9 @@ type Step struct {
 
 	// The result.
 	Reply   []byte
-	Failure string // the error code to count, or ""
-	Nanos   int64  // execution time on this node
+	Popped  command.Popped // of a blocking pop
+	Failure string         // the error code to count, or ""
+	Nanos   int64          // execution time on this node
 }
 
 // Calls returns the commands that the step runs.
@@ -78,7 +79,8 @@ func (r *Runner) RunSteps(c *engine.Call, steps []Step, putBack func(reply []byt
 	}
 	for i, reply := range stepReplies(result) {
 		st := &steps[i]
-		st.Reply, n = reply, i+1
+		st.Reply, st.Popped = command.CutPopped(reply)
+		n = i + 1
 		if !request.IsErrorReply(st.Reply) {
 			st.Failure = ""
 			r.countQueue(st)
@@ -206,7 +208,7 @@ func (x *execution) runSteps(tx *engine.Tx, steps []Step) {
 			x.runQueue(st.Tx, out)
 		} else {
 			start := executionClock(tx)
-			x.runQueued(st.Call)
+			x.runCall(st.Call, x.runner.notedPop(st.Call))
 			st.Nanos = executionClock(tx) - start
 		}
 		if out.Errors() != failures {

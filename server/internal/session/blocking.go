@@ -96,8 +96,9 @@ func (w *blockingCall) completed() {
 func (w *blockingCall) discard() {
 	if request.IsBlockingPop(w.cmd) {
 		var out protocol.Writer
+		p := w.pop()
 		w.of.answers.Complete(&out, func(int, *protocol.Writer, int) {})
-		w.of.session.putBack(w.cmd, w.args, out.Drain())
+		w.of.session.putBack(p, out.Drain())
 	}
 }
 

@@ -296,3 +296,60 @@ func TestDeferredPopTakesItsJobOnceAcrossAnOutage(t *testing.T) {
 		}
 	})
 }
+
+// The worker does not read its reply, so the job is put back when the worker leaves.
+func TestJobThatIsPutBackSharesTheFateOfItsKey(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		suite.Virtual(t, func(t *testing.T) {
+			v := startVirtual(t, nodes, "--save", "", "--partitions", "16", "--maxmemory-policy", "noeviction")
+			defer v.close()
+			admin := v.clients[0]
+			run := func(commands string) (last string) {
+				for line := range strings.SplitSeq(commands, "; ") {
+					last = flatten(admin.Do(line))
+				}
+				return last
+			}
+
+			const forever = "4102444800000"
+			for _, c := range []struct{ before, meanwhile, after, want string }{
+				{"PEXPIREAT q " + forever, "PING", "PEXPIRETIME q", forever},
+				{"PEXPIREAT q " + forever, "$push", "PEXPIRETIME q", "-1"},
+				{"PEXPIRE q 500", "PING", "EXISTS q", "0"},
+				{"PING", "FLUSHDB", "EXISTS q", "0"},
+				{"PING", "FLUSHALL", "EXISTS q", "0"},
+				{"PING", "SELECT 1; FLUSHDB; SELECT 0", "EXISTS q", "1"},
+				{"FLUSHALL; $push", "PING", "EXISTS q", "1"},
+				{"PING", "CONFIG SET maxmemory 1", "EXISTS q", "1"},
+			} {
+				for pop, push := range map[string]string{
+					"BLPOP q 0":                       "RPUSH q job",
+					"BLMPOP 0 2 other q RIGHT":        "RPUSH q job",
+					"EVAL return(1) 1 q\r\nBRPOP q 0": "RPUSH q job",
+					"BZPOPMIN other q 0":              "ZADD q 1 job",
+				} {
+					run(push + "; " + strings.ReplaceAll(c.before, "$push", push))
+					worker := v.ports[nodes-1].Dial()
+					go worker.Write([]byte(pop + "\r\n"))
+					if strings.HasPrefix(pop, "EVAL") {
+						go io.ReadFull(worker, make([]byte, len(":1\r\n")))
+					}
+					time.Sleep(100 * time.Millisecond)
+					if run("EXISTS q") != "0" {
+						t.Fatalf("%d nodes: %q took no job", nodes, pop)
+					}
+
+					run(strings.ReplaceAll(c.meanwhile, "$push", push))
+					time.Sleep(time.Second)
+					worker.Close()
+					time.Sleep(time.Second)
+					if got := run(c.after); got != c.want {
+						t.Errorf("%d nodes, %q, %+v: got %s", nodes, pop, c, got)
+					}
+					run("CONFIG SET maxmemory 0; DEL q")
+					time.Sleep(time.Second)
+				}
+			}
+		})
+	}
+}

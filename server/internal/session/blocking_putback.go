@@ -11,11 +11,15 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/multikey"
 )
 
 // A blocking pop takes its elements before its session can reply. The session either writes the reply or puts the
-// elements back, never both. A client that has stopped sending counts as departed, because a half-close looks like
-// an exit. BLMOVE and XREADGROUP need no undo: their elements are in the other list, or pending.
+// elements back, never both. A client that has stopped sending counts as departed if its call had to wait, because a
+// half-close looks like an exit. BLMOVE and XREADGROUP need no undo: their elements are in the other list, or pending.
+
+// promptPop is the time after which a pop has had to wait even if it did not block, for example for a new leader.
+const promptPop = 500 * time.Millisecond
 
 // putBackRetry is the interval between attempts to put back an element.
 const putBackRetry = 100 * time.Millisecond
@@ -23,53 +27,77 @@ const putBackRetry = 100 * time.Millisecond
 // temporaryRefusals are the error codes after which a retry cannot duplicate an element.
 var temporaryRefusals = []string{"CLUSTERDOWN", "TRYAGAIN", "BUSY", "OOM", "MISCONF"}
 
+// pop is a call that may have popped elements.
+type pop struct {
+	cmd    *command.Command
+	args   [][]byte
+	popped command.Popped // zero until the call is served
+}
+
+func popOf(c *engine.Call) pop { return pop{c.Cmd, c.Args, c.Popped} }
+
+// pop must be called before the answers are recycled.
+func (w *blockingCall) pop() pop {
+	p := pop{cmd: w.cmd, args: w.args}
+	if a, ok := w.of.answers.(interface{ Popped() command.Popped }); ok {
+		p.popped = a.Popped()
+	}
+	return p
+}
+
 // withholdPop is called with the reply that starts at mark. If that would carry popped elements to a departed client,
 // it puts them back and closes the connection instead. Otherwise it tracks the reply.
-func (s *session) withholdPop(cmd *command.Command, args [][]byte, out *protocol.Writer, mark int) {
-	if request.IsBlockingPop(cmd) && (s.wait.hungUp || s.conn.Ending()) && s.putBack(cmd, args, out.AppendSince(nil, mark)) {
+func (s *session) withholdPop(p pop, waited bool, out *protocol.Writer, mark int) {
+	departed := s.conn.Killed() || waited && (s.wait.hungUp || s.conn.Ending())
+	if departed && request.IsBlockingPop(p.cmd) && s.putBack(p, out.AppendSince(nil, mark)) {
 		s.closeAt(mark)
 	} else {
-		s.trackPop(cmd, args, out, mark)
+		s.trackPop(p, out, mark)
 	}
 }
 
 // trackPop puts back the elements in the reply that starts at mark if the connection closes before all of the reply is
 // written. A client cannot use a part of a reply.
-func (s *session) trackPop(cmd *command.Command, args [][]byte, out *protocol.Writer, mark int) {
-	if !request.IsBlockingPop(cmd) || out.SizeSince(mark) <= len("*-1\r\n") {
+func (s *session) trackPop(p pop, out *protocol.Writer, mark int) {
+	if !request.IsBlockingPop(p.cmd) || out.SizeSince(mark) <= len("*-1\r\n") {
 		return
 	}
-	s.conn.IfUnsent(out, mark, s.putBackLater(cmd, args))
+	s.conn.IfUnsent(out, mark, s.putBackLater(p))
 }
 
 // putBackUnclaimed puts back the elements of a pop that fails with an unknown outcome, once the log has found its reply.
 func (w *blockingCall) putBackUnclaimed() {
 	if calls, ok := w.of.answers.(interface{ OnUnclaimed(func([]byte)) }); ok && request.IsBlockingPop(w.cmd) {
-		calls.OnUnclaimed(w.of.session.putBackLater(w.cmd, w.args))
+		calls.OnUnclaimed(w.of.session.putBackLater(pop{cmd: w.cmd, args: w.args}))
 	}
 }
 
-// putBackLater returns a function that is like putBack, and may outlive the session and args.
-func (s *session) putBackLater(cmd *command.Command, args [][]byte) func(reply []byte) {
+// putBackLater returns a function that is like putBack, and may outlive the session and the arguments.
+func (s *session) putBackLater(p pop) func(reply []byte) {
 	srv, db := s.srv, s.caller.DB() // a later SELECT may run first
-	var kept [][]byte
-	if cmd.Name == "BLMPOP" { // undoOf reads no other command's arguments
-		kept = request.CopyArgs(args)
+	kept := pop{cmd: p.cmd, popped: p.popped}
+	if p.cmd.Name == "BLMPOP" { // undoOf reads no other command's arguments
+		kept.args = request.CopyArgs(p.args)
 	}
-	return func(reply []byte) { srv.undoPop(db, undoOf(cmd, kept, reply)) }
+	return func(reply []byte) { srv.undoPop(db, kept, reply) }
 }
 
 // putBack starts to return the elements in a reply that will not be written, and reports whether there are any.
 // Any goroutine may call it, even with stripes locked.
-func (s *session) putBack(cmd *command.Command, args [][]byte, reply []byte) bool {
-	return s.srv.undoPop(s.caller.DB(), undoOf(cmd, args, reply))
-}
+func (s *session) putBack(p pop, reply []byte) bool { return s.srv.undoPop(s.caller.DB(), p, reply) }
 
-func (srv *Service) undoPop(db int, undo [][]byte) bool {
-	if undo == nil {
+func (srv *Service) undoPop(db int, p pop, reply []byte) bool {
+	if p.popped.Since == 0 { // a reply that the log has looked up still ends with it
+		reply, p.popped = command.CutPopped(reply)
+	}
+	call := undoOf(p.cmd, p.args, reply)
+	if call == nil {
 		return false
 	}
-	if key := (undoKey{db, string(undo[1])}); srv.blocked.returning.add(key, undo) {
+
+	key := undoKey{db, string(call[1])}
+	first := srv.blocked.returning.add(key, undo{call, p.popped})
+	if first {
 		go srv.returnElements(key)
 	}
 	return true
@@ -77,11 +105,11 @@ func (srv *Service) undoPop(db int, undo [][]byte) bool {
 
 // returnElements writes the queued elements of a key.
 func (srv *Service) returnElements(key undoKey) {
-	for undo := srv.blocked.returning.next(key); undo != nil; undo = srv.blocked.returning.next(key) {
-		failure := srv.proposeUndo(key.db, undo)
+	for write := srv.blocked.returning.next(key); write != nil; write = srv.blocked.returning.next(key) {
+		failure := srv.proposeUndo(key.db, write)
 		for slices.Contains(temporaryRefusals, protocol.Error(failure).Code()) && !srv.isClosing() {
 			time.Sleep(putBackRetry)
-			failure = srv.proposeUndo(key.db, undo)
+			failure = srv.proposeUndo(key.db, write)
 		}
 		if failure != "" {
 			srv.logger.Warn("a client disconnected during a blocking pop. The popped element could not be put back and may be lost", "key", key.key, "err", failure)
@@ -99,7 +127,7 @@ func (srv *Service) proposeUndo(db int, args [][]byte) (failure string) {
 	}
 	var out protocol.Writer
 	c := &engine.Call{Call: command.Call{Args: args, DB: srv.ks.View(), Now: srv.clock.Millis(), Settings: srv.settings.Load(), Out: &out}}
-	c.Cmd, _ = srv.table.Resolve(args)
+	c.Cmd, _ = srv.table.With(multikey.Commands).Resolve(args)
 	c.DB.Select(db)
 	calls := srv.log.NewInflight()
 	c.Inflight = calls

@@ -44,8 +44,8 @@ func TestWhatABlockingCallTookIsPutBackInItsOrder(t *testing.T) {
 func TestQueuedUndosAreJoinedAndSplitInOrder(t *testing.T) {
 	var q undoQueues
 	key, large := undoKey{0, "q"}, strings.Repeat("x", maxUndoBytes)
-	for i, undo := range []string{"LPUSH q a", "LPUSH q b c", "RPUSH q d", "ZADD q NX 1 e", "ZADD q NX 2 f 3 " + large + " 4 g"} {
-		if first := q.add(key, bytes.Fields([]byte(undo))); first != (i == 0) {
+	for i, call := range []string{"LPUSH q a", "LPUSH q b c", "RPUSH q d", "ZADD q NX 1 e", "ZADD q NX 2 f 3 " + large + " 4 g"} {
+		if first := q.add(key, undo{call: bytes.Fields([]byte(call))}); first != (i == 0) {
 			t.Errorf("undo %d starts a writer: %v", i, first)
 		}
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"sync"
 
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/request"
 )
 
@@ -15,22 +16,28 @@ type undoKey struct {
 	key string
 }
 
+// undo has the elements of one pop.
+type undo struct {
+	call   [][]byte // a result of undoOf
+	popped command.Popped
+}
+
 // undoQueues holds the writes that put back elements. Each key has one writer, so that its elements keep their order
 // and an unavailable key delays no other.
 type undoQueues struct {
 	mu    sync.Mutex
-	byKey map[undoKey][][][]byte // guarded by mu; a key is present while it has a writer
+	byKey map[undoKey][]undo // guarded by mu; a key is present while it has a writer
 }
 
-// add queues a result of undoOf, and reports whether the caller must start the key's writer.
-func (q *undoQueues) add(key undoKey, undo [][]byte) (first bool) {
+// add queues an undo, and reports whether the caller must start the key's writer.
+func (q *undoQueues) add(key undoKey, u undo) (first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.byKey == nil {
-		q.byKey = map[undoKey][][][]byte{}
+		q.byKey = map[undoKey][]undo{}
 	}
 	list, active := q.byKey[key]
-	q.byKey[key] = append(list, undo)
+	q.byKey[key] = append(list, u)
 	return !active
 }
 
@@ -43,25 +50,28 @@ func (q *undoQueues) next(key undoKey) (write [][]byte) {
 		delete(q.byKey, key)
 		return nil
 	}
-	name, head, width := string(list[0][0]), 2, 1
+	name, popped, head, width := string(list[0].call[0]), list[0].popped, 2, 1
 	if name == "ZADD" {
 		head, width = 3, 2 // NX, then scores and members
 	}
-	write = append(write, list[0][:head]...)
-	for size := 0; len(list) > 0 && string(list[0][0]) == name; {
-		undo := list[0]
+	write = append(write, list[0].call[:head]...)
+	for size := 0; len(list) > 0 && string(list[0].call[0]) == name && list[0].popped == popped; {
+		undo := list[0].call
 		element := undo[head : head+width]
 		if size += request.Size(element); size > maxUndoBytes && len(write) > head {
 			break
 		}
 		write = append(write, element...)
 		copy(undo[width:], undo[:head]) // the command and its key overwrite the element
-		if list[0] = undo[width:]; len(list[0]) == head {
-			list[0], list = nil, list[1:]
+		if list[0].call = undo[width:]; len(list[0].call) == head {
+			list[0].call, list = nil, list[1:]
 		}
 	}
 	q.byKey[key] = list
-	return write
+	if popped.Since == 0 { // some nodes do not know command.PutBackName
+		return write
+	}
+	return popped.PutBackCall(write)
 }
 
 func (q *undoQueues) empty() bool {

@@ -29,6 +29,8 @@ type spanningWait struct {
 	alarm *time.Timer     // guarded by mu
 	again *time.Timer     // guarded by mu; nil: only signals make it run
 	out   protocol.Writer // of the run under way, or the last
+
+	popped command.Popped // belongs to out
 }
 
 // waitPhase is what a spanningWait does.
@@ -134,6 +136,7 @@ func (w *spanningWait) run(likely bool) {
 		found, err := s.poll(c, &w.wait)
 		nothing = !s.attempt(c, found, err)
 	}
+	w.popped = c.Popped
 	s.srv.giveBack(l)
 	s.caller.Reservation().Release()
 	w.mu.Lock()
@@ -189,3 +192,6 @@ func (w *spanningWait) Complete(out *protocol.Writer, each func(i int, out *prot
 	}
 	each(0, out, mark)
 }
+
+// Popped describes the pop of a call that was served.
+func (w *spanningWait) Popped() command.Popped { return w.popped }

@@ -38,7 +38,7 @@ func (s clusterSession) transactOne(c *engine.Call) {
 		how.Recipient = recipient{s.session}
 	}
 	if !s.caller.Forwarded() && request.IsBlockingPop(c.Cmd) {
-		how.Unclaimed = s.putBackLater(c.Cmd, c.Args)
+		how.Unclaimed = s.putBackLater(pop{cmd: c.Cmd, args: c.Args})
 	}
 	s.batch.RunSpanning(c, how)
 }

@@ -243,6 +243,7 @@ func (p *pipeline) submit(l *execContext) {
 func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 	s, out, shard := p.session, c.Out(), p.session.srv.statsOf(c)
 	early, written := p.early.Drain(), 0
+	waited := ns > int64(promptPop)
 	ns /= int64(len(p.steps))
 	for _, st := range p.steps {
 		if request.IsBlockingPop(st.Cmd) {
@@ -265,7 +266,7 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 			s.closeAt(mark)
 			return
 		}
-		s.withholdPop(st.Cmd, st.Args, out, mark)
+		s.withholdPop(pop{st.Cmd, st.Args, st.Popped}, waited, out, mark)
 	}
 	out.Raw(early[written:])
 }

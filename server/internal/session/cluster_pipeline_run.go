@@ -53,7 +53,7 @@ func (p *pipeline) runAlone(l *execContext, st *batch.Step) {
 func (p *pipeline) runTogether(l *execContext, steps []batch.Step) (n int) {
 	var putBack func([]byte)
 	if last := &steps[len(steps)-1]; request.IsBlockingPop(last.Cmd) {
-		putBack = p.session.putBackLater(last.Cmd, last.Args)
+		putBack = p.session.putBackLater(pop{cmd: last.Cmd, args: last.Args})
 	}
 	return p.session.batch.RunSteps(l.load(steps[0].Cmd, steps[0].Args), steps, putBack)
 }

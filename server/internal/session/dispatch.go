@@ -84,7 +84,7 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	if s.mutes(cmd) {
 		l.out.Truncate(mark)
 	} else if cmd.Is(command.Blocking) && !s.onWorker() {
-		s.trackPop(cmd, args, l.out, mark)
+		s.trackPop(pop{cmd, args, l.call.Popped}, l.out, mark)
 	}
 }
 

@@ -187,7 +187,7 @@ func (s *session) PutAside(reason WaitReason, c *engine.Call, work func(*protoco
 }
 
 func (s *session) WithholdPop(cmd *command.Command, args [][]byte, out *protocol.Writer, mark int) {
-	s.withholdPop(cmd, args, out, mark)
+	s.withholdPop(pop{cmd: cmd, args: args}, true, out, mark)
 }
 
 func (s *session) BeginRedirect()       { s.redirecting = redirectNow }

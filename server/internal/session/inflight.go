@@ -2,6 +2,7 @@ package session
 
 import (
 	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/broadcast"
@@ -266,6 +267,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 			f.unknownAt = mark
 		}
 	case f.blocking != nil:
-		f.session.withholdPop(t.cmd, f.blocking.args, out, mark)
+		p := f.blocking.pop()
+		f.session.withholdPop(p, !p.popped.Immediate || time.Since(f.blocking.began) > promptPop, out, mark)
 	}
 }

@@ -56,6 +56,7 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
 	w.exec.begin(s, &w.out, now)
 	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
+	w.exec.call.Popped = command.Popped{}
 	s.noteWrite(cmd, args)
 	w.out.SetPooled(!w.blocks)
 	if w.exec.call.Args, w.long = args, s.retainLong(cmd); w.long == nil {
@@ -274,7 +275,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	} else if s.signalOutage(l.call.Cmd, c.Out(), mark) {
 		s.closeAt(mark)
 	} else {
-		s.withholdPop(l.call.Cmd, l.call.Args, c.Out(), mark)
+		s.withholdPop(popOf(&l.call), w.ns > int64(promptPop), c.Out(), mark)
 	}
 	if s.is(closing) {
 		c.CloseAfterFlush()
@@ -291,12 +292,12 @@ func (w *workerCall) release() {
 	c := &w.exec.call
 	switch waiter, waits := c.Ticket.(*engine.Waiter); {
 	case waits && !waiter.Cancel():
-		w.session.putBack(c.Cmd, c.Args, waiter.Out().Drain())
+		w.session.putBack(pop{c.Cmd, c.Args, waiter.Popped()}, waiter.Out().Drain())
 	case w.blocks && c.Ticket == nil:
-		w.session.putBack(c.Cmd, c.Args, w.out.Drain())
+		w.session.putBack(popOf(c), w.out.Drain())
 	case w.pipeline != nil && w.pipeline.endsWithPop():
-		pop := w.pipeline.steps[len(w.pipeline.steps)-1]
-		w.session.putBack(pop.Cmd, pop.Args, pop.Reply)
+		last := w.pipeline.steps[len(w.pipeline.steps)-1]
+		w.session.putBack(pop{last.Cmd, last.Args, last.Popped}, last.Reply)
 	}
 	w.out.Release()
 	w.exec.call.Ticket = nil

@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -154,6 +157,7 @@ func (r *Replica) park(b *Request, w *engine.Waiter, now int64) {
 	w.Attach(func() { // called in the run that serves it
 		r.blocked.remove(x)
 		b.Answer = flatten(w.Out(), b.Answer[:0])
+		r.appendPopped(b, w.Call(), false)
 		b.ShareAnswer(r.host)
 		b.changed = w.Call().Changes > 0
 		r.servedBlocked = append(r.servedBlocked, x)
@@ -163,6 +167,17 @@ func (r *Replica) park(b *Request, w *engine.Waiter, now int64) {
 		r.arm(x, again)
 	})
 	r.beginWait(x, r.blocked.add(x))
+}
+
+// poppedRoom is the size of a command.Popped in an answer, where its length precedes it like that of a reply.
+const poppedRoom = 1 + command.PoppedSize
+
+// appendPopped adds the command.Popped of a served pop to its answer, so that the reply cache keeps it too.
+func (r *Replica) appendPopped(b *Request, c *engine.Call, immediate bool) {
+	if b.Has(wire.FlagBlocks) && c.Popped.Since != 0 && c.Changes > 0 && r.host.Supports(meta.FeatureRelease11) {
+		c.Popped.Immediate = immediate
+		b.Answer = c.Popped.Append(append(bufpool.Grow(b.Answer, poppedRoom), command.PoppedSize))
+	}
 }
 
 // timeInQueue returns the ms for which a blocking call waited before it ran at the partition's time ran, for example

@@ -268,7 +268,7 @@ func flatten(out *protocol.Writer, answer []byte) []byte {
 		defer bufpool.Release(answer)
 		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
 	}
-	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len())
+	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len()+poppedRoom)
 	if whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)

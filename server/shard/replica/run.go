@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -362,7 +363,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool 
 	}
 	c := &r.exec.call
 	r.exec.setClient(b)
-	b.Answer = b.Answer[:0]
+	b.Answer, c.Popped = b.Answer[:0], command.Popped{}
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		r.exec.args = wire.ReadArgs(&d, r.exec.args)
@@ -380,6 +381,7 @@ func (r *Replica) runBatchHere(e *wire.Entry, b *Request, effects *[]byte) bool 
 		}
 		b.Answer = flatten(&r.exec.out, b.Answer)
 	}
+	r.appendPopped(b, c, true)
 	b.ShareAnswer(r.host)
 	return true
 }

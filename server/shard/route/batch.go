@@ -33,6 +33,7 @@ type sending struct {
 	waits       int64 // ms; the time up to which the timeout of its blocking command has been reduced
 	returnsData bool  // a reply may be large
 	expected    int64 // its share of the replyWindow
+	ready       bool  // its blocking call was deferred, so it has found data and runs again even if it is cancelled
 	repeated    int64 // size of the replies for which replyWindow.repeat has taken it
 	deferred    int64 // size of the replies if they exceed the allowance
 

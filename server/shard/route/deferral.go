@@ -92,6 +92,7 @@ func (f *inflight) resubmit() {
 				rt.renumber(b)
 				rt.repeatDeferred(b)
 			} else if b.deferred = 0; b.Has(wire.FlagBlocks) { // it may have been cancelled or have timed out
+				b.ready = !b.maybeLogged
 				rt.retry(b, host.ErrNotLogged)
 				rt.Hurry()
 			} else if b.Seq = 0; rt.number(b) {
@@ -99,7 +100,7 @@ func (f *inflight) resubmit() {
 			}
 		}
 	}
-	// Submitted writes take effect even if their client disconnects.
+	// Submitted writes take effect even if their client disconnects by itself.
 	mustRun := slices.ContainsFunc(list, func(b *batch) bool { return hasWrites(b) && !b.Has(wire.FlagBlocks) })
 	read := &deferredRead{calls: f, key: f.readKey()}
 	f.recipient.RequestReplyTurn(bytes, func(granted bool) {

@@ -192,6 +192,15 @@ func (f *inflight) Abandon() {
 // OnUnclaimed is engine.Batch.Unclaimed for a blocking call. It must be called before Submit.
 func (f *inflight) OnUnclaimed(fn func(reply []byte)) { f.unclaimed = fn }
 
+// Popped describes the pop of an answered blocking call. It is valid until Complete returns.
+func (f *inflight) Popped() command.Popped {
+	if len(f.batches) != 1 {
+		return command.Popped{}
+	}
+	_, popped := command.CutPopped(f.batches[0].Result())
+	return popped
+}
+
 // Complete writes the replies in order.
 func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
 	out.Grow(f.replyBytes())

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
@@ -38,7 +39,8 @@ func (rt *Router) lookUpCall(failed *batch) {
 	f.pass, _ = rt.host.TryEnter() // it succeeds, because the failed call has a pass
 	f.left.Store(1)
 	f.completed = func() {
-		unclaimed(b.Reply(0))
+		reply := b.Reply(0)
+		unclaimed(slices.Concat(reply, b.rest)) // the rest is its command.Popped
 		f.clear()
 	}
 	rt.retry(b, host.ErrNotLogged)

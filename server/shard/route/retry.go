@@ -212,7 +212,8 @@ func (rt *Router) retryAll() bool {
 
 // resend starts an attempt of a batch that has waited on this node.
 func (rt *Router) resend(b *batch) {
-	if b.Lookup = b.Cancelled.Load(); b.Lookup && !b.maybeLogged { // there is no reply to look up
+	b.Lookup, b.ready = b.Cancelled.Load() && !b.ready, false
+	if b.Lookup && !b.maybeLogged { // there is no reply to look up
 		b.AnswerNothing()
 		rt.finish(b)
 		return
