@@ -30,6 +30,8 @@ const (
 	maxClaimed = 16
 	// maxPin ends the pins of transactions that were rolled back.
 	maxPin = time.Minute
+	// pinTimeout is reached only if most nodes do not reply, in which case the transaction is unlikely to commit.
+	pinTimeout = 200 * time.Millisecond
 	// unclaimed is claim.from for a node that publishes without claims.
 	unclaimed = math.MaxUint64
 )
@@ -133,9 +135,11 @@ func (r *Relay) Claim(class pubsub.Class) bool {
 
 // AwaitClaim waits until messages of a class may be published. It returns false if too few nodes have been reachable
 // for Options.Timeout.
-func (r *Relay) AwaitClaim(class pubsub.Class) bool { return r.awaitClaim(class, r.o.Timeout) }
+func (r *Relay) AwaitClaim(class pubsub.Class) bool {
+	return r.awaitClaim(r.claiming, class, r.o.Timeout)
+}
 
-func (r *Relay) awaitClaim(class pubsub.Class, patience time.Duration) bool {
+func (r *Relay) awaitClaim(ctx context.Context, class pubsub.Class, patience time.Duration) bool {
 	for {
 		r.sending.Lock()
 		accepted, failingSince, announced := r.use(class), r.claims.failingSince, r.claims.announced
@@ -146,26 +150,27 @@ func (r *Relay) awaitClaim(class pubsub.Class, patience time.Duration) bool {
 
 		select {
 		case <-announced:
-		case <-r.claiming.Done():
+		case <-ctx.Done():
 			return false
 		}
 	}
 }
 
-// Pin claims a class for a transaction that has yet to commit, and keeps it until Unpin. It cannot wait, because the caller
-// holds the partition's locks. Instead, it sends a new claim itself, so that the claim leaves before the log entry.
+// Pin claims a class for a transaction that has yet to commit, and keeps it until Unpin. The commit survives a crash of
+// this node, so the claim must be accepted first. The caller holds its partition's locks, which limits the wait to pinTimeout.
 func (r *Relay) Pin(class pubsub.Class) {
 	r.sending.Lock()
 	r.claims.pins++
 	r.claims.pinned = time.Since(r.started)
-	version := r.claims.version
-	r.use(class)
-	grown := r.claims.version != version
+	accepted := r.use(class)
 	r.sending.Unlock()
-
-	if grown {
-		r.sendClaim()
+	if accepted {
+		return
 	}
+
+	ctx, cancel := context.WithTimeout(r.claiming, pinTimeout)
+	defer cancel()
+	r.awaitClaim(ctx, class, 0)
 }
 
 // Unpin ends one call of Pin.

@@ -137,7 +137,7 @@ func eachMessage(batch []byte, f func(pubsub.Message)) {
 // publishBatch publishes all messages of a batch, or none if their channels cannot be claimed.
 func (r *Relay) publishBatch(body []byte) bool {
 	claimed := true
-	eachMessage(body, func(m pubsub.Message) { claimed = claimed && r.awaitClaim(m.Class(), 0) })
+	eachMessage(body, func(m pubsub.Message) { claimed = claimed && r.awaitClaim(r.claiming, m.Class(), 0) })
 	if !claimed {
 		return false
 	}

@@ -126,7 +126,6 @@ func (p *Client) PublishAfterCommit(tx *engine.Tx, c *engine.Call) {
 	m, args := copyMessage(c.Cmd, c.Args)
 	c.Out.Int(int64(p.subscribers().Receivers(m)))
 
-	// The claim precedes the commit, which survives a crash of this node.
 	relay := p.srv.o.Relay
 	if relay != nil {
 		relay.Pin(m.Class())

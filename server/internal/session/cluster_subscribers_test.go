@@ -37,7 +37,7 @@ func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
 					for _, part := range []func(*faultyCluster){
 						confirmedSubscriptionsAreCounted, pipelinedSubscriptionsShareAWait, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
 						restartKeepsSubscribers, stopDeliversExpiryEvents, longCutClosesSubscribers, cutOffNodeStopsPublishing,
-						idleCrashKeepsSubscribers, crashClosesSubscribers, witnessesRevealAGap, removalKeepsSubscribers,
+						idleCrashKeepsSubscribers, scriptClaimsBeforeItCommits, crashClosesSubscribers, witnessesRevealAGap, removalKeepsSubscribers,
 					} {
 						g.await("a healthy cluster", g.healthy)
 						g.order = nil
@@ -364,6 +364,22 @@ func idleCrashKeepsSubscribers(g *faultyCluster) {
 		if channel.Load() || pattern.Load() {
 			g.t.Errorf("a node that owed nothing was down for %v, and subscribers were disconnected", pause)
 		}
+	}
+}
+
+// scriptClaimsBeforeItCommits compares a script in an idle channel with one in a claimed channel. The first must reach
+// the followers a round trip later, or a crash could keep its effects and lose its claim.
+func scriptClaimsBeforeItCommits(g *faultyCluster) {
+	time.Sleep(3 * time.Second) // earlier claims are released
+	c := g.dial(0)
+	run := func() time.Duration {
+		began := time.Now()
+		c.do(`EVAL "redis.call('SET',KEYS[1],1) redis.call('PUBLISH','seldom','m')" 1 {0}k`)
+		return time.Since(began)
+	}
+
+	if idle, claimed := run(), run(); idle < claimed+linkDelay {
+		g.t.Errorf("a script took %v in an idle channel and %v in a claimed one", idle, claimed)
 	}
 }
 
