@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run check test test-long test-apptier test-root test-platform platform-tools race race-long fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
+.PHONY: help build release run check test test-long test-apptier test-root test-platform platform-tools race race-long fuzz bench pgo sim docs soak chaos outages applications events sentinel clients programs seeds model proof peers differential writerules settings migration matrix
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-14s %s\n", $$1, $$2}'
@@ -60,6 +60,8 @@ PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx sy
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis
+# redis-rb 5 is unpacked from Debian 13 into its own directory, because Sidekiq 6 needs version 4.
+APPLICATIONS += mmdebstrap debian-archive-keyring
 # Debian's npm conflicts with other distributions of Node.js.
 APPLICATIONS += $(shell command -v npm >/dev/null || echo nodejs npm)
 PEERS_DIR = $${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers
@@ -72,6 +74,8 @@ peers: ## Install the servers and applications used by tests and benchmarks (Deb
 	  micromamba create -y -q -p "$(PEERS_DIR)/$$program" -c conda-forge $$program >/dev/null || failed="$$failed newer $$program"; done; \
 	( mkdir -p "$(PEERS_DIR)/npm" && cp tests/applications/testdata/package*.json "$(PEERS_DIR)/npm" && cd "$(PEERS_DIR)/npm" && \
 	  npm ci --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
+	gems="$(PEERS_DIR)/redis-rb"; test -d "$$gems/usr/share/doc/ruby-redis" || \
+	  { rm -rf "$$gems" && mmdebstrap --quiet --variant=extract --include=ruby-redis trixie "$$gems"; } || failed="$$failed redis-rb 5"; \
 	test -z "$$failed" || { echo "installation failed; tests that need these packages will be skipped:$$failed"; exit 1; }
 
 platform-tools: ## Install the programs that test-platform needs (Debian, micromamba)
@@ -120,6 +124,9 @@ outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="k
 
 applications: ## Test the examples, clients and frameworks in docs/develop/connecting.md
 	$(SOME) applications -timeout 20m
+
+events: ## Run clients in four languages through every fault, and print the outcomes (requires root; BINARY=path, RUN=pattern)
+	TESTS=applications NIGHTLY=1 $(if $(BINARY),CACHED_BIN="$(abspath $(BINARY))") $(SOME) -timeout 40m -run 'TestEvents/$(RUN)' -v ./tests/applications
 
 sentinel: ## Test Sentinel clients under each fault, and compare with Redis 8 (requires root; SENTINEL_RUNS=3)
 	TESTS=applications SENTINEL_RUNS=$${SENTINEL_RUNS:-3} $(SOME) -timeout 60m -run TestSentinelFaults -v ./tests/applications

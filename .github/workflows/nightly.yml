@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz, soak, differential, writerules, settings, migration]
+        target: [fuzz, soak, differential, writerules, settings, migration, events]
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade tests build earlier releases
