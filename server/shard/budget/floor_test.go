@@ -15,7 +15,8 @@ type trio struct {
 	planners [3]*Planner
 	locals   [3]Local
 	stored   int64
-	down     int // the node that sends no reports; 0: none
+	prefix   string // of the stored keys
+	down     int    // the node that sends no reports; 0: none
 }
 
 func newTrio(stored int64, megabytes ...int64) *trio {
@@ -38,7 +39,7 @@ func (c *trio) resize(i int, megabytes int64) {
 // run exchanges reports and evicts for the given time in ms.
 func (c *trio) run(duration int64) {
 	for range duration / 100 {
-		c.locals[0].Led = []Partition{{0, []Usage{{Stored: c.stored, Evictable: c.stored, Coldness: 1}}}}
+		c.locals[0].Led = []Partition{{0, []Usage{{Prefix: c.prefix, Stored: c.stored, Evictable: c.stored, Coldness: 1}}}}
 		for _, i := range []int{2, 1, 0} {
 			c.locals[i].Now += 100
 			c.planners[i].Update(c.locals[i])

@@ -88,16 +88,6 @@ func (l *limit) sizeOf(list []Partition) (bytes int64) {
 // buildLimits lists the quotas first, because evicting for them also frees memory.
 func (pl *Planner) buildLimits() {
 	pl.limits = pl.limits[:0]
-	for _, g := range pl.local.Groups {
-		if g.Quota > 0 {
-			pl.addQuota(g.Prefix, g.Quota, slices.Repeat([]bool{true}, len(pl.parts)))
-		}
-		for _, n := range pl.nodes {
-			if g.Percent > 0 && n.maxMemory > 0 {
-				pl.addQuota(g.Prefix, n.maxMemory/100*g.Percent, pl.storedOn(n.id))
-			}
-		}
-	}
 	for _, n := range pl.nodes {
 		switch {
 		case n.legacy != nil:
@@ -110,6 +100,28 @@ func (pl *Planner) buildLimits() {
 	}
 	pl.spareMisfits()
 	pl.limitAbsent()
+
+	// The quotas are calculated last, because they depend on the misfits.
+	nodes := len(pl.limits)
+	pl.addQuotas()
+	if len(pl.limits) > nodes {
+		pl.limits = append(pl.limits, pl.limits[:nodes]...)
+		pl.limits = slices.Delete(pl.limits, 0, nodes)
+	}
+}
+
+// addQuotas puts the quotas in force. A percentage of a misfit would evict the keys that spareMisfits has saved.
+func (pl *Planner) addQuotas() {
+	for _, g := range pl.local.Groups {
+		if g.Quota > 0 {
+			pl.addQuota(g.Prefix, g.Quota, slices.Repeat([]bool{true}, len(pl.parts)))
+		}
+		for _, n := range pl.nodes {
+			if g.Percent > 0 && n.maxMemory > 0 && n.fit.misfitAt == 0 {
+				pl.addQuota(g.Prefix, n.maxMemory/100*g.Percent, pl.storedOn(n.id))
+			}
+		}
+	}
 }
 
 // addMaxMemory puts the limit of a node in force, and returns it.
