@@ -37,7 +37,13 @@ func (ks *Keyspace) tryPools(evict func(pool) bool) bool {
 		ks.askPolicyAgain(nodePool)
 		return evict(nodePool)
 	}
-	first := gs.draw(ks.dataset.Load()+ks.Saved(), uint64(ks.draws.Add(1)))
+
+	// Protected keys get no draws, because all of those would fall to the next pool.
+	var dataset int64
+	if ks.scheme.Load().kind != "" {
+		dataset = ks.dataset.Load() + ks.Saved()
+	}
+	first := gs.draw(dataset, uint64(ks.draws.Add(1)))
 	for i := range gs.pools {
 		p := gs.pools[(first+i)%len(gs.pools)]
 		if ks.askPolicyAgain(p); evict(p) {

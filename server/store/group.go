@@ -13,10 +13,9 @@ import (
 // What these have in common on this node is the prefix's group:
 //
 //	over its quota        its coldest entries go, whatever stripe they are in, and no others
-//	the node is too full  pools share the loss by what they hold. A pool is entries that one
-//	                      policy can compare: the node's, with those of prefixes under a policy
-//	                      of the same name; and each prefix under another. A prefix
-//	                      under noeviction is in none
+//	the node is too full  pools share the loss by what they hold. A pool is all entries whose
+//	                      policies have the same name, and it loses its coldest entry, whatever
+//	                      the prefix. A prefix under noeviction is in none
 //
 // A standalone node compares a group's bytes with its quota. In a cluster the leaders add up
 // the bytes of all partitions (usage.go).
@@ -49,6 +48,14 @@ type rule struct {
 // pool is entries whose coldness can be compared: nil stands for those of the node's
 // policy.
 type pool []*prefixGroup
+
+// bytes returns the size of a pool that does not include the node's policy.
+func (p pool) bytes() (n int64) {
+	for _, g := range p {
+		n += g.bytes.Load()
+	}
+	return n
+}
 
 // nodePool is the pool where there are no groups.
 var nodePool = pool{nil}
@@ -135,26 +142,29 @@ func (ks *Keyspace) regroup() {
 		ks.groups.now.Store(nil)
 		return
 	}
-	gs, node := &grouping{}, pool{nil}
+	gs := &grouping{pools: []pool{{nil}}}
 	// order: sorted below.
 	for _, g := range ks.groups.byName {
 		gs.all = append(gs.all, g)
 	}
 	slices.SortFunc(gs.all, func(a, b *prefixGroup) int { return strings.Compare(a.name, b.name) })
-	gs.pools = []pool{nil}
+
+	byPolicy := map[string]int{ks.scheme.Load().name: 0} // the index in pools
 	for _, g := range gs.all {
 		r := g.rule.Load()
 		gs.bounded = gs.bounded || r.quota > 0 || r.percent > 0
-		switch sc := ks.schemeOf(g); {
+
+		sc := ks.schemeOf(g)
+		switch i, exists := byPolicy[sc.name]; {
 		case sc.kind == "":
 			gs.pinned = append(gs.pinned, g)
-		case sc.name == ks.scheme.Load().name:
-			node = append(node, g)
+		case exists:
+			gs.pools[i] = append(gs.pools[i], g)
 		default:
-			gs.pools = append(gs.pools, g.pool)
+			byPolicy[sc.name] = len(gs.pools)
+			gs.pools = append(gs.pools, pool{g})
 		}
 	}
-	gs.pools[0] = node
 	ks.groups.now.Store(gs)
 }
 
@@ -177,7 +187,7 @@ func (ks *Keyspace) Evicts() bool {
 func (gs *grouping) draw(dataset int64, n uint64) int {
 	var other int64 // of all but the node's pool
 	for _, p := range gs.pools[1:] {
-		other += p[0].bytes.Load()
+		other += p.bytes()
 	}
 	node := dataset - other
 	for _, g := range gs.pinned {
@@ -190,7 +200,7 @@ func (gs *grouping) draw(dataset int64, n uint64) int {
 		if at < 0 {
 			return i - 1
 		}
-		at -= gs.pools[i][0].bytes.Load()
+		at -= gs.pools[i].bytes()
 	}
 	return len(gs.pools) - 1
 }

@@ -247,6 +247,29 @@ func TestPoolsShareTheLossByWhatTheyHold(t *testing.T) {
 	}
 }
 
+func TestPrefixesWithTheSamePolicyFormOnePool(t *testing.T) {
+	ks, db, gone := opened(t, Options{Stripes: 4, Policy: "noeviction"})
+	for name, policy := range map[string]string{"a": "allkeys-lfu", "b": "allkeys-lru", "c": "allkeys-lru"} {
+		setPrefix(t, db, Prefix{Name: name, Policy: policy})
+	}
+	for _, name := range []string{"a", "b", "c", "protected"} { // b is colder than c
+		for i := range 1000 {
+			db.SetString(fmt.Appendf(nil, "%s%04d", name, i), make([]byte, 50), 0)
+		}
+	}
+
+	for range 600 {
+		ks.Evict(1000)
+	}
+	count := map[byte]int{}
+	for _, key := range *gone {
+		count[key[0]]++
+	}
+	if count['a'] < 180 || count['a'] > 220 || count['a']+count['b'] != 600 {
+		t.Errorf("evicted by prefix: %v, want a third from a and the rest from b", count)
+	}
+}
+
 func TestQuotasTravelWithTheLedger(t *testing.T) {
 	want := []Prefix{
 		{Name: "a", TTL: 5, Level: "bounded:500", Quota: 1 << 40, Policy: "volatile-lru", Age: 500, Leveled: true},

@@ -7,7 +7,7 @@ type Group struct {
 	Quota   int64  // bytes; 0: none
 	Percent int64  // quota in percent of maxmemory; 0: none
 	Evicts  bool   // its policy is not noeviction
-	Pool    string // the coldness of two groups is comparable if they have the same Pool
+	Pool    string // its policy, or "" if that is the node's; coldness is comparable within a Pool
 }
 
 // Groups returns the group of all other keys, followed by the prefixes in order of their names.
@@ -32,7 +32,7 @@ func (ks *Keyspace) describe(g *prefixGroup) Group {
 	r, sc := g.rule.Load(), ks.schemeOf(g)
 	group := Group{Prefix: g.name, Quota: r.quota, Percent: r.percent, Evicts: sc.kind != ""}
 	if sc.name != node.name {
-		group.Pool = g.name
+		group.Pool = sc.name
 	}
 	return group
 }

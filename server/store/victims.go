@@ -122,7 +122,7 @@ func (x *victimSearch) removeNext(s *stripe, remove func(*stripe, uint32, entry)
 		s.addVictim(handle) // so that a change of policy does not add it meanwhile
 		x.captured = append(x.captured, capturedEntry{s, handle})
 	} else {
-		if size = s.charge(e); g == nil { // quotas count uncompressed bytes
+		if size = s.charge(e); g == nil || ks.quotaOf(g) == 0 { // quotas count uncompressed bytes
 			size -= s.saving(e)
 		}
 		remove(s, handle, e)

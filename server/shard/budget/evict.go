@@ -196,17 +196,23 @@ func (pl *Planner) drawPool(candidates iter.Seq2[int, Usage]) string {
 	at, _ := bits.Mul64(turn*goldenRatio, total)
 	for _, g := range pl.local.Groups {
 		if at < sizes[g.Prefix] {
-			return g.Pool
+			return pl.poolOf(g.Prefix)
 		}
 		at -= sizes[g.Prefix]
 	}
 	return ""
 }
 
+// poolOf returns the pool of a group. Earlier releases give each prefix outside the node's policy a pool of its own.
+// During an upgrade all leaders do so, because leaders that disagree on the coldest group wait for each other.
 func (pl *Planner) poolOf(prefix string) string {
 	for _, g := range pl.local.Groups {
-		if g.Prefix == prefix {
+		switch {
+		case g.Prefix != prefix:
+		case g.Pool == "" || pl.local.PoolsByPolicy:
 			return g.Pool
+		default:
+			return g.Prefix
 		}
 	}
 	return ""

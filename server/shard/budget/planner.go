@@ -33,6 +33,7 @@ type Local struct {
 
 	ReportsPauses bool // all members know Planner.Pause
 	ReportsFloors bool // all members know Floor and Shortage
+	PoolsByPolicy bool // all members compare the coldness of prefixes that have the same policy
 	RebuildEvicts bool // keys are evicted to fit a replica into a node that has shrunk
 }
 

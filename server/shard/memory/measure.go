@@ -59,6 +59,7 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	local := budget.Local{Now: nowMs(), Topology: c.cluster.Topology(), Groups: c.ks.Groups(),
 		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6, ReportsPauses: c.cluster.Feature() >= meta.FeatureRelease9}
 	local.ReportsFloors, local.RebuildEvicts = c.cluster.Feature() >= meta.FeatureRelease10, c.rebuildEvicts.Load()
+	local.PoolsByPolicy = c.cluster.Feature() >= meta.FeatureRelease11
 	local.Evicted = c.evicted.Load() // before the partitions are measured, so that their sizes include it
 	capacity := c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
 	if c.cluster.Feature() >= meta.FeatureRelease7 {
