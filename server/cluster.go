@@ -173,6 +173,7 @@ func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
 	m.srv.clusterSetup().AdoptLayout(s)
 	m.replicated.Adopt(s)
 	m.srv.clients.AdoptNodeNumber(node, s)
+	m.srv.redirects.Adopt(node.ID(), s)
 	if self := s.Nodes[node.ID()]; m.srv.joining.Closed() && self != nil && self.Incarnation == node.Incarnation() {
 		m.srv.joining.Open()
 		m.replicated.WarnOfReplicas(s)

@@ -164,6 +164,7 @@ func (m *clusterMode) awaitEvents(ctx context.Context) {
 func (m *clusterMode) closeCluster() error {
 	m.srv.mirrors.Close()
 	m.wakeups.Close()
+	m.srv.redirects.Close()
 	if !m.srv.Hurried() {
 		ctx, cancel := context.WithTimeout(context.Background(), lastEventsTimeout)
 		defer cancel()

@@ -98,6 +98,7 @@ type Server struct {
 	handshakes ratelimit.Limiter // failed TLS handshakes by address
 	auth       *auth.Authority
 	clients    *clients.Registry
+	redirects  *clients.Redirects
 
 	// Running commands.
 	sessions *session.Service
@@ -175,7 +176,11 @@ func (srv *Server) build() (err error) {
 	})
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
 	srv.events = push.NewEvents(srv.pubsub)
-	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, Find: srv.sessions.Caching})
+	srv.redirects = clients.NewRedirects(&srv.member)
+	srv.tracking = tracking.New(tracking.Options{
+		Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, Find: srv.sessions.Caching, Peers: srv.redirects,
+	})
+	srv.redirects.Attach(srv.tracking)
 	srv.openMirrors()
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()

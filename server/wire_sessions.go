@@ -58,7 +58,7 @@ func (n sessionNode) Snapshot(set info.Sections, scripted bool, client session.I
 func (srv *Server) openClients() {
 	srv.clients = clients.New(clients.Options{
 		Config: srv.config, Directory: srv.sessions.Directory(), Master: masterConn{srv}, Member: &srv.member, Pause: &srv.pauses,
-		Tracking: srv.tracking, Notifier: srv.notifier, Users: srv.auth.Users(), Shutdown: srv.shutdown, Now: srv.Now,
+		Tracking: srv.tracking, Redirects: srv.redirects, Notifier: srv.notifier, Users: srv.auth.Users(), Shutdown: srv.shutdown, Now: srv.Now,
 	})
 }
 

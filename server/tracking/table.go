@@ -28,6 +28,7 @@ type Options struct {
 	Charge func(delta int64)      // is told how the table's memory changes
 	Heed   func(delta int)        // is told how many more clients want changes to be recorded
 	Find   func(id uint64) Client // of any client; nil: it is gone
+	Peers  Peers                  // nil if there are no other nodes
 }
 
 // Table is which clients may hold which keys.
@@ -93,6 +94,10 @@ func (tab *Table) Start(c Client, t *Tracker) error {
 	}
 	tab.o.Charge(prefixBytes(t.prefixes))
 	tab.n.Store(int64(len(tab.prefixes)))
+
+	if tab.isRemote(t.redirect) {
+		tab.o.Peers.Follow(t.redirect)
+	}
 	return nil
 }
 

@@ -137,25 +137,37 @@ func (m *message) send(t *Tracker, by uint64) {
 	}
 	to := t.client
 	if t.redirect != 0 {
-		if to = t.table.o.Find(t.redirect); to == nil {
-			t.tellBroken()
-			return
-		}
+		to = t.table.o.Find(t.redirect)
 	}
+
 	switch {
+	case to == nil && t.table.isRemote(t.redirect):
+		t.forward(m.key)
+	case to == nil:
+		t.tellBroken()
 	case to.Proto() == 3:
 		t.deliver(to, Client.Push, m.encoded(3))
-	case to != t.client && to.Listens(Channel):
+	case t.redirect != 0 && to.Listens(Channel):
 		t.deliver(to, Client.Send, m.encoded(2))
 	}
 }
 
 func (t *Tracker) deliver(to Client, send func(Client, []byte), b []byte) {
+	if to != t.client {
+		t.afterReplies(len(b), func() { send(to, b) })
+		return
+	}
 	t.notified.Store(true)
-	if r, orders := t.client.(Redirector); orders && to != t.client {
-		r.Redirect(len(b), func() { send(to, b) })
+	send(to, b)
+}
+
+// afterReplies sends size bytes to another client, once the tracker's own client has the replies of its earlier reads.
+func (t *Tracker) afterReplies(size int, send func()) {
+	t.notified.Store(true)
+	if r, orders := t.client.(Redirector); orders {
+		r.Redirect(size, send)
 	} else {
-		send(to, b)
+		send()
 	}
 }
 

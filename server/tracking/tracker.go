@@ -44,7 +44,7 @@ func (tab *Table) Parse(args [][]byte) (*Tracker, error) {
 			if !ok {
 				return nil, protocol.ErrNotInteger
 			}
-			if id <= 0 || tab.o.Find(uint64(id)) == nil {
+			if id <= 0 || !tab.exists(uint64(id)) {
 				return nil, errNoRedirect
 			}
 			t.redirect = uint64(id)
@@ -178,7 +178,7 @@ func (t *Tracker) Redirect() int64 {
 
 // Broken tells whether the client that gets the messages is gone.
 func (t *Tracker) Broken() bool {
-	return t != nil && t.redirect != 0 && t.table.o.Find(t.redirect) == nil
+	return t != nil && t.redirect != 0 && !t.table.exists(t.redirect)
 }
 
 // Flags are Redis's words for how the client tracks.

@@ -107,7 +107,7 @@ func standalonePortListsClientsOfAllNodes(t *testing.T, c *testcluster.InProcess
 		harness.Expect(t, admin, "MULTI", "OK", "CLIENT LIST NAME mailer", "QUEUED", other, "QUEUED")
 		wantClients(t, admin, "EXEC", ids...)
 	}
-	harness.Expect(t, admin, "CLIENT TRACKING ON REDIRECT "+ids[1], "(error) ERR The client ID you want redirect to does not exist",
+	harness.Expect(t, admin, "CLIENT TRACKING ON REDIRECT "+ids[1], "OK", "CLIENT TRACKING ON REDIRECT 9000000000000001", "(error) ERR The client ID you want redirect to does not exist",
 		"CLIENT TRACKING ON REDIRECT "+ids[0], "OK", "CLIENT GETREDIR", "(integer) "+ids[0], "CLIENT TRACKING OFF", "OK")
 	for _, w := range mailers {
 		harness.Expect(t, w, "CLIENT SETNAME done", "OK")

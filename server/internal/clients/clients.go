@@ -102,6 +102,7 @@ type Options struct {
 	Member    *membership.Membership
 	Pause     *pause.Gate
 	Tracking  *tracking.Table
+	Redirects *Redirects
 	Notifier  Notifier
 	Users     interface{ Lookup(name string) *acl.User }
 	Shutdown  interface{ Leaving() bool }

@@ -123,7 +123,7 @@ func TestKillMatchesMasterLinkOnlyByItsOwnAttributes(t *testing.T) {
 func TestPeerRequestsIgnoreLocalIDs(t *testing.T) {
 	h, n := setUp(t)
 	h.idBase.Store(2 * idsPerNode)
-	h.runRequest(filterRequest(opKill, bytes.Fields([]byte("ID 2 2000000000003"))))
+	h.runRequest("", filterRequest(opKill, bytes.Fields([]byte("ID 2 2000000000003"))))
 	if n.conns[1].killed || !n.conns[2].killed {
 		t.Errorf("killed by local ID %v, by cluster-wide ID %v", n.conns[1].killed, n.conns[2].killed)
 	}

@@ -23,6 +23,8 @@ const (
 	opKill                        // filter; the reply is a count
 	opUnblockTimeout              // cluster-wide ID; the reply is a count
 	opUnblockError                // cluster-wide ID; the reply is a count
+	opInvalidate                  // see redirects.go; since meta.FeatureRelease11
+	opRenew                       // the same
 )
 
 const (
@@ -115,12 +117,12 @@ func (h Handler) unblockElsewhere(c *engine.Call, id uint64, withError bool) {
 }
 
 // ServeClients handles membership.CallClients on its own goroutine, because visiting all sessions would stall the bus.
-func (r *Registry) ServeClients(_ cluster.NodeID, body []byte, reply func([]byte)) {
+func (r *Registry) ServeClients(from cluster.NodeID, body []byte, reply func([]byte)) {
 	request := bytes.Clone(body)
-	go func() { reply(r.runRequest(request)) }()
+	go func() { reply(r.runRequest(from, request)) }()
 }
 
-func (r *Registry) runRequest(request []byte) (reply []byte) {
+func (r *Registry) runRequest(from cluster.NodeID, request []byte) (reply []byte) {
 	in := pack.Reader{Rest: request}
 	switch op := in.Byte(); op {
 	case opList:
@@ -128,6 +130,10 @@ func (r *Registry) runRequest(request []byte) (reply []byte) {
 		if f, idBase := r.parseRemoteFilter(&in, true), r.idBase.Load(); f != nil && idBase != 0 {
 			return append(binary.AppendUvarint(nil, idBase), r.list(&f.filter, nil, idBase, f.now)...)
 		}
+	case opInvalidate:
+		return r.o.Redirects.serveInvalidate(&in)
+	case opRenew:
+		return r.o.Redirects.serveRenew(from, &in)
 	case opKill:
 		if f := r.parseRemoteFilter(&in, false); f != nil {
 			return binary.AppendUvarint(nil, uint64(r.kill(&f.filter, nil)))
