@@ -79,7 +79,7 @@ func CheckCertificates(cfg *config.Config) error {
 func (srv *Server) openSentinel() {
 	srv.sentinel = sentinel.New(sentinel.Options{
 		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.sessions.Charge, RunID: srv.runID, RedisVersion: redisVersion,
-		Member: srv.cluster.member,
+		Member: srv.cluster.member, Users: srv.auth,
 	})
 }
 

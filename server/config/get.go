@@ -58,6 +58,14 @@ func (c *Config) Sensitive(name string) bool {
 	return r != nil && r.set.Secret
 }
 
+// WithoutSecret redacts the value of p if its setting is sensitive and not empty.
+func (c *Config) WithoutSecret(p Pair) Pair {
+	if p.Value != "" && c.Sensitive(p.Name) {
+		p.Value = redacted
+	}
+	return p
+}
+
 // Changed returns every setting that does not have its default, secrets
 // redacted, for a line in the log at the start.
 func (c *Config) Changed() []Pair {

@@ -34,7 +34,7 @@ func networkSettings() []Setting {
 		{Name: "sentinel-master-name", Kind: Text("a name without spaces"), Default: "mymaster", Fixed: true, Ours: true,
 			Doc: "Name of the master that Sentinel clients ask for. Use the same name on every node."},
 		{Name: "sentinel-password", Kind: password("a password, or empty for none"), Secret: true, Local: true, Ours: true,
-			Doc: "Password that clients must send on sentinel-port. If empty, that port requires no password, even if requirepass is set."},
+			Doc: "Password for sentinel-port, which also accepts the password of any ACL user. If empty, that port requires no password, even if requirepass is set."},
 		{Name: "port-allow", Kind: Networks(), Local: true, Ours: true,
 			Doc: "Addresses that may connect to the client port. If the list is empty, any address may connect. Local connections are always allowed. Changing the list does not affect open connections."},
 		{Name: "tls-port-allow", Kind: Networks(), Local: true, Ours: true, Doc: "Addresses that may connect to tls-port. The list works like port-allow."},

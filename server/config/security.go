@@ -6,6 +6,8 @@ func securitySettings() []Setting {
 			Doc: "Restricts the node to loopback addresses when no authentication is configured. To listen on non-loopback addresses, require a password or a client certificate."},
 		{Name: "requirepass", Kind: password("a password, or empty for none"), Secret: true, Common: true,
 			Doc: "Password that clients must send with AUTH or HELLO. If empty, no password is required."},
+		{Name: "auth-fallback-user", Kind: Text("a user name, or empty for none"), Ours: true,
+			Doc: "ACL user whose password also works without a user name. If a client names no user or \"default\", and the default user does not accept its password, the node tries this user."},
 		{Name: "rename-command", Kind: Lines(`a command and its new name; the name "" disables the command`, 2), FileOnly: true, Fixed: true,
 			Doc:     "Renames or disables a command.",
 			Refused: "commands cannot be renamed; remove the line and restrict access with ACL rules, bind, requirepass or TLS"},

@@ -101,7 +101,7 @@ func TestPortIsSeparateFromData(t *testing.T) {
 	data, addr := startStandalone(t, "--requirepass", "data", "--sentinel-password", "watch", "--sentinel-master-name", "jobs")
 	s, d := harness.DialWire(t, addr), harness.DialWire(t, data)
 	harness.Expect(t, s, "SENTINEL MASTERS", "(error) NOAUTH...", "SUBSCRIBE a", "(error) NOAUTH...", "HELLO 3", "(error) NOAUTH...",
-		"AUTH data", "(error) WRONGPASS...", "AUTH watch", "OK", "SENTINEL GET-MASTER-ADDR-BY-NAME jobs", addrReply(data),
+		"AUTH other", "(error) WRONGPASS...", "AUTH watch", "OK", "SENTINEL GET-MASTER-ADDR-BY-NAME jobs", addrReply(data),
 		"PUBLISH +switch-master x", "(error) ERR unknown command...", "SENTINEL FAILOVER jobs", "(error) ERR unknown subcommand...")
 	id := strings.TrimPrefix(s.Do(t, "CLIENT ID"), "(integer) ")
 	s.Run(t, "PSUBSCRIBE *")
@@ -164,4 +164,31 @@ func TestSentinelPortRefusesHTTPRequests(t *testing.T) {
 	if got, err := io.ReadAll(c); len(got) > 0 || os.IsTimeout(err) {
 		t.Errorf("got %q, %v; want the connection closed without a reply", got, err)
 	}
+}
+
+func TestSentinelPortAcceptsACLUsers(t *testing.T) {
+	t.Parallel()
+	const wrong = "(error) WRONGPASS..."
+	data, addr := startStandalone(t, "--auth-fallback-user", "app")
+	admin := harness.DialWire(t, data)
+	admin.Run(t, "ACL SETUSER app on >pw")
+	admin.Run(t, "ACL SETUSER guest on nopass")
+
+	// Without sentinel-password, a login is optional.
+	harness.Expect(t, harness.DialWire(t, addr), "PING", "PONG", "AUTH app pw", "OK", "AUTH app x", wrong)
+
+	// Users without a password, including the default user, do not open the port.
+	admin.Run(t, "CONFIG SET sentinel-password watch")
+	harness.Expect(t, harness.DialWire(t, addr), "AUTH x", wrong, "AUTH guest x", wrong, "AUTH app watch", wrong, "PING", "(error) NOAUTH...")
+
+	admin.Run(t, "AUTH default x")
+	admin.Run(t, "ACL SETUSER default off")
+	for _, login := range []string{"AUTH watch", "AUTH pw", "AUTH app pw", "HELLO 2 AUTH default pw"} {
+		s := harness.DialWire(t, addr)
+		s.Run(t, login)
+		harness.Expect(t, s, "PING", "PONG")
+	}
+
+	admin.Run(t, "ACL SETUSER app resetpass >new")
+	harness.Expect(t, harness.DialWire(t, addr), "AUTH pw", wrong, "AUTH app pw", wrong, "AUTH new", "OK")
 }

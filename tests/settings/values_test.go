@@ -53,6 +53,7 @@ var listedValues = map[string][]string{
 	// These settings have a syntax of their own.
 	"requirepass masterauth masteruser sentinel-password": awkwardText,
 	"cluster-name node-id zone sentinel-master-name":      {"other"},
+	"auth-fallback-user":                     {"alice"},
 	"cluster-secret":                         {"$SECRET"},
 	"user":                                   {"alice on nopass"},
 	"rename-command":                         {"KEYS OTHER"},

@@ -42,15 +42,40 @@ func (a *Authority) Login(conn Conn, call *engine.Call, name string, password []
 		}
 		previous := conn.User()
 		conn.SetUser(user)
-		if a.users.Lookup(name) == user && user.Rules() == rules {
+		if a.users.Lookup(user.Name()) == user && user.Rules() == rules {
 			return true
 		}
 		conn.SetUser(previous) // a concurrent change to the user may have missed this connection
 	}
 }
 
-// authenticate looks up a user and returns the rules against which the password was checked.
+// Verify reports whether the credentials are those of a user that has a password. It logs nothing.
+func (a *Authority) Verify(name string, password []byte) bool {
+	_, rules, ok := a.authenticate(name, password)
+	return ok && !rules.NoPassword()
+}
+
+// TakesPasswordAlone reports whether AUTH without a user name has a password to check.
+func (a *Authority) TakesPasswordAlone() bool {
+	return !a.defaultUser.Rules().NoPassword() || a.config.String("auth-fallback-user") != ""
+}
+
+// authenticate returns the user that the credentials log in as, and the rules against which the password was checked.
+// Clients without a user name send "default" in HELLO, so that name also reaches auth-fallback-user.
 func (a *Authority) authenticate(name string, password []byte) (user *acl.User, rules *acl.Rules, ok bool) {
+	user, rules, ok = a.checkPassword(name, password)
+	fallback := a.config.String("auth-fallback-user")
+	if ok || name != acl.DefaultName || fallback == "" {
+		return user, rules, ok
+	}
+
+	// A fallback user without a password would turn every wrong password into a login.
+	user, rules, ok = a.checkPassword(fallback, password)
+	return user, rules, ok && !rules.NoPassword()
+}
+
+// checkPassword is like authenticate, but tries only the named user.
+func (a *Authority) checkPassword(name string, password []byte) (user *acl.User, rules *acl.Rules, ok bool) {
 	// The password is checked for unknown users too, so that timing does not reveal which names exist.
 	user, rules = a.users.Lookup(name), a.defaultUser.Rules()
 	if user != nil {

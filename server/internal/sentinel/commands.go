@@ -53,7 +53,7 @@ func credentialsOfAuth(args [][]byte) *credentials {
 
 func (c *conn) auth(r request) {
 	switch {
-	case len(r.args) == 2 && c.password() == "":
+	case len(r.args) == 2 && c.password() == "" && !c.o.Users.Verify("default", r.args[1]):
 		r.out.Error(protocol.ErrNoPassword)
 	case c.login(credentialsOfAuth(r.args)):
 		r.out.OK()

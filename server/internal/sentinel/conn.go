@@ -134,11 +134,12 @@ func (c *conn) delayLogin(given *credentials) bool {
 	return false
 }
 
-// login checks the credentials. The only user is "default".
+// login accepts sentinel-password for the user "default", and the password of any ACL user.
 func (c *conn) login(given *credentials) bool {
 	want := c.password()
 	wantSum, sum := sha256.Sum256([]byte(want)), sha256.Sum256(given.password)
-	if string(given.user) == "default" && (want == "" || subtle.ConstantTimeCompare(wantSum[:], sum[:]) == 1) {
+	own := string(given.user) == "default" && (want == "" || subtle.ConstantTimeCompare(wantSum[:], sum[:]) == 1)
+	if own || c.o.Users.Verify(string(given.user), given.password) {
 		c.loggedIn = true
 		return true
 	}

@@ -40,6 +40,12 @@ type Node interface {
 	CloseClients(Closing)
 }
 
+// Users are the ACL users of the node.
+type Users interface {
+	// Verify reports whether the credentials are those of a user that has a password.
+	Verify(name string, password []byte) bool
+}
+
 // Closing selects the connections that Node.CloseClients closes.
 type Closing int
 
@@ -56,6 +62,7 @@ type Options struct {
 	Config       *config.Config
 	Logger       *slog.Logger
 	Node         Node
+	Users        Users
 	Member       *membership.Membership // nil on a standalone node
 	Charge       func(delta int64)      // accounts for the memory of subscriptions
 	RunID        string

@@ -68,7 +68,7 @@ func (s *session) auth(c *engine.Call) {
 		c.Out.Error(protocol.ErrSyntax)
 		return
 	}
-	if len(c.Args) == 2 && s.srv.auth.Default().Rules().NoPassword() {
+	if len(c.Args) == 2 && !s.srv.auth.TakesPasswordAlone() {
 		c.Out.Error(s.srv.unsure(errAuthUnset))
 		return
 	}

@@ -310,3 +310,44 @@ func endForbiddenWait(t *testing.T, srv *Server) {
 		t.Errorf("the other one got %v", got)
 	}
 }
+
+func TestPasswordWithoutNameLogsInAsFallbackUser(t *testing.T) {
+	srv := start(t, "--auth-fallback-user", "app")
+	admin, wrong := dial(t, srv), string(protocol.ErrWrongPass)
+	admin.Expect("AUTH default x", "OK", "ACL SETUSER app on >old +@all ~*", "OK", "ACL SETUSER default off", "OK")
+
+	c := dial(t, srv)
+	c.Expect("GET a", "NOAUTH Authentication required.", "AUTH x", wrong, "AUTH other old", wrong,
+		"AUTH old", "OK", "ACL WHOAMI", "app", "RESET", "RESET", "AUTH default old", "OK", "ACL WHOAMI", "app")
+
+	// One change to the user ends both ways to log in.
+	for _, revoke := range []string{"resetpass >new", "off", "nopass off"} {
+		admin.Expect("ACL SETUSER app on resetpass >old", "OK", "ACL SETUSER app "+revoke, "OK")
+		dial(t, srv).Expect("AUTH old", wrong, "AUTH app old", wrong, "HELLO 3 AUTH default old", wrong)
+	}
+	admin.Expect("ACL SETUSER app on nopass", "OK")
+	dial(t, srv).Expect("AUTH x", wrong)
+
+	// The default user keeps its own password.
+	admin.Expect("ACL SETUSER app >pw", "OK", "ACL SETUSER default on >own", "OK")
+	dial(t, srv).Expect("AUTH own", "OK", "ACL WHOAMI", "default", "AUTH pw", "OK", "ACL WHOAMI", "app")
+}
+
+func TestConfigGetRedactsSecretsWithoutConfigSet(t *testing.T) {
+	secrets := []string{"requirepass", "masterauth", "sentinel-password", "tls-key-file-pass", "tls-client-key-file-pass"}
+	var args []string
+	for _, name := range secrets {
+		args = append(args, "--"+name, "hunter2")
+	}
+	c := dial(t, start(t, args...))
+	c.Expect("AUTH hunter2", "OK", "ACL SETUSER app on >pw +config|get", "OK", "ACL SETUSER admin on >pw +config", "OK")
+
+	for user, want := range map[string]int{"app": 0, "admin": len(secrets)} {
+		c.Expect("AUTH "+user+" pw", "OK")
+		for _, patterns := range []string{"*", strings.ToUpper(strings.Join(secrets, " "))} {
+			if got := strings.Count(protocol.Format(c.Do("CONFIG GET "+patterns)), "hunter2"); got != want {
+				t.Errorf("%s sees %d passwords in CONFIG GET %s, want %d", user, got, patterns, want)
+			}
+		}
+	}
+}

@@ -32,7 +32,8 @@ func (c nodeCounters) Reset() {
 // configConn implements sharedconfig.Conn.
 type configConn struct{ s *session }
 
-func (c configConn) Local() bool { return c.s.onThisMachine() }
+func (c configConn) Local() bool  { return c.s.onThisMachine() }
+func (c configConn) MaySet() bool { return c.s.mayRun("CONFIG SET name value") }
 
 func backupCommands() []local {
 	return adminRows(backupsource.Commands(), func(s *session) backupsource.Handler {

@@ -27,6 +27,8 @@ type Counters interface {
 type Conn interface {
 	// Local reports whether the client runs on this machine.
 	Local() bool
+	// MaySet reports whether the user may run CONFIG SET.
+	MaySet() bool
 }
 
 // Commands returns the CONFIG command.
@@ -39,7 +41,7 @@ func Commands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings",
 				Syntax:  "parameter [parameter ...]",
-				Summary: "Returns the settings whose names match the patterns.",
+				Summary: "Returns the settings whose names match the patterns. Passwords are redacted unless the user may run CONFIG SET.",
 				Flags:   admin.Flags,
 			}, Run: Handler.get},
 			{Command: command.Command{
@@ -90,8 +92,13 @@ func (h Handler) isSensitive(args [][]byte, i int) bool {
 
 func (h Handler) get(c *engine.Call) {
 	pairs := h.Store.o.Config.Get(argv.Strings(c.Args[2:])...)
+	maySet := h.Conn.MaySet() // such a user could replace the passwords anyway
+
 	c.Out.Map(len(pairs))
 	for _, p := range pairs {
+		if !maySet {
+			p = h.Store.o.Config.WithoutSecret(p)
+		}
 		c.Out.BulkString(p.Name)
 		c.Out.BulkString(p.Value)
 	}

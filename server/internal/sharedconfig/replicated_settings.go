@@ -16,6 +16,7 @@ var recentSettings = []struct {
 	name, value string
 	needs       uint32
 }{
+	{"auth-fallback-user", "*", meta.FeatureRelease11},
 	{"cluster-port-events", "local", meta.FeatureRelease7},
 	{"port-mode", "standalone", meta.FeatureRelease6},
 	{"strict-keys", "*", meta.FeatureRelease10},
