@@ -78,6 +78,7 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	f.StringSliceVar(&o.Colocate, "colocate", nil, "`list` of key prefixes that the new cluster keeps in one partition, as in the colocate setting")
 	f.IntVar(&o.Port, "port", 0, "TLS `port` for clients, from which the other ports are derived (default 6379)")
 	f.IntVar(&sentinelPort, "sentinel-port", 0, "`port` for Sentinel clients, or 0 for none (default with --evict: derived from --port, normally 26379)")
+	f.IntVar(&o.PlainPort, "plain-port", 0, "additional client `port` without TLS; the cluster and Sentinel ports then also accept such clients, and all still require a password")
 	f.StringVar(&o.CACert, "ca-cert", "", "`file` with the certificate of your own CA, followed by its issuers up to the root (default: create a CA)")
 	f.StringVar(&o.CAKey, "ca-key", "", "`file` with the CA's unencrypted private key")
 	f.IntVar(&o.Days, "days", provision.DefaultDays, "`number` of days for which node certificates are valid")

@@ -274,7 +274,7 @@ func (c *initCluster) listeningOffsets(pid int) (offsets []int) {
 
 func (c *initCluster) checkDenials() {
 	for user, commands := range map[string][]string{
-		"app":     {"FLUSHALL", "CONFIG GET cluster-secret", "ACL LIST", "BACKUP SHARED"},
+		"app":     {"FLUSHALL", "CONFIG SET maxmemory 1gb", "ACL LIST", "BACKUP SHARED"},
 		"backup":  {"SET k v", "CONFIG GET cluster-secret"},
 		"metrics": {"GET shop:key", "SLOWLOG GET", "NODE KEYS"},
 	} {

@@ -61,6 +61,10 @@ func writeStartSteps(w io.Writer, dir string, r provision.Result) {
   %5d  TCP          for metrics, health checks and the console
   %5d  TCP and UDP  between the nodes only
 `, p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus)
+	plain, _ := strconv.Atoi(r.Settings.Get("port")) // 0 if the setting is absent
+	if plain != 0 {
+		fmt.Fprintf(w, "  %5d  TCP          for clients without TLS\n", plain)
+	}
 	if port := sentinelPortOf(r.Settings); port != 0 {
 		fmt.Fprintf(w, "  %5d  TCP          for Sentinel clients\n", port)
 	}
@@ -79,6 +83,9 @@ When all nodes are running, connect with --profile, or set CACHED_PROFILE to the
 	fmt.Fprintf(w, "  REDISCLI_AUTH=\"$(cat %s)\" redis-cli -h %s -p %d --tls --cacert %s --user app\n", password("app"), hosts[0], p.Client, ca)
 	fmt.Fprintf(w, "\nGive clients the CA certificate %s and their password:\n", ca)
 	fmt.Fprintf(w, "  Applications: rediss://app:PASSWORD@%s, password in %s\n", addr(p.Client), password("app"))
+	if plain != 0 {
+		fmt.Fprintf(w, "  Without TLS:  redis://app:PASSWORD@%s, which sends the password and data unencrypted\n", addr(plain))
+	}
 	fmt.Fprintf(w, "  Prometheus:   https://%s/metrics, user metrics, password in %s\n", addr(p.HTTP), password("metrics"))
 	fmt.Fprintf(w, "%s configures Prometheus to scrape all nodes.\n", filepath.Join(dir, provision.PrometheusFile))
 }
@@ -107,7 +114,7 @@ func writeFailoverAddresses(w io.Writer, dir string, r provision.Result) {
 		line("Sentinel:", "disabled; to enable it, set sentinel-port %d and sentinel-password on every node", r.Ports.DefaultSentinel())
 	} else {
 		line("Sentinel:", "%s with TLS, master name %s", all(port), cmp.Or(r.Settings.Get("sentinel-master-name"), "mymaster"))
-		line("", "Log in to the master as app, and to the Sentinels with %s", sentinelLogin(dir, r.Settings))
+		line("", "Log in to the master and the Sentinels as app. The Sentinels also accept %s", sentinelLogin(dir, r.Settings))
 	}
 	line("Load balancer:", "forward TCP to port %d of all hosts, and check /readyz with HTTPS on port %d.", r.Ports.Client, r.Ports.HTTP)
 	line("", "The certificates need the balancer's name; add it with --renew --names NAME.")

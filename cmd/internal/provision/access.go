@@ -13,8 +13,9 @@ import (
 )
 
 // users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX, and Sentinel clients need ROLE.
+// Frameworks use the remaining commands of app to clear their cache, find their workers and check the eviction policy.
 var users = []struct{ name, rules string }{
-	{"app", "~* &* +@all -@dangerous +info +role +prefix|list +prefix|set"},
+	{"app", "~* &* +@all -@dangerous +info +role +prefix|list +prefix|set +keys +sort +sort_ro +client|list +config|get +flushdb|cache"},
 	{"backup", "%R~* +ping +backup"},
 	{"metrics", "+ping +info +node|status"},
 	{"operator", "~* &* +@all"},

@@ -21,6 +21,7 @@ type manifest struct {
 	NamedNodes     bool         `json:"named_nodes,omitempty"` // the bootstrap hosts have a node-id
 	Evict          config.Evict `json:"evict,omitempty"`
 	SentinelPort   int          `json:"sentinel_port,omitempty"`
+	PlainPort      int          `json:"plain_port,omitempty"`
 	Days           int          `json:"days,omitempty"`
 }
 
@@ -34,6 +35,9 @@ func (r *run) loadManifest() error {
 		return fmt.Errorf("cannot update settings: %s was not created by cached init", r.Dir)
 	case r.first:
 		err = r.newManifest()
+		if err == nil {
+			err = r.choosePlainPort()
+		}
 	case err == nil:
 		if json.Unmarshal(text, &r.manifest) != nil || r.manifest.Port < 1 || r.manifest.Port > maxPort {
 			return fmt.Errorf("%s is damaged or was not written by cached init", path)
@@ -64,6 +68,21 @@ func (r *run) newManifest() error {
 	return nil
 }
 
+// choosePlainPort records the port without TLS, after all other ports are known.
+func (r *run) choosePlainPort() error {
+	p := portsFrom(r.manifest.Port)
+	used := []int{p.Client, p.Cluster, p.Replica, p.HTTP, p.Bus}
+	if r.manifest.SentinelPort != 0 {
+		used = append(used, r.manifest.SentinelPort)
+	}
+	if r.PlainPort < 0 || r.PlainPort > 65535 || slices.Contains(used, r.PlainPort) {
+		return fmt.Errorf("--plain-port must be between 0 and 65535, and differ from the node's other ports %v", used)
+	}
+
+	r.manifest.PlainPort = r.PlainPort
+	return nil
+}
+
 // checkFixedChoices refuses options that contradict the first run.
 func (r *run) checkFixedChoices() error {
 	switch m := r.manifest; {
@@ -73,6 +92,8 @@ func (r *run) checkFixedChoices() error {
 		return fmt.Errorf("--evict applies only to a new cluster; choose another directory, or change the cluster in %s as docs/develop/job-queues.md describes", r.Dir)
 	case r.SentinelPort != nil && *r.SentinelPort != m.SentinelPort:
 		return fmt.Errorf("--sentinel-port applies only to a new cluster; to change the one in %s, use cached config set sentinel-port", r.Dir)
+	case r.PlainPort != 0 && r.PlainPort != m.PlainPort:
+		return fmt.Errorf("--plain-port applies only to a new cluster; to change the one in %s, use cached config set port", r.Dir)
 	case r.Port != 0 && r.Port != m.Port:
 		return fmt.Errorf("the cluster in %s uses port %d; omit --port", r.Dir, m.Port)
 	}

@@ -40,8 +40,8 @@ const configFormat = `# Start the node in this directory, because paths are rela
 bind %s
 advertise %s
 %s
-# Every port requires TLS. Clients log in with a password, and need no certificate.
-port 0
+# With "port 0", every port requires TLS. Clients log in with a password, and need no certificate.
+port %d
 tls-port %d
 cluster-port %d
 cluster-replica-port %d
@@ -63,6 +63,9 @@ partitions auto
 port-mode standalone
 %s
 %sdir .
+
+# A client that sends a password without a user name logs in as this user.
+auth-fallback-user app
 
 # The passwords are SHA-256 hashes.
 user default off
@@ -87,7 +90,7 @@ func (r *run) nodeConfig(host string, peers []string, a access) string {
 	if rules := r.manifest.Colocate; len(rules) > 0 {
 		colocate = fmt.Sprintf("\n# Keys with these prefixes stay in one partition when the cluster grows.\ncolocate %q\n", strings.Join(rules, " "))
 	}
-	return fmt.Sprintf(configFormat, bindOf(host), host, name, p.Client, p.Cluster, p.Replica, p.HTTP, r.sentinelConfig(a), p.Bus,
+	return fmt.Sprintf(configFormat, bindOf(host), host, name, r.manifest.PlainPort, p.Client, p.Cluster, p.Replica, p.HTTP, r.sentinelConfig(a), p.Bus,
 		a.secret, strings.Join(join, ","), bootstrap, colocate, evictionConfig(r.manifest.Evict), strings.Join(a.userLines, "\n"))
 }
 

@@ -51,6 +51,7 @@ type Options struct {
 	InheritDays   bool     // added hosts get the lifetime of the latest certificates instead, if it is recorded
 	Evict         config.Evict
 	SentinelPort  *int // nil selects the default port if Evict is set, and otherwise none
+	PlainPort     int  // client port without TLS, or 0 for none
 	Renew         bool
 	Colocate      []string // rules of the colocate setting
 	Update        bool     // requires ReadCluster

@@ -207,3 +207,22 @@ func TestOnlyCertificateNamesMayBeWildcards(t *testing.T) {
 	check(t, err)
 	check(t, chain[0].VerifyHostname("any.cache.example"))
 }
+
+func TestPlainPortAppliesToEveryHost(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, port := range []int{-1, 6379, 7379, 26379, 65536} {
+		wantRefusal(t, Options{Hosts: []string{"a.example"}, Evict: config.EvictNone, PlainPort: port}, "--plain-port must be")
+	}
+	_, err := runIn(t, Options{Hosts: []string{"a.example"}, PlainPort: 6380})
+	check(t, err)
+	wantRefusal(t, Options{Hosts: []string{"b.example"}, PlainPort: 6381}, "only to a new cluster")
+
+	files, err := runIn(t, Options{Hosts: []string{"b.example"}})
+	check(t, err)
+	for _, host := range []string{"a.example", "b.example"} {
+		s := parseSettings(files[filepath.Join(NodeDir("out", host), ConfigFile)])
+		if s.Get("port") != "6380" || s.Get("tls-port") != "6379" || s.Get("auth-fallback-user") != "app" {
+			t.Errorf("%s has the settings %q", host, s)
+		}
+	}
+}
