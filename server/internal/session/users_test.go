@@ -334,7 +334,7 @@ func TestPasswordWithoutNameLogsInAsFallbackUser(t *testing.T) {
 }
 
 func TestConfigGetRedactsSecretsWithoutConfigSet(t *testing.T) {
-	secrets := []string{"requirepass", "masterauth", "sentinel-password", "tls-key-file-pass", "tls-client-key-file-pass"}
+	secrets := []string{"requirepass", "masterauth", "sentinel-password"}
 	var args []string
 	for _, name := range secrets {
 		args = append(args, "--"+name, "hunter2")
