@@ -57,6 +57,7 @@ const (
 	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
 	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: restart the target node with cluster-enabled yes")
 	ErrMirrorClock    = protocol.Error("ERR mirrored write rejected: the source cluster's clock is more than a minute ahead of the target's; synchronize the clocks")
+	ErrPrefixReserved = protocol.Error("ERR this name stands for the rule of a database: use PREFIX SETDB")
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")

@@ -81,7 +81,7 @@ func TestListFilters(t *testing.T) {
 		"filterby pattern getr*":      "getrange",
 		"FILTERBY MODULE x":           "",
 		"FILTERBY ACLCAT nosuch":      "",
-		"FILTERBY ACLCAT dangerous":   "flushall flushdb keys mirror|apply mirror|drop mirror|invalidate mirror|tag pfdebug pfselftest prefix|del prefix|list prefix|set restore restore-asking sort sort_ro swapdb",
+		"FILTERBY ACLCAT dangerous":   "flushall flushdb keys mirror|apply mirror|drop mirror|invalidate mirror|tag pfdebug pfselftest prefix|del prefix|deldb prefix|list prefix|set prefix|setdb restore restore-asking sort sort_ro swapdb",
 		"FILTERBY":                    "ERR syntax error",
 		"FILTERBY PATTERN a b":        "ERR syntax error",
 		"FILTERBY COLOUR a":           "ERR syntax error",

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -14,7 +15,7 @@ import (
 var prefixCommands = []Command{
 	{
 		Name: "PREFIX", Group: "read-through", Since: "7.2.0", Complexity: "Depends on subcommand.",
-		Summary: "Manages rules for keys that share a prefix.",
+		Summary: "Manages rules for keys that share a prefix or a database.",
 		Sub: []Command{
 			{
 				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
@@ -24,9 +25,17 @@ var prefixCommands = []Command{
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			},
 			{
+				Name: "DELDB", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
+				Syntax:  "index",
+				Summary: "Deletes a rule that was created with PREFIX SETDB, without deleting any keys.",
+				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixDel, Recent: since(Release11),
+				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
+			},
+			{
 				Name: "LIST", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of prefixes",
 				Summary: "Lists all prefixes and their rules.",
 				Flags:   Read | AllKeys | Admin, Run: prefixList,
+				Notes: []string{"The rule of a database has a name such as (db1) in place of a prefix."},
 			},
 			{
 				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
@@ -43,6 +52,17 @@ var prefixCommands = []Command{
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. A size can have the suffix kb (KiB), mb (MiB) or gb (GiB). The short forms k, m and g mean the same. The POLICY option takes the same values as maxmemory-policy.",
 				},
 			},
+			{
+				Name: "SETDB", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
+				Syntax:  "index POLICY policy",
+				Summary: "Sets the eviction policy of a database.",
+				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: since(Release11),
+				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+				Notes: []string{
+					"The policy takes the same values as maxmemory-policy, and applies to existing keys too. A prefix rule with a POLICY or QUOTA takes precedence.",
+					"The rule stays with the database number. MOVE, COPY and SWAPDB therefore put keys under the rule of their destination.",
+				},
+			},
 		},
 	},
 }
@@ -57,6 +77,8 @@ func prefixSet(c *Call) {
 	switch {
 	case err != "":
 		c.Out.Error(err)
+	case !RuleFits(p.Name, c.DB.Databases()):
+		c.Out.Error(ErrDBIndex)
 	case !c.DB.SetPrefix(p):
 		c.Out.Error(ErrPrefixes)
 	default:
@@ -65,7 +87,31 @@ func prefixSet(c *Call) {
 	}
 }
 
-// ReadPrefix is what PREFIX SET with these arguments says.
+// RuleFits reports whether a rule selects a prefix, or one of so many databases.
+func RuleFits(name string, databases int) bool {
+	db, ok := store.RuleDatabase(name)
+	return !ok || db < databases
+}
+
+// namesDatabase reports whether the arguments are those of PREFIX SETDB or DELDB.
+func namesDatabase(args [][]byte) bool {
+	return equalFold(args[1], "SETDB") || equalFold(args[1], "DELDB")
+}
+
+// RuleName returns the name of the rule that PREFIX SET, DEL, SETDB or DELDB changes.
+func RuleName(args [][]byte) (string, protocol.Error) {
+	if !namesDatabase(args) {
+		return string(args[2]), ""
+	}
+
+	db, err := parseInt32(args[2])
+	if err == "" && db < 0 {
+		err = ErrDBIndex
+	}
+	return store.DatabaseRule(db), err
+}
+
+// ReadPrefix returns the rule in the arguments of PREFIX SET or SETDB.
 func ReadPrefix(args [][]byte) (store.Prefix, error) {
 	p, err := (&Call{Args: args}).readPrefix()
 	if err != "" {
@@ -75,10 +121,23 @@ func ReadPrefix(args [][]byte) (store.Prefix, error) {
 }
 
 func (c *Call) readPrefix() (store.Prefix, protocol.Error) {
-	p := store.Prefix{Name: string(c.Args[2])}
+	name, err := RuleName(c.Args)
+	p := store.Prefix{Name: name}
+	if err != "" {
+		return p, err
+	}
+	_, forDatabase := store.RuleDatabase(name)
+	if forDatabase && !namesDatabase(c.Args) {
+		return p, ErrPrefixReserved
+	}
+
 	o := c.options(3)
 	for o.next() {
 		switch {
+		case o.is("POLICY"):
+			p.Policy = o.policy()
+		case forDatabase:
+			o.fail(ErrSyntax)
 		case o.is("TTL"):
 			p.TTL = o.window()
 		case o.is("STALE"):
@@ -89,8 +148,6 @@ func (c *Call) readPrefix() (store.Prefix, protocol.Error) {
 			p.Level = o.level()
 		case o.is("QUOTA"):
 			p.Quota, p.Percent = o.quota()
-		case o.is("POLICY"):
-			p.Policy = o.policy()
 		default:
 			o.fail(ErrSyntax)
 		}
@@ -125,11 +182,10 @@ func SaidOf(p *store.Prefix) string {
 	return said
 }
 
-// SayPrefix is the command that says it of a prefix.
+// SayPrefix returns the command that sets or deletes a rule, given the result of SaidOf or PrefixDropped.
 func SayPrefix(name, said string) [][]byte {
-	words := strings.Fields(said)
-	args := [][]byte{[]byte("PREFIX"), []byte(words[0]), []byte(name)}
-	for _, w := range words[1:] {
+	var args [][]byte
+	for _, w := range retention.RuleCommand(name, said) {
 		args = append(args, []byte(w))
 	}
 	return args
@@ -180,7 +236,13 @@ func (o *options) policy() string {
 }
 
 func prefixDel(c *Call) {
-	there := c.DB.DropPrefix(string(c.Args[2]))
+	name, err := RuleName(c.Args)
+	if err != "" {
+		c.Out.Error(err)
+		return
+	}
+
+	there := c.DB.DropPrefix(name)
 	if there {
 		c.Changes++
 	}

@@ -9,13 +9,14 @@ import "strconv"
 
 // Protocol versions of nodes that brought commands (cluster/meta has all versions).
 const (
-	Redis8   = 4 // compare and set, MSETEX, INCREX
-	Release3 = 5 // all others that Redis and Valkey have brought since 7.2
-	Release4 = 6 // mirrors
-	Release7 = 9 // RM
+	Redis8    = 4  // compare and set, MSETEX, INCREX
+	Release3  = 5  // all others that Redis and Valkey have brought since 7.2
+	Release4  = 6  // mirrors
+	Release7  = 9  // RM
+	Release11 = 13 // database rules
 
 	// LatestFeature is the highest version that any command requires.
-	LatestFeature = Release7
+	LatestFeature = Release11
 )
 
 // since is for Recent of a command that is new as a whole.

@@ -98,7 +98,7 @@ type EntryName struct {
 	Mark  bool
 	Bytes int64 // in the dataset
 
-	Evictable bool // by the policy of its prefix or the node
+	Evictable bool // by the policy of its rule or the node
 }
 
 // Misplaced yields the entries of the view that the given rules would store in another stripe. See Entries.
@@ -139,7 +139,7 @@ func (s *stripe) appendEntries(batch []EntryName, n int, from uint64, match func
 	next := s.dbs[n].nextEntries(from, func(_, handle uint32) bool {
 		if e := entry(s.heap.Bytes(handle)); match(s.key(e)) {
 			name.Key, name.Bytes = bytes.Clone(s.key(e)), s.charge(e)
-			name.Evictable = !name.Mark && s.schemeFor(name.Key).covers(e)
+			name.Evictable = !name.Mark && s.schemeFor(name.DB, name.Key).covers(e)
 			batch = append(batch, name)
 		}
 		return true
@@ -153,7 +153,7 @@ func (db *DB) IsEvictable(name EntryName) bool {
 	defer db.Unlock()
 	s, hash := db.v.stripeOf(name.Key)
 	handle, e := s.findEntry(s.dbs[name.DB], hash, name.Key)
-	return handle != 0 && s.schemeFor(name.Key).covers(e)
+	return handle != 0 && s.schemeFor(name.DB, name.Key).covers(e)
 }
 
 // DropEntry deletes an entry whose stripe is locked, and reports no event.

@@ -228,10 +228,20 @@ func (db *DB) Swap(a, b int) {
 func (db *DB) SwapMarks(a, b int) { db.Swap(a+db.Databases(), b+db.Databases()) }
 
 func (s *stripe) swap(a, b int) {
+	// Rules stay with the database numbers, so the entries may have to change policies.
+	// A change of the node's policy must finish while they are where it expects them.
+	ruled := s.prefixes.ofDatabase(a) != s.prefixes.ofDatabase(b)
+	for ruled && s.advance() {
+	}
+
 	s.dbs[a], s.dbs[b] = s.dbs[b], s.dbs[a]
 	for _, n := range []int{a, b} {
 		if s.dbs[n] != nil {
-			s.dbs[n].db = n
+			s.dbs[n].db, s.dbs[n].home = n, n
 		}
+	}
+
+	if ruled {
+		s.adoptPrefixes()
 	}
 }

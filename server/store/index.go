@@ -27,6 +27,7 @@ type index struct {
 	depth uint
 	id    uint16 // what entries call it; 0 costs them nothing
 	db    int    // which database it is now, -1: flushed
+	home  int    // the database whose rule applies to its entries: db, or what db was before a flush
 	marks bool   // its entries are marks of keys
 	gone  uint64 // up to which fragment a flushed one is emptied
 
@@ -51,7 +52,7 @@ const (
 func newIndex(h *heap.Heap, id uint16, db int) *index {
 	sg := segment{width: minRecordWidth}
 	sg.handle = h.Alloc(sg.payload(4))
-	return &index{heap: h, id: id, db: db, dir: make([]uint32, 1), segs: []segment{sg}}
+	return &index{heap: h, id: id, db: db, home: db, dir: make([]uint32, 1), segs: []segment{sg}}
 }
 
 // bytes is what the directory takes; segments are counted by the heap.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/server/store/heap"
@@ -19,7 +20,7 @@ type Inspection struct {
 	ExpireAt  int64
 	Evictable bool // its policy may choose it
 
-	Rule    *Prefix // nil if none applies
+	Rule    *Prefix // that sets its policy, or else its longest prefix; nil if none applies
 	Policy  string
 	History KeyHistory // of a missing key
 }
@@ -31,8 +32,15 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 	db.LockKey(key)
 	defer db.Unlock()
 	s, hash := db.v.stripeOf(key)
-	sc := s.schemeFor(key)
+	sc := s.schemeFor(n, key)
 	in := Inspection{Rule: s.ledger.Load().PrefixOf(key), Policy: sc.name}
+	if _, h := s.prefixes.match(n, key); h != nil {
+		rules := s.ledger.Load().Prefixes()
+		if i := slices.IndexFunc(rules, func(p Prefix) bool { return p.Name == h.Name }); i >= 0 {
+			in.Rule = &rules[i]
+		}
+	}
+
 	switch handle, e := s.findEntry(s.dbs[n], hash, key); {
 	case handle == 0:
 		in.History = s.history(n, hash, key)
@@ -50,8 +58,8 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 }
 
 // schemeFor returns the eviction policy that applies to a key.
-func (s *stripe) schemeFor(key []byte) *scheme {
-	if h := s.prefixes.of(key); h != nil && h.group != nil {
+func (s *stripe) schemeFor(db int, key []byte) *scheme {
+	if _, h := s.prefixes.match(db, key); h != nil {
 		return h.scheme
 	}
 	return s.scheme

@@ -145,6 +145,8 @@ type policies struct {
 	hosted   atomic.Int64  // partitions that hold keys here; see Hosted
 	draws    atomic.Uint64 // of pools
 	leveled  atomic.Int32  // stripes with a prefix that has a level
+
+	clusterRules atomic.Pointer[[]Prefix] // see CurrentRules
 }
 
 // maintenance is where background steps go on.

@@ -126,11 +126,12 @@ func (l *Ledger) reset() {
 	l.prefixes.Store(nil)
 }
 
-// The version that begins the bytes of a Ledger. Since 2 prefixes have quotas and
-// policies; what has none is still written as 1, for older programs to read.
+// The version that begins the bytes of a Ledger. It is the lowest one that can express the
+// rules, so that earlier releases can read the Ledger unless they would misread it.
 const (
-	ledgerFirst   = 1
-	ledgerVersion = 2
+	ledgerFirst    = 1
+	ledgerPolicies = 2 // prefixes have quotas and policies
+	ledgerVersion  = 3 // the same layout, with a database rule
 )
 
 // Append appends the state of the Ledger:

@@ -50,13 +50,15 @@ func (v *view) retractLookups() {
 }
 
 // countLookup counts a hit or a miss in a locked stripe, and in prefix unless it is nil.
-func (v *view) countLookup(s *stripe, prefix *stripePrefix, hit bool) {
+func (v *view) countLookup(s *stripe, rules countingRules, hit bool) {
 	if v.lookups.muted {
 		return
 	}
 	v.lookups.increment(s, hit, &s.hits, &s.misses)
-	if prefix != nil {
-		v.lookups.increment(s, hit, &prefix.Hits, &prefix.Misses)
+	for _, h := range rules {
+		if h != nil {
+			v.lookups.increment(s, hit, &h.Hits, &h.Misses)
+		}
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
-// Prefix is what is said of all keys that begin with a name. It is part of the Ledger:
-// replicated, and carried by snapshots.
+// Prefix is the rule for all keys that begin with a name, or for a database if the name comes
+// from DatabaseRule. It is part of the Ledger: replicated, and carried by snapshots.
 type Prefix struct {
 	Name             string
 	TTL, Stale, Kept int64  // ms: what a fill has that says nothing; 0: nothing
@@ -20,13 +20,26 @@ type Prefix struct {
 
 	Age     int64 // what Level says, in the units of command.Age
 	Leveled bool  // Level is not ""
+
+	forDatabase bool // Name selects database, and is no prefix
+	database    int
+}
+
+// derive sets the fields that follow from the others.
+func (p *Prefix) derive() {
+	if p.Level != "" {
+		p.Age, p.Leveled = ReadLevel(p.Level)
+	}
+	if db, ok := RuleDatabase(p.Name); ok && p.Policy != "" {
+		p.database, p.forDatabase = db, true
+	}
 }
 
 // MaxPrefixes is how many prefixes there may be.
 const MaxPrefixes = 64
 
 // PrefixUse is what the keys of a prefix come to. A key counts for the longest prefix
-// that it begins with.
+// that it begins with, and for the rule whose policy applies to it if that is another one.
 type PrefixUse struct {
 	Name                  string
 	Keys, Bytes           int64 // as Memory.Dataset counts them
@@ -84,7 +97,7 @@ func (l *Ledger) PrefixOf(key []byte) (longest *Prefix) {
 	all := l.Prefixes()
 	for i := range all {
 		n := all[i].Name
-		if len(key) >= len(n) && string(key[:len(n)]) == n && (longest == nil || len(n) > len(longest.Name)) {
+		if len(key) >= len(n) && string(key[:len(n)]) == n && !all[i].forDatabase && (longest == nil || len(n) > len(longest.Name)) {
 			longest = &all[i]
 		}
 	}
@@ -93,9 +106,7 @@ func (l *Ledger) PrefixOf(key []byte) (longest *Prefix) {
 
 // setPrefix adds or replaces one. false: there are too many.
 func (l *Ledger) setPrefix(p Prefix) bool {
-	if p.Level != "" {
-		p.Age, p.Leveled = ReadLevel(p.Level)
-	}
+	p.derive()
 	all := slices.Clone(l.Prefixes())
 	i, there := slices.BinarySearchFunc(all, p.Name, func(p Prefix, name string) int { return strings.Compare(p.Name, name) })
 	switch {
@@ -200,8 +211,11 @@ func (u *PrefixUse) add(h *stripePrefix, ks *Keyspace) {
 
 // prefixVersion is that of a Ledger with such prefixes.
 func prefixVersion(all []Prefix) byte {
-	if slices.ContainsFunc(all, func(p Prefix) bool { return p.Governed() }) {
+	switch {
+	case slices.ContainsFunc(all, func(p Prefix) bool { return p.forDatabase }):
 		return ledgerVersion
+	case slices.ContainsFunc(all, func(p Prefix) bool { return p.Governed() }):
+		return ledgerPolicies
 	}
 	return ledgerFirst
 }

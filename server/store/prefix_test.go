@@ -15,13 +15,16 @@ import (
 func (s *stripe) checkHoldings() error {
 	counted := make(stripePrefixes, len(s.prefixes))
 	for i := range counted {
-		counted[i].Name = s.prefixes[i].Name
+		h := &s.prefixes[i]
+		counted[i].Name, counted[i].database, counted[i].group = h.Name, h.database, h.group
 	}
 	s.eachEntry(func(handle uint32) {
 		e := entry(s.heap.Bytes(handle))
-		if h := counted.of(s.key(e)); h != nil {
-			h.Keys++
-			h.Bytes += s.charge(e)
+		for _, h := range counted.countedBy(s.ids[e.index()].home, s.key(e)) {
+			if h != nil {
+				h.Keys++
+				h.Bytes += s.charge(e)
+			}
 		}
 	})
 	for i := range counted {
@@ -150,6 +153,12 @@ func TestEachKeyIsKnownToThePolicyOfItsLongestPrefixWhateverChanges(t *testing.T
 				db.Delete(k)
 			case n < 850:
 				db.Expire(k, int64(rng.IntN(2)*1_000_000))
+			case n < 855:
+				setPrefix(t, db, Prefix{Name: DatabaseRule(rng.IntN(2)), Policy: policies[1+rng.IntN(len(policies)-1)]})
+			case n < 857:
+				dropPrefix(db, DatabaseRule(rng.IntN(2)))
+			case n < 862:
+				db.Swap(0, 1)
 			case n < 950:
 				if rng.IntN(2) == 0 {
 					ks.Evict(1000)

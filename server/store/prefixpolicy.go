@@ -8,10 +8,13 @@ import "github.com/cachedserver/cached/eviction"
 //
 //	stripe.slots           handle -> slot   of all prefixes, 4 B a handle; an entry is known to one at most
 //	prefixPolicy.handles   slot -> handle   4 B an entry
+//
+// A cache database holds most of a stripe's entries, so those 8 B per key would only waste memory. If the
+// node's policy is noeviction, the first database rule that evicts therefore uses handles as slots.
 type prefixPolicy struct {
 	policy  eviction.Policy
 	counts  eviction.Counter // policy, if it keeps frequencies
-	slots   *slots           // the stripe's
+	slots   *slots           // the stripe's; nil if handles are slots
 	handles []uint32
 	free    []uint32 // slots that were given back
 }
@@ -23,8 +26,33 @@ func newPrefixPolicy(p eviction.Policy, at *slots) *prefixPolicy {
 	return &prefixPolicy{policy: p, counts: counts, slots: at}
 }
 
+func (pp *prefixPolicy) slotOf(handle uint32) uint32 {
+	if pp.slots == nil {
+		return handle
+	}
+	return pp.slots.of(handle)
+}
+
+func (pp *prefixPolicy) handleOf(slot uint32) uint32 {
+	if pp.slots == nil {
+		return slot
+	}
+	return pp.handles[slot]
+}
+
+func (pp *prefixPolicy) release(slot uint32) {
+	if pp.slots != nil {
+		pp.free = append(pp.free, slot)
+	}
+}
+
 // Add gives an entry a slot.
 func (pp *prefixPolicy) Add(handle uint32, e eviction.Entry) {
+	if pp.slots == nil {
+		pp.policy.Add(handle, e)
+		return
+	}
+
 	slot := uint32(len(pp.handles))
 	if n := len(pp.free); n > 0 {
 		slot, pp.free = pp.free[n-1], pp.free[:n-1]
@@ -38,19 +66,19 @@ func (pp *prefixPolicy) Add(handle uint32, e eviction.Entry) {
 
 // Hit tells of an access.
 func (pp *prefixPolicy) Hit(handle uint32, hash, tick uint64) {
-	pp.policy.Hit(pp.slots.of(handle), hash, tick)
+	pp.policy.Hit(pp.slotOf(handle), hash, tick)
 }
 
 // Update tells of a write.
 func (pp *prefixPolicy) Update(handle uint32, e eviction.Entry) {
-	pp.policy.Update(pp.slots.of(handle), e)
+	pp.policy.Update(pp.slotOf(handle), e)
 }
 
 // Remove takes an entry away.
 func (pp *prefixPolicy) Remove(handle uint32) {
-	slot := pp.slots.of(handle)
+	slot := pp.slotOf(handle)
 	pp.policy.Remove(slot)
-	pp.free = append(pp.free, slot)
+	pp.release(slot)
 }
 
 // Victim names the entry that should go next.
@@ -59,14 +87,14 @@ func (pp *prefixPolicy) Victim() (handle uint32, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	return pp.handles[slot], true
+	return pp.handleOf(slot), true
 }
 
 // Evict tells that the victim is gone.
 func (pp *prefixPolicy) Evict(handle uint32, hash uint64) {
-	slot := pp.slots.of(handle)
+	slot := pp.slotOf(handle)
 	pp.policy.Evict(slot, hash)
-	pp.free = append(pp.free, slot)
+	pp.release(slot)
 }
 
 // Coldness is that of the victim.
@@ -77,7 +105,7 @@ func (pp *prefixPolicy) NeedsTick() bool { return pp.policy.NeedsTick() }
 
 // Each yields the entries, coldest first.
 func (pp *prefixPolicy) Each(yield func(handle uint32) bool) {
-	pp.policy.Each(func(slot uint32) bool { return yield(pp.handles[slot]) })
+	pp.policy.Each(func(slot uint32) bool { return yield(pp.handleOf(slot)) })
 }
 
 // Len is how many entries there are.

@@ -41,7 +41,7 @@ func setSparer(p eviction.Policy, sp eviction.Sparer) {
 func (s *stripe) isSpared(handle uint32, e entry) bool {
 	p, slot := s.policyOf(handle, e), handle
 	if pp, ok := p.(*prefixPolicy); ok {
-		p, slot = pp.policy, pp.slots.of(handle)
+		p, slot = pp.policy, pp.slotOf(handle)
 	}
 	a, ok := p.(*eviction.Adaptive)
 	return ok && a.IsSpared(slot)
@@ -51,7 +51,7 @@ func (s *stripe) isSpared(handle uint32, e entry) bool {
 func (sp *sparer) Spare(slot uint32) (eviction.Spared, bool) {
 	s, handle := sp.s, slot
 	if sp.prefix != nil {
-		handle = sp.prefix.handles[slot]
+		handle = sp.prefix.handleOf(slot)
 	}
 	e := entry(s.heap.Bytes(handle))
 	size := s.charge(e)

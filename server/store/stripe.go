@@ -445,11 +445,13 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 		s.expired++
 	case why == Evicted:
 		s.evicted++
-		if s.mayBeQueue(s.key(e), e.kind()) && e.expireAt() == 0 {
+		if s.mayBeQueue(ix.home, s.key(e), e.kind()) && e.expireAt() == 0 {
 			s.ks.evictedQueues.Add(1)
 		}
-		if h := s.prefixes.of(s.key(e)); h != nil {
-			h.Evicted++
+		for _, h := range s.prefixes.countedBy(ix.home, s.key(e)) {
+			if h != nil {
+				h.Evicted++
+			}
 		}
 		if unseen {
 			why = Ended

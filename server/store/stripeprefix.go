@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cachedserver/cached/eviction"
@@ -14,21 +15,19 @@ type stripePrefix struct {
 	scheme *scheme       // of policy
 	policy *prefixPolicy // its policy; nil: nothing of it is let go
 
+	database int  // that it selects, or noDatabase
+	direct   bool // its policy uses handles as slots; see prefixPolicy
+
 	volatile int64 // the part of Bytes that is in keys with a TTL
 	expired  int64 // keys, while removals are recorded
 }
 
-// stripePrefixes are those of a stripe, the longest names first; nil where there are none.
+// stripePrefixes are those of a stripe, the longest names first and database rules last; nil where there are none.
 type stripePrefixes []stripePrefix
 
-// of is what a key counts for; nil: nothing.
+// of returns the longest prefix of a key, or nil.
 func (hs stripePrefixes) of(key []byte) *stripePrefix {
-	for i := range hs {
-		if n := hs[i].Name; len(key) >= len(n) && string(key[:len(n)]) == n {
-			return &hs[i]
-		}
-	}
-	return nil
+	return cmp.Or(hs.match(noDatabase, key))
 }
 
 // ofGroup is the one of a group.
@@ -41,9 +40,12 @@ func (hs stripePrefixes) ofGroup(g *prefixGroup) *stripePrefix {
 	return nil
 }
 
-// countEntry adds keys and bytes to the prefix of an entry.
+// countEntry adds keys and bytes to the rules of an entry.
 func (s *stripe) countEntry(e entry, keys, bytes int64) {
-	if h := s.prefixes.of(s.key(e)); h != nil {
+	for _, h := range s.prefixes.countedBy(s.ids[e.index()].home, s.key(e)) {
+		if h == nil {
+			continue
+		}
 		s.count(h, keys, bytes)
 		if e[0]&hasTTL != 0 {
 			h.volatile += bytes
@@ -66,13 +68,11 @@ func (s *stripe) count(h *stripePrefix, keys, bytes int64) {
 	}
 }
 
-// prefixOf is the prefix that has a policy for an entry, though it may know others only
+// prefixOf is the rule that has a policy for an entry, though it may know others only
 // (volatile), or none; nil: the node's policy is for it.
 func (s *stripe) prefixOf(e entry) *stripePrefix {
-	if h := s.prefixes.of(s.key(e)); h != nil && h.group != nil {
-		return h
-	}
-	return nil
+	_, governor := s.prefixes.match(s.ids[e.index()].home, s.key(e))
+	return governor
 }
 
 // policyFor is the policy of a prefix for an entry, nil: none.
@@ -87,7 +87,11 @@ func (h *stripePrefix) policyFor(e entry) eviction.Policy {
 func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 	h.scheme, h.policy = sc, nil
 	if p := sc.policy(len(s.ks.stripes)); p != nil {
-		h.policy = newPrefixPolicy(p, &s.slots)
+		at := &s.slots
+		if h.direct {
+			at = nil
+		}
+		h.policy = newPrefixPolicy(p, at)
 		setSparer(p, &sparer{s: s, group: h.group, prefix: h.policy})
 	}
 	h.group.parts[s.number].cold.Store(coldnessUnknown)
@@ -131,9 +135,15 @@ func (s *stripe) noteLevels() {
 // newPrefixes makes those of the Ledger's prefixes, which take over what stays the same.
 func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 	all := s.ledger.Load().Prefixes()
+	handlesTaken := s.policy != nil
 	for i := range all {
 		p := &all[i]
-		h := stripePrefix{PrefixUse: PrefixUse{Name: p.Name}, follow: p.Policy == ""}
+		h := stripePrefix{PrefixUse: PrefixUse{Name: p.Name}, follow: p.Policy == "", database: noDatabase}
+		if p.forDatabase {
+			h.database, h.direct = p.database, !handlesTaken && p.Policy != noEviction
+			handlesTaken = handlesTaken || h.direct
+		}
+
 		was := slices.IndexFunc(old, func(o stripePrefix) bool { return o.Name == p.Name })
 		if was >= 0 {
 			h.Hits, h.Misses, h.Evicted = old[was].Hits, old[was].Misses, old[was].Evicted
@@ -153,7 +163,9 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 		}
 		list = append(list, h)
 	}
-	slices.SortStableFunc(list, func(a, b stripePrefix) int { return len(b.Name) - len(a.Name) })
+	slices.SortStableFunc(list, func(a, b stripePrefix) int {
+		return cmp.Or(a.database-b.database, len(b.Name)-len(a.Name))
+	})
 	return list
 }
 

@@ -94,7 +94,7 @@ func (v Value) Freq() (uint8, bool) {
 		return 0, counts != nil
 	case v.s.prefixPolicies && v.s.prefixOf(v.e()) != nil:
 		sh := v.s.prefixOf(v.e()).policy
-		counts, handle = sh.counts, sh.slots.of(handle)
+		counts, handle = sh.counts, sh.slotOf(handle)
 	case p != v.s.policy:
 		counts = v.s.change.counts
 	}

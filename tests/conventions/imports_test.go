@@ -59,9 +59,9 @@ server/activity: server/internal/keyname
 server/internal/admit:
 server/reserve: server/internal/admit
 server/advice:
-server/store:    server/reserve eviction protocol server/value internal/prefetch
+server/store:    internal/retention server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
-server/command:  server/internal/dedup server/rdb +server/rdb
+server/command:  internal/retention server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol

@@ -47,8 +47,10 @@ func (d *deployment) writtenScenarios() map[string]*scenario {
 		"invalidatetag": {global: true, allPartitions: true, setup: tagged, call: words("INVALIDATETAG tag")},
 		"mirror|tag":    {global: true, allPartitions: true, setup: tagged, call: words("MIRROR TAG tag")},
 
-		"prefix|set": {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX DEL a:")}, call: words("PREFIX SET a: TTL 1000")},
-		"prefix|del": {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX SET b: TTL 1000")}, call: words("PREFIX DEL b:")},
+		"prefix|set":   {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX DEL a:")}, call: words("PREFIX SET a: TTL 1000")},
+		"prefix|setdb": {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX DELDB 14")}, call: words("PREFIX SETDB 14 POLICY noeviction")},
+		"prefix|deldb": {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX SETDB 15 POLICY noeviction")}, call: words("PREFIX DELDB 15")},
+		"prefix|del":   {global: true, allPartitions: true, probe: prefixes, setup: []call{words("PREFIX SET b: TTL 1000")}, call: words("PREFIX DEL b:")},
 
 		"function|load":    {global: true, probe: functions, setup: unloaded, call: loaded[0]},
 		"function|restore": {global: true, probe: functions, setup: unloaded, call: call{"FUNCTION", "RESTORE", libraries}},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/backup"
 )
 
@@ -136,7 +137,7 @@ func (s *sharing) prefixes() {
 			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), "")
 			continue
 		}
-		if _, err := s.target.Ask(append([]string{"PREFIX", "SET", string(p.Name)}, strings.Fields(p.Said)...)...); err != nil {
+		if _, err := s.target.Ask(retention.RuleCommand(string(p.Name), "SET "+p.Said)...); err != nil {
 			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), load.Reason(err).Error())
 		}
 	}

@@ -20,6 +20,7 @@ var (
 	_ = [1]struct{}{}[command.Release3-meta.FeatureRelease3]
 	_ = [1]struct{}{}[command.Release4-meta.FeatureRelease4]
 	_ = [1]struct{}{}[command.Release7-meta.FeatureRelease7]
+	_ = [1]struct{}{}[command.Release11-meta.FeatureRelease11]
 )
 
 // checkUpgraded refuses a command, or options of it, that nodes of an earlier release do not know,

@@ -24,6 +24,9 @@ func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {
 		"MIRROR INVALIDATE k": command.Release4,
 		"RM 0":                command.Release7,
 
+		"PREFIX SETDB 1 POLICY allkeys-lru": command.Release11,
+		"PREFIX DELDB 1":                    command.Release11,
+
 		"CONFIG SET port-mode standalone":      meta.FeatureRelease6,
 		"CONFIG SET cluster-port-events local": meta.FeatureRelease7,
 	}

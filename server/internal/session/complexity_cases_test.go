@@ -179,7 +179,7 @@ var unmeasuredCommands = map[string]string{
 		zdiff zdiffstore zinter zintercard zinterstore zunion zunionstore
 		bf.loadchunk bf.scandump json.arrindex json.arrtrim json.debug|memory debug|object pfdebug
 		leaseextend leasegiveup leaserestore mirror|apply mirror|drop`,
-	"linear in the number of keys":           `keys prefix|del prefix|set rm`,
+	"linear in the number of keys":           `keys prefix|del prefix|deldb prefix|set prefix|setdb rm`,
 	"the cost is that of the script's calls": `eval eval_ro evalsha evalsha_ro fcall fcall_ro`,
 	"uses no value": `object|help xgroup|help xinfo|help json.debug|help pfselftest spublish ssubscribe sunsubscribe
 		hotkeys invalidatetag invalidations prefix|help prefix|list mirror|add mirror|del mirror|hello mirror|help mirror|list mirror|resync mirror|tag`,

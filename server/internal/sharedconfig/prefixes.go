@@ -19,12 +19,20 @@ import (
 // maxTombstones limits how many deleted prefixes the metadata remembers.
 const maxTombstones = 2 * store.MaxPrefixes
 
-// SetPrefix commits the rule in the arguments of PREFIX SET or PREFIX DEL.
+// SetPrefix commits the rule in the arguments of PREFIX SET, DEL, SETDB or DELDB.
 func (r *Replicated) SetPrefix(args [][]byte) error {
+	plain, refusal := command.RuleName(args)
+	if refusal != "" {
+		return refusal
+	}
 	rule, governed, err := parseRule(args)
 	if err != nil {
 		return err
 	}
+	if rule != command.PrefixDropped && !command.RuleFits(plain, int(r.o.Config.Int("databases"))) {
+		return command.ErrDBIndex
+	}
+
 	if !r.cluster.Shards.Up() {
 		return errNoLeader
 	}
@@ -34,7 +42,7 @@ func (r *Replicated) SetPrefix(args [][]byte) error {
 		}
 		return nil // only the partitions store the rule
 	}
-	name := url.QueryEscape(string(args[2]))
+	name := url.QueryEscape(plain)
 	return r.Propose(func(s *meta.State) (meta.Command, error) {
 		if s.Prefixes[name] == rule {
 			return meta.Command{}, nil
@@ -64,9 +72,9 @@ func prefixCommand(s *meta.State, name, rule string) (meta.Command, error) {
 	return cmd, nil
 }
 
-// parseRule returns the rule in the arguments of PREFIX SET or DEL, and whether it has a quota or a policy.
+// parseRule returns the rule in the arguments of SetPrefix, and whether it has a quota or a policy.
 func parseRule(args [][]byte) (rule string, governed bool, err error) {
-	if argv.Is(args[1], command.PrefixDropped) {
+	if argv.Is(args[1], "DEL") || argv.Is(args[1], "DELDB") {
 		return command.PrefixDropped, false, nil
 	}
 	p, err := command.ReadPrefix(args)

@@ -117,7 +117,10 @@ func (m *Machine) PublishesExpiry(key []byte) bool {
 func (m *Machine) ObserveSpeculations(o replica.SpeculationObserver) { m.shared.Speculations = o }
 
 // SetRules sets the cluster's prefix rules, which must be sorted.
-func (m *Machine) SetRules(rules []replica.Rule) { m.shared.SetRules(rules) }
+func (m *Machine) SetRules(rules []replica.Rule) {
+	m.shared.SetRules(rules)
+	m.host.Keyspace.SetClusterRules(replica.ParseRules(rules))
+}
 
 // TimeAhead returns how far the time of a partition is in the future, or 0 if it needs no repair.
 func (m *Machine) TimeAhead(p int) time.Duration { return m.replicas[p].Clock.Ahead() }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // Prefix rules are replicated state of each partition, because fills depend on them. A recreated partition lacks them,
@@ -17,6 +18,19 @@ type Rule struct{ Prefix, Said string }
 
 // SetRules sets the cluster's rules, which must be sorted by prefix.
 func (s *Shared) SetRules(rules []Rule) { s.rules.Store(&rules) }
+
+// ParseRules returns the rules that are in force, without the deleted ones.
+func ParseRules(rules []Rule) (live []store.Prefix) {
+	for _, rule := range rules {
+		if rule.Said == command.PrefixDropped {
+			continue
+		}
+		if p, err := command.ReadPrefix(command.SayPrefix(rule.Prefix, rule.Said)); err == nil {
+			live = append(live, p)
+		}
+	}
+	return live
+}
 
 // storedRules returns the partition's rules, including those from an earlier epoch.
 func (r *Replica) storedRules() (rules []Rule) {

@@ -1,0 +1,135 @@
+package store
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/internal/retention"
+)
+
+// A database rule is a Prefix with a reserved name and a policy. It selects keys by their database, and is
+// otherwise stored, replicated and grouped like any other rule. See "Database rules" in server/MEMORY.md.
+
+// noDatabase is the database of a rule that selects keys by their prefix.
+const noDatabase = -1
+
+// DatabaseRule returns the name of the rule for a database.
+func DatabaseRule(db int) string { return retention.DatabaseRule(db) }
+
+// RuleDatabase returns the database that a rule selects. It returns false for the name of a prefix rule.
+func RuleDatabase(name string) (db int, ok bool) { return retention.RuleDatabase(name) }
+
+// SetClusterRules records the rules in the cluster's metadata, for CurrentRules.
+func (ks *Keyspace) SetClusterRules(rules []Prefix) {
+	for i := range rules {
+		rules[i].derive()
+	}
+	ks.clusterRules.Store(&rules)
+}
+
+// CurrentRules returns all rules, sorted by name. It takes no lock. In a cluster they come from the metadata, because
+// the node need not store any partition. A partition can lag behind them, so applying an entry must not depend on them.
+func (ks *Keyspace) CurrentRules() []Prefix {
+	if rules := ks.clusterRules.Load(); rules != nil {
+		return *rules
+	}
+	return ks.ledger(0).Prefixes()
+}
+
+// IsCache reports whether CurrentRules gives a database a policy that may evict all of its keys.
+func (ks *Keyspace) IsCache(db int) bool {
+	rules := ks.CurrentRules()
+	for i := range rules {
+		if p := &rules[i]; p.forDatabase && p.database == db {
+			return evictsAll(p.Policy)
+		}
+	}
+	return false
+}
+
+// ProtectingPrefixes returns the prefixes in CurrentRules that keep keys from eviction in a cache database.
+func (ks *Keyspace) ProtectingPrefixes() (names []string) {
+	for _, p := range ks.CurrentRules() {
+		policy := p.Policy
+		if policy == "" {
+			policy = ks.Policy()
+		}
+		if !p.forDatabase && p.Governed() && !evictsAll(policy) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func evictsAll(policy string) bool { return strings.HasPrefix(policy, "allkeys-") }
+
+// ProtectedKeys reports whether the selected database holds a key that no policy may evict. The view's stripes must be
+// locked. It visits the keys of a stripe unless the rules show that all of them are evictable.
+func (db *DB) ProtectedKeys() (found bool) {
+	db.v.eachStripe(func(s *stripe) {
+		ix := s.dbs[db.n]
+		if ix == nil || s.evictsAllOf(db.n) {
+			return
+		}
+
+		for from := uint64(0); from < 1<<32 && !found; {
+			from = ix.next(from, func(_, handle uint32) bool {
+				e := entry(s.heap.Bytes(handle))
+				found = found || !e.expired(db.v.cutoff) && !s.schemeFor(db.n, s.key(e)).covers(e)
+				return !found
+			})
+		}
+	})
+	return found
+}
+
+// evictsAllOf reports whether a database is a cache, and no prefix rule protects any key of the stripe.
+func (s *stripe) evictsAllOf(db int) bool {
+	rule := s.prefixes.ofDatabase(db)
+	return rule != nil && evictsAll(rule.scheme.name) && !slices.ContainsFunc(s.prefixes, func(h stripePrefix) bool {
+		return h.database == noDatabase && h.group != nil && h.scheme.protected(h.Bytes, h.volatile) > 0
+	})
+}
+
+// ofDatabase returns the rule of a database, or nil.
+func (hs stripePrefixes) ofDatabase(db int) *stripePrefix {
+	for i := len(hs) - 1; i >= 0 && hs[i].database != noDatabase; i-- {
+		if hs[i].database == db {
+			return &hs[i]
+		}
+	}
+	return nil
+}
+
+// match returns the rule whose policy applies to a key, or nil for the node's policy. It also returns the key's longest
+// prefix if that has no quota or policy. In a database with a rule, such a passive prefix has no say in eviction.
+func (hs stripePrefixes) match(db int, key []byte) (passive, governor *stripePrefix) {
+	governor = hs.ofDatabase(db)
+	for i := 0; i < len(hs) && hs[i].database == noDatabase; i++ {
+		h := &hs[i]
+		if len(key) < len(h.Name) || string(key[:len(h.Name)]) != h.Name {
+			continue
+		}
+
+		if h.group != nil {
+			return passive, h
+		}
+		if passive == nil {
+			passive = h
+		}
+		if governor == nil {
+			break
+		}
+	}
+	return passive, governor
+}
+
+// countingRules are the rules whose statistics include a key: the results of match.
+type countingRules [2]*stripePrefix
+
+func (hs stripePrefixes) countedBy(db int, key []byte) (rules countingRules) {
+	if hs != nil {
+		rules[0], rules[1] = hs.match(db, key)
+	}
+	return rules
+}

@@ -1,0 +1,124 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// survivors evicts all that may be evicted, and returns the remaining keys of the given ones, as "database/key".
+func survivors(t *testing.T, ks *Keyspace, db *DB, keys ...string) (left []string) {
+	t.Helper()
+	for ks.Evict(1000) {
+	}
+	if err := ks.check(); err != nil {
+		t.Fatal(err)
+	}
+
+	for n := range db.Databases() {
+		for _, key := range keys {
+			if ks.Inspect(n, []byte(key), 1000).Exists {
+				left = append(left, fmt.Sprintf("%d/%s", n, key))
+			}
+		}
+	}
+	return left
+}
+
+func TestPrefixRulesWithAPolicyWinOverADatabaseRule(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
+	keys := []string{"plain", "timed:1", "job:1", "job:timed:1", "page:1", "(db1)"}
+	for n := range 2 {
+		db.Select(n)
+		for _, key := range keys {
+			db.SetString([]byte(key), []byte("v"), 0)
+		}
+	}
+	for _, p := range []Prefix{
+		{Name: DatabaseRule(1), Policy: "allkeys-adaptive"},
+		{Name: "timed:", TTL: 5}, {Name: "job:timed:", Level: "local"},
+		{Name: "job:", Policy: "noeviction"}, {Name: "page:", Policy: "allkeys-lru"},
+	} {
+		setPrefix(t, db, p)
+	}
+
+	if ks.IsCache(0) || !ks.IsCache(1) || !slices.Equal(ks.ProtectingPrefixes(), []string{"job:"}) {
+		t.Errorf("IsCache: %v and %v, protected: %q", ks.IsCache(0), ks.IsCache(1), ks.ProtectingPrefixes())
+	}
+	if in := ks.Inspect(1, []byte("timed:1"), 1000); !in.Evictable || in.Rule.Name != "(db1)" {
+		t.Errorf("a prefix with only a TTL: %+v", in)
+	}
+	if u := ks.PrefixUses()[0]; u.Name != "(db1)" || u.Keys != 3 {
+		t.Errorf("the database rule counts %+v", u)
+	}
+
+	want := []string{"0/plain", "0/timed:1", "0/job:1", "0/job:timed:1", "0/(db1)", "1/job:1", "1/job:timed:1"}
+	if got := survivors(t, ks, db, keys...); !slices.Equal(got, want) {
+		t.Errorf("left %q, want %q", got, want)
+	}
+}
+
+func TestProtectedKeysLooksAtTheSelectedDatabase(t *testing.T) {
+	_, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru"})
+	setPrefix(t, db, Prefix{Name: "job:", Policy: "noeviction"})
+	for _, step := range []struct {
+		db   int
+		key  string
+		want bool
+	}{{1, "page", false}, {0, "job:1", true}, {1, "other", false}, {1, "job:2", true}} {
+		db.Select(step.db)
+		db.SetString([]byte(step.key), []byte("v"), 0)
+		if got := db.ProtectedKeys(); got != step.want {
+			t.Errorf("after %+v: %v", step, got)
+		}
+	}
+}
+
+func TestDatabaseRulesStayWithTheirNumbersInASwap(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
+	for n, key := range []string{"a", "b"} {
+		db.Select(n)
+		db.SetString([]byte(key), []byte("v"), 0)
+	}
+
+	db.Swap(0, 1)
+	if got := survivors(t, ks, db, "a", "b"); !slices.Equal(got, []string{"0/b"}) {
+		t.Errorf("left %q", got)
+	}
+}
+
+func TestACacheDatabaseTakesNoMoreMemoryPerKeyThanTheNodesPolicy(t *testing.T) {
+	metadata := func(policy string, rules ...Prefix) int64 {
+		ks, db, _ := opened(t, Options{Stripes: 1, Databases: 2, Policy: policy})
+		for _, p := range rules {
+			setPrefix(t, db, p)
+		}
+		db.Select(1)
+		for i := range 20_000 {
+			db.SetString(fmt.Appendf(nil, "k%d", i), []byte("v"), 0)
+		}
+		return ks.stripes[0].policyBytes()
+	}
+
+	plain, ruled := metadata("allkeys-adaptive"), metadata("noeviction", Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
+	if ruled > plain {
+		t.Errorf("the rule's policy takes %d bytes, the node's %d", ruled, plain)
+	}
+}
+
+func TestOnlyADatabaseRuleRaisesTheLedgerVersion(t *testing.T) {
+	ks, db, _ := opened(t, Options{Databases: 2})
+	setPrefix(t, db, Prefix{Name: "a", Policy: "allkeys-lru"})
+	if version := ks.LedgerState(0)[0]; version != ledgerPolicies {
+		t.Errorf("version %d without a database rule", version)
+	}
+
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru"})
+	state := ks.LedgerState(0)
+	other, _, _ := opened(t, Options{Databases: 2})
+	if err := other.AdoptLedger(state); err != nil || state[0] != ledgerVersion || !other.IsCache(1) {
+		t.Errorf("version %d, error %v, rules %+v", state[0], err, other.CurrentRules())
+	}
+}
