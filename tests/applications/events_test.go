@@ -40,7 +40,7 @@ var events = []event{
 	{name: "client follower crash", happen: func(s *site, _ []*shop) { s.crash(s.clients) }, closes: true, abrupt: true, disconnects: 1},
 	{name: "client follower stall", happen: func(s *site, _ []*shop) { s.stall(s.clients) }, delays: true},
 	// Subscribers can return to the node until HAProxy notices the cut.
-	{name: "client follower cut", happen: func(s *site, _ []*shop) { s.cut(s.clients) }, delays: true, closes: true, abrupt: true, disconnects: unlimited, sample: true},
+	{name: "client follower cut", happen: func(s *site, _ []*shop) { s.cut(s.clients) }, delays: true, disconnects: unlimited, sample: true},
 	{name: "idle follower crash", happen: func(s *site, _ []*shop) { s.crash(s.idle) }, sample: true},
 	{name: "idle follower stall", happen: func(s *site, _ []*shop) { s.stall(s.idle) }},
 	{name: "idle follower cut", happen: func(s *site, _ []*shop) { s.cut(s.idle) }},

@@ -12,7 +12,7 @@ import (
 // It repeats that, because a load balancer may send them back before its health check fails. The node cannot know
 // whether any other node has a quorum, so the interval doubles each time to prevent a reconnect storm.
 const (
-	// IsolatedAfter is the shortest time for which a node without a Sentinel port is cut off before it is isolated.
+	// IsolatedAfter is the shortest time for which a node, other than the Sentinel master, is cut off before it is isolated.
 	IsolatedAfter = 3 * time.Second
 
 	minDisconnectInterval = 100 * time.Millisecond

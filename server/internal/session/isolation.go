@@ -24,14 +24,16 @@ const sentinelFailover = 5 * time.Second
 // sockets. A write of a client that was disconnected earlier could still arrive after the client's next writes.
 const busAbortLag = 300 * time.Millisecond
 
-// CheckIsolation disconnects the applications of a node that is cut off. A node with a Sentinel port does so
+// CheckIsolation disconnects the applications of a node that is cut off. The master of Sentinel clients does so
 // after only busAbortLag, and even if it still serves some partitions, because the majority names another master.
+// Other nodes wait, because a leader's crash beside one slow node looks the same, and their clients lose nothing by waiting.
 func (srv *Service) CheckIsolation(now time.Time) {
-	if srv.member.Node() == nil {
+	node := srv.member.Node()
+	if node == nil {
 		return
 	}
 	cutOff, delay := srv.outages.CutOff(), busAbortLag
-	if cutOff && !srv.sentinel.Enabled() {
+	if cutOff && (!srv.sentinel.Enabled() || node.Meta().Designated.Node != node.ID()) {
 		cutOff, delay = !srv.outages.ReachesLeader(), max(outage.IsolatedAfter, clustersetup.CallTimeout(srv.config))
 	}
 	repeated := srv.isolation.Active()
