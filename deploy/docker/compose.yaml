@@ -7,8 +7,8 @@
 # before the first start. After any change, "up" recreates all nodes together, which empties the cache.
 # deploy/README.md shows how to keep the keys.
 #
-# By default, any key can be evicted. To keep jobs, locks and sessions, put a line such as
-# CACHED_EVICT=cache:,page: or CACHED_EVICT=none in the file .env beside this one.
+# By default, any key can be evicted. To keep jobs, locks and sessions, put the line CACHED_EVICT_DB=1 in the
+# file .env beside this one, and use database 1 for cached data. CACHED_EVICT=cache:,page: selects keys by prefix.
 name: cached
 
 x-node: &node
@@ -19,7 +19,8 @@ x-node: &node
   command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3", "--partitions", "auto"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}
-    CACHED_EVICT: # passed on if it is set
+    CACHED_EVICT_DB: # passed on if it is set
+    CACHED_EVICT: # likewise
     CACHED_MAXMEMORY: 75% # of mem_limit; the rest is for the kernel and for commands such as cached backup
   mem_limit: ${NODE_MEMORY:-512m}
   restart: unless-stopped

@@ -20,16 +20,16 @@ const (
 )
 
 const (
-	// evictQuota is the percentage of maxmemory that the prefixes share. The rest stays free for a backlog of jobs.
-	evictQuota = 60
-
 	maxEvictPrefixes = 30
 	maxPrefixBytes   = 256 // the limit of PREFIX SET
 )
 
+// EvictPolicy is the policy of the rules that evict and evict-db create.
+const EvictPolicy = "allkeys-adaptive"
+
 // ParseEvict parses "all", "none", or prefixes that are separated by commas or white space.
 func ParseEvict(text string) (Evict, error) {
-	words := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) })
+	words := evictItems(text)
 	if len(words) == 0 || len(words) > maxEvictPrefixes {
 		return "", fmt.Errorf("the list has %d items; specify all, none, or 1 to %d key prefixes", len(words), maxEvictPrefixes)
 	}
@@ -44,6 +44,8 @@ func ParseEvict(text string) (Evict, error) {
 			return "", fmt.Errorf("%q does not look like a key prefix; specify all, none or prefixes", word)
 		case strings.Contains(word, "*") || word[0] == '!':
 			return "", fmt.Errorf("%q is a pattern; specify only the text that the keys start with", word)
+		case isDatabaseRule(word):
+			return "", fmt.Errorf("%q is the name of a database's rule; list databases in evict-db", word)
 		case len(word) > maxPrefixBytes:
 			return "", fmt.Errorf("the prefix %.20q... is longer than %d bytes", word, maxPrefixBytes)
 		case !utf8.ValidString(word) || strings.ContainsFunc(word, func(r rune) bool { return r == '"' || !unicode.IsPrint(r) }):
@@ -54,6 +56,10 @@ func ParseEvict(text string) (Evict, error) {
 	return Evict(strings.Join(slices.Compact(words), ",")), nil
 }
 
+func evictItems(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) })
+}
+
 // Prefixes returns the prefixes that e lists.
 func (e Evict) Prefixes() []string {
 	if e == "" || e == EvictAll || e == EvictNone {
@@ -62,25 +68,35 @@ func (e Evict) Prefixes() []string {
 	return strings.Split(string(e), ",")
 }
 
-// Quota returns the percentage of maxmemory that each prefix may use.
-func (e Evict) Quota() int64 { return evictQuota / int64(max(1, len(e.Prefixes()))) }
+// With returns the value that e has beside the evict-db setting. Choosing a database protects all other keys.
+func (e Evict) With(dbs EvictDB) Evict {
+	if e == "" && dbs != "" {
+		return EvictNone
+	}
+	return e
+}
 
 // Defaults returns the settings whose defaults e changes.
 func (e Evict) Defaults() []Pair {
 	if e == "" || e == EvictAll {
 		return nil
 	}
-	strict := "*"
-	for _, prefix := range e.Prefixes() {
-		if layout.CheckPrefix(prefix) == nil { // otherwise its keys are strict too, which is only slower
-			strict += " !" + prefix
-		}
-	}
+	strict := strings.Join(append([]string{"*"}, e.StrictExceptions()...), " ")
 	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"cluster-write-timeout", "10"}, {"port-mode", "standalone"}, {"strict-keys", strict}}
 }
 
-// Evict returns the evict setting.
-func (c *Config) Evict() Evict { return Evict(c.String("evict")) }
+// StrictExceptions returns the rules of strict-keys that exempt the prefixes of e.
+func (e Evict) StrictExceptions() (rules []string) {
+	for _, prefix := range e.Prefixes() {
+		if layout.CheckPrefix(prefix) == nil { // otherwise its keys are strict too, which is only slower
+			rules = append(rules, "!"+prefix)
+		}
+	}
+	return rules
+}
+
+// Evict returns the evict setting, or EvictNone if only evict-db is set.
+func (c *Config) Evict() Evict { return Evict(c.String("evict")).With(c.EvictDB()) }
 
 // applyEvictDefaults assigns the defaults of e to the settings that no source has set. They rank as
 // lines of the file, because a line that is saved there overrides them. The caller holds mu or owns c.
@@ -111,9 +127,14 @@ func evictNeeds(v view) Faults {
 }
 
 func evictCautions(v view) []string {
-	e, policy := Evict(v.string("evict")), v.string("maxmemory-policy")
-	if e.Defaults() == nil || policy == "noeviction" {
+	e, dbs, policy := Evict(v.string("evict")), EvictDB(v.string("evict-db")), v.string("maxmemory-policy")
+	if e.With(dbs).Defaults() == nil || policy == "noeviction" {
 		return nil
 	}
-	return []string{fmt.Sprintf("maxmemory-policy %s overrides evict %s, so jobs, locks and sessions can be evicted: set maxmemory-policy noeviction", policy, e)}
+
+	line := "evict " + string(e)
+	if dbs != "" {
+		line = "evict-db " + string(dbs)
+	}
+	return []string{fmt.Sprintf("maxmemory-policy %s overrides %s, so jobs, locks and sessions can be evicted: set maxmemory-policy noeviction", policy, line)}
 }

@@ -22,6 +22,27 @@ func TestParseEvict(t *testing.T) {
 	}
 }
 
+func TestEvictDBProtectsOtherKeys(t *testing.T) {
+	c := New()
+	if err := c.Load([]string{"--cluster-enabled", "yes"}, []string{"CACHED_EVICT_DB=10, 2,02", "CACHED_EVICT="}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range append(EvictNone.Defaults(), Pair{"evict-db", "2,10"}) {
+		if got := c.String(p.Name); got != p.Value {
+			t.Errorf("%s is %q, want %q", p.Name, got, p.Value)
+		}
+	}
+
+	for args, want := range map[string]string{
+		"1": "only a cluster node", "x": "not a database number", "16": "does not exist", "1 --evict all": "every database",
+		"0,1 --databases 2": "no database protected", "1 --evict (db2)": "list databases in evict-db",
+	} {
+		if err := New().Load(strings.Fields("--evict-db "+args), nil, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("--evict-db %s: got %v, want %q", args, err, want)
+		}
+	}
+}
+
 func TestEvictChangesOnlyDefaults(t *testing.T) {
 	check := func(err error) {
 		t.Helper()

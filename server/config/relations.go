@@ -42,7 +42,7 @@ func (v view) fault(name, problem, remedy string) Fault {
 func relations(v view) Faults {
 	var faults Faults
 	for _, check := range []func(view) Faults{
-		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds, sentinelNeeds, evictNeeds,
+		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds, sentinelNeeds, evictNeeds, evictDBNeeds,
 	} {
 		faults = append(faults, check(v)...)
 	}

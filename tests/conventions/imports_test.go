@@ -52,7 +52,7 @@ cluster/atrest:  internal/textfile
 cluster/syncdir:
 internal/atomicfile: cluster/syncdir
 internal/spool:
-server/config:   cluster/secret internal/atomicfile internal/textfile
+server/config:   cluster/secret internal/retention internal/atomicfile internal/textfile
 server/stats:
 server/internal/keyname:
 server/activity: server/internal/keyname

@@ -257,6 +257,17 @@ func TestComposeLimitsTheMemoryOfEveryNode(t *testing.T) {
 	}
 }
 
+func TestChartPassesEvictDB(t *testing.T) {
+	for value, want := range map[string]string{`1`: "1", `0`: "0", `[1, 2]`: "1,2", `"1,2"`: "1,2"} {
+		if args := renderChart(t, "evictDb: "+value).args; !slices.Contains(args, "--evict-db="+want) {
+			t.Errorf("evictDb: %s gives %q", value, args)
+		}
+	}
+	if args := renderChart(t, "evictDb: null").args; strings.Contains(fmt.Sprint(args), "evict") {
+		t.Errorf("without evictDb, the arguments are %q", args)
+	}
+}
+
 func TestChartPassesEvictAsText(t *testing.T) {
 	for value, want := range map[string]string{`none`: "none", `"cache:,page:"`: "cache:,page:", `["a:", "$(ZONE)#"]`: "a:,$$(ZONE)#"} {
 		if args := renderChart(t, "evict: "+value).args; !slices.Contains(args, "--evict="+want) {

@@ -2,19 +2,16 @@ package cli
 
 import (
 	"fmt"
-	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cmd/internal/provision"
-	"github.com/cachedserver/cached/server/config"
 )
 
 func newInitCommand() *cobra.Command {
 	var o provision.Options
 	var offline bool
-	var evict []string
+	var evict evictFlags
 	var sentinelPort int
 	cmd := &cobra.Command{
 		Use:   "init DIR",
@@ -24,8 +21,9 @@ app, operator, backup and metrics. The output shows how to start the nodes, whic
 and how to connect. DIR also gets a connection profile for --profile, and a Prometheus
 configuration. Each node is named after its host.
 
-By default, any key can be evicted, including jobs, locks and sessions. To keep them, list the
-prefixes of your cache entries in --evict, or pass --evict none. Both also store all keys on disk.
+By default, any key can be evicted, including jobs, locks and sessions. To keep them, pass
+--evict-db 1 and use database 1 for cached data only. You can also list the prefixes of cached data
+in --evict, or pass --evict none. Each of these also stores all keys on disk.
 
 Keep DIR private, because it holds the passwords, the cluster secret and the key of a new CA.
 The key of your own CA is never copied, so pass --ca-key on every run.
@@ -39,7 +37,7 @@ Separate the items of a list with commas, spaces or newlines.
 
 Each certificate names all hosts, because some cluster clients verify every node against the host
 in their URL. Renew the certificates before you put an added host in such a URL.`,
-		Example: `  cached init prod --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --evict cache:,page:
+		Example: `  cached init prod --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --evict-db 1
   cached init prod --hosts 10.0.0.4
   cached init prod --update
   cached init prod --renew`,
@@ -48,12 +46,11 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 			if o.Dir = args[0]; o.Dir == "" || len(o.Hosts) == 0 && !o.Renew && !o.Update {
 				return usageError("specify a directory, and --hosts, --update or --renew")
 			}
-			if cmd.Flags().Changed("evict") {
-				var err error
-				if o.Evict, err = parseEvictList(evict); err != nil {
-					return usageError("--evict: " + err.Error())
-				}
+			choice, err := evict.parse()
+			if err != nil {
+				return err
 			}
+			o.Evict, o.EvictDB = choice.prefixes, choice.databases
 			if cmd.Flags().Changed("sentinel-port") {
 				o.SentinelPort = &sentinelPort
 			}
@@ -73,11 +70,12 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "`list` of the nodes' host names or IP addresses")
-	f.StringSliceVar(&evict, "evict", nil, "`list` of the only key prefixes that the new cluster may evict, or none, or all")
+	evict.add(f, "none, or all")
+	f.StringVar(&o.MaxMemory, "maxmemory", "", "memory `limit` of each node, such as 4gb, or a percentage of its host's memory (default "+provision.DefaultMaxMemory+")")
 	f.StringSliceVar(&o.Names, "names", nil, "`list` of additional names or addresses for the certificates, such as a load balancer's or *.example.com")
 	f.StringSliceVar(&o.Colocate, "colocate", nil, "`list` of key prefixes that the new cluster keeps in one partition, as in the colocate setting")
 	f.IntVar(&o.Port, "port", 0, "TLS `port` for clients, from which the other ports are derived (default 6379)")
-	f.IntVar(&sentinelPort, "sentinel-port", 0, "`port` for Sentinel clients, or 0 for none (default with --evict: derived from --port, normally 26379)")
+	f.IntVar(&sentinelPort, "sentinel-port", 0, "`port` for Sentinel clients, or 0 for none (default with --evict or --evict-db: derived from --port, normally 26379)")
 	f.IntVar(&o.PlainPort, "plain-port", 0, "additional client `port` without TLS; the cluster and Sentinel ports then also accept such clients, and all still require a password")
 	f.StringVar(&o.CACert, "ca-cert", "", "`file` with the certificate of your own CA, followed by its issuers up to the root (default: create a CA)")
 	f.StringVar(&o.CAKey, "ca-key", "", "`file` with the CA's unencrypted private key")
@@ -88,14 +86,4 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	cmd.MarkFlagsMutuallyExclusive("update", "renew")
 	cmd.MarkFlagsMutuallyExclusive("update", "offline")
 	return cmd
-}
-
-// parseEvictList refuses quoted items that the evict setting would split into shorter prefixes.
-func parseEvictList(items []string) (config.Evict, error) {
-	for _, item := range items {
-		if strings.Contains(item, ",") || strings.ContainsFunc(item, unicode.IsSpace) {
-			return "", fmt.Errorf("%q contains a comma or a space; use PREFIX SET for such a prefix", item)
-		}
-	}
-	return config.ParseEvict(strings.Join(items, ","))
 }

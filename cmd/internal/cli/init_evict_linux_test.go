@@ -15,7 +15,11 @@ func TestInitSaysWhatCanBeEvicted(t *testing.T) {
 	c := newInitCluster(t, 0)
 	for flags, want := range map[string]string{
 		"a": "sessions can be evicted", "b --evict all": "sessions can be evicted", "c --evict none": "No key is evicted",
-		"d --evict cache: --evict page:": "cache: or page: can be evicted. Each prefix may use 30%",
+		"d --evict cache: --evict page:": "cache: or page: can be evicted. They use all memory",
+		"g --evict-db 1":                 "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/0\n  Cache:                    rediss://app:PASSWORD@[2001:db8::1]:6379/1\n",
+		"h --evict-db 1,0 --evict page:": "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/2",
+		"i":                              "may use 75% of its host's memory",
+		"j --maxmemory 4gb":              "may use 4gb of memory",
 		"e --evict none --port 50000":    "[2001:db8::1]:53000,a.example:53000",
 	} {
 		c.contains(c.run("init --hosts 2001:db8::1,a.example "+flags), want)
@@ -23,6 +27,15 @@ func TestInitSaysWhatCanBeEvicted(t *testing.T) {
 	c.contains(c.run("init c --offline --hosts b.example"), "@[2001:db8::1]:6379,a.example:6379,b.example:6379?ssl_ca_certs=c/ca.crt")
 	c.contains(c.run("init f --hosts a.example --evict=", exitMisused), "0 items")
 	c.contains(c.run(`init f --hosts a.example --evict "a,b:"`, exitMisused), "contains a comma")
+
+	c.contains(c.read("g/nodes/a.example/cached.conf"), "maxmemory 75%\nevict-db 1\nmaxmemory-policy noeviction\nappendonly yes\n")
+	c.contains(c.read("g/nodes/a.example/cached.conf"), "sentinel-port 26379")
+	c.contains(c.run("init f --hosts a.example --evict-db cache:", exitMisused), "not a database number")
+	for flags, want := range map[string]string{
+		"--evict-db 16": "does not exist", "--evict-db 1 --evict all": "every database", "--maxmemory 75": "only 75 bytes", "--maxmemory 101%": "neither a size",
+	} {
+		c.contains(c.run("init f --hosts a.example "+flags, 1), want)
+	}
 }
 
 // TestProtectedKeysAreNotExposedSilently copies data between a cluster from --evict and a cluster with the defaults.
@@ -43,7 +56,7 @@ func TestProtectedKeysAreNotExposedSilently(t *testing.T) {
 	send := func(lines string) string {
 		return c.exchange(addr, c.tls, "AUTH operator "+c.password("operator")+"\r\n"+lines+"\r\nQUIT\r\n")
 	}
-	eventually(t, "the rules exist", func() bool { return strings.Count(send("PREFIX LIST"), "20%") == 3 })
+	eventually(t, "the rules exist", func() bool { return strings.Count(send("PREFIX LIST"), "allkeys-adaptive") == 3 })
 	send("PREFIX DEL tmp:\r\nPREFIX SET page: POLICY allkeys-lru\r\nSET job:1 x")
 	c.check(node.Stop(time.Minute))
 	node = start()
@@ -69,7 +82,7 @@ func TestProtectedKeysAreNotExposedSilently(t *testing.T) {
 	c.exchange(weak, nil, "CONFIG SET maxmemory-policy allkeys-lru\r\nQUIT\r\n")
 	c.run("backup weak --addr " + weak)
 	c.contains(c.run("restore weak --missing"+operator), "did not restore the setting maxmemory-policy")
-	if rules := send("PREFIX LIST"); strings.Count(rules, "20%") != 1 {
+	if rules := send("PREFIX LIST"); strings.Count(rules, "allkeys-adaptive") != 1 {
 		t.Errorf("the restart undid changes to the rules: %q", rules)
 	}
 }

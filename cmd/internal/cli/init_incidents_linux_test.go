@@ -49,7 +49,7 @@ func (c *incidents) createSmall() {
 	c.check(err)
 	for _, host := range c.hosts {
 		file := "prod/nodes/" + host + "/cached.conf"
-		c.check(os.WriteFile(file, []byte(strings.Replace(c.read(file), "maxmemory 50%", "maxmemory 96mb", 1)), 0o600))
+		c.check(os.WriteFile(file, []byte(strings.Replace(c.read(file), "maxmemory 75%", "maxmemory 96mb", 1)), 0o600))
 		c.start(host)
 	}
 	c.awaitHealthy(3)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,7 +38,8 @@ func writeInitResult(w io.Writer, o provision.Options, r provision.Result) {
 	} else {
 		writeStartSteps(w, o.Dir, r)
 		writeFailoverAddresses(w, o.Dir, r)
-		writeEvictionSummary(w, r.Settings)
+		writeMemorySummary(w, r.Settings)
+		writeEvictionSummary(w, r)
 	}
 	if len(r.Written) == 0 {
 		return
@@ -135,18 +137,48 @@ func sentinelLogin(dir string, s provision.Settings) string {
 	return "the password in " + shellWord(path)
 }
 
-func writeEvictionSummary(w io.Writer, s provision.Settings) {
-	evict, policy := config.Evict(s.Get("evict")), s.Get("maxmemory-policy")
+func writeMemorySummary(w io.Writer, s provision.Settings) {
+	switch limit := cmp.Or(s.Get("maxmemory"), "50%"); {
+	case strings.HasSuffix(limit, "%"):
+		fmt.Fprintf(w, "\nEach node may use %s of its host's memory (maxmemory). Lower that limit if the host runs other programs.\n", limit)
+	case limit == "0":
+		fmt.Fprintln(w, "\nThe nodes have no memory limit (maxmemory 0).")
+	default:
+		fmt.Fprintf(w, "\nEach node may use %s of memory (maxmemory).\n", limit)
+	}
+}
+
+func writeEvictionSummary(w io.Writer, r provision.Result) {
+	choice := evictChoice{config.Evict(r.Settings.Get("evict")), config.EvictDB(r.Settings.Get("evict-db"))}
+	evict, policy := choice.prefixes.With(choice.databases), r.Settings.Get("maxmemory-policy")
 	switch protected := policy == "noeviction" || policy == "" && evict.Defaults() != nil; {
 	case !protected:
-		fmt.Fprintln(w, "\nJobs, locks and sessions can be evicted when memory is full.")
+		fmt.Fprintln(w, "Jobs, locks and sessions can be evicted when memory is full.")
 		if evict == "" {
-			fmt.Fprintln(w, "To keep them, create the cluster with --evict PREFIXES or --evict none, or see docs/develop/job-queues.md.")
+			fmt.Fprintln(w, "To keep them, create the cluster with --evict-db 1 or --evict none, or see docs/develop/job-queues.md.")
 		}
-	case len(evict.Prefixes()) > 0:
-		fmt.Fprintf(w, "\nOnly keys that start with %s can be evicted. Each prefix may use %d%% of maxmemory.\n", strings.Join(evict.Prefixes(), " or "), evict.Quota())
-		fmt.Fprintln(w, "PREFIX SET changes these rules. If other keys fill the memory, writes fail with OOM.")
+	case choice.String() != "":
+		fmt.Fprintf(w, "Only %s can be evicted. They use all memory that other keys leave free.\n", choice)
+		fmt.Fprintln(w, "If other keys fill the memory, writes fail with OOM. To change the choice, run cached eviction.")
+		writeApplicationURLs(w, r, choice.databases.Numbers())
 	default:
-		fmt.Fprintln(w, "\nNo key is evicted unless a prefix rule allows it. When memory is full, writes fail with OOM.")
+		fmt.Fprintln(w, "No key is evicted unless a rule allows it. When memory is full, writes fail with OOM.")
 	}
+}
+
+// writeApplicationURLs prints the URLs of the first protected database and the first cache database, if there is one.
+func writeApplicationURLs(w io.Writer, r provision.Result, caches []int) {
+	if len(caches) == 0 {
+		return
+	}
+
+	protected := 0
+	for slices.Contains(caches, protected) {
+		protected++
+	}
+
+	server := "rediss://app:PASSWORD@" + net.JoinHostPort(r.Hosts[0], strconv.Itoa(r.Ports.Client))
+	fmt.Fprintln(w, "\nGive your application two URLs. With Sentinel or a load balancer, use the same database numbers.")
+	fmt.Fprintf(w, "  Jobs, sessions and locks: %s/%d\n", server, protected)
+	fmt.Fprintf(w, "  Cache:                    %s/%d\n", server, caches[0])
 }

@@ -14,16 +14,21 @@ import (
 
 // manifest records the choices that apply to hosts that are added later. Only Names and Days change after the first run.
 type manifest struct {
-	Port           int          `json:"port"`
-	BootstrapHosts []string     `json:"bootstrap_hosts"`
-	Names          []string     `json:"names,omitempty"`
-	Colocate       []string     `json:"colocate,omitempty"`
-	NamedNodes     bool         `json:"named_nodes,omitempty"` // the bootstrap hosts have a node-id
-	Evict          config.Evict `json:"evict,omitempty"`
-	SentinelPort   int          `json:"sentinel_port,omitempty"`
-	PlainPort      int          `json:"plain_port,omitempty"`
-	Days           int          `json:"days,omitempty"`
+	Port           int            `json:"port"`
+	BootstrapHosts []string       `json:"bootstrap_hosts"`
+	Names          []string       `json:"names,omitempty"`
+	Colocate       []string       `json:"colocate,omitempty"`
+	NamedNodes     bool           `json:"named_nodes,omitempty"` // the bootstrap hosts have a node-id
+	Evict          config.Evict   `json:"evict,omitempty"`
+	EvictDB        config.EvictDB `json:"evict_db,omitempty"`
+	MaxMemory      string         `json:"maxmemory,omitempty"`
+	SentinelPort   int            `json:"sentinel_port,omitempty"`
+	PlainPort      int            `json:"plain_port,omitempty"`
+	Days           int            `json:"days,omitempty"`
 }
+
+// maxMemory returns the limit of the first run. Releases that did not record it wrote 50%.
+func (m manifest) maxMemory() string { return cmp.Or(m.MaxMemory, "50%") }
 
 func (r *run) loadManifest() error {
 	path := r.path(manifestFile)
@@ -53,9 +58,10 @@ func (r *run) loadManifest() error {
 
 func (r *run) newManifest() error {
 	r.manifest = manifest{Port: cmp.Or(r.Port, defaultPort), BootstrapHosts: r.Hosts, Colocate: r.Colocate, NamedNodes: true, Evict: r.Evict}
+	r.manifest.EvictDB, r.manifest.MaxMemory = r.EvictDB, cmp.Or(r.MaxMemory, DefaultMaxMemory)
 	p := portsFrom(r.manifest.Port)
 	if r.SentinelPort == nil {
-		if r.Evict != "" { // existing scripts must not get another port, which a Redis Sentinel may be using
+		if r.Evict.With(r.EvictDB) != "" { // existing scripts must not get another port, which a Redis Sentinel may be using
 			r.manifest.SentinelPort = p.DefaultSentinel()
 		}
 		return nil
@@ -88,8 +94,10 @@ func (r *run) checkFixedChoices() error {
 	switch m := r.manifest; {
 	case len(r.Colocate) > 0 && !slices.Equal(r.Colocate, m.Colocate):
 		return fmt.Errorf("--colocate applies only to a new cluster; to add prefixes to the one in %s, use cached colocate", r.Dir)
-	case r.Evict != "" && r.Evict != m.Evict:
-		return fmt.Errorf("--evict applies only to a new cluster; choose another directory, or change the cluster in %s as docs/develop/job-queues.md describes", r.Dir)
+	case r.Evict != "" && r.Evict != m.Evict, r.EvictDB != "" && r.EvictDB != m.EvictDB:
+		return fmt.Errorf("--evict and --evict-db apply only to a new cluster; to change the one in %s, use cached eviction", r.Dir)
+	case r.MaxMemory != "" && r.MaxMemory != m.maxMemory():
+		return fmt.Errorf("--maxmemory applies only to a new cluster; to change the one in %s, use cached config set maxmemory", r.Dir)
 	case r.SentinelPort != nil && *r.SentinelPort != m.SentinelPort:
 		return fmt.Errorf("--sentinel-port applies only to a new cluster; to change the one in %s, use cached config set sentinel-port", r.Dir)
 	case r.PlainPort != 0 && r.PlainPort != m.PlainPort:

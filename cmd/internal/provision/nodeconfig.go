@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/cachedserver/cached/server/config"
 )
 
 const (
@@ -91,7 +89,7 @@ func (r *run) nodeConfig(host string, peers []string, a access) string {
 		colocate = fmt.Sprintf("\n# Keys with these prefixes stay in one partition when the cluster grows.\ncolocate %q\n", strings.Join(rules, " "))
 	}
 	return fmt.Sprintf(configFormat, bindOf(host), host, name, r.manifest.PlainPort, p.Client, p.Cluster, p.Replica, p.HTTP, r.sentinelConfig(a), p.Bus,
-		a.secret, strings.Join(join, ","), bootstrap, colocate, evictionConfig(r.manifest.Evict), strings.Join(a.userLines, "\n"))
+		a.secret, strings.Join(join, ","), bootstrap, colocate, evictionConfig(r.manifest), strings.Join(a.userLines, "\n"))
 }
 
 func (r *run) sentinelConfig(a access) string {
@@ -101,18 +99,23 @@ func (r *run) sentinelConfig(a access) string {
 	return fmt.Sprintf("\n# Sentinel clients ask this port for a live node.\nsentinel-port %d\n%s", r.manifest.SentinelPort, settingLine("sentinel-password", a.sentinelPassword))
 }
 
-// evictionConfig spells out the defaults that the evict setting implies, so that operators can see and edit them.
-func evictionConfig(e config.Evict) string {
-	const limit = "maxmemory 50%\n"
-	const cache = "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to keep the keys when all nodes stop.\n" + limit + "appendonly no\n"
-	switch e {
-	case "":
-		return cache
-	case config.EvictAll:
-		return cache + settingLine("evict", string(e))
+// evictionConfig spells out the defaults that evict and evict-db imply, so that operators can see and edit them.
+func evictionConfig(m manifest) string {
+	choice := settingLine("maxmemory", m.maxMemory())
+	if m.Evict != "" {
+		choice += settingLine("evict", string(m.Evict))
 	}
-	text := "# Only keys with a prefix in \"evict\" can be evicted. After the first start, change their rules with\n" +
-		"# PREFIX SET and PREFIX DEL. All keys are stored on disk, and commands wait for a slow failover.\n" + limit + settingLine("evict", string(e))
+	if m.EvictDB != "" {
+		choice += settingLine("evict-db", string(m.EvictDB))
+	}
+
+	e := m.Evict.With(m.EvictDB)
+	if e.Defaults() == nil {
+		return "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to keep the keys when all nodes stop.\n" + choice + "appendonly no\n"
+	}
+
+	text := "# Only the databases in \"evict-db\" and the prefixes in \"evict\" can be evicted. After the first start, change\n" +
+		"# that choice with \"cached eviction\". All keys are stored on disk, and commands wait for a slow failover.\n" + choice
 	for _, p := range e.Defaults() {
 		if p.Name != "port-mode" { // configFormat sets it
 			text += settingLine(p.Name, p.Value)

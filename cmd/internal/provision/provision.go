@@ -40,6 +40,9 @@ const (
 // DefaultDays is the default lifetime of node certificates.
 const DefaultDays = 730
 
+// DefaultMaxMemory is the maxmemory of a new cluster. The rest of a host's memory is for the kernel and for tools.
+const DefaultMaxMemory = "75%"
+
 // Options are the arguments of cached init.
 type Options struct {
 	Dir           string
@@ -50,8 +53,10 @@ type Options struct {
 	Days          int      // lifetime of node certificates
 	InheritDays   bool     // added hosts get the lifetime of the latest certificates instead, if it is recorded
 	Evict         config.Evict
-	SentinelPort  *int // nil selects the default port if Evict is set, and otherwise none
-	PlainPort     int  // client port without TLS, or 0 for none
+	EvictDB       config.EvictDB
+	MaxMemory     string // "" selects DefaultMaxMemory
+	SentinelPort  *int   // nil selects the default port if Evict or EvictDB is set, and otherwise none
+	PlainPort     int    // client port without TLS, or 0 for none
 	Renew         bool
 	Colocate      []string // rules of the colocate setting
 	Update        bool     // requires ReadCluster
@@ -114,6 +119,13 @@ func (r *run) validate() (err error) {
 	case r.Days < 1 || r.Days > caDays:
 		return fmt.Errorf("--days must be between 1 and %d", caDays)
 	}
+	if err := r.EvictDB.Check(r.Evict, int(config.New().Int("databases"))); err != nil {
+		return fmt.Errorf("--evict-db: %w", err)
+	}
+	if err := checkMaxMemory(r.MaxMemory); err != nil {
+		return fmt.Errorf("--maxmemory: %w", err)
+	}
+
 	rules, err := layout.ParseRules(r.Colocate...)
 	if err != nil {
 		return fmt.Errorf("--colocate: %w", err)
@@ -124,6 +136,22 @@ func (r *run) validate() (err error) {
 	}
 	r.Names, err = parseHosts("--names", r.Names, parseCertName)
 	return err
+}
+
+// checkMaxMemory refuses a value that a node would refuse, and a number that lacks its unit, such as 75.
+func checkMaxMemory(text string) error {
+	if text == "" {
+		return nil
+	}
+
+	c := config.New()
+	if err := c.Set([]string{"maxmemory", text}, true); err != nil {
+		return fmt.Errorf("%q is neither a size such as 4gb nor a percentage from 1%% to 100%%", text)
+	}
+	if n := c.Int("maxmemory"); n > 0 && n < 1<<20 && !strings.HasSuffix(text, "%") {
+		return fmt.Errorf("%s is only %d bytes; specify a size such as 4gb, or a percentage such as %s", text, n, DefaultMaxMemory)
+	}
+	return nil
 }
 
 // NodeDir returns the directory of a host. Colons are replaced because scp and Windows reserve them.

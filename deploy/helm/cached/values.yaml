@@ -32,8 +32,11 @@ tls:
     # Anyone with a certificate from that CA can join the cluster.
     existingSecret: ""
 
-# Keys that may be evicted: quoted prefixes such as "cache:,page:", none or all. By default, jobs, locks and
-# sessions can be evicted too. Prefixes and none also store all keys on the volume, so check storage.size.
+# By default, any key can be evicted, including jobs, locks and sessions. The next two values protect all keys
+# that they do not select. They also store all keys on the volume, so check storage.size.
+# Databases that may be evicted, such as 1 or [1, 2].
+evictDb: ""
+# Key prefixes that may be evicted, in quotes, such as "cache:,page:". "none" protects all keys, and "all" protects none.
 evict: ""
 
 # Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}

@@ -7,19 +7,21 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/store"
 )
 
 const evictRetryInterval = 100 * time.Millisecond
 
-// AddEvictRules commits a rule for each prefix in the evict setting, in the background. It retries until the node closes.
+// AddEvictRules commits a rule for each prefix in evict and each database in evict-db, in the background.
+// It retries until the node closes.
 func (r *Replicated) AddEvictRules() {
-	if len(r.o.Config.Evict().Prefixes()) == 0 {
+	if len(r.evictRuleNames()) == 0 {
 		return
 	}
 	r.cluster.Shards.Go(func() {
 		if err := r.commitEvictRules(); errors.Is(err, command.ErrPrefixes) {
-			r.o.Logger.Warn("cannot add a rule for every prefix in the evict setting", "err", err)
+			r.o.Logger.Warn("cannot add a rule for every item of the settings evict and evict-db", "err", err)
 		} else if err != nil {
 			time.Sleep(evictRetryInterval)
 			r.AddEvictRules()
@@ -27,17 +29,30 @@ func (r *Replicated) AddEvictRules() {
 	})
 }
 
-// commitEvictRules skips prefixes that have a rule or a tombstone, so that a restart does not undo PREFIX SET or PREFIX DEL.
+// evictRuleNames lists the databases last, because their rules may have to wait for a rolling upgrade.
+func (r *Replicated) evictRuleNames() []string {
+	names := r.o.Config.Evict().Prefixes()
+	for _, db := range r.o.Config.EvictDB().Numbers() {
+		names = append(names, store.DatabaseRule(db))
+	}
+	return names
+}
+
+// commitEvictRules skips names that have a rule or a tombstone, so that a restart does not undo a later change.
+// The rules have no quota, so the cache uses all memory that protected keys leave free.
 func (r *Replicated) commitEvictRules() error {
-	evict := r.o.Config.Evict()
-	rule := command.SaidOf(&store.Prefix{Policy: "allkeys-adaptive", Percent: evict.Quota()})
-	for _, prefix := range evict.Prefixes() {
-		name := url.QueryEscape(prefix)
+	rule := command.SaidOf(&store.Prefix{Policy: config.EvictPolicy})
+	for _, plain := range r.evictRuleNames() {
+		name, needs := url.QueryEscape(plain), uint32(meta.FeaturePrefixes)
+		if _, ok := store.RuleDatabase(plain); ok {
+			needs = meta.FeatureRelease11
+		}
+
 		err := r.Propose(func(s *meta.State) (meta.Command, error) {
 			if s.Prefixes[name] != "" {
 				return meta.Command{}, nil
 			}
-			if s.Feature < meta.FeaturePrefixes || s.Importing() {
+			if s.Feature < needs || s.Importing() {
 				return meta.Command{}, errNoLeader
 			}
 			cmd, err := prefixCommand(s, name, rule)

@@ -44,6 +44,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- join "," $items }}
 {{- end }}
 
+{{/* cached.evictDb is the evictDb value as text, so that database 0 does not count as an empty value. */}}
+{{- define "cached.evictDb" -}}
+{{- join "," (ternary .Values.evictDb (list .Values.evictDb) (kindIs "slice" .Values.evictDb)) }}
+{{- end }}
+
 {{/*
 cached.password is the configured password, or else the one in the Secret, or else a new one.
 A new password is stored in .Values so that all templates see the same one.

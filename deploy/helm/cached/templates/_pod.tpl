@@ -76,6 +76,9 @@ spec:
         {{- /* Kubernetes expands $(NAME) in arguments, and reads $$ as $. */}}
         - {{ printf "--evict=%s" . | replace "$" "$$" | quote }}
         {{- end }}
+        {{- with include "cached.evictDb" . }}
+        - {{ printf "--evict-db=%s" . | quote }}
+        {{- end }}
         {{- range $name, $value := .Values.settings }}
         {{- if not (kindIs "invalid" $value) }}
         {{- $text := include "cached.value" $value }}
