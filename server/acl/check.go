@@ -113,7 +113,7 @@ func keysOf(cmd *command.Command, args [][]byte, buf []command.KeyRef) []command
 }
 
 func (s *selector) check(cmd *command.Command, args [][]byte, keys []command.KeyRef) Denial {
-	if !s.mayRun(cmd, args) {
+	if !s.mayRun(cmd, args) && !s.flushesCaches(cmd) {
 		return Denial{Reason: ByCommand}
 	}
 	if !s.allKeys {

@@ -58,6 +58,21 @@ func (a *Authority) CheckScripted(conn Conn, script *engine.Call, cmd *command.C
 	return err
 }
 
+// DenyFlush logs a refused flush of a database that is not a cache, and returns its error reply.
+// why describes the database. scripted reports whether a script made the call.
+func (a *Authority) DenyFlush(conn Conn, cmd *command.Command, why string, scripted bool, now int64) error {
+	d := acl.Denial{Reason: acl.ByCommand}
+	why = "User " + conn.User().Name() + " may flush only a cache database, and " + why
+	if scripted {
+		a.logDeniedCall(conn, d, cmd, nil, "lua", now)
+		return errScriptDenied(why)
+	}
+
+	conn.SetLastCommand(cmd)
+	a.logDeniedCall(conn, d, cmd, nil, contextOf(conn), now)
+	return errNoPermission(why)
+}
+
 // logDeniedCall records a denied call in the audit log and in the ACL log.
 func (a *Authority) logDeniedCall(conn Conn, d acl.Denial, cmd *command.Command, args [][]byte, context string, now int64) {
 	a.AuditDenied(conn, cmd, d.Reason.String())

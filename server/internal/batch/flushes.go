@@ -7,7 +7,24 @@ import (
 	"github.com/cachedserver/cached/server/internal/request"
 )
 
-// This file records the flushes of transactions and scripts in the timeline of events.
+// This file finds the databases that transactions and scripts flush, and records the flushes in the timeline of events.
+
+// selects returns the database that a queued command will select, if it is a SELECT that will succeed.
+func (r *Runner) selects(q request.Call) (db int64, ok bool) {
+	if q.Cmd.Name != "SELECT" {
+		return 0, false
+	}
+	db, ok = protocol.ParseInt(q.Args[1])
+	return db, ok && db >= 0 && db < int64(r.srv.o.Keyspace.Databases()) && (db == 0 || !r.caller.onClusterPort)
+}
+
+// NextDB returns the database in which the client's next command will run, given the commands that MULTI has queued.
+func (r *Runner) NextDB() int {
+	if tx := r.tx.Load(); tx != nil && tx.selected > 0 {
+		return int(tx.selected - 1)
+	}
+	return r.caller.DB()
+}
 
 // queuedFlushes returns the flushes in a transaction. Only the client's node records them.
 func (r *Runner) queuedFlushes(tx *Transaction) (list []recorder.Deletion) {
@@ -16,10 +33,8 @@ func (r *Runner) queuedFlushes(tx *Transaction) (list []recorder.Deletion) {
 	}
 	db := int64(r.caller.db.Load())
 	for _, q := range tx.queue {
-		if q.Cmd.Name == "SELECT" {
-			if n, ok := protocol.ParseInt(q.Args[1]); ok && n >= 0 && n < int64(r.srv.o.Keyspace.Databases()) {
-				db = n
-			}
+		if n, ok := r.selects(q); ok {
+			db = n
 		} else if d, ok := recorder.DescribeFlush(q.Cmd, q.Args, db); ok && r.caller.may(q.Cmd, q.Args) {
 			d.Text += " in a transaction"
 			list = append(list, d)

@@ -29,6 +29,8 @@ type Transaction struct {
 	bytes     atomic.Int64  // of the queue and the guards, as charged
 	n         atomic.Int32  // len(queue); -1 before MULTI
 
+	selected int32 // 1 + the database that the last queued SELECT chooses, or 0
+
 	results int64 // the forecast for which EXEC has reserved memory
 
 	pubSubLast bool // its pub/sub commands run on this node after the commit; see mixesPubSub
@@ -125,6 +127,10 @@ func (r *Runner) Multi() { r.transaction().n.Store(0) }
 // The arguments are copied if long is nil. Otherwise the transaction releases long.
 func (r *Runner) Queue(q request.Call, flags command.Flags, long Buffers) (size int64) {
 	tx := r.tx.Load()
+	if db, ok := r.selects(q); ok {
+		tx.selected = int32(db) + 1
+	}
+
 	switch {
 	case long != nil:
 		tx.long = append(tx.long, long)
@@ -250,6 +256,9 @@ func (r *Runner) PlainCalls(queue []request.Call) (calls [][][]byte) {
 	for _, q := range queue {
 		if r.srv.isLocal(q.Cmd) || !r.caller.may(q.Cmd, q.Args) || r.CheckOneSlot(q.Cmd, q.Args) != nil {
 			return nil
+		}
+		if q.Cmd.Is(command.EmptiesSelected) && r.caller.Identity().User.Rules().FlushesOnlyCaches(q.Cmd, q.Args) {
+			return nil // EXEC must check the database again
 		}
 		calls = append(calls, q.Args)
 	}

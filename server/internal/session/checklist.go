@@ -95,6 +95,11 @@ func (s *session) check(at checkContext, l *execContext, site *batch.Site, cmd *
 			return err
 		}
 	}
+	if cmd.Is(command.EmptiesSelected) {
+		if err := s.checkFlush(at, l, site, cmd, args); err != nil {
+			return err
+		}
+	}
 
 	// The cluster.
 	if srv.splitPause.Closed() && at == fromClient {
