@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // evictionGuard protects the keys of a Queue, Sessions or Locks from eviction if its policy says so, and
@@ -136,14 +139,17 @@ func (g *evictionGuard) evictingPolicy(ctx context.Context, rules []prefixRule) 
 	if err != nil {
 		return "", err
 	}
+
+	all := make([]retention.Rule, len(rules))
+	for i, r := range rules {
+		all[i] = retention.Rule{Prefix: r.prefix, Policy: r.policy, HasQuota: r.hasQuota}
+	}
 	for _, key := range g.keys {
-		rule := ruleFor(rules, key)
-		if rule.policy == "" {
-			rule.policy = infoField(info, "maxmemory_policy")
-		}
-		limited := rule.hasQuota || infoField(info, "maxmemory") != "0"
-		if limited && (strings.HasPrefix(rule.policy, "allkeys-") || g.volatile && strings.HasPrefix(rule.policy, "volatile-")) {
-			return rule.policy, nil
+		rule := retention.RuleFor(all, g.c.opts.db, key)
+		policy := cmp.Or(rule.Policy, infoField(info, "maxmemory_policy"))
+		limited := rule.HasQuota || infoField(info, "maxmemory") != "0"
+		if limited && (strings.HasPrefix(policy, "allkeys-") || g.volatile && strings.HasPrefix(policy, "volatile-")) {
+			return policy, nil
 		}
 	}
 	return "", nil

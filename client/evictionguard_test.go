@@ -74,6 +74,8 @@ func TestEvictableQueuesAndSessionsAreReportedOnce(t *testing.T) {
 		{name: "volatile policy", setup: []string{"CONFIG SET maxmemory-policy volatile-lru"}, sessions: 1},
 		{name: "rule", setup: []string{"PREFIX SET ma POLICY noeviction"}, sessions: 1},
 		{name: "hidden rule", setup: []string{"PREFIX SET ma POLICY noeviction", "PREFIX SET mail:{mail}:l TTL 5"}, queue: 1, sessions: 1},
+		{name: "cache database", setup: []string{"CONFIG SET maxmemory-policy noeviction", "PREFIX SETDB 0 POLICY allkeys-lru"}, queue: 1, sessions: 1},
+		{name: "other cache database", setup: []string{"CONFIG SET maxmemory-policy noeviction", "PREFIX SETDB 1 POLICY allkeys-lru"}},
 		{name: "no permission", protect: true, setup: []string{"ACL SETUSER default -prefix"}, queue: 1, sessions: 1},
 		{name: "no permission to check", setup: []string{"ACL SETUSER default -@dangerous"}, queue: 1, sessions: 1},
 		{name: "Redis", redis: true, protect: true},

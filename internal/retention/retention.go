@@ -19,7 +19,7 @@ type Settings struct {
 	Rules []Rule `json:"-"` // a backup stores them separately
 }
 
-// Rule is a prefix rule. An empty Policy selects that of the server.
+// Rule is the rule of a prefix, or of a database if Prefix comes from DatabaseRule. An empty Policy selects that of the server.
 type Rule struct {
 	Prefix, Policy string
 	HasQuota       bool
@@ -48,18 +48,34 @@ func weaker(order []string, a, b string) bool {
 	return i >= 0 && i < slices.Index(order, b)
 }
 
-// scope returns the first word of the policy that applies to a key.
-func (s Settings) scope(key string) string {
-	var longest Rule
-	for _, r := range s.Rules {
-		if strings.HasPrefix(key, r.Prefix) && len(r.Prefix) > len(longest.Prefix) {
-			longest = r
+// otherDatabases stands for all databases that have no rule.
+const otherDatabases = -1
+
+// RuleFor returns the rule that decides whether a key can be evicted, or the zero Rule. In a database with a
+// rule, prefixes without a policy or quota do not count.
+func RuleFor(rules []Rule, db int, key string) (rule Rule) {
+	ofDatabase := slices.IndexFunc(rules, func(r Rule) bool { return r.Prefix == DatabaseRule(db) })
+	for _, r := range rules {
+		_, isDatabase := RuleDatabase(r.Prefix)
+		ignored := isDatabase || ofDatabase >= 0 && r.Policy == "" && !r.HasQuota
+		if !ignored && strings.HasPrefix(key, r.Prefix) && len(r.Prefix) > len(rule.Prefix) {
+			rule = r
 		}
 	}
-	if s.Unlimited && !longest.HasQuota {
+
+	if rule.Prefix == "" && ofDatabase >= 0 {
+		return rules[ofDatabase]
+	}
+	return rule
+}
+
+// scope returns the first word of the policy that applies to a key.
+func (s Settings) scope(db int, key string) string {
+	rule := RuleFor(s.Rules, db, key)
+	if s.Unlimited && !rule.HasQuota {
 		return "noeviction"
 	}
-	scope, _, _ := strings.Cut(cmp.Or(longest.Policy, s.Policy), "-")
+	scope, _, _ := strings.Cut(cmp.Or(rule.Policy, s.Policy), "-")
 	return scope
 }
 
@@ -78,22 +94,37 @@ func evictionWarning(source, target Settings, copied []string) string {
 		copied = []string{""}
 	}
 	prefixes := slices.Clone(copied)
+	var databases []int
 	for _, r := range slices.Concat(source.Rules, target.Rules) {
-		if slices.ContainsFunc(copied, func(p string) bool { return strings.HasPrefix(r.Prefix, p) }) {
+		if db, ok := RuleDatabase(r.Prefix); ok {
+			databases = append(databases, db)
+		} else if slices.ContainsFunc(copied, func(p string) bool { return strings.HasPrefix(r.Prefix, p) }) {
 			prefixes = append(prefixes, r.Prefix)
 		}
 	}
 	slices.Sort(prefixes)
+	prefixes = slices.Compact(prefixes)
+	slices.Sort(databases)
+
+	exposes := func(db int, prefix string) bool {
+		return weaker(scopeOrder, target.scope(db, prefix), cmp.Or(source.scope(db, prefix), "noeviction"))
+	}
 	var exposed []string
-	for _, prefix := range slices.Compact(prefixes) {
+	for _, prefix := range prefixes {
 		switch {
-		case !weaker(scopeOrder, target.scope(prefix), cmp.Or(source.scope(prefix), "noeviction")):
+		case !exposes(otherDatabases, prefix):
 		case prefix == "":
 			exposed = append(exposed, "maxmemory-policy "+target.Policy)
 		default:
 			exposed = append(exposed, fmt.Sprintf("prefix %q", prefix))
 		}
 	}
+	for _, db := range slices.Compact(databases) {
+		if slices.ContainsFunc(prefixes, func(p string) bool { return exposes(db, p) && !exposes(otherDatabases, p) }) {
+			exposed = append(exposed, fmt.Sprintf("database %d", db))
+		}
+	}
+
 	if len(exposed) == 0 {
 		return ""
 	}

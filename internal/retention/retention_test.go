@@ -13,6 +13,7 @@ func TestWarningsNameOnlyWeakerSettings(t *testing.T) {
 		return Settings{Policy: "noeviction", AppendOnly: appendOnly, Fsync: fsync, Snapshots: snapshots}
 	}
 	lru, jobs := policy("allkeys-lru"), Rule{Prefix: "job:", Policy: "noeviction"}
+	cache := Rule{Prefix: DatabaseRule(1), Policy: "allkeys-lru"}
 	unlimited := Settings{Policy: "allkeys-lru", Unlimited: true, AppendOnly: "yes"}
 	for _, c := range []struct {
 		source, target Settings
@@ -29,6 +30,13 @@ func TestWarningsNameOnlyWeakerSettings(t *testing.T) {
 		{policy("allkeys-lru", jobs), lru, "job:mail:", `(prefix "job:mail:")`},
 		{policy("noeviction"), policy("allkeys-lru", jobs), "job:", ""},
 		{policy("noeviction"), policy("allkeys-lru", jobs, Rule{Prefix: "job:a"}), "job:", `(prefix "job:a")`},
+		{policy("noeviction"), policy("noeviction", cache), "", "(database 1)"},
+		{policy("noeviction", cache), policy("noeviction", cache), "", ""},
+		{lru, policy("noeviction", cache), "", ""},
+		{policy("noeviction"), policy("noeviction", cache, jobs, Rule{Prefix: "job:a"}), "job:", ""},
+		{policy("noeviction"), policy("noeviction", cache, Rule{Prefix: "job:"}), "job:", "(database 1)"},
+		{policy("noeviction", cache, jobs), policy("noeviction", cache), "", "(database 1)"},
+		{policy("allkeys-lru", Rule{Prefix: DatabaseRule(0), Policy: "noeviction"}), lru, "", "(database 0)"},
 		{disk("yes", "always", ""), disk("yes", "everysec", ""), "", "appendfsync everysec"},
 		{disk("yes", "always", ""), disk("yes", "", ""), "", ""},
 		{disk("yes", "no", ""), disk("no", "", Snapshots(true, false)), "", "source has appendonly yes"},

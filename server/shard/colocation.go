@@ -63,6 +63,9 @@ func (l *Log) measure(ctx context.Context, p int, match func(key []byte) bool, v
 			if !name.Mark {
 				size.Keys = 1
 			}
+			if name.Evictable && l.Keyspace.IsCache(name.DB) {
+				size.Cached = name.Bytes
+			}
 			visit(name, size)
 		}
 	}

@@ -21,6 +21,9 @@ type KeyInfo struct {
 	Rule    string
 	HasRule bool
 
+	// Governor is the rule whose policy applies to the key, if that is not Rule. Otherwise it is empty.
+	Governor string
+
 	s      *stripe
 	handle uint32
 }
@@ -86,6 +89,9 @@ func (c *census) step(s *stripe) bool {
 		}
 		if rule := s.prefixes.of(c.key.Name); rule != nil {
 			c.key.Rule, c.key.HasRule = rule.Name, true
+		}
+		if _, governor := s.prefixes.match(c.db, c.key.Name); governor != nil && governor.Name != c.key.Rule {
+			c.key.Governor = governor.Name
 		}
 		c.visit(&c.key)
 	}

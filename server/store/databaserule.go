@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -50,16 +51,25 @@ func (ks *Keyspace) IsCache(db int) bool {
 // ProtectingPrefixes returns the prefixes in CurrentRules that keep keys from eviction in a cache database.
 func (ks *Keyspace) ProtectingPrefixes() (names []string) {
 	for _, p := range ks.CurrentRules() {
-		policy := p.Policy
-		if policy == "" {
-			policy = ks.Policy()
-		}
-		if !p.forDatabase && p.Governed() && !evictsAll(policy) {
+		if !p.forDatabase && p.Governed() && ks.protects(&p) {
 			names = append(names, p.Name)
 		}
 	}
 	return names
 }
+
+// PrefixProtects reports whether one of the ProtectingPrefixes applies to a key in a cache database.
+func (ks *Keyspace) PrefixProtects(key []byte) (protects bool) {
+	rules := ks.CurrentRules()
+	for i := range rules { // a longer prefix of the key sorts after a shorter one
+		if p := &rules[i]; !p.forDatabase && p.Governed() && len(key) >= len(p.Name) && string(key[:len(p.Name)]) == p.Name {
+			protects = ks.protects(p)
+		}
+	}
+	return protects
+}
+
+func (ks *Keyspace) protects(p *Prefix) bool { return !evictsAll(cmp.Or(p.Policy, ks.Policy())) }
 
 func evictsAll(policy string) bool { return strings.HasPrefix(policy, "allkeys-") }
 

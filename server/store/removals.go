@@ -139,7 +139,11 @@ func (s *stripe) recordRemoval(ix *index, e entry, hash uint64, d Departure) {
 		}
 	}
 	q := l.queueFor(l.lastPrefix, limit)
-	switch rule := s.prefixes.of(key); {
+	rule := s.prefixes.of(key)
+	if _, governor := s.prefixes.match(ix.db, key); d.Cause == CauseExpired && governor != nil && governor != rule {
+		governor.expired++
+	}
+	switch {
 	case d.Cause == CauseExpired && rule != nil:
 		rule.expired++
 	case d.Cause == CauseExpired:

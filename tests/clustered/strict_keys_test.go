@@ -55,6 +55,26 @@ func TestEvictMakesAllButCachedKeysStrict(t *testing.T) {
 		if cached > strict/4 {
 			t.Errorf("a pipeline takes %v on cached keys and %v on strict keys, so cached keys wait for each other", cached, strict)
 		}
+
+		// In a cache database, only the keys that a prefix rule protects are strict, for as long as it has its rule.
+		admin := harness.DialWire(t, c.Nodes[1].Addr())
+		for _, step := range []struct {
+			command, prefix string
+			strict          bool
+		}{
+			{"PREFIX SETDB 0 POLICY allkeys-adaptive", "session:", false},
+			{"PREFIX SET job: POLICY noeviction", "job:", true},
+			{"PREFIX DEL job:", "job:", false},
+			{"PREFIX DELDB 0", "session:", true},
+			{"PREFIX SETDB 1 POLICY allkeys-adaptive", "session:", true},
+		} {
+			fmt.Fprint(admin.Conn, step.command+"\r\n")
+			reply := admin.Reply(t)
+			time.Sleep(time.Second) // the metadata reaches the other nodes
+			if took := pipelineTime(t, c, step.prefix); (took > strict/4) != step.strict {
+				t.Errorf("after %s (%s), a pipeline on %s takes %v; a strict one took %v", step.command, reply, step.prefix, took, strict)
+			}
+		}
 	})
 }
 

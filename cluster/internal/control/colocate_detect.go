@@ -72,7 +72,7 @@ func (c *prefixChooser) choose() error {
 	}
 	for _, prefix := range wide {
 		parts := slices.DeleteFunc(slices.Clone(narrow), func(p string) bool { return !strings.HasPrefix(p, prefix) })
-		c.chooseWithin(prefix, wideSizes[prefix].Bytes, parts, narrowSizes)
+		c.chooseWithin(prefix, wideSizes[prefix], parts, narrowSizes)
 	}
 	err = c.chooseIndexes()
 	slices.Sort(c.chosen)
@@ -111,49 +111,52 @@ func (c *prefixChooser) chooseIndexes() error {
 	}
 	plurals, sizes, err := c.bySize(plurals)
 	for _, plural := range plurals {
-		if size := sizes[plural]; size.Keys == 1 && c.objection(plural, size.Bytes) == "" {
-			c.decide(plural, size.Bytes)
+		if size := sizes[plural]; size.Keys == 1 && c.objection(plural, size) == "" {
+			c.decide(plural, size)
 		}
 	}
 	return err
 }
 
 // chooseWithin decides between a wide prefix and its narrow parts.
-func (c *prefixChooser) chooseWithin(wide string, bytes int64, parts []string, sizes map[string]replicas.KeySize) {
-	unrelated := bytes
+func (c *prefixChooser) chooseWithin(wide string, size replicas.KeySize, parts []string, sizes map[string]replicas.KeySize) {
+	unrelated := size.Bytes
 	for _, part := range parts {
 		unrelated -= sizes[part].Bytes
 	}
-	used, why := c.history.Used[wide] > 0, c.objection(wide, bytes)
-	namespace := !used && unrelated > max(bytes/2, c.dataset/bulkShare, namespaceBytes)
+	used, why := c.history.Used[wide] > 0, c.objection(wide, size)
+	namespace := !used && unrelated > max(size.Bytes/2, c.dataset/bulkShare, namespaceBytes)
 	if why == "" && !namespace || c.history.Busy[wide] > 0 {
-		c.decide(wide, bytes)
+		c.decide(wide, size)
 		return
 	}
 	if used {
 		c.skipped = append(c.skipped, SkippedPrefix{Prefix: wide, Why: why})
 	}
 	for _, part := range parts {
-		c.decide(part, sizes[part].Bytes)
+		c.decide(part, sizes[part])
 	}
 }
 
-func (c *prefixChooser) decide(prefix string, bytes int64) {
-	if why := c.objection(prefix, bytes); why != "" {
+func (c *prefixChooser) decide(prefix string, size replicas.KeySize) {
+	if why := c.objection(prefix, size); why != "" {
 		c.skipped = append(c.skipped, SkippedPrefix{prefix, why, anyWithin(c.history.Busy, prefix)})
 		return
 	}
-	c.chosen, c.budget, c.colocated = append(c.chosen, prefix), c.budget-bytes, c.colocated+bytes
+	c.chosen, c.budget, c.colocated = append(c.chosen, prefix), c.budget-size.Bytes, c.colocated+size.Bytes
 }
 
 // objection returns the reason not to colocate a prefix, or "".
-func (c *prefixChooser) objection(prefix string, bytes int64) string {
+func (c *prefixChooser) objection(prefix string, size replicas.KeySize) string {
+	bytes := size.Bytes
 	excepted := slices.ContainsFunc(c.present.Words(), func(rule string) bool {
 		return strings.HasPrefix("!"+prefix, rule) || strings.HasPrefix(rule, "!"+prefix)
 	})
 	switch {
 	case excepted:
 		return "the rules make an exception for them"
+	case size.Cached > bytes/bulkShare: // a rule applies to all databases, and a cache grows until memory is full
+		return "the keys of a cache database have the same prefix"
 	case c.dataset >= status.SubstantialBytes && bytes > c.dataset/bulkShare:
 		return "they are more than a quarter of the data"
 	case c.dataset == 0:

@@ -34,6 +34,7 @@ func TestChoosePrefixes(t *testing.T) {
 		"namespace":       {used: "app:job:", keys: mebibytes{"app:page:1": 5}, chosen: "app:job:"},
 		"cluster port":    {used: "app:job: cart:", routed: "app:page: cart:", keys: mebibytes{"page:1": 1}, chosen: "app:job:", skipped: "cart:"},
 		"too large":       {used: "a: b:", keys: mebibytes{"a:1": 50, "b:1": 20, "c:1": 900}, chosen: "b:", skipped: "a:"},
+		"cache database":  {used: "app:job: :1:", keys: mebibytes{"app:cached": 1, ":1:cached": 1, "other": 9}, chosen: "app:job:", skipped: ":1:"},
 		"exception":       {used: "cache: job:", rules: "* !cache:", skipped: "cache:"},
 	} {
 		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(tc.used), Routed: recent(tc.routed)}, budget: 64 << 20}
@@ -45,7 +46,7 @@ func TestChoosePrefixes(t *testing.T) {
 			sizes := map[string]replicas.KeySize{}
 			for key, size := range tc.keys {
 				if rule := r.RuleOf([]byte(key)); !c.present.Match([]byte(key)) {
-					sizes[rule] = sizes[rule].Plus(replicas.KeySize{Keys: 1, Bytes: size << 20})
+					sizes[rule] = sizes[rule].Plus(replicas.KeySize{Keys: 1, Bytes: size << 20, Cached: int64(strings.Count(key, "cached")) * size << 20})
 				}
 			}
 			return sizes, nil

@@ -179,11 +179,13 @@ type Releaser interface {
 type KeySize struct {
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
+
+	Cached int64 `json:"cached,omitempty"` // the part of Bytes that is evictable and in a cache database
 }
 
 // Plus returns the sum of two sizes.
 func (s KeySize) Plus(other KeySize) KeySize {
-	return KeySize{s.Keys + other.Keys, s.Bytes + other.Bytes}
+	return KeySize{s.Keys + other.Keys, s.Bytes + other.Bytes, s.Cached + other.Cached}
 }
 
 // MeasureTimeout limits the scan that precedes an attempt. Clients are not paused during it.

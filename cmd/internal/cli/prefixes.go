@@ -22,7 +22,8 @@ func newPrefixesCommand() *cobra.Command {
 		Long: `Show statistics by key prefix for a server or for the whole cluster: keys, bytes, hit ratio,
 evictions, expirations, keys without a TTL, and the share of keys that were written but never read.
 Up to 32 prefixes are detected automatically. Prefixes defined with PREFIX SET also show their quota
-and the writes refused for lack of memory. To find the largest keys, run cached bigkeys.`,
+and the writes refused for lack of memory. A row such as (db1) sums the keys that a database rule
+governs, which the other rows count too. To find the largest keys, run cached bigkeys.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")

@@ -120,6 +120,17 @@ func (s *scan) visit(k *store.KeyInfo) {
 		r = s.table.ofKey(k.Name, k.Bytes)
 	}
 	s.keys++
+	s.count(r, k)
+	if k.Governor != "" {
+		s.count(s.table.row(k.Governor, true), k)
+	}
+
+	if len(s.largest) < keysShown || k.Bytes > s.largest[keysShown-1].Bytes {
+		s.addLarge(k)
+	}
+}
+
+func (s *scan) count(r *row, k *store.KeyInfo) {
 	r.Keys++
 	r.Bytes += k.Bytes
 	if !k.HasTTL {
@@ -128,9 +139,6 @@ func (s *scan) visit(k *store.KeyInfo) {
 	if !k.Read {
 		r.NeverRead++
 		r.unread.add(k.ID, s.table.sampleLimit())
-	}
-	if len(s.largest) < keysShown || k.Bytes > s.largest[keysShown-1].Bytes {
-		s.addLarge(k)
 	}
 }
 

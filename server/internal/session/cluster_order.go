@@ -34,6 +34,8 @@ func (r *writeRun) continuedBy(cmd *command.Command) bool {
 type strictness struct {
 	all  bool          // strict-order
 	keys *layout.Rules // strict-keys
+
+	wildcard bool // keys contains "*"
 }
 
 // strictnessFor returns the settings that apply to a session. A client of the cluster port divides its commands
@@ -48,8 +50,29 @@ func (srv *Service) strictnessFor(s *session) strictness {
 
 // hasStrictKey reports whether strict-keys selects a key of a command.
 func (s *session) hasStrictKey(cmd *command.Command, args [][]byte) bool {
-	_, ok := route.StrictKey(s.strict.keys, cmd, args)
+	_, ok := s.strictKey(cmd, args)
 	return ok
+}
+
+// strictKey returns the first key of a command that strict-keys selects.
+func (s *session) strictKey(cmd *command.Command, args [][]byte) (key []byte, ok bool) {
+	if !s.exemptsCache() {
+		return route.StrictKey(s.strict.keys, cmd, args)
+	}
+
+	var few [8][]byte
+	for _, key := range cmd.KeysOf(args, few[:0]) {
+		if s.srv.ks.PrefixProtects(key) && s.strict.keys.MatchName(key) {
+			return key, true
+		}
+	}
+	return nil, false
+}
+
+// exemptsCache reports whether strict-keys has "*" and the selected database is a cache, where "*" selects only the
+// keys that a prefix rule protects. The result is not stored, because SELECT or a new rule can change it at any time.
+func (s *session) exemptsCache() bool {
+	return s.strict.wildcard && s.strict.keys != nil && s.srv.ks.IsCache(s.caller.DB())
 }
 
 // strictCall remembers the last call of a submission that has a strict key. All earlier ones are in the same partition.
@@ -58,8 +81,8 @@ type strictCall struct {
 	exists bool
 }
 
-func (c *strictCall) add(rules *layout.Rules, cmd *command.Command, args [][]byte) {
-	if key, ok := route.StrictKey(rules, cmd, args); ok {
+func (c *strictCall) add(s *session, cmd *command.Command, args [][]byte) {
+	if key, ok := s.strictKey(cmd, args); ok {
 		c.key, c.exists = append(c.key[:0], key...), true
 	}
 }
@@ -67,7 +90,7 @@ func (c *strictCall) add(rules *layout.Rules, cmd *command.Command, args [][]byt
 // waitsForOrder reports whether a data command must wait for the calls that l has collected.
 func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	if earlier := &l.begun.strict; earlier.exists {
-		if key, ok := route.StrictKey(s.strict.keys, cmd, args); ok && m.shards.KeyMayOvertake(earlier.key, key) {
+		if key, ok := s.strictKey(cmd, args); ok && m.shards.KeyMayOvertake(s.caller.DB(), earlier.key, key) {
 			return true
 		}
 	}
@@ -91,6 +114,6 @@ func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool
 // AdoptStrictness applies strict-order and strict-keys.
 func (srv *Service) AdoptStrictness() error {
 	keys, err := layout.ParseRules(srv.config.String("strict-keys"))
-	srv.strict.Store(&strictness{all: srv.config.Bool("strict-order"), keys: keys})
+	srv.strict.Store(&strictness{all: srv.config.Bool("strict-order"), keys: keys, wildcard: keys.MatchName(nil)})
 	return err
 }

@@ -85,6 +85,30 @@ func TestAutomaticSplitColocatesStrictKeysThatAreUsedTogether(t *testing.T) {
 	})
 }
 
+func TestAutomaticSplitSpreadsACacheDatabase(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
+		c := g.clients[0]
+		c.Expect("CONFIG SET strict-keys *", "OK")
+		c.Expect("PREFIX SETDB 1 POLICY allkeys-adaptive", "OK")
+		c.Expect("PREFIX SET job: POLICY noeviction", "OK")
+		c.Do("SETRANGE large 500000 x")
+		for i := range 40 {
+			c.Send("SELECT 0", fmt.Sprintf("MSET cart:%d x cart:all x", i), "SELECT 1", fmt.Sprintf("MSET page:%d x page:all x", i))
+			c.replies(4)
+			c.Send("MULTI", fmt.Sprintf("SET view:%d x", i), "SET view:all x", "EXEC")
+			c.replies(4)
+			c.Do(fmt.Sprintf("MSET job:%d x job:all x", i))
+			time.Sleep(9 * time.Second)
+		}
+
+		addSpare()
+		g.await("the split", g.partitioned)
+		if got := g.servers[0].Node().Meta().Colocation.Rules.String(); got != "cart: job:" {
+			t.Errorf("the rules are %q", got)
+		}
+	})
+}
+
 func TestSplitIgnoresAFinishedBulkLoad(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		c := g.clients[0]

@@ -116,7 +116,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 		m.ns = l.begun.calls[len(l.begun.calls)-1].ns
 		l.begun.calls[len(l.begun.calls)-1].measured = &m
 	}
-	l.begun.strict.add(s.strict.keys, cmd, l.call.Args)
+	l.begun.strict.add(s, cmd, l.call.Args)
 	s.noteWrite(cmd, l.call.Args)
 	if l.call.Tracked && s.push.Caches() {
 		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)

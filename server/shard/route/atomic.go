@@ -20,7 +20,7 @@ func (rt *Router) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	}
 	p := rt.host.Layout().Of(keys[0])
 	rt.demand.CountIn(p, c.Home || c.Routed)
-	if s := rt.sample(true); s != nil {
+	if s := rt.sample(true, c.DB.Index()); s != nil {
 		s.addKeys(keys...)
 		rt.countSample(s)
 	}

@@ -46,7 +46,7 @@ func (rt *Router) countCall(c *engine.Call) {
 	if !rt.host.Layout().CanSplit() {
 		return
 	}
-	if s := rt.sample(isAtomic(c)); s != nil {
+	if s := rt.sample(rt.isAtomic(c), c.DB.Index()); s != nil {
 		s.Call(c)
 		rt.countSample(s)
 	}
@@ -69,7 +69,7 @@ type requestSample struct {
 var requestSamples = sync.Pool{New: func() any { return new(requestSample) }}
 
 // sample returns nil unless the current request is sampled. The caller must pass any other result to countSample.
-func (rt *Router) sample(atomic bool) *requestSample {
+func (rt *Router) sample(atomic bool, db int) *requestSample {
 	mixWeight, prefixWeight := rt.demand.SampleMix(), int64(0)
 	if atomic && rt.host.Layout().MaxCount() > 1 {
 		prefixWeight = rt.demand.Transactions.Sample()
@@ -79,6 +79,10 @@ func (rt *Router) sample(atomic bool) *requestSample {
 	}
 	s := requestSamples.Get().(*requestSample)
 	s.mixWeight, s.prefixWeight, s.atomic = mixWeight, prefixWeight, atomic
+	s.prefixes.cache = nil
+	if rt.host.Keyspace.IsCache(db) {
+		s.prefixes.cache = rt.host.Keyspace
+	}
 	s.prefixes.reset(rt.host.Layout())
 	return s
 }

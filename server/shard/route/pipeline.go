@@ -38,8 +38,8 @@ func StrictKey(rules *layout.Rules, cmd *command.Command, args [][]byte) (key []
 
 // KeyMayOvertake reports whether a command on key could take effect before a collected call on the key earlier.
 // The caller would then wait, so the pair counts as a transaction in the choice of prefixes to colocate.
-func (rt *Router) KeyMayOvertake(earlier, key []byte) bool {
-	if s := rt.sample(true); s != nil {
+func (rt *Router) KeyMayOvertake(db int, earlier, key []byte) bool {
+	if s := rt.sample(true, db); s != nil {
 		s.addKeys(earlier, key)
 		rt.countSample(s)
 	}

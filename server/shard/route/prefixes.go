@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/scatter"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // This file samples the key prefixes of transactions, from which the cluster proposes colocation rules.
@@ -25,6 +26,8 @@ type prefixSample struct {
 	text     []byte
 	keys     int
 
+	cache *store.Keyspace // set in a cache database, whose evictable keys must spread over all partitions
+
 	// These fields describe the current step.
 	first int // its first index in prefixes
 	group int // of its previous key, or -1
@@ -32,14 +35,14 @@ type prefixSample struct {
 }
 
 func (s *prefixSample) reset(l layout.Layout) {
-	*s = prefixSample{layout: l, prefixes: s.prefixes[:0], text: s.text[:0], group: -1}
+	*s = prefixSample{layout: l, cache: s.cache, prefixes: s.prefixes[:0], text: s.text[:0], group: -1}
 }
 
 func (s *prefixSample) addKeys(keys ...[]byte) {
 	for _, key := range keys[:min(len(keys), maxSampledKeys-s.keys)] {
 		group := s.layout.Group(key)
 		s.keys, s.group, s.spans = s.keys+1, group, s.spans || s.group >= 0 && s.group != group
-		if !s.layout.Rules().Match(key) {
+		if !s.layout.Rules().Match(key) && (s.cache == nil || s.cache.PrefixProtects(key)) {
 			s.addPrefix(layout.NarrowPrefix(key))
 		}
 	}
@@ -66,13 +69,15 @@ func (s *prefixSample) endStep() {
 }
 
 // isAtomic reports whether a call would lock its partitions if its keys were in several.
-func isAtomic(c *engine.Call) bool {
+func (rt *Router) isAtomic(c *engine.Call) bool {
 	switch cmd := c.Cmd; {
 	case cmd.OneKey() != 0 && cmd.Apart == nil || cmd.Is(command.AllKeys):
 		return false
 	case scatter.Splits(cmd):
-		_, strict := StrictKey(c.StrictKeys, cmd, c.Args)
-		return strict
+		key, strict := StrictKey(c.StrictKeys, cmd, c.Args)
+		ks := rt.host.Keyspace
+		exempt := strict && c.StrictKeys.MatchName(nil) && ks.IsCache(c.DB.Index()) && !ks.PrefixProtects(key)
+		return strict && !exempt
 	}
 	return true
 }

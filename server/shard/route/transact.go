@@ -24,7 +24,7 @@ func (rt *Router) Transact(t *engine.Batch) {
 	for i := range t.Guards {
 		keys = append(keys, t.Guards[i].Key)
 	}
-	if s := rt.sample(true); s != nil {
+	if s := rt.sample(true, t.DB.Index()); s != nil {
 		t.Observer, s.watched = s, keys[len(t.Keys):]
 		defer func() {
 			t.Observer = nil
