@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,17 +36,12 @@ func startInitNode(t *testing.T) (envOf func(user string) []string) {
 	}
 }
 
-// TestFrameworkGrants checks that the app user needs the grants in the framework table, and no others.
-func TestFrameworkGrants(t *testing.T) {
+// TestFrameworksNeedNoGrants runs the framework calls that use @dangerous commands as the app user.
+func TestFrameworksNeedNoGrants(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/develop/connecting.md")
-	check(t, err)
 	const connect = "import os, sys, redis; url = os.environ['CACHE_URL'] + '?ssl_ca_certs=' + os.environ['CACHE_CA']; r = redis.from_url(url); "
 	envOf := startInitNode(t)
-	setRules := func(rules string) {
-		run(t, t.TempDir(), envOf("operator"), python(t, "python3-redis", "redis"), "-c", connect+"r.execute_command('ACL', 'SETUSER', 'app', *sys.argv[1].split())", rules).wait()
-	}
 	for framework, argv := range map[string][]string{
 		"django-redis": {python(t, "python3-django-redis", "django_redis"), "-c", connect +
 			"from django.conf import settings; settings.configure(); from django_redis.cache import RedisCache; c = RedisCache(url, {}); c.clear(); c.keys('*')"},
@@ -55,16 +49,8 @@ func TestFrameworkGrants(t *testing.T) {
 		"BullMQ": {"node", "-e", `const connection = new (require("ioredis"))(process.env.CACHE_URL, {tls: {ca: fs.readFileSync(process.env.CACHE_CA)}});
 			new (require("bullmq").Queue)("jobs", {connection}).getWorkers().then(() => process.exit())`},
 	} {
-		row := regexp.MustCompile(`(?m)^\| ` + framework + ` .*`).FindString(string(page))
-		grants := strings.Join(regexp.MustCompile(`\+[a-z|]+`).FindAllString(strings.ReplaceAll(row, `\|`, "|"), -1), " ")
-		env := append(envOf("app"), nodePath(t))
-		denied := suite.EndWithParent(exec.Command(argv[0], argv[1:]...))
-		denied.Env = append(os.Environ(), env...)
-		if out, _ := denied.CombinedOutput(); !strings.Contains(string(out), "no permissions") {
-			t.Errorf("%s was not denied without %s: %s", framework, grants, out)
-		}
-		setRules(grants)
-		run(t, t.TempDir(), env, argv[0], argv[1:]...).wait()
-		setRules(strings.ReplaceAll(grants, "+", "-"))
+		t.Run(framework, func(t *testing.T) {
+			run(t, t.TempDir(), append(envOf("app"), nodePath(t)), argv[0], argv[1:]...).wait()
+		})
 	}
 }

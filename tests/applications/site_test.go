@@ -111,8 +111,8 @@ func (s *site) place(n *testcluster.Node) error {
 	if err != nil {
 		return err
 	}
-	// The default user is for the test, and RQ needs CLIENT LIST.
-	users := strings.NewReplacer("user default off", "user default on nopass ~* &* +@all", "-@dangerous", "-@dangerous +client|list")
+	// The default user is for the test.
+	users := strings.NewReplacer("user default off", "user default on nopass ~* &* +@all")
 	return os.WriteFile(n.ConfigFile, []byte(users.Replace(string(config))), 0o600)
 }
 

@@ -101,7 +101,7 @@ func (r *run) checkFixedChoices() error {
 	case r.SentinelPort != nil && *r.SentinelPort != m.SentinelPort:
 		return fmt.Errorf("--sentinel-port applies only to a new cluster; to change the one in %s, use cached config set sentinel-port", r.Dir)
 	case r.PlainPort != 0 && r.PlainPort != m.PlainPort:
-		return fmt.Errorf("--plain-port applies only to a new cluster; to change the one in %s, use cached config set port", r.Dir)
+		return fmt.Errorf("--plain-port applies only to a new cluster; to change the one in %s, see docs/operate/security.md#ports-with-tls", r.Dir)
 	case r.Port != 0 && r.Port != m.Port:
 		return fmt.Errorf("the cluster in %s uses port %d; omit --port", r.Dir, m.Port)
 	}
