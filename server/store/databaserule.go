@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/internal/retention"
@@ -72,34 +71,6 @@ func (ks *Keyspace) PrefixProtects(key []byte) (protects bool) {
 func (ks *Keyspace) protects(p *Prefix) bool { return !evictsAll(cmp.Or(p.Policy, ks.Policy())) }
 
 func evictsAll(policy string) bool { return strings.HasPrefix(policy, "allkeys-") }
-
-// ProtectedKeys reports whether the selected database holds a key that no policy may evict. The view's stripes must be
-// locked. It visits the keys of a stripe unless the rules show that all of them are evictable.
-func (db *DB) ProtectedKeys() (found bool) {
-	db.v.eachStripe(func(s *stripe) {
-		ix := s.dbs[db.n]
-		if ix == nil || s.evictsAllOf(db.n) {
-			return
-		}
-
-		for from := uint64(0); from < 1<<32 && !found; {
-			from = ix.next(from, func(_, handle uint32) bool {
-				e := entry(s.heap.Bytes(handle))
-				found = found || !e.expired(db.v.cutoff) && !s.schemeFor(db.n, s.key(e)).covers(e)
-				return !found
-			})
-		}
-	})
-	return found
-}
-
-// evictsAllOf reports whether a database is a cache, and no prefix rule protects any key of the stripe.
-func (s *stripe) evictsAllOf(db int) bool {
-	rule := s.prefixes.ofDatabase(db)
-	return rule != nil && evictsAll(rule.scheme.name) && !slices.ContainsFunc(s.prefixes, func(h stripePrefix) bool {
-		return h.database == noDatabase && h.group != nil && h.scheme.protected(h.Bytes, h.volatile) > 0
-	})
-}
 
 // ofDatabase returns the rule of a database, or nil.
 func (hs stripePrefixes) ofDatabase(db int) *stripePrefix {

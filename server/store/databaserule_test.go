@@ -58,23 +58,6 @@ func TestPrefixRulesWithAPolicyWinOverADatabaseRule(t *testing.T) {
 	}
 }
 
-func TestProtectedKeysLooksAtTheSelectedDatabase(t *testing.T) {
-	_, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
-	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru"})
-	setPrefix(t, db, Prefix{Name: "job:", Policy: "noeviction"})
-	for _, step := range []struct {
-		db   int
-		key  string
-		want bool
-	}{{1, "page", false}, {0, "job:1", true}, {1, "other", false}, {1, "job:2", true}} {
-		db.Select(step.db)
-		db.SetString([]byte(step.key), []byte("v"), 0)
-		if got := db.ProtectedKeys(); got != step.want {
-			t.Errorf("after %+v: %v", step, got)
-		}
-	}
-}
-
 func TestDatabaseRulesStayWithTheirNumbersInASwap(t *testing.T) {
 	ks, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
 	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
