@@ -59,6 +59,16 @@ func (p *PrefixStats) HitRatio() (float64, bool) {
 // NeverReadRatio returns the share of the keys that were written but never read.
 func (p *PrefixStats) NeverReadRatio() float64 { return float64(p.NeverRead) / float64(max(p.Keys, 1)) }
 
+// KeyClass counts the keys of a partition that have the same database and prefix, and that all have or lack a TTL.
+// NODE CENSUS returns a list of classes for each partition.
+type KeyClass struct {
+	DB     int   `json:"db"`
+	Prefix int   `json:"prefix"` // the index of the longest matching prefix in the request, or -1
+	HasTTL bool  `json:"has_ttl"`
+	Keys   int64 `json:"keys"`
+	Bytes  int64 `json:"bytes"` // before compression
+}
+
 // LargeKey is one of the largest keys.
 type LargeKey struct {
 	Key    string `json:"key"`

@@ -38,6 +38,7 @@ type outcome struct {
 	text    string
 
 	Colocation *cluster.ColocationProposal `json:"colocation,omitempty"`
+	Eviction   *evictionPreview            `json:"eviction,omitempty"`
 	Warnings   []string                    `json:"warnings,omitempty"`
 }
 

@@ -30,6 +30,7 @@ func readClusterSettings(p profile.Profile) (peers []provision.Settings, warning
 		return nil, nil, err
 	}
 	defer all.close()
+	rules, rulesErr := a.evictRules()
 	for _, n := range all.nodes {
 		if n.conn == nil {
 			warnings = append(warnings, fmt.Sprintf("the settings of %s were not read: %v", n.name, n.err))
@@ -39,12 +40,32 @@ func readClusterSettings(p profile.Profile) (peers []provision.Settings, warning
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", n.name, err)
 		}
+		if rulesErr == nil { // without a leader, the node's settings are the best guess
+			updateEvictChoice(s, rules.choice())
+		}
 		peers = append(peers, s)
 	}
 	if len(peers) == 0 {
 		return nil, nil, provision.ErrUnreachable
 	}
 	return peers, warnings, nil
+}
+
+// updateEvictChoice replaces evict and evict-db, which describe the first start, with the present choice.
+// It adds neither to a node that lacks both, because they would change its defaults.
+func updateEvictChoice(s provision.Settings, c evictChoice) {
+	if config.Evict(s.Get("evict")).With(config.EvictDB(s.Get("evict-db"))).Defaults() == nil {
+		return
+	}
+
+	delete(s, "evict")
+	delete(s, "evict-db")
+	if c.databases != "" {
+		s.Set("evict-db", string(c.databases))
+	}
+	if c.prefixes != "" || c.databases == "" {
+		s.Set("evict", string(cmp.Or(c.prefixes, config.EvictNone)))
+	}
 }
 
 // inheritableSettings returns the node's users and explicit settings, including saved changes that wait for a restart.

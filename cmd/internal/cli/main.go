@@ -66,6 +66,7 @@ func newRootCommand() *cobra.Command {
 		newBenchCommand(),
 		newSplitCommand(),
 		newColocateCommand(),
+		newEvictionCommand(),
 		newDrainCommand(),
 		newRemoveCommand(),
 		newPrepareStopCommand(),

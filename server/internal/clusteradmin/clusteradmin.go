@@ -48,6 +48,8 @@ type Reports interface {
 	Activity(may func(command string) bool) *activity.Now
 	// Keys returns key statistics, limited to the commands that may permits.
 	Keys(q activity.KeysQuery, may func(command string) bool) *activity.Keys
+	// Classify counts the keys of each partition that the node leads. It returns nil if the node cannot scan now.
+	Classify(prefixes [][]byte) map[int][]activity.KeyClass
 	// Explain describes a key, if may permits that.
 	Explain(db int, key []byte, may func(command string) bool) (*activity.Explanation, error)
 	// Events returns the cluster's timeline, newest first.

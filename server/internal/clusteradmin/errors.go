@@ -60,6 +60,8 @@ const (
 const (
 	errColocationUnknown = protocol.Error("UNKNOWNOUTCOME The new rules were not confirmed; cached status shows whether they took effect")
 	errMayNotExplain     = protocol.Error("NOPERM explaining a key requires permission to run EXISTS on that key")
+	errMayNotCount       = protocol.Error("NOPERM counting keys by prefix requires permission to run HOTKEYS")
+	errCannotCount       = protocol.Error("TRYAGAIN The node is stopping, or too many scans are running")
 	errMayNotDetect      = protocol.Error("NOPERM listing the prefixes of recent transactions requires permission to run HOTKEYS")
 )
 

@@ -26,6 +26,20 @@ func (h Handler) nodeKeys(c *engine.Call) {
 	replyJSON(c, h.reports.Keys(q, h.Conn.MayRun))
 }
 
+func (h Handler) nodeCensus(c *engine.Call) {
+	if !h.Conn.MayRun("HOTKEYS") { // the counts would reveal key names
+		c.Out.Error(errMayNotCount)
+		return
+	}
+
+	classes := h.reports.Classify(c.Args[2:])
+	if classes == nil {
+		c.Out.Error(errCannotCount)
+		return
+	}
+	replyJSON(c, classes)
+}
+
 func (h Handler) nodeExplain(c *engine.Call) {
 	db := int64(0)
 	if options := c.Args[3:]; len(options) > 0 {

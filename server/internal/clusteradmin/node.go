@@ -40,6 +40,12 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeAdvice},
 			{Command: command.Command{
+				Name: "CENSUS", Syntax: "[prefix [prefix ...]]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Counts the keys and bytes of the partitions that this node leads by database, prefix and TTL, as JSON.",
+				Notes:   []string{"Use cached eviction, which adds up all nodes. The command requires permission to run HOTKEYS."},
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeCensus},
+			{Command: command.Command{
 				Name: "COLOCATE", Syntax: "prefix [prefix ...] [DROPEVICTABLE] [IFRULES rules]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Summary: "Keeps the keys with some prefixes in one partition, and moves the existing ones there.",
 				Notes: []string{

@@ -100,14 +100,9 @@ func (r *Reporter) refresh(cache *censusCache, partitions []int, rules []string)
 
 // run visits the keys of a scan. It returns false if Close interrupted it.
 func (r *Reporter) run(s *scan) bool {
-	segments := 0
+	proceed := r.pacer()
 	for _, p := range s.partitions {
-		r.o.Keyspace.Census(p, r.o.Now().UnixMilli(), s.visit, func() bool {
-			if segments++; segments%batchSegments == 0 {
-				time.Sleep(batchRest)
-			}
-			return !r.closed.Load()
-		})
+		r.o.Keyspace.Census(p, r.o.Now().UnixMilli(), s.visit, proceed)
 	}
 	return !r.closed.Load()
 }
