@@ -33,7 +33,7 @@ func main() {
 }
 
 func run(ctx context.Context, url string) error {
-	c, err := client.Dial(ctx, url)
+	c, err := client.Dial(ctx, url, client.WithDatabase(1)) // the cache database
 	if client.IsDown(err) {
 		return fmt.Errorf("%w\n%s", err, noServer)
 	}
@@ -41,7 +41,7 @@ func run(ctx context.Context, url string) error {
 		return err
 	}
 	defer c.Close()
-	users := client.NewCache(c, "user", client.JSON[User](), client.Policy{TTL: time.Minute})
+	users := client.NewCache(c, "cache:user", client.JSON[User](), client.Policy{TTL: time.Minute})
 	u, meta, err := users.GetOrLoad(ctx, "42", loadUser)
 	if err != nil {
 		return err

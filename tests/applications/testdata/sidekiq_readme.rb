@@ -29,8 +29,20 @@ def retrying(&block)
   end
 end
 
+# in_cache runs a pipeline in the README's cache database, and returns its last reply.
+def in_cache
+  replies = retrying do |r|
+    r.pipelined do |p|
+      p.call("SELECT", 1)
+      yield p
+      p.call("SELECT", 0)
+    end
+  end
+  replies[-2]
+end
+
 def browse(round)
-  retrying { |r| r.pipelined { |p| 16.times { |i| p.set("cache:#{round}:#{i}", "." * 16_384, ex: 3600) } } }
+  in_cache { |p| 16.times { |i| p.set("page:#{round}:#{i}", "." * 16_384, ex: 3600) } }
 end
 
 if $PROGRAM_NAME == __FILE__
@@ -39,7 +51,7 @@ if $PROGRAM_NAME == __FILE__
   Sidekiq::Client.push_bulk("class" => Job, "args" => Array.new(count) { |n| [n] })
   Sidekiq.redis { |r| locks.each { |lock| r.set(lock, "owner", nx: true, px: 3_600_000) } }
   384.times { |n| browse("first#{n}") } # 96 MiB
-  abort "nothing was evicted" if retrying(&:dbsize) >= 384 * 16
+  abort "nothing was evicted" if in_cache(&:dbsize) >= 384 * 16
   0.step do |round|
     break if File.exist?("stop")
     browse(round)
