@@ -22,8 +22,8 @@ and how to connect. DIR also gets a connection profile for --profile, and a Prom
 configuration. Each node is named after its host.
 
 By default, any key can be evicted, including jobs, locks and sessions. To keep them, pass
---evict-db 1 and use database 1 for cached data only. You can also list the prefixes of cached data
-in --evict, or pass --evict none. Each of these also stores all keys on disk.
+--evict-db 1 and use database 1 only for the cache. You can also list the prefixes of your cache
+entries in --evict, or pass --evict none. Each of these also stores all keys on disk.
 
 Keep DIR private, because it holds the passwords, the cluster secret and the key of a new CA.
 The key of your own CA is never copied, so pass --ca-key on every run.
