@@ -54,7 +54,7 @@ func TestOnePasswordWorksEverywhere(t *testing.T) {
 		c.contains(c.exchange(c.addr(c.hosts[0], 0), c.tls, "AUTH "+c.password("app")+"\r\nQUIT\r\n"), "-WRONGPASS")
 
 		steps := regexp.MustCompile("(?s)older cluster.*?```sh[^\n]*\n(.*?)```").FindStringSubmatch(manual)[1]
-		local := strings.NewReplacer("\\\n", "", "10.0.0.1", c.hosts[0], "6379", strconv.Itoa(c.port))
+		local := strings.NewReplacer("10.0.0.1", c.hosts[0], "6379", strconv.Itoa(c.port))
 		for line := range strings.Lines(local.Replace(steps)) {
 			if args, ok := strings.CutPrefix(line, "cached "); ok {
 				c.run(args)
