@@ -105,10 +105,8 @@ func (hs stripePrefixes) match(db int, key []byte) (passive, governor *stripePre
 	return passive, governor
 }
 
-// countingRules are the rules whose statistics include a key: the results of match.
-type countingRules [2]*stripePrefix
-
-func (hs stripePrefixes) countedBy(db int, key []byte) (rules countingRules) {
+// countedBy returns the rules whose statistics include a key. Either may be nil.
+func (hs stripePrefixes) countedBy(db int, key []byte) (rules [2]*stripePrefix) {
 	if hs != nil {
 		rules[0], rules[1] = hs.match(db, key)
 	}

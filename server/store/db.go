@@ -330,7 +330,7 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
 	db.v.noteRead(s, key, handle != 0)
-	db.v.countLookup(s, s.prefixes.countedBy(db.n, key), handle != 0)
+	db.v.countLookup(s, s.prefixes, db.n, key, handle != 0)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, handle != 0, false)
 	}
@@ -344,7 +344,7 @@ func (db *DB) Get(key []byte) (Value, bool) {
 // GetNoTouch is Get without marking the access, for TTL, TYPE, OBJECT and the like.
 func (db *DB) GetNoTouch(key []byte) (Value, bool) {
 	s, handle, hash := db.lookup(key)
-	db.v.countLookup(s, countingRules{}, handle != 0)
+	db.v.countLookup(s, nil, db.n, key, handle != 0)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, handle != 0, true)
 	}

@@ -132,7 +132,7 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 	}
 	e[4] |= everRead
 	db.v.noteRead(s, key, true)
-	db.v.countLookup(s, s.prefixes.countedBy(db.n, key), true)
+	db.v.countLookup(s, s.prefixes, db.n, key, true)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, true, false)
 	}
@@ -152,7 +152,7 @@ func (db *DB) CountRead(key []byte, hit bool) {
 		e[4] |= everRead
 	}
 	db.v.noteRead(s, key, hit)
-	db.v.countLookup(s, s.prefixes.countedBy(db.n, key), hit)
+	db.v.countLookup(s, s.prefixes, db.n, key, hit)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, hit, false)
 	}

@@ -50,15 +50,21 @@ func (v *view) retractLookups() {
 }
 
 // countLookup counts a hit or a miss in a locked stripe, and in prefix unless it is nil.
-func (v *view) countLookup(s *stripe, rules countingRules, hit bool) {
+func (v *view) countLookup(s *stripe, rules stripePrefixes, db int, key []byte, hit bool) {
 	if v.lookups.muted {
 		return
 	}
 	v.lookups.increment(s, hit, &s.hits, &s.misses)
-	for _, h := range rules {
-		if h != nil {
-			v.lookups.increment(s, hit, &h.Hits, &h.Misses)
-		}
+	if rules == nil {
+		return
+	}
+
+	passive, governor := rules.match(db, key)
+	if passive != nil {
+		v.lookups.increment(s, hit, &passive.Hits, &passive.Misses)
+	}
+	if governor != nil {
+		v.lookups.increment(s, hit, &governor.Hits, &governor.Misses)
 	}
 }
 

@@ -119,7 +119,7 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 func (s *stripe) update(handle uint32, e entry, hash uint64) {
 	p := s.policyOf(handle, e)
 	switch {
-	case s.victims != nil || s.change != nil || s.prefixes != nil: // another policy may get it
+	case s.victims != nil || s.change != nil: // another policy may get it
 		s.track(handle, hash, p)
 	case p != nil:
 		p.Update(handle, s.facts(p, e, hash))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // describe returns the text of an explanation, which the command line and the console share.
@@ -102,9 +103,13 @@ func evictability(x *activity.Explanation) string {
 }
 
 func ruleText(r *activity.KeyRule) string {
-	switch {
-	case r == nil:
+	if r == nil {
 		return "none"
+	}
+
+	switch db, forDatabase := store.RuleDatabase(r.Prefix); {
+	case forDatabase:
+		return fmt.Sprintf("database %d", db)
 	case r.Percent > 0:
 		return fmt.Sprintf(`prefix "%s", with a quota of %d%% of maxmemory`, r.Prefix, r.Percent)
 	case r.Quota > 0:
