@@ -395,6 +395,7 @@ func (c *initCluster) useConfig() {
 	c.run("config set maxmemory 256mb --yes" + c.as("operator"))
 	c.run("config save-users" + c.as("operator"))
 	c.run("config diff" + c.as("operator"))
+	c.contains(c.run("eviction --evict-db 1 --dry-run"+c.as("operator")), "becomes protected")
 	host := c.hosts[2]
 	c.contains(c.exchange(c.addr(host, 0), c.tls, "AUTH operator "+c.password("operator")+"\r\nCONFIG REWRITE\r\nQUIT\r\n"), "+OK\r\n+OK\r\n+OK")
 	c.check(c.nodes[2].Stop(time.Minute))
