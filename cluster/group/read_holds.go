@@ -115,7 +115,8 @@ func (r *readHolds) grant(id ServerID, term, has uint64, fresh func() bool) (lea
 	case now < h.until && (h.term != term || h.owesSince != 0 && now-h.owesSince > renewableLag):
 		return lease, false
 	case now >= h.until:
-		if h.settle(now); now < h.barredUntil || h.term == term && has < h.owes || !fresh() {
+		// has can be a heartbeat out of date, whereas acked includes the acknowledgements of the fast path.
+		if h.settle(now); now < h.barredUntil || h.term == term && max(has, h.acked) < h.owes || !fresh() {
 			return lease, false
 		}
 		h.term, h.start, h.acked, h.owes, h.silentSince = term, lease.Last, lease.Last, 0, 0
