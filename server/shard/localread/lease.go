@@ -116,7 +116,8 @@ func (r *Reader) RenewReadLeases() {
 	var wanted []int
 	for p, f := range r.sources[:r.host.Layout().Count()] {
 		t, applied, turn := f.pending.Load(), r.host.Cluster.Applied(p), f.Generation()
-		if !f.demand.update(applied, t != nil) || !allowed || applied == 0 || turn&1 != 0 || r.leaders.Leads(p) {
+		pays := f.demand.update(applied, t != nil)
+		if !pays && !f.replicaPort.wantLease(r.host.Cluster.Now()) || !allowed || applied == 0 || turn&1 != 0 || r.leaders.Leads(p) {
 			f.pending.Store(nil)
 			continue
 		}

@@ -165,7 +165,10 @@ func (src *source) suitsFollower(cmd *command.Command) bool {
 // countRead counts a call that a read lease has served, or could have.
 func (src *source) countRead(c *engine.Call, served bool) {
 	switch d := &src.demand; {
-	case src.Leads() || c.Age != command.Newest && c.Age != command.ByLease:
+	case src.Leads():
+	case prefersLease(c):
+		src.replicaPort.note(src.host.Cluster.Now())
+	case c.Age != command.Newest && c.Age != command.ByLease:
 	case served:
 		d.served.Add(1)
 	case (c.Cmd.Is(command.Read) || c.Cmd.Quick != nil) && src.suitsFollower(c.Cmd):

@@ -38,8 +38,9 @@ type source struct {
 	// Under constant writes, a replica may never reach the newest index. hasWritesUntil therefore keeps older ones.
 	awaited, reached atomic.Pointer[readIndex]
 
-	pending atomic.Pointer[leaseState] // nil unless a read lease is wanted
-	demand  leaseDemand
+	pending     atomic.Pointer[leaseState] // nil unless a read lease is wanted
+	demand      leaseDemand
+	replicaPort replicaPortReads
 }
 
 // latestIndex returns the newest index, or nil if the replica's data has been replaced since.
@@ -75,6 +76,9 @@ func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	for _, key := range c.Keys {
 		p := r.host.Layout().Of(key)
 		turn, ok := r.mayReadStale(p, c.Age)
+		if r.awaitsLeasedWrite(c, p, key) {
+			return false
+		}
 		redoing := r.sources[p].Redoing()
 		if f, _ := c.Inflight.(engine.Inflight); !ok || redoing&1 != 0 || f != nil && f.Uses(p) || r.lacksOwnWrite(c, p, key) {
 			return false
