@@ -107,6 +107,15 @@ func (w *WAL) SetSync(s Sync) error {
 	return err
 }
 
+// Flush waits until everything that was written before the call is on disk, whatever Sync says.
+// Concurrent calls share an fsync.
+func (w *WAL) Flush() error {
+	w.mu.Lock()
+	target := w.written
+	w.mu.Unlock()
+	return w.syncTo(target)
+}
+
 // Store returns a replica's part of the log; it is empty for one that is new.
 func (w *WAL) Store(k Key) *Store {
 	w.mu.Lock()
@@ -500,10 +509,7 @@ func (w *WAL) move(moves []move) error {
 			return err
 		}
 	}
-	w.mu.Lock()
-	target := w.written
-	w.mu.Unlock()
-	return w.syncTo(target)
+	return w.Flush()
 }
 
 // copy appends a record anew, if it is alive: check and copy are one step, since

@@ -150,11 +150,13 @@ func (l *AOF) committed() bool {
 	return have.Load() >= want || l.failing.Load()
 }
 
-// Flush has all that was appended on disk, whatever the policy.
-func (l *AOF) Flush() {
+// Flush has all that was appended on disk, whatever the policy. It reports whether it succeeded.
+func (l *AOF) Flush() bool {
+	want := l.added.Load()
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.write(true)
+	return l.synced.Load() >= want
 }
 
 // run is what each second asks for.

@@ -41,13 +41,10 @@ func (d *Disk) Committed() bool {
 }
 
 // Flush has all that changed on disk, whatever appendfsync says. False: there is no
-// append-only file.
+// append-only file, or it cannot be written.
 func (d *Disk) Flush() bool {
 	f := d.aof.Load()
-	if f != nil {
-		f.Flush()
-	}
-	return f != nil
+	return f != nil && f.Flush()
 }
 
 func (d *Disk) aofOptions() AOFOptions {

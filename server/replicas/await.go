@@ -3,10 +3,21 @@ package replicas
 import (
 	"context"
 	"time"
+
+	"github.com/cachedserver/cached/server/replicate"
 )
 
 // Ends are places in the feeds: what is before them was sent to replicas that are up to date.
 type Ends [languages]int64
+
+// Progress is what a replica acknowledges about a write.
+type Progress int
+
+// The kinds of Progress.
+const (
+	Received Progress = iota // for WAIT
+	Synced                   // to its append-only file, for WAITAOF
+)
 
 // Ends are the present ends of the feeds.
 func (d *Set) Ends() (at Ends) {
@@ -19,9 +30,13 @@ func (d *Set) Ends() (at Ends) {
 }
 
 // Having is how many replicas have acknowledged all up to some ends.
-func (d *Set) Having(ends Ends) (n int64) {
+func (d *Set) Having(ends Ends, kind Progress) (n int64) {
 	for _, r := range d.List() {
-		if r.online.Load() && r.acked.Load() >= ends[r.language()] {
+		offset := r.acked.Load()
+		if kind == Synced {
+			offset = r.syncedEnd.Load() - 1
+		}
+		if r.online.Load() && offset >= ends[r.language()] {
 			n++
 		}
 	}
@@ -30,18 +45,21 @@ func (d *Set) Having(ends Ends) (n int64) {
 
 // Await waits until n replicas have acknowledged all up to some ends, and returns how many
 // have; it gives up when gone says that nobody waits for the answer.
-func (d *Set) Await(ctx context.Context, n int64, ends Ends, gone func() bool) int64 {
+func (d *Set) Await(ctx context.Context, n int64, ends Ends, kind Progress, gone func() bool) int64 {
 	look := time.NewTicker(time.Second)
 	defer look.Stop()
 	for {
 		next := d.next()
-		have := d.Having(ends)
+		have := d.Having(ends, kind)
 		if have >= n || gone() {
 			return have
 		}
 		select {
 		case <-next:
 		case <-look.C:
+			if kind == Synced { // a cached replica reports it only on request, and may have just connected
+				d.AskAll(kind)
+			}
 		case <-d.o.Closing:
 			return have
 		case <-ctx.Done():
@@ -51,7 +69,13 @@ func (d *Set) Await(ctx context.Context, n int64, ends Ends, gone func() bool) i
 }
 
 // AskAll has replicas acknowledge at once what they have.
-func (d *Set) AskAll() { d.Tell([]byte("REPLCONF"), []byte("GETACK"), []byte("*")) }
+func (d *Set) AskAll(kind Progress) {
+	argument := "*"
+	if kind == Synced {
+		argument = replicate.AckAfterFsync
+	}
+	d.Tell([]byte("REPLCONF"), []byte("GETACK"), []byte(argument))
+}
 
 // acknowledged tells those who wait that a replica has come further.
 func (d *Set) acknowledged() {

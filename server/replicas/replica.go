@@ -43,6 +43,8 @@ type Replica struct {
 	acked    atomic.Int64 // offset
 	heard    atomic.Int64 // s
 
+	syncedEnd atomic.Int64 // the offset that it has on disk, plus 1; 0 until it reports one
+
 	backlogState
 }
 
@@ -87,6 +89,9 @@ func (r *Replica) host() string {
 	host, _, _ := net.SplitHostPort(r.conn.RemoteAddr())
 	return host
 }
+
+// NoteSynced records the offset that a replica has on disk. Redis reports -1 while it has none.
+func (r *Replica) NoteSynced(offset int64) { r.syncedEnd.Store(offset + 1) }
 
 // Acknowledge notes how far a replica is.
 func (r *Replica) Acknowledge(offset int64) {

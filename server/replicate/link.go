@@ -42,6 +42,9 @@ type Options struct {
 	To       Follower
 	Log      *slog.Logger
 
+	// Fsync, if set, gets the applied commands onto disk, and reports whether it succeeded.
+	Fsync func() bool
+
 	// Request replaces PSYNC, for a master that replies to another command in the same way.
 	Request []string
 

@@ -10,7 +10,7 @@ import (
 // sends: whole bytes are of commands that had their effect. Less than there is: the
 // end is torn, in the middle of a command or of a transaction.
 func Replay(in io.Reader, limits *protocol.Limits, apply func(db int, commands [][][]byte) error) (whole int64, err error) {
-	h := history{apply: apply, asked: func() error { return nil }, passed: func(n int64, _ int) { whole += n }}
+	h := history{apply: apply, asked: func(bool) error { return nil }, passed: func(n int64, _ int) { whole += n }}
 	var p protocol.Parser
 	var args [][]byte
 	buf, at := make([]byte, 0, readBuffer), 0

@@ -15,7 +15,7 @@ import (
 // history reads the commands that a master sends.
 type history struct {
 	apply  func(db int, commands [][][]byte) error
-	asked  func() error              // the master wants to know how far we are
+	asked  func(fsync bool) error    // the master wants to know how far we are
 	passed func(bytes int64, db int) // so many more had their effect, and db is selected now
 	db     int
 	from   int        // db of the first in queue
@@ -27,7 +27,7 @@ type history struct {
 // stream applies what comes, until the connection breaks, or, of a link that shall
 // end, until nothing comes any more.
 func (s *session) stream() error {
-	h := history{apply: s.o.To.Apply, asked: s.ack, passed: s.advance, db: s.Position().DB}
+	h := history{apply: s.o.To.Apply, asked: s.answerGetAck, passed: s.advance, db: s.Position().DB}
 	var till time.Time // when a link that ends has waited long enough
 	var p protocol.Parser
 	var args [][]byte
@@ -145,7 +145,7 @@ func (h *history) run(args [][]byte) error {
 		return h.turnTo(args[1])
 	case word == "REPLCONF":
 		if len(args) > 1 && string(upper(args[1])) == "GETACK" {
-			return h.asked()
+			return h.asked(len(args) > 2 && string(args[2]) == AckAfterFsync)
 		}
 		return nil
 	case word == "MULTI":
@@ -212,6 +212,18 @@ func (s *session) ack() error {
 		return s.say("REPLCONF", "ACK", observerOffset)
 	}
 	return s.say("REPLCONF", "ACK", strconv.FormatInt(s.Position().Offset, 10))
+}
+
+// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync. Redis and older releases ignore the argument.
+const AckAfterFsync = "FSYNC"
+
+// answerGetAck replies to REPLCONF GETACK. After an fsync, it adds the offset that is on disk, as Redis does.
+func (s *session) answerGetAck(fsync bool) error {
+	if !fsync || s.o.Fsync == nil || !s.o.Fsync() {
+		return s.ack()
+	}
+	offset := strconv.FormatInt(s.Position().Offset, 10)
+	return s.say("REPLCONF", "ACK", offset, "FACK", offset)
 }
 
 // acknowledge sends an acknowledgement at once, and then at growing intervals up to ackPeriod. After a

@@ -64,4 +64,5 @@ func New(p *local.Process, metadata *metagroup.Replica, peers *peers.Directory, 
 func (h *Host) Serve() {
 	h.proc.Bus().Handle(wire.KindOrder, h.serveOrder)
 	h.proc.Bus().Handle(wire.KindSplit, h.serveSplit)
+	h.proc.Bus().Handle(wire.KindFsync, h.serveFsync)
 }

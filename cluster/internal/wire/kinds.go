@@ -33,6 +33,7 @@ const (
 	KindGather                   // gather the leaders of these partitions (meta.FeatureRelease8)
 	KindSplit                    // take this step of a split (meta.FeatureRelease8)
 	KindDemand                   // where would a move need memory? (meta.FeatureRelease10)
+	KindFsync                    // fsync your WAL; how far are these partitions on disk? (meta.FeatureRelease11)
 )
 
 // OrderTimeout is how long the controller waits for the reply to an order.

@@ -151,6 +151,18 @@ func (d *Disk) Crash(machine bool, some *rand.Rand) *Disk {
 	return next
 }
 
+// HasSynced reports whether text is in the synced part of any file.
+func (d *Disk) HasSynced(text string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, n := range d.lasting {
+		if strings.Contains(string(n.synced), text) {
+			return true
+		}
+	}
+	return false
+}
+
 const sector = 512
 
 // left is what a machine's end leaves of a file.

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -23,6 +24,8 @@ type Conn interface {
 	Background(c *engine.Call, work func(out *protocol.Writer, gone func() bool))
 	// ClusterRole replies to ROLE on a cluster node, where the answer depends on the connection's port.
 	ClusterRole(c *engine.Call)
+	// WrittenPartitions returns a function that lists the partitions to which the connection may have written so far.
+	WrittenPartitions() func(*cluster.Topology) []int
 }
 
 // Handler runs the replication commands.
@@ -138,6 +141,10 @@ func (h Handler) replConf(c *engine.Call) {
 		case argv.Is(word, "RDB-ONLY"):
 			r.RDBOnly = n != 0
 		case argv.Is(word, "ACK"):
+			if len(c.Args) > i+3 && argv.Is(c.Args[i+2], "FACK") {
+				synced, _ := protocol.ParseInt(c.Args[i+3])
+				r.NoteSynced(synced)
+			}
 			r.Acknowledge(n)
 			return // ACK has no reply
 		case argv.Is(word, "GETACK"), argv.Is(word, "VERSION"):

@@ -274,6 +274,7 @@ func (f *Follower) linkOptions() replicate.Options {
 		Timeout: func() time.Duration { return time.Duration(cfg.Int("repl-timeout")) * time.Second },
 		Limits:  f.limits(),
 		To:      f,
+		Fsync:   f.o.Disk.Flush,
 		Log:     f.o.Logger.With("master", addr),
 	}
 }

@@ -6,17 +6,21 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/replicas"
 )
 
 // mode is the behavior that differs between standalone and cluster nodes.
 type mode interface {
-	checkFollow() error                      // may the node have a master?
-	checkSync() error                        // may the node have replicas?
-	role(h Handler, c *engine.Call)          // replies to ROLE on a node without a master
-	wait(h Handler, c *engine.Call, n int64) // replies to a valid WAIT for n replicas
+	checkFollow() error                                     // may the node have a master?
+	checkSync() error                                       // may the node have replicas?
+	role(h Handler, c *engine.Call)                         // replies to ROLE on a node without a master
+	wait(h Handler, c *engine.Call, n int64)                // replies to a valid WAIT for n replicas
+	waitAOF(h Handler, c *engine.Call, want cluster.Synced) // replies to a valid WAITAOF outside a script
 }
 
 // standalone is the mode of a node that can take part in Redis replication.
@@ -45,22 +49,41 @@ func (standalone) role(h Handler, c *engine.Call) {
 }
 
 func (standalone) wait(h Handler, c *engine.Call, n int64) {
-	timeout, _ := protocol.ParseInt(c.Args[2])
 	all := h.Follower.o.Replicas
 	ends := all.Ends()
-	have := all.Having(ends)
+	have := all.Having(ends, replicas.Received)
 	if have >= n || !h.Conn.MayBlock() || c.Scripted {
 		c.Out.Int(have)
 		return
 	}
-	all.AskAll()
-	h.Conn.Background(c, func(out *protocol.Writer, gone func() bool) {
-		ctx, stop := context.Background(), func() {}
-		if timeout > 0 {
-			ctx, stop = context.WithTimeout(ctx, time.Duration(timeout)*time.Millisecond)
-		}
-		defer stop()
-		out.Int(all.Await(ctx, n, ends, gone))
+	all.AskAll(replicas.Received)
+	h.waitInBackground(c, func(ctx context.Context, out *protocol.Writer, gone func() bool) {
+		out.Int(all.Await(ctx, n, ends, replicas.Received, gone))
+	})
+}
+
+func (standalone) waitAOF(h Handler, c *engine.Call, want cluster.Synced) {
+	disk, all := h.Follower.o.Disk, h.Follower.o.Replicas
+	if want.Leader && !disk.AppendOnly() {
+		c.Out.Error(errNoAOF)
+		return
+	}
+
+	ends := all.Ends()
+	have := int(all.Having(ends, replicas.Synced))
+	if !h.Conn.MayBlock() {
+		writeSynced(c.Out, cluster.Synced{Leader: want.Leader && disk.Flush(), Followers: have})
+		return
+	}
+
+	// The replicas are asked first, so that all disks work in parallel.
+	if have < want.Followers {
+		all.AskAll(replicas.Synced)
+	}
+	h.waitInBackground(c, func(ctx context.Context, out *protocol.Writer, gone func() bool) {
+		local := want.Leader && disk.Flush()
+		followers := all.Await(ctx, int64(want.Followers), ends, replicas.Synced, gone)
+		writeSynced(out, cluster.Synced{Leader: local, Followers: int(followers)})
 	})
 }
 
@@ -74,6 +97,30 @@ func (clustered) role(h Handler, c *engine.Call) { h.Conn.ClusterRole(c) }
 
 // wait replies immediately, because a write is acknowledged only after a majority has it.
 func (m clustered) wait(_ Handler, c *engine.Call, _ int64) { c.Out.Int(m.guaranteedReplicas()) }
+
+func (m clustered) waitAOF(h Handler, c *engine.Call, want cluster.Synced) {
+	node, durable, upgraded := m.member.Node(), h.Follower.o.Config.Bool("appendonly"), m.member.Supports(meta.FeatureRelease11)
+	switch {
+	case want.Leader && !durable:
+		c.Out.Error(errNoAOF)
+		return
+	case want.Leader && !upgraded:
+		c.Out.Error(errWaitAOFUpgrade)
+		return
+	case node == nil || !upgraded || !h.Conn.MayBlock() || want == cluster.Synced{}:
+		writeSynced(c.Out, cluster.Synced{})
+		return
+	}
+
+	written := h.Conn.WrittenPartitions()
+	h.waitInBackground(c, func(ctx context.Context, out *protocol.Writer, gone func() bool) {
+		have := node.Fsync(ctx, cluster.FsyncRequest{Partitions: written, Want: want, Abandoned: gone})
+
+		// A count above the one that Redisson has asked for makes it request INFO ALL before its next lock.
+		have.Followers = min(have.Followers, want.Followers)
+		writeSynced(out, have)
+	})
+}
 
 // guaranteedReplicas returns how many replicas besides the leader have every acknowledged write.
 func (m clustered) guaranteedReplicas() int64 {

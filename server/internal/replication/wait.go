@@ -1,6 +1,11 @@
 package replication
 
 import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -20,7 +25,13 @@ func WaitCommands() []admin.Command[Handler] {
 			Name: "WAITAOF", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "numlocal numreplicas timeout",
 			Summary: "Waits until this connection's writes are on disk.",
-			Flags:   command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipMin},
+			Notes: []string{
+				"The command starts the fsync itself, so it does not wait for the next one of `appendfsync everysec`.",
+				"In a cluster, `numlocal` refers to the leaders of the partitions, and `numreplicas` to their followers. The reply counts at most `numreplicas` followers. " +
+					"If fewer are reachable, the command returns as soon as a majority has synced. " +
+					"On the cluster port, the command covers the partitions that the connection has written to. On other ports, it covers all partitions.",
+			},
+			Tips: []string{admin.TipAllShards, admin.TipMin},
 		}, Run: Handler.waitAOF},
 	}
 }
@@ -45,20 +56,35 @@ func (h Handler) waitAOF(c *engine.Call) {
 	case local > 1:
 		c.Out.Error(admin.ErrRange(0, 1))
 	case c.Scripted: // a script never waits
-		c.Out.Array(2)
-		c.Out.Int(0)
-		c.Out.Int(0)
-	case local > 0 && !h.Follower.o.Disk.Flush():
-		c.Out.Error(errNoAOF)
-	case local > 0:
-		c.Out.Array(2)
-		c.Out.Int(1)
-		c.Out.Int(0)
+		writeSynced(c.Out, cluster.Synced{})
 	default:
-		c.Out.Array(2)
-		c.Out.Int(0)
-		c.Out.Int(0)
+		replicas, _ := protocol.ParseInt(c.Args[2])
+		h.Follower.mode.waitAOF(h, c, cluster.Synced{Leader: local > 0, Followers: int(min(replicas, math.MaxInt32))})
 	}
+}
+
+// writeSynced writes the reply of WAITAOF.
+func writeSynced(out *protocol.Writer, s cluster.Synced) {
+	local := int64(0)
+	if s.Leader {
+		local = 1
+	}
+	out.Array(2)
+	out.Int(local)
+	out.Int(int64(s.Followers))
+}
+
+// waitInBackground suspends the connection while wait runs. ctx ends with the timeout, which is the last argument of c.
+func (h Handler) waitInBackground(c *engine.Call, wait func(ctx context.Context, out *protocol.Writer, gone func() bool)) {
+	timeout, _ := protocol.ParseInt(c.Args[len(c.Args)-1])
+	h.Conn.Background(c, func(out *protocol.Writer, gone func() bool) {
+		ctx, stop := context.Background(), func() {}
+		if timeout > 0 && timeout <= math.MaxInt64/int64(time.Millisecond) {
+			ctx, stop = context.WithTimeout(ctx, time.Duration(timeout)*time.Millisecond)
+		}
+		defer stop()
+		wait(ctx, out, gone)
+	})
 }
 
 // parseWaitArgs checks one or more counts followed by a timeout, and returns the first count.

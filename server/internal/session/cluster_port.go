@@ -63,6 +63,9 @@ func (s clusterSession) checkSlot(cmd *command.Command, args [][]byte, need comm
 	if err == nil && !s.batch.InMulti() {
 		err = s.batch.CheckOneSlot(cmd, args)
 	}
+	if err == nil {
+		s.writes.slots.add(slot, cmd)
+	}
 	return err
 }
 

@@ -20,6 +20,8 @@ type ownWrites struct {
 
 	inFlight  uint64 // the buckets of the submitted writes
 	pipelined uint64 // the buckets written since the session last ran out of input
+
+	slots writtenSlots // only on the cluster port
 }
 
 const (

@@ -1,0 +1,54 @@
+package session
+
+import (
+	"math"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/request"
+)
+
+// writtenSlots has a bit for each range of slots that a session may have written to. It keeps WAITAOF from
+// waiting for an election in an unrelated partition. Only the cluster port records it, because it computes
+// the slot of every command anyway. Zero therefore stands for all slots.
+type writtenSlots uint64
+
+const slotsPerBit = protocol.Slots / 64
+
+// add records an accepted command. slot is negative if it has no keys.
+func (w *writtenSlots) add(slot int, cmd *command.Command) {
+	switch {
+	case cmd.Is(command.Read):
+	case slot >= 0:
+		*w |= 1 << (slot / slotsPerBit)
+	case cmd.Is(command.Write) || request.RunsScript(cmd):
+		*w = math.MaxUint64
+	}
+}
+
+// partitions returns the partitions of the slots. The last partition stores the colocated keys of every slot.
+func (w writtenSlots) partitions(t *cluster.Topology, colocated bool) (list []int) {
+	if len(t.Partitions) == 0 {
+		return nil
+	}
+
+	for first := 0; first < protocol.Slots; first += slotsPerBit {
+		if w != 0 && w&(1<<(first/slotsPerBit)) == 0 {
+			continue
+		}
+		for p := t.PartitionOf(first); p <= t.PartitionOf(first+slotsPerBit-1); p++ {
+			list = append(list, p)
+		}
+	}
+	if colocated {
+		list = append(list, len(t.Partitions)-1)
+	}
+	return slices.Compact(list)
+}
+
+func (c replicationConn) WrittenPartitions() func(*cluster.Topology) []int {
+	slots, keyspace := c.s.writes.slots, c.s.srv.engine.Keyspace()
+	return func(t *cluster.Topology) []int { return slots.partitions(t, keyspace.Layout().Rules() != nil) }
+}
