@@ -18,8 +18,6 @@ import (
 
 // This file copies the node's state into an info.Snapshot. Package info has the text.
 
-const redisVersion = info.RedisVersion
-
 // Info returns the INFO sections with the given names. "default" (or no name), "all" and
 // "everything" name sets of sections. The metrics of the HTTP port are derived from the result.
 func (srv *Server) Info(names ...string) []stats.Section {
@@ -97,7 +95,7 @@ func collectServer(srv *Server, s *info.Snapshot) {
 	cfg := srv.config
 	s.Server = info.Server{
 		Version: Version, RunID: cmp.Or(s.Server.RunID, srv.runID), Zone: cfg.String("zone"), Supervised: cfg.String("supervised"), ConfigFile: cfg.File(),
-		Port: cfg.Int("port"), Hz: cfg.Int("hz"), Loops: srv.net.Loops(),
+		Port: cmp.Or(cfg.Int("port"), cfg.Int("tls-port")), Hz: cfg.Int("hz"), Loops: srv.net.Loops(),
 		Listeners: srv.ports.Addrs().InfoLines(),
 	}
 }
@@ -138,6 +136,7 @@ func collectStats(srv *Server, s *info.Snapshot) {
 		Calls: rate(rateOps), BytesIn: rate(rateInput), BytesOut: rate(rateOutput), Cycles: rate(rateCycles), BusyNs: rate(rateBusy),
 	}
 	st.Symptoms, st.EvictedQueues = string(srv.samples.symptoms.Report()), srv.evictedQueues()
+	_, _, st.EvictedScripts = srv.scripts.Count()
 	st.LostWatches = srv.stats.LostWatches.Load()
 	st.FullSyncs, st.PartialSyncs, st.RefusedPartialSyncs = srv.replicas.Syncs()
 	st.BackgroundMs, st.EvictedClients = srv.expireCycleMs(), srv.sessions.Figures().Evicted

@@ -12,12 +12,16 @@ import (
 	"github.com/cachedserver/cached/server/persist"
 )
 
+// snapshotRedisVersion is the redis-ver field of RDB files. Every release recognizes the files of cached by this value
+// together with the format version, so it does not follow the version that clients are told.
+const snapshotRedisVersion = "7.2.4"
+
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {
 	srv.disk = persist.Open(persist.Options{
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Changes:  srv.sessions.Changes, Evict: func(now int64) { srv.sessions.EvictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
+		Changes:  srv.sessions.Changes, Evict: func(now int64) { srv.sessions.EvictToLimit(now) }, Halt: func() { srv.halt() }, Version: snapshotRedisVersion,
 		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn, Cluster: srv.cluster.snapshots,
 	})
 	srv.openBackups()
@@ -92,7 +96,7 @@ func (l fileLayout) ClusterDir() string {
 
 // CheckData adds notes and warnings to cfg about what a start does with the data on disk.
 // It returns an error if that start would fail.
-func CheckData(cfg *config.Config) error { return outlook.Check(cfg, redisVersion) }
+func CheckData(cfg *config.Config) error { return outlook.Check(cfg, snapshotRedisVersion) }
 
 // UnusedData describes the data in dir that a node with these settings does not load.
 // It returns nothing if the encryption keys cannot be read.

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/network"
@@ -78,7 +79,7 @@ func CheckCertificates(cfg *config.Config) error {
 
 func (srv *Server) openSentinel() {
 	srv.sentinel = sentinel.New(sentinel.Options{
-		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.sessions.Charge, RunID: srv.runID, RedisVersion: redisVersion,
+		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.sessions.Charge, RunID: srv.runID, RedisVersion: info.RedisVersion,
 		Member: srv.cluster.member, Users: srv.auth,
 	})
 }

@@ -17,7 +17,7 @@ const markdownHead = "# Configuration\n\n" +
 	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: you can change the setting only if `enable-protected-configs` allows it.\n\n" +
 	"`CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
 	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy is `allkeys-adaptive`. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
-	"Every Redis 7.2 directive is recognized. The obsolete directives `list-max-ziplist-entries`, `list-max-ziplist-value` and `lua-replicate-commands` are ignored with a warning. The *state* column shows what happens when you set a non-default value:\n\n" +
+	"Every Redis 7.4 directive is recognized. The obsolete directives `list-max-ziplist-entries`, `list-max-ziplist-value` and `lua-replicate-commands` are ignored with a warning. The *state* column shows what happens when you set a non-default value:\n\n" +
 	"* **honoured**: the setting takes effect.\n" +
 	"* **no effect**: `cached` accepts the setting with a warning, but ignores it. The table explains what the setting does in Redis or Valkey and why `cached` ignores it.\n" +
 	"* **refused**: startup fails, because ignoring the setting would be unsafe.\n\n" +

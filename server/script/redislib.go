@@ -17,8 +17,8 @@ import (
 
 // Version is the Redis version that scripts are told.
 const (
-	Version       = "7.2.4"
-	versionNumber = 7<<16 | 2<<8 | 4
+	Version       = "7.4.7"
+	versionNumber = 7<<16 | 4<<8 | 7
 )
 
 // redisLib is the table redis, also called server. Each name has the version of its own.

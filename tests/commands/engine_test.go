@@ -21,4 +21,4 @@ func TestCommandsOnEngine(t *testing.T) {
 }
 
 // redisVersion is whose commands the engine speaks; the server says it in INFO.
-const redisVersion = "7.2"
+const redisVersion = "7.4"

@@ -40,6 +40,7 @@ var infoDiffers = map[string]string{
 	"acl_access_denied_cmd":                  "Redis 7.2",
 	"acl_access_denied_key":                  "Redis 7.2",
 	"acl_access_denied_channel":              "Redis 7.2",
+	"evicted_scripts":                        "Redis 7.4",
 	"acl_access_denied_tls_cert":             "Redis 8.6",
 
 	"client_query_buffer_limit_disconnections":  "a later Redis",
@@ -129,7 +130,7 @@ func TestInfoSelectsSectionsAsARealServer(t *testing.T) {
 
 // infoForm is what values look like where more than a number is expected.
 var infoForm = map[string]string{
-	"redis_version":          `^7\.2\.\d+$`,
+	"redis_version":          `^7\.4\.\d+$`,
 	"redis_mode":             `^standalone$`,
 	"role":                   `^master$`,
 	"run_id":                 `^[0-9a-f]{40}$`,

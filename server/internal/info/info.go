@@ -15,7 +15,7 @@ import (
 )
 
 // RedisVersion is the Redis release that cached is compatible with. Clients use it to choose commands.
-const RedisVersion = "7.2.4"
+const RedisVersion = "7.4.7"
 
 // Sections is a set of INFO sections.
 type Sections uint32

@@ -132,7 +132,7 @@ type Stats struct {
 
 	FullSyncs, PartialSyncs, RefusedPartialSyncs int64
 	BackgroundMs                                 int64 // spent on expiry and maintenance
-	EvictedClients                               int64
+	EvictedClients, EvictedScripts               int64
 	LostWatches                                  int64
 	EvictedQueues                                uint64
 	Symptoms                                     string // a symptom.Report

@@ -41,7 +41,7 @@ func inspectDir(cfg *config.Config) (*dataDir, error) {
 }
 
 // Check adds notes and warnings to cfg about what a start does with the data on disk.
-// It returns an error if that start would fail. redisVersion is the Redis version that the node reports.
+// It returns an error if that start would fail. redisVersion is the Redis version that the node writes into snapshots.
 func Check(cfg *config.Config, redisVersion string) error {
 	d, err := inspectDir(cfg)
 	if err != nil {
