@@ -56,3 +56,24 @@ func TestReaderIsAbortedOnlyAfterItsProgressStops(t *testing.T) {
 		t.Errorf("eviction resumed after %v", elapsed)
 	}
 }
+
+func TestRetriedReaderStopsYieldingUntilItHasFinished(t *testing.T) {
+	for internal, want := range map[bool]int{false: maxYields, true: int(yieldPeriod / time.Second)} {
+		var p Pacer
+		var attempts Attempts
+		now := time.Unix(1, 0)
+		for range 2 { // the second series yields again
+			aborts := 0
+			for finished := false; !finished && aborts <= want; now = now.Add(time.Second) {
+				finished = true
+				remove := p.Add(Reader{Copies: func() int64 { return 2 * mib }, Limit: func() int64 { return mib },
+					Abort: func() { aborts, finished = aborts+1, false }, Internal: internal, Attempts: &attempts})
+				p.Yield(now)
+				remove()
+			}
+			if aborts != want {
+				t.Errorf("internal = %t: %d aborts, want %d", internal, aborts, want)
+			}
+		}
+	}
+}

@@ -159,8 +159,8 @@ func (ks *Keyspace) resyncCopies() (bytes int64) {
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
 // PaceEviction pauses eviction while the snapshot has many copies, until it is closed. The snapshot fails with
-// ErrOutrun if it stalls for the timeout while it delays eviction.
-func (sn *Snapshot) PaceEviction(timeout time.Duration) {
+// ErrOutrun if it stalls for the timeout while it delays eviction, or if it yields to protected writes.
+func (sn *Snapshot) PaceEviction(timeout time.Duration, attempts *reserve.Attempts) {
 	sn.SetStallTimeout(timeout)
 	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{
 		Copies:   sn.Copies,
@@ -169,5 +169,6 @@ func (sn *Snapshot) PaceEviction(timeout time.Duration) {
 		Timeout:  timeout,
 		Abort:    func() { sn.Abort(ErrOutrun) },
 		Internal: true,
+		Attempts: attempts,
 	})
 }

@@ -208,12 +208,15 @@ func (c *copying) retry(ctx context.Context, what string, try func() (begun bool
 		if tries == copyTries || time.Since(since) > leaderPatience {
 			return err
 		}
+		pause := againEvery
 		if !errors.As(err, &said) { // the node is lost, and not the partition
 			c.close()
 			c.at++
+		} else if begun { // a burst of writes may have aborted the snapshot, and would abort the next one too
+			pause <<= tries
 		}
 		select {
-		case <-time.After(againEvery):
+		case <-time.After(pause):
 		case <-ctx.Done():
 		}
 	}

@@ -38,7 +38,7 @@ func (pl *Planner) Admit(w Write) bool {
 		for _, n := range pl.nodes {
 			room -= pl.announcedBy(n, l)
 		}
-		return room / l.leaders
+		return pl.roomFor(w, l, room, l.leaders)
 	})
 }
 
@@ -68,7 +68,7 @@ func (pl *Planner) Announce(w Write, since int64) {
 
 // Withdraw cancels the announcement.
 func (pl *Planner) Withdraw() {
-	pl.self.announced, pl.mustReport = Write{}, true
+	pl.self.announced, pl.self.urgent, pl.mustReport = Write{}, false, true
 }
 
 // WaitsSince reports whether some node has announced a write that began to wait by the given time, in ms.
@@ -91,7 +91,7 @@ func (pl *Planner) AdmitAnnounced() bool {
 				room -= pl.announcedBy(n, l)
 			}
 		}
-		return room
+		return pl.roomFor(pl.self.announced, l, room, 1)
 	})
 }
 
@@ -131,7 +131,11 @@ func (pl *Planner) take(w Write, allows func(*limit) int64) bool {
 		return false
 	}
 	for i := range pl.limits {
-		pl.limits[i].admitted += pl.limits[i].bytesOf(w)
+		l := &pl.limits[i]
+		l.admitted += l.bytesOf(w)
+		if w.Protected && l.owner != nil {
+			l.owner.hold.borrow(l.bytesOf(w), l)
+		}
 	}
 	return true
 }

@@ -75,6 +75,7 @@ func (pl *Planner) Reports(periodic bool) (list []Message) {
 	for _, member := range pl.local.Topology.Nodes {
 		if r := pl.sent; member.ID != pl.self.id {
 			r.ack, r.paused = acks[member.ID], r.paused && pl.local.ReportsPauses
+			r.urgent = r.urgent && pl.local.ReportsUrgent
 			if !pl.local.ReportsFloors {
 				r.floor = 0
 			}
@@ -90,7 +91,7 @@ func (pl *Planner) reportDue() bool {
 	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory || pl.self.reserving != pl.sent.reserving || pl.self.paused != pl.sent.paused {
 		return true
 	}
-	if (pl.self.shortage > 0) != (pl.sent.shortage > 0) {
+	if (pl.self.shortage > 0) != (pl.sent.shortage > 0) || pl.self.urgent != pl.sent.urgent {
 		return true
 	}
 	lost := pl.sent.savings.total() - pl.self.savings.total() // overwriting compressed values changes no size

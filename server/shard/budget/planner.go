@@ -33,6 +33,7 @@ type Local struct {
 
 	ReportsPauses bool // all members know Planner.Pause
 	ReportsFloors bool // all members know Floor and Shortage
+	ReportsUrgent bool // all members know Planner.MustYield
 	PoolsByPolicy bool // all members compare the coldness of prefixes that have the same policy
 	RebuildEvicts bool // keys are evicted to fit a replica into a node that has shrunk
 }
@@ -67,6 +68,7 @@ type node struct {
 
 	overdraft overdraft
 	fit       fit
+	hold      hold
 }
 
 // partition is the best available knowledge of a partition.

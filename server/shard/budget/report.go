@@ -38,6 +38,8 @@ type Write struct {
 	Partition int
 	Bytes     int64
 	Prefixes  []PrefixBytes // only prefixes that have a quota
+
+	Protected bool // it must not wait for a snapshot; see pause.go. Reports omit this field.
 }
 
 // PrefixBytes is the part of a Write that counts against the quota of a prefix.
@@ -88,6 +90,7 @@ type report struct {
 	paused     bool    // see Planner.Pause
 	floor      int64   // see Local.Floor
 	shortage   int64   // see Local.Shortage
+	urgent     bool    // the announced write is protected, and waits for a snapshot
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -108,12 +111,19 @@ func (r *report) encode() []byte {
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
 	}
-	if r.floor > 0 {
+	if r.floor > 0 || r.urgent {
 		paused := int64(0)
 		if r.paused {
 			paused = 1
 		}
-		return appendVarints(r.savings.appendTo(b), r.reserving, paused, r.floor, r.shortage)
+		b = appendVarints(r.savings.appendTo(b), r.reserving, paused, r.floor)
+		if r.floor > 0 {
+			b = appendVarints(b, r.shortage)
+		}
+		if r.urgent {
+			b = appendVarints(b, 1)
+		}
+		return b
 	}
 	if r.paused {
 		return appendVarints(r.savings.appendTo(b), r.reserving, 1)
@@ -158,6 +168,7 @@ func decodeReport(body []byte, partitions int) (report, error) {
 			r.shortage = d.Varint()
 		}
 	}
+	r.urgent = d.More() && d.Varint() != 0
 	if d.Bad {
 		return report{}, errMalformed
 	}

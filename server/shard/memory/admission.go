@@ -14,6 +14,8 @@ type Write interface {
 	// Trim refuses the commands that cannot fit even after evictions, and returns the memory that
 	// the others need. The controller is locked.
 	Trim(Plan) budget.Write
+	// Protected reports whether the write names a key that no policy may evict. The controller is locked.
+	Protected() bool
 	// Resume queues the write. Host.Flush follows.
 	Resume(Verdict)
 	// Abandon fails the write, which may be retried.
@@ -49,6 +51,10 @@ func (a *Account) Admit(w Write, need budget.Write) bool {
 		c.updatePlanner()
 	}
 	admitted := c.planner.Admit(need) || c.closed.Load() // nothing would end the wait after Close
+	if !admitted && w.Protected() {                      // asked only now, because it parses the commands
+		need.Protected = true
+		admitted = c.planner.Admit(need)
+	}
 	if admitted {
 		a.renewCredit()
 	} else {
@@ -126,6 +132,10 @@ func (c *Controller) abandonWaiting() {
 	}
 }
 
+// maxCacheWait is how long, in ms, a write waits for a snapshot before it counts as protected. It holds a sequence
+// number and a turn on its client's node, so protected writes may be queued behind it.
+const maxCacheWait = 200
+
 // settle admits or refuses a waiting write. It returns false if the write must continue to wait.
 func (c *Controller) settle(w *waiter) bool {
 	if !w.account.part.Leads() {
@@ -143,8 +153,15 @@ func (c *Controller) settle(w *waiter) bool {
 		if !c.planner.Answered(w.round) {
 			return false
 		}
+		protected := w.need.Protected
 		w.need = w.write.Trim(c.planner)
+		w.need.Protected = protected
 	}
+	if c.pausedAt-w.since > maxCacheWait && !w.need.Protected {
+		w.need.Protected = true
+		c.withdraw(w) // to announce it again
+	}
+
 	switch {
 	case c.announced == w && c.planner.AdmitAnnounced(), c.planner.Admit(w.need):
 		w.verdict.Admitted = w.need
@@ -152,7 +169,7 @@ func (c *Controller) settle(w *waiter) bool {
 	case !c.planner.Feasible(w.need), c.overdue(w):
 		w.verdict.Refused = true
 		return true
-	case c.announced == nil:
+	case c.announced == nil, w.need.Protected && !c.announced.need.Protected && c.pausedAt >= w.since:
 		c.announced = w
 		c.planner.Announce(w.need, w.since)
 	}

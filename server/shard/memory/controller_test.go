@@ -118,6 +118,7 @@ type write struct {
 
 func (w *write) Trim(Plan) budget.Write { w.trimmed.Store(true); return w.need }
 func (w *write) Resume(v Verdict)       { w.resumed <- v }
+func (w *write) Protected() bool        { return false }
 func (w *write) Abandon()               { w.abandoned.Store(true) }
 
 // hold submits a write that must wait, and lets the controller react to it.

@@ -3,6 +3,7 @@ package memory
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/budget"
@@ -22,6 +23,9 @@ func (c *Controller) updatePlanner() (legacy bool) {
 	c.planner.Pause(c.o.Host.EvictionPaused(local.Now, c.planner.NeedsEviction()))
 	if c.planner.Paused() || c.planner.Blocked() {
 		c.pausedAt = local.Now
+	}
+	if c.planner.MustYield() {
+		c.ks.Pacer().Yield(time.UnixMilli(local.Now))
 	}
 	if limits > 0 || c.planner.Limits() > 0 {
 		c.updates.Add(1)
@@ -60,6 +64,7 @@ func (c *Controller) measure(ranked bool) budget.Local {
 		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6, ReportsPauses: c.cluster.Feature() >= meta.FeatureRelease9}
 	local.ReportsFloors, local.RebuildEvicts = c.cluster.Feature() >= meta.FeatureRelease10, c.rebuildEvicts.Load()
 	local.PoolsByPolicy = c.cluster.Feature() >= meta.FeatureRelease11
+	local.ReportsUrgent = c.cluster.Feature() >= meta.FeatureRelease11
 	local.Evicted = c.evicted.Load() // before the partitions are measured, so that their sizes include it
 	capacity := c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
 	if c.cluster.Feature() >= meta.FeatureRelease7 {

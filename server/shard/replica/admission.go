@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -61,7 +62,8 @@ type memoryWrite struct{ b *Request }
 func (w memoryWrite) Trim(plan memory.Plan) budget.Write {
 	return w.b.admitter.admission.refuseExcess(w.b, plan)
 }
-func (w memoryWrite) Abandon() { w.b.Done(host.ErrNotLogged) }
+func (w memoryWrite) Protected() bool { return w.b.admitter.protects(w.b) }
+func (w memoryWrite) Abandon()        { w.b.Done(host.ErrNotLogged) }
 
 func (w memoryWrite) Resume(v memory.Verdict) {
 	w.b.admitted = v.Admitted
@@ -69,6 +71,17 @@ func (w memoryWrite) Resume(v memory.Verdict) {
 		w.b.Flags |= wire.FlagNoMemory
 	}
 	w.b.admitter.push(w.b, true)
+}
+
+// protects reports whether a batch may write a key that no policy may evict.
+func (r *Replica) protects(b *Request) bool {
+	ks := r.host.Keyspace
+	if b.turn == nil {
+		return !r.eachChanged(b, func(key []byte) bool { return !ks.Protects(b.DB, key) })
+	}
+
+	t := b.turn.Batch
+	return len(t.Keys) == 0 || slices.ContainsFunc(t.Keys, func(key []byte) bool { return ks.Protects(t.DB.Index(), key) })
 }
 
 // writeOf returns the memory that a batch may need.

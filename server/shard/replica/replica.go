@@ -90,7 +90,8 @@ type Replica struct {
 	lateSamples  []uint32 // guarded by mu
 	pendingRules *[]Rule  // see SyncRules
 
-	outrunSnapshots atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
+	snapshotAttempts reserve.Attempts
+	outrunSnapshots  atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
 }
 
 // New returns the replica of partition p. UseMemory must be called before it is used.

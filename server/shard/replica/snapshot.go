@@ -94,7 +94,7 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
 	s := &snapshot{Snapshot: sn, head: head, ages: r.host.Keyspace.KeyAges(r.p), outruns: &r.outrunSnapshots}
-	sn.PaceEviction(stallTimeout << min(s.outruns.Load(), maxStallDoublings))
+	sn.PaceEviction(stallTimeout<<min(s.outruns.Load(), maxStallDoublings), &r.snapshotAttempts)
 	return s, nil
 }
 
