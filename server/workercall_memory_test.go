@@ -27,3 +27,20 @@ func TestWriteThatWaitsForEvictionCountsAsClientInput(t *testing.T) {
 	c.AwaitReplies("OK")
 	servertest.Eventually(t, "the charge ends", func() bool { return !charged() })
 }
+
+func TestProtectedWriteDoesNotWaitForAPausedEviction(t *testing.T) {
+	srv, c := startFullWithHeap(t, new(modelHeap))
+	c.Do("PREFIX SET job: POLICY noeviction")
+	defer srv.ks.Pacer().Add(reserve.Reader{Copies: func() int64 { return 1 }, Limit: func() int64 { return 0 }, Timeout: time.Hour})()
+	excess := 512<<10 - srv.ks.Over()
+	srv.ks.Charge(reserve.Feeds, excess)
+	defer srv.ks.Charge(reserve.Feeds, -excess)
+
+	cache := dial(t, srv)
+	cache.Send("SET k v")
+	c.Send("SET job:1 v")
+	c.AwaitReplies("OK")
+	if !cache.Silent(50 * time.Millisecond) {
+		t.Error("the cache write did not wait for eviction")
+	}
+}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/server/reserve"
@@ -29,6 +30,20 @@ func (e *Engine) EvictionPaused() bool {
 		return status == EvictRunning
 	}
 	return e.ks.AwaitsSnapshots()
+}
+
+// IsProtected reports whether a call names a key that no policy may evict. For EXEC, the database's default applies.
+func (e *Engine) IsProtected(c *Call) bool {
+	keys := c.Cmd.KeysOf(c.Args, nil)
+	if len(keys) == 0 {
+		return e.ks.Protects(c.DB.Index(), nil)
+	}
+	return slices.ContainsFunc(keys, func(key []byte) bool { return e.ks.Protects(c.DB.Index(), key) })
+}
+
+// MayOverdraw reports whether a protected write may run although the node is above maxmemory.
+func (e *Engine) MayOverdraw() bool {
+	return e.ks.Evicts() && e.EvictionPaused() && e.ks.Over() <= reserve.ProtectedOverdraft.Of(e.ks.MaxMemory())+copySlack
 }
 
 // statusAtFloor returns the status of a node that is above maxmemory, but may not evict.
@@ -63,6 +78,3 @@ func (e *Engine) AwaitsFlushed() bool {
 	over := e.ks.Over()
 	return over > 0 && over <= held && !e.ks.Pacer().Stalled(held, snapshotStall)
 }
-
-// BlockedAtFloor is Keyspace.AwaitsSnapshots.
-func (e *Engine) BlockedAtFloor() bool { return e.ks.AwaitsSnapshots() }

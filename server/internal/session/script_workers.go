@@ -131,7 +131,7 @@ func (srv *Service) evictForScript(now int64, wait bool) bool {
 		return false
 	}
 	if wait {
-		return srv.EvictToLimit(now)
+		return srv.makeRoom(now, srv.ks.Protects(0, nil)) // its keys are unknown, so the default applies
 	}
 	return srv.evictsOnWorker() || srv.log.PerformEvictions(now) != engine.EvictFailed
 }

@@ -208,7 +208,7 @@ func (w *workerCall) perform() {
 	if w.script != nil {
 		defer w.lockOutLoops()()
 	}
-	if l.evictFirst && !s.srv.EvictToLimit(l.call.Now) {
+	if l.evictFirst && !s.srv.makeRoom(l.call.Now, s.srv.engine.IsProtected(&l.call)) {
 		l.out.Error(s.failTransaction(l.call.Cmd, protocol.ErrOOM))
 		return
 	}
@@ -312,7 +312,10 @@ const roomPoll = 5 * time.Millisecond
 
 // EvictToLimit evicts until the node is within maxmemory, step by step. False: the policy lets
 // nothing more be evicted.
-func (srv *Service) EvictToLimit(now int64) bool {
+func (srv *Service) EvictToLimit(now int64) bool { return srv.makeRoom(now, false) }
+
+// makeRoom is EvictToLimit for a write. A protected write overdraws instead of waiting for a snapshot.
+func (srv *Service) makeRoom(now int64, protected bool) bool {
 	defer srv.NoteEvent("eviction-cycle", time.Now())
 	for {
 		switch srv.log.PerformEvictions(now) {
@@ -321,7 +324,10 @@ func (srv *Service) EvictToLimit(now int64) bool {
 		case engine.EvictFailed:
 			return false
 		}
-		if srv.engine.AwaitsFlushed() || srv.engine.BlockedAtFloor() {
+		if protected && srv.engine.MayOverdraw() {
+			return true
+		}
+		if srv.engine.AwaitsFlushed() || srv.ks.AwaitsSnapshots() {
 			time.Sleep(roomPoll)
 		} else if srv.engine.EvictionPaused() {
 			srv.ks.Pacer().Wait()
