@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/request"
 )
@@ -15,14 +15,15 @@ import (
 // the slot of every command anyway. Zero therefore stands for all slots.
 type writtenSlots uint64
 
-const slotsPerBit = protocol.Slots / 64
+// slotRanges divides the slots among the bits of writtenSlots.
+var slotRanges = layout.New(64)
 
 // add records an accepted command. slot is negative if it has no keys.
 func (w *writtenSlots) add(slot int, cmd *command.Command) {
 	switch {
 	case cmd.Is(command.Read):
 	case slot >= 0:
-		*w |= 1 << (slot / slotsPerBit)
+		*w |= 1 << slotRanges.OfSlot(slot)
 	case cmd.Is(command.Write) || request.RunsScript(cmd):
 		*w = math.MaxUint64
 	}
@@ -34,11 +35,11 @@ func (w writtenSlots) partitions(t *cluster.Topology, colocated bool) (list []in
 		return nil
 	}
 
-	for first := 0; first < protocol.Slots; first += slotsPerBit {
-		if w != 0 && w&(1<<(first/slotsPerBit)) == 0 {
+	for bit := range slotRanges.Count() {
+		if w != 0 && w&(1<<bit) == 0 {
 			continue
 		}
-		for p := t.PartitionOf(first); p <= t.PartitionOf(first+slotsPerBit-1); p++ {
+		for p := t.PartitionOf(slotRanges.FirstSlot(bit)); p <= t.PartitionOf(slotRanges.LastSlot(bit)); p++ {
 			list = append(list, p)
 		}
 	}
