@@ -60,7 +60,7 @@ var listedValues = map[string][]string{
 	"save":                                   {"3600 1", "900 1 5 100"},
 	"partitions":                             {"1", "32"},
 	"evict":                                  {"all", ""},
-	"evict-db":                               {"1", ""},
+	"evict-db":                               {""}, // a database would change the defaults of other settings
 	"strict-keys":                            {"* !cache:", ""},
 	"colocate":                               {"bull: session:", ""},
 	"unixsocketperm":                         {"700", "770"},
