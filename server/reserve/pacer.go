@@ -32,7 +32,7 @@ type Pacer struct {
 // Reader describes the reader of a snapshot. Its functions must not block or take locks.
 type Reader struct {
 	Copies  func() int64  // returns the bytes that are kept for the reader
-	Limit   func() int64  // returns the copies above which eviction pauses
+	Limit   func() int64  // returns the copies above which eviction pauses; nil: it never does
 	Timeout time.Duration // the longest delay
 	Abort   func()        // called after the timeout; may be nil
 
@@ -74,7 +74,7 @@ func (r *Reader) yields(now time.Time) bool {
 
 // behind reports whether the reader pauses eviction. If it does not, its timeout restarts.
 func (r *Reader) behind() bool {
-	if r.Copies() > r.Limit() {
+	if r.Limit != nil && r.Copies() > r.Limit() {
 		return true
 	}
 	r.lastDelay = time.Time{}
@@ -125,11 +125,11 @@ func (p *Pacer) Yield(now time.Time) {
 // Active reports whether the pacer has a reader.
 func (p *Pacer) Active() bool { return p.active.Load() }
 
-// ServesClients reports whether the pacer has a reader that is not internal.
+// ServesClients reports whether the pacer has a reader that is not internal and can pause eviction.
 func (p *Pacer) ServesClients() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.readers, func(r *Reader) bool { return !r.Internal })
+	return slices.ContainsFunc(p.readers, func(r *Reader) bool { return !r.Internal && r.Limit != nil })
 }
 
 // State returns the copies of all readers, and whether eviction is paused. It starts no timeout.

@@ -172,3 +172,8 @@ func (sn *Snapshot) PaceEviction(timeout time.Duration, attempts *reserve.Attemp
 		Attempts: attempts,
 	})
 }
+
+// YieldToProtectedWrites lets the pacer abort a client's snapshot with ErrOutrun, without pausing eviction for it.
+func (sn *Snapshot) YieldToProtectedWrites(attempts *reserve.Attempts) {
+	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Abort: func() { sn.Abort(ErrOutrun) }, Attempts: attempts})
+}

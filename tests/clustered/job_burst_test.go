@@ -17,18 +17,18 @@ import (
 func TestJobsDisplaceAFullCacheDuringAStalledBackup(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) { burstOfJobs(t, c, 3, "auto") })
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) { burstOfJobs(t, c, 3, "auto", "0") })
 }
 
 func TestJobsDisplaceAFullCacheOnSixNodes(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) { burstOfJobs(t, c, 6, "16") })
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) { burstOfJobs(t, c, 6, "16", "ALL") })
 }
 
 // burstOfJobs fills the cache of the recommended setup, and then pushes jobs while the cache is still being written.
 // The writes are enough to compact the WAL several times.
-func burstOfJobs(t *testing.T, c *testcluster.InProcess, nodes int, partitions string) {
+func burstOfJobs(t *testing.T, c *testcluster.InProcess, nodes int, partitions, backup string) {
 	const maxMemory, valueSize = 128 << 20, 32 << 10
 	flags := []string{"--evict", "cache:", "--partitions", partitions, "--maxmemory", fmt.Sprint(maxMemory), "--appendfsync", "no"}
 	c.Add(append(flags, "--cluster-enabled", "yes")...)
@@ -53,7 +53,7 @@ func burstOfJobs(t *testing.T, c *testcluster.InProcess, nodes int, partitions s
 	cached := w.Call(t, "DBSIZE").Int
 
 	// Nothing reads this backup, so every evicted key stays in memory as a copy.
-	if got := w.Do(t, "BACKUP BEGIN ALL"); strings.HasPrefix(got, "(error)") {
+	if got := w.Do(t, "BACKUP BEGIN "+backup); strings.HasPrefix(got, "(error)") {
 		t.Fatal(got)
 	}
 	var done atomic.Bool
