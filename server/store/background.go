@@ -118,6 +118,7 @@ func (s *stripe) evictLocked(g *prefixGroup, next uint64, why Departure) bool {
 	if handle == 0 || cold < next {
 		return false
 	}
+	s.ks.noteVictim(g)
 	s.evictVictim(handle, why)
 	s.tell()
 	s.victimOf(g)

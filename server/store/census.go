@@ -17,6 +17,8 @@ type KeyInfo struct {
 	HasTTL bool
 	Read   bool // on this replica
 
+	Protected bool // no policy may evict it
+
 	// Rule is the longest prefix with a rule that matches the key, if HasRule is set.
 	Rule    string
 	HasRule bool
@@ -93,6 +95,7 @@ func (c *census) step(s *stripe) bool {
 		if _, governor := s.prefixes.match(c.db, c.key.Name); governor != nil && governor.Name != c.key.Rule {
 			c.key.Governor = governor.Name
 		}
+		c.key.Protected = !s.schemeFor(c.db, c.key.Name).covers(e)
 		c.visit(&c.key)
 	}
 	return true

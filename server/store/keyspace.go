@@ -147,6 +147,7 @@ type policies struct {
 	leveled  atomic.Int32  // stripes with a prefix that has a level
 
 	clusterRules atomic.Pointer[[]Prefix] // see CurrentRules
+	evictedBy    atomic.Pointer[scheme]   // see LastEvictionPolicy
 }
 
 // maintenance is where background steps go on.

@@ -79,6 +79,9 @@ type Memory struct {
 	Live     int64 // see Keyspace.Live
 	Floor    int64 // see Keyspace.Floor
 
+	Protected      int64   // part of Stored that no policy may evict
+	ProtectedRatio float64 // its share of the room for data; 0 without a maxmemory
+
 	Pages    int64 // pages of blocks: entries and index segments
 	Free     int64 // part of Pages that is in holes or is garbage
 	Large    int64 // runs of values
@@ -129,11 +132,17 @@ func (ks *Keyspace) Memory() Memory {
 	m.Resident = m.Pages + m.Large + m.Handles + m.Index + m.Policy + m.External + m.Pending
 	m.Used = m.Resident - m.Free - m.Pending
 	m.Overhead = max(m.Used-payload, 0) // charges are a formula: they may say more than the bytes
+
+	// Buffers can push the capacity below the data that the floor keeps, which must not make a cache look protected.
+	if m.Protected > 0 && ks.MaxMemory() > 0 {
+		m.ProtectedRatio = float64(m.Protected) / float64(max(ks.Capacity(), m.Stored(), m.Protected))
+	}
 	return m
 }
 
 func (m *Memory) add(s *stripe) {
 	m.Dataset += s.dataset
+	m.Protected += s.protectedStored()
 	m.Compression.add(s)
 	m.Pages += s.heap.PageBytes()
 	m.Free += s.heap.PageBytes() - s.heap.Live() + s.garbageBytes()

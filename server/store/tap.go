@@ -39,6 +39,9 @@ type TapOptions struct {
 	Buffer   int     // accesses that are kept between two calls of Take
 	KeyBytes int     // bytes of key names that are kept likewise; 0 omits the names
 	Repeats  int     // if not 0, further accesses to a key are ignored until Take, so that a hot key cannot fill the buffer
+
+	// EvictableOnly omits the keys under noeviction, unless no key is evictable.
+	EvictableOnly bool
 }
 
 // Tap collects all accesses to a sample of the keys. It is safe for concurrent use.

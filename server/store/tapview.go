@@ -16,7 +16,8 @@ type heldAccesses struct {
 
 type heldAccess struct {
 	Access
-	from, to int // of the name in keys
+	from, to  int  // of the name in keys
+	protected bool // see TapOptions.EvictableOnly
 }
 
 // A view that holds more than this publishes early, so that a long script needs limited memory.
@@ -48,7 +49,8 @@ func (db *DB) hold(kind AccessKind, hash uint64, key []byte) *Access {
 	}
 	partition := v.ks.stripe(hash).number / v.ks.stripesPerPartition()
 	a := Access{Kind: kind, Hash: hash, Time: v.now, DB: int32(db.n), Partition: int16(partition)}
-	h.list = append(h.list, heldAccess{a, len(h.keys), len(h.keys) + len(key)})
+	protected := kind != AccessFlush && v.ks.Evicts() && v.ks.stripe(hash).schemeFor(db.n, key).kind == ""
+	h.list = append(h.list, heldAccess{a, len(h.keys), len(h.keys) + len(key), protected})
 	h.keys = append(h.keys, key...)
 	return &h.list[len(h.list)-1].Access
 }
@@ -119,7 +121,7 @@ func (v *view) releaseAccesses(publish bool) {
 	v.measureWrites()
 	for _, t := range v.ks.taps.all() {
 		for i := range h.list {
-			if a := &h.list[i]; publish && (a.Size > 0 || !a.writes()) {
+			if a := &h.list[i]; publish && (a.Size > 0 || !a.writes()) && !(a.protected && t.o.EvictableOnly) {
 				t.add(a.Access, h.keys[a.from:a.to])
 			}
 		}

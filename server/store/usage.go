@@ -89,6 +89,17 @@ func (s *stripe) protectedBytes(g *prefixGroup) int64 {
 	return max(s.scheme.protected(bytes, volatile), 0)
 }
 
+// protectedStored returns the protected bytes of all groups. It assumes that all values compress equally well.
+func (s *stripe) protectedStored() int64 {
+	bytes := s.protectedBytes(nil)
+	for i := range s.prefixes {
+		if h := &s.prefixes[i]; h.group != nil {
+			bytes += h.scheme.protected(h.Bytes, h.volatile)
+		}
+	}
+	return bytes - int64(float64(bytes)*float64(s.saved)/float64(max(s.dataset, 1)))
+}
+
 // protected returns how many of the given bytes the scheme may not evict.
 func (sc *scheme) protected(bytes, volatile int64) int64 {
 	switch {

@@ -125,10 +125,30 @@ func (x *victimSearch) removeNext(s *stripe, remove func(*stripe, uint32, entry)
 		if size = s.charge(e); g == nil || ks.quotaOf(g) == 0 { // quotas count uncompressed bytes
 			size -= s.saving(e)
 		}
+		ks.noteVictim(g)
 		remove(s, handle, e)
 	}
 	s.victimOf(g)
 	return size
+}
+
+// noteVictim records that the policy of a group has chosen a victim. A nil group stands for all other keys.
+func (ks *Keyspace) noteVictim(g *prefixGroup) {
+	sc := ks.scheme.Load()
+	if g != nil {
+		sc = ks.schemeOf(g)
+	}
+	if last := ks.evictedBy.Load(); sc.kind != "" && (last == nil || last.name != sc.name) {
+		ks.evictedBy.Store(sc)
+	}
+}
+
+// LastEvictionPolicy returns the policy that has chosen the latest victim on this node, or "" if none has.
+func (ks *Keyspace) LastEvictionPolicy() string {
+	if sc := ks.evictedBy.Load(); sc != nil {
+		return sc.name
+	}
+	return ""
 }
 
 // coldestIn is the stripe with the coldest victim, as far as they have been asked; nil:
