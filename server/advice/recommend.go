@@ -95,7 +95,13 @@ func (r *Report) recommendPolicy(own *Curve) {
 			best = c
 		}
 	}
-	if from, to := own.Points[Current].HitRatio, best.Points[Current].HitRatio; to-from >= minPolicyGain {
+
+	switch from, to := own.Points[Current].HitRatio, best.Points[Current].HitRatio; {
+	case to-from < minPolicyGain:
+	case r.FromRule:
+		r.add("", "With the same memory, the policy %s would %s. Change the POLICY of the rules in PREFIX LIST that evict. "+
+			"Keep maxmemory-policy at noeviction, because it protects all other keys.", best.Policy, effect(from, best.Points[Current]))
+	default:
 		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, best.Points[Current]))
 	}
 }

@@ -39,8 +39,9 @@ type Report struct {
 	Advice       []Advice `json:"advice"`
 	MissingNodes []string `json:"missing_nodes,omitempty"`
 
-	PeriodSeconds int64   `json:"period_seconds"` // in which the Reads arrived
-	ExemptShare   float64 `json:"exempt_share"`   // of the capacity, taken by keys that Policy does not evict
+	PeriodSeconds int64   `json:"period_seconds"`             // in which the Reads arrived
+	ExemptShare   float64 `json:"exempt_share"`               // of the capacity, taken by keys that Policy does not evict
+	FromRule      bool    `json:"policy_from_rule,omitempty"` // Policy is that of a rule, and maxmemory-policy is noeviction
 	Shrink        *Shrink `json:"shrink,omitempty"`
 }
 

@@ -14,6 +14,7 @@ func TestOnlySafeChangesAreRecommended(t *testing.T) {
 		{func(*Report) {}, "the policy allkeys-lfu", 1},
 		{func(r *Report) { r.Curves[1].Policy = "noeviction" }, "little difference", 0},
 		{func(r *Report) { r.ExemptShare = 0.5 }, "little difference", 0},
+		{func(r *Report) { r.FromRule = true }, "Keep maxmemory-policy at noeviction", 0},
 		{func(r *Report) { r.Curves[1].Points[Current].Range = Range{0.4, 0.7} }, "little difference", 0},
 		{func(r *Report) { r.Curves[1].Points[Current].Range = Range{0.55, 0.7} }, "between 55 % and 70 %", 1},
 		{func(r *Report) { r.Shrink = &Shrink{Obstacle: "it is early"} }, "because it is early.", 1},

@@ -177,7 +177,8 @@ func (a *Advisor) runRound(ctx context.Context) (busy bool) {
 	if old := a.predictor.cache; previous != nil && !coverAll(p.samples, a.o.Keyspace.Layout().Count()) {
 		c, r.partial = old, true
 	}
-	c.policy, c.budget = a.o.Keyspace.Policy(), reserve.Advice.Of(c.maxMemory)
+	c.policy, c.fromRule = simulatedPolicy(a.o.Keyspace)
+	c.budget = reserve.Advice.Of(c.maxMemory)
 	if c.minimum = standaloneMinimum; a.o.Clustered {
 		c.minimum = clusterMinimum
 	}

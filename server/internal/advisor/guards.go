@@ -1,12 +1,9 @@
 package advisor
 
-import (
-	"github.com/cachedserver/cached/eviction/sim"
-	"github.com/cachedserver/cached/server/advice"
-)
+import "github.com/cachedserver/cached/eviction/sim"
 
-// A guard is a pessimistic simulation of a smaller size with the configured policy. It lacks the
-// memory of the protected keys and a safety margin, so it also misses if the size is close to a cliff.
+// A guard is a pessimistic simulation of a smaller size with the configured policy. It lacks a
+// safety margin of memory, so it also misses if the size is close to a cliff.
 
 // safeFill is the share of a smaller capacity that advice relies on.
 const safeFill = 0.8
@@ -30,7 +27,7 @@ func (m *model) resetGuards(policy string) {
 
 // guardCapacity returns the capacity that a guard simulates. A small sample needs a wider margin.
 func (c *cache) guardCapacity(size int, rate float64) float64 {
-	room := max(c.capacity[size]-c.rules.Protected*c.capacity[advice.Current], 0)
+	room := c.capacity[size]
 	return room * max(min(safeFill, 1-1.5*sizeError(room*rate/c.meanSize, rate)), 0)
 }
 

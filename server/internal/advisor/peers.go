@@ -27,15 +27,16 @@ type poll struct {
 	samples []sample
 	nodes   []advice.Node // of the samples
 	missing []string
-	legacy  bool // only this node's sample has a ruleUsage
+	legacy  bool // some samples may lack a ruleUsage, or include the keys under noeviction
 }
 
 func (a *Advisor) pollCluster(ctx context.Context, node *cluster.Node, rate float64) (p poll) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	request := append(binary.AppendUvarint(nil, math.Float64bits(rate)), a.latest.Load().json...)
-	kind := uint8(membership.CallSampleRules)
-	if p.legacy = !a.o.Member.Supports(meta.FeatureRelease8); p.legacy {
+	p.legacy = !a.o.Member.Supports(meta.FeatureRelease11)
+	kind, withRules := uint8(membership.CallSampleRules), a.o.Member.Supports(meta.FeatureRelease8)
+	if !withRules {
 		kind = membership.CallSample
 	}
 	members := node.Topology().Nodes
@@ -48,10 +49,7 @@ func (a *Advisor) pollCluster(ctx context.Context, node *cluster.Node, rate floa
 	}
 	calls.Wait()
 	for i, n := range members {
-		if s, ok := decodeSample(replies[i], !p.legacy); ok {
-			if p.legacy && n.ID == node.ID() {
-				s.rules = measureRules(a.o.Keyspace, s.usage)
-			}
+		if s, ok := decodeSample(replies[i], withRules); ok {
 			p.samples = append(p.samples, s)
 			p.nodes = append(p.nodes, advice.Node{Host: n.Host, Port: n.Port, MaxMemory: s.MaxMemory})
 		} else if n.State != "removed" {

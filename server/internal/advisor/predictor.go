@@ -9,9 +9,10 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// cache describes the whole cache. Sizes are uncompressed, and count each key once.
+// cache describes the simulated keys of all nodes. Sizes are uncompressed, and count each key once.
 type cache struct {
 	policy    string
+	fromRule  bool // see simulatedPolicy
 	maxMemory int64
 	budget    int64 // bytes that the advisor may use
 	capacity  [numSizes]float64

@@ -24,6 +24,7 @@ func (p *predictor) report() *advice.Report {
 	realMisses := sum.realMisses()
 	r := advice.NewReport(advice.Collecting, "")
 	r.Policy, r.MaxMemory, r.SampleRate, r.SampledKeys = c.policy, c.maxMemory, m.rate, len(m.keys.ids)
+	r.FromRule = c.fromRule
 	r.Reads, r.HitRatio = sum.reads(), rounded(float64(sum.hits)/reads)
 	r.PeriodSeconds, r.Shrink = int64(math.Ceil(sum.elapsed.Seconds())), p.history.shrink(c)
 	r.ExemptShare = rounded(min(c.rules.Protected+c.rules.Separate, 1))
@@ -44,7 +45,7 @@ func (p *predictor) report() *advice.Report {
 	case math.Abs(r.ModelError) > maxModelError:
 		r.State = advice.Unreliable
 		r.Note = fmt.Sprintf("No prediction: the simulation of the current size is off by %.1f points. "+
-			"Possible causes are a recent restart or resize, prefix quotas, and a few very large values.", 100*math.Abs(r.ModelError))
+			"Possible causes are a recent restart or resize, several quotas or policies, and a few very large values.", 100*math.Abs(r.ModelError))
 	default:
 		r.State, r.Curves = advice.Ready, p.curves(&sum)
 	}
@@ -52,7 +53,7 @@ func (p *predictor) report() *advice.Report {
 		share := func(why cause) float64 { return rounded(sum.causes[why] / realMisses) }
 		r.Misses = &advice.Misses{NeverStored: share(neverStored), Expired: share(expired), Evicted: share(evicted), Invalidated: share(invalidated)}
 		if ratio := realMisses / float64(sum.misses); ratio < 0.7 || ratio > 1.4 {
-			r.AddNote("A few keys cause many of the misses, so the shares of the causes are imprecise.")
+			r.AddNote("A few keys or protected keys cause many of the misses, so the shares of the causes are imprecise.")
 		}
 	}
 	return r

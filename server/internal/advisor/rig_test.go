@@ -51,7 +51,7 @@ func newRig(t testing.TB, s setup) *rig {
 	if s.compressed {
 		ks.SetCompression(store.CompressionForced, 0)
 	}
-	r := &rig{setup: s, ks: ks, db: ks.View(), tap: ks.OpenTap(store.TapOptions{Buffer: 4096, Repeats: maxRepeats})}
+	r := &rig{setup: s, ks: ks, db: ks.View(), tap: ks.OpenTap(store.TapOptions{Buffer: 4096, Repeats: maxRepeats, EvictableOnly: true})}
 	r.endRound()
 	return r
 }
@@ -67,8 +67,9 @@ func (r *rig) endRound() {
 	for i, factor := range advice.Factors { // a bare keyspace has no Go heap that grows with it
 		u.Capacity[i] = (&sizer{float64(mem.External)}).capacities(int64(factor*float64(r.memory)), mem, false)[advice.Current]
 	}
-	c := describe([]sample{{usage: u, rules: measureRules(r.ks, u)}})
-	c.policy, c.budget = r.policy, r.budget
+	c := describe([]sample{measure(r.ks, u, nil)})
+	c.policy, c.fromRule = simulatedPolicy(r.ks)
+	c.budget = r.budget
 	r.round.accesses, r.round.lost = r.tap.Take(nil)
 	r.predictor.observe(c, r.round)
 	r.tap.SetRate(r.predictor.model.rate)

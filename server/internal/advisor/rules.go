@@ -1,6 +1,7 @@
 package advisor
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 
@@ -17,11 +18,11 @@ type ruleUsage struct {
 	Checksum uint32 // of the rules; 0 if there are none
 
 	// Shares of the node's current capacity.
-	Protected float64 // keys that no policy may evict
-	Separate  float64 // keys that another policy than the node's evicts
+	Protected float64 // keys that no policy may evict, except for those in Separate
+	Separate  float64 // keys under an evicting policy other than the simulated one
 
 	Pressure [smallerSizes]float64 // how full the fullest quota would be, or the memory with only the protected keys
-	Evicted  [smallerSizes]float64 // share of the keys that would not fit
+	Evicted  [smallerSizes]float64 // keys that would not fit, relative to usage.Keys
 }
 
 // add combines the usage of two nodes. The node with the least room decides.
@@ -37,14 +38,15 @@ type group struct {
 	store.Group
 	policy                 string
 	keys, bytes, protected float64
+	quota                  float64 // this node's part of it; 0 if there is none
 }
 
 // measureGroups returns the keys without a quota or policy, followed by the prefixes that have one.
 func measureGroups(ks *store.Keyspace, u usage) []group {
-	groups := []group{{keys: float64(u.Keys), bytes: float64(u.Dataset)}}
+	groups := []group{{Group: ks.Group(""), keys: float64(u.Keys), bytes: float64(u.Dataset)}}
 	if len(ks.Groups()) > 1 {
 		for _, use := range ks.PrefixUses() {
-			if g := (group{Group: ks.Group(use.Name), policy: use.Policy, keys: float64(use.Keys), bytes: float64(use.Bytes)}); g.Prefix != "" {
+			if g := (group{Group: ks.Group(use.Name), policy: use.Policy, keys: float64(use.Keys), bytes: float64(use.Bytes), quota: float64(use.Quota)}); g.Prefix != "" {
 				groups[0].keys, groups[0].bytes = max(groups[0].keys-g.keys, 0), max(groups[0].bytes-g.bytes, 0)
 				groups = append(groups, g)
 			}
@@ -58,15 +60,18 @@ func measureGroups(ks *store.Keyspace, u usage) []group {
 	return groups
 }
 
-func measureRules(ks *store.Keyspace, u usage) (r ruleUsage) {
+// measureRules takes the usage of all keys, and the number of keys that the simulations cover.
+func measureRules(ks *store.Keyspace, u usage, groups []group, simulatedKeys int64) (r ruleUsage) {
 	if u.MaxMemory == 0 {
 		return r
 	}
-	groups, capacity := measureGroups(ks, u), float64(max(u.Capacity[advice.Current], 1))
+	policy, _ := simulatedPolicy(ks)
+	capacity := float64(max(u.Capacity[advice.Current], 1))
 	for _, g := range groups {
-		r.Protected += g.protected / capacity
-		if g.Pool != "" {
-			r.Separate += max(g.bytes-g.protected, 0) / capacity
+		if g.Evicts && cmp.Or(g.policy, ks.Policy()) != policy {
+			r.Separate += g.bytes / capacity
+		} else {
+			r.Protected += g.protected / capacity
 		}
 		if g.Prefix != "" {
 			r.Checksum = crc32.Update(r.Checksum, crc32.IEEETable, fmt.Append(nil, g.Group, g.policy))
@@ -74,7 +79,7 @@ func measureRules(ks *store.Keyspace, u usage) (r ruleUsage) {
 	}
 	for i := range smallerSizes {
 		pressure, evicted := fitGroups(groups, advice.Factors[i]*float64(u.MaxMemory), float64(max(u.Capacity[i], 1)))
-		r.Pressure[i], r.Evicted[i] = pressure, evicted/float64(max(u.Keys, 1))
+		r.Pressure[i], r.Evicted[i] = pressure, evicted/float64(max(simulatedKeys, 1))
 	}
 	return r
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// usage is the fixed-size part of a node's sample. Its fields are exported for encoding/binary.
+// usage is the fixed-size part of a node's sample. Its sizes omit the keys that are not simulated. Its
+// fields are exported for encoding/binary.
 type usage struct {
 	Hits, Misses, Lost int64 // since the previous sample
 
@@ -52,11 +53,13 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	stats, mem := s.ks.Stats(), s.ks.Memory()
 	u := usage{MaxMemory: s.ks.MaxMemory(), Keys: mem.Keys, Dataset: mem.Dataset, Led: mem.Dataset}
 	u.Capacity = s.sizer.capacities(u.MaxMemory, mem, node != nil)
+	led := []int{0}
 	if node != nil {
-		u.Led = 0
+		u.Led, led = 0, nil
 		for p := range s.ks.Layout().Count() {
 			if node.Leads(p) != 0 {
 				u.Leads++
+				led = append(led, p)
 				u.Led += s.ks.PartitionSize(p)
 			}
 		}
@@ -69,10 +72,11 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 		s.list, u.Lost = s.tap.Take(s.list)
 	}
 	s.hits, s.misses = stats.Hits, stats.Misses
-	taken := sample{u, s.list, measureRules(s.ks, u)}
+	taken := measure(s.ks, u, led)
+	taken.accesses = s.list
 	if buffer := bufferFor(u.MaxMemory); s.tap == nil || buffer != s.buffer {
 		s.stop()
-		s.tap, s.buffer = s.ks.OpenTap(store.TapOptions{Buffer: buffer, Repeats: maxRepeats}), buffer
+		s.tap, s.buffer = s.ks.OpenTap(store.TapOptions{Buffer: buffer, Repeats: maxRepeats, EvictableOnly: true}), buffer
 	}
 	s.tap.SetRate(rate)
 	return taken
