@@ -41,11 +41,7 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 
 // noteEvents records the events of the last second.
 func (r *Recorder) noteEvents(was, now *counters) {
-	if began, ended, n := r.evicting.look(now.at, uint64(now.usage.Keyspace.Evicted)); began {
-		r.events.Record(now.at, report(activity.KindEviction, "started evicting keys (%s)", r.o.Config.String("maxmemory-policy")))
-	} else if ended {
-		r.events.Record(now.at, counted(report(activity.KindEviction, "stopped evicting"), n, "key"))
-	}
+	r.noteEvictions(now)
 	r.noteRefusals(now)
 	r.noteOverload(now.at, now.usage.Overload)
 	if node := r.o.Member.Node(); node != nil {
@@ -59,6 +55,23 @@ func (r *Recorder) noteEvents(was, now *counters) {
 	r.noteWaits(was, now)
 	if r.o.Shards == nil || r.topology != nil && len(r.topology.Partitions) > 0 { // otherwise the node is still joining
 		r.noteReadiness(now.at, r.o.Node.TakesClients())
+	}
+}
+
+// noteEvictions records the evictions that this node has decided. A replica also counts those that it
+// replays from a log, which may be days old, and it may be elected before its replay ends.
+func (r *Recorder) noteEvictions(now *counters) {
+	policy := r.o.Keyspace.LastEvictionPolicy()
+	if policy == "" {
+		r.evicting.counted = now.led.evicted
+		return
+	}
+
+	began, ended, n := r.evicting.look(now.at, now.led.evicted)
+	if began {
+		r.events.Record(now.at, report(activity.KindEviction, "started evicting keys (%s)", policy))
+	} else if ended {
+		r.events.Record(now.at, counted(report(activity.KindEviction, "stopped evicting"), n, "key"))
 	}
 }
 

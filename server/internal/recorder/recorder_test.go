@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/stats"
+	"github.com/cachedserver/cached/server/store"
 )
 
 func TestAnEpisodeHasABeginningAndAnEnd(t *testing.T) {
@@ -81,7 +82,7 @@ func (*fakeNode) LargestClients(int) []activity.Client { return nil }
 
 func TestRecordComputesRatesAndEvents(t *testing.T) {
 	node := &fakeNode{usage: info.Usage{Time: time.Unix(1000, 0)}}
-	r := New(Options{Node: node, Table: new(command.Table), Stats: stats.New(stats.Options{}), Member: new(membership.Membership)})
+	r := New(Options{Node: node, Keyspace: new(store.Keyspace), Table: new(command.Table), Stats: stats.New(stats.Options{}), Member: new(membership.Membership)})
 	r.Record()
 	node.usage.Time, node.usage.Keyspace.Hits, node.notReady = time.Unix(1002, 0), 10, errors.New("leaving")
 	r.Record()
