@@ -65,7 +65,7 @@ func (srv *Server) vitals() cluster.Vitals {
 	return cluster.Vitals{
 		Persistence: persistence, Symptoms: srv.samples.symptoms.Report(),
 
-		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
+		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys, Protected: m.ProtectedRatio,
 		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready, Certificates: srv.certs.Expiry(),
 	}
 }

@@ -78,6 +78,17 @@ groups:
           remedy: "Run `cached status` for the cause and the fix. For OOM, `cached prefixes` shows which keys fill the memory."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
 
+      # A full cache is normal, so this rule counts only the keys that cannot be evicted.
+      - alert: CachedProtectedDataHigh
+        expr: cached_memory_protected_ratio > 0.7
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Keys that cannot be evicted take {{ $value | humanizePercentage }} of the memory for data on {{ $labels.instance }}; writes fail when they fill it"
+          remedy: "Run `cached doctor`, which names the largest prefix and any eviction rule that matches no key. Raise maxmemory, delete keys, or let consumers work off a backlog."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/memory.md#protect-keys-from-eviction
+
       - alert: CachedClientErrors
         expr: rate(redis_errors_total{err=~"CLUSTERDOWN|UNKNOWNOUTCOME|TRYAGAIN|BUSY|MASTERDOWN|WRONGPASS|NOAUTH|NOPERM"}[1m]) > 1
         for: 5m

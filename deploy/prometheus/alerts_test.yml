@@ -636,6 +636,28 @@ tests:
 
   - interval: 10s
     input_series:
+      - series: cached_memory_protected_ratio{instance="bad"}
+        values: "0.5x12 0.75x60"
+      - series: cached_memory_protected_ratio{instance="burst"}
+        values: "0.1x24 0.9x6 0.1x40"
+      - series: cached_memory_protected_ratio{instance="good"}
+        values: "0.69x72"
+    alert_rule_test:
+      - alertname: CachedProtectedDataHigh
+        eval_time: 3m
+      - alertname: CachedProtectedDataHigh
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "Keys that cannot be evicted take 75% of the memory for data on bad; writes fail when they fill it"
+              remedy: "Run `cached doctor`, which names the largest prefix and any eviction rule that matches no key. Raise maxmemory, delete keys, or let consumers work off a backlog."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/memory.md#protect-keys-from-eviction
+
+  - interval: 10s
+    input_series:
       - series: cached_evicted_queues_total{instance="bad"}
         values: "0x12 1x120"
       - series: cached_evicted_queues_total{instance="good"}

@@ -35,6 +35,7 @@ type PrefixStats struct {
 	Bytes     int64  `json:"bytes"` // before compression
 	NoTTL     int64  `json:"keys_without_ttl"`
 	NeverRead int64  `json:"keys_never_read"`
+	Protected int64  `json:"protected_bytes,omitempty"` // as of the last scan; 0 for a database rule, whose keys count for their prefixes
 
 	// Hits and Misses are totals if the prefix has a rule. Otherwise they are estimates that halve every minute.
 	Hits   float64 `json:"hits"`

@@ -142,6 +142,9 @@ var ownHelp = map[string]string{
 	"cached_memory_floor":    "Bytes of live data that only new data can displace.",
 	"cached_memory_live":     "Bytes of keys and values, with their index and eviction metadata.",
 
+	"cached_memory_protected":       "Bytes of keys and values that no rule or policy may evict, after compression.",
+	"cached_memory_protected_ratio": "Share of the memory for data that protected keys take. Writes fail near 1. Always 0 without maxmemory.",
+
 	"cached_reservations":                "Requests that hold or wait for temporary memory.",
 	"cached_reservations_waiting":        "Requests that wait for temporary memory.",
 	"cached_reservation_overdraft_bytes": "Temporary memory of requests for which the node had no room.",

@@ -61,7 +61,7 @@ func (g *View) roomRemedy() string {
 		return ""
 	}
 	remedy := "raise maxmemory, delete keys, or add a node with cached --join HOST:BUSPORT. The rebuild resumes when there is room. " +
-		"If the keys are only cached data, run CONFIG SET rebuild-evicts yes and use an allkeys policy"
+		"If most keys are evictable, CONFIG SET rebuild-evicts yes lets the rebuild evict them; it never evicts protected keys"
 	if down := g.silent(g.state.NodeIDs()); len(down) > 0 {
 		return startStopped(down...) + "; otherwise " + remedy
 	}

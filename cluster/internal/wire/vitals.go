@@ -12,6 +12,8 @@ type Vitals struct {
 	Dataset    int64 `json:"dataset"`
 	Keys       int64 `json:"keys"`
 
+	Protected float64 `json:"protected_ratio,omitempty"` // share of the memory for data that cannot be evicted; 0 from older releases
+
 	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog; "" from older releases
 
 	// Of the last second; 0 from nodes of releases that do not tell.

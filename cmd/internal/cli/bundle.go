@@ -155,6 +155,9 @@ func (b *bundle) gather() error {
 	d := examine(b.target)
 	for i := range d.Findings { // a warning may show a value
 		d.Findings[i].What = unquoted(d.Findings[i].What)
+		if d.Findings[i].About == aboutEviction { // the command names prefixes
+			d.Findings[i].Remedy = ""
+		}
 	}
 	b.addJSON("doctor.json", d)
 	b.addJSON("missing.json", b.missing)

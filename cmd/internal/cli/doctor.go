@@ -26,7 +26,9 @@ func newDoctorCommand() *cobra.Command {
 The machine checks cover memory, swap, open files, the clock, CPUs and container limits. The
 cluster checks cover releases, replicas, zones, clocks and unreachable ports. The configuration
 checks examine every node, and name those that are unreachable. They cover persistence,
-overridden settings and users, and settings that a restart would change.
+overridden settings and users, and settings that a restart would change. The eviction checks
+warn if keys that cannot be evicted take more than 70 % of the memory for data, and name the
+eviction rules that match no key.
 This command changes nothing.
 
 The machine checks are skipped unless you run the command on the node's machine. The command
@@ -64,7 +66,7 @@ const (
 // finding is one thing that was looked at.
 type finding struct {
 	Level  string `json:"level"`
-	About  string `json:"about"` // machine, configuration, cluster, certificates, requests
+	About  string `json:"about"` // machine, configuration, cluster, certificates, eviction, requests
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
 }
@@ -145,6 +147,7 @@ func examine(t *target) *diagnosis {
 		defer d.waits(all) // its findings come last
 		d.nodes(all)
 		d.restart(all)
+		defer d.eviction(all) // after the findings about the cluster
 	} else {
 		d.nodes(&configNodes{nodes: []*configNode{{name: a.addr, conn: a}}})
 	}

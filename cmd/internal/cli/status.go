@@ -171,6 +171,11 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	writeSplitStatus(w, s.Split)
 	writeColocationStatus(w, s.Colocation)
 	writeCacheSummary(w, &s)
+	var protected float64
+	for i := range s.Nodes {
+		protected = max(protected, s.Nodes[i].Protected)
+	}
+	writeProtected(w, protected, " on the fullest node")
 	writeNextExpiry(w, s.CheckCertificates(time.Now()))
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)

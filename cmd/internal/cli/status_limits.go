@@ -32,6 +32,19 @@ func writeLimits(w io.Writer, s *cluster.Status) {
 	}
 }
 
+// writeProtected writes the share of the memory that no rule or policy can free, unless it rounds to 0.
+func writeProtected(w io.Writer, ratio float64, where string) {
+	if ratio < 0.005 {
+		return
+	}
+
+	fmt.Fprintf(w, "protected   %.0f %% of the memory for data%s cannot be evicted", 100*ratio, where)
+	if ratio > maxProtected {
+		fmt.Fprint(w, "; writes fail near 100 %")
+	}
+	fmt.Fprintln(w)
+}
+
 func describeTolerance(t *cluster.Tolerance) string {
 	switch t.Failures {
 	case 0:

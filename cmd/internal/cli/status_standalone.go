@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ type standaloneStatus struct {
 	Hits       int64             `json:"hits"`
 	Misses     int64             `json:"misses"`
 	Evicted    int64             `json:"evicted_keys"`
+	Protected  float64           `json:"protected_ratio,omitempty"`
 	Problems   []cluster.Problem `json:"problems"`
 	Notes      []string          `json:"notes,omitempty"`
 	Commands   remedy.List       `json:"commands,omitempty"`
@@ -66,6 +68,7 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 		MemoryUsed: number(info["used_memory"]), MemoryMax: number(info["maxmemory"]),
 		Hits: number(info["keyspace_hits"]), Misses: number(info["keyspace_misses"]), Evicted: number(info["evicted_keys"]),
 	}
+	s.Protected, _ = strconv.ParseFloat(info["cached_memory_protected_ratio"], 64) // older releases lack it
 	for name, value := range info {
 		if counts, ok := strings.CutPrefix(value, "keys="); ok && strings.HasPrefix(name, "db") {
 			keys, _, _ := strings.Cut(counts, ",")
@@ -148,6 +151,7 @@ func (s *standaloneStatus) write(w io.Writer, look style) {
 		fmt.Fprintf(w, "memory      %s, no limit\n", size(s.MemoryUsed))
 	}
 	fmt.Fprintf(w, "evictions   %d keys\n", s.Evicted)
+	writeProtected(w, s.Protected, "")
 	writeNextExpiry(w, checkOwnCertificates(s.Certificates))
 	writeProblems(w, s.Problems, look)
 	writeNotes(w, s.Notes)

@@ -115,6 +115,9 @@ func (s *scan) visit(k *store.KeyInfo) {
 		r = s.table.ofKey(k.Name, k.Bytes)
 	}
 	s.keys++
+	if k.Protected {
+		r.Protected += k.Bytes
+	}
 	s.count(r, k)
 	if k.Governor != "" {
 		s.count(s.table.row(k.Governor, true), k)

@@ -26,6 +26,7 @@ type row struct {
 func (r *row) add(o *activity.PrefixStats) {
 	r.Keys += o.Keys
 	r.Bytes += o.Bytes
+	r.Protected += o.Protected
 	r.NoTTL += o.NoTTL
 	r.NeverRead += o.NeverRead
 	r.Hits += o.Hits
