@@ -60,6 +60,7 @@ PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx sy
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis
+APPLICATIONS += ruby-railties ruby-activejob ruby-redis-actionpack ruby-webrick php-laravel-framework
 # redis-rb 5 is unpacked from Debian 13 into its own directory, because Sidekiq 6 needs version 4.
 APPLICATIONS += mmdebstrap debian-archive-keyring
 # Debian's npm conflicts with other distributions of Node.js.
@@ -122,7 +123,7 @@ matrix: ## Compare the memory that large requests take with the record (MATRIX=r
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
-applications: ## Test the examples, clients and frameworks in docs/develop/connecting.md
+applications: ## Test the examples, clients and frameworks in docs/develop
 	$(SOME) applications -timeout 20m
 
 events: ## Run clients in four languages through every fault, and print the outcomes (requires root; BINARY=path, RUN=pattern)

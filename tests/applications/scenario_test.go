@@ -1,7 +1,7 @@
 // Package applications runs applications that were written for a single Redis on a cluster, and
 // kills a leader meanwhile. Each instance of an application has one address, that of a forwarder,
-// as behind a proxy. docs/develop/connecting.md lists the applications and the settings that they need.
-// The package also tests that page's examples, and clients that find the nodes themselves.
+// as behind a proxy. docs/develop/frameworks.md lists the applications and the settings that they need.
+// The package also tests the examples in connecting.md, and clients that find the nodes themselves.
 package applications
 
 import (

@@ -40,6 +40,7 @@ var foreign = []string{
 	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", "DisableIdentity", // go-redis
 	"GlideClient", "GlideClusterClient", "JedisSentineled", // other clients
 	"CACHE_URL", "CACHE_CA", // read by the connection examples
+	"REDIS_URL", "REDIS_CA", "REDIS_PASSWORD", "max-time", // read by the frameworks' settings; a flag of Laravel
 	"NODE_MEMORY", "wait", "memory", "memory-swap", "reuse-values", // Compose, Docker and Helm
 	"ExecStart", "ExecReload", "ReadWritePaths", // systemd
 }
