@@ -94,19 +94,27 @@ func TestFrameworks(t *testing.T) {
 	each(func(w *website) error { return w.expect("lock", 0, "false") })
 }
 
-// TestCacheDatabaseUsesAllMemory compares the manual's cluster with one that has no rules.
+// TestCacheDatabaseUsesAllMemory compares the manual's cluster with one that has no rules. Both have a WAL.
 func TestCacheDatabaseUsesAllMemory(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
-	const maxmemory, valueSize, batch = 32 << 20, 1000, 200
-	const written = maxmemory / valueSize / batch * batch
+	const maxmemory, valueSize, batch, samples = 128 << 20, 8000, 25, 100
+	const overfull = maxmemory / valueSize / batch // this many batches cannot fit
 	value := strings.Repeat("v", valueSize)
-	capacity := func(subnet, command string) (keys int) {
-		p := startProduction(t, subnet, command, maxmemory)
-		c := p.dialCache(p.hosts[0])
-		for first := 0; first < written; first += batch {
-			for i := range batch {
-				c.Queue("SET", peer.Keys20(first+i), value, "EX", "3600")
+	dial := func(subnet, command string) *peer.Client {
+		p := startProduction(t, subnet, command, maxmemory, "--appendonly", "yes")
+		return p.dialCache(p.hosts[0])
+	}
+	command := frameworksInit(t)
+	clients := []*peer.Client{dial("127.0.10.", command), dial("127.0.12.", strings.Replace(command, "--evict-db 1", "--evict all", 1))}
+
+	// The size of a full cache varies with the memory that writes in flight use. The clusters
+	// therefore get their writes in turns, at the same rate, and the test compares averages.
+	var sums [2]int64
+	for n := range overfull + samples {
+		for i, c := range clients {
+			for j := range batch {
+				c.Queue("SET", peer.Keys20(n*batch+j), value, "EX", "3600")
 			}
 			check(t, c.Flush())
 			for range batch {
@@ -114,21 +122,17 @@ func TestCacheDatabaseUsesAllMemory(t *testing.T) {
 				check(t, err)
 			}
 
-			// The size of a full cache varies with the log entries and buffers in flight, so take its peak.
-			if first >= written*3/4 {
+			if n >= overfull {
 				size, err := c.Int("DBSIZE")
 				check(t, err)
-				keys = max(keys, int(size))
+				sums[i] += size
 			}
 		}
-		return keys
 	}
 
-	command := frameworksInit(t)
-	with := capacity("127.0.10.", command)
-	without := capacity("127.0.12.", strings.Replace(command, "--evict-db 1", "--evict all", 1))
-	t.Logf("of %d keys, the cache database holds %d, and a cluster without rules %d", written, with, without)
-	if without == 0 || max(with, without) >= written*3/4 || with*100 < without*95 {
+	with, without := sums[0]/samples, sums[1]/samples
+	t.Logf("the cache database holds %d keys, and a cluster without rules %d", with, without)
+	if without == 0 || max(with, without) >= overfull*batch || with*100 < without*95 {
 		t.Error("want two full caches, and at least 95 % as many keys in the cache database")
 	}
 }

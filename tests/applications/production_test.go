@@ -21,25 +21,25 @@ import (
 // production is a cluster from a cached init command in the manual. It differs from the manual's only
 // in its addresses and its maxmemory.
 type production struct {
-	t         *testing.T
-	dir       string // that cached init wrote
-	maxmemory int
-	port      int
-	hosts     []string
-	balancer  string            // the host that stands for cache.internal
-	localize  *strings.Replacer // replaces the manual's addresses
-	servers   map[string]*program
+	t        *testing.T
+	dir      string   // that cached init wrote
+	flags    []string // of every node
+	port     int
+	hosts    []string
+	balancer string            // the host that stands for cache.internal
+	localize *strings.Replacer // replaces the manual's addresses
+	servers  map[string]*program
 }
 
 // startProduction runs cached with the arguments in command, and starts the nodes. Their addresses
 // begin with subnet, such as "127.0.8.", which no other test may use.
-func startProduction(t *testing.T, subnet, command string, maxmemory int) *production {
+func startProduction(t *testing.T, subnet, command string, maxmemory int, flags ...string) *production {
 	t.Helper()
 	base, err := port.Free()
 	check(t, err)
 	parent := t.TempDir()
 	p := &production{
-		t: t, dir: filepath.Join(parent, "prod"), maxmemory: maxmemory, port: base,
+		t: t, dir: filepath.Join(parent, "prod"), flags: append(flags, "--maxmemory", strconv.Itoa(maxmemory)), port: base,
 		hosts: []string{subnet + "1", subnet + "2", subnet + "3"}, balancer: subnet + "100",
 		servers: map[string]*program{},
 	}
@@ -63,7 +63,7 @@ func (p *production) password(user string) string {
 }
 
 func (p *production) start(host string) {
-	p.servers[host] = run(p.t, filepath.Join(p.dir, "nodes", host), nil, peer.Binary(p.t), "cached.conf", "--maxmemory", strconv.Itoa(p.maxmemory))
+	p.servers[host] = run(p.t, filepath.Join(p.dir, "nodes", host), nil, peer.Binary(p.t), append([]string{"cached.conf"}, p.flags...)...)
 }
 
 // awaitHealthy waits until a host reports that all nodes are up to date.
