@@ -1,17 +1,16 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"math"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cachedserver/cached/internal/retention"
 )
 
 // evictionGuard protects the keys of a Queue, Sessions or Locks from eviction if its policy says so, and
@@ -139,17 +138,14 @@ func (g *evictionGuard) evictingPolicy(ctx context.Context, rules []prefixRule) 
 	if err != nil {
 		return "", err
 	}
-
-	all := make([]retention.Rule, len(rules))
-	for i, r := range rules {
-		all[i] = retention.Rule{Prefix: r.prefix, Policy: r.policy, HasQuota: r.hasQuota}
-	}
 	for _, key := range g.keys {
-		rule := retention.RuleFor(all, g.c.opts.db, key)
-		policy := cmp.Or(rule.Policy, infoField(info, "maxmemory_policy"))
-		limited := rule.HasQuota || infoField(info, "maxmemory") != "0"
-		if limited && (strings.HasPrefix(policy, "allkeys-") || g.volatile && strings.HasPrefix(policy, "volatile-")) {
-			return policy, nil
+		rule := evictionRuleFor(rules, g.c.opts.db, key)
+		if rule.policy == "" {
+			rule.policy = infoField(info, "maxmemory_policy")
+		}
+		limited := rule.hasQuota || infoField(info, "maxmemory") != "0"
+		if limited && (strings.HasPrefix(rule.policy, "allkeys-") || g.volatile && strings.HasPrefix(rule.policy, "volatile-")) {
+			return rule.policy, nil
 		}
 	}
 	return "", nil
@@ -209,4 +205,20 @@ func ruleFor(rules []prefixRule, key string) (longest prefixRule) {
 		}
 	}
 	return longest
+}
+
+// evictionRuleFor returns the rule that decides whether a key can be evicted, or the zero rule. The rule of a database
+// is listed as "(db1)", and gives way only to prefixes with a policy or a quota.
+func evictionRuleFor(rules []prefixRule, db int, key string) prefixRule {
+	name := "(db" + strconv.Itoa(db) + ")"
+	ofDatabase := slices.IndexFunc(rules, func(r prefixRule) bool { return r.prefix == name })
+	if ofDatabase < 0 {
+		return ruleFor(rules, key)
+	}
+
+	deciding := slices.DeleteFunc(slices.Clone(rules), func(r prefixRule) bool { return r.policy == "" && !r.hasQuota })
+	if rule := ruleFor(deciding, key); rule.prefix != "" {
+		return rule
+	}
+	return rules[ofDatabase]
 }
