@@ -29,7 +29,7 @@ func TestAWriteOverTheBoundIsRefusedAtOnce(t *testing.T) {
 				t.Errorf("node %d: APPEND up to %d: %s", i, size, got)
 			}
 		}
-		b := engine.Batch{Keys: [][]byte{[]byte(key)}, Needs: 1200}
+		b := engine.Batch{DB: n.ks.View(), Keys: [][]byte{[]byte(key)}, Needs: 1200}
 		if n.log.Transact(&b); b.Err == nil || !strings.Contains(b.Err.Error(), "cluster-max-write") {
 			t.Errorf("a transaction on node %d: %v", i, b.Err)
 		}
