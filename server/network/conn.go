@@ -53,8 +53,7 @@ type Conn struct {
 
 	// Atomics: read or set by any goroutine.
 	waking  atomic.Bool // a Wake is in the mailbox
-	gone    atomic.Bool // closed, or about to be
-	killed  atomic.Bool // Kill has set gone
+	gone    ending      // closed, or about to be
 	greeted atomic.Bool // Session is set
 	pushes  atomic.Bool // see SetReceivesPushes
 	class   atomic.Uint32
@@ -192,7 +191,7 @@ func (c *Conn) ProbeUnread() bool { return c.Unread() || c.fd >= 0 && hasInput(c
 func (c *Conn) Ending() bool { return c.state&hungUp != 0 || c.gone.Load() }
 
 // Killed reports whether Kill has ended the connection, and not its peer. Any goroutine may call it.
-func (c *Conn) Killed() bool { return c.killed.Load() }
+func (c *Conn) Killed() bool { return c.gone.killed() }
 
 // Park stops Serve until Wake; input waits in the socket. A Wake that comes
 // before Park, but within the same Serve, ends the parking just the same.
@@ -256,8 +255,7 @@ func (c *Conn) Kill(reason error) {
 	if reason == nil {
 		reason = ErrKilled
 	}
-	if !c.gone.Swap(true) {
-		c.killed.Store(true)
+	if c.gone.end(endedByKill) {
 		if reason == ErrInputLimit || reason == ErrInputTotal {
 			c.srv.counts.inputCuts.Add(1)
 		}

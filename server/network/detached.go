@@ -4,7 +4,7 @@ package network
 // runs what came by another way: what is sent to it is dropped.
 func Detached(id uint64) *Conn {
 	c := &Conn{id: id, srv: detachedServer, endpoint: &endpoint{path: "cluster"}, thread: detachedThread{}, fd: -1}
-	c.gone.Store(true)
+	c.gone.end(endedByClose)
 	return c
 }
 

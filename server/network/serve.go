@@ -130,7 +130,7 @@ func (c *Conn) keepHungUp() (keep bool) {
 // release frees the buffers of a connection that has ended. It must be called once, before reportClosed.
 func (c *Conn) release() {
 	c.state |= closed
-	c.gone.Store(true)
+	c.gone.end(endedByClose)
 	c.replaceInput(nil)
 	c.into = nil
 	c.SetHeld(0)

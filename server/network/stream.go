@@ -282,7 +282,7 @@ func (st *stream) closeIfDone() {
 func (st *stream) end(reason error) {
 	st.endOnce.Do(func() {
 		st.ended = reason
-		st.c.gone.Store(true)
+		st.c.gone.end(endedByClose)
 		st.sock.Close()
 		go st.nudge()
 	})
