@@ -30,7 +30,7 @@ func TestReadmeKeepsSidekiqJobs(t *testing.T) {
 	check(t, os.Symlink(p.dir, filepath.Join(workerDir, "prod")))
 	check(t, os.Symlink(p.dir, filepath.Join(producerDir, "prod")))
 
-	env := []string{"APP_PASSWORD=" + p.password("app"), "SENTINEL_PASSWORD=" + p.password("sentinel")}
+	env := []string{"APP_PASSWORD=" + p.password("app")}
 	producer := run(t, producerDir, env, "ruby", script, strconv.Itoa(backlog))
 	producer.awaitRounds(1)
 	work := jobs(workerDir)
