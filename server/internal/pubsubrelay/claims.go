@@ -28,8 +28,6 @@ const (
 	claimLease = 2 * time.Second
 	// maxClaimed is the number of buckets beyond which a node claims all, so that few messages wait for a round trip.
 	maxClaimed = 16
-	// maxPin ends the pins of transactions that were rolled back.
-	maxPin = time.Minute
 	// pinTimeout is reached only if most nodes do not reply, in which case the transaction is unlikely to commit.
 	pinTimeout = 200 * time.Millisecond
 	// unclaimed is claim.from for a node that publishes without claims.
@@ -97,14 +95,31 @@ type claims struct {
 	periodBegan time.Duration
 	periodFirst uint64 // the number of the period's first message
 
-	pins   int // uncommitted messages, which keep the period from ending
-	pinned time.Duration
+	pins map[pubsub.Class]pin // classes with uncommitted messages, which count as used in every period
 
 	accepted        pubsub.Scope
 	acceptedVersion uint64
 	leaseEnd        time.Duration
 	failingSince    time.Duration // 0 if the last announcement was accepted
 	announced       chan struct{} // closed and replaced after each announcement
+}
+
+// pin counts the uncommitted messages of one class.
+type pin struct {
+	count  int
+	latest time.Duration
+}
+
+// usePinned adds the pinned classes to those of this period. A transaction that is rolled back does not call Unpin, so a
+// pin also ends once its transactions have timed out.
+func (c *claims) usePinned(now, timeout time.Duration) {
+	for class, p := range c.pins { // order: the result is a set
+		if now-p.latest > timeout {
+			delete(c.pins, class)
+		} else {
+			c.used.add(class)
+		}
+	}
 }
 
 // use adds a class to the claim, and reports whether its messages may be acknowledged. The caller holds r.sending.
@@ -160,8 +175,7 @@ func (r *Relay) awaitClaim(ctx context.Context, class pubsub.Class, patience tim
 // this node, so the claim must be accepted first. The caller holds its partition's locks, which limits the wait to pinTimeout.
 func (r *Relay) Pin(class pubsub.Class) {
 	r.sending.Lock()
-	r.claims.pins++
-	r.claims.pinned = time.Since(r.started)
+	r.claims.pins[class] = pin{r.claims.pins[class].count + 1, time.Since(r.started)}
 	accepted := r.use(class)
 	r.sending.Unlock()
 	if accepted {
@@ -174,10 +188,17 @@ func (r *Relay) Pin(class pubsub.Class) {
 }
 
 // Unpin ends one call of Pin.
-func (r *Relay) Unpin() {
+func (r *Relay) Unpin(class pubsub.Class) {
 	r.sending.Lock()
 	defer r.sending.Unlock()
-	r.claims.pins = max(r.claims.pins-1, 0)
+
+	p := r.claims.pins[class]
+	if p.count <= 1 {
+		delete(r.claims.pins, class)
+		return
+	}
+	p.count--
+	r.claims.pins[class] = p
 }
 
 // StopClaiming makes the current and future waits for a claim fail.
@@ -215,15 +236,13 @@ func (r *Relay) reviseClaim(now time.Duration) (_ claim, due bool) {
 	if notifies {
 		r.use(pubsub.EventClass)
 	}
-	if now-c.pinned > maxPin {
-		c.pins = 0
-	}
+	c.usePinned(now, r.o.Timeout)
 
 	before := r.ownClaim()
 	switch {
 	case !wanted:
 		c.from = unclaimed
-	case c.from == unclaimed || now-c.periodBegan >= claimPeriod && c.pins == 0:
+	case c.from == unclaimed || now-c.periodBegan >= claimPeriod:
 		c.current, c.from = c.used, c.periodFirst
 		c.used, c.periodBegan, c.periodFirst = tally{}, now, r.backlog.next
 	}

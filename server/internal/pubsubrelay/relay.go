@@ -60,7 +60,8 @@ func New(hub *pubsub.Hub, member *membership.Membership, o Options) *Relay {
 	r := &Relay{
 		hub: hub, member: member, o: o, congestion: congestion{congested: o.Congested},
 		started: time.Now(), peers: map[cluster.NodeID]*peer{},
-		claims: claims{from: unclaimed, announced: make(chan struct{})}, claimGrown: make(chan struct{}, 1),
+		claims:     claims{from: unclaimed, pins: map[pubsub.Class]pin{}, announced: make(chan struct{})},
+		claimGrown: make(chan struct{}, 1),
 	}
 	r.claiming, r.stopClaiming = context.WithCancel(context.Background())
 	return r

@@ -132,7 +132,7 @@ func (p *Client) PublishAfterCommit(tx *engine.Tx, c *engine.Call) {
 	}
 	tx.AfterCommit(func(certain bool) {
 		if relay != nil {
-			defer relay.Unpin()
+			defer relay.Unpin(m.Class())
 		}
 		if certain {
 			p.sendMessage(m, args)
