@@ -18,7 +18,7 @@ func TestClientsCarryOnAcrossMove(t *testing.T) {
 		g.split()
 		time.Sleep(20 * time.Second) // replicas and leaders move to the spare node
 		g.await("a healthy cluster", g.healthy)
-		checks := g.prepareCases(openTransactions, blockedCommands, scanCursors, trackedReads, subscribers, timeouts)
+		checks := g.prepareCases(transactionsOnMovedKeys, blockedCommands, scanCursors, trackedReads, subscribers, timeouts)
 		var clients []*client
 		for _, port := range g.ports {
 			clients = append(clients, newClient(t, port.Dial()))

@@ -19,7 +19,14 @@ func (p *pipedClient) expectReplies(want string) {
 	}
 }
 
-func openTransactions(g *splitCluster, node int) func() {
+func openTransactions(g *splitCluster, node int) func() { return transactionsEnding(g, node, "1") }
+
+// transactionsOnMovedKeys expects null for an unchanged key too, because no history covers a key that has moved.
+func transactionsOnMovedKeys(g *splitCluster, node int) func() {
+	return transactionsEnding(g, node, "-")
+}
+
+func transactionsEnding(g *splitCluster, node int, intactReply string) func() {
 	open, stale, intact := g.dial(node), g.dial(node), g.dial(node)
 	stale.expect("WATCH $w; MULTI; INCR $w", "OK; OK; QUEUED")
 	intact.expect("WATCH $x; MULTI; INCR $x", "OK; OK; QUEUED")
@@ -27,7 +34,7 @@ func openTransactions(g *splitCluster, node int) func() {
 	return func() {
 		open.expect("INCR $b; EXEC", "QUEUED; 1 1")
 		stale.expect("EXEC; WATCH $w; MULTI; INCR $w; EXEC", "-; OK; OK; QUEUED; 2")
-		intact.expect("EXEC", "1")
+		intact.expect("EXEC", intactReply)
 	}
 }
 
