@@ -34,6 +34,8 @@ func (m *clusterMode) openLog() {
 		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() }, Slow: srv.sessions.NoteSlowOnReplica,
 		Run: srv.sessions.ServeRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules, Moved: m.keysMoved,
+		BeforeCommit: func() { m.relay.AwaitPins() },
+
 		Mirrors: srv.mirrors, Publish: srv.events.Publish, EventsInDoubt: m.doubtEvents, Joining: srv.joining.Closed, Unwritable: m.unwritable, DiskFailed: m.diskFailed,
 		Timeout: clustersetup.CallTimeout(srv.config), Forming: clustersetup.ClientPatience(srv.config, session.AdmitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.Listen == nil,

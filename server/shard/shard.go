@@ -44,6 +44,8 @@ type Options struct {
 	Publish func(*command.Event)
 	// EventsInDoubt, if set, is called when writes may commit whose keyspace events no node will publish.
 	EventsInDoubt func()
+	// BeforeCommit, if set, is called without locks before the effects of scripts and transactions are proposed. It may wait.
+	BeforeCommit func()
 	// StepCommand looks up an internal command of Steps. It returns nil for the commands in Table.
 	StepCommand func(name []byte) *command.Command
 
@@ -118,7 +120,7 @@ func New(o Options) *Log {
 	l.rounds.Open(o.Synced)
 	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })
 	l.txns = txn.New(h, leaders, l.Demand, replicas, txn.Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
-	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
+	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
 	for p, m := range marks.NewStates(h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
 			replicas[p].Observers.Add(replica.Marked, o.Mirrors)

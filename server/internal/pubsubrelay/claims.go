@@ -171,20 +171,34 @@ func (r *Relay) awaitClaim(ctx context.Context, class pubsub.Class, patience tim
 	}
 }
 
-// Pin claims a class for a transaction that has yet to commit, and keeps it until Unpin. The commit survives a crash of
-// this node, so the claim must be accepted first. The caller holds its partition's locks, which limits the wait to pinTimeout.
+// Pin claims a class for a transaction that has yet to commit, and keeps it until Unpin. It does not wait, because the
+// caller holds the partition's locks. AwaitPins must precede the commit, which survives a crash of this node.
 func (r *Relay) Pin(class pubsub.Class) {
 	r.sending.Lock()
+	defer r.sending.Unlock()
 	r.claims.pins[class] = pin{r.claims.pins[class].count + 1, time.Since(r.started)}
-	accepted := r.use(class)
+	r.use(class)
+}
+
+// AwaitPins waits until the pinned classes are accepted, for at most pinTimeout.
+func (r *Relay) AwaitPins() {
+	var missing []pubsub.Class
+	r.sending.Lock()
+	for class := range r.claims.pins { // order: all are awaited
+		if !r.use(class) {
+			missing = append(missing, class)
+		}
+	}
 	r.sending.Unlock()
-	if accepted {
+	if len(missing) == 0 {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(r.claiming, pinTimeout)
 	defer cancel()
-	r.awaitClaim(ctx, class, 0)
+	for _, class := range missing {
+		r.awaitClaim(ctx, class, 0)
+	}
 }
 
 // Unpin ends one call of Pin.

@@ -18,6 +18,7 @@ import (
 type Hooks struct {
 	Publish       func(*command.Event)
 	EventsInDoubt func() // may be nil
+	BeforeCommit  func() // may be nil
 	Led           func(p int, term uint64, leads bool)
 	Busy          func() time.Duration
 	Unwritable    func(p int) bool

@@ -15,11 +15,14 @@ import (
 
 // speculate runs a proposal's requests and proposes their effects. It unlocks applyMu, which take has locked.
 func (r *Replica) speculate(pr *proposal) {
+	hasTurns := slices.ContainsFunc(pr.requests, (*Request).mayBlock) // so this is not an event loop
 	done, err := r.execute(pr)
 	r.exec.releaseEntry()
 	r.applyMu.Unlock() // Apply now finds the speculation
 	if pr.entry == nil {
 		r.shared.rounds.Withdraw(pr.round)
+	} else if hasTurns && r.shared.BeforeCommit != nil {
+		r.shared.BeforeCommit()
 	}
 	switch {
 	case err != nil:
