@@ -32,8 +32,9 @@ type stream struct {
 	lingering *time.Timer // see finish
 	lingerEnd time.Time
 
-	endOnce sync.Once
-	ended   error // why; set before sock is closed
+	endOnce  sync.Once
+	ended    error         // why; set before sock is closed
+	hasEnded chan struct{} // closed once ended is set
 }
 
 const (
@@ -57,7 +58,7 @@ func (s *Server) startStream(d *endpoint, sock net.Conn) {
 
 // newStream creates the thread of c.
 func (s *Server) newStream(c *Conn, sock net.Conn) *stream {
-	st := &stream{srv: s, c: c, sock: sock}
+	st := &stream{srv: s, c: c, sock: sock, hasEnded: make(chan struct{})}
 	st.room.L, st.reader.changed.L = &st.mu, &st.reader.mu
 	st.writer.SetPooled(true)
 	c.thread = st
@@ -92,6 +93,13 @@ func (st *stream) run() {
 		st.read()
 	}
 	st.endBacklog()
+
+	// Kill marks the connection before it records its reason, so the reader can arrive here in between.
+	st.c.gone.end(endedByClose)
+	if st.c.Killed() {
+		<-st.hasEnded
+	}
+
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.mail.close()
@@ -282,6 +290,7 @@ func (st *stream) closeIfDone() {
 func (st *stream) end(reason error) {
 	st.endOnce.Do(func() {
 		st.ended = reason
+		close(st.hasEnded)
 		st.c.gone.end(endedByClose)
 		st.sock.Close()
 		go st.nudge()
