@@ -127,6 +127,7 @@ func TestMirrorSkipsADatabaseThatTheTargetLacks(t *testing.T) {
 	for mode, want := range map[string]string{"VALUES": `"zero"`, "INVALIDATE": "(nil)"} {
 		l.add(t, "PREFIX k: MODE "+mode)
 		l.away.Run(t, "MSET k:1 theirs k:2 theirs")
+		time.Sleep(5 * time.Millisecond) // the later write wins only if it has a later millisecond
 		l.home.Run(t, "SELECT 5; SET k:1 five; SELECT 0; SET k:2 zero")
 		l.settle(t)
 		harness.Expect(t, l.away, "GET k:1", `"theirs"`, "GET k:2", want)
