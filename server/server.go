@@ -221,6 +221,7 @@ func (srv *Server) storeOptions() store.Options {
 		Policy:     srv.config.String("maxmemory-policy"),
 		Seed:       entropy(),
 		Prefixer:   keystats.Prefixer{},
+		TempDir:    func() string { return srv.config.String("dir") },
 		Removed: func(db int, key []byte, why store.Removal) {
 			srv.engine.Removed(db, key, why) // made after the keyspace, before any key
 		},

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -42,5 +43,29 @@ func TestProtectedWriteDoesNotWaitForAPausedEviction(t *testing.T) {
 	c.AwaitReplies("OK")
 	if !cache.Silent(50 * time.Millisecond) {
 		t.Error("the cache write did not wait for eviction")
+	}
+}
+
+// Nothing reads the snapshot, as if its disk or client hung.
+func TestJobsDisplaceTheKeysOfAStalledSnapshot(t *testing.T) {
+	srv, c := startFullWithHeap(t, new(modelHeap))
+	c.Do("PREFIX SET job: POLICY noeviction")
+	sn, err := srv.ks.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+	defer srv.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return 1 << 20 }, Timeout: time.Hour})()
+
+	for i := range 200 {
+		c.Expect(fmt.Sprintf("SETRANGE job:%d 99999 x", i), "(integer) 100000")
+	}
+
+	read := 0
+	for r, _ := sn.Next(); r != nil; r, _ = sn.Next() {
+		read++
+	}
+	if sn.Err() != nil || read != sn.Keys() {
+		t.Errorf("the snapshot has %d of %d keys: %v", read, sn.Keys(), sn.Err())
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/cachedserver/cached/server/store"
 )
 
 // saves is the history of the snapshots that are saved. Guarded by Disk.mu.
@@ -153,7 +155,9 @@ func (d *Disk) save(sn *Snapshot, background bool) error {
 	if sn.Original != "" {
 		d.renewal = renewal{} // it may have another key
 	}
-	d.unsaved.Store(v.failed() && d.SavePoints())
+	if !errors.Is(err, store.ErrOutrun) { // a snapshot that gave way to writes must not stop them
+		d.unsaved.Store(v.failed() && d.SavePoints())
+	}
 	return err
 }
 

@@ -40,36 +40,10 @@ type Reader struct {
 	Progress func() int64
 
 	Internal bool // the node reads for its own replication or persistence
-
-	// Attempts, if set, lets Pacer.Yield abort the reader. The reader's retries must use the same value.
-	Attempts *Attempts
+	Yields   bool // Pacer.Yield ends its pause
 
 	progress              int64     // the last result of Progress; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
-}
-
-// A snapshot yields to protected writes only for a while, so that it finishes even if their bursts never end.
-const (
-	yieldPeriod = 30 * time.Second // for an internal reader, from its first abort
-	maxYields   = 3                // for a client, which retries only a few times
-)
-
-// Attempts records the consecutive readers of one owner that Pacer.Yield has aborted. Pacer.mu guards it.
-type Attempts struct {
-	aborted int
-	firstAt time.Time
-}
-
-// yields reports whether Pacer.Yield may abort the reader, and would gain memory by that.
-func (r *Reader) yields(now time.Time) bool {
-	switch a := r.Attempts; {
-	case a == nil || r.Copies() < mib/2:
-		return false
-	case r.Internal:
-		return a.aborted == 0 || now.Sub(a.firstAt) < yieldPeriod
-	default:
-		return a.aborted < maxYields
-	}
 }
 
 // behind reports whether the reader pauses eviction. If it does not, its timeout restarts.
@@ -96,30 +70,12 @@ func (p *Pacer) Add(r Reader) (remove func()) {
 	defer p.mu.Unlock()
 	p.readers = append(p.readers, &r)
 	p.active.Store(true)
-	return func() {
-		p.drop(func(other *Reader) bool {
-			if other == &r && r.Attempts != nil { // the pacer has not aborted it
-				*r.Attempts = Attempts{}
-			}
-			return other == &r
-		})
-	}
+	return func() { p.drop(func(other *Reader) bool { return other == &r }) }
 }
 
-// Yield aborts the readers that hold copies, because a protected write needs their memory.
-func (p *Pacer) Yield(now time.Time) {
-	p.drop(func(r *Reader) bool {
-		if !r.yields(now) {
-			return false
-		}
-
-		if r.Attempts.aborted == 0 {
-			r.Attempts.firstAt = now
-		}
-		r.Attempts.aborted++
-		r.Abort()
-		return true
-	})
+// Yield removes the readers that yield, if they pause eviction. A protected write needs the memory.
+func (p *Pacer) Yield() {
+	p.drop(func(r *Reader) bool { return r.Yields && r.behind() })
 }
 
 // Active reports whether the pacer has a reader.

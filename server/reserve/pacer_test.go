@@ -57,23 +57,13 @@ func TestReaderIsAbortedOnlyAfterItsProgressStops(t *testing.T) {
 	}
 }
 
-func TestRetriedReaderStopsYieldingUntilItHasFinished(t *testing.T) {
-	for internal, want := range map[bool]int{false: maxYields, true: int(yieldPeriod / time.Second)} {
+func TestYieldEndsOnlyThePauseOfAReaderThatYields(t *testing.T) {
+	for _, yields := range []bool{false, true} {
 		var p Pacer
-		var attempts Attempts
-		now := time.Unix(1, 0)
-		for range 2 { // the second series yields again
-			aborts := 0
-			for finished := false; !finished && aborts <= want; now = now.Add(time.Second) {
-				finished = true
-				remove := p.Add(Reader{Copies: func() int64 { return 2 * mib }, Limit: func() int64 { return mib },
-					Abort: func() { aborts, finished = aborts+1, false }, Internal: internal, Attempts: &attempts})
-				p.Yield(now)
-				remove()
-			}
-			if aborts != want {
-				t.Errorf("internal = %t: %d aborts, want %d", internal, aborts, want)
-			}
+		p.Add(Reader{Copies: func() int64 { return 2 * mib }, Limit: func() int64 { return mib }, Yields: yields})
+		p.Yield()
+		if _, paused := p.State(); paused == yields {
+			t.Errorf("yields = %t: paused = %t", yields, paused)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package shard_test
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // Nothing reads the snapshot, as if the disk of a WAL compaction or the receiver of a resync hung.
@@ -38,8 +36,8 @@ func TestProtectedWritesDoNotWaitForAStalledSnapshot(t *testing.T) {
 				t.Fatalf("job %d: %s after %v; prefixes: %+v", i, got, time.Since(began), f.nodes[0].ks.PrefixUses())
 			}
 		}
-		if _, err := snapshot.WriteTo(io.Discard); !errors.Is(err, store.ErrOutrun) {
-			t.Errorf("the snapshot has ended with %v, so the jobs did not need its memory", err)
+		if _, err := snapshot.WriteTo(io.Discard); err != nil {
+			t.Errorf("the snapshot has not survived the jobs: %v", err)
 		}
 		time.Sleep(time.Second)
 		f.checkWithinMaxMemory(t)

@@ -44,6 +44,9 @@ type Options struct {
 
 	// Prefixer, if set, groups the records of removals. See RecordRemovals.
 	Prefixer Prefixer
+
+	// TempDir, if set, returns the directory for the temporary files of snapshots. The default is the system's.
+	TempDir func() string
 }
 
 // Expiring has f told of the fields that are about to leave a hash since they are past
@@ -113,6 +116,7 @@ type Keyspace struct {
 		removed atomic.Int64 // the chunks of deleted collections that the open ones have yet to read
 		heap    atomic.Int64 // see SnapshotHeap
 		pacer   reserve.Pacer
+		spills  spills
 	}
 	queues        atomic.Bool // see Queues
 	evictedQueues atomic.Uint64

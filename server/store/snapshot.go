@@ -233,6 +233,7 @@ func (sn *Snapshot) releaseUnread() {
 	}
 	clear(sn.records) // sn.last keeps their array alive
 	sn.records = nil
+	sn.discardSpilled()
 	for i := range sn.views {
 		p := &sn.views[i]
 		p.s.mu.Lock()
@@ -261,18 +262,23 @@ func (sn *Snapshot) Next() (*Record, error) {
 				return nil, sn.Err() // the last step may have missed keys
 			}
 		}
-		sn.last = &sn.records[0]
-		sn.records = sn.records[1:]
+		sn.advance()
 		sn.read.Add(1)
-		if r := sn.last; r.dictionary != nil {
-			sn.plain = decompress(sn.plain, r.payload, r.leased, r.dictionary)
-			r.payload = sn.plain
-		} else if r.patch != nil {
-			r.payload = r.patch.original()
-		}
 		if sn.WithMarks || !sn.ks.isMarks(sn.last.DB) {
 			return sn.last, nil
 		}
+	}
+}
+
+// advance makes the first of the records the current one, with its payload in the form that readers expect.
+func (sn *Snapshot) advance() {
+	r := &sn.records[0]
+	sn.last, sn.records = r, sn.records[1:]
+	if r.dictionary != nil {
+		sn.plain = decompress(sn.plain, r.payload, r.leased, r.dictionary)
+		r.payload = sn.plain
+	} else if r.patch != nil {
+		r.payload = r.patch.original()
 	}
 }
 
@@ -303,18 +309,23 @@ func (sn *Snapshot) step() bool {
 	kept := sn.kept.Load()
 	sn.most = max(sn.most, kept)
 	if kept > drainAt || sn.DrainAt > 0 && kept > sn.DrainAt && sn.ks.Over() > 0 || kept > 0 && sn.ks.copiesDelayWrites() {
-		for i := sn.at; i < len(sn.views); i++ {
-			sn.records = append(sn.records, sn.views[i].takeSaved()...)
-		}
+		sn.takeCopies()
 		if len(sn.records) > 0 {
 			return true
 		}
 	}
 	if sn.at == len(sn.views) {
-		return false
+		return sn.readSpilled()
 	}
 	if !sn.views[sn.at].step() {
 		sn.at++
 	}
 	return true
+}
+
+// takeCopies adds the copies of all views to the records that are read next. sn.mu must be held.
+func (sn *Snapshot) takeCopies() {
+	for i := sn.at; i < len(sn.views); i++ {
+		sn.records = append(sn.records, sn.views[i].takeSaved()...)
+	}
 }

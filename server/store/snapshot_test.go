@@ -261,6 +261,9 @@ func TestASnapshotIsTheStateAtItsMark(t *testing.T) {
 					ks.Evict(1000)
 					ks.Maintain(3)
 				}
+				if round%2 == 0 && v.rng.IntN(8) == 0 {
+					sn.spill(make([]byte, 1000))
+				}
 				r, err := sn.Next()
 				if err != nil {
 					t.Fatal(err)

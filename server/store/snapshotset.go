@@ -69,12 +69,10 @@ func (sn *Snapshot) EachCopy(visit func(*Record) error) error {
 	sn.mu.Lock()
 	defer sn.mu.Unlock()
 	sn.releaseLast()
-	for i := sn.at; i < len(sn.views); i++ {
-		sn.records = append(sn.records, sn.views[i].takeSaved()...)
-	}
+	sn.takeCopies()
 	for len(sn.records) > 0 {
-		r := &sn.records[0]
-		sn.last, sn.records = r, sn.records[1:]
+		sn.advance()
+		r := sn.last
 		if sn.WithMarks || !sn.ks.isMarks(r.DB) {
 			sn.mu.Unlock() // visit may block
 			err := visit(r)

@@ -127,6 +127,7 @@ func (p *snapshotView) save(r Record) {
 	}
 	p.sn.charge(r.kept, r.heapBytes())
 	p.saved = append(p.saved, r)
+	p.sn.keepSpilling()
 }
 
 // wants tells whether a block must be kept before it changes. It says so once.

@@ -23,7 +23,9 @@ type snapshotWatch struct {
 	written      *atomic.Int64 // bytes; the snapshots of a set share it
 	stallTimeout atomic.Int64  // a time.Duration
 	resync       atomic.Bool   // see ForResync
+	essential    atomic.Bool   // see PaceEviction
 	onAbort      func(error)   // guarded by Snapshot.mu; may be nil
+	spill        spillFile
 }
 
 func (sn *Snapshot) register() {
@@ -159,9 +161,11 @@ func (ks *Keyspace) resyncCopies() (bytes int64) {
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
 // PaceEviction pauses eviction while the snapshot has many copies, until it is closed. The snapshot fails with
-// ErrOutrun if it stalls for the timeout while it delays eviction, or if it yields to protected writes.
-func (sn *Snapshot) PaceEviction(timeout time.Duration, attempts *reserve.Attempts) {
+// ErrOutrun if it stalls for the timeout while it delays eviction. Unless it is essential, it also fails if protected
+// writes need memory that it cannot spill.
+func (sn *Snapshot) PaceEviction(timeout time.Duration, essential bool) {
 	sn.SetStallTimeout(timeout)
+	sn.watch.essential.Store(essential)
 	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{
 		Copies:   sn.Copies,
 		Limit:    func() int64 { return max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt) },
@@ -169,11 +173,5 @@ func (sn *Snapshot) PaceEviction(timeout time.Duration, attempts *reserve.Attemp
 		Timeout:  timeout,
 		Abort:    func() { sn.Abort(ErrOutrun) },
 		Internal: true,
-		Attempts: attempts,
 	})
-}
-
-// YieldToProtectedWrites lets the pacer abort a client's snapshot with ErrOutrun, without pausing eviction for it.
-func (sn *Snapshot) YieldToProtectedWrites(attempts *reserve.Attempts) {
-	sn.unpace = sn.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Abort: func() { sn.Abort(ErrOutrun) }, Attempts: attempts})
 }

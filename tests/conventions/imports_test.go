@@ -59,7 +59,7 @@ server/activity: server/internal/keyname
 server/internal/admit:
 server/reserve: server/internal/admit
 server/advice:
-server/store:    internal/retention server/reserve eviction protocol server/value internal/prefetch
+server/store:    internal/retention internal/spool server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  internal/retention server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command

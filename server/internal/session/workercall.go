@@ -327,6 +327,9 @@ func (srv *Service) makeRoom(now int64, protected bool) bool {
 		if protected && srv.engine.MayOverdraw() {
 			return true
 		}
+		if protected && srv.ks.Evicts() && srv.engine.EvictionPaused() {
+			srv.ks.YieldToProtectedWrites()
+		}
 		if srv.engine.AwaitsFlushed() || srv.ks.AwaitsSnapshots() {
 			time.Sleep(roomPoll)
 		} else if srv.engine.EvictionPaused() {

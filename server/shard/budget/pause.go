@@ -9,7 +9,7 @@ import (
 
 // While a snapshot holds a node's memory, room appears only as fast as the snapshot is read. Cache writes wait for it,
 // and leave half of the reserve free. Protected writes take that half, and then overdraw the limit. If that is not
-// enough either, their leader reports it, and the node aborts the snapshot.
+// enough either, their leader reports it, and the node spills the snapshot's copies to a file.
 
 // hold is the state of a node whose snapshots keep evictions from making room.
 type hold struct {

@@ -69,9 +69,5 @@ func (m *Machine) Streaming() bool {
 // Mark takes a snapshot of a partition that this node leads. It contains all writes that were acknowledged before the
 // call, and no uncommitted ones. The caller must close it.
 func (m *Machine) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
-	sn, err := m.replicas[p].WithCommitted(ctx, func() (*store.Snapshot, error) { return m.host.Keyspace.NewSnapshotSet().Add(p) })
-	if err == nil {
-		sn.YieldToProtectedWrites(&m.replicas[p].BackupAttempts)
-	}
-	return sn, err
+	return m.replicas[p].WithCommitted(ctx, func() (*store.Snapshot, error) { return m.host.Keyspace.NewSnapshotSet().Add(p) })
 }

@@ -3,7 +3,6 @@ package memory
 import (
 	"math"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/budget"
@@ -25,7 +24,7 @@ func (c *Controller) updatePlanner() (legacy bool) {
 		c.pausedAt = local.Now
 	}
 	if c.planner.MustYield() {
-		c.ks.Pacer().Yield(time.UnixMilli(local.Now))
+		c.ks.YieldToProtectedWrites()
 	}
 	if limits > 0 || c.planner.Limits() > 0 {
 		c.updates.Add(1)

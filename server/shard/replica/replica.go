@@ -91,9 +91,7 @@ type Replica struct {
 	lateSamples  []uint32 // guarded by mu
 	pendingRules *[]Rule  // see SyncRules
 
-	BackupAttempts   reserve.Attempts // of the backups of this partition alone
-	snapshotAttempts reserve.Attempts
-	outrunSnapshots  atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
+	outrunSnapshots atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
 }
 
 // New returns the replica of partition p. UseMemory must be called before it is used.

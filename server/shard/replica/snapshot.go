@@ -43,6 +43,9 @@ const (
 	stallTimeout = time.Second
 	// maxStallDoublings is how often consecutive restarts double the timeout, so that a slow replica can catch up.
 	maxStallDoublings = 2
+	// maxYields is how many consecutive restarts protected writes may cause on a node that cannot spill a snapshot's
+	// copies. Without a limit, a replica might never resync, and the WAL would fill the disk.
+	maxYields = 8
 )
 
 // snapshot implements cluster.Snapshot.
@@ -94,7 +97,8 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
 	s := &snapshot{Snapshot: sn, head: head, ages: r.host.Keyspace.KeyAges(r.p), outruns: &r.outrunSnapshots}
-	sn.PaceEviction(stallTimeout<<min(s.outruns.Load(), maxStallDoublings), &r.snapshotAttempts)
+	restarts := s.outruns.Load()
+	sn.PaceEviction(stallTimeout<<min(restarts, maxStallDoublings), restarts >= maxYields)
 	return s, nil
 }
 

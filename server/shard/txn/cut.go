@@ -41,11 +41,10 @@ type LocalCut struct {
 func (cuts *Cuts) openCut() *LocalCut {
 	c := &LocalCut{Set: cuts.host.Keyspace.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: cuts.host.Clock.Millis()}
 	c.stopPacing = cuts.host.Keyspace.Pacer().Add(reserve.Reader{
-		Copies:   c.Set.Copies,
-		Limit:    func() int64 { return reserve.BackupCopies.Of(cuts.host.Keyspace.MaxMemory()) },
-		Timeout:  maxEvictionPause,
-		Abort:    c.Set.Abort,
-		Attempts: &cuts.attempts,
+		Copies:  c.Set.Copies,
+		Limit:   func() int64 { return reserve.BackupCopies.Of(cuts.host.Keyspace.MaxMemory()) },
+		Timeout: maxEvictionPause,
+		Abort:   c.Set.Abort,
 	})
 	return c
 }
@@ -63,7 +62,6 @@ type Cuts struct {
 	host      *host.Host
 	mu        sync.Mutex           // held while locking a stripe
 	unclaimed map[uint64]*LocalCut // guarded by mu; by ID
-	attempts  reserve.Attempts
 }
 
 // Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and
