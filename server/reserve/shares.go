@@ -129,6 +129,9 @@ var (
 var (
 	// Fragmentation is left for holes in the store's pages.
 	Fragmentation = Share{divisor: 40}
+	// ReturnAhead is kept clear of holes and garbage, because buffers and the Go heap can grow by that much before
+	// the background task has returned any pages to the system.
+	ReturnAhead = Share{divisor: 8, max: 32 * mib}
 	// RetainedRuns limits the pages of freed values that the store keeps for reuse, in memory that is otherwise free.
 	RetainedRuns = Share{divisor: 50, max: 4 * mib}
 	// GCHeadroom is the garbage that a full node allows between two collections.

@@ -263,7 +263,7 @@ const (
 	releaseStep = 1 << 20
 	pagesStep   = 16
 	// idleShare is the share of holes from which pages are compacted although
-	// memory is not short; short, it is holeShare.
+	// resident memory is far from maxmemory. Near it, holeShare applies.
 	idleShare = 8
 )
 
@@ -271,7 +271,7 @@ const (
 func (s *stripe) maintain() (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.maintainLocked(s.ks.tight.Load())
+	return s.maintainLocked(s.ks.nearTight.Load())
 }
 
 func (s *stripe) maintainLocked(tight bool) (more bool) {

@@ -46,7 +46,7 @@
 //     both neighbours at once. Any hole serves any length that fits. Price: some 100 ns more an allocation
 //     than a slab's pop.
 //   - Compaction by handle. The emptiest page but the newest is emptied into the holes of others: 50 us at
-//     most under the lock. Idle: above an eighth of holes (Maintain). When resident memory is at maxmemory:
+//     most under the lock. Idle: above an eighth of holes (Maintain). When resident memory is near maxmemory:
 //     above a 40th, and whoever takes a page or a run pays with a page's move first. Price: about a move for
 //     every two or three writes while sizes drift.
 //   - Pages come and go in bulk. On Linux a heap of more than 8 pages has a new one resident in one step

@@ -1,6 +1,10 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // Garbage is the entries of flushed databases and the chunks of deleted collections. It counts as free memory
 // immediately, so it causes no eviction and no OOM error. In return, a writer that uses this memory before
@@ -136,10 +140,17 @@ func (ks *Keyspace) FreeGarbage(now int64) bool {
 // it invalidates the values that the view has returned.
 func (db *DB) ReclaimGarbage() {
 	ks := db.v.ks
+	if !ks.HasGarbage() || ks.MaxMemory() == 0 {
+		return
+	}
+
+	// The margin is worth only one step, so that no single write pays for all of it.
+	margin := reserve.ReturnAhead.Of(ks.MaxMemory())
 	for range maxGarbageSteps {
-		if n := ks.garbage.Load(); n == 0 || ks.MaxMemory() == 0 || ks.Over()+n <= 0 || !ks.freeGarbage(db.v, false) {
+		if ks.Over()+ks.garbage.Load()+ks.Uncollected()+margin <= 0 || !ks.freeGarbage(db.v, false) {
 			return
 		}
+		margin = 0
 	}
 }
 

@@ -242,14 +242,15 @@ func (ks *Keyspace) SetMaxMemory(n int64) {
 }
 
 // updateTight notes whether pages should be compacted rather than taken. The heaps start before memory is full,
-// because page ends count as used only after compaction has failed to close them.
+// because page ends count as used only after compaction has failed to close them, and for reserve.ReturnAhead.
 func (ks *Keyspace) updateTight() {
 	ks.limitRetained(0)
 	limit := ks.maxMemory.Load()
 	var tight, near bool
 	if limit > 0 {
 		free := limit - ks.Resident()
-		tight, near = free <= 0, free <= int64(len(ks.stripes)*ks.pageBytes)*heap.PagesToDetectStranded
+		toDetectStranded := int64(len(ks.stripes)*ks.pageBytes) * heap.PagesToDetectStranded
+		tight, near = free <= 0, free <= max(toDetectStranded, reserve.ReturnAhead.Of(limit))
 	}
 	if near != ks.nearTight.Load() {
 		ks.nearTight.Store(near)
