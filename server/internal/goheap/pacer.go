@@ -66,7 +66,9 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 	headroom := max(reserve.GCHeadroom.Of(maxMemory), stats.Scanned/2)
 	// If keys cannot make room for the garbage, the collector runs up to four times as often instead.
 	headroom = max(headroom-p.excess, headroom/4)
-	p.pace(stats.Live, max(headroom, free/2))
+	// GOGC is relative, so a burst that enlarges the live heap before the next update enlarges the garbage too.
+	afterBurst := stats.Live + reserve.ReturnAhead.Of(maxMemory)
+	p.pace(stats.Live, max(headroom, int64(float64(free/2)*float64(stats.Live)/float64(afterBurst+1))))
 
 	allowance := Allowance - p.surcharge
 	if nowMs < p.burstUntil {

@@ -38,7 +38,7 @@ func TestHeapCharge(t *testing.T) {
 		{"a full cache pays for live memory", 30, 0, 0, 0, 24, 24, 6, 1},
 		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 6, 0},
 		{"free memory absorbs garbage", 6, 40, 0, 100, 40, 40, 100, 0},
-		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 100, 1},
+		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 45, 1},
 	} {
 		m := &modelHeap{live: c.live * mib, garbage: c.garbage * mib}
 		p := pacer{runtime: m, maxPercent: collectPercentCluster}
