@@ -19,6 +19,8 @@ const (
 	// flushAt is how many bytes of replies make a write worth its call, and
 	// flushAtPressed the same while clients leave too much unread.
 	flushAt, flushAtPressed = 256 << 10, 16 << 10
+	// flushAtOverflow replaces them during an overflow, because each further client that stalls keeps one write.
+	flushAtOverflow = 2 << 10
 	// growAtOnce is how much a client gets on the mere word that it will send
 	// a large argument; beyond it the buffer grows with what has arrived.
 	growAtOnce = 1 << 20

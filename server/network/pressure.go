@@ -103,11 +103,16 @@ func (s *Server) crowded() bool {
 	return s.overBudget(total) && s.overBudget(total-s.exempt())
 }
 
+// BufferRoom returns the part of Limits.OverflowTotal that the buffers leave, without the largest client.
+// It is negative if they exceed it.
+func (s *Server) BufferRoom() int64 {
+	return int64(s.limits.Load().OverflowTotal) - max(s.buffers()-s.exempt(), 0)
+}
+
 // BacklogRoom returns the part of Limits.OverflowTotal that is left for one owner of Limits.Backlogs, if the other
 // owners hold the given bytes. It takes no lock.
 func (s *Server) BacklogRoom(others int64) int64 {
-	limit := int64(s.limits.Load().OverflowTotal)
-	return max(limit-others-max(s.buffers()-s.exempt(), 0), limit/leastPart)
+	return max(s.BufferRoom()-others, int64(s.limits.Load().OverflowTotal)/leastPart)
 }
 
 // BacklogRoom is Server.BacklogRoom. The result applies only if full is true. Any goroutine may call it.

@@ -341,10 +341,13 @@ func (s *Server) forget(c *Conn) {
 // flushAt is how many bytes of replies a handler may write before they are
 // sent.
 func (s *Server) flushAt() int {
-	if s.unreadExceeded() {
-		return flushAtPressed
+	switch {
+	case !s.unreadExceeded():
+		return flushAt
+	case s.overflows(0):
+		return flushAtOverflow
 	}
-	return flushAt
+	return flushAtPressed
 }
 
 // unreadLimit is how many bytes a client may leave unread and still be served.

@@ -57,8 +57,11 @@ func (s *session) readWindowFull(l *execContext) bool {
 	if all < fewReplyBytes || limit == 0 {
 		return false
 	}
-	excess := srv.clientMemory.expectedReads.Load() - reserve.BuffersWhenFull.Of(limit)
-	return local >= reserve.ReadBatch.Of(limit) || excess > 0 && excess > srv.heap.Free()/2
+
+	// The replies become output, which stays in memory if the client does not read.
+	room := min(reserve.BuffersWhenFull.Of(limit), srv.net.BufferRoom())
+	expected := srv.clientMemory.expectedReads.Load()
+	return local >= reserve.ReadBatch.Of(limit) || expected > room && expected >= srv.heap.Free()/2
 }
 
 // expectReplies records the result of replyBytes while the calls are in flight.
