@@ -173,10 +173,7 @@ func (f *belowFloor) apply(t *testing.T, pair []floorEvent) {
 	if keys, err := other.Client(t).Int("DBSIZE"); err != nil || keys != int64(f.sessions)+1 {
 		t.Errorf("%d of %d keys remain: %v", keys, f.sessions+1, err)
 	}
-	leaks := pair[0].name == "leak" || pair[1].name == "leak"
-	if leaks {
-		f.awaitCollection()
-	}
+	f.awaitCollection()
 	f.must(f.storePages(other)) // writes work again
 	var peak int64
 	for _, n := range f.Nodes() {
@@ -186,6 +183,7 @@ func (f *belowFloor) apply(t *testing.T, pair []floorEvent) {
 	}
 	t.Logf("%d updates, %d failed, peak RSS %.0f MiB", updated, failed, mib(peak))
 	// A leak takes its memory before anything can give way.
+	leaks := pair[0].name == "leak" || pair[1].name == "leak"
 	if limit := int64(floorMegabytes<<20 + overhead + cellSlackMiB<<20); peak > limit && !leaks {
 		t.Errorf("RSS exceeded %.0f MiB", mib(limit))
 	}
@@ -214,11 +212,13 @@ func (f *belowFloor) replaceDisplacedSessions(n *testcluster.Node) {
 	}
 }
 
-// awaitCollection waits for the garbage collection from which a node learns that a leak has ended.
+// awaitCollection waits for the garbage collection from which a node learns that a leak or many waits have ended.
+// Until then they keep the room of flushed pages, and new pages would evict their own size.
 func (f *belowFloor) awaitCollection() {
-	for end := time.Now().Add(testcluster.Timeout); f.highest("mem_account_heap") > leakedMegabytes<<20/2; time.Sleep(50 * time.Millisecond) {
+	const fitsAboveFloor = 20 << 20
+	for end := time.Now().Add(testcluster.Timeout); f.highest("mem_account_heap") > fitsAboveFloor; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
-			f.t.Fatal("the freed leak is still charged")
+			f.t.Fatal("the freed memory is still charged")
 		}
 	}
 }
