@@ -78,6 +78,19 @@ func (q *applyQueue) lags(index uint64) bool {
 	return !inMemory
 }
 
+// replaying reports whether the applier must read committed entries from disk, as after a restart or a resync.
+// The log may then be complete long before the replica could serve a request as the leader.
+func (q *applyQueue) replaying() bool { return q != nil && q.lags(q.committed()) }
+
+// answerWithApplied makes the answer to a heartbeat report the applied index as the end of the log. The leader then
+// sees the backlog as lag, and does not choose this replica as its successor, a quorum follower or a lease holder.
+// No commit depends on that answer.
+func (w *wire) answerWithApplied(rpc *raft.RPC) {
+	w.amendAnswer(rpc, func(resp *raft.AppendEntriesResponse) {
+		resp.LastLog = min(resp.LastLog, max(w.group.Applied(), 1)) // 0 would mean that the log was lost
+	})
+}
+
 // commandTerm returns the term of an entry, and whether the entry is a readable command.
 func (q *applyQueue) commandTerm(index uint64) (term uint64, ok bool) {
 	e, inMemory := q.log.recent(index)

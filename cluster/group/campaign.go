@@ -71,10 +71,12 @@ func (l *leadership) campaign() {
 	g.setRaftTimeout(t.Heartbeat)
 }
 
-// campaignRank counts the voters between a leader and this replica.
+// campaignRank counts the voters between a leader and this replica. A replica that is replaying its log comes
+// after all others, because clients would wait for the rest of the replay.
 func (g *Group) campaignRank(leader ServerID) (n int) {
+	replaying := g.log.queue.replaying()
 	for _, s := range g.Configuration().Servers {
-		if s.Voter && s.ID != leader && behind(leader, s.ID, g.opts.Local) < 0 {
+		if s.Voter && s.ID != leader && (replaying || behind(leader, s.ID, g.opts.Local) < 0) {
 			n++
 		}
 	}

@@ -407,6 +407,8 @@ func (w *wire) intercept(rpc *raft.RPC) bool {
 			w.onHeartbeat(args)
 			if witness {
 				w.answerAsWitness(rpc, true)
+			} else if w.group.log.queue.replaying() {
+				w.answerWithApplied(rpc)
 			}
 			return !w.answerForRaft(rpc, args)
 		}

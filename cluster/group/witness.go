@@ -42,14 +42,23 @@ func (w *wire) refuse(rpc *raft.RPC, args *raft.AppendEntriesRequest) bool {
 // answerAsWitness looks at the answer to an AppendEntries request when Raft gives it. If this
 // replica is a witness by then, its log is empty, and it has taken no entries.
 func (w *wire) answerAsWitness(rpc *raft.RPC, heartbeat bool) {
+	w.amendAnswer(rpc, func(resp *raft.AppendEntriesResponse) {
+		if w.group.witness.Load() {
+			resp.LastLog, resp.Success = 0, resp.Success && heartbeat
+		}
+	})
+}
+
+// amendAnswer lets amend change the answer to an AppendEntries request before it is sent.
+func (w *wire) amendAnswer(rpc *raft.RPC, amend func(*raft.AppendEntriesResponse)) {
 	answer := rpc.RespChan
 	own := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = own
 	go func() {
 		select {
 		case a := <-own:
-			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && w.group.witness.Load() {
-				resp.LastLog, resp.Success = 0, resp.Success && heartbeat
+			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok {
+				amend(resp)
 			}
 			answer <- a
 		case <-w.stop:
