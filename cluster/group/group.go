@@ -78,7 +78,6 @@ func (g *Group) assemble() {
 	g.stable = &stable{StableStore: disk.Stable, group: g}
 	g.log = newLog(g.opts.Budget, disk.Log)
 	g.log.hidesFirst = g.opts.ID != 0 // the metadata is small
-	g.log.due = disk.SnapshotBytes
 	g.applier = applier{group: g, machine: g.opts.Machine}
 	g.log.queue = newApplyQueue(g)
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}
@@ -135,6 +134,7 @@ func (g *Group) start() error {
 			return err
 		}
 	}
+	g.countStoredLog()
 	config := g.config()
 	config.NoSnapshotRestoreOnStart = g.opts.Seed != nil || resumed // the machine has it
 	if err := g.run(config); err != nil {

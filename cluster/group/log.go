@@ -76,13 +76,11 @@ type log struct {
 	lastPhantom  uint64 // last phantom index; 0: none
 	cut          uint64 // where the log ended before Raft cut its end off, until something follows
 
-	// Of a log on disk: bytes since the last snapshot, how many make the next one
-	// due, and the snapshot before the last, up to which the log may go: what
-	// came after it serves followers that were away for a while.
-	since  int64
-	due    int64
-	before [2]uint64     // indexes of the last snapshot but one, and of the last
-	grown  chan struct{} // a snapshot is due
+	// These fields schedule the snapshots of a log on disk (snapshot_loop.go).
+	since   int64         // bytes appended since the last snapshot began
+	due     int64         // the value of since that wakes the loop; 0 until the loop has computed it
+	covered uint64        // a snapshot has replaced the entries up to this index
+	grown   chan struct{} // wakes the loop
 }
 
 type position struct{ index, term uint64 }
@@ -305,25 +303,21 @@ func (l *log) growLocked(by int64) {
 	}
 }
 
-// persisted says that a snapshot on disk covers all up to an index, and how many bytes make the next one due.
-func (l *log) persisted(index uint64, due int64) {
+// setDue sets the growth at which a snapshot is due, and returns the growth so far.
+func (l *log) setDue(due int64) (since int64) {
 	l.mu.Lock()
-	l.since, l.due = 0, due
-	l.before = [2]uint64{l.before[1], index}
-	l.mu.Unlock()
+	defer l.mu.Unlock()
+	l.due = due
+	return l.since
 }
 
-// DeleteRange implements raft.LogStore. Raft cuts off the end where it
-// conflicts with a leader's, and the head after a snapshot on disk.
+// DeleteRange implements raft.LogStore. Raft cuts off the end where it conflicts with a leader's,
+// and the head after a snapshot on disk. The head stays until deleteCovered or trim drops it.
 func (l *log) DeleteRange(from, to uint64) error {
 	l.deleting.Lock()
 	defer l.deleting.Unlock()
 	l.mu.RLock()
 	end := max(l.last(), l.lastPhantom)
-	unneeded := l.before[1] // the last but one, since Raft cuts before persisted is called
-	for h := range l.holds {
-		unneeded = min(unneeded, h.from-1)
-	}
 	l.mu.RUnlock()
 	if l.disk != nil {
 		last, err := l.disk.LastIndex()
@@ -335,13 +329,32 @@ func (l *log) DeleteRange(from, to uint64) error {
 	if to >= end {
 		return l.deleteEnd(from, to)
 	}
-	if l.disk == nil {
-		return nil // trim alone decides
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.covered = to
+	return nil
+}
+
+// deleteStep limits the entries per deletion, because the disk's log blocks appends while it visits them.
+const deleteStep = 1 << 17
+
+// deleteCovered deletes the entries on disk that a snapshot has replaced and no resync holds.
+func (l *log) deleteCovered() error {
+	l.deleting.Lock()
+	defer l.deleting.Unlock()
+	l.mu.RLock()
+	to := l.covered
+	for h := range l.holds {
+		to = min(to, h.from-1)
 	}
-	if to = min(to, unneeded); from > to {
-		return nil
+	l.mu.RUnlock()
+
+	from, err := l.disk.FirstIndex()
+	for ; err == nil && from > 0 && from <= to; from += deleteStep {
+		err = l.disk.DeleteRange(from, min(to, from+deleteStep-1))
 	}
-	return l.disk.DeleteRange(from, to)
+	return err
 }
 
 func (l *log) deleteEnd(from, to uint64) error {
@@ -432,7 +445,7 @@ func (l *log) trimTo(most int64) {
 func (l *log) kept() (bytes int64, from uint64) {
 	bytes, from = l.budget.idleLimit(), l.applied+1
 	if l.disk != nil {
-		return bytes, l.neededSoon() // all is on disk, also what is held (DeleteRange)
+		return bytes, l.neededSoon() // all is on disk, also what is held (deleteCovered)
 	}
 	r := l.retention(l.first, l.applied)
 	if r.from != 0 {
@@ -523,6 +536,7 @@ func (l *log) installed(at position) error {
 	end = max(end, l.last(), l.lastPhantom)
 	l.cutHead(l.entries.n)
 	l.anchor, l.applied, l.lastPhantom, l.base = at, at.index, 0, at.index
+	l.since, l.due = 0, 0
 	if end > at.index {
 		l.firstPhantom, l.lastPhantom = at.index+1, end
 	}

@@ -36,8 +36,7 @@ func TestLogIsUnlockedDuringDiskAccess(t *testing.T) {
 	defer l.close()
 	fill(t, l, 1, 100, 1, 1000)
 	l.reached(90)
-	l.before = [2]uint64{10, 20}
-	if err := errors.Join(l.GetLog(2, new(raft.Log)), l.DeleteRange(1, 10), l.DeleteRange(95, 100), l.installed(position{200, 2})); err != nil {
+	if err := errors.Join(l.GetLog(2, new(raft.Log)), l.DeleteRange(1, 10), l.deleteCovered(), l.DeleteRange(95, 100), l.installed(position{200, 2})); err != nil {
 		t.Fatal(err)
 	}
 	if want := []string{"read", "delete", "delete", "delete"}; !slices.Equal(ops, want) {

@@ -32,8 +32,15 @@
 //
 // # What is safe when
 //
-// Term and vote: always, before Set returns. Entries: by Sync. A segment is synced before the next is begun,
-// so a sync of the last covers all.
+// Term and vote: always, before Set returns. Entries: by Sync. A sync covers the last segment, and the one
+// before it until that has been synced once.
+//
+// # Rotation
+//
+// With appendfsync always, a segment is synced before the next is begun. In the other modes, a background
+// goroutine creates the next segment and syncs the previous one, while appends continue (rotate.go). The first
+// record of the new segment holds the length of the previous one, so that Open detects a gap after a power loss.
+// Releases up to 0.7.0 ignore that record.
 //
 // # Reserved place
 //
@@ -70,8 +77,8 @@
 //
 // # Snapshots
 //
-// They are files in a directory a replica: written under a temporary name, synced, renamed, the directory synced,
-// the older removed. One that ends after a newer one is thrown away. A damaged one is an error, not absence.
+// They are files in a directory a replica: written under a temporary name in steps (package writeback), synced, renamed,
+// the directory synced, the older removed. One that ends after a newer one is thrown away. A damaged one is an error, not absence.
 //
 // # Encryption
 //

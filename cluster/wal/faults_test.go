@@ -40,7 +40,7 @@ type keeper struct {
 }
 
 func (k *keeper) open() {
-	w, err := wal.Open(wal.Options{Dir: "log", FS: k.disk, Sync: k.sync, Keys: k.keys, Segment: 2 << 10})
+	w, err := wal.Open(wal.Options{Dir: "log", FS: k.disk, Sync: k.sync, Keys: k.keys, Segment: 2 << 10, AfterPowerLoss: k.sync == wal.EverySecond})
 	if err != nil {
 		k.t.Fatalf("the log does not open: %v\n%s", err, k.disk)
 	}
@@ -65,6 +65,12 @@ func (k *keeper) store(r *replica, index, term uint64, n int) error {
 	}
 	if err := k.wal.Store(r.key).StoreLogs(entries); err != nil {
 		return err
+	}
+	if k.sync == wal.EverySecond { // only a sync acknowledges the entries
+		synctest.Wait() // for a rotation
+		if err := k.wal.Flush(); err != nil {
+			return err
+		}
 	}
 	for _, e := range entries {
 		r.data[e.Index] = string(e.Data)
@@ -199,6 +205,9 @@ func TestEachChangeOfTheDiskMayFail(t *testing.T) {
 		{name: "an error, then power is lost", fault: simdisk.Error, machine: true},
 		{name: "the disk is full, then power is lost", fault: simdisk.Full, machine: true},
 		{name: "the process ends", sync: wal.Never, fault: simdisk.Stop},
+		{name: "everysec, an error, then power is lost", sync: wal.EverySecond, fault: simdisk.Error, machine: true},
+		{name: "everysec, the disk is full", sync: wal.EverySecond, fault: simdisk.Full, machine: true},
+		{name: "everysec, power is lost", sync: wal.EverySecond, fault: simdisk.Stop, machine: true, torn: true},
 		{name: "power is lost", fault: simdisk.Stop, machine: true},
 		{name: "power is lost in the middle of writes", fault: simdisk.Stop, machine: true, torn: true},
 		{name: "power is lost in the middle of encrypted writes", fault: simdisk.Stop, machine: true, torn: true, keys: someKeys(t)},

@@ -90,6 +90,23 @@ func (l *places) between(start, end int) iter.Seq2[int, place] {
 	}
 }
 
+// in yields the places that lie in a segment. It does not unpack blocks that have none.
+func (l *places) in(s *segment) iter.Seq2[int, place] {
+	return func(yield func(int, place) bool) {
+		for block := range len(l.blocks) + 1 {
+			if block < len(l.blocks) && !slices.Contains(l.blocks[block].segments, s) {
+				continue
+			}
+			start := block*blockPlaces - l.dropped
+			for i, p := range l.between(max(start, 0), min(start+blockPlaces, l.len())) {
+				if p.segment == s && !yield(i, p) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func (l *places) push(p place) {
 	if l.tail = append(l.tail, p); len(l.tail) == blockPlaces {
 		l.blocks, l.tail = append(l.blocks, packPlaces(l.tail)), l.tail[:0]

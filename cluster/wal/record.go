@@ -24,7 +24,7 @@ import (
 //	body    kind (1 byte), group and generation (uvarint), then by kind:
 //	        entry   index, term (uvarint), type (1 byte), length of extensions (uvarint), extensions, data
 //	        value   length of key (uvarint), key, value
-//	        delete  from, to (uvarint)
+//	        delete  from, to (uvarint); with linkKey, it is a link (rotate.go)
 //	        drop    nothing: the replica is gone with all its records before
 //
 // In an encrypted file (package atrest) its header comes first, and each body is sealed at

@@ -19,6 +19,9 @@ import (
 // is an error, for what was there is not known.
 func (w *WAL) recover() error {
 	paths, err := w.segmentPaths()
+	if err == nil && w.opts.AfterPowerLoss {
+		paths, err = w.dropAfterGap(paths)
+	}
 	if err != nil {
 		return err
 	}
@@ -38,6 +41,14 @@ func (w *WAL) recover() error {
 			return err
 		}
 		w.segments = append(w.segments, s)
+	}
+
+	// The previous process may have exited during a rotation.
+	if last := w.unsynced(); len(last) > 1 {
+		if err := last[0].sync(); err != nil {
+			return err
+		}
+		last[0].covered(last[0].size)
 	}
 	return nil
 }
@@ -85,6 +96,30 @@ func (w *WAL) unwritten(path string) (bool, error) {
 	return size <= headerSize || atrest.Encrypted(b) || len(bytes.Trim(b, "\x00")) == 0, nil
 }
 
+// readHeader returns a segment without its file and records.
+func (w *WAL) readHeader(scan *scanner, path string) (*segment, error) {
+	b := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
+	if scan.err != nil {
+		return nil, scan.err
+	}
+	var number uint64
+	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
+		return nil, fmt.Errorf("unexpected file %s in the WAL directory: its name is not a segment number", path)
+	}
+	c, err := w.opts.Keys.Open(b, path)
+	if errors.Is(err, atrest.ErrKey) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	s := newSegment(path, number, c)
+	if head := b[min(int(s.head)-headerSize, len(b)):]; len(head) < headerSize || string(head[:8]) != magic || binary.LittleEndian.Uint64(head[8:]) != number {
+		return nil, fmt.Errorf("%w: %s has an invalid header", ErrCorrupt, path)
+	}
+	return s, nil
+}
+
 func (w *WAL) recoverSegment(path string, last bool) error {
 	source, err := w.opts.FS.OpenFile(path, os.O_RDONLY)
 	if err != nil {
@@ -92,26 +127,11 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	defer source.Close() //nolint:errcheck // it was only read
 	scan := newScanner(source)
-	b := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
-	if scan.err != nil {
-		return scan.err
-	}
-	var number uint64
-	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
-		return fmt.Errorf("unexpected file %s in the WAL directory: its name is not a segment number", path)
-	}
-	c, err := w.opts.Keys.Open(b, path)
-	if errors.Is(err, atrest.ErrKey) {
+	s, err := w.readHeader(scan, path)
+	if err != nil {
 		return err
 	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	s := newSegment(path, number, c)
-	if head := b[min(int(s.head)-headerSize, len(b)):]; len(head) < headerSize || string(head[:8]) != magic || binary.LittleEndian.Uint64(head[8:]) != number {
-		return fmt.Errorf("%w: %s has an invalid header", ErrCorrupt, path)
-	}
-	if n := len(w.segments); n > 0 && w.segments[n-1].number+1 != number {
+	if n := len(w.segments); n > 0 && w.segments[n-1].number+1 != s.number {
 		return fmt.Errorf("%w: missing segment between %s and %s", ErrCorrupt, w.segments[n-1].path, path)
 	}
 	f, err := w.opts.FS.OpenFile(path, os.O_RDWR)
@@ -129,7 +149,11 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 		if err != nil {
 			return corruptAt(path, s.size, err)
 		}
-		w.replay(r, place{s, s.size, int64(size)})
+		if n := len(w.segments); r.key != linkKey {
+			w.replay(r, place{s, s.size, int64(size)})
+		} else if n > 1 && uint64(w.segments[n-2].size) != r.to {
+			return corruptAt(w.segments[n-2].path, w.segments[n-2].size, errTorn)
+		}
 		s.size += int64(size)
 	}
 	return nil

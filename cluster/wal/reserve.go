@@ -39,13 +39,13 @@ func (s *segment) reserve(written int, most int64) {
 
 // unreserve cuts off what stands behind the end.
 func (s *segment) unreserve() error {
-	if s.reserved <= s.size {
+	if s.reserved <= s.size && !s.torn {
 		return nil
 	}
 	if err := s.file.Truncate(s.size); err != nil {
 		return err
 	}
-	s.reserved = 0
+	s.reserved, s.torn = 0, false
 	return nil
 }
 

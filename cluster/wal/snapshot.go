@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/writeback"
 )
 
 // Snapshots are the snapshot files of one replica: raft.SnapshotStore. A file
@@ -88,7 +89,7 @@ func (s *Snapshots) create(meta raft.SnapshotMeta) (*snapshotSink, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed := s.keys.NewWriter(f)
+	sealed := s.keys.NewWriter(writeback.NewWriter(f))
 	return &snapshotSink{store: s, meta: meta, name: name, file: f, sealed: sealed, w: bufio.NewWriterSize(sealed, 256<<10)}, nil
 }
 

@@ -103,6 +103,16 @@ func (s *Store) GetLog(index uint64, out *raft.Log) error {
 	}
 }
 
+// BytesAfter returns the size of the entries that follow an index. It blocks appends while it visits each of them.
+func (s *Store) BytesAfter(index uint64) (bytes int64) {
+	s.index.RLock()
+	defer s.index.RUnlock()
+	for _, p := range s.entries.between(int(max(index+1, s.first)-s.first), s.entries.len()) {
+		bytes += p.size
+	}
+	return bytes
+}
+
 // StoreLog implements raft.LogStore.
 func (s *Store) StoreLog(e *raft.Log) error { return s.StoreLogs([]*raft.Log{e}) }
 

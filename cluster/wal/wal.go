@@ -12,6 +12,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/internal/writeback"
 )
 
 // Sync says when entries are safe.
@@ -34,6 +35,7 @@ type Options struct {
 	Keys    *atrest.Ring // that files are encrypted with; nil: they are in the clear
 
 	// AfterPowerLoss makes Open cut the last segment at its first bad record, even if good ones follow.
+	// It also drops that segment if the previous one has lost its unsynced end.
 	// A disk may write unsynced sectors in any order. The log must not be continued as the same replica.
 	AfterPowerLoss bool
 
@@ -47,7 +49,7 @@ type Options struct {
 type WAL struct {
 	opts Options
 
-	mu       sync.Mutex // order: compacting, mu, syncing
+	mu       sync.Mutex // order: compacting, mu, creating, syncing
 	sync     Sync       // Options.Sync, or what SetSync said
 	segments []*segment // oldest first; the last is written to
 	stores   map[Key]*Store
@@ -61,8 +63,12 @@ type WAL struct {
 	free       *sync.Cond
 	compacting sync.Mutex // one at a time
 
+	creating sync.Mutex // guards next
+	next     *segment   // created, but not the head yet; usually nil
+
 	begun atomic.Uint64 // snapshots
 
+	full     chan struct{}   // asks for a rotation
 	untidy   chan struct{}   // wakes the goroutine that compacts
 	renewals chan chan error // asks it to renew
 	stop     chan struct{}
@@ -80,7 +86,7 @@ func Open(opts Options) (*WAL, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	w := &WAL{opts: opts, sync: opts.Sync, stores: map[Key]*Store{}, untidy: make(chan struct{}, 1), renewals: make(chan chan error), stop: make(chan struct{})}
+	w := &WAL{opts: opts, sync: opts.Sync, stores: map[Key]*Store{}, full: make(chan struct{}, 1), untidy: make(chan struct{}, 1), renewals: make(chan chan error), stop: make(chan struct{})}
 	w.free = sync.NewCond(&w.syncing)
 	if err := opts.FS.MkdirAll(opts.Dir); err != nil {
 		return nil, err
@@ -235,33 +241,6 @@ func (w *WAL) write(parts ...[]byte) (place, error) {
 
 func (w *WAL) head() *segment { return w.segments[len(w.segments)-1] }
 
-// writable returns the segment that takes the next record. It must be called with mu held.
-func (w *WAL) writable() (*segment, error) {
-	head := w.head()
-	if err := head.rewrite(); err != nil {
-		return nil, err
-	}
-	if head.size < w.opts.Segment && w.opts.Keys.Newest(head.cipher) {
-		return head, nil
-	}
-	if err := head.unreserve(); err != nil {
-		return nil, err
-	}
-	// The old one is synced, so that a sync of the head covers all before.
-	if err := head.sync(); err != nil {
-		return nil, errors.Join(err, head.keepLost())
-	}
-	head.covered(head.size)
-	fresh, err := createSegment(w.opts.FS, w.opts.Dir, head.number+1, w.opts.Keys)
-	if err != nil {
-		// A segment may be longer than it should: a full disk may have room in its last block.
-		w.opts.Logger.Debug("cannot create a WAL segment; continuing with the current segment", "dir", w.opts.Dir, "error", err)
-		return head, nil
-	}
-	w.segments = append(w.segments, fresh)
-	return fresh, nil
-}
-
 // Fault is why the log cannot be written, nil: it could the last time. It waits for no write.
 func (w *WAL) Fault() error {
 	if err := w.fault.Load(); err != nil {
@@ -338,21 +317,25 @@ func (w *WAL) gather() {
 	}
 }
 
+// syncHead syncs all that has been written, and returns how many bytes that is.
 func (w *WAL) syncHead() (int64, error) {
 	w.mu.Lock()
-	head := w.head()
-	err := head.rewrite()
-	size, reached := head.size, w.written
-	w.mu.Unlock()
-	if err == nil {
-		err = head.sync()
-	}
-	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err != nil && head == w.head() { // else it was synced when the next one was begun
-		return 0, w.fail(errors.Join(err, head.keepLost()))
+	if err := w.rewrite(); err != nil {
+		return 0, w.fail(err)
 	}
-	head.covered(size)
+
+	reached := w.written
+	for _, s := range w.unsynced() {
+		size := s.size
+		w.mu.Unlock()
+		err := s.sync()
+		w.mu.Lock()
+		if err != nil && (s == w.head() || s.safe < size) { // else rotateNow has synced it
+			return 0, w.fail(errors.Join(err, s.keepLost()))
+		}
+		s.covered(size)
+	}
 	return reached, nil
 }
 
@@ -369,6 +352,8 @@ func (w *WAL) everySecond() {
 			if due {
 				_ = w.syncTo(target)
 			}
+		case <-w.full:
+			w.rotate()
 		case <-w.stop:
 			return
 		}
@@ -379,9 +364,11 @@ func (w *WAL) everySecond() {
 func wasteful(s *segment) bool { return s.live < (s.size-s.head)/2 || s.live == 0 }
 
 // tidy has compact run soon.
-func (w *WAL) tidy() {
+func (w *WAL) tidy() { signal(w.untidy) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case w.untidy <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -484,10 +471,8 @@ type move struct {
 func (w *WAL) alive(in *segment) []move {
 	var moves []move
 	for _, s := range w.stores {
-		for i, p := range s.entries.between(0, s.entries.len()) {
-			if p.segment == in {
-				moves = append(moves, move{s, s.first + uint64(i), "", p})
-			}
+		for i, p := range s.entries.in(in) {
+			moves = append(moves, move{s, s.first + uint64(i), "", p})
 		}
 		for name, v := range s.values {
 			if v.place.segment == in {
@@ -500,6 +485,7 @@ func (w *WAL) alive(in *segment) []move {
 
 // move copies records to the head, each unless it has died meanwhile, and waits until they are safe.
 func (w *WAL) move(moves []move) error {
+	unsynced := 0
 	for _, m := range moves {
 		b, err := m.from.record()
 		if err != nil {
@@ -507,6 +493,15 @@ func (w *WAL) move(moves []move) error {
 		}
 		if err := w.copy(m, b); err != nil {
 			return err
+		}
+
+		// One long sync would fill the disk's queue; see package writeback.
+		unsynced += len(b)
+		if unsynced >= writeback.Step {
+			unsynced = 0
+			if err := w.Flush(); err != nil {
+				return err
+			}
 		}
 	}
 	return w.Flush()
@@ -555,6 +550,9 @@ func (w *WAL) Close() error {
 
 func (w *WAL) closeFiles() error {
 	var faults []error
+	if w.next != nil {
+		faults = append(faults, w.next.close())
+	}
 	for _, s := range w.segments {
 		faults = append(faults, s.close())
 	}

@@ -171,6 +171,7 @@ func checkOldSegmentsGo(t *testing.T, keys *atrest.Ring) {
 			if err := busy.DeleteRange(i-99, i-1); err != nil {
 				t.Fatal(err)
 			}
+			w.rotate() // this loop outruns the background rotation
 		}
 	}
 	if err := w.compact(); err != nil {
@@ -216,6 +217,7 @@ func checkAQuietGroupKeepsNoDeadSegments(t *testing.T, keys *atrest.Ring) {
 			if err := busy.DeleteRange(i-99, i-1); err != nil {
 				t.Fatal(err)
 			}
+			w.rotate() // this loop outruns the background rotation
 		}
 	}
 	if err := w.compact(); err != nil {

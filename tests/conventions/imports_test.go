@@ -50,6 +50,7 @@ cluster/clock:
 cluster/secret:
 cluster/atrest:  internal/textfile
 cluster/syncdir:
+internal/writeback:
 internal/atomicfile: cluster/syncdir
 internal/spool:
 server/config:   cluster/secret internal/retention internal/atomicfile internal/textfile
@@ -67,7 +68,7 @@ server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
 server/internal/keypack: internal/bufpool protocol
 server/engine:   internal/bufpool server/internal/dedup server/command +server/command
-server/persist:  internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
+server/persist:  internal/writeback internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
 server/tracking: protocol
 server/invalidations: protocol server/command
@@ -86,7 +87,7 @@ cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal
 cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
 cluster/internal/control:   cluster/internal/join +cluster/internal/join
 cluster/internal/nodetest:  internal/test cluster/internal/control +cluster/internal/control
-cluster:         internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock cluster/internal/control +cluster/internal/control
+cluster:         internal/writeback internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock cluster/internal/control +cluster/internal/control
 server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
