@@ -51,3 +51,6 @@ func (g *Group) SendTimeoutNow(to ServerID) error {
 
 // OrderTakeOver runs only the last step of a hand-over.
 func (g *Group) OrderTakeOver(to ServerID) error { return g.orderTakeOver(g.Leads(), to) }
+
+// AddGroups makes a budget behave as if more groups shared it.
+func (b *Budget) AddGroups(n int64) { b.groups.Add(n) }

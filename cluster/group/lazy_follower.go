@@ -31,8 +31,9 @@ const (
 	eagerFor = 200 * time.Millisecond
 	// slackTrip is what a quorum follower may be away more than the nearest follower, beside half as much again.
 	slackTrip = 300 * time.Microsecond
-	// lazyBytes is what gathers for a lazy follower at most.
-	lazyBytes = 32 << 10
+	// lazyBytes and soleLazyBytes are the values of Budget.batchLimit.
+	lazyBytes     = 32 << 10
+	soleLazyBytes = 256 << 10
 )
 
 // roundTripper is a transport that knows how long a follower's answers to appends take.
@@ -167,11 +168,12 @@ type batchedCommit struct {
 
 // advance updates the index for a message with entries.
 func (c *batchedCommit) advance(g *Group, committed uint64, entries []*raft.Log) {
-	if now, _ := g.batchInterval(); now != c.interval || c.bytes > lazyBytes || g.nearLargeEntry() {
+	limit := g.log.budget.batchLimit()
+	if now, _ := g.batchInterval(); now != c.interval || c.bytes > limit || g.nearLargeEntry() {
 		*c = batchedCommit{index: g.announced(committed), interval: now}
 	}
 	for _, e := range entries {
-		if c.bytes += cost(e); cost(e) > lazyBytes {
+		if c.bytes += cost(e); cost(e) > limit {
 			g.log.budget.largeUntil.Store(int64(g.opts.Now() + lazyInterval))
 		}
 	}
@@ -195,8 +197,19 @@ func (l *log) mayDelay(entries []*raft.Log) bool {
 	return bytes <= l.mostDelayed()
 }
 
+// batchLimit returns how many bytes of entries a follower may receive or apply late. Several partitions need a small
+// limit, because one may hold back the evictions that make room for the writes of another. A sole partition applies
+// both in the leader's order, so it can also batch values of the size of a web page.
+func (b *Budget) batchLimit() int64 {
+	const soleGroups = 2 // the partition and the metadata
+	if b.groups.Load() > soleGroups {
+		return lazyBytes
+	}
+	return min(max(b.idleLimit()/8, lazyBytes), soleLazyBytes)
+}
+
 // mostDelayed is what may gather for a replica at most.
-func (l *log) mostDelayed() int64 { return min(lazyBytes, l.budget.idleLimit()/8) }
+func (l *log) mostDelayed() int64 { return min(l.budget.batchLimit(), l.budget.idleLimit()/8) }
 
 // heavy reports whether Raft is to count at once: the log has more than it keeps when calm and than
 // may gather, or has dropped from memory what only Raft can apply now.

@@ -107,7 +107,10 @@ func TestLazyFollowerGetsEntriesInBatches(t *testing.T) {
 
 func TestFollowersApplySmallEntriesPromptlyAfterALargeOne(t *testing.T) {
 	bubble(t, func(t *testing.T, l *lab) {
-		all := l.found(abc...)
+		var all []*replica
+		for _, n := range abc {
+			all = append(all, l.open(n, 1, ids(abc...), func(o *group.Options) { o.Budget.AddGroups(2) }))
+		}
 		lead := l.leader(all)
 		writes(t, lead, 500)
 		began := time.Now()
@@ -120,6 +123,31 @@ func TestFollowersApplySmallEntriesPromptlyAfterALargeOne(t *testing.T) {
 				if behind := lead.Applied() - r.Applied(); behind > 1 && time.Since(began) > 40*time.Millisecond {
 					t.Fatalf("after %v, %s is %d entries behind", time.Since(began), r.id, behind)
 				}
+			}
+		}
+	})
+}
+
+func TestSolePartitionBatchesLargeValues(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		all, stamps := foundStamped(l, abc...)
+		lead := l.leader(all)
+		writes(t, lead, 500)
+		for _, s := range stamps {
+			s.moments()
+		}
+
+		for range 40 {
+			if _, err := lead.do(op{Kind: "set", Key: "large", Value: strings.Repeat("x", 40<<10)}); err != nil {
+				t.Fatal(err)
+			}
+			writes(t, lead, 4)
+		}
+		time.Sleep(300 * time.Millisecond)
+
+		for _, r := range others(all, lead) {
+			if n := stamps[r].moments(); n > 70 || r.Applied() != lead.Applied() {
+				t.Errorf("%s applied 200 entries at %d moments, up to %d of %d", r.id, n, r.Applied(), lead.Applied())
 			}
 		}
 	})
