@@ -172,3 +172,41 @@ func BenchmarkHash(b *testing.B) {
 		h.sum(key)
 	}
 }
+
+// BenchmarkDatabaseRule compares pipelined reads and writes under a database rule with those under the node's policy.
+func BenchmarkDatabaseRule(b *testing.B) {
+	for _, ruled := range []bool{false, true} {
+		policy := "allkeys-adaptive"
+		if ruled {
+			policy = "noeviction"
+		}
+		ks, db := filled(b, Options{Seed: 1, Policy: policy}, benchKeys, 100, 0)
+		if ruled {
+			setPrefix(b, db, Prefix{Name: DatabaseRule(0), Policy: "allkeys-adaptive"})
+		}
+
+		keys, val, rng := make([][]byte, MaxPrefetch), make([]byte, 100), rand.New(rand.NewPCG(1, 2))
+		for _, op := range []string{"get", "set"} {
+			b.Run(fmt.Sprintf("%s/rule=%v", op, ruled), func(b *testing.B) {
+				defer cpu(b)()
+				for n := 0; b.Loop(); n++ {
+					if n%MaxPrefetch == 0 {
+						for i := range keys {
+							keys[i] = benchKey(keys[i], rng.IntN(benchKeys))
+						}
+						db.Prefetch(keys)
+					}
+					key := keys[n%MaxPrefetch]
+					db.LockKey(key)
+					if op == "set" {
+						db.SetString(key, val, 0)
+					} else if v, ok := db.Get(key); !ok || copy(val, v.Bytes()) != len(val) {
+						b.Fatal("lost a key")
+					}
+					db.Unlock()
+				}
+			})
+		}
+		ks.Close()
+	}
+}

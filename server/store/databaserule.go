@@ -82,6 +82,9 @@ func (hs stripePrefixes) ofDatabase(db int) *stripePrefix {
 	return nil
 }
 
+// onlyDatabases reports whether there are rules and none is for a prefix, so that the key does not matter.
+func (hs stripePrefixes) onlyDatabases() bool { return len(hs) > 0 && hs[0].database != noDatabase }
+
 // match returns the rule whose policy applies to a key, or nil for the node's policy. It also returns the key's longest
 // prefix if that has no quota or policy. In a database with a rule, such a passive prefix has no say in eviction.
 func (hs stripePrefixes) match(db int, key []byte) (passive, governor *stripePrefix) {

@@ -24,6 +24,7 @@ type lookup struct {
 	s      *stripe
 	block  []byte // of its segment
 	sg     *segment
+	policy eviction.Policy // that probably knows the key, by its handle
 	frag   uint32
 	handle uint32
 }
@@ -81,6 +82,11 @@ func (w *lookup) begin(s *stripe, db int, hash uint64) bool {
 	w.s, w.frag = s, s.ks.frag(hash)
 	w.sg = ix.at(w.frag)
 	s.heap.PrefetchSlot(w.sg.handle)
+
+	w.policy = s.policy
+	if h := s.prefixes.ofDatabase(db); h != nil && h.direct && h.policy != nil {
+		w.policy = h.policy.policy
+	}
 	return true
 }
 
@@ -165,7 +171,7 @@ func prefetchKeys(all []lookup) {
 			w.handle = w.sg.handleAt(w.block, at)
 			w.s.heap.PrefetchSlot(w.handle)
 			w.s.positions[w.frag%positionHints] = uint16(at)
-			if p, ok := w.s.policy.(*eviction.Adaptive); ok {
+			if p, ok := w.policy.(*eviction.Adaptive); ok {
 				p.Prefetch(w.handle)
 			}
 		} else {
@@ -175,6 +181,7 @@ func prefetchKeys(all []lookup) {
 	for i := range all {
 		if w := &all[i]; w.handle != 0 {
 			w.s.heap.PrefetchBlock(w.handle)
+			w.s.heap.PrefetchThirdLine(w.handle)
 		}
 	}
 	if len(all) > 0 && all[0].s.ks.Saved() > 0 {

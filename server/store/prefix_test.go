@@ -39,7 +39,7 @@ func (s *stripe) checkHoldings() error {
 	return nil
 }
 
-func setPrefix(t *testing.T, db *DB, p Prefix) {
+func setPrefix(t testing.TB, db *DB, p Prefix) {
 	t.Helper()
 	db.LockAll()
 	defer db.Unlock()

@@ -71,7 +71,11 @@ func (s *stripe) count(h *stripePrefix, keys, bytes int64) {
 // prefixOf is the rule that has a policy for an entry, though it may know others only
 // (volatile), or none; nil: the node's policy is for it.
 func (s *stripe) prefixOf(e entry) *stripePrefix {
-	_, governor := s.prefixes.match(s.ids[e.index()].home, s.key(e))
+	db := s.ids[e.index()].home
+	if s.prefixes.onlyDatabases() {
+		return s.prefixes.ofDatabase(db)
+	}
+	_, governor := s.prefixes.match(db, s.key(e))
 	return governor
 }
 

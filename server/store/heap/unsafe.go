@@ -51,6 +51,13 @@ func (h *Heap) PrefetchBlock(handle uint32) {
 	}
 }
 
+// PrefetchThirdLine continues PrefetchBlock. Most blocks of more than 100 bytes reach into a third line.
+func (h *Heap) PrefetchThirdLine(handle uint32) {
+	if addr := h.address(handle); addr&h.mask+2*lineWords*wordUnits < h.mask {
+		prefetch.Line(h.word(addr, 2*lineWords))
+	}
+}
+
 const lineWords = 8
 
 // Lent is some bytes and the handle that they belong to in two words, so that a
