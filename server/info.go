@@ -69,7 +69,7 @@ var infoCollectors = []struct {
 	{info.SectionStats, collectStats},
 	{info.SectionCPU, collectCPU},
 	{info.SectionReplication, collectReplication},
-	{info.SectionStats | info.SectionCommandstats, func(srv *Server, s *info.Snapshot) { s.Commands = srv.stats.Commands() }},
+	{info.SectionCommandstats, func(srv *Server, s *info.Snapshot) { s.Commands = srv.stats.Commands() }},
 	{info.SectionWaitstats, func(srv *Server, s *info.Snapshot) { s.Waits = srv.sessions.Waits() }},
 	{info.SectionTLS, func(srv *Server, s *info.Snapshot) { s.Certificates = srv.certs.Expiry() }},
 	{info.SectionErrorstats, func(srv *Server, s *info.Snapshot) { s.Errors = srv.stats.Errors.Counts() }},
@@ -131,7 +131,8 @@ func collectPersistence(srv *Server, s *info.Snapshot) {
 func collectStats(srv *Server, s *info.Snapshot) {
 	rate, denied := srv.stats.Rates.PerSecond, srv.auth.Denials
 	st := &s.Stats
-	st.Calls, st.Errors = srv.stats.Calls(), srv.stats.Errors.Total()
+	st.Calls, st.CommandUsec = srv.stats.Totals()
+	st.Errors = srv.stats.Errors.Total()
 	st.Rates = info.Rates{
 		Calls: rate(rateOps), BytesIn: rate(rateInput), BytesOut: rate(rateOutput), Cycles: rate(rateCycles), BusyNs: rate(rateBusy),
 	}

@@ -23,6 +23,9 @@ func (s *Stats) Commands() []Command {
 	defer s.mu.Unlock()
 	var out []Command
 	for i, name := range s.names {
+		if !s.used[i].Load() {
+			continue
+		}
 		t := s.counters(i)
 		b := &s.base[i]
 		c := Command{name, t.calls - b.calls, (t.nanos - b.nanos) / 1000, t.failed - b.failed, t.rejected - b.rejected}
@@ -35,15 +38,24 @@ func (s *Stats) Commands() []Command {
 
 // Calls is the number of commands run since the last reset.
 func (s *Stats) Calls() uint64 {
+	calls, _ := s.Totals()
+	return calls
+}
+
+// Totals returns the sums of Calls and Usec over all commands.
+func (s *Stats) Totals() (calls, usec uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var n uint64
-	for i := range s.names {
-		if s.used[i].Load() {
-			n += s.counters(i).calls - s.base[i].calls
+
+	used := s.used
+	for i := range used {
+		if used[i].Load() {
+			t, base := s.counters(i), &s.base[i]
+			calls += t.calls - base.calls
+			usec += (t.nanos - base.nanos) / 1000
 		}
 	}
-	return n
+	return calls, usec
 }
 
 // Histogram returns command i's latencies since the last reset; nil when it was

@@ -41,6 +41,9 @@ func TestShardsAddUpWhoeverWroteThem(t *testing.T) {
 	if got := s.Calls(); got != (loops+4)*each {
 		t.Errorf("calls %d", got)
 	}
+	if _, usec := s.Totals(); usec != want[0].Usec+want[1].Usec {
+		t.Errorf("%d microseconds in total", usec)
+	}
 }
 
 func TestResetBeginsAnewAndForgetsNoLaterCall(t *testing.T) {

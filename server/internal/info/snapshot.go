@@ -41,7 +41,7 @@ type Snapshot struct {
 	Handshakes handshake.Stats // for the CPU section, like ScriptTime
 	ScriptTime time.Duration
 
-	Commands    []stats.Command // for the Stats and Commandstats sections
+	Commands    []stats.Command
 	Errors      []stats.ErrorCount
 	Percentiles []string // latency-tracking-info-percentiles
 	Latencies   []Latency
@@ -128,6 +128,7 @@ func LoadOf(p *persist.Progress) Load {
 // Stats is the input of the Stats section.
 type Stats struct {
 	Calls, Errors uint64
+	CommandUsec   uint64 // spent in all calls
 	Rates         Rates
 
 	FullSyncs, PartialSyncs, RefusedPartialSyncs int64

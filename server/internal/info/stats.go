@@ -52,11 +52,7 @@ func (s *Snapshot) writeStats(f *fields) {
 func (s *Snapshot) writeLoops(f *fields) {
 	n, rate := &s.Network, &s.Stats.Rates
 	f.ints("eventloop_cycles", n.Cycles, "eventloop_duration_sum", n.BusyNs/1000)
-	var commands uint64
-	for _, c := range s.Commands {
-		commands += c.Usec
-	}
-	f.ints("eventloop_duration_cmd_sum", commands)
+	f.ints("eventloop_duration_cmd_sum", s.Stats.CommandUsec)
 	f.float("instantaneous_eventloop_cycles_per_sec", 0, rate.Cycles)
 	f.float("instantaneous_eventloop_duration_usec", 0, rate.BusyNs/1000/max(rate.Cycles, 1))
 	f.ints("cached_longest_loop_usec", n.LongestCycleNs/1000)
