@@ -75,13 +75,12 @@ func (a *ReadAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) er
 	return nil
 }
 
-// warm has the keys' memory fetched. Nearly all commands name their key first;
-// to be wrong about the others costs them nothing.
+// warm has the keys' memory fetched.
 func (a *ReadAhead) warm(table *command.Table, db *store.DB) {
 	n := 0
 	for i := range a.calls[:a.n] {
-		if args := a.calls[i].Args; len(args) > 1 && (n == 0 || !bytes.Equal(args[1], a.keys[n-1])) {
-			a.keys[n] = args[1]
+		if key := likelyKey(a.calls[i].Args); key != nil && (n == 0 || !bytes.Equal(key, a.keys[n-1])) {
+			a.keys[n] = key
 			n++
 		}
 	}
@@ -91,6 +90,24 @@ func (a *ReadAhead) warm(table *command.Table, db *store.DB) {
 	case n == 1 && a.n >= store.MinPrefetchElements:
 		a.warmElements(table, db)
 	}
+}
+
+// likelyKey guesses a command's first key without resolving the command, or returns nil. A wrong
+// guess only wastes a prefetch.
+func likelyKey(args [][]byte) []byte {
+	if len(args) < 2 {
+		return nil
+	}
+
+	// The keys of the EVAL and FCALL families follow the script and the number of keys.
+	if name := args[0]; len(args) > 3 && len(name) >= 4 {
+		const lowerCase = 0x20
+		switch [4]byte{name[0] | lowerCase, name[1] | lowerCase, name[2] | lowerCase, name[3] | lowerCase} {
+		case [4]byte{'e', 'v', 'a', 'l'}, [4]byte{'f', 'c', 'a', 'l'}:
+			return args[3]
+		}
+	}
+	return args[1]
 }
 
 // elementLast names the commands that look up one field or member, and tells whether that is their last

@@ -116,3 +116,17 @@ func TestElementsArePrefetchedForCommandsThatExist(t *testing.T) {
 		}
 	}
 }
+
+func TestLikelyKeyOfAScriptFollowsTheKeyCount(t *testing.T) {
+	for line, want := range map[string]string{
+		"PING": "", "GET k": "k", "SET k v NX": "k", "HSET k f v": "k", "EVAL body 1 k": "k", "evalsha_ro sha 2 k l": "k", "FCall f 1 k a": "k",
+	} {
+		var args [][]byte
+		for _, word := range strings.Fields(line) {
+			args = append(args, []byte(word))
+		}
+		if got := likelyKey(args); string(got) != want {
+			t.Errorf("%s: key %q, want %q", line, got, want)
+		}
+	}
+}
