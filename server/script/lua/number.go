@@ -49,6 +49,10 @@ var smallNumbers = func() (texts [256]string) {
 // ParseNumber reads a string as Lua's tonumber does without a base: strtod's
 // notation, or hexadecimal, with blanks around.
 func ParseNumber(s string) (float64, bool) {
+	if n, ok := parseDigits(s); ok {
+		return float64(n), true
+	}
+
 	s = strings.Trim(s, " \t\n\v\f\r")
 	if s == "" || strings.ContainsRune(s, '_') {
 		return 0, false
@@ -77,6 +81,23 @@ func ParseNumber(s string) (float64, bool) {
 		return -float64(n), true
 	}
 	return float64(n), true
+}
+
+// parseDigits reads a plain decimal integer, which most numeric arguments of scripts are.
+func parseDigits(s string) (n int64, ok bool) {
+	const exactDigits = 15 // a float64 holds all such numbers
+	if s == "" || len(s) > exactDigits {
+		return 0, false
+	}
+
+	for i := range len(s) {
+		digit := s[i] - '0'
+		if digit > 9 {
+			return 0, false
+		}
+		n = 10*n + int64(digit)
+	}
+	return n, true
 }
 
 func isRange(err error) bool {

@@ -27,3 +27,16 @@ func TestNumbersReadAsInLua(t *testing.T) {
 		}
 	}
 }
+
+func TestDigitsParseLikeFloats(t *testing.T) {
+	for s, want := range map[string]float64{"0": 0, "007": 7, "999999999999999": 999999999999999, "99999999999999999999": 1e20} {
+		if got, ok := ParseNumber(s); !ok || got != want {
+			t.Errorf("ParseNumber(%q) = %v, %v", s, got, ok)
+		}
+	}
+	for _, s := range []string{"1/", "1:"} { // the neighbours of the digits
+		if got, ok := ParseNumber(s); ok {
+			t.Errorf("ParseNumber(%q) = %v", s, got)
+		}
+	}
+}
