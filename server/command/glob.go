@@ -7,37 +7,41 @@ import "bytes"
 //
 // Every sign but * stands for exactly one byte, so that of all stars passed only
 // the last may have to take more: going back to it is enough, and the time is
-// bounded by the product of the lengths whatever the pattern. What stands between two
-// stars, or behind the last, and has no signs is looked for in linear time.
+// bounded by the product of the lengths whatever the pattern. The literal bytes that
+// follow a star are found with a substring search.
 func Match(pattern, s []byte, fold bool) bool {
 	p, i := 0, 0
 	starP, starI := -1, 0 // behind the last star, and where in s its rest was tried
+	var literal []byte    // the plain bytes at starP
 	for i < len(s) {
 		if p < len(pattern) && pattern[p] == '*' {
-			p++
-			starP, starI = p, i
-			if n := plainRun(pattern[p:], fold); p+n == len(pattern) {
-				return bytes.HasSuffix(s[i:], pattern[p:])
-			} else if n > 0 && pattern[p+n] == '*' {
-				at := bytes.Index(s[i:], pattern[p:p+n])
-				if at < 0 {
-					return false
+			starP, starI = p+1, i
+			literal = pattern[starP : starP+plainRun(pattern[starP:], fold)]
+			if starP+len(literal) == len(pattern) {
+				return bytes.HasSuffix(s[i:], literal)
+			}
+		} else {
+			if p < len(pattern) {
+				if ok, next := matchOne(pattern, p, s[i], fold); ok {
+					p, i = next, i+1
+					continue
 				}
-				p, i = p+n, i+at+n
 			}
-			continue
-		}
-		if p < len(pattern) {
-			if ok, next := matchOne(pattern, p, s[i], fold); ok {
-				p, i = next, i+1
-				continue
+			if starP < 0 {
+				return false
 			}
+			starI++
 		}
-		if starP < 0 {
-			return false
+
+		// The star takes everything up to the next occurrence of the literal.
+		if len(literal) > 0 {
+			at := bytes.Index(s[starI:], literal)
+			if at < 0 {
+				return false
+			}
+			starI += at
 		}
-		starI++
-		p, i = starP, starI
+		p, i = starP+len(literal), starI+len(literal)
 	}
 	for p < len(pattern) && pattern[p] == '*' {
 		p++

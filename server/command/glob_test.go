@@ -23,6 +23,7 @@ func TestMatch(t *testing.T) {
 		{"h[a-b]llo", "hbllo", true}, {"h[b-a]llo", "hallo", true}, {"h[a-b]llo", "hcllo", false},
 		{`\*`, "*", true}, {`\*`, "a", false}, {`a\`, `a\`, true}, {`[\]]`, "]", true}, {`[\-]`, "-", true},
 		{"[", "[", false}, {"[a", "a", true}, {"[]", "a", false}, {"[^]", "a", true}, {"[a-]", "-", false}, {"[a-]", "^", true}, {"[a-", "a", true},
+		{"*:99?", "k:9:99:991", true}, {"*:99?", "k:99", false}, {"*aa?", "aaaa", true}, {"*a[bc]*d", "axacd", true}, {"*a?*b", "ab", false},
 		{"\x00*", "\x00\xff", true},
 	} {
 		if got := Match([]byte(c.pattern), []byte(c.s), false); got != c.want {
