@@ -122,6 +122,20 @@ func (db *DB) PrefetchElements(key []byte, count int, element func(i int) []byte
 	value.PrefetchElements(&s.chunks, s.value(e), elements[:n])
 }
 
+// prefetchHeads fetches the first cache line of some entries, which has their flags and short keys.
+func (s *stripe) prefetchHeads(handles []uint32) {
+	if s.ks.used.Load() < prefetchFrom {
+		return
+	}
+
+	for _, handle := range handles {
+		s.heap.PrefetchSlot(handle)
+	}
+	for _, handle := range handles {
+		s.heap.PrefetchHead(handle)
+	}
+}
+
 // walkAhead is how many entries before its turn an entry is fetched in a walk. Its place is fetched twice as early.
 const walkAhead = 6
 

@@ -83,22 +83,19 @@ func (db *DB) scanFiltered(s *stripe, from uint64, left *int, filter ScanFilter,
 	return from
 }
 
-// visitEntries visits the live keys of records start to stop-1. It locates a batch of entries before it
+// visitEntries visits the live keys of records start to stop-1. It prefetches a batch of entries before it
 // visits any of them, so that their cache misses overlap.
 func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, filter ScanFilter, visit func([]byte, Value)) {
 	prefix := filter.Prefix
-	var entries [32]entry
-	var handles [len(entries)]uint32
+	var handles [64]uint32
 	for block := s.heap.Prefix(sg.handle, sg.end(stop-1)); start < stop; start += len(handles) {
 		batch := handles[:min(stop-start, len(handles))]
 		for i := range batch {
 			batch[i] = sg.handleAt(block, start+i)
 		}
-		for i, handle := range batch {
-			entries[i] = s.heap.Bytes(handle)
-		}
-		for i, handle := range batch {
-			e := entries[i]
+		s.prefetchHeads(batch)
+		for _, handle := range batch {
+			e := entry(s.heap.Bytes(handle))
 			if n := len(prefix); n > 0 && e.shortKey() { // the last byte of the prefix rejects most keys
 				if from, to := e.shortKeyAt(); to-from < n || e[from+n-1] != prefix[n-1] {
 					continue

@@ -42,6 +42,9 @@ func (h *Heap) Prefix(handle uint32, n int) []byte {
 // PrefetchSlot begins to fetch where a block is.
 func (h *Heap) PrefetchSlot(handle uint32) { prefetch.Line(h.slot(handle)) }
 
+// PrefetchHead begins to fetch the first cache line of a block.
+func (h *Heap) PrefetchHead(handle uint32) { prefetch.Line(h.head(h.address(handle))) }
+
 // PrefetchBlock begins to fetch the first two cache lines of a block.
 func (h *Heap) PrefetchBlock(handle uint32) {
 	addr := h.address(handle)
