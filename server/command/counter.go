@@ -105,8 +105,12 @@ func (c *Call) add(n int64) {
 		c.Out.Error(ErrOverflow)
 		return
 	}
-	c.creates(key)
-	c.DB.SetInt(key, sum, expireOf(v, found))
+	if found {
+		c.DB.ReplaceInt(key, v, sum)
+	} else {
+		c.creates(key)
+		c.DB.SetInt(key, sum, 0)
+	}
 	c.Notify(NotifyString, "incrby", key)
 	c.Out.Int(sum)
 }

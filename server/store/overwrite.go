@@ -29,6 +29,27 @@ func (s *stripe) overwrite(ix *index, handle uint32, e entry, hash uint64, sh *s
 	s.updateSums()
 }
 
+// ReplaceInt is SetInt for a key whose value v was just found, and keeps its TTL. A counter that
+// needs as many bytes as before is changed in place, without a second lookup.
+func (db *DB) ReplaceInt(key []byte, v Value, n int64) {
+	s, e, at := v.s, v.e(), &db.v.instant
+	sh := shape{kind: String, expire: v.ExpireAt()}
+	if !v.isInt() || len(s.value(e)) != intLen(n) || !s.canOverwrite(e, &sh, *at) {
+		db.SetInt(key, n, sh.expire)
+		return
+	}
+
+	hash := db.v.hashOf(key)
+	db.beginPut(s, hash, key)
+	encodeInt(s.value(e), n)
+	e.setClock(at.access)
+	e.setState(0)
+	s.advanceClock(at.now)
+	s.update(v.l.Handle(), e, hash)
+	s.updateSums()
+	db.endPut(s)
+}
+
 // addCharge accounts for a change in the size of an entry.
 func (s *stripe) addCharge(ix *index, e entry, delta int64) {
 	ix.dataset += delta

@@ -54,3 +54,35 @@ func TestFailedTryLockKeysHoldsNoLock(t *testing.T) {
 		other.Unlock()
 	}
 }
+
+func TestReplaceIntIsEquivalentToSetInt(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 1})
+	modelKeyspace, model, _ := opened(t, Options{Stripes: 1})
+	rng := rand.New(rand.NewPCG(3, 4))
+	for step := range int64(2000) {
+		now := 1_700_000_000_000 + 100*step
+		key, n := []byte(strconv.Itoa(rng.IntN(10))), rng.Int64N(1<<rng.IntN(20))-100
+		db.Begin(now, false)
+		model.Begin(now, false)
+
+		v, found := db.GetForWrite(key)
+		model.GetForWrite(key)
+		if !found || rng.IntN(10) == 0 {
+			at, text := rng.Int64N(2)*(now+5000), []string{"1", "x"}[rng.IntN(2)]
+			db.SetString(key, []byte(text), at)
+			model.SetString(key, []byte(text), at)
+			continue
+		}
+		model.SetInt(key, n, v.ExpireAt())
+		db.ReplaceInt(key, v, n)
+
+		got, _ := db.Peek(key)
+		want, _ := model.Peek(key)
+		if stored, _ := got.Int(); stored != n || got.ExpireAt() != want.ExpireAt() || string(got.e()[:fixedLen]) != string(want.e()[:fixedLen]) {
+			t.Fatalf("step %d: entry %x, want %x", step, got.e(), want.e())
+		}
+	}
+	if got, want := ks.Memory().Dataset, modelKeyspace.Memory().Dataset; got != want {
+		t.Errorf("dataset of %d bytes, want %d", got, want)
+	}
+}

@@ -6,16 +6,25 @@ import "github.com/cachedserver/cached/server/store/heap"
 func (db *DB) put(key []byte, sh *shape) (s *stripe, handle uint32) {
 	hash := db.v.hashOf(key)
 	s = db.v.ks.stripe(hash)
+	db.beginPut(s, hash, key)
+	handle = s.write(s.index(db.n), hash, key, sh, db.v.instant)
+	db.endPut(s)
+	return s, handle
+}
+
+// beginPut and endPut enclose the replacement of a key's value.
+func (db *DB) beginPut(s *stripe, hash uint64, key []byte) {
 	db.sample(AccessWrite, hash, key)
 	db.v.wrote = true
 	s.endCopies()
 	s.heap.Quiet = db.v.opened
-	handle = s.write(s.index(db.n), hash, key, sh, db.v.instant)
+}
+
+func (db *DB) endPut(s *stripe) {
 	s.heap.Quiet = false
 	if len(s.removedHidden) > 0 {
 		db.v.takeRemovedHidden(s)
 	}
-	return s, handle
 }
 
 // fill makes or replaces a key's entry and returns its value to be filled.
