@@ -6,6 +6,32 @@ import (
 	"testing"
 )
 
+// Keys with distinct heads let Move search only the leaf that it starts in.
+func TestShortMovesKeepTheOrder(t *testing.T) {
+	r := rand.New(rand.NewSource(2))
+	key := func(score, id int) []byte {
+		return []byte{0, byte(score >> 8), byte(score), 0, byte(id >> 8), byte(id)}
+	}
+	tr, scores := New(newSlab()), make([]int, 1500)
+	for id := range scores {
+		scores[id] = 1000 + id/2
+		tr.Put(key(scores[id], id), nil)
+	}
+
+	for range 10_000 {
+		id, step := r.Intn(len(scores)), 2*r.Intn(20)-19
+		tr.Move(key(scores[id], id), key(scores[id]+step, id))
+		scores[id] += step
+	}
+
+	check(t, &tr)
+	for id, score := range scores {
+		if _, found := tr.Get(key(score, id)); !found {
+			t.Fatalf("key %d is missing", id)
+		}
+	}
+}
+
 func TestBuiltTreeSupportsMoveAndDelete(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	for _, width := range []int{6, 240, maxInlineKey + 1} {

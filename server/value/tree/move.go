@@ -5,7 +5,10 @@ package tree
 func (t *Tree) Move(from, to []byte) {
 	var src, dst path
 	t.find(&src, from)
-	t.find(&dst, to)
+	inside := t.findNear(&dst, &src, to)
+	if !inside {
+		t.find(&dst, to)
+	}
 	leaf, i := t.editLeaf(&src)
 	target, j := t.leaf(&dst)
 	sameLeaf := src.at[t.height].node == dst.at[t.height].node
@@ -21,6 +24,26 @@ func (t *Tree) Move(from, to []byte) {
 		t.remove(&src, 1)
 		t.Put(to, nil)
 	}
+}
+
+// findNear sets p to the place of an absent key if that lies inside the leaf of the entry at near.
+// Most changes of a score are small, so the entry's own head is a close bound for the search.
+func (t *Tree) findNear(p, near *path, key []byte) (inside bool) {
+	leaf, i := t.leaf(near)
+	want := target{key: key, head: headOf(key), low: leaf.headAt(0), high: leaf.headAt(leaf.len() - 1)}
+	if want.head <= want.low || want.head >= want.high {
+		return false
+	}
+
+	from := 0
+	if own := leaf.headAt(i); own < want.head {
+		from, want.low = i, own
+	}
+	j, _ := t.search(leaf, from, 0, &want)
+
+	*p = *near
+	p.at[t.height].index = int32(j)
+	return true
 }
 
 // moveSlot moves entry i before entry j, and gives it a new head.
