@@ -30,6 +30,7 @@ type Figures struct {
 	Clock              clock.Condition
 	FuturePartitions   int // replicas here whose time is in the future
 	Health             health.State
+	Disk               health.Space
 	NoRoom             int // partitions that need a replica for which no node has room
 	AwaitingCopy       int // leaderless partitions that may recover from a log on a member's disk
 	Bus                bus.Stats
@@ -45,7 +46,7 @@ func (n *Node) Figures() Figures {
 	f := Figures{
 		Nodes: len(s.Nodes), Elections: n.replicas.ElectionsWon(), LeadsMeta: n.metadata.Leads(), MetaLeader: n.metadata.Leader() != "",
 		Lost: len(s.Lost), LogBytes: n.proc.Budget().Used(), LogBound: n.proc.Budget().Total(),
-		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.Health(n.me.Node),
+		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.Health(n.me.Node), Disk: n.DiskSpace(),
 	}
 	clockStatus := n.options.Clock.Status()
 	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.replicas.FuturePartitions())

@@ -1,5 +1,7 @@
 package cluster
 
+import "github.com/cachedserver/cached/cluster/health"
+
 // This file has the calls about the replicas on this node. The server makes many of them for each command, so they
 // reach package replicas without an interface or a lock.
 
@@ -76,3 +78,12 @@ func (n *Node) Barrier(p int, done func(error)) { n.replicas.Barrier(p, done) }
 // Broken tells that the Machine's state of p is not what the log says: the
 // replica answers nobody any more and is rebuilt under a new generation.
 func (n *Node) Broken(p int, why error) { n.replicas.Broken(p, why) }
+
+// SetDiskSpace publishes a measurement of this node's disk in the status.
+func (n *Node) SetDiskSpace(s health.Space) { n.replicas.SetSpace(s) }
+
+// DiskSpace returns the value that SetDiskSpace has set.
+func (n *Node) DiskSpace() health.Space { return n.replicas.Space() }
+
+// ReclaimDisk starts to replace the WAL with snapshots, and closes the channel when that has ended. The node must have a WAL.
+func (n *Node) ReclaimDisk() <-chan struct{} { return n.replicas.Reclaim() }

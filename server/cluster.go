@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/diskguard"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
@@ -96,6 +97,10 @@ func (m *clusterMode) join() error {
 	files := persist.FindFiles(srv.config, srv.encryption.Ring())
 	options.Traffic, options.CPU, options.CPUWatcher = m.shards, process.CPU, &srv.cpu
 	options.HasData = files.Source != ""
+	guarded := options.Durable && options.Dir != ""
+	if guarded {
+		diskguard.PrepareStart(options.Dir)
+	}
 	node, err := cluster.New(options)
 	if err != nil {
 		return err
@@ -129,6 +134,9 @@ func (m *clusterMode) join() error {
 	node.OnTopology(srv.outages.Observe)
 	node.OnTopology(m.relay.Observe)
 	m.shards.Start()
+	if guarded {
+		m.stopDiskGuard = (&diskguard.Guard{Dir: options.Dir, Node: node, Keyspace: srv.ks, Memory: m.shards.Memory(), Logger: srv.logger}).Start()
+	}
 	m.broker.Start()
 	srv.dataImport.Start(node, files)
 	srv.sentinel.Start()

@@ -30,6 +30,8 @@ type clusterMode struct {
 	relay      *pubsubrelay.Relay
 	ofNodes    *command.Table // Server.table, and the commands that only nodes send
 
+	stopDiskGuard func() // nil without a WAL
+
 	// Commands with keys in several partitions.
 	parts   *multikey.Pool
 	wakeups *wakeup.Hub
@@ -169,6 +171,9 @@ func (m *clusterMode) closeCluster() error {
 		ctx, cancel := context.WithTimeout(context.Background(), lastEventsTimeout)
 		defer cancel()
 		m.awaitEvents(ctx)
+	}
+	if m.stopDiskGuard != nil {
+		m.stopDiskGuard()
 	}
 	m.shards.Close()
 	m.parts.Close()

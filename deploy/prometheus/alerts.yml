@@ -196,6 +196,16 @@ groups:
           remedy: "Run `cached status` to see the error. Free up space or repair the disk. The node resumes automatically."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
 
+      - alert: CachedDiskTooSmall
+        expr: cached_cluster_disk_available_bytes < cached_cluster_disk_needed_bytes
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is too small for its maxmemory, so the disk limits the data"
+          remedy: "Run `cached doctor` to see the sizes. Enlarge the disk, free up space on it, or lower maxmemory."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/sizing.md#disk
+
       - alert: CachedCPUOverloaded
         expr: cached_cpu_overloaded > 0
         for: 30s

@@ -345,6 +345,30 @@ tests:
               remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#between-nodes
 
+  - interval: 1m
+    input_series:
+      - series: cached_cluster_disk_available_bytes{instance="bad"}
+        values: "500x20"
+      - series: cached_cluster_disk_needed_bytes{instance="bad"}
+        values: "1280x20"
+      - series: cached_cluster_disk_available_bytes{instance="good"}
+        values: "2000x8 500x3 2000x9"
+      - series: cached_cluster_disk_needed_bytes{instance="good"}
+        values: "1280x20"
+    alert_rule_test:
+      - alertname: CachedDiskTooSmall
+        eval_time: 5m
+      - alertname: CachedDiskTooSmall
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "The disk of bad is too small for its maxmemory, so the disk limits the data"
+              remedy: "Run `cached doctor` to see the sizes. Enlarge the disk, free up space on it, or lower maxmemory."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/sizing.md#disk
+
   - interval: 10s
     input_series:
       - series: cached_cluster_health_disk_error{instance="bad"}

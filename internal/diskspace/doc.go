@@ -1,2 +1,2 @@
-// Package diskspace measures the free space of a file system.
+// Package diskspace measures the free space of a file system, and calculates the space that a node needs.
 package diskspace

@@ -2,5 +2,13 @@
 
 package diskspace
 
+import (
+	"errors"
+	"os"
+)
+
 // Free is unknown here.
 func Free(string) (bytes int64, known bool) { return 0, false }
+
+// Allocate is not supported here.
+func Allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }

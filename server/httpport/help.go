@@ -59,6 +59,8 @@ var ownHelp = map[string]string{
 	"cached_cluster_health_demoted":               "1 if this node is unhealthy or has recently been, and leads only if no other node can.",
 	"cached_cluster_health_delay_ratio":           "Fraction of the last 12 s that this node lost to stalls, disk waits, late replies and lost leaderships.",
 	"cached_cluster_health_disk_error":            "1 if writes to this node's disk fail, for example because it is full.",
+	"cached_cluster_disk_available_bytes":         "Free disk space plus the size of this node's WAL and snapshots, or 0 without a WAL.",
+	"cached_cluster_disk_needed_bytes":            "Disk space that this node needs when its memory is full, or 0 without a WAL.",
 	"cached_cluster_health_disk_hung":             "1 if a write to this node's disk has been blocked for seconds.",
 	"cached_cluster_health_disk_slow":             "1 if this node is slow, mainly because it waits for its disk.",
 	"cached_cluster_health_stalls":                "1 if this node is slow, mainly because its process is stalled or throttled.",

@@ -125,6 +125,7 @@ server/internal/hotkeys: server/internal/admin server/internal/argv server/inter
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
 server/internal/replication: server/reserve internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
 server/internal/clustersetup: server/reserve server/internal/certs server/acl server/config cluster cluster/secret
+server/internal/diskguard: internal/diskspace cluster cluster/datadir server/shard/budget server/shard/memory server/store
 server/internal/giveway: cluster server/reserve server/shard/budget server/store
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest

@@ -18,7 +18,7 @@ func (h *Host) FillAccount(a *status.Account) {
 			a.LogEnds = append(a.LogEnds, r.reportLeaderless())
 		}
 	})
-	a.Copies, a.Room = h.copies(), h.reportRoom(led)
+	a.Copies, a.Room, a.Disk = h.copies(), h.reportRoom(led), h.Space()
 	for _, r := range h.reportRecoverable(h.metadata.Meta()) {
 		if r.Index == 0 && !r.Withheld {
 			a.Unreadable = append(a.Unreadable, r.Partition)

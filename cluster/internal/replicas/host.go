@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/datadir"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/internal/local"
 	"github.com/cachedserver/cached/cluster/internal/metagroup"
 	"github.com/cachedserver/cached/cluster/internal/peers"
@@ -33,6 +34,7 @@ type Host struct {
 	peers    *peers.Directory
 	watch    *watch.Watcher
 	mix      *workload.MixAverage
+	space    atomic.Pointer[health.Space] // see SetSpace
 	hooks    Hooks
 
 	slots     atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known

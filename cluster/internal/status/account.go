@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/internal/workload"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -22,6 +23,7 @@ type Account struct {
 	Durable    bool                      `json:"durable"`
 	Lineage    uint64                    `json:"lineage,omitempty"`
 	Fault      string                    `json:"disk_fault,omitempty"`
+	Disk       health.Space              `json:"disk,omitzero"`
 	Health     HealthStatus              `json:"health,omitzero"`
 	LogBytes   int64                     `json:"log_bytes"`
 	LogBound   int64                     `json:"log_bound"`

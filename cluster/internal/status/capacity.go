@@ -15,6 +15,7 @@ type Capacity struct {
 	Bytes     int64         `json:"bytes"`
 	LimitedBy []meta.NodeID `json:"limited_by"`      // the nodes with the least memory per replica
 	Floor     int64         `json:"floor,omitempty"` // the data, with its index, that only new data can displace; 0 if unknown
+	Disk      bool          `json:"disk,omitempty"`  // the limit is the disk of the first node in LimitedBy, not its memory
 }
 
 // capacity returns nil if the memory of a node with replicas is unknown.
@@ -51,17 +52,25 @@ func (g *View) capacityWith(table [][]meta.NodeID, colocated float64) (c *Capaci
 			floors = append(floors, int64(min(float64(floor)/shares[id], math.MaxInt64/2)))
 		}
 		memory := cmp.Or(g.accounts[id].Memory, n.Memory)
+		disk := g.accounts[id].Disk
+		byDisk := disk.TooSmall() && disk.Holds < memory
+		if byDisk {
+			memory = disk.Holds
+		}
 		switch bytes := int64(min(float64(memory)/shares[id], math.MaxInt64/2)); {
 		case memory == 0:
 			return nil
 		case c == nil || bytes < c.Bytes:
-			c = &Capacity{Bytes: bytes, LimitedBy: []meta.NodeID{id}}
+			c = &Capacity{Bytes: bytes, LimitedBy: []meta.NodeID{id}, Disk: byDisk}
 		case bytes == c.Bytes:
 			c.LimitedBy = append(c.LimitedBy, id)
 		}
 	}
 	if len(floors) > 0 {
 		c.Floor = slices.Min(floors)
+		if c.Disk {
+			c.Floor = min(c.Floor, c.Bytes)
+		}
 	}
 	return c
 }

@@ -89,3 +89,16 @@ func (g *View) unwritablePartitions(id meta.NodeID) (count int) {
 	}
 	return count
 }
+
+// judgeSpace reports the disks that are full, or that limit the cache.
+func (g *View) judgeSpace() {
+	for _, n := range g.out.Nodes {
+		switch {
+		case n.Disk.Refuses:
+			g.problem(true, "delete keys with DEL, FLUSHDB or FLUSHALL, or free up disk space; writes then resume automatically",
+				"the disk of node %s is full, so writes that add data fail with MISCONF", n.ID)
+		case n.Disk.Evicts:
+			g.note("keys are evicted for disk space: %s", n.Disk.Describe("node "+n.ID))
+		}
+	}
+}

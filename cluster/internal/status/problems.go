@@ -40,6 +40,7 @@ func (g *View) judge() {
 	g.judgeClocks()
 	g.judgeCertificates()
 	g.judgeRoom()
+	g.judgeSpace()
 	g.judgeCopies()
 	g.judgeVotes()
 	g.judgeSymptoms()

@@ -2,6 +2,7 @@ package status
 
 import (
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/internal/workload"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -105,6 +106,7 @@ type NodeStatus struct {
 	MetaIndex uint64  `json:"meta_index"`
 
 	Health HealthStatus `json:"health"`
+	Disk   health.Space `json:"disk,omitzero"`
 
 	Clock clock.Condition `json:"clock,omitempty"` // ok, unchecked, off or disputed
 

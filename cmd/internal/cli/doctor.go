@@ -221,6 +221,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}
 	d.tolerance(s.Tolerance)
+	d.diskSpace(s.Nodes)
 	d.split(s.Split)
 	d.colocation(s.Colocation)
 	for _, w := range s.Costly {

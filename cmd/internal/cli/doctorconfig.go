@@ -76,7 +76,7 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 		return
 	}
 	free, known := diskspace.Free(value["dir"])
-	switch need := number(info["used_memory"]); {
+	switch need := number(info["used_memory"]) + number(info["cached_compression_saved_bytes"]); {
 	case !known:
 	case free < need:
 		d.problem("machine", "free up disk space, or set --dir to a directory on a larger disk", "disk: %s free in %s, but the dataset needs up to %s. The next snapshot or log may not fit", size(free), value["dir"], size(need))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/provision"
+	"github.com/cachedserver/cached/internal/diskspace"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -39,6 +40,7 @@ func writeInitResult(w io.Writer, o provision.Options, r provision.Result) {
 		writeStartSteps(w, o.Dir, r)
 		writeFailoverAddresses(w, o.Dir, r)
 		writeMemorySummary(w, r.Settings)
+		writeDiskSummary(w, r.Settings)
 		writeEvictionSummary(w, r)
 	}
 	if len(r.Written) == 0 {
@@ -146,6 +148,20 @@ func writeMemorySummary(w io.Writer, s provision.Settings) {
 	default:
 		fmt.Fprintf(w, "\nEach node may use %s of memory (maxmemory).\n", limit)
 	}
+}
+
+func writeDiskSummary(w io.Writer, s provision.Settings) {
+	if s.Get("appendonly") != "yes" {
+		return
+	}
+
+	need := fmt.Sprintf("%d times its maxmemory plus %s", diskspace.Factor, size(diskspace.Overhead))
+	limit, c := s.Get("maxmemory"), config.New()
+	err := c.Set([]string{"maxmemory", limit}, true)
+	if err == nil && !strings.HasSuffix(limit, "%") && c.Int("maxmemory") > 0 {
+		need = size(diskspace.Needed(c.Int("maxmemory")))
+	}
+	fmt.Fprintf(w, "Each host needs %s of disk space, and more with value-compression. A smaller disk limits the data.\n", need)
 }
 
 func writeEvictionSummary(w io.Writer, r provision.Result) {

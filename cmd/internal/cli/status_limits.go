@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -25,7 +26,11 @@ func writeLimits(w io.Writer, s *cluster.Status) {
 		default:
 			limit += fmt.Sprintf(" and %d more", count-1)
 		}
-		fmt.Fprintf(w, "capacity    about %s of data, limited by the memory of %s\n", size(c.Bytes), limit)
+		resource := "memory"
+		if c.Disk {
+			resource = "disk"
+		}
+		fmt.Fprintf(w, "capacity    about %s of data, limited by the %s of %s\n", size(c.Bytes), resource, limit)
 		if c.Floor > 0 {
 			fmt.Fprintf(w, "floor       %s of data can be displaced only by new data\n", size(c.Floor))
 		}
@@ -63,6 +68,15 @@ func (d *diagnosis) tolerance(t *cluster.Tolerance) {
 		d.warn("cluster", t.Remedy, "%s", describeTolerance(t))
 	default:
 		d.ok("cluster", "%s", describeTolerance(t))
+	}
+}
+
+// diskSpace warns of each disk that cannot hold a full node.
+func (d *diagnosis) diskSpace(nodes []cluster.NodeStatus) {
+	for _, n := range nodes {
+		if n.Disk.TooSmall() {
+			d.warn("cluster", health.SpaceRemedy, "%s", n.Disk.Describe("node "+n.ID))
+		}
 	}
 }
 

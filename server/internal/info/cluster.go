@@ -55,6 +55,7 @@ func (c *Cluster) writeNode(f *fields) {
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
 	f.ints("cached_cluster_clock_unchecked", flag(n.Clock == clock.Unchecked), "cached_cluster_partitions_in_future", n.FuturePartitions)
 	f.format("cached_cluster_health_delay_ratio", "%.3f", n.Health.DelayShare())
+	f.ints("cached_cluster_disk_available_bytes", n.Disk.Available, "cached_cluster_disk_needed_bytes", n.Disk.Needed)
 	has := func(c health.Cause) any { return flag(n.Health.Cause == c) }
 	f.ints(
 		"cached_cluster_health_demoted", flag(n.Health.Demoted),

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/server/activity"
 )
@@ -50,6 +51,7 @@ func (r *Recorder) noteEvents(was, now *counters) {
 		r.topology = topology
 		r.failovers.note(&r.events, now.at, node.Failovers())
 		r.noteOutages(now.at)
+		r.noteDiskSpace(now.at, node.DiskSpace())
 		r.mirrors.note(&r.events, now.at, r.o.Mirrors())
 	}
 	r.noteWaits(was, now)
@@ -73,6 +75,14 @@ func (r *Recorder) noteEvictions(now *counters) {
 	} else if ended {
 		r.events.Record(now.at, counted(report(activity.KindEviction, "stopped evicting"), n, "key"))
 	}
+}
+
+// noteDiskSpace records when the disk begins to limit the cache.
+func (r *Recorder) noteDiskSpace(at time.Time, space health.Space) {
+	if space.Evicts && !r.evictsForDisk {
+		r.events.Record(at, report(activity.KindEviction, "keys are evicted for disk space: %s", space.Describe("this node")))
+	}
+	r.evictsForDisk = space.Evicts || r.evictsForDisk && space.TooSmall()
 }
 
 func report(kind, text string, args ...any) activity.Report {

@@ -141,6 +141,9 @@ func (s *session) check(at checkContext, l *execContext, site *batch.Site, cmd *
 		if err := srv.checkWritable(); err != nil {
 			return err
 		}
+		if err := srv.mode.checkDiskSpace(cmd, args, flags); err != nil {
+			return err
+		}
 	}
 	if at == inScript && srv.isReplica() && flags&command.Stale == 0 && srv.master.MasterDown() {
 		return errScriptStale

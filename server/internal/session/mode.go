@@ -22,6 +22,8 @@ type mode interface {
 type modeChecks interface {
 	// checkReplicas refuses writes while too few Redis replicas are connected, or the cluster is fenced.
 	checkReplicas() error
+	// checkDiskSpace refuses a write that adds data to a partition whose disks are full.
+	checkDiskSpace(cmd *command.Command, args [][]byte, flags command.Flags) error
 	// checkQueueable refuses a command that MULTI must not queue.
 	checkQueueable(cmd *command.Command) error
 	// checkClusterPort redirects or refuses a command on the cluster port or the replica port.

@@ -75,6 +75,19 @@ func (m *clusterMode) checkReplicas() error {
 	return nil
 }
 
+func (m *clusterMode) checkDiskSpace(cmd *command.Command, args [][]byte, flags command.Flags) error {
+	full := m.shards.Memory().OutOfDisk()
+	if full == nil || flags&command.DenyOOM == 0 {
+		return nil
+	}
+
+	keys, layout := cmd.KeysOf(args, nil), m.shards.Layout()
+	if len(keys) == 0 || slices.ContainsFunc(keys, func(key []byte) bool { return slices.Contains(full, layout.Of(key)) }) {
+		return host.ErrNoDiskSpace
+	}
+	return nil
+}
+
 // checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
 func (m *clusterMode) checkQueueable(cmd *command.Command) error {
 	if m.srv.locals[cmd.ID()].makesReplica {

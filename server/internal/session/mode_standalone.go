@@ -24,6 +24,8 @@ func (m *standaloneMode) checkReplicas() error {
 	return nil
 }
 
+func (*standaloneMode) checkDiskSpace(*command.Command, [][]byte, command.Flags) error { return nil }
+
 func (*standaloneMode) checkClusterPort(*session, *command.Command, [][]byte, command.Flags) error {
 	return nil
 }

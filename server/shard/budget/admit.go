@@ -118,7 +118,7 @@ func (pl *Planner) Tolerance() int64 {
 func (pl *Planner) within(w Write, allows func(*limit) int64) bool {
 	for i := range pl.limits {
 		l := &pl.limits[i]
-		if bytes := l.bytesOf(w); bytes > 0 && bytes > allows(l) {
+		if bytes := l.bytesOf(w); bytes > 0 && !l.evictsOnly && bytes > allows(l) {
 			return false
 		}
 	}

@@ -16,7 +16,7 @@
 // Sizes count uncompressed bytes. Each node also reports what value compression saves in its own
 // replicas, which adds to its capacity; see [Savings].
 //
-// A prefix quota is the same calculation over the bytes of one prefix. Both are a limit.
+// A prefix quota is the same calculation over the bytes of one prefix. Both are a limit. So is a small [Disk].
 //
 // # Eviction
 //

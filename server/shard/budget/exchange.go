@@ -57,7 +57,7 @@ func (pl *Planner) Answered(round uint64) bool {
 // Reports returns the messages that describe the last Update, if the other nodes need them
 // now or if periodic is set. A cluster without limits exchanges none.
 func (pl *Planner) Reports(periodic bool) (list []Message) {
-	if len(pl.limits) == 0 && pl.sent.maxMemory == 0 || !periodic && !pl.reportDue() {
+	if len(pl.limits) == 0 && pl.sent.maxMemory == 0 && pl.sent.disk == (Disk{}) && !pl.self.disk.Full || !periodic && !pl.reportDue() {
 		return nil
 	}
 	pl.self.seq++

@@ -33,6 +33,8 @@ type limit struct {
 	unreported int64 // growth of this node's partitions since its last report
 	admitted   int64 // since the last Update
 	overdraft  int64 // extra room for writes; evictions ignore it
+
+	evictsOnly bool // writes ignore the limit
 }
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
@@ -58,6 +60,9 @@ func (l *limit) tolerance() int64 { return max(l.reserve/4, 1, (l.room()-l.reser
 
 // maxWrite returns the size of the largest write that fits after evictions.
 func (l *limit) maxWrite() int64 {
+	if l.evictsOnly {
+		return math.MaxInt64
+	}
 	free := l.size + l.withheld() - l.total.Stored
 	return min(free+l.total.Evictable, max(free, l.largest))
 }
@@ -100,6 +105,7 @@ func (pl *Planner) buildLimits() {
 	}
 	pl.spareMisfits()
 	pl.limitAbsent()
+	pl.limitDisks()
 
 	// The quotas are calculated last, because they depend on the misfits.
 	nodes := len(pl.limits)

@@ -27,6 +27,7 @@ type Local struct {
 	Reserving int64 // bytes that Capacity omits for reservations that still wait for eviction
 	Evicted   int64 // the size of all victims that this node has chosen so far; Led includes them
 	Savings   Savings
+	Disk      Disk
 	Led       []Partition // the partitions that this node leads
 	Followed  []Partition // its other replicas; used while no leader reports them
 	Legacy    bool        // some members cannot read reports yet; see legacy.go
@@ -107,7 +108,7 @@ func (pl *Planner) Update(local Local) {
 	pl.local = local
 	pl.self.maxMemory, pl.self.capacity, pl.self.partitions = local.MaxMemory, local.Capacity, local.Led
 	pl.self.savings, pl.self.reserving, pl.self.heardAt = local.Savings, local.Reserving, local.Now
-	pl.self.floor, pl.self.shortage = local.Floor, local.Shortage
+	pl.self.floor, pl.self.shortage, pl.self.disk = local.Floor, local.Shortage, local.Disk
 	if !local.Legacy {
 		pl.self.legacy = nil
 	}

@@ -143,7 +143,7 @@ func TestReorderedReportIsIgnored(t *testing.T) {
 
 func FuzzReport(f *testing.F) {
 	seed := report{1, 2, 3, 4, 5, 6, -7, 8, Write{1, 9, []PrefixBytes{{"p:", 10}}, false}, []Partition{{1, []Usage{{"p:", 11, -12, 13, math.MaxUint64}}}},
-		Savings{true, []ReplicaSaving{{1, 14, 15}}}, 16, true, 9, 10, true}
+		Savings{true, []ReplicaSaving{{1, 14, 15}}}, 16, true, 9, 10, true, Disk{17, true}}
 	if got, err := decodeReport(seed.encode(), 2); err != nil || !reflect.DeepEqual(got, seed) {
 		f.Fatalf("decoded %+v, %v; want %+v", got, err, seed)
 	}

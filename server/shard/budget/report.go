@@ -91,6 +91,7 @@ type report struct {
 	floor      int64   // see Local.Floor
 	shortage   int64   // see Local.Shortage
 	urgent     bool    // the announced write is protected, and waits for a snapshot
+	disk       Disk
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -111,14 +112,13 @@ func (r *report) encode() []byte {
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
 	}
-	if r.floor > 0 || r.urgent {
-		paused := int64(0)
-		if r.paused {
-			paused = 1
-		}
-		b = appendVarints(r.savings.appendTo(b), r.reserving, paused, r.floor)
+	if r.floor > 0 || r.urgent || r.disk != (Disk{}) {
+		b = appendVarints(r.savings.appendTo(b), r.reserving, bit(r.paused), r.floor)
 		if r.floor > 0 {
 			b = appendVarints(b, r.shortage)
+		}
+		if r.disk != (Disk{}) {
+			return appendVarints(b, bit(r.urgent), r.disk.Limit, bit(r.disk.Full))
 		}
 		if r.urgent {
 			b = appendVarints(b, 1)
@@ -169,6 +169,9 @@ func decodeReport(body []byte, partitions int) (report, error) {
 		}
 	}
 	r.urgent = d.More() && d.Varint() != 0
+	if d.More() {
+		r.disk = Disk{Limit: d.Varint(), Full: d.Varint() != 0}
+	}
 	if d.Bad {
 		return report{}, errMalformed
 	}
@@ -180,4 +183,11 @@ func appendVarints(b []byte, numbers ...int64) []byte {
 		b = binary.AppendVarint(b, n)
 	}
 	return b
+}
+
+func bit(set bool) int64 {
+	if set {
+		return 1
+	}
+	return 0
 }

@@ -74,6 +74,9 @@ type Controller struct {
 	announced *waiter         // guarded by mu; the write that the other leaders make room for, or nil
 	loadingAt int64           // guarded by mu; ms; when the node was last seen starting
 	pausedAt  int64           // guarded by mu; ms; when some node was last seen pausing its evictions, or blocked at its floor
+	disk      budget.Disk     // guarded by mu
+
+	outOfDisk atomic.Pointer[[]int] // see OutOfDisk
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update

@@ -34,6 +34,7 @@ func (c *Controller) updatePlanner() (legacy bool) {
 	c.tolerance.Store(c.planner.Tolerance())
 	c.backlog.Store(c.measureBacklog(local))
 	c.publishQuotas(local)
+	c.publishOutOfDisk()
 	return local.Legacy
 }
 
@@ -64,6 +65,9 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	local.ReportsFloors, local.RebuildEvicts = c.cluster.Feature() >= meta.FeatureRelease10, c.rebuildEvicts.Load()
 	local.PoolsByPolicy = c.cluster.Feature() >= meta.FeatureRelease11
 	local.ReportsUrgent = c.cluster.Feature() >= meta.FeatureRelease11
+	if c.cluster.Feature() >= meta.FeatureRelease11 {
+		local.Disk = c.disk
+	}
 	local.Evicted = c.evicted.Load() // before the partitions are measured, so that their sizes include it
 	capacity := c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
 	if c.cluster.Feature() >= meta.FeatureRelease7 {

@@ -1,0 +1,25 @@
+package health
+
+import "fmt"
+
+// Space compares the disk of a node that has a WAL with the node's needs. Sizes are in bytes, and data is
+// uncompressed. The zero value means that the space is unknown.
+type Space struct {
+	Available int64 `json:"available"`         // the free space plus the node's own files
+	Needed    int64 `json:"needed"`            // for the data that fits into maxmemory
+	Holds     int64 `json:"holds"`             // the data above which keys are evicted for the disk
+	Evicts    bool  `json:"evicts,omitempty"`  // the data has reached Holds
+	Refuses   bool  `json:"refuses,omitempty"` // the disk is full, and some of the node's partitions accept only deletions
+}
+
+// TooSmall reports whether the disk limits the data before maxmemory does.
+func (s Space) TooSmall() bool { return s.Available < s.Needed }
+
+// Describe explains TooSmall.
+func (s Space) Describe(node string) string {
+	return fmt.Sprintf("the disk of %s has %d MB for it, but a full node needs %d MB. The disk, not maxmemory, limits its data to %d MB",
+		node, s.Available>>20, s.Needed>>20, s.Holds>>20)
+}
+
+// SpaceRemedy is the fix for a disk that is too small.
+const SpaceRemedy = "enlarge the disk, free up space on it, or lower maxmemory (docs/operate/sizing.md#disk)"

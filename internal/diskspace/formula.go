@@ -1,0 +1,15 @@
+package diskspace
+
+const (
+	// Factor is the disk space per byte of uncompressed data: the current snapshots, their successors, and a WAL
+	// of twice the data. A node whose disk is nearly full trims its WAL early to stay within that.
+	Factor = 4
+	// Overhead is the disk space for WAL segments that are partly obsolete, and for the writes during a snapshot.
+	Overhead = 256 << 20
+)
+
+// Needed returns the disk space that a cluster node with a WAL needs for the given bytes of uncompressed data.
+func Needed(data int64) int64 { return Factor*data + Overhead }
+
+// Holds is the inverse of Needed. A tiny disk spends only half of its space on the overhead.
+func Holds(space int64) int64 { return (space - min(Overhead, space/2)) / Factor }

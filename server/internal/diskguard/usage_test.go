@@ -1,0 +1,53 @@
+package diskguard
+
+import (
+	"testing"
+
+	"github.com/cachedserver/cached/internal/diskspace"
+)
+
+const mib = 1 << 20
+
+func TestLimitIsTheInverseOfTheNeededSpace(t *testing.T) {
+	var l limit
+	if got := l.update(diskspace.Needed(500*mib), 0, false); got != 500*mib {
+		t.Errorf("limit = %d MiB, want 500", got/mib)
+	}
+}
+
+func TestAnotherProgramStopsGrowthButEvictsNothing(t *testing.T) {
+	var l limit
+	space := diskspace.Needed(1000 * mib)
+	l.update(space, 300*mib, false)
+	recoverable := l.recoverable()
+
+	for range 100 {
+		if got := l.update(400*mib, 300*mib, false); got < 300*mib || got > 320*mib {
+			t.Fatalf("limit = %d MiB, want a little more than the 300 MiB of data", got/mib)
+		}
+	}
+	if l.recoverable() != recoverable {
+		t.Errorf("protected keys are refused above %d MiB instead of %d", l.recoverable()/mib, recoverable/mib)
+	}
+	if got := l.update(space, 300*mib, false); got != 1000*mib {
+		t.Errorf("limit = %d MiB after the space has returned, want 1000", got/mib)
+	}
+}
+
+func TestReclaimIsDueOnlyOnANearlyFullDisk(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		u    usage
+		kept int64
+		want bool
+	}{
+		{"plenty of space", usage{free: 1000 * mib, own: 400 * mib, data: 100 * mib}, 0, false},
+		{"the next snapshot barely fits", usage{free: 150 * mib, own: 400 * mib, data: 100 * mib}, 0, true},
+		{"nothing to gain", usage{free: 150 * mib, own: 110 * mib, data: 100 * mib}, 0, false},
+		{"the last reclaim freed nothing", usage{free: 150 * mib, own: 400 * mib, data: 100 * mib}, 300 * mib, false},
+	} {
+		if got := c.u.reclaimDue(c.kept, false); got != c.want {
+			t.Errorf("%s: reclaimDue = %v", c.name, got)
+		}
+	}
+}

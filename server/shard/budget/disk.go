@@ -1,0 +1,64 @@
+package budget
+
+import (
+	"math"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// Disk is what a node with a WAL reports about its disk. The zero value means that the disk is no concern.
+type Disk struct {
+	Limit int64 // the uncompressed data above which keys are evicted; 0: no limit
+	Full  bool  // the remaining space is kept for deletions
+}
+
+// leastCacheShare is the fraction of a disk limit that evictable keys keep, however large the other keys are.
+const leastCacheShare = 8
+
+// limitDisks puts the disk limits in force. They only cause evictions, and never delay or refuse a write.
+func (pl *Planner) limitDisks() {
+	for _, n := range pl.nodes {
+		if n.disk.Limit <= 0 {
+			continue
+		}
+		pl.addLimit(limit{covers: pl.storedOn(n.id), evictsOnly: true, largest: math.MaxInt64})
+
+		l := &pl.limits[len(pl.limits)-1]
+		l.size = max(n.disk.Limit, l.total.Stored-l.total.Evictable+n.disk.Limit/leastCacheShare)
+		l.reserve = reserve.EvictAhead.Of(n.disk.Limit)
+	}
+}
+
+// OutOfDisk lists the partitions that cannot commit a write without a replica whose disk is full.
+func (pl *Planner) OutOfDisk() (partitions []int) {
+	var full []cluster.NodeID
+	for _, n := range pl.nodes {
+		if n.disk.Full {
+			full = append(full, n.id)
+		}
+	}
+	if len(full) == 0 {
+		return nil
+	}
+
+	for p, part := range pl.local.Topology.Partitions {
+		voters, fullVoters := 0, 0
+		for _, r := range part.Replicas {
+			if r.Role == meta.Learner {
+				continue
+			}
+			voters++
+			if slices.Contains(full, r.Node) {
+				fullVoters++
+			}
+		}
+		// Of two replicas, the cluster fences the full one and continues.
+		if 2*fullVoters > voters || 2*fullVoters == voters && voters > 2 {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
