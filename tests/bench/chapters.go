@@ -39,6 +39,7 @@ const (
 // chapters returns all chapters in the order in which they run. Each group starts with the chapters that the README quotes.
 func chapters() []chapter {
 	return []chapter{
+		{productionChapter, speedGroup, (*bench).production, allProducts, 3, ""},
 		{webTierChapter, speedGroup, (*bench).webTier, firstRival, 5, `SET( only)?$|^15,000.*full memory`},
 		{distanceChapter, speedGroup, (*bench).distance, firstRival, 5, ""},
 		{librariesChapter, speedGroup, (*bench).libraries, firstRival, 5, ""},
@@ -50,7 +51,6 @@ func chapters() []chapter {
 		{idleChapter, speedGroup, (*bench).idle, firstRival, 5, ""},
 		{joinChapter, speedGroup, (*bench).join, firstRival, 5, ""},
 		{jobsChapter, speedGroup, (*bench).jobs, firstRival, 5, ""},
-		{durableChapter, speedGroup, (*bench).durableWrites, allProducts, 5, ""},
 		{"ordering", speedGroup, (*bench).ordering, ownBaseline, 5, `^(SET 100 B,|MSET)`},
 		{"scripts", speedGroup, (*bench).scripts, allProducts, 7, `^(release|sliding|loop of [15],000)`},
 		{tlsChapter, speedGroup, (*bench).tlsClients, allProducts, 5, ""},

@@ -57,12 +57,12 @@ func (t *target) closeWith(stop func()) {
 	}
 }
 
-// clusters has every cluster of this run as a key, so that an interrupt can remove their directories.
+// clusters has every cluster and scratch of this run as a key, so that an interrupt can remove their directories.
 var clusters sync.Map
 
 func closeClusters() {
 	for c := range clusters.Range {
-		c.(*testcluster.Cluster).Close()
+		c.(interface{ Close() }).Close()
 	}
 }
 

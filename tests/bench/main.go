@@ -1,7 +1,7 @@
 // Command bench compares cached with current Redis and Valkey, in interleaved runs on
 // one machine. It writes docs/reference/performance.md, docs/reference/performance.json and the figures in the README.
 //
-//	go run ./tests/bench                            the chapters that measure speed: about 30 minutes
+//	go run ./tests/bench                            the chapters that measure speed: about 35 minutes
 //	go run ./tests/bench -only counts -corpus DIRS  the chapters that count bytes, keys and hits
 //	go run ./tests/bench -only tls,jobs             some chapters; the page keeps the others
 //	go run ./tests/bench -only commands -rows ^ZADD some rows, without saving them
@@ -9,7 +9,7 @@
 //	go run ./tests/bench -render                    regenerate the pages from the .json file
 //
 // Delays between servers need root, for network namespaces: the chapters distance, libraries
-// and jobs, and some tables of -beside.
+// and jobs, and some tables of -beside. The throttled disks of the chapter production need root too.
 //
 // chapters.go lists the chapters. Each chapter starts and stops its own servers, and is saved when it finishes.
 // The command fails at the end if a chapter or a row failed, or if a limit in fullcache.go was missed.
@@ -77,7 +77,7 @@ func run() error {
 	var b bench
 	var only, pgo, beside string
 	var render bool
-	flag.IntVar(&b.pairs, "pairs", 0, "number of interleaved `rounds` (default: 5 or 7, depending on the chapter; for -beside, 9, or 3 with -quick)")
+	flag.IntVar(&b.pairs, "pairs", 0, "number of interleaved `rounds` (default: 3 to 7, depending on the chapter; for -beside, 9, or 3 with -quick)")
 	flag.BoolVar(&b.quick, "quick", false, "-beside, ordering: fewer rounds and requests")
 	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: the groups speed (default) and counts, or "+chapterNames())
 	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print all results")
@@ -95,8 +95,8 @@ func run() error {
 	if render {
 		return renderAgain(b.out)
 	}
-	if b.timed.webRun <= 0 {
-		return fmt.Errorf("-web-run is %s; set a positive duration", b.timed.webRun)
+	if b.timed.webRun <= 0 || b.timed.appRun <= 0 {
+		return fmt.Errorf("-web-run is %s and -app-run is %s; set positive durations", b.timed.webRun, b.timed.appRun)
 	}
 	if abs, err := filepath.Abs(b.cached); b.cached != "" && err == nil { // servers start in other directories
 		b.cached = abs

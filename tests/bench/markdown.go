@@ -55,6 +55,8 @@ func (c chapterRun) String() string {
 func (r *report) tables(chapter string) string {
 	rows := r.rowsOf(chapter)
 	switch chapter {
+	case productionChapter:
+		return productionTables(rows)
 	case webTierChapter, distanceChapter:
 		return webTierTable(rows)
 	case librariesChapter, jobsChapter:

@@ -27,9 +27,9 @@ Unless a section says otherwise, clients connect to all nodes without TLS, keys 
 
 | Name | Configuration |
 |---|---|
-` + "| three nodes | As recommended: `partitions auto`, which means one partition, and a cluster bus that `cluster-secret` encrypts. |\n" +
+` + "| three nodes | `partitions auto`, which means one partition, and a cluster bus that `cluster-secret` encrypts. There is no WAL. |\n" +
 	`| default layout | Three nodes with the default settings: 16 partitions and an unencrypted bus. |
-| six nodes | The recommended settings, after the split into 16 partitions. |
+| six nodes | The settings of *three nodes*, after the split into 16 partitions. |
 | six nodes, colocated | The same, with [colocated prefixes](../operate/colocation.md) for the keys of transactions, scripts and queues. |
 
 All nodes share the same cores, so the rates do not show how a cluster scales over several machines. Size each node by the CPU time of the *busiest node*. ` +
@@ -41,7 +41,7 @@ To show the noise, a second instance of one baseline takes part in every round o
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and the job queues
-make bench                            # all speed tables: about 30 minutes, as root, on an idle machine
+make bench                            # all speed tables: about 35 minutes, as root, on an idle machine
 go run ./tests/bench -only counts -corpus packages:html   # memory, hit ratio and capacity
 go run ./tests/bench -only spread     # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms   # any data command; saves nothing
@@ -52,6 +52,19 @@ const traceCredits = "The oltp trace is from N. Megiddo and D. S. Modha, *ARC: A
 	"The copy used here differs from the original: the keys are renumbered and the value sizes are synthetic.\n"
 
 var sections = []section{
+	{
+		title: "Production setup",
+		method: "One [web application](../../tests/bench/WORKLOADS.md#production) caches pages, keeps 20,000 sessions and queues jobs, over TLS. " +
+			"Each server has `maxmemory 256mb`, which the pages fill, and a disk of 125 MB/s and 3,000 IOPS. " +
+			"`cached` runs on three nodes as `cached init --evict-db 1` configures them, and its clients use the master that Sentinel names. " +
+			"Redis and Valkey each have a primary, two replicas and an AOF. *Two deployments* uses those three servers only for sessions and jobs, " +
+			"and adds a primary and a replica without persistence for the pages.\n\n" +
+			"The results cover all rounds together, and the ratios are to the single Redis deployment. The disk columns are per server.",
+		chapters: []string{productionChapter},
+		notes: "A job's latency is the time to enqueue it. `cached` waits for a majority of the replicas, whereas Redis and Valkey reply before they replicate. " +
+			"A single Redis or Valkey deployment evicts sessions along with the pages. Two deployments keep the sessions, and write no pages to disk. " +
+			"The disk rates are means, and a snapshot or AOF rewrite briefly writes much faster.",
+	},
 	{
 		title:    "One node",
 		method:   "Each server holds 100,000 keys, and each request reads or writes one of them at random.",
@@ -145,12 +158,6 @@ var sections = []section{
 		method:   "The cluster has the default layout. The baseline is `cached` itself, without [`strict-order yes`](../develop/consistency.md#strict-order).",
 		chapters: []string{"ordering"},
 		notes:    "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A cluster with one partition keeps commands in order without the setting.",
-	},
-	{
-		title:    "Durable writes",
-		method:   "All servers run with `appendonly yes` and share one disk.",
-		chapters: []string{durableChapter},
-		notes:    "The cluster acknowledges a write once a majority of replicas have logged it. Redis, in contrast, replies as soon as the primary has logged the write.",
 	},
 	{
 		title:    "Scripts",

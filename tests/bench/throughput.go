@@ -11,11 +11,6 @@ func (l commandLoad) getAndSet(depth int) []commandLoad {
 	return l.pipelined(depth).with("GET key:$k", "SET key:$k $v")
 }
 
-// plainSet returns a workload of unpipelined SETs that starts without keys.
-func plainSet() []commandLoad {
-	return commandLoad{size: 100, unit: "B", keys: manyKeys, depth: 1}.with("SET key:$k $v")
-}
-
 func throughputLoads() []commandLoad {
 	large, crowded := keyspace, keyspace
 	large.size, crowded.conns = 1000, 500

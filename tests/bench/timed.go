@@ -17,6 +17,7 @@ type timedOptions struct {
 	run      time.Duration
 	converge time.Duration
 	webRun   time.Duration
+	appRun   time.Duration
 	warmUp   time.Duration
 	adapt    time.Duration
 	tlsConns int
@@ -30,6 +31,7 @@ func (o *timedOptions) registerFlags() {
 	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, 750ms for oneaddress and spread, otherwise 500ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "open-loop chapters: `duration` of a run")
+	flag.DurationVar(&o.appRun, "app-run", 20*time.Second, "production: `duration` of a run")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "open-loop chapters and spread: `duration` of the unmeasured load before each run; libraries: scales the warm-up")
 	flag.IntVar(&o.tlsConns, "tls-conns", 5000, "tls: the larger `number` of connections, which also scales the runs")
 	flag.DurationVar(&o.adapt, "adapt", 5*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
@@ -65,20 +67,6 @@ func (b *bench) compareStandalone(chapter string, loads []commandLoad, settings 
 	var servers lineup
 	defer servers.close()
 	if err := servers.addStandalone(b.standaloneSpecs(settings...)); err != nil {
-		return err
-	}
-	b.compareLoads(chapter, loads, servers)
-	return nil
-}
-
-// compareReplicated compares the recommended cluster, whose clients use all nodes, with a primary and two replicas.
-func (b *bench) compareReplicated(chapter string, loads []commandLoad, settings ...string) error {
-	var servers lineup
-	defer servers.close()
-	if err := b.addShapes(&servers, []clusterShape{recommended}, 0, settings...); err != nil {
-		return err
-	}
-	if err := b.addPrimaries(&servers, 0, settings...); err != nil {
 		return err
 	}
 	b.compareLoads(chapter, loads, servers)
