@@ -154,8 +154,10 @@ func (l *AOF) committed() bool {
 func (l *AOF) Flush() bool {
 	want := l.added.Load()
 	l.writing.Lock()
-	defer l.writing.Unlock()
-	l.write(true)
+	l.write(false)
+	l.writing.Unlock()
+
+	l.fsync() // writers continue meanwhile
 	return l.synced.Load() >= want
 }
 

@@ -27,6 +27,11 @@ func (l *AOF) Rewrite(ctx context.Context, ks *store.Keyspace, s *Snapshot) (Wri
 	if err := l.addPart(l.incrPart(seq)); err != nil { // before anything is written to the new file
 		return Written{}, errors.Join(err, next.Close())
 	}
+
+	// Writers wait while the switch syncs the old file, because recovery accepts a torn end only in the last
+	// one. Syncing now, while they continue, leaves little for the switch.
+	l.Flush()
+
 	base := l.basePart(seq)
 	marked, also := false, s.AtMark
 	s.Path, s.Logged = l.path(base.name), true

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/syncdir"
 	"github.com/cachedserver/cached/internal/atomicfile"
+	"github.com/cachedserver/cached/internal/writeback"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -24,7 +25,7 @@ type Snapshot struct {
 	Keys     *atrest.Ring // that the file is encrypted with; nil: it is in the clear
 	Compress bool         // strings are packed
 	Checksum bool
-	Steadily bool // sync every syncStep bytes instead of all at the end
+	Steadily bool // write to the disk in steps instead of all at the end
 	Version  string
 	Memory   int64           // bytes in use, noted in the file
 	Library  func() [][]byte // code of functions; nil: there are none
@@ -77,7 +78,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	var out io.WriteCloser
 	bytes, err := s.send(ctx, sn, func() (_ io.Writer, err error) {
 		if f, err = createTemp(s.Path); err == nil {
-			out = s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily, progress: s.progress})
+			out = s.Keys.NewWriter(s.fileWriter(f))
 		}
 		return out, err
 	})
@@ -228,26 +229,24 @@ func (s *Snapshot) publish(f *os.File, err error) error {
 	return syncdir.Sync(filepath.Dir(s.Path))
 }
 
-// syncStep is how much may wait to be synced when syncing steadily.
-const syncStep = 32 << 20
+// fileWriter returns the writer for the snapshot's file.
+func (s *Snapshot) fileWriter(f *os.File) io.Writer {
+	if s.Steadily {
+		return progressWriter{writeback.NewWriter(f), s.progress}
+	}
+	return progressWriter{f, s.progress}
+}
 
-// syncedWriter is a file that is synced as it grows, so that the end of a large one does
-// not stall the disk.
-type syncedWriter struct {
-	f        *os.File
-	steadily bool
-	waiting  int
+// progressWriter counts its writes, unless progress is nil.
+type progressWriter struct {
+	w        io.Writer
 	progress *atomic.Int64
 }
 
-func (s *syncedWriter) Write(b []byte) (int, error) {
-	n, err := s.f.Write(b)
-	if s.progress != nil {
-		s.progress.Add(1)
-	}
-	if s.waiting += n; s.steadily && s.waiting >= syncStep && err == nil {
-		s.waiting = 0
-		err = s.f.Sync()
+func (p progressWriter) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	if p.progress != nil {
+		p.progress.Add(1)
 	}
 	return n, err
 }
