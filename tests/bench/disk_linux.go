@@ -31,11 +31,11 @@ func (s *scratch) newDisk() (*disk, error) {
 		return nil, err
 	}
 
-	lower, err := s.attachLoop(dir+".img", "off")
+	lower, err := s.attachLoop(dir + ".img")
 	if err != nil {
 		return nil, err
 	}
-	upper, err := s.attachLoop("/dev/"+lower, "on")
+	upper, err := s.attachLoop("/dev/" + lower)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s *scratch) newDisk() (*disk, error) {
 
 // attachLoop creates a loop device for a file, and returns its name. Removing the device also removes its
 // limits and queue settings, which would outlast a mere detach.
-func (s *scratch) attachLoop(file, directIO string) (name string, err error) {
+func (s *scratch) attachLoop(file string) (name string, err error) {
 	number := firstLoop
 	add := func() error {
 		for ; ; number++ {
@@ -77,9 +77,10 @@ func (s *scratch) attachLoop(file, directIO string) (name string, err error) {
 		return "", fmt.Errorf("create a loop device, which needs root: %w", err)
 	}
 
+	// Without direct I/O, the images would add gigabytes of dirty pages, and the kernel would pause every writer.
 	name = "loop" + strconv.Itoa(number)
 	return name, s.acquire(
-		func() error { return shell(`losetup --direct-io="$1" "/dev/$2" "$3"`, directIO, name, file) },
+		func() error { return shell(`losetup --direct-io=on "/dev/$1" "$2"`, name, file) },
 		func() error { return shell(`losetup --detach "/dev/$1"`, name) })
 }
 

@@ -214,7 +214,8 @@ func (s *setup) populate(memoryMiB int) error {
 		return err
 	}
 
-	s.newPages = memoryMiB << 20 / meanPageSize
+	// The extra half starts the run in the middle of a snapshot cycle, so that it does not undercount snapshots.
+	s.newPages = 3 * (memoryMiB << 20) / 2 / meanPageSize
 	total := s.newPages + hotPages
 	err := s.write(s.cache, pagesDB, total, func(i int) []string {
 		page := total - 1 - i
