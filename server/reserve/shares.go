@@ -115,6 +115,8 @@ var (
 	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
 	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.
 	BackupCopies = Share{divisor: 32, min: mib}
+	// SpilledCopies is the disk space that the temporary files of all snapshots may take.
+	SpilledCopies = Share{divisor: 2, min: 64 * mib}
 	// ProtectedOverdraft is how far protected writes may take a node above its limit while a snapshot pauses eviction.
 	ProtectedOverdraft = Share{divisor: 64, min: mib, max: 4 * mib}
 	// ReplicaOvershoot is how far the data of a Redis master may exceed the maxmemory of its replica.

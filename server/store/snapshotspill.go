@@ -144,7 +144,7 @@ func (r *Record) keptChunks() (bytes int64) {
 // writeBlock appends records to the snapshot's file, and releases them if that succeeds.
 func (sn *Snapshot) writeBlock(records []Record, buffer []byte) (err error) {
 	f, all := &sn.watch.spill, &sn.ks.snapshots.spills
-	if all.bytes.Load() > max(leastKept, sn.ks.MaxMemory()/2) {
+	if all.bytes.Load() > reserve.SpilledCopies.Of(sn.ks.MaxMemory()) {
 		return errSpillLimit
 	}
 	if f.file == nil {
