@@ -11,5 +11,5 @@ const (
 // Needed returns the disk space that a cluster node with a WAL needs for the given bytes of uncompressed data.
 func Needed(data int64) int64 { return Factor*data + Overhead }
 
-// Holds is the inverse of Needed. A tiny disk spends only half of its space on the overhead.
-func Holds(space int64) int64 { return (space - min(Overhead, space/2)) / Factor }
+// Holds is the inverse of Needed. A small disk spends only a quarter of its space on the overhead.
+func Holds(space int64) int64 { return (space - min(Overhead, space/4)) / Factor }

@@ -96,7 +96,7 @@ func (g *View) judgeSpace() {
 		switch {
 		case n.Disk.Refuses:
 			g.problem(true, "delete keys with DEL, FLUSHDB or FLUSHALL, or free up disk space; writes then resume automatically",
-				"the disk of node %s is full, so writes that add data fail with MISCONF", n.ID)
+				"the disk of node %s is full or has no room for the next snapshot, so writes that add data fail with MISCONF", n.ID)
 		case n.Disk.Evicts:
 			g.note("keys are evicted for disk space: %s", n.Disk.Describe("node "+n.ID))
 		}

@@ -26,7 +26,7 @@ const ErrWatchTableFull = protocol.Error("OOM the node that holds the key is tra
 const ErrDisksFull = protocol.Error("MISCONF Errors writing to the WAL on a majority of nodes, so writes are disabled. Free up disk space; cached status names the nodes")
 
 // ErrNoDiskSpace is the reply to a write that adds data while the remaining disk space is kept for deletions.
-const ErrNoDiskSpace = protocol.Error("MISCONF The disks of a majority of nodes are full, so writes that add data are disabled. Delete keys or free up disk space; cached status names the nodes")
+const ErrNoDiskSpace = protocol.Error("MISCONF The disks of a majority of nodes are full or have no room for the next snapshot, so writes that add data are disabled. Delete keys or free up disk space; cached status names the nodes")
 
 const errUnknownDisks = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: a majority of nodes cannot write to the WAL. Free up disk space; cached status names the nodes")
 
