@@ -48,7 +48,7 @@ func (srv *Server) openFeeds() {
 
 func (srv *Server) openMirrors() {
 	srv.mirrors = mirroring.New(mirroring.Options{
-		Member: &srv.member, Keyspace: srv.ks, Dial: srv.certs.Dial, Logger: srv.logger, Now: srv.Now,
+		Member: &srv.member, Keyspace: srv.ks, Dial: srv.certs.Dial, DialTrusting: srv.certs.DialTrusting, Logger: srv.logger, Now: srv.Now,
 		Retention: func() retention.Settings { return srv.backups.Retention() },
 	})
 }

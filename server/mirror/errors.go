@@ -38,7 +38,7 @@ func describeFailure(err error) string {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "timed out waiting for the target"
 	case errors.As(err, &reply) && (strings.HasPrefix(string(reply), "WRONGPASS") || strings.HasPrefix(string(reply), "NOAUTH")):
-		return strings.TrimSuffix(err.Error(), ".") + ". Run MIRROR ADD again with AUTH <user> <password>"
+		return strings.TrimSuffix(err.Error(), ".") + ". Run cached connect again, or MIRROR ADD with AUTH <user> <password>"
 	}
 	return err.Error()
 }

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,6 +15,9 @@ import (
 // Group is the mirrors of a node. Its methods may be called by any goroutine.
 type Group struct {
 	Options // of all, without Target
+
+	// DialTrusting replaces Dial for a target that has an Authority.
+	DialTrusting func(ctx context.Context, addr, authority string) (net.Conn, error)
 
 	mu     sync.Mutex
 	closed bool                      // guarded by mu
@@ -59,6 +63,12 @@ func (g *Group) Set(targets []Target) {
 func (g *Group) begin(t Target) *running {
 	o := g.Options
 	o.Target = t
+	if t.Authority != "" {
+		o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return g.DialTrusting(ctx, addr, t.Authority)
+		}
+	}
+
 	m := New(o)
 	ctx, stop := context.WithCancel(context.Background())
 	g.work.Go(func() { m.Run(ctx) })

@@ -56,6 +56,7 @@ type Target struct {
 	Names     bool // it hears which keys have changed, and gets no values
 	User      string
 	Password  string // "": no AUTH is sent
+	Authority string // the only CA certificates that the link trusts, in PEM format; "": the node's settings decide on TLS
 }
 
 // Options are what a Mirror works with.

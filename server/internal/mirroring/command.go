@@ -36,10 +36,12 @@ func Commands() []admin.Command[Handler] {
 	}, Subcommands: []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "ADD", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
-			Syntax:  "name addresses <PREFIX prefix [PREFIX prefix ...]> [MODE <VALUES | INVALIDATE>] [AUTH user password]",
+			Syntax:  "name addresses <PREFIX prefix [PREFIX prefix ...]> [MODE <VALUES | INVALIDATE>] [AUTH user password] [CACERT certificates] [RESUME]",
 			Summary: "Creates a mirror, which continuously copies keys with the given prefixes to another cluster.",
 			Flags:   flags,
-			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
+			Notes: []string{"An existing mirror with the same name is replaced, and all keys are sent again. With RESUME, the mirror continues from its position if its prefixes and mode are unchanged.",
+				"To mirror in both directions, run the command on both clusters.",
+				"CACERT takes the text of the target's CA certificates in PEM format. The mirror then uses TLS, trusts only these CAs, and verifies the host in each address. No other connection trusts them. Without CACERT, the mirror uses TLS if `tls-replication` is yes.",
 				"Use MODE INVALIDATE when both clusters cache data from the same backend database. In this mode, the mirror copies no values. When a key changes on the source cluster, the mirror deletes that key from the target cluster. The same happens to keys that FLUSHDB or FLUSHALL removes from the source."},
 		}, Run: inCluster(Handler.add), Secret: Handler.isPassword},
 		{Command: command.Command{

@@ -1,8 +1,10 @@
 package mirroring
 
 import (
+	"crypto/x509"
 	"encoding/json"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +16,8 @@ import (
 const (
 	maxMirrors  = 16
 	maxPrefixes = 64
+
+	maxAuthority = 64 << 10 // bytes
 )
 
 // The modes of a mirror.
@@ -29,7 +33,10 @@ type definition struct {
 	Mode      string   `json:"mode"`
 	User      string   `json:"user,omitempty"`
 	Password  string   `json:"password,omitempty"`
-	Version   uint64   `json:"version"` // of the metadata at the last edit; a new version resends all keys
+	Authority string   `json:"authority,omitempty"` // the target's CA certificates; since meta.FeatureRelease11
+	Version   uint64   `json:"version"`             // of the metadata at the last edit; a new version resends all keys
+
+	resume bool // an edit keeps the version if the mirror still carries the same data
 }
 
 func decodeDefinition(text string) (d definition, err error) {
@@ -58,6 +65,14 @@ func parseDefinition(args [][]byte) (d definition, err error) {
 		case argv.Is(args[i], "AUTH") && left >= 2:
 			d.User, d.Password = string(args[i+1]), string(args[i+2])
 			i += 2
+		case argv.Is(args[i], "CACERT") && left >= 1:
+			if len(args[i+1]) > maxAuthority || !x509.NewCertPool().AppendCertsFromPEM(args[i+1]) {
+				return d, errAuthority
+			}
+			d.Authority = string(args[i+1])
+			i++
+		case argv.Is(args[i], "RESUME"):
+			d.resume = true
 		default:
 			return d, protocol.ErrSyntax
 		}
@@ -103,8 +118,16 @@ func editCommand(s *meta.State, name string, edit editFunc) (meta.Command, error
 		return cmd, nil
 	case s.Mirrors[name] == "" && len(s.Mirrors) >= maxMirrors:
 		return meta.Command{}, errTooMany
+	case next.Authority != "" && s.Feature < meta.FeatureRelease11: // an older node would send the password unencrypted
+		return meta.Command{}, errAuthorityOlderNodes
 	}
+
+	// A position is valid under any address, because the sender starts over when it reaches another cluster.
 	next.Version = s.Version + 1
+	if next.resume && current != nil && next.Mode == current.Mode && slices.Equal(next.Prefixes, current.Prefixes) {
+		next.Version = current.Version
+	}
+
 	text, err := json.Marshal(next)
 	cmd.Names = map[string]string{name: string(text)}
 	return cmd, err

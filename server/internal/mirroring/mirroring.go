@@ -38,7 +38,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Now      func() time.Time
 
-	Retention func() retention.Settings
+	Retention    func() retention.Settings
+	DialTrusting func(ctx context.Context, addr, authority string) (net.Conn, error)
 }
 
 // Mirrors runs a node's part of every mirror. On a standalone node it stays empty.
@@ -55,6 +56,7 @@ func New(o Options) *Mirrors { return &Mirrors{o: o} }
 // The log is not an option of New, because it needs this observer for its own construction.
 func (m *Mirrors) Attach(shards *shard.Log) {
 	m.shards = shards
+	m.senders.DialTrusting = m.o.DialTrusting
 	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger, Retention: m.o.Retention}
 }
 
@@ -78,6 +80,7 @@ func (m *Mirrors) Adopt(s *meta.State) {
 		marked = append(marked, marks.Mirror{Name: name, Version: d.Version, Prefixes: d.Prefixes, Names: namesOnly})
 		targets = append(targets, mirror.Target{
 			Name: name, Version: d.Version, Addresses: d.Addresses, Prefixes: d.Prefixes, Names: namesOnly, User: d.User, Password: d.Password,
+			Authority: d.Authority,
 		})
 	}
 	m.shards.SetMirrors(marked)
@@ -143,7 +146,7 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 			if what += " and"; f.Lag < time.Second {
 				what = "mirror " + name
 			}
-			list = append(list, cluster.Problem{What: what + " has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/operate/mirrors.md"})
+			list = append(list, cluster.Problem{What: what + " has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the target has come back empty, or has new hosts or a new CA, run cached connect again (docs/operate/mirrors.md)"})
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:
