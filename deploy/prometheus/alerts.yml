@@ -288,6 +288,36 @@ groups:
           remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/develop/connecting.md#redis-cluster-clients
 
+      - alert: CachedMirrorStalled
+        expr: cached_mirror_stalled > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot send changes to the target of mirror {{ $labels.mirror }}; sessions that end here stay valid there"
+          remedy: "Run `cached mirrors` for the cause. If the target has come back empty, or has new hosts or a new CA, run `cached connect` again."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md#fail-over-between-regions
+
+      - alert: CachedMirrorBehind
+        expr: cached_mirror_lag_seconds > 30 unless cached_mirror_stalled > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind; a failover would lose these changes"
+          remedy: "If the mirror is new or its link was down, wait for it to catch up. Otherwise, lower the write rate or add bandwidth between the clusters."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md
+
+      - alert: CachedMirrorKeysRefused
+        expr: cached_mirror_keys_refused > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The target of mirror {{ $labels.mirror }} refuses {{ $value }} keys from {{ $labels.instance }}"
+          remedy: "Run `cached mirrors` to see the target's error, and resolve it there. The mirror retries the keys automatically."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md#refused-keys
+
       - alert: CachedStrangersOnBus
         expr: increase(cached_cluster_bus_refused_total[15m]) > 0
         labels:

@@ -701,3 +701,62 @@ tests:
               summary: "bad evicted lists or streams; if they were queues, their jobs are lost"
               remedy: "Limit eviction to cached data with the `evict` setting, or protect the queues with `PREFIX SET name POLICY noeviction`. If all keys are cached data, set `evict all`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/monitoring.md#errors-that-clients-see
+
+  - interval: 1m
+    input_series:
+      - series: cached_mirror_stalled{instance="cut",mirror="west"}
+        values: "1x10"
+      - series: cached_mirror_lag_seconds{instance="cut",mirror="west"}
+        values: "0+60x10"
+      - series: cached_mirror_stalled{instance="slow",mirror="west"}
+        values: "0x10"
+      - series: cached_mirror_lag_seconds{instance="slow",mirror="west"}
+        values: "90x10"
+      - series: cached_mirror_keys_refused{instance="full",mirror="west"}
+        values: "7x10"
+      - series: cached_mirror_stalled{instance="good",mirror="west"}
+        values: "0 1 0 0 0 1 0x5"
+      - series: cached_mirror_lag_seconds{instance="good",mirror="west"}
+        values: "0.1 60 120 0.1x8"
+      - series: cached_mirror_keys_refused{instance="good",mirror="west"}
+        values: "0 3 3 0x8"
+    alert_rule_test:
+      - alertname: CachedMirrorStalled
+        eval_time: 1m
+      - alertname: CachedMirrorStalled
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: cut
+              mirror: west
+            exp_annotations:
+              summary: "cut cannot send changes to the target of mirror west; sessions that end here stay valid there"
+              remedy: "Run `cached mirrors` for the cause. If the target has come back empty, or has new hosts or a new CA, run `cached connect` again."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md#fail-over-between-regions
+      - alertname: CachedMirrorBehind
+        eval_time: 1m
+      - alertname: CachedMirrorBehind
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: slow
+              mirror: west
+            exp_annotations:
+              summary: "Mirror west on slow is 1m 30s behind; a failover would lose these changes"
+              remedy: "If the mirror is new or its link was down, wait for it to catch up. Otherwise, lower the write rate or add bandwidth between the clusters."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md
+      - alertname: CachedMirrorKeysRefused
+        eval_time: 1m
+      - alertname: CachedMirrorKeysRefused
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: full
+              mirror: west
+            exp_annotations:
+              summary: "The target of mirror west refuses 7 keys from full"
+              remedy: "Run `cached mirrors` to see the target's error, and resolve it there. The mirror retries the keys automatically."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/mirrors.md#refused-keys

@@ -110,6 +110,7 @@ var ownHelp = map[string]string{
 	"cached_mirror_conflicts_lost_total": "Mirrored writes that the target cluster ignored because it had a newer version of the key.",
 	"cached_mirror_dropped_total":        "Number of values that were not mirrored because the target cluster cannot store them.",
 	"cached_mirror_keys_refused":         "Estimated number of keys that the mirror's target cluster has refused and that the mirror will retry.",
+	"cached_mirror_stalled":              "1 if this node cannot send changes to the mirror's target cluster, and 0 otherwise.",
 	"cached_mirror_clock_off_seconds":    "Clock offset between this cluster and the mirror's target cluster. The value is positive if the target's clock is ahead.",
 
 	"cached_cpu_overloaded":                   "1 if a lack of CPU has delayed clients for several seconds. The source is tls-handshakes, commands, scripts, other-processes, cpu-quota or none.",

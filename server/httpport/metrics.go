@@ -210,6 +210,7 @@ func (s *scrape) mirror(text string) {
 	send("conflicts_lost_total", prometheus.CounterValue, "conflicts_lost")
 	send("dropped_total", prometheus.CounterValue, "dropped")
 	send("keys_refused", prometheus.GaugeValue, "refused")
+	send("stalled", prometheus.GaugeValue, "stalled")
 	send("clock_off_seconds", prometheus.GaugeValue, "clock_off_seconds")
 	send("clock_unchecked", prometheus.GaugeValue, "clock_unchecked")
 	send("partitions_in_future", prometheus.GaugeValue, "partitions_in_future")

@@ -138,7 +138,10 @@ func (q query) faultsOf(have map[string]map[string]bool) (faults []string) {
 
 func dashboardsAndAlertsAskForWhatIsThere(t *testing.T, c *testcluster.InProcess) {
 	have := labelsOf(scrapeNode(t, c))
-	have["cached_tls_cert_expires_in_seconds"] = map[string]bool{} // needs TLS; see TestCertificateExpiryIsReported
+	have["cached_tls_cert_expires_in_seconds"] = map[string]bool{}            // needs TLS; see TestCertificateExpiryIsReported
+	for _, name := range []string{"lag_seconds", "stalled", "keys_refused"} { // need a mirror; see TestEndedSessionsStayEndedThroughFailoverAndFailback
+		have["cached_mirror_"+name] = map[string]bool{"job": true, "mirror": true}
+	}
 	files, _ := filepath.Glob(dashboards)
 	if len(files) < 2 {
 		t.Fatalf("only %d dashboards", len(files))

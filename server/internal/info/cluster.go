@@ -73,7 +73,7 @@ func (s *Snapshot) writePartitions(f *fields) {
 
 func (s *Snapshot) writeMirrors(f *fields) {
 	for i, m := range s.Mirrors {
-		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f,refused=%d",
-			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds(), m.Refused)
+		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f,refused=%d,stalled=%d",
+			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds(), m.Refused, flag(m.Fault != ""))
 	}
 }
