@@ -25,6 +25,10 @@ type Destination struct {
 	KeysOnly bool
 	Notice   func(text string) // is told what was left as it is
 
+	// Watch, if not nil, is called before Prepare reads the backup. Prepare passes each unexpired key to the
+	// function that Watch returns.
+	Watch func(retention.Ask) (seen func(key []byte), err error)
+
 	User, Password string // the credentials that Dial uses
 
 	addrs  []string
@@ -46,9 +50,20 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 	if err != nil {
 		return err
 	}
-	seen := there.look
-	if empty || d.Replace || d.Missing {
-		seen = nil
+	watch := func([]byte) {}
+	if d.Watch != nil {
+		watch, err = d.Watch(t.Ask)
+	}
+	if err != nil {
+		return err
+	}
+
+	seen := func(e *rdb.Entry) error {
+		watch(e.Key)
+		if empty || d.Replace || d.Missing {
+			return nil
+		}
+		return there.look(e)
 	}
 	if err := b.Check(p, seen); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -31,7 +32,10 @@ If FILE is "-", read standard input.
 
 You can also import an append-only directory from this server or Redis, or a Redis file whose
 name ends in ".aof". This command first replays the log in its own memory, so the whole dataset
-must fit there. The source files are not changed.`,
+must fit there. The source files are not changed.
+
+If the cluster mirrors keys that are in the file, the command asks for confirmation, because
+the imported keys also reach the other region.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outliveReader()
@@ -41,6 +45,7 @@ must fit there. The source files are not changed.`,
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing keys instead of skipping them")
 	o.source.addFlags(cmd.Flags())
+	o.guard.addFlags(cmd.Flags())
 	o.output = addOutput(cmd.Flags(), "text", "json")
 	o.addFlags(cmd.Flags())
 	return cmd
@@ -50,6 +55,7 @@ must fit there. The source files are not changed.`,
 type importOptions struct {
 	target
 	source  importSource
+	guard   mirrorGuard
 	replace bool
 	output  *choice
 	out     io.Writer
@@ -74,6 +80,9 @@ func (o *importOptions) run(file string, std streams) error {
 	for _, text := range retention.Warnings(retention.Settings{}, retention.Read(t.Ask)) {
 		fmt.Fprintln(std.err, "note: the target", text)
 	}
+	if err := o.confirmMirrored(t, file, std); err != nil {
+		return err
+	}
 	bar := progressBar{out: o.out, shown: node.IsTerminal(o.out), total: size}
 	began := time.Now()
 	before, infoErr := t.Evicted()
@@ -93,6 +102,41 @@ func (o *importOptions) run(file string, std streams) error {
 	}
 	left := rd.LeftOut()
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
+}
+
+// confirmMirrored asks before keys are imported that the target mirrors. It reads the file an extra time to find them.
+func (o *importOptions) confirmMirrored(t *load.Target, file string, std streams) error {
+	if err := o.guard.load(t.Ask); err != nil {
+		return err
+	}
+
+	info, err := os.Stat(file)
+	isPipe := file == "-" || err != nil || !info.Mode().IsRegular() && !info.IsDir()
+	if isPipe || len(o.guard.mirrors) == 0 { // a pipe can be read only once
+		o.guard.assumeAll()
+		return o.guard.confirm(std, "import", file == "-" || file == "/dev/stdin")
+	}
+
+	in, _, err := o.source.open(file, nil, io.Discard)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+
+	// The import stops at the same error as this loop, and reports it.
+	rd, err := rdb.NewReader(in, rdb.Limits{})
+	for now := time.Now().UnixMilli(); err == nil; {
+		var e *rdb.Entry
+		e, err = rd.Next()
+		if err != nil || e.Function != nil {
+			continue
+		}
+		if e.ExpireAt == 0 || e.ExpireAt > now {
+			o.guard.see(e.Key)
+		}
+		err = rd.Skip()
+	}
+	return o.guard.confirm(std, "import", false)
 }
 
 // isTruncated reports whether the input ended early, as opposed to the connection to the server.

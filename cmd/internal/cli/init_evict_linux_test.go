@@ -76,12 +76,12 @@ func TestProtectedKeysAreNotExposedSilently(t *testing.T) {
 	eventually(t, "the mirror warns", func() bool { return strings.Contains(node.Log(), "target may lose keys") })
 	c.contains(c.run("mirrors"+operator), `the source keeps (prefix "job:")`)
 
-	if out := c.run("restore safe --missing" + operator); strings.Contains(out, "the target") {
+	if out := c.run("restore safe --missing --yes" + operator); strings.Contains(out, "the target") {
 		t.Errorf("a warning for equal settings: %s", out)
 	}
 	c.exchange(weak, nil, "CONFIG SET maxmemory-policy allkeys-lru\r\nQUIT\r\n")
 	c.run("backup weak --addr " + weak)
-	c.contains(c.run("restore weak --missing"+operator), "did not restore the setting maxmemory-policy")
+	c.contains(c.run("restore weak --missing --yes"+operator), "did not restore the setting maxmemory-policy")
 	if rules := send("PREFIX LIST"); strings.Count(rules, "allkeys-adaptive") != 1 {
 		t.Errorf("the restart undid changes to the rules: %q", rules)
 	}

@@ -89,6 +89,7 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	c.useDataTools()
 	c.useMembershipTools()
 	c.awaitCertificate(c.hosts[0])
+	c.contains(c.run("connect prod prod --names a,b --prefix shop:", exitFailed), "the same cluster")
 	forAll(newRootCommand(), func(cmd *cobra.Command) {
 		if !cmd.Hidden && !cmd.HasSubCommands() && !c.ran[cmd.CommandPath()] {
 			t.Errorf("this test does not run %s", cmd.CommandPath())

@@ -56,6 +56,7 @@ func newRootCommand() *cobra.Command {
 		newPrefixesCommand(),
 		newExplainCommand(),
 		newMirrorsCommand(),
+		newConnectCommand(),
 		newDeleteCommand(),
 		newBackupCommand(),
 		newRestoreCommand(),

@@ -21,11 +21,13 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
 )
 
 func newMigrateCommand() *cobra.Command {
 	var o migrate.Options
+	var guard mirrorGuard
 	from, to := migrationSide{target: target{side: "from"}}, migrationSide{target: target{side: "to"}}
 	cmd := &cobra.Command{
 		Use:   "migrate --from URL --to URL",
@@ -37,6 +39,7 @@ target can be any of these except a Redis Cluster.
 When the target has caught up, type "compare" to compare the data, or "cutover" to finish. A
 cutover compares the data, pauses the source's writers until the target has all writes, and
 makes the source refuse writes. No application may use the target before the cutover.
+If the target mirrors keys to another region, the command asks for confirmation first.
 
 A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TLS.`,
 		Example: `  cached migrate --from redis://old-host:6379 --to redis://new-host:6379
@@ -45,6 +48,7 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 	}
 	f := cmd.Flags()
 	addMigrationSideFlags(f, &from, &to)
+	guard.addFlags(f)
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as the target has caught up")
 	f.DurationVar(&o.MaxPause, "max-pause", 900*time.Millisecond, "abort a cutover that would pause the source's writers for longer than this `duration`")
 	f.BoolVar(&o.WritersStopped, "writers-stopped", false, "for a source without CONFIG: you stop the writers before the cutover, which verifies that instead of blocking writes")
@@ -70,7 +74,7 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 			return err
 		}
 		from.root = cmd.Root()
-		return runMigration(o, streamsOf(cmd))
+		return runMigration(o, &guard, streamsOf(cmd))
 	}
 	return cmd
 }
@@ -124,7 +128,7 @@ func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 	return nil, errors.New(err.Error())
 }
 
-func runMigration(o migrate.Options, std streams) error {
+func runMigration(o migrate.Options, guard *mirrorGuard, std streams) error {
 	outliveReader()
 	changing := new(sync.Mutex)
 	o.Changing = changing
@@ -133,10 +137,34 @@ func runMigration(o migrate.Options, std streams) error {
 	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
 	o.Print = screen.print
 	o.Progress = screen.progress
-	if !o.Scan && !o.AutoCutover {
-		requests := make(chan migrate.Request)
+
+	requests := make(chan migrate.Request)
+	interactive := !o.Scan && !o.AutoCutover
+	if interactive {
 		o.Requests = requests
-		go readRequests(ctx, std.in, requests, screen) // a read of standard input cannot be interrupted
+	}
+
+	std.in = bufio.NewReader(std.in) // shared, so that the confirmation does not swallow a request
+	o.Confirm = func(ask retention.Ask) error {
+		if err := guard.load(ask); err != nil {
+			return err
+		}
+		guard.assumeAll() // the source's clients can write any key
+
+		answer := make(chan error, 1)
+		go func() { // a read of standard input cannot be interrupted
+			err := guard.confirm(std, "migrate", false)
+			answer <- err
+			if err == nil && interactive {
+				readRequests(ctx, std.in, requests, screen)
+			}
+		}()
+		select {
+		case err := <-answer:
+			return err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 	return migrate.Run(ctx, o)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -17,8 +18,8 @@ func newMirrorsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mirrors",
 		Short: "Show mirrors to other clusters and their lag",
-		Long: `Show the key prefixes that this cluster replicates to other clusters (see MIRROR ADD). For each
-mirror, show the lag and the number of changes that are pending, sent, lost and dropped.
+		Long: `Show the key prefixes that this cluster replicates to other clusters (see cached connect). For
+each mirror, show the lag and the number of changes that are pending, sent, lost and dropped.
 A change is "lost" if the target cluster kept a newer write to the same key. A change is
 "dropped" if the target rejected it permanently. If a mirror is stalled or is retrying keys,
 the output includes the reason.`,
@@ -54,6 +55,7 @@ type mirror struct {
 	Refused   int64    `json:"refused"`
 	Refusal   string   `json:"refusal,omitempty"`
 	Warning   string   `json:"warning,omitempty"`
+	Mode      string   `json:"mode"`
 }
 
 type mirrors []mirror
@@ -64,7 +66,11 @@ func (t *target) mirrors() (mirrors, error) {
 		return nil, err
 	}
 	defer a.close()
-	r, err := a.ask("MIRROR", "LIST")
+	return listMirrors(a.ask)
+}
+
+func listMirrors(ask retention.Ask) (mirrors, error) {
+	r, err := ask("MIRROR", "LIST")
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +87,7 @@ func readMirror(row protocol.Reply) mirror {
 		v[string(row.Elems[i].Str)] = row.Elems[i+1]
 	}
 	m := mirror{
-		Name: string(v["name"].Str), Addresses: string(v["addresses"].Str), Prefixes: []string{},
+		Name: string(v["name"].Str), Addresses: string(v["addresses"].Str), Prefixes: []string{}, Mode: string(v["mode"].Str),
 		Lag:    (time.Duration(v["lag-ms"].Int) * time.Millisecond).Seconds(),
 		ToSend: v["to-send"].Int, Sent: v["sent"].Int, Lost: v["lost"].Int, Dropped: v["dropped"].Int, Fault: string(v["fault"].Str),
 		Refused: v["refused"].Int, Refusal: string(v["refusal"].Str), Warning: string(v["warning"].Str),

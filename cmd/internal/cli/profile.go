@@ -17,16 +17,10 @@ func (t *target) loadProfile(flags *pflag.FlagSet) error {
 	if !flags.Changed("profile") {
 		t.profile = os.Getenv("CACHED_PROFILE")
 	}
-	file := t.profile
-	if file == "" {
+	if t.profile == "" {
 		return nil
 	}
-	if info, err := os.Stat(file); err == nil && info.IsDir() {
-		if file = filepath.Join(file, profile.FileName); !exists(file) {
-			return fmt.Errorf("%s does not exist; if an older release wrote the directory, run cached init %s --update", file, shellWord(t.profile))
-		}
-	}
-	p, err := profile.Read(file)
+	p, dir, err := readProfile(t.profile)
 	if err != nil {
 		return err
 	}
@@ -36,7 +30,20 @@ func (t *target) loadProfile(flags *pflag.FlagSet) error {
 	if !flags.Changed("tls") {
 		t.tls = p.TLS
 	}
-	return t.useProfile(p.In(filepath.Dir(file)))
+	return t.useProfile(p.In(dir))
+}
+
+// readProfile returns the profile in a file or directory, and the directory that its paths are relative to.
+func readProfile(path string) (p profile.Profile, dir string, err error) {
+	file := path
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		file = filepath.Join(path, profile.FileName)
+		if !exists(file) {
+			return p, "", fmt.Errorf("%s does not exist; if an older release wrote the directory, run cached init %s --update", file, shellWord(path))
+		}
+	}
+	p, err = profile.Read(file)
+	return p, filepath.Dir(file), err
 }
 
 // useProfile takes the address, files and credentials that t lacks from p.

@@ -8,12 +8,14 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/backup"
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 func newRestoreCommand() *cobra.Command {
 	var (
-		t target
-		d backup.Destination
+		t     target
+		d     backup.Destination
+		guard mirrorGuard
 	)
 	cmd := &cobra.Command{
 		Use:   "restore PATH",
@@ -28,7 +30,10 @@ keep their original expiry times, and expired keys are skipped. If --replace wil
 password, the command says so before it writes anything. Users are restored last.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
-overwriting newer writes. Add --keys-only so that deleted users do not come back.`,
+overwriting newer writes. Add --keys-only so that deleted users do not come back.
+
+If the cluster mirrors keys that are in the backup, the command asks for confirmation, because
+the restored keys also reach the other region.`,
 		Example: `  cached restore /backups/monday --addr 10.0.0.7
   cached restore /backups/monday --missing --keys-only
   ssh host cat monday.tar.zst | zstd -d | cached restore -`,
@@ -39,6 +44,7 @@ overwriting newer writes. Add --keys-only so that deleted users do not come back
 	f.BoolVar(&d.Missing, "missing", false, "restore only keys that do not exist on the server")
 	f.BoolVar(&d.KeysOnly, "keys-only", false, "skip users, functions, prefix rules and settings")
 	f.IntVar(&d.Parallel, "parallel", 2, "`number` of partitions to restore in parallel")
+	guard.addFlags(f)
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -52,7 +58,7 @@ overwriting newer writes. Add --keys-only so that deleted users do not come back
 			return err
 		}
 		d.User, d.Password = t.username(), password
-		return w.restore(&d, args[0])
+		return w.restore(&d, args[0], &guard)
 	}
 	return cmd
 }
@@ -65,17 +71,21 @@ type restored struct {
 	Seconds float64 `json:"seconds"`
 }
 
-func (w *watched) restore(d *backup.Destination, path string) error {
+func (w *watched) restore(d *backup.Destination, path string, guard *mirrorGuard) error {
 	b, err := backup.Open(path, w.in)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
 	w.noteSplitTransactions(b.Manifest)
+	d.Watch = func(ask retention.Ask) (func([]byte), error) { return guard.see, guard.load(ask) }
 	_, p, end := w.begin("checked")
 	err = d.Prepare(b, p)
 	end()
 	if err != nil {
+		return err
+	}
+	if err := guard.confirm(w.streams, "restore", path == "-"); err != nil {
 		return err
 	}
 	began := time.Now()

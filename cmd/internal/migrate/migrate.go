@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // Endpoint is one side of a migration.
@@ -83,6 +84,10 @@ type Options struct {
 	// Changing is held while a cutover changes the source. If the process exits during that time,
 	// only some of the source's servers may refuse writes.
 	Changing sync.Locker
+
+	// Confirm, if not nil, is called before the first write, with a function that queries the target.
+	// An error ends the migration.
+	Confirm func(retention.Ask) error
 
 	MaxPause time.Duration // for which a cutover may pause the source's writers
 	Requests <-chan Request

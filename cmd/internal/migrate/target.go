@@ -99,6 +99,11 @@ func (a *attempt) prepareTarget() error {
 	if err := a.checkDatabases(); err != nil {
 		return err
 	}
+	if a.Confirm != nil && !a.claimed {
+		if err := a.Confirm(t.do); err != nil {
+			return err
+		}
+	}
 	if err := a.clearTarget(); err != nil {
 		if errcode.Is(err, "NOREPLICAS", "READONLY") {
 			return permanent("the target refuses writes: %w\n%s", load.Reason(err), readOnlyAdvice)

@@ -24,6 +24,17 @@ var users = []struct{ name, rules string }{
 // PasswordFile returns the file that holds a user's password.
 func PasswordFile(dir, user string) string { return filepath.Join(dir, "passwords", user) }
 
+// EnsurePassword returns the password in a user's file. If the file is missing, it first stores a random password there.
+func EnsurePassword(dir, user string) (string, error) {
+	path := PasswordFile(dir, user)
+	r := &run{first: !exists(path)}
+	password, err := r.loadSecret(path, rand.Text())
+	if err != nil {
+		return "", err
+	}
+	return password, writeFiles(r.files)
+}
+
 // access holds the credentials that are the same in every node's configuration.
 type access struct {
 	secret           string

@@ -200,6 +200,12 @@ func readCerts(path string) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
+// ReadCertsPEM returns the certificates in a PEM file, without any key that the file also contains.
+func ReadCertsPEM(path string) (string, error) {
+	certs, err := readCerts(path)
+	return string(encodeCerts(certs)), err
+}
+
 func encodeCerts(certs []*x509.Certificate) (text []byte) {
 	for _, c := range certs {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
