@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/keystats"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/stats"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // Ready says why this node should get no clients yet; nil: it may have them.
@@ -115,7 +116,8 @@ func (r nodeReports) Advice() *advice.Report { return r.srv.Advice() }
 func (srv *Server) newKeyStats() *keystats.Reporter {
 	return keystats.New(keystats.Options{
 		Keyspace: srv.ks, HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Now: srv.Now, AppliedTime: srv.mode.appliedTime,
-		Slow: func() []activity.SlowCommand { return srv.recorder.SlowCommands() },
+		Slow:   func() []activity.SlowCommand { return srv.recorder.SlowCommands() },
+		Origin: func(m store.Mark) string { return srv.mirrors.Origin(m) },
 	})
 }
 

@@ -13,10 +13,17 @@ type Explanation struct {
 	Policy string      `json:"policy,omitempty"` // the eviction policy that applies
 	Value  *KeyValue   `json:"value,omitempty"`  // nil if the key is missing
 	Record *KeyRecords `json:"record,omitempty"` // nil if the key exists or removals are not recorded
+	Mirror *KeyMirror  `json:"mirror,omitempty"` // nil unless another cluster made the last change
 
 	Facts    []Fact   `json:"facts"`    // the fields above as text
 	Warnings []string `json:"warnings"` // reasons why the explanation may be incomplete
 	Withheld []string `json:"withheld"` // commands that the user may not run
+}
+
+// KeyMirror is a change that came from another cluster.
+type KeyMirror struct {
+	From string `json:"from"` // names the mirror to that cluster, if there is one
+	Time int64  `json:"time"` // of the write; 1 if it is older than the mirror
 }
 
 // KeyRule is the prefix rule that applies to a key.
@@ -50,6 +57,8 @@ type Removal struct {
 	Cause string `json:"cause"`           // "expired", "evicted", "deleted", "renamed", "flushed", "swapped" or "replayed"
 	Limit string `json:"limit,omitempty"` // of an eviction, if known: "maxmemory" or "quota"
 	Time  int64  `json:"time"`
+
+	Mirrored bool `json:"mirrored,omitempty"` // another cluster deleted it
 }
 
 // Fact is one line of an explanation.

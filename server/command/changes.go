@@ -17,6 +17,9 @@ type Change struct {
 	Key     []byte
 	Created bool // the key is known to have been absent before the call wrote it
 	Fill    bool // see Command.IsFill
+
+	TTLOnly  bool // only the TTL of the key, or of some fields, has changed
+	Consumed bool // a worker has taken elements from a list or stream
 }
 
 // changeList collects the changes of one call.
@@ -67,13 +70,20 @@ func (c *Call) Changed() []Change {
 }
 
 // countChange records a change to a key of the selected database that has no keyspace event.
-func (c *Call) countChange(key []byte) { c.countChangeAt(c.DB.Index(), key) }
+func (c *Call) countChange(key []byte) { c.countChangeAt(c.DB.Index(), key, "") }
 
-func (c *Call) countChangeAt(db int, key []byte) {
+func (c *Call) countChangeAt(db int, key []byte, event string) {
 	c.Changes++
 	if c.changes.wanted != nil {
 		_, absent := slices.BinarySearchFunc(c.changes.absent, key, bytes.Compare)
-		c.listChange(Change{DB: db, Key: key, Created: absent && db == c.DB.Index()})
+		ch := Change{DB: db, Key: key, Created: absent && db == c.DB.Index()}
+		switch event {
+		case "expire", "persist", "hexpire", "hpersist":
+			ch.TTLOnly = true
+		case "lpop", "rpop":
+			ch.Consumed = true
+		}
+		c.listChange(ch)
 	}
 }
 
@@ -84,6 +94,8 @@ func (c *Call) listChange(ch Change) {
 		return
 	}
 	if n := len(l.list); n > 0 && l.list[n-1].DB == ch.DB && bytes.Equal(l.list[n-1].Key, ch.Key) {
+		last := &l.list[n-1]
+		last.TTLOnly, last.Consumed = last.TTLOnly && ch.TTLOnly, last.Consumed || ch.Consumed
 		return
 	}
 	ch.Fill = c.Cmd.IsFill(c.Args)

@@ -21,26 +21,28 @@ var mirrorCommands = []Command{{
 	Summary: "Manages the mirroring of keys to another cluster.",
 	Sub: []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
-		Syntax:  "key from to stamp expires [payload [LEASED] [S2]]",
+		Syntax:  "key from to stamp expires [payload [LEASED] [S2] [VERSION tick touched] [KNOWN]]",
 		Summary: "Updates or deletes this cluster's copy of a mirrored key.",
-		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: since(Release4),
+		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: mirrorSince(8, "VERSION"),
 		Categories: CatDangerous,
 		Notes: []string{
 			"Applications do not need this command. A source cluster sends it to the target cluster whenever a mirrored key changes.",
 			"`from` is the source cluster's ID, and `to` is the target cluster's ID. `stamp` is the time of the change. `expires` is the key's expiry time, or 0 if the key has no TTL. Both times are Unix times in milliseconds. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
 			"The reply is 1 if the change has been applied. If the target cluster already has a newer version of the key, it ignores the change and replies 0.",
 			"`LEASED` marks a value that was cached with LEASEFILL (see [read-through caching](../develop/read-through.md)). `S2` marks a payload that is compressed with S2, a variant of Snappy.",
+			"`VERSION` orders changes with the same stamp. `tick` counts the writes within it, and `touched` is the time of the last change to only the TTL, in microseconds. With `VERSION`, an empty payload deletes the key. `KNOWN` says that the target has had this version before.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
-		Syntax:  "key from until [to]",
+		Syntax:  "key from until [to [TICK tick | DELIVERED time]]",
 		Summary: "Deletes a mirrored key from the target cluster.",
-		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
+		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: mirrorSince(6, "TICK", "DELIVERED"),
 		Categories: CatDangerous,
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
 			"`from` is the source cluster's ID. `until` is a cutoff time, in Unix milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. The source uses this form to delete an outdated value after the target has refused to update it.",
+			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. The source uses this form to delete an outdated value after the target has refused to update it. `TICK` refines `until`, as in MIRROR APPLY.",
+			"With `DELIVERED`, the target deletes a value that came from the source, or that it wrote itself before `time`. The source uses this form if it has no record of some deletions.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -60,8 +62,24 @@ var mirrorCommands = []Command{{
 	}},
 }}
 
-// maxAhead is how far the clock of another cluster may be ahead, in ms.
-const maxAhead = 60_000
+// mirrorSince is Recent for a command whose options, which start at argument from, need Release11.
+func mirrorSince(from int, options ...string) func([][]byte) uint32 {
+	return func(args [][]byte) uint32 {
+		if len(args) > from && slices.ContainsFunc(options, func(option string) bool { return hasWord(args[from:], option) }) {
+			return Release11
+		}
+		return Release4
+	}
+}
+
+// MaxAhead is how far the clock of another cluster may be ahead, in ms.
+const MaxAhead = 60_000
+
+// UnmarkedStamp is the stamp of a key that is older than its mirror.
+const UnmarkedStamp = 1
+
+// usualDelay is the time within which a working mirror delivers a change, in ms.
+const usualDelay = 5000
 
 // deletedFor is how long it is known that another cluster has deleted a key, in ms.
 const deletedFor = 3600_000
@@ -73,6 +91,7 @@ type change struct {
 	expires int64
 	payload []byte // nil: the key is gone
 	leased  bool   // payload begins with a value.Lease
+	known   bool   // only the TTL is new to this cluster
 }
 
 func (c *Call) readChange() (ch change, ok bool) {
@@ -89,8 +108,16 @@ func (c *Call) readChange() (ch change, ok bool) {
 	if len(c.Args) > 7 {
 		ch.payload = c.Args[7]
 	}
-	for o := c.options(8); o.next(); {
+	o := c.options(8)
+	for o.next() {
 		switch {
+		case o.is("VERSION"):
+			ch.mark.Tick, ch.mark.Touched = uint64(o.nonNegative()), o.nonNegative()
+			if len(ch.payload) == 0 {
+				ch.payload = nil
+			}
+		case o.is("KNOWN"):
+			ch.known = true
 		case o.is("LEASED"):
 			ch.leased = true
 		case o.is("S2"):
@@ -103,7 +130,7 @@ func (c *Call) readChange() (ch change, ok bool) {
 			return ch, false
 		}
 	}
-	return ch, true
+	return ch, !o.failed()
 }
 
 // unpack decompresses a payload, if it is then no longer than a value may be.
@@ -139,22 +166,63 @@ func mirrorApply(c *Call) {
 	case !c.DB.KeepsMarks():
 		c.Out.Error(ErrMirrorAlone)
 		return
-	case ch.mark.Stamp > c.Now+maxAhead:
+	case ch.mark.Stamp > c.Now+MaxAhead:
 		c.Out.Error(ErrMirrorClock)
 		return
 	}
 	key := c.Args[2]
 	was, found := c.lastChange(key, ch.self)
-	if !ch.mark.Newer(was) {
-		c.truth(was.Stamp == ch.mark.Stamp && was.Writer == ch.mark.Writer)
+	if !c.accepts(key, &ch, was, found) {
+		c.truth(was.SameVersion(ch.mark) && found || !was.Newer(ch.mark) && !ch.mark.Newer(was))
 		return
+	}
+
+	if found && was.SameVersion(ch.mark) { // other mirrors may still lack the value
+		ch.mark.Order, ch.mark.Wrong = was.Order, was.Wrong
 	}
 	if err := c.takeOver(key, &ch, found); err != nil {
 		c.replyRestored(err)
 		return
 	}
+	c.noteConflict(key, &ch, was)
 	c.Changes++
 	c.truth(true)
+}
+
+// accepts reports whether a mirrored change replaces the local state of a key, whose last change is was.
+func (c *Call) accepts(key []byte, ch *change, was store.Mark, found bool) bool {
+	switch {
+	case !found && was.SameVersion(ch.mark) && was.Outlives && was.Order != 0:
+		return false // a client here has ended this version by shortening its TTL
+
+	case found && was.SameVersion(ch.mark) && was.Touched == ch.mark.Touched && was.Touched != 0:
+		local := expireOf(c.DB.Peek(key)) // two clusters have changed the TTL at the same time, and the longer one wins
+		return local != 0 && (ch.expires == 0 || ch.expires > local)
+
+	case was.Stamp == 0 && ch.known:
+		// The key has expired or was evicted, and its copy is still in use. Unless its deletion was forgotten, it returns.
+		until, unconfirmed := c.forgotten(key)
+		return !unconfirmed || ch.mark.Stamp > until
+	}
+	return ch.mark.Newer(was)
+}
+
+func (c *Call) forgotten(key []byte) (until int64, unconfirmed bool) {
+	if keeper := c.DB.MarkKeeper(key); keeper != nil {
+		return keeper.Forgotten()
+	}
+	return 0, false
+}
+
+// noteConflict reports a mirrored change that has replaced a local one, or that may have undone a forgotten deletion.
+func (c *Call) noteConflict(key []byte, ch *change, was store.Mark) {
+	until, _ := c.forgotten(key)
+	replaced := was.Order != 0 && !was.SameVersion(ch.mark) && (ch.payload != nil || !was.Outlives)
+	revived := was.Stamp == 0 && ch.payload != nil && !ch.known && ch.mark.Stamp <= min(until, c.Now-usualDelay)
+
+	if keeper := c.DB.MarkKeeper(key); keeper != nil && (replaced || revived) {
+		keeper.Conflict(c.DB.Index(), key, was)
+	}
 }
 
 // lastChange returns the mark that a mirrored change must be newer than, and whether the key exists.
@@ -162,7 +230,7 @@ func mirrorApply(c *Call) {
 func (c *Call) lastChange(key []byte, self uint64) (was store.Mark, found bool) {
 	was, marked := c.DB.Mark(key)
 	if _, found = c.DB.Peek(key); found && !marked { // it is older than the mirror
-		was = store.Mark{Stamp: 1, Writer: self}
+		was = store.Mark{Stamp: UnmarkedStamp, Writer: self}
 	}
 	return was, found
 }
@@ -196,7 +264,7 @@ func mirrorInvalidate(c *Call) { c.truth(c.invalidate(c.Args[2])) }
 func mirrorTag(c *Call) { c.invalidateTags(c.Args[2:]) }
 
 func mirrorDrop(c *Call) {
-	if c.argc() > 6 || c.argc() == 6 && !c.follows(ListsChangesFrom) { // the reply of older replicas
+	if c.argc() == 7 || c.argc() > 8 || c.argc() == 6 && !c.follows(ListsChangesFrom) { // the reply of older replicas
 		c.Out.Error(protocol.WrongArity(c.Cmd.FullName()))
 		return
 	}
@@ -209,13 +277,14 @@ func mirrorDrop(c *Call) {
 	case !c.DB.KeepsMarks():
 		c.Out.Error(ErrMirrorAlone)
 		return
-	case c.argc() == 6:
+	case c.argc() >= 6:
 		c.dropOlder(store.Mark{Stamp: until, Writer: from})
 		return
 	}
 	key := c.Args[2]
 	was, marked := c.DB.Mark(key)
-	if !marked || was.Writer != from || was.Stamp > until || !c.DB.Delete(key) {
+	inUse := was.Order != 0 // a client here has changed the TTL, so the source's copy may merely have expired
+	if !marked || was.Writer != from || was.Stamp > until || inUse || !c.DB.DeleteAs(key, store.CauseMirrored) {
 		c.truth(false)
 		return
 	}
@@ -225,7 +294,8 @@ func mirrorDrop(c *Call) {
 }
 
 // dropOlder deletes a key if a change that this cluster has refused would have replaced it. It leaves
-// no mark, so it needs no memory and the change can be retried.
+// no mark, so it needs no memory and the change can be retried. With DELIVERED, it deletes a key that the source has
+// had and may have deleted.
 func (c *Call) dropOlder(refused store.Mark) {
 	self, err := strconv.ParseUint(string(c.Args[5]), 10, 64)
 	if err != nil {
@@ -235,7 +305,25 @@ func (c *Call) dropOlder(refused store.Mark) {
 	key := c.Args[2]
 	was, _ := c.lastChange(key, self)
 	older := refused.Newer(was)
-	if older && c.DB.Delete(key) {
+
+	o := c.options(6)
+	for o.next() {
+		switch {
+		case o.is("TICK"):
+			refused.Tick = uint64(o.nonNegative())
+			older = refused.Newer(was)
+		case o.is("DELIVERED"):
+			delivered := o.nonNegative()
+			older = was.Stamp <= refused.Stamp && (was.Writer == refused.Writer || was.Writer == self && was.Stamp < delivered)
+		default:
+			o.fail(protocol.ErrSyntax)
+		}
+	}
+	if o.failed() {
+		return
+	}
+
+	if older && c.DB.DeleteAs(key, store.CauseMirrored) {
 		c.DB.DropMark(key)
 		c.Notify(NotifyGeneric, "del", key)
 	}
@@ -246,9 +334,10 @@ func (c *Call) dropOlder(refused store.Mark) {
 func (c *Call) takeOver(key []byte, ch *change, found bool) error {
 	if ch.payload == nil || ch.expires != 0 && ch.expires <= c.Now {
 		if found {
-			c.DB.Delete(key)
+			c.DB.DeleteAs(key, store.CauseMirrored)
 			c.Notify(NotifyGeneric, "del", key)
 		}
+		ch.mark.Order, ch.mark.Wrong = 0, 0
 		c.DB.SetMark(key, ch.mark, c.Now+deletedFor)
 		return nil
 	}

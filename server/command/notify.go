@@ -143,7 +143,7 @@ func (c *Call) addEvent(class NotifyClass, event string, key []byte, db int) {
 	if class&NotifyTag != 0 {
 		c.Changes++ // a tag is no key, and must not be listed as one
 	} else if class&NotifyAside == 0 {
-		c.countChangeAt(db, key)
+		c.countChangeAt(db, key, event)
 	}
 	if c.Wanted&class != 0 {
 		c.Events = append(c.Events, Event{Class: class, Name: event, DB: db, Key: key})

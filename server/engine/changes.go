@@ -17,6 +17,8 @@ import (
 const (
 	changeCreated = 1 << iota
 	changeFill
+	changeTTLOnly
+	changeConsumed
 )
 
 // ListChanges makes all calls from now on list their changes to the wanted keys; see
@@ -45,6 +47,12 @@ func appendChanges(effects *[]byte, c *Call) {
 		if ch.Fill {
 			flags |= changeFill
 		}
+		if ch.TTLOnly {
+			flags |= changeTTLOnly
+		}
+		if ch.Consumed {
+			flags |= changeConsumed
+		}
 		args = append(args, binary.AppendUvarint([]byte{flags}, uint64(ch.DB)), ch.Key)
 	}
 	e := protocol.Entry{Version: command.ListsChangesFrom, Now: c.Now, Commands: [][][]byte{args}}
@@ -59,6 +67,7 @@ func EachChange(args [][]byte, visit func(command.Change)) {
 	for i := 1; i+1 < len(args); i += 2 {
 		d := pack.Reader{Rest: args[i]}
 		flags := d.Byte()
-		visit(command.Change{DB: int(d.Uvarint()), Key: args[i+1], Created: flags&changeCreated != 0, Fill: flags&changeFill != 0})
+		visit(command.Change{DB: int(d.Uvarint()), Key: args[i+1], Created: flags&changeCreated != 0, Fill: flags&changeFill != 0,
+			TTLOnly: flags&changeTTLOnly != 0, Consumed: flags&changeConsumed != 0})
 	}
 }

@@ -107,7 +107,7 @@ var ownHelp = map[string]string{
 	"cached_mirror_lag_seconds":          "Age of the oldest change that the mirror's target cluster has not acknowledged.",
 	"cached_mirror_keys_to_send":         "Estimated number of changes that the mirror's target cluster has not acknowledged. The estimate may be too high.",
 	"cached_mirror_keys_sent_total":      "Mirrored keys that the target cluster has acknowledged.",
-	"cached_mirror_conflicts_lost_total": "Mirrored writes that the target cluster ignored because it had a newer version of the key.",
+	"cached_mirror_conflicts_lost_total": "Writes that were lost because another cluster wrote the same key later, without having seen them.",
 	"cached_mirror_dropped_total":        "Number of values that were not mirrored because the target cluster cannot store them.",
 	"cached_mirror_keys_refused":         "Estimated number of keys that the mirror's target cluster has refused and that the mirror will retry.",
 	"cached_mirror_stalled":              "1 if this node cannot send changes to the mirror's target cluster, and 0 otherwise.",

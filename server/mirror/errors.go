@@ -23,9 +23,16 @@ func (r refusal) lasting() bool {
 		r == refusal(protocol.ErrTooLong) || host.IsLongWrite(string(r))
 }
 
-// partial reports whether the target may accept other keys or databases. Any other error ends the link.
+// partial reports whether the target may accept other keys or databases. Any other error is about the target's node or
+// the connection, and ends the link.
 func (r refusal) partial() bool {
-	return strings.HasPrefix(string(r), "OOM ") || strings.HasPrefix(string(r), "NOPERM ") || r == refusal(protocol.ErrDBIndex)
+	switch protocol.Error(r).Code() {
+	case "OOM", "NOPERM", "MISCONF", "WRONGTYPE":
+		return true
+	case "ERR":
+		return !strings.HasPrefix(string(r), "ERR unknown ") && r != refusal(command.ErrMirrorAlone)
+	}
+	return false
 }
 
 // describeFailure explains why a link ended. It omits the local port, which changes with each retry.

@@ -98,6 +98,23 @@ func (g *Group) Marked(p, db int, key []byte, mark store.Mark) {
 	}
 }
 
+// Conflict is Mirror.Conflict for all.
+func (g *Group) Conflict(p, db int, key []byte, was store.Mark) {
+	for _, m := range g.mirrors() {
+		m.Conflict(p, db, key, was)
+	}
+}
+
+// NameOf returns the name of a mirror whose target is the given cluster, or "".
+func (g *Group) NameOf(cluster uint64) string {
+	for _, m := range g.mirrors() {
+		if m.peer.Load() == cluster {
+			return m.o.Name
+		}
+	}
+	return ""
+}
+
 // Figures are those of all mirrors, by name.
 func (g *Group) Figures() (list []Figures) {
 	for _, m := range g.mirrors() {

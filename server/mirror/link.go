@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // link is a connection to a node of the other cluster. A round's commands are pipelined per database. None
@@ -20,6 +21,9 @@ type link struct {
 	life  uint64 // another once it has lost keys
 	db    int    // selected
 	first int    // partition that the next round begins with
+
+	current   bool      // the other cluster has meta.FeatureRelease11
+	returning returning // as of the start of the current sweep
 
 	pending map[int]*pipeline // by database
 	greeted time.Time
@@ -181,6 +185,8 @@ func (l *link) hello(m *Mirror) error {
 		return errLostKeys
 	}
 	l.peer, l.life = peer, life
+	l.current = len(r.Elems) > 3 && r.Elems[3].Int >= command.Release11
+	m.peer.Store(peer)
 	return nil
 }
 

@@ -11,7 +11,8 @@
 // that was written a thousand times while the link was down is sent once. A change that the other
 // cluster refuses is retried without holding up the rest (refused.go).
 //
-// Promises: of two writes the one with the newer mark is kept in both clusters; what was sent twice
+// Promises: of two writes the one with the newer mark is kept in both clusters; a change of only the
+// TTL loses against any other write; what was sent twice
 // changes nothing; writers never wait for a mirror. Not promised: that nothing is lost with a
 // cluster (Figures tells by how much the other is behind), any order between keys, or an exact copy:
 // what is evicted, has expired or was flushed here stays there.
@@ -41,8 +42,9 @@ import (
 // Source is what is needed of the partitions: see shard.Log.
 type Source interface {
 	ClusterNumber() uint64
+	Life() uint64
 	MirrorState(p int, name string, version uint64) marks.MirrorState
-	SetCursor(p int, name string, c marks.Cursor)
+	UpdateMirrors(p int, update []byte)
 	Look(db *store.DB, p int, look func()) bool
 	LookAtKey(db *store.DB, p int, key []byte, look func()) bool
 }
@@ -85,7 +87,9 @@ type Mirror struct {
 
 	compared      time.Time // when compareRetention last ran
 	compareDenied bool      // further attempts would fill the target's ACL log
+	queuesChecked time.Time // when checkQueues last asked the target
 
+	conflicts conflicts
 	figures
 }
 
@@ -94,11 +98,13 @@ type figures struct {
 	answered atomic.Int64 // ms; when the other cluster has last answered
 	clockOff atomic.Int64 // ms that its clock is ahead
 	sent     atomic.Int64
-	lost     atomic.Int64 // changes that were not taken over: there is a newer one there
+	lost     atomic.Int64 // changes that a newer one of another cluster has replaced
 	dropped  atomic.Int64 // changes that the other cluster cannot take
 	fault    atomic.Pointer[string]
 	warning  atomic.Pointer[string] // from compareRetention
 	refusal  atomic.Pointer[string] // the target's last reply to a change that it refused
+	queues   atomic.Pointer[string] // from checkQueues
+	peer     atomic.Uint64          // see link.peer
 }
 
 const (
@@ -131,6 +137,7 @@ func (m *Mirror) Run(ctx context.Context) {
 			pause = retryFirst
 		}
 		m.fail(addr, err)
+		m.logConflicts()
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -184,6 +191,10 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 		if time.Since(saved) >= saveEvery {
 			saved = time.Now()
 			m.save()
+			m.logConflicts()
+			if err := m.checkQueues(l); err != nil {
+				return worked, err
+			}
 		}
 		if more {
 			continue
@@ -233,7 +244,7 @@ func (m *Mirror) save() {
 	for p := range m.parts {
 		s := m.o.Source.MirrorState(p, m.o.Name, m.o.Version)
 		if c, moved := m.parts[p].unsaved(s.Cursor); moved && s.Known {
-			m.o.Source.SetCursor(p, m.o.Name, c)
+			m.o.Source.UpdateMirrors(p, marks.CursorUpdate(m.o.Name, c))
 		}
 	}
 }
@@ -251,7 +262,7 @@ type Figures struct {
 	Lag      time.Duration `json:"lag"`       // the other cluster lacks what was written so long ago
 	ToSend   int64         `json:"to_send"`   // changes, at most
 	Sent     int64         `json:"sent"`      // changes, since the start of this node
-	Lost     int64         `json:"lost"`      // of them, those that a newer one there has won over
+	Lost     int64         `json:"lost"`      // changes that a newer one of another cluster has replaced
 	Dropped  int64         `json:"dropped"`   // changes that the other cluster cannot take
 	ClockOff time.Duration `json:"clock_off"` // how far its clock is ahead
 	Fault    string        `json:"fault"`     // why nothing is sent; "": nothing is wrong
@@ -264,6 +275,12 @@ type Figures struct {
 	// Led has one character per partition: '1' if these statistics include the partition, and '0' if not.
 	// It is empty in reports from earlier releases.
 	Led string `json:"led,omitempty"`
+
+	// Undecided describes deletions that the other cluster may lack, or may have undone.
+	Undecided string `json:"undecided,omitempty"`
+
+	// Delivered has, by the Life of a target, the time in ms before which it has received all writes.
+	Delivered map[uint64]int64 `json:"delivered,omitempty"`
 }
 
 // Add joins the figures of two nodes.
@@ -280,6 +297,8 @@ func (f Figures) Add(other Figures) Figures {
 	other.Refusal = cmp.Or(other.Refusal, f.Refusal)
 	other.Warning = cmp.Or(other.Warning, f.Warning)
 	other.Fault = cmp.Or(other.Fault, f.Fault)
+	other.Undecided = cmp.Or(other.Undecided, f.Undecided)
+	other.Delivered = earliest(f.Delivered, other.Delivered)
 	led := []byte(cmp.Or(other.Led, f.Led))
 	for p := range min(len(led), len(f.Led)) {
 		led[p] = max(led[p], f.Led[p])
@@ -301,6 +320,10 @@ func (m *Mirror) Figures() Figures {
 	if text := m.warning.Load(); text != nil {
 		f.Warning = *text
 	}
+	if text := m.queues.Load(); text != nil {
+		f.Warning = strings.TrimSpace(*text + " " + f.Warning)
+	}
+	f.Undecided = m.conflicts.describeUndecided()
 	now, leads := time.Now(), false
 	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Count())
 	for p := range led {
@@ -310,6 +333,7 @@ func (m *Mirror) Figures() Figures {
 		}
 		leads, led[p] = true, '1'
 		since, n := m.parts[p].behind(s)
+		f.Delivered = earliest(f.Delivered, m.parts[p].delivered(s))
 		f.Fault = cmp.Or(f.Fault, m.parts[p].fault())
 		f.Refused += m.parts[p].refusedCount.Load()
 		if since == 0 {

@@ -29,13 +29,14 @@ type partition struct {
 	stuck        atomic.Bool  // see noteProgress
 
 	// What follows belongs to Run.
-	owner    leadership   // in which cursor was confirmed
+	owner    leadership   // in which cursor was confirmed; written with mu held
 	rules    uint64       // the version of the colocation rules at the last begin
 	released uint64       // see marks.MirrorState
 	peer     uint64       // for new cursors; see move.go
 	next     marks.Cursor // confirmed, once all that was sent is answered
 	sweep    bool         // the other cluster has keys that it may have to drop: see sweep.go
 	flushed  []int        // the same, only in these databases
+	forgot   int64        // ms; if not 0, the sweep is also for the deletions that were forgotten until then
 	walk     *walk        // nil: the queue has all
 	refused  refusedKeys
 
@@ -112,6 +113,7 @@ func (pt *partition) restart() {
 		pt.cursor = pt.refused.before
 	}
 	pt.term, pt.walk, pt.sweep, pt.flushed, pt.refused = 0, nil, false, nil, refusedKeys{}
+	pt.forgot = 0
 	pt.refusedCount.Store(0)
 	pt.queue, pt.bytes, pt.listening, pt.full = nil, 0, false, false
 }
@@ -145,12 +147,7 @@ func (pt *partition) unsaved(known marks.Cursor) (c marks.Cursor, yes bool) {
 
 // behind tells how many changes are not confirmed, at most, and since when the first; 0: for ever.
 func (pt *partition) behind(s marks.MirrorState) (since, n int64) {
-	pt.mu.Lock()
-	defer pt.mu.Unlock()
-	c := s.Cursor
-	if pt.term == s.Term {
-		c = pt.cursor
-	}
+	c := pt.confirmed(s)
 	if !s.Known {
 		return 0, 1
 	}
@@ -159,4 +156,14 @@ func (pt *partition) behind(s marks.MirrorState) (since, n int64) {
 		n = max(n, 1)
 	}
 	return c.Time, n
+}
+
+// confirmed returns the most recent cursor that the target has confirmed, apart from refused changes.
+func (pt *partition) confirmed(s marks.MirrorState) marks.Cursor {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	if pt.term == s.Term || pt.owner == (leadership{s.Epoch, s.Term}) && pt.cursor.Order > s.Cursor.Order {
+		return pt.cursor
+	}
+	return s.Cursor
 }

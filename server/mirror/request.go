@@ -6,6 +6,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -16,6 +17,7 @@ type request struct {
 	change  change
 	mark    store.Mark // that was sent
 	deletes bool       // the change is a deletion
+	known   bool       // see keyValue
 	retry   bool       // of dropOlder and dropOwn: the refused change may succeed later
 }
 
@@ -44,16 +46,22 @@ func (l *link) apply(pt *partition, c change, v *keyValue) {
 			payload, options = packed, append(options, "S2")
 		}
 	}
+	if l.current && (v.mark.Tick != 0 || v.mark.Touched != 0) {
+		options = append(options, "VERSION", unsigned(v.mark.Tick), signed(v.mark.Touched))
+		if v.known {
+			options = append(options, "KNOWN")
+		}
+	}
 	n := len(words) + len(options)
-	if payload != nil {
+	if payload != nil || options != nil {
 		n++
 	}
-	out := l.add(c.db, request{kind: applyChange, part: pt, change: c, mark: v.mark, deletes: payload == nil})
+	out := l.add(c.db, request{kind: applyChange, part: pt, change: c, mark: v.mark, deletes: payload == nil, known: v.known})
 	out.Array(n)
 	for _, word := range words {
 		out.BulkString(word)
 	}
-	if payload != nil {
+	if payload != nil || options != nil {
 		out.Bulk(payload)
 	}
 	for _, word := range options {
@@ -72,7 +80,11 @@ func (l *link) invalidateTag(pt *partition, c change) {
 // dropReplaced deletes the target's old value of a key whose change the target cannot store.
 func (l *link) dropReplaced(q request, retry bool) {
 	q.kind, q.retry = dropOlder, retry
-	l.add(q.change.db, q).Command("MIRROR", "DROP", q.change.key, unsigned(q.mark.Writer), signed(q.mark.Stamp), unsigned(l.peer))
+	words := []string{"MIRROR", "DROP", q.change.key, unsigned(q.mark.Writer), signed(q.mark.Stamp), unsigned(l.peer)}
+	if l.current && q.mark.Tick != 0 {
+		words = append(words, "TICK", unsigned(q.mark.Tick))
+	}
+	l.add(q.change.db, q).Command(words...)
 }
 
 func (l *link) dropOwn(q request) {
@@ -95,13 +107,13 @@ func (m *Mirror) handleReply(l *link, q request, r protocol.Reply) error {
 	case applyChange:
 		m.sent.Add(1)
 		if r.Int == 0 {
-			m.lost.Add(1)
+			m.noteIgnored(q)
 		}
 		q.part.refused.settle(q.change)
 	case invalidate:
 		q.part.refused.settle(q.change)
 	case dropOlder:
-		if q.retry && r.Int == 1 && !q.deletes {
+		if q.retry && (r.Int == 1 && !q.deletes || q.mark.Touched != 0) { // a refused TTL leaves the copy as it is
 			q.part.refuse(q.change)
 		} else {
 			q.part.refused.settle(q.change)
@@ -124,7 +136,7 @@ func (m *Mirror) handleRefusal(l *link, q request, why refusal) error {
 		l.dropOwn(q)
 	case !why.partial():
 		return why
-	case q.kind == applyChange:
+	case q.kind == applyChange && why != refusal(command.ErrMirrorClock):
 		m.noteRefusal(why)
 		l.dropReplaced(q, true)
 	default:

@@ -15,6 +15,9 @@ import (
 // cluster then drops the keys that came from here and are here no more. As a side effect, it also drops the
 // copies of keys that were evicted or flushed here.
 //
+// After deletions whose tombstones did not fit, the other cluster also drops the keys that it wrote itself, if it had
+// delivered them here by then. It keeps its other keys, which may be new.
+//
 // A mirror of invalidations drops all keys that the sweep finds, because any of them may be stale. It also
 // sweeps a database that was flushed here.
 
@@ -34,16 +37,38 @@ func (pt *partition) sweeps() bool         { return pt.sweep || len(pt.flushed) 
 func (pt *partition) sweepsIn(db int) bool { return pt.sweep || slices.Contains(pt.flushed, db) }
 
 // sweep sweeps for the partitions that need it.
-func (m *Mirror) sweep(l *link) error {
+func (m *Mirror) sweep(l *link) (err error) {
+	// The target is asked first, so that a key which it has delivered, and which is then missing here, is really gone.
+	if l.returning, err = m.askBeforeSweep(l); err != nil {
+		return err
+	}
+
 	for db := range m.o.Keyspace.Databases() {
 		if err := m.sweepDatabase(l, db); err != nil {
 			return err
 		}
 	}
 	for p := range m.parts {
-		m.parts[p].sweep, m.parts[p].flushed = false, nil
+		m.parts[p].sweep, m.parts[p].flushed, m.parts[p].forgot = false, nil, 0
 	}
 	return nil
+}
+
+// askBeforeSweep returns what the target mirrors back, if the sweep is for forgotten deletions.
+func (m *Mirror) askBeforeSweep(l *link) (returning, error) {
+	forgot := false
+	for p := range m.parts {
+		forgot = forgot || m.parts[p].forgot != 0
+	}
+
+	switch {
+	case !forgot || m.o.Names:
+		return nil, nil
+	case !l.current:
+		m.noteUndecided("the target runs an earlier release, and keeps the deleted keys that it wrote itself")
+		return nil, nil
+	}
+	return m.askReturning(l)
 }
 
 func (m *Mirror) sweepDatabase(l *link, db int) error {
@@ -106,6 +131,10 @@ func (m *Mirror) dropCopy(l *link, key []byte) error {
 		return err
 	}
 	l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(m.db.Now()))
+	if pt.forgot != 0 && l.current {
+		l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(pt.forgot),
+			unsigned(l.peer), "DELIVERED", signed(l.returning.delivered(string(key))))
+	}
 	return nil
 }
 

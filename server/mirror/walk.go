@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"math"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
@@ -22,7 +23,6 @@ type walk struct {
 
 const (
 	stepKeys  = 128 // keys that are looked at while a stripe is locked
-	unmarked  = 1   // stamp of a key without a mark
 	mostValue = 64 << 20
 	marksLast = 3500 * 1000 // ms; a little less than deleted keys have marks
 )
@@ -65,6 +65,9 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 		pt.restart()
 		return false
 	case s.Moving:
+		return false
+	case s.Upgraded && s.Current != l.current:
+		m.o.Source.UpdateMirrors(pt.p, marks.CurrentUpdate(m.o.Name, l.current))
 		return false
 	case s.Rules != pt.rules, s.Term != pt.term, s.Epoch != pt.owner.epoch, pt.refused.needsWalk():
 		m.begin(pt, s, l.life)
@@ -123,6 +126,9 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 			if w.since.Order < max(s.Expired, s.Lost) {
 				pt.sweep = true // asked now, since a mark may expire or be evicted before the walk comes to it
 			}
+			if w.since.Order < s.Forgotten {
+				pt.sweep, pt.forgot = true, s.ForgottenAt
+			}
 			pt.walk, pt.next = nil, w.end
 			return true // to what was queued meanwhile
 		}
@@ -161,7 +167,7 @@ func (m *Mirror) step(p int, w *walk) (ok bool) {
 			if m.o.Names {
 				last = mark.Wrong
 			}
-			wanted := mark.Writer == m.o.Source.ClusterNumber() && last > w.since.Order
+			wanted := (mark.Writer == m.o.Source.ClusterNumber() || mark.Touched != 0) && last > w.since.Order
 			if all {
 				_, there := m.db.Peek(key) // else it was sent with the keys
 				wanted = !there
@@ -205,15 +211,21 @@ func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 	}
 	queued := c.mark != store.Mark{}
 	switch {
-	case queued && v.marked && v.mark != c.mark:
+	case queued && v.marked && v.mark.Order != c.mark.Order:
 		return true // it has changed again, and is queued again, or the other cluster has changed it
 	case queued && !v.marked: // if the key was evicted, the old copy is deleted
 		v.mark = c.mark
 	case !v.marked && v.payload == nil:
 		return true
 	case !v.marked:
-		v.mark = store.Mark{Stamp: unmarked, Writer: m.o.Source.ClusterNumber()}
+		v.mark = store.Mark{Stamp: command.UnmarkedStamp, Writer: m.o.Source.ClusterNumber()}
+	case v.payload == nil && v.mark.Touched != 0 && v.mark.Outlives:
+		v.mark.Touched = math.MaxInt64 // a shortened TTL has ended the version, whatever other clusters do to its TTL
 	}
+	if m.heals(pt, c, v.mark) {
+		return true
+	}
+	v.known = m.hasDelivered(pt, l, v.mark)
 	if len(v.payload) > mostValue {
 		m.dropped.Add(1)
 		m.o.Logger.Warn("mirror skipped a value that is too large to send to the target cluster", "mirror", m.o.Name, "bytes", len(v.payload))
@@ -227,6 +239,32 @@ func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 	return true
 }
 
+// heals sets a change aside and corrects its mark, if many quick writes have moved its stamp too far into the future.
+// That happens only in a cluster that runs an earlier release, or mirrors to one.
+func (m *Mirror) heals(pt *partition, c change, mark store.Mark) bool {
+	if mark.Stamp <= m.db.Now()+command.MaxAhead || mark.Writer != m.o.Source.ClusterNumber() ||
+		!m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version).Upgraded {
+		return false
+	}
+	m.o.Source.UpdateMirrors(pt.p, marks.HealUpdate(c.db, c.key))
+	pt.refuse(c)
+	return true
+}
+
+// hasDelivered reports whether only the TTL of a change is new to the target.
+func (m *Mirror) hasDelivered(pt *partition, l *link, mark store.Mark) bool {
+	if mark.Touched == 0 {
+		return false
+	}
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	c := pt.cursor
+	if !pt.refused.since.IsZero() {
+		c = pt.refused.before
+	}
+	return c.Time != 0 && (mark.Writer == l.peer || mark.Stamp < c.Time-commitLag)
+}
+
 // keyValue is a key as it is now.
 type keyValue struct {
 	mark    store.Mark
@@ -234,6 +272,7 @@ type keyValue struct {
 	payload []byte // nil: it is not there
 	expires int64
 	leased  bool // payload is one of the read-through family
+	known   bool // see hasDelivered
 }
 
 // read reads a key in its current partition, which a split may have changed since the key was queued.

@@ -123,7 +123,7 @@ func New(o Options) *Log {
 	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
 	for p, m := range marks.NewStates(h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
-			replicas[p].Observers.Add(replica.Marked, o.Mirrors)
+			replicas[p].Observers.Add(replica.Marked|replica.Conflicted, o.Mirrors)
 		}
 	}
 	l.Machine = machine.New(h, l.rounds, shared, replicas, machine.Config{Unknown: o.Unknown, Joining: o.Joining})

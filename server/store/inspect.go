@@ -23,6 +23,7 @@ type Inspection struct {
 	Rule    *Prefix // that sets its policy, or else its longest prefix; nil if none applies
 	Policy  string
 	History KeyHistory // of a missing key
+	Mark    Mark       // zero unless the key is or was mirrored
 }
 
 // Inspect describes a key without marking an access. It searches all records of the key's prefix in one stripe.
@@ -39,6 +40,11 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 		if i := slices.IndexFunc(rules, func(p Prefix) bool { return p.Name == h.Name }); i >= 0 {
 			in.Rule = &rules[i]
 		}
+	}
+
+	if db.KeepsMarks() {
+		db.Select(n)
+		in.Mark, _ = db.Mark(key)
 	}
 
 	switch handle, e := s.findEntry(s.dbs[n], hash, key); {

@@ -118,6 +118,7 @@ type Keyspace struct {
 		pacer   reserve.Pacer
 		spills  spills
 	}
+	markKeepers   []MarkKeeper
 	queues        atomic.Bool // see Queues
 	evictedQueues atomic.Uint64
 

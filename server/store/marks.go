@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -18,21 +19,37 @@ import (
 //
 // Price: as much as the key's name and some 70 bytes.
 
-// Mark is what is known of the last change of a key.
+// Mark is what is known of the last change of a key. Stamp, Tick and Writer identify the version of its value.
 type Mark struct {
-	Stamp  int64  // in ms, or one more than the mark before: the larger one wins
-	Writer uint64 // the cluster that made the change
+	Stamp  int64  // in ms, and at least that of the mark before: the larger one wins
+	Tick   uint64 // orders the versions with one Stamp
+	Writer uint64 // the cluster that wrote the version
 	Order  uint64 // place among the changes of the partition; 0: it came from another cluster
 	Wrong  uint64 // the same of the last change by which copies elsewhere were wrong: of any but a fill
 
+	// Touched is when any cluster last changed only the TTL of this version, in µs; 0: never.
+	Touched int64
+
 	Outlives bool // the mark expires later than its key, and is counted among those of deleted keys
+	Held     bool // it does not expire until all mirrors have confirmed it
 }
 
-const markLen = 33
+const (
+	markLen    = 33 // without Tick and Touched, which earlier releases lack
+	maxMarkLen = markLen + 2*binary.MaxVarintLen64
+
+	markOutlives, markHeld = 1, 2
+)
 
 // Newer tells whether a change with mark m wins over one with mark other.
 func (m Mark) Newer(other Mark) bool {
-	return m.Stamp > other.Stamp || m.Stamp == other.Stamp && m.Writer > other.Writer
+	return cmp.Or(cmp.Compare(m.Stamp, other.Stamp), cmp.Compare(m.Tick, other.Tick), cmp.Compare(m.Writer, other.Writer),
+		cmp.Compare(m.Touched, other.Touched)) > 0
+}
+
+// SameVersion reports whether two marks belong to the same write, whatever happened to its TTL afterwards.
+func (m Mark) SameVersion(other Mark) bool {
+	return m.Stamp == other.Stamp && m.Tick == other.Tick && m.Writer == other.Writer
 }
 
 // Append appends the encoding that ReadMark reads.
@@ -40,15 +57,57 @@ func (m Mark) Append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(m.Stamp))
 	b = binary.LittleEndian.AppendUint64(b, m.Writer)
 	b = binary.LittleEndian.AppendUint64(b, m.Order)
-	return pack.AppendFlag(binary.LittleEndian.AppendUint64(b, m.Wrong), m.Outlives)
+	b = binary.LittleEndian.AppendUint64(b, m.Wrong)
+
+	var flags byte
+	if m.Outlives {
+		flags |= markOutlives
+	}
+	if m.Held {
+		flags |= markHeld
+	}
+	b = append(b, flags)
+
+	if m.Tick == 0 && m.Touched == 0 {
+		return b
+	}
+	return pack.AppendUvarints(b, m.Tick, uint64(m.Touched))
 }
 
 // ReadMark reads what a snapshot has as the value of a mark.
 func ReadMark(b []byte) (m Mark, ok bool) {
-	if len(b) != markLen {
+	if len(b) < markLen {
 		return m, false
 	}
-	return Mark{Stamp: int64(u64(b)), Writer: u64(b[8:]), Order: u64(b[16:]), Wrong: u64(b[24:]), Outlives: b[32] != 0}, true
+	m = Mark{Stamp: int64(u64(b)), Writer: u64(b[8:]), Order: u64(b[16:]), Wrong: u64(b[24:]),
+		Outlives: b[32]&markOutlives != 0, Held: b[32]&markHeld != 0}
+
+	d := pack.Reader{Rest: b[markLen:]}
+	if d.More() {
+		m.Tick, m.Touched = d.Uvarint(), int64(d.Uvarint())
+	}
+	return m, !d.Bad && !d.More()
+}
+
+// MarkKeeper is the part of a partition's replicated state that another cluster's changes depend on.
+type MarkKeeper interface {
+	// Forgotten returns the time of the last deletion that has no tombstone, or 0, and whether a mirror has yet to
+	// confirm it.
+	Forgotten() (until int64, unconfirmed bool)
+	// Conflict is told of a local change that another cluster's change replaces, with the key's stripe locked.
+	// If was is zero, that change creates a key whose deletion may have been forgotten.
+	Conflict(db int, key []byte, was Mark)
+}
+
+// SetMarkKeepers sets the keeper of each partition. It must be called before any key has a mark.
+func (ks *Keyspace) SetMarkKeepers(keepers []MarkKeeper) { ks.markKeepers = keepers }
+
+// MarkKeeper returns the keeper of a key's partition, or nil.
+func (db *DB) MarkKeeper(key []byte) MarkKeeper {
+	if keepers := db.v.ks.markKeepers; keepers != nil {
+		return keepers[db.Layout().Of(key)]
+	}
+	return nil
 }
 
 // isMarks tells whether a database is an index of marks.
@@ -101,9 +160,9 @@ func (db *DB) MarkWithExpiry(key []byte) (m Mark, expireAt int64, there bool) {
 
 // SetMark gives a key another mark, which goes at expireAt; 0: never.
 func (db *DB) SetMark(key []byte, m Mark, expireAt int64) {
-	var b [markLen]byte
-	sh := shape{kind: String, enc: EmbStr, valLen: markLen, expire: expireAt}
-	copy(db.marks().fill(key, &sh), m.Append(b[:0]))
+	b := m.Append(make([]byte, 0, maxMarkLen))
+	sh := shape{kind: String, enc: EmbStr, valLen: len(b), expire: expireAt}
+	copy(db.marks().fill(key, &sh), b)
 }
 
 // DropMark forgets the mark of a key.

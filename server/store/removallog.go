@@ -20,6 +20,7 @@ const (
 	CauseFlushed  // it existed when its database was flushed
 	CauseReplayed // by a command from the append-only file or a Redis primary, which has no cause or time
 	causeMoved    // by a colocation rule, which may have dropped it; this hides its earlier records
+	CauseMirrored // deleted by another cluster
 
 	// These describe a whole database, and not one key.
 	CauseDatabaseFlushed

@@ -153,7 +153,10 @@ func (db *DB) Expire(key []byte, at int64) bool {
 
 // Delete removes a key and tells whether it was there. An expired one counts
 // as expired, not as deleted.
-func (db *DB) Delete(key []byte) bool {
+func (db *DB) Delete(key []byte) bool { return db.DeleteAs(key, CauseDeleted) }
+
+// DeleteAs is Delete with the cause that the key's removal record gets.
+func (db *DB) DeleteAs(key []byte, cause Cause) bool {
 	hash := db.v.hashOf(key)
 	db.sample(AccessDelete, hash, key)
 	s := db.v.ks.stripe(hash)
@@ -167,7 +170,7 @@ func (db *DB) Delete(key []byte) bool {
 		db.noteExpiry(s, handle, e, true)
 	}
 	if !gone || e.leased() && !e.expired(db.v.cutoff) {
-		db.v.recordCommand(s, e, hash, CauseDeleted)
+		db.v.recordCommand(s, e, hash, cause)
 	}
 	if len(s.removedHidden) > 0 {
 		db.v.takeRemovedHidden(s)

@@ -54,3 +54,37 @@ func TestUpgradeHealsTheMirrorMarksOfTags(t *testing.T) {
 		return source.VerifyReplicas(testcluster.Timeout)
 	}))
 }
+
+// Release 0.7.0 orders changes by their stamps alone, and takes a new TTL for a write.
+func TestMirrorsWithThePreviousReleaseConverge(t *testing.T) {
+	suite.Long(t)
+	o := options(1, "--cluster-enabled", "yes", "--replicas", "1", "--partitions", "1")
+	current := testcluster.Run(t, o)
+	o.Binary = earlier(t, "0.7.0")
+	regions := []*testcluster.Cluster{current, testcluster.Run(t, o)}
+	for i, region := range regions {
+		must(t, region.Node(0).Client(t), "MIRROR", "ADD", "other", regions[1-i].Node(0).Addr(), "PREFIX", "session:")
+	}
+
+	for i, region := range regions {
+		client := region.Node(0).Client(t)
+		await := func(want string, args ...string) {
+			t.Helper()
+			noError(t, regions[1-i].Await("the mirror", testcluster.Timeout, func(n *testcluster.Node) error {
+				if got, err := n.Do(args...); fmt.Sprint(got) != want {
+					return fmt.Errorf("region %d: %v: %v, %v; want %s", 1-i, args, got, err, want)
+				}
+				return nil
+			}))
+		}
+		key := fmt.Sprint("session:", i)
+		for n := range 500 {
+			must(t, client, "SET", key, fmt.Sprint(n))
+		}
+		await("499", "GET", key)
+		must(t, client, "EXPIREAT", key, "4000000000")
+		await("4000000000", "EXPIRETIME", key)
+		must(t, client, "DEL", key)
+		await("0", "EXISTS", key)
+	}
+}

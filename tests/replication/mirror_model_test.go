@@ -211,9 +211,11 @@ func (m *mirrorModel) write() {
 	if !strings.Contains(reply, "(error)") {
 		m.noteNamedKeys(cmd, call, db)
 	}
+	// A new TTL does not replace a different value on the target.
+	onlyTTL := m.mode == "VALUES" && (strings.Contains(cmd.Name, "EXPIRE") || strings.HasSuffix(cmd.Name, "PERSIST") || strings.HasSuffix(cmd.Name, "GETEX"))
 	for key := range m.keys {
 		if before[key] != m.source[key] {
-			m.written[key] = true
+			m.written[key] = m.written[key] || !onlyTTL || m.source[key] == ""
 		}
 	}
 }

@@ -59,6 +59,12 @@ func describe(x *activity.Explanation) (facts []activity.Fact) {
 			add("records", "go back to %s", when(r.Since))
 		}
 	}
+	switch m := x.Mirror; {
+	case m != nil && m.Time > 1:
+		add("mirror", "last changed at %s by %s", timestamp(m.Time), m.From)
+	case m != nil:
+		add("mirror", "copied from %s", m.From)
+	}
 	add("rule", "%s", ruleText(x.Rule))
 	if len(x.Nodes) > 0 {
 		add("nodes", "%s", strings.Join(x.Nodes, ", "))
@@ -80,6 +86,8 @@ func causeText(r *activity.Removal) string {
 		return "evicted for " + r.Limit
 	case r.Cause == "evicted":
 		return "evicted for maxmemory or the quota of its prefix (the leader did not report which)"
+	case r.Mirrored:
+		return "deleted by the mirror of another cluster"
 	case r.Cause == "deleted":
 		return "deleted by a command"
 	case r.Cause == "renamed":

@@ -39,6 +39,7 @@ type testimony struct {
 	Policy string               `json:"policy"`
 	Value  *activity.KeyValue   `json:"value"`
 	Record *activity.KeyRecords `json:"record"`
+	Mirror *activity.KeyMirror  `json:"mirror"`
 
 	// These are set for a missing key that a colocation rule has moved: see store.Keyspace.FormerHistory.
 	MovedBy int64                `json:"moved_by"`
@@ -74,6 +75,7 @@ func (r *Reporter) Explain(db int, key []byte, may func(command string) bool) (*
 	if x.Time = r.o.Now().UnixMilli(); len(list) > 0 {
 		first := list[0]
 		x.State, x.Rule, x.Policy, x.Value, x.Record = first.State, first.Rule, first.Policy, first.Value, bestRecords(list)
+		x.Mirror = first.Mirror
 		if first.MovedBy != 0 && x.Record != nil {
 			x.Record = acrossMove(x.Record, former, first.MovedBy)
 		}
@@ -212,6 +214,11 @@ func (r *Reporter) testify(q keyQuery) *testimony {
 	if t.Policy = in.Policy; in.Rule != nil {
 		t.Rule = &activity.KeyRule{Prefix: activity.Text(in.Rule.Name), Quota: in.Rule.Quota, Percent: in.Rule.Percent}
 	}
+	if r.o.Origin != nil {
+		if from := r.o.Origin(in.Mark); from != "" {
+			t.Mirror = &activity.KeyMirror{From: from, Time: in.Mark.Stamp}
+		}
+	}
 	if in.Exists || in.Hidden {
 		if t.State = exists; in.Hidden {
 			t.State = hidden
@@ -244,6 +251,7 @@ var removals = map[store.Cause]activity.Removal{
 	store.CauseQuota:           {Cause: "evicted", Limit: "quota"},
 	store.CauseEvicted:         {Cause: "evicted"},
 	store.CauseDeleted:         {Cause: "deleted"},
+	store.CauseMirrored:        {Cause: "deleted", Mirrored: true},
 	store.CauseRenamed:         {Cause: "renamed"},
 	store.CauseFlushed:         {Cause: "flushed"},
 	store.CauseReplayed:        {Cause: "replayed"},

@@ -31,6 +31,8 @@ type Options struct {
 
 	// AppliedTime returns the time of the last entry that this node has applied in a partition, in ms.
 	AppliedTime func(partition int) int64
+	// Origin, if set, describes the other cluster that has written a mark's version, or returns "".
+	Origin func(store.Mark) string
 }
 
 // Reporter produces reports. It is safe for concurrent use.

@@ -52,9 +52,11 @@ func Commands() []admin.Command[Handler] {
 		}, Run: inCluster(Handler.del)},
 		{Command: command.Command{
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
+			Syntax:  "[incarnation]",
 			Summary: "Returns this cluster's ID and current time.",
-			Notes:   []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster."},
-			Flags:   command.AnyUser | command.NoScript | command.NoMulti,
+			Notes: []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster.",
+				"With the source's `incarnation`, the reply lists the prefixes that this cluster mirrors back to it, each with the time before which all writes have been delivered."},
+			Flags: command.AnyUser | command.NoScript | command.NoMulti | command.Unbounded,
 		}, Run: inCluster(Handler.hello)},
 		{Command: command.Command{
 			Name: "LIST", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of mirrors",
@@ -138,11 +140,58 @@ func (h Handler) hello(c *engine.Call) {
 		c.Out.Error(protocol.ErrLoading)
 		return
 	}
-	c.Out.Array(3)
+	if len(c.Args) > 2 {
+		h.listDelivered(c)
+		return
+	}
+
+	c.Out.Array(4)
 	c.Out.BulkString(strconv.FormatUint(m.shards.ClusterNumber(), 10))
 	c.Out.BulkString(strconv.FormatUint(m.shards.Life(), 10))
 	c.Out.Int(m.o.Now().UnixMilli())
+	c.Out.Int(int64(m.o.Member.Node().Feature()))
 }
+
+// listDelivered replies with the prefixes whose values the caller's cluster has received from this one.
+func (h Handler) listDelivered(c *engine.Call) {
+	life, err := strconv.ParseUint(string(c.Args[2]), 10, 64)
+	if err != nil || len(c.Args) > 3 {
+		c.Out.Error(protocol.ErrSyntax)
+		return
+	}
+
+	all, figures := h.Mirrors.o.Member.Node().Meta().Mirrors, h.Mirrors.clusterFigures()
+	delivered := map[string]int64{}
+	for name, encoded := range all {
+		d, _ := decodeDefinition(encoded)
+		f := figures[name]
+		if d.Mode == modeInvalidate {
+			continue
+		}
+		if strings.Contains(f.Led, "0") {
+			c.Out.Error(errNoLeader)
+			return
+		}
+
+		until, returns := f.Delivered[life]
+		if len(f.Delivered) > 1 { // some partitions have yet to reach this incarnation
+			until = 0
+		}
+		for _, prefix := range d.Prefixes {
+			if returns {
+				delivered[prefix] = max(delivered[prefix], until)
+			}
+		}
+	}
+
+	c.Out.Array(2 * len(delivered))
+	for _, prefix := range slices.Sorted(maps.Keys(delivered)) {
+		c.Out.BulkString(prefix)
+		c.Out.Int(delivered[prefix])
+	}
+}
+
+const errNoLeader = protocol.Error("TRYAGAIN a partition has no leader, so the progress of its mirrors is unknown")
 
 func (h Handler) list(c *engine.Call) {
 	all := h.Mirrors.o.Member.Node().Meta().Mirrors
@@ -173,6 +222,6 @@ func (h Handler) list(c *engine.Call) {
 		text("fault", f.Fault)
 		number("refused", f.Refused)
 		text("refusal", f.Refusal)
-		text("warning", f.Warning)
+		text("warning", strings.TrimSpace(f.Undecided+" "+f.Warning))
 	}
 }

@@ -61,7 +61,24 @@ func (m *Mirrors) Attach(shards *shard.Log) {
 }
 
 // Observe implements replica.Observer. It notifies the senders that a mirrored key has changed.
-func (m *Mirrors) Observe(c replica.Change) { m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark) }
+func (m *Mirrors) Observe(c replica.Change) {
+	if c.Kind == replica.Conflicted {
+		m.senders.Conflict(c.Partition, c.DB, c.Key, c.Mark)
+	} else {
+		m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark)
+	}
+}
+
+// Origin describes the cluster that has written a mark's version, or returns "" if this one has.
+func (m *Mirrors) Origin(mark store.Mark) string {
+	if m.shards == nil || mark.Writer == 0 || mark.Writer == m.shards.ClusterNumber() {
+		return ""
+	}
+	if name := m.senders.NameOf(mark.Writer); name != "" {
+		return fmt.Sprintf("the cluster of mirror %q", name)
+	}
+	return fmt.Sprintf("cluster %d, which mirrors to this one", mark.Writer)
+}
 
 // Close stops all senders and waits for them.
 func (m *Mirrors) Close() { m.senders.Close() }
@@ -152,6 +169,10 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		case f.Refused > 0:
 			list = append(list, cluster.Problem{What: fmt.Sprintf("the target of mirror %s refuses to store %d keys: %s", name, f.Refused, f.Refusal),
 				Remedy: "resolve the error on the target cluster. The mirror retries the keys automatically"})
+		}
+		if f.Undecided != "" {
+			list = append(list, cluster.Problem{What: "mirror " + name + ": " + f.Undecided,
+				Remedy: "delete those keys again, for example by ending all sessions from before the outage. This report lasts for an hour"})
 		}
 	}
 	return list

@@ -9,10 +9,8 @@ import (
 // SetMirrors sets the mirrors from the cluster's metadata, sorted by name.
 func (m *Machine) SetMirrors(list []marks.Mirror) { m.mirrors.Store(&list) }
 
-// SetCursor logs a mirror's progress in a partition that this node leads. The update may be lost, so callers repeat it.
-func (m *Machine) SetCursor(p int, name string, c marks.Cursor) {
-	m.replicas[p].ProposeMirrors(marks.CursorUpdate(name, c))
-}
+// UpdateMirrors logs an update from package marks in a partition that this node leads. It may be lost, so callers repeat it.
+func (m *Machine) UpdateMirrors(p int, update []byte) { m.replicas[p].ProposeMirrors(update) }
 
 // MirrorState returns the progress of a mirror in a partition. It is zero unless this node leads the partition.
 func (m *Machine) MirrorState(p int, name string, version uint64) marks.MirrorState {

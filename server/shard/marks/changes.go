@@ -22,11 +22,13 @@ type marker struct {
 	db     *store.DB
 	now    int64
 	listed bool // the entry's calls list their changes
-	held   bool // the partition's stripes are locked
+	locked bool // the partition's stripes are locked
+
+	keepsReleased bool // the tombstones that this entry releases last for releasedTTL
 }
 
-func (st *State) marker(db *store.DB, e *wire.Entry, held bool) marker {
-	return marker{State: st, db: db, now: e.Now, listed: e.Version >= command.ListsChangesFrom, held: held}
+func (st *State) marker(db *store.DB, e *wire.Entry, locked bool) marker {
+	return marker{State: st, db: db, now: e.Now, listed: e.Version >= command.ListsChangesFrom, locked: locked}
 }
 
 // MayHaveMark reports whether a change to a key can affect its mark.
@@ -112,13 +114,25 @@ func (m marker) markChange(ch command.Change) {
 	defer m.unlock()
 	was, there := m.db.Mark(ch.Key)
 	next := m.nextMark(was)
+	if ch.TTLOnly && m.ordersExactly() {
+		next = m.touch(was, next.Order)
+	}
+	if last := m.consumed.Load(); ch.Consumed && (last == nil || *last != string(ch.Key)) {
+		key := string(ch.Key)
+		m.consumed.Store(&key)
+	}
+
 	switch {
 	case ch.Fill && m.mirroredAs(ch.Key, false): // a loaded value makes no other cluster's value stale
 		next.Wrong = was.Wrong
 	case ch.Fill, !there && !m.mirrored(ch.Key):
 		return
 	}
-	m.keepMark(ch, next)
+	if m.holds.Load() && m.mirrored(ch.Key) {
+		m.holdMark(ch, next)
+	} else {
+		m.keepMark(ch, next)
+	}
 }
 
 // markEvicted drops the mark of an evicted key. A mirror that has not sent the key's last change must sweep.
@@ -157,7 +171,33 @@ func (m marker) countDeleted(key []byte) {
 	}
 }
 
-// keepMark gives a key its mark, for as long as that is needed.
+// holdMark gives a mirrored key its mark. The mark is held if the remote copy would otherwise outlive it.
+func (m marker) holdMark(ch command.Change, mark store.Mark) {
+	was, until, there := m.db.MarkWithExpiry(ch.Key)
+	v, found := m.db.Peek(ch.Key)
+	var expireAt int64
+	if found {
+		expireAt = v.ExpireAt()
+	}
+
+	// A key without a mark is older than its mirror, so its copy may have any TTL.
+	expiresSoon := expireAt != 0 && expireAt < m.now+tombstoneTTL
+	shortened := expiresSoon && (there || !ch.Created) && (until == 0 || until > expireAt)
+	switch {
+	case (!found || shortened || was.Held) && m.hold(ch.Key, mark, was, found):
+	case found:
+		if expiresSoon && !ch.Fill && m.mirroredAs(ch.Key, true) {
+			m.shortLived.note(mark.Order, expireAt)
+		}
+		m.db.SetMark(ch.Key, mark, expireAt)
+	default:
+		m.db.DropMark(ch.Key)
+	}
+	m.announce(ch.Key, mark)
+}
+
+// keepMark is holdMark for a key that only other clusters mirror, and for entries that earlier releases apply. It
+// keeps a tombstone for tombstoneTTL.
 func (m marker) keepMark(ch command.Change, mark store.Mark) {
 	v, found := m.db.Peek(ch.Key)
 	switch {
@@ -214,9 +254,12 @@ func (m marker) markTags(tags [][]byte) {
 		m.lock(tag)
 		was, _ := m.db.Mark(tag)
 		mark := m.nextMark(was)
-		if m.addTombstone(tag) {
+		switch {
+		case m.holds.Load():
+			m.hold(tag, mark, was, false)
+		case m.addTombstone(tag):
 			m.db.SetMark(tag, mark, m.now+tombstoneTTL)
-		} else {
+		default:
 			m.lost.Store(mark.Order)
 		}
 		m.announce(tag, mark)
@@ -224,9 +267,47 @@ func (m marker) markTags(tags [][]byte) {
 	}
 }
 
+// ordersExactly reports whether marks may have a Tick and Touched. The targets of earlier releases compare only stamps.
+func (st *State) ordersExactly() bool {
+	return st.holds.Load() && !slices.ContainsFunc(st.mirrorList(), func(m Mirror) bool { return !m.Names && !m.Current })
+}
+
+// nextMark returns the mark of a write, which wins over the previous one even if another cluster's clock is ahead.
 func (m marker) nextMark(was store.Mark) store.Mark {
 	n := m.changes.Load() + 1
-	return store.Mark{Stamp: max(m.now, was.Stamp+1), Writer: m.host.ClusterNumber(), Order: n, Wrong: n}
+	next := store.Mark{Stamp: max(m.now, was.Stamp+1), Writer: m.host.ClusterNumber(), Order: n, Wrong: n}
+	if was.Stamp >= m.now && m.ordersExactly() { // the stamp of a busy key would run into the future
+		next.Stamp, next.Tick = was.Stamp, was.Tick+1
+	}
+	return next
+}
+
+// touch returns the mark of a change to only the TTL. It keeps the version, so it loses against any other write.
+func (m marker) touch(was store.Mark, order uint64) store.Mark {
+	if was.Stamp == 0 {
+		was = store.Mark{Stamp: command.UnmarkedStamp, Writer: m.host.ClusterNumber()}
+	}
+	return store.Mark{Stamp: was.Stamp, Tick: was.Tick, Writer: was.Writer, Touched: max(m.now*1000, was.Touched+1), Order: order, Wrong: order}
+}
+
+// heal applies a HealUpdate. The new stamp is the highest that a target can have accepted, so it replaces the copies.
+func (m marker) heal(db int, key []byte) {
+	if m.db.Layout().Of(key) != m.p {
+		return
+	}
+	defer m.db.Select(m.db.Index())
+	m.db.Select(db)
+	m.db.Begin(m.now, true)
+	m.lock(key)
+	defer m.unlock()
+
+	mark, until, _ := m.db.MarkWithExpiry(key)
+	if mark.Stamp > m.now+command.MaxAhead {
+		order := m.changes.Load() + 1
+		mark.Stamp, mark.Order, mark.Wrong = m.now+command.MaxAhead, order, order
+		m.db.SetMark(key, mark, until)
+		m.announce(key, mark)
+	}
 }
 
 // announce reports a new mark to the mirrors.
@@ -236,13 +317,13 @@ func (m marker) announce(key []byte, mark store.Mark) {
 }
 
 func (m marker) lock(key []byte) {
-	if !m.held {
+	if !m.locked {
 		m.db.LockKey(key)
 	}
 }
 
 func (m marker) unlock() {
-	if !m.held {
+	if !m.locked {
 		m.db.Unlock()
 	}
 }

@@ -1,7 +1,6 @@
 package marks
 
 import (
-	"cmp"
 	"encoding/binary"
 	"maps"
 	"math"
@@ -22,6 +21,7 @@ type Mirror struct {
 	Prefixes []string
 	Names    bool   // it receives the names of changed keys, but no values
 	Cursor   Cursor // of the partition
+	Current  bool   // its target understands the Tick and Touched of a mark
 }
 
 // Cursor is the progress of a mirror in a partition.
@@ -29,6 +29,11 @@ type Cursor struct {
 	Order uint64 // changes up to this one are confirmed; 0: all keys are still to be sent
 	Time  int64  // ms; when the mirror was last caught up
 	Peer  uint64 // the incarnation of the receiving cluster, combined with the version of the colocation rules
+}
+
+// LacksWrite reports whether a mark is of a write by cluster self that the cursor has not passed.
+func (c Cursor) LacksWrite(m store.Mark, self uint64) bool {
+	return m.Order > c.Order && m.Writer == self && (m.Touched == 0 || m.Stamp >= c.Time)
 }
 
 // Covers reports whether the mirror gets a copy of a key.
@@ -41,6 +46,8 @@ func (m *Mirror) Covers(key []byte) bool {
 type State struct {
 	// OnMark is called for each new mark, with the key's stripe locked.
 	OnMark func(db int, key []byte, m store.Mark)
+	// OnConflict receives the calls of Conflict, except for writes that the logged cursors have passed.
+	OnConflict func(db int, key []byte, was store.Mark)
 
 	host        *host.Host
 	p           int
@@ -58,6 +65,20 @@ type State struct {
 	tombstoneLimit atomic.Uint32    // of deletes; see encodeLimit
 
 	shortLived shortLivedMarks
+
+	holds     atomic.Bool // marks are held until they are confirmed; see held.go
+	held      heldMarks
+	forgotten atomic.Pointer[forgottenDeletion] // nil: no deletion was ever forgotten
+
+	consumed atomic.Pointer[string] // see MirrorState; not replicated
+}
+
+// Conflict implements store.MarkKeeper.
+func (st *State) Conflict(db int, key []byte, was store.Mark) {
+	lacks := func(m Mirror) bool { return m.Cursor.LacksWrite(was, st.host.ClusterNumber()) }
+	if was.Stamp == 0 || slices.ContainsFunc(st.mirrorList(), lacks) {
+		st.OnConflict(db, key, was)
+	}
 }
 
 // NewStates returns the states of h's partitions.
@@ -70,9 +91,12 @@ func NewStates(h *host.Host) []*State {
 			return all[l.With(nil).Of(key)].MayHaveMark(key) || mayMove && all[l.Last()].MayHaveMark(key)
 		})
 	}
+	keepers := make([]store.MarkKeeper, len(all))
 	for p := range all {
 		all[p] = &State{host: h, p: p, listChanges: list}
+		keepers[p] = all[p]
 	}
+	h.Keyspace.SetMarkKeepers(keepers)
 	return all
 }
 
@@ -133,11 +157,16 @@ const (
 	updateCursor     = 2 // name, order, time, peer
 	updateTombstones = 3 // State.tombstoneLimit; since meta.FeatureRelease6
 	updateSweep      = 4 // see SweepUpdate; since meta.FeatureRelease9
+
+	// These exist since meta.FeatureRelease11.
+	updateHolds   = 5 // sets State.holds
+	updateCurrent = 6 // name, Mirror.Current; also sets State.holds
+	updateHeal    = 7 // database, key; see HealUpdate
 )
 
 // Apply applies the body of a wire.KindMirrors entry.
-func (st *State) Apply(d *pack.Reader) {
-	was := st.mirrorList()
+func (st *State) Apply(db *store.DB, e *wire.Entry, d *pack.Reader) {
+	was, confirmed, marker := st.mirrorList(), st.confirmed(), st.marker(db, e, false)
 	named := func(name string) int { return slices.IndexFunc(was, func(m Mirror) bool { return m.Name == name }) }
 	switch d.Byte() {
 	case updateMirrors:
@@ -147,8 +176,11 @@ func (st *State) Apply(d *pack.Reader) {
 			if d.Bad {
 				return
 			}
-			if i := named(m.Name); i >= 0 && was[i].Version == m.Version {
-				m.Cursor = was[i].Cursor
+			if i := named(m.Name); i >= 0 {
+				m.Current = was[i].Current
+				if was[i].Version == m.Version {
+					m.Cursor = was[i].Cursor
+				}
 			}
 			now = append(now, m)
 		}
@@ -160,13 +192,34 @@ func (st *State) Apply(d *pack.Reader) {
 			was[i].Cursor = c
 			st.changes.Store(max(st.changes.Load(), c.Order)) // tags made the replicas of release 0.6.0 count differently
 			st.setMirrors(was)
-			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
-			st.shortLived.confirm(slowest.Cursor.Order)
+			st.shortLived.confirm(st.confirmed())
 		}
 	case updateSweep:
 		st.lost.Store(st.changes.Add(1))
+		if st.holds.Load() {
+			st.forget(st.changes.Load(), e.Now)
+		}
 	case updateTombstones:
 		st.tombstoneLimit.Store(uint32(min(d.Uvarint(), maxTombstonesSingle)))
+	case updateHolds:
+		st.holds.Store(true)
+	case updateCurrent:
+		i, current := named(d.Text()), d.Byte() != 0
+		if i >= 0 && !d.Bad {
+			was = slices.Clone(was)
+			was[i].Current = current
+			st.setMirrors(was)
+			st.holds.Store(true)
+		}
+	case updateHeal:
+		n, key := int(d.Uvarint()), d.Bytes()
+		if !d.Bad {
+			marker.heal(n, key)
+		}
+	}
+
+	if st.confirmed() > confirmed {
+		marker.release()
 	}
 }
 
@@ -212,16 +265,21 @@ func (c *Cursor) append(b []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, c.Peer)
 }
 
+// endOfFlushed is not the number of any database.
+const endOfFlushed = math.MaxUint32
+
 // Append encodes the state without the marks. It appends nothing if there has never been a mirror:
 //
 //	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
 //	tombstone limit | (flushed database, order)*
+//	endOfFlushed | weight of the held marks | forgotten order, time | Mirror.Current of each mirror
 //
-// The second line is omitted if it holds nothing, as it always does before meta.FeatureRelease6.
+// The third line is present if marks are held. Otherwise the second is omitted if it holds nothing, as it always does
+// before meta.FeatureRelease6.
 func (st *State) Append(b []byte) []byte {
 	list := st.mirrorList()
 	limit, flushed := st.tombstoneLimit.Load(), st.flushedDatabases()
-	if list == nil && st.changes.Load() == 0 && limit == 0 {
+	if list == nil && st.changes.Load() == 0 && limit == 0 && !st.holds.Load() {
 		return b
 	}
 	b = binary.AppendUvarint(b, st.changes.Load())
@@ -235,12 +293,24 @@ func (st *State) Append(b []byte) []byte {
 	for i := range list {
 		b = list[i].Cursor.append(list[i].append(b))
 	}
-	if limit == 0 && len(flushed) == 0 {
+	if limit == 0 && len(flushed) == 0 && !st.holds.Load() {
 		return b
 	}
 	b = binary.AppendUvarint(b, uint64(limit))
 	for _, db := range slices.Sorted(maps.Keys(flushed)) {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(db)), flushed[db])
+	}
+	if !st.holds.Load() {
+		return b
+	}
+
+	var forgotten forgottenDeletion
+	if f := st.forgotten.Load(); f != nil {
+		forgotten = *f
+	}
+	b = pack.AppendUvarints(b, endOfFlushed, uint64(st.held.weight), forgotten.order, uint64(forgotten.at))
+	for _, m := range list {
+		b = pack.AppendFlag(b, m.Current)
 	}
 	return b
 }
@@ -270,8 +340,12 @@ func (st *State) Decode(d *pack.Reader) error {
 	}
 	flushed := map[int]uint64{}
 	for d.More() && !d.Bad {
-		db := int(d.Uvarint())
-		flushed[db] = d.Uvarint()
+		db := d.Uvarint()
+		if db == endOfFlushed {
+			st.decodeHeld(d, list)
+			break
+		}
+		flushed[int(db)] = d.Uvarint()
 	}
 	if d.Bad {
 		return wire.ErrMalformed
@@ -280,6 +354,16 @@ func (st *State) Decode(d *pack.Reader) error {
 	st.setMirrors(list)
 	st.shortLived.note(st.changes.Load(), 0) // any change in the snapshot may have lost its mark
 	return nil
+}
+
+func (st *State) decodeHeld(d *pack.Reader, list []Mirror) {
+	st.holds.Store(true)
+	weight := uint32(d.Uvarint())
+	st.held = heldMarks{weight: weight, incomplete: weight > 0}
+	st.forgotten.Store(&forgottenDeletion{order: d.Uvarint(), at: int64(d.Uvarint())})
+	for i := range list {
+		list[i].Current = d.Byte() != 0
+	}
 }
 
 // Reset clears the state.
@@ -294,4 +378,7 @@ func (st *State) Reset() {
 	st.others.Store(false)
 	st.marked.Store(false)
 	st.deletes = tombstoneCounter{}
+	st.holds.Store(false)
+	st.held = heldMarks{}
+	st.forgotten.Store(nil)
 }

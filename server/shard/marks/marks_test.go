@@ -3,9 +3,11 @@ package marks_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -13,8 +15,15 @@ import (
 )
 
 // setMirror gives a state the mirror "m" of the keys {b}*.
-func setMirror(s *marks.State, version uint64) {
-	s.Apply(&pack.Reader{Rest: s.MirrorsUpdate(&[]marks.Mirror{{Name: "m", Version: version, Prefixes: []string{"{b}"}}})})
+func setMirror(n *shardtest.Node, version uint64) {
+	apply(n, n.Replicas[0].Marks.MirrorsUpdate(&[]marks.Mirror{{Name: "m", Version: version, Prefixes: []string{"{b}"}}}))
+}
+
+// apply applies an update to partition 0.
+func apply(n *shardtest.Node, update []byte) {
+	db := n.Host.Keyspace.View()
+	db.RestrictTo(0)
+	n.Replicas[0].Marks.Apply(db, &wire.Entry{Now: n.Host.Clock.Millis(), Version: protocol.LatestEntryVersion}, &pack.Reader{Rest: update})
 }
 
 func TestReplicasMarkCommittedChangesOfMirroredKeys(t *testing.T) {
@@ -22,7 +31,7 @@ func TestReplicasMarkCommittedChangesOfMirroredKeys(t *testing.T) {
 		a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 		var marked [2]string
 		for i, n := range []*shardtest.Node{a, b} {
-			setMirror(n.Replicas[0].Marks, 1)
+			setMirror(n, 1)
 			n.Replicas[0].Marks.OnMark = func(_ int, key []byte, m store.Mark) { marked[i] += fmt.Sprintf("%s=%d ", key, m.Order) }
 		}
 		a.Write("SET b unmirrored", b)
@@ -39,9 +48,9 @@ func TestCursorSurvivesSnapshotButNotNewVersion(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		s, cursor := a.Replicas[0].Marks, marks.Cursor{Order: 1, Time: 2, Peer: 3}
-		setMirror(s, 1)
+		setMirror(a, 1)
 		a.Write("SET {b}k v")
-		s.Apply(&pack.Reader{Rest: marks.CursorUpdate("m", cursor)})
+		apply(a, marks.CursorUpdate("m", cursor))
 		encoded := s.Append(nil)
 		shardtest.Equal(t, s.Decode(&pack.Reader{Rest: encoded[:len(encoded)-1]}), wire.ErrMalformed)
 		s.Reset()
@@ -51,9 +60,45 @@ func TestCursorSurvivesSnapshotButNotNewVersion(t *testing.T) {
 		restored := s.Progress("m", 1, 1, 0)
 		shardtest.Equal(t, restored.Cursor, cursor)
 		shardtest.Equal(t, restored.Changes, 1)
-		setMirror(s, 2)
+		setMirror(a, 2)
 		changed := s.Progress("m", 2, 1, 0)
 		shardtest.Equal(t, changed.Known, true)
 		shardtest.Equal(t, changed.Cursor, marks.Cursor{})
 	})
+}
+
+func TestTombstoneLastsUntilItIsConfirmed(t *testing.T) {
+	for _, restored := range []bool{false, true} { // a restored replica has to scan for its held marks
+		suite.Virtual(t, func(t *testing.T) {
+			a := shardtest.New(t, shardtest.A)
+			s := a.Replicas[0].Marks
+			setMirror(a, 1)
+			apply(a, marks.CurrentUpdate("m", true))
+			a.Write("DEL {b}1")
+			a.Write("DEL {b}2")
+			if restored {
+				encoded := s.Append(nil)
+				s.Reset()
+				shardtest.Equal(t, s.Decode(&pack.Reader{Rest: encoded}), nil)
+			}
+			marked := func() (keys string) {
+				for _, key := range []string{"{b}1", "{b}2"} {
+					if a.Host.Keyspace.Inspect(0, []byte(key), a.Host.Clock.Millis()).Mark.Stamp != 0 {
+						keys += key
+					}
+				}
+				return keys
+			}
+
+			time.Sleep(3 * time.Hour)
+			shardtest.Equal(t, marked(), "{b}1{b}2")
+			for i, left := range []string{"{b}2", ""} {
+				before := marked()
+				apply(a, marks.CursorUpdate("m", marks.Cursor{Order: uint64(i + 1), Time: 1}))
+				shardtest.Equal(t, marked(), before)
+				time.Sleep(6 * time.Minute)
+				shardtest.Equal(t, marked(), left)
+			}
+		})
+	}
 }

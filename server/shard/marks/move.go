@@ -1,7 +1,6 @@
 package marks
 
 import (
-	"math"
 	"slices"
 
 	"github.com/cachedserver/cached/server/store"
@@ -9,15 +8,19 @@ import (
 
 // Adopt returns the mark that a key from another partition gets in this one. Its change takes the next order, so that
 // the mirrors' cursors have not passed it.
-func (st *State) Adopt(key []byte, m store.Mark) store.Mark {
+func (st *State) Adopt(db int, key []byte, m store.Mark) store.Mark {
 	if st.NoteMark(key); m.Order != 0 {
 		m.Order = st.changes.Add(1)
 	}
 	if m.Wrong != 0 {
 		m.Wrong = m.Order
 	}
-	if m.Outlives { // it is kept even above the limit, because its source frees as much memory
-		st.deletes.add(max(m.Stamp, st.deletes.minute*60000), tombstoneWeight(key), math.MaxUint32)
+	switch { // it is kept even above the limit, because its source frees as much memory
+	case m.Held:
+		st.holds.Store(true)
+		st.noteHeld(db, key)
+	case m.Outlives:
+		st.deletes.add(max(m.Stamp, st.deletes.minute*60000), tombstoneWeight(key), tombstoneTTL)
 	}
 	return m
 }

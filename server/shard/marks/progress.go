@@ -41,6 +41,15 @@ type MirrorState struct {
 	Rules   uint64         // the version of the colocation rules
 
 	Released uint64 // the last version that took keys out of the last partition
+
+	Upgraded bool // all members apply the updates of meta.FeatureRelease11
+	Current  bool // see Mirror.Current
+
+	// The order and time of the last deletion that found no room for its tombstone. The order is 0 if all mirrors have it.
+	Forgotten   uint64
+	ForgottenAt int64
+
+	Consumed string // the last mirrored list or stream from which a worker has taken elements, if any
 }
 
 // Progress returns the state of the mirror with the given name and version.
@@ -54,6 +63,13 @@ func (st *State) Progress(name string, version, term uint64, now int64) MirrorSt
 		Term: term, Known: true, Epoch: st.host.Epoch(st.p), Cursor: list[i].Cursor, Changes: st.changes.Load(),
 		Lost: st.lost.Load(), Emptied: st.emptied.Load(), Flushed: st.flushedDatabases(), Time: now,
 	}
+	s.Upgraded, s.Current = st.host.Supports(meta.FeatureRelease11), list[i].Current
+	if f := st.forgotten.Load(); f != nil {
+		s.Forgotten, s.ForgottenAt = f.order, f.at
+	}
+	if key := st.consumed.Load(); key != nil {
+		s.Consumed = *key
+	}
 	if list[i].Names || st.host.Keyspace.Version() < command.ListsChangesFrom {
 		s.Expired = st.shortLived.expired(s.Time)
 	}
@@ -63,6 +79,17 @@ func (st *State) Progress(name string, version, term uint64, now int64) MirrorSt
 // CursorUpdate returns the update that records a mirror's progress.
 func CursorUpdate(name string, c Cursor) []byte {
 	return c.append(pack.AppendBytes([]byte{updateCursor}, name))
+}
+
+// CurrentUpdate returns the update that sets Mirror.Current. The partition must be Upgraded.
+func CurrentUpdate(name string, current bool) []byte {
+	return pack.AppendFlag(pack.AppendBytes([]byte{updateCurrent}, name), current)
+}
+
+// HealUpdate returns the update for a key whose stamp has run too far into the future for any target to accept it.
+// The partition must be Upgraded.
+func HealUpdate(db int, key string) []byte {
+	return pack.AppendBytes(binary.AppendUvarint([]byte{updateHeal}, uint64(db)), key)
 }
 
 // ChangesMirrors reports whether an update may add a mirror.

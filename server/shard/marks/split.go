@@ -10,6 +10,7 @@ func Split(all []*State) {
 		share.byAge[i] = (count + n - 1) / n
 		share.present += share.byAge[i]
 	}
+	held := heldMarks{weight: (parent.held.weight + n - 1) / n, incomplete: parent.held.weight > 0}
 	parent.shortLived.mu.Lock()
 	older, newer := parent.shortLived.older, parent.shortLived.newer
 	parent.shortLived.mu.Unlock()
@@ -22,7 +23,9 @@ func Split(all []*State) {
 		st.marked.Store(parent.marked.Load())
 		st.others.Store(parent.others.Load())
 		st.tombstoneLimit.Store(parent.tombstoneLimit.Load())
-		st.deletes = share
+		st.deletes, st.held = share, held
+		st.holds.Store(parent.holds.Load())
+		st.forgotten.Store(parent.forgotten.Load())
 		st.shortLived.mu.Lock()
 		st.shortLived.older, st.shortLived.newer = older, newer
 		st.shortLived.mu.Unlock()

@@ -40,8 +40,15 @@ type tombstoneCounter struct {
 	present uint32 // their sum
 }
 
-// add counts n more, unless the count would exceed limit.
-func (d *tombstoneCounter) add(now int64, n, limit uint32) bool {
+// add counts n more that last for ttl, which is at most tombstoneTTL.
+func (d *tombstoneCounter) add(now int64, n uint32, ttl int64) {
+	d.fits(now, 0, 0)
+	d.byAge[(now+ttl+60000)/60000%int64(len(d.byAge))] += n
+	d.present += n
+}
+
+// fits advances the time, and reports whether n more stay within limit.
+func (d *tombstoneCounter) fits(now int64, n, limit uint32) bool {
 	minute := now / 60000
 	for d.minute < minute {
 		if minute-d.minute > int64(len(d.byAge)) {
@@ -52,12 +59,16 @@ func (d *tombstoneCounter) add(now int64, n, limit uint32) bool {
 		d.present -= *oldest
 		*oldest = 0
 	}
-	if d.present+n > limit {
-		return false
+	return d.present+n <= limit
+}
+
+// timedLimit returns the limit on the tombstones that expire, which leaves room for the held ones.
+func (st *State) timedLimit() uint32 {
+	limit := decodeLimit(st.tombstoneLimit.Load())
+	if st.holds.Load() {
+		return limit / 4
 	}
-	d.byAge[minute%int64(len(d.byAge))] += n
-	d.present += n
-	return true
+	return limit
 }
 
 // addTombstone counts a new tombstone, and reports whether the partition may keep it.
@@ -67,7 +78,11 @@ func (m marker) addTombstone(key []byte) bool {
 	if m.listed {
 		n = tombstoneWeight(key)
 	}
-	return m.deletes.add(m.now, n, decodeLimit(m.tombstoneLimit.Load()))
+	if !m.deletes.fits(m.now, n, m.timedLimit()) {
+		return false
+	}
+	m.deletes.add(m.now, n, tombstoneTTL)
+	return true
 }
 
 func tombstoneWeight(key []byte) uint32 { return 1 + uint32((markOverhead+len(key)-1)/tombstoneBytes) }
@@ -78,6 +93,10 @@ func (st *State) TombstoneUpdate() []byte {
 	if st.mirrors.Load() == nil && !st.others.Load() || !st.host.Supports(meta.FeatureRelease6) {
 		return nil
 	}
+	if !st.holds.Load() && st.host.Supports(meta.FeatureRelease11) {
+		return []byte{updateHolds}
+	}
+
 	limit := int64(maxTombstones)
 	if st.host.Layout().Single() && st.host.Supports(meta.FeatureRelease8) {
 		limit = maxTombstonesSingle

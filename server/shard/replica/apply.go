@@ -151,7 +151,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 		r.exec.remember(e, &d)
 		r.redo(e, &d)
 	case wire.KindMirrors:
-		r.Marks.Apply(&d)
+		r.Marks.Apply(r.exec.db, e, &d)
 	case wire.KindPrepare:
 		r.keepPrepared(e, pr)
 	case wire.KindRetime:

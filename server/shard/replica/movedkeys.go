@@ -75,7 +75,7 @@ func (ex *executor) storeMovedKey(d *pack.Reader, imported bool) {
 	case movedMark:
 		var m store.Mark
 		if m, ok = store.ReadMark(val); imported {
-			m = ex.marks.Adopt(key, m)
+			m = ex.marks.Adopt(n, key, m)
 		}
 		db.SetMark(key, m, expireAt)
 	default:

@@ -23,6 +23,7 @@ type ChangeKind uint8
 const (
 	Written      ChangeKind = 1 << iota // Record
 	Marked                              // DB, Key and Mark; only a leader reports it
+	Conflicted                          // DB, Key and Mark, as for store.MarkKeeper.Conflict; only a leader reports it
 	Checkpointed                        // Checkpoint; at most one observer may ask for it
 	Interrupted                         // Err; the observer is removed
 )

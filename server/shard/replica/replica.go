@@ -109,6 +109,11 @@ func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 			r.Observers.notify(Change{Kind: Marked, DB: db, Key: key, Mark: mark})
 		}
 	}
+	m.OnConflict = func(db int, key []byte, was store.Mark) {
+		if r.Leads() {
+			r.Observers.notify(Change{Kind: Conflicted, DB: db, Key: key, Mark: was})
+		}
+	}
 	return r
 }
 
