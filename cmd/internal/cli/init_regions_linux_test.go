@@ -90,12 +90,14 @@ func TestEndedSessionsStayEndedThroughFailoverAndFailback(t *testing.T) {
 	east.signOut(endedInEast)
 	east.kill()
 
+	west.refresh(endedInEast)
 	west.signOut(endedInWest)
 	live = append(live, west.signIn("during the outage")...)
 	ended = append(endedInEast, endedInWest...)
 
 	east.startNodes()
 	east.awaitService()
+	east.refresh(endedInWest)
 	c.run(connect)
 	verify("after the failback")
 
@@ -237,6 +239,16 @@ func (r *initRegion) signOut(list []signIn) {
 	for _, s := range list {
 		r.do("DEL", s.key)
 		r.check(r.sessions.End(r.Context(), s.token))
+	}
+}
+
+// refresh extends sessions that the region still considers valid. The longer TTL makes the SDK renew them.
+func (r *initRegion) refresh(list []signIn) {
+	sliding := client.NewSessions(r.sdk, "session:sdk", client.Text(), client.SessionPolicy{TTL: 48 * time.Hour})
+	for _, s := range list {
+		r.do("EXPIRE", s.key, 7200)
+		_, err := sliding.Get(r.Context(), s.token)
+		r.check(err)
 	}
 }
 
