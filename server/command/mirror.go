@@ -23,7 +23,7 @@ var mirrorCommands = []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key from to stamp expires [payload [LEASED] [S2] [VERSION tick touched] [KNOWN]]",
 		Summary: "Updates or deletes this cluster's copy of a mirrored key.",
-		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: mirrorSince(8, "VERSION"),
+		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: mirrorSince(8, "VERSION", "KNOWN"),
 		Categories: CatDangerous,
 		Notes: []string{
 			"Applications do not need this command. A source cluster sends it to the target cluster whenever a mirrored key changes.",

@@ -149,6 +149,10 @@ func (m marker) scanHeld(visit func(key []byte)) {
 
 // releaseMark releases the mark of a key if it is held and confirmed. It returns false if the mark stays held.
 func (m marker) releaseMark(key []byte, confirmed uint64) bool {
+	if m.db.Layout().Of(key) != m.p { // it has moved, with its mark
+		return true
+	}
+
 	m.lock(key)
 	defer m.unlock()
 	mark, _ := m.db.Mark(key)
