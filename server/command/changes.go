@@ -19,6 +19,7 @@ type Change struct {
 	Fill    bool // see Command.IsFill
 
 	TTLOnly  bool // only the TTL of the key, or of some fields, has changed
+	Ends     bool // the new TTL is meant as a deletion, so no other cluster may extend it
 	Consumed bool // a worker has taken elements from a list or stream
 }
 
@@ -87,6 +88,18 @@ func (c *Call) countChangeAt(db int, key []byte, event string) {
 	}
 }
 
+// endsKey reports whether a new expiry time is meant as a deletion. It must cut the TTL to at most half and at most a
+// minute. A first TTL must be at most a second, because many keys get theirs just after they are created.
+func (c *Call) endsKey(key []byte, at int64) bool {
+	if c.changes.wanted == nil || at > c.Now+60_000 {
+		return false
+	}
+	if before := expireOf(c.DB.Peek(key)); before != 0 {
+		return 2*(at-c.Now) <= before-c.Now
+	}
+	return at <= c.Now+1000
+}
+
 // listChange lists a change without counting it.
 func (c *Call) listChange(ch Change) {
 	l := &c.changes
@@ -95,7 +108,7 @@ func (c *Call) listChange(ch Change) {
 	}
 	if n := len(l.list); n > 0 && l.list[n-1].DB == ch.DB && bytes.Equal(l.list[n-1].Key, ch.Key) {
 		last := &l.list[n-1]
-		last.TTLOnly, last.Consumed = last.TTLOnly && ch.TTLOnly, last.Consumed || ch.Consumed
+		last.TTLOnly, last.Ends, last.Consumed = last.TTLOnly && ch.TTLOnly, ch.Ends, last.Consumed || ch.Consumed
 		return
 	}
 	ch.Fill = c.Cmd.IsFill(c.Args)

@@ -86,6 +86,10 @@ func (c *Call) expire(key []byte, at int64) {
 		c.Notify(NotifyGeneric, "del", key)
 		return
 	}
+	ends := c.endsKey(key, at)
 	c.DB.Expire(key, at)
 	c.Notify(NotifyGeneric, "expire", key)
+	if ends {
+		c.listChange(Change{DB: c.DB.Index(), Key: key, TTLOnly: true, Ends: true})
+	}
 }

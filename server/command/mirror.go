@@ -42,7 +42,7 @@ var mirrorCommands = []Command{{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
 			"`from` is the source cluster's ID. `until` is a cutoff time, in Unix milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
 			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. The source uses this form to delete an outdated value after the target has refused to update it. `TICK` refines `until`, as in MIRROR APPLY.",
-			"With `DELIVERED`, the target deletes a value that came from the source, or that it wrote itself before `time`. The source uses this form if it has no record of some deletions.",
+			"With `DELIVERED`, the target deletes a value that came from the source, or that was written before `time`. The source uses this form if it has no record of some deletions.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -193,7 +193,7 @@ func mirrorApply(c *Call) {
 func (c *Call) accepts(key []byte, ch *change, was store.Mark, found bool) bool {
 	switch {
 	case !found && was.SameVersion(ch.mark) && was.Outlives && was.Order != 0:
-		return false // a client here has ended this version by shortening its TTL
+		return false // see Change.Ends
 
 	case found && was.SameVersion(ch.mark) && was.Touched == ch.mark.Touched && was.Touched != 0:
 		local := expireOf(c.DB.Peek(key)) // two clusters have changed the TTL at the same time, and the longer one wins
@@ -209,7 +209,7 @@ func (c *Call) accepts(key []byte, ch *change, was store.Mark, found bool) bool 
 
 func (c *Call) forgotten(key []byte) (until int64, unconfirmed bool) {
 	if keeper := c.DB.MarkKeeper(key); keeper != nil {
-		return keeper.Forgotten()
+		return keeper.Forgotten(key)
 	}
 	return 0, false
 }
@@ -314,7 +314,7 @@ func (c *Call) dropOlder(refused store.Mark) {
 			older = refused.Newer(was)
 		case o.is("DELIVERED"):
 			delivered := o.nonNegative()
-			older = was.Stamp <= refused.Stamp && (was.Writer == refused.Writer || was.Writer == self && was.Stamp < delivered)
+			older = was.Stamp <= refused.Stamp && (was.Writer == refused.Writer || was.Stamp < delivered)
 		default:
 			o.fail(protocol.ErrSyntax)
 		}

@@ -18,6 +18,7 @@ const (
 	changeCreated = 1 << iota
 	changeFill
 	changeTTLOnly
+	changeEnds
 	changeConsumed
 )
 
@@ -50,6 +51,9 @@ func appendChanges(effects *[]byte, c *Call) {
 		if ch.TTLOnly {
 			flags |= changeTTLOnly
 		}
+		if ch.Ends {
+			flags |= changeEnds
+		}
 		if ch.Consumed {
 			flags |= changeConsumed
 		}
@@ -68,6 +72,6 @@ func EachChange(args [][]byte, visit func(command.Change)) {
 		d := pack.Reader{Rest: args[i]}
 		flags := d.Byte()
 		visit(command.Change{DB: int(d.Uvarint()), Key: args[i+1], Created: flags&changeCreated != 0, Fill: flags&changeFill != 0,
-			TTLOnly: flags&changeTTLOnly != 0, Consumed: flags&changeConsumed != 0})
+			TTLOnly: flags&changeTTLOnly != 0, Ends: flags&changeEnds != 0, Consumed: flags&changeConsumed != 0})
 	}
 }

@@ -29,15 +29,15 @@ type partition struct {
 	stuck        atomic.Bool  // see noteProgress
 
 	// What follows belongs to Run.
-	owner    leadership   // in which cursor was confirmed; written with mu held
-	rules    uint64       // the version of the colocation rules at the last begin
-	released uint64       // see marks.MirrorState
-	peer     uint64       // for new cursors; see move.go
-	next     marks.Cursor // confirmed, once all that was sent is answered
-	sweep    bool         // the other cluster has keys that it may have to drop: see sweep.go
-	flushed  []int        // the same, only in these databases
-	forgot   int64        // ms; if not 0, the sweep is also for the deletions that were forgotten until then
-	walk     *walk        // nil: the queue has all
+	owner    leadership       // in which cursor was confirmed; written with mu held
+	rules    uint64           // the version of the colocation rules at the last begin
+	released uint64           // see marks.MirrorState
+	peer     uint64           // for new cursors; see move.go
+	next     marks.Cursor     // confirmed, once all that was sent is answered
+	sweep    bool             // the other cluster has keys that it may have to drop: see sweep.go
+	flushed  []int            // the same, only in these databases
+	forgot   *marks.Forgotten // if not nil, the sweep is also for these deletions
+	walk     *walk            // nil: the queue has all
 	refused  refusedKeys
 
 	waitsSince time.Time // see noteProgress
@@ -113,7 +113,7 @@ func (pt *partition) restart() {
 		pt.cursor = pt.refused.before
 	}
 	pt.term, pt.walk, pt.sweep, pt.flushed, pt.refused = 0, nil, false, nil, refusedKeys{}
-	pt.forgot = 0
+	pt.forgot = nil
 	pt.refusedCount.Store(0)
 	pt.queue, pt.bytes, pt.listening, pt.full = nil, 0, false, false
 }

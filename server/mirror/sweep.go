@@ -15,8 +15,8 @@ import (
 // cluster then drops the keys that came from here and are here no more. As a side effect, it also drops the
 // copies of keys that were evicted or flushed here.
 //
-// After deletions whose tombstones did not fit, the other cluster also drops the keys that it wrote itself, if it had
-// delivered them here by then. It keeps its other keys, which may be new.
+// If a key's deletion may have been forgotten, the other cluster also drops a version that it wrote itself, provided that
+// it had delivered it here. It keeps later versions, which may be new keys.
 //
 // A mirror of invalidations drops all keys that the sweep finds, because any of them may be stale. It also
 // sweeps a database that was flushed here.
@@ -49,7 +49,7 @@ func (m *Mirror) sweep(l *link) (err error) {
 		}
 	}
 	for p := range m.parts {
-		m.parts[p].sweep, m.parts[p].flushed, m.parts[p].forgot = false, nil, 0
+		m.parts[p].sweep, m.parts[p].flushed, m.parts[p].forgot = false, nil, nil
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func (m *Mirror) sweep(l *link) (err error) {
 func (m *Mirror) askBeforeSweep(l *link) (returning, error) {
 	forgot := false
 	for p := range m.parts {
-		forgot = forgot || m.parts[p].forgot != 0
+		forgot = forgot || m.parts[p].forgot != nil
 	}
 
 	switch {
@@ -131,8 +131,8 @@ func (m *Mirror) dropCopy(l *link, key []byte) error {
 		return err
 	}
 	l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(m.db.Now()))
-	if pt.forgot != 0 && l.current {
-		l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(pt.forgot),
+	if l.current && pt.forgot.MayInclude(key) {
+		l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(pt.forgot.At),
 			unsigned(l.peer), "DELIVERED", signed(l.returning.delivered(string(key))))
 	}
 	return nil

@@ -126,8 +126,8 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 			if w.since.Order < max(s.Expired, s.Lost) {
 				pt.sweep = true // asked now, since a mark may expire or be evicted before the walk comes to it
 			}
-			if w.since.Order < s.Forgotten {
-				pt.sweep, pt.forgot = true, s.ForgottenAt
+			if s.Forgotten != nil && w.since.Order < s.Forgotten.Order {
+				pt.sweep, pt.forgot = true, s.Forgotten
 			}
 			pt.walk, pt.next = nil, w.end
 			return true // to what was queued meanwhile
@@ -220,7 +220,7 @@ func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 	case !v.marked:
 		v.mark = store.Mark{Stamp: command.UnmarkedStamp, Writer: m.o.Source.ClusterNumber()}
 	case v.payload == nil && v.mark.Touched != 0 && v.mark.Outlives:
-		v.mark.Touched = math.MaxInt64 // a shortened TTL has ended the version, whatever other clusters do to its TTL
+		v.mark.Touched = math.MaxInt64 // see command.Change.Ends
 	}
 	if m.heals(pt, c, v.mark) {
 		return true

@@ -31,7 +31,7 @@ type Mark struct {
 	Touched int64
 
 	Outlives bool // the mark expires later than its key, and is counted among those of deleted keys
-	Held     bool // it does not expire until all mirrors have confirmed it
+	Held     bool // it does not expire until all mirrors have confirmed it; Outlives then says that the change ends the key
 }
 
 const (
@@ -91,9 +91,9 @@ func ReadMark(b []byte) (m Mark, ok bool) {
 
 // MarkKeeper is the part of a partition's replicated state that another cluster's changes depend on.
 type MarkKeeper interface {
-	// Forgotten returns the time of the last deletion that has no tombstone, or 0, and whether a mirror has yet to
-	// confirm it.
-	Forgotten() (until int64, unconfirmed bool)
+	// Forgotten returns 0 unless the key may have been deleted without a tombstone. Otherwise it returns the time of the
+	// last such deletion, and whether a mirror has yet to confirm it.
+	Forgotten(key []byte) (until int64, unconfirmed bool)
 	// Conflict is told of a local change that another cluster's change replaces, with the key's stripe locked.
 	// If was is zero, that change creates a key whose deletion may have been forgotten.
 	Conflict(db int, key []byte, was Mark)

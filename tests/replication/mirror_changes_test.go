@@ -146,7 +146,7 @@ func TestMirrorDeletesKeysThatExpireDuringAnOutage(t *testing.T) {
 	}
 	l := connectClusters(t, lone(t), lone(t))
 	l.home.Run(t, "SET older:1 x")
-	for options, write := range map[string]string{"PREFIX older:": "PEXPIRE older:1 1", "PREFIX new: MODE INVALIDATE": "SET new:1 x PX 1"} {
+	for options, write := range map[string]string{"PREFIX older:": "SET older:1 y PX 1", "PREFIX new: MODE INVALIDATE": "SET new:1 x PX 1"} {
 		key := strings.Fields(write)[1]
 		l.add(t, options)
 		l.away.Run(t, "FLUSHALL; SET "+key+" theirs")

@@ -156,16 +156,18 @@ func TestMirrorKeepsASlidingSessionAliveInBothRegions(t *testing.T) {
 	}
 	r := newRegions(t)
 	east, west := r.wires[0], r.wires[1]
-	harness.Expect(t, east, "SET session:slides x PX 5000", "OK", "SET session:ends x EX 1000", "OK")
+	harness.Expect(t, east, "SET session:slides x", "OK", "PEXPIRE session:slides 8000", "(integer) 1", "SET session:ends x EX 1000", "OK")
 	r.age()
 
 	// Both keys expire in the east while the west extends them, but only one was meant to.
 	r.cut()
+	harness.Expect(t, west, "EXPIRE session:slides 2000", "(integer) 1")
 	harness.Expect(t, east, "PEXPIRE session:ends 1", "(integer) 1")
 	time.Sleep(2 * time.Millisecond)
-	harness.Expect(t, west, "EXPIRE session:slides 2000", "(integer) 1", "EXPIRE session:ends 2000", "(integer) 1")
+	harness.Expect(t, west, "EXPIRE session:ends 2000", "(integer) 1")
+	r.flood(0) // the sweep for these deletions must spare the key that has merely expired
 	east.AwaitReply(t, "EXISTS session:slides session:ends", "(integer) 0")
-	r.heal(1)
+	r.heal(0)
 
 	r.expectBoth("GET session:slides", `"x"`)
 	r.expectBoth("GET session:ends", "(nil)")

@@ -184,7 +184,7 @@ func (m marker) holdMark(ch command.Change, mark store.Mark) {
 	expiresSoon := expireAt != 0 && expireAt < m.now+tombstoneTTL
 	shortened := expiresSoon && (there || !ch.Created) && (until == 0 || until > expireAt)
 	switch {
-	case (!found || shortened || was.Held) && m.hold(ch.Key, mark, was, found):
+	case (!found || shortened || was.Held) && m.hold(ch.Key, mark, was, !found || ch.Ends):
 	case found:
 		if expiresSoon && !ch.Fill && m.mirroredAs(ch.Key, true) {
 			m.shortLived.note(mark.Order, expireAt)
@@ -256,7 +256,7 @@ func (m marker) markTags(tags [][]byte) {
 		mark := m.nextMark(was)
 		switch {
 		case m.holds.Load():
-			m.hold(tag, mark, was, false)
+			m.hold(tag, mark, was, true)
 		case m.addTombstone(tag):
 			m.db.SetMark(tag, mark, m.now+tombstoneTTL)
 		default:

@@ -30,12 +30,6 @@ type heldMarks struct {
 	incomplete bool
 }
 
-// forgottenDeletion is the last deletion that found no room for its tombstone.
-type forgottenDeletion struct {
-	order uint64 // 0 once all mirrors have confirmed it
-	at    int64  // ms
-}
-
 func (st *State) noteHeld(db int, key []byte) {
 	h := &st.held
 	h.weight += tombstoneWeight(key)
@@ -52,37 +46,28 @@ func (st *State) noteHeld(db int, key []byte) {
 }
 
 // hold gives a key a held mark, and reports whether there was room for it. Held marks take three quarters of the limit
-// on tombstones. A key that still exists gets only half, so that deletions come first.
-func (m marker) hold(key []byte, mark, was store.Mark, exists bool) bool {
+// on tombstones. Unless the change ends the key, it gets only half, so that deletions come first.
+func (m marker) hold(key []byte, mark, was store.Mark, ends bool) bool {
 	limit := decodeLimit(m.tombstoneLimit.Load()) / 4 * 3
-	if exists {
+	if !ends {
 		limit = limit / 3 * 2
 	}
 
-	if !was.Held {
-		if m.held.weight+tombstoneWeight(key) > limit {
-			m.forget(mark.Order, m.now)
-			return false
-		}
+	switch {
+	case was.Held:
+	case m.held.weight+tombstoneWeight(key) <= limit:
 		m.noteHeld(m.db.Index(), key)
+	case ends:
+		m.forget(key, mark.Order, m.now)
+		return false
+	default:
+		m.lost.Store(mark.Order)
+		return false
 	}
 
-	mark.Outlives, mark.Held = true, true
+	mark.Outlives, mark.Held = ends, true
 	m.db.SetMark(key, mark, 0)
 	return true
-}
-
-func (st *State) forget(order uint64, now int64) {
-	st.lost.Store(order)
-	st.forgotten.Store(&forgottenDeletion{order: order, at: now})
-}
-
-// Forgotten implements store.MarkKeeper.
-func (st *State) Forgotten() (until int64, unconfirmed bool) {
-	if f := st.forgotten.Load(); f != nil {
-		return f.at, f.order != 0
-	}
-	return 0, false
 }
 
 // confirmed returns the order up to which all mirrors have the changes.
@@ -97,9 +82,7 @@ func (st *State) confirmed() uint64 {
 // release releases the marks that all mirrors have confirmed, and counts the others again.
 func (m marker) release() {
 	confirmed := m.confirmed()
-	if f := m.forgotten.Load(); f != nil && f.order <= confirmed {
-		m.forgotten.Store(&forgottenDeletion{at: f.at})
-	}
+	m.confirmForgotten(confirmed, m.now)
 	if m.held.weight == 0 {
 		return
 	}

@@ -68,7 +68,7 @@ type State struct {
 
 	holds     atomic.Bool // marks are held until they are confirmed; see held.go
 	held      heldMarks
-	forgotten atomic.Pointer[forgottenDeletion] // nil: no deletion was ever forgotten
+	forgotten atomic.Pointer[Forgotten] // nil: there are none
 
 	consumed atomic.Pointer[string] // see MirrorState; not replicated
 }
@@ -197,7 +197,7 @@ func (st *State) Apply(db *store.DB, e *wire.Entry, d *pack.Reader) {
 	case updateSweep:
 		st.lost.Store(st.changes.Add(1))
 		if st.holds.Load() {
-			st.forget(st.changes.Load(), e.Now)
+			st.forget(nil, st.changes.Load(), e.Now)
 		}
 	case updateTombstones:
 		st.tombstoneLimit.Store(uint32(min(d.Uvarint(), maxTombstonesSingle)))
@@ -272,7 +272,7 @@ const endOfFlushed = math.MaxUint32
 //
 //	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
 //	tombstone limit | (flushed database, order)*
-//	endOfFlushed | weight of the held marks | forgotten order, time | Mirror.Current of each mirror
+//	endOfFlushed | weight of the held marks | Forgotten | Mirror.Current of each mirror
 //
 // The third line is present if marks are held. Otherwise the second is omitted if it holds nothing, as it always does
 // before meta.FeatureRelease6.
@@ -304,11 +304,7 @@ func (st *State) Append(b []byte) []byte {
 		return b
 	}
 
-	var forgotten forgottenDeletion
-	if f := st.forgotten.Load(); f != nil {
-		forgotten = *f
-	}
-	b = pack.AppendUvarints(b, endOfFlushed, uint64(st.held.weight), forgotten.order, uint64(forgotten.at))
+	b = st.forgotten.Load().append(pack.AppendUvarints(b, endOfFlushed, uint64(st.held.weight)))
 	for _, m := range list {
 		b = pack.AppendFlag(b, m.Current)
 	}
@@ -360,7 +356,7 @@ func (st *State) decodeHeld(d *pack.Reader, list []Mirror) {
 	st.holds.Store(true)
 	weight := uint32(d.Uvarint())
 	st.held = heldMarks{weight: weight, incomplete: weight > 0}
-	st.forgotten.Store(&forgottenDeletion{order: d.Uvarint(), at: int64(d.Uvarint())})
+	st.forgotten.Store(readForgotten(d))
 	for i := range list {
 		list[i].Current = d.Byte() != 0
 	}

@@ -45,11 +45,8 @@ type MirrorState struct {
 	Upgraded bool // all members apply the updates of meta.FeatureRelease11
 	Current  bool // see Mirror.Current
 
-	// The order and time of the last deletion that found no room for its tombstone. The order is 0 if all mirrors have it.
-	Forgotten   uint64
-	ForgottenAt int64
-
-	Consumed string // the last mirrored list or stream from which a worker has taken elements, if any
+	Forgotten *Forgotten // may be nil
+	Consumed  string     // the last mirrored list or stream from which a worker has taken elements, if any
 }
 
 // Progress returns the state of the mirror with the given name and version.
@@ -64,9 +61,7 @@ func (st *State) Progress(name string, version, term uint64, now int64) MirrorSt
 		Lost: st.lost.Load(), Emptied: st.emptied.Load(), Flushed: st.flushedDatabases(), Time: now,
 	}
 	s.Upgraded, s.Current = st.host.Supports(meta.FeatureRelease11), list[i].Current
-	if f := st.forgotten.Load(); f != nil {
-		s.Forgotten, s.ForgottenAt = f.order, f.at
-	}
+	s.Forgotten = st.forgotten.Load()
 	if key := st.consumed.Load(); key != nil {
 		s.Consumed = *key
 	}

@@ -1,5 +1,7 @@
 package marks
 
+import "github.com/cachedserver/cached/protocol/pack"
+
 // Split distributes the state of the unsplit partition, which is all[0]. The marks stay with their keys, so every
 // partition continues with the same orders and cursors. The tombstone count is divided evenly, because replicas
 // expire tombstones at different moments and would not agree on a recount.
@@ -11,6 +13,7 @@ func Split(all []*State) {
 		share.present += share.byAge[i]
 	}
 	held := heldMarks{weight: (parent.held.weight + n - 1) / n, incomplete: parent.held.weight > 0}
+	forgotten := parent.forgotten.Load().append(nil)
 	parent.shortLived.mu.Lock()
 	older, newer := parent.shortLived.older, parent.shortLived.newer
 	parent.shortLived.mu.Unlock()
@@ -25,7 +28,7 @@ func Split(all []*State) {
 		st.tombstoneLimit.Store(parent.tombstoneLimit.Load())
 		st.deletes, st.held = share, held
 		st.holds.Store(parent.holds.Load())
-		st.forgotten.Store(parent.forgotten.Load())
+		st.forgotten.Store(readForgotten(&pack.Reader{Rest: forgotten})) // each needs its own filter
 		st.shortLived.mu.Lock()
 		st.shortLived.older, st.shortLived.newer = older, newer
 		st.shortLived.mu.Unlock()
