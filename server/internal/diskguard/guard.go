@@ -50,6 +50,8 @@ type Guard struct {
 	kept       int64           // the least usage.garbage since the last reclaim
 	reclaiming <-chan struct{} // nil unless a reclaim is running
 	warned     bool
+
+	reclaimedData int64 // usage.data when the last reclaim began
 }
 
 // Start watches the disk until stop is called, which must happen before the node closes.
@@ -172,7 +174,7 @@ func (g *Guard) reclaim(u usage, full bool) {
 	if g.reclaiming != nil {
 		select {
 		case <-g.reclaiming:
-			g.reclaiming = nil
+			g.reclaiming, g.kept = nil, u.keptBy(g.reclaimedData)
 		default:
 		}
 		return
@@ -190,5 +192,5 @@ func (g *Guard) reclaim(u usage, full bool) {
 		ballastIn(g.Dir).release(lacks)
 		g.tappedAt = time.Now()
 	}
-	g.reclaiming, g.kept = g.Node.ReclaimDisk(), math.MaxInt64
+	g.reclaiming, g.reclaimedData = g.Node.ReclaimDisk(), u.data
 }

@@ -19,6 +19,10 @@ func (u usage) step() int64 { return max(min(maxStep, u.available()/64), 4096) }
 // garbage estimates the space that a reclaim would free. Only its changes are exact.
 func (u usage) garbage() int64 { return u.own - u.ballast - u.data }
 
+// keptBy returns the garbage that a reclaim could not free, given the data at its start. Keys that were deleted in the
+// meantime do not count, because another reclaim can free their space.
+func (u usage) keptBy(data int64) int64 { return u.garbage() - max(data-u.data, 0) }
+
 // reclaimDue reports whether the next snapshots may soon not fit, and would free enough to be worth their writes.
 // kept is the garbage that the last reclaim has left.
 func (u usage) reclaimDue(kept int64, full bool) bool {

@@ -51,3 +51,13 @@ func TestReclaimIsDueOnlyOnANearlyFullDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushDuringAReclaimMakesAnotherOneDue(t *testing.T) {
+	u := usage{own: 20 * mib, ballast: 2 * mib}
+	if !u.reclaimDue(u.keptBy(5*mib), true) {
+		t.Error("the space of the flushed keys is never freed")
+	}
+	if u.reclaimDue(u.keptBy(0), true) {
+		t.Error("a reclaim that has freed nothing is repeated")
+	}
+}
