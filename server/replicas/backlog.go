@@ -66,7 +66,7 @@ func (r *Replica) checkBacklog(stalled bool) error {
 
 // paceEviction pauses eviction while backlog exceeds room. It replaces the previous condition.
 func (r *Replica) paceEviction(backlog func() int64, room int64) {
-	remove := r.set.o.Keyspace.Pacer().Add(reserve.Reader{Copies: backlog, Limit: func() int64 { return room }, Timeout: 2 * catchUpTime, Yields: true})
+	remove := r.set.o.Keyspace.Pacer().Add(reserve.Reader{Copies: backlog, Limit: func() int64 { return room }, Timeout: 2 * catchUpTime})
 	r.resumeEviction()
 	r.resume = remove
 }

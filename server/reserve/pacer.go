@@ -40,7 +40,6 @@ type Reader struct {
 	Progress func() int64
 
 	Internal bool // the node reads for its own replication or persistence
-	Yields   bool // Pacer.Yield ends its pause
 
 	progress              int64     // the last result of Progress; guarded by Pacer.mu
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
@@ -71,11 +70,6 @@ func (p *Pacer) Add(r Reader) (remove func()) {
 	p.readers = append(p.readers, &r)
 	p.active.Store(true)
 	return func() { p.drop(func(other *Reader) bool { return other == &r }) }
-}
-
-// Yield removes the readers that yield, if they pause eviction. A protected write needs the memory.
-func (p *Pacer) Yield() {
-	p.drop(func(r *Reader) bool { return r.Yields && r.behind() })
 }
 
 // Active reports whether the pacer has a reader.

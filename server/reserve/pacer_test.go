@@ -56,14 +56,3 @@ func TestReaderIsAbortedOnlyAfterItsProgressStops(t *testing.T) {
 		t.Errorf("eviction resumed after %v", elapsed)
 	}
 }
-
-func TestYieldEndsOnlyThePauseOfAReaderThatYields(t *testing.T) {
-	for _, yields := range []bool{false, true} {
-		var p Pacer
-		p.Add(Reader{Copies: func() int64 { return 2 * mib }, Limit: func() int64 { return mib }, Yields: yields})
-		p.Yield()
-		if _, paused := p.State(); paused == yields {
-			t.Errorf("yields = %t: paused = %t", yields, paused)
-		}
-	}
-}

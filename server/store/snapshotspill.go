@@ -40,10 +40,7 @@ type spillFile struct {
 
 // YieldToProtectedWrites frees the memory that snapshots keep from a protected write. It does not block. Call it
 // again while the write waits.
-func (ks *Keyspace) YieldToProtectedWrites() {
-	ks.Pacer().Yield()
-	ks.startSpill(true)
-}
+func (ks *Keyspace) YieldToProtectedWrites() { ks.startSpill(true) }
 
 // keepSpilling starts a pass if the snapshot has spilled before, and new copies have accumulated.
 func (sn *Snapshot) keepSpilling() {
