@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// grantLifetime is how long a connection that does not use its grant may hold up the others.
-	grantLifetime = 500 * time.Millisecond
 	// grantPart divides Limits.BufferTotal into the bytes that may be granted but not yet used.
 	grantPart = 32
 	// granterTick is how soon a granter notices a deadline, or memory that was freed outside this package.
@@ -26,20 +24,17 @@ type granter struct {
 	srv      *Server
 	kind     inputKind
 	short    func() bool
-	turnOver func(holder *Conn, age time.Duration) bool
+	turnOver func(holder *Conn) bool // reports whether a turn may end before it expires
 
 	holder  atomic.Pointer[Conn]
 	running atomic.Bool
 	changed chan struct{}
 
-	mu          sync.Mutex
-	queue       admit.Queue
-	unused      map[*Conn]int64 // weights of the grants whose connections have not been served yet
-	unusedBytes int64
-	turnAt      int64      // ms
-	grantAt     int64      // ms
-	shortAt     int64      // ms; when a shortage was last seen
-	reminders   []reminder // oldest first
+	mu        sync.Mutex
+	turn      admit.Lane[*Conn] // has the holder until its turn expires; nobody waits in it
+	grants    admit.Lane[*Conn] // the waiting connections, and the grants of those that have not been served yet
+	shortAt   int64             // ms; when a shortage was last seen
+	reminders []reminder        // oldest first
 }
 
 // inputWait is the state of one connection at one granter. It has two tickets, because a connection keeps its place
@@ -57,17 +52,18 @@ type reminder struct {
 	since int64
 }
 
-func (g *granter) init(s *Server, kind inputKind, short func() bool, turnOver func(*Conn, time.Duration) bool) {
+func (g *granter) init(s *Server, kind inputKind, r admit.Resource, short func() bool, turnOver func(*Conn) bool) {
 	g.srv, g.kind, g.short, g.turnOver = s, kind, short, turnOver
-	g.changed, g.unused = make(chan struct{}, 1), make(map[*Conn]int64)
-	g.queue.Lock, g.queue.Fits = &g.mu, g.fits
+	g.changed = make(chan struct{}, 1)
+	g.turn.Init(r, &g.mu, nil, func(*Conn) { g.notify() })
+	g.grants.Init(admit.Read, &g.mu, g.fits, func(*Conn) { g.notify() })
 }
 
 // request returns nil if c may grow during a shortage. Otherwise it returns a ticket, after which c must ask again.
 func (g *granter) request(c *Conn, bytes int64, wake func(admit.State)) *admit.Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, granted := g.unused[c]; granted || g.holder.Load() == c || g.queue.Len() == 0 && g.takeTurn(c) {
+	if g.grants.Has(c) || g.holder.Load() == c || g.grants.Len() == 0 && g.takeTurn(c) {
 		return nil
 	}
 	w, now := &c.deferInput().waits[g.kind], g.srv.nowMs()
@@ -75,7 +71,7 @@ func (g *granter) request(c *Conn, bytes int64, wake func(admit.State)) *admit.T
 		g.reminders = append(g.reminders, reminder{c, now})
 	}
 	if w.place == nil {
-		w.place = g.queue.Add(bytes, func(state admit.State) {
+		w.place = g.grants.Add(bytes, func(state admit.State) {
 			if w.place = nil; state == admit.Granted && w.since.Swap(0) != 0 {
 				g.grant(c, bytes)
 			}
@@ -94,26 +90,21 @@ func (g *granter) request(c *Conn, bytes int64, wake func(admit.State)) *admit.T
 
 func (g *granter) turnFree() bool {
 	holder := g.holder.Load()
-	if holder == nil || holder.gone.Load() {
-		return true
-	}
-	_, unused := g.unused[holder]
-	age := g.srv.elapsed(g.turnAt)
-	return (!unused || age >= grantLifetime) && g.turnOver(holder, age)
+	return holder == nil || holder.gone.Load() || !g.grants.Has(holder) && (!g.turn.Has(holder) || g.turnOver(holder))
 }
 
 func (g *granter) takeTurn(c *Conn) bool {
 	free := g.turnFree()
 	if free {
-		g.holder.Store(c)
-		g.turnAt = g.srv.nowMs()
+		g.turn.End(g.holder.Swap(c))
+		g.turn.Start(c, 1)
 	}
 	return free
 }
 
 func (g *granter) fits(bytes int64) bool {
 	batch := int64(g.srv.limits.Load().BufferTotal / grantPart)
-	return g.turnFree() || (g.unusedBytes == 0 || g.unusedBytes+bytes <= batch) && g.shortageOver()
+	return g.turnFree() || g.grants.HasRoom(bytes, batch) && g.shortageOver()
 }
 
 func (g *granter) shortageOver() bool {
@@ -127,10 +118,8 @@ func (g *granter) shortageOver() bool {
 // grant lets c grow until its thread has served it once, and also gives it the turn if that is free.
 func (g *granter) grant(c *Conn, bytes int64) {
 	g.takeTurn(c)
-	g.unused[c] += bytes
-	g.unusedBytes += bytes
-	g.grantAt = g.srv.nowMs()
-	c.active.Store(g.grantAt)
+	g.grants.Start(c, bytes)
+	c.active.Store(g.srv.nowMs())
 	c.resumeInput(g.kind)
 }
 
@@ -138,20 +127,21 @@ func (g *granter) grant(c *Conn, bytes int64) {
 func (g *granter) served(c *Conn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.unusedBytes -= g.unused[c]
-	delete(g.unused, c)
+	g.grants.End(c)
 	g.notify()
 }
 
 // remove forgets a closed connection.
 func (g *granter) remove(c *Conn) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if w := c.wait(g.kind); w != nil {
-		g.mu.Lock()
-		g.queue.Cancel(w.place)
-		g.mu.Unlock()
+		g.grants.Cancel(w.place)
 		w.cancel()
-		g.served(c)
 	}
+
+	g.grants.End(c)
+	g.turn.End(c)
 	g.holder.CompareAndSwap(c, nil)
 	g.notify()
 }
@@ -181,11 +171,7 @@ func (g *granter) run() {
 func (g *granter) dispatch() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.srv.elapsed(g.grantAt) >= grantLifetime {
-		clear(g.unused)
-		g.unusedBytes = 0
-	}
-	if g.queue.Dispatch(); g.queue.Len() == 0 {
+	if g.grants.Dispatch(); g.grants.Len() == 0 {
 		g.reminders = nil
 		g.running.Store(false)
 		return false

@@ -13,10 +13,6 @@ const (
 	smallRequest = 4 << 10
 	// arrivedWait is the longest wait of a larger command that has arrived completely.
 	arrivedWait = 3 * time.Second
-	// overflowTurn is how long one incomplete request may hold up the others during an overflow.
-	overflowTurn = 500 * time.Millisecond
-	// backlogTurn is the same for a backlog that makes progress. A client that has waited for so long counts as stalled.
-	backlogTurn = 30 * time.Second
 	// backlogRecovery is how long a shortage must be over before backlogs grow without a turn. Memory is briefly free
 	// at the end of every turn, and the next turn needs it.
 	backlogRecovery = 250 * time.Millisecond
@@ -32,11 +28,11 @@ const (
 )
 
 func (s *Server) initGranters() {
-	s.granters[requestInput].init(s, requestInput, func() bool { return s.overflows(0) }, func(holder *Conn, age time.Duration) bool {
-		return holder.requestMemory() == 0 || age >= overflowTurn
+	s.granters[requestInput].init(s, requestInput, admit.Request, func() bool { return s.overflows(0) }, func(holder *Conn) bool {
+		return holder.requestMemory() == 0
 	})
-	s.granters[backlogInput].init(s, backlogInput, s.backlogsShort, func(holder *Conn, age time.Duration) bool {
-		return !holder.hasBacklog() || age >= backlogTurn || s.elapsed(holder.active.Load()) >= abandonTime
+	s.granters[backlogInput].init(s, backlogInput, admit.Pipeline, s.backlogsShort, func(holder *Conn) bool {
+		return !holder.hasBacklog() || s.elapsed(holder.active.Load()) >= abandonTime
 	})
 }
 
@@ -93,7 +89,7 @@ func (c *Conn) backlogNeedsTurn() bool {
 
 // admitBacklog returns nil if the backlog of c may grow by the given bytes. A turn lasts until it has been served.
 func (c *Conn) admitBacklog(bytes int64, wake func(admit.State)) *admit.Ticket {
-	if c.waited(backlogInput) < backlogTurn {
+	if c.waited(backlogInput) < admit.Pipeline.Turn { // afterwards, the client counts as stalled
 		c.active.Store(c.srv.nowMs())
 	}
 	return c.srv.granters[backlogInput].request(c, bytes, wake)
@@ -113,7 +109,7 @@ func (c *Conn) sweepWaits() {
 		if w := c.wait(kind); w == nil || !w.ticket.Load().Waiting() {
 			continue
 		}
-		if kind == requestInput || c.waited(kind) < backlogTurn {
+		if kind == requestInput || c.waited(kind) < admit.Pipeline.Turn {
 			c.active.Store(c.srv.nowMs())
 		}
 		if !c.closable() {

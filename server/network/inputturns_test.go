@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -38,7 +39,7 @@ func queuedClients(t *testing.T, n int) (s *Server, conns []*Conn, wantAdmitted 
 			c.release()
 		}
 		wantAdmitted(n)
-		if g := &s.granters[requestInput]; g.running.Load() || g.unusedBytes != 0 || g.holder.Load() != nil {
+		if g := &s.granters[requestInput]; g.running.Load() || slices.ContainsFunc(conns, g.grants.Has) || g.holder.Load() != nil {
 			t.Error("the granter retains closed connections")
 		}
 	})
@@ -60,7 +61,7 @@ func TestInputTurnsFollowTheOrderOfArrival(t *testing.T) {
 		for i, endTurn := range []func(){
 			func() { conns[0].SetHeld(0) },
 			func() { conns[1].release() },
-			func() { time.Sleep(overflowTurn) },
+			func() { time.Sleep(admit.Request.Turn) },
 		} {
 			endTurn()
 			wantAdmitted(i + 2)
@@ -82,11 +83,12 @@ func TestClientsResumeInBatchesAfterAShortage(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		s, conns, wantAdmitted := queuedClients(t, 8)
 		wantAdmitted(1)
+		time.Sleep(time.Millisecond) // so that the turn and the grants do not expire at the same instant
 		s.CountQueuedInput(-1 << 20)
 		wantAdmitted(3)
 		s.granters[requestInput].served(conns[1])
 		wantAdmitted(4)
-		time.Sleep(grantLifetime)
+		time.Sleep(admit.Read.Turn)
 		wantAdmitted(6)
 	})
 }
@@ -132,6 +134,7 @@ func occupyTurn(t *testing.T, o Options, kind inputKind) (w *world, release func
 	w.srv.CountQueuedInput(1 << 20)
 	holder := w.srv.newConn(nil, idleThread{}, netip.AddrPort{}, -1)
 	holder.addBacklog([]byte("x"))
+	w.srv.granters[kind].turn.Resource.Turn = time.Hour
 	w.srv.granters[kind].request(holder, 1, nil)
 	t.Cleanup(holder.release)
 	return w, holder.release

@@ -67,6 +67,7 @@ type Pool struct {
 // NewPool returns a pool that reserves only free memory until SetReclaimer is called.
 func NewPool(limit Limit) *Pool {
 	p := &Pool{limit: limit, reclaimer: noReclaimer{}, wakeup: make(chan struct{}, 1)}
+	p.replies.init()
 	p.SetPeerRoom(math.MaxInt64)
 	return p
 }

@@ -251,16 +251,18 @@ func TestStalledReservationDelaysAnotherOnlyUntilItsDeadline(t *testing.T) {
 }
 
 func TestStalledRepliesDoNotDelayMuchSmallerOnes(t *testing.T) {
-	withFullNode(t, func(t *testing.T, n *fakeNode) {
-		for range 10 {
-			stalled := n.NewReplyTurn(400 * kib)
-			stalled.Take()
-			t.Cleanup(stalled.Release)
-		}
-		small := n.NewReplyTurn(40 * kib)
-		defer small.Release()
-		if n.NewReplyTurn(400*kib).TryTake() || !small.TryTake() {
-			t.Error("only the small reply should get a turn")
-		}
-	})
+	for _, size := range []int64{400 * kib, 4 * mib} {
+		withFullNode(t, func(t *testing.T, n *fakeNode) {
+			for range 10 {
+				stalled := n.NewReplyTurn(size)
+				stalled.Take()
+				t.Cleanup(stalled.Release)
+			}
+			small := n.NewReplyTurn(size / 10)
+			defer small.Release()
+			if n.NewReplyTurn(size).TryTake() || !small.TryTake() {
+				t.Errorf("behind replies of %d bytes, only the small reply should get a turn", size)
+			}
+		})
+	}
 }

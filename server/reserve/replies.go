@@ -3,7 +3,6 @@ package reserve
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cachedserver/cached/server/internal/admit"
 )
@@ -14,10 +13,6 @@ import (
 const (
 	// ShortReply is the size up to which a reply needs no turn.
 	ShortReply = 32 * kib
-	// replyTurn is how long a client that does not read can hold up others. stalledTurn replaces it while
-	// expired turns exceed the capacity of a lane, because each expiry lets another reply displace keys.
-	replyTurn   = time.Second
-	stalledTurn = 3 * time.Second
 	// burstClients is the number of replies without a turn that must fit into the spare memory.
 	burstClients = 1024
 )
@@ -37,10 +32,9 @@ type replyLanes struct {
 }
 
 type replyLane struct {
-	bytes   int64
-	built   int64 // the part of bytes whose replies exist
-	waiting admit.Queue
-	drained []chan struct{} // see AwaitSent
+	admit.Lane[*ReplyTurn]
+	built   int64       // bytes of the turns whose replies exist
+	drained admit.Queue // see AwaitSent
 }
 
 // ReplyTurn is the right to keep a copied reply in memory.
@@ -49,9 +43,16 @@ type ReplyTurn struct {
 	lane    *replyLane
 	bytes   int64
 	built   int64         // its share of replyLane.built
-	counter *int64        // where bytes are counted; nil before and after the turn
+	expired int64         // its share of replyLanes.expired
 	ticket  *admit.Ticket // nil unless it was requested
-	expiry  *time.Timer
+}
+
+func (q *replyLanes) init() {
+	for i := range q.lanes {
+		l := &q.lanes[i]
+		l.Init(admit.Reply, &q.mu, func(bytes int64) bool { return l.HasRoom(bytes, q.capacity) }, (*ReplyTurn).expire)
+		l.drained = admit.Queue{Lock: &q.mu, Fits: func(int64) bool { return l.built < q.capacity }}
+	}
 }
 
 // RepliesFull reports whether a reply above ShortReply may have to wait for a turn.
@@ -73,10 +74,12 @@ func (t *ReplyTurn) size() int64 {
 	return t.bytes
 }
 
-func (q *replyLanes) forget(t *ReplyTurn) {
+// forget records that t has ended, and how many bytes of its reply remain unsent.
+func (q *replyLanes) forget(t *ReplyTurn, unsent int64) {
 	q.latest.CompareAndSwap(t, nil)
 	q.unforeseen.CompareAndSwap(t, nil)
 	t.lane.built, t.built = t.lane.built-t.built, 0
+	q.expired, t.expired = q.expired-t.expired+unsent, unsent
 }
 
 // SetPeerRoom sets the free memory of the fullest other node, which may have to build the replies for this one.
@@ -113,7 +116,7 @@ func (t *ReplyTurn) Take() {
 // never waits for a request that has not run yet.
 func (p *Pool) AwaitSent(bytes int64) {
 	t, sent := p.NewReplyTurn(bytes), make(chan struct{})
-	t.update(func() { t.lane.drained = append(t.lane.drained, sent) })
+	t.update(func() { t.lane.drained.Add(0, func(admit.State) { close(sent) }) })
 	<-sent
 }
 
@@ -123,7 +126,7 @@ func (t *ReplyTurn) MarkUnforeseen() { t.pool.replies.unforeseen.Store(t) }
 // TryTake starts the turn unless it would have to wait.
 func (t *ReplyTurn) TryTake() (ok bool) {
 	t.update(func() {
-		if ok = t.lane.bytes < t.pool.replies.capacity && t.lane.waiting.Len() == 0; ok {
+		if ok = t.lane.Fits(t.bytes) && t.lane.Len() == 0; ok {
 			t.start()
 		}
 	})
@@ -134,10 +137,7 @@ func (t *ReplyTurn) TryTake() (ok bool) {
 // use a turn.
 func (t *ReplyTurn) Request(wake func(granted bool)) (ticket *admit.Ticket) {
 	t.update(func() {
-		if q, l := &t.pool.replies, t.lane; l.waiting.Lock == nil {
-			l.waiting.Lock, l.waiting.Fits = &q.mu, func(int64) bool { return l.bytes < q.capacity }
-		}
-		ticket = t.lane.waiting.Add(t.bytes, func(s admit.State) {
+		ticket = t.lane.Add(t.bytes, func(s admit.State) {
 			if s == admit.Granted {
 				t.start()
 			}
@@ -157,57 +157,43 @@ func (t *ReplyTurn) Waiting() (waiting bool) {
 // Release ends the turn or its wait. t may be nil or released already.
 func (t *ReplyTurn) Release() {
 	t.update(func() {
-		if t.ticket.Waiting() {
-			t.lane.waiting.Cancel(t.ticket)
-		} else if t.counter != nil {
-			t.expiry.Stop()
-			t.pool.replies.forget(t)
-			*t.counter -= t.bytes
-			t.counter = nil
-		}
+		t.lane.Cancel(t.ticket)
+		t.lane.End(t)
+		t.pool.replies.forget(t, 0)
 	})
 }
 
 func (t *ReplyTurn) start() {
-	length := replyTurn
+	t.lane.Resource = admit.Reply
 	if q := &t.pool.replies; q.expired > q.capacity {
-		length = stalledTurn
+		t.lane.Resource = admit.StalledReply
 	}
-	t.lane.bytes += t.bytes
-	t.counter, t.expiry = &t.lane.bytes, time.AfterFunc(length, t.expire)
+	t.lane.Start(t, t.bytes)
 }
 
-func (t *ReplyTurn) expire() {
-	t.update(func() {
-		if t.counter != nil {
-			t.pool.replies.forget(t)
-			t.lane.bytes -= t.bytes
-			t.counter = &t.pool.replies.expired
-			*t.counter += t.bytes
-		}
-	})
-}
+// expire is called by the lane, with the queue locked.
+func (t *ReplyTurn) expire() { t.pool.changeReplies(func() { t.pool.replies.forget(t, t.bytes) }) }
 
-// update calls change with the queue locked, and then starts the waiting turns that fit.
+// update is changeReplies with the queue locked. t may be nil.
 func (t *ReplyTurn) update(change func()) {
-	if t == nil {
-		return
+	if t != nil {
+		t.pool.replies.mu.Lock()
+		defer t.pool.replies.mu.Unlock()
+		t.pool.changeReplies(change)
 	}
-	q, capacity, full := &t.pool.replies, t.pool.replyCapacity(), false
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.capacity = capacity
+}
+
+// changeReplies calls change with the current capacity, and then starts the waiting turns that fit.
+func (p *Pool) changeReplies(change func()) {
+	q, full := &p.replies, false
+	q.capacity = p.replyCapacity()
 	change()
+
 	for i := range q.lanes {
 		l := &q.lanes[i]
-		if l.built < capacity {
-			for _, sent := range l.drained {
-				close(sent)
-			}
-			l.drained = nil
-		}
-		l.waiting.Dispatch()
-		full = full || l.bytes >= capacity
+		l.drained.Dispatch()
+		l.Dispatch()
+		full = full || !l.Fits(ShortReply)
 	}
 	if full != q.full.Load() { // every command reads it
 		q.full.Store(full)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 // emptyNode is the Limit of a node with 1 GiB of free memory.
@@ -44,8 +45,36 @@ func TestAwaitSentWaitsOnlyForRepliesThatExist(t *testing.T) {
 			t.Errorf("waited %v for a reply that was sent after 1ms", got)
 		}
 		stalled.Take()
-		if got := waited(); got != replyTurn {
+		if got := waited(); got != admit.Reply.Turn {
 			t.Errorf("waited %v for a client that does not read", got)
 		}
+	})
+}
+
+func TestTurnsAreLongerWhileManyRepliesAreStalled(t *testing.T) {
+	withFullNode(t, func(t *testing.T, n *fakeNode) {
+		// next returns how long a reply that fills a lane waits for its turn. Nobody reads the reply.
+		var unread []*ReplyTurn
+		next := func() time.Duration {
+			began, granted, turn := time.Now(), make(chan struct{}), n.NewReplyTurn(n.replyCapacity()+1)
+			turn.Request(func(bool) { close(granted) })
+			<-granted
+			unread = append(unread, turn)
+			return time.Since(began)
+		}
+		expect := func(waits ...time.Duration) {
+			t.Helper()
+			for i, want := range waits {
+				if got := next(); got != want {
+					t.Errorf("reply %d waited %v, want %v", i, got, want)
+				}
+			}
+			for _, turn := range unread {
+				turn.Release()
+			}
+		}
+
+		expect(0, admit.Reply.Turn, admit.StalledReply.Turn)
+		expect(0, admit.Reply.Turn) // the stalled replies have been released
 	})
 }

@@ -2,7 +2,8 @@
 //
 // Every wait is a Ticket, which ends exactly once. A Queue orders the tickets for a limited resource, and a Barrier
 // holds tickets until a condition changes. The owner of the resource or condition decides when they may continue.
-// A Meter measures the time that requests wait. The package knows nothing of sessions or sockets.
+// A Lane adds turns that expire to a Queue, and a Meter measures the time that requests wait. The package knows
+// nothing of sessions or sockets.
 package admit
 
 import (
