@@ -7,8 +7,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Exec runs the queued commands for a call of EXEC, and ends the transaction. The Runner must be in MULTI.
@@ -34,7 +34,7 @@ func (r *Runner) Exec(c *engine.Call) {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		r.srv.o.Node.ReturnPages()
 	}
-	if tx.bytes.Load() > reserve.Slack {
+	if claim.LargeQueue(tx.bytes.Load()) {
 		tx.copies.Detach()
 	}
 	flushes, mark := r.queuedFlushes(tx), c.Out.Mark()
@@ -130,7 +130,7 @@ func (x *execBatch) body(t *engine.Tx) {
 	x.tx, r.execTx = t, t
 	defer func() { r.execTx = nil }()
 	x.out.Array(len(tx.queue))
-	if x.consumes = tx.bytes.Load() > reserve.Slack && !r.srv.o.Log.MayBlock(); x.consumes {
+	if x.consumes = claim.LargeQueue(tx.bytes.Load()) && !r.srv.o.Log.MayBlock(); x.consumes {
 		b.Keys, b.Writes = nil, nil // they point into the arguments
 	}
 	x.runQueue(tx, x.out)

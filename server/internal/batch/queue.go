@@ -4,8 +4,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -121,7 +121,7 @@ func (x *execution) consumeQueued(tx *Transaction, q *request.Call) {
 		return
 	}
 	q.Args = nil
-	if x.consumed += int64(size); x.consumed >= reserve.GCHeadroom.Of(srv.o.Keyspace.MaxMemory()) {
+	if x.consumed += int64(size); x.consumed >= claim.GarbageStep(srv.o.Keyspace.MaxMemory()) {
 		tx.bytes.Add(-x.consumed)
 		srv.o.Node.ChargeQueue(-x.consumed)
 		srv.o.Keyspace.Reservations().Overdraw(x.consumed)

@@ -9,9 +9,9 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -205,7 +205,7 @@ func (h *scriptHost) runCommand(c *engine.Call) {
 		return
 	}
 	a.OnShortage = command.Unwind
-	if h.tx.Run(c); c.Out.Len() < reserve.Slack {
+	if h.tx.Run(c); !claim.LongReply(c.Out.Len()) {
 		a.OnShortage = command.Overdraw
 	}
 }

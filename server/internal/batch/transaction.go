@@ -7,8 +7,8 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Transaction is what WATCH and MULTI have gathered. It belongs to whoever takes
@@ -134,7 +134,7 @@ func (r *Runner) Queue(q request.Call, flags command.Flags, long Buffers) (size 
 	switch {
 	case long != nil:
 		tx.long = append(tx.long, long)
-	case tx.bytes.Load() > reserve.Slack: // EXEC leaves a large queue to the collector, command by command
+	case claim.LargeQueue(tx.bytes.Load()): // EXEC leaves a large queue to the collector, command by command
 		q.Args = request.CopyArgs(q.Args)
 	default:
 		q.Args = tx.copies.Add(q.Cmd, q.Args)

@@ -4,24 +4,21 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/keypack"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Applications clear a cache with KEYS and one DEL. A full cluster would evict other keys for each copy of that request.
 // It therefore spools the request and compresses its keys. A transaction expands and deletes them one block at a time, and
 // logs them compressed (engine/deletions.go). Like any DEL, it is atomic in each partition, or as a whole if its keys are strict.
 
-// deleteRoute lists the copies of an ordinary deletion.
-const deleteRoute = reserve.Appended | reserve.Detached | reserve.Sent | reserve.Logged
-
 // packsDeletion reports whether a request of the given size is a deletion whose keys should be compressed.
 func (s *session) packsDeletion(cmd *command.Command, size int64) bool {
 	srv := s.srv
 	return cmd != nil && cmd.DeletesKeys() && srv.clustered && srv.ks.Evicts() &&
 		!s.batch.InMulti() && !s.caller.OneSlot() && !srv.monitors.Active() && srv.member.Supports(meta.FeatureRelease9) &&
-		deleteRoute.Copies()*size > max(-srv.ks.Over(), 0)+reserve.PlainDeletion.Of(srv.ks.MaxMemory())
+		claim.PacksDeletion(size, srv.ks.Over(), srv.ks.MaxMemory())
 }
 
 // spooledDeletion returns the spool of the deletion that the session's worker runs, or nil.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
@@ -67,16 +66,6 @@ const (
 
 func errMoved(slot int, host string, port int) error {
 	return protocol.Errorf("MOVED %d %s:%d", slot, host, port)
-}
-
-// errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
-func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d bytes. Send a smaller request, or raise maxmemory", size, limit, maxMemory))
-}
-
-// errWriteCannotFit refuses a write for which evictions cannot make room.
-func errWriteCannotFit(size, room int64) protocol.Error {
-	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write needs %d bytes, but at most %d bytes would be free after evicting keys.", size, room))
 }
 
 // errCancelled marks a wait that cancelBlocking has ended. No client receives it.

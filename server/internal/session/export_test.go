@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/batch"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/pause"
@@ -59,7 +60,7 @@ const (
 	RefusalLifetime = refusalLifetime
 	DeferAfterMs    = deferAfterMs
 	CostPerCPU      = costPerCPU
-	QueueStep       = queueStep
+	QueueStep       = claim.QueueStep
 	ErrHelloNoAuth  = errHelloNoAuth
 	ErrDebugOff     = errDebugOff
 	ErrNowReplica   = errNowReplica

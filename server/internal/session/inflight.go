@@ -127,7 +127,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	if cmd.Is(command.Read) {
 		l.begun.reads++
 	}
-	if l.begun.blocking != nil || s.window.full(l.begun.reads, s.srv.ks.MaxMemory()) {
+	if l.begun.blocking != nil || s.window.Full(l.begun.reads, s.srv.ks.MaxMemory()) {
 		l.begun.seal()
 	}
 }
@@ -188,7 +188,7 @@ func (s *session) submit(l *execContext) {
 	f, calls := l.begun, l.collects
 	f.answers = calls
 	l.begun, l.collects, l.call.Inflight = nil, nil, nil
-	f.cost = len(f.calls)*commandCost + f.reads*int(min(s.window.meanReply, maxTurnCost))
+	f.cost = len(f.calls)*commandCost + f.reads*int(min(s.window.MeanReply, maxTurnCost))
 	if w := f.blocking; w != nil {
 		w.putBackUnclaimed()
 	}
@@ -213,7 +213,7 @@ func (f *inflight) reply(c *network.Conn) {
 		s.closeAt(f.unknownAt)
 	}
 	s.expectReplies(0)
-	s.window.observe(f.reads, f.readBytes)
+	s.window.Observe(f.reads, f.readBytes)
 	if f.blocking != nil && f.blocking.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
 	}

@@ -5,12 +5,11 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
 const (
-	// requestSlack is the part of the clients' memory that the largest request leaves for other buffers.
-	requestSlack = 64 << 10
 	// deletionLag delays a refusal, because a follower applies deletions after they were acknowledged.
 	deletionLag = 200 * time.Millisecond
 )
@@ -24,7 +23,7 @@ func (s *session) checkLongSize(long *longCommand) {
 	start, length, _ := s.parser.Pending()
 	values := int64(long.omitted + length)
 	if limit := s.requestLimit(); limit > 0 && values+int64(start) > limit {
-		long.refuse(errRequestTooLarge(values+int64(start), limit, s.srv.ks.MaxMemory()))
+		long.refuse(claim.ErrTooLarge(values+int64(start), limit, s.srv.ks.MaxMemory()))
 	} else if long.cmd.Is(command.Write) {
 		if err := s.srv.mode.checkWriteSize(values); err != nil {
 			long.refuse(err)
@@ -35,14 +34,8 @@ func (s *session) checkLongSize(long *longCommand) {
 // requestLimit returns the size of the largest request that maxmemory allows; 0 is no limit.
 func (s *session) requestLimit() int64 {
 	srv := s.srv
-	if srv.ks.MaxMemory() == 0 {
-		return 0
-	}
-	limit := reserve.PartialRequests.Of(srv.ks.MaxMemory())
-	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
-		limit = min(limit, srv.clientMemory.bound.Load())
-	}
-	return limit - requestSlack
+	bounded := srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() // if set, it closes the client as in Redis
+	return claim.RequestLimit(srv.ks.MaxMemory(), srv.clientMemory.bound.Load(), bounded)
 }
 
 // admitLong reports whether keys may be evicted for a long command. It refuses a write that cannot fit, before
@@ -59,11 +52,11 @@ func (s *session) admitLong(long *longCommand) bool {
 		return true
 	}
 	free := long.buffered + srv.ks.ChargedTo(reserve.Requests) - srv.ks.Over()
-	switch most := srv.mode.largestWrite(free, srv.ks.Evictable()); {
+	switch most := claim.LargestWrite(free, srv.ks.Evictable(), srv.ks.MaxMemory(), srv.clustered); {
 	case size <= most:
 		long.fitting = size
 	case long.delayed:
-		long.refuse(errWriteCannotFit(size, max(most, 0)))
+		long.refuse(claim.ErrCannotFit(size, most))
 	default:
 		long.delayed = true
 		s.parkFor(forMemory, deletionLag)
@@ -83,9 +76,9 @@ func (s *session) foreseeRefusal(cmd *command.Command, size int64) error {
 	if !cmd.Is(command.DenyOOM) || !srv.ks.Evicts() || cmd.OneKey() == 0 && !srv.ks.Layout().Single() { // its parts may fit
 		return nil
 	}
-	most := srv.mode.largestWrite(srv.ks.ChargedTo(reserve.Requests)-srv.ks.Over(), srv.ks.Evictable())
+	most := claim.LargestWrite(srv.ks.ChargedTo(reserve.Requests)-srv.ks.Over(), srv.ks.Evictable(), srv.ks.MaxMemory(), srv.clustered)
 	if size > max(most, reserve.Eviction.Of(srv.ks.MaxMemory())) { // a smaller write may fit after pending deletions
-		return errWriteCannotFit(size, max(most, 0))
+		return claim.ErrCannotFit(size, most)
 	}
 	return nil
 }

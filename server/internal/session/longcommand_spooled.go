@@ -3,6 +3,7 @@ package session
 import (
 	"errors"
 
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -58,7 +59,7 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 		return used
 	}
 	if r.TooLarge() {
-		err = errRequestTooLarge(r.Size()+1, r.Limit(), s.srv.ks.MaxMemory())
+		err = claim.ErrTooLarge(r.Size()+1, r.Limit(), s.srv.ks.MaxMemory())
 	} else if first := s.startOfSpooled(long); first != nil {
 		if s.dispatchSpooled(l, long, first) {
 			used++

@@ -57,8 +57,6 @@ type modeMemory interface {
 	batchRoute(q request.Call) reserve.Route
 	// checkWriteSize refuses a write that is too large for the log.
 	checkWriteSize(bytes int64) error
-	// largestWrite returns the size of the largest write for which this node can make room.
-	largestWrite(free, evictable int64) int64
 }
 
 // modeBatches runs transactions, scripts and blocking commands.

@@ -145,12 +145,6 @@ func (*clusterMode) batchRoute(q request.Call) reserve.Route {
 	return reserve.Logged
 }
 
-func (m *clusterMode) largestWrite(free, evictable int64) int64 {
-	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
-	withEntry := func(room int64) int64 { return room * 8 / 17 }
-	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(m.srv.ks.MaxMemory())))
-}
-
 func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
 	if sp := s.spooledDeletion(); sp != nil {
 		m.session(s).runDeletion(c, sp)

@@ -90,8 +90,6 @@ func (m *standaloneMode) callsStatefulFunction(q request.Call) bool {
 	return f != nil && f.Stateful()
 }
 
-func (*standaloneMode) largestWrite(free, evictable int64) int64 { return free + evictable }
-
 func (*standaloneMode) stores([]byte) bool         { return true }
 func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
 

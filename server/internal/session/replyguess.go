@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
@@ -12,24 +13,15 @@ import (
 
 // A request that cannot be deferred once it has started takes its reply turn in advance, for a guessed size.
 
-// unknownReply is the least guess for keys whose size this node does not know.
-const unknownReply = 8 * reserve.ShortReply
-
 // guessUnknown guesses a reply from the recent replies of this session and of others.
 func (s *session) guessUnknown() int64 {
-	return max(unknownReply, s.reply.expected.Load(), s.srv.ks.Reservations().LatestReply())
+	return max(claim.UnknownReply, s.reply.expected.Load(), s.srv.ks.Reservations().LatestReply())
 }
 
 // guessScript guesses the reply of a script whose keys have the given size. Most scripts return little of their keys,
 // so on a standalone node a wrong guess is not repeated. It checks for an unforeseen reply before each script instead.
 func (s *session) guessScript(stored int64, declared bool) int64 {
-	switch {
-	case s.reply.guessedWrong && s.srv.runsInline:
-		return 0
-	case declared:
-		return stored
-	}
-	return max(stored, s.guessUnknown())
+	return claim.ScriptReply(stored, s.guessUnknown(), declared, s.reply.guessedWrong && s.srv.runsInline)
 }
 
 // guessCall guesses the reply of one call from this node's data. known is false if the node cannot read that data.

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
@@ -18,14 +19,8 @@ import (
 // while it runs.
 
 const (
-	// largeRequest is the size above which a request waits for its turn before the rest of it is read.
-	largeRequest = 64 << 10
-	// reserveAhead limits a reservation to a multiple of the bytes received, because announcing a length is free.
-	reserveAhead = 16
 	// uploadWait replaces the usual deadline while many requests wait in their sockets, because all would continue together.
 	uploadWait = 30 * time.Second
-	// queueStep is how far the queue of a transaction may grow ahead of eviction.
-	queueStep = 256 << 10
 )
 
 // reserve resizes the reservation for a request of the given size. If it returns false, the session is parked
@@ -57,16 +52,11 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	limit := s.srv.ks.MaxMemory()
 	size, received := int64(s.parser.Need()), int64(len(text))
 	pressed := s.conn.Unread() && s.srv.net.InputPressed()
-	if received > largeRequest || pressed {
-		size = max(size, s.projectedSize(text))
-	}
-	if pressed && s.batch.InMulti() { // the size of a transaction is unknown until it ends
-		size = max(size, 2*largeRequest)
-	}
+	size = claim.LikelySize(claim.Incoming{Size: size, InMulti: s.batch.InMulti()}, received, s.projectedSize(text), pressed)
 	if l.begun == nil && (s.batch.InMulti() || !s.caller.Reservation().Held()) && s.awaitsBuffers(s.conn.AdmitCommand(size, received)) {
 		return false
 	}
-	if size <= largeRequest || limit == 0 || !s.is(authenticated) {
+	if size <= claim.LargeRequest || limit == 0 || !s.is(authenticated) {
 		return true
 	}
 	if l.begun != nil {
@@ -105,18 +95,15 @@ func (s *session) reserveLong(long *longCommand) {
 	if long.refusal != nil || long.missing == 0 || size < reserve.Slack || limit == 0 || !s.admitLong(long) {
 		return
 	}
-	total := size + reserve.Estimate(size, long.route, limit)
-	if s.batch.InMulti() || !long.cmd.Is(command.DenyOOM) { // the copies are reserved when it runs, if it ever does
-		total = size
-	}
-	s.reserve(max(min(total, reserveAhead*long.buffered)-long.buffered, 0), size)
+	in := claim.Incoming{Cmd: long.cmd, Size: size, InMulti: s.batch.InMulti()}
+	s.reserve(claim.LongBytes(in, long.route, long.buffered, limit), size)
 }
 
 // reserveQueue pauses a transaction whose queue grows faster than the node evicts.
 func (s *session) reserveQueue(before, after int64) {
-	if before/queueStep != after/queueStep {
+	if before/claim.QueueStep != after/claim.QueueStep {
 		s.caller.Reservation().Spend(s.caller.Reservation().Size())
-		s.reserve(queueStep, after)
+		s.reserve(claim.QueueStep, after)
 	}
 }
 
@@ -129,13 +116,10 @@ func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) 
 		n := int64(request.Size(q.Args))
 		size, copies = size+n, copies+reserve.Estimate(n, s.srv.mode.batchRoute(q), limit)
 	}
-	if size > reserve.Eviction.Of(limit) && s.srv.log.MayBlock() { // a cluster runs it only if the memory is free
-		copies = 0
-	}
-	if limit == 0 || copies < reserve.Slack && results == 0 {
+	bytes := claim.BatchBytes(size, copies, results, limit, s.srv.clustered)
+	if bytes == 0 {
 		return reserve.Need{}
 	}
-	bytes := min(copies, size+reserve.Eviction.Of(limit)) + results
 	return reserve.Need{Bytes: bytes, Deadline: reserve.Deadline(bytes), Exact: true, Expedited: s.caller.Forwarded() || results > 0}
 }
 
