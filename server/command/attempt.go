@@ -33,21 +33,26 @@ const (
 // coverStep is the growth after which a running request enlarges its reservation. A smaller one has none.
 const coverStep = 1 << 20
 
-// Scheduler limits the number of running requests.
-type Scheduler interface {
+// Claim is the owner of a request's temporary memory, on the node to which its client is connected.
+type Claim interface {
 	// Blocked calls wait, and lets another request run in the meantime.
 	Blocked(wait func())
+	// ExpectReply returns the allowance of a request that will run later or on another node.
+	ExpectReply() (allowance int64)
+	// RequestReplyTurn calls wake when the client has a turn, or has disconnected. wake must not block.
+	RequestReplyTurn(bytes int64, wake func(granted bool))
+	// Dismissed reports whether the server has closed the connection before the client did.
+	Dismissed() bool
 }
 
 // Attempt keeps a request's reservation as large as the memory that its calls use.
 type Attempt struct {
 	// Reservation is nil if another node or the partition's leader has reserved the memory.
 	Reservation *reserve.Reservation
-	Scheduler   Scheduler // may be nil
+	Claim       Claim // nil unless the client is on this node
+	Allowance   int64 // bytes of copied replies that need no turn; 0 is unlimited
 	OnShortage  Shortage
-	Recipient   Recipient // nil unless the client is on this node
-	Client      Recipient // of a batch; like Recipient, but also set if the reply cannot be deferred
-	Allowance   int64     // bytes of copied replies that need no turn; 0 is unlimited
+	NoDeferral  bool // the request must not wait for a reply turn, although it has a Claim
 
 	speculative bool
 	resource    Resource // nil unless it is locked
@@ -112,13 +117,13 @@ func (a *Attempt) acquire(need reserve.Need) {
 	a.acquired, a.needed, a.covered, a.isResult = a.needed, 0, 0, false
 }
 
-// Blocked implements Scheduler.
+// Blocked calls wait, and lets another request run in the meantime.
 func (a *Attempt) Blocked(wait func()) {
-	if a.Scheduler == nil {
+	if a.Claim == nil {
 		wait()
 		return
 	}
-	a.Scheduler.Blocked(wait)
+	a.Claim.Blocked(wait)
 }
 
 func (a *Attempt) used() (bytes int64) {

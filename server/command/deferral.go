@@ -3,15 +3,8 @@ package command
 // A request whose copied reply would exceed Attempt.Allowance is deferred: it measures the reply instead of
 // building it, and unwinds. It runs again without an allowance once its client has a turn (reserve.ReplyTurn).
 
-// Recipient is the client that will receive a reply.
-type Recipient interface {
-	// ExpectReply returns the allowance of a request that will run later or on another node.
-	ExpectReply() (allowance int64)
-	// RequestReplyTurn calls wake when the client has a turn, or has disconnected. wake must not block.
-	RequestReplyTurn(bytes int64, wake func(granted bool))
-	// Dismissed reports whether the server has closed the connection before the client did.
-	Dismissed() bool
-}
+// Deferrable reports whether the request may wait for a reply turn on this node.
+func (a *Attempt) Deferrable() bool { return a.Claim != nil && !a.NoDeferral }
 
 // Deferred returns the size of the reply for which the attempt needs a turn, or 0.
 func (a *Attempt) Deferred() int64 { return a.deferred }
@@ -25,7 +18,7 @@ func (a *Attempt) AwaitReplyTurn(bytes int64) (granted bool) {
 	}
 	a.Allowance, a.progress = 0, progress{}
 	done := make(chan bool, 1)
-	a.Recipient.RequestReplyTurn(bytes, func(granted bool) { done <- granted })
+	a.Claim.RequestReplyTurn(bytes, func(granted bool) { done <- granted })
 	a.Blocked(func() { granted = <-done })
 	return granted
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/reserve"
 )
 
-// turnLog is a command.Recipient that grants and records every turn.
+// turnLog is a command.Claim that grants and records every turn.
 type turnLog []int64
 
 func (*turnLog) ExpectReply() int64 { return reserve.ShortReply }
@@ -30,7 +30,7 @@ func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 		}
 		var turns turnLog
 		c, long := f.client(1), strings.Repeat("x", 100_000)
-		c.call.Budget.Own.Recipient = &turns
+		c.call.Budget.Own.Claim = &turns
 		if c.look("MGET", k[0], k[1]); len(turns) != 0 {
 			t.Errorf("a short reply took the turns %v", turns)
 		}
@@ -58,7 +58,7 @@ func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
 				c := f.client(node)
 				c.do("DEL", k[0])
 				c.do("RPUSH", k[0], "first", long, "last")
-				c.call.Budget.Own.Recipient = &turns
+				c.call.Budget.Own.Claim = &turns
 				for i, want := range []string{"first", long, "last"} {
 					if got := c.look(pop...); !strings.HasSuffix(got, want) || len(turns) != min(i, 1) {
 						t.Fatalf("%s on node %d: got %.40s after the turns %v, want %.40s", pop[0], node, got, turns, want)
@@ -81,7 +81,7 @@ func TestWriteThatMayBeLoggedRunsOnceWithoutATurn(t *testing.T) {
 			f.client(0).do("RPUSH", "l", "first", strings.Repeat("x", 100_000))
 			var turns turnLog
 			c, reply := f.client(2), make(chan string, 1)
-			c.call.Budget.Own.Recipient = &turns
+			c.call.Budget.Own.Claim = &turns
 			f.nodes[0].mute.Store(true)
 			go func() { reply <- c.look(pop...) }()
 			time.Sleep(100 * time.Millisecond)
@@ -97,7 +97,7 @@ func TestWriteThatMayBeLoggedRunsOnceWithoutATurn(t *testing.T) {
 	}
 }
 
-// turnQueue is a command.Recipient whose turns the test grants.
+// turnQueue is a command.Claim whose turns the test grants.
 type turnQueue chan func(granted bool)
 
 func (turnQueue) ExpectReply() int64 { return reserve.ShortReply }
@@ -114,7 +114,7 @@ func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
 		turns, replies := make(turnQueue), make(chan string, 8)
 		read := func(words ...string) (wake func(bool)) {
 			c := f.client(1)
-			c.call.Budget.Own.Recipient = turns
+			c.call.Budget.Own.Claim = turns
 			go func() { replies <- c.look(words...) }()
 			defer synctest.Wait()
 			select {
@@ -156,3 +156,6 @@ func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
 
 func (*turnLog) Dismissed() bool  { return false }
 func (turnQueue) Dismissed() bool { return false }
+
+func (*turnLog) Blocked(wait func())  { wait() }
+func (turnQueue) Blocked(wait func()) { wait() }

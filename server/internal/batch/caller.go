@@ -6,26 +6,26 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
-// Caller is the client that commands run for: its identity, database, protocol and memory reservation.
+// Caller is the client that commands run for: its identity, database, protocol and claim on memory.
 // A forwarded batch carries it to the leader, so the logs there name the same client.
 //
 // The session's thread, or the worker of its current command, changes it. Any goroutine may read the identity,
 // the database and the protocol.
 type Caller struct {
-	conn        *network.Conn
-	settings    *clients.Settings        // the session's; NO-TOUCH is forwarded
-	remote      *remoteCall              // nil unless the client is connected to another node
-	identity    atomic.Pointer[Identity] // never nil
-	reservation reserve.Reservation      // the temporary memory of its current request
-	db          atomic.Int32
-	proto       atomic.Int32
+	conn     *network.Conn
+	settings *clients.Settings        // the session's; NO-TOUCH is forwarded
+	remote   *remoteCall              // nil unless the client is connected to another node
+	identity atomic.Pointer[Identity] // never nil
+	claim    *claim.Claim             // the temporary memory of its current request
+	db       atomic.Int32
+	proto    atomic.Int32
 
 	routed        bool // it connected to the cluster port or the replica port; never changes
 	onClusterPort bool // the rules of Redis Cluster apply
@@ -51,11 +51,10 @@ const (
 )
 
 // Init prepares the Caller of a connection.
-func (c *Caller) Init(conn *network.Conn, port Port, who *Identity, settings *clients.Settings, memory *reserve.Pool) {
-	c.conn, c.settings = conn, settings
+func (c *Caller) Init(conn *network.Conn, port Port, who *Identity, settings *clients.Settings, memory *claim.Claim) {
+	c.conn, c.settings, c.claim = conn, settings, memory
 	c.routed, c.onClusterPort, c.onReplicaPort = port != ClientPort, port != ClientPort, port == ReplicaPort
 	c.identity.Store(who)
-	c.reservation.Init(memory)
 }
 
 // Identity returns the client's identity, which must not be modified.
@@ -79,9 +78,6 @@ func (c *Caller) Proto() int { return int(c.proto.Load()) }
 
 // SetProto sets the version of RESP.
 func (c *Caller) SetProto(version int) { c.proto.Store(int32(version)) }
-
-// Reservation returns the temporary memory of the client's current request.
-func (c *Caller) Reservation() *reserve.Reservation { return &c.reservation }
 
 // Routed reports whether the client has connected to the cluster port or the replica port.
 func (c *Caller) Routed() bool { return c.routed }

@@ -29,7 +29,7 @@ func (r *Runner) DeletePacked(c *engine.Call, shares []keypack.List) {
 			deleted, applied = deleted+deletedKeys(reply), true
 		}
 		c.Out.Truncate(mark)
-		r.caller.reservation.Release()
+		r.caller.claim.Finish()
 	}
 	switch {
 	case err == nil:

@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/internal/request"
@@ -103,7 +104,9 @@ type connection struct {
 
 func (f *fixture) connect(port Port) *connection {
 	c := &connection{f: f}
-	c.caller.Init(network.Detached(7), port, &Identity{User: f.srv.o.Users.Lookup(acl.DefaultName)}, new(clients.Settings), f.srv.o.Keyspace.Reservations())
+	memory := new(claim.Claim)
+	memory.Init(&claim.Node{Keyspace: f.srv.o.Keyspace}, nil, nil)
+	c.caller.Init(network.Detached(7), port, &Identity{User: f.srv.o.Users.Lookup(acl.DefaultName)}, new(clients.Settings), memory)
 	c.caller.SetProto(2)
 	c.Init(f.srv, &c.caller, c)
 	return c

@@ -75,3 +75,12 @@ func (r *Runner) NoteReads(queue ...request.Call) (list []broadcast.Noted) {
 	}
 	return list
 }
+
+// CallsOf returns the queue if cmd is an EXEC. Otherwise it returns the command itself, in room, so that it allocates nothing.
+func (r *Runner) CallsOf(room *[1]request.Call, cmd *command.Command, args [][]byte) []request.Call {
+	if cmd == r.srv.exec.Cmd && r.InMulti() {
+		return r.Transaction().Calls()
+	}
+	room[0] = request.Call{Cmd: cmd, Args: args}
+	return room[:]
+}

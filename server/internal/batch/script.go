@@ -9,9 +9,9 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -113,8 +113,7 @@ func (h *scriptHost) transact(b *engine.Batch) {
 		}
 		out.Truncate(mark)
 		out.Excuse(failures)
-		bytes, _ := a.Needed()
-		a.Acquire(reserve.Deadline(bytes))
+		claim.Regrow(a)
 		h.call.Now = max(h.call.Now, r.srv.o.Clock.Millis())
 		b.Now = h.call.Now
 	}

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"cmp"
+
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/request"
@@ -10,7 +12,7 @@ import (
 // Spanning has the options of RunSpanning.
 type Spanning struct {
 	SharesKnown bool               // each partition's share of the command is known, so it can be sent ahead
-	Recipient   command.Recipient  // if set, the leader defers a large reply until the client has a turn
+	Deferrable  bool               // the leader defers a large reply until the client has a turn
 	Unclaimed   func(reply []byte) // see engine.Batch.Unclaimed
 }
 
@@ -26,8 +28,8 @@ func (r *Runner) RunSpanning(c *engine.Call, how Spanning) {
 		if how.SharesKnown {
 			b.Queue, b.Caller = [][][]byte{c.Args}, c
 		}
-		if how.Recipient != nil {
-			b.Attempt.Recipient, b.Attempt.Client = how.Recipient, how.Recipient
+		if how.Deferrable {
+			b.Attempt.Claim, b.Attempt.NoDeferral = cmp.Or[command.Claim](b.Attempt.Claim, r.caller.claim), false
 		}
 		b.Encode = func() []byte { return r.pack(b, []request.Call{call}, 0) }
 		b.Body = func(t *engine.Tx) {

@@ -129,7 +129,7 @@ func (r *Runner) countQueue(st *Step) {
 func (r *Runner) transactSteps(c *engine.Call, steps []Step, putBack func(reply []byte)) *engine.Batch {
 	b, calls := new(engine.Batch), r.srv.flattenSteps(steps)
 	r.submit(c, b, work{calls: calls, describe: func(b *engine.Batch) {
-		b.Attempt.Recipient = c.Budget.Own.Recipient // even if the first step is a write
+		b.Attempt.NoDeferral = false // even if the first step is a write
 		brief := r.addSteps(b, steps)
 		if putBack != nil {
 			b.Unclaimed = replyOfStep(len(steps)-1, putBack)

@@ -29,8 +29,6 @@ func (r *Runner) submit(c *engine.Call, b *engine.Batch, w work) {
 	*b = engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: caller.OneSlot(), Routed: caller.routed}
 	if b.Attempt = r.newAttempt(c); remote != nil {
 		b.Origin, b.Seq, b.Home = remote.origin, remote.seq, remote.home
-	} else {
-		b.Attempt.Client = c.Budget.Own.Recipient
 	}
 	w.describe(b)
 
@@ -69,11 +67,10 @@ func (r *Runner) newAttempt(c *engine.Call) command.Attempt {
 	if r.srv.o.Node.IsReplica() {
 		return command.Attempt{}
 	}
-	a := command.Attempt{Reservation: &r.caller.reservation, Scheduler: c.Budget.Own.Scheduler}
+	a := command.Attempt{Claim: c.Budget.Own.Claim, NoDeferral: c.Cmd.Flags&(command.Write|command.Blocking) != 0}
+	r.caller.claim.Lend(&a)
 	if r.caller.remote != nil {
 		a.Allowance = r.caller.remote.allowance
-	} else if c.Cmd.Flags&(command.Write|command.Blocking) == 0 {
-		a.Recipient = c.Budget.Own.Recipient
 	}
 	return a
 }

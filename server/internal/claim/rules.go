@@ -8,16 +8,16 @@ import (
 // The functions in this file depend only on their arguments. All sizes are in bytes.
 
 const (
-	// LargeRequest is the size above which a request waits for its turn before the rest of it is read.
-	LargeRequest = 64 << 10
+	// largeRequest is the size above which a request waits for its turn before the rest of it is read.
+	largeRequest = 64 << 10
 	// reserveAhead limits a reservation to a multiple of the bytes received, because announcing a length is free.
 	reserveAhead = 16
 	// requestSlack is the part of the clients' memory that the largest request leaves for other buffers.
 	requestSlack = 64 << 10
 	// QueueStep is how far the queue of a transaction may grow ahead of eviction.
 	QueueStep = 256 << 10
-	// UnknownReply is the least guess for keys whose size this node does not know.
-	UnknownReply = 8 * reserve.ShortReply
+	// unknownReply is the least guess for keys whose size this node does not know.
+	unknownReply = 8 * reserve.ShortReply
 	// deleteRoute lists the copies of an ordinary deletion in a cluster.
 	deleteRoute = reserve.Appended | reserve.Detached | reserve.Sent | reserve.Logged
 )
@@ -33,21 +33,21 @@ type Incoming struct {
 	NoEvict       bool // set by CLIENT NO-EVICT
 }
 
-// LikelySize returns the size by which an incomplete request is judged. projected is its size if the remaining
+// likelySize returns the size by which an incomplete request is judged. projected is its size if the remaining
 // arguments are like the earlier ones. pressed means that incomplete requests already take too much memory.
-func LikelySize(in Incoming, received, projected int64, pressed bool) int64 {
+func likelySize(in Incoming, received, projected int64, pressed bool) int64 {
 	switch {
 	case pressed && in.InMulti: // the size of a transaction is unknown until it ends
-		return max(in.Size, projected, 2*LargeRequest)
-	case pressed || received > LargeRequest:
+		return max(in.Size, projected, 2*largeRequest)
+	case pressed || received > largeRequest:
 		return max(in.Size, projected)
 	}
 	return in.Size
 }
 
-// RequestLimit returns the size of the largest request, or 0 if there is no limit. clientBound is the memory that
+// requestLimit returns the size of the largest request, or 0 if there is no limit. clientBound is the memory that
 // all clients may hold, and applies only if bounded is set.
-func RequestLimit(maxMemory, clientBound int64, bounded bool) int64 {
+func requestLimit(maxMemory, clientBound int64, bounded bool) int64 {
 	switch {
 	case maxMemory == 0:
 		return 0
@@ -57,8 +57,8 @@ func RequestLimit(maxMemory, clientBound int64, bounded bool) int64 {
 	return reserve.PartialRequests.Of(maxMemory) - requestSlack
 }
 
-// LargestWrite returns the size of the largest write for which a node can make room.
-func LargestWrite(free, evictable, maxMemory int64, clustered bool) int64 {
+// largestWrite returns the size of the largest write for which a node can make room.
+func largestWrite(free, evictable, maxMemory int64, clustered bool) int64 {
 	if !clustered {
 		return free + evictable
 	}
@@ -68,9 +68,9 @@ func LargestWrite(free, evictable, maxMemory int64, clustered bool) int64 {
 	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(maxMemory)))
 }
 
-// LongBytes returns the reservation of a long command whose buffers hold buffered bytes. The buffers themselves are
+// longBytes returns the reservation of a long command whose buffers hold buffered bytes. The buffers themselves are
 // charged to the client.
-func LongBytes(in Incoming, route reserve.Route, buffered, maxMemory int64) int64 {
+func longBytes(in Incoming, route reserve.Route, buffered, maxMemory int64) int64 {
 	// The copies of any other command are reserved when it runs, if it ever does.
 	total := in.Size
 	if !in.InMulti && in.Cmd.Is(command.DenyOOM) {
@@ -79,9 +79,9 @@ func LongBytes(in Incoming, route reserve.Route, buffered, maxMemory int64) int6
 	return max(min(total, reserveAhead*buffered)-buffered, 0)
 }
 
-// BatchBytes returns the reservation of a transaction or script, given the size of its arguments, of their copies and
+// batchBytes returns the reservation of a transaction or script, given the size of its arguments, of their copies and
 // of its results. It returns 0 if the batch is too small to wait.
-func BatchBytes(size, copies, results, maxMemory int64, clustered bool) int64 {
+func batchBytes(size, copies, results, maxMemory int64, clustered bool) int64 {
 	if clustered && size > reserve.Eviction.Of(maxMemory) { // a cluster runs it only if the memory is free
 		copies = 0
 	}
@@ -91,9 +91,9 @@ func BatchBytes(size, copies, results, maxMemory int64, clustered bool) int64 {
 	return min(copies, size+reserve.Eviction.Of(maxMemory)) + results
 }
 
-// ScriptReply guesses the reply of a script whose keys hold stored bytes. unknown is the guess for undeclared keys.
+// scriptReply guesses the reply of a script whose keys hold stored bytes. unknown is the guess for undeclared keys.
 // Most scripts return little of their keys, so the guess is 0 if the last one was refuted.
-func ScriptReply(stored, unknown int64, declared, refuted bool) int64 {
+func scriptReply(stored, unknown int64, declared, refuted bool) int64 {
 	switch {
 	case refuted:
 		return 0

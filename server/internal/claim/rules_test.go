@@ -20,26 +20,26 @@ var (
 func TestRulesReturnTheDocumentedSizes(t *testing.T) {
 	const maxMemory = 64 * mib // so that at most 16 MiB are evicted for a request
 	long := func(cmd *command.Command, inMulti bool, buffered int64) int64 {
-		return LongBytes(Incoming{Cmd: cmd, Size: 10 * mib, InMulti: inMulti}, reserve.Logged, buffered, maxMemory)
+		return longBytes(Incoming{Cmd: cmd, Size: 10 * mib, InMulti: inMulti}, reserve.Logged, buffered, maxMemory)
 	}
 
 	for _, c := range []struct {
 		rule      string
 		got, want int64
 	}{
-		{"a short start is not projected", LikelySize(Incoming{Size: kib}, kib, mib, false), kib},
-		{"a long start is projected", LikelySize(Incoming{Size: kib}, 65*kib, mib, false), mib},
-		{"any start is projected under pressure", LikelySize(Incoming{Size: kib}, kib, mib, true), mib},
-		{"a transaction is large under pressure", LikelySize(Incoming{Size: kib, InMulti: true}, kib, kib, true), 128 * kib},
+		{"a short start is not projected", likelySize(Incoming{Size: kib}, kib, mib, false), kib},
+		{"a long start is projected", likelySize(Incoming{Size: kib}, 65*kib, mib, false), mib},
+		{"any start is projected under pressure", likelySize(Incoming{Size: kib}, kib, mib, true), mib},
+		{"a transaction is large under pressure", likelySize(Incoming{Size: kib, InMulti: true}, kib, kib, true), 128 * kib},
 
-		{"no maxmemory means no request limit", RequestLimit(0, mib, true), 0},
-		{"a request may take almost half of maxmemory", RequestLimit(maxMemory, mib, false), 32*mib - 64*kib},
-		{"a request must fit into the clients' memory", RequestLimit(maxMemory, mib, true), mib - 64*kib},
+		{"no maxmemory means no request limit", requestLimit(0, mib, true), 0},
+		{"a request may take almost half of maxmemory", requestLimit(maxMemory, mib, false), 32*mib - 64*kib},
+		{"a request must fit into the clients' memory", requestLimit(maxMemory, mib, true), mib - 64*kib},
 
-		{"a standalone write may replace all keys", LargestWrite(mib, 50*mib, maxMemory, false), 51 * mib},
-		{"a replicated write needs room for its entry", LargestWrite(0, 17*mib, maxMemory, true), 8 * mib},
-		{"eviction for a replicated write is limited", LargestWrite(0, 51*mib, maxMemory, true), 16 * mib},
-		{"free memory is not limited", LargestWrite(51*mib, 0, maxMemory, true), 24 * mib},
+		{"a standalone write may replace all keys", largestWrite(mib, 50*mib, maxMemory, false), 51 * mib},
+		{"a replicated write needs room for its entry", largestWrite(0, 17*mib, maxMemory, true), 8 * mib},
+		{"eviction for a replicated write is limited", largestWrite(0, 51*mib, maxMemory, true), 16 * mib},
+		{"free memory is not limited", largestWrite(51*mib, 0, maxMemory, true), 24 * mib},
 
 		{"announcing a length reserves nothing", long(set, false, 0), 0},
 		{"a reservation follows the bytes received", long(set, false, mib), 15 * mib},
@@ -47,15 +47,15 @@ func TestRulesReturnTheDocumentedSizes(t *testing.T) {
 		{"a queued write reserves only itself", long(set, true, 4*mib), 6 * mib},
 		{"a script reserves only itself", long(eval, false, 4*mib), 6 * mib},
 
-		{"a small batch reserves nothing", BatchBytes(mib, mib, 0, maxMemory, false), 0},
-		{"a batch reserves nothing without maxmemory", BatchBytes(8*mib, 8*mib, mib, 0, false), 0},
-		{"a batch reserves its copies and results", BatchBytes(mib, mib, 3*mib, maxMemory, false), 4 * mib},
-		{"the copies of a batch are limited", BatchBytes(20*mib, 60*mib, 0, maxMemory, false), 36 * mib},
-		{"a cluster evicts nothing for a huge batch", BatchBytes(20*mib, 40*mib, 0, maxMemory, true), 0},
+		{"a small batch reserves nothing", batchBytes(mib, mib, 0, maxMemory, false), 0},
+		{"a batch reserves nothing without maxmemory", batchBytes(8*mib, 8*mib, mib, 0, false), 0},
+		{"a batch reserves its copies and results", batchBytes(mib, mib, 3*mib, maxMemory, false), 4 * mib},
+		{"the copies of a batch are limited", batchBytes(20*mib, 60*mib, 0, maxMemory, false), 36 * mib},
+		{"a cluster evicts nothing for a huge batch", batchBytes(20*mib, 40*mib, 0, maxMemory, true), 0},
 
-		{"a script may return its keys", ScriptReply(kib, mib, true, false), kib},
-		{"a script may return undeclared keys", ScriptReply(kib, mib, false, false), mib},
-		{"a wrong guess is not repeated", ScriptReply(mib, mib, false, true), 0},
+		{"a script may return its keys", scriptReply(kib, mib, true, false), kib},
+		{"a script may return undeclared keys", scriptReply(kib, mib, false, false), mib},
+		{"a wrong guess is not repeated", scriptReply(mib, mib, false, true), 0},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: got %d, want %d", c.rule, c.got, c.want)
@@ -76,7 +76,7 @@ func TestDeletionIsPackedOnlyIfItsCopiesDisplaceKeys(t *testing.T) {
 
 func TestRefusalOfAWriteNamesTheRoom(t *testing.T) {
 	const want = "OOM command not allowed when used memory > 'maxmemory'. The write needs 9 bytes, but at most 0 bytes would be free after evicting keys."
-	if got := ErrCannotFit(9, -1).Error(); got != want {
+	if got := errCannotFit(9, -1).Error(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // Spooled is a request of many short arguments that may turn out to exceed the request limit.
@@ -85,4 +86,26 @@ func ArgumentCount(text []byte) (count, line int) {
 	end := bytes.IndexByte(text, '\r')
 	n, _ := protocol.ParseInt(text[1:end])
 	return int(n), end + len("\r\n")
+}
+
+// ProjectedSize returns the size that the incomplete request in text would have if its remaining arguments
+// were like the earlier ones. p has parsed text.
+func ProjectedSize(p *protocol.Parser, text []byte) int64 {
+	start, length, following := p.Pending()
+	if start == 0 {
+		return int64(len(text))
+	}
+	count, _ := ArgumentCount(text)
+	return int64(start+length) / int64(count-following) * int64(count)
+}
+
+// CommandOf returns the command of the incomplete request in text, or nil.
+func CommandOf(table *command.Table, text []byte) *command.Command {
+	const nameLine, longestStart = 2, 64 // the name follows the argument count and its own length
+	lines := bytes.Split(text[:min(len(text), longestStart)], []byte("\r\n"))
+	if len(lines) <= nameLine {
+		return nil
+	}
+	cmd, _ := table.Resolve(lines[nameLine:][:1]) // the arguments are checked at the end
+	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/persistence"
 	"github.com/cachedserver/cached/server/internal/request"
+	"github.com/cachedserver/cached/server/stats"
 )
 
 // checkDebug refuses DEBUG and the like where enable-debug-command does.
@@ -108,7 +109,7 @@ func (s *session) checkSubscriber(cmd *command.Command) error {
 func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]byte) error {
 	own := &s.srv.locals[cmd.ID()]
 	if s.batch.InMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking|command.Agreed) == 0 &&
-		!l.evictFirst && !s.readWindowFull(l) && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
+		!l.evictFirst && !s.claim.Congested(l.begun.reads, l.localReplies()) && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) && !s.srv.mode.waitsForOrder(s, l, cmd, args) {
 		return nil
 	}
 	s.sendsBatches = s.sendsBatches || request.IsBlockingPop(cmd)
@@ -154,7 +155,8 @@ func (s *session) checkCongestion(l *execContext, cmd *command.Command) error {
 		if barrier == nil {
 			continue
 		}
-		if ticket := barrier.Wait(s.wake); ticket.Waiting() && s.awaitsBuffers(ticket) {
+		if ticket := barrier.Wait(s.wake); ticket.Waiting() {
+			s.park(forBuffers, ticket, stats.Nanotime())
 			return errWait
 		}
 	}

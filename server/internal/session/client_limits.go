@@ -5,21 +5,17 @@ import (
 	"github.com/cachedserver/cached/server/reserve"
 )
 
-// shareOfMemory returns the size of a share, or 0 if memory is unlimited.
-func (srv *Service) shareOfMemory(share reserve.Share) int64 {
-	limit := srv.config.Int("maxmemory")
-	if limit <= 0 {
-		return 0
-	}
-	return share.Of(limit)
-}
-
 // AdoptTableLimits applies tracking-table-max-keys and the limits that derive from maxmemory. The tables
 // need limits because clients can grow them, and so displace keys, without writing a key.
 func (srv *Service) AdoptTableLimits() error {
-	srv.tracking.Bound(srv.config.Int("tracking-table-max-keys"), srv.shareOfMemory(reserve.SharedTable))
-	srv.scripts.LimitEvalBytes(srv.shareOfMemory(reserve.SharedTable))
-	srv.clientMemory.tableLimit.Store(srv.shareOfMemory(reserve.ClientTable))
+	var shared, own int64 // 0 is no limit
+	if limit := srv.config.Int("maxmemory"); limit > 0 {
+		shared, own = reserve.SharedTable.Of(limit), reserve.ClientTable.Of(limit)
+	}
+
+	srv.tracking.Bound(srv.config.Int("tracking-table-max-keys"), shared)
+	srv.scripts.LimitEvalBytes(shared)
+	srv.clientMemory.tableLimit.Store(own)
 	return nil
 }
 

@@ -8,12 +8,10 @@ import (
 	"unsafe"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/giveway"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/stats"
 )
 
 // clientMemory is what clients hold together.
@@ -21,8 +19,6 @@ type clientMemory struct {
 	bound   atomic.Int64 // bytes that they may hold; 0: no bound
 	held    atomic.Int64 // bytes that they hold in buffers
 	evicted atomic.Int64 // clients closed for holding too much
-
-	expectedReads atomic.Int64 // bytes of the replies to pipelined reads in flight; see readWindowFull
 
 	tableLimit  atomic.Int64 // see checkClientTable
 	smallTables atomic.Bool  // see giveway.Restrictions
@@ -38,12 +34,7 @@ func (s *session) onThisMachine() bool {
 
 // memory is what a session costs with its buffers.
 func (s *session) memory() int64 {
-	return Size + s.requestBytes() + s.argumentBytes() + s.push.SubscriptionBytes()
-}
-
-// requestBytes returns the buffers of the session's requests and replies.
-func (s *session) requestBytes() int64 {
-	return int64(s.conn.MemoryUse()) + s.batch.Transaction().Bytes()
+	return Size + int64(s.conn.MemoryUse()) + s.batch.Transaction().Bytes() + s.argumentBytes() + s.push.SubscriptionBytes()
 }
 
 // clientBytes returns the memory of all sessions, without visiting them. It omits the arguments of blocked
@@ -86,19 +77,10 @@ func (s *session) QueuedInput() int64 {
 
 // checkQueueMemory makes a transaction wait before it queues a command while client buffers overflow.
 func (s *session) checkQueueMemory(l *execContext, cmd *command.Command, args [][]byte) error {
-	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil ||
-		!s.awaitsBuffers(s.conn.AdmitInput(int64(request.Size(args)))) {
+	if s.checkQueued(cmd) == nil || l.begun != nil || l.pipeline != nil || s.long.Load() != nil {
 		return nil
 	}
-	return errWait
-}
-
-// awaitsBuffers parks the session until the buffers of other clients have shrunk. It returns false if ticket is nil.
-func (s *session) awaitsBuffers(ticket *admit.Ticket) bool {
-	if ticket != nil {
-		s.park(forBuffers, ticket, stats.Nanotime())
-	}
-	return ticket != nil
+	return s.awaitClaim(s.claim.AdmitQueued(int64(request.Size(args))))
 }
 
 // MayCloseStalled implements network.Limits.MayClose. An operator's own limit replaces that rule.
@@ -154,7 +136,7 @@ func (srv *Service) GiveWayClients() (clients []giveway.Client) {
 			return
 		}
 		buffers := conn.BufferMemory() + s.batch.Transaction().Bytes()
-		c := giveway.Client{Request: buffers + s.caller.Reservation().Charged() + min(pinned, int64(conn.OutputSize()))}
+		c := giveway.Client{Request: buffers + s.claim.Charged() + min(pinned, int64(conn.OutputSize()))}
 		if w := s.blockedIn(); w != nil {
 			c.Waits = blockingBytes(w.args)
 		}

@@ -138,7 +138,7 @@ func (w *spanningWait) run(likely bool) {
 	}
 	w.popped = c.Popped
 	s.srv.giveBack(l)
-	s.caller.Reservation().Release()
+	s.claim.Finish()
 	w.mu.Lock()
 	if nothing && !w.ended {
 		w.phase = waitIdle

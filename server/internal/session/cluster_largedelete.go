@@ -21,14 +21,12 @@ func (s *session) packsDeletion(cmd *command.Command, size int64) bool {
 		claim.PacksDeletion(size, srv.ks.Over(), srv.ks.MaxMemory())
 }
 
-// spooledDeletion returns the spool of the deletion that the session's worker runs, or nil.
-func (s *session) spooledDeletion() *request.Spool {
-	if p := s.wait.call.Load(); p != nil {
-		if w, ok := p.work.(*workerCall); ok && w.long != nil {
-			return w.long.deletion
-		}
+// spooledDeletion returns the spool of the deletion that the worker runs, or nil. w may be nil.
+func (w *workerCall) spooledDeletion() *request.Spool {
+	if w == nil || w.long == nil {
+		return nil
 	}
-	return nil
+	return w.long.deletion
 }
 
 // runDeletion runs a spooled deletion, of which c has only the first arguments.

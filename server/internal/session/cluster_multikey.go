@@ -34,9 +34,7 @@ func (s clusterSession) transactOne(c *engine.Call) {
 		return
 	}
 	how := batch.Spanning{SharesKnown: s.needsAtomicity(c.Cmd, c.Args)}
-	if !s.caller.Forwarded() && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) { // its data may be missing here, so a guess is not enough
-		how.Recipient = recipient{s.session}
-	}
+	how.Deferrable = !s.caller.Forwarded() && (c.Cmd.Is(command.Blocking) || c.Cmd.Beyond != nil) // its data may be missing here, so a guess is not enough
 	if !s.caller.Forwarded() && request.IsBlockingPop(c.Cmd) {
 		how.Unclaimed = s.putBackLater(pop{cmd: c.Cmd, args: c.Args})
 	}

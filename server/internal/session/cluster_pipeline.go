@@ -184,7 +184,7 @@ func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
 	}
 	var keys [][]byte
 	size := p.bytes
-	for _, q := range s.callsOf(new([1]request.Call), cmd, args) {
+	for _, q := range s.batch.CallsOf(new([1]request.Call), cmd, args) {
 		if size += request.Size(q.Args); size > maxPipelineBytes || !s.isBrief(q) && !s.endsBatch(cmd, args) {
 			return false
 		}

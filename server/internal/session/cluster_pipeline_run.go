@@ -25,7 +25,7 @@ func (p *pipeline) run(l *execContext) {
 			s.batch.Drop(st.Tx)
 		}
 		steps = steps[n:]
-		s.caller.Reservation().Release()
+		s.claim.Finish()
 	}
 }
 

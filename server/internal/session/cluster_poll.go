@@ -87,7 +87,7 @@ func (s clusterSession) take(c *engine.Call) (replied bool) {
 	}
 	if replied = !foundNothing(c.Out, mark); !replied {
 		c.Out.Truncate(mark)
-		s.reply.setTurn(nil)
+		s.claim.ReleaseTurn()
 	}
 	return replied
 }

@@ -11,7 +11,7 @@ import (
 // goroutine that may wait, and returns what it replied.
 func (srv *Service) ServeRemoteCall(body []byte, home int, origin, seq uint64) (reply []byte, err error) {
 	s := srv.allocSession(network.Detached(0), batch.ClientPort)
-	defer s.caller.Reservation().Release()
+	defer s.claim.Finish()
 	s.set(authenticated)
 	first, ordinary, err := s.batch.Receive(body, home, origin, seq)
 	if err != nil {
@@ -30,7 +30,7 @@ func (srv *Service) ServeRemoteCall(body []byte, home int, origin, seq uint64) (
 		return s.batch.FinishReceived(&out)
 	}
 	l.call.Cmd, l.call.Args = first.Cmd, first.Args
-	s.acquireForBatch(&l.call)
+	w.startBatch()
 	if s.run(l, first.Cmd, first.Args); w.executed > 0 || request.RunsScript(first.Cmd) {
 		s.noteSlowCall(first.Cmd, first.Args, l.call.Now, w.executed)
 	}

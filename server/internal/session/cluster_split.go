@@ -25,7 +25,7 @@ type draining struct {
 
 // poll reports whether the session is idle or closed. It keeps at most one question in the mailbox of a busy thread.
 func (d *draining) poll() bool {
-	if d.idle.Load() || d.session.reply.closed.Load() {
+	if d.idle.Load() || d.session.claim.Closed() {
 		return true
 	}
 	if !d.asked.Swap(true) {

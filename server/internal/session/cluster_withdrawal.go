@@ -93,7 +93,7 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	defer s.srv.leave(c, l)
 	l.begin(s.session, c.Out(), s.srv.clock.Millis())
 	l.openInflight(s.srv.log)
-	l.evictFirst, l.call.Budget.Own.Recipient = false, recipient{s.session}
+	l.evictFirst, l.call.Budget.Own.Claim = false, &s.claim
 	if args, _ := s.cluster.shards.Unserved(x.calls); s.spans(w.cmd, args) { // the pause counts towards the timeout
 		s.runOnWorker(l, w.cmd, args)
 	} else {
@@ -107,6 +107,6 @@ func (x *withdrawal) repeat(c *network.Conn) {
 	if next := s.blockedIn(); next != nil {
 		s.withdrawalOf(next)
 	} else if s.wait.call.Load() == nil {
-		s.caller.Reservation().Release()
+		s.claim.Finish()
 	}
 }

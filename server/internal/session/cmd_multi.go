@@ -68,7 +68,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 		return
 	}
 	total := s.batch.Transaction().Bytes()
-	s.reserveQueue(total-size, total)
+	_ = s.awaitClaim(s.claim.Queue(total-size, total)) // the next command waits
 	mark := l.out.Mark()
 	l.out.Simple("QUEUED")
 	if s.mutes(nil) {

@@ -97,7 +97,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	}
 	c := l.load(cmd, args)
 	c.Tracked = s.push.Tracker() != nil && s.push.ReportsReads(cmd)
-	s.limitReply(&c.Budget.Own)
+	s.claim.Limit(&c.Budget.Own)
 	if own := s.srv.locals[cmd.ID()].run; own != nil {
 		s.runOwn(own, c)
 		return true
@@ -112,7 +112,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	if cmd.Is(command.Write) {
 		c.Brief = cmd.Growth != nil && s.wait.call.Load() == nil && s.srv.runsInline
 		if done = s.srv.log.Propose(c); attempt.Unwound() {
-			s.retryWithMemory(c)
+			l.retryWithMemory(s)
 		}
 		if done {
 			l.dirty += int64(c.Changes)
@@ -122,7 +122,7 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	}
 	c.Brief = s.wait.call.Load() == nil && s.srv.runsInline
 	if done = s.srv.log.Read(c); attempt.Unwound() {
-		s.retryWithMemory(c)
+		l.retryWithMemory(s)
 	}
 	c.Brief, attempt.OnShortage = false, command.Overdraw
 	return done

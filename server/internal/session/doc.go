@@ -9,8 +9,8 @@
 // A session that must wait (for a worker, other nodes, a key, the end of CLIENT PAUSE) is suspended and woken by
 // whoever ends the wait (wait.go); no loop ever waits.
 //
-// Package batch runs a session's transactions and scripts, and package push has its subscriptions and invalidations.
-// Package server constructs the [Service] and implements [Node].
+// Package batch runs a session's transactions and scripts, package push has its subscriptions and invalidations, and
+// package claim holds the memory of its request. Package server constructs the [Service] and implements [Node].
 //
 // The first word of a file's name says what it is about:
 //

@@ -126,7 +126,8 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.DB.Select(s.caller.DB())
 	c.Settings = s.srv.settings.Load()
 	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.caller.Forwarded()
-	c.Budget.Own.Reservation, c.Budget.Own.Scheduler, c.Budget.Own.Recipient = s.caller.Reservation(), nil, nil
+	c.Budget.Own.Claim = nil
+	s.claim.Lend(&c.Budget.Own)
 	c.Origin, c.Node = s.caller.Origin()
 	c.Writes = &s.writes
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.caller.OnClusterPort(), s.caller.OnReplicaPort()
@@ -187,7 +188,7 @@ func (l *execContext) beginServe(s *session) {
 	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
 	l.probesStripes = s.srv.net.Stalled()
 	l.openInflight(s.srv.log)
-	l.call.Budget.Own.Recipient = recipient{s}
+	l.call.Budget.Own.Claim = &s.claim
 	l.skipsCommit = s.long.Load() == nil && !s.push.Holds() && s.push.Tracker() == nil
 }
 
@@ -201,7 +202,7 @@ func (l *execContext) endServe(s *session, mark, used, size int) {
 	if s.push.Holds() && !s.wait.owesReply() {
 		s.push.Release(c.Out())
 	}
-	s.handOverReplies(c.Out(), mark)
+	s.claim.Deliver(c.Out(), mark, s.wait.call.Load() != nil, s.wait.rule().keepsReplyTurn)
 	if !s.srv.runsInline {
 		s.chargeTurn(used, size)
 		s.forgetPipelinedWrites(size - used)

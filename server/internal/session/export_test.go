@@ -175,11 +175,12 @@ func (s *session) Conn() *network.Conn            { return s.conn }
 func (s *session) Caller() *batch.Caller          { return &s.caller }
 func (s *session) Batch() *batch.Runner           { return &s.batch }
 func (s *session) HoldsPushes() bool              { return s.push.Holds() }
-func (s *session) Closed() bool                   { return s.reply.closed.Load() }
+func (s *session) Closed() bool                   { return s.claim.Closed() }
 func (s *session) HungUp() bool                   { return s.wait.hungUp }
 func (s *session) Wait() WaitReason               { return s.wait.reason() }
 func (s *session) LastWait() WaitReason           { return s.wait.ended }
-func (s *session) AwaitsReplyTurn() bool          { return s.reply.turn.Load().Waiting() }
+func (s *session) AwaitsReplyTurn() bool          { _, turn := s.claim.Waiting(); return turn }
+func (s *session) AwaitsMemory() bool             { memory, _ := s.claim.Waiting(); return memory }
 func (s *session) Unblock()                       { clientConn{s}.Unblock("") }
 func (s *session) ScriptClient() scripting.Client { return scriptClient{s} }
 

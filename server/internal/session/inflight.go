@@ -127,7 +127,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	if cmd.Is(command.Read) {
 		l.begun.reads++
 	}
-	if l.begun.blocking != nil || s.window.Full(l.begun.reads, s.srv.ks.MaxMemory()) {
+	if l.begun.blocking != nil || s.claim.WindowFull(l.begun.reads) {
 		l.begun.seal()
 	}
 }
@@ -175,6 +175,11 @@ func (s *session) runsBatch(cmd *command.Command, args [][]byte) bool {
 		s.spans(cmd, args)
 }
 
+// localReplies returns the memory of the replies that wait behind those of the collected calls.
+func (l *execContext) localReplies() int64 {
+	return int64(l.begun.localBytes + l.out.Len() - l.out.Pinned())
+}
+
 // submit submits what this iteration has begun.
 func (s *session) submit(l *execContext) {
 	if l.pipeline != nil {
@@ -183,12 +188,11 @@ func (s *session) submit(l *execContext) {
 	if l.begun == nil {
 		return
 	}
-	expected, _ := s.replyBytes(l)
-	s.expectReplies(expected)
+	meanReply := s.claim.StartReads(l.begun.reads, l.localReplies())
 	f, calls := l.begun, l.collects
 	f.answers = calls
 	l.begun, l.collects, l.call.Inflight = nil, nil, nil
-	f.cost = len(f.calls)*commandCost + f.reads*int(min(s.window.MeanReply, maxTurnCost))
+	f.cost = len(f.calls)*commandCost + f.reads*min(meanReply, maxTurnCost)
 	if w := f.blocking; w != nil {
 		w.putBackUnclaimed()
 	}
@@ -197,7 +201,7 @@ func (s *session) submit(l *execContext) {
 }
 
 func (f *inflight) abandon() {
-	f.session.expectReplies(0)
+	f.session.claim.FinishReads(0, 0)
 	f.answers.Abandon()
 	if w := f.blocking; w != nil && w.outcome.Swap(abandoned) == finished {
 		w.discard()
@@ -212,8 +216,7 @@ func (f *inflight) reply(c *network.Conn) {
 	if f.answers.Complete(out, f.each); f.unknownAt >= 0 {
 		s.closeAt(f.unknownAt)
 	}
-	s.expectReplies(0)
-	s.window.Observe(f.reads, f.readBytes)
+	s.claim.FinishReads(f.reads, f.readBytes)
 	if f.blocking != nil && f.blocking.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -32,10 +32,8 @@ type longCommand struct {
 	refs    atomic.Int32
 
 	session  *session
-	route    reserve.Route // of its arguments
-	buffered int64         // bytes in the buffers of args; see countBuffers
-	fitting  int64         // size that admitLong has accepted
-	delayed  bool          // it has waited for deletionLag
+	upload   claim.Upload
+	buffered int64 // bytes in the buffers of args; see countBuffers
 
 	spooled  *request.Spooled // holds the text while the request may be too large; usually nil
 	deletion *request.Spool   // holds the keys of a large deletion; usually nil
@@ -67,7 +65,7 @@ func (s *session) beginLong(in []byte) {
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
-		long.route = s.srv.mode.writeRoute(head)
+		long.upload = s.srv.claims.NewUpload(head, long.cmd != nil && s.scripted(long.cmd))
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
 		}
@@ -81,14 +79,14 @@ func (s *session) beginLong(in []byte) {
 // serveLong takes what in has of the session's long command, and runs that when it is complete.
 func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used int) {
 	used = long.write(in)
-	s.checkLongMemory(l, long)
+	long.checkMemory(l)
 	if long.spooled != nil {
 		used = s.serveSpooled(l, long, in)
 	} else if long.missing == 0 && used < len(in) {
 		used += s.parseLong(l, long, in[used:])
 	}
 	if s.long.Load() == long {
-		s.reserveLong(long) // before ReadInto, because it may release the buffers
+		long.reserve() // before ReadInto, because it may release the buffers
 		s.conn.ReadInto(long.next())
 		s.conn.SetHeld(long.held())
 		long.countBuffers()
@@ -96,11 +94,38 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 	return used
 }
 
-// checkLongMemory evicts for what has come of a write, and discards it if nothing more may be evicted.
-func (s *session) checkLongMemory(l *execContext, long *longCommand) {
-	srv := s.srv
+// checkMemory evicts for what has come of a write, and discards it if nothing more may be evicted.
+func (long *longCommand) checkMemory(l *execContext) {
+	srv := long.session.srv
 	if long.refusal == nil && long.cmd.Is(command.DenyOOM) && !srv.loads() && !srv.isReplica() && !l.evictForWrite(srv) {
 		long.refuse(protocol.ErrOOM)
+	}
+}
+
+// checkSize refuses a command as soon as its next argument is announced, if that makes it too large.
+// The argument is then discarded as it arrives, so nothing is evicted for it.
+func (long *longCommand) checkSize() {
+	if s := long.session; long.refusal == nil {
+		start, length, _ := s.parser.Pending()
+		long.refuse(s.srv.claims.CheckSize(s.incoming(long.cmd, int64(long.omitted+length)), int64(start)))
+	}
+}
+
+// reserve parks the session until there is memory for the copies of the argument that is arriving.
+func (long *longCommand) reserve() {
+	if s := long.session; long.refusal == nil && long.missing > 0 && !s.srv.loads() && !s.srv.isReplica() {
+		wait, err := s.claim.ReceiveLong(s.incoming(long.cmd, int64(long.omitted)), &long.upload, long.buffered)
+		_ = s.awaitClaim(wait)
+		long.refuse(err)
+	}
+}
+
+// refuse discards the command's arguments, unless err is nil. The client gets err when the command is complete.
+func (long *longCommand) refuse(err error) {
+	if err != nil {
+		long.refusal = err
+		long.releaseBuffers()
+		long.session.claim.Finish()
 	}
 }
 
@@ -119,7 +144,7 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 		return s.abort(l, len(in), err)
 	case n == 0:
 		if s.awaitsLong(long.text) {
-			s.checkLongSize(long)
+			long.checkSize()
 			long.divert(&s.parser, s.srv.ks)
 		} else if start, _, _ := s.parser.Pending(); start > 0 && s.needsSpool(long.text, long.omitted) {
 			s.beginSpool(long, long.text) // it takes all of a text that ends inside an argument

@@ -3,21 +3,12 @@ package session
 import (
 	"errors"
 
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/store"
 )
-
-// projectedSize returns the size that the incomplete request in text would have if its remaining arguments
-// were like the earlier ones.
-func (s *session) projectedSize(text []byte) int64 {
-	start, length, following := s.parser.Pending()
-	if start == 0 {
-		return int64(len(text))
-	}
-	count, _ := request.ArgumentCount(text)
-	return int64(start+length) / int64(count-following) * int64(count)
-}
 
 // needsSpool reports whether the incomplete request in text is projected to come close to the request limit, to be
 // refused, or to be a large deletion. omitted counts its bytes outside text.
@@ -25,22 +16,30 @@ func (s *session) needsSpool(text []byte, omitted int) bool {
 	if len(text) < store.LongString || text[0] != '*' {
 		return false
 	}
-	// An input buffer grows in steps, so its capacity reaches the limit before its contents do.
-	limit := s.requestLimit()
-	cmd, size := s.incompleteCommand(text), s.projectedSize(text)+int64(omitted)
-	doomed := omitted == 0 && (s.foreseeRefusal(cmd, size) != nil || s.beginsForbidden(cmd, text))
-	if limit == 0 || size <= limit*2/3 && !doomed && !s.packsDeletion(cmd, size) {
+
+	in := s.incoming(request.CommandOf(s.srv.table, text), request.ProjectedSize(&s.parser, text)+int64(omitted))
+	doomed := omitted == 0 && (s.srv.claims.ForeseeRefusal(in) != nil || s.beginsForbidden(in.Cmd, text))
+	return s.srv.claims.Spools(in, doomed || s.packsDeletion(in.Cmd, in.Size))
+}
+
+// beginsForbidden reports whether the start of the incomplete request in text suffices to deny it to the user.
+func (s *session) beginsForbidden(cmd *command.Command, text []byte) bool {
+	if cmd == nil || !s.limited() {
 		return false
 	}
-	// A lower limit on client buffers closes the client, as in Redis.
-	clients := s.srv.clientMemory.bound.Load()
-	return s.srv.config.Int("client-query-buffer-limit") >= limit && (clients <= 0 || clients >= limit || s.settings.NoEvict())
+	const examined = 1 << 10
+	var p protocol.Parser
+	text = text[:min(len(text), examined)]
+	if _, _, err := p.Next(text, nil, s.limits()); err != nil {
+		return false
+	}
+	return !s.user().Rules().MayBegin(cmd, p.Head(text))
 }
 
 // beginSpool moves the incomplete request in text to a spool. It returns the number of bytes at the end of text
 // that it has not taken.
 func (s *session) beginSpool(long *longCommand, text []byte) (left int) {
-	r := request.NewSpooled(s.srv.config.String("dir"), text, int64(long.omitted), s.requestLimit())
+	r := request.NewSpooled(s.srv.config.String("dir"), text, int64(long.omitted), s.srv.claims.Limit(s.incoming(long.cmd, 0)))
 	used, _ := r.Take(text, s.limits()) // serveSpooled meets an error again
 	long.spooled, long.text = r, nil
 	s.parser.Reset()
@@ -60,14 +59,14 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 	}
 	if r.TooLarge() {
 		err = claim.ErrTooLarge(r.Size()+1, r.Limit(), s.srv.ks.MaxMemory())
-	} else if first := s.startOfSpooled(long); first != nil {
+	} else if first := long.startOfSpooled(); first != nil {
 		if s.dispatchSpooled(l, long, first) {
 			used++
 		}
 		return used
-	} else if refusal := s.foreseeRefusal(long.cmd, r.Payload()); refusal != nil {
+	} else if refusal := s.srv.claims.ForeseeRefusal(s.incoming(long.cmd, r.Payload())); refusal != nil {
 		err = refusal
-	} else if !s.reserve(r.InFile(), r.Size()) {
+	} else if s.awaitClaim(s.claim.ReceiveSpooled(s.incoming(long.cmd, r.Size()), r.InFile())) != nil {
 		return used
 	} else if long.text, err = r.Load(1); err == nil {
 		long.closeSpool()
@@ -86,8 +85,8 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 
 // startOfSpooled returns the first arguments of a complete request that is forbidden or is a large deletion. It returns
 // nil for any other request, which must be loaded.
-func (s *session) startOfSpooled(long *longCommand) (first [][]byte) {
-	if long.omitted > 0 || !errors.Is(long.refusal, errForbidden) && !s.packsDeletion(long.cmd, long.spooled.Size()) {
+func (long *longCommand) startOfSpooled() (first [][]byte) {
+	if long.omitted > 0 || !errors.Is(long.refusal, errForbidden) && !long.session.packsDeletion(long.cmd, long.spooled.Size()) {
 		return nil
 	}
 	_ = long.spooled.EachPiece(func(args [][]byte) bool { // the caller meets an error again

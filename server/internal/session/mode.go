@@ -5,8 +5,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/info"
-	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -51,12 +49,6 @@ type modeMemory interface {
 	// forecast estimates the results of the queued writes. Its Bytes are 0 unless the session must evict for them.
 	// It uses c as scratch space.
 	forecast(s *session, c *engine.Call) command.Forecast
-	// writeRoute returns the temporary copies of a long write whose arguments begin with head.
-	writeRoute(head [][]byte) reserve.Route
-	// batchRoute returns the temporary copies of a script's or queued command's arguments.
-	batchRoute(q request.Call) reserve.Route
-	// checkWriteSize refuses a write that is too large for the log.
-	checkWriteSize(bytes int64) error
 }
 
 // modeBatches runs transactions, scripts and blocking commands.
@@ -68,8 +60,6 @@ type modeBatches interface {
 	flush()
 	// hasOneLeader reports whether one node runs all commands on the keys.
 	hasOneLeader(keys [][]byte) bool
-	// stores reports whether this node has a replica of the key's partition.
-	stores(key []byte) bool
 	// coordinate does the part of a data command that involves several partitions or the metadata group.
 	// It runs on a worker. If it returns false, the caller submits the command to the log.
 	coordinate(s *session, c *engine.Call) (handled bool)

@@ -10,14 +10,11 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/replication"
-	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // clusterMode is the mode of a node whose writes and evictions go through the partitions' logs.
@@ -105,8 +102,6 @@ func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) boo
 	return (!s.caller.OneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
 }
 
-func (m *clusterMode) stores(key []byte) bool { return m.shards.Stores(key) }
-
 func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
 	l := m.shards.Layout()
 	leader := m.shards.Leader(l.Of(keys[0]))
@@ -125,28 +120,8 @@ func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
 // forecast returns nothing, because the partition's leader makes room for the results.
 func (*clusterMode) forecast(*session, *engine.Call) command.Forecast { return command.Forecast{} }
 
-func (m *clusterMode) checkWriteSize(bytes int64) error { return m.shards.CheckWriteSize(bytes) }
-
-func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
-	route := reserve.Logged
-	if len(head) > 1 && m.shards.Forwards(head[1]) { // this node keeps the request for a retry
-		route |= reserve.Sent
-	}
-	if m.srv.config.Bool("appendonly") {
-		route |= reserve.Persisted
-	}
-	return route
-}
-
-func (*clusterMode) batchRoute(q request.Call) reserve.Route {
-	if q.Cmd.Group == "scripting" || request.Size(q.Args) >= store.LongString { // others were copied when they were queued
-		return reserve.Logged | reserve.Detached
-	}
-	return reserve.Logged
-}
-
 func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
-	if sp := s.spooledDeletion(); sp != nil {
+	if sp := s.wait.call.Load().worker().spooledDeletion(); sp != nil {
 		m.session(s).runDeletion(c, sp)
 		return true
 	}

@@ -1,14 +1,10 @@
 package session
 
 import (
-	"strings"
-
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/info"
-	"github.com/cachedserver/cached/server/internal/request"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -59,38 +55,6 @@ func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecas
 	return f
 }
 
-func (*standaloneMode) checkWriteSize(int64) error { return nil }
-
-func (m *standaloneMode) writeRoute([][]byte) reserve.Route {
-	switch {
-	case !m.srv.engine.Journaled():
-		return 0
-	case m.srv.keys.Keys().ID() != "" && m.srv.disk.AppendOnly():
-		return reserve.Logged | reserve.Persisted
-	}
-	return reserve.Logged
-}
-
-func (m *standaloneMode) batchRoute(q request.Call) (route reserve.Route) {
-	if q.Cmd.Is(command.Write) || q.Cmd.Group == "scripting" && !q.Cmd.Is(command.Read) {
-		route = m.writeRoute(q.Args)
-	}
-	if m.callsStatefulFunction(q) {
-		route |= reserve.Detached
-	}
-	return route
-}
-
-// callsStatefulFunction reports whether q runs a function whose library could keep its arguments.
-func (m *standaloneMode) callsStatefulFunction(q request.Call) bool {
-	if !strings.HasPrefix(q.Cmd.Name, "FCALL") {
-		return false
-	}
-	f := m.srv.scripts.Function(q.Args[1])
-	return f != nil && f.Stateful()
-}
-
-func (*standaloneMode) stores([]byte) bool         { return true }
 func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
 
 func (*standaloneMode) collect(*session, *execContext, *command.Command, [][]byte) bool {

@@ -41,14 +41,14 @@ func (p *pending) finish(c *network.Conn) {
 	s := p.session
 	s.wait.call.Store(nil)
 	s.resume(stats.Nanotime())
-	s.caller.Reservation().Release()
+	s.claim.Finish()
 	if p.blocking != nil {
 		p.blocking.end()
 	}
 	mark := c.Out().Mark()
 	p.work.reply(c)
 	s.checkIsolatedReply(mark)
-	s.handOverReplies(c.Out(), mark)
+	s.claim.Deliver(c.Out(), mark, s.wait.call.Load() != nil, s.wait.rule().keepsReplyTurn)
 	if !s.turn.active || s.wait.call.Load() != nil { // otherwise Serve continues the turn
 		s.releaseTurn()
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/batch"
+	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -134,8 +135,11 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 // receiveRest decides when and where the rest of the incomplete command at in[used:] is read. It returns the new
 // value of used.
 func (s *session) receiveRest(l *execContext, in []byte, used int) int {
-	switch text := in[used:]; {
-	case s.awaitsTurnToRead(l, used), !s.mayReceive(l, text): // it stays in the socket
+	text := in[used:]
+	announced, projected := s.incoming(nil, int64(s.parser.Need())), request.ProjectedSize(&s.parser, text)
+
+	switch {
+	case s.awaitsTurnToRead(l, used), s.awaitClaim(s.claim.Receive(announced, text, projected, l.begun != nil)) != nil: // it stays in the socket
 	case s.awaitsLong(text):
 		s.beginLong(text)
 	case s.needsSpool(text, 0):
@@ -190,11 +194,11 @@ func (s *session) close() {
 	}
 	s.wait.set(&s.srv.waits, notWaiting, nil, stats.Nanotime()) // resume would write to a connection that its loop may still read
 	s.releaseTurn()
-	s.reply.close()
+	s.claim.Close()
 	s.batch.Discard()
 	s.push.Close()
 	if !s.onWorker() { // otherwise the worker still uses the memory
-		s.caller.Reservation().Release()
+		s.claim.Finish()
 	}
 	if long := s.long.Swap(nil); long != nil {
 		long.closeSpool()

@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/changefeed"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/goheap"
@@ -166,7 +167,6 @@ type Service struct {
 	scripts      *scripting.Scheduler
 	heap         *goheap.Account
 	disk         *persist.Disk
-	keys         *atrest.Ring
 	master       *replication.Follower
 	replicas     *replicas.Set
 	net          *network.Server
@@ -190,6 +190,7 @@ type Service struct {
 	// Parts that only sessions use.
 	mode           mode
 	cluster        *clusterMode // the mode in a cluster, and otherwise nil
+	claims         *claim.Node
 	batches        *batch.Service
 	pushes         *push.Service
 	migrator       *migrate.Migrator // nil in a cluster, which refuses MIGRATE
@@ -240,14 +241,18 @@ func New(o Options) *Service {
 // Connect completes the Service. It must be called once, before any port opens.
 func (srv *Service) Connect(c Components) {
 	srv.log, srv.scripts, srv.heap = c.Log, c.Scripts, c.Heap
-	srv.disk, srv.keys, srv.master, srv.replicas = c.Disk, c.Keys, c.Master, c.Replicas
+	srv.disk, srv.master, srv.replicas = c.Disk, c.Master, c.Replicas
 	srv.net, srv.clients, srv.sentinel, srv.outages = c.Network, c.Clients, c.Sentinel, c.Outages
 	srv.pubsub, srv.events, srv.tracking, srv.notifier, srv.stale = c.Hub, c.Events, c.Tracking, c.Notifier, c.Stale
 	srv.stats, srv.hotKeys, srv.recorder = c.Stats, c.HotKeys, c.Recorder
 	srv.shared, srv.backups, srv.feeds, srv.mirrors, srv.clusterAdmin = c.Shared, c.Backups, c.Feeds, c.Mirrors, c.ClusterAdmin
+	srv.claims = &claim.Node{
+		Keyspace: srv.ks, Config: srv.config, Table: srv.table, Engine: srv.engine, Scripts: srv.scripts, Network: srv.net, Heap: srv.heap,
+		ClientBound: &srv.clientMemory.bound, EncryptsLog: func() bool { return c.Keys.Keys().ID() != "" && c.Disk.AppendOnly() },
+	}
 	if c.Cluster != nil {
 		srv.cluster = newClusterMode(srv, c.Cluster)
-		srv.mode = srv.cluster
+		srv.mode, srv.claims.Cluster = srv.cluster, c.Cluster.Shards
 	} else {
 		srv.mode = &standaloneMode{srv}
 		srv.migrator = migrate.New(migrate.Options{Log: srv.log, Table: srv.table, Dialer: c.Certs, Now: srv.clock.Now, Changes: &srv.borrowed})

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/push"
 	"github.com/cachedserver/cached/server/network"
@@ -29,14 +30,13 @@ type session struct {
 	replica atomic.Pointer[replicas.Replica] // what it gets as one that follows us
 	wait    wait
 	turn    turn
-	reply   replyState
+	claim   claim.Claim
 	writes  ownWrites
 
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
 	created  int64                           // ms
 	state    atomic.Uint32                   // bits below
 	settings clients.Settings                // set by CLIENT
-	window   readWindow
 	clusterPortState
 	consistency
 	viaSentinel  sentinelClient
@@ -88,7 +88,8 @@ func (s *session) switchTo(bits uint32, on bool) {
 // allocSession returns a session that has not logged in, and has no protocol yet. c is nil if it has no client.
 func (srv *Service) allocSession(c *network.Conn, port batch.Port) *session {
 	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
-	s.caller.Init(c, port, srv.nobody, &s.settings, srv.ks.Reservations())
+	s.claim.Init(srv.claims, c, claimSession{s})
+	s.caller.Init(c, port, srv.nobody, &s.settings, &s.claim)
 	s.batch.Init(srv.batches, &s.caller, batchSession{s})
 	s.push.Init(srv.pushes, c, &s.caller, &s.batch, pushSession{s})
 	return s

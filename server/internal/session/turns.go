@@ -108,7 +108,7 @@ func (s *session) awaitsTurnToRead(l *execContext, used int) bool {
 // awaitsTurn parks the session in the throttle's queue, unless it continues work that it has begun.
 func (s *session) awaitsTurn(l *execContext) bool {
 	t := &s.turn
-	if t.active || l.begun != nil || l.pipeline != nil || s.caller.Reservation().Held() || s.long.Load() != nil || s.followsRefusal() {
+	if t.active || l.begun != nil || l.pipeline != nil || s.claim.Held() || s.long.Load() != nil || s.followsRefusal() {
 		return false
 	}
 	cost := workerCost

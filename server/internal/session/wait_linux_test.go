@@ -253,7 +253,7 @@ func (f *waitFixture) checkQueues() {
 	servertest.Eventually(f.t, "no ticket is queued", func() bool {
 		behindScripts := srv.Scripts.SampleLoad().Waiting - srv.Scripts.Reservations()
 		return srv.Sessions().BlockedClients()+srv.Joining.Len()+srv.SplitPause.Len()+srv.Throttle.Stats().Waiting+behindScripts == 0 &&
-			!f.session.Caller().Reservation().Waiting() && !f.session.AwaitsReplyTurn()
+			!f.session.AwaitsMemory() && !f.session.AwaitsReplyTurn()
 	})
 }
 

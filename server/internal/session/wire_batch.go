@@ -74,7 +74,8 @@ func (b batchSession) MayRunLong(cmd *command.Command, args [][]byte) bool {
 }
 
 func (b batchSession) Postpone(eval *engine.Call, keys [][]byte, declared bool) bool {
-	return b.s.postponeScript(eval, keys, declared)
+	w := b.s.wait.call.Load().worker()
+	return w != nil && w.script != nil && w.claim.Postpone(eval.DB, keys, declared)
 }
 
 func (b batchSession) NoteSlow(cmd *command.Command, args [][]byte, now, ns int64) {

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
@@ -28,7 +29,7 @@ type workerCall struct {
 	script   *scriptCall // what more it needs to run scripts; nil: it runs none
 
 	pipeline *pipeline // instead of one command
-	deferred int64     // size of the reply for which it needs a turn before it runs
+	claim    claim.Worker
 
 	holdsInput bool // the connection is charged for the copied arguments
 
@@ -45,7 +46,7 @@ const (
 
 // newWorkerCall has the session wait for what a context runs, which may block.
 func (s *session) newWorkerCall(exec *execContext) *workerCall {
-	w := &workerCall{exec: exec}
+	w := &workerCall{exec: exec, claim: claim.Worker{Claim: &s.claim}}
 	w.session, w.work = s, w
 	s.wait.call.Store(&w.pending)
 	return w
@@ -77,7 +78,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 		s.conn.SetHeld(request.Size(args))
 	}
 	if w.reread {
-		w.deferred = l.call.Budget.Own.Deferred()
+		w.claim.Defer(l.call.Budget.Own.Deferred())
 	}
 	s.push.Hold(s.runsBatch(cmd, args))
 	l.call.Cmd = cmd // for publish
@@ -97,7 +98,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 
 // start queues the call for one of the workers.
 func (w *workerCall) start(workers *engine.Workers) {
-	w.exec.call.Budget.Own.Scheduler, w.exec.call.Budget.Own.Recipient = workers, recipient{w.session}
+	w.claim.Bind(&w.exec.call.Budget.Own, workers)
 	if workers != w.session.srv.readers {
 		w.cost = workerCost
 	}
@@ -194,9 +195,9 @@ func (w *workerCall) perform() {
 		w.pipeline.run(l)
 		return
 	}
-	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) && s.spooledDeletion() == nil
+	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) && w.spooledDeletion() == nil
 	if replicatedBatch {
-		s.acquireForBatch(&l.call)
+		w.startBatch()
 	}
 	if w.long != nil && replicatedBatch {
 		l.call.Args, l.call.Keys = w.copies.Add(l.call.Cmd, l.call.Args), nil // a cluster may keep a batch after it has answered
@@ -303,7 +304,7 @@ func (w *workerCall) release() {
 	w.exec.call.Ticket = nil
 	w.long.Release()
 	w.copies.Release()
-	w.session.caller.Reservation().Release()
+	w.session.claim.Finish()
 	w.session.srv.giveBack(w.exec)
 }
 

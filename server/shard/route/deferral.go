@@ -124,12 +124,12 @@ func (rt *Router) repeatDeferred(b *batch) {
 // A batch with guards is never deferred, because only its leader could renew them.
 func (rt *Router) transact(t *engine.Batch, p int, others []int) {
 	a := &t.Attempt
-	if a.Recipient != nil && len(t.Guards) == 0 && rt.defersReplies() {
-		a.Allowance = a.Recipient.ExpectReply()
+	if a.Deferrable() && len(t.Guards) == 0 && rt.defersReplies() {
+		a.Allowance = a.Claim.ExpectReply()
 	}
 	rt.submitTransaction(t, p, others)
 	bytes := host.DeferredBytes(t.Err)
-	if bytes == 0 || a.Recipient == nil {
+	if bytes == 0 || !a.Deferrable() {
 		return
 	}
 	// The batch has stopped at its first large read, and its other keys may be as large.

@@ -57,3 +57,5 @@ func TestRetriesWithLargeRepliesDoNotAllRunAtOnce(t *testing.T) {
 }
 
 func (eagerRecipient) Dismissed() bool { return false }
+
+func (eagerRecipient) Blocked(wait func()) { wait() }

@@ -12,9 +12,9 @@ import (
 // isDismissed reports whether a write must not be sent because the server has disconnected its client. Blocking
 // calls are cancelled instead.
 func (b *batch) isDismissed() bool {
-	var client command.Recipient
+	var client command.Claim
 	if b.tx != nil {
-		client = b.tx.Attempt.Client
+		client = b.tx.Attempt.Claim
 	} else if b.inflight != nil {
 		client = b.inflight.recipient
 	}

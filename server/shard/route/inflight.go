@@ -29,10 +29,10 @@ type inflight struct {
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
-	pass      host.Pass         // held from the first slot until all are answered
-	recipient command.Recipient // may be nil
-	unclaimed func([]byte)      // see OnUnclaimed
-	sharers   []*inflight       // see sharedread.go
+	pass      host.Pass     // held from the first slot until all are answered
+	recipient command.Claim // may be nil
+	unclaimed func([]byte)  // see OnUnclaimed
+	sharers   []*inflight   // see sharedread.go
 
 	answerBytes atomic.Int64 // see limitAnswer
 

@@ -62,12 +62,12 @@ func (s sender) send(line string) <-chan string {
 	return shardtest.Go(func() string {
 		if s.message == host.CallBatches {
 			c := s.Call(line)
-			c.Budget.Own.Recipient = eagerRecipient{}
+			c.Budget.Own.Claim = eagerRecipient{}
 			s.router.Propose(c)
 			return shardtest.Text(c.Out.Drain())
 		}
 		b := s.Transaction(line)
-		b.Attempt.Recipient = eagerRecipient{}
+		b.Attempt.Claim = eagerRecipient{}
 		b.Body = func(tx *engine.Tx) { // with a budget, so that its reply can be deferred
 			c := s.Call(line)
 			c.DB, c.Out, c.Now, c.Budget.Node = b.DB, b.Out, b.Now, s.Host.Keyspace

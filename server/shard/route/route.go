@@ -172,7 +172,7 @@ func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
 // put appends a command to the batch of a partition.
 func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *batch, i int) {
 	b = f.batch(p, c.DB.Index(), c.Out.Proto(), c.NoTouch)
-	b.Client, f.recipient = c.Origin, c.Budget.Own.Recipient
+	b.Client, f.recipient = c.Origin, c.Budget.Own.Claim
 	if f.router.host.Strict && c.Age != command.ByLease {
 		b.Flags |= wire.FlagNoLease
 	}
