@@ -88,6 +88,7 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		reply("getex", call("SET", k, whole), "GETEX", k, "EX", "600"),
 		reply("hgetex", call("HSET", k, "f", whole), "HGETEX", k, "EX", "600", "FIELDS", "1", "f"),
 		reply("old-value", call("SET", k, whole), "SET", k, "v", "NX", "GET"),
+		{name: "reply-pipeline", prepare: call("SET", k, payload(size/10)), request: numbered(3000, "GET", k), want: 300 * size, clients: 1},
 		{name: "reply-unread", prepare: list, request: numbered(50, "LRANGE", k, "0", "-1"), fewer: 20},
 
 		message("message-large", subscribe, call("PUBLISH", "news", whole)),
@@ -126,6 +127,10 @@ func crowdSources(size, clients, maxMemory int, cluster bool) []source {
 		upload("message", call("PUBLISH", "news", whole)),
 	}
 	sources = append(sources, unexpectedSources(list, size, clients)...)
+	if !cluster {
+		computed := call("EVAL", "return ARGV[1]:rep(ARGV[2])", "1", k, payload(1), fmt.Sprint(3*size))
+		sources = append(sources, source{name: "unexpected-large", request: computed, want: 3 * size})
+	}
 	const small, lateBytes = 50_000, 100
 	slow := upload("slow", call("SET", k+"slow", payload(small)))
 	slow.late, slow.times = lateBytes, 2

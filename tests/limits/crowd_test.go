@@ -39,7 +39,7 @@ const (
 var errAborted = errors.New("EXEC was aborted")
 
 // briefInCluster selects the sources that a brief run repeats in a cluster, where bursts take longer.
-var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script)|unexpected-(mixed|rotate)|message-(large|remote)|combined|` +
+var briefInCluster = regexp.MustCompile(`reply-(strings|field|list|script|pipeline)|unexpected-(mixed|rotate)|message-(large|remote)|combined|` +
 	`keyspace|prefix|^monitor$|feed|woken-(readers|groups|leases)|upload-string`)
 
 // nightlyOnly selects the sources that a brief run leaves out.
