@@ -19,7 +19,7 @@ import (
 // shows that wait for a command on a worker.
 func awaitsReplyTurn(srv *Server) (waits bool) {
 	srv.net.Each(func(c *network.Conn) {
-		field := reflect.ValueOf(c.Session).Elem().FieldByName("reply").FieldByName("turn")
+		field := reflect.ValueOf(c.Session).Elem().FieldByName("claim").FieldByName("turn")
 		turn := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Interface().(*atomic.Pointer[reserve.ReplyTurn])
 		waits = waits || turn.Load().Waiting()
 	})
