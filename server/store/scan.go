@@ -87,7 +87,7 @@ func (db *DB) scanFiltered(s *stripe, from uint64, left *int, filter ScanFilter,
 // visits any of them, so that their cache misses overlap.
 func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, filter ScanFilter, visit func([]byte, Value)) {
 	prefix := filter.Prefix
-	var handles [64]uint32
+	var handles [20]uint32
 	for block := s.heap.Prefix(sg.handle, sg.end(stop-1)); start < stop; start += len(handles) {
 		batch := handles[:min(stop-start, len(handles))]
 		for i := range batch {

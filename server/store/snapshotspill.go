@@ -25,7 +25,7 @@ var errSpillLimit = errors.New("the temporary files of snapshots have reached th
 
 // spills is the state that the snapshots of a keyspace share.
 type spills struct {
-	running atomic.Bool  // a pass is under way
+	running atomic.Bool  // a pass is running
 	nextAt  atomic.Int64 // the SnapshotCopies that start the next pass
 	bytes   atomic.Int64 // in all files
 }
