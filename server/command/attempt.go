@@ -106,9 +106,9 @@ func (a *Attempt) NeededForReply() int64 { return min(a.reply, a.needed) }
 // Acquire waits for the memory that made the attempt unwind. The caller must hold no lock.
 func (a *Attempt) Acquire(deadline time.Time) { a.acquire(reserve.Need{Deadline: deadline}) }
 
-// AcquirePatiently is Acquire for a request that has no timeout. See reserve.Need.Patient.
-func (a *Attempt) AcquirePatiently() {
-	a.acquire(reserve.Need{Deadline: reserve.Deadline(a.needed), Patient: true})
+// Regrow is Acquire for a request that has no timeout. For patient, see reserve.Need.Patient.
+func (a *Attempt) Regrow(patient bool) {
+	a.acquire(reserve.Need{Deadline: reserve.Deadline(a.needed), Patient: patient})
 }
 
 func (a *Attempt) acquire(need reserve.Need) {
@@ -289,7 +289,7 @@ func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 	case ok:
 	case onShortage == Block:
 		a.needed = min(size, limit)
-		a.AcquirePatiently()
+		a.Regrow(true)
 		return b.cover(extra, coming, Overdraw)
 	default: // geometric growth bounds the number of attempts
 		a.needed, a.missing = min(max(size, 2*(size-coming), a.acquired*3/2), limit), 0

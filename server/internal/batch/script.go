@@ -9,7 +9,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
@@ -113,7 +112,7 @@ func (h *scriptHost) transact(b *engine.Batch) {
 		}
 		out.Truncate(mark)
 		out.Excuse(failures)
-		claim.Regrow(a)
+		a.Regrow(false)
 		h.call.Now = max(h.call.Now, r.srv.o.Clock.Millis())
 		b.Now = h.call.Now
 	}

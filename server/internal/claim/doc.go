@@ -12,7 +12,7 @@
 //	guess    GuessReply                            a reply turn, if the request cannot be deferred later
 //	start    Start, StartOnWorker                  a reservation for the copies and results of a transaction or script
 //	run      Lend, Limit                           nothing; command.Attempt grows the reservation without waiting
-//	unwind   Grow, Regrow                          the memory or the reply turn for which the attempt has stopped
+//	unwind   Grow                                  the memory or the reply turn for which the attempt has stopped
 //	defer    Worker.Defer, RequestReplyTurn        a reply turn for a reply that has exceeded its allowance
 //	end      Finish, Deliver                       nothing; the connection keeps a turn until the reply is sent
 //

@@ -57,15 +57,9 @@ func (c *Claim) Grow(b *command.Budget) bool {
 	}
 
 	// A lane may have filled up during the wait.
-	a.AcquirePatiently()
+	a.Regrow(true)
 	c.Limit(a)
 	return true
-}
-
-// Regrow is Grow for a standalone script, whose wait is not patient.
-func Regrow(a *command.Attempt) {
-	bytes, _ := a.Needed()
-	a.Acquire(reserve.Deadline(bytes))
 }
 
 // Blocked implements command.Claim for a request that occupies no worker.
