@@ -108,6 +108,13 @@ type opened struct {
 	geoEstimate *int64 // if set, a search stores nothing and reports its growth here
 }
 
+// ForgetArgs drops the references to the last command's arguments. A Call is reused, and any one of them would keep
+// the buffer of the whole request alive.
+func (c *Call) ForgetArgs() {
+	c.Args, c.hashes.key, c.sets.key, c.zsets.key = nil, nil, nil, nil
+	clear(c.paths[:cap(c.paths)])
+}
+
 // Settings are those limits and choices of the configuration on which the outcome
 // of a command depends. They travel with a call so that all replicas agree.
 type Settings struct {

@@ -79,9 +79,11 @@ func (vm *VM) end() {
 	vm.run, vm.budget.run = nil, nil
 	if vm.keys != nil && !vm.keys.Reset() {
 		vm.keys = nil
+		vm.globals.SetString("KEYS", lua.Nil) // an idle state would keep the arguments alive
 	}
 	if vm.argv != nil && !vm.argv.Reset() {
 		vm.argv = nil
+		vm.globals.SetString("ARGV", lua.Nil)
 	}
 	vm.texts = vm.texts[:0]
 	if cap(vm.flat) > maxScratch {

@@ -231,7 +231,13 @@ func (s *Stream) added(id StreamID, bytes int) {
 	s.fig.bytes += uint64(bytes)
 	s.save()
 	Recharge(s.it, bytes)
+	if cap(s.buf) > maxScratch {
+		s.buf = nil
+	}
 }
+
+// maxScratch limits the buffer that a Stream keeps for the next entry.
+const maxScratch = 64 << 10
 
 // maxBytes is the longest block; only one entry alone may take more.
 func (s *Stream) maxBytes() int {

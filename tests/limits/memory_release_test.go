@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
@@ -55,4 +56,42 @@ func TestALargeRequestReleasesFreedPagesWhileItArrives(t *testing.T) {
 	}
 	// The hash left about 20 MiB resident but unused. The request reserves at least twice its size.
 	awaitBelow("allocator_frag_bytes", 18<<20)
+}
+
+// A reference to one key would keep the buffer of the whole request alive, and that buffer would displace keys.
+func TestALargeRequestLeavesNothingOnTheHeap(t *testing.T) {
+	suite.Long(t)
+	const elements, size = 16_000, 16 << 20
+	var args []string
+	for i := range elements {
+		args = append(args, fmt.Sprint(i), fmt.Sprint(i, strings.Repeat("x", size/elements)))
+	}
+
+	for mode, flags := range map[string][]string{"standalone": nil, "cluster": {"--cluster-enabled", "yes", "--partitions", "auto"}} {
+		t.Run(mode, func(t *testing.T) {
+			http := port.Addr(t)
+			_, client := harness.StartCached(t, append(flags, "--maxmemory", "256mb", "--http-port", port.Of(http), "--dir", t.TempDir())...)
+			for _, head := range [][]string{
+				{"MSET"}, {"SADD", "k"}, {"HSET", "k"}, {"HMGET", "k"}, {"ZADD", "k"}, {"XADD", "k", "*"},
+				{"EVAL", "return 1", "0"}, {"EVAL", "return 1", fmt.Sprint(len(args))},
+			} {
+				harness.Must(t, client, append(head, args...)...)
+				harness.Must(t, client, "FLUSHALL")
+				for end := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+					_, profile := harness.HTTPGet(t, "http://"+http+"/debug/pprof/heap?gc=1&debug=1")
+					_, figure, _ := strings.Cut(profile, "# HeapAlloc = ")
+					var heap int
+					if _, err := fmt.Sscan(figure, &heap); err != nil {
+						t.Fatal(err)
+					}
+					if heap < size {
+						break
+					}
+					if time.Now().After(end) {
+						t.Fatalf("after %v, the live Go heap has %d bytes", head, heap)
+					}
+				}
+			}
+		})
+	}
 }

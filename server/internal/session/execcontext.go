@@ -105,7 +105,8 @@ func (srv *Service) leave(c *network.Conn, l *execContext) {
 func (srv *Service) giveBack(l *execContext) {
 	srv.borrowed.Add(l.changes.Swap(0) + l.dirty)
 	l.dirty, l.probesStripes = 0, false
-	l.out, l.call.Out, l.call.Cmd, l.call.Args, l.call.Inflight = nil, nil, nil, nil, nil
+	l.out, l.call.Out, l.call.Cmd, l.call.Inflight = nil, nil, nil, nil
+	l.call.ForgetArgs()
 	l.call.Writes = nil
 	l.call.Budget.Join(nil)
 	l.call.Budget.Own = command.Attempt{}
@@ -141,10 +142,13 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	}
 }
 
-// releaseInput forgets the arguments of the last commands, which keep the buffer alive
-// that they came in.
+// releaseInput forgets the arguments and keys of the last commands. Any one of them would keep the whole input
+// buffer alive, and that memory would displace keys.
 func (l *execContext) releaseInput() {
-	l.call.Args = nil
+	c := &l.call
+	c.ForgetArgs()
+	c.Keys = nil
+	clear(c.Events[len(c.Events):cap(c.Events)])
 	l.readAhead.ReleaseInput()
 }
 

@@ -332,7 +332,7 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 // It must be called with applyMu held.
 func (ex *executor) releaseEntry() {
 	ex.args, ex.call.Keys, ex.call.Events = emptied(ex.args), emptied(ex.call.Keys), emptied(ex.call.Events)
-	ex.call.Args = nil
+	ex.call.ForgetArgs()
 	ex.prefetch.begin(pack.Reader{})
 }
 

@@ -74,7 +74,7 @@ func (a *admission) forecastCall(f *command.Forecast, rd *reader, db int, args [
 	rd.prepare(a.clock, &Request{Batch: wire.Batch{DB: db}})
 	c.Cmd, c.Args = cmd, args
 	a.host.Engine.Forecast(f, c, first)
-	c.Args = nil
+	c.ForgetArgs()
 }
 
 // measureReplies returns the size that the replies of a batch would have now.

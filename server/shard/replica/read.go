@@ -190,7 +190,8 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 		b.Answer = rd.appendReply(b.Answer)
 	}
 	b.oversize = attempt.Deferred()
-	if c.Args = nil; rd.reservation.Held() {
+	c.ForgetArgs()
+	if rd.reservation.Held() {
 		r.keepReservation(rd, b)
 	}
 }
@@ -283,6 +284,6 @@ func (r *Replica) answerQuickly(b *Request) bool {
 		return false
 	}
 	b.Answer = flatten(&rd.out, b.Answer[:0])
-	c.Args = nil
+	c.ForgetArgs()
 	return true
 }
