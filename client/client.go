@@ -267,11 +267,23 @@ func (c *Client) dialTransport(o *opening, track bool) (rueidis.Client, error) {
 	case err == nil && c.opts.routing == Cluster && rc.Mode() != rueidis.ClientModeCluster:
 		rc.Close()
 		return nil, errors.New("cluster routing is enabled, but the server is not a cluster; remove the WithRouting(Cluster) option")
-	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster && c.behind(o.ctx, rc):
+	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster && (c.needsAnyKeyPort(o.ctx, rc) || c.behind(o.ctx, rc)):
 		rc.Close()
 		return single(c.transportOptions(o, true, track))
 	}
 	return rc, err
+}
+
+// needsAnyKeyPort reports whether the client uses a database that the ports in cached's CLUSTER SLOTS do not serve.
+// Trying those ports is not enough, because a cluster that is still forming lists none.
+func (c *Client) needsAnyKeyPort(ctx context.Context, rc rueidis.Client) bool {
+	if c.opts.db == 0 {
+		return false
+	}
+
+	// A Valkey cluster has several databases on its only port.
+	rows, err := rc.Do(ctx, rc.B().Arbitrary("COMMAND", "INFO", family[0]).ReadOnly()).ToArray()
+	return err == nil && len(rows) == 1 && rows[0].IsArray()
 }
 
 // behind reports that a cluster's servers cannot be reached where it says they are, only
