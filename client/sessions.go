@@ -26,6 +26,7 @@ type Sessions[T any] struct {
 	policy SessionPolicy
 	guard  *evictionGuard
 	sweep  *sessionSweep
+	outage *outage
 
 	// startsExpired is set by a negative TTL or MaxAge. The policy then holds the defaults,
 	// because EndAll must still outlast the sessions that other processes start.
@@ -50,6 +51,10 @@ type SessionPolicy struct {
 	// SkipScan stops EndAll from scanning the keyspace for the sessions that it has revoked. Set it
 	// once no program has used the store with release 0.6.0 or earlier of this package for MaxAge.
 	SkipScan bool
+	// Patience is how long calls keep retrying once the server has become unavailable, so that a failover does
+	// not fail them. It counts from the start of the outage: later calls make one attempt of at most 500 ms,
+	// until the server replies again. By default, only the client's RetryPolicy applies.
+	Patience time.Duration
 }
 
 // Session is one sign-in.
@@ -75,7 +80,7 @@ func NewSessions[T any](c *Client, name string, codec Codec[T], p SessionPolicy)
 		c: c, kind: "sessions", name: name, keys: []string{name + ":{"}, volatile: true, protect: p.Protect,
 		checked: make(chan struct{}),
 	}
-	return &Sessions[T]{c, name, codec, p, guard, &sessionSweep{c: c, name: name}, startsExpired}
+	return &Sessions[T]{c, name, codec, p, guard, &sessionSweep{c: c, name: name}, &outage{patience: p.Patience}, startsExpired}
 }
 
 // A token is the hash of its user, then random bytes. The former is in the keys' slot tag, so that the
@@ -152,10 +157,20 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	}
 	s.guard.ensure(ctx)
 	life := min(s.policy.TTL, s.policy.MaxAge)
-	if err = startSession.run(ctx, s.c, []string{k.key, k.stamp}, []string{string(b), ms(life), ms(s.policy.MaxAge)}, repeat); err != nil {
+	if _, err = s.call(ctx, startSession, []string{k.key, k.stamp}, string(b), ms(life), ms(s.policy.MaxAge)); err != nil {
 		return "", err
 	}
 	return token, nil
+}
+
+// call runs one of the session scripts, all of which are safe to repeat.
+func (s *Sessions[T]) call(ctx context.Context, sc script, keys []string, args ...string) (v Value, err error) {
+	err = s.outage.do(ctx, func(ctx context.Context) error {
+		m, err := sc.call(ctx, s.c, keys, args, repeat)
+		v = Value{m}
+		return err
+	})
+	return v, err
 }
 
 // Get returns a token's session and notes that it is used, or ErrNotFound when it has ended.
@@ -174,10 +189,14 @@ const moved = '>'
 // get reads a session, and returns what is stored, too. k is then where it lies now.
 func (s *Sessions[T]) get(ctx context.Context, k *sessionKeys) (found Session[T], stored []byte, err error) {
 	s.guard.ensure(ctx)
-	p := s.c.Pipeline()
-	p.Do("MGET", k.key, k.stamp)
-	p.Do("PTTL", k.key)
-	results, err := p.Exec(ReadingFrom(ctx, Leader)) // a replica may still have a session that has ended
+	var results []Result
+	err = s.outage.do(ctx, func(ctx context.Context) (err error) {
+		p := s.c.Pipeline()
+		p.Do("MGET", k.key, k.stamp)
+		p.Do("PTTL", k.key)
+		results, err = p.Exec(ReadingFrom(ctx, Leader)) // a replica may still have a session that has ended
+		return err
+	})
 	if err != nil {
 		return found, nil, err
 	}
@@ -310,12 +329,12 @@ func (s *Sessions[T]) replace(ctx context.Context, old sessionKeys, fresh, salt,
 	if err != nil {
 		return "", err
 	}
-	m, err := rotateSession.call(ctx, s.c, []string{old.key, saltKey(old.key), k.key, current.key, k.stamp},
-		[]string{salt, ms(s.policy.Grace), ms(s.policy.MaxAge), mode}, repeat)
+	v, err := s.call(ctx, rotateSession, []string{old.key, saltKey(old.key), k.key, current.key, k.stamp},
+		salt, ms(s.policy.Grace), ms(s.policy.MaxAge), mode)
 	if err != nil {
 		return "", err
 	}
-	return Value{m}.Text()
+	return v.Text()
 }
 
 // End signs out. When it returns nil, no token of the session works, including a token that a
@@ -327,7 +346,12 @@ func (s *Sessions[T]) End(ctx context.Context, token string) error {
 		return nil //nolint:nilerr // there is no such session
 	}
 	// The salt leads to the next token even if the pointer was evicted.
-	if salt, err := s.c.Get(ReadingFrom(ctx, Leader), saltKey(k.key)); err == nil {
+	var salt []byte
+	err = s.outage.do(ctx, func(ctx context.Context) (err error) {
+		salt, err = s.c.Get(ReadingFrom(ctx, Leader), saltKey(k.key))
+		return err
+	})
+	if err == nil {
 		if err := s.End(ctx, successor(k.user, token, string(salt))); err != nil {
 			return err
 		}
@@ -337,11 +361,11 @@ func (s *Sessions[T]) End(ctx context.Context, token string) error {
 	var visited []string
 	for key := k.key; key != ""; {
 		visited = append([]string{key, saltKey(key)}, visited...)
-		m, err := endSession.call(ctx, s.c, visited, nil, repeat)
+		v, err := s.call(ctx, endSession, visited)
 		if err != nil {
 			return err
 		}
-		if key, err = (Value{m}).Text(); err != nil {
+		if key, err = v.Text(); err != nil {
 			return err
 		}
 	}
@@ -355,11 +379,11 @@ func (s *Sessions[T]) End(ctx context.Context, token string) error {
 // 250 ms for the scan, which then continues in the background until the client is closed.
 func (s *Sessions[T]) EndAll(ctx context.Context, user string) error {
 	tag := s.tag(s.hash(user))
-	m, err := endSessions.call(ctx, s.c, []string{tag + ":ended"}, []string{ms(s.policy.MaxAge)}, repeat)
+	v, err := s.call(ctx, endSessions, []string{tag + ":ended"}, ms(s.policy.MaxAge))
 	if err != nil || s.policy.SkipScan {
 		return err
 	}
-	stamp, err := Value{m}.Int()
+	stamp, err := v.Int()
 	if err == nil {
 		s.sweep.remove(ctx, tag, stamp)
 	}
