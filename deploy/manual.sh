@@ -9,7 +9,7 @@ repository="https://github.com/cachedserver/cached/blob/${TAG:-main}"
 
 manual_files() {
   printf '%s\n' ./*.md
-  find docs deploy/{grafana,haproxy,nginx,prometheus} -type f ! -name '*_test.*'
+  find docs deploy/{gdnsd,grafana,haproxy,nginx,prometheus} -type f ! -name '*_test.*' ! -name '*.go'
   find client cluster cmd deploy server -name '*.md' ! -path '*/testdata/*'
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/drill"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 )
 
 // runDrill runs one drill, or all one after the other.
@@ -66,7 +67,7 @@ func parse(f *flag.FlagSet, args []string) (names []string, err error) {
 func runAll(ctx context.Context, o drill.Options) (err error) {
 	for _, d := range drill.All() {
 		e := d.Run(ctx, o)
-		if errors.Is(e, drill.ErrNeedsNodes) {
+		if errors.Is(e, drill.ErrNeedsNodes) || errors.Is(e, geodns.ErrMissing) {
 			fmt.Fprintln(o.Out, "  skipped:", e)
 			continue
 		}

@@ -27,6 +27,7 @@ func runEdge(ctx context.Context, args []string, out io.Writer) error {
 	cache := f.String("cache", "redis://127.0.0.1:6379", "`URL` of the cache that the web servers use")
 	timeout := f.Duration("cache-timeout", 750*time.Millisecond, "timeout for cache requests; after a timeout, the file is fetched from a web server")
 	space := f.String("space", "", "prefix for all cache keys")
+	cacheDB := cacheDBFlag(f)
 	login := credentials{role: access.Edge, dir: accessFlag(f)}
 	if err := f.Parse(args); err != nil {
 		return err
@@ -39,6 +40,7 @@ func runEdge(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	options = append(options, stack.InDatabase(*cacheDB)...)
 	m, calls := metrics.New(), clientprom.New()
 	c, err := client.Dial(ctx, *cache, append(options, client.WithLazyDial(), client.WithLogger(log), client.WithName(*name),
 		client.WithHook(calls), client.WithTimeouts(*timeout, *timeout))...)

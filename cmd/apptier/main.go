@@ -39,6 +39,7 @@ func roles() []role {
 		{"worker", "Run a background image worker", runWorker},
 		{"edge", "Run a CDN edge for images and static files", runEdge},
 		{"front", "Run the load balancer", runFront},
+		{"geodns", "Run gdnsd, which routes visitors to regions", runGeoDNS},
 		{"postgres", "Run a PostgreSQL primary or replica", runPostgres},
 	}
 }

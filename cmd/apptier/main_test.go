@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/drill"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 	"github.com/cachedserver/cached/cmd/apptier/internal/postgres"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -41,7 +42,7 @@ func TestShortDrillsHoldTheirBounds(t *testing.T) {
 		t.Run(d.Name, func(t *testing.T) {
 			var out bytes.Buffer
 			switch err := d.Run(t.Context(), drill.Options{Short: true, Out: &out}); {
-			case errors.Is(err, drill.ErrBusy), errors.Is(err, postgres.ErrMissing):
+			case errors.Is(err, drill.ErrBusy), errors.Is(err, postgres.ErrMissing), errors.Is(err, geodns.ErrMissing) && os.Getenv("CI") == "":
 				t.Skip(err)
 			case err != nil:
 				t.Errorf("%v\n%s", err, out.String())
@@ -108,8 +109,29 @@ func TestUpBeginsWithOneServerAndGrows(t *testing.T) {
 	if who := d.me(cookie); !strings.Contains(who, "ingrid") {
 		t.Errorf("who signed in before the cache was there is %s", who)
 	}
+	d.post("/logout-everywhere", d.signIn())
+	if who := d.me(cookie); !strings.Contains(who, "nobody") {
+		t.Errorf("after logging out everywhere, the signed token belongs to %s", who)
+	}
 	o.await(`stages: (?s)<tr class="now"><th>2 A cache</th>.*?<td>0</td></tr>`, `tiles: (?s)Failed pages</span><b>0<`)
 	d.end()
+}
+
+func TestSessionsSurviveARestartOfTheSiteWithTheSameNodes(t *testing.T) {
+	suite.Long(t)
+	dir := t.TempDir()
+	d := startUp(t, "--dir", dir, "--stage", "4")
+	cookie, port := d.signIn(), d.site[strings.LastIndex(d.site, ":")+1:]
+	d.end()
+
+	// One node of three would have no quorum, so it starts empty.
+	for _, run := range []struct{ stage, want string }{{"4", "ingrid"}, {"2", "nobody"}} {
+		d = startUp(t, "--dir", dir, "--stage", run.stage, "--port", port)
+		if who := d.me(cookie); !strings.Contains(who, run.want) {
+			t.Errorf("stage %s: the user is %q, want %s", run.stage, who, run.want)
+		}
+		d.end()
+	}
 }
 
 // TestUpRunsOnAPlainRedis: pages are the same, and so are the bounds.
@@ -229,6 +251,20 @@ func (d *darkroom) signIn() *http.Cookie {
 		d.t.Fatalf("sign in: status %d, cookies %v", resp.StatusCode, resp.Cookies())
 	}
 	return resp.Cookies()[0]
+}
+
+func (d *darkroom) post(path string, cookie *http.Cookie) {
+	d.t.Helper()
+	r, err := http.NewRequest(http.MethodPost, d.site+path, nil)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	r.AddCookie(cookie)
+	resp, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	resp.Body.Close()
 }
 
 // me is what the site says to the question who has this cookie.

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/metrics"
@@ -13,9 +15,14 @@ import (
 
 // observeFront gives requests their IDs, measures them, and tells this machine the figures. Those of the web
 // servers are theirs: nobody gets them through the front.
-func observeFront(next http.Handler) http.Handler {
+func observeFront(next http.Handler, log *slog.Logger) http.Handler {
 	m := metrics.New()
-	site := request.Begin(request.Observe(next, func(_ *http.Request, status int, took time.Duration) { m.Request("front", status, took) }))
+	site := request.Begin(request.Observe(next, func(r *http.Request, status int, took time.Duration) {
+		m.Request("front", status, took)
+		if !strings.HasPrefix(r.URL.Path, "/ops") { // its event stream is always slow
+			request.Log(log, r, status, took)
+		}
+	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/metrics" {
 			site.ServeHTTP(w, r)
@@ -40,7 +47,7 @@ func (b *backends) figures() []metrics.Figure {
 		number("database_writes_total", "Database writes by this process.", true, func() int64 { return b.db.Figures().Writes }),
 		number("database_errors_total", "Failed SQL statements.", true, func() int64 { return b.db.Figures().Errors }),
 	}
-	if b.client == nil {
+	if b.clients.Cache == nil {
 		return list
 	}
 	job := func(name, help string, of func(shop.Jobs) float64) metrics.Figure {
@@ -66,7 +73,7 @@ func (b *backends) business() []metrics.Figure {
 		}
 	}
 	list := []metrics.Figure{{Name: "darkroom_revenue_cents", Help: "Total revenue of all orders in the database.", Read: of(b.db.Revenue)}}
-	if b.client == nil {
+	if b.clients.Cache == nil {
 		return list
 	}
 	return append(list, metrics.Figure{Name: "darkroom_users_today", Help: "Estimated number of users signed in today.", Read: of(b.shop.UsersToday)})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -14,10 +15,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/cmd/apptier/internal/autoscale"
 	"github.com/cachedserver/cached/cmd/apptier/internal/front"
 	"github.com/cachedserver/cached/cmd/apptier/internal/session"
-	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
 )
@@ -31,7 +31,11 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	key := f.String("session-key", "", "key `file` for signing session cookies; used only when there is no cache")
 	purge := f.String("purge-token", "", "`file` with the bearer token for PURGE requests (default: refuse all purges)")
 	faults := f.Bool("faults", false, "enable /internal/fault for drills")
+	workers := workerFlags(f, autoscale.Limits{Min: 1, DownAfter: stack.DefaultWorkers().DownAfter})
 	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if err := workers.Validate(); err != nil && workers.Max != 0 {
 		return err
 	}
 	log, endLog := logger(out, *b.name)
@@ -48,6 +52,7 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	repair, stop := context.WithCancel(context.Background())
 	defer stop()
 	wg.Go(func() { b.shop.Run(repair) })
+	wg.Go(func() { b.shop.ScaleWorkers(repair, *workers) })
 
 	// The pages.
 	secret, err := sessionKey(*key)
@@ -60,9 +65,8 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	}
 	m := b.metrics()
 	m.Add(b.business()...)
-	srv := &web.Server{Name: *b.name, Metrics: m, Shop: b.shop, DB: b.db, Client: b.client, Log: log, Faults: *faults, PurgeToken: token,
-		Sessions: &session.Store{Client: b.client, Key: secret, TTL: *ttl, Generation: b.shop.Generation,
-			Codec: shop.Sealed(client.JSON[session.Session](), b.ring)}}
+	srv := &web.Server{Name: *b.name, Metrics: m, Shop: b.shop, DB: b.db, Client: b.clients.Cache, Log: log, Faults: *faults, PurgeToken: token,
+		Sessions: web.NewSessions(b.clients, b.ring, *ttl), Signer: session.Signer{Key: secret, TTL: *ttl}}
 	h, err := srv.Handler()
 	if err != nil {
 		return err
@@ -71,6 +75,14 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 		srv.Drain()
 		time.Sleep(noticed)
 	})
+}
+
+// workerFlags defines the flags of the autoscaler.
+func workerFlags(f *flag.FlagSet, l autoscale.Limits) *autoscale.Limits {
+	f.IntVar(&l.Min, "min-workers", l.Min, "least number of workers per region")
+	f.IntVar(&l.Max, "max-workers", l.Max, "greatest number of workers per region")
+	f.DurationVar(&l.DownAfter, "scale-down-after", l.DownAfter, "how long a worker must have been spare before it is removed")
+	return &l
 }
 
 // sessionKey reads the file that all web servers share; without one sessions end with the
@@ -101,13 +113,14 @@ func runFront(ctx context.Context, args []string, out io.Writer) error {
 	servers := f.String("servers", "127.0.0.1:7401,127.0.0.1:7402", "`addresses` of the web servers")
 	routes := f.String("routes", "", "`file` that lists the web servers; reloaded when it changes")
 	ops := f.String("ops", "", "`address` of the operations page")
+	region := f.String("region", "", "`name` of the region in --routes that gets all visitors while it is healthy (default: share them by weight)")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	stack.Leash(true)
 	log, endLog := logger(out, "front")
 	defer endLog()
-	o := front.Options{Routes: *routes, Ops: *ops, Log: log}
+	o := front.Options{Routes: *routes, Ops: *ops, Region: *region, Log: log}
 	if *routes == "" {
 		o.Servers = strings.Split(*servers, ",")
 	}
@@ -117,7 +130,7 @@ func runFront(ctx context.Context, args []string, out io.Writer) error {
 	check, stop := context.WithCancel(context.Background())
 	defer stop()
 	wg.Go(func() { fr.Check(check) })
-	return serveHTTP(ctx, *listen, observeFront(fr), func() {})
+	return serveHTTP(ctx, *listen, observeFront(fr, log), func() {})
 }
 
 // serveHTTP serves until ctx ends; then goodbye is said, and requests under way get

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 	"github.com/cachedserver/cached/cmd/apptier/internal/ops"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 )
@@ -26,9 +29,16 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	f.IntVar(&o.Photos, "photos", 240, "number of photos in a new database")
 	f.StringVar(&o.MaxMemory, "maxmemory", "64mb", "memory limit of each embedded cache node")
 	f.DurationVar(&o.DBDelay, "database-delay", 3*time.Millisecond, "simulated network latency added to each SQL statement")
+	f.BoolVar(&o.GeoDNS, "geodns", false, "start gdnsd, and let the simulated visitors find their nearest region through it")
+	cacheDB, workers := cacheDBFlag(f), workerFlags(f, stack.DefaultWorkers())
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+	if err := workers.Validate(); err != nil {
+		return err
+	}
+	o.CacheDB, o.Workers = *cacheDB, *workers
+
 	switch {
 	case *regions != 1 && *regions != 2:
 		return fmt.Errorf("invalid --regions %d; use 1 or 2", *regions)
@@ -49,7 +59,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	defer s.Close()
-	log, end := logger(os.Stderr, "ops")
+	log, end := logger(io.MultiWriter(s.LogWriter(), os.Stderr), "ops")
 	defer end()
 	page := ops.New(s, log)
 	announce(out, s, time.Since(began))
@@ -62,7 +72,11 @@ func announce(out io.Writer, s *stack.Stack, took time.Duration) {
 	fmt.Fprintf(out, "Darkroom started in %s\n\n", took.Round(100*time.Millisecond))
 	fmt.Fprintf(out, "  site        %s\n", s.URL())
 	fmt.Fprintf(out, "  operations  %s/ops\n", s.URL())
-	for _, p := range append(s.Webs(), s.Edges()...) {
+	if dns := s.DNS(); dns != nil {
+		host, port, _ := net.SplitHostPort(dns.Addr)
+		fmt.Fprintf(out, "  %-11s dig @%s -p %s +short +subnet=%s %s\n", dns.Name, host, port, geodns.Network(2), geodns.Name)
+	}
+	for _, p := range slices.Concat(s.Fronts(), s.Webs(), s.Edges()) {
 		fmt.Fprintf(out, "  %-11s http://%s\n", p.Name, p.Addr)
 	}
 	for _, p := range s.Nodes() {

@@ -30,6 +30,7 @@ func TestAnUploadIsSoldAndFollowed(t *testing.T) {
 	seller := session.Name + "=" + session.Value
 	d.refuseUploads(seller)
 	photo, id := d.upload(seller)
+	d.logged(id, "front", "method=POST path=/upload status=202")
 	d.logged(id, "web-", "method=POST path=/upload status=202")
 	d.logged(id, "worker-", "upload published")
 	d.buy(photo, seller, 3)
@@ -192,14 +193,14 @@ func (d *darkroom) measured(process, line string) {
 // findCall holds a page up, and finds its request in a node's list of clients.
 func (d *darkroom) findCall(cookie string) {
 	d.t.Helper()
-	const key = "darkroom:generation:1" // which each page of this user asks for, and nobody else's
+	const key = "darkroom:profile:nobody" // which no simulated visitor asks for
 	admin, err := access.Dir(filepath.Join(d.at("files"), "access")).Options(access.Admin)
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	var nodes []*client.Client
 	for _, name := range []string{"cache-1", "cache-2", "cache-3"} {
-		c, err := client.Dial(d.t.Context(), d.at(name), append(admin, client.WithRouting(client.Single))...)
+		c, err := client.Dial(d.t.Context(), d.at(name), append(admin, client.WithRouting(client.Single), client.WithDatabase(1))...)
 		if err != nil {
 			d.t.Fatal(err)
 		}
@@ -224,7 +225,7 @@ func (d *darkroom) findCall(cookie string) {
 	}
 	answered := make(chan string, 1)
 	go func() {
-		resp, _ := d.send(http.MethodGet, "/me", cookie, "", nil)
+		resp, _ := d.send(http.MethodGet, "/u/nobody", cookie, "", nil)
 		answered <- resp.Header.Get(request.Header)
 	}()
 	call, found := regexp.MustCompile(` name=web-\d:(\S+) .* cmd=lease `), map[string]bool{}

@@ -165,7 +165,7 @@ client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
 cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
-cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring cluster/secret
+cmd/apptier/internal: deploy internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
@@ -191,6 +191,7 @@ var thirdParty = map[string][]string{
 	"github.com/redis/rueidis":        {"client"},
 	"modernc.org/sqlite":              {"cmd/apptier/internal/database"},
 	"github.com/jackc/pgx":            {"cmd/apptier/internal/database"},
+	"github.com/miekg/dns":            {"cmd/apptier/internal/geodns"},
 	"github.com/yuin/gopher-lua":      {"server/script"},
 	"github.com/HdrHistogram":         {"cmd/internal/bench"},
 }

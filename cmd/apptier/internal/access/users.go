@@ -27,13 +27,15 @@ func users(space string) []user {
 		// connect is what the client asks on its own behalf.
 		connect = " resetchannels &cached:* +@connection +time +cluster|slots +cluster|shards +subscribe"
 		// values is any use of values whose keys are known. Keys cannot be listed, nor all deleted.
-		values = connect + " +@read +@write +@scripting -@keyspace +del +exists +pexpire -@dangerous"
+		values = connect + " +@read +@write +@scripting -@keyspace +del +exists +pexpire +pttl -@dangerous"
+		// checks lets queues, locks and sessions find out whether their keys can be evicted.
+		checks = " +prefix|list +info"
 	)
 	return []user{
-		{Web, "~" + space + "* ~" + Sessions + "*" + values + " +prefix|list"},
-		{Worker, "~" + space + "*" + values + " +prefix|list"},
+		{Web, "~" + space + "* ~" + Sessions + "*" + values + checks},
+		{Worker, "~" + space + "*" + values + checks},
 		{Edge, "~" + space + "cdn*" + values},
-		{Ops, "~ops:* ~exercise:*" + values + " +info +config|set +node|status +prefix|set +mirror|add +mirror|list"},
+		{Ops, "~ops:* ~exercise:* %R~" + space + "workers:*" + values + checks + " +node|status +prefix|setdb +mirror|add +mirror|list"},
 		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select +info +prefix|list"},
 		{Admin, "~* &* +@all"},
 	}

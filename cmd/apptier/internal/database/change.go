@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -56,8 +57,14 @@ func (d *DB) change(ctx context.Context, stain *Stain, fn func(*sql.Tx) error) e
 	if err == nil && !d.replicated(ctx) && stain != nil {
 		stain.ID = 0
 	}
+	if err == nil && stain != nil && d.crash.Load() {
+		os.Exit(3) // as a power failure would
+	}
 	return err
 }
+
+// CrashAfterCommit makes the process exit after the next commit that needs an invalidation. It is for drills.
+func (d *DB) CrashAfterCommit() { d.crash.Store(true) }
 
 // exec is a change by one statement that makes nothing out of date.
 func (d *DB) exec(ctx context.Context, q string, args ...any) error {

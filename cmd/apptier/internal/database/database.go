@@ -28,6 +28,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,6 +45,7 @@ type DB struct {
 	primary *sql.DB
 	replica *replica // nil: there is none
 	count   *counters
+	crash   *atomic.Bool // see CrashAfterCommit; the shards share it
 	region  int
 
 	postgres bool
@@ -84,10 +86,10 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 			o.Connections = 10
 		}
 	}
-	count := &counters{}
+	count, crash := &counters{}, new(atomic.Bool)
 	var all []*DB
 	for n := range MaxShards + 1 { // a pool connects only when it is used
-		d := &DB{count: count, region: max(o.Region, 1), postgres: isPostgres(o.File), shard: n}
+		d := &DB{count: count, crash: crash, region: max(o.Region, 1), postgres: isPostgres(o.File), shard: n}
 		if !d.postgres {
 			d.name = shardFile(o.File, n)
 			d.primary = d.pool(o, openSQLite(d.name, o.fsync))

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/autoscale"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 )
 
@@ -28,6 +29,7 @@ type Drill struct {
 // All are the drills, in the order in which they are read.
 func All() []Drill {
 	const near, far = 2 * time.Millisecond, 60 * time.Millisecond
+	twoWorkers := autoscale.Limits{Min: 2, Max: 2, DownAfter: time.Minute} // for drills that stop the workers themselves
 	return []Drill{
 		{"scale", "Grow the site through all stages, and measure the effect of each stage", true,
 			stack.Options{Stage: 1, DBDelay: near}, 4 * time.Minute, scale},
@@ -43,7 +45,9 @@ func All() []Drill {
 		{"all-cache-down", "Kill the whole cache; expect working pages and limited database load", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, allCacheDown},
 		{"freeze-cache", "Freeze the whole cache under pages and jobs; expect working pages and no lost jobs", true,
-			stack.Options{Stage: 5, DBDelay: near}, 2 * time.Minute, freezeCache},
+			stack.Options{Stage: 5, DBDelay: near, Workers: twoWorkers}, 2 * time.Minute, freezeCache},
+		{"restart-cache", "Overfill the cache, then kill and restart all its nodes; expect no lost sessions or jobs", true,
+			stack.Options{DBDelay: near}, 2 * time.Minute, restartCache},
 		{"grow-cache", "Grow the cache from three nodes to six under pages and jobs; expect no failed pages or lost jobs", true,
 			stack.Options{Stage: 5, DBDelay: near}, 3 * time.Minute, growCache},
 		{"sessions", "Restart web servers and cache nodes one by one; expect no lost sessions", false,
@@ -54,9 +58,14 @@ func All() []Drill {
 			stack.Options{DB: stack.OwnPostgres}, 2 * time.Minute, failover},
 		{"region", "Kill one of two regions; expect its visitors to move to the remaining region", true,
 			stack.Options{Stage: stack.StageRegions, DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
+		{"geodns", "Resolve the site through gdnsd, then kill a region; expect the nearest region that is alive", true,
+			stack.Options{Stage: stack.StageRegions, GeoDNS: true, DBDelay: near}, 2 * time.Minute, geoDNS},
 		{"queue", "Kill workers and the job queue's cache node during 200 uploads; expect 200 photos", false,
-			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
-			3 * time.Minute, queue},
+			stack.Options{Stage: 5, DBDelay: near, Workers: twoWorkers}, 3 * time.Minute, queue},
+		{"workers", "Send a burst of uploads; expect the workers to be added and removed once, and to finish their jobs", false,
+			stack.Options{Stage: 5, DBDelay: near, Workers: autoscale.Limits{Min: 1, Max: 4, DownAfter: 3 * time.Second}}, 3 * time.Minute, scaleWorkers},
+		{"logs", "Search the logs of all processes on /ops; expect to follow an upload, with limited storage and time", false,
+			stack.Options{Stage: 5, DBDelay: near}, 2 * time.Minute, searchLogs},
 		{"cdn", "Purge and replace images, then kill the CDN servers; expect few origin fetches and no stale or failed images", false,
 			stack.Options{Stage: stack.StageCDN, DBDelay: near, CacheWait: 15 * time.Second}, // waits for the cache, as stampede does
 			3 * time.Minute, cdn},

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/access"
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 )
@@ -59,9 +60,15 @@ func (r *run) overfill() error {
 		return err
 	}
 	defer w.Close()
+	c, err := r.stack.Dial(r.ctx, 1, access.Ops, stack.InDatabase(r.stack.CacheDB())...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
 	value := make([]byte, 64<<10)
 	for i := range 2000 {
-		if _, err := w.Do(r.ctx, "SET", fmt.Sprintf("ops:filler:%d", i), value, "EX", 60); err != nil {
+		if err := c.Set(r.ctx, fmt.Sprintf("ops:filler:%d", i), value, time.Minute); err != nil {
 			return fmt.Errorf("cannot fill the cache to force evictions: %w", err)
 		}
 	}

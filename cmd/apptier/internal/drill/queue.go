@@ -203,7 +203,7 @@ func (r *run) awaitJobs(db *database.DB, uploads int64) error {
 		return err
 	}
 	defer c.Close()
-	s := shop.New(db, c, nil, quiet, r.stack.Space(), nil)
+	s := shop.New(db, shop.Clients{Cache: c, State: c}, nil, quiet, r.stack.Space(), nil)
 	for busy := time.Now(); r.ctx.Err() == nil; sleep(r.ctx, 200*time.Millisecond) {
 		j, err := s.Jobs(r.ctx)
 		if j.Uploads.Oldest = 0; err != nil || j.Uploads != (client.QueueStats{}) {

@@ -331,3 +331,14 @@ func describeFailure(path string, a answer, err error) string {
 
 // gaveUp returns the error for a wait that was cut short by the end of the drill's context.
 func (r *run) gaveUp(what string) error { return errtext.WaitingFor(what, r.ctx.Err()) }
+
+// await polls until ok returns true.
+func (r *run) await(what string, ok func() bool) error {
+	for !ok() {
+		sleep(r.ctx, 20*time.Millisecond)
+		if r.ctx.Err() != nil {
+			return r.gaveUp(what)
+		}
+	}
+	return nil
+}

@@ -22,7 +22,7 @@ func gains() []gain {
 	return []gain{
 		{"queries per page", (*run).queriesAPage, 0.2, false},
 		{"failed pages while web-1 is killed and restarted", (*run).killWeb, 0, false},
-		{"users who lost their session when cache-1 was killed (out of 20)", (*run).killCache, 0, false},
+		{"users without their session while cache-1 is down (out of 20)", (*run).killCache, 0, false},
 		{"upload response time in ms", (*run).uploadWait, 0.5, true},
 		{"failed pages while region 1 is down", (*run).killRegion, 0, false},
 		{"image requests that reach a web server, in %", (*run).originShare, 0.05, false},
@@ -104,7 +104,7 @@ func (r *run) killWeb() (float64, error) {
 	return float64(r.load.failed.Load() - failed), err
 }
 
-// killCache signs people in, kills a node, and counts who has to sign in again.
+// killCache signs people in, kills a node, and counts the sessions that cannot be used while it is down.
 func (r *run) killCache() (float64, error) {
 	cookies, err := r.signInUsers(20)
 	if err != nil {
@@ -113,15 +113,13 @@ func (r *run) killCache() (float64, error) {
 	node := r.stack.Nodes()[0]
 	node.Kill()
 	<-node.Done()
-	if err := node.Start(); err != nil {
-		return 0, err
-	}
-	if len(r.stack.Nodes()) == 1 { // else the others have the sessions
-		if err := r.stack.WaitCache(r.ctx); err != nil {
-			return 0, err
-		}
-	}
 	lost, err := r.countLost(cookies)
+	if err == nil {
+		err = node.Start()
+	}
+	if err == nil {
+		err = r.stack.WaitCache(r.ctx)
+	}
 	return float64(lost), err
 }
 

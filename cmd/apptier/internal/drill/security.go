@@ -47,7 +47,12 @@ func security(r *run) error {
 		return err
 	}
 	defer c.Close()
-	if err := r.readValues(c, names); err != nil {
+	cache, err := r.stack.DialNode(r.ctx, node.Addr, access.Admin, stack.InDatabase(r.stack.CacheDB())...)
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
+	if err := r.readValues(names, c, cache); err != nil {
 		return err
 	}
 	return r.readFiles(c, node, names)
@@ -156,25 +161,27 @@ func named(b []byte, names [][]byte) bool {
 }
 
 // readValues reads all that the cache has, as one who may.
-func (r *run) readValues(c *client.Client, names [][]byte) error {
+func (r *run) readValues(names [][]byte, databases ...*client.Client) error {
 	profiles, read, got, dumped := 0, 0, 0, 0
-	for key, err := range c.Scan(r.ctx, "*") {
-		if err != nil {
-			return err
-		}
-		if strings.HasPrefix(key, r.stack.Space()+"profile:") {
-			profiles++
-		}
-		read++
-		dump, err := c.Do(r.ctx, "DUMP", key)
-		if err != nil {
-			return err
-		}
-		if text, _ := dump.Text(); named([]byte(text), names) {
-			dumped++
-		}
-		if value, err := c.Get(r.ctx, key); err == nil && named(value, names) { // else it is no string
-			got++
+	for _, c := range databases {
+		for key, err := range c.Scan(r.ctx, "*") {
+			if err != nil {
+				return err
+			}
+			if strings.HasPrefix(key, r.stack.Space()+"profile:") {
+				profiles++
+			}
+			read++
+			dump, err := c.Do(r.ctx, "DUMP", key)
+			if err != nil {
+				return err
+			}
+			if text, _ := dump.Text(); named([]byte(text), names) {
+				dumped++
+			}
+			if value, err := c.Get(r.ctx, key); err == nil && named(value, names) { // else it is no string
+				got++
+			}
 		}
 	}
 	r.hold("profiles in the cache", profiles, "all", profiles == database.People())

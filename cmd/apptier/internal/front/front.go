@@ -5,7 +5,8 @@
 //
 // Web servers are listed in a file, which is read again when it changes, so that they
 // come and go while the site's address stays. Of several regions new visitors get one by
-// weight, and keep it while it answers (routes.go).
+// weight, and keep it while it answers (routes.go). Behind GeoDNS, each region has a front of
+// its own, which prefers that region.
 //
 // The operations page is passed on for who asks from this machine, and what stands
 // under /internal on the web servers is for nobody.
@@ -35,6 +36,7 @@ type Options struct {
 	Servers []string // host:port of the web servers, if they stay the same
 	Routes  string   // file that tells the web servers, as WriteRoutes writes it
 	Ops     string   // host:port of the operations page; "" for none
+	Region  string   // name of the region that gets all visitors while it is healthy; "" shares them by weight
 	Log     *slog.Logger
 }
 
@@ -69,6 +71,7 @@ const mostFaults = 8
 // Front balances. It is an http.Handler.
 type Front struct {
 	file      string // of routes
+	home      string // Options.Region
 	text      []byte // of the file, as it was read last
 	transport *http.Transport
 	proxy     *httputil.ReverseProxy
@@ -109,7 +112,7 @@ const (
 
 // New makes a Front. Check keeps it informed.
 func New(o Options) *Front {
-	f := &Front{file: o.Routes, log: o.Log, transport: &http.Transport{
+	f := &Front{file: o.Routes, home: o.Region, log: o.Log, transport: &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: checkTimeout}).DialContext,
 		MaxIdleConnsPerHost: 256, IdleConnTimeout: 30 * time.Second, ResponseHeaderTimeout: 20 * time.Second,
 	}}
@@ -149,6 +152,10 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.ops.ServeHTTP(w, r)
 	case path == "/internal/front" && loopback(r.RemoteAddr):
 		f.figures(w)
+	case path == "/healthz":
+		if !f.serves() {
+			http.Error(w, "no web server is ready for visitors", http.StatusServiceUnavailable)
+		}
 	case strings.HasPrefix(path, "/internal/"):
 		http.NotFound(w, r)
 	default:

@@ -114,8 +114,8 @@ func (f *Front) order(r *http.Request) []*region {
 	if len(list) < 2 {
 		return list
 	}
-	home := ""
-	if c, err := r.Cookie(regionCookie); err == nil {
+	home := f.home
+	if c, err := r.Cookie(regionCookie); err == nil && home == "" {
 		home = c.Value
 	}
 	if i := slices.IndexFunc(list, func(g *region) bool { return g.Name == home && g.Weight > 0 && g.healthy() }); i >= 0 {
@@ -140,6 +140,11 @@ func (f *Front) order(r *http.Request) []*region {
 	})
 	list[0].credit -= sum
 	return list
+}
+
+// serves reports whether DNS should send visitors to this front.
+func (f *Front) serves() bool {
+	return slices.ContainsFunc(f.table(), func(g *region) bool { return (f.home == "" || g.Name == f.home) && g.Weight > 0 && g.healthy() })
 }
 
 // regionCookie keeps a visitor in one region, since another learns of his session a

@@ -33,6 +33,8 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 		err = s.setPolicy(r.Context(), target)
 	case "visitors":
 		err = s.setVisitors(target)
+	case "burst":
+		err = s.burst()
 	case "exercise":
 		s.exercise.on.Store(target == "on")
 	default:
@@ -60,27 +62,7 @@ func (s *Server) process(action, name string) error {
 		s.work.Go(func() { s.roll(p) })
 		return nil
 	}
-	if err := p.Start(); err != nil {
-		return err
-	}
-	s.work.Go(func() { s.configure(p) })
-	return nil
-}
-
-// configure tells a cache that may have begun anew what it keeps.
-func (s *Server) configure(p *stack.Process) {
-	if !slices.Contains(s.stack.Nodes(), p) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
-	defer cancel()
-	err := s.stack.WaitCache(ctx)
-	if err == nil {
-		err = s.stack.Configure(ctx)
-	}
-	if err != nil && s.ctx.Err() == nil {
-		s.log.Warn("cannot restore the cache's settings after a node restart", "err", err)
-	}
+	return p.Start()
 }
 
 // killable are all but the front, which this page comes through.
@@ -129,9 +111,7 @@ func (s *Server) roll(p *stack.Process) {
 	if err == nil {
 		err = p.Start()
 	}
-	if err == nil {
-		s.configure(p)
-	} else if s.ctx.Err() == nil {
+	if err != nil && s.ctx.Err() == nil {
 		s.log.Warn("cannot restart a process", "err", err)
 	}
 }
@@ -143,7 +123,7 @@ func (s *Server) setPolicy(ctx context.Context, name string) error {
 	var failed error
 	taken := false
 	for _, n := range s.nodes() {
-		if _, err := n.Do(ctx, "CONFIG", "SET", "maxmemory-policy", name); err != nil {
+		if err := n.SetPolicy(ctx, s.stack.CacheDB(), name); err != nil {
 			failed = err
 		} else {
 			taken = true

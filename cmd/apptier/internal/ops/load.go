@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/cmd/apptier/internal/browser"
 )
 
 // probed is how the writes of one second went.
@@ -100,8 +100,11 @@ func (p *probes) take() probed {
 // visitors ask for pages of the site, at a rate that can be changed.
 type visitors struct {
 	rate atomic.Int64 // pages a second
-	http *http.Client
-	url  string
+	site func(nearest int) (url string, t http.RoundTripper)
+
+	// The front counts the failed pages that pass through it. With GeoDNS, the visitors count their own.
+	counts bool
+	failed atomic.Int64
 
 	mu  sync.Mutex // guards now
 	now visits
@@ -124,13 +127,15 @@ const visitorCount = 8
 func (v *visitors) run(ctx context.Context, photos int) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for range visitorCount {
+	for i := range visitorCount {
 		wg.Go(func() {
+			var b visitor
+			b.url, b.transport = v.site(1 + i%4/3) // a quarter are nearest to region 2
 			z := rand.NewZipf(rand.New(rand.NewPCG(rand.Uint64(), 1)), 1.1, 1, uint64(photos-1))
 			for {
 				pause := 200 * time.Millisecond
 				if rate := v.rate.Load(); rate > 0 {
-					v.get(ctx, z.Uint64()+1)
+					v.get(ctx, b, z.Uint64()+1)
 					pause = time.Duration(rand.Int64N(2 * visitorCount * int64(time.Second) / rate))
 				}
 				select {
@@ -145,7 +150,7 @@ func (v *visitors) run(ctx context.Context, photos int) {
 
 var searches = []string{"sea", "mist", "night", "mountains", "snow", "forest", "lagos"}
 
-func (v *visitors) get(ctx context.Context, photo uint64) {
+func (v *visitors) get(ctx context.Context, b visitor, photo uint64) {
 	path := fmt.Sprintf("/photo/%d", photo)
 	switch rand.IntN(10) {
 	case 0:
@@ -154,11 +159,11 @@ func (v *visitors) get(ctx context.Context, photo uint64) {
 		path = "/search?q=" + searches[rand.IntN(len(searches))]
 	}
 	if photo <= 10 && rand.IntN(3) == 0 { // only a few images, because rendering them all would distort the page latencies
-		v.download(ctx, fmt.Sprintf("/img/%d/s.jpg?v=1", photo))
+		v.download(ctx, b, fmt.Sprintf("/img/%d/s.jpg?v=1", photo))
 	}
 	began := time.Now()
-	if !v.download(ctx, path) {
-		return // the front counts failures
+	if !v.download(ctx, b, path) {
+		return
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -166,18 +171,18 @@ func (v *visitors) get(ctx context.Context, photo uint64) {
 	v.now.took.add(time.Since(began))
 }
 
-func (v *visitors) download(ctx context.Context, path string) (ok bool) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, v.url+path, nil)
-	if err != nil {
-		return false
+func (v *visitors) download(ctx context.Context, b visitor, path string) (ok bool) {
+	a, err := browser.New(b.url, b.transport).Get(ctx, path) // without cookies, so that each page is a new visitor's
+	if v.counts && ctx.Err() == nil && (err != nil || a.Status >= http.StatusInternalServerError) {
+		v.failed.Add(1)
 	}
-	resp, err := v.http.Do(r)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	_, err = io.Copy(io.Discard, resp.Body)
-	return err == nil && resp.StatusCode == http.StatusOK
+	return err == nil && a.Status == http.StatusOK
+}
+
+// visitor is the way from one network to the site.
+type visitor struct {
+	url       string
+	transport http.RoundTripper
 }
 
 // tally counts reads of the eviction load.

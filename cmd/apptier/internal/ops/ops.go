@@ -62,7 +62,8 @@ const photos = 200
 func New(s *stack.Stack, log *slog.Logger) *Server {
 	o := &Server{stack: s, log: log, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}},
 		watches: map[string]*stack.Watch{}, results: map[int]result{}}
-	o.visitors.http, o.visitors.url = o.http, s.URL()
+	o.visitors.site = func(nearest int) (string, http.RoundTripper) { return s.Visitor(nearest, o.http.Transport) }
+	o.visitors.counts = s.DNS() != nil
 	o.visitors.rate.Store(visitorsAtFirst)
 	return o
 }
@@ -143,8 +144,9 @@ func (s *Server) useCache(ctx context.Context) {
 		case <-time.After(sampleEvery):
 		}
 	}
-	c, err := s.stack.Dial(ctx, 1, access.Ops, client.WithLazyDial(), client.WithName("ops"),
+	options := append(stack.InDatabase(s.stack.CacheDB()), client.WithLazyDial(), client.WithName("ops"),
 		client.WithTimeouts(300*time.Millisecond, time.Second))
+	c, err := s.stack.Dial(ctx, 1, access.Ops, options...)
 	if err != nil {
 		s.log.Error("cannot start sending test traffic to the cache", "err", err)
 		return
@@ -160,6 +162,7 @@ func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ops", s.page)
 	mux.HandleFunc("GET /ops/stream", s.stream)
+	mux.HandleFunc("GET /ops/logs", s.searchLogs)
 	mux.HandleFunc("POST /ops/do", s.do)
 	files := http.FileServerFS(static)
 	mux.Handle("GET /ops/static/", http.StripPrefix("/ops/", files))

@@ -35,7 +35,10 @@ func (s *Server) panels() map[string]string {
 		return map[string]string{}
 	}
 	rates := s.rates()
+	backlog, workers := s.workerCharts()
 	return map[string]string{
+		"backlog":  backlog,
+		"workers":  workers,
 		"stages":   s.stages(),
 		"tiles":    s.tiles(rates),
 		"hits":     chart{top: 100, unit: "%", filled: true, hint: "This chart appears when visitors read from a cache.", lines: []line{{"cache", each(rates, func(r rate) float64 { return r.hitRatio })}}}.svg(),
@@ -137,16 +140,20 @@ func (s *Server) tiles(rates []rate) string {
 	}
 	last := s.samples[len(s.samples)-1]
 	failed := "good"
-	if last.front.Failed > 0 {
+	if last.failed > 0 {
 		failed = "bad"
 	}
-	return render("tiles", []tile{
+	tiles := []tile{
 		{"Hit ratio", hits, "over the last 10 s", "cache"},
 		{"Pages", fmt.Sprintf("%.0f /s", mean(func(r rate) float64 { return r.pages })), "across all web servers", ""},
 		{"Cache reads", fmt.Sprintf("%.0f /s", reads), "hits and misses", ""},
 		{"Database reads", fmt.Sprintf("%.1f /s", db), "counted by the SQL driver", "database"},
-		{"Failed pages", fmt.Sprint(last.front.Failed), fmt.Sprintf("HTTP 5xx errors. The load balancer retried %d requests", last.front.Retried), failed},
-	})
+		{"Failed pages", fmt.Sprint(last.failed), fmt.Sprintf("HTTP 5xx errors. The load balancer retried %d requests", last.front.Retried), failed},
+	}
+	if last.tiers.hasWorkers {
+		tiles = append(tiles, s.workersTile(last.tiers))
+	}
+	return render("tiles", tiles)
 }
 
 // bar is one row of the latency panel.
@@ -270,5 +277,5 @@ func (s *Server) controls() string {
 	for _, p := range policies {
 		names = append(names, choice{p, strings.TrimPrefix(p, "allkeys-"), p == now})
 	}
-	return render("controls", map[string]any{"Rates": rates, "Policies": names, "Exercise": s.exercise.on.Load()})
+	return render("controls", map[string]any{"Rates": rates, "Policies": names, "Exercise": s.exercise.on.Load(), "Workers": len(s.stack.Workers()) > 0})
 }

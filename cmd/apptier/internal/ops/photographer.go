@@ -61,10 +61,16 @@ func (s *Server) uploads(stage int) int {
 	return len(s.results[stage].uploads)
 }
 
-func (s *Server) upload(ctx context.Context) (time.Duration, error) {
-	b := browser.New(s.stack.URL(), s.http.Transport)
+// photographer returns the browser of a user who has signed in.
+func (s *Server) photographer(ctx context.Context) (*browser.Browser, error) {
+	b := browser.New(s.visitors.site(1))
 	person := 1 + rand.IntN(database.People()-1) // the first account is left to the person who tries the site
-	if err := b.SignIn(ctx, database.HandleOf(person), stack.Password); err != nil {
+	return b, b.SignIn(ctx, database.HandleOf(person), stack.Password)
+}
+
+func (s *Server) upload(ctx context.Context) (time.Duration, error) {
+	b, err := s.photographer(ctx)
+	if err != nil {
 		return 0, err
 	}
 	subject := subjects[rand.IntN(len(subjects))]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/front"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
 )
@@ -27,6 +28,8 @@ type sample struct {
 	tiers  tierSample
 	visits visits
 	front  front.Figures
+	failed int64  // pages, ever
+	routes [2]int // by nearest region, the region that DNS returns; 0 if it does not answer
 	probe  probed
 	shift  tally // of the eviction load
 	policy string
@@ -39,6 +42,9 @@ func (s *Server) watchStack(ctx context.Context) {
 	for {
 		now := s.look(ctx)
 		s.mu.Lock()
+		if now.policy == "" && len(s.samples) > 0 { // no node could say, so a change would go unnoticed
+			now.policy = s.samples[len(s.samples)-1].policy
+		}
 		s.notice(now)
 		s.samples = append(s.samples, now)
 		s.samples = s.samples[max(0, len(s.samples)-history):]
@@ -81,15 +87,30 @@ func (s *Server) look(ctx context.Context) sample {
 	}
 	wg.Go(func() { s.fetch(ctx, s.stack.URL()+"/internal/front", &now.front) })
 	wg.Go(func() { now.tiers = s.sampleTiers(ctx) })
-	wg.Wait()
-	now.mirror = s.mirrors(ctx, now)
-	now.probe, now.shift, now.visits = s.probes.take(), s.exercise.take(), s.visitors.take()
-	for _, n := range now.nodes {
-		if p := n.Info["maxmemory_policy"]; p != "" {
-			now.policy = p
+	for i := range now.routes {
+		if s.stack.DNS() != nil {
+			wg.Go(func() { now.routes[i], _ = s.stack.Resolve(ctx, i+1) })
 		}
 	}
+	wg.Wait()
+	now.failed = now.front.Failed + s.visitors.failed.Load()
+	now.mirror = s.mirrors(ctx, now)
+	now.probe, now.shift, now.visits = s.probes.take(), s.exercise.take(), s.visitors.take()
+	now.policy = s.policy(ctx, now)
 	return now
+}
+
+// policy returns the eviction policy for cached values, according to a node that has just answered.
+func (s *Server) policy(ctx context.Context, now sample) string {
+	for _, n := range s.nodes() {
+		switch h, db := now.nodes[n.name], s.stack.CacheDB(); {
+		case h.Up && db == 0:
+			return h.Info["maxmemory_policy"]
+		case h.Up && h.Whole:
+			return n.DatabasePolicy(ctx, db)
+		}
+	}
+	return ""
 }
 
 // mirrors asks a node of each region, one that has just answered.
@@ -190,5 +211,13 @@ func (s *Server) notice(now sample) {
 	}
 	if now.policy != was.policy && was.policy != "" && now.policy != "" {
 		s.tell("", "eviction policy: %s", now.policy)
+	}
+	if now.tiers.workers != was.tiers.workers && was.tiers.hasWorkers {
+		s.tell("", "workers: %d, previously %d", now.tiers.workers, was.tiers.workers)
+	}
+	for i, region := range now.routes {
+		if region != was.routes[i] && region != 0 && was.routes[i] != 0 {
+			s.tell("", "GeoDNS now sends %s to region %d", geodns.Network(i+1), region)
+		}
 	}
 }

@@ -67,7 +67,7 @@ const (
 func (s *Server) judge() {
 	last := s.samples[len(s.samples)-1]
 	r := s.results[last.stage]
-	r.failed = last.front.Failed - s.failedBefore
+	r.failed = last.failed - s.failedBefore
 	var seen visits
 	var asked, queries, seconds float64
 	for i := len(s.samples) - 1; i > warming && seconds < judged && s.samples[i-warming].stage == last.stage; i-- {
@@ -98,7 +98,7 @@ func (s *Server) next(number string) error {
 	}
 	s.growing, s.trouble = true, ""
 	if n := len(s.samples); n > 0 {
-		s.failedBefore = s.samples[n-1].front.Failed
+		s.failedBefore = s.samples[n-1].failed
 	}
 	s.tell("act", "adding stage %q", stack.Stages()[s.stack.Next()-1].Name)
 	s.work.Go(s.grow)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/edge"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 )
@@ -20,9 +21,19 @@ type tierSample struct {
 	jobs    [2]*shop.Jobs
 	shards  []database.Shard // the main database is first
 	servers []database.Server
+
+	hasWorkers bool
+	workers    int // that run
 }
 
 func (s *Server) sampleTiers(ctx context.Context) (t tierSample) {
+	for _, p := range s.stack.Workers() {
+		t.hasWorkers = true
+		if p.Running() {
+			t.workers++
+		}
+	}
+
 	var wg sync.WaitGroup
 	for _, p := range s.stack.Edges() {
 		wg.Go(func() { s.fetch(ctx, "http://"+p.Addr+"/internal/figures", &t.edges[p.Region-1]) })
@@ -46,6 +57,24 @@ func edgeBox(p *stack.Process, stats *edge.Stats) box {
 	b := plainBox(p, "serves images and static files")
 	if stats != nil {
 		b.Facts = []string{fmt.Sprintf("%d requests, %d sent to the origin", stats.Requests, stats.Fetches)}
+	}
+	return b
+}
+
+func workerBox(p *stack.Process) box {
+	b := plainBox(p, "processes images")
+	if p.Retired() {
+		b.State, b.Class, b.Buttons = "finishing its jobs before it is removed", "warn", false
+	}
+	return b
+}
+
+func dnsBox(p *stack.Process, routes [2]int) box {
+	b := plainBox(p, "resolves "+geodns.Name)
+	for i, region := range routes {
+		if region != 0 {
+			b.Facts = append(b.Facts, fmt.Sprintf("%s to region %d", geodns.Network(i+1), region))
+		}
 	}
 	return b
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
 )
@@ -20,11 +21,12 @@ type box struct {
 
 // region is a part of the topology: all of it, as long as there is one.
 type region struct {
-	Number, Weight int
-	Several, Up    bool
-	Mirror         string
-	Edges, Webs    []box
-	Tiers          [][]box // below the web servers
+	Number        int
+	Visitors      string // who is sent here
+	Several, Up   bool
+	Mirror        string
+	Entries, Webs []box   // a region's own load balancer and its edge come before the web servers
+	Tiers         [][]box // below the web servers
 }
 
 func (s *Server) topology() string {
@@ -32,7 +34,7 @@ func (s *Server) topology() string {
 	regions := make([]region, s.stack.Regions())
 	for i := range regions {
 		r := &regions[i]
-		r.Number, r.Weight, r.Several = i+1, stack.Weights()[i], len(regions) > 1
+		r.Number, r.Visitors, r.Several = i+1, fmt.Sprintf("%d %% of new visitors", stack.Weights()[i]), len(regions) > 1
 		if m, known := last.mirror[i+1]; known {
 			r.Mirror = mirrored(m, s.stack.Other(i+1))
 		}
@@ -41,12 +43,22 @@ func (s *Server) topology() string {
 		}
 		r.Webs, r.Tiers = s.tiers(last, i+1, len(regions))
 	}
+	for _, p := range s.stack.Fronts() {
+		if p.Region <= len(regions) {
+			r := &regions[p.Region-1]
+			r.Visitors, r.Entries = fmt.Sprint("nearest to ", geodns.Network(p.Region)), []box{plainBox(p, "balances the region's load")}
+		}
+	}
 	for _, p := range s.stack.Edges() {
 		if p.Region <= len(regions) {
-			regions[p.Region-1].Edges = []box{edgeBox(p, last.tiers.edges[p.Region-1])}
+			r := &regions[p.Region-1]
+			r.Entries = append(r.Entries, edgeBox(p, last.tiers.edges[p.Region-1]))
 		}
 	}
 	view := map[string]any{"Regions": regions, "Front": s.frontBox(len(regions)), "Database": s.databaseBox(len(regions)), "Shards": shardBoxes(last.tiers.shards)}
+	if p := s.stack.DNS(); p != nil {
+		view["DNS"] = dnsBox(p, last.routes)
+	}
 	if next := len(last.tiers.shards); next <= database.MaxShards {
 		view["NextShard"] = next
 	}
@@ -64,7 +76,7 @@ func (s *Server) tiers(last sample, region, regions int) (webs []box, below [][]
 	var workers, nodes, databases []box
 	for _, p := range s.stack.Workers() {
 		if p.Region == region {
-			workers = append(workers, plainBox(p, "processes images"))
+			workers = append(workers, workerBox(p))
 		}
 	}
 	if len(workers) > 0 {
@@ -112,6 +124,8 @@ func (s *Server) frontBox(regions int) box {
 	last := s.samples[len(s.samples)-1]
 	b := box{Name: "front", Addr: s.stack.Front.Addr, State: "forwards requests to the web server", Class: "good"}
 	switch webs := len(s.stack.Webs()); {
+	case s.stack.DNS() != nil:
+		b.State = "serves your browser, which does not use GeoDNS"
 	case regions > 1:
 		b.State = "routes visitors to regions and handles failover"
 	case webs > 1:

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"log/slog"
 	"net/http"
 	"time"
 )
@@ -12,6 +13,14 @@ func Observe(next http.Handler, done func(r *http.Request, status int, took time
 		defer func() { done(r, seen.status, time.Since(began)) }()
 		next.ServeHTTP(seen, r)
 	})
+}
+
+// Log logs a request that has changed something or was slow. Metrics say enough about the others.
+func Log(log *slog.Logger, r *http.Request, status int, took time.Duration) {
+	const slow = time.Second
+	if r.Method != http.MethodGet && r.Method != http.MethodHead || took >= slow {
+		log.InfoContext(r.Context(), "request", "method", r.Method, "path", r.URL.Path, "status", status, "took", took)
+	}
 }
 
 // observed notes the status of an answer.

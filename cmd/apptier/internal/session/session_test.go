@@ -1,71 +1,35 @@
 package session
 
 import (
-	"context"
 	"encoding/base64"
-	"errors"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/client/cachetest"
 )
 
-// TestASessionLastsAsLongAsItIsUsed: the cache's clock is moved; this process's is not,
-// so it is told that the session's end was last moved on an hour ago.
-func TestASessionLastsAsLongAsItIsUsed(t *testing.T) {
-	srv := cachetest.NewServer(t)
-	s := &Store{Client: srv.Client(), TTL: 2 * time.Hour, Generation: func(context.Context, int64) (int64, error) { return 0, nil }}
-	v := Session{User: 7, Slid: time.Now().Add(-time.Hour).Unix()}
-	if err := s.store(t.Context(), "token", v); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		srv.Advance(90 * time.Minute)
-		if got, err := s.Lookup(t.Context(), "token"); err != nil || got.User != 7 {
-			t.Fatalf("used every 90 minutes of 120: %+v, %v", got, err)
-		}
-	}
-	srv.Advance(2*time.Hour + time.Second)
-	if _, err := s.Lookup(t.Context(), "token"); !errors.Is(err, ErrNone) {
-		t.Errorf("not used for two hours: %v", err)
-	}
-	s.slide(t.Context(), "token", v)
-	if _, err := s.Lookup(t.Context(), "token"); !errors.Is(err, ErrNone) {
-		t.Errorf("a page that was late has brought it back: %v", err)
-	}
-}
-
-// TestSessionsOfASiteWithoutACacheHoldWhenItHasOne: the token is the session, and a
-// changed one is nobody's.
-func TestSessionsOfASiteWithoutACacheHoldWhenItHasOne(t *testing.T) {
-	generation := int64(3)
-	cache := cachetest.NewServer(t).Client()
-	store := func(c *client.Client, key string, ttl time.Duration) *Store {
-		return &Store{Client: c, Key: []byte(key), TTL: ttl, Generation: func(context.Context, int64) (int64, error) { return generation, nil }}
-	}
-	before, after := store(nil, "key", time.Hour), store(cache, "key", time.Hour)
-	token, err := before.Begin(t.Context(), Session{User: 7, Generation: 3}, "")
+func TestSignerAcceptsOnlyItsOwnRecentTokens(t *testing.T) {
+	signer, want := Signer{[]byte("key"), time.Hour}, Session{User: 7, Handle: "ingrid"}
+	token, err := signer.Sign(want, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, s := range map[string]*Store{"before": before, "after": after} {
-		if got, err := s.Lookup(t.Context(), token); err != nil || got.User != 7 {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
+	if got, generation, ok := signer.Verify(token); !ok || got != want || generation != 3 {
+		t.Errorf("got %+v, %d, %t", got, generation, ok)
 	}
+
 	forged := signedPrefix + base64.RawURLEncoding.EncodeToString([]byte(`{"User":1,"Generation":3}`)) + token[strings.LastIndex(token, "."):]
 	for name, try := range map[string]struct {
-		s     *Store
+		Signer
 		token string
-	}{"another key": {store(cache, "another", time.Hour), token}, "too old": {store(cache, "key", -time.Second), token}, "another user": {after, forged}, "cut off": {after, signedPrefix}, "not kept": {before, "token"}} {
-		if v, err := try.s.Lookup(t.Context(), try.token); !errors.Is(err, ErrNone) {
-			t.Errorf("%s: %+v, %v", name, v, err)
+	}{
+		"another key":  {Signer{[]byte("another"), time.Hour}, token},
+		"too old":      {Signer{signer.Key, -time.Second}, token},
+		"another user": {signer, forged},
+		"cut off":      {signer, signedPrefix},
+		"not signed":   {signer, "token"},
+	} {
+		if v, _, ok := try.Verify(try.token); ok {
+			t.Errorf("%s: accepted %+v", name, v)
 		}
-	}
-	generation++ // signed out everywhere
-	if _, err := after.Lookup(t.Context(), token); !errors.Is(err, ErrNone) {
-		t.Errorf("of an older generation: %v", err)
 	}
 }

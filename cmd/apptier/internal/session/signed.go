@@ -1,3 +1,6 @@
+// Package session defines what Darkroom knows about a signed-in user, and checks passwords.
+//
+// A site with a cache keeps a Session in client.Sessions. Stage 1 has no cache, so it uses a Signer instead.
 package session
 
 import (
@@ -9,14 +12,33 @@ import (
 	"time"
 )
 
-// signedPrefix begins the tokens that hold the session themselves.
+// Session describes the user of one browser.
+type Session struct {
+	User   int64
+	Handle string
+	Hue    int
+}
+
+// Signer makes tokens that contain the session itself. All web servers with the same key accept them, also after the
+// site has got a cache. Signing out only makes the browser forget such a token, so it carries its user's generation,
+// which "Log out everywhere" increments in the database.
+type Signer struct {
+	Key []byte
+	TTL time.Duration
+}
+
 const signedPrefix = "signed."
 
-// sign returns a token that is the session, for a site that has no cache yet. Web servers
-// with the same key accept it. It ends with its time or its user's generation: signing out
-// only has the browser forget it.
-func (s *Store) sign(v Session) (token string, err error) {
-	b, err := json.Marshal(v)
+// claims is the content of a token.
+type claims struct {
+	Session
+	Generation int64
+	Issued     int64 `json:"Slid"` // Unix seconds
+}
+
+// Sign returns a token for a session.
+func (s Signer) Sign(v Session, generation int64) (token string, err error) {
+	b, err := json.Marshal(claims{v, generation, time.Now().Unix()})
 	if err != nil {
 		return "", err
 	}
@@ -24,21 +46,24 @@ func (s *Store) sign(v Session) (token string, err error) {
 	return signedPrefix + text + "." + s.mac(text), nil
 }
 
-func (s *Store) mac(text string) string {
+// Verify returns the content of a token. ok is false unless Sign has made the token within the TTL.
+func (s Signer) Verify(token string) (v Session, generation int64, ok bool) {
+	rest, signed := strings.CutPrefix(token, signedPrefix)
+	text, mac, _ := strings.Cut(rest, ".")
+	if !signed || len(s.Key) == 0 || !hmac.Equal([]byte(mac), []byte(s.mac(text))) {
+		return Session{}, 0, false
+	}
+
+	var c claims
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || json.Unmarshal(b, &c) != nil || time.Since(time.Unix(c.Issued, 0)) > s.TTL {
+		return Session{}, 0, false
+	}
+	return c.Session, c.Generation, true
+}
+
+func (s Signer) mac(text string) string {
 	m := hmac.New(sha256.New, s.Key)
 	m.Write([]byte(text))
 	return base64.RawURLEncoding.EncodeToString(m.Sum(nil))
-}
-
-// signed returns the session of a token that sign made.
-func (s *Store) signed(token string) (v Session, err error) {
-	text, mac, _ := strings.Cut(strings.TrimPrefix(token, signedPrefix), ".")
-	if len(s.Key) == 0 || !hmac.Equal([]byte(mac), []byte(s.mac(text))) {
-		return v, ErrNone
-	}
-	b, err := base64.RawURLEncoding.DecodeString(text)
-	if err != nil || json.Unmarshal(b, &v) != nil || time.Since(time.Unix(v.Slid, 0)) > s.TTL {
-		return v, ErrNone
-	}
-	return v, nil
 }

@@ -3,7 +3,6 @@ package shop
 import (
 	"context"
 	"errors"
-	"os"
 	"strconv"
 	"time"
 
@@ -39,15 +38,11 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 	if s.client == nil {
 		return commit(ctx)
 	}
-	err := s.cacheOf(stain.Cache).Update(ctx, stain.Key, func(ctx context.Context) error {
-		if err := commit(ctx); err != nil {
-			return err
-		}
-		if s.crash.Load() {
-			os.Exit(3) // as a power failure would
-		}
-		return nil
-	}, stain.Tags...)
+	return s.settle(ctx, stain, s.cacheOf(stain.Cache).Update(ctx, stain.Key, commit, stain.Tags...))
+}
+
+// settle takes the result of Cache.Update, and deletes the outbox row if the cache has been invalidated.
+func (s *Shop) settle(ctx context.Context, stain *database.Stain, err error) error {
 	if errors.Is(err, client.ErrInvalidate) {
 		s.log.WarnContext(ctx, "database update committed, but cache invalidation failed; it will be retried from the outbox table", "cache", stain.Cache, "key", stain.Key, "err", err)
 		return nil
@@ -61,7 +56,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
 	s.log.Warn("this process will crash on purpose after its next database commit")
-	s.crash.Store(true)
+	s.db.CrashAfterCommit()
 }
 
 func (s *Shop) clean(ctx context.Context, stain database.Stain) {
@@ -74,10 +69,13 @@ func (s *Shop) clean(ctx context.Context, stain database.Stain) {
 // shows his name.
 func (s *Shop) SetProfile(ctx context.Context, u database.User) error {
 	stain := &database.Stain{Cache: "profile", Key: u.Handle, Tags: []string{userTag(u.ID)}}
-	return s.change(ctx, stain, func(ctx context.Context) error { return s.db.SetProfile(ctx, u, stain) })
+	if s.client == nil {
+		return s.db.SetProfile(ctx, u, stain)
+	}
+	return s.settle(ctx, stain, s.writeProfile(ctx, u, stain))
 }
 
-// EndSessions signs a user out everywhere.
+// EndSessions revokes a user's signed tokens.
 func (s *Shop) EndSessions(ctx context.Context, user int64) error {
 	stain := &database.Stain{Cache: "generation", Key: strconv.FormatInt(user, 10)}
 	return s.change(ctx, stain, func(ctx context.Context) error { return s.db.NextGeneration(ctx, user, stain) })

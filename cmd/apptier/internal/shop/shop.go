@@ -1,5 +1,5 @@
 // Package shop is Darkroom's rules: what a page is made of, from the cache or from
-// the database, and what a change makes out of date. Reads go through
+// the database, and what a change makes out of date. Start with profile.go. Reads go through
 // client.Cache[T].GetOrLoad; changes are fenced by Cache.Update and written to the
 // outbox in the same transaction, so that one whose process dies between commit and
 // invalidation is repaired by any web server (change.go).
@@ -19,7 +19,6 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/client"
@@ -50,17 +49,29 @@ type readThrough[T any] interface {
 	GetOrLoadMany(ctx context.Context, ids []string, load client.ManyLoader[T]) (map[string]T, error)
 }
 
+// Clients are a process's connections to the cache server. Both are nil if the site has no cache.
+type Clients struct {
+	Cache *client.Client // for values that can be evicted
+	State *client.Client // for sessions, jobs, locks and counters, which must not be
+}
+
+// Shared reports whether all keys are in one database. The state then needs prefix rules that protect it from eviction.
+func (c Clients) Shared() bool { return c.Cache == c.State }
+
 // Shop is one web server's access to all there is.
 type Shop struct {
 	db     *database.DB
-	client *client.Client // nil: there is no cache
+	client *client.Client // Clients.Cache
+	state  *client.Client // Clients.State
+	locks  *client.Locks
+	space  string // the prefix of all keys
 	files  files.Store
 	log    *slog.Logger
 	board  string // key of the leaderboard
 
 	photos      readThrough[database.Photo]
 	cards       readThrough[database.Card]
-	profiles    readThrough[database.Profile]
+	profiles    *client.Cache[database.Profile]
 	feed        readThrough[[]database.Card]
 	searches    readThrough[[]database.Card]
 	artists     readThrough[[]database.User]
@@ -75,8 +86,6 @@ type Shop struct {
 	aside      chan struct{} // has a token for each upload that is published without a worker
 	drawing    chan struct{} // and one for each picture that is made while a visitor waits
 
-	crash atomic.Bool // between the next commit and its invalidation
-
 	cached, loaded latency.Ring // reads that the cache answered, and others
 	views          counts       // by photo
 	seen           counts       // by user
@@ -89,10 +98,11 @@ type Shop struct {
 const directLoads = 8
 
 // New makes a Shop whose keys begin with space, so that several share a cache. Run
-// keeps it in repair. c may be nil, and so may keys (Sealed).
-func New(db *database.DB, c *client.Client, f files.Store, log *slog.Logger, space string, keys *client.KeyRing) *Shop {
+// keeps it in repair. keys may be nil (Sealed).
+func New(db *database.DB, clients Clients, f files.Store, log *slog.Logger, space string, keys *client.KeyRing) *Shop {
+	c := clients.Cache
 	s := &Shop{
-		db: db, client: c, files: f, log: log, aside: make(chan struct{}, 1), drawing: make(chan struct{}, 2),
+		db: db, client: c, state: clients.State, space: space, files: f, log: log, aside: make(chan struct{}, 1), drawing: make(chan struct{}, 2),
 		board: space + board, users: space + "users:", sent: space + "sent:", workers: space + "workers",
 	}
 	if c == nil {
@@ -118,8 +128,12 @@ func New(db *database.DB, c *client.Client, f files.Store, log *slog.Logger, spa
 	s.artists = client.NewCache(c, space+"artists", Sealed(client.JSON[[]database.User](), keys), short)
 	s.images = client.NewCache(c, space+"image", client.Raw(), pictures)
 	s.generations = client.NewCache(c, space+"generation", client.JSON[int64](), p)
-	s.renditions = client.NewQueue(c, renditionQueue(space), client.JSON[renditionJob](), renditionJobs)
-	s.uploads = client.NewQueue(c, UploadQueue(space), client.JSON[uploadJob](), uploadJobs)
+
+	renditions, uploads := renditionJobs, uploadJobs
+	renditions.Protect, uploads.Protect = clients.Shared(), clients.Shared()
+	s.renditions = client.NewQueue(s.state, renditionQueue(space), client.JSON[renditionJob](), renditions)
+	s.uploads = client.NewQueue(s.state, UploadQueue(space), client.JSON[uploadJob](), uploads)
+	s.locks = client.NewLocks(s.state, space+"locks", client.LockPolicy{TTL: lockTTL, Protect: clients.Shared()})
 	return s
 }
 
@@ -134,6 +148,10 @@ type bypassKey struct{}
 // Bypass marks reads that go to the database without the cache, to compare.
 func Bypass(ctx context.Context) context.Context { return context.WithValue(ctx, bypassKey{}, true) }
 
+func (s *Shop) bypasses(ctx context.Context) bool {
+	return s.client == nil || ctx.Value(bypassKey{}) != nil
+}
+
 // source brings a value from the database, with the tags to drop it by.
 type source[T any] func(context.Context) (T, []string, error)
 
@@ -141,15 +159,13 @@ type source[T any] func(context.Context) (T, []string, error)
 func read[T any](ctx context.Context, s *Shop, k readThrough[T], id string, from source[T]) (T, error) {
 	load := func(ctx context.Context) (client.Loaded[T], error) {
 		v, tags, err := from(ctx)
-		if errors.Is(err, database.ErrNone) {
-			err = ErrNotFound
-		} else if errors.Is(err, database.ErrPartial) {
+		if errors.Is(err, database.ErrPartial) {
 			err = partial[T]{err, v}
 		}
-		return client.Loaded[T]{Value: v, Tags: tags}, err
+		return client.Loaded[T]{Value: v, Tags: tags}, none(err)
 	}
 	began := time.Now()
-	if s.client == nil || ctx.Value(bypassKey{}) != nil {
+	if s.bypasses(ctx) {
 		got, err := load(ctx)
 		s.loaded.Add(time.Since(began))
 		return orPartial(got.Value, err)
@@ -201,12 +217,19 @@ func (s *Shop) Photo(ctx context.Context, id int64) (database.Photo, error) {
 	})
 }
 
-// Profile returns a user's page.
+// Profile returns a user's page. While a shard is down, a page that is not cached lacks the photos of that shard.
 func (s *Shop) Profile(ctx context.Context, handle string) (database.Profile, error) {
-	return read(ctx, s, s.profiles, handle, func(ctx context.Context) (database.Profile, []string, error) {
-		p, err := s.db.Profile(ctx, handle)
-		return p, []string{userTag(p.ID)}, err
-	})
+	if !s.bypasses(ctx) {
+		if p, err := s.readProfile(ctx, handle); !errors.Is(err, database.ErrPartial) {
+			return p, err
+		}
+	}
+
+	p, err := s.db.Profile(ctx, handle)
+	if errors.Is(err, database.ErrPartial) {
+		return p, nil
+	}
+	return p, none(err)
 }
 
 // Feed returns a page of the newest photos, from 1.
@@ -250,7 +273,7 @@ func (s *Shop) Artists(ctx context.Context) ([]database.User, error) {
 	})
 }
 
-// Generation returns which of a user's sessions are not over.
+// Generation returns the generation of a user's valid signed tokens. See session.Signer.
 func (s *Shop) Generation(ctx context.Context, user int64) (int64, error) {
 	return read(ctx, s, s.generations, strconv.FormatInt(user, 10), func(ctx context.Context) (int64, []string, error) {
 		g, err := s.db.Generation(ctx, user)

@@ -26,11 +26,6 @@ func UploadQueue(space string) string { return space + "uploads" }
 
 func renditionQueue(space string) string { return space + "renditions" }
 
-// QueuePrefixes returns the key prefixes of the job queues.
-func QueuePrefixes(space string) []string {
-	return []string{UploadQueue(space) + ":", renditionQueue(space) + ":"}
-}
-
 // original is the file that was sent. It is read by workers and never served.
 func original(upload string) string { return "original-" + upload }
 
@@ -42,7 +37,7 @@ func (s *Shop) MayUpload(ctx context.Context, user int64) bool {
 	if s.client == nil {
 		return true
 	}
-	ok, err := s.client.Allow(ctx, s.sent+strconv.FormatInt(user, 10), UploadsAMinute, time.Minute)
+	ok, err := s.state.Allow(ctx, s.sent+strconv.FormatInt(user, 10), UploadsAMinute, time.Minute)
 	return ok || err != nil
 }
 
@@ -66,7 +61,9 @@ func (s *Shop) Upload(ctx context.Context, u database.Upload, e picture.Edit, b 
 	}
 	if _, err := s.uploads.Put(client.Idempotent(ctx), uploadJob{request.ID(ctx), u.ID}, client.JobID(u.ID)); err != nil { // two jobs of one ID have one effect
 		s.log.WarnContext(ctx, "queue unavailable; the upload is saved and will be queued later", "upload", u.ID, "err", err)
+		return nil
 	}
+	s.log.InfoContext(ctx, "upload queued", "upload", u.ID)
 	return nil
 }
 

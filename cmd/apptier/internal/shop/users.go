@@ -31,7 +31,7 @@ func (s *Shop) flushUsers(ctx context.Context) {
 	for user := range by {
 		args = append(args, user)
 	}
-	p := s.client.Pipeline()
+	p := s.state.Pipeline()
 	p.Do(args...)
 	p.Do("PEXPIRE", key, usersKept.Milliseconds())
 	if _, err := p.Exec(client.Idempotent(ctx)); err != nil {
@@ -44,7 +44,7 @@ func (s *Shop) UsersToday(ctx context.Context) (int64, error) {
 	if s.client == nil {
 		return 0, ErrNoCache
 	}
-	v, err := s.client.Do(ctx, "PFCOUNT", s.usersKey(time.Now()))
+	v, err := s.state.Do(ctx, "PFCOUNT", s.usersKey(time.Now()))
 	if err != nil {
 		return 0, err
 	}

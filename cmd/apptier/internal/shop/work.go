@@ -13,9 +13,12 @@ import (
 // How the two queues are worked on. They are two, so that who waits for a missing picture does not wait for all
 // that was uploaded. A worker decodes one upload at a time: that may take 300 MB.
 var (
-	renditionJobs = client.QueuePolicy{Workers: 2, LockTTL: 3 * time.Second, Grace: 3 * time.Second, Protect: true}
-	uploadJobs    = client.QueuePolicy{Workers: 1, LockTTL: 3 * time.Second, Grace: 3 * time.Second, Protect: true}
+	renditionJobs = client.QueuePolicy{Workers: 2, LockTTL: 3 * time.Second, Grace: JobGrace}
+	uploadJobs    = client.QueuePolicy{Workers: 1, LockTTL: 3 * time.Second, Grace: JobGrace}
 )
+
+// JobGrace is how long a stopping worker may take to finish its jobs.
+const JobGrace = time.Minute
 
 // A worker says so often that it lives, and counts as alive for so long after.
 const (
@@ -28,7 +31,7 @@ func (s *Shop) HasWorkers(ctx context.Context) bool {
 	if s.client == nil {
 		return false
 	}
-	_, err := s.client.Get(ctx, s.workers)
+	_, err := s.state.Get(ctx, s.workers)
 	return err == nil
 }
 
@@ -53,7 +56,7 @@ func (s *Shop) Work(ctx context.Context) error {
 	var wg sync.WaitGroup
 	errs := make(chan error, 2)
 	wg.Go(func() { s.keepAlive(ctx) })
-	wg.Go(func() { s.keepSwept(ctx) })
+	wg.Go(func() { s.lead(ctx, "sweeper", s.keepSwept) })
 	wg.Go(func() { defer stop(); errs <- s.renditions.Work(ctx, s.doRendition) })
 	wg.Go(func() { defer stop(); errs <- s.uploads.Work(ctx, s.doUpload) })
 	wg.Wait()
@@ -72,6 +75,7 @@ func (s *Shop) doUpload(ctx context.Context, j client.Job[uploadJob]) error {
 // the upload's row yet.
 func (s *Shop) do(ctx context.Context, queue, id string, run func(context.Context) error) error {
 	ctx = request.With(ctx, id)
+	s.log.InfoContext(ctx, "job started", "queue", queue)
 	began := time.Now()
 	err := run(ctx)
 	if err != nil {
@@ -101,7 +105,7 @@ func (s *Shop) makeRendition(ctx context.Context, j renditionJob) error {
 
 func (s *Shop) keepAlive(ctx context.Context) {
 	each(ctx, aliveEvery, func() {
-		if err := s.client.Set(client.Idempotent(ctx), s.workers, []byte("alive"), aliveFor); err != nil && ctx.Err() == nil {
+		if err := s.state.Set(client.Idempotent(ctx), s.workers, []byte("alive"), aliveFor); err != nil && ctx.Err() == nil {
 			s.log.Warn("cannot write this worker's heartbeat to the cache; will retry", "err", err)
 		}
 	})
@@ -136,8 +140,8 @@ func (s *Shop) keepSwept(ctx context.Context) {
 }
 
 // sweep puts jobs into the queue for uploads of some age that have none: it was evicted, or lost with the cache, or is in the queue of
-// a region that is away. Only an empty queue says so. Two that sweep at once make two jobs of one ID,
-// which have one effect.
+// a region that is away. Only an empty queue says so. One worker per region sweeps. Two regions may make
+// two jobs of one ID, which have one effect.
 func (s *Shop) sweep(ctx context.Context, age time.Duration) error {
 	if err := s.giveUp(ctx); err != nil {
 		return err

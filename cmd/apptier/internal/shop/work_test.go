@@ -31,7 +31,7 @@ func open(t *testing.T, c *client.Client) (s *Shop, folder string) {
 		t.Fatal(err)
 	}
 	folder = t.TempDir()
-	return New(db, c, files.Folder(folder), slog.New(slog.DiscardHandler), "test:", nil), folder
+	return New(db, Clients{c, c}, files.Folder(folder), slog.New(slog.DiscardHandler), "test:", nil), folder
 }
 
 func upload(t *testing.T, s *Shop, id string) {

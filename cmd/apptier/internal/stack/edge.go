@@ -16,8 +16,7 @@ func (s *Stack) edgeArgs(region int, name, addr string) []string {
 	for _, p := range s.In(region, roleWeb) {
 		origins = append(origins, p.Addr)
 	}
-	args := []string{"--listen", addr, "--name", name, "--origins", strings.Join(origins, ","),
-		"--cache", s.Cache(region), "--cache-timeout", s.options.CacheWait.String(), "--space", s.options.Space}
+	args := append(s.cacheFlags(region), "--listen", addr, "--name", name, "--origins", strings.Join(origins, ","))
 	if s.Secured() {
 		args = append(args, "--cache-access", string(s.Access()))
 	}

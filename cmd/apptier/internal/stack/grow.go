@@ -1,13 +1,11 @@
 package stack
 
 import (
-	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 )
 
 // Distances of ports from the site's.
@@ -17,7 +15,14 @@ const (
 	nodePort   = 11
 	workerPort = 21
 	edgePort   = 31
+	dnsPort    = 53
 )
+
+// portsPerRole is the distance between the ports of two roles.
+const portsPerRole = 10
+
+// nodePrefix starts the names of the cache nodes, and of their directories.
+const nodePrefix = "cache-"
 
 // open starts the front, which has the site's address from the first stage on.
 func (s *Stack) open() error {
@@ -33,7 +38,7 @@ func (s *Stack) open() error {
 	if err := s.route(); err != nil {
 		return err
 	}
-	s.Front = &Process{Spec: Spec{Role: "front", Name: "front", Addr: local(at)}, dir: s.Dir,
+	s.Front = &Process{Spec: Spec{Role: roleFront, Name: "front", Addr: local(at)}, dir: s.Dir,
 		args: []string{"--listen", local(at), "--routes", s.routes(), "--ops", s.Ops}}
 	return s.Front.Start()
 }
@@ -46,32 +51,40 @@ func (s *Stack) startWebs(region, count int) error {
 }
 
 func (s *Stack) webArgs(region int, name, addr string) []string {
+	workers := s.options.Workers
 	return append(s.DataFlags(region), "--listen", addr, "--name", name, "--session-key", filepath.Join(s.Dir, sessionKey),
-		"--purge-token", s.PurgeTokenFile(), "--session-ttl", s.options.SessionTTL.String(), "--faults="+strconv.FormatBool(s.options.Faults))
-}
-
-// startWorkers adds workers to a region until it has so many.
-func (s *Stack) startWorkers(region, count int) error {
-	return s.fill(region, roleWorker, count, workerPort, func(region int, name, addr string) []string {
-		return append(s.DataFlags(region), "--listen", addr, "--name", name, "--faults="+strconv.FormatBool(s.options.Faults))
-	})
+		"--purge-token", s.PurgeTokenFile(), "--session-ttl", s.options.SessionTTL.String(), "--faults="+strconv.FormatBool(s.options.Faults),
+		"--min-workers", strconv.Itoa(workers.Min), "--max-workers", strconv.Itoa(workers.Max), "--scale-down-after", workers.DownAfter.String())
 }
 
 // fill adds processes of a role until a region has so many. Their names and ports go on from
 // one region to the next.
 func (s *Stack) fill(region int, role string, count, offset int, args func(region int, name, addr string) []string) error {
 	for have := len(s.In(region, role)); have < count; have++ {
-		n := len(s.By(role))
-		at, err := s.FreePort(offset + n)
-		if err != nil {
-			return err
-		}
-		name := fmt.Sprintf("%s-%d", role, n+1)
-		if _, err := s.launch(Spec{Role: role, Name: name, Region: region, Addr: local(at), Args: args(region, name, local(at))}); err != nil {
+		if err := s.add(region, role, offset, args); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// add starts a process with the lowest free number of its role, so that workers reuse names, ports and log files.
+func (s *Stack) add(region int, role string, offset int, args func(region int, name, addr string) []string) error {
+	n, name := 0, role+"-1"
+	for slices.ContainsFunc(s.By(role), func(p *Process) bool { return p.Name == name }) {
+		n++
+		name = fmt.Sprintf("%s-%d", role, n+1)
+	}
+
+	if n >= portsPerRole { // leave the next roles their ports
+		offset += 10 * portsPerRole
+	}
+	at, err := s.FreePort(offset + n)
+	if err != nil {
+		return err
+	}
+	_, err = s.launch(Spec{Role: role, Name: name, Region: region, Addr: local(at), Args: args(region, name, local(at))})
+	return err
 }
 
 // startNodes adds nodes to a region's cluster until it has so many. Each is started with
@@ -97,7 +110,7 @@ func (s *Stack) startNodes(region, count int) error {
 			have[i].setArgs(s.nodeArgs(have[i].Name, addr, addrs))
 			continue
 		}
-		name := fmt.Sprintf("cache-%d", before-len(have)+i+1)
+		name := fmt.Sprint(nodePrefix, before-len(have)+i+1)
 		if _, err := s.launch(Spec{Role: roleNode, Name: name, Region: region, Addr: addr, Args: s.nodeArgs(name, addr, addrs)}); err != nil {
 			return err
 		}
@@ -112,28 +125,5 @@ func (s *Stack) nodeArgs(name, addr string, all []string) []string {
 	}
 	return append(s.listenArgs(portOf(addr), name), "--bind", "127.0.0.1", "--node-id", name,
 		"--join", strings.Join(buses, ","), "--bootstrap-expect", strconv.Itoa(len(all)),
-		"--partitions", "auto", "--dead-after", "10s", "--maxmemory", s.options.MaxMemory)
-}
-
-// protectKeys protects a region's sessions and jobs from eviction. The web servers and workers may
-// not set these rules themselves.
-func (s *Stack) protectKeys(ctx context.Context, region int) error {
-	nodes := s.In(region, roleNode)
-	if len(nodes) == 0 {
-		return nil
-	}
-	w, err := s.NewWatch(nodes[0].Addr)
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	return untilSuccess(ctx, "the cache to accept the noeviction rules for sessions and jobs", func() error {
-		_, err := w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
-		for _, prefix := range shop.QueuePrefixes(s.Space()) {
-			if err == nil {
-				_, err = w.Do(ctx, "PREFIX", "SET", prefix, "POLICY", "noeviction")
-			}
-		}
-		return err
-	})
+		"--partitions", "auto", "--dead-after", "10s", "--maxmemory", s.options.MaxMemory, "--evict-db", strconv.Itoa(embeddedCacheDB))
 }

@@ -11,6 +11,10 @@ import (
 // nodePorts are the distances of a cache node's other ports from its first.
 var nodePorts = []int{0, 1000, 2000, 2742, 10000}
 
+// clusterAddr returns the address of a node's cluster port. Only that port has the cluster's fields in INFO, because
+// the recommended setup makes the first one look like a standalone server.
+func clusterAddr(addr string) string { return local(portOf(addr) + nodePorts[1]) }
+
 // errPorts: the machine has no room.
 var errPorts = errors.New("cannot find a free TCP port on 127.0.0.1 between 14000 and 21999")
 
@@ -34,6 +38,13 @@ func (p *ports) take(want int, distances ...int) (int, error) {
 		}
 	}
 	return 0, errPorts
+}
+
+// release allows take to return a port again.
+func (p *ports) release(port int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.given, port)
 }
 
 func (p *ports) free(port int, distances []int) bool {

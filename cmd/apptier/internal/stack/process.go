@@ -9,9 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/logs"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -28,7 +30,8 @@ type Spec struct {
 // Process is one child. It can be stopped, killed and started again.
 type Process struct {
 	Spec
-	dir string
+	dir     string
+	retired atomic.Bool
 
 	mu    sync.Mutex // guards what follows
 	args  []string   // of the next start
@@ -41,36 +44,41 @@ type Process struct {
 // it in the environment.
 const AsProgram = "APPTIER_AS_PROGRAM"
 
-// Start starts the process, if it does not run.
+// Retired reports whether the process is being removed from the site, or has been.
+func (p *Process) Retired() bool { return p.retired.Load() }
+
+// Start starts the process, unless it runs or is retired.
 func (p *Process) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.running() {
+	if p.running() || p.Retired() {
 		return nil
 	}
 	exe, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
-	log, err := os.OpenFile(filepath.Join(p.dir, p.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := logs.Open(p.dir, p.Name)
 	if err != nil {
 		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
-	defer log.Close()
 	cmd := exec.Command(exe, append([]string{p.Role}, p.args...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.dir, log, log
 	cmd.Env = append(os.Environ(), AsProgram+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal's ^C is for the parent
+	cmd.WaitDelay = 100 * time.Millisecond                // its own children may keep its output open
 	leash, err := cmd.StdinPipe()
-	if err != nil {
-		return fmt.Errorf("cannot start %s: %w", p.Name, err)
+	if err == nil {
+		err = cmd.Start()
 	}
-	if err := cmd.Start(); err != nil {
+	if err != nil {
+		log.Close()
 		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
 	done := make(chan struct{})
 	go func() {
 		cmd.Wait() //nolint:errcheck // how it ended is in its log
+		log.Close()
 		close(done)
 	}()
 	p.cmd, p.leash, p.done = cmd, leash, done

@@ -67,15 +67,9 @@ type Mirror struct {
 	Fault  string        // why nothing is sent
 }
 
-// Configure tells the clusters which keys they keep and mirror, and waits until regions have
-// each other's sessions. A cluster whose nodes were all away has to be told again.
-func (s *Stack) Configure(ctx context.Context) error {
+// mirrorSessions adds the mirrors that are missing, and waits until the regions have each other's sessions.
+func (s *Stack) mirrorSessions(ctx context.Context) error {
 	regions := s.Regions()
-	for region := 1; region <= regions; region++ {
-		if err := s.protectKeys(ctx, region); err != nil {
-			return err
-		}
-	}
 	if regions < 2 {
 		return nil
 	}
@@ -218,11 +212,14 @@ func (s *Stack) StartRegion(ctx context.Context, region int) error {
 	if err := s.WaitCache(ctx); err != nil {
 		return err
 	}
-	if err := s.Configure(ctx); err != nil {
+	if err := s.mirrorSessions(ctx); err != nil {
 		return err
 	}
 	if err := s.prepare(0); err != nil {
 		return err
 	}
-	return s.WaitPages(ctx)
+	if err := s.WaitPages(ctx); err != nil {
+		return err
+	}
+	return s.waitDNS(ctx)
 }

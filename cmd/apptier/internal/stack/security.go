@@ -79,6 +79,9 @@ func (s *Stack) DialNode(ctx context.Context, addr, user string, options ...clie
 
 // NewWatch makes a Watch; the node need not be there.
 func (s *Stack) NewWatch(addr string) (*Watch, error) {
+	if s.options.Cache == "" {
+		addr = clusterAddr(addr)
+	}
 	c, err := s.DialNode(context.Background(), addr, access.Ops, client.WithLazyDial(),
 		client.WithTimeouts(500*time.Millisecond, time.Second), client.WithRetry(client.RetryPolicy{Attempts: 1}))
 	if err != nil {

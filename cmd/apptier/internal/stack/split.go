@@ -16,7 +16,7 @@ func (s *Stack) GrowCache(ctx context.Context, count int) error {
 	if err := s.WaitCache(ctx); err != nil {
 		return err
 	}
-	c, err := s.DialNode(ctx, s.Nodes()[0].Addr, access.Admin)
+	c, err := s.DialNode(ctx, clusterAddr(s.Nodes()[0].Addr), access.Admin)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,7 +25,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/autoscale"
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
+	"github.com/cachedserver/cached/cmd/apptier/internal/geodns"
+	"github.com/cachedserver/cached/cmd/apptier/internal/logs"
 	"github.com/cachedserver/cached/cmd/apptier/internal/session"
 )
 
@@ -32,6 +37,7 @@ type Options struct {
 	Dir        string // logs and the database; "": a temporary one, removed by Close
 	Stage      int    // as in Stages; 0: two web servers and three cache nodes
 	Cache      string // URL of a cache to use instead of an embedded one
+	CacheDB    int    // its database for cached values; 0: the one in the URL
 	DB         string // URL of a PostgreSQL, or OwnPostgres; "": SQLite
 	Space      string // what keys begin with
 	Port       int    // of the front; the others follow. 0, or taken: free ones
@@ -42,6 +48,9 @@ type Options struct {
 	CacheWait  time.Duration // the cache may take so long to answer a web server; default 750ms
 	Faults     bool          // web servers can be told to fail
 	Open       bool          // the embedded cluster lets everybody in, and nothing is encrypted: to compare
+	GeoDNS     bool          // gdnsd routes the simulated visitors
+
+	Workers autoscale.Limits // of each region; default DefaultWorkers
 }
 
 // Password is that of all accounts.
@@ -67,7 +76,15 @@ type Stack struct {
 	ports   ports
 	db      *database.DB
 
+	logFile *logs.Writer // of this process
+	log     *slog.Logger
+
+	life       context.Context // ends in Close
+	end        context.CancelFunc
+	background sync.WaitGroup // the supervisors, and the workers that they are removing
+
 	resharding sync.Mutex
+	resizing   sync.Mutex // held while workers are added or removed
 
 	mu        sync.Mutex // guards what follows
 	processes []*Process // in the order in which they were started, without the front
@@ -80,6 +97,7 @@ type Stack struct {
 // Up starts all. After an error nothing runs.
 func Up(ctx context.Context, o Options) (*Stack, error) {
 	s := &Stack{options: defaults(o), Dir: o.Dir}
+	s.life, s.end = context.WithCancel(context.Background())
 	if err := s.up(ctx); err != nil {
 		s.Close()
 		return nil, err
@@ -93,6 +111,12 @@ func defaults(o Options) Options {
 	}
 	if o.Space == "" && o.Cache == "" {
 		o.Space = "darkroom:" // all that web servers and workers may use, but for sessions
+	}
+	if o.Cache == "" {
+		o.CacheDB = embeddedCacheDB
+	}
+	if o.Workers == (autoscale.Limits{}) {
+		o.Workers = DefaultWorkers()
 	}
 	if o.Photos == 0 {
 		o.Photos = 240
@@ -110,6 +134,13 @@ func defaults(o Options) Options {
 }
 
 func (s *Stack) up(ctx context.Context) error {
+	stage, err := stageNumbered(s.options.Stage)
+	if err != nil {
+		return err
+	}
+	if _, err := geodns.Program(); err != nil && s.options.GeoDNS {
+		return err
+	}
 	if err := s.place(); err != nil {
 		return err
 	}
@@ -124,6 +155,9 @@ func (s *Stack) up(ctx context.Context) error {
 	}
 	if err := s.open(); err != nil {
 		return err
+	}
+	if err := s.resetCaches(stage); err != nil {
+		return fmt.Errorf("cannot delete the cache nodes' old data: %w", err)
 	}
 	return s.reach(ctx, s.options.Stage)
 }
@@ -143,11 +177,18 @@ func (s *Stack) place() (err error) {
 			err = os.WriteFile(key, []byte(rand.Text()), 0o600)
 		}
 	}
+	if err == nil {
+		s.logFile, err = logs.Open(s.Dir, "ops")
+	}
 	if err != nil {
 		return fmt.Errorf("cannot set up the data directory: %w", err)
 	}
+	s.log = slog.New(slog.NewTextHandler(s.logFile, nil))
 	return nil
 }
+
+// LogWriter returns the log of this process, which is searched with those of its children.
+func (s *Stack) LogWriter() io.Writer { return s.logFile }
 
 // sessionKey is the file with which web servers sign sessions before there is a cache.
 const sessionKey = "session.key"
@@ -173,9 +214,12 @@ func (s *Stack) seed(ctx context.Context) error {
 // DataFlags tell a process of this program where the database and the cache of its
 // region are.
 func (s *Stack) DataFlags(region int) []string {
-	return append(append(s.databaseFlags(region), s.accessFlags()...),
-		"--cache", s.Cache(region), "--cache-timeout", s.options.CacheWait.String(), "--space", s.options.Space,
-		"--uploads", s.Pictures())
+	return slices.Concat(s.databaseFlags(region), s.accessFlags(), s.cacheFlags(region), []string{"--uploads", s.Pictures()})
+}
+
+func (s *Stack) cacheFlags(region int) []string {
+	return []string{"--cache", s.Cache(region), "--cache-db", strconv.Itoa(s.CacheDB()),
+		"--cache-timeout", s.options.CacheWait.String(), "--space", s.options.Space}
 }
 
 // Pictures returns the directory of the image files.
@@ -245,6 +289,7 @@ func (s *Stack) forget(p *Process) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.processes = slices.DeleteFunc(s.processes, func(have *Process) bool { return have == p })
+	s.ports.release(portOf(p.Addr))
 }
 
 // By are the processes of a role, in the order in which they were added.
@@ -305,12 +350,13 @@ func (s *Stack) Dump() {
 }
 
 // Close ends all processes: the front, those that ask others, and then those that are
-// asked. Nodes are killed: they hold a cache that nobody asks any more, and there is
-// nobody left to hand it to.
+// asked. Nodes are killed: their write-ahead logs are complete, and there is nobody left to
+// hand their partitions to.
 func (s *Stack) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
+	s.end()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	var err error
@@ -337,6 +383,10 @@ func (s *Stack) Close() error {
 			wg.Go(func() { p.Stop(ctx) }) //nolint:errcheck // killed then
 		}
 		wg.Wait()
+	}
+	s.background.Wait()
+	if s.log != nil {
+		err = firstError(err, s.logFile.Close())
 	}
 	if s.temp {
 		err = firstError(err, os.RemoveAll(s.Dir))

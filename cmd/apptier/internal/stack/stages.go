@@ -11,10 +11,11 @@ type Stage struct {
 	Name string
 	Adds string // what was added, and what it is for, in a sentence or two
 
-	nodes, webs, workers, edges int  // in each region
-	regions                     int  // more than one need caches of their own
-	shards                      int  // of the database, shared by the regions
-	own                         bool // it is about nodes of the embedded cluster
+	nodes, webs, edges int  // in each region
+	workers            bool // as many in each region as its backlog needs
+	regions            int  // more than one need caches of their own
+	shards             int  // of the database, shared by the regions
+	own                bool // it is about nodes of the embedded cluster
 }
 
 // Stages are the way from one server to the full site. Each begins with what the one before
@@ -29,13 +30,13 @@ func Stages() []Stage {
 			Adds: "The load balancer spreads requests over two web servers. Kill or restart one, and the other takes over."},
 		{Name: "Three cache nodes", nodes: 3, webs: 2, regions: 1, own: true,
 			Adds: "Every value is replicated to three cache nodes. Kill one, and users stay signed in."},
-		{Name: "Workers", nodes: 3, webs: 2, workers: 2, regions: 1,
-			Adds: "Two workers process uploads from a queue in the cache, so visitors do not wait for image processing."},
-		{Name: "A second region", nodes: 3, webs: 2, workers: 2, regions: 2, own: true,
+		{Name: "Workers", nodes: 3, webs: 2, workers: true, regions: 1,
+			Adds: "Workers process uploads from a queue in the cache, so visitors do not wait for image processing. Their number follows the backlog."},
+		{Name: "A second region", nodes: 3, webs: 2, workers: true, regions: 2, own: true,
 			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the remaining region."},
-		{Name: "A CDN", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2,
+		{Name: "A CDN", nodes: 3, webs: 2, workers: true, edges: 1, regions: 2,
 			Adds: "A CDN edge server in each region serves images and static files from the cache. Kill the edge, and the web servers take over."},
-		{Name: "Database shards", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2, shards: 3,
+		{Name: "Database shards", nodes: 3, webs: 2, workers: true, edges: 1, regions: 2, shards: 3,
 			Adds: "Photos and their orders move to three databases. Take one offline, and the others keep selling."},
 	}
 }
@@ -79,12 +80,19 @@ func (s *Stack) Grow(ctx context.Context) error {
 	return s.reach(ctx, next)
 }
 
+func stageNumbered(number int) (Stage, error) {
+	if number < 1 || number > len(Stages()) {
+		return Stage{}, fmt.Errorf("invalid stage %d; use 1 to %d", number, len(Stages()))
+	}
+	return Stages()[number-1], nil
+}
+
 // reach starts what a stage has and does not run yet.
 func (s *Stack) reach(ctx context.Context, number int) error {
-	if number < 1 || number > len(Stages()) {
-		return fmt.Errorf("invalid stage %d; use 1 to %d", number, len(Stages()))
-	}
 	want, old := Stages()[number-1], s.Webs()
+	if err := s.recordLayout(want); err != nil {
+		return err
+	}
 	if s.options.Cache != "" {
 		if number == StageRegions {
 			return ErrSharedCache
@@ -99,17 +107,8 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 	firstCache := !s.cached && want.nodes > 0
 	s.cached = want.nodes > 0
 	s.mu.Unlock()
-	for region := 1; region <= want.regions; region++ {
-		if err := s.startNodes(region, want.nodes); err != nil {
-			return err
-		}
-	}
-	for region := 1; region <= want.regions; region++ {
-		err := s.protectKeys(ctx, region) // before the queues look for their rules
-		err = firstError(err, s.startWebs(region, want.webs), s.fill(region, roleEdge, want.edges, edgePort, s.edgeArgs))
-		if err = firstError(err, s.startWorkers(region, want.workers)); err != nil {
-			return err
-		}
+	if err := s.startProcesses(want); err != nil {
+		return err
 	}
 	if err := s.prepare(added); err != nil {
 		return err
@@ -117,7 +116,7 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 	if err := s.WaitCache(ctx); err != nil {
 		return err
 	}
-	if err := s.Configure(ctx); err != nil {
+	if err := s.mirrorSessions(ctx); err != nil {
 		return err
 	}
 	if err := s.prepare(0); err != nil {
@@ -129,12 +128,38 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 	if err := s.WaitPages(ctx); err != nil {
 		return err
 	}
+	if err := s.startGeoDNS(ctx); err != nil {
+		return err
+	}
+	if err := s.waitDNS(ctx); err != nil {
+		return err
+	}
 	if err := s.Reshard(ctx, want.shards); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stage = number
+	return nil
+}
+
+// startProcesses starts the nodes, web servers, edges and workers that a stage adds.
+func (s *Stack) startProcesses(want Stage) error {
+	for region := 1; region <= want.regions; region++ {
+		if err := s.startNodes(region, want.nodes); err != nil {
+			return err
+		}
+	}
+
+	for region := 1; region <= want.regions; region++ {
+		err := firstError(s.startWebs(region, want.webs), s.fill(region, roleEdge, want.edges, edgePort, s.edgeArgs))
+		if err == nil && want.workers {
+			err = s.startWorkers(region)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -79,6 +79,9 @@ func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 	c := &http.Client{Timeout: 2 * time.Second}
 	defer c.CloseIdleConnections()
 	err := until(ctx, p.Name+" to respond", func() bool {
+		if p.Retired() {
+			return true
+		}
 		resp, err := c.Get("http://" + p.Addr + path)
 		if err != nil {
 			return false

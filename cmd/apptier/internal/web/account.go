@@ -42,10 +42,7 @@ func (s *Server) signedIn(r *http.Request) (session.Session, error) {
 	if t == "" {
 		return session.Session{}, errSignIn
 	}
-	v, err := s.Sessions.Lookup(r.Context(), t)
-	if errors.Is(err, session.ErrNone) {
-		err = errSignIn
-	}
+	v, err := s.findSession(r.Context(), t)
 	if err == nil {
 		s.Shop.Seen(v.User)
 	}
@@ -76,11 +73,11 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || !session.CheckPassword(a.Password, r.FormValue("password")) {
 		return s.loginForm(w, r, http.StatusForbidden, "Incorrect name or password.")
 	}
-	t, err := s.Sessions.Begin(r.Context(), session.Session{User: a.ID, Handle: a.Handle, Hue: a.Hue, Generation: a.Generation}, token(r))
+	t, err := s.startSession(r.Context(), a, token(r))
 	if err != nil {
 		return err
 	}
-	setToken(w, t, int(s.Sessions.TTL.Seconds()))
+	setToken(w, t, int(s.Signer.TTL.Seconds()))
 	http.Redirect(w, r, local(r.FormValue("next")), http.StatusSeeOther)
 	return nil
 }
@@ -95,7 +92,7 @@ func local(path string) string {
 
 func (s *Server) logout(w http.ResponseWriter, r *http.Request) error {
 	if t := token(r); t != "" {
-		if err := s.Sessions.End(r.Context(), t); err != nil {
+		if err := s.endSession(r.Context(), t); err != nil {
 			return err
 		}
 	}
@@ -109,7 +106,7 @@ func (s *Server) logoutEverywhere(w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	if err := s.Shop.EndSessions(r.Context(), who.User); err != nil {
+	if err := s.endAllSessions(r.Context(), who.User); err != nil {
 		return err
 	}
 	setToken(w, "", -1)

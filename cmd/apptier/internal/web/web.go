@@ -1,5 +1,5 @@
 // Package web is one web server of Darkroom: pages rendered from package shop's
-// answers, with sessions from package session, so that any server serves any user.
+// answers, with sessions from the cache (sessions.go), so that any server serves any user.
 //
 // A request passes cross-origin protection, finds its handler in the list of
 // routes, which asks the shop and renders a template; what the shop says it has not
@@ -40,9 +40,10 @@ var static embed.FS
 type Server struct {
 	Name     string // told in the footer and by X-Served-By
 	Shop     *shop.Shop
-	DB       *database.DB   // for figures
-	Client   *client.Client // nil: there is no cache
-	Sessions *session.Store
+	DB       *database.DB                      // for figures
+	Client   *client.Client                    // nil: there is no cache
+	Sessions *client.Sessions[session.Session] // nil: there is no cache
+	Signer   session.Signer
 	Log      *slog.Logger
 	Metrics  *metrics.Metrics
 	Faults   bool // /internal/fault is open
@@ -111,16 +112,11 @@ func (s *Server) Handler() (http.Handler, error) {
 // Drain has health checks fail from now on, so that the front sends nobody.
 func (s *Server) Drain() { s.draining.Store(true) }
 
-// slow requests are logged, and all that change something; of the rest metrics tell enough.
-const slow = time.Second
-
 // observe measures what answers a route.
 func (s *Server) observe(route string, next http.Handler) http.Handler {
 	return request.Observe(next, func(r *http.Request, status int, took time.Duration) {
 		s.Metrics.Request(route, status, took)
-		if r.Method != http.MethodGet && r.Method != http.MethodHead || took >= slow {
-			s.Log.InfoContext(r.Context(), "request", "method", r.Method, "path", r.URL.Path, "status", status, "took", took)
-		}
+		request.Log(s.Log, r, status, took)
 	})
 }
 

@@ -1,0 +1,128 @@
+package logs
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// MaxEntries is the number of lines that a search returns at most.
+	MaxEntries = 200
+	// Timeout limits a search.
+	Timeout = 2 * time.Second
+)
+
+// Query selects lines. Empty strings match every line.
+type Query struct {
+	Request string
+	Level   slog.Level // the lowest
+	Process string     // a name such as "web-1", or a role such as "web"
+	Text    string     // a part of the message or of a field, in any case
+}
+
+// Result holds the newest lines that match a query.
+type Result struct {
+	Entries  []Entry // oldest first
+	More     bool    // older lines match too
+	TimedOut bool    // some lines were not searched
+}
+
+// Search reads the logs in a directory.
+func Search(ctx context.Context, dir string, q Query) (r Result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return r, err
+	}
+
+	q.Text = strings.ToLower(q.Text)
+	for _, f := range files {
+		process, isLog := strings.CutSuffix(f.Name(), current)
+		if !isLog || q.Process != "" && !strings.HasPrefix(process+"-", q.Process+"-") {
+			continue
+		}
+
+		text, err := readLog(filepath.Join(dir, process))
+		if err != nil {
+			return r, err
+		}
+		r.Entries = append(r.Entries, q.newest(ctx, process, text)...)
+		if r.TimedOut = ctx.Err() != nil; r.TimedOut {
+			break
+		}
+	}
+
+	slices.SortStableFunc(r.Entries, func(a, b Entry) int { return a.Time.Compare(b.Time) })
+	r.More = len(r.Entries) > MaxEntries
+	r.Entries = r.Entries[max(0, len(r.Entries)-MaxEntries):]
+	return r, nil
+}
+
+// readLog returns both files of a process, oldest first.
+func readLog(base string) ([]byte, error) {
+	// In this order, a rotation between the two reads loses nothing: it only makes the second read return the same file.
+	newer, newerInfo, err := readEnd(base + current)
+	if err != nil {
+		return nil, err
+	}
+	older, olderInfo, err := readEnd(base + previous)
+	if os.SameFile(newerInfo, olderInfo) {
+		return older, err
+	}
+	return append(older, newer...), err
+}
+
+// readEnd returns up to MaxFile bytes, because a file from an earlier release can be larger. A missing file is empty.
+func readEnd(path string) ([]byte, os.FileInfo, error) {
+	f, err := os.Open(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil, nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	defer f.Close()
+
+	info, err := f.Stat()
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-MaxFile), MaxFile))
+	return b, info, err
+}
+
+// newest returns the last matching lines in their order. It returns one more than MaxEntries, to show that there are more.
+func (q Query) newest(ctx context.Context, process string, text []byte) (found []Entry) {
+	for _, line := range slices.Backward(bytes.Split(text, []byte("\n"))) {
+		if len(found) > MaxEntries || ctx.Err() != nil {
+			break
+		}
+		if len(line) == 0 || !bytes.Contains(line, []byte(q.Request)) { // this test is much cheaper than parsing
+			continue
+		}
+		if e := parse(process, line); q.matches(e) {
+			found = append(found, e)
+		}
+	}
+	slices.Reverse(found)
+	return found
+}
+
+// matches is called for lines that contain q.Request. A cache node has that ID only as part of a client's name.
+func (q Query) matches(e Entry) bool {
+	if e.Level < q.Level || q.Request != "" && e.Request != "" && e.Request != q.Request {
+		return false
+	}
+
+	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Text) }
+	return has(e.Message) || has(e.Request) || slices.ContainsFunc(e.Fields, func(f Field) bool { return has(f.Key + "=" + f.Value) })
+}
