@@ -149,8 +149,16 @@ func (srv *Server) newRecorder() *recorder.Recorder {
 		Node: recorderNode{srv}, Config: srv.config, Keyspace: srv.ks, Table: srv.table, Stats: srv.stats,
 		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups,
 		Mirrors: srv.mirrors.Figures, Logger: srv.logger, EventFile: srv.eventFile, Keys: srv.encryption.Ring(),
-		Version: Version, Started: srv.started, Now: srv.Now, Shards: srv.cluster.traffic,
+		Version: Version, Started: srv.started, Now: srv.Now, Shards: srv.cluster.traffic, Databases: srv.databases,
 	})
+}
+
+// databases returns the statistics of the whole cluster's databases.
+func (srv *Server) databases() []store.DBStats {
+	if shards := srv.cluster.shards; shards != nil {
+		return shards.Databases("")
+	}
+	return srv.ks.Stats().Databases
 }
 
 // eventFile returns the file for the timeline of events, or "" if the node keeps no data on disk.

@@ -15,6 +15,8 @@ type Explanation struct {
 	Record *KeyRecords `json:"record,omitempty"` // nil if the key exists or removals are not recorded
 	Mirror *KeyMirror  `json:"mirror,omitempty"` // nil unless another cluster made the last change
 
+	OtherDBs []int `json:"other_dbs,omitempty"` // that have a key of this name, if this one is missing
+
 	Facts    []Fact   `json:"facts"`    // the fields above as text
 	Warnings []string `json:"warnings"` // reasons why the explanation may be incomplete
 	Withheld []string `json:"withheld"` // commands that the user may not run

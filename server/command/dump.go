@@ -21,7 +21,7 @@ var dumpCommands = []Command{
 		Name: "RESTORE", Group: "generic", Since: "2.6.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  restoreSyntax,
 		Summary: "Creates a key from a DUMP payload produced by this server or by Redis.",
-		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
+		Flags:   Write | DenyOOM | Chooses | Removes, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
 		Notes:      []string{"The IDLETIME and FREQ options are accepted but ignored. This server does not save or restore access statistics."},
 	},

@@ -5,13 +5,13 @@ var expireCommands = []Command{
 		Name: "EXPIRE", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key seconds [condition: NX | XX | GT | LT]",
 		Summary: "Sets a key's time to live in seconds.",
-		Flags:   Write | Fast, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(ex),
+		Flags:   Write | Fast | Removes, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(ex),
 	},
 	{
 		Name: "EXPIREAT", Group: "generic", Since: "1.2.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-seconds [condition: NX | XX | GT | LT]",
 		Summary: "Makes a key expire at the given Unix timestamp (in seconds).",
-		Flags:   Write | Fast, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(exat),
+		Flags:   Write | Fast | Removes, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(exat),
 	},
 	{
 		Name: "EXPIRETIME", Group: "generic", Since: "7.0.0", Complexity: "O(1)",
@@ -29,13 +29,13 @@ var expireCommands = []Command{
 		Name: "PEXPIRE", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key milliseconds [condition: NX | XX | GT | LT]",
 		Summary: "Sets a key's time to live in milliseconds.",
-		Flags:   Write | Fast, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(px),
+		Flags:   Write | Fast | Removes, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(px),
 	},
 	{
 		Name: "PEXPIREAT", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-milliseconds [condition: NX | XX | GT | LT]",
 		Summary: "Makes a key expire at the given Unix timestamp (in milliseconds).",
-		Flags:   Write | Fast, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(pxat),
+		Flags:   Write | Fast | Removes, Keys: key(RW | Update), NoOp: ifAbsent, Run: expireIn(pxat),
 	},
 	{
 		Name: "PEXPIRETIME", Group: "generic", Since: "7.0.0", Complexity: "O(1)",

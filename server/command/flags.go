@@ -76,6 +76,8 @@ const (
 	// Claims: stores a lease for a missing key, unless memory is exhausted. A cluster that may be full
 	// must therefore run it speculatively.
 	Claims
+	// Removes: may remove or replace whole keys, whatever they hold. See Removals.
+	Removes
 )
 
 // flagNames are the names that COMMAND INFO gives, in its order. Flags that are

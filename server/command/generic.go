@@ -16,7 +16,7 @@ var genericCommands = []Command{
 		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys; a large value is freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and returns the number deleted.",
-		Flags:   Write, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: del,
+		Flags:   Write | Removes, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: del,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
@@ -67,7 +67,7 @@ var genericCommands = []Command{
 		Name: "UNLINK", Group: "generic", Since: "4.0.0", Complexity: "O(N) where N is the number of keys; values are freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and frees their values in the background.",
-		Flags:   Write | Fast, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: unlink,
+		Flags:   Write | Fast | Removes, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: unlink,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 }
@@ -135,6 +135,10 @@ func readCopyOptions(c *Call) (to *store.DB, replace, ok bool) {
 func (c *Command) DeletesKeys() bool {
 	return c.Group == "generic" && (c.Name == "DEL" || c.Name == "UNLINK")
 }
+
+// DelRenamed is how a log spells the DEL of a key that was renamed into another partition. It changes only the cause in
+// the key's removal record. Command names ignore case, so older releases and Redis replicas apply it as DEL.
+const DelRenamed = "dEL"
 
 func del(c *Call) { c.remove(c.settings().LazyDel) }
 
@@ -245,9 +249,12 @@ func (c *Call) remove(lazy bool) {
 	shortens := c.Kept && c.Scripted && len(c.Args) > 2
 	for key := range c.eachKey(1) {
 		gone := false
-		if lazy {
+		switch {
+		case string(c.Args[0]) == DelRenamed:
+			gone = c.DB.DeleteAs(key, store.CauseRenamed)
+		case lazy:
 			gone = c.DB.Unlink(key)
-		} else {
+		default:
 			gone = c.DB.Delete(key)
 		}
 		if gone {

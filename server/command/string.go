@@ -16,7 +16,7 @@ var stringCommands = []Command{
 		Name: "GETDEL", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key",
 		Summary: "Returns the string stored at a key and deletes the key.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: getDel,
+		Flags:   Write | Fast | Removes, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: getDel,
 	},
 	{
 		Name: "GETEX", Group: "string", Since: "6.2.0", Complexity: "O(1)",

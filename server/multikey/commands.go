@@ -163,8 +163,12 @@ func (ownedBytes) Release()        {}
 func write(c *command.Call) {
 	key, packed := c.Args[1], c.Args[2]
 	if len(packed) == 0 {
-		c.DB.Delete(key)
-		c.Instead = [][]byte{[]byte("DEL"), key}
+		name, cause := "DEL", store.CauseDeleted
+		if slices.ContainsFunc(c.Args[3:], func(event []byte) bool { return string(event) == "rename_from" }) {
+			name, cause = command.DelRenamed, store.CauseRenamed
+		}
+		c.DB.DeleteAs(key, cause)
+		c.Instead = [][]byte{[]byte(name), key}
 	} else if err := unpack(c, c.DB, key, packed); err != nil {
 		c.Out.Error(command.ErrBadFormat)
 		return

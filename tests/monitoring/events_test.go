@@ -120,3 +120,59 @@ func TestAStandaloneNodeKeepsItsTimelineAcrossARestart(t *testing.T) {
 		t.Errorf("a user who may not run NODE EVENTS sees %s", now)
 	}
 }
+
+func TestTheTimelineNamesTheClientsThatHarmData(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		c.Start(3)
+		admin := harness.DialWire(t, c.Nodes[0].Addr())
+		as := func(user string) *harness.Wire {
+			harness.Expect(t, admin, "ACL SETUSER "+user+" on nopass ~* +@all", "OK")
+			time.Sleep(time.Second)
+			w := harness.DialWire(t, c.Nodes[1].Addr())
+			harness.Expect(t, w, "AUTH "+user+" x", "OK")
+			return w
+		}
+		const keys = 1500
+		fill := func() {
+			admin.Each(t, keys, "SET session:%d v")
+			time.Sleep(2 * time.Second)
+		}
+
+		// A consumer deletes as many keys as the jobs below, but a producer replaces them.
+		consumer := as("consumer")
+		for range 5 {
+			admin.Each(t, 500, "SET job:%d v")
+			consumer.Each(t, 500, "DEL job:%d")
+			time.Sleep(500 * time.Millisecond)
+		}
+
+		for user, command := range map[string]string{"unlinks": "UNLINK session:%d", "expires": "EXPIRE session:%d 0"} {
+			fill()
+			as(user).Each(t, keys, command)
+			time.Sleep(3 * time.Second)
+		}
+		fill()
+		as("scripts").DoArgs(t, "EVAL", "for _, key in ipairs(redis.call('KEYS', 'sess*')) do redis.call('DEL', key) end", "0")
+		time.Sleep(3 * time.Second)
+
+		const payload = "\x00\xc0\n\t\x00\xbem\x06\x89Z(\x00\n" // of the number 10
+		if reply := as("restores").DoArgs(t, "RESTORE", "k", "0", payload, "REPLACE"); reply != "OK" {
+			t.Fatal(reply)
+		}
+		harness.Expect(t, as("pauses"), "CLIENT PAUSE 100 WRITE", "OK")
+		time.Sleep(3 * time.Second)
+
+		events := timelineOf(c.Nodes[2])
+		for text, want := range map[string]string{"deleted many keys": "expires scripts unlinks", "a restore replaced": "restores", "CLIENT PAUSE": "pauses"} {
+			var users []string
+			for _, e := range eventsWith(events, text) {
+				if e.Client != "" {
+					users = append(users, e.User)
+				}
+			}
+			if slices.Sort(users); strings.Join(users, " ") != want {
+				t.Errorf("%q names %q, want %q", text, users, want)
+			}
+		}
+	})
+}

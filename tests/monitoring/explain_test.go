@@ -96,3 +96,42 @@ func explanationsSurviveAFailover(t *testing.T, c *testcluster.InProcess) {
 	c.Await("the new node leads partitions", func() bool { return c.PartitionsLed(2) > 0 })
 	check()
 }
+
+func TestExplainFindsRenamedKeysAndOtherDatabases(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		c.Start(3)
+		w := harness.DialWire(t, c.Nodes[0].Addr())
+		explain := func(key string, may func(string) bool) *activity.Explanation {
+			t.Helper()
+			x, err := c.Nodes[1].Explain(0, []byte(key), may)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return x
+		}
+		all := func(string) bool { return true }
+
+		const renames = 30 // most cross partitions
+		for i := range renames {
+			harness.Expect(t, w, fmt.Sprintf("SET old:%d v", i), "OK", fmt.Sprintf("RENAME old:%d new:%[1]d", i), "OK")
+		}
+
+		harness.Expect(t, w, "SELECT 3", "OK", "SET page v", "OK")
+		if x := explain("page", all); !strings.Contains(fmt.Sprint(x.Facts), "database 3 has a key of this name") {
+			t.Errorf("got %v", x.Facts)
+		}
+		if x := explain("page", func(command string) bool { return command != "SELECT 3" }); len(x.OtherDBs) > 0 {
+			t.Errorf("a user who may not select it learns of %v", x.OtherDBs)
+		}
+
+		// After the failover, some answers come from replicas that know the rename only from their log.
+		time.Sleep(time.Second)
+		c.Nodes[0].Node().Close()
+		time.Sleep(10 * time.Second)
+		for i := range renames {
+			if x := explain(fmt.Sprint("old:", i), all); x.Record.Last == nil || x.Record.Last.Cause != "renamed" {
+				t.Errorf("got %v", x.Facts)
+			}
+		}
+	})
+}

@@ -50,6 +50,7 @@ type Member interface {
 // Timeline is the part of recorder.Recorder that batches use.
 type Timeline interface {
 	NoteDeletion(recorder.Caller, recorder.Deletion)
+	NoteRemovals(by recorder.Caller, db int, removed, replaced int64)
 	NotePrefixRule(by recorder.Caller, args [][]byte)
 }
 

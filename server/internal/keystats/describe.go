@@ -59,6 +59,9 @@ func describe(x *activity.Explanation) (facts []activity.Fact) {
 			add("records", "go back to %s", when(r.Since))
 		}
 	}
+	for _, db := range x.OtherDBs {
+		add("elsewhere", "database %d has a key of this name", db)
+	}
 	switch m := x.Mirror; {
 	case m != nil && m.Time > 1:
 		add("mirror", "last changed at %s by %s", timestamp(m.Time), m.From)

@@ -41,6 +41,8 @@ type testimony struct {
 	Record *activity.KeyRecords `json:"record"`
 	Mirror *activity.KeyMirror  `json:"mirror"`
 
+	OtherDBs []int `json:"other_dbs"`
+
 	// These are set for a missing key that a colocation rule has moved: see store.Keyspace.FormerHistory.
 	MovedBy int64                `json:"moved_by"`
 	Former  *activity.KeyRecords `json:"former"`
@@ -76,6 +78,7 @@ func (r *Reporter) Explain(db int, key []byte, may func(command string) bool) (*
 		first := list[0]
 		x.State, x.Rule, x.Policy, x.Value, x.Record = first.State, first.Rule, first.Policy, first.Value, bestRecords(list)
 		x.Mirror = first.Mirror
+		x.OtherDBs = slices.DeleteFunc(first.OtherDBs, func(other int) bool { return other != 0 && !may("SELECT "+strconv.Itoa(other)) })
 		if first.MovedBy != 0 && x.Record != nil {
 			x.Record = acrossMove(x.Record, former, first.MovedBy)
 		}
@@ -226,6 +229,12 @@ func (r *Reporter) testify(q keyQuery) *testimony {
 		t.Value = &activity.KeyValue{Type: in.Kind.String(), Bytes: in.Bytes, Length: knownLength(in.Length), ExpiresAt: in.ExpireAt, Evictable: in.Evictable}
 		return t
 	}
+	for db := range ks.Databases() {
+		if db != q.DB && ks.Inspect(db, q.Key, r.o.Now().UnixMilli()).Exists {
+			t.OtherDBs = append(t.OtherDBs, db)
+		}
+	}
+
 	former, movedBy := ks.FormerHistory(q.DB, q.Key)
 	t.Record, t.Former, t.MovedBy = recordsOf(in.History), recordsOf(former), movedBy
 	return t

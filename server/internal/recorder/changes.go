@@ -37,10 +37,10 @@ func (r *Recorder) NoteDeletion(by Caller, d Deletion) {
 	r.note(by, e)
 }
 
-// NoteChange records a change of the configuration. Only detail may contain user data, and neither text a secret.
+// NoteChange records an administrative action. Only detail may contain user data, and neither text a secret.
 func (r *Recorder) NoteChange(by Caller, kind, text, detail string) {
 	e := report(kind, "%s", text)
-	e.Detail = detail
+	e.Detail, e.Problem = detail, kind == activity.KindFailover
 	r.note(by, e)
 }
 

@@ -44,12 +44,16 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 func (r *Recorder) noteEvents(was, now *counters) {
 	r.noteEvictions(now)
 	r.noteRefusals(now)
+	r.readSizes()
 	r.noteOverload(now.at, now.usage.Overload)
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
 		noteTopology(&r.events, now.at, node.ID(), r.topology, topology)
 		r.topology = topology
 		r.failovers.note(&r.events, now.at, node.Failovers())
+		if leader := node.MetaLeader(); leader != "" && len(topology.Partitions) > 0 {
+			r.losses.note(&r.events, now.at, node.Meta().Lost, leader == node.ID())
+		}
 		r.noteOutages(now.at)
 		r.noteDiskSpace(now.at, node.DiskSpace())
 		r.mirrors.note(&r.events, now.at, r.o.Mirrors())

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
@@ -78,4 +79,15 @@ func TestDeletionsAreLoggedAtLevelWarning(t *testing.T) {
 	if !strings.Contains(log.String(), "what=FLUSHALL user=ann client=10.0.0.1:7") {
 		t.Errorf("log %q", log.String())
 	}
+}
+
+func TestRecreatedPartitionsAreReportedOnce(t *testing.T) {
+	var l losses
+	var events activity.Events
+	list := []meta.Loss{{Partition: 0, Epoch: 2}, {Partition: 0, Epoch: 3, From: "a"}, {Partition: 1, Epoch: 2, From: "a"}, {Partition: 2, Epoch: 2}}
+	for i, known := range []int{1, 1, 3, 3} { // the first loss is older than the process
+		l.note(&events, time.Unix(int64(i), 0), list[:known], true)
+	}
+	l.note(&events, time.Unix(5, 0), list, false)
+	expectTexts(t, &events, "partitions restarted from the replicas on a, so acknowledged writes may be lost (2 partitions)")
 }

@@ -49,7 +49,8 @@ type Options struct {
 	Outages *outage.Tracker
 	Shards  interface{ Forwarded() (sent, taken int64) } // nil on a standalone node
 
-	Mirrors func() []mirror.Figures // of this node's senders
+	Databases func() []store.DBStats  // of the whole cluster; it may wait for other nodes
+	Mirrors   func() []mirror.Figures // of this node's senders
 
 	Logger *slog.Logger
 	// EventFile, if set, returns the file that keeps the events across restarts, or "" for none.
@@ -73,6 +74,7 @@ type Recorder struct {
 	commands      commandWindow
 	prefixes      prefixSample
 	lookups       clusterLookups
+	shrinkage     shrinkage
 
 	// Only Record uses these fields.
 	second, ten   counters                  // at the last point of each series
@@ -87,6 +89,7 @@ type Recorder struct {
 	rejected      uint64                // connections refused by maxclients at the last call
 	lastOutage    time.Time             // when an outage last ended
 	failovers     failovers
+	losses        losses
 	mirrors       mirrorStalls
 }
 
@@ -99,4 +102,7 @@ func New(o Options) *Recorder {
 }
 
 // Close saves the events. Record must not be called concurrently or afterwards.
-func (r *Recorder) Close() { r.file.close(&r.events) }
+func (r *Recorder) Close() {
+	r.shrinkage.stop()
+	r.file.close(&r.events)
+}

@@ -25,6 +25,10 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 			return false
 		}
 	}
+	if (err == nil || err == errWorker) && (cmd.Is(command.Removes) || s.batch.InMulti()) {
+		l.countRemovals(s, cmd, args)
+	}
+
 	switch err {
 	case nil:
 		if !s.mayLeadBatch(l, cmd) || !s.srv.mode.collect(s, l, cmd, args) {

@@ -32,6 +32,9 @@ type execContext struct {
 	iteration  atomic.Uint32 // odd while the loop serves a session
 	alarm      *time.Timer   // of its waits for scripts; nil before the first
 
+	removals   command.Removals // of the session at hand, in removalsDB; see countRemovals
+	removalsDB int
+
 	largeRequest, largeReply int // sizes above which commands are logged
 
 	probesStripes bool // see checkStripes
@@ -202,6 +205,7 @@ func (l *execContext) endServe(s *session, mark, used, size int) {
 	if l.skipsCommit && !s.push.Holds() {
 		c.SkipCommit()
 	}
+	l.reportRemovals(s)
 	s.submit(l)
 	if s.push.Holds() && !s.wait.owesReply() {
 		s.push.Release(c.Out())

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // This file describes a session's commands for the timeline of events, which package recorder keeps.
@@ -23,6 +24,31 @@ func (s *session) actor() recorder.Caller {
 func (s *session) noteFlush(cmd *command.Command, args [][]byte) {
 	if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
 		s.srv.recorder.NoteDeletion(s.actor(), d)
+	}
+}
+
+// countRemovals counts the keys that a command or a transaction is about to remove. A pipeline reports them together.
+func (l *execContext) countRemovals(s *session, cmd *command.Command, args [][]byte) {
+	var own command.Removals
+	for _, q := range s.batch.CallsOf(new([1]request.Call), cmd, args) {
+		own.Add(q.Cmd, q.Args)
+	}
+	if !own.IsCleanup() {
+		return
+	}
+
+	if db := s.caller.DB(); db != l.removalsDB {
+		l.reportRemovals(s)
+		l.removalsDB = db
+	}
+	l.removals.Removed += own.Removed
+	l.removals.Replaced += own.Replaced
+}
+
+func (l *execContext) reportRemovals(s *session) {
+	if r := &l.removals; r.IsCleanup() {
+		s.srv.recorder.NoteRemovals(s.actor(), l.removalsDB, r.Removed, r.Replaced)
+		*r = command.Removals{}
 	}
 }
 
@@ -59,18 +85,22 @@ var recordedChanges = map[string]struct {
 	kind, text string
 	first, end int
 }{
-	"ACL SETUSER":    {activity.KindSetting, "ACL SETUSER created or changed a user", 2, 3},
-	"ACL DELUSER":    {activity.KindSetting, "ACL DELUSER deleted users", 2, 32},
-	"ACL LOAD":       {activity.KindSetting, "ACL LOAD replaced the users", 2, 2},
-	"FUNCTION FLUSH": {activity.KindSetting, "FUNCTION FLUSH deleted all functions", 2, 2},
-	"REPLICAOF":      {activity.KindSetting, "REPLICAOF changed the node's primary", 1, 3},
-	"SLAVEOF":        {activity.KindSetting, "SLAVEOF changed the node's primary", 1, 3},
-	"MIRROR ADD":     {activity.KindMirror, "MIRROR ADD started a mirror", 2, 4},
-	"MIRROR DEL":     {activity.KindMirror, "MIRROR DEL stopped a mirror", 2, 3},
-	"MIRROR RESYNC":  {activity.KindMirror, "MIRROR RESYNC restarted a mirror", 2, 3},
+	"ACL SETUSER":       {activity.KindSetting, "ACL SETUSER created or changed a user", 2, 3},
+	"ACL DELUSER":       {activity.KindSetting, "ACL DELUSER deleted users", 2, 32},
+	"ACL LOAD":          {activity.KindSetting, "ACL LOAD replaced the users", 2, 2},
+	"FUNCTION FLUSH":    {activity.KindSetting, "FUNCTION FLUSH deleted all functions", 2, 2},
+	"REPLICAOF":         {activity.KindSetting, "REPLICAOF changed the node's primary", 1, 3},
+	"SLAVEOF":           {activity.KindSetting, "SLAVEOF changed the node's primary", 1, 3},
+	"CLIENT PAUSE":      {activity.KindLatency, "CLIENT PAUSE made clients wait", 2, 4},
+	"CLIENT UNPAUSE":    {activity.KindLatency, "CLIENT UNPAUSE ended a pause", 2, 2},
+	"NODE RECOVER":      {activity.KindFailover, "a forced recovery gave up nodes, so acknowledged writes may be lost", 2, 32},
+	"NODE RECOVERSAVED": {activity.KindFailover, "a forced recovery restarted partitions, so acknowledged writes may be lost", 2, 3},
+	"MIRROR ADD":        {activity.KindMirror, "MIRROR ADD started a mirror", 2, 4},
+	"MIRROR DEL":        {activity.KindMirror, "MIRROR DEL stopped a mirror", 2, 3},
+	"MIRROR RESYNC":     {activity.KindMirror, "MIRROR RESYNC restarted a mirror", 2, 3},
 }
 
-// recordChanges wraps the handlers of the commands that change the configuration. parent precedes their names.
+// recordChanges wraps the handlers of the commands in recordedChanges, and of CONFIG SET. parent precedes their names.
 func recordChanges(parent string, rows []local) []local {
 	for i := range rows {
 		name, run := parent+rows[i].Name, rows[i].run
