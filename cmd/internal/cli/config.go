@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -114,7 +115,7 @@ func (l origins) writeTable(w io.Writer, _ style) error {
 		if o.Changed() {
 			standard = orDash(o.Default)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", o.Name, orDash(o.Value), o.From, standard)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", o.Name, orDash(o.Value), activity.Text(o.From), standard)
 	}
 	return t.Flush()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -153,17 +154,17 @@ func (d *configDiff) writeTable(w io.Writer, _ style) error {
 		}
 	}
 	for _, f := range d.Restart {
-		fmt.Fprintf(t, "warning: %s\n  fix: %s\n", f.What, f.Remedy)
+		fmt.Fprintf(t, "warning: %s\n  fix: %s\n", activity.Text(f.What), activity.Text(f.Remedy))
 	}
 	for _, f := range d.Overridden {
 		level := "warning"
 		if f.Routine {
 			level = "note"
 		}
-		fmt.Fprintf(t, "%s: %s\n  fix: %s\n", level, f.What, f.Remedy)
+		fmt.Fprintf(t, "%s: %s\n  fix: %s\n", level, activity.Text(f.What), activity.Text(f.Remedy))
 	}
 	for _, node := range slices.Sorted(maps.Keys(d.Unchecked)) {
-		fmt.Fprintf(t, "not checked: %s: %s\n", node, d.Unchecked[node])
+		fmt.Fprintf(t, "not checked: %s: %s\n", node, activity.Text(d.Unchecked[node]))
 	}
 	return t.Flush()
 }

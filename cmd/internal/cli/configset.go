@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -113,9 +114,9 @@ func (c *configSet) set() error {
 	c.outcome.State = "applied"
 	fmt.Fprintln(c.std.out)
 	for _, p := range c.plans {
-		fmt.Fprintf(c.std.out, "%s: %s\n", p.Node, p.save())
+		fmt.Fprintf(c.std.out, "%s: %s\n", p.Node, activity.Text(p.save()))
 		for _, fix := range p.Fixes {
-			fmt.Fprintf(c.std.out, "  fix: %s\n", fix)
+			fmt.Fprintf(c.std.out, "  fix: %s\n", activity.Text(fix))
 		}
 	}
 	c.writeRestarts(all.status != nil)
@@ -169,7 +170,7 @@ func (c *configSet) writePlans() error {
 	for _, p := range c.plans {
 		for _, warning := range append([]string{p.Eviction}, p.Warnings...) {
 			if warning != "" {
-				fmt.Fprintf(t, "warning: %s: %s\n", p.Node, warning)
+				fmt.Fprintf(t, "warning: %s: %s\n", p.Node, activity.Text(warning))
 			}
 		}
 	}

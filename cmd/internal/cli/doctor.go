@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/remedy"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -112,11 +113,11 @@ func (d *diagnosis) writeTable(w io.Writer, look style) error {
 	for _, f := range d.Findings {
 		if f.About != about {
 			about = f.About
-			fmt.Fprintf(w, "%s\n", look.paint(bold, about))
+			fmt.Fprintf(w, "%s\n", look.paint(bold, activity.Text(about)))
 		}
-		fmt.Fprintf(w, "  %s%s %s\n", look.paint(colours[f.Level], f.Level), strings.Repeat(" ", len(levelWarning)-len(f.Level)), f.What)
+		fmt.Fprintf(w, "  %s%s %s\n", look.paint(colours[f.Level], f.Level), strings.Repeat(" ", len(levelWarning)-len(f.Level)), activity.Text(f.What))
 		if f.Remedy != "" {
-			fmt.Fprintf(w, "          fix: %s\n", f.Remedy)
+			fmt.Fprintf(w, "          fix: %s\n", activity.Text(f.Remedy))
 		}
 		if f.Level != levelOK {
 			bad++

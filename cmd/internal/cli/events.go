@@ -25,8 +25,8 @@ func newEventsCommand() *cobra.Command {
 		Use:   "events",
 		Short: "Show what has happened to the cluster and its data",
 		Long: `Show the timeline of a node or its whole cluster, oldest first: failovers, changes of settings,
-bulk deletions, periods of refused writes, latency spikes and stalled mirrors. An event that a
-client caused names its user and address. Times are in this machine's time zone.`,
+bulk deletions and restores, recoveries, pauses, periods of refused writes, latency spikes and
+stalled mirrors. An event that a client caused names its user and address. Times are in UTC.`,
 		Example: `  cached events --since 1h
   cached events --kind deletion`,
 		Args: cobra.NoArgs,
@@ -69,7 +69,7 @@ func (events timeline) writeTable(out io.Writer, look style) error {
 		return err
 	}
 	w := table(out)
-	fmt.Fprintln(w, "TIME\tKIND\tREPORTED BY\tEVENT")
+	fmt.Fprintln(w, "TIME (UTC)\tKIND\tREPORTED BY\tEVENT")
 	for _, e := range events {
 		text := e.Text
 		if e.Detail != "" {
@@ -81,7 +81,7 @@ func (events timeline) writeTable(out io.Writer, look style) error {
 		if text = activity.Text(text); e.Problem {
 			text = look.paint(yellow, text)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", time.UnixMilli(e.Time).Format(time.DateTime), activity.Text(e.Kind), orDash(activity.Text(e.Nodes)), text)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", time.UnixMilli(e.Time).UTC().Format(time.DateTime), activity.Text(e.Kind), orDash(e.Nodes), text)
 	}
 	return w.Flush()
 }

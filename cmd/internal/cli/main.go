@@ -135,7 +135,7 @@ func execute(root *cobra.Command, args []string, stderr io.Writer) (exit int) {
 		if t := targetOf(cmd); t != nil {
 			message = t.runnable(message, remedy.In(err)...)
 		}
-		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), message)
+		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), escapeLines(message))
 		return exitFailed
 	}
 	fmt.Fprintf(stderr, "%s: %v\n\n", cmd.CommandPath(), redactURLs(err))

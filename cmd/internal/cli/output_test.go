@@ -45,3 +45,17 @@ func TestToolsTellPeopleAndPrograms(t *testing.T) {
 		t.Errorf("after all that %s keys are there, and one was", got)
 	}
 }
+
+func TestReportsEscapeTheTextOfUsers(t *testing.T) {
+	const name = "x\x1b[2J\nok\u202e"
+	found := []finding{{Level: levelWarning, About: name, What: name, Remedy: name}}
+	for _, r := range []report{&diagnosis{Findings: found}, origins{{Name: "dir", Value: name, From: name}}} {
+		var out strings.Builder
+		if err := r.writeTable(&out, style{}); err != nil {
+			t.Fatal(err)
+		}
+		if text := out.String(); strings.ContainsAny(text, "\x1b\u202e") || strings.Contains(text, "\nok") || !strings.Contains(text, `x\x1b[2J\nok`) {
+			t.Errorf("%T wrote %q", r, text)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/activity"
 )
 
 const (
@@ -193,7 +194,7 @@ func writeNotes(w io.Writer, notes []string) {
 
 func writeProblems(w io.Writer, problems []cluster.Problem, look style) {
 	for _, p := range problems {
-		fmt.Fprintf(w, "\n%s %s\n  fix: %s\n", look.mark(p.Down), p.What, p.Remedy)
+		fmt.Fprintf(w, "\n%s %s\n  fix: %s\n", look.mark(p.Down), activity.Text(p.What), activity.Text(p.Remedy))
 	}
 }
 

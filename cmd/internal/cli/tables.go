@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cmd/internal/progress"
+	"github.com/cachedserver/cached/server/activity"
 )
 
 // style is how what is written will be read.
@@ -187,11 +188,21 @@ func replica(r cluster.ReplicaStatus) string {
 	return fmt.Sprintf("%s (%s, %d)", r.Node, r.Role, r.Lag)
 }
 
+// orDash returns the cell of a table for any text.
 func orDash(s string) string {
 	if s == "" {
 		return "-"
 	}
-	return s
+	return activity.Text(s)
+}
+
+// escapeLines escapes the control characters in a message, other than its line breaks.
+func escapeLines(message string) string {
+	lines := strings.Split(message, "\n")
+	for i, line := range lines {
+		lines[i] = activity.Text(line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // size writes bytes for people.

@@ -130,8 +130,8 @@ function drawMemory(m) {
 }
 
 function eventRow(e) {
-  const day = new Date(e.time).toLocaleDateString();
-  const when = day === new Date().toLocaleDateString() ? clock(e.time) : `${day} ${clock(e.time)}`;
+  const [day, time] = new Date(e.time).toISOString().split(/[T.]/);
+  const when = `${new Date().toISOString().startsWith(day) ? '' : `${day} `}${time} UTC`;
   const origin = [e.detail, e.user && `user ${e.user}`, e.client && `from ${e.client}`, e.nodes && `reported by ${e.nodes.replaceAll(',', ', ')}`];
   return [mark(when, 'when'), make('span', {}, mark(e.text, e.problem ? 'bad' : ''), mark(origin.filter(Boolean).join(' · '), 'origin'))];
 }
