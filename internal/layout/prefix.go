@@ -55,6 +55,9 @@ func versionLength[T string | []byte](key T) int {
 	return 0
 }
 
+// EndsInWord reports whether a prefix lacks a final separator, so that it also matches longer words.
+func EndsInWord(prefix string) bool { return prefix != "" && isWordByte(prefix[len(prefix)-1]) }
+
 func isWordByte(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c >= 0x80
 }

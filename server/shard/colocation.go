@@ -63,7 +63,7 @@ func (l *Log) measure(ctx context.Context, p int, match func(key []byte) bool, v
 			if !name.Mark {
 				size.Keys = 1
 			}
-			if name.Evictable && l.Keyspace.IsCache(name.DB) {
+			if name.Evictable && (l.Keyspace.IsCache(name.DB) || l.Keyspace.Policy() == "noeviction") { // then a prefix rule evicts it
 				size.Cached = name.Bytes
 			}
 			visit(name, size)

@@ -21,6 +21,8 @@ const (
 	totalShare = 2
 	// namespaceBytes is the size from which a wide prefix can be recognized as the namespace of unrelated keys.
 	namespaceBytes = 1 << 20
+	// minOpenPrefix is the shortest rule without a separator at its end. The rule for the tag {c} would match "cache:".
+	minOpenPrefix = 3
 )
 
 // SkippedPrefix is a prefix that transactions use, but that is not proposed.
@@ -155,8 +157,10 @@ func (c *prefixChooser) objection(prefix string, size replicas.KeySize) string {
 	switch {
 	case excepted:
 		return "the rules make an exception for them"
+	case len(prefix) < minOpenPrefix && layout.EndsInWord(prefix):
+		return "a rule for so short a name would also match unrelated keys"
 	case size.Cached > bytes/bulkShare: // a rule applies to all databases, and a cache grows until memory is full
-		return "the keys of a cache database have the same prefix"
+		return "cached keys have the same prefix"
 	case c.dataset >= status.SubstantialBytes && bytes > c.dataset/bulkShare:
 		return "they are more than a quarter of the data"
 	case c.dataset == 0:

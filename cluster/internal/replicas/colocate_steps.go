@@ -180,7 +180,7 @@ type KeySize struct {
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
 
-	Cached int64 `json:"cached,omitempty"` // the part of Bytes that is evictable and in a cache database
+	Cached int64 `json:"cached,omitempty"` // the part of Bytes that is evictable by a database rule, or by a prefix rule beside protected keys
 }
 
 // Plus returns the sum of two sizes.
