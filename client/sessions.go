@@ -55,6 +55,10 @@ type SessionPolicy struct {
 	// not fail them. It counts from the start of the outage: later calls make one attempt of at most 500 ms,
 	// until the server replies again. By default, only the client's RetryPolicy applies.
 	Patience time.Duration
+	// Mirrored must be set if clusters that mirror each other both start sessions. Otherwise, a user's first sign-in
+	// in one cluster ends those in the other that have not arrived yet. The store must then be safe from eviction,
+	// because the loss of a key could undo EndAll.
+	Mirrored bool
 }
 
 // Session is one sign-in.
@@ -157,7 +161,11 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	}
 	s.guard.ensure(ctx)
 	life := min(s.policy.TTL, s.policy.MaxAge)
-	if _, err = s.call(ctx, startSession, []string{k.key, k.stamp}, string(b), ms(life), ms(s.policy.MaxAge)); err != nil {
+	start := startSession
+	if s.policy.Mirrored {
+		start = startMirroredSession
+	}
+	if _, err = s.call(ctx, start, []string{k.key, k.stamp}, string(b), ms(life), ms(s.policy.MaxAge)); err != nil {
 		return "", err
 	}
 	return token, nil
@@ -412,6 +420,12 @@ end
 now = math.max(now, math.abs(stamp) + 1)
 redis.call('SET', KEYS[1], string.format('0%.0f', now) .. ':' .. ARGV[1], 'PX', ARGV[2])
 return redis.call('PEXPIRE', KEYS[2], ARGV[3], 'GT')`)
+
+	// startMirroredSession is startSession without needsStamp. Each cluster would create a stamp of its own, and the
+	// later one would replace the other.
+	startMirroredSession = newScript(sessionTime + `
+now = math.max(now, (tonumber(redis.call('GET', KEYS[2])) or 0) + 1)
+return redis.call('SET', KEYS[1], string.format('%.0f', now) .. ':' .. ARGV[1], 'PX', ARGV[2])`)
 
 	// renewSession: the session; the life from now, and that from its beginning, in ms.
 	renewSession = newScript(sessionTime + `

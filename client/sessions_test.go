@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/client/cachetest"
 )
 
 type basket struct{ Items []string }
@@ -246,4 +247,40 @@ func TestReadingASessionCountsNoMiss(t *testing.T) {
 			t.Errorf("keyspace_misses grew from %s to %s", before, after)
 		}
 	})
+}
+
+func TestMirroredSessionsOfOneUserDoNotEndEachOther(t *testing.T) {
+	ctx := timeout(t)
+	var clients [2]*client.Client
+	var stores [2]*client.Sessions[string]
+	var tokens [2]string
+	for i := range stores {
+		clients[i] = cachetest.NewServer(t).Client()
+		stores[i] = client.NewSessions(clients[i], "s", client.Text(), client.SessionPolicy{Mirrored: true, SkipScan: true})
+		token, err := stores[i].Start(ctx, "ann", "")
+		must(t, err)
+		tokens[i] = token
+	}
+	mirror := func() { // the later writes win
+		for key, err := range clients[1].Scan(ctx, "*") {
+			must(t, err)
+			value, err := clients[1].Get(ctx, key)
+			must(t, err)
+			must(t, clients[0].Set(ctx, key, value, time.Hour))
+		}
+	}
+
+	mirror()
+	for _, token := range tokens {
+		_, err := stores[0].Get(ctx, token)
+		must(t, err)
+	}
+
+	must(t, stores[1].EndAll(ctx, "ann"))
+	mirror()
+	for _, token := range tokens {
+		if _, err := stores[0].Get(ctx, token); !errors.Is(err, client.ErrNotFound) {
+			t.Errorf("after EndAll: %v", err)
+		}
+	}
 }
