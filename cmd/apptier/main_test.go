@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -124,14 +125,29 @@ func TestSessionsSurviveARestartOfTheSiteWithTheSameNodes(t *testing.T) {
 	cookie, port := d.signIn(), d.site[strings.LastIndex(d.site, ":")+1:]
 	d.end()
 
-	// One node of three would have no quorum, so it starts empty.
-	for _, run := range []struct{ stage, want string }{{"4", "ingrid"}, {"2", "nobody"}} {
-		d = startUp(t, "--dir", dir, "--stage", run.stage, "--port", port)
-		if who := d.me(cookie); !strings.Contains(who, run.want) {
-			t.Errorf("stage %s: the user is %q, want %s", run.stage, who, run.want)
+	restart := func(stage, want string) {
+		t.Helper()
+		d = startUp(t, "--dir", dir, "--stage", stage, "--port", port)
+		if who := d.me(cookie); !strings.Contains(who, want) {
+			t.Errorf("stage %s: the user is %q, want %s", stage, who, want)
 		}
-		d.end()
+		cookie = d.signIn()
 	}
+	restart("4", "ingrid")
+	if err := up(t.Context(), []string{"--dir", dir, "--port", "0"}, io.Discard); !strings.Contains(fmt.Sprint(err), "another Darkroom") {
+		t.Errorf("a second site in the directory: %v", err)
+	}
+	d.end()
+
+	restart("2", "nobody") // one node of three would have no quorum
+	d.end()
+
+	files, _ := filepath.Glob(filepath.Join(dir, "darkroom.db*"))
+	for _, name := range files {
+		os.Remove(name)
+	}
+	restart("2", "nobody") // the cache belonged to the old database
+	d.end()
 }
 
 // TestUpRunsOnAPlainRedis: pages are the same, and so are the bounds.

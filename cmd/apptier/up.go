@@ -37,6 +37,9 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	if err := workers.Validate(); err != nil {
 		return err
 	}
+	if *cacheDB < 0 {
+		return fmt.Errorf("invalid --cache-db %d; use the number of a database", *cacheDB)
+	}
 	o.CacheDB, o.Workers = *cacheDB, *workers
 
 	switch {

@@ -22,9 +22,6 @@ func region(r *run) error {
 	if err := r.shares(); err != nil {
 		return err
 	}
-	if err := r.signInEverybody(); err != nil {
-		return err
-	}
 	if err := r.changeProfile(); err != nil {
 		return err
 	}
@@ -85,13 +82,6 @@ func (r *run) awaitMirror(region int, written time.Time) error {
 			return fmt.Errorf("%w: the mirror is still %s behind", gaveUp, short(m.Lag))
 		}
 	}
-}
-
-// signInEverybody makes the crowd returning users. It shares a few accounts, and an account's first two sign-ins must not
-// reach different regions within the mirror's lag, because client.Sessions would then end the earlier one.
-func (r *run) signInEverybody() error {
-	_, err := r.signInUsers(database.People())
-	return err
 }
 
 // changeProfile has a tag invalidated, which the mirrors send between the sessions.

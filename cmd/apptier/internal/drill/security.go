@@ -205,7 +205,7 @@ func (r *run) readFiles(c *client.Client, node *stack.Process, names [][]byte) e
 		}
 		return err
 	}
-	err := filepath.WalkDir(filepath.Join(r.stack.Dir, node.Name), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(r.stack.NodeDir(node.Name), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

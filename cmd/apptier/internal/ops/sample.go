@@ -104,7 +104,7 @@ func (s *Server) look(ctx context.Context) sample {
 func (s *Server) policy(ctx context.Context, now sample) string {
 	for _, n := range s.nodes() {
 		switch h, db := now.nodes[n.name], s.stack.CacheDB(); {
-		case h.Up && db == 0:
+		case h.Up && (db == 0 || h.Info["cached_version"] == ""):
 			return h.Info["maxmemory_policy"]
 		case h.Up && h.Whole:
 			return n.DatabasePolicy(ctx, db)

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/cachedserver/cached/client"
 )
@@ -28,47 +28,55 @@ func InDatabase(cacheDB int) []client.Option {
 	return []client.Option{client.WithDatabase(cacheDB)}
 }
 
-// layoutFile describes the clusters whose data is in the directory.
-const layoutFile = "cache-layout"
+// NodeDir returns the data directory of a cache node.
+func (s *Stack) NodeDir(name string) string { return filepath.Join(s.Dir, nodesDir, name) }
+
+const (
+	nodesDir   = "nodes"
+	layoutFile = "nodes.layout" // describes the site to which the data in nodesDir belongs
+)
 
 func (s *Stack) layout(stage Stage) string {
-	return fmt.Sprintf("%d regions of %d nodes, site %s, embedded %t, secured %t\n",
-		stage.regions, stage.nodes, s.Front.Addr, s.options.Cache == "", s.Secured())
+	return fmt.Sprintf("%d regions of %d nodes, site %s, database %s, embedded %t, secured %t\n",
+		stage.regions, stage.nodes, s.Front.Addr, s.databaseID, s.options.Cache == "", s.Secured())
 }
 
 func (s *Stack) recordLayout(stage Stage) error {
 	return os.WriteFile(filepath.Join(s.Dir, layoutFile), []byte(s.layout(stage)), 0o600)
 }
 
-// resetCaches deletes the nodes' data unless the site starts with the clusters that it had last. Fewer nodes would have
-// no quorum, and mirrors would have the wrong addresses.
-func (s *Stack) resetCaches(stage Stage) error {
-	last, err := os.ReadFile(filepath.Join(s.Dir, layoutFile))
-	if string(last) == s.layout(stage) {
-		return nil
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-
-	entries, err := os.ReadDir(s.Dir)
-	for _, e := range entries {
-		number, isNode := strings.CutPrefix(e.Name(), nodePrefix)
-		if _, notNumber := strconv.Atoi(number); isNode && notNumber == nil && e.IsDir() {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(s.Dir, e.Name())))
-		}
+// lockDir keeps a second site out of the directory, because it would delete the data of the running nodes.
+func (s *Stack) lockDir() (err error) {
+	s.lock, err = os.Open(s.Dir)
+	if err == nil && errors.Is(syscall.Flock(int(s.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+		err = fmt.Errorf("another Darkroom is using %s", s.Dir)
 	}
 	return err
 }
 
+// resetCaches deletes the nodes' data unless the site starts as it last was. Fewer nodes would have no quorum, mirrors
+// would have the wrong addresses, and another database would not match the cached values.
+func (s *Stack) resetCaches(stage Stage) error {
+	last, err := os.ReadFile(filepath.Join(s.Dir, layoutFile))
+	switch {
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return err
+	case string(last) == s.layout(stage):
+		return nil
+	}
+	return os.RemoveAll(filepath.Join(s.Dir, nodesDir))
+}
+
 // SetPolicy sets the eviction policy for cached values. If they have a database of their own, maxmemory-policy must
 // stay noeviction, because it applies to the sessions and jobs.
-func (w *Watch) SetPolicy(ctx context.Context, cacheDB int, policy string) (err error) {
-	if cacheDB == 0 {
-		_, err = w.Do(ctx, "CONFIG", "SET", "maxmemory-policy", policy)
-	} else {
-		_, err = w.Do(ctx, "PREFIX", "SETDB", cacheDB, "POLICY", policy)
+func (w *Watch) SetPolicy(ctx context.Context, cacheDB int, policy string) error {
+	if cacheDB != 0 {
+		_, err := w.Do(ctx, "PREFIX", "SETDB", cacheDB, "POLICY", policy)
+		if err == nil || !strings.HasPrefix(err.Error(), "ERR unknown command") { // Redis has only one policy
+			return err
+		}
 	}
+	_, err := w.Do(ctx, "CONFIG", "SET", "maxmemory-policy", policy)
 	return err
 }
 

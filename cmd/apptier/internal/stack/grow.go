@@ -21,9 +21,6 @@ const (
 // portsPerRole is the distance between the ports of two roles.
 const portsPerRole = 10
 
-// nodePrefix starts the names of the cache nodes, and of their directories.
-const nodePrefix = "cache-"
-
 // open starts the front, which has the site's address from the first stage on.
 func (s *Stack) open() error {
 	at, err := s.port(0, 0)
@@ -110,7 +107,7 @@ func (s *Stack) startNodes(region, count int) error {
 			have[i].setArgs(s.nodeArgs(have[i].Name, addr, addrs))
 			continue
 		}
-		name := fmt.Sprint(nodePrefix, before-len(have)+i+1)
+		name := fmt.Sprintf("cache-%d", before-len(have)+i+1)
 		if _, err := s.launch(Spec{Role: roleNode, Name: name, Region: region, Addr: addr, Args: s.nodeArgs(name, addr, addrs)}); err != nil {
 			return err
 		}

@@ -108,7 +108,7 @@ func (s *Stack) Shell() string {
 
 // listenArgs say where a node listens, and whom it lets in.
 func (s *Stack) listenArgs(port int, name string) []string {
-	files := []string{"--dir", filepath.Join(s.Dir, name)} // nodes have no files in common
+	files := []string{"--dir", s.NodeDir(name)} // nodes have no files in common
 	if !s.Secured() {
 		return append(files, "--port", strconv.Itoa(port))
 	}

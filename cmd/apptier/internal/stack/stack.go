@@ -76,6 +76,9 @@ type Stack struct {
 	ports   ports
 	db      *database.DB
 
+	databaseID string   // differs between any two databases
+	lock       *os.File // see lockDir
+
 	logFile *logs.Writer // of this process
 	log     *slog.Logger
 
@@ -178,6 +181,9 @@ func (s *Stack) place() (err error) {
 		}
 	}
 	if err == nil {
+		err = s.lockDir()
+	}
+	if err == nil {
 		s.logFile, err = logs.Open(s.Dir, "ops")
 	}
 	if err != nil {
@@ -208,7 +214,14 @@ func (s *Stack) seed(ctx context.Context) error {
 		return err
 	}
 	s.db = db
-	return firstError(db.Seed(ctx, s.options.Photos, session.HashPassword(Password)), s.endOutages(ctx))
+	if err := firstError(db.Seed(ctx, s.options.Photos, session.HashPassword(Password)), s.endOutages(ctx)); err != nil {
+		return err
+	}
+
+	// The salt of the passwords is chosen at random when a database is created.
+	first, err := db.Account(ctx, database.HandleOf(0))
+	s.databaseID, _, _ = strings.Cut(first.Password, "$")
+	return err
 }
 
 // DataFlags tell a process of this program where the database and the cache of its
@@ -387,6 +400,9 @@ func (s *Stack) Close() error {
 	s.background.Wait()
 	if s.log != nil {
 		err = firstError(err, s.logFile.Close())
+	}
+	if s.lock != nil {
+		s.lock.Close()
 	}
 	if s.temp {
 		err = firstError(err, os.RemoveAll(s.Dir))
