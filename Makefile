@@ -86,7 +86,7 @@ platform-tools: ## Install the programs that test-platform needs (Debian, microm
 bench: ## Benchmark against other servers and update docs/reference/performance.md (requires root)
 	go run ./tests/bench
 
-pgo: ## Regenerate the CPU profile for profile-guided optimization (BINARY=path skips the build)
+pgo: ## Regenerate the CPU profile for profile-guided optimization (requires root; BINARY=path skips the build)
 	go run ./tests/bench -pgo $(PROFILE) $(if $(BINARY),-cached $(BINARY))
 
 sim: ## Update the hit ratios in docs/reference/hit-ratios.md from the traces in $CACHED_TRACES

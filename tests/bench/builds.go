@@ -80,7 +80,7 @@ func (b *bench) compareWebTiers(other *bench) error {
 	var servers lineup
 	defer servers.close()
 	for _, build := range []*bench{b, other} {
-		started, err := build.startWebTier(ampleMemory, nil, recommended)
+		started, err := build.startWebTier(ampleMemory, nil, onePartition)
 		if err != nil {
 			return err
 		}

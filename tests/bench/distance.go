@@ -7,7 +7,7 @@ import (
 
 const distanceChapter = "distance"
 
-// The deployments of the distance chapter, apart from the recommended cluster.
+// The deployments of the distance chapter, apart from a cluster with one partition.
 const (
 	onLeader     = "three nodes, clients on the leader"
 	waitingRival = "baseline with `WAIT 1`"
@@ -26,7 +26,7 @@ func (b *bench) distance() error {
 
 func (b *bench) compareDistant(delay time.Duration) error {
 	s := webSetting{data: webKeys, delay: delay}
-	servers, err := b.startWebTier(s, b.rivals, recommended)
+	servers, err := b.startWebTier(s, b.rivals, onePartition)
 	if err != nil {
 		return err
 	}

@@ -124,8 +124,8 @@ func (b *bench) deploy(w workload, server, policy string) (d *deployment, err er
 		d.result.Label = oneNodeName
 		d.servers, err = startStandalone(peer.Cached(b.cached, settings...))
 	case threeNodes:
-		d.result.Label = recommended.name
-		d.servers, err = b.startShape(recommended, 0, settings...)
+		d.result.Label = onePartition.name
+		d.servers, err = b.startShape(onePartition, 0, settings...)
 	case currentRedis:
 		var bin string
 		if bin, d.result.Label, err = findCurrent("Redis"); err == nil {

@@ -9,48 +9,55 @@ import (
 	"strings"
 )
 
-// headlineColumns has the headings for cached and for Redis.
-var headlineColumns = [2]string{"`cached`, three nodes", "Redis with Sentinel, a primary and two replicas"}
-
-// headline returns the README's table and its weakest results. A result that has not been measured appears as NaN.
+// headline returns the README's table, which is about the recommended setup, and a paragraph about other setups. A result
+// that has not been measured appears as NaN.
 func (r *report) headline(reliability string) (string, error) {
-	limited, err := numericColumn(reliability, "Lost writes, Redis with `min-replicas-to-write`")
+	faults, err := failoverSummary(reliability)
 	if err != nil {
 		return "", err
 	}
-	lossNotes := [2]string{"", ", or " + span(limited, whole) + " with `min-replicas-to-write`"}
+
+	redis := r.find(productionChapter, ourSetup, coresUnit).Best
 	var t table
-	for i, system := range []string{"`cached`", "Redis"} {
-		lost, err := numericColumn(reliability, "Lost writes, "+system)
+	for _, line := range []struct {
+		title, unit string
+		format      func(float64) string
+	}{
+		{"Sessions kept, of " + whole(sessionCount), sessionsUnit, whole},
+		{"Pages cached", pagesUnit, whole},
+		{"Time to enqueue a job, p99, ms", jobTailUnit, number},
+		{"CPU cores, all servers", coresUnit, number},
+		{"RAM, all servers, MiB", ramUnit, whole},
+		{"Disk writes per server, MB/s", diskRateUnit, number},
+	} {
+		for _, column := range [][2]string{{"`cached`", ourSetup}, {"One Redis deployment", redis}, {"Separate Redis for the cache", redis + separateSuffix}} {
+			t.set(line.title, column[0], line.format(r.find(productionChapter, column[1], line.unit).Ours))
+		}
+	}
+
+	intro := fmt.Sprintf("[One web application](%s#production-setup) runs on the recommended setup, and on %s with the same TLS and persistence.\n"+
+		"Memory is full, and all servers share %d cores. A separate Redis for the cache needs no persistence.\n", manualPage, redis, r.Runs[productionChapter].Machine.Cores)
+	return intro + t.markdown() + faults + r.weakestResults(), nil
+}
+
+// failoverSummary quotes the comparison with Sentinel from the reliability page.
+func failoverSummary(reliability string) (string, error) {
+	var columns [5][]float64
+	for i, heading := range []string{
+		"Failover, `cached`", "Lost writes, `cached`", "Failover, Redis", "Lost writes, Redis", "Lost writes, Redis with `min-replicas-to-write`",
+	} {
+		values, err := numericColumn(reliability, heading)
 		if err != nil {
 			return "", err
 		}
-		seconds, err := numericColumn(reliability, "Failover, "+system)
-		if err != nil {
-			return "", err
-		}
-		t.set(fmt.Sprintf("Acknowledged writes lost in a failover, [%d kinds of fault](%s)", len(lost), reliabilityPage), headlineColumns[i], span(lost, whole)+lossNotes[i])
-		t.set("Failover time, median of three trials per fault", headlineColumns[i], span(seconds, func(v float64) string { return fmt.Sprintf("%.1f", v) })+" s")
+		columns[i] = values
 	}
-	add := func(title, anchor, detail, ours, theirs string) {
-		name := fmt.Sprintf("[%s](%s#%s)%s", title, manualPage, anchor, detail)
-		t.set(name, headlineColumns[0], ours)
-		t.set(name, headlineColumns[1], theirs)
-	}
-	ourHits, ourPeak := r.steadySummary(threeNodes)
-	hits, peak := r.steadySummary(currentRedis)
-	add("Hit ratio", "hit-ratio-of-a-full-cache", ", by workload", ourHits, hits+" (the better of LRU and LFU)")
-	add("Memory bound", "hit-ratio-of-a-full-cache", " of the process", fmt.Sprintf("`maxmemory` + %d MiB (%s)", rssAllowanceMiB, ourPeak), "None ("+peak+")")
-	keys := r.find(perKeyChapter, densityRow, densityUnit)
-	add("Keys per GiB", "memory-per-key", " of each node, 200-byte values", number(keys.Ours/1e6)+" million", number(keys.Peer/1e6)+" million")
-	cpu := r.find(webTierChapter, typicalLoad.name()+shapeSeparator+recommended.name, coresUnit)
-	add("CPU", "web-tier", fmt.Sprintf(" of all nodes, %s requests per second", whole(float64(typicalLoad.rate))), number(cpu.Ours)+" cores", number(cpu.Peer)+" cores")
-	latency := func(deployment string) string {
-		return fmt.Sprintf("%.1f ms", r.find(distanceChapter, delayName(libraryDelay)+shapeSeparator+deployment, setMedianUnit).Ours)
-	}
-	add("Median write latency", "network-delay", ", "+delayName(libraryDelay),
-		latency(recommended.name)+", or "+latency(onLeader)+" on the leader", latency(asyncRival)+", or "+latency(waitingRival)+" with `WAIT 1`")
-	return t.markdown() + r.weakestResults(), nil
+
+	seconds := func(v float64) string { return fmt.Sprintf("%.1f", v) }
+	return fmt.Sprintf("\nThe following figures are without TLS or persistence. In [%d kinds of fault](%s), `cached` failed over in %s s and\n"+
+		"lost %s acknowledged writes. Redis with Sentinel took %s s and lost %s, or %s with `min-replicas-to-write`.\n",
+		len(columns[0]), reliabilityPage, span(columns[0], seconds), span(columns[1], whole),
+		span(columns[2], seconds), span(columns[3], whole), span(columns[4], whole)), nil
 }
 
 var unmeasuredRow = row{Ours: math.NaN(), Peer: math.NaN(), Ratio: math.NaN()}
@@ -64,24 +71,6 @@ func (r *report) find(chapter, what, unit string) row {
 	return unmeasuredRow
 }
 
-// steadySummary formats a deployment's best hit ratio for each workload, and its highest RSS.
-func (r *report) steadySummary(server string) (hits, peak string) {
-	var workloads []string
-	var largest cacheResult
-	best := map[string]float64{}
-	for _, c := range r.Steady {
-		if c.Server != server {
-			continue
-		}
-		workloads, best[c.Workload] = append(workloads, c.Workload), max(best[c.Workload], c.HitPercent)
-		if c.PeakRSSMiB > largest.PeakRSSMiB {
-			largest = c
-		}
-	}
-	percents := each(slices.Compact(workloads), func(w string) string { return fmt.Sprintf("%.1f %%", best[w]) })
-	return cmp.Or(strings.Join(percents, " and "), "NaN"), fmt.Sprintf("peak of %.0f MiB with `%dmb`", largest.PeakRSSMiB, largest.MaxmemoryMiB)
-}
-
 // weakestResults returns a paragraph with the lowest throughputs relative to a baseline that also waits for a replica.
 // It names each workload, because the weakest one differs between deployments.
 func (r *report) weakestResults() string {
@@ -93,10 +82,10 @@ func (r *report) weakestResults() string {
 		w := slices.MinFunc(rows, func(a, b row) int { return cmp.Compare(a.Ratio, b.Ratio) })
 		return fmt.Sprintf("%s (%s)", times(w.Ratio), strings.TrimSuffix(w.What, shapeSeparator+shape))
 	}
-	return fmt.Sprintf("\nWhen Redis also waits for a replica, the lowest relative throughput of any [application pattern](%s#application-patterns)\n"+
+	return fmt.Sprintf("When Redis also waits for a replica, the lowest relative throughput of any [application pattern](%s#application-patterns)\n"+
 		"is %s on three nodes and %s on six nodes. With [colocated prefixes](docs/operate/colocation.md), the lowest on\n"+
-		"six nodes is %s. All servers shared %d cores.\n",
-		manualPage, weakest(recommended.name), weakest(sixNodes.name), weakest(colocatedName), r.Runs[librariesChapter].Machine.Cores)
+		"six nodes is %s.\n",
+		manualPage, weakest(onePartition.name), weakest(sixNodes.name), weakest(colocatedName))
 }
 
 // numericColumn returns the counts or seconds below a heading in a table of the reliability page.

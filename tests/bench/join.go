@@ -35,7 +35,7 @@ func (b *bench) join() error {
 }
 
 func (b *bench) joinRound(round int, before, during *[2]webSide) error {
-	shape := recommended
+	shape := onePartition
 	shape.name, shape.split = shape.name+", split", true // before the split, a new node receives no data
 	servers, err := b.startWebTier(joinSetting, b.rivals, shape)
 	if err != nil {

@@ -40,11 +40,11 @@ func oneAddressLoads() []commandLoad {
 	)
 }
 
-// oneAddress measures the recommended cluster whose clients all use the client port of one node.
+// oneAddress measures a cluster with one partition whose clients all use the client port of one node.
 func (b *bench) oneAddress() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addCluster(&servers, "cached", recommended, 1); err != nil {
+	if err := b.addCluster(&servers, "cached", onePartition, 1); err != nil {
 		return err
 	}
 	if err := b.addPrimaries(&servers, 0); err != nil {

@@ -31,7 +31,7 @@ func (b *bench) record(file string) error {
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the system's folder for such things
 	var profiles [][]byte
-	for _, take := range []func() ([][]byte, error){b.profileAlone, b.profileRecommended, b.profileDefaultLayout, b.profileFullCache} {
+	for _, take := range []func() ([][]byte, error){b.profileProduction, b.profileAlone, b.profileOnePartition, b.profileDefaultLayout, b.profileFullCache} {
 		start := time.Now()
 		taken, err := take()
 		if err != nil {
@@ -55,6 +55,46 @@ func (b *bench) record(file string) error {
 	return nil
 }
 
+// profileProduction profiles all nodes of the recommended setup, which adds TLS and the WAL.
+func (b *bench) profileProduction() (profiles [][]byte, err error) {
+	s, err := newScratch()
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	at, err := initSite(s, b.cached, productionMemoryMiB)
+	if err != nil {
+		return nil, err
+	}
+	p, err := startSetup(s, func(d []*disk) (*setup, error) { return at.startCached(b.cached, d) })
+	if err != nil {
+		return nil, err
+	}
+	password, err := os.ReadFile(filepath.Join(at.root, "passwords", "operator"))
+	if err != nil {
+		return nil, err
+	}
+
+	load := func() error {
+		_, err := p.takeTurn(b.timed.appRun)
+		return err
+	}
+	const httpOffset = 2742
+	first, _ := strconv.Atoi(at.port) // initSite has formatted it
+	for _, host := range productionHosts {
+		node := profiler{&http.Client{Transport: &http.Transport{TLSClientConfig: at.tls}},
+			fmt.Sprintf("https://operator:%s@%s:%d", strings.TrimSpace(string(password)), host, first+httpOffset)}
+		inner := load
+		load = func() error {
+			taken, err := profileWhile(node, inner)
+			profiles = append(profiles, taken...) // the inner profiles have ended
+			return err
+		}
+	}
+	err = load()
+	return profiles, err
+}
+
 // profileAlone profiles one node.
 func (b *bench) profileAlone() ([][]byte, error) {
 	door, err := port.Free()
@@ -68,7 +108,7 @@ func (b *bench) profileAlone() ([][]byte, error) {
 	}
 	p, run := servers[0], b.timed.runTime(throughputChapter)/2
 	commands := slices.DeleteFunc(commandLoads(), func(l commandLoad) bool { return !trained.MatchString(l.name()) })
-	return profileWhile(door, func() error {
+	return profileWhile(plainProfiler(door), func() error {
 		return errors.Join(p.train(throughputLoads(), 2*run), p.train(slices.Concat(scriptLoads(), documentLoads(), largeLoads()), run), p.train(commands, run/4))
 	})
 }
@@ -104,16 +144,16 @@ func (b *bench) profileCluster(s clusterShape, settings []string, load func(*end
 		return nil, err
 	}
 	var following [][]byte
-	leading, err := profileWhile(leaders[0].Endpoint().HTTPPort, func() (err error) {
-		following, err = profileWhile(c.Node((leaders[0].Index+1)%s.nodes).Endpoint().HTTPPort, func() error { return load(servers[0]) })
+	leading, err := profileWhile(plainProfiler(leaders[0].Endpoint().HTTPPort), func() (err error) {
+		following, err = profileWhile(plainProfiler(c.Node((leaders[0].Index+1)%s.nodes).Endpoint().HTTPPort), func() error { return load(servers[0]) })
 		return err
 	})
 	return append(leading, following...), err
 }
 
-// profileRecommended profiles the recommended cluster, both saturated and far from saturation.
-func (b *bench) profileRecommended() ([][]byte, error) {
-	return b.profileCluster(recommended, nil, func(p *endpoint) error {
+// profileOnePartition profiles a cluster with one partition, both saturated and far from saturation.
+func (b *bench) profileOnePartition() ([][]byte, error) {
+	return b.profileCluster(onePartition, nil, func(p *endpoint) error {
 		if err := errors.Join(b.trainSaturated(p, slices.Concat(largeLoads(), oneAddressLoads())), p.prepareWeb(ampleMemory)); err != nil {
 			return err
 		}
@@ -126,9 +166,9 @@ func (b *bench) profileDefaultLayout() ([][]byte, error) {
 	return b.profileCluster(defaultLayout, nil, func(p *endpoint) error { return b.trainSaturated(p, oneAddressLoads()) })
 }
 
-// profileFullCache profiles the recommended cluster while it evicts values of all sizes.
+// profileFullCache profiles a cluster with one partition while it evicts values of all sizes.
 func (b *bench) profileFullCache() ([][]byte, error) {
-	return b.profileCluster(recommended, sizesSettings, func(p *endpoint) error {
+	return b.profileCluster(onePartition, sizesSettings, func(p *endpoint) error {
 		for _, l := range sizedLoads(true) {
 			if err := errors.Join(l.prepare(p), b.trainWeb(p, l.setting(), l.load())); err != nil {
 				return err
@@ -173,26 +213,36 @@ func (p *endpoint) train(loads []commandLoad, d time.Duration) error {
 }
 
 // profileWhile profiles a server until load returns, so that a slow machine covers all workloads too.
-func profileWhile(door int, load func() error) (profiles [][]byte, err error) {
+func profileWhile(p profiler, load func() error) (profiles [][]byte, err error) {
 	ended := make(chan error, 1)
 	go func() { ended <- load() }()
 	for err == nil && len(ended) == 0 {
 		var profile []byte
-		profile, err = fetchProfile(door)
+		profile, err = p.fetch()
 		profiles = append(profiles, profile)
 	}
 	return profiles, errors.Join(err, <-ended)
 }
 
-func fetchProfile(door int) ([]byte, error) {
-	url := fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/profile?seconds=%d", door, int(profileSlice.Seconds()))
-	resp, err := http.Get(url)
+// profiler is the HTTP port of a node.
+type profiler struct {
+	client *http.Client
+	base   string // its URL
+}
+
+func plainProfiler(port int) profiler {
+	return profiler{http.DefaultClient, fmt.Sprint("http://127.0.0.1:", port)}
+}
+
+func (p profiler) fetch() ([]byte, error) {
+	url := fmt.Sprintf("%s/debug/pprof/profile?seconds=%d", p.base, int(profileSlice.Seconds()))
+	resp, err := p.client.Get(url)
 	for range 100 { // a node opens this port a moment after the clients' one
 		if !errors.Is(err, syscall.ECONNREFUSED) {
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
-		resp, err = http.Get(url)
+		resp, err = p.client.Get(url)
 	}
 	if err != nil {
 		return nil, err

@@ -77,29 +77,38 @@ func (b *bench) startSetups(s *scratch) (setups []*setup, err error) {
 	starts = append(starts, func(d []*disk) (*setup, error) { return at.startSeparate(b.rivals[0], d) })
 
 	for _, start := range starts {
-		disks := make([]*disk, len(productionHosts))
-		for i := range disks {
-			disks[i], err = s.newDisk()
-			if err != nil {
-				return nil, err
-			}
-		}
-		p, err := start(disks)
+		p, err := startSetup(s, start)
 		if err != nil {
 			return nil, err
 		}
-
-		if err := p.populate(productionMemoryMiB); err != nil {
-			return nil, fmt.Errorf("fill %s: %w", p.name, err)
-		}
-		// This turn is discarded. It absorbs the disk writes of the filling.
-		if _, err := p.takeTurn(time.Second); err != nil {
-			return nil, fmt.Errorf("warm up %s: %w", p.name, err)
-		}
-		say("%s is ready", p.name)
 		setups = append(setups, p)
 	}
 	return setups, nil
+}
+
+// startSetup starts servers on new disks, and fills them.
+func startSetup(s *scratch, start func([]*disk) (*setup, error)) (p *setup, err error) {
+	disks := make([]*disk, len(productionHosts))
+	for i := range disks {
+		disks[i], err = s.newDisk()
+		if err != nil {
+			return nil, err
+		}
+	}
+	p, err = start(disks)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := p.populate(productionMemoryMiB); err != nil {
+		return nil, fmt.Errorf("fill %s: %w", p.name, err)
+	}
+	// This turn is discarded. It absorbs the disk writes of the filling.
+	if _, err := p.takeTurn(time.Second); err != nil {
+		return nil, fmt.Errorf("warm up %s: %w", p.name, err)
+	}
+	say("%s is ready", p.name)
+	return p, nil
 }
 
 // addProductionRows compares each setup with the second one, which is the first rival.

@@ -52,8 +52,8 @@ func (b *bench) scaling() error {
 }
 
 func (b *bench) scaleTo(hosts int) error {
-	shape := recommended
-	shape.nodes, shape.split = hosts, hosts > recommended.nodes
+	shape := onePartition
+	shape.nodes, shape.split = hosts, hosts > onePartition.nodes
 	ours, err := b.startShape(shape, 0, "--maxmemory", "1gb")
 	if err != nil {
 		return err

@@ -68,9 +68,9 @@ func (b *bench) valueSizes() error {
 	return nil
 }
 
-// addCaches adds the recommended cluster and the first rival with two replicas, each with an eviction policy.
+// addCaches adds a cluster with one partition and the first rival with two replicas, each with an eviction policy.
 func (b *bench) addCaches(servers *lineup, settings ...string) error {
-	if err := b.addShapes(servers, []clusterShape{recommended}, 0, settings...); err != nil {
+	if err := b.addShapes(servers, []clusterShape{onePartition}, 0, settings...); err != nil {
 		return err
 	}
 	return (&bench{rivals: b.rivals[:1]}).addPrimaries(servers, 0, append([]string{"--maxmemory-policy", redisPolicy}, settings...)...)

@@ -10,7 +10,7 @@ type layout struct {
 	entryNodes int
 }
 
-var layouts = []layout{{recommended, 3}, {defaultLayout, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
+var layouts = []layout{{onePartition, 3}, {defaultLayout, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
 
 func (l layout) loads() []commandLoad {
 	single, mget, script := keyspace.getAndSet(1), multiKey(10).with("MGET [ key:$k ]"), twoKeyScript()

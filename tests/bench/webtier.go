@@ -42,7 +42,7 @@ func (l webLoad) name() string {
 	return fmt.Sprintf("%s per second, %s", number(float64(l.rate)), mix)
 }
 
-// typicalLoad is the workload that the README quotes, and that compares layouts and networks.
+// typicalLoad is the workload that compares layouts and networks.
 var typicalLoad = webLoad{5000, 10}
 
 func mixedLoads() []webLoad { return []webLoad{{1000, 10}, typicalLoad, {15_000, 10}} }
@@ -63,10 +63,10 @@ var (
 
 // webTier measures unsaturated servers whose clients are spread over all nodes.
 func (b *bench) webTier() error {
-	if err := b.compareWebSetting(ampleMemory, recommended); err != nil {
+	if err := b.compareWebSetting(ampleMemory, onePartition); err != nil {
 		return err
 	}
-	if err := b.compareWebSetting(fullMemory, recommended); err != nil {
+	if err := b.compareWebSetting(fullMemory, onePartition); err != nil {
 		return err
 	}
 	return b.compareWebSetting(webSetting{data: webKeys, loads: []webLoad{typicalLoad}}, defaultLayout, sixNodes)
