@@ -18,14 +18,14 @@ var compareCommands = []Command{
 		Name: "DELEX", Group: "string", Since: "8.4.0", Complexity: "O(N) where N is the length of the string",
 		Syntax:  "key [condition: IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
 		Summary: "Deletes a key, with an optional condition on its current value.",
-		Flags:   Write | Fast | Removes, NoOp: ifAbsent, Run: delEx, Recent: since(Redis8),
+		Flags:   Write | Fast, NoOp: ifAbsent, Run: delEx, Recent: since(Redis8),
 		Keys: []KeySpec{{Flags: RW | Delete | VariableFlags, Use: useOfDelEx, Index: 1, Step: 1}},
 	},
 	{
 		Name: "DELIFEQ", Group: "string", Since: "9.0.0", Family: Valkey, Complexity: "O(N) where N is the length of the string",
 		Syntax:  "key value",
 		Summary: "Deletes a key if it holds the given string.",
-		Flags:   Write | Fast | Removes, Keys: key(RM | Delete), NoOp: ifAbsent, Run: delIfEq, Recent: since(Redis8),
+		Flags:   Write | Fast, Keys: key(RM | Delete), NoOp: ifAbsent, Run: delIfEq, Recent: since(Redis8),
 	},
 	{
 		Name: "DIGEST", Group: "string", Since: "8.4.0", Complexity: "O(N) where N is the length of the string",

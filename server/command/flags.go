@@ -76,7 +76,7 @@ const (
 	// Claims: stores a lease for a missing key, unless memory is exhausted. A cluster that may be full
 	// must therefore run it speculatively.
 	Claims
-	// Removes: may remove or replace whole keys, whatever they hold. See Removals.
+	// Removes: may remove or replace whole keys, whatever they hold. See Command.Removals.
 	Removes
 )
 

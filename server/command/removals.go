@@ -3,37 +3,38 @@ package command
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Removals counts the keys that calls ask to remove or to overwrite as a whole. The keys may not exist.
-type Removals struct {
-	Removed, Replaced int64
-
-	stores bool // a call has added data
-}
-
-// Add counts a call.
-func (r *Removals) Add(cmd *Command, args [][]byte) {
+// Removals returns how many keys a call asks to remove, and to replace with serialized values. The keys may not exist.
+// A TTL of at most a second counts as a removal. now is in ms.
+func (c *Command) Removals(args [][]byte, now int64) (removed, replaced int) {
 	switch {
-	case !cmd.Is(Removes):
-		r.stores = r.stores || cmd.Is(DenyOOM)
-	case cmd.DeletesKeys():
-		r.Removed += int64(len(args) - 1)
-	case cmd.Keys[0].Flags&Delete != 0:
-		r.Removed++
-	case cmd.Keys[0].Flags&OW != 0:
+	case !c.Is(Removes):
+		return 0, 0
+	case c.DeletesKeys():
+		return len(args) - 1, 0
+	case c.Keys[0].Flags&Delete != 0:
+		return 1, 0
+	case c.Keys[0].Flags&OW != 0:
 		if slices.ContainsFunc(args[4:], func(option []byte) bool { return bytes.EqualFold(option, []byte("REPLACE")) }) {
-			r.Replaced++
+			return 0, 1
 		}
-	default: // it sets a TTL
-		if ttl, ok := protocol.ParseInt(args[2]); ok && ttl <= 1 {
-			r.Removed++
-		}
+		return 0, 0
 	}
-}
 
-// IsCleanup reports whether the calls remove keys and store nothing else. A transaction that finishes a job deletes its
-// key too, but also records the result or fetches the next job.
-func (r *Removals) IsCleanup() bool { return r.Removed+r.Replaced > 0 && !r.stores }
+	// The others are EXPIRE and its variants.
+	latest := int64(1000)
+	if strings.HasSuffix(c.Name, "AT") {
+		latest += now
+	}
+	if c.Name[0] != 'P' {
+		latest /= 1000
+	}
+	if at, ok := protocol.ParseInt(args[2]); ok && at <= latest {
+		return 1, 0
+	}
+	return 0, 0
+}

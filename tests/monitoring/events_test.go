@@ -146,11 +146,36 @@ func TestTheTimelineNamesTheClientsThatHarmData(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 		}
 
-		for user, command := range map[string]string{"unlinks": "UNLINK session:%d", "expires": "EXPIRE session:%d 0"} {
+		for user, command := range map[string]string{"unlinks": "UNLINK session:%d", "expires": "EXPIREAT session:%d 946684000"} {
 			fill()
 			as(user).Each(t, keys, command)
 			time.Sleep(3 * time.Second)
 		}
+		fill()
+		each := as("each")
+		for i := range keys { // these run on all leaders
+			each.DoArgs(t, "EVAL", "return redis.call('DEL', KEYS[1])", "1", fmt.Sprint("session:", i))
+		}
+		time.Sleep(3 * time.Second)
+
+		// These clients run while other keys vanish.
+		misses, locks := as("misses"), as("locks")
+		admin.Each(t, keys, "SET brief:%d v PX 2500")
+		for range 40 {
+			misses.Each(t, 100, "DEL absent:%d")
+			locks.Each(t, 100, "SET lock:%d v NX")
+			locks.Each(t, 100, "DEL lock:%d")
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		fill()
+		transaction := as("transaction")
+		transaction.Do(t, "MULTI")
+		transaction.Each(t, keys, "DEL session:%d")
+		transaction.Do(t, "SET cleaned 1")
+		transaction.Do(t, "EXEC")
+		time.Sleep(3 * time.Second)
+
 		fill()
 		as("scripts").DoArgs(t, "EVAL", "for _, key in ipairs(redis.call('KEYS', 'sess*')) do redis.call('DEL', key) end", "0")
 		time.Sleep(3 * time.Second)
@@ -163,14 +188,15 @@ func TestTheTimelineNamesTheClientsThatHarmData(t *testing.T) {
 		time.Sleep(3 * time.Second)
 
 		events := timelineOf(c.Nodes[2])
-		for text, want := range map[string]string{"deleted many keys": "expires scripts unlinks", "a restore replaced": "restores", "CLIENT PAUSE": "pauses"} {
+		for text, want := range map[string]string{"deleted many keys": "each expires scripts transaction unlinks", "a restore replaced": "restores", "CLIENT PAUSE": "pauses"} {
 			var users []string
 			for _, e := range eventsWith(events, text) {
 				if e.Client != "" {
 					users = append(users, e.User)
 				}
 			}
-			if slices.Sort(users); strings.Join(users, " ") != want {
+			slices.Sort(users)
+			if strings.Join(users, " ") != want {
 				t.Errorf("%q names %q, want %q", text, users, want)
 			}
 		}

@@ -31,7 +31,7 @@ type scriptHost struct {
 	onWorker   bool
 	repeatable bool // see transact
 	changes    int64
-	removals   command.Removals
+	removals   scriptRemovals
 	took       int64  // ns of the latest run
 	db         int32  // that was selected before
 	counted    string // the last error that a command gave the script
@@ -61,10 +61,7 @@ func (r *Runner) host(c *engine.Call) *scriptHost {
 }
 
 func (h *scriptHost) release() {
-	if r := &h.removals; r.IsCleanup() {
-		h.runner.srv.o.Timeline.NoteRemovals(h.runner.caller.actor(), int(h.db), r.Removed, r.Replaced)
-	}
-
+	h.reportRemovals()
 	pool, keys := &h.runner.srv.hosts, h.sub.Keys[:0]
 	*h = scriptHost{enter: h.enter, encoder: h.encoder, outOfMemory: h.outOfMemory}
 	h.sub.Keys = keys
@@ -184,8 +181,8 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		}
 		if cmd.Is(command.Write) {
 			h.changes += int64(c.Changes)
-			h.removals.Add(cmd, args)
 		}
+		h.removals.add(c)
 	}
 	if timed {
 		r.session.NoteSlow(cmd, args, c.Now, executionClock(h.tx)-began)

@@ -50,7 +50,7 @@ type Member interface {
 // Timeline is the part of recorder.Recorder that batches use.
 type Timeline interface {
 	NoteDeletion(recorder.Caller, recorder.Deletion)
-	NoteRemovals(by recorder.Caller, db int, removed, replaced int64)
+	NoteRemovals(recorder.Caller, recorder.Removals)
 	NotePrefixRule(by recorder.Caller, args [][]byte)
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A bulk deletion is recognized by its effect: a database shrinks while a client removes keys from it. The node that runs
-// a client's commands counts the keys that they name, and reads the size of the whole cluster's databases every second. Each
-// reading adds the smaller of the two numbers to the client's score, and growth subtracts from it. The score of a
+// A bulk deletion is recognized by its effect: a database shrinks while a client removes keys from it. Sessions and
+// scripts count the keys that they remove, and the node reads the size of the whole cluster's databases every second.
+// Each reading adds the smaller of the two numbers to the client's score, and growth subtracts from it. The score of a
 // queue's consumer therefore stays near zero, because others create what it removes. Expiry and eviction alone blame nobody.
 
 const (
@@ -31,14 +31,22 @@ type removerID struct {
 	db         int
 }
 
+// Removals are keys that a client has removed, or has overwritten with RESTORE.
+type Removals struct {
+	DB                int
+	Removed, Replaced int64
+	ByScript          bool // which has run on the leader of its keys, so that this node may see only a part of the job
+}
+
 type remover struct {
 	by       Caller // its first connection
 	last     time.Time
-	named    int64 // keys that it has asked to remove since the last reading
-	inFlight int64 // those of the reading before that did not show in it, and may not have been applied yet
+	fresh    Removals // since the last reading
 	score    int64
 	reported int64 // the part of score that is in the timeline
-	replaced int64 // keys that it has overwritten with RESTORE since the last reading
+
+	// A removal and its effect can fall into consecutive readings. These are the unmatched parts of the last one.
+	unseen, unexplained int64
 }
 
 type shrinkage struct {
@@ -46,23 +54,23 @@ type shrinkage struct {
 
 	mu               sync.Mutex // guards the fields below
 	reading, stopped bool
-	sizes            []store.DBStats // at the last reading
+	older, sizes     []store.DBStats // at the last two readings
 	removers         map[removerID]*remover
 }
 
-// NoteRemovals records that a client is about to remove keys, and to replace others with serialized values.
-func (r *Recorder) NoteRemovals(by Caller, db int, removed, replaced int64) {
-	if r.shrinkage.add(by, db, removed, replaced) {
-		r.readSizes() // the keys may be newer than the last reading
+// NoteRemovals records keys that may be part of a bulk deletion.
+func (r *Recorder) NoteRemovals(by Caller, keys Removals) {
+	if r.shrinkage.add(by, keys) {
+		r.readSizes() // the next keys may be newer than the last reading
 	}
 }
 
 // add reports whether the client is new.
-func (s *shrinkage) add(by Caller, db int, removed, replaced int64) (isNew bool) {
+func (s *shrinkage) add(by Caller, keys Removals) (isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	id := removerID{by.User, by.Addr[:max(strings.LastIndexByte(by.Addr, ':'), 0)], db}
+	id := removerID{by.User, by.Addr[:max(strings.LastIndexByte(by.Addr, ':'), 0)], keys.DB}
 	c, known := s.removers[id]
 	if !known {
 		if len(s.removers) == maxRemovers {
@@ -72,9 +80,12 @@ func (s *shrinkage) add(by Caller, db int, removed, replaced int64) (isNew bool)
 			s.removers = map[removerID]*remover{}
 		}
 		c = &remover{by: by}
+		if s.older != nil {
+			c.unexplained = max(int64(s.older[id.db].Keys-s.sizes[id.db].Keys), 0)
+		}
 		s.removers[id] = c
 	}
-	c.named, c.replaced = c.named+removed, c.replaced+replaced
+	c.fresh = Removals{id.db, c.fresh.Removed + keys.Removed, c.fresh.Replaced + keys.Replaced, keys.ByScript}
 	return !known
 }
 
@@ -90,10 +101,20 @@ func (r *Recorder) readSizes() {
 
 	s.reading = true
 	s.reader.Go(func() {
-		for _, d := range s.judge(r.o.Databases(), time.Now()) {
+		for _, d := range s.judge(r.o.Databases(), r.leaders(), time.Now()) {
 			r.NoteDeletion(d.by, d.Deletion)
 		}
 	})
+}
+
+// leaders returns the number of nodes among which a client's scripts may be spread.
+func (r *Recorder) leaders() int {
+	node := r.o.Member.Node()
+	if node == nil {
+		return 1
+	}
+	topology := node.Topology()
+	return max(min(len(topology.Nodes), len(topology.Partitions)), 1)
 }
 
 // stop waits for the current reading, and prevents further ones.
@@ -110,7 +131,7 @@ type deletionBy struct {
 }
 
 // judge completes a reading. It returns the new bulk deletions, and the progress of earlier ones.
-func (s *shrinkage) judge(sizes []store.DBStats, now time.Time) (found []deletionBy) {
+func (s *shrinkage) judge(sizes []store.DBStats, leaders int, now time.Time) (found []deletionBy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -118,32 +139,38 @@ func (s *shrinkage) judge(sizes []store.DBStats, now time.Time) (found []deletio
 	if before == nil {
 		before = sizes
 	}
-	s.sizes, s.reading = sizes, false
+	s.older, s.sizes, s.reading = before, sizes, false
 
 	for id, c := range s.removers { // order: events are sorted when they are listed
-		if c.named+c.replaced > 0 {
+		if c.fresh.Removed+c.fresh.Replaced > 0 {
 			c.last = now
 		} else if now.Sub(c.last) > removerMemory {
 			delete(s.removers, id)
 			continue
 		}
 
-		if c.replaced > 0 {
+		if c.fresh.Replaced > 0 {
 			text := fmt.Sprintf("a restore replaced or added keys in database %d", id.db)
-			found, c.replaced = append(found, deletionBy{c.by, Deletion{Text: text, Keys: c.replaced}}), 0
+			found = append(found, deletionBy{c.by, Deletion{Text: text, Keys: c.fresh.Replaced}})
 		}
-		if keys := c.observe(int64(before[id.db].Keys), int64(sizes[id.db].Keys)); keys > 0 {
+		if keys := c.observe(int64(before[id.db].Keys), int64(sizes[id.db].Keys), int64(leaders)); keys > 0 {
 			text := fmt.Sprintf("a client deleted many keys in database %d", id.db)
 			found = append(found, deletionBy{c.by, Deletion{Text: text, Keys: keys}})
 		}
+		c.fresh.Removed, c.fresh.Replaced = 0, 0
 	}
 	return found
 }
 
 // observe takes two consecutive sizes of the database, and returns the keys to add to the timeline.
-func (c *remover) observe(before, after int64) (keys int64) {
-	credit := min(c.named+c.inFlight, before-after)
-	c.inFlight, c.named = min(c.named, c.named+c.inFlight-max(credit, 0)), 0
+func (c *remover) observe(before, after, leaders int64) (keys int64) {
+	removed, shrunk := c.fresh.Removed+c.unseen, before-after
+	if shrunk >= 0 {
+		shrunk += c.unexplained
+	}
+	credit := min(removed, shrunk)
+	c.unseen, c.unexplained = min(c.fresh.Removed, removed-max(credit, 0)), max(min(before-after, shrunk-credit), 0)
+
 	if c.reported == 0 {
 		credit -= idleLoss
 	}
@@ -152,7 +179,13 @@ func (c *remover) observe(before, after int64) (keys int64) {
 	if c.score < c.reported/2 { // the keys have come back, so a further deletion must qualify again
 		c.score, c.reported = 0, 0
 	}
-	isBulk := c.score >= manyKeys || c.score >= bulkKeys && c.score >= (after+c.score)/bulkShare
+
+	// The timeline adds up the reports of several nodes.
+	whole := c.score
+	if c.fresh.ByScript {
+		whole *= leaders
+	}
+	isBulk := whole >= manyKeys || whole >= bulkKeys && whole >= (after+whole)/bulkShare
 	if c.score <= c.reported || !isBulk {
 		return 0
 	}

@@ -50,7 +50,6 @@ func (s clusterSession) packKeys(c *engine.Call, sp *request.Spool) ([]keypack.L
 			refusal = s.forbid(c.Cmd, args, c.Now)
 			return false
 		}
-		s.srv.recorder.NoteRemovals(s.actor(), s.caller.DB(), int64(len(args)-1), 0)
 		whole = whole || s.hasStrictKey(c.Cmd, args)
 		for _, key := range args[1:] {
 			shares[layout.Of(key)].Add(key)

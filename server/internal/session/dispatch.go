@@ -25,8 +25,8 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 			return false
 		}
 	}
-	if (err == nil || err == errWorker) && (cmd.Is(command.Removes) || s.batch.InMulti()) {
-		l.countRemovals(s, cmd, args)
+	if (err == nil || err == errWorker) && (cmd.Flags&(command.Removes|command.DenyOOM) != 0 || s.batch.InMulti()) {
+		s.expectRemovals(cmd, args, l.call.Now)
 	}
 
 	switch err {
@@ -74,6 +74,7 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 		s.await(l)
 		return
 	}
+	s.confirmRemovals(cmd, l.out, mark)
 	failed := l.out.Errors() != failures
 	if s.time(l, cmd, failed); failed {
 		s.signalOutage(cmd, l.out, mark) // the outcome of an immediate reply is known

@@ -32,9 +32,6 @@ type execContext struct {
 	iteration  atomic.Uint32 // odd while the loop serves a session
 	alarm      *time.Timer   // of its waits for scripts; nil before the first
 
-	removals   command.Removals // of the session at hand, in removalsDB; see countRemovals
-	removalsDB int
-
 	largeRequest, largeReply int // sizes above which commands are logged
 
 	probesStripes bool // see checkStripes
@@ -191,6 +188,7 @@ func (l *execContext) showHot(c *engine.Call) {
 // beginServe lends the context to a session for one call of Serve.
 func (l *execContext) beginServe(s *session) {
 	s.strict = s.srv.strictnessFor(s)
+	s.removals.asked = 0 // all earlier commands have been answered
 	l.begin(s, s.conn.Out(), s.conn.Now())
 	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
 	l.probesStripes = s.srv.net.Stalled()
@@ -205,7 +203,7 @@ func (l *execContext) endServe(s *session, mark, used, size int) {
 	if l.skipsCommit && !s.push.Holds() {
 		c.SkipCommit()
 	}
-	l.reportRemovals(s)
+	s.reportRemovals()
 	s.submit(l)
 	if s.push.Holds() && !s.wait.owesReply() {
 		s.push.Release(c.Out())

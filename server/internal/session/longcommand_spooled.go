@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"math"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -103,6 +104,7 @@ func (s *session) dispatchSpooled(l *execContext, long *longCommand, first [][]b
 		long.deletion = nil
 		return false
 	}
+	s.removals.asked = math.MaxInt32 // first has only some of the keys, so the reply alone counts
 	long.spooled = nil
 	s.endLong(long)
 	s.dispatched(l)

@@ -47,6 +47,7 @@ func (p *pending) finish(c *network.Conn) {
 	}
 	mark := c.Out().Mark()
 	p.work.reply(c)
+	s.reportRemovals()
 	s.checkIsolatedReply(mark)
 	s.claim.Deliver(c.Out(), mark, s.wait.call.Load() != nil, s.wait.rule().keepsReplyTurn)
 	if !s.turn.active || s.wait.call.Load() != nil { // otherwise Serve continues the turn

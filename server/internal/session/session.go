@@ -33,6 +33,8 @@ type session struct {
 	claim   claim.Claim
 	writes  ownWrites
 
+	removals removals
+
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
 	created  int64                           // ms
 	state    atomic.Uint32                   // bits below

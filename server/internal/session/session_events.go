@@ -11,7 +11,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/internal/recorder"
-	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // This file describes a session's commands for the timeline of events, which package recorder keeps.
@@ -24,31 +23,6 @@ func (s *session) actor() recorder.Caller {
 func (s *session) noteFlush(cmd *command.Command, args [][]byte) {
 	if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
 		s.srv.recorder.NoteDeletion(s.actor(), d)
-	}
-}
-
-// countRemovals counts the keys that a command or a transaction is about to remove. A pipeline reports them together.
-func (l *execContext) countRemovals(s *session, cmd *command.Command, args [][]byte) {
-	var own command.Removals
-	for _, q := range s.batch.CallsOf(new([1]request.Call), cmd, args) {
-		own.Add(q.Cmd, q.Args)
-	}
-	if !own.IsCleanup() {
-		return
-	}
-
-	if db := s.caller.DB(); db != l.removalsDB {
-		l.reportRemovals(s)
-		l.removalsDB = db
-	}
-	l.removals.Removed += own.Removed
-	l.removals.Replaced += own.Replaced
-}
-
-func (l *execContext) reportRemovals(s *session) {
-	if r := &l.removals; r.IsCleanup() {
-		s.srv.recorder.NoteRemovals(s.actor(), l.removalsDB, r.Removed, r.Replaced)
-		*r = command.Removals{}
 	}
 }
 
