@@ -145,7 +145,11 @@ func (s *site) startCached(binary string, disks []*disk) (*setup, error) {
 	}
 
 	return p, p.await(func() error {
-		return shell(`status=$("$1" status --profile "$2"); echo "$status"; echo "$status" | grep -q 'tolerates 1 node'`, binary, s.root)
+		err := shell(`status=$("$1" status --profile "$2"); echo "$status"; echo "$status" | grep -q 'tolerates 1 node'`, binary, s.root)
+		if err != nil {
+			return err
+		}
+		return p.findMaster() // the nodes choose a master for Sentinel clients only after they are ready
 	})
 }
 
