@@ -113,10 +113,10 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	if strings.Contains(want, "NaN") || r.noise() == "" {
 		t.Error("the noise or a figure of the README has not been measured")
 	}
-	first := r.Runs[webTierChapter]
+	first := r.Runs[productionChapter]
 	for _, chapter := range []string{distanceChapter, librariesChapter} {
 		if run := r.Runs[chapter]; run.Commit != first.Commit || run.Machine != first.Machine {
-			t.Errorf("the README quotes %s and %s from different builds or machines", webTierChapter, chapter)
+			t.Errorf("the README quotes %s and %s from different builds or machines", productionChapter, chapter)
 		}
 	}
 }
