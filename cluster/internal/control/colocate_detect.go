@@ -49,8 +49,15 @@ type prefixChooser struct {
 // choose prefers wide prefixes, which also cover the keys that the samples have missed.
 func (c *prefixChooser) choose() error {
 	var narrow, wide []string
-	for _, prefix := range slices.Concat(slices.Collect(maps.Keys(c.history.Used)), slices.Collect(maps.Keys(c.history.Busy))) {
-		if prefix != "" && !c.present.Match([]byte(prefix)) {
+	used := slices.Concat(slices.Collect(maps.Keys(c.history.Used)), slices.Collect(maps.Keys(c.history.Busy)))
+	slices.Sort(used)
+	for _, prefix := range slices.Compact(used) {
+		switch {
+		case prefix == "" || c.present.Match([]byte(prefix)):
+		case isTooShort(prefix): // as a candidate, it would hide the longer prefixes that begin with it
+			why := "a rule for so short a name would also match unrelated keys"
+			c.skipped = append(c.skipped, SkippedPrefix{Prefix: prefix, Why: why, Busy: c.history.Busy[prefix] > 0})
+		default:
 			narrow, wide = append(narrow, prefix), append(wide, layout.WidePrefix(prefix))
 		}
 	}
@@ -81,6 +88,8 @@ func (c *prefixChooser) choose() error {
 	return err
 }
 
+func isTooShort(prefix string) bool { return len(prefix) < minOpenPrefix && layout.EndsInWord(prefix) }
+
 // skipBursts reports the busy prefixes that were not considered, in case they are more than a bulk load.
 func (c *prefixChooser) skipBursts() {
 	for _, prefix := range slices.Sorted(maps.Keys(c.history.Bursts)) {
@@ -107,7 +116,7 @@ func (c *prefixChooser) measurePresent() error {
 func (c *prefixChooser) chooseIndexes() error {
 	var plurals []string
 	for _, prefix := range c.chosen {
-		if name, ok := strings.CutSuffix(prefix, ":"); ok && !slices.Contains(c.chosen, name+"s") {
+		if name, ok := strings.CutSuffix(prefix, ":"); ok && !isTooShort(name+"s") && !slices.Contains(c.chosen, name+"s") {
 			plurals = append(plurals, name+"s")
 		}
 	}
@@ -157,8 +166,6 @@ func (c *prefixChooser) objection(prefix string, size replicas.KeySize) string {
 	switch {
 	case excepted:
 		return "the rules make an exception for them"
-	case len(prefix) < minOpenPrefix && layout.EndsInWord(prefix):
-		return "a rule for so short a name would also match unrelated keys"
 	case size.Cached > bytes/bulkShare: // a rule applies to all databases, and a cache grows until memory is full
 		return "cached keys have the same prefix"
 	case c.dataset >= status.SubstantialBytes && bytes > c.dataset/bulkShare:

@@ -35,7 +35,7 @@ func TestChoosePrefixes(t *testing.T) {
 		"cluster port":    {used: "app:job: cart:", routed: "app:page: cart:", keys: mebibytes{"page:1": 1}, chosen: "app:job:", skipped: "cart:"},
 		"too large":       {used: "a: b:", keys: mebibytes{"a:1": 50, "b:1": 20, "c:1": 900}, chosen: "b:", skipped: "a:"},
 		"cache database":  {used: "app:job: :1:", keys: mebibytes{"app:cached": 1, ":1:cached": 1, "other": 9}, chosen: "app:job:", skipped: ":1:"},
-		"short tags":      {used: "b c: c", keys: mebibytes{"cache:1": 1, "page:1": 9}, skipped: "bc"},
+		"short tags":      {used: "b bull: c: c", keys: mebibytes{"cache:1": 1, "page:1": 9}, chosen: "bull: c:", skipped: "bc"},
 		"exception":       {used: "cache: job:", rules: "* !cache:", skipped: "cache:"},
 	} {
 		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(tc.used), Routed: recent(tc.routed)}, budget: 64 << 20}
