@@ -47,17 +47,16 @@ func (t *turnover) renew(tick uint64, n int) {
 
 func (t *turnover) bytes() int { return 8 * len(t.ticks) }
 
-// widen doubles the step: every second mark goes.
+// widen doubles the step, and so the reach of the ring. The marks that were out of reach get the oldest
+// known tick, because a later call rounds down to them.
 func (t *turnover) widen() {
-	last := t.adds >> t.shift
-	kept := t.ticks
+	const marks = uint64(len(t.ticks))
+	last, kept := t.adds>>t.shift, t.ticks
+	oldest := last - min(last, marks-1)
 	t.shift++
-	for i := range uint64(len(t.ticks)) / 2 {
-		if i > last/2 {
-			break
-		}
-		m := last/2 - i
-		t.ticks[m%uint64(len(t.ticks))] = kept[2*m%uint64(len(t.ticks))]
+	for back := range min(last/2+1, marks) {
+		m := last/2 - back
+		t.ticks[m%marks] = kept[max(2*m, oldest)%marks]
 	}
 }
 
@@ -73,15 +72,16 @@ func (t *turnover) coldness(n int) uint64 {
 	return ^t.tickOf(n)
 }
 
-// tickOf returns the tick of the n-th last addition.
+// tickOf returns the tick of the n-th last addition, or of the oldest one that the ring reaches.
 func (t *turnover) tickOf(n int) uint64 {
-	back := t.adds - min(uint64(n), t.adds)
+	reach := uint64(len(t.ticks)-1) << t.shift
+	back := t.adds - min(uint64(n), t.adds, reach)
 	i := back >> t.shift
 	from, to, span := t.ticks[i%uint64(len(t.ticks))], t.newest, t.adds-1-i<<t.shift
 	if next := i + 1; next<<t.shift < t.adds {
 		to, span = t.ticks[next%uint64(len(t.ticks))], 1<<t.shift
 	}
-	if span > 0 {
+	if span > 0 && to > from { // restored entries arrive in any order
 		from = interpolate(from, to, back-i<<t.shift, span)
 	}
 	return from
