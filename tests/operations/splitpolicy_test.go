@@ -70,3 +70,30 @@ func TestSplitAndColocateCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestShortTagsAreProposedUnlessTheyMatchOtherKeys(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	node := testcluster.Run(t, options(1, "--partitions", "auto", "--replicas", "1")).Node(0)
+	client := node.Client(t)
+	must(t, client, "SET", "page:1", strings.Repeat("x", 100<<10))
+	awaitProposal := func(want string) {
+		t.Helper()
+		noError(t, node.AwaitStatus("the proposal contains "+want, time.Minute, func(*cluster.Status) bool {
+			for range 20 {
+				must(t, client, "EVAL", "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])", "2", "account:{b}", "account:{c}")
+			}
+			proposal, _ := client.Do("NODE", "COLOCATION")
+			return strings.Contains(fmt.Sprintf("%s", proposal), want)
+		}))
+	}
+	const proposed, skipped = `"added":["b","c"]`, `"added":null,"skipped":[{"prefix":"b","why":"rules for such short names`
+
+	awaitProposal(proposed)
+	must(t, client, "SET", "cache:1", "x")
+	awaitProposal(skipped)
+	must(t, client, "DEL", "cache:1")
+	awaitProposal(proposed)
+	must(t, client, "PREFIX", "SET", "cache:", "POLICY", "allkeys-lru")
+	awaitProposal(skipped)
+}

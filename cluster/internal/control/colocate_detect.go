@@ -21,7 +21,8 @@ const (
 	totalShare = 2
 	// namespaceBytes is the size from which a wide prefix can be recognized as the namespace of unrelated keys.
 	namespaceBytes = 1 << 20
-	// minOpenPrefix is the shortest rule without a separator at its end. The rule for the tag {c} would match "cache:".
+	// minOpenPrefix is the length below which a rule without a final separator is likely to match other words.
+	// The rule for the tag {c} would match "cache:".
 	minOpenPrefix = 3
 )
 
@@ -40,6 +41,8 @@ type prefixChooser struct {
 	budget  int64 // bytes that may still move
 	measure func(*layout.Rules) (map[string]replicas.KeySize, error)
 
+	namespaces []string // the prefixes that have an eviction rule, although they may have no keys yet
+
 	colocated int64 // bytes under the present and the chosen rules
 
 	chosen  []string
@@ -48,15 +51,14 @@ type prefixChooser struct {
 
 // choose prefers wide prefixes, which also cover the keys that the samples have missed.
 func (c *prefixChooser) choose() error {
-	var narrow, wide []string
+	var short, narrow, wide []string
 	used := slices.Concat(slices.Collect(maps.Keys(c.history.Used)), slices.Collect(maps.Keys(c.history.Busy)))
 	slices.Sort(used)
 	for _, prefix := range slices.Compact(used) {
 		switch {
 		case prefix == "" || c.present.Match([]byte(prefix)):
 		case isTooShort(prefix): // as a candidate, it would hide the longer prefixes that begin with it
-			why := "a rule for so short a name would also match unrelated keys"
-			c.skipped = append(c.skipped, SkippedPrefix{Prefix: prefix, Why: why, Busy: c.history.Busy[prefix] > 0})
+			short = append(short, prefix)
 		default:
 			narrow, wide = append(narrow, prefix), append(wide, layout.WidePrefix(prefix))
 		}
@@ -65,7 +67,7 @@ func (c *prefixChooser) choose() error {
 		c.skipped = append(c.skipped, SkippedPrefix{Why: "they have no common prefix", Busy: c.history.Busy[""] > 0})
 	}
 	defer c.skipBursts()
-	if len(wide) == 0 {
+	if len(wide)+len(short) == 0 {
 		return nil
 	}
 	if err := c.measurePresent(); err != nil {
@@ -83,12 +85,50 @@ func (c *prefixChooser) choose() error {
 		parts := slices.DeleteFunc(slices.Clone(narrow), func(p string) bool { return !strings.HasPrefix(p, prefix) })
 		c.chooseWithin(prefix, wideSizes[prefix], parts, narrowSizes)
 	}
-	err = c.chooseIndexes()
+	if err := c.chooseIndexes(); err != nil {
+		return err
+	}
+	err = c.chooseShort(short)
 	slices.Sort(c.chosen)
 	return err
 }
 
 func isTooShort(prefix string) bool { return len(prefix) < minOpenPrefix && layout.EndsInWord(prefix) }
+
+// chooseShort adds short names unless one of them would match unrelated keys. They are usually hash tags that
+// transactions combine, so a rule for only some of them would not help. Keys that are chosen already do not count.
+func (c *prefixChooser) chooseShort(names []string) error {
+	extendsName := func(prefix string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(prefix, name) })
+	}
+	words := slices.Clone(names)
+	for _, prefix := range c.chosen {
+		if extendsName(prefix) {
+			words = append(words, "!"+prefix)
+		}
+	}
+	measured, sizes, err := c.bySize(words)
+	if err != nil {
+		return err
+	}
+
+	matchesOthers := func(name string) bool {
+		isOther := func(prefix string) bool {
+			return strings.HasPrefix(prefix, name) && layout.SplitsWord(name, []byte(prefix))
+		}
+		return sizes[name].Unrelated > 0 || slices.ContainsFunc(c.namespaces, isOther)
+	}
+	harmful := slices.ContainsFunc(names, matchesOthers)
+	for _, name := range names {
+		if harmful {
+			why := "rules for such short names would also match unrelated keys"
+			c.skipped = append(c.skipped, SkippedPrefix{Prefix: name, Why: why, Busy: c.history.Busy[name] > 0})
+		} else if slices.Contains(measured, name) {
+			c.decide(name, sizes[name])
+		}
+	}
+	return nil
+}
 
 // skipBursts reports the busy prefixes that were not considered, in case they are more than a bulk load.
 func (c *prefixChooser) skipBursts() {

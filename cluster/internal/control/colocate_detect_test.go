@@ -20,6 +20,7 @@ func TestChoosePrefixes(t *testing.T) {
 	type mebibytes map[string]int64
 	for name, tc := range map[string]struct {
 		used, routed, rules string
+		namespaces          string
 		keys                mebibytes
 		chosen, skipped     string
 	}{
@@ -36,10 +37,15 @@ func TestChoosePrefixes(t *testing.T) {
 		"too large":       {used: "a: b:", keys: mebibytes{"a:1": 50, "b:1": 20, "c:1": 900}, chosen: "b:", skipped: "a:"},
 		"cache database":  {used: "app:job: :1:", keys: mebibytes{"app:cached": 1, ":1:cached": 1, "other": 9}, chosen: "app:job:", skipped: ":1:"},
 		"short tags":      {used: "b bull: c: c", keys: mebibytes{"cache:1": 1, "page:1": 9}, chosen: "bull: c:", skipped: "bc"},
+		"harmless tags":   {used: "a b bull: c", keys: mebibytes{"x:{a}": 1, "c1": 1, "bull:1": 1, "page:1": 9}, chosen: "a b bull: c"},
+		"only short tags": {used: "a b", keys: mebibytes{"x:{a}": 1, "page:1": 9}, chosen: "a b"},
+		"tag of the bulk": {used: "a", keys: mebibytes{"x:{a}": 30, "page:1": 9}, skipped: "a"},
+		"future cache":    {used: "b c", namespaces: "cache:", keys: mebibytes{"page:1": 9}, skipped: "bc"},
 		"exception":       {used: "cache: job:", rules: "* !cache:", skipped: "cache:"},
 	} {
 		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(tc.used), Routed: recent(tc.routed)}, budget: 64 << 20}
 		c.present, _ = layout.ParseRules(tc.rules)
+		c.namespaces = strings.Fields(tc.namespaces)
 		for _, size := range tc.keys {
 			c.dataset += size << 20
 		}
@@ -47,7 +53,11 @@ func TestChoosePrefixes(t *testing.T) {
 			sizes := map[string]replicas.KeySize{}
 			for key, size := range tc.keys {
 				if rule := r.RuleOf([]byte(key)); !c.present.Match([]byte(key)) {
-					sizes[rule] = sizes[rule].Plus(replicas.KeySize{Keys: 1, Bytes: size << 20, Cached: int64(strings.Count(key, "cached")) * size << 20})
+					one := replicas.KeySize{Keys: 1, Bytes: size << 20, Cached: int64(strings.Count(key, "cached")) * size << 20}
+					if layout.SplitsWord(rule, []byte(key)) {
+						one.Unrelated = one.Bytes
+					}
+					sizes[rule] = sizes[rule].Plus(one)
 				}
 			}
 			return sizes, nil

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/internal/replicas"
@@ -50,6 +51,7 @@ func (co *Coordinator) ProposeChange(ctx context.Context, change ColocationChang
 	measure := func(r *layout.Rules) (map[string]replicas.KeySize, error) { return co.measureRules(ctx, r) }
 	if len(rules) == 0 {
 		c := prefixChooser{present: s.Colocation.Rules, dataset: p.Dataset, budget: machine.LargestWrite(), measure: measure}
+		c.namespaces = slices.Sorted(maps.Keys(s.Prefixes))
 		if c.history, err = g.History(); err == nil {
 			err = c.choose()
 		}

@@ -181,11 +181,13 @@ type KeySize struct {
 	Bytes int64 `json:"bytes"`
 
 	Cached int64 `json:"cached,omitempty"` // the part of Bytes that is evictable by a database rule, or by a prefix rule beside protected keys
+
+	Unrelated int64 `json:"unrelated,omitempty"` // the part of Bytes in keys of which a rule matches only the start of a word
 }
 
 // Plus returns the sum of two sizes.
 func (s KeySize) Plus(other KeySize) KeySize {
-	return KeySize{s.Keys + other.Keys, s.Bytes + other.Bytes, s.Cached + other.Cached}
+	return KeySize{s.Keys + other.Keys, s.Bytes + other.Bytes, s.Cached + other.Cached, s.Unrelated + other.Unrelated}
 }
 
 // MeasureTimeout limits the scan that precedes an attempt. Clients are not paused during it.
