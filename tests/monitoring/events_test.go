@@ -184,11 +184,14 @@ func TestTheTimelineNamesTheClientsThatHarmData(t *testing.T) {
 		if reply := as("restores").DoArgs(t, "RESTORE", "k", "0", payload, "REPLACE"); reply != "OK" {
 			t.Fatal(reply)
 		}
-		harness.Expect(t, as("pauses"), "CLIENT PAUSE 100 WRITE", "OK")
+		harness.Expect(t, as("harmless"), "CLIENT UNPAUSE", "OK", "CLIENT PAUSE 0", "OK")
+		resumes := as("resumes")
+		harness.Expect(t, as("pauses"), "CLIENT PAUSE 10000 WRITE", "OK")
+		harness.Expect(t, resumes, "CLIENT UNPAUSE", "OK")
 		time.Sleep(3 * time.Second)
 
 		events := timelineOf(c.Nodes[2])
-		for text, want := range map[string]string{"deleted many keys": "each expires scripts transaction unlinks", "a restore replaced": "restores", "CLIENT PAUSE": "pauses"} {
+		for text, want := range map[string]string{"deleted many keys": "each expires scripts transaction unlinks", "a restore replaced": "restores", "CLIENT PAUSE": "pauses", "CLIENT UNPAUSE": "resumes"} {
 			var users []string
 			for _, e := range eventsWith(events, text) {
 				if e.Client != "" {

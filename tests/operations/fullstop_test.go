@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -114,6 +115,15 @@ func TestRecoverKeepsTheOnlySavedReplicas(t *testing.T) {
 		t.Fatal(out)
 	}
 	checkKeys(t, c.Node(1), "k", 200)
+	checkEvent(t, c.Node(1), `a forced recovery restarted partitions.*default.*127\.0\.0\.1`)
+}
+
+// checkEvent checks that a line of the node's timeline matches a regular expression.
+func checkEvent(t *testing.T, n *testcluster.Node, pattern string) {
+	t.Helper()
+	if _, out := tool(t, "events", "--addr", n.Addr()); !regexp.MustCompile(pattern).MatchString(out) {
+		t.Errorf("no event matches %q:\n%s", pattern, out)
+	}
 }
 
 func TestRecoverTheOnlyNodeThatReturnsFromAFullStop(t *testing.T) {

@@ -138,6 +138,7 @@ func TestQuorumLostForGood(t *testing.T) {
 	}
 	noError(t, last.AwaitStatus("the last one leads all", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count }))
 	checkKeys(t, last, "k", 200)
+	checkEvent(t, last, `a forced recovery gave up nodes.*n1 n2.*default.*127\.0\.0\.1`)
 	if _, err := last.Client(t).Do("SET", "after", "1"); err != nil {
 		t.Error(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
@@ -67,6 +68,7 @@ func (h Handler) clientUnpause(c *engine.Call) {
 
 // pause begins or ends a pause on this node and, if the connection covers them, on the other nodes.
 func (h Handler) pause(c *engine.Call, mode uint8, d time.Duration) {
+	h.notePause(mode, d)
 	h.pauseHere(mode, d)
 	if !h.Conn.PausesAllNodes() || !h.o.Member.HasPeers() {
 		c.Out.OK()
@@ -77,6 +79,18 @@ func (h Handler) pause(c *engine.Call, mode uint8, d time.Duration) {
 		h.o.Member.AskPeers(membership.CallPause, request, func([]byte) bool { return false })
 		out.OK()
 	})
+}
+
+// notePause records a pause that is about to begin or end. A command without an effect is no event.
+func (h Handler) notePause(mode uint8, d time.Duration) {
+	switch {
+	case mode == pauseNone && h.o.Pause.Active(time.Now()):
+		h.Conn.NoteChange(activity.KindLatency, "CLIENT UNPAUSE ended a pause", "")
+	case mode == pauseWrites && d > 0:
+		h.Conn.NoteChange(activity.KindLatency, "CLIENT PAUSE made clients wait", "writes, for "+d.String())
+	case mode == pauseAll && d > 0:
+		h.Conn.NoteChange(activity.KindLatency, "CLIENT PAUSE made clients wait", "all commands, for "+d.String())
+	}
 }
 
 func (r *Registry) pauseHere(mode uint8, d time.Duration) {

@@ -96,6 +96,8 @@ type Conn interface {
 	MayRun(command string) bool
 	// SetReadAge sets how stale the connection's reads may be, starting with the given call.
 	SetReadAge(*engine.Call, command.Age)
+	// NoteChange adds an event to the timeline, with the client's user and address. Only detail may contain user data.
+	NoteChange(kind, text, detail string)
 }
 
 // Cluster gives the command handlers access to the node's cluster.

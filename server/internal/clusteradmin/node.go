@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -12,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
@@ -311,11 +313,32 @@ func (h Handler) nodeRecover(c *engine.Call) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*changeTimeout)
 	defer cancel()
+	before := node.StoredMeta()
 	err := node.Recover(ctx, lost)
 	if errors.Is(err, cluster.ErrUnsent) { // earlier steps of the recovery may have taken effect
 		err = errtext.Classify(cluster.ErrUnknown, err)
 	}
+	if gone := givenUp(lost, before, node.StoredMeta(), err); len(gone) > 0 {
+		h.Conn.NoteChange(activity.KindFailover, "a forced recovery gave up nodes, so acknowledged writes may be lost", strings.Join(gone, " "))
+	}
 	replyOutcome(c, err)
+}
+
+// givenUp returns the members that a recovery has given up, or may have. A recovery that fails can have given up some.
+func givenUp(named []cluster.NodeID, before, after *meta.State, outcome error) (gone []string) {
+	isMember := func(s *meta.State, id cluster.NodeID) bool {
+		return s.Nodes[id] != nil && s.Nodes[id].State != meta.Removed
+	}
+	for _, id := range named {
+		if isMember(before, id) && (mayBeCommitted(outcome) || !isMember(after, id)) {
+			gone = append(gone, string(id))
+		}
+	}
+	return gone
+}
+
+func mayBeCommitted(outcome error) bool {
+	return outcome == nil || errors.Is(outcome, cluster.ErrUnknown)
 }
 
 // permissionsApplied reports whether the node's permission checks can be trusted. A restarted node
@@ -334,7 +357,11 @@ func (h Handler) nodeRecoverSaved(c *engine.Call) {
 	if node, ok := h.joined(c); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 		defer cancel()
-		replyOutcome(c, node.RecoverSaved(ctx, keep))
+		err := node.RecoverSaved(ctx, keep)
+		if mayBeCommitted(err) {
+			h.Conn.NoteChange(activity.KindFailover, "a forced recovery restarted partitions, so acknowledged writes may be lost", string(c.Args[2]))
+		}
+		replyOutcome(c, err)
 	}
 }
 

@@ -19,6 +19,11 @@ func (s *session) actor() recorder.Caller {
 	return recorder.Caller{User: s.user().Name(), Addr: s.caller.Addr()}
 }
 
+// noteChange records an effect of the running command.
+func (s *session) noteChange(kind, text, detail string) {
+	s.srv.recorder.NoteChange(s.actor(), kind, text, detail)
+}
+
 // noteFlush records a flush before it runs, because a flush that fails may have emptied some partitions.
 func (s *session) noteFlush(cmd *command.Command, args [][]byte) {
 	if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
@@ -59,19 +64,15 @@ var recordedChanges = map[string]struct {
 	kind, text string
 	first, end int
 }{
-	"ACL SETUSER":       {activity.KindSetting, "ACL SETUSER created or changed a user", 2, 3},
-	"ACL DELUSER":       {activity.KindSetting, "ACL DELUSER deleted users", 2, 32},
-	"ACL LOAD":          {activity.KindSetting, "ACL LOAD replaced the users", 2, 2},
-	"FUNCTION FLUSH":    {activity.KindSetting, "FUNCTION FLUSH deleted all functions", 2, 2},
-	"REPLICAOF":         {activity.KindSetting, "REPLICAOF changed the node's primary", 1, 3},
-	"SLAVEOF":           {activity.KindSetting, "SLAVEOF changed the node's primary", 1, 3},
-	"CLIENT PAUSE":      {activity.KindLatency, "CLIENT PAUSE made clients wait", 2, 4},
-	"CLIENT UNPAUSE":    {activity.KindLatency, "CLIENT UNPAUSE ended a pause", 2, 2},
-	"NODE RECOVER":      {activity.KindFailover, "a forced recovery gave up nodes, so acknowledged writes may be lost", 2, 32},
-	"NODE RECOVERSAVED": {activity.KindFailover, "a forced recovery restarted partitions, so acknowledged writes may be lost", 2, 3},
-	"MIRROR ADD":        {activity.KindMirror, "MIRROR ADD started a mirror", 2, 4},
-	"MIRROR DEL":        {activity.KindMirror, "MIRROR DEL stopped a mirror", 2, 3},
-	"MIRROR RESYNC":     {activity.KindMirror, "MIRROR RESYNC restarted a mirror", 2, 3},
+	"ACL SETUSER":    {activity.KindSetting, "ACL SETUSER created or changed a user", 2, 3},
+	"ACL DELUSER":    {activity.KindSetting, "ACL DELUSER deleted users", 2, 32},
+	"ACL LOAD":       {activity.KindSetting, "ACL LOAD replaced the users", 2, 2},
+	"FUNCTION FLUSH": {activity.KindSetting, "FUNCTION FLUSH deleted all functions", 2, 2},
+	"REPLICAOF":      {activity.KindSetting, "REPLICAOF changed the node's primary", 1, 3},
+	"SLAVEOF":        {activity.KindSetting, "SLAVEOF changed the node's primary", 1, 3},
+	"MIRROR ADD":     {activity.KindMirror, "MIRROR ADD started a mirror", 2, 4},
+	"MIRROR DEL":     {activity.KindMirror, "MIRROR DEL stopped a mirror", 2, 3},
+	"MIRROR RESYNC":  {activity.KindMirror, "MIRROR RESYNC restarted a mirror", 2, 3},
 }
 
 // recordChanges wraps the handlers of the commands in recordedChanges, and of CONFIG SET. parent precedes their names.

@@ -85,6 +85,8 @@ func (c clientConn) CoversAllNodes(cmd *command.Command) bool { return c.s.cover
 func (c clientConn) InExec() bool                             { return c.s.batch.InExec() }
 func (c clientConn) OnWorker() bool                           { return c.s.onWorker() }
 
+func (c clientConn) NoteChange(kind, text, detail string) { c.s.noteChange(kind, text, detail) }
+
 func (c clientConn) PausesAllNodes() bool {
 	return !c.s.caller.OnClusterPort() && !c.InExec() && c.s.conn != nil
 }

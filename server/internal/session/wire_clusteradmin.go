@@ -32,6 +32,8 @@ func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) {
 	clientConn(c).SetReadAge(call, age)
 }
 
+func (c clusterAdminConn) NoteChange(kind, text, detail string) { c.s.noteChange(kind, text, detail) }
+
 func (c clusterAdminConn) OnThisHost() bool {
 	local, _, _ := net.SplitHostPort(c.s.conn.LocalAddr())
 	remote, _, _ := net.SplitHostPort(c.s.conn.RemoteAddr())
