@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -133,6 +134,44 @@ func TestNobodyWaitsForeverForAHome(t *testing.T) {
 		if got := f.exec(1, "GET "+keys[0], "GET "+keys[1]); got != "*2 $3 new $3 new" && got != "*2 $3 old $3 old" {
 			t.Errorf("afterwards: %s", got)
 		}
+	})
+}
+
+// Partition 2 stays locked while the home of its transaction is gone. Later transactions must not lock partition 0 while they wait for it.
+func TestALostHomeDoesNotStallOtherPartitions(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 4, time.Millisecond, 0).servesExec()
+		keys := keysAmong(3, 4)
+		var gone atomic.Bool
+		lose := func(at string) bool {
+			if at == "prepared" && !gone.Swap(true) {
+				f.orphan(1)
+			}
+			return !gone.Load() || at != "commit" && at != "abort" && at != "ask"
+		}
+		f.steps.Store(&lose)
+		var first, all sync.WaitGroup
+		first.Go(func() { f.exec(1, "SET "+keys[1]+" 1", "SET "+keys[2]+" 1") })
+		time.Sleep(4 * time.Second) // partition 2 notices that the home is silent
+
+		for range 3 {
+			all.Go(func() {
+				if got := f.exec(0, "SET "+keys[0]+" 2", "SET "+keys[2]+" 2"); !strings.HasPrefix(got, "-TRYAGAIN") {
+					t.Errorf("a transaction in the locked partition: %s", got)
+				}
+			})
+		}
+		for range 20 {
+			time.Sleep(100 * time.Millisecond)
+			began := time.Now()
+			if got := f.client(0).do("SET " + keys[0] + " 3"); got != "+OK" || time.Since(began) > 100*time.Millisecond {
+				t.Errorf("a write in a healthy partition: %s after %s", got, time.Since(began))
+			}
+		}
+		all.Wait()
+		f.steps.Store(nil)
+		f.move(1, 2)
+		first.Wait()
 	})
 }
 

@@ -46,7 +46,7 @@ func (r *Replica) admit(b *Request) bool {
 	need := r.admission.writeOf(b)
 	b.admitter, b.admitted = r, budget.Write{}
 	admit := (*memory.Account).Admit
-	if b.turn != nil && b.turn.HoldsLocks {
+	if b.holdsLocks() {
 		admit = (*memory.Account).AdmitLocked
 	}
 	if !admit(r.admission.account, memoryWrite{b}, need) {

@@ -202,7 +202,7 @@ func (r *Replica) Enqueue(b *Request, later bool) {
 		b.arrived = clock.Steady()
 	}
 	switch {
-	case !r.Settled():
+	case !r.Settled(), b.holdsLocks() && r.homeIsDown(clock.Steady()):
 		b.Done(host.ErrNotLogged)
 	case !b.Has(wire.FlagWrites):
 		b.interruptions = 0
@@ -362,12 +362,15 @@ func (r *Replica) advanceAndFlush() {
 func (r *Replica) advanceLater() { r.host.Go(r.advanceAndFlush) }
 
 // failOverdue fails the requests that have waited until their deadline for an unwritable log, or for a prepared
-// transaction whose home is down.
+// transaction whose home is down. Requests that hold locks do not wait for such a home, because they would stall
+// healthy partitions too.
 func (r *Replica) failOverdue(now int64) {
 	abandoned := r.host.Abandoned()
 	over := func(b *Request) bool { return b.Deadline != 0 && (b.Deadline <= now || abandoned) }
 	down, readOnly := r.homeIsDown(now), r.ReadOnly()
-	late := r.drain(func(b *Request) bool { return (r.state.get().log == logFull || down || readOnly) && over(b) })
+	late := r.drain(func(b *Request) bool {
+		return down && b.holdsLocks() || (r.state.get().log == logFull || down || readOnly) && over(b)
+	})
 	why := host.ErrLogFull
 	if down {
 		why = host.ErrNotLogged

@@ -85,6 +85,9 @@ func (x *Turn) Admitted() bool { return !x.request.Has(wire.FlagNoMemory) }
 // locksPartition reports whether a request locks the partition, so that no other request may share its entry.
 func (b *Request) locksPartition() bool { return b.turn != nil && b.turn.Hold != nil }
 
+// holdsLocks reports whether other partitions may stay locked for as long as a request waits.
+func (b *Request) holdsLocks() bool { return b.turn != nil && b.turn.HoldsLocks }
+
 // runTurn runs a turn on its own view of the keyspace. The stripes are locked per call, because the gate
 // excludes other clients.
 func (run *Run) runTurn(x *Turn) {
