@@ -58,15 +58,9 @@ func versionLength[T string | []byte](key T) int {
 // EndsInWord reports whether a prefix lacks a final separator, so that it also matches longer words.
 func EndsInWord(prefix string) bool { return prefix != "" && isWordByte(prefix[len(prefix)-1]) }
 
-// SplitsWord reports whether a prefix of a key's hashed part ends inside a word, as "c" does in "cache:1".
-// Digits do not continue a word, because they usually begin an ID.
-func SplitsWord(prefix string, key []byte) bool {
-	key = HashedPart(key)
-	if !EndsInWord(prefix) || len(key) <= len(prefix) {
-		return false
-	}
-	next := key[len(prefix)]
-	return isWordByte(next) && strings.IndexByte(digits, next) < 0
+// IsUnrelated reports whether a key that a prefix matches belongs to another name, as "cache:1" does for "c".
+func IsUnrelated(prefix string, key []byte) bool {
+	return EndsInWord(prefix) && string(NarrowPrefix(key)) != prefix
 }
 
 func isWordByte(c byte) bool {

@@ -32,8 +32,8 @@ func (l *Log) MeasureKeys(ctx context.Context, p int, rules *layout.Rules) (map[
 	present, sizes := l.Layout().Rules(), map[string]cluster.KeySize{}
 	err := l.measure(ctx, p, func(key []byte) bool { return rules.Match(key) && !present.Match(key) }, func(name store.EntryName, size cluster.KeySize) {
 		rule := rules.RuleOf(name.Key)
-		if layout.SplitsWord(rule, name.Key) {
-			size.Unrelated = size.Bytes
+		if layout.IsUnrelated(rule, name.Key) {
+			size.Unrelated = size.Keys
 		}
 		sizes[rule] = sizes[rule].Plus(size)
 	})

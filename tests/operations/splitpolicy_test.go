@@ -89,10 +89,14 @@ func TestShortTagsAreProposedUnlessTheyMatchOtherKeys(t *testing.T) {
 	}
 	const proposed, skipped = `"added":["b","c"]`, `"added":null,"skipped":[{"prefix":"b","why":"rules for such short names`
 
+	must(t, client, "SET", "config", "x")
 	awaitProposal(proposed)
-	must(t, client, "SET", "cache:1", "x")
+	for i := range 20 {
+		must(t, client, "SET", fmt.Sprint("cache:", i), "x")
+	}
 	awaitProposal(skipped)
-	must(t, client, "DEL", "cache:1")
+	must(t, client, "FLUSHALL")
+	must(t, client, "SET", "page:1", strings.Repeat("x", 100<<10))
 	awaitProposal(proposed)
 	must(t, client, "PREFIX", "SET", "cache:", "POLICY", "allkeys-lru")
 	awaitProposal(skipped)

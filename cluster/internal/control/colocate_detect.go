@@ -24,6 +24,8 @@ const (
 	// minOpenPrefix is the length below which a rule without a final separator is likely to match other words.
 	// The rule for the tag {c} would match "cache:".
 	minOpenPrefix = 3
+	// maxStrayKeys is how many unrelated keys, such as "config", the rule for a short name may take along.
+	maxStrayKeys = 9
 )
 
 // SkippedPrefix is a prefix that transactions use, but that is not proposed.
@@ -95,39 +97,53 @@ func (c *prefixChooser) choose() error {
 
 func isTooShort(prefix string) bool { return len(prefix) < minOpenPrefix && layout.EndsInWord(prefix) }
 
-// chooseShort adds short names unless one of them would match unrelated keys. They are usually hash tags that
-// transactions combine, so a rule for only some of them would not help. Keys that are chosen already do not count.
+// chooseShort adds the short names that match no other group of keys. They are usually hash tags that transactions
+// combine. If a busy one is skipped, rules for the others would not help, so they are skipped too.
 func (c *prefixChooser) chooseShort(names []string) error {
-	extendsName := func(prefix string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(prefix, name) })
-	}
-	words := slices.Clone(names)
-	for _, prefix := range c.chosen {
-		if extendsName(prefix) {
-			words = append(words, "!"+prefix)
+	sizes, clashes := map[string]replicas.KeySize{}, map[string]bool{}
+	for length := minOpenPrefix - 1; length > 0; length-- {
+		same := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) != length })
+		own := slices.Concat(c.chosen, slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) <= length }))
+		measured, err := c.measureWithout(same, own)
+		if err != nil {
+			return err
 		}
-	}
-	measured, sizes, err := c.bySize(words)
-	if err != nil {
-		return err
+		for _, name := range same {
+			isForeign := func(prefix string) bool { return extends(prefix, name) && !startsWithAny(prefix, own) }
+			sizes[name] = measured[name]
+			clashes[name] = measured[name].Unrelated > maxStrayKeys || slices.ContainsFunc(c.namespaces, isForeign)
+		}
 	}
 
-	matchesOthers := func(name string) bool {
-		isOther := func(prefix string) bool {
-			return strings.HasPrefix(prefix, name) && layout.SplitsWord(name, []byte(prefix))
-		}
-		return sizes[name].Unrelated > 0 || slices.ContainsFunc(c.namespaces, isOther)
-	}
-	harmful := slices.ContainsFunc(names, matchesOthers)
+	useless := slices.ContainsFunc(names, func(name string) bool { return clashes[name] && c.history.Busy[name] > 0 })
 	for _, name := range names {
-		if harmful {
+		coversClash := slices.ContainsFunc(names, func(other string) bool { return clashes[other] && strings.HasPrefix(other, name) })
+		if useless || coversClash {
 			why := "rules for such short names would also match unrelated keys"
 			c.skipped = append(c.skipped, SkippedPrefix{Prefix: name, Why: why, Busy: c.history.Busy[name] > 0})
-		} else if slices.Contains(measured, name) {
+		} else {
 			c.decide(name, sizes[name])
 		}
 	}
 	return nil
+}
+
+// measureWithout measures names, apart from the keys that begin with one of the longer prefixes.
+func (c *prefixChooser) measureWithout(names, longer []string) (map[string]replicas.KeySize, error) {
+	words := slices.Clone(names)
+	for _, prefix := range longer {
+		if startsWithAny(prefix, names) {
+			words = append(words, "!"+prefix)
+		}
+	}
+	_, sizes, err := c.bySize(words)
+	return sizes, err
+}
+
+func extends(prefix, name string) bool { return prefix != name && strings.HasPrefix(prefix, name) }
+
+func startsWithAny(s string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s, prefix) })
 }
 
 // skipBursts reports the busy prefixes that were not considered, in case they are more than a bulk load.

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -20,6 +21,7 @@ func TestChoosePrefixes(t *testing.T) {
 	type mebibytes map[string]int64
 	for name, tc := range map[string]struct {
 		used, routed, rules string
+		busy                string // the same as used if it is empty
 		namespaces          string
 		keys                mebibytes
 		chosen, skipped     string
@@ -36,14 +38,19 @@ func TestChoosePrefixes(t *testing.T) {
 		"cluster port":    {used: "app:job: cart:", routed: "app:page: cart:", keys: mebibytes{"page:1": 1}, chosen: "app:job:", skipped: "cart:"},
 		"too large":       {used: "a: b:", keys: mebibytes{"a:1": 50, "b:1": 20, "c:1": 900}, chosen: "b:", skipped: "a:"},
 		"cache database":  {used: "app:job: :1:", keys: mebibytes{"app:cached": 1, ":1:cached": 1, "other": 9}, chosen: "app:job:", skipped: ":1:"},
-		"short tags":      {used: "b bull: c: c", keys: mebibytes{"cache:1": 1, "page:1": 9}, chosen: "bull: c:", skipped: "bc"},
-		"harmless tags":   {used: "a b bull: c", keys: mebibytes{"x:{a}": 1, "c1": 1, "bull:1": 1, "page:1": 9}, chosen: "a b bull: c"},
+		"short tags":      {used: "b bull: c: c", keys: mebibytes{"cache:*": 1, "page:1": 9}, chosen: "bull: c:", skipped: "bc"},
+		"harmless tags":   {used: "a b bull: c", keys: mebibytes{"{a}*": 1, "config": 1, "bull:*": 1, "page:1": 9}, chosen: "a b bull: c"},
 		"only short tags": {used: "a b", keys: mebibytes{"x:{a}": 1, "page:1": 9}, chosen: "a b"},
+		"nested tags":     {used: "a ab", keys: mebibytes{"{a}*": 1, "{ab}*": 1, "page:1": 9}, chosen: "a ab"},
+		"nested clash":    {used: "a ab", keys: mebibytes{"about:*": 1, "page:1": 9}, skipped: "aab"},
+		"versioned keys":  {used: "v", keys: mebibytes{"v1:page:*": 1, "page:1": 9}, skipped: "v"},
+		"occasional tag":  {used: "c x y", busy: "x y", keys: mebibytes{"cache:*": 1, "page:1": 9}, chosen: "x y"},
+		"protected queue": {used: "b bull:", namespaces: "bull:", keys: mebibytes{"page:1": 9}, chosen: "b bull:"},
 		"tag of the bulk": {used: "a", keys: mebibytes{"x:{a}": 30, "page:1": 9}, skipped: "a"},
 		"future cache":    {used: "b c", namespaces: "cache:", keys: mebibytes{"page:1": 9}, skipped: "bc"},
 		"exception":       {used: "cache: job:", rules: "* !cache:", skipped: "cache:"},
 	} {
-		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(tc.used), Routed: recent(tc.routed)}, budget: 64 << 20}
+		c := prefixChooser{history: meta.History{Used: recent(tc.used), Busy: recent(cmp.Or(tc.busy, tc.used)), Routed: recent(tc.routed)}, budget: 64 << 20}
 		c.present, _ = layout.ParseRules(tc.rules)
 		c.namespaces = strings.Fields(tc.namespaces)
 		for _, size := range tc.keys {
@@ -54,8 +61,11 @@ func TestChoosePrefixes(t *testing.T) {
 			for key, size := range tc.keys {
 				if rule := r.RuleOf([]byte(key)); !c.present.Match([]byte(key)) {
 					one := replicas.KeySize{Keys: 1, Bytes: size << 20, Cached: int64(strings.Count(key, "cached")) * size << 20}
-					if layout.SplitsWord(rule, []byte(key)) {
-						one.Unrelated = one.Bytes
+					if strings.HasSuffix(key, "*") { // it stands for many keys
+						one.Keys = 100
+					}
+					if layout.IsUnrelated(rule, []byte(key)) {
+						one.Unrelated = one.Keys
 					}
 					sizes[rule] = sizes[rule].Plus(one)
 				}

@@ -182,7 +182,7 @@ type KeySize struct {
 
 	Cached int64 `json:"cached,omitempty"` // the part of Bytes that is evictable by a database rule, or by a prefix rule beside protected keys
 
-	Unrelated int64 `json:"unrelated,omitempty"` // the part of Bytes in keys of which a rule matches only the start of a word
+	Unrelated int64 `json:"unrelated,omitempty"` // the part of Keys that belongs to other names than the rule; see layout.IsUnrelated
 }
 
 // Plus returns the sum of two sizes.
