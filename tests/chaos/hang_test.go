@@ -24,12 +24,13 @@ const (
 type beat struct {
 	node, p     int
 	gap, answer time.Duration // the longest
+	failed      bool          // a write ended with an error
 }
 
 // lose has node i lost, in the middle of writes that others have sent it, and checks the limits on
 // unavailability for so long.
 func (w *world) lose(i int, lasts time.Duration, lost func()) {
-	led := w.ledBy(i)
+	led, isSecondFault := w.ledBy(i), w.majorityNeeds(i)
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	var beats []*beat
@@ -57,7 +58,9 @@ func (w *world) lose(i int, lasts time.Duration, lost func()) {
 		limit = takeoverLimit
 	}
 	for _, b := range beats {
-		if b.gap > limit || b.answer > longestReply {
+		// A partition that has prepared a transaction refuses writes until the transaction's home has a majority again.
+		mayBeLocked := isSecondFault && b.failed
+		if b.gap > limit && !mayBeLocked || b.answer > longestReply {
 			w.t.Errorf("%s was lost: a client of %s wrote nothing to partition %d for %s, and waited %s for a reply",
 				name(i), name(b.node), b.p, b.gap, b.answer)
 		}
@@ -85,6 +88,14 @@ func (w *world) ledBy(i int) (list []int) {
 	return list
 }
 
+// majorityNeeds reports whether some partition has not recovered from an earlier fault, and has no majority without node i.
+func (w *world) majorityNeeds(i int) bool {
+	return w.replicas != 2 && slices.ContainsFunc(w.node(i).node.Topology().Partitions, func(part cluster.Partition) bool {
+		voters := slices.DeleteFunc(slices.Clone(part.Replicas), func(r cluster.Replica) bool { return r.Role != meta.Voter })
+		return len(voters) < 3 && slices.ContainsFunc(voters, func(r cluster.Replica) bool { return r.Node == name(i) })
+	})
+}
+
 // burst sends writes together, of which some are on their way when the leader is lost.
 func (w *world) burst(i, p int) {
 	var all sync.WaitGroup
@@ -109,6 +120,8 @@ func (b *beat) run(w *world, stop chan struct{}) {
 		b.answer = max(b.answer, now-begun)
 		if o == done {
 			b.gap, last = max(b.gap, now-last), now
+		} else {
+			b.failed = true
 		}
 		select {
 		case <-stop:
