@@ -185,8 +185,12 @@ func TestTheTimelineNamesTheClientsThatHarmData(t *testing.T) {
 			t.Fatal(reply)
 		}
 		harness.Expect(t, as("harmless"), "CLIENT UNPAUSE", "OK", "CLIENT PAUSE 0", "OK")
-		resumes := as("resumes")
-		harness.Expect(t, as("pauses"), "CLIENT PAUSE 10000 WRITE", "OK")
+		as("resumes")
+		resumes := harness.DialWire(t, c.Nodes[0].Addr())
+		harness.Expect(t, resumes, "AUTH resumes x", "OK")
+		pauses := as("pauses")
+		harness.Expect(t, pauses, "MULTI", "OK", "CLIENT PAUSE 10000 WRITE", "QUEUED")
+		pauses.Do(t, "EXEC") // this pauses only one node
 		harness.Expect(t, resumes, "CLIENT UNPAUSE", "OK")
 		time.Sleep(3 * time.Second)
 

@@ -64,8 +64,8 @@ type Conn interface {
 	CoversAllNodes(*command.Command) bool
 	// PausesAllNodes reports whether CLIENT PAUSE and UNPAUSE also apply to other nodes.
 	PausesAllNodes() bool
-	// NoteChange adds an event to the timeline, with the client's user and address. Only detail may contain user data.
-	NoteChange(kind, text, detail string)
+	// NotePause adds the start or end of a pause to the timeline. It may be called while the command is deferred.
+	NotePause(text, detail string)
 	// InExec reports whether the command is part of a transaction.
 	InExec() bool
 	// OnWorker reports whether the command runs on a worker, where it may block.

@@ -30,7 +30,7 @@ func (c *fakeConn) Kill()                                { c.killed = true }
 func (c *fakeConn) CloseAfterReply()                     { c.closing = true }
 func (c *fakeConn) CoversAllNodes(*command.Command) bool { return false }
 func (c *fakeConn) PausesAllNodes() bool                 { return true }
-func (c *fakeConn) NoteChange(_, _, _ string)            {}
+func (c *fakeConn) NotePause(_, _ string)                {}
 
 // fakeNode is a Directory and a MasterLink.
 type fakeNode struct {

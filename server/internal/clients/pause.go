@@ -7,7 +7,6 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
@@ -18,7 +17,7 @@ import (
 // On the cluster port it applies to one node, as in Redis Cluster.
 //
 // A membership.CallPause request is one of these bytes, followed by the duration in ms as a uvarint.
-// The reply is empty.
+// The reply has one byte if the node was paused before. Earlier releases neither send nor read it.
 const (
 	pauseNone uint8 = iota // ends the pause
 	pauseWrites
@@ -68,45 +67,53 @@ func (h Handler) clientUnpause(c *engine.Call) {
 
 // pause begins or ends a pause on this node and, if the connection covers them, on the other nodes.
 func (h Handler) pause(c *engine.Call, mode uint8, d time.Duration) {
-	h.notePause(mode, d)
-	h.pauseHere(mode, d)
+	wasPaused := h.pauseHere(mode, d)
 	if !h.Conn.PausesAllNodes() || !h.o.Member.HasPeers() {
+		h.notePause(mode, d, wasPaused)
 		c.Out.OK()
 		return
 	}
 	request := binary.AppendUvarint([]byte{mode}, uint64(d.Milliseconds()))
 	h.Conn.Defer(c, func(out *protocol.Writer) {
-		h.o.Member.AskPeers(membership.CallPause, request, func([]byte) bool { return false })
+		h.o.Member.AskPeers(membership.CallPause, request, func(answer []byte) bool {
+			wasPaused = wasPaused || len(answer) > 0
+			return false
+		})
+		h.notePause(mode, d, wasPaused)
 		out.OK()
 	})
 }
 
-// notePause records a pause that is about to begin or end. A command without an effect is no event.
-func (h Handler) notePause(mode uint8, d time.Duration) {
+// notePause records a pause that has begun or ended. A command without an effect is no event.
+func (h Handler) notePause(mode uint8, d time.Duration, wasPaused bool) {
 	switch {
-	case mode == pauseNone && h.o.Pause.Active(time.Now()):
-		h.Conn.NoteChange(activity.KindLatency, "CLIENT UNPAUSE ended a pause", "")
+	case mode == pauseNone && wasPaused:
+		h.Conn.NotePause("CLIENT UNPAUSE ended a pause", "")
 	case mode == pauseWrites && d > 0:
-		h.Conn.NoteChange(activity.KindLatency, "CLIENT PAUSE made clients wait", "writes, for "+d.String())
+		h.Conn.NotePause("CLIENT PAUSE made clients wait", "writes, for "+d.String())
 	case mode == pauseAll && d > 0:
-		h.Conn.NoteChange(activity.KindLatency, "CLIENT PAUSE made clients wait", "all commands, for "+d.String())
+		h.Conn.NotePause("CLIENT PAUSE made clients wait", "all commands, for "+d.String())
 	}
 }
 
-func (r *Registry) pauseHere(mode uint8, d time.Duration) {
+func (r *Registry) pauseHere(mode uint8, d time.Duration) (wasPaused bool) {
+	now := time.Now()
+	wasPaused = r.o.Pause.Active(now)
 	if mode == pauseNone {
 		r.o.Pause.End()
-		return
+	} else {
+		r.o.Pause.Begin(now, d, mode == pauseAll)
 	}
-	r.o.Pause.Begin(time.Now(), d, mode == pauseAll)
+	return wasPaused
 }
 
 // ServePause handles membership.CallPause.
 func (r *Registry) ServePause(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	in := pack.Reader{Rest: body}
 	mode, ms := in.Byte(), in.Uvarint()
-	if !in.Bad {
-		r.pauseHere(mode, time.Duration(ms)*time.Millisecond)
+	var answer []byte
+	if !in.Bad && r.pauseHere(mode, time.Duration(ms)*time.Millisecond) {
+		answer = []byte{1}
 	}
-	reply(nil)
+	reply(answer)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/batch"
@@ -85,7 +86,9 @@ func (c clientConn) CoversAllNodes(cmd *command.Command) bool { return c.s.cover
 func (c clientConn) InExec() bool                             { return c.s.batch.InExec() }
 func (c clientConn) OnWorker() bool                           { return c.s.onWorker() }
 
-func (c clientConn) NoteChange(kind, text, detail string) { c.s.noteChange(kind, text, detail) }
+func (c clientConn) NotePause(text, detail string) {
+	c.s.noteChange(activity.KindLatency, text, detail)
+}
 
 func (c clientConn) PausesAllNodes() bool {
 	return !c.s.caller.OnClusterPort() && !c.InExec() && c.s.conn != nil
