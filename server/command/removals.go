@@ -8,6 +8,9 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
+// RemovesByTTL reports whether the command is EXPIRE or one of its variants, whose keys may leave by expiring.
+func (c *Command) RemovesByTTL() bool { return c.Is(Removes) && c.Keys[0].Flags&(Delete|OW) == 0 }
+
 // Removals returns how many keys a call asks to remove, and to replace with serialized values. The keys may not exist.
 // A TTL of at most a second counts as a removal. now is in ms.
 func (c *Command) Removals(args [][]byte, now int64) (removed, replaced int) {

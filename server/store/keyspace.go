@@ -121,6 +121,7 @@ type Keyspace struct {
 	markKeepers   []MarkKeeper
 	queues        atomic.Bool // see Queues
 	evictedQueues atomic.Uint64
+	lapsed        []atomic.Int64 // by database; see Lapsed
 
 	_ [64]byte
 	sums
@@ -221,6 +222,7 @@ func Open(o Options) (*Keyspace, error) {
 	ks.fixedStripes = o.Stripes / max(o.Partitions, 1)
 	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
 	ks.storedRules = make([]rulesCell, len(ks.partitionSizes))
+	ks.lapsed = make([]atomic.Int64, o.Databases)
 	ks.partitionSaved = make([]atomic.Int64, len(ks.partitionSizes))
 	if o.Stripes == 1 && o.MaxMemory > 0 {
 		ks.pageBytes = smallPages

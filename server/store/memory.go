@@ -58,6 +58,9 @@ func (ks *Keyspace) Stats() Stats {
 	return st
 }
 
+// Lapsed returns how many keys of a database have expired or been evicted since the keyspace was opened.
+func (ks *Keyspace) Lapsed(db int) int64 { return ks.lapsed[db].Load() }
+
 // ResetStats starts hits, misses, expired and evicted anew.
 func (ks *Keyspace) ResetStats() {
 	for i := range ks.stripes {

@@ -431,6 +431,9 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 	if ix.marks {
 		return
 	}
+	if why != FieldsExpired && uint(ix.db) < uint(len(s.ks.lapsed)) {
+		s.ks.lapsed[ix.db].Add(1)
+	}
 	if why == Expired {
 		s.reportedDeadline = e.expireAt()
 	}

@@ -2,17 +2,19 @@ package recorder
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/cluster"
 )
 
 // A bulk deletion is recognized by its effect: a database shrinks while a client removes keys from it. Sessions and
 // scripts count the keys that they remove, and the node reads the size of the whole cluster's databases every second.
 // Each reading adds the smaller of the two numbers to the client's score, and growth subtracts from it. The score of a
-// queue's consumer therefore stays near zero, because others create what it removes. Expiry and eviction alone blame nobody.
+// queue's consumer therefore stays near zero, because others create what it removes. Keys that expire or are evicted
+// are not part of the shrinkage, unless the client removes keys by shortening their TTLs.
 
 const (
 	// A score is an event from bulkKeys on if that is 1/bulkShare of the database, and from manyKeys on in any case.
@@ -36,25 +38,36 @@ type Removals struct {
 	DB                int
 	Removed, Replaced int64
 	ByScript          bool // which has run on the leader of its keys, so that this node may see only a part of the job
+	ByTTL             bool // some of the keys got a TTL of at most a second
 }
 
 type remover struct {
 	by       Caller // its first connection
 	last     time.Time
 	fresh    Removals // since the last reading
+	byTTL    bool     // any of its removals were
 	score    int64
+	decline  int64 // of the whole database, since score was last zero
 	reported int64 // the part of score that is in the timeline
 
 	// A removal and its effect can fall into consecutive readings. These are the unmatched parts of the last one.
 	unseen, unexplained int64
 }
 
+// reading is the state of the whole cluster's databases.
+type reading struct {
+	keys   []int64 // by database
+	lapsed []int64 // by database; keys that have expired or been evicted since the previous reading
+	nodes  int64
+}
+
 type shrinkage struct {
 	reader sync.WaitGroup
+	lapsed []int64 // the last results of Keyspace.Lapsed; used only by the reader
 
 	mu               sync.Mutex // guards the fields below
 	reading, stopped bool
-	older, sizes     []store.DBStats // at the last two readings
+	older, last      reading
 	removers         map[removerID]*remover
 }
 
@@ -80,12 +93,13 @@ func (s *shrinkage) add(by Caller, keys Removals) (isNew bool) {
 			s.removers = map[removerID]*remover{}
 		}
 		c = &remover{by: by}
-		if s.older != nil {
-			c.unexplained = max(int64(s.older[id.db].Keys-s.sizes[id.db].Keys), 0)
+		if s.older.keys != nil {
+			c.unexplained = max(s.older.keys[id.db]-s.last.keys[id.db]-s.last.lapsed[id.db], 0)
 		}
 		s.removers[id] = c
 	}
-	c.fresh = Removals{id.db, c.fresh.Removed + keys.Removed, c.fresh.Replaced + keys.Replaced, keys.ByScript}
+	c.fresh = Removals{DB: id.db, Removed: c.fresh.Removed + keys.Removed, Replaced: c.fresh.Replaced + keys.Replaced, ByScript: keys.ByScript}
+	c.byTTL = c.byTTL || keys.ByTTL
 	return !known
 }
 
@@ -101,20 +115,37 @@ func (r *Recorder) readSizes() {
 
 	s.reading = true
 	s.reader.Go(func() {
-		for _, d := range s.judge(r.o.Databases(), r.leaders(), time.Now()) {
+		for _, d := range s.judge(r.read(), time.Now()) {
 			r.NoteDeletion(d.by, d.Deletion)
 		}
 	})
 }
 
-// leaders returns the number of nodes among which a client's scripts may be spread.
-func (r *Recorder) leaders() int {
-	node := r.o.Member.Node()
-	if node == nil {
-		return 1
+// read takes a reading. It estimates the lapsed keys of the cluster from those of this node's replicas.
+func (r *Recorder) read() reading {
+	databases := r.o.Databases()
+	now := reading{keys: make([]int64, len(databases)), lapsed: make([]int64, len(databases)), nodes: 1}
+	var partitions, stored int64 = 1, 1
+	if node := r.o.Member.Node(); node != nil {
+		topology := node.Topology()
+		now.nodes, partitions, stored = int64(max(len(topology.Nodes), 1)), int64(len(topology.Partitions)), 0
+		for _, part := range topology.Partitions {
+			if slices.ContainsFunc(part.Replicas, func(x cluster.Replica) bool { return x.Node == node.ID() }) {
+				stored++
+			}
+		}
 	}
-	topology := node.Topology()
-	return max(min(len(topology.Nodes), len(topology.Partitions)), 1)
+
+	s := &r.shrinkage
+	if s.lapsed == nil {
+		s.lapsed = make([]int64, len(databases))
+	}
+	for db, stats := range databases {
+		total := r.o.Keyspace.Lapsed(db)
+		now.keys[db], now.lapsed[db] = int64(stats.Keys), (total-s.lapsed[db])*partitions/max(stored, 1)
+		s.lapsed[db] = total
+	}
+	return now
 }
 
 // stop waits for the current reading, and prevents further ones.
@@ -131,15 +162,15 @@ type deletionBy struct {
 }
 
 // judge completes a reading. It returns the new bulk deletions, and the progress of earlier ones.
-func (s *shrinkage) judge(sizes []store.DBStats, leaders int, now time.Time) (found []deletionBy) {
+func (s *shrinkage) judge(after reading, now time.Time) (found []deletionBy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	before := s.sizes
-	if before == nil {
-		before = sizes
+	before := s.last
+	if before.keys == nil {
+		before = after
 	}
-	s.older, s.sizes, s.reading = before, sizes, false
+	s.older, s.last, s.reading = before, after, false
 
 	for id, c := range s.removers { // order: events are sorted when they are listed
 		if c.fresh.Removed+c.fresh.Replaced > 0 {
@@ -153,7 +184,11 @@ func (s *shrinkage) judge(sizes []store.DBStats, leaders int, now time.Time) (fo
 			text := fmt.Sprintf("a restore replaced or added keys in database %d", id.db)
 			found = append(found, deletionBy{c.by, Deletion{Text: text, Keys: c.fresh.Replaced}})
 		}
-		if keys := c.observe(int64(before[id.db].Keys), int64(sizes[id.db].Keys), int64(leaders)); keys > 0 {
+		shrunk := before.keys[id.db] - after.keys[id.db]
+		if !c.byTTL {
+			shrunk -= after.lapsed[id.db]
+		}
+		if keys := c.observe(shrunk, after.keys[id.db], after.nodes); keys > 0 {
 			text := fmt.Sprintf("a client deleted many keys in database %d", id.db)
 			found = append(found, deletionBy{c.by, Deletion{Text: text, Keys: keys}})
 		}
@@ -162,14 +197,15 @@ func (s *shrinkage) judge(sizes []store.DBStats, leaders int, now time.Time) (fo
 	return found
 }
 
-// observe takes two consecutive sizes of the database, and returns the keys to add to the timeline.
-func (c *remover) observe(before, after, leaders int64) (keys int64) {
-	removed, shrunk := c.fresh.Removed+c.unseen, before-after
+// observe takes the keys that the database has lost in one reading, and those that are left. It returns the keys to
+// add to the timeline.
+func (c *remover) observe(lost, left, nodes int64) (keys int64) {
+	removed, shrunk := c.fresh.Removed+c.unseen, lost
 	if shrunk >= 0 {
 		shrunk += c.unexplained
 	}
 	credit := min(removed, shrunk)
-	c.unseen, c.unexplained = min(c.fresh.Removed, removed-max(credit, 0)), max(min(before-after, shrunk-credit), 0)
+	c.unseen, c.unexplained = min(c.fresh.Removed, removed-max(credit, 0)), max(min(lost, shrunk-credit), 0)
 
 	if c.reported == 0 {
 		credit -= idleLoss
@@ -180,12 +216,17 @@ func (c *remover) observe(before, after, leaders int64) (keys int64) {
 		c.score, c.reported = 0, 0
 	}
 
-	// The timeline adds up the reports of several nodes.
-	whole := c.score
-	if c.fresh.ByScript {
-		whole *= leaders
+	c.decline = max(c.decline+lost, c.score)
+	if c.score == 0 {
+		c.decline = max(lost, 0) // the client's removals may be reported late
 	}
-	isBulk := whole >= manyKeys || whole >= bulkKeys && whole >= (after+whole)/bulkShare
+
+	// A job may be spread over all nodes, and the timeline adds up their reports.
+	whole := c.score
+	if c.fresh.ByScript || c.score >= bulkKeys {
+		whole = min(c.score*nodes, c.decline)
+	}
+	isBulk := whole >= manyKeys || whole >= bulkKeys && whole >= (left+whole)/bulkShare
 	if c.score <= c.reported || !isBulk {
 		return 0
 	}

@@ -19,6 +19,7 @@ type removals struct {
 	asked             int32 // keys that the unanswered commands may remove
 	removed, replaced int32 // since the last report
 	db                int32
+	byTTL             bool // see recorder.Removals
 
 	// stored counts the writes that no removal has offset yet. A client that stores as much as it removes is working
 	// with locks or jobs, and is not cleaning up.
@@ -45,6 +46,7 @@ func (s *session) expectRemovals(cmd *command.Command, args [][]byte, now int64)
 		if q.Cmd.Is(command.Removes) {
 			removed, replaced := q.Cmd.Removals(q.Args, now)
 			r.asked, r.replaced = r.asked+int32(removed), r.replaced+int32(replaced)
+			r.byTTL = r.byTTL || removed > 0 && q.Cmd.RemovesByTTL()
 		}
 	}
 }
@@ -82,7 +84,7 @@ func foundIn(reply []byte) (keys int64) {
 // reportRemovals passes the counts on. It is called once for all commands that arrive together.
 func (s *session) reportRemovals() {
 	if r := &s.removals; r.removed+r.replaced > 0 {
-		s.srv.recorder.NoteRemovals(s.actor(), recorder.Removals{DB: int(r.db), Removed: int64(r.removed), Replaced: int64(r.replaced)})
-		r.removed, r.replaced = 0, 0
+		s.srv.recorder.NoteRemovals(s.actor(), recorder.Removals{DB: int(r.db), Removed: int64(r.removed), Replaced: int64(r.replaced), ByTTL: r.byTTL})
+		r.removed, r.replaced, r.byTTL = 0, 0, false
 	}
 }
