@@ -2,10 +2,12 @@ package recorder
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // Caller is the client that caused an event. It is empty for a signal.
@@ -35,6 +37,25 @@ func (r *Recorder) NoteDeletion(by Caller, d Deletion) {
 	}
 	r.o.Logger.Log(context.Background(), level, "bulk deletion", fields...)
 	r.note(by, e)
+}
+
+// NoteScanDeletion records a step of RM, given its call of SCAN.
+func (r *Recorder) NoteScanDeletion(by Caller, scan [][]byte, db int, deleted int64) {
+	if deleted == 0 {
+		return
+	}
+
+	pattern, kind := "*", ""
+	for i := 2; i+1 < len(scan); i += 2 {
+		if argv.Is(scan[i], "MATCH") {
+			pattern = string(scan[i+1])
+		} else if argv.Is(scan[i], "TYPE") {
+			kind = " of type " + string(scan[i+1])
+		}
+	}
+	r.NoteDeletion(by, Deletion{
+		Text: fmt.Sprintf("cached delete or RM deleted keys in database %d", db), Detail: "pattern " + pattern + kind, Keys: deleted,
+	})
 }
 
 // NoteChange records an administrative action. Only detail may contain user data, and neither text a secret.

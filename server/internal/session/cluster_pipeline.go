@@ -256,7 +256,7 @@ func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
 		mark := out.Mark()
 		out.RawOwned(st.Reply)
 		written = st.Offset
-		s.confirmRemovals(st.Cmd, out, mark)
+		s.removals.Confirm(st.Cmd, out, mark)
 		if st.Failure != "" {
 			s.srv.stats.Errors.Add(st.Failure)
 		}

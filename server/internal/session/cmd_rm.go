@@ -78,7 +78,7 @@ func (s *session) scanAndUnlink(c *engine.Call) error {
 		return nil
 	}
 	var deleted int64
-	defer func() { s.noteScanDeletion(args, deleted) }() // also if a later batch fails
+	defer func() { s.srv.recorder.NoteScanDeletion(s.actor(), args, s.caller.DB(), deleted) }() // also if a later batch fails
 	for _, args := range batches {
 		r, err := s.runNested(unlink, args)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -74,7 +75,7 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 		s.await(l)
 		return
 	}
-	s.confirmRemovals(cmd, l.out, mark)
+	s.removals.Confirm(cmd, l.out, mark)
 	failed := l.out.Errors() != failures
 	if s.time(l, cmd, failed); failed {
 		s.signalOutage(cmd, l.out, mark) // the outcome of an immediate reply is known
@@ -98,7 +99,9 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done bool) {
 	if cmd.Flags&(command.Admin|command.Empties) != 0 {
 		s.audit(cmd, args)
-		s.noteFlush(cmd, args)
+		if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
+			s.srv.recorder.NoteDeletion(s.actor(), d) // beforehand, because a flush that fails may have emptied some partitions
+		}
 	}
 	c := l.load(cmd, args)
 	c.Tracked = s.push.Tracker() != nil && s.push.ReportsReads(cmd)

@@ -188,7 +188,7 @@ func (l *execContext) showHot(c *engine.Call) {
 // beginServe lends the context to a session for one call of Serve.
 func (l *execContext) beginServe(s *session) {
 	s.strict = s.srv.strictnessFor(s)
-	s.removals.asked = 0 // all earlier commands have been answered
+	s.removals.ExpectNone() // all earlier commands have been answered
 	l.begin(s, s.conn.Out(), s.conn.Now())
 	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now
 	l.probesStripes = s.srv.net.Stalled()

@@ -239,7 +239,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	if f.session.srv.locals[t.cmd.ID()].exec {
 		batch.WrapInExecAbort(out, mark)
 	}
-	f.session.confirmRemovals(t.cmd, out, mark)
+	f.session.removals.Confirm(t.cmd, out, mark)
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'
 	if failed {

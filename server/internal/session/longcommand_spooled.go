@@ -2,7 +2,6 @@ package session
 
 import (
 	"errors"
-	"math"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -104,7 +103,7 @@ func (s *session) dispatchSpooled(l *execContext, long *longCommand, first [][]b
 		long.deletion = nil
 		return false
 	}
-	s.removals.asked = math.MaxInt32 // first has only some of the keys, so the reply alone counts
+	s.removals.ExpectAny() // first has only some of the keys
 	long.spooled = nil
 	s.endLong(long)
 	s.dispatched(l)

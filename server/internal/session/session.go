@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/claim"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/push"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/replicas"
 )
@@ -33,7 +34,7 @@ type session struct {
 	claim   claim.Claim
 	writes  ownWrites
 
-	removals removals
+	removals recorder.RemovalCounter
 
 	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
 	created  int64                           // ms

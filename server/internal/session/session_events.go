@@ -2,15 +2,14 @@ package session
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // This file describes a session's commands for the timeline of events, which package recorder keeps.
@@ -19,34 +18,25 @@ func (s *session) actor() recorder.Caller {
 	return recorder.Caller{User: s.user().Name(), Addr: s.caller.Addr()}
 }
 
-// noteChange records an effect of the running command.
-func (s *session) noteChange(kind, text, detail string) {
-	s.srv.recorder.NoteChange(s.actor(), kind, text, detail)
-}
-
-// noteFlush records a flush before it runs, because a flush that fails may have emptied some partitions.
-func (s *session) noteFlush(cmd *command.Command, args [][]byte) {
-	if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
-		s.srv.recorder.NoteDeletion(s.actor(), d)
-	}
-}
-
-// noteScanDeletion records a step of RM, given its call of SCAN.
-func (s *session) noteScanDeletion(scan [][]byte, deleted int64) {
-	if deleted == 0 {
+// expectRemovals is called for a write or a transaction that is about to run.
+func (s *session) expectRemovals(cmd *command.Command, args [][]byte, now int64) {
+	if cmd.Flags&(command.DenyOOM|command.Removes) == command.DenyOOM { // the common case
+		s.removals.Store()
 		return
 	}
-	pattern, kind := "*", ""
-	for i := 2; i+1 < len(scan); i += 2 {
-		if argv.Is(scan[i], "MATCH") {
-			pattern = string(scan[i+1])
-		} else if argv.Is(scan[i], "TYPE") {
-			kind = " of type " + string(scan[i+1])
-		}
+
+	db := s.caller.DB()
+	if db != s.removals.DB() {
+		s.reportRemovals()
 	}
-	s.srv.recorder.NoteDeletion(s.actor(), recorder.Deletion{
-		Text: fmt.Sprintf("cached delete or RM deleted keys in database %d", s.caller.DB()), Detail: "pattern " + pattern + kind, Keys: deleted,
-	})
+	s.removals.Expect(db, s.batch.CallsOf(new([1]request.Call), cmd, args), now)
+}
+
+// reportRemovals passes the counts on. It is called once for all commands that arrive together.
+func (s *session) reportRemovals() {
+	if keys, ok := s.removals.Take(); ok {
+		s.srv.recorder.NoteRemovals(s.actor(), keys)
+	}
 }
 
 // noteSpike records a slow command. It skips commands that are expected to wait, and delay nobody while they do.

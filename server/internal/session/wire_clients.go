@@ -87,7 +87,7 @@ func (c clientConn) InExec() bool                             { return c.s.batch
 func (c clientConn) OnWorker() bool                           { return c.s.onWorker() }
 
 func (c clientConn) NotePause(text, detail string) {
-	c.s.noteChange(activity.KindLatency, text, detail)
+	c.s.srv.recorder.NoteChange(c.s.actor(), activity.KindLatency, text, detail)
 }
 
 func (c clientConn) PausesAllNodes() bool {

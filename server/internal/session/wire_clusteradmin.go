@@ -32,7 +32,9 @@ func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) {
 	clientConn(c).SetReadAge(call, age)
 }
 
-func (c clusterAdminConn) NoteChange(kind, text, detail string) { c.s.noteChange(kind, text, detail) }
+func (c clusterAdminConn) NoteChange(kind, text, detail string) {
+	c.s.srv.recorder.NoteChange(c.s.actor(), kind, text, detail)
+}
 
 func (c clusterAdminConn) OnThisHost() bool {
 	local, _, _ := net.SplitHostPort(c.s.conn.LocalAddr())

@@ -262,7 +262,7 @@ func (w *workerCall) reply(c *network.Conn) {
 		ticket.awaitSignals()
 		return
 	}
-	s.confirmRemovals(l.call.Cmd, &w.out, 0)
+	s.removals.Confirm(l.call.Cmd, &w.out, 0)
 	s.account(l, w.ns, w.worked, w.out.Errors() > 0)
 	s.noteSlow(l, w.executionTime())
 	l.measured.done(l.times.Shard, w.out.Len())
