@@ -267,32 +267,50 @@ func (c *Client) dialTransport(o *opening, track bool) (rueidis.Client, error) {
 	case err == nil && c.opts.routing == Cluster && rc.Mode() != rueidis.ClientModeCluster:
 		rc.Close()
 		return nil, errors.New("cluster routing is enabled, but the server is not a cluster; remove the WithRouting(Cluster) option")
-	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster && (c.needsAnyKeyPort(o.ctx, rc) || c.behind(o.ctx, rc)):
-		rc.Close()
-		return single(c.transportOptions(o, true, track))
+	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster:
+		nodes := rc.Nodes()
+		if len(nodes) == 0 && c.opts.db != 0 {
+			return c.chooseWhileForming(o, rc, track)
+		}
+		if c.behind(o.ctx, nodes) {
+			rc.Close()
+			return single(c.transportOptions(o, true, track))
+		}
 	}
 	return rc, err
 }
 
-// needsAnyKeyPort reports whether the client uses a database that the ports in cached's CLUSTER SLOTS do not serve.
-// Trying those ports is not enough, because a cluster that is still forming lists none.
-func (c *Client) needsAnyKeyPort(ctx context.Context, rc rueidis.Client) bool {
-	if c.opts.db == 0 {
-		return false
+// chooseWhileForming returns the transport for a database other than 0 of a cluster that lists no nodes yet, so that
+// they cannot be tried. The ports that cached will list serve only database 0, but those of Valkey serve all. It closes
+// cluster unless it returns it.
+func (c *Client) chooseWhileForming(o *opening, cluster rueidis.Client, track bool) (rueidis.Client, error) {
+	// Unlike cluster, this transport skips the addresses that are not up yet.
+	one, err := single(c.transportOptions(o, true, track))
+	if err != nil {
+		cluster.Close()
+		return nil, err
 	}
 
-	// A Valkey cluster has several databases on its only port.
-	rows, err := rc.Do(ctx, rc.B().Arbitrary("COMMAND", "INFO", family[0]).ReadOnly()).ToArray()
-	return err == nil && len(rows) == 1 && rows[0].IsArray()
+	rows, err := one.Do(o.ctx, one.B().Arbitrary("COMMAND", "INFO", family[0]).ReadOnly()).ToArray()
+	switch {
+	case err != nil: // a wrong guess would last as long as the client
+		one.Close()
+		cluster.Close()
+		return nil, err
+	case len(rows) == 1 && rows[0].IsArray():
+		cluster.Close()
+		return one, nil
+	}
+	one.Close()
+	return cluster, nil
 }
 
 // behind reports that a cluster's servers cannot be reached where it says they are, only
 // at the URL's addresses: through a balancer, or a tunnel. At cached's any-key port those
 // serve all. At others' nothing would be lost: all keys of other nodes are out of reach.
-func (c *Client) behind(ctx context.Context, rc rueidis.Client) bool {
+func (c *Client) behind(ctx context.Context, nodes map[string]rueidis.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.dialTimeout)
 	defer cancel()
-	nodes := rc.Nodes()
 	for _, seed := range c.target.addrs {
 		delete(nodes, seed)
 	}

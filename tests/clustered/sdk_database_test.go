@@ -2,6 +2,8 @@ package clustered
 
 import (
 	"context"
+	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,17 +26,40 @@ func TestSDKUsesDatabase1OfAClusterThatFormsAfterDial(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Timeout)
 	defer cancel()
-	c, err := client.Dial(ctx, "redis://"+start(buses[0])+"/1", client.WithLazyDial())
-	if err != nil {
-		t.Fatal(err)
+	running, absent := start(buses[0]), port.Addr(t)
+	clients := make([]*client.Client, 40) // many, because the transport picks one of its addresses at random
+	var dials sync.WaitGroup
+	for i := range clients {
+		url := "redis://" + absent + "," + running + "/1"
+		if i == 0 {
+			url = "redis://" + running + "/1"
+		}
+		dials.Go(func() {
+			c, err := client.Dial(ctx, url, client.WithLazyDial(), client.WithLogger(slog.New(slog.DiscardHandler)))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			t.Cleanup(func() { c.Close() })
+			clients[i] = c
+		})
 	}
-	defer c.Close()
+	if dials.Wait(); t.Failed() {
+		return
+	}
 
+	sendFromAll := func(args ...any) {
+		for _, c := range clients {
+			_, err := c.Do(ctx, args...)
+			for ; client.IsDown(err) && ctx.Err() == nil; _, err = c.Do(ctx, args...) {
+				time.Sleep(50 * time.Millisecond)
+			}
+			if err != nil {
+				t.Fatalf("%v: %v", args, err)
+			}
+		}
+	}
+	sendFromAll("TIME") // all have connected before the cluster forms
 	start(buses[1])
-	for err = c.Set(ctx, "k", []byte("v"), 0); client.IsDown(err) && ctx.Err() == nil; err = c.Set(ctx, "k", []byte("v"), 0) {
-		time.Sleep(50 * time.Millisecond)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	sendFromAll("SET", "k", "v")
 }
