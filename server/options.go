@@ -15,7 +15,7 @@ type Options struct {
 	Logger *slog.Logger // nil: slog.Default()
 
 	// ReleaseBinaryPages, if set, is called when the resident pages of the binary put the
-	// limit on RSS at risk, and after a bulk load. It must not block.
+	// limit on RSS at risk, around an import, and after a bulk load. It must not block.
 	ReleaseBinaryPages func()
 
 	// AnyPort has Listen take free ports instead of the configuration's.

@@ -33,6 +33,9 @@ type Options struct {
 	Shutdown  interface{ RequestNow() }
 	Logger    *slog.Logger
 	Now       func() time.Time
+
+	// ReleaseBinaryPages releases the resident pages of the binary. It may be nil.
+	ReleaseBinaryPages func()
 }
 
 // Importer runs at most one import. A standalone node never starts it.
@@ -116,6 +119,12 @@ func (i *Importer) load(ctx context.Context, files persist.Files) error {
 		return nil
 	}
 	i.o.Logger.Info("importing standalone data into the new cluster", "path", files.Source)
+	// Forming the cluster has just mapped megabytes of the binary, and opening the replicas will map more.
+	// The load can fill the memory between two of the periodic checks that would release these pages.
+	if release := i.o.ReleaseBinaryPages; release != nil {
+		release()
+		defer release()
+	}
 	i.o.Engine.Keyspace().StoreByNodeRules()
 	if err := i.o.Disk.LoadReadOnly(ctx, files, i.o.Functions, i.evictUnreplicated); err != nil {
 		return err
