@@ -53,7 +53,6 @@ var (
 	ErrUnknown   = wire.ErrUnknown   // may or may not have taken effect
 	ErrUnsent    = wire.ErrUnsent    // surely never left this node
 	ErrBusy      = wire.ErrBusy      // surely not logged: retry soon
-	ErrUnhandled = wire.ErrUnhandled // the other node runs an earlier release
 	ErrClosed    = wire.ErrClosed    // this node is closing, and nothing was done
 )
 

@@ -34,7 +34,7 @@ type FsyncRequest struct {
 
 // Fsync gets the writes that were acknowledged before the call onto disk, and returns which replicas have them there. It
 // returns when those satisfy r.Want, when no more replicas can be added, or when ctx ends. If r.Want asks for more followers
-// than are reachable, a majority satisfies it. Fsync needs meta.FeatureRelease11.
+// than are reachable, a majority satisfies it.
 func (n *Node) Fsync(ctx context.Context, r FsyncRequest) Synced {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -16,7 +16,7 @@ type Member struct {
 	Import  ImportState
 	Saved   bool // its last stop saved its in-memory replicas
 	HasWAL  bool // the node last ran with Options.Durable
-	TLSPort int  // Options.TLSPort of its last start; 0 if it had none, or ran a release before 0.5.0
+	TLSPort int  // Options.TLSPort of its last start; 0 if it had none
 }
 
 // MemberIn tells whether a node that belongs to a cluster keeps itself in a folder

@@ -78,6 +78,8 @@ func (n *Node) unreadyReason() string {
 		return "this node was removed from the cluster"
 	case self == nil || self.Incarnation != n.me.Incarnation:
 		return "not a member of the cluster yet"
+	case s.Outdated():
+		return "waiting for members that last ran a release before " + meta.OldestRelease + "; run cached status"
 	case s.Partitions[0].Epoch == 0:
 		return n.joiner.FormingReason(s.Expect)
 	case !n.Starting():

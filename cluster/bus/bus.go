@@ -35,7 +35,6 @@ type Bus struct {
 	resolve      atomic.Pointer[func(NodeID) string]
 	handlers     [256]atomic.Pointer[handler]
 	disconnected atomic.Pointer[func(NodeID)] // see OnDisconnect
-	relays       atomic.Bool                  // see SetRelay
 	onRelay      atomic.Pointer[func(NodeID)]
 	relaying     atomic.Int64                     // calls of others that wait for a third node's answer
 	serial       atomic.Uint64                    // of connections dialled

@@ -22,7 +22,7 @@ const (
 	raftTimeoutNow
 	raftInstall
 
-	// whatNow is added to heartbeats. Without it a node of the first release delays its answer by 5 ms.
+	// whatNow is added to heartbeats. Without it a follower may delay its answer by 5 ms.
 	whatNow raftKind = 0x80
 )
 

@@ -37,10 +37,6 @@ var (
 	// ErrTooLarge says that a message is longer than Options.MaxMessage.
 	ErrTooLarge = errors.New("the message is too large for the cluster bus")
 
-	// ErrUnhandled is the reason when the peer does not know the kind of call: its program is of an
-	// earlier release.
-	ErrUnhandled = errors.New("unsupported request (the node may be starting or running an older release)")
-
 	errTLS     = errors.New("TLS handshake failed")
 	errReplied = errors.New("the peer replied with an error")
 	errTimeout = errors.New("timed out")

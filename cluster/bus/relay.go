@@ -59,10 +59,6 @@ type route struct {
 	serial      uint64 // as a connection's: the peer handles nothing of an older one any more
 }
 
-// SetRelay has calls to nodes that cannot be reached directly go by others: only when all
-// nodes of the cluster know how.
-func (b *Bus) SetRelay(on bool) { b.relays.Store(on) }
-
 // OnRelay sets who is told when calls to a node begin to go by another. It must not wait.
 func (b *Bus) OnRelay(f func(NodeID)) { b.onRelay.Store(&f) }
 
@@ -167,7 +163,7 @@ func (c *relayedCall) answered(body []byte, err error) {
 // findRelay asks other peers whether they reach this one; the first that does is the relay.
 func (p *peer) findRelay() {
 	b := p.bus
-	if now := int64(b.elapsed()); !b.relays.Load() || now < p.sought.Load() || p.sought.Swap(now+int64(seekPause)) > now {
+	if now := int64(b.elapsed()); now < p.sought.Load() || p.sought.Swap(now+int64(seekPause)) > now {
 		return
 	}
 	peers := *b.peers.Load()

@@ -99,7 +99,7 @@ func (b *Bus) called(r Request, kind uint8) {
 	h := b.handlers[kind].Load()
 	switch {
 	case h == nil:
-		r.Refuse(unhandledOnWire)
+		r.Refuse("unsupported request; the node may still be starting")
 	case !r.conn.sameCluster() && !h.strangers:
 		b.stats.strangers.Add(1)
 		r.Refuse("the sender and the receiver are not members of the same cluster yet")
@@ -109,15 +109,7 @@ func (b *Bus) called(r Request, kind uint8) {
 	}
 }
 
-// unhandledOnWire encodes ErrUnhandled. Earlier releases compare this text, so it must not change.
-const unhandledOnWire = "nobody handles this kind of call here"
-
-func refusal(body []byte) error {
-	if string(body) == unhandledOnWire {
-		return ErrUnhandled
-	}
-	return errors.New(clip(string(body)))
-}
+func refusal(body []byte) error { return errors.New(clip(string(body))) }
 
 // Call sends a request and waits for the answer.
 func (b *Bus) Call(ctx context.Context, to NodeID, kind uint8, body []byte) ([]byte, error) {

@@ -257,7 +257,7 @@ const FeaturePrefixes = 2
 const FeatureRelease2 = FeaturePrefixes + 1
 
 // FeatureRedis8 is the protocol version since which nodes know commands and options that Redis and
-// Valkey have brought since 7.2 (command.Command.Recent).
+// Valkey have brought since 7.2.
 const FeatureRedis8 = FeatureRelease2 + 1
 
 // FeatureRelease3 is the protocol version of the third release: commands and options that came
@@ -287,3 +287,14 @@ const FeatureRelease10 = FeatureRelease9 + 1
 
 // FeatureRelease11 is the protocol version of cached 0.8.0.
 const FeatureRelease11 = FeatureRelease10 + 1
+
+// A running node works with the nodes, tools and mirrors of the previous release, and with no older ones. The earlier
+// protocol versions remain only because Apply replays stored logs.
+const (
+	OldestProtocol = FeatureRelease11
+	OldestRelease  = "0.8.0"
+)
+
+// Outdated reports whether a member last ran a release before OldestRelease. No partition is opened until all
+// members have returned with a newer release, or have been removed.
+func (s *State) Outdated() bool { return s.Feature < OldestProtocol }

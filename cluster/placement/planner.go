@@ -80,7 +80,7 @@ const (
 	Transfer
 	Salvage  // the survivor of a half, which surely has all that was acknowledged, goes on alone
 	TakeOver // the survivors continue without the fenced replica
-	Demote   // a voter becomes a learner; since FeatureRelease7
+	Demote   // a voter becomes a learner
 )
 
 // String names the action.

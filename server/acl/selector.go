@@ -25,8 +25,6 @@ type selector struct {
 	firstArgs map[int][]string
 	// deniedArgs are the first arguments with which a command may not be called, whatever its bit.
 	deniedArgs []deniedArg
-	// unsupported is one of unsupportedNames that a rule has used, or "".
-	unsupported string
 	// rules are the changes of commands since +@all or -@all, in order, lower
 	// case with their sign; a later rule on the same thing replaces an earlier.
 	rules []string
@@ -137,7 +135,7 @@ func (s *selector) unlimited() bool { return s.allCommands && s.allKeys && s.all
 func (s *selector) everyCommand(on bool) {
 	s.commands.fill(on)
 	s.allCommands, s.future = on, on
-	s.rules, s.firstArgs, s.deniedArgs, s.unsupported = nil, nil, nil, ""
+	s.rules, s.firstArgs, s.deniedArgs = nil, nil, nil
 }
 
 // permit sets the bits of a command and of all its subcommands.

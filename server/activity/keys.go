@@ -78,7 +78,7 @@ type LargeKey struct {
 	Bytes  int64  `json:"bytes"`
 	HasTTL bool   `json:"has_ttl"`
 
-	// Length is the number of elements, or the bytes of a string. It is nil for other types, and from older nodes.
+	// Length is the number of elements, or the bytes of a string. It is nil for other types.
 	Length *int64 `json:"length,omitempty"`
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // A session puts back the elements of a blocking pop whose client has left. This file has the commands for that, which
-// only nodes can send. They need meta.FeatureRelease11.
+// only nodes can send.
 
 const (
 	// PutBackName is the command that returns popped elements to their key.

@@ -14,7 +14,7 @@ const (
 	StreamIdle    StreamState = iota // the command would neither return nor change anything
 	StreamReady                      // the command would return entries
 	StreamMustRun                    // the command would fail, or must create its consumer or claim entries
-	StreamStale                      // the command would only refresh its consumer; earlier releases read this as StreamMustRun
+	StreamStale                      // the command would only refresh its consumer
 )
 
 // consumerRefresh is how old, in ms, a consumer's seen time may be before an empty XREADGROUP of several

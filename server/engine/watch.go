@@ -29,8 +29,7 @@ type Guard struct {
 	existed bool
 }
 
-// Append encodes a guard for another node. The fields have the widths that nodes up to 0.6.0 relay. Nodes up to
-// 0.7.0 cannot decode a guard that has a Position.
+// Append encodes a guard for another node.
 func (g *Guard) Append(b []byte) []byte {
 	return pack.AppendUvarints(pack.AppendBytes(b, g.Key), uint64(g.DB), g.Owner, g.Epoch|uint64(g.ticket),
 		g.Serial&math.MaxUint32, g.Serial>>32, g.Position<<1|bit(g.existed))

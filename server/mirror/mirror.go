@@ -269,11 +269,10 @@ type Figures struct {
 	Refused  int64         `json:"refused"`   // changes that the other cluster has refused and that will be retried
 	Refusal  string        `json:"refusal"`   // its last reply to one of them
 
-	// Warning describes the target's weaker eviction or persistence settings. Earlier releases ignore it.
+	// Warning describes the target's weaker eviction or persistence settings.
 	Warning string `json:"warning,omitempty"`
 
 	// Led has one character per partition: '1' if these statistics include the partition, and '0' if not.
-	// It is empty in reports from earlier releases.
 	Led string `json:"led,omitempty"`
 
 	// Undecided describes deletions that the other cluster may lack, or may have undone.

@@ -19,15 +19,15 @@ import (
 // get their effect in words of Redis 7.0, so that no replica has to know them.
 const (
 	awaitName  = "~AWAIT"
-	checkName  = "~JSONCHECK" // since meta.FeatureRelease7
+	checkName  = "~JSONCHECK"
 	kindsName  = "~KINDS"
 	lastIDName = command.LastIDName
-	pollName   = "~POLL" // since meta.FeatureRelease7
+	pollName   = "~POLL"
 	readName   = "~READ"
 	sizeName   = "~SIZE"
 	sourceName = "~SOURCE"
 	storeName  = "~STORE"
-	tagsName   = command.TagsSinceName // since meta.FeatureRelease8
+	tagsName   = command.TagsSinceName
 	writeName  = "~WRITE"
 )
 

@@ -5,7 +5,7 @@ import "github.com/cachedserver/cached/protocol"
 // setDocuments runs JSON.MSET without copying documents. Each partition checks its writes, and if all accept them,
 // each runs the command for its keys.
 func (c *call) setDocuments() {
-	if c.transfers == nil || (len(c.Args)-1)%3 != 0 { // a node may not know the check, or the call is malformed
+	if c.transfers == nil || (len(c.Args)-1)%3 != 0 { // no transaction can be aborted, or the call is malformed
 		c.runOnCopies()
 		return
 	}

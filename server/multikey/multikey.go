@@ -72,7 +72,7 @@ type call struct {
 	refs []command.KeyRef
 
 	makeRoom  func(valueBytes int64) // may be nil
-	transfers *transfer.Set          // nil before meta.FeatureRelease7
+	transfers *transfer.Set
 
 	selectionTried  bool     // copySelection has run
 	argsOnSelection [][]byte // the call for a source of which only the selection was copied
@@ -89,7 +89,7 @@ type call struct {
 func (r *Runner) Run(c *command.Call, step Step) (done bool) { return r.RunWithRoom(c, step, nil, nil) }
 
 // RunWithRoom is Run for a cluster that is short of memory. Before a command copies large values, it calls makeRoom
-// with their size. makeRoom must be nil unless all nodes know ~SIZE. If transfers is not nil, RENAME and COPY use it
+// with their size. If transfers is not nil, RENAME and COPY use it
 // for large values.
 func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
 	way := wayOf(c.Cmd)

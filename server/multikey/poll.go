@@ -16,7 +16,7 @@ type Found struct {
 	Refresh [][][]byte // single-key writes that have the whole effect of an XREADGROUP that finds nothing
 }
 
-// Streams reports whether the call waits for streams. Their polls need meta.FeatureRelease7.
+// Streams reports whether the call waits for streams.
 func (w *Wait) Streams() bool { return w.kind == store.Stream }
 
 // Interpret evaluates the reply to w.Poll.

@@ -214,7 +214,7 @@ func (s *session) ack() error {
 	return s.say("REPLCONF", "ACK", strconv.FormatInt(s.Position().Offset, 10))
 }
 
-// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync. Redis and older releases ignore the argument.
+// AckAfterFsync is the argument of REPLCONF GETACK that also asks for an fsync. Redis ignores the argument.
 const AckAfterFsync = "FSYNC"
 
 // answerGetAck replies to REPLCONF GETACK. After an fsync, it adds the offset that is on disk, as Redis does.

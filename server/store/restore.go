@@ -1,5 +1,7 @@
 package store
 
+import "github.com/cachedserver/cached/eviction"
+
 // KeyAges summarizes the access times of a partition's keys, because a snapshot has no time for each key.
 //
 // Partitions evict in the order of their coldest keys. If all restored keys had the same time, the
@@ -55,4 +57,12 @@ func (ks *Keyspace) EndRestore(p int) {
 		s.restoring = nil
 		s.forgetRemovals()
 	})
+}
+
+// turnoverOf returns a coldness that dates the oldest entries of a policy. It does not change their order.
+func turnoverOf(p eviction.Policy) uint64 {
+	if f := forecasterOf(p); f != nil {
+		return f.Turnover()
+	}
+	return p.Coldness()
 }

@@ -135,7 +135,7 @@ func (db *DB) Promote(name, key, changes []byte, until int64) bool {
 }
 
 // RenumberChanges returns the result of CapturedChanges with the Born that Promote gives a read-through value.
-// The number follows the lease. Release 0.4.0 ignores it, so born must return 0 until all replicas are newer.
+// The number follows the lease.
 func RenumberChanges(changes []byte, born func(tags []byte) uint64) []byte {
 	d := pack.Reader{Rest: changes}
 	kind, enc, _ := Kind(d.Uvarint()), Encoding(d.Uvarint()), d.Uvarint()

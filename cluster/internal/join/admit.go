@@ -26,7 +26,7 @@ func (j *Joiner) serveJoin(r bus.Request) {
 	if a.Node.Host == "" && r.Peer != nil {
 		a.Node.Host, _, _ = net.SplitHostPort(r.Peer.Addr) //nolint:errcheck // empty says enough
 	}
-	if a.Node.Host == "" { // relayed for an older node, which then asks by address
+	if a.Node.Host == "" {
 		r.Refuse("cannot tell the joining node's address from a relayed request")
 		return
 	}
@@ -64,6 +64,10 @@ func (j *Joiner) admitNode(ctx context.Context, a joinRequest) error {
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
 		return errtext.Reword(meta.ErrRefused, "the joining node already belongs to another cluster (id %s). To add it to cluster %s, restart it with an empty --dir", a.Cluster, s.Name)
+	}
+	// State.Admits cannot check this, because it also judges the joins in the stored log.
+	if a.Node.Version < meta.OldestProtocol {
+		return errtext.Reword(meta.ErrRefused, "node %s runs release %s, which this release cannot work with; upgrade that node to %s or later", a.Node.ID, a.Node.Release, meta.OldestRelease)
 	}
 	if err := j.fits(a.Node.ID, a.Partitions); err != nil {
 		return errtext.Classify(meta.ErrRefused, err)

@@ -34,7 +34,7 @@ func PartitionsOf(o local.Options) (n int, known bool) {
 	}
 	b, err := o.OpenBus(bus.Options{
 		Self: "asks-" + local.RandomHex(5), Incarnation: uint64(time.Now().UnixMilli()) << 12, ClusterName: o.Name,
-		Listen: net.JoinHostPort(o.Bind[0], "0"), TLS: o.TLS, Secrets: o.Secrets, Passwords: o.Passwords, AllowClear: o.Secrets == nil && o.Passwords != nil, Log: o.Logger,
+		Listen: net.JoinHostPort(o.Bind[0], "0"), TLS: o.TLS, Secrets: o.Secrets, Passwords: o.Passwords, Log: o.Logger,
 	})
 	if err != nil {
 		return 0, false

@@ -21,7 +21,7 @@ const (
 	StepSync    SplitStep = "sync"
 	StepSettled SplitStep = "settled" // waits until the node's replicas have applied the outcome
 
-	// The leader of the last partition takes these steps. Since meta.FeatureRelease10.
+	// The leader of the last partition takes these steps.
 	StepMeasureRelease SplitStep = "measurerelease"
 	StepDrop           SplitStep = "drop"
 	StepRelease        SplitStep = "release"

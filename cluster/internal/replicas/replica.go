@@ -81,7 +81,7 @@ func (h *Host) ReconcileReplicas(s *meta.State) {
 	self := s.Nodes[h.me.Node]
 	// Before this incarnation's own entry was applied, what the log says of this
 	// node is history.
-	current := self != nil && self.Incarnation == h.me.Incarnation && !h.loadsImport(s)
+	current := self != nil && self.Incarnation == h.me.Incarnation && !s.Outdated() && !h.loadsImport(s)
 	if current {
 		if !h.loadSaved(s) {
 			return

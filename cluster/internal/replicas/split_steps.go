@@ -35,12 +35,12 @@ type SplitRequest struct {
 	Attempt uint64    `json:"attempt,omitempty"`
 	Index   uint64    `json:"index,omitempty"` // at which the leader has sealed, or which covers the copies of a move
 
-	// These fields belong to a move. Since meta.FeatureRelease9.
+	// These fields belong to a move.
 	Move    bool          `json:"move,omitempty"`
 	Rules   *layout.Rules `json:"rules,omitempty"`
 	Leaders []meta.NodeID `json:"leaders,omitempty"` // by partition; each takes the step for its partitions
 
-	// These fields belong to a move that releases keys. Since meta.FeatureRelease10.
+	// These fields belong to a move that releases keys.
 	Indexes []uint64 `json:"indexes,omitempty"` // Index for the partitions before the last one
 	Bytes   int64    `json:"bytes,omitempty"`   // of StepDrop
 }

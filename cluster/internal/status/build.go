@@ -231,7 +231,7 @@ func (g *View) nodes() {
 				st.State = "alive"
 			}
 			st.Answers, st.Ready, st.Why, st.Vitals, st.Uptime = true, a.Ready, a.Why, a.Vitals, a.Uptime
-			st.Clock, st.ClockOff = a.clockCondition(), time.Duration(a.ClockOff).Seconds()
+			st.Clock, st.ClockOff = a.Clock, time.Duration(a.ClockOff).Seconds()
 			st.DiskFault, st.Disk, st.Health, st.Overload = a.Fault, a.Disk, a.Health, a.Overload
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex

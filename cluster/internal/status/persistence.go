@@ -14,8 +14,6 @@ const (
 	PersistenceLog  = "appendonly yes"
 	PersistenceSave = "save only"
 	PersistenceNone = "memory only"
-
-	persistenceNoLog = "appendonly no" // an older release does not report whether it saves
 )
 
 // MixedPersistence returns a warning if the reachable nodes use different persistence modes, or else "".
@@ -23,16 +21,13 @@ func (s *Status) MixedPersistence() string {
 	nodes := map[string][]meta.NodeID{}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		mode := cmp.Or(n.Persistence, persistenceNoLog)
+		mode := cmp.Or(n.Persistence, PersistenceNone)
 		if n.Durable {
 			mode = PersistenceLog
 		}
 		if n.Answers && n.State != "removed" {
 			nodes[mode] = append(nodes[mode], n.ID)
 		}
-	}
-	if nodes[PersistenceLog] == nil {
-		delete(nodes, persistenceNoLog)
 	}
 	if len(nodes) < 2 {
 		return ""

@@ -27,6 +27,9 @@ func (g *View) judge() {
 	}
 	g.judgeOverload()
 	g.judgeMeta()
+	if g.judgeOutdated() {
+		return // no partition is open, and the advice for lost partitions would be harmful
+	}
 	g.judgeImport()
 	g.judgeAwaitedCopies()
 	g.judgeLeaders()

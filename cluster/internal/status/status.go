@@ -32,14 +32,14 @@ type Status struct {
 	Following  int                       `json:"following_traffic,omitempty"` // partitions that have a preferred leader
 	Lookups    *Lookups                  `json:"lookups,omitempty"`           // nil until all nodes report them
 	Data       *DataStatus               `json:"data,omitempty"`              // nil if no partition has a leader
-	Tolerance  *Tolerance                `json:"tolerance,omitempty"`         // nil from older releases
-	Capacity   *Capacity                 `json:"capacity,omitempty"`          // nil until all nodes report their memory
-	Zones      []ZoneStatus              `json:"zones,omitempty"`             // empty if no node has a zone
-	Fenced     bool                      `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
+	Tolerance  *Tolerance                `json:"tolerance,omitempty"`
+	Capacity   *Capacity                 `json:"capacity,omitempty"` // nil until all nodes report their memory
+	Zones      []ZoneStatus              `json:"zones,omitempty"`    // empty if no node has a zone
+	Fenced     bool                      `json:"fenced,omitempty"`   // FEED FENCE has blocked writes
 	Costly     []workload.CostlyWorkload `json:"costly_workloads,omitempty"`
 	Split      *SplitStatus              `json:"split,omitempty"` // nil if the number of partitions is fixed
 	Colocation *ColocationStatus         `json:"colocation,omitempty"`
-	Commands   remedy.List               `json:"commands"` // that the texts above may suggest; nil from older releases
+	Commands   remedy.List               `json:"commands"` // that the texts above may suggest
 	Partitions []PartitionStatus         `json:"-"`
 }
 

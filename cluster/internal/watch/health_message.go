@@ -15,7 +15,7 @@ import (
 type healthMessage struct {
 	health.Report
 	Meta     metagroup.Hint
-	Overload overload.Source // since FeatureRelease8
+	Overload overload.Source
 }
 
 func (m *healthMessage) encode() []byte {

@@ -21,8 +21,6 @@ var (
 	// ErrBusy: the entry was surely not logged, since the log is at its bound, or leadership is
 	// being transferred; try again soon.
 	ErrBusy = errors.New("writes are paused because the Raft log is full or the leader is changing; retry shortly")
-	// ErrUnhandled: the node called does not know the kind of call, for it is of an earlier release.
-	ErrUnhandled = bus.ErrUnhandled
 	// ErrClosed: the node is closing; nothing was done.
 	ErrClosed = errors.New("this node is shutting down")
 )

@@ -28,12 +28,12 @@ const (
 	KindLeave                    // I want to leave: will you be there?
 	KindWhoLeads                 // which partitions do you know the leaders of?
 	KindSecret                   // what is the cluster's secret? (strangers too, that have proven a password)
-	KindHealth                   // here is my health; what is yours? (meta.FeatureRelease7)
-	KindExtendLease              // extend my node lease (meta.FeatureRelease7)
-	KindGather                   // gather the leaders of these partitions (meta.FeatureRelease8)
-	KindSplit                    // take this step of a split (meta.FeatureRelease8)
-	KindDemand                   // where would a move need memory? (meta.FeatureRelease10)
-	KindFsync                    // fsync your WAL; how far are these partitions on disk? (meta.FeatureRelease11)
+	KindHealth                   // here is my health; what is yours?
+	KindExtendLease              // extend my node lease
+	KindGather                   // gather the leaders of these partitions
+	KindSplit                    // take this step of a split
+	KindDemand                   // where would a move need memory?
+	KindFsync                    // fsync your WAL; how far are these partitions on disk?
 )
 
 // OrderTimeout is how long the controller waits for the reply to an order.

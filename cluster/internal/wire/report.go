@@ -12,7 +12,7 @@ import (
 type Report struct {
 	Incarnation uint64              `json:"i"`
 	Addr        string              `json:"a"`
-	Memory      int64               `json:"mem,omitempty"` // since meta.FeatureRelease6
+	Memory      int64               `json:"mem,omitempty"`
 	MayLead     bool                `json:"l"`
 	LastResort  bool                `json:"lr,omitempty"` // see watch.Watcher.IsLastResort
 	Groups      []GroupReport       `json:"g"`
@@ -68,13 +68,13 @@ type RecoverableReport struct {
 type RoomReport struct {
 	placement.Room
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
-	Stored map[int]int64 `json:"stored,omitempty"` // likewise; since meta.FeatureRelease9
-	Floor  int64         `json:"floor,omitempty"`  // since meta.FeatureRelease10
+	Stored map[int]int64 `json:"stored,omitempty"` // likewise
+	Floor  int64         `json:"floor,omitempty"`
 
-	QuotaNeeds map[int]map[string]int64 `json:"quota_needs,omitempty"` // since meta.FeatureRelease10
+	QuotaNeeds map[int]map[string]int64 `json:"quota_needs,omitempty"`
 }
 
-// TrafficReport is the part of a report that requires meta.FeatureRelease6.
+// TrafficReport is the part of a report that describes the requests of clients.
 type TrafficReport struct {
 	Counts    *meta.Traffic `json:"c,omitempty"`
 	Disabled  bool          `json:"d,omitempty"`

@@ -12,15 +12,15 @@ type Vitals struct {
 	Dataset    int64 `json:"dataset"`
 	Keys       int64 `json:"keys"`
 
-	Protected float64 `json:"protected_ratio,omitempty"` // share of the memory for data that cannot be evicted; 0 from older releases
+	Protected float64 `json:"protected_ratio,omitempty"` // share of the memory for data that cannot be evicted
 
-	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog; "" from older releases
+	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog
 
 	// Of the last second; 0 from nodes of releases that do not tell.
 	Commands float32 `json:"commands_per_second"`
 	P99      float32 `json:"p99_usec"`
 
-	Certificates expiry.Set `json:"certificates,omitzero"` // empty without TLS, and from older releases
+	Certificates expiry.Set `json:"certificates,omitzero"` // empty without TLS
 
 	Symptoms symptom.Report `json:"symptoms,omitempty"` // the failures that the node's clients experience
 

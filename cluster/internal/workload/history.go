@@ -85,12 +85,10 @@ func (a *MixAverage) prefixRates(keep func(prefix string) bool) (rates meta.Pref
 }
 
 // History includes ongoing transactions for as long as they last, so that a split does not slow them down unnoticed.
-func (a *MixAverage) History(withBursts bool) meta.History {
+func (a *MixAverage) History() meta.History {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	recent := meta.HistoryOf(a.prefixRates(a.activity.unproven))
-	if withBursts {
-		recent.Bursts = meta.HistoryOf(a.prefixRates(func(prefix string) bool { return !a.activity.sustained(prefix) })).Busy
-	}
+	recent.Bursts = meta.HistoryOf(a.prefixRates(func(prefix string) bool { return !a.activity.sustained(prefix) })).Busy
 	return a.past.Merge(recent, 0)
 }

@@ -73,9 +73,7 @@ func (r *adviceReport) writePoints(w io.Writer, look style) {
 			fmt.Fprintln(w, strings.TrimRight(row("    likely range", c, rangeCell), " "))
 		}
 	}
-	if r.Shrink != nil { // 0.4.0 does not count the keys
-		fmt.Fprintln(w, row("keys to evict", r.Curves[0], func(p advice.Point) string { return fmt.Sprint(p.EvictedKeys) }))
-	}
+	fmt.Fprintln(w, row("keys to evict", r.Curves[0], func(p advice.Point) string { return fmt.Sprint(p.EvictedKeys) }))
 	if warming {
 		fmt.Fprintln(w, "* This simulation is still filling, so its hit ratio may rise.")
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -87,9 +86,7 @@ func (c *configNodes) diff(withIdentity bool) *configDiff {
 	for _, n := range c.nodes {
 		settings, err := n.settings()
 		n.err = cmp.Or(err, n.err)
-		if errors.Is(n.err, errOldRelease) {
-			d.Unchecked[n.name] = "its release does not report what a restart would change"
-		} else if n.err != nil {
+		if n.err != nil {
 			d.Unchecked[n.name] = n.err.Error()
 		}
 		d.Restart = append(d.Restart, n.restartFindings()...)

@@ -42,7 +42,7 @@ Quote a value that contains spaces. Put -- before the settings if a value starts
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&c.only, "node", nil, "change only these `nodes` (id or host:port, separated by commas)")
-	f.BoolVar(&c.partial, "partial", false, "skip nodes that are unreachable or run an older release")
+	f.BoolVar(&c.partial, "partial", false, "skip nodes that are unreachable")
 	f.BoolVar(&c.dryRun, "dry-run", false, "validate and show the change, but do not apply it")
 	f.BoolVar(&c.allowLockout, "allow-lockout", false, "keep the change even if you can no longer connect with the same options")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")

@@ -20,7 +20,7 @@ func (d *diagnosis) clusterCertificates(s *cluster.Status) {
 		}
 	}
 	if len(unknown) > 0 {
-		d.ok("certificates", "skipped: %s (unreachable, without TLS, or not reported by an older release)", strings.Join(unknown, ", "))
+		d.ok("certificates", "skipped: %s (unreachable, or without TLS)", strings.Join(unknown, ", "))
 	}
 }
 

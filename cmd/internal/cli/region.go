@@ -17,7 +17,6 @@ type region struct {
 	name      string
 	dir       string // of the profile
 	id        string
-	feature   uint32
 	addrs     []string // of all members, sorted
 	authority string   // CA certificates in PEM format; "" without TLS
 }
@@ -72,7 +71,7 @@ func (r *region) readMembers() error {
 	if err != nil {
 		return err
 	}
-	r.id, r.feature = s.Cluster, s.Feature
+	r.id = s.Cluster
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.State != "removed" {
 			r.addrs = append(r.addrs, r.target.addressOf(n))

@@ -198,7 +198,7 @@ func writeProblems(w io.Writer, problems []cluster.Problem, look style) {
 	}
 }
 
-// writeCacheSummary writes the hit ratio and the distribution of data. Older releases report neither.
+// writeCacheSummary writes the hit ratio and the distribution of data.
 func writeCacheSummary(w io.Writer, s *cluster.Status) {
 	if l := s.Lookups; l != nil {
 		if total := l.Hits + l.Misses; total > 0 {

@@ -68,7 +68,7 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 		MemoryUsed: number(info["used_memory"]), MemoryMax: number(info["maxmemory"]),
 		Hits: number(info["keyspace_hits"]), Misses: number(info["keyspace_misses"]), Evicted: number(info["evicted_keys"]),
 	}
-	s.Protected, _ = strconv.ParseFloat(info["cached_memory_protected_ratio"], 64) // older releases lack it
+	s.Protected, _ = strconv.ParseFloat(info["cached_memory_protected_ratio"], 64)
 	for name, value := range info {
 		if counts, ok := strings.CutPrefix(value, "keys="); ok && strings.HasPrefix(name, "db") {
 			keys, _, _ := strings.Cut(counts, ",")

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/cachedserver/cached/internal/errcode"
-	"github.com/cachedserver/cached/protocol"
 )
 
 // members describes the nodes of a cached cluster. It is empty for any other server.
@@ -23,10 +22,8 @@ type members struct {
 
 	Partitions int
 	Colocation struct{ Rules []string }
-	Feature    uint32 // the cluster protocol that all nodes support
 
 	encrypted bool // connections use TLS
-	tlsOffset int  // added to the port of a node that announces no TLS port
 }
 
 func (n *node) members(info fields) (m members, err error) {
@@ -42,25 +39,8 @@ func (n *node) members(info fields) (m members, err error) {
 	if err := json.Unmarshal(r.Str, &m); err != nil {
 		return m, err
 	}
-	m.encrypted, m.tlsOffset = n.encrypted, n.tlsOffset(m)
+	m.encrypted = n.encrypted
 	return m, nil
-}
-
-// tlsOffset is the distance from the node's announced port to its tls-port, if n is connected to the
-// tls-port. Before 0.5.0, nodes announce only one port, so the others are assumed to have the same distance.
-func (n *node) tlsOffset(m members) int {
-	_, port, _ := net.SplitHostPort(n.addr)
-	r, err := n.do("CONFIG", "GET", "tls-port")
-	if err != nil || len(r.Elems) != 2 || string(r.Elems[1].Str) != port {
-		return 0
-	}
-	tlsPort, _ := protocol.ParseInt(r.Elems[1].Str)
-	for _, member := range m.Nodes {
-		if member.ID == m.Asked {
-			return int(tlsPort) - member.Port
-		}
-	}
-	return 0
 }
 
 // addr returns the address at which to connect to a node that announces the given port.
@@ -70,7 +50,7 @@ func (m members) addr(host string, port int) string {
 			return net.JoinHostPort(host, strconv.Itoa(n.TLSPort))
 		}
 	}
-	return net.JoinHostPort(host, strconv.Itoa(port+m.tlsOffset))
+	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 func (m members) addrs() (addrs []string) {

@@ -102,8 +102,6 @@ func (r *run) clusterSettings() (Settings, error) {
 // durable matches the lines that enable persistence.
 var durable = regexp.MustCompile(`(?i)^(appendonly\W+yes|save\W+\d)`)
 
-var memoryInBytes = regexp.MustCompile(`(?m)^maxmemory [1-9]\d*$`)
-
 // merge returns the most common value of each setting, except that a single peer suffices to enable persistence.
 func (r *run) merge(peers []Settings) Settings {
 	all, merged := Settings{}, Settings{}
@@ -135,9 +133,6 @@ func (r *run) merge(peers []Settings) Settings {
 		if merged[name] = best; inputSetting.MatchString(name) {
 			r.warn("each host needs its own copy of the file that %s names", name)
 		}
-	}
-	if line := memoryInBytes.FindString(merged["maxmemory"]); line != "" {
-		r.warn("check that %s suits each host, because nodes of release 0.5.0 report a percentage as bytes", line)
 	}
 	if merged["aclfile"] != "" { // a node accepts only one source of users
 		delete(merged, "user")

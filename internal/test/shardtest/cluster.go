@@ -143,7 +143,7 @@ func (c *Cluster) Applied(p int) uint64 { return c.applied[p].Load() }
 func (c *Cluster) Epoch(int) uint64 { return 1 }
 
 // Feature implements host.Cluster.
-func (c *Cluster) Feature() uint32 { return meta.FeatureRelease10 }
+func (c *Cluster) Feature() uint32 { return meta.OldestProtocol }
 
 // Recovering implements host.Cluster.
 func (c *Cluster) Recovering() bool { return false }

@@ -54,12 +54,12 @@ func ErrCluster(err error) error {
 }
 
 const errCountRequired = protocol.Error("ERR the cluster has been split, so partition 0 no longer holds all keys. " +
-	"Use the tools of cached 0.5.0 or later, or add the partition count to the command")
+	"Add the partition count to the command")
 
 const (
 	errRulesChanged  = protocol.Error("TRYAGAIN the colocation rules have changed, so keys have moved between partitions. Copy all partitions again")
 	errRulesRequired = protocol.Error("ERR the cluster has colocation rules that this request does not know. " +
-		"Start again with the tools of a release after 0.5.0, or add RULES to the command")
+		"Add RULES to the command")
 )
 
 func errCountChanged(actual int, expected int64) error {

@@ -33,7 +33,6 @@ const (
 	opRead
 	opEnd
 
-	// These require meta.FeatureRelease6.
 	opCut    // the result is a list of nodes in JSON
 	opStream // the result is a backup.Stream in JSON
 	opDiscard
@@ -61,13 +60,6 @@ func (c clusterCopier) begin(p int) (backup.Mark, error) {
 		return backup.Mark{}, errNoLeader(p)
 	}
 	answer, _, err := c.call(leader, opBegin, uint64(p))
-	if errors.Is(err, cluster.ErrUnhandled) {
-		release := "unknown"
-		if info, known := c.member.Node().Topology().Node(leader); known {
-			release = info.Release
-		}
-		return backup.Mark{}, errOlderLeader(p, leader, release)
-	}
 	if err != nil {
 		return backup.Mark{}, asCopyError(leader, err)
 	}

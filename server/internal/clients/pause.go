@@ -17,7 +17,7 @@ import (
 // On the cluster port it applies to one node, as in Redis Cluster.
 //
 // A membership.CallPause request is one of these bytes, followed by the duration in ms as a uvarint.
-// The reply has one byte if the node was paused before. Earlier releases neither send nor read it.
+// The reply has one byte if the node was paused before.
 const (
 	pauseNone uint8 = iota // ends the pause
 	pauseWrites

@@ -23,7 +23,7 @@ const (
 	opKill                        // filter; the reply is a count
 	opUnblockTimeout              // cluster-wide ID; the reply is a count
 	opUnblockError                // cluster-wide ID; the reply is a count
-	opInvalidate                  // see redirects.go; since meta.FeatureRelease11
+	opInvalidate                  // see redirects.go
 	opRenew                       // the same
 )
 

@@ -136,9 +136,6 @@ func sumReports(reports []mirror.Figures) map[string]mirror.Figures {
 	for _, f := range reports {
 		sum[f.Name] = sum[f.Name].Add(f)
 	}
-	if slices.ContainsFunc(reports, func(f mirror.Figures) bool { return f.Led == "" }) {
-		return sum // an earlier release does not name its partitions
-	}
 	for name, f := range sum {
 		f.ToSend += int64(strings.Count(f.Led, "0"))
 		sum[name] = f

@@ -17,7 +17,6 @@ func (srv *Service) ServeRemoteCall(body []byte, home int, origin, seq uint64) (
 	if err != nil {
 		return nil, err
 	}
-	defer s.push.UnsubscribeAll() // nodes of the first release send SUBSCRIBE, too
 	defer s.push.AwaitPublished()
 
 	var out protocol.Writer

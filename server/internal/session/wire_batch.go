@@ -18,7 +18,7 @@ import (
 func (srv *Service) openBatches() {
 	o := batch.Options{
 		Log: srv.log, Keyspace: srv.ks, Table: srv.table, Local: make([]bool, len(srv.locals)), Scripts: srv.scripts, Users: srv.auth.Users(),
-		Clock: srv.clock, Logger: srv.logger, Node: batchNode{srv}, Member: srv.member,
+		Clock: srv.clock, Logger: srv.logger, Node: batchNode{srv},
 		Stats: srv.stats, Changes: &srv.borrowed, Monitors: &srv.monitors, Timeline: srv.recorder, Notifier: srv.notifier,
 	}
 	for id := range o.Local {

@@ -16,7 +16,7 @@ import (
 //	request: arrival | queue name
 //	answer:  number of earlier clients | the earliest arrival | the arrival of each later client
 //
-// An answer covers at most Backlog clients. Releases up to 0.4.0 neither send nor read the later ones.
+// An answer covers at most Backlog clients.
 // A missing answer counts as no clients, so a failure can only cause an additional attempt.
 
 // rival is the earliest client of another node to which a queue has yielded.

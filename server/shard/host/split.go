@@ -89,7 +89,7 @@ func (h *Host) Await(kind uint8) {
 
 // Handle is Cluster.Handle for a message that depends on the layout. A message of another layout gets an empty reply.
 func (h *Host) Handle(kind uint8, serve func(from cluster.NodeID, body []byte, reply func([]byte))) {
-	isRequest := kind == CallBatches || kind == CallTransact || kind == CallWatch || kind == CallGuard || kind == CallReceipt
+	isRequest := kind == CallBatches || kind == CallTransact || kind == CallGuard || kind == CallReceipt
 	handler := func(unsplit bool) func(cluster.NodeID, []byte, func([]byte)) {
 		return func(from cluster.NodeID, body []byte, reply func([]byte)) {
 			pass, ok := Pass{}, true

@@ -155,10 +155,9 @@ func (st *State) flushedDatabases() map[int]uint64 {
 const (
 	updateMirrors    = 1 // count, (name, version, names, count, prefix*)*; replaces all mirrors
 	updateCursor     = 2 // name, order, time, peer
-	updateTombstones = 3 // State.tombstoneLimit; since meta.FeatureRelease6
-	updateSweep      = 4 // see SweepUpdate; since meta.FeatureRelease9
+	updateTombstones = 3 // State.tombstoneLimit
+	updateSweep      = 4 // see SweepUpdate
 
-	// These exist since meta.FeatureRelease11.
 	updateHolds   = 5 // sets State.holds
 	updateCurrent = 6 // name, Mirror.Current; also sets State.holds
 	updateHeal    = 7 // database, key; see HealUpdate
@@ -274,8 +273,7 @@ const endOfFlushed = math.MaxUint32
 //	tombstone limit | (flushed database, order)*
 //	endOfFlushed | weight of the held marks | Forgotten | Mirror.Current of each mirror
 //
-// The third line is present if marks are held. Otherwise the second is omitted if it holds nothing, as it always does
-// before meta.FeatureRelease6.
+// The third line is present if marks are held. Otherwise the second is omitted if it holds nothing.
 func (st *State) Append(b []byte) []byte {
 	list := st.mirrorList()
 	limit, flushed := st.tombstoneLimit.Load(), st.flushedDatabases()

@@ -46,13 +46,13 @@ type cachedReply struct {
 const (
 	BlockingSeq    = 1 << 62
 	TransactionSeq = 1 << 61
-	// LargeReplySeq marks all transactions from meta.FeatureRelease8; see answerLimit.
+	// LargeReplySeq marks all transactions; see answerLimit.
 	LargeReplySeq = 1 << 60
-	// HeldSeq marks all batches from meta.FeatureRelease9, whose origins send receipts.
+	// HeldSeq marks the batches whose origins send receipts. Only stored logs have batches without it.
 	HeldSeq = 1 << 59
 )
 
-// From meta.FeatureRelease8, a node has up to Lanes independent sequences for a central partition. The lane is a part
+// A node has up to Lanes independent sequences for a central partition. The lane is a part
 // of the number. The cache treats each lane as an origin, so lane 0 and snapshots have the format of earlier releases.
 const (
 	Lanes     = 16

@@ -7,7 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Batches without HeldSeq occur during a rolling upgrade from 0.5.0, and in its logs. No receipt will follow them, so
+// Batches without HeldSeq occur in the stored logs of 0.5.0 and earlier. No receipt will follow them, so
 // the cache limits their answers as that release does.
 const (
 	longSize      = 1024 // blocking calls per origin

@@ -193,7 +193,7 @@ func (rt *Router) askLeaders(list ...*batch) {
 }
 
 // leaseExchange is the addition to a message for a node of a cover. The request ends with missed, and the answer has the
-// node's leases before the results of the checks. Both are u64 masks, since meta.FeatureRelease10.
+// node's leases before the results of the checks. Both are u64 masks.
 type leaseExchange struct {
 	missed uint64
 	leases *knownLeases

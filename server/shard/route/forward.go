@@ -19,10 +19,10 @@ const (
 	endDone         uint8 = iota
 	endMoved              // it was not logged
 	endUnknown            // it may have been logged
-	endBusy               // refused because another transaction has run too long; the first release treats it as endDone
-	endHeld               // the log is full; sent as endMoved followed by a mark that earlier releases ignore
-	endNeedsScripts       // see ErrNeedsScripts; since meta.FeatureRelease8
-	endDeferred           // the answer is the size of the reply; since meta.FeatureRelease8
+	endBusy               // refused because another transaction has run too long
+	endHeld               // the log is full; sent as endMoved followed by a mark
+	endNeedsScripts       // see ErrNeedsScripts
+	endDeferred           // the answer is the size of the reply
 )
 
 // whyNotLogged returns the error of the i-th of n batches, which ended as endMoved. The results in an answer may be

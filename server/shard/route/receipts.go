@@ -113,7 +113,7 @@ func (rt *Router) sendReceipt(p int) bool {
 		return false
 	}
 	t := &rt.targets[p]
-	receipt := t.sequencer.receipt(0).Union(t.transactions.receipt(rt.transactionBits())).Union(t.blocking.receipt())
+	receipt := t.sequencer.receipt(0).Union(t.transactions.receipt(transactionBits)).Union(t.blocking.receipt())
 	body := receipt.Append(binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, uint64(p)), rt.host.Origin()))
 	var result <-chan []byte
 	if rt.leaders.Leads(p) {

@@ -63,9 +63,6 @@ func (s *txCallState) release() {
 // runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
 // answer.
 func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
-	if string(x.Args[0]) == renewGuardsCall {
-		return appendRenewed(answer, x.Args[1:])
-	}
 	state := txCallStates.Get().(*txCallState)
 	defer state.release()
 	c, out := &state.call, &state.out

@@ -101,7 +101,7 @@ func (co *coordinator) runMember(x *attempt) bool {
 		co.batch = co.group[0].Batch
 		return true
 	case x.transfers.Pending() || t.Attempt.Unwound():
-		if co.renewGuards(x); !co.failed() {
+		if !co.failed() {
 			co.err = host.ErrNotLogged
 		}
 		return false

@@ -64,8 +64,8 @@ type Cuts struct {
 	unclaimed map[uint64]*LocalCut // guarded by mu; by ID
 }
 
-// Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and
-// all members must support meta.FeatureRelease6. Each attempt needs a new id.
+// Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0.
+// Each attempt needs a new id.
 func (m *Manager) Cut(id uint64) ([]cluster.NodeID, error) {
 	t := &engine.Batch{DB: m.host.Keyspace.View(), Now: m.host.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer)}
 	x := m.newAttempt(t, 0)

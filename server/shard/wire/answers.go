@@ -41,7 +41,7 @@ func (a *Answers) Add(origin, seq uint64, b []byte) {
 }
 
 // AddShared is like Add, but encodes equal answers once, because one write can wake thousands of clients with the
-// same reply. Nodes before meta.FeatureRelease9 cannot read the result.
+// same reply.
 func (a *Answers) AddShared(origin, seq uint64, b []byte) {
 	if i, found := a.latest[len(b)]; found && bytes.Equal(a.long[i], b) {
 		seq, b = seq|sameAnswer, binary.AppendUvarint(nil, uint64(i))

@@ -58,7 +58,7 @@ const (
 	KindRetime                   // sets the partition's time, which may decrease, and shifts all deadlines
 	KindImport                   // stores keys that a pending move takes from another partition
 	KindSettle                   // ends a move, and deletes the keys that belong to another partition
-	KindGuards                   // passes the guards of WATCH to the next leader, and changes no data; since meta.FeatureRelease10
+	KindGuards                   // passes the guards of WATCH to the next leader, and changes no data
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.
