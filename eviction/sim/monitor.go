@@ -62,7 +62,7 @@ func (m *monitorLog) line(_ *builder, line []byte) error {
 		}
 		return nil
 	}
-	if err := m.clock.set(timestamp); err != nil {
+	if err := m.clock.set(string(timestamp)); err != nil {
 		return err
 	}
 	m.command(strings.ToUpper(string(m.args[0])), m.args[1:])
@@ -78,7 +78,7 @@ func (m *monitorLog) split(line []byte) (timestamp []byte, ok bool) {
 	timestamp, source, _ := bytes.Cut(line[:end], []byte(" ["))
 	db, _, _ := bytes.Cut(source, []byte(" "))
 	n, err := strconv.ParseUint(string(db), 10, 31)
-	if err != nil || !isNumeric(timestamp) {
+	if err != nil || !isNumeric(string(timestamp)) {
 		return nil, false
 	}
 	m.scope.db, m.args = int(n), m.args[:0]

@@ -118,7 +118,7 @@ func TestSavedFormsOfServerTracesAreEqual(t *testing.T) {
 		smallRecording: {strings.ReplaceAll(smallRecording, ",", ";"), strings.Replace(smallRecording, "\n", ",,,,,,\n", 1)},
 	} {
 		wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(plain)
-		for _, text := range append(forms, wide, "\ufeff"+plain, strings.ReplaceAll(plain, "\n", "\r\n\r\n"), strings.ReplaceAll(plain, "\n", "\r")) {
+		for _, text := range append(forms, wide, "\ufeff"+plain, strings.ReplaceAll(plain, "\n", "\r\n\r\n")) {
 			got, want := read(t, text), read(t, plain)
 			if got.Notes = want.Notes; !reflect.DeepEqual(got, want) {
 				t.Errorf("%q: %+v, want %+v", text, got, want)

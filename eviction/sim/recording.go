@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -53,7 +52,11 @@ func (b *builder) recordingFacts(text []byte) error {
 func (r *recording) line(_ *builder, line []byte) error {
 	if r.columns == nil {
 		t, header, err := newTable(line, r.separators)
-		if err != nil || !header || string(bytes.Join(t.fields, []byte(","))) != RecordingHeader {
+		var titles []string
+		if err == nil && header {
+			titles, _ = t.split(line) // newTable has parsed it
+		}
+		if strings.Join(titles, ",") != RecordingHeader {
 			return errors.New("expected the header " + RecordingHeader)
 		}
 		r.columns = t
@@ -65,19 +68,19 @@ func (r *recording) line(_ *builder, line []byte) error {
 	}
 	size, err1 := number("size", cell(f, 2))
 	ttl, err2 := number("ttl", cell(f, 3))
-	db, err3 := strconv.Atoi(string(cell(f, 5)))
-	partition, err4 := strconv.Atoi(string(cell(f, 6)))
+	db, err3 := strconv.Atoi(cell(f, 5))
+	partition, err4 := strconv.Atoi(cell(f, 6))
 	if cmp.Or(err1, err2, err3, err4) != nil {
 		return errors.New("the line is incomplete or damaged: expected " + RecordingHeader)
 	}
 	if err := r.clock.set(f[0]); err != nil {
 		return err
 	}
-	if r.scope = (keyScope{db, partition}); string(f[4]) == "flush" {
+	if r.scope = (keyScope{db, partition}); f[4] == "flush" {
 		r.flush(r.scope)
 		return nil
 	}
-	return r.access(string(f[4]), r.key(f[1]), size, ttl)
+	return r.access(f[4], r.key([]byte(f[1])), size, ttl)
 }
 
 func (r *recording) access(op string, key, size, ttl uint32) error {

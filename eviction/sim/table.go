@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,9 +14,9 @@ import (
 
 // table is a trace with a request a line, in columns or as a key alone.
 type table struct {
-	sep     byte // between columns; 0: a line is a key
-	columns      // which column is what
-	fields  [][]byte
+	columns             // which column is what
+	csv     *csv.Reader // reads input; nil: a line is a key
+	input   bytes.Reader
 }
 
 // columns are the places of what is known; -1: it is not there.
@@ -33,11 +34,16 @@ const separators = "\t;, "
 // newTable finds out what divides the columns of a table, and whether its first line is a
 // header. A separator counts only if a header or a size shows it: keys may contain it.
 func newTable(line []byte, separators string) (t *table, header bool, err error) {
-	for _, sep := range []byte(separators) {
-		t = &table{sep: sep}
+	var malformed error
+	for _, sep := range separators {
+		t = &table{}
+		t.csv = csv.NewReader(&t.input)
+		t.csv.Comma, t.csv.FieldsPerRecord, t.csv.ReuseRecord = sep, -1, true
+		t.csv.TrimLeadingSpace = sep != '\t' // it would skip the empty columns between tabs
 		fields, err := t.split(line)
-		if err != nil && bytes.ContainsAny(line, separators) {
-			return nil, false, err
+		if err != nil {
+			malformed = err
+			continue
 		}
 		if t.columns, header, err = named(fields); header {
 			return t, true, err
@@ -46,6 +52,9 @@ func newTable(line []byte, separators string) (t *table, header bool, err error)
 		if len(fields) > 1 && (isNumeric(fields[1]) || sep == ',' || sep != ' ' && len(fields[1]) == 0) {
 			return t, false, nil
 		}
+	}
+	if malformed != nil && bytes.ContainsAny(line, separators) {
+		return nil, false, malformed
 	}
 	return &table{columns: columns{key: 0, size: -1, ttl: -1, op: -1, time: -1}}, false, nil
 }
@@ -59,10 +68,10 @@ var names = struct{ key, size, ttl, op []string }{
 }
 
 // named reads a header: a line that names a column of keys, and has no number.
-func named(fields [][]byte) (c columns, header bool, err error) {
+func named(fields []string) (c columns, header bool, err error) {
 	titles := make([]string, len(fields))
 	for i, f := range fields {
-		titles[i] = strings.ToLower(strings.NewReplacer(" ", "", "_", "", "-", "").Replace(string(f)))
+		titles[i] = strings.ToLower(strings.NewReplacer(" ", "", "_", "", "-", "").Replace(f))
 	}
 	find := func(names []string) int {
 		return slices.IndexFunc(titles, func(title string) bool { return slices.Contains(names, title) })
@@ -83,14 +92,14 @@ func (t *table) line(b *builder, line []byte) error {
 	if err != nil {
 		return err
 	}
-	if t.sep == 0 && len(b.trace.Keys) == 1 {
-		if other, _, err := newTable(line, strings.ReplaceAll(b.separators, " ", "")); err == nil && other.sep != 0 {
+	if t.csv == nil && len(b.trace.Keys) == 1 {
+		if other, _, err := newTable(line, strings.ReplaceAll(b.separators, " ", "")); err == nil && other.csv != nil {
 			return errors.New("this line has several columns, but the first line has only one. If the first line is a title, remove it. If keys contain separators, put the keys in quotes")
 		}
 	}
 	key := cell(fields, t.key)
 	if len(key) == 0 {
-		if len(bytes.Join(fields, nil)) == 0 {
+		if strings.Join(fields, "") == "" {
 			return nil // an empty row of a spreadsheet
 		}
 		return errors.New("missing key")
@@ -119,88 +128,56 @@ func (t *table) line(b *builder, line []byte) error {
 		}
 		b.trace.Times = append(b.trace.Times, b.clock.now)
 	}
-	b.add(key, size, ttl, write)
+	b.add([]byte(key), size, ttl, write)
 	return nil
 }
 
-func cell(fields [][]byte, i int) []byte {
+func cell[T any](fields []T, i int) (field T) {
 	if i < 0 || i >= len(fields) {
-		return nil
+		return field
 	}
 	return fields[i]
 }
 
-// split divides a line into its columns, without quotes and the blanks around them. They are
-// good until the next line.
-func (t *table) split(line []byte) ([][]byte, error) {
-	t.fields = t.fields[:0]
-	for more := true; more; {
-		var field []byte
-		var err error
-		if field, line, more, err = t.next(t.skipBlanks(line)); err != nil {
-			return nil, err
+// split returns the columns of a line, without quotes and surrounding spaces. The next call reuses the slice.
+func (t *table) split(line []byte) ([]string, error) {
+	if t.csv == nil {
+		if len(line) > 1 && line[0] == '"' && line[len(line)-1] == '"' {
+			line = line[1 : len(line)-1]
 		}
-		t.fields = append(t.fields, field)
+		return []string{string(line)}, nil
 	}
-	return t.fields, nil
-}
 
-// skipBlanks passes over what may stand before a column.
-func (t *table) skipBlanks(line []byte) []byte {
-	for len(line) > 0 && (line[0] == ' ' || line[0] == '\t' && t.sep != '\t') {
-		line = line[1:]
+	fields, err := t.read(line, false)
+	if errors.Is(err, csv.ErrBareQuote) { // a key such as user:{"id":1}
+		fields, err = t.read(line, true)
 	}
-	return line
-}
-
-// next cuts off the first column. more: another one follows.
-func (t *table) next(line []byte) (field, rest []byte, more bool, err error) {
-	if len(line) > 0 && line[0] == '"' {
-		field, rest, err = quoted(line)
-		switch rest = t.skipBlanks(rest); {
-		case err != nil && t.sep == 0: // it is part of the key
-		case err != nil || len(rest) == 0:
-			return field, nil, false, err
-		case t.sep == ' ':
-			return field, rest, true, nil
-		case rest[0] == t.sep:
-			return field, rest[1:], true, nil
+	if err != nil {
+		return nil, errors.New(`unclosed quote, or text between a quote and the separator; escape quotes as in CSV: write the key a"b as "a""b"`)
+	}
+	for i, field := range fields {
+		if _, column := t.csv.FieldPos(i); field != "" && line[column-1] != '"' {
+			fields[i] = strings.TrimSpace(field)
 		}
 	}
-	if t.sep == 0 {
-		return line, nil, false, nil
-	}
-	if i := bytes.IndexByte(line, t.sep); i >= 0 {
-		return bytes.TrimSpace(line[:i]), line[i+1:], true, nil
-	}
-	return bytes.TrimSpace(line), nil, false, nil
+	return fields, nil
 }
 
-// quoted reads a column in quotes, in which a quote is written twice.
-func quoted(line []byte) (field, rest []byte, err error) {
-	for i, twice := 1, false; i < len(line); i++ {
-		switch {
-		case line[i] != '"':
-		case i+1 < len(line) && line[i+1] == '"':
-			i, twice = i+1, true
-		case twice:
-			return bytes.ReplaceAll(line[1:i], []byte(`""`), []byte(`"`)), line[i+1:], nil
-		default:
-			return line[1:i], line[i+1:], nil
-		}
-	}
-	return nil, nil, errors.New(`unclosed quote; escape quotes as in CSV: write the key a"b as "a""b"`)
+func (t *table) read(line []byte, lazyQuotes bool) ([]string, error) {
+	t.input.Reset(line)
+	t.csv.LazyQuotes = lazyQuotes
+	return t.csv.Read()
 }
 
 // number reads a whole number. Programs that keep numbers as fractions write 100.0, some of
 // them with a comma. Three digits behind it may be thousands.
-func number(what string, field []byte) (uint32, error) {
+func number(what, field string) (uint32, error) {
 	if len(field) == 0 {
 		return 0, fmt.Errorf("missing %s: each line must be key,size,ttl,op or a single key. Quote a key that contains spaces or commas", what)
 	}
-	n, err := strconv.ParseUint(string(field), 10, 32)
-	if i := bytes.IndexAny(field, ".,"); err != nil && i > 0 && len(field)-i <= 3 && len(bytes.Trim(field[i+1:], "0")) == 0 {
-		n, err = strconv.ParseUint(string(field[:i]), 10, 32)
+	n, err := strconv.ParseUint(field, 10, 32)
+	if i := strings.IndexAny(field, ".,"); err != nil && i > 0 && len(field)-i <= 3 && len(strings.Trim(field[i+1:], "0")) == 0 {
+		n, err = strconv.ParseUint(field[:i], 10, 32)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s %q is not a number from 0 to %d", what, field, ^uint32(0))
@@ -209,19 +186,19 @@ func number(what string, field []byte) (uint32, error) {
 }
 
 // isNumeric tells whether a field is meant as a number, even if it is none that can be read.
-func isNumeric(field []byte) bool {
-	return len(field) > 0 && len(bytes.Trim(field, "0123456789., \u00a0\u202f")) == 0
+func isNumeric(field string) bool {
+	return len(field) > 0 && len(strings.Trim(field, "0123456789., \u00a0\u202f")) == 0
 }
 
 // isWrite reads an op; none is a read.
-func isWrite(op []byte) (bool, error) {
-	switch string(op) {
+func isWrite(op string) (bool, error) {
+	switch op {
 	case "", "g": // most traces have no other
 		return false, nil
 	case "s":
 		return true, nil
 	}
-	name := strings.ToUpper(string(op))
+	name := strings.ToUpper(op)
 	switch name { // abbreviations, and commands of memcached
 	case "G", "R", "READ", "GETS":
 		return false, nil
@@ -235,14 +212,14 @@ func isWrite(op []byte) (bool, error) {
 }
 
 // spoilt tells whether a key is a number whose last digits are gone, as 1.23457E+17.
-func spoilt(key []byte) bool {
+func spoilt(key string) bool {
 	if key[0] < '0' || key[0] > '9' {
 		return false
 	}
-	mantissa, exponent, ok := bytes.Cut(key, []byte("E+"))
+	mantissa, exponent, ok := strings.Cut(key, "E+")
 	if !ok || len(exponent) == 0 {
 		return false
 	}
 	const digits = "0123456789"
-	return len(bytes.Trim(exponent, digits)) == 0 && len(bytes.Trim(mantissa, digits+".,")) == 0
+	return len(strings.Trim(exponent, digits)) == 0 && len(strings.Trim(mantissa, digits+".,")) == 0
 }

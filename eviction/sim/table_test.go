@@ -13,8 +13,8 @@ import (
 func TestATraceMeansTheSameHoweverItWasSaved(t *testing.T) {
 	const plain = "a b,100,5,s\nc,200,0,g\na b,100,5,g\n"
 	want := read(t, plain)
-	wide := func(e unicode.Endianness, bom unicode.BOMPolicy) string {
-		text, err := unicode.UTF16(e, bom).NewEncoder().String(plain)
+	wide := func(e unicode.Endianness) string {
+		text, err := unicode.UTF16(e, unicode.UseBOM).NewEncoder().String(plain)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -22,19 +22,18 @@ func TestATraceMeansTheSameHoweverItWasSaved(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"byte order mark":           "\ufeff" + plain,
-		"UTF-16, little":            wide(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16, big":               wide(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16 without a mark":     wide(unicode.LittleEndian, unicode.IgnoreBOM),
-		"big UTF-16 without a mark": wide(unicode.BigEndian, unicode.IgnoreBOM),
+		"UTF-16, little":            wide(unicode.LittleEndian),
+		"UTF-16, big":               wide(unicode.BigEndian),
 		"CR LF":                     strings.ReplaceAll(plain, "\n", "\r\n"),
-		"CR":                        strings.ReplaceAll(plain, "\n", "\r"),
 		"no end of the last line":   strings.TrimSpace(plain),
-		"no end of the last, CR":    strings.TrimSpace(strings.ReplaceAll(plain, "\n", "\r")),
 		"semicolons":                strings.ReplaceAll(plain, ",", ";"),
 		"tabs":                      strings.ReplaceAll(plain, ",", "\t"),
 		"blanks":                    strings.ReplaceAll(plain, ",", " , "),
 		"spaces":                    "\"a b\" 100 5 s\nc   200 0 g\n\"a b\" 100 5 g\n",
-		"quotes":                    "\"a b\",\"100\",\"5\",\"s\"\n\"c\",200,0,\"g\"\n\"a b\" ,100,5,\"g\"\n",
+		"quotes":                    "\"a b\",\"100\",\"5\",\"s\"\n\"c\",200,0,\"g\"\n\"a b\", 100,5,\"g\"\n",
+		"empty column between tabs": "a b\t100\t5\ts\nc\t200\t\tg\na b\t100\t5\tg\n",
+		"quotes within a key":       strings.ReplaceAll(plain, "a b", `a:{"b":1}`),
+		"spaces within quotes":      strings.ReplaceAll(plain, "c", `"a b "`),
 		"header":                    "key,size,ttl,op\n" + plain,
 		"header in capitals":        "Key;Size;TTL;Op\n" + strings.ReplaceAll(plain, ",", ";"),
 		"other order":               "op,client,ttl_seconds,value size,Key\nSET,1,5,100,a b\nGET,2,,200,c\nget,3,5,100,a b\n",
@@ -79,6 +78,8 @@ func TestReadRefusesWhatWouldBeMisread(t *testing.T) {
 		"a,1\n,5\n":                            "line 2: missing key",
 		"a,1\n1.23457E+17,5\n":                 "line 2: key \"1.23457E+17\" looks like a long number rounded by a spreadsheet",
 		"a,1\n\"b,5\n":                         "line 2: unclosed quote",
+		"\"a\" ,1,5,\"g\"\n":                   "line 1: unclosed quote, or text between a quote and the separator",
+		"a\rb\ra\r":                            "the lines end with CR alone",
 		"a,1,1,sadd\n":                         `op "sadd"`,
 		"key,Size (KB)\na,1\n":                 `line 1: column "Size (KB)"`,
 		"PK\x03\x04 and so on":                 "save the sheet as CSV",

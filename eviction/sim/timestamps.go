@@ -34,8 +34,8 @@ type traceClock struct {
 	first, now int64
 }
 
-func (c *traceClock) set(field []byte) error {
-	at, ok := c.parse(string(field))
+func (c *traceClock) set(field string) error {
+	at, ok := c.parse(field)
 	if !ok {
 		return fmt.Errorf("invalid timestamp %.40q: use seconds, such as 1700000000.25, or a date, such as 2024-01-31T12:00:00Z", field)
 	}

@@ -9,8 +9,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-
-	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // Trace is a sequence of requests for keys. The keys' names are gone: keys
@@ -103,13 +101,15 @@ func Read(r io.Reader) (*Trace, error) {
 	if err := failedMonitor(head); err != nil {
 		return nil, err
 	}
+	if bytes.Count(head, []byte("\r")) > 1 && !bytes.Contains(head, []byte("\n")) {
+		return nil, errors.New("the lines end with CR alone: save the file with LF or CRLF line endings")
+	}
 	limit := maxLine
 	if hasMonitorLine(head) {
 		b.form, limit = newMonitorLog(&b), maxMonitorLine
 	}
 	lines, n := bufio.NewScanner(in), 0
 	lines.Buffer(make([]byte, 0, 1<<16), limit)
-	lines.Split(textfile.Lines(in))
 	for lines.Scan() {
 		n++
 		line := bytes.TrimSpace(lines.Bytes())

@@ -1,4 +1,0 @@
-package node
-
-// reloading is for systemd, which Windows does not have.
-func reloading() string { return "RELOADING=1" }
