@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // Progress records how far the files of a data directory have been written, so that an outdated or
@@ -48,9 +50,5 @@ func WriteProgress(dir string, p Progress) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, ProgressFile)
-	if err := os.WriteFile(path+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return atomicfile.Write(filepath.Join(dir, ProgressFile), b, atomicfile.Options{NoSync: true})
 }

@@ -1,5 +1,7 @@
 // Package atomicfile replaces a file by renaming a temporary one, so that readers and crashes see either
 // the old contents or the new ones.
+//
+// It does not use github.com/google/renameio, which does not fsync the directory and is not atomic on Windows.
 package atomicfile
 
 import (
@@ -12,9 +14,12 @@ import (
 
 // Options control Write. By default the new file has mode 0600.
 type Options struct {
-	TempPattern string // names the temporary file, as in os.CreateTemp
-	KeepMode    bool   // keep the permissions of an existing file
-	KeepOwner   bool   // keep the owner of an existing file, if the process is allowed to
+	// TempPattern names the temporary file, as in os.CreateTemp. If it is empty, the name is the path plus ".new".
+	// Crashes then leave at most one such file, but the path must have only one writer.
+	TempPattern string
+	NoSync      bool // skip both fsyncs, so a power failure may leave the file empty
+	KeepMode    bool // keep the permissions of an existing file
+	KeepOwner   bool // keep the owner of an existing file, if the process is allowed to
 }
 
 // CreateError reports that the temporary file could not be created.
@@ -26,17 +31,24 @@ func (e CreateError) Unwrap() error { return e.error }
 // Write replaces the file at path with data, and fsyncs the file and its directory. A symbolic link at path
 // is replaced, not followed.
 func Write(path string, data []byte, o Options) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), o.TempPattern)
+	temp, err := o.createTemp(path)
 	if err != nil {
 		return CreateError{err}
 	}
 	if _, err = temp.Write(data); err == nil {
 		err = o.copyAttributes(temp, path)
 	}
-	if err := Finish(temp, path, err); err != nil {
+	if err := o.finish(temp, path, err); err != nil || o.NoSync {
 		return err
 	}
 	return syncdir.Sync(filepath.Dir(path))
+}
+
+func (o Options) createTemp(path string) (*os.File, error) {
+	if o.TempPattern == "" {
+		return os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	}
+	return os.CreateTemp(filepath.Dir(path), o.TempPattern)
 }
 
 func (o Options) copyAttributes(temp *os.File, path string) error {
@@ -54,8 +66,11 @@ func (o Options) copyAttributes(temp *os.File, path string) error {
 // Finish fsyncs and closes temp, and renames it to path. It does not fsync the directory.
 // If writeErr is not nil or a step fails, Finish removes temp and returns the error.
 func Finish(temp *os.File, path string, writeErr error) error {
-	err := writeErr
-	if err == nil {
+	return Options{}.finish(temp, path, writeErr)
+}
+
+func (o Options) finish(temp *os.File, path string, err error) error {
+	if err == nil && !o.NoSync {
 		err = temp.Sync()
 	}
 	if err = errors.Join(err, temp.Close()); err == nil {

@@ -15,7 +15,8 @@ func TestWriteReplacesSymlinkAndKeepsModeOnRequest(t *testing.T) {
 		mode    os.FileMode
 	}{
 		{Options{}, 0o600},
-		{Options{KeepMode: true}, 0o640},
+		{Options{NoSync: true}, 0o600},
+		{Options{TempPattern: ".new-*", KeepMode: true}, 0o640},
 	} {
 		target, link := filepath.Join(t.TempDir(), "target"), filepath.Join(t.TempDir(), "link")
 		err := errors.Join(Write(target, []byte("old"), tc.options), os.Chmod(target, 0o640), os.Symlink(target, link), Write(link, []byte("new"), tc.options))
@@ -26,6 +27,16 @@ func TestWriteReplacesSymlinkAndKeepsModeOnRequest(t *testing.T) {
 		if got, _ := os.ReadFile(target); string(got) != "old" || info.Mode() != tc.mode {
 			t.Errorf("%+v: the target contains %q, and the mode is %v", tc, got, info.Mode())
 		}
+	}
+}
+
+func TestWriteReusesTheTemporaryFileOfACrash(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "file")
+	err := errors.Join(os.WriteFile(path+".new", []byte("left by a crash"), 0o600), Write(path, []byte("new"), Options{}))
+	got, _ := os.ReadFile(path)
+	if left, _ := os.ReadDir(dir); err != nil || string(got) != "new" || len(left) != 1 {
+		t.Errorf("Write returned %v, wrote %q and left %v", err, got, left)
 	}
 }
 

@@ -145,7 +145,7 @@ server/internal/info: server/internal/admit internal/handshake server/reserve se
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
 server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
-server/internal/recorder: server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
+server/internal/recorder: internal/atomicfile server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: internal/retention server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
@@ -165,7 +165,7 @@ client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
 cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
-cmd/apptier/internal: deploy internal/errtext client client/clientprom cluster/ring cluster/secret
+cmd/apptier/internal: deploy internal/atomicfile internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/atomicfile"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -82,13 +82,8 @@ func (f *eventFile) save(events *activity.Events) {
 		return
 	}
 	text, _ := json.Marshal(reports) // strings and numbers cannot fail
-	temp := next.path + ".new"
-	err := os.WriteFile(temp, f.keys.Encrypt(text), 0o600)
-	if err == nil {
-		err = os.Rename(temp, next.path)
-	}
+	err := atomicfile.Write(next.path, f.keys.Encrypt(text), atomicfile.Options{NoSync: true})
 	if err != nil { // the failure of the data files on the same disk is reported
-		_ = os.Remove(temp)
 		f.logger.Debug("cannot save the events", "err", err)
 		return
 	}

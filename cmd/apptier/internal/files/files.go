@@ -14,6 +14,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // ErrNone: there is no file of that name.
@@ -35,26 +37,12 @@ func (f Folder) Put(_ context.Context, name string, b []byte) error {
 		err = os.MkdirAll(string(f), 0o700)
 	}
 	if err == nil {
-		err = replace(path, b)
+		err = atomicfile.Write(path, b, atomicfile.Options{TempPattern: ".new-*", NoSync: true})
 	}
 	if err != nil {
 		return fmt.Errorf("files: put %q: %w", name, err)
 	}
 	return nil
-}
-
-// replace writes beside the file first: nobody reads a part of it.
-func replace(path string, b []byte) error {
-	t, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(t.Name()) //nolint:errcheck // it is not there any more, unless something failed
-	_, err = t.Write(b)
-	if err := errors.Join(err, t.Close()); err != nil {
-		return err
-	}
-	return os.Rename(t.Name(), path)
 }
 
 // Get reads a file.

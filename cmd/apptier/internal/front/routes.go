@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // Region is a group of web servers that share a cache.
@@ -21,14 +23,10 @@ type Region struct {
 // WriteRoutes tells a front that reads file who serves. It never sees half of it.
 func WriteRoutes(file string, regions []Region) error {
 	b, err := json.MarshalIndent(regions, "", "  ")
+	if err == nil {
+		err = atomicfile.Write(file, b, atomicfile.Options{NoSync: true})
+	}
 	if err != nil {
-		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
-	}
-	next := file + ".new"
-	if err := os.WriteFile(next, b, 0o600); err != nil {
-		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
-	}
-	if err := os.Rename(next, file); err != nil {
 		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
 	}
 	return nil

@@ -28,6 +28,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/cachedserver/cached/internal/atomicfile"
 )
 
 // ErrMissing: there is no PostgreSQL here that could be started.
@@ -124,11 +126,7 @@ func (g Group) leads(server string) (string, error) {
 
 // take makes a server the leader.
 func (g Group) take(server string) error {
-	mine := filepath.Join(g.Dir, server, "leader")
-	if err := os.WriteFile(mine, []byte(server), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(mine, g.file())
+	return atomicfile.Write(g.file(), []byte(server), atomicfile.Options{TempPattern: ".new-*", NoSync: true})
 }
 
 // Ready reports whether all the named servers answer queries. If there are several, each commit
