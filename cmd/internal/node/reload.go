@@ -6,6 +6,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/coreos/go-systemd/v22/daemon"
+
 	"github.com/cachedserver/cached/server"
 )
 
@@ -19,9 +21,9 @@ func reloadAt(signals chan os.Signal, srv *server.Server, boss *supervisor, star
 		for range signals {
 			select {
 			case <-started:
-				boss.tell(reloading())
+				boss.tell(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 				srv.Reload()
-				boss.tell("READY=1")
+				boss.tell(daemon.SdNotifyReady)
 			default: // READY=1 would end the startup before the resync has finished
 				srv.Reload()
 			}

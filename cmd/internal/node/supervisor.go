@@ -4,25 +4,21 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
-	"strconv"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
 
-// supervisor is systemd, told by the protocol of sd_notify(3): datagrams of NAME=value
-// lines to the socket that NOTIFY_SOCKET names. nil: nobody wants to know.
+// supervisor reports the node's state to systemd. It is nil if the node is not supervised.
 type supervisor struct {
-	conn     *net.UnixConn
 	watchdog time.Duration // how often it wants to hear that the node is well; 0: never
 }
 
 const (
-	// toldWithin bounds how long systemd may take to accept a datagram.
-	toldWithin = time.Second
 	// statusEvery is how often the status line follows the node.
 	statusEvery = 5 * time.Second
 	// startsWithin is the time that a node which reads its data asks for, again and again.
@@ -39,28 +35,18 @@ func newSupervisor(cfg *config.Config, logger *slog.Logger) *supervisor {
 		logger.Warn("the supervised setting has no effect: it requires systemd with Type=notify", "supervised", how)
 		return nil
 	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err != nil {
+	if _, err := daemon.SdNotify(false, "STATUS=Starting"); err != nil {
 		logger.Warn("cannot connect to NOTIFY_SOCKET; systemd will not be notified when the node is ready", "err", err)
 		return nil
 	}
-	return &supervisor{conn: conn, watchdog: watchdogTime(os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID"))}
+	watchdog, _ := daemon.SdWatchdogEnabled(false) // an invalid value turns the watchdog off
+	return &supervisor{watchdog: watchdog}
 }
 
-// watchdogTime is sd_watchdog_enabled(3).
-func watchdogTime(usec, pid string) time.Duration {
-	n, err := strconv.ParseInt(usec, 10, 64)
-	if err != nil || n <= 0 || pid != "" && pid != strconv.Itoa(os.Getpid()) {
-		return 0
-	}
-	return time.Duration(n) * time.Microsecond
-}
-
-// tell sends lines. That nobody takes them harms nobody here.
+// tell sends NAME=value lines. It ignores errors, because the node works without systemd.
 func (s *supervisor) tell(lines string) {
 	if s != nil {
-		_ = s.conn.SetWriteDeadline(time.Now().Add(toldWithin))
-		_, _ = s.conn.Write([]byte(lines))
+		_, _ = daemon.SdNotify(false, lines)
 	}
 }
 
@@ -96,14 +82,14 @@ func (s *supervisor) attend(srv *server.Server, ready <-chan struct{}) (stop fun
 				s.tell(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startsWithin.Microseconds()))
 			}
 			if s.watchdog > 0 && srv.Responds(s.watchdog/3) {
-				s.tell("WATCHDOG=1")
+				s.tell(daemon.SdNotifyWatchdog)
 			}
 		}
 	}()
 	return func(context.Context) error {
 		close(quit)
 		<-done
-		return s.conn.Close()
+		return nil
 	}
 }
 
