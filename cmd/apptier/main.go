@@ -86,5 +86,5 @@ func flags(name string, out io.Writer) *flag.FlagSet {
 // logger has nobody wait for the log's reader; end writes the last lines.
 func logger(out io.Writer, name string) (log *slog.Logger, end func()) {
 	q := logqueue.New(out, nil)
-	return slog.New(request.Logged(q.Handler(slog.NewTextHandler(q, nil)))).With("name", name), func() { q.Close(time.Second) }
+	return slog.New(request.Logged(q.Handler(slog.NewJSONHandler(q, nil)))).With("name", name), func() { q.Close(time.Second) }
 }

@@ -30,8 +30,8 @@ func TestAnUploadIsSoldAndFollowed(t *testing.T) {
 	seller := session.Name + "=" + session.Value
 	d.refuseUploads(seller)
 	photo, id := d.upload(seller)
-	d.logged(id, "front", "method=POST path=/upload status=202")
-	d.logged(id, "web-", "method=POST path=/upload status=202")
+	d.logged(id, "front", `"method":"POST","path":"/upload","status":202`)
+	d.logged(id, "web-", `"method":"POST","path":"/upload","status":202`)
 	d.logged(id, "worker-", "upload published")
 	d.buy(photo, seller, 3)
 	for _, web := range []string{"web-1", "web-2"} {
@@ -155,7 +155,7 @@ func (d *darkroom) logged(id, processes, text string) {
 				d.t.Fatal(err)
 			}
 			for line := range strings.Lines(string(b)) {
-				if strings.Contains(line, text) && strings.Contains(line, "request="+id) {
+				if strings.Contains(line, text) && strings.Contains(line, `"request":"`+id) {
 					return
 				}
 			}

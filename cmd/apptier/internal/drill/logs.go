@@ -118,7 +118,7 @@ func (r *run) findNodeFailure() error {
 // logMarkup puts HTML and a forged line into the logs, through the path of a request.
 func (r *run) logMarkup() error {
 	const markup = `<img src=x onerror=alert(1)>`
-	if _, err := r.ask(http.MethodPost, r.stack.URL(), "/"+url.PathEscape(markup+"\ntime=0 level=ERROR msg=forged"), "", url.Values{}); err != nil {
+	if _, err := r.ask(http.MethodPost, r.stack.URL(), "/"+url.PathEscape(markup+"\n"+`{"time":0,"level":"ERROR","msg":"forged"}`), "", url.Values{}); err != nil {
 		return err
 	}
 	p, err := r.awaitLogs(markup, "text", "forged")
@@ -142,9 +142,16 @@ func (r *run) floodLogs() error {
 		}
 	}
 
+	var files []string
+	if err := r.await("the oldest log file to be removed", func() bool {
+		files, _ = filepath.Glob(filepath.Join(r.stack.Dir, "front*.log"))
+		return len(files) == 2
+	}); err != nil {
+		return err
+	}
 	var stored int64
-	for _, name := range []string{"front.log", "front.log.1"} {
-		info, err := os.Stat(filepath.Join(r.stack.Dir, name))
+	for _, name := range files {
+		info, err := os.Stat(name)
 		if err != nil {
 			return err
 		}

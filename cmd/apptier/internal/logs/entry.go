@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"log/slog"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -23,81 +22,24 @@ type Entry struct {
 // Field is a key and its unquoted value.
 type Field struct{ Key, Value string }
 
-// Cache nodes log JSON, and Darkroom's own processes log logfmt. PostgreSQL, gdnsd and Go's runtime log plain text.
-func isJSON(line []byte) bool   { return bytes.HasPrefix(line, []byte(`{"time":`)) }
-func isLogfmt(line []byte) bool { return bytes.HasPrefix(line, []byte("time=")) }
-
-// parse reads a line of any format. It keeps what it cannot parse as text.
+// parse reads a JSON line, and keeps the order of its fields. An invalid line, such as one that a full disk has
+// truncated, becomes the message.
 func parse(process string, line []byte) Entry {
 	e := Entry{Process: process}
-	switch {
-	case isJSON(line):
-		e.parseJSON(line)
-	case isLogfmt(line):
-		e.parseLogfmt(string(line))
-	default:
-		e.parsePlain(string(line))
+	d := json.NewDecoder(bytes.NewReader(line))
+	if first, _ := d.Token(); first != json.Delim('{') || !json.Valid(line) {
+		e.Message = string(line)
+		return e
+	}
+	for d.More() { // the line is valid, so the decoder cannot fail
+		var raw json.RawMessage
+		key, _ := d.Token()
+		_ = d.Decode(&raw)
+		value := string(raw)
+		_ = json.Unmarshal(raw, &value) // this changes only a string
+		e.add(key.(string), value)
 	}
 	return e
-}
-
-func (e *Entry) parseJSON(line []byte) {
-	d := json.NewDecoder(bytes.NewReader(line))
-	_, _ = d.Token() // the opening brace
-	for d.More() {
-		rest := line[d.InputOffset():]
-		var raw json.RawMessage
-		token, err := d.Token()
-		key, isKey := token.(string)
-		if err != nil || !isKey || d.Decode(&raw) != nil {
-			e.add("unparsed", string(rest))
-			return
-		}
-
-		value := string(raw)
-		if raw[0] == '"' {
-			_ = json.Unmarshal(raw, &value) // Decode has validated it
-		}
-		e.add(key, value)
-	}
-}
-
-func (e *Entry) parseLogfmt(line string) {
-	for line != "" {
-		key, rest, found := strings.Cut(line, "=")
-		if !found {
-			e.add("unparsed", line)
-			return
-		}
-
-		value, after, _ := strings.Cut(rest, " ")
-		if quoted, err := strconv.QuotedPrefix(rest); err == nil && rest[0] == '"' {
-			value, _ = strconv.Unquote(quoted) // QuotedPrefix has validated it
-			after = strings.TrimPrefix(rest[len(quoted):], " ")
-		}
-		e.add(key, value)
-		line = after
-	}
-}
-
-var (
-	plainError   = regexp.MustCompile(`^(panic|fatal error|fatal|error|apptier|cached):|\] (ERROR|FATAL|PANIC):`)
-	plainWarning = regexp.MustCompile(`^warning:|\] WARNING:`)
-)
-
-func (e *Entry) parsePlain(line string) {
-	e.Message = line
-	stamp, rest, _ := strings.Cut(line, " ")
-	if t, err := time.Parse(time.RFC3339Nano, stamp); err == nil {
-		e.Time, e.Message = t, rest
-	}
-
-	switch {
-	case plainError.MatchString(e.Message):
-		e.Level = slog.LevelError
-	case plainWarning.MatchString(e.Message):
-		e.Level = slog.LevelWarn
-	}
 }
 
 func (e *Entry) add(key, value string) {

@@ -14,11 +14,7 @@ import (
 )
 
 func open(t *testing.T, dir, process string) *Writer {
-	t.Helper()
-	w, err := Open(dir, process)
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := NewWriter(dir, process)
 	t.Cleanup(func() { w.Close() })
 	return w
 }
@@ -32,9 +28,9 @@ func search(t *testing.T, dir string, q Query) Result {
 	return r
 }
 
-func TestSearchSelectsLinesOfEveryFormat(t *testing.T) {
+func TestSearchSelectsJSONAndPlainLines(t *testing.T) {
 	dir := t.TempDir()
-	web := slog.New(slog.NewTextHandler(open(t, dir, "web-1"), nil)).With("name", "web-1")
+	web := slog.New(slog.NewJSONHandler(open(t, dir, "web-1"), nil)).With("name", "web-1")
 	node := slog.New(slog.NewJSONHandler(open(t, dir, "cache-1"), nil))
 	crashing := open(t, dir, "web-10")
 	for _, write := range []func(){
@@ -43,7 +39,7 @@ func TestSearchSelectsLinesOfEveryFormat(t *testing.T) {
 		func() { web.Error("Job failed", "err", `bad "size"`, "level", "DEBUG", "request", "second") },
 		func() { fmt.Fprint(crashing, "panic: out"); fmt.Fprint(crashing, " of range\n") },
 	} {
-		time.Sleep(2 * time.Millisecond) // logfmt has milliseconds
+		time.Sleep(2 * time.Millisecond) // results are sorted by time
 		write()
 	}
 
@@ -82,8 +78,14 @@ func TestStorageAndResultsAreLimited(t *testing.T) {
 	for i := range lines {
 		fmt.Fprintf(w, "line %d: %1000s\n", i, "")
 	}
-	for _, name := range []string{"web-1.log", "web-1.log.1"} {
-		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() > MaxFile {
+	var files []string
+	for end := time.Now().Add(30 * time.Second); len(files) != 2; time.Sleep(time.Millisecond) { // old files are removed in the background
+		if files, _ = filepath.Glob(filepath.Join(dir, "*")); time.Now().After(end) {
+			t.Fatalf("got the files %q, want two", files)
+		}
+	}
+	for _, name := range files {
+		if info, err := os.Stat(name); err != nil || info.Size() > MaxFile {
 			t.Errorf("%s: %v, %v", name, info, err)
 		}
 	}
@@ -92,8 +94,8 @@ func TestStorageAndResultsAreLimited(t *testing.T) {
 	if len(r.Entries) != MaxEntries || !r.More || !strings.HasPrefix(r.Entries[MaxEntries-1].Message, fmt.Sprint("line ", lines-1)) {
 		t.Errorf("got %d entries, more: %t", len(r.Entries), r.More)
 	}
-	for line, want := range map[int]int{0: 0, lines - 1000: 1} {
-		if got := search(t, dir, Query{Text: fmt.Sprintf("line %d:", line)}).Entries; len(got) != want {
+	for line, want := range map[int]int{0: 0, lines - 900: 1} {
+		if got := search(t, dir, Query{Process: "web-1", Text: fmt.Sprintf("line %d:", line)}).Entries; len(got) != want {
 			t.Errorf("found line %d %d times, want %d", line, len(got), want)
 		}
 	}
@@ -127,7 +129,7 @@ func TestALongLineIsSplitAndComplete(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, line := range []string{`{"time":"x","msg":"a\u001b\u202e","k":[1]}`, `{"time":1,"cut`, `time=x msg="a\n" k= ="`, "plain\r"} {
+	for _, line := range []string{`{"time":"x","msg":"a\u001b\u202e","k":[1]}`, `{"time":1,"cut`, `[1]`, "plain\r"} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +35,9 @@ type Result struct {
 	TimedOut bool    // some lines were not searched
 }
 
+// logFile matches the name of a current or rotated log file, and captures the name of the process.
+var logFile = regexp.MustCompile(`^(.+?)(-\d{4}-\d\d-\d\dT[-.\d]+)?\.log$`)
+
 // Search reads the logs in a directory.
 func Search(ctx context.Context, dir string, q Query) (r Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
@@ -46,16 +49,16 @@ func Search(ctx context.Context, dir string, q Query) (r Result, err error) {
 
 	q.Text = strings.ToLower(q.Text)
 	for _, f := range files {
-		process, isLog := strings.CutSuffix(f.Name(), current)
-		if !isLog || q.Process != "" && !strings.HasPrefix(process+"-", q.Process+"-") {
+		name := logFile.FindStringSubmatch(f.Name())
+		if name == nil || q.Process != "" && !strings.HasPrefix(name[1]+"-", q.Process+"-") {
 			continue
 		}
 
-		text, err := readLog(filepath.Join(dir, process))
-		if err != nil {
+		text, err := os.ReadFile(filepath.Join(dir, f.Name()))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a rotation may have removed it
 			return r, err
 		}
-		r.Entries = append(r.Entries, q.newest(ctx, process, text)...)
+		r.Entries = append(r.Entries, q.newest(ctx, name[1], text)...)
 		if r.TimedOut = ctx.Err() != nil; r.TimedOut {
 			break
 		}
@@ -65,39 +68,6 @@ func Search(ctx context.Context, dir string, q Query) (r Result, err error) {
 	r.More = len(r.Entries) > MaxEntries
 	r.Entries = r.Entries[max(0, len(r.Entries)-MaxEntries):]
 	return r, nil
-}
-
-// readLog returns both files of a process, oldest first.
-func readLog(base string) ([]byte, error) {
-	// In this order, a rotation between the two reads loses nothing: it only makes the second read return the same file.
-	newer, newerInfo, err := readEnd(base + current)
-	if err != nil {
-		return nil, err
-	}
-	older, olderInfo, err := readEnd(base + previous)
-	if os.SameFile(newerInfo, olderInfo) {
-		return older, err
-	}
-	return append(older, newer...), err
-}
-
-// readEnd returns up to MaxFile bytes, because a file from an earlier release can be larger. A missing file is empty.
-func readEnd(path string) ([]byte, os.FileInfo, error) {
-	f, err := os.Open(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil, nil
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	defer f.Close()
-
-	info, err := f.Stat()
-	if err != nil {
-		return nil, nil, err
-	}
-	b, err := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-MaxFile), MaxFile))
-	return b, info, err
 }
 
 // newest returns the last matching lines in their order. It returns one more than MaxEntries, to show that there are more.

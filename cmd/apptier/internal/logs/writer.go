@@ -1,54 +1,39 @@
 // Package logs stores the output of Darkroom's processes, and searches all of it.
 //
-// Each process has a Writer, which keeps its latest lines in NAME.log and NAME.log.1. That limits the storage, and with
-// it the work of a Search. There is no index: a search reads the files from their newest lines backwards.
+// Each process has a Writer, which keeps its latest lines as JSON in NAME.log and in one rotated file, NAME-TIME.log.
+// That limits the storage, and with it the work of a Search. There is no index.
 package logs
 
 import (
 	"bytes"
-	"errors"
-	"os"
+	"context"
+	"encoding/json"
+	"log/slog"
 	"path/filepath"
+	"regexp"
 	"sync"
-	"time"
+
+	"gopkg.in/natefinch/lumberjack.v2"
 )
 
 const (
 	// MaxFile is the size in bytes that a log file does not exceed. Each process has two files.
 	MaxFile = 1 << 20
 	// maxLine is the length at which a line is split.
-	maxLine = 16 << 10
-
-	current, previous = ".log", ".log.1"
+	maxLine = 64 << 10
 )
 
 // Writer appends lines to the log of one process. It is safe for concurrent use.
 type Writer struct {
-	base string // the path without its extension
+	file *lumberjack.Logger
 
-	mu      sync.Mutex // guards the fields below
-	file    *os.File
-	size    int64
+	mu      sync.Mutex
 	partial []byte // the start of the next line
 }
 
-// Open returns the Writer for a process.
-func Open(dir, process string) (*Writer, error) {
-	w := &Writer{base: filepath.Join(dir, process)}
-	return w, w.open()
-}
-
-func (w *Writer) open() (err error) {
-	w.file, err = os.OpenFile(w.base+current, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	info, err := w.file.Stat()
-	if err != nil {
-		return errors.Join(err, w.file.Close())
-	}
-	w.size = info.Size()
-	return nil
+// NewWriter returns the Writer for a process.
+func NewWriter(dir, process string) *Writer {
+	return &Writer{file: &lumberjack.Logger{Filename: filepath.Join(dir, process+".log"), MaxSize: MaxFile >> 20, MaxBackups: 1}}
 }
 
 // Write implements io.Writer. It never fails, because that would close the process's output for good. Lines are lost
@@ -71,23 +56,24 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// writeLine adds the time to a line that has none, such as one of a stack dump, so that a search can sort it.
-func (w *Writer) writeLine(text []byte) {
-	var line []byte
-	if !isJSON(text) && !isLogfmt(text) {
-		line = append(time.Now().AppendFormat(line, time.RFC3339Nano), ' ')
-	}
-	line = append(append(line, text...), '\n')
+var (
+	plainError   = regexp.MustCompile(`^(panic|fatal error|fatal|error|apptier|cached):|\] (ERROR|FATAL|PANIC):`)
+	plainWarning = regexp.MustCompile(`^warning:|\] WARNING:`)
+)
 
-	if w.size+int64(len(line)) > MaxFile {
-		// If one of these steps fails, the size stays, and so the next line tries again.
-		_ = w.file.Close()
-		if err := os.Rename(w.base+current, w.base+previous); err != nil && !errors.Is(err, os.ErrNotExist) || w.open() != nil {
-			return
-		}
+// writeLine stores a line as JSON. PostgreSQL, gdnsd and Go's runtime write plain text, which becomes the message.
+func (w *Writer) writeLine(line []byte) {
+	level := slog.LevelInfo
+	switch {
+	case bytes.HasPrefix(line, []byte(`{"time":`)) && json.Valid(line):
+		_, _ = w.file.Write(append(bytes.Clone(line), '\n'))
+		return
+	case plainError.Match(line):
+		level = slog.LevelError
+	case plainWarning.Match(line):
+		level = slog.LevelWarn
 	}
-	n, _ := w.file.Write(line)
-	w.size += int64(n)
+	slog.New(slog.NewJSONHandler(w.file, nil)).Log(context.Background(), level, string(line))
 }
 
 // Close writes an unfinished line, and closes the file.

@@ -19,7 +19,7 @@ func Observe(next http.Handler, done func(r *http.Request, status int, took time
 func Log(log *slog.Logger, r *http.Request, status int, took time.Duration) {
 	const slow = time.Second
 	if r.Method != http.MethodGet && r.Method != http.MethodHead || took >= slow {
-		log.InfoContext(r.Context(), "request", "method", r.Method, "path", r.URL.Path, "status", status, "took", took)
+		log.InfoContext(r.Context(), "request", "method", r.Method, "path", r.URL.Path, "status", status, "took", took.String())
 	}
 }
 

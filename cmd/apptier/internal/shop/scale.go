@@ -64,7 +64,7 @@ func (s *Shop) scale(ctx context.Context, controller *autoscale.Controller) erro
 		return nil
 	}
 
-	s.log.Info("scaling the workers", "from", current, "to", wanted, "waiting", backlog.Waiting, "oldest", backlog.Oldest)
+	s.log.Info("scaling the workers", "from", current, "to", wanted, "waiting", backlog.Waiting, "oldest", backlog.Oldest.String())
 	return s.state.Set(ctx, WantedWorkersKey(s.space), []byte(strconv.Itoa(wanted)), 0)
 }
 

@@ -58,10 +58,7 @@ func (p *Process) Start() error {
 	if err != nil {
 		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
-	log, err := logs.Open(p.dir, p.Name)
-	if err != nil {
-		return fmt.Errorf("cannot start %s: %w", p.Name, err)
-	}
+	log := logs.NewWriter(p.dir, p.Name)
 	cmd := exec.Command(exe, append([]string{p.Role}, p.args...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.dir, log, log
 	cmd.Env = append(os.Environ(), AsProgram+"=1")

@@ -183,13 +183,11 @@ func (s *Stack) place() (err error) {
 	if err == nil {
 		err = s.lockDir()
 	}
-	if err == nil {
-		s.logFile, err = logs.Open(s.Dir, "ops")
-	}
 	if err != nil {
 		return fmt.Errorf("cannot set up the data directory: %w", err)
 	}
-	s.log = slog.New(slog.NewTextHandler(s.logFile, nil))
+	s.logFile = logs.NewWriter(s.Dir, "ops")
+	s.log = slog.New(slog.NewJSONHandler(s.logFile, nil))
 	return nil
 }
 
