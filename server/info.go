@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/internal/handshake"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
-	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/session"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -36,7 +35,7 @@ func (srv *Server) usage() *info.Usage {
 	u := &info.Usage{
 		Time: time.Now(), Started: srv.started,
 		Keyspace: srv.ks.Stats(), Store: srv.ks.Memory(), Network: srv.net.Stats(),
-		GoHeap: process.HeapBytes(), Overload: srv.cpu.Overload(), Symptoms: srv.samples.symptoms.Report(),
+		Overload: srv.cpu.Overload(), Symptoms: srv.samples.symptoms.Report(),
 	}
 	u.Store.Accounts.Attribute(reserve.Heap, srv.heapOwners())
 	u.Process = srv.samples.processUsage(u.Time)

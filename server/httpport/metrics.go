@@ -188,13 +188,15 @@ func (s *scrape) prefix(text string) {
 		return
 	}
 	v, label := pairs(figures), []string{"prefix"}
-	s.send("prefix_keys", prometheus.GaugeValue, v["keys"], label, name)
-	s.send("prefix_bytes", prometheus.GaugeValue, v["bytes"], label, name)
-	s.send("prefix_hits_total", prometheus.CounterValue, v["hits"], label, name)
-	s.send("prefix_misses_total", prometheus.CounterValue, v["misses"], label, name)
-	s.send("prefix_evicted_total", prometheus.CounterValue, v["evicted"], label, name)
-	s.send("prefix_quota_bytes", prometheus.GaugeValue, v["quota"], label, name)
-	s.send("prefix_refused_total", prometheus.CounterValue, v["refused"], label, name)
+	send := func(what string, t prometheus.ValueType, field string) {
+		s.out <- metric("cached_prefix_"+what, t, v[field], label, name)
+	}
+	send("used_bytes", prometheus.GaugeValue, "bytes")
+	send("quota_bytes", prometheus.GaugeValue, "quota")
+	send("hits_total", prometheus.CounterValue, "hits")
+	send("misses_total", prometheus.CounterValue, "misses")
+	send("evicted_total", prometheus.CounterValue, "evicted")
+	send("refused_total", prometheus.CounterValue, "refused")
 }
 
 // mirror sends how far a mirror is behind: its name first.

@@ -35,7 +35,7 @@ var sections = fixed{
 		{Name: "redis_version", Value: "7.2.4"}, {Name: "redis_mode", Value: "standalone"}, {Name: "process_id", Value: "12"},
 		{Name: "uptime_in_seconds", Value: "100"}, {Name: "tcp_port", Value: "6379"}, {Name: "hz", Value: "10"}}},
 	{Name: "Clients", Fields: []stats.Field{{Name: "connected_clients", Value: "3"}, {Name: "maxclients", Value: "10000"}}},
-	{Name: "Memory", Fields: []stats.Field{{Name: "used_memory", Value: "1048576"}, {Name: "used_memory_human", Value: "1.00M"}, {Name: "maxmemory", Value: "100"}, {Name: "cached_memory_index", Value: "77"}}},
+	{Name: "Memory", Fields: []stats.Field{{Name: "used_memory", Value: "1048576"}, {Name: "used_memory_human", Value: "1.00M"}, {Name: "maxmemory", Value: "100"}, {Name: "cached_memory_live", Value: "77"}}},
 	{Name: "Persistence", Fields: []stats.Field{{Name: "rdb_last_bgsave_status", Value: "ok"}}},
 	{Name: "Stats", Fields: []stats.Field{{Name: "keyspace_hits", Value: "10"}, {Name: "evicted_keys", Value: "4"}}},
 	{Name: "Replication", Fields: []stats.Field{{Name: "role", Value: "master"}}},
@@ -158,7 +158,7 @@ func TestMetricsHaveRedisExportersNames(t *testing.T) {
 		{"redis_slowlog_length", "", 1},
 		{"redis_last_slow_execution_duration_seconds", "", 0.02},
 		{"redis_latency_spike_duration_seconds", "command", 0.02},
-		{"cached_memory_index", "", 77},
+		{"cached_memory_live", "", 77},
 	} {
 		if got := value(t, fam, want.name, want.label); got != want.v {
 			t.Errorf("%s{%s} = %v, want %v", want.name, want.label, got, want.v)

@@ -87,13 +87,12 @@ func TestMetricsOfARunningNodeAgreeWithWhatWasDone(t *testing.T) {
 		`redis_latency_percentiles_usec_count{cmd="set"}`:           5,
 		`redis_commands_rejected_calls_total{cmd="incr"}`:           1,
 		`redis_commands_latencies_usec_bucket{cmd="get",le="+Inf"}`: 4,
-		`redis_prefix_keys{prefix="page:"}`:                         1,
-		`redis_prefix_bytes{prefix="page:"}`:                        39,
-		`redis_prefix_quota_bytes{prefix="page:"}`:                  64,
-		`redis_prefix_hits_total{prefix="page:"}`:                   1,
-		`redis_prefix_misses_total{prefix="page:"}`:                 1,
-		`redis_prefix_evicted_total{prefix="page:"}`:                1,
-		`redis_prefix_refused_total{prefix="page:"}`:                0,
+		`cached_prefix_used_bytes{prefix="page:"}`:                  39,
+		`cached_prefix_quota_bytes{prefix="page:"}`:                 64,
+		`cached_prefix_hits_total{prefix="page:"}`:                  1,
+		`cached_prefix_misses_total{prefix="page:"}`:                1,
+		`cached_prefix_evicted_total{prefix="page:"}`:               1,
+		`cached_prefix_refused_total{prefix="page:"}`:               0,
 	} {
 		if v, ok := got[name]; !ok || v != want {
 			t.Errorf("%s = %v (there: %v), want %v", name, v, ok, want)

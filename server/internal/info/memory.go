@@ -32,10 +32,7 @@ func (s *Snapshot) writeMemory(f *fields) {
 	f.text("mem_allocator", "cached-pages")
 	f.zeros("active_defrag_running")
 	f.ints("lazyfree_pending_objects", m.Gone, "lazyfreed_objects", m.Freed)
-	f.ints("cached_memory_pages", m.Pages, "cached_memory_free", m.Free, "cached_memory_large", m.Large,
-		"cached_memory_handles", m.Handles, "cached_memory_index", m.Index, "cached_memory_policy", m.Policy,
-		"cached_memory_pinned", m.Pinned, "cached_memory_external", m.External, "cached_memory_go_heap", s.GoHeap)
-	f.ints("cached_memory_live", m.Live, "cached_memory_floor", m.Floor, "cached_memory_protected", m.Protected)
+	f.ints("cached_memory_external", m.External, "cached_memory_live", m.Live, "cached_memory_floor", m.Floor, "cached_memory_protected", m.Protected)
 	f.format("cached_memory_protected_ratio", "%.4f", m.ProtectedRatio)
 	c := m.Compression
 	f.ints("cached_compression_values", c.Values, "cached_compression_original_bytes", c.PlainBytes,

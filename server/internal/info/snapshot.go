@@ -63,7 +63,6 @@ type Usage struct {
 	Overload      overload.Source
 	Symptoms      symptom.Report
 
-	GoHeap        int64 // bytes of Go objects that are live or not yet swept
 	PeakMemory    int64 // highest Store.Used so far
 	StartupMemory int64 // Store.Used before the first client connected
 }
