@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/hbollon/go-edlib"
 )
 
 // Fault is one thing that is wrong in what was given.
@@ -115,41 +117,13 @@ func (c *Config) nearest(name string) string {
 	best, least := "", max(1, len(name)/3)+1
 	for _, r := range c.refs {
 		for _, known := range []string{r.set.Name, r.set.Alias} {
-			if known == "" || r.set.Hidden {
+			if known == "" || r.set.Hidden || len(name)-len(known) >= least {
 				continue
 			}
-			if d := distance(name, known, least); d < least {
+			if d := edlib.OSADamerauLevenshteinDistance(name, known); d < least {
 				best, least = known, d
 			}
 		}
 	}
 	return best
-}
-
-// distance counts insertions, deletions, replacements and swaps of neighbours
-// between a and b. It gives up with limit when the lengths alone differ by more.
-func distance(a, b string, limit int) int {
-	if len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
-	before, last, now := rows[0], rows[1], rows[2]
-	for j := range last {
-		last[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		now[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			now[j] = min(last[j]+1, now[j-1]+1, last[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				now[j] = min(now[j], before[j-2]+1)
-			}
-		}
-		before, last, now = last, now, before
-	}
-	return last[len(b)]
 }

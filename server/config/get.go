@@ -1,6 +1,10 @@
 package config
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/cachedserver/cached/server/command"
+)
 
 // Pair is a setting's name and its value as CONFIG GET shows it.
 type Pair struct{ Name, Value string }
@@ -30,7 +34,7 @@ func (c *Config) Get(globs ...string) []Pair {
 		}
 		for _, r := range c.refs {
 			for _, name := range r.set.names() {
-				if !r.set.Hidden && match(g, name) {
+				if !r.set.Hidden && command.Match([]byte(g), []byte(name), true) {
 					add(name, r)
 				}
 			}

@@ -198,21 +198,6 @@ func TestGetMatchesGlobsAndFormerNames(t *testing.T) {
 	}
 }
 
-func TestGlob(t *testing.T) {
-	for _, tt := range []struct {
-		pattern, s string
-		want       bool
-	}{
-		{"*", "", true}, {"a*b*c", "aXbYbZc", true}, {"a*b*c", "aXbYbZ", false}, {"?", "", false},
-		{"[^a]b", "cb", true}, {"[^a]b", "ab", false}, {"[c-a]", "b", true}, {`\*`, "*", true}, {`\*`, "a", false},
-		{"[ab", "b", true}, {"[", "b", false}, {`[\]]`, "]", true}, {"MAX*", "maxmemory", true}, {`a\`, `a\`, true},
-	} {
-		if got := match(tt.pattern, tt.s); got != tt.want {
-			t.Errorf("match(%q, %q) = %v", tt.pattern, tt.s, got)
-		}
-	}
-}
-
 func TestSecretsAreRedactedWhereLogsPrintThem(t *testing.T) {
 	c := fresh(t)
 	if err := c.Load([]string{"--requirepass", "hunter2", "--port", "7001"}, nil, nil); err != nil {

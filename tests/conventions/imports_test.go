@@ -21,11 +21,11 @@ import (
 //	          upon engine server/persist, upon that server/replicas,
 //	          upon the last three server/broadcast,
 //	          and upon cluster and engine server/shard, upon that server/mirror
-//	floor 2   server/command | client
+//	floor 2   server/command, upon that server/config | client
 //	between   server/rdb: the form of values in files, which DUMP (command) and
 //	          snapshots (server) share; it reads and makes them in a store
 //	floor 1   server/store
-//	ground    internal/textfile  eviction  protocol  server/value  server/config  server/stats  server/activity
+//	ground    internal/textfile  eviction  protocol  server/value  server/stats  server/activity
 //
 // server/shard/DESIGN.md explains the directions within server/shard.
 const floors = `
@@ -53,7 +53,7 @@ cluster/syncdir:
 internal/writeback:
 internal/atomicfile: cluster/syncdir
 internal/spool:
-server/config:   cluster/secret internal/retention internal/atomicfile internal/textfile
+server/config:   server/command cluster/secret internal/retention internal/atomicfile internal/textfile
 server/stats:
 server/internal/keyname:
 server/activity: server/internal/keyname
