@@ -17,7 +17,7 @@ func (s Space) TooSmall() bool { return s.Available < s.Needed }
 
 // Describe explains TooSmall.
 func (s Space) Describe(node string) string {
-	return fmt.Sprintf("the disk of %s has %d MB for it, but a full node needs %d MB. The disk, not maxmemory, limits its data to %d MB",
+	return fmt.Sprintf("the disk of %s has %d MiB for it, but a full node needs %d MiB. The disk, not maxmemory, limits its data to %d MiB",
 		node, s.Available>>20, s.Needed>>20, s.Holds>>20)
 }
 

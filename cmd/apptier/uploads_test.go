@@ -95,8 +95,8 @@ func (d *darkroom) refuseUploads(cookie string) {
 		{"", []byte("x"), http.StatusSeeOther, ""},
 		{cookie, nil, http.StatusBadRequest, "neither a JPEG nor a PNG"},
 		{cookie, []byte("<script>alert(1)</script>"), http.StatusBadRequest, "neither a JPEG nor a PNG"},
-		{cookie, make([]byte, picture.MostBytes+100_000), http.StatusRequestEntityTooLarge, "larger than 12 MB"},
-		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "limit of 13 MB"}, // the front says so
+		{cookie, make([]byte, picture.MostBytes+100_000), http.StatusRequestEntityTooLarge, "larger than 12 MiB"},
+		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "limit of 13 MiB"}, // the front says so
 	} {
 		resp, body := d.sendPicture(c.cookie, "<i>Title", c.file)
 		if resp.StatusCode != c.status || !strings.Contains(body, c.want) || strings.Contains(body, "<i>Title") {

@@ -5,15 +5,16 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/bytesize"
 )
 
 // Size is the size of a cache: a share of a trace's keys, a number of values,
 // or a number of bytes.
 type Size struct {
-	text  string
-	n     float64
-	kind  sizeKind
-	bytes float64 // of one unit, if in bytes
+	text string
+	n    float64
+	kind sizeKind
 }
 
 type sizeKind int
@@ -23,15 +24,6 @@ const (
 	values
 	inBytes
 )
-
-// units are redis.conf's.
-var units = []struct {
-	name  string
-	bytes float64
-}{
-	{"kb", 1 << 10}, {"mb", 1 << 20}, {"gb", 1 << 30},
-	{"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"b", 1},
-}
 
 // ParseSizes reads sizes with commas between: 1% of the distinct keys, 5000
 // values, or 8mb. Units are redis.conf's: 1k is 1000 bytes, 1kb is 1024.
@@ -49,18 +41,15 @@ func ParseSizes(list string) ([]Size, error) {
 
 func parseSize(text string) (Size, error) {
 	s := Size{text: text, kind: values}
-	digits := text
-	if rest, ok := strings.CutSuffix(text, "%"); ok {
-		s.kind, digits = shareOfKeys, rest
-	} else {
-		for _, u := range units {
-			if rest, ok := strings.CutSuffix(text, u.name); ok {
-				s.kind, s.bytes, digits = inBytes, u.bytes, rest
-				break
-			}
-		}
-	}
+	digits, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.ParseFloat(digits, 64)
+	if percent {
+		s.kind = shareOfKeys
+	} else if err != nil {
+		var bytes int64
+		bytes, err = bytesize.Parse(text)
+		s.kind, n = inBytes, float64(bytes)
+	}
 	if err != nil || !(n > 0) || math.IsInf(n, 0) {
 		return Size{}, fmt.Errorf("invalid size %q; use a percentage of the keys (1%%), a number of entries (5000) or a memory size (8mb)", text)
 	}
@@ -76,11 +65,8 @@ func (s Size) InBytes() bool { return s.kind == inBytes }
 
 // Of is the capacity for one trace.
 func (s Size) Of(t *Trace) int64 {
-	switch s.kind {
-	case shareOfKeys:
+	if s.kind == shareOfKeys {
 		return max(1, int64(s.n/100*float64(t.Distinct)))
-	case inBytes:
-		return int64(s.n * s.bytes)
 	}
 	return int64(s.n)
 }

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/bytesize"
 )
 
 // SaveRule asks for a snapshot after Seconds when Changes writes happened.
@@ -93,8 +95,8 @@ func (outputKind) add(old *Value, words []string, _ env) (*Value, error) {
 		if err != nil {
 			return nil, err
 		}
-		hard, _, err1 := parseSize(words[1])
-		soft, _, err2 := parseSize(words[2])
+		hard, err1 := bytesize.Parse(words[1])
+		soft, err2 := bytesize.Parse(words[2])
 		seconds, err3 := strconv.ParseInt(words[3], 10, 32)
 		if err1 != nil || err2 != nil || err3 != nil || seconds < 0 {
 			return nil, errors.New("Error in hard, soft or soft_seconds setting in buffer limit configuration.")

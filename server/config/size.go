@@ -4,79 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/bits"
 	"strconv"
 	"strings"
-)
 
-// sizeUnits are Redis's, which all releases read, and below them those that were added: of
-// IEC, as Kubernetes writes them, and terabytes.
-var sizeUnits = []struct {
-	name string
-	mul  uint64
-	late bool
-}{
-	{"kb", 1 << 10, false}, {"mb", 1 << 20, false}, {"gb", 1 << 30, false},
-	{"k", 1e3, false}, {"m", 1e6, false}, {"g", 1e9, false}, {"b", 1, false}, {"", 1, false},
-	{"ki", 1 << 10, true}, {"mi", 1 << 20, true}, {"gi", 1 << 30, true}, {"ti", 1 << 40, true},
-	{"kib", 1 << 10, true}, {"mib", 1 << 20, true}, {"gib", 1 << 30, true}, {"tib", 1 << 40, true},
-	{"t", 1e12, true}, {"tb", 1 << 40, true},
-}
+	"github.com/cachedserver/cached/internal/bytesize"
+)
 
 // sizeWords names the units for people.
 const sizeWords = "bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi"
-
-// parseSize reads Redis's memory values (100, 100b, 1k for 1000, 1kb for 1024, m, mb, g, gb,
-// whatever the case), and also 512Mi and 1.5gb. late: earlier releases do not read it.
-func parseSize(s string) (n int64, late bool, err error) {
-	bad := errors.New("argument must be a memory value")
-	unit := strings.TrimLeft(s, "0123456789.")
-	number := s[:len(s)-len(unit)]
-	for _, u := range sizeUnits {
-		if !strings.EqualFold(unit, u.name) {
-			continue
-		}
-		if strings.Contains(number, ".") {
-			n, err = fraction(number, u.mul)
-			if err != nil {
-				return 0, false, bad
-			}
-			return n, true, nil
-		}
-		whole, err := strconv.ParseUint(number, 10, 64)
-		hi, lo := bits.Mul64(whole, u.mul)
-		if err != nil || hi != 0 || lo > math.MaxInt64 {
-			return 0, false, bad
-		}
-		return int64(lo), u.late, nil
-	}
-	return 0, false, bad
-}
-
-// ParseSize reads a number of bytes as settings have it, for flags of tools.
-func ParseSize(s string) (int64, error) {
-	n, _, err := parseSize(s)
-	return n, err
-}
-
-// fraction is number times mul, cut to whole bytes. There is no part of a byte.
-func fraction(number string, mul uint64) (int64, error) {
-	f, err := strconv.ParseFloat(number, 64)
-	bytes := f * float64(mul)
-	if err != nil || mul == 1 || number[0] == '.' || strings.HasSuffix(number, ".") || bytes >= math.MaxInt64 {
-		return 0, strconv.ErrSyntax
-	}
-	return int64(bytes), nil
-}
-
-// allReleases writes a size so that earlier releases and Redis read it: 1.5gb as 1536mb. It is
-// what goes into files, and to the other nodes of a cluster. Other words stay as they are.
-func allReleases(word string) string {
-	if n, late, err := parseSize(word); err == nil && late {
-		return formatSize(n)
-	}
-	return word
-}
 
 type sizeKind struct{ min, max int64 }
 
@@ -90,14 +25,14 @@ func (k sizeKind) parse(words []string, _ env) (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, _, err := parseSize(w)
+	n, err := bytesize.Parse(w)
 	if err != nil {
 		return nil, err
 	}
 	if err := within(n, k.min, k.max); err != nil {
 		return nil, err
 	}
-	return &Value{text: strconv.FormatInt(n, 10), written: allReleases(w), num: n}, nil
+	return &Value{text: strconv.FormatInt(n, 10), written: w, num: n}, nil
 }
 
 func sizeSpan(min, max int64) string {

@@ -40,7 +40,7 @@ func TestRolesInOnePartition(t *testing.T) {
 	infoCountsWhatDBSIZEDoes(t, c)
 	harness.Expect(t, harness.DialWire(t, c.Nodes[2].Addr()), "CONFIG SET maxmemory 300mb", "OK")
 	c.Await("NODE STATUS names the node with the least memory", func() bool {
-		note := "the cluster's capacity is limited to 300 MB by the maxmemory of node " + string(c.Nodes[2].Node().ID())
+		note := "the cluster's capacity is limited to 300 MiB by the maxmemory of node " + string(c.Nodes[2].Node().ID())
 		return strings.Contains(harness.DialWire(t, c.Nodes[0].Addr()).Do(t, "NODE STATUS"), note)
 	})
 	for i, n := range c.Nodes {

@@ -30,6 +30,7 @@ import (
 // server/shard/DESIGN.md explains the directions within server/shard.
 const floors = `
 internal/textfile:
+internal/bytesize:
 internal/errtext:
 internal/handshake:
 internal/dirlist:
@@ -38,7 +39,7 @@ internal/loadgen: internal/errtext
 internal/prefetch:
 internal/bufpool:
 internal/keyuse:
-eviction:        internal/keyuse internal/prefetch internal/textfile
+eviction:        internal/bytesize internal/keyuse internal/prefetch internal/textfile
 protocol:        internal/bufpool
 internal/respconn: protocol
 internal/layout: protocol
@@ -53,7 +54,7 @@ cluster/syncdir:
 internal/writeback:
 internal/atomicfile: cluster/syncdir
 internal/spool:
-server/config:   server/command cluster/secret internal/retention internal/atomicfile internal/textfile
+server/config:   internal/bytesize server/command cluster/secret internal/retention internal/atomicfile internal/textfile
 server/stats:
 server/internal/keyname:
 server/activity: server/internal/keyname
@@ -62,7 +63,7 @@ server/reserve: server/internal/admit
 server/advice:
 server/store:    internal/retention internal/spool server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
-server/command:  internal/retention server/internal/dedup server/rdb +server/rdb
+server/command:  internal/bytesize internal/retention server/internal/dedup server/rdb +server/rdb
 server/transfer: server/command +server/command
 server/multikey: server/transfer server/command +server/command
 server/internal/dedup: protocol
@@ -85,7 +86,7 @@ cluster/internal/peers:     protocol cluster/internal/metagroup +cluster/interna
 cluster/internal/watch:     cluster/internal/peers +cluster/internal/peers
 cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal/watch +cluster/internal/watch
 cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
-cluster/internal/control:   cluster/internal/join +cluster/internal/join
+cluster/internal/control:   internal/bytesize cluster/internal/join +cluster/internal/join
 cluster/internal/nodetest:  internal/test cluster/internal/control +cluster/internal/control
 cluster:         internal/writeback internal/atomicfile internal/spool internal/diskspace internal/handshake internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock cluster/internal/control +cluster/internal/control
 server/shard/wire:   internal/bufpool protocol
@@ -172,7 +173,7 @@ cmd/internal/progress:
 cmd/internal/profile: internal/textfile
 cmd/internal/provision: server/config cluster/secret cmd/internal/profile internal/textfile
 cmd/internal/backup: internal/retention cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/migrate: internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
+cmd/internal/migrate: internal/bytesize internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
 cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli

@@ -317,7 +317,7 @@ func (j *job) end(with syscall.Signal) {
 var leaseToken = regexp.MustCompile(`\b[0-9a-f]{8,}-[0-9a-f]+\b`)
 
 // variable is what differs from run to run: ids of nodes and clusters, amounts of memory.
-var variable = regexp.MustCompile(leaseToken.String() + `|\bn?[0-9a-f]{8,}\b|[0-9.]+ [KMG]?B\b|127\.0\.0\.1:[0-9]+| +`)
+var variable = regexp.MustCompile(leaseToken.String() + `|\bn?[0-9a-f]{8,}\b|[0-9.]+ (?:[KMG]i)?B\b|127\.0\.0\.1:[0-9]+| +`)
 
 // answers tells whether each wanted line was printed, in this order; "..." stands for any.
 func answers(got string, want []string) bool {

@@ -43,7 +43,7 @@ func TestDataThatDoesNotFitIsAnError(t *testing.T) {
 	t.Parallel()
 	from, to := startStandalone(t), startStandalone(t, "--maxmemory", "32mb")
 	must(t, peer.Loader{Key: peer.Keys20, Value: peer.Fixed(10_000)}.Load(from, 0, 5000))
-	migrate(t, from, to).exits(1, "maxmemory allows only 32.0 MiB")
+	migrate(t, from, to).exits(1, "maxmemory allows only 32 MiB")
 	migrate(t, from, to, "--skip-size-check", "--cutover", patient).exits(1, "the data does not fit")
 	dial(t, from).expect("SET still writable", "OK")
 }

@@ -227,7 +227,7 @@ func (g *View) noteMemory() {
 		}
 	}
 	if least != nil {
-		g.note("the cluster's capacity is limited to %d MB by the maxmemory of node %s. The cluster has one partition, so every replica holds all keys", least.MemoryMax>>20, least.ID)
+		g.note("the cluster's capacity is limited to %d MiB by the maxmemory of node %s. The cluster has one partition, so every replica holds all keys", least.MemoryMax>>20, least.ID)
 	}
 }
 

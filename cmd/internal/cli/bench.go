@@ -17,8 +17,8 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/bench"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/bytesize"
 	"github.com/cachedserver/cached/internal/errtext"
-	"github.com/cachedserver/cached/server/config"
 )
 
 // benchPrefix begins all keys that cached bench writes; a random part follows.
@@ -103,7 +103,7 @@ func (n *byteCount) Type() string   { return "size" }
 
 // Set reads a size as settings have it.
 func (n *byteCount) Set(text string) error {
-	size, err := config.ParseSize(text)
+	size, err := bytesize.Parse(text)
 	*n = byteCount(size)
 	return err //nolint:wrapcheck // the flag is named
 }

@@ -52,8 +52,8 @@ func TestAMachineIsJudged(t *testing.T) {
 		return d
 	}
 	judge(nil).expect(t)
-	judge(map[string]string{"proc/7/status": "VmSwap:\t 2048 kB\n"}).expect(t, "2.0 MB of the node's memory is in swap")
-	judge(map[string]string{"sys/fs/cgroup/cached/memory.max": "4294967296\n"}).expect(t, "problem: maxmemory is 4.0 GB")
+	judge(map[string]string{"proc/7/status": "VmSwap:\t 2048 kB\n"}).expect(t, "2.0 MiB of the node's memory is in swap")
+	judge(map[string]string{"sys/fs/cgroup/cached/memory.max": "4294967296\n"}).expect(t, "problem: maxmemory is 4.0 GiB")
 	judge(map[string]string{"proc/7/limits": "Max open files  1024  4096  files\n"}).expect(t, "LimitNOFILE=20000")
 	judge(map[string]string{"sys/fs/cgroup/cached/cpu.stat": "nr_periods 1000\nnr_throttled 500\n"}).expect(t, "500 of 1000 scheduling periods")
 	judge(map[string]string{"proc/sys/vm/overcommit_memory": "2\n", "proc/sys/net/core/somaxconn": "128\n"}).expect(t, "overcommit_memory=0", "somaxconn=1024")

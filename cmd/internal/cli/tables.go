@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cmd/internal/progress"
+	"github.com/cachedserver/cached/internal/bytesize"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -205,15 +206,5 @@ func escapeLines(message string) string {
 	return strings.Join(lines, "\n")
 }
 
-// size writes bytes for people.
-func size(n int64) string {
-	const units = "KMGTP"
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	v, i := float64(n)/1024, 0
-	for v >= 1024 && i < len(units)-1 {
-		v, i = v/1024, i+1
-	}
-	return fmt.Sprintf("%.1f %cB", v, units[i])
-}
+// size formats bytes for people.
+var size = bytesize.Format

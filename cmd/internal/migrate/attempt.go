@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/internal/bytesize"
 )
 
 // attempt is one full copy and the commands that follow it.
@@ -61,7 +63,7 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 		return false, err
 	}
 	a.began = time.Now()
-	m.printf("Copying %d keys (about %s) from %s to %s.", a.source.keys, megabytes(a.source.bytes), a.source.Addr, a.target.addr)
+	m.printf("Copying %d keys (about %s) from %s to %s.", a.source.keys, bytesize.Format(a.source.bytes), a.source.Addr, a.target.addr)
 	a.replay = newReplayer(a)
 	defer a.replay.stopTracking()
 	if m.Scan {
@@ -228,5 +230,3 @@ func (a *attempt) cutOverOnce() error {
 	}
 	return err
 }
-
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/bytesize"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
@@ -94,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if !a.SkipSizeCheck && t.capacity > 0 && a.source.bytes > t.capacity {
 		return permanent("the source has about %s of data, but the target's maxmemory allows only %s: raise maxmemory, or use --skip-size-check",
-			megabytes(a.source.bytes), megabytes(t.capacity))
+			bytesize.Format(a.source.bytes), bytesize.Format(t.capacity))
 	}
 	if err := a.checkDatabases(); err != nil {
 		return err

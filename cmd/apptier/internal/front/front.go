@@ -175,7 +175,7 @@ func (f *Front) failure(w http.ResponseWriter, r *http.Request, err error) {
 		return // nobody waits
 	}
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		http.Error(w, fmt.Sprintf("The request exceeds the limit of %d MB.", mostBody>>20), http.StatusRequestEntityTooLarge)
+		http.Error(w, fmt.Sprintf("The request exceeds the limit of %d MiB.", mostBody>>20), http.StatusRequestEntityTooLarge)
 		return
 	}
 	f.fault(r, http.StatusBadGateway, "")

@@ -189,7 +189,7 @@ func nodeBox(name, addr string, h stack.Health) box {
 		b.Share = 100 * float64(h.Leads) / float64(h.Partitions)
 		b.Facts = append(b.Facts, fmt.Sprintf("leads %d of %d partitions", h.Leads, h.Partitions))
 	}
-	b.Facts = append(b.Facts, fmt.Sprintf("%.1f MB used", float64(h.Number("used_memory"))/(1<<20)),
+	b.Facts = append(b.Facts, fmt.Sprintf("%.1f MiB used", float64(h.Number("used_memory"))/(1<<20)),
 		fmt.Sprintf("%s commands/s", h.Info["instantaneous_ops_per_sec"]), fmt.Sprintf("%d evicted", h.Number("evicted_keys")))
 	return b
 }
@@ -204,7 +204,7 @@ func webBox(p *stack.Process, f web.Figures, healthy bool) box {
 	if !healthy {
 		b.State, b.Class = "out of rotation", "warn"
 	}
-	b.Facts = []string{fmt.Sprintf("%d pages, %d failed", f.Requests, f.Failed), fmt.Sprintf("%.1f MB near cache", float64(f.Cache.NearBytes)/(1<<20))}
+	b.Facts = []string{fmt.Sprintf("%d pages, %d failed", f.Requests, f.Failed), fmt.Sprintf("%.1f MiB near cache", float64(f.Cache.NearBytes)/(1<<20))}
 	return b
 }
 

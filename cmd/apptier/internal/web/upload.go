@@ -101,7 +101,7 @@ func wrongPicture(err error) string {
 	tooLarge := (*http.MaxBytesError)(nil)
 	switch {
 	case errors.As(err, &tooLarge):
-		return fmt.Sprintf("The file is larger than %d MB. Please choose a smaller one.", picture.MostBytes>>20)
+		return fmt.Sprintf("The file is larger than %d MiB. Please choose a smaller one.", picture.MostBytes>>20)
 	case errors.Is(err, picture.ErrPixels):
 		return fmt.Sprintf("The picture has more than %d megapixels. Please choose a smaller one.", picture.MostPixels/1_000_000)
 	case errors.Is(err, picture.ErrSmall):
