@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -39,13 +38,13 @@ func ReadKeys(path string) (*Keys, error) {
 	if path == "" {
 		return &Keys{off: true}, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if b, hexErr := hex.DecodeString(filepath.Base(path)); errors.Is(err, fs.ErrNotExist) && hexErr == nil && len(b) == keySize {
 		return nil, errors.New("encryption-key-file looks like a key instead of a path. Save the key in a file, and give the path of that file")
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot read encryption-key-file: %w", err)
 	}
-	k, err := ParseKeys(string(textfile.Decode(text)))
+	k, err := ParseKeys(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("encryption-key-file %s: %w", path, err)
 	}

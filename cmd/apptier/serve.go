@@ -20,6 +20,7 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/session"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // runWeb is one web server, from the database up.
@@ -99,8 +100,8 @@ func purgeToken(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
 	}
-	b, err := os.ReadFile(file)
-	return bytes.Trim(b, "\ufeff \t\r\n"), err
+	b, err := textfile.ReadFile(file)
+	return bytes.TrimSpace(b), err
 }
 
 // noticed is how long it takes the front to see that a server is going.

@@ -1,84 +1,45 @@
-// Package textfile reads text as editors, shells and spreadsheets save it: in UTF-8 or UTF-16,
-// with a byte order mark or without, with lines that end by LF, CR LF or CR alone.
-//
-// Decode takes a whole text, NewReader and Lines a long one. What the lines mean is left to others.
+// Package textfile decodes the files that people write. A byte order mark selects UTF-8 or UTF-16.
+// Text without one is passed through unchanged.
 package textfile
 
 import (
 	"bufio"
-	"bytes"
+	"errors"
 	"io"
+	"os"
+	"regexp"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
-// looked is how much of a text is looked at to find out how it was saved.
-const looked = 1 << 16
-
-// Decode returns a text in UTF-8 with lines that end by LF or CR LF.
-func Decode(text []byte) []byte {
-	in := NewReader(bytes.NewReader(text))
-	decoded, _ := io.ReadAll(in) //nolint:errcheck // what cannot be decoded is replaced
-	if endsByCR(decoded) {
-		return bytes.ReplaceAll(decoded, []byte("\r"), []byte("\n"))
-	}
-	return decoded
-}
-
-// NewReader returns a text in UTF-8.
+// NewReader returns a reader of the text in UTF-8. Callers can peek at 64 KiB of it.
 func NewReader(r io.Reader) *bufio.Reader {
-	in := bufio.NewReaderSize(r, looked)
-	head, _ := in.Peek(16) //nolint:errcheck // it is shorter, or reading on tells of the fault
-	if bytes.HasPrefix(head, []byte("\xef\xbb\xbf")) {
-		_, _ = in.Discard(3) // they are there
-		return in
-	}
-	order, wide := utf16(head)
-	if !wide {
-		return in
-	}
-	if head[0] >= 0xfe { // a byte order mark
-		_, _ = in.Discard(2) // they are there
-	}
-	return bufio.NewReaderSize(transform.NewReader(in, unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()), looked)
+	return bufio.NewReaderSize(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), 1<<16)
 }
 
-// utf16 tells by its beginning whether a text has two bytes for each character.
-func utf16(head []byte) (order unicode.Endianness, yes bool) {
-	switch {
-	case bytes.HasPrefix(head, []byte{0xfe, 0xff}), alternates(head, 0):
-		return unicode.BigEndian, true
-	}
-	return unicode.LittleEndian, bytes.HasPrefix(head, []byte{0xff, 0xfe}) || alternates(head, 1)
+// Decode returns the text in UTF-8.
+func Decode(text []byte) []byte {
+	text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), text) //nolint:errcheck // invalid UTF-16 is replaced
+	return text
 }
 
-// alternates tells whether just each second byte is zero, as in UTF-16 without a byte order mark.
-func alternates(head []byte, zero int) bool {
-	for i, b := range head {
-		if (b == 0) != (i%2 == zero) {
-			return false
-		}
-	}
-	return len(head) >= 4
+// ReadFile is os.ReadFile followed by Decode.
+func ReadFile(path string) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	return Decode(text), err
 }
 
-// Lines divides a text that NewReader returned into lines, for a bufio.Scanner.
-func Lines(in *bufio.Reader) bufio.SplitFunc {
-	if head, _ := in.Peek(looked); !endsByCR(head) { //nolint:errcheck // it is shorter, or reading on tells of the fault
-		return bufio.ScanLines
-	}
-	return func(data []byte, atEOF bool) (advance int, line []byte, err error) {
-		if i := bytes.IndexByte(data, '\r'); i >= 0 {
-			return i + 1, data[:i], nil
-		}
-		if atEOF && len(data) > 0 {
-			return len(data), data, nil
-		}
-		return 0, nil, nil
-	}
-}
+// Lines returns bufio.ScanLines.
+func Lines(*bufio.Reader) bufio.SplitFunc { return bufio.ScanLines }
 
-func endsByCR(text []byte) bool {
-	return bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') >= 0
+var unsplittable = regexp.MustCompile(`\x00|\S[ \t]*\r[ \t\r]*\S`)
+
+// CheckLines returns an error if decoded text cannot be split into lines at LF. Formats with comments need
+// this check, because a comment on the first line would otherwise hide the rest of the file.
+func CheckLines(text string) error {
+	if unsplittable.MatchString(text) {
+		return errors.New("the file contains a zero byte or a line that ends with CR alone; save it as UTF-8 with LF or CRLF line endings")
+	}
+	return nil
 }

@@ -1,9 +1,8 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
-	"slices"
+	"io"
 	"strings"
 	"testing"
 
@@ -19,39 +18,32 @@ func encoded(t *testing.T, order unicode.Endianness, mark unicode.BOMPolicy, tex
 	return b
 }
 
-func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
-	const plain = "one\nzwölf\n\nlast\n"
-	lines := []string{"one", "zwölf", "", "last"}
-	for name, text := range map[string]string{
-		"plain":              plain,
-		"CR LF":              strings.ReplaceAll(plain, "\n", "\r\n"),
-		"CR":                 strings.ReplaceAll(plain, "\n", "\r"),
-		"CR, no last one":    strings.TrimSpace(strings.ReplaceAll(plain, "\n", "\r")),
-		"mark":               "\ufeff" + plain,
-		"UTF-16":             encoded(t, unicode.LittleEndian, unicode.UseBOM, plain),
-		"big UTF-16":         encoded(t, unicode.BigEndian, unicode.UseBOM, plain),
-		"UTF-16, no mark":    encoded(t, unicode.LittleEndian, unicode.IgnoreBOM, plain),
-		"big one, no mark":   encoded(t, unicode.BigEndian, unicode.IgnoreBOM, plain),
-		"UTF-16 with CR LFs": encoded(t, unicode.LittleEndian, unicode.UseBOM, strings.ReplaceAll(plain, "\n", "\r\n")),
+func TestByteOrderMarkSelectsTheEncoding(t *testing.T) {
+	const plain = "one\r\nzwölf\n"
+	for _, text := range []string{
+		plain, "\ufeff" + plain,
+		encoded(t, unicode.LittleEndian, unicode.UseBOM, plain), encoded(t, unicode.BigEndian, unicode.UseBOM, plain),
 	} {
-		in := NewReader(strings.NewReader(text))
-		s := bufio.NewScanner(in)
-		s.Split(Lines(in))
-		var got []string
-		for s.Scan() {
-			got = append(got, s.Text())
+		streamed, err := io.ReadAll(NewReader(strings.NewReader(text)))
+		if whole := Decode([]byte(text)); string(whole) != plain || string(streamed) != plain || err != nil {
+			t.Errorf("%q: Decode = %q, NewReader = %q, %v", text, whole, streamed, err)
 		}
-		if !slices.Equal(got, lines) || s.Err() != nil {
-			t.Errorf("%s: lines %q, %v", name, got, s.Err())
-		}
-		if got := strings.ReplaceAll(string(Decode([]byte(text))), "\r\n", "\n"); strings.TrimSpace(got) != strings.TrimSpace(plain) {
-			t.Errorf("%s: %q", name, got)
+	}
+}
+
+func TestCheckLines(t *testing.T) {
+	for text, valid := range map[string]bool{
+		"a\nb": true, "a\r\n\r\nb\r": true, "a\r\r\nb": true, "# a\rb\r": false, "# a \r\r b": false,
+		encoded(t, unicode.LittleEndian, unicode.IgnoreBOM, "# a\nb"): false,
+	} {
+		if err := CheckLines(text); (err == nil) != valid {
+			t.Errorf("CheckLines(%q) = %v", text, err)
 		}
 	}
 }
 
 func TestOtherBytesAreTakenAsTheyAre(t *testing.T) {
-	for _, text := range []string{"", "a", "\x00", "\xff", "ab", "\n", "a\x00", "k\x00ey", "a secret\x00of any bytes"} {
+	for _, text := range []string{"", "a", "\x00", "\xff", "ab", "\n", "a\x00", "k\x00ey", "a\x00b\x00", "a\rb", "a secret\x00of any bytes"} {
 		if got := Decode([]byte(text)); !bytes.Equal(got, []byte(text)) {
 			t.Errorf("%q became %q", text, got)
 		}

@@ -26,8 +26,12 @@ func (us *Users) Load(path string, keys *atrest.Ring) (Loaded, error) {
 	if err != nil {
 		return Loaded{}, fmt.Errorf("Error loading ACLs, opening file '%s': %w", path, cause(err))
 	}
+	text = textfile.Decode(text)
+	if err := textfile.CheckLines(string(text)); err != nil {
+		return Loaded{}, fmt.Errorf("%s: %w", path, err)
+	}
 	f := reader{us: us, path: path, read: map[string]*Rules{}}
-	for i, line := range strings.Split(string(textfile.Decode(text)), "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		f.line(i+1, strings.Trim(line, " \t\r\n"))
 	}
 	if len(f.faults) > 0 {

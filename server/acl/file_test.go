@@ -47,11 +47,17 @@ func TestUsersAreLoadedAndSavedAlike(t *testing.T) {
 
 func TestUsersAreLoadedHoweverTheirFileWasSaved(t *testing.T) {
 	const plain = "user alice on >pw ~a* +get\nuser default off\n"
-	for _, text := range []string{"\ufeff" + plain, "# comment\n" + plain, strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "\n", "\r")} {
+	for _, text := range []string{"\ufeff" + plain, "# comment\n" + plain, strings.ReplaceAll(plain, "\n", "\r\n")} {
 		us := New(table(t))
 		if _, err := us.Load(write(t, text), nil); err != nil || len(us.Lines()) != 2 {
 			t.Errorf("%q: %q, %v", text, us.Lines(), err)
 		}
+	}
+}
+
+func TestLoadRejectsCRLineEndings(t *testing.T) {
+	if _, err := New(table(t)).Load(write(t, "# comment\ruser default off\r"), nil); err == nil || !strings.Contains(err.Error(), "CR alone") {
+		t.Errorf("got %v", err)
 	}
 }
 

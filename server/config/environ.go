@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,11 +77,11 @@ func (c *Config) assignSecret(name string, r *Ref, path string) Faults {
 	if !r.set.Secret {
 		return Faults{{Where: name, Problem: "the _FILE suffix works only for secrets, such as passwords", Remedy: "set " + r.set.EnvName() + " directly instead of using a file"}}
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return Faults{missing(name+": "+path, err)}
 	}
-	secret := strings.TrimRight(string(textfile.Decode(text)), "\r\n")
+	secret := strings.TrimRight(string(text), "\r\n")
 	faults := c.assign(name, "", r.set.Name, []string{secret}, fromEnv)
 	if secret == "" && len(faults) == 0 {
 		v := *r.v.Load()

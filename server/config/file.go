@@ -96,6 +96,9 @@ func readAll(r io.Reader) (string, error) {
 }
 
 func (c *Config) readText(name, text string, from source, open []string) Faults {
+	if err := textfile.CheckLines(text); err != nil {
+		return Faults{{Where: name, Problem: err.Error()}}
+	}
 	if faults := sentinelFaults(name, text); faults != nil {
 		return faults
 	}

@@ -348,15 +348,21 @@ func TestUsersAreKeptAsTheirLinesSay(t *testing.T) {
 	}
 }
 
-// TestAFileIsReadHoweverItWasSaved: of a file whose lines end by CR the first comment would be
-// all, and the password not set.
+// If the file were accepted, its first comment would hide the password.
+func TestLoadRejectsCRLineEndings(t *testing.T) {
+	err := fresh(t).Load([]string{write(t, "a.conf", "# a comment\rrequirepass secret\r")}, nil, nil)
+	if err == nil || !strings.Contains(err.Error(), "CR alone") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAFileIsReadHoweverItWasSaved(t *testing.T) {
 	const plain = "# a comment\nrequirepass secret\nhz 20\n"
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(plain)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{plain, "\ufeff" + plain, wide, strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "\n", "\r")} {
+	for _, text := range []string{plain, "\ufeff" + plain, wide, strings.ReplaceAll(plain, "\n", "\r\n")} {
 		file := write(t, "a.conf", text)
 		c := fresh(t)
 		if err := c.Load([]string{file}, nil, nil); err != nil || c.String("requirepass") != "secret" || c.Int("hz") != 20 {

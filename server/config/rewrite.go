@@ -62,8 +62,8 @@ func (c *Config) fileIsReadOnly() bool {
 
 // ownsUserLines reports whether all user directives are in the main file. Otherwise, saving the users would duplicate some.
 func (c *Config) ownsUserLines() bool {
-	text, _ := os.ReadFile(c.File()) // an unreadable file has no lines
-	p := page{lines: slices.Collect(strings.Lines(string(textfile.Decode(text))))}
+	text, _ := textfile.ReadFile(c.File()) // an unreadable file has no lines
+	p := page{lines: slices.Collect(strings.Lines(string(text)))}
 	return len(p.find(c.Ref("user").set)) == len(c.Lines("user"))
 }
 
@@ -82,11 +82,10 @@ func (c *Config) rewriteFile(refs []*Ref, kept []Kept) error {
 	if file == "" {
 		return ErrNoFile
 	}
-	old, err := os.ReadFile(file)
+	old, err := textfile.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return cause(err)
 	}
-	old = textfile.Decode(old)
 	text := c.rewritten(string(old), refs, kept...)
 	if text == string(old) && err == nil {
 		return nil

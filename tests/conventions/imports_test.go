@@ -82,7 +82,7 @@ cluster/internal/workload:  cluster/internal/quorum +cluster/internal/quorum
 cluster/internal/local:     internal/atomicfile cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
 cluster/internal/status:    cluster/clock cluster/datadir cluster/internal/workload +cluster/internal/workload
 cluster/internal/metagroup: cluster/internal/status cluster/internal/local +cluster/internal/local
-cluster/internal/peers:     protocol cluster/internal/metagroup +cluster/internal/metagroup
+cluster/internal/peers:     internal/textfile protocol cluster/internal/metagroup +cluster/internal/metagroup
 cluster/internal/watch:     cluster/internal/peers +cluster/internal/peers
 cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal/watch +cluster/internal/watch
 cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
@@ -115,7 +115,7 @@ server/internal/argv:
 server/internal/membership: cluster
 server/internal/pubsubrelay: server/reserve server/internal/admit cluster server/internal/membership server/pubsub protocol
 server/internal/admin: internal/errcode server/internal/argv server/internal/membership cluster server/engine +server/engine
-server/internal/certs: cluster internal/dirlist server/config
+server/internal/certs: internal/textfile cluster internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
 server/internal/clusteradmin: internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
@@ -160,14 +160,14 @@ server/internal/push: cluster cluster/clock protocol server/broadcast server/com
 server/internal/session: cluster cluster/atrest cluster/clock internal/keyuse protocol server/acl server/activity server/broadcast server/command server/config server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/auth server/internal/backupsource server/internal/batch server/internal/certs server/internal/changefeed server/internal/claim server/internal/clients server/internal/clusteradmin server/internal/clustersetup server/internal/debugcmd server/internal/diagnostics server/internal/giveway server/internal/goheap server/internal/hotkeys server/internal/info server/internal/keypack server/internal/membership server/internal/migrate server/internal/mirroring server/internal/monitor server/internal/outage server/internal/pause server/internal/persistence server/internal/process server/internal/pubsubrelay server/internal/push server/internal/recorder server/internal/replication server/internal/request server/internal/scripting server/internal/sentinel server/internal/sharedconfig server/internal/shutdown server/internal/throttle server/internal/tracing server/internal/wakeup server/invalidations server/multikey server/network server/persist server/pubsub server/replicas server/reserve server/script server/shard server/shard/host server/shard/route server/slots server/stats server/store server/tracking
 server/internal/servertest: protocol server/reserve
 server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/replica server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
-client:
+client: internal/textfile
 client/cachetest: client server server/config cluster
 client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
 cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
-cmd/apptier/internal: deploy internal/atomicfile internal/errtext client client/clientprom cluster/ring cluster/secret
-cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
+cmd/apptier/internal: internal/textfile deploy internal/atomicfile internal/errtext client client/clientprom cluster/ring cluster/secret
+cmd/apptier: internal/textfile cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/profile: internal/textfile
@@ -175,7 +175,7 @@ cmd/internal/provision: server/config cluster/secret cmd/internal/profile intern
 cmd/internal/backup: internal/retention cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/bytesize internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
+cmd/internal/cli: internal/textfile internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 internal/test:   *

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -36,7 +37,7 @@ func pingNode(cfg *config.Config) error {
 // healthTLS presents the node's own certificate, so that the node does not count a failed handshake.
 func healthTLS(cfg *config.Config) *tls.Config {
 	c := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // only PING is sent
-	pair, err := tls.LoadX509KeyPair(cmp.Or(cfg.String("tls-client-cert-file"), cfg.String("tls-cert-file")),
+	pair, err := textfile.LoadX509KeyPair(cmp.Or(cfg.String("tls-client-cert-file"), cfg.String("tls-cert-file")),
 		cmp.Or(cfg.String("tls-client-key-file"), cfg.String("tls-key-file")))
 	if err == nil && cfg.String("tls-auth-clients") == "yes" {
 		c.Certificates = []tls.Certificate{pair}

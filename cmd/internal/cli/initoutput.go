@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/provision"
 	"github.com/cachedserver/cached/internal/diskspace"
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -133,7 +133,7 @@ func sentinelLogin(dir string, s provision.Settings) string {
 	if password == "" {
 		return "no password"
 	}
-	if saved, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(saved)) != password {
+	if saved, err := textfile.ReadFile(path); err != nil || strings.TrimSpace(string(saved)) != password {
 		return "the sentinel-password in " + provision.ConfigFile
 	}
 	return "the password in " + shellWord(path)

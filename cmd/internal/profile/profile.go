@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/cachedserver/cached/internal/textfile"
@@ -31,11 +30,11 @@ type Profile struct {
 
 // Read parses a profile. It rejects unknown fields, because a misspelled one could turn off TLS.
 func Read(file string) (p Profile, err error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.ReadFile(file)
 	if err != nil {
 		return p, fmt.Errorf("cannot read the profile: %w", err)
 	}
-	d := json.NewDecoder(bytes.NewReader(textfile.Decode(text)))
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&p); err != nil {
 		return p, fmt.Errorf("%s is not a valid profile: %w", file, err)

@@ -4,12 +4,12 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX, and Sentinel clients need ROLE.
@@ -86,11 +86,11 @@ func (r *run) loadSecret(path, initial string) (string, error) {
 		r.add(path, []byte(initial+"\n"), private)
 		return initial, nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("a new node needs the secrets of the existing nodes: %w", err)
 	}
-	text := strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n")
+	text := strings.TrimRight(string(data), "\r\n")
 	if text == "" || strings.Contains(text, "\n") {
 		return "", fmt.Errorf("%s must contain exactly one line", path)
 	}

@@ -14,9 +14,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"time"
+
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 const (
@@ -108,7 +109,7 @@ func readAuthority(certFile, keyFile string) (*authority, error) {
 	if !chain[0].IsCA {
 		return nil, fmt.Errorf("%s is not a CA certificate", certFile)
 	}
-	keyPEM, err := os.ReadFile(keyFile)
+	keyPEM, err := textfile.ReadFile(keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the CA's key: %w; pass its path with --ca-key", err)
 	}
@@ -183,7 +184,7 @@ func newKey() (key *ecdsa.PrivateKey, keyPEM []byte, err error) {
 
 // readCerts returns the certificates in a PEM file, which must contain at least one.
 func readCerts(path string) ([]*x509.Certificate, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

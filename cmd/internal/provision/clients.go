@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/cmd/internal/profile"
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 const prometheusConfig = `# Paths are relative to this file. Copy the three files that the job names along with it.
@@ -76,7 +76,7 @@ func (r *run) writePrometheus() error {
 	}
 	var groups []targetGroup
 	if path := r.path(targetsFile); exists(path) {
-		text, err := os.ReadFile(path)
+		text, err := textfile.ReadFile(path)
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -81,8 +80,8 @@ func (r *run) warnOfOtherAuthority() {
 func (r *run) configPath(host string) string { return filepath.Join(NodeDir(r.Dir, host), ConfigFile) }
 
 func (r *run) readConfig(host string) (string, error) {
-	text, err := os.ReadFile(r.configPath(host))
-	return string(textfile.Decode(text)), err
+	text, err := textfile.ReadFile(r.configPath(host))
+	return string(text), err
 }
 
 func (r *run) clusterSettings() (Settings, error) {

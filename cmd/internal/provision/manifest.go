@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -32,7 +32,7 @@ func (m manifest) maxMemory() string { return cmp.Or(m.MaxMemory, "50%") }
 
 func (r *run) loadManifest() error {
 	path := r.path(manifestFile)
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	switch r.first = errors.Is(err, fs.ErrNotExist); {
 	case r.first && r.Renew:
 		return fmt.Errorf("cannot renew certificates: %s was not created by cached init", r.Dir)

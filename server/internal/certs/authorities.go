@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/internal/dirlist"
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -65,7 +66,7 @@ func isDirectory(path string) bool {
 func readPool(setting string, files ...string) (pool *x509.CertPool, found bool, err error) {
 	pool = x509.NewCertPool()
 	for _, f := range files {
-		pem, err := os.ReadFile(f)
+		pem, err := textfile.ReadFile(f)
 		if err != nil {
 			return nil, false, fmt.Errorf("cannot read a CA certificate from %s: %w", setting, err)
 		}

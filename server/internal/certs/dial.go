@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -63,7 +64,7 @@ func clientConfig(cfg *config.Config) (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if cert != "" {
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := textfile.LoadX509KeyPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("this node's client certificate is unusable (%w)", err)
 		}

@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/expiry"
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -62,7 +62,7 @@ func readChain(file string) (leaf expiry.Certificate, issuers []expiry.Certifica
 
 func readAll(files ...string) (all []expiry.Certificate) {
 	for _, file := range files {
-		data, _ := os.ReadFile(file)
+		data, _ := textfile.ReadFile(file)
 		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 				all = append(all, expiry.Certificate{Serial: cmp.Or(fmt.Sprintf("%X", c.SerialNumber.Bytes()), "0"), NotAfter: c.NotAfter})

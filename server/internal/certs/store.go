@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/expiry"
+	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -130,7 +131,7 @@ func (s *Store) loadBus() error {
 	if s.cfg.String(cert) == "" {
 		cert, key = "tls-cert-file", "tls-key-file"
 	}
-	own, err := tls.LoadX509KeyPair(s.cfg.String(cert), s.cfg.String(key))
+	own, err := textfile.LoadX509KeyPair(s.cfg.String(cert), s.cfg.String(key))
 	if err != nil {
 		return fmt.Errorf("cannot load the cluster's TLS certificate and key from %s and %s: %w", cert, key, err)
 	}
@@ -167,7 +168,7 @@ func clientPortConfig(cfg *config.Config) (*tls.Config, error) {
 
 // serverConfig presents this node's certificate and requests none from the client.
 func serverConfig(cfg *config.Config) (*tls.Config, error) {
-	cert, err := tls.LoadX509KeyPair(cfg.String("tls-cert-file"), cfg.String("tls-key-file"))
+	cert, err := textfile.LoadX509KeyPair(cfg.String("tls-cert-file"), cfg.String("tls-key-file"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot load tls-cert-file and tls-key-file: %w", err)
 	}

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/internal/atomicfile"
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // Region is a group of web servers that share a cache.
@@ -49,7 +49,7 @@ func (f *Front) read() {
 	if f.file == "" {
 		return
 	}
-	b, err := os.ReadFile(f.file)
+	b, err := textfile.ReadFile(f.file)
 	if err != nil {
 		f.log.Warn("cannot reload the routes file; keeping the current routes", "err", err)
 		return
