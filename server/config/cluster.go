@@ -12,7 +12,7 @@ func clusterSettings() []Setting {
 		{Name: "cluster-enabled", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Creates a new cluster, or rejoins the cluster recorded in the node's data directory."},
 		{Name: "join", Kind: Text("a comma-separated list of \"host\", \"host:busport\", DNS SRV names or \"file:PATH\""), Fixed: true, Ours: true,
-			Doc: "Addresses of nodes in the cluster that this node should join. A host without a port means port 16379; a node that accepts only TLS also tries its own bus port there. This setting implies \"cluster-enabled yes\"."},
+			Doc: "Addresses of nodes in the cluster that this node should join. A host without a port means port 16379; a node that accepts only TLS also tries its own bus port there. A file lists addresses separated by commas or white space, and # starts a comment. This setting implies \"cluster-enabled yes\"."},
 		{Name: "bootstrap-expect", Kind: Int(0, maxInt), Default: "0", Fixed: true, Ours: true,
 			Doc: "Number of nodes to wait for before creating a new cluster. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,

@@ -1,9 +1,16 @@
 package config
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"net"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // Join returns the entries of the join setting.
@@ -42,4 +49,36 @@ func fileEntryLength(words []string) int {
 		}
 	}
 	return len(words)
+}
+
+// isNodeAddress reports whether entry has the form of a host, a host and port, or an SRV name.
+func isNodeAddress(entry string) bool {
+	_, port, err := net.SplitHostPort(entry)
+	n, _ := strconv.ParseUint(port, 10, 64) //nolint:errcheck // n is out of range after an error
+	return !strings.ContainsAny(entry, `/;"'`) && (err != nil || n >= 1 && n <= 65535)
+}
+
+// checkJoinFiles reads the files of the join setting as the node will. A file that is missing, or that has some
+// valid addresses, gets only a warning, because the node reads it again for each attempt. The caller holds mu.
+func (c *Config) checkJoinFiles() (faults Faults) {
+	for _, entry := range c.Join() {
+		path, isFile := strings.CutPrefix(entry, "file:")
+		if !isFile {
+			continue
+		}
+		entries, err := textfile.ReadList(path)
+		if i := slices.IndexFunc(entries, func(e string) bool { return !isNodeAddress(e) }); i >= 0 {
+			err = fmt.Errorf("%s: %q is not a valid node address", path, entries[i])
+		}
+		if err == nil {
+			continue
+		}
+		f := Fault{Where: c.Ref("join").where, Setting: "join", Problem: err.Error()}
+		if errors.As(err, new(*fs.PathError)) || slices.ContainsFunc(entries, isNodeAddress) {
+			c.warnings = append(c.warnings, f.Error())
+		} else {
+			faults = append(faults, f)
+		}
+	}
+	return faults
 }

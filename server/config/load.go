@@ -31,7 +31,7 @@ func (c *Config) Load(args, environ []string, stdin io.Reader) error {
 	}
 	c.loaded = c.values()
 	c.warnOfEmptyFiles()
-	return c.faults(c.view()).err()
+	return append(c.faults(c.view()), c.checkJoinFiles()...).err()
 }
 
 func (c *Config) readOptions(options []option) Faults {

@@ -2,9 +2,7 @@ package config
 
 import (
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -204,12 +202,7 @@ func clusterNeeds(v view) Faults {
 // joinList finds entries of join that can never be an address.
 func joinList(v view) (faults Faults) {
 	for _, entry := range splitJoin(v.string("join")) {
-		if strings.HasPrefix(entry, "file:") || strings.HasPrefix(entry, "_") {
-			continue
-		}
-		_, port, err := net.SplitHostPort(entry)
-		n, wrong := strconv.Atoi(port)
-		if strings.Contains(entry, "/") || err == nil && (wrong != nil || n < 1 || n > 65535) {
+		if !strings.HasPrefix(entry, "file:") && !isNodeAddress(entry) {
 			f := v.fault("join", fmt.Sprintf("%q is not a valid node address", entry),
 				"use host, host:busport, an SRV name or file:PATH (the default bus port is the client port + 10000)")
 			f.Value = "" // the problem quotes the entry

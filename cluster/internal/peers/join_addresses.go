@@ -3,12 +3,12 @@ package peers
 import (
 	"context"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // DefaultBusPort is where a host of the join list is asked that names no port.
@@ -16,7 +16,7 @@ const DefaultBusPort = 16379
 
 // JoinAddresses turns the join list into addresses, looked up anew each time: names
 // change what they stand for. An entry is host[:port], a SRV name (_x._tcp.domain)
-// or file:PATH with one entry a line.
+// or file:PATH, which lists such entries.
 func (d *Directory) JoinAddresses() []string {
 	ctx, cancel := context.WithTimeout(d.proc.Context(), wire.JoinTimeout)
 	defer cancel()
@@ -45,20 +45,15 @@ type resolver interface {
 // LookUp turns a join list into addresses; err tells of what could not be read or found.
 func LookUp(ctx context.Context, dns resolver, join []string, joinPort int) (addrs []string, err error) {
 	for _, entry := range join {
-		path, isFile := strings.CutPrefix(entry, "file:")
-		if !isFile {
+		entries := []string{entry}
+		if path, isFile := strings.CutPrefix(entry, "file:"); isFile {
+			var fault error
+			entries, fault = textfile.ReadList(path)
+			err = errtext.Join(err, fault)
+		}
+		for _, entry := range entries {
 			more, fault := resolve(ctx, dns, entry, joinPort)
 			addrs, err = append(addrs, more...), errtext.Join(err, fault)
-			continue
-		}
-		b, fault := os.ReadFile(path)
-		err = errtext.Join(err, fault)
-		for line := range strings.Lines(string(b)) {
-			line, _, _ = strings.Cut(line, "#")
-			if line = strings.TrimSpace(line); line != "" {
-				more, fault := resolve(ctx, dns, line, joinPort)
-				addrs, err = append(addrs, more...), errtext.Join(err, fault)
-			}
 		}
 	}
 	return addrs, err

@@ -13,19 +13,19 @@ import (
 
 func TestAJoinListIsLookedUp(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "nodes")
-	if err := os.WriteFile(file, []byte("10.0.0.1 # the first\n\n[::1]:7\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufeff10.0.0.1 # the first\r\n\n[::1]:7,10.0.0.2:8\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	got, err := LookUp(t.Context(), net.DefaultResolver, []string{"10.0.0.9:5", "::1", "file:" + file, "localhost:3"}, 16380)
 	if err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{"10.0.0.9:5", "[::1]:16379", "10.0.0.1:16379", "10.0.0.1:16380", "[::1]:7"} {
+	for _, want := range []string{"10.0.0.9:5", "[::1]:16379", "10.0.0.1:16379", "10.0.0.1:16380", "[::1]:7", "10.0.0.2:8"} {
 		if !slices.Contains(got, want) {
 			t.Errorf("no %s in %v", want, got)
 		}
 	}
-	if len(got) < 7 || !strings.HasSuffix(got[len(got)-1], ":3") || net.ParseIP(strings.TrimSuffix(got[6], ":3")) == nil {
+	if len(got) < 8 || !strings.HasSuffix(got[len(got)-1], ":3") || net.ParseIP(strings.TrimSuffix(got[7], ":3")) == nil {
 		t.Errorf("localhost: %v", got)
 	}
 	if _, err := LookUp(t.Context(), net.DefaultResolver, []string{"file:" + file + "x"}, 0); !errors.Is(err, os.ErrNotExist) {
