@@ -24,10 +24,7 @@ func clientSettings() []Setting {
 			Doc: "How long a script can run before other clients receive BUSY errors. 0 disables BUSY errors."},
 		{Name: "io-coalescing", Kind: Bool(), Default: "no", Ours: true, Local: true,
 			Doc: "Saves CPU time under heavy load by pausing for 60 microseconds to collect requests into larger batches. A network thread pauses only when it receives over 20,000 requests per second from many clients. The pauses reduce that thread's CPU time by about 14 percent, but add about 60 microseconds to the median latency."},
-		{Name: "io-threads", Kind: Int(1, 128), Default: "1", Fixed: true,
-			Doc:      "Number of I/O threads in Redis.",
-			NoEffect: "the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS"},
-		{Name: "io-threads-do-reads", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Whether Redis's I/O threads also handle reads.", NoEffect: "every event loop handles both reads and writes"},
+		{Name: "io-threads", Kind: Int(1, 128), Default: "1", Fixed: true, NoEffect: "the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS"},
+		{Name: "io-threads-do-reads", Kind: Bool(), Default: "no", Fixed: true, NoEffect: "every event loop handles both reads and writes"},
 	}
 }

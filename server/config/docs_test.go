@@ -24,7 +24,7 @@ func TestTheDocsAreFresh(t *testing.T) {
 	}
 	for _, chapter := range Chapters() {
 		for _, s := range chapter.Settings {
-			if !strings.Contains(want, "| `"+s.Name+"`") {
+			if !strings.Contains(want, "`"+s.Name+"`") {
 				t.Errorf("%s is missing", s.Name)
 			}
 		}

@@ -17,22 +17,30 @@ const markdownHead = "# Configuration\n\n" +
 	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: you can change the setting only if `enable-protected-configs` allows it.\n\n" +
 	"`CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
 	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy is `allkeys-adaptive`. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
-	"Every Redis 7.4 directive is recognized. The obsolete directives `list-max-ziplist-entries`, `list-max-ziplist-value` and `lua-replicate-commands` are ignored with a warning. The *state* column shows what happens when you set a non-default value:\n\n" +
-	"* **honoured**: the setting takes effect.\n" +
-	"* **no effect**: `cached` accepts the setting with a warning, but ignores it. The table explains what the setting does in Redis or Valkey and why `cached` ignores it.\n" +
-	"* **refused**: startup fails, because ignoring the setting would be unsafe.\n\n" +
+	"Files can be in UTF-8, or in UTF-16 with a byte order mark. Lines must end with LF or CRLF.\n\n" +
 	"Sizes are in bytes unless they have a unit. The units `k`, `m` and `g` are powers of 1000. The units `kb`, `mb`, `gb`, `Ki`, `Mi` and `Gi` are powers of 1024. Fractions such as `1.5gb` are allowed.\n"
 
 // Markdown returns docs/reference/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(markdownHead)
+	ignored := slices.Clone(obsoleteDirectives)
 	for _, chapter := range Chapters() {
-		fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | state | meaning | allowed values |\n|---|---|---|---|---|---|\n", chapter.Title)
-		for i := range chapter.Settings {
-			b.WriteString(markdownRow(&chapter.Settings[i]))
+		var rows []string
+		for _, s := range chapter.Settings {
+			if s.State() == NoEffect {
+				ignored = append(ignored, s.names()...)
+			} else {
+				rows = append(rows, markdownRow(&s))
+			}
+		}
+		if len(rows) > 0 {
+			fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | meaning | allowed values |\n|---|---|---|---|---|\n%s", chapter.Title, strings.Join(rows, ""))
 		}
 	}
+	slices.Sort(ignored)
+	fmt.Fprintf(&b, "\n## Ignored settings\n\n`cached` accepts these settings of Redis and Valkey, but they have no effect. "+
+		"If you set one to a value that `cached` does not provide, startup and `cached check-config` print a warning with the reason.\n\n`%s`\n", strings.Join(ignored, "`, `"))
 	return b.String()
 }
 
@@ -55,14 +63,10 @@ func markdownRow(s *Setting) string {
 		shown = "`" + s.Default + "`"
 	}
 	meaning := markLiterals(s.Doc)
-	if why := s.Why(); why != "" {
-		label := "Ignored"
-		if s.State() == Refused {
-			label = "Refused"
-		}
-		meaning += " **" + label + " by `cached`:** " + markLiterals(why) + "."
+	if s.Refused != "" {
+		meaning += " **Startup fails if you set this:** " + markLiterals(s.Refused) + "."
 	}
-	cells := []string{name, shown, live, s.State().String(), meaning, allowedValues(s)}
+	cells := []string{name, shown, live, meaning, allowedValues(s)}
 	for i, cell := range cells {
 		cells[i] = strings.ReplaceAll(cell, "|", "\\|")
 	}

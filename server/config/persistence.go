@@ -23,8 +23,7 @@ func persistenceSettings() []Setting {
 			Doc: "Appends a checksum to snapshots."},
 		{Name: "rdb-save-incremental-fsync", Kind: Bool(), Default: "yes",
 			Doc: "Fsyncs a snapshot incrementally while writing it."},
-		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no",
-			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication does not write snapshot files"},
+		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no", NoEffect: "replication does not write snapshot files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
 			Doc: "File that holds the encryption keys for data on disk. List one key per line, newest first. Each key is 64 hexadecimal " +
 				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until all files are re-encrypted. Re-encryption is complete when INFO shows \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
@@ -36,8 +35,7 @@ func persistenceSettings() []Setting {
 			Doc: "Base name of the append-only log files."},
 		{Name: "appenddirname", Kind: fileName(), Default: "appendonlydir", Fixed: true,
 			Doc: "Directory for the append-only log, inside the \"dir\" directory."},
-		{Name: "no-appendfsync-on-rewrite", Kind: Bool(), Default: "no",
-			Doc: "Skips fsync while the append-only log is being rewritten.", NoEffect: "the server rewrites the append-only log without forking"},
+		{Name: "no-appendfsync-on-rewrite", Kind: Bool(), Default: "no", NoEffect: "the server rewrites the append-only log without forking"},
 		{Name: "auto-aof-rewrite-percentage", Kind: Int(0, maxInt), Default: "100",
 			Doc: "Rewrites the append-only log when it has grown by this percentage since the last rewrite."},
 		{Name: "auto-aof-rewrite-min-size", Kind: Memory(0, maxInt64), Default: "64mb",
@@ -46,12 +44,9 @@ func persistenceSettings() []Setting {
 			Doc: "Fsyncs the append-only log incrementally during a rewrite."},
 		{Name: "aof-load-truncated", Kind: Bool(), Default: "yes",
 			Doc: "Lets the node start even if the last record of the append-only log is incomplete."},
-		{Name: "aof-use-rdb-preamble", Kind: Bool(), Default: "yes",
-			Doc: "Writes a snapshot at the start of each rewritten append-only log.", NoEffect: "a rewritten append-only log always begins with a snapshot"},
-		{Name: "aof-timestamp-enabled", Kind: Bool(), Default: "no",
-			Doc: "Writes timestamps to the append-only log.", NoEffect: "every log entry already has a timestamp"},
-		{Name: "aof-disable-auto-gc", Kind: Bool(), Default: "no",
-			Doc: "Keeps old append-only log files.", NoEffect: "old append-only log files are always deleted when a rewrite completes"},
+		{Name: "aof-use-rdb-preamble", Kind: Bool(), Default: "yes", NoEffect: "a rewritten append-only log always begins with a snapshot"},
+		{Name: "aof-timestamp-enabled", Kind: Bool(), Default: "no", NoEffect: "every log entry already has a timestamp"},
+		{Name: "aof-disable-auto-gc", Kind: Bool(), Default: "no", NoEffect: "old append-only log files are always deleted when a rewrite completes"},
 	}
 }
 

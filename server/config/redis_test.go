@@ -27,6 +27,11 @@ func startRedis(t *testing.T) *redis {
 	if err != nil {
 		t.Skip("no redis-server to compare with")
 	}
+	return startPeer(t, path)
+}
+
+func startPeer(t *testing.T, path string) *redis {
+	t.Helper()
 	dir := t.TempDir()
 	socket := dir + "/s"
 	cmd := suite.EndWithParent(exec.Command(path, "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--bind", "127.0.0.1 -::1"))
@@ -216,6 +221,22 @@ func TestGetNamesAreSpelledAsRedisDoes(t *testing.T) {
 		}
 		if strings.Join(ours, " ") != strings.Join(theirs, " ") {
 			t.Errorf("%s: ours %q, Redis %q", glob, ours, theirs)
+		}
+	}
+}
+
+func TestEverySettingOfNewerServersLoadsAtItsDefault(t *testing.T) {
+	for release, path := range suite.NewerServers(t) {
+		reply := startPeer(t, path).do("CONFIG", "GET", "*")
+		if len(reply) < 2*190 {
+			t.Fatalf("%s: CONFIG GET * returned %q", release, reply)
+		}
+		var text strings.Builder
+		for i := 0; i < len(reply); i += 2 {
+			fmt.Fprintf(&text, "%s %q\n", reply[i], reply[i+1])
+		}
+		if r := Check([]string{write(t, "peer.conf", text.String())}, nil, nil); len(r.Faults) > 0 {
+			t.Errorf("%s:\n%v", release, r.Faults)
 		}
 	}
 }

@@ -14,7 +14,7 @@ type Setting struct {
 	Kind    Kind
 	Default string // as it would stand in the file
 	Unit    string // what a bare number counts; "" where the kind says it
-	Doc     string
+	Doc     string // derived for a setting with NoEffect
 
 	Fixed     bool // not settable by CONFIG SET
 	Protected bool // CONFIG SET only as enable-protected-configs allows
@@ -61,7 +61,7 @@ const (
 	Refused
 )
 
-// String names the state as docs/reference/configuration.md does.
+// String names the state for the usage text.
 func (s State) String() string {
 	return [...]string{"honoured", "no effect", "refused"}[s]
 }
@@ -109,7 +109,7 @@ func Chapters() []Chapter {
 		{"Persistence", persistenceSettings()},
 		{"Cluster", clusterSettings()},
 		{"Redis Cluster and replication", replicationSettings()},
-		{"Valkey", valkeySettings()},
+		{"Valkey and Redis 8", append(valkeySettings(), absentFeatureSettings()...)},
 		{"Observation", observationSettings()},
 		{"Process", processSettings()},
 	}
@@ -117,6 +117,9 @@ func Chapters() []Chapter {
 		for j := range all[i].Settings {
 			s := &all[i].Settings[j]
 			s.chapter = all[i].Title
+			if s.NoEffect != "" {
+				s.Doc = "Has no effect: " + s.NoEffect + "."
+			}
 			s.Local = s.Local || slices.Contains(localChapters, s.chapter)
 		}
 	}

@@ -69,6 +69,9 @@ func (s *Setting) Choices() []string {
 
 func usageText(s *Setting) string {
 	text := s.Doc
+	if s.State() == NoEffect {
+		return text
+	}
 	if k, ok := s.Kind.(enumKind); ok {
 		text += " One of " + strings.Join(k.names, ", ") + "."
 	}

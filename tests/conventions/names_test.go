@@ -180,6 +180,10 @@ func (k *known) addSettings(page string) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z0-9-]+)` \\|").FindAllStringSubmatch(page, -1) {
 		k.settings[row[1]] = true
 	}
+	_, ignored, _ := strings.Cut(page, "## Ignored settings")
+	for _, name := range regexp.MustCompile("`([a-z0-9-]+)`").FindAllStringSubmatch(ignored, -1) {
+		k.settings[name[1]] = true
+	}
 }
 
 // addTools reads the names of subcommands, where they are declared.
