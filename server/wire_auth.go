@@ -16,7 +16,7 @@ func (srv *Server) openAuth() (err error) {
 	return err
 }
 
-// CheckUsers returns the errors in the users that a configuration defines.
+// CheckUsers returns the errors in the users that a configuration defines, and in the commands that it disables.
 func CheckUsers(cfg *config.Config) error {
 	commands, tableErr := session.NewCommands()
 	keys, keysErr := atrest.ReadKeys(cfg.String("encryption-key-file"))
@@ -25,7 +25,7 @@ func CheckUsers(cfg *config.Config) error {
 	}
 	ring := &atrest.Ring{}
 	ring.Use(keys)
-	return auth.Validate(cfg, commands.Table(), ring)
+	return errors.Join(commands.Disable(cfg), auth.Validate(cfg, commands.Table(), ring))
 }
 
 // MayLook reports whether the HTTP port shows this node's statistics to a client at address from.

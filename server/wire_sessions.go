@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/info"
@@ -73,9 +74,9 @@ func (m masterConn) Break(match func(remote, local string) bool) bool {
 // idleLuaStates is how many Lua states the interpreter keeps for reuse.
 const idleLuaStates = 8
 
-func (srv *Server) openScripting() {
+func (srv *Server) openScripting(enabled *command.Table) {
 	srv.scripts = scripting.New(scripting.Options{
-		Interpreter: script.New(srv.table, Version, idleLuaStates), Config: srv.config, Engine: srv.engine,
+		Interpreter: script.New(enabled, Version, idleLuaStates), Config: srv.config, Engine: srv.engine,
 		Member: &srv.member, Started: srv.started, Clustered: srv.clustered(),
 	})
 }

@@ -13,6 +13,9 @@ func (t *Table) ReplyList(w *protocol.Writer, words [][]byte) {
 	}
 	mark, n := w.Deferred(), 0
 	for _, c := range t.all {
+		if t.Find(c.full) == nil { // see Without
+			continue
+		}
 		if wants(c) {
 			w.BulkString(c.full)
 			n++

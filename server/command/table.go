@@ -210,6 +210,15 @@ func (t *Table) With(more *Table) *Table {
 	return &both
 }
 
+// Without returns a view of the table in which the given top-level commands cannot be found by name.
+// Command IDs, All and Len stay the same.
+func (t *Table) Without(hidden []*Command) *Table {
+	view := *t
+	view.rows = slices.DeleteFunc(slices.Clone(t.rows), func(c *Command) bool { return slices.Contains(hidden, c) })
+	view.index()
+	return &view
+}
+
 // Rows are the commands of the top level, by name.
 func (t *Table) Rows() []*Command { return t.rows }
 

@@ -231,12 +231,13 @@ func (portKind) parse(words []string, e env) (*Value, error) {
 }
 
 type linesKind struct {
-	hint string
-	want int // words a line has; 0 any
+	hint  string
+	want  int                        // words a line has; 0 any
+	check func(words []string) error // nil accepts any words
 }
 
 // Lines is a directive that may stand on several lines, each kept whole.
-func Lines(hint string, want int) Kind { return linesKind{hint, want} }
+func Lines(hint string, want int) Kind { return linesKind{hint, want, nil} }
 
 func (k linesKind) Name() string    { return "lines" }
 func (k linesKind) Allowed() string { return k.hint }
@@ -250,6 +251,11 @@ func (k linesKind) parse(words []string, e env) (*Value, error) {
 func (k linesKind) add(old *Value, words []string, _ env) (*Value, error) {
 	if len(words) == 0 || k.want > 0 && len(words) != k.want {
 		return nil, errWords
+	}
+	if k.check != nil {
+		if err := k.check(words); err != nil {
+			return nil, err
+		}
 	}
 	before, _ := old.parts.([][]string)
 	lines := append(append([][]string(nil), before...), append([]string(nil), words...))

@@ -45,7 +45,7 @@ func TestRelativeIncludesWorkAsInRedisAndBesideTheFile(t *testing.T) {
 }
 
 func TestEveryRefusedLineIsReported(t *testing.T) {
-	file := write(t, "a.conf", "loadmodule a.so\nrename-command KEYS \"\"\ninclude b.conf\nrename-command DEBUG \"\"\n", "b.conf", "loadmodule b.so x\n")
+	file := write(t, "a.conf", "loadmodule a.so\nrename-command KEYS K\ninclude b.conf\nrename-command DEBUG D\n", "b.conf", "loadmodule b.so x\n")
 	report := Check([]string{file}, nil, nil)
 	for _, want := range []string{`a.conf:1: loadmodule "a.so"`, `b.conf:1: loadmodule "b.so x"`, "a.conf:2: rename-command", "a.conf:4: rename-command", "4 errors"} {
 		if !strings.Contains(report.String(), want) {

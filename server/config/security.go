@@ -1,5 +1,7 @@
 package config
 
+import "errors"
+
 func securitySettings() []Setting {
 	return []Setting{
 		{Name: "protected-mode", Kind: Bool(), Default: "yes", Common: true,
@@ -8,9 +10,8 @@ func securitySettings() []Setting {
 			Doc: "Password that clients must send with AUTH or HELLO. If empty, no password is required."},
 		{Name: "auth-fallback-user", Kind: Text("a user name, or empty for none"), Ours: true,
 			Doc: "ACL user whose password also works without a user name. If a client names no user or \"default\", and the default user does not accept its password, the node tries this user."},
-		{Name: "rename-command", Kind: Lines(`a command and its new name; the name "" disables the command`, 2), FileOnly: true, Fixed: true,
-			Doc:     "Renames or disables a command.",
-			Refused: "commands cannot be renamed; remove the line and restrict access with ACL rules, bind, requirepass or TLS"},
+		{Name: "rename-command", Kind: linesKind{`a command followed by ""`, 2, onlyDisables}, FileOnly: true, Fixed: true,
+			Doc: "Disables a command for this node's clients and scripts, which get an unknown command error. In a cluster, use the same lines on every node. Commands cannot be given another name."},
 		{Name: "user", Kind: Lines("an ACL user and its rules", 0), FileOnly: true, Fixed: true, Secret: true,
 			Doc: "Defines an ACL user with the syntax of ACL SETUSER. You cannot use both this setting and \"aclfile\"."},
 		{Name: "aclfile", Kind: Text("a path"), Fixed: true,
@@ -28,6 +29,13 @@ func securitySettings() []Setting {
 			Doc:     "Loads a Redis module.",
 			Refused: "Redis modules are C libraries and cannot be loaded; remove the line. JSON and Bloom filter commands are built in"},
 	}
+}
+
+func onlyDisables(words []string) error {
+	if words[1] != "" {
+		return selfExplanatory{errors.New(`commands cannot be renamed; disable the command with the name "", or restrict it with ACL rules`)}
+	}
+	return nil
 }
 
 type passwordKind struct{ textKind }

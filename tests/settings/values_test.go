@@ -56,7 +56,7 @@ var listedValues = map[string][]string{
 	"auth-fallback-user":                     {"alice"},
 	"cluster-secret":                         {"$SECRET"},
 	"user":                                   {"alice on nopass"},
-	"rename-command":                         {"KEYS OTHER"},
+	"rename-command":                         {`KEYS ""`},
 	"save":                                   {"3600 1", "900 1 5 100"},
 	"partitions":                             {"1", "32"},
 	"evict":                                  {"all", ""},

@@ -1,9 +1,12 @@
 package session
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 )
@@ -127,12 +130,30 @@ func (c local) body() localHandler {
 
 // Commands is the command table with the handlers of the commands that need a session.
 type Commands struct {
-	table  *command.Table
-	locals []localHandler // by command ID
+	table   *command.Table
+	enabled *command.Table
+	locals  []localHandler // by command ID
 }
 
-// Table returns the table of all commands that clients can send.
+// Table returns the table of all commands. Replication and recovery use it, so it includes disabled commands.
 func (c *Commands) Table() *command.Table { return c.table }
+
+// Enabled returns the table of the commands that clients and scripts can call.
+func (c *Commands) Enabled() *command.Table { return c.enabled }
+
+// Disable applies the rename-command lines. It rejects an unknown name, because a misspelled command would stay enabled.
+func (c *Commands) Disable(cfg *config.Config) error {
+	var disabled []*command.Command
+	for _, line := range cfg.Lines("rename-command") {
+		cmd := c.table.Lookup([]byte(line[0]))
+		if cmd == nil && !acl.IsUnsupportedCommand(line[0]) {
+			return fmt.Errorf("rename-command %q: no such command", line[0])
+		}
+		disabled = append(disabled, cmd)
+	}
+	c.enabled = c.table.Without(disabled)
+	return nil
+}
 
 // Names returns the commands' full names by ID.
 func (c *Commands) Names() []string {
@@ -161,7 +182,7 @@ func NewCommands() (*Commands, error) {
 			bodies[table.Find(c.Name+"|"+s.Name).ID()] = s.body()
 		}
 	}
-	return &Commands{table, bodies}, nil
+	return &Commands{table, table, bodies}, nil
 }
 
 // redact returns the arguments as others may see them.

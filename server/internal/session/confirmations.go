@@ -12,7 +12,7 @@ import (
 // dispatchUnconfirmed is dispatch for a session that owes confirmations. It takes only further changes of subscriptions,
 // because any other command may rely on the earlier ones.
 func (s *session) dispatchUnconfirmed(l *execContext, args [][]byte) (taken bool) {
-	cmd, err := s.srv.table.Resolve(args)
+	cmd, err := s.srv.enabled.Resolve(args)
 	if err != nil || !s.srv.locals[cmd.ID()].confirms {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 // dispatch takes one command through the checks and runs it, as they decide. False: the
 // session waits, and reads the same bytes again when it is woken.
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
-	cmd, err := s.srv.table.Resolve(args) // it exists, and has as many arguments as it takes
+	cmd, err := s.srv.enabled.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
 		if s.push.Tracker() != nil {
 			s.push.BeforeCommand(cmd)

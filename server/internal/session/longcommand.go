@@ -64,7 +64,7 @@ func (s *session) beginLong(in []byte) {
 	long := &longCommand{session: s}
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
-		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
+		long.cmd, _ = s.srv.enabled.Resolve(head) // the number of arguments is checked at the end
 		long.upload = s.srv.claims.NewUpload(head, long.cmd != nil && s.scripted(long.cmd))
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
@@ -187,7 +187,7 @@ func (s *session) dispatchLong(l *execContext, long *longCommand, args [][]byte,
 
 // rejectLong answers a command whose arguments were discarded, whatever has changed since.
 func (s *session) rejectLong(l *execContext, long *longCommand, args [][]byte) {
-	cmd, err := s.srv.table.Resolve(args)
+	cmd, err := s.srv.enabled.Resolve(args)
 	switch {
 	case err != nil:
 	case errors.Is(long.refusal, errForbidden):

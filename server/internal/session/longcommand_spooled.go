@@ -17,7 +17,7 @@ func (s *session) needsSpool(text []byte, omitted int) bool {
 		return false
 	}
 
-	in := s.incoming(request.CommandOf(s.srv.table, text), request.ProjectedSize(&s.parser, text)+int64(omitted))
+	in := s.incoming(request.CommandOf(s.srv.enabled, text), request.ProjectedSize(&s.parser, text)+int64(omitted))
 	doomed := omitted == 0 && (s.srv.claims.ForeseeRefusal(in) != nil || s.beginsForbidden(in.Cmd, text))
 	return s.srv.claims.Spools(in, doomed || s.packsDeletion(in.Cmd, in.Size))
 }

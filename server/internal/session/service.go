@@ -144,6 +144,7 @@ type Node interface {
 type Service struct {
 	// From Options.
 	table      *command.Table
+	enabled    *command.Table // table without the commands that rename-command disables
 	locals     []localHandler // by command ID
 	config     *config.Config
 	settings   *atomic.Pointer[command.Settings]
@@ -227,7 +228,7 @@ const minWorkers = 4
 // and only Charge, Changes, Throttled and SetMaxBulk may be called.
 func New(o Options) *Service {
 	srv := &Service{
-		table: o.Commands.table, locals: o.Commands.locals, config: o.Config, settings: o.Settings, ks: o.Keyspace, engine: o.Engine, auth: o.Auth,
+		table: o.Commands.table, enabled: o.Commands.enabled, locals: o.Commands.locals, config: o.Config, settings: o.Settings, ks: o.Keyspace, engine: o.Engine, auth: o.Auth,
 		member: o.Member, joining: o.Joining, pauses: o.Pauses, shutdown: o.Shutdown,
 		clock: o.Clock, logger: o.Logger, entropy: o.Entropy, node: o.Node, version: o.Version, clustered: o.Clustered, runsInline: !o.Clustered,
 	}

@@ -14,7 +14,7 @@ import (
 
 func diagnosticCommands() []local {
 	return adminRows(diagnostics.Commands(), func(s *session) diagnostics.Handler {
-		return diagnostics.NewHandler(s.srv.stats, s.srv.table, s.srv.version)
+		return diagnostics.NewHandler(s.srv.stats, s.srv.enabled, s.srv.version)
 	})
 }
 
