@@ -39,11 +39,11 @@ require (
 	pgregory.net/rapid v1.3.0
 )
 
-require github.com/hbollon/go-edlib v1.8.0 // indirect
+require github.com/hbollon/go-edlib v1.8.0
 
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
-	github.com/dustin/go-humanize v1.1.0 // indirect
+	github.com/dustin/go-humanize v1.1.0
 	github.com/fatih/color v1.13.0 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect

@@ -5,8 +5,8 @@ func observationSettings() []Setting {
 	return []Setting{
 		{Name: "loglevel", Kind: Enum("debug", "verbose", "notice", "warning", "nothing"), Default: "notice", Common: true, Local: true,
 			Doc: "Minimum severity of log messages."},
-		{Name: "log-format", Kind: Enum("auto", "text", "json"), Default: "auto", Fixed: true, Ours: true, Common: true,
-			Doc: "Log format. The value \"auto\" selects text on a terminal and JSON otherwise."},
+		{Name: "log-format", Kind: Enum("auto", "text", "json", "legacy", "logfmt"), Default: "auto", Fixed: true, Ours: true, Common: true,
+			Doc: "Log format. The value \"auto\" selects text on a terminal and JSON otherwise. Valkey's values \"legacy\" and \"logfmt\" mean \"text\"."},
 		{Name: "logfile", Kind: Text(`a path, or "" for standard output`), Fixed: true,
 			Doc: "File to append the log to. If empty, the log goes to standard output."},
 		{Name: "audit-log", Kind: Bool(), Default: "no", Ours: true,

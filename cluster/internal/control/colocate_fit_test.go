@@ -35,7 +35,7 @@ func TestMoveMustFitQuotasAndMemory(t *testing.T) {
 		"few keys, full cache":    {demand: adds(GroupDemand{Stored: mb / 2}, 89*mb)},
 		"few keys, nothing spare": {demand: adds(GroupDemand{Stored: mb / 2, Pinned: 90 * mb}, 89*mb), refusal: "Raise maxmemory"},
 		"withdrawn":               {demand: withdraws(GroupDemand{Percent: 10, Stored: 9 * mb}, 50*mb)},
-		"withdrawn, full cache":   {demand: withdraws(GroupDemand{Stored: 20 * mb}, 80*mb), refusal: "node a would receive 10.0 MiB"},
+		"withdrawn, full cache":   {demand: withdraws(GroupDemand{Stored: 20 * mb}, 80*mb), refusal: "node a would receive 10 MiB"},
 		"dropped, full cache":     {demand: withdraws(GroupDemand{Stored: 20 * mb}, 80*mb), drops: true},
 		"pinned keys are kept":    {demand: withdraws(GroupDemand{Stored: 20 * mb, Pinned: 20 * mb}, 80*mb), drops: true, refusal: "node a"},
 	} {

@@ -65,7 +65,7 @@ func (l *Load) Check() error {
 	case l.Keys > maxKeys:
 		return fmt.Errorf("--keys must be at most %d", maxKeys)
 	case l.Value < 1 || l.Value > 64<<20:
-		return errors.New("--value-size must be between 1 byte and 64 MB")
+		return errors.New("--value-size must be between 1 byte and 64 MiB")
 	case l.Reads < 0 || l.Reads > 1:
 		return errors.New("--reads must be a percentage between 0 and 100")
 	case l.Rate < 0:

@@ -52,7 +52,7 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 			out = journalWriter{out}
 		}
 		options := &slog.HandlerOptions{Level: level}
-		if format == "text" || format == "auto" && terminal {
+		if format != "json" && (format != "auto" || terminal) {
 			return slog.NewTextHandler(out, options)
 		}
 		return slog.NewJSONHandler(out, options)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 func TestDisabledCommandsAreUnknown(t *testing.T) {
@@ -32,7 +33,7 @@ func TestDisabledCommandsAreUnknown(t *testing.T) {
 			}
 		}
 	}
-	c.Expect("EXISTS k", "1")
+	c.Expect("EXISTS k", "(integer) 1")
 }
 
 func TestDisablingAMisspelledCommandIsAnError(t *testing.T) {
@@ -41,4 +42,16 @@ func TestDisablingAMisspelledCommandIsAnError(t *testing.T) {
 			t.Errorf("%s: %s", name, r)
 		}
 	}
+}
+
+func TestLoggedCommandIsReplayedAfterItIsDisabled(t *testing.T) {
+	dir := t.TempDir()
+	open := func(t *testing.T, args ...string) *client {
+		c := dial(t, start(t, append(args, "--dir", dir, "--appendonly", "yes")...))
+		servertest.Eventually(t, "the log is loaded", func() bool { return c.Info("loading") == "0" })
+		return c
+	}
+	t.Run("write", func(t *testing.T) { open(t).Expect("SET a 1", "OK", "FLUSHALL", "OK", "SET b 1", "OK") })
+	c := open(t, "--rename-command", "FLUSHALL", "", "--rename-command", "SET", "")
+	c.Expect("EXISTS a", "(integer) 0", "EXISTS b", "(integer) 1")
 }
