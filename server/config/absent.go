@@ -20,7 +20,7 @@ const absentFeatures = `
 func absentFeatureSettings() (settings []Setting) {
 	for pair := range strings.FieldsSeq(absentFeatures) {
 		name, value, _ := strings.Cut(pair, "=")
-		settings = append(settings, Setting{Name: name, Kind: Words("any value", 0, nil), Default: value, Hidden: true,
+		settings = append(settings, Setting{Name: name, Kind: Text("any value"), Default: value, Hidden: true,
 			NoEffect: "this option of Redis or Valkey is not implemented"})
 	}
 	return settings
