@@ -30,9 +30,6 @@ func ReadFile(path string) ([]byte, error) {
 	return Decode(text), err
 }
 
-// Lines returns bufio.ScanLines.
-func Lines(*bufio.Reader) bufio.SplitFunc { return bufio.ScanLines }
-
 var unsplittable = regexp.MustCompile(`\x00|\S[ \t]*\r[ \t\r]*\S`)
 
 // CheckLines returns an error if decoded text cannot be split into lines at LF. Formats with comments need

@@ -1,12 +1,10 @@
-package session_test
+package server
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 func TestDisabledCommandsAreUnknown(t *testing.T) {
@@ -38,7 +36,7 @@ func TestDisabledCommandsAreUnknown(t *testing.T) {
 
 func TestDisablingAMisspelledCommandIsAnError(t *testing.T) {
 	for name, errors := range map[string]int{"FLUSHAL": 1, "CONFIG|SET": 1, "FLUSHALL": 0, "VADD": 0} {
-		if r := config.Check([]string{"--rename-command", name, ""}, nil, nil, server.CheckUsers); len(r.Faults) != errors {
+		if r := config.Check([]string{"--rename-command", name, ""}, nil, nil, CheckUsers); len(r.Faults) != errors {
 			t.Errorf("%s: %s", name, r)
 		}
 	}
@@ -47,9 +45,11 @@ func TestDisablingAMisspelledCommandIsAnError(t *testing.T) {
 func TestLoggedCommandIsReplayedAfterItIsDisabled(t *testing.T) {
 	dir := t.TempDir()
 	open := func(t *testing.T, args ...string) *client {
-		c := dial(t, start(t, append(args, "--dir", dir, "--appendonly", "yes")...))
-		servertest.Eventually(t, "the log is loaded", func() bool { return c.Info("loading") == "0" })
-		return c
+		srv := start(t, append(args, "--dir", dir, "--appendonly", "yes")...)
+		if err := srv.Recover(); err != nil {
+			t.Fatal(err)
+		}
+		return dial(t, srv)
 	}
 	t.Run("write", func(t *testing.T) { open(t).Expect("SET a 1", "OK", "FLUSHALL", "OK", "SET b 1", "OK") })
 	c := open(t, "--rename-command", "FLUSHALL", "", "--rename-command", "SET", "")
