@@ -18,7 +18,7 @@ jobs:
         parts: [test, root chaos, long, applications, race, lint api, seeds long-untimed]
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # the linter, the API check and the upgrade tests need earlier commits
+        with: {fetch-depth: 0} # the linter, the API check and the upgrade test need earlier commits
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", check-latest: true}
       - uses: mamba-org/setup-micromamba@v2

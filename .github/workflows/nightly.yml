@@ -15,7 +15,7 @@ jobs:
         target: [fuzz, soak, differential, writerules, settings, migration, events]
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # the upgrade tests build earlier releases
+        with: {fetch-depth: 0} # the upgrade test builds the last release
       - uses: actions/setup-go@v5
         with: {go-version: "1.26", check-latest: true}
       - uses: mamba-org/setup-micromamba@v2

@@ -32,7 +32,7 @@ var foreign = []string{
 	"rdb", "replica", "functions-rdb", "pattern", "askpass", "bigkeys", "memkeys", // flags of redis-cli
 	"redis-benchmark",                             // a tool of Redis
 	"set",                                         // a flag of helm
-	"to",                                          // what --addr was called, and still may be
+	"to",                                          // a flag of migrate
 	"help",                                        // declared by cobra
 	"availability-zone", "lua-replicate-commands", // settings of Valkey, of old Redis
 	"list-max-ziplist-entries", "list-max-ziplist-value", // settings of old Redis
@@ -332,6 +332,9 @@ func TestNamesInDocumentsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, text := range pages(t) {
+		if name == "CHANGELOG.md" { // older releases and the list of removals have names that are gone
+			text, _, _ = strings.Cut(strings.Split(text, "\n## ")[1], "\n### Removed")
+		}
 		for _, fault := range k.faults(text) {
 			t.Errorf("%s: no %s", name, fault)
 		}
