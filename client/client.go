@@ -497,7 +497,7 @@ func (c *Client) Close() error {
 // timeEvery is how often the offset to the server's clock is measured anew.
 const timeEvery = 30 * time.Second
 
-// keepTime follows the server's clock, and starts the router once a cluster's upgrade allows it.
+// keepTime follows the server's clock, and starts the router once the cluster allows it.
 func (c *Client) keepTime() {
 	for sleep(c.life, timeEvery) {
 		ctx, cancel := context.WithTimeout(c.life, c.opts.timeout)

@@ -9,15 +9,3 @@ func (c *Client) Native() bool {
 	_, ok := c.link.Load().leases.(native)
 	return ok
 }
-
-// AwaitSweep waits until the scans that EndAll has started are complete.
-func (s *Sessions[T]) AwaitSweep() {
-	s.sweep.mu.Lock()
-	next := s.sweep.next
-	s.sweep.mu.Unlock()
-	if next != nil {
-		<-next.done
-	}
-	s.sweep.scanning.Lock()
-	defer s.sweep.scanning.Unlock()
-}

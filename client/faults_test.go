@@ -161,7 +161,7 @@ func expectTrue(ok bool, err error) error {
 }
 
 func (a application) sessions() *Sessions[string] {
-	return NewSessions(a.Client, "sessions", Text(), SessionPolicy{SkipScan: true})
+	return NewSessions(a.Client, "sessions", Text(), SessionPolicy{})
 }
 
 func (a application) token(user string) string {

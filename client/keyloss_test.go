@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,7 +17,7 @@ import (
 	"github.com/cachedserver/cached/client/cachetest"
 )
 
-// oldSessions reads and writes the store "session" as release 0.6.0 does.
+// oldSessions writes the store "session" in the format of release 0.6.0.
 type oldSessions struct {
 	t *testing.T
 	c *client.Client
@@ -54,16 +53,6 @@ func (o oldSessions) endAll(user string) {
 	o.write(user, `redis.call('SET', KEYS[2], now, 'EX', 86400)`)
 }
 
-func (o oldSessions) valid(token string) bool {
-	keys := o.keys(token)
-	found, err := o.c.MGet(timeout(o.t), keys...)
-	must(o.t, err)
-	head, _, _ := strings.Cut(string(found[keys[0]]), ":")
-	begun, err := strconv.ParseInt(head, 10, 64)
-	ended, noStamp := strconv.ParseInt(string(found[keys[1]]), 10, 64)
-	return err == nil && (noStamp != nil || begun > ended)
-}
-
 func signIn(t *testing.T, s *client.Sessions[basket], user string) string {
 	t.Helper()
 	token, err := s.Start(timeout(t), user, basket{})
@@ -86,8 +75,8 @@ func staysRevoked(t *testing.T, s *client.Sessions[basket], tokens ...string) {
 
 // keyLosses has a case for each type. A case prepares its keys, calls lose, and checks the results.
 var keyLosses = map[string]func(t *testing.T, c *client.Client, lose func()){
-	"EndAll without a scan": func(t *testing.T, c *client.Client, lose func()) {
-		s := baskets(c, client.SessionPolicy{SkipScan: true, Grace: time.Hour})
+	"EndAll": func(t *testing.T, c *client.Client, lose func()) {
+		s := baskets(c, client.SessionPolicy{Grace: time.Hour})
 		token := signIn(t, s, "ann")
 		must(t, s.Update(timeout(t), token, func(*basket) error { return nil }))
 		fresh, err := s.Rotate(timeout(t), token)
@@ -95,20 +84,6 @@ var keyLosses = map[string]func(t *testing.T, c *client.Client, lose func()){
 		must(t, s.EndAll(timeout(t), "ann"))
 		lose()
 		staysRevoked(t, s, token, fresh)
-	},
-	"EndAll beside 0.6.0": func(t *testing.T, c *client.Client, lose func()) {
-		s, old := baskets(c, client.SessionPolicy{}), oldSessions{t, c}
-		tokens := []string{old.start("ann"), signIn(t, s, "ann")}
-		for _, token := range tokens {
-			_, err := s.Get(timeout(t), token)
-			must(t, err)
-			equal(t, "0.6.0 accepts a session", old.valid(token), true)
-		}
-		must(t, s.EndAll(timeout(t), "ann"))
-		s.AwaitSweep()
-		lose()
-		equal(t, "0.6.0 accepts a revoked session", slices.ContainsFunc(tokens, old.valid), false)
-		staysRevoked(t, s, tokens...)
 	},
 	"EndAll by 0.6.0": func(t *testing.T, c *client.Client, lose func()) {
 		s := baskets(c, client.SessionPolicy{})
@@ -288,33 +263,33 @@ func TestFencingTokensRiseAcrossARestartWithoutData(t *testing.T) {
 	}
 }
 
-func TestEndAllDeletesOnlyTheRevokedSessionsOfItsUsers(t *testing.T) {
+func TestStoredSessionOfAnOlderReleaseIsValidUntilEndAll(t *testing.T) {
 	t.Parallel()
-	servers(t, func(t *testing.T, w world) {
-		c := w.dial(t)
-		s := client.NewSessions(c, `a[*\`, client.JSON[basket](), client.SessionPolicy{})
-		kept := []string{signIn(t, s, "bystander")}
-		var all sync.WaitGroup
-		for i := range 8 {
-			user := fmt.Sprint("user", i)
-			signIn(t, s, user)
-			all.Go(func() {
-				if err := s.EndAll(timeout(t), user); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		all.Wait()
-		kept = append(kept, signIn(t, s, "user0"))
-		s.AwaitSweep()
-		for _, token := range kept {
-			_, err := s.Get(timeout(t), token)
-			must(t, err)
-		}
-		size, err := c.Do(timeout(t), "DBSIZE")
-		must(t, err)
-		n, err := size.Int()
-		must(t, err)
-		equal(t, "keys: two sessions and nine stamps", n, 11)
-	})
+	c := cachetest.NewServer(t).Client()
+	s, token := baskets(c, client.SessionPolicy{}), oldSessions{t, c}.start("ann")
+	_, err := s.Get(timeout(t), token)
+	must(t, err)
+
+	must(t, s.EndAll(timeout(t), "ann"))
+	staysRevoked(t, s, token)
+}
+
+func TestEndAllRevokesOnlyItsUserAndSendsNoScan(t *testing.T) {
+	t.Parallel()
+	c := cachetest.NewServer(t).Client()
+	s := baskets(c, client.SessionPolicy{})
+	revoked, kept := signIn(t, s, "ann"), signIn(t, s, "bystander")
+
+	must(t, s.EndAll(timeout(t), "ann"))
+	staysRevoked(t, s, revoked)
+	_, err := s.Get(timeout(t), kept)
+	must(t, err)
+
+	reply, err := c.Do(timeout(t), "INFO", "commandstats")
+	must(t, err)
+	stats, err := reply.Text()
+	must(t, err)
+	if !strings.Contains(stats, "cmdstat_eval") || strings.Contains(stats, "cmdstat_scan") {
+		t.Errorf("want scripts and no SCAN in:\n%s", stats)
+	}
 }

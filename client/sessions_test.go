@@ -256,7 +256,7 @@ func TestMirroredSessionsOfOneUserDoNotEndEachOther(t *testing.T) {
 	var tokens [2]string
 	for i := range stores {
 		clients[i] = cachetest.NewServer(t).Client()
-		stores[i] = client.NewSessions(clients[i], "s", client.Text(), client.SessionPolicy{Mirrored: true, SkipScan: true})
+		stores[i] = client.NewSessions(clients[i], "s", client.Text(), client.SessionPolicy{Mirrored: true})
 		token, err := stores[i].Start(ctx, "ann", "")
 		must(t, err)
 		tokens[i] = token

@@ -33,6 +33,8 @@
 //     TestALogIsTrustedAsItWasWritten
 //   - two releases side by side; an older one after the upgrade:
 //     TestAClusterIsUpgradedNodeByNode
+//   - files of an older release, and a member that does not return:
+//     TestOutdatedClusterServesItsKeysOnceNoMemberIsOld
 //   - a node stops while another is away, or stops too:
 //     operations: TestLeavingWaitsForALiveMajority
 //   - all nodes are told to stop at once:

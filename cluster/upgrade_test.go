@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/internal/local"
 	"github.com/cachedserver/cached/cluster/internal/nodetest"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -50,44 +49,5 @@ func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 		if late.Metadata.IsMember() || all[0].Meta().Nodes["d"] != nil {
 			t.Error("an older node was let in")
 		}
-	})
-}
-
-func TestReplicaPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
-	checkPortAfterUpgrade(t, meta.FeatureRelease7, func(o *cluster.Options, port int) { o.ReplicaPort = port }, func(n cluster.NodeInfo) int { return n.ReplicaPort })
-}
-
-func TestTLSPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
-	checkPortAfterUpgrade(t, meta.FeatureRelease8, func(o *cluster.Options, port int) { o.TLSPort = port }, func(n cluster.NodeInfo) int { return n.TLSPort })
-}
-
-// checkPortAfterUpgrade checks that members list a port only once all of them support the protocol version.
-func checkPortAfterUpgrade(t *testing.T, version uint32, set func(*cluster.Options, int), get func(cluster.NodeInfo) int) {
-	t.Helper()
-	nodetest.Virtual(t, func(t *testing.T) {
-		all := nodetest.Trio(t, nodetest.Fast(cluster.Options{DeadAfter: time.Minute, Protocol: version - 1}))
-		ports := func(want int) func() string {
-			return func() string {
-				for _, n := range all {
-					for _, member := range n.Topology().Nodes {
-						if get(member) != want {
-							return fmt.Sprintf("%s lists the port %d for %s", n.ID(), get(member), member.ID)
-						}
-					}
-				}
-				return ""
-			}
-		}
-		for i := range all {
-			if why := ports(0)(); why != "" {
-				t.Fatalf("before node %d is upgraded: %s", i, why)
-			}
-			all[i].Close()
-			all[i].Opts.Protocol = version
-			set(&all[i].Opts, 8379)
-			all[i] = nodetest.Again(t, all[i], all[(i+1)%3])
-			nodetest.Eventually(t, 20*time.Second, all[i].ID()+" is back", nodetest.Formed(3, all...))
-		}
-		nodetest.Eventually(t, 20*time.Second, "the ports", ports(8379))
 	})
 }

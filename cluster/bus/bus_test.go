@@ -380,7 +380,7 @@ func TestOrderHoldsAcrossConnections(t *testing.T) {
 		if i%2000 == 0 { // let a connection stand again, so that calls are under way on it
 			eventually(t, "it is connected", func() bool {
 				_, err := a.Call(within(t, time.Second), "b", 99, nil)
-				return errors.Is(err, ErrUnhandled)
+				return err != nil && strings.Contains(err.Error(), "unsupported request")
 			})
 		}
 		wg.Add(1)

@@ -100,8 +100,7 @@ func (c *conn) waits() bool {
 	return len(c.pending) > 0
 }
 
-// ping asks for a sign of life, where nothing long is in its way. An older node refuses
-// the call, which is one, too: heard tells.
+// ping asks for a sign of life, where nothing long is in its way. A refusal is one, too.
 func (p *peer) ping(timeout time.Duration, done func(error)) {
 	m := message{op: opCall, class: CallRequest, kind: kindPing, lane: laneCalls, timeout: timeout,
 		waiter: asyncWaiter(func(_ []byte, err error) { done(err) })}

@@ -60,7 +60,6 @@ func (w *triangle) open(name string, incarnation uint64) {
 		w.t.Fatal(err)
 	}
 	b.SetResolver(w.net.Addr)
-	b.SetRelay(true)
 	b.Handle(kindEcho, func(r bus.Request) { r.Reply(fmt.Appendf(nil, "%s#%d %s", r.From, r.Peer.Incarnation, r.Body)) })
 	b.Handle(kindNever, func(bus.Request) {})
 	b.Handle(kindCount, func(r bus.Request) {
@@ -249,22 +248,6 @@ func TestANodeThatNobodyReachesFailsAtOnce(t *testing.T) {
 		w.net.Resume("b")
 		if took := w.works(w.node["a"], "b"); took > 2*time.Second {
 			t.Errorf("reached again after %s", took)
-		}
-	})
-}
-
-// TestNothingIsRelayedUnlessAllKnowHow: SetRelay is off in a cluster with older nodes.
-func TestNothingIsRelayedUnlessAllKnowHow(t *testing.T) {
-	inTriangle(t, func(w *triangle) {
-		w.node["a"].SetRelay(false)
-		w.net.Cut("a", "b")
-		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			if _, err := ask(w.node["a"], "b", kindEcho, ""); err == nil {
-				t.Fatal("a call arrived")
-			}
-		}
-		if w.relayed() != 0 {
-			t.Error("something was relayed")
 		}
 	})
 }

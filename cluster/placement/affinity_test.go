@@ -27,7 +27,7 @@ func newTrafficLab(t *testing.T, nodes, partitions int) *trafficLab {
 	}
 	apply(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: 3, Expect: nodes}})
 	for i := range nodes {
-		apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: fmt.Sprint("n", i), Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease6}})
+		apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: fmt.Sprint("n", i), Incarnation: 1, Lineage: 1, Version: meta.OldestProtocol}})
 	}
 	apply(Plan(l.state, &l.seen)[0].Command)
 	for _, part := range l.state.Partitions {
@@ -181,7 +181,6 @@ func TestTrafficDoesNotMoveLeadersWhileStreaming(t *testing.T) {
 
 func TestTrafficIsIgnored(t *testing.T) {
 	for name, prepare := range map[string]func(l *trafficLab, node NodeID){
-		"during an upgrade":  func(l *trafficLab, _ NodeID) { l.state.Feature = meta.FeatureRelease5 },
 		"with Sentinel":      func(l *trafficLab, _ NodeID) { l.state.Designated.Node = "n1" },
 		"at a draining node": func(l *trafficLab, node NodeID) { l.state.Nodes[node].State = meta.Draining },
 		"at a stopping node": func(l *trafficLab, node NodeID) { l.seen.Nodes[node] = Health{Alive: true} },
@@ -270,7 +269,6 @@ func TestLeasedReadsDoNotOutweighTransactions(t *testing.T) {
 func TestRandomTransactionsNearTheThresholdCauseFewTransfers(t *testing.T) {
 	for _, perSecond := range []int{64, 80, 96, 160} { // minSpanning corresponds to about 85
 		l, rnd, transfers := newTrafficLab(t, 3, 16), rand.New(rand.NewPCG(1, 1)), 0
-		l.state.Feature = meta.FeatureRelease7
 		for range 150 {
 			traffic := l.plain(30, 30, 30)
 			traffic["n0"].Seconds, traffic["n0"].Weight = 2, 64

@@ -16,9 +16,7 @@ type anchorLab struct {
 }
 
 func newAnchorLab(t *testing.T, nodes int) *anchorLab {
-	l := &anchorLab{trafficLab: newTrafficLab(t, nodes, 16), now: time.Unix(1, 0)}
-	l.state.Feature = meta.FeatureRelease8
-	return l
+	return &anchorLab{trafficLab: newTrafficLab(t, nodes, 16), now: time.Unix(1, 0)}
 }
 
 // tick makes the requests in each tick, and returns the last replies.
@@ -53,9 +51,8 @@ func TestGatheredLeadersOutlastOtherTrafficAndControllers(t *testing.T) {
 
 func TestLeadersDoNotGather(t *testing.T) {
 	for name, run := range map[string]func(*anchorLab){
-		"for one burst":     func(l *anchorLab) { l.tick(1, nil, slices.Repeat([]GatherRequest{pairRequest}, 20)...) },
-		"during an upgrade": func(l *anchorLab) { l.state.Feature = meta.FeatureRelease7; l.tick(9, nil, pairRequest) },
-		"during a backup":   func(l *anchorLab) { l.seen.Streaming = true; l.tick(9, nil, pairRequest) },
+		"for one burst":   func(l *anchorLab) { l.tick(1, nil, slices.Repeat([]GatherRequest{pairRequest}, 20)...) },
+		"during a backup": func(l *anchorLab) { l.seen.Streaming = true; l.tick(9, nil, pairRequest) },
 		"for invalid requests": func(l *anchorLab) {
 			l.tick(9, nil, GatherRequest{}, GatherRequest{Partitions: []int{-1, 2}}, GatherRequest{Partitions: []int{1, 16}})
 		},

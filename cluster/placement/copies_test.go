@@ -34,7 +34,6 @@ func TestAPartitionGoesOnFromTheMostCompleteCopy(t *testing.T) {
 	e := meta.LogEnd{Node: "e", Generation: 5, Voters: voters, Term: 3, Index: 60}
 	for _, x := range []struct {
 		name       string
-		version    uint32
 		givenUp    string
 		witnesses  []meta.LogEnd
 		leaderless time.Duration
@@ -46,12 +45,8 @@ func TestAPartitionGoesOnFromTheMostCompleteCopy(t *testing.T) {
 		{name: "nobody has spoken, however long", givenUp: "abc", leaderless: time.Hour, from: "-"},
 		{name: "all are given up", givenUp: "abcd", witnesses: []meta.LogEnd{e}, from: "e"},
 		{name: "who lives has nothing", givenUp: "abcd", witnesses: []meta.LogEnd{{Node: "e", Generation: 5}}, from: ""},
-		{name: "older nodes do not know how", version: meta.FeaturePrefixes, givenUp: "abcd", witnesses: []meta.LogEnd{e}, from: "-"},
 	} {
-		if x.version == 0 {
-			x.version = meta.FeatureRelease2
-		}
-		s := fiveOf(t, x.version)
+		s := fiveOf(t, meta.OldestProtocol)
 		for _, id := range x.givenUp {
 			s, _ = meta.Apply(s, meta.Command{Kind: meta.GiveUp, ID: string(id)})
 		}
@@ -74,8 +69,8 @@ func TestAPartitionGoesOnFromTheMostCompleteCopy(t *testing.T) {
 
 // TestAnUnreadableCopyBlocksEmptyRecreation: a partition whose only copy is damaged is not begun empty.
 func TestAnUnreadableCopyBlocksEmptyRecreation(t *testing.T) {
-	s := fiveOf(t, meta.FeatureRelease2, "a", "b", "c", "d")
-	s, err := meta.Apply(s, meta.Command{Kind: meta.Join, Node: &meta.Node{ID: "e", Incarnation: 2, Lineage: 2, Version: meta.FeatureRelease2}})
+	s := fiveOf(t, meta.OldestProtocol, "a", "b", "c", "d")
+	s, err := meta.Apply(s, meta.Command{Kind: meta.Join, Node: &meta.Node{ID: "e", Incarnation: 2, Lineage: 2, Version: meta.OldestProtocol}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,10 +26,10 @@ func TestFullStopPostponesFencingUntilDeadAfter(t *testing.T) {
 // roles on the first nodes, and their generations start at 1.
 func stateWithRoles(replicas int, roles ...meta.Role) *meta.State {
 	s := meta.New()
-	s.ClusterID, s.Replicas, s.Feature, s.Generation = "c", replicas, meta.FeatureRelease6, uint64(len(roles))
+	s.ClusterID, s.Replicas, s.Feature, s.Generation = "c", replicas, meta.OldestProtocol, uint64(len(roles))
 	s.Partitions = []*meta.Partition{{Epoch: 1}}
 	for i, id := range []NodeID{"a", "b", "c", "d"} {
-		s.Nodes[id] = &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease6}
+		s.Nodes[id] = &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.OldestProtocol}
 		if i < len(roles) {
 			s.Partitions[0].Replicas = append(s.Partitions[0].Replicas, meta.Replica{Node: id, Lineage: 1, Generation: uint64(i + 1), Role: roles[i]})
 		}

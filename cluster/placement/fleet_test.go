@@ -56,7 +56,7 @@ func (f *fleet) apply(c meta.Command) {
 func (f *fleet) start(id NodeID, zone string, memory int64) NodeID {
 	f.starts++
 	id = cmp.Or(id, fmt.Sprintf("n%03d", f.starts))
-	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: meta.FeatureRelease10}})
+	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: meta.OldestProtocol}})
 	f.seen.Nodes[id], f.seen.Memory.Room[id] = Health{Alive: true, MayLead: true}, Room{Capacity: memory, Ceiling: memory}
 	for p := range f.seen.Partitions {
 		if g := &f.seen.Partitions[p]; g.Leader == id {

@@ -23,7 +23,7 @@ func newScrambledLab(t *testing.T, rng *rand.Rand, nodes, partitions, replicas i
 	}
 	apply(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas, Expect: nodes}})
 	for range nodes {
-		apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: fmt.Sprintf("%x", rng.Uint64()), Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease6}})
+		apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: fmt.Sprintf("%x", rng.Uint64()), Incarnation: 1, Lineage: 1, Version: meta.OldestProtocol}})
 	}
 	apply(Plan(l.state, &l.seen)[0].Command)
 	for _, part := range l.state.Partitions {

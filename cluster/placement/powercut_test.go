@@ -39,7 +39,7 @@ func (o *outage) apply(c meta.Command) {
 func (o *outage) reboot(ids ...NodeID) {
 	for _, id := range ids {
 		next := o.state.Version + 1
-		o.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: next, Lineage: next, Version: meta.FeatureRelease7}})
+		o.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: next, Lineage: next, Version: meta.OldestProtocol}})
 		o.apply(meta.Command{Kind: meta.RenewLease, ID: id, Generation: next, Period: time.Second})
 		o.seen.Nodes[id], o.seen.Told[id] = Health{Alive: true, MayLead: true}, false
 		o.seen.RecoverableLogs[0] = slices.DeleteFunc(o.seen.RecoverableLogs[0], func(w meta.LogEnd) bool { return w.Node == id })

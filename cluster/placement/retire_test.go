@@ -12,7 +12,7 @@ func TestRetirement(t *testing.T) {
 	retire := meta.Command{Kind: meta.Retire, ID: "e", Generation: 1, Keep: 4}
 	drain := meta.Command{Kind: meta.Drain, ID: "e"}
 	join := func(incarnation uint64) meta.Command {
-		return meta.Command{Kind: meta.Join, Node: &meta.Node{ID: "e", Incarnation: incarnation, Lineage: 1, Version: meta.FeatureRelease6}}
+		return meta.Command{Kind: meta.Join, Node: &meta.Node{ID: "e", Incarnation: incarnation, Lineage: 1, Version: meta.OldestProtocol}}
 	}
 	for name, x := range map[string]struct {
 		commands []meta.Command
@@ -28,7 +28,7 @@ func TestRetirement(t *testing.T) {
 		"an operator's drain is kept":     {[]meta.Command{stop, retire, drain, join(2)}, meta.Draining, nil},
 		"a node with a replica must stay": {[]meta.Command{stop, retire, {Kind: meta.Depart, ID: "e", Generation: 1}}, meta.Draining, meta.ErrStale},
 	} {
-		s, err := meta.Apply(fiveOf(t, meta.FeatureRelease6), meta.Command{Kind: meta.Many, Batch: x.commands})
+		s, err := meta.Apply(fiveOf(t, meta.OldestProtocol), meta.Command{Kind: meta.Many, Batch: x.commands})
 		if got := s.Nodes["e"].State; got != x.state || !errors.Is(err, x.err) {
 			t.Errorf("%s: got %s, %v; want %s, %v", name, got, err, x.state, x.err)
 		}

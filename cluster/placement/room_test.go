@@ -25,7 +25,7 @@ func TestReplicaIsAssignedOnlyIfItFits(t *testing.T) {
 		"a node returns with less maxmemory": {Room{Capacity: 50, Ceiling: 60}, 100, true, 0},
 	} {
 		s := stateWithRoles(2, meta.Voter)
-		s.Feature, s.Generation = meta.FeatureRelease7, 2
+		s.Generation = 2
 		s.Partitions = append(s.Partitions, &meta.Partition{Epoch: 1, Replicas: []meta.Replica{{Node: "a", Lineage: 1, Generation: 2, Role: meta.Voter}}})
 		delete(s.Nodes, "d")
 		if s.Nodes["c"].Silent = true; x.complete {

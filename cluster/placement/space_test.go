@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"reflect"
 	"slices"
 	"testing"
 
@@ -44,15 +43,5 @@ func TestDrainUsesOtherZonesInsteadOfEvicting(t *testing.T) {
 	f.apply(meta.Command{Kind: meta.Drain, ID: "n003"})
 	if f.settle(); !f.waiting() {
 		t.Error("the incomplete spread is not recorded")
-	}
-}
-
-func TestPlacementIsUnchangedDuringAnUpgrade(t *testing.T) {
-	f := newFleet(t, 16, 3, "aaab", 1600)
-	f.start("", "c", 500)
-	f.state.Feature = meta.FeatureRelease8
-	pl := &planner{state: f.state, seen: &f.seen}
-	if pl.placeWithinRoom(); !reflect.DeepEqual(pl.desired, Desired(f.state)) || maxVotes(f.state) != 5 {
-		t.Error("older nodes expect another placement")
 	}
 }

@@ -33,7 +33,6 @@ func TestDecideSplit(t *testing.T) {
 		"full":                    {SplitDelayed, []func(){data, full}},
 		"full after the delay":    {SplitFull, []func(){data, full, late}},
 		"turned off on one node":  {SplitDisabled, []func(){func() { usage["c"] = Usage{Manual: true} }}},
-		"during an upgrade":       {SplitMeasuring, []func(){data, late, func() { s.Feature = meta.FeatureRelease8 }}},
 		"during a replacement":    {SplitReplacing, []func(){data, late, func() { s.Replicas, s.Nodes["a"].State = 2, meta.Draining }}},
 		"replicas were lowered":   {SplitNoSpare, []func(){func() { s, _ = meta.Apply(s, meta.Command{Kind: meta.SetReplicas, Generation: 2}) }}},
 		"four nodes in three zones": {SplitNoGain, []func(){data, full, late, func() {
@@ -47,7 +46,6 @@ func TestDecideSplit(t *testing.T) {
 		"a node is shutting down": {SplitNoSpare, []func(){func() { s.Nodes["c"].Stopped = true }}},
 	} {
 		s, _ = sealedState(t)
-		s.Feature = meta.FeatureRelease9
 		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: []Group{{Leader: "a"}}, Memory: Memory{Room: map[NodeID]Room{}, Pinned: map[int]int64{}}}
 		usage, delayOver = map[NodeID]Usage{}, false
 		for _, id := range s.NodeIDs() {
@@ -82,7 +80,7 @@ func sealedState(t *testing.T) (*meta.State, meta.Command) {
 	t.Helper()
 	setup := []meta.Command{{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: 16, Replicas: 3, Unsplit: true}}}
 	for _, id := range []NodeID{"a", "b", "c", "spare"} {
-		setup = append(setup, meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.FeatureRelease8}})
+		setup = append(setup, meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: 1, Lineage: 1, Version: meta.OldestProtocol}})
 	}
 	s, err := meta.Apply(meta.New(), meta.Command{Kind: meta.Many, Batch: append(setup,
 		meta.Command{Kind: meta.CreatePartitions, Table: [][]NodeID{{"a", "b", "c"}}}, meta.Command{Kind: meta.BeginSplit, Attempt: 1})})

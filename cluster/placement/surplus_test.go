@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // backlogFleet is a fleet whose last partition can have a backlog.
@@ -121,14 +119,6 @@ func TestEvenPartitionsKeepTheirPlacement(t *testing.T) {
 		if f.hold(40, 2*time.Hour); f.state.Surplus != nil || !reflect.DeepEqual(Current(f.state), before) {
 			t.Errorf("%d nodes: the surplus is %v", len(zones), f.state.Surplus)
 		}
-	}
-}
-
-func TestSurplusWaitsForTheUpgrade(t *testing.T) {
-	f := &backlogFleet{fleet: newFleet(t, 16, 3, "aaaaaa", 2000)}
-	f.state.Feature = meta.FeatureRelease9
-	if f.hold(1400, time.Minute); f.state.Surplus != nil {
-		t.Error("older nodes expect another placement")
 	}
 }
 

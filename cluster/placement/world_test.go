@@ -92,7 +92,7 @@ func (w *world) join(id NodeID) {
 	}
 	n := &simNode{id: id, inc: w.inc, up: true, changed: w.now, clock: true}
 	w.nodes[id] = n
-	w.must(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: meta.FeatureRelease2}})
+	w.must(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: meta.OldestProtocol}})
 }
 
 func (w *world) lives(s *simServer) bool {

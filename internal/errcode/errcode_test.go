@@ -22,7 +22,6 @@ func TestIs(t *testing.T) {
 		{protocol.Error("CLUSTERDOWN any wording" + NotJoined), NotJoined, true},
 		{protocol.Error("CLUSTERDOWN any wording" + NotJoined), "CLUSTERDOWN", true},
 		{protocol.Error("ERR cannot split: no such partition" + NotReady), NoPartition, false},
-		{protocol.Error("ERR this node is alone (standalone mode)"), Standalone, true},
 		{protocol.UnknownCommand([][]byte{[]byte("X")}), UnknownCommand, true},
 		{protocol.UnknownSubcommand("NODE", []byte("X")), UnknownSubcommand, true},
 		{protocol.WrongArity("get"), WrongArity, true},

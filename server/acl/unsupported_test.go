@@ -23,11 +23,6 @@ func TestUnsupportedNamesAreKeptAndGrantNothing(t *testing.T) {
 	if d := change.User.Rules().Check(us.table.Find("set"), words("SET k v")); !d.Denied() {
 		t.Error("SET is allowed")
 	}
-	for description, want := range map[string]string{text: "@search", "-@all (+ts.add)": "ts.add", "~+arcount +@all": "", "": ""} {
-		if got := us.UnsupportedName(description); got != want {
-			t.Errorf("UnsupportedName(%q) = %q, want %q", description, got, want)
-		}
-	}
 }
 
 func TestMisspelledUnsupportedNamesAreRejected(t *testing.T) {

@@ -16,8 +16,7 @@ const (
 	NotedPopPrefix = "~"
 )
 
-// Popped is what a session must know to put back the elements of a blocking pop. It is zero if the leader is too old
-// to report it.
+// Popped is what a session must know to put back the elements of a blocking pop.
 type Popped struct {
 	Since     int64 // ms; a flush at this time or later follows the pop
 	ExpireAt  int64 // ms; of the key, or 0

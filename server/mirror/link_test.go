@@ -2,14 +2,17 @@ package mirror
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
@@ -73,16 +76,32 @@ func answer(target net.Conn, replies ...string) <-chan []string {
 	return done
 }
 
-func TestARefusedValueIsDroppedOnATargetOfAnOlderRelease(t *testing.T) {
+func TestARefusedValueIsDroppedOnTheTarget(t *testing.T) {
 	m, l, target := newTestLink(t)
-	commands := answer(target, "-"+string(protocol.ErrOOM), "-ERR wrong number of arguments for 'mirror|drop' command", ":1")
+	commands := answer(target, "-"+string(protocol.ErrOOM), ":1")
 	l.apply(&m.parts[0], change{key: "k"}, &keyValue{mark: store.Mark{Writer: 5, Stamp: 100}, payload: []byte("v")})
 	if err := l.exchange(m); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{" MIRROR APPLY k 5 7 100 0 v", " MIRROR DROP k 5 100 7", " MIRROR DROP k 5 99"}
+	want := []string{" MIRROR APPLY k 5 7 100 0 v", " MIRROR DROP k 5 100 7"}
 	if got := <-commands; !slices.Equal(got, want) || m.parts[0].refused.count() != 1 {
 		t.Errorf("sent %q with %d refused keys, want %q with 1", got, m.parts[0].refused.count(), want)
+	}
+}
+
+func TestHelloRefusesATargetBeforeThePreviousRelease(t *testing.T) {
+	const identity = "\r\n+7\r\n+9\r\n:1000"
+	for reply, refused := range map[string]bool{
+		"*3" + identity: true, // without a protocol version
+		fmt.Sprintf("*4%s\r\n:%d", identity, meta.OldestProtocol-1): true,
+		fmt.Sprintf("*4%s\r\n:%d", identity, meta.OldestProtocol):   false,
+	} {
+		m, l, target := newTestLink(t)
+		answer(target, reply)
+		err := l.hello(m)
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "upgrade all of its nodes to "+meta.OldestRelease) {
+			t.Errorf("%q: got %v, want a refusal: %t", reply, err, refused)
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func TestNewLeaderOfAReceivingPartitionSendsAllKeysAfterAMove(t *testing.T) {
 		{15, life, 0, true}, {15, peerOf(life, 1), 0, true}, {15, peerOf(life, 2), 0, false}, {0, life, 0, false}, {0, peerOf(life+1, 2), 0, true},
 		{0, life, 1, true}, {0, peerOf(life, 1), 1, false}, {0, peerOf(life, 1), 2, true}, {0, peerOf(life, 2), 2, false},
 	} {
-		s := marks.MirrorState{Term: 1, Known: true, Rules: 2, Released: c.released, Time: 5, Cursor: marks.Cursor{Time: 5, Peer: c.peer}}
+		s := marks.MirrorState{Term: 1, Known: true, Current: true, Rules: 2, Released: c.released, Time: 5, Cursor: marks.Cursor{Time: 5, Peer: c.peer}}
 		m := New(Options{Target: Target{Names: true}, Keyspace: ks, Source: fixedState{state: s}})
 		pt := &m.parts[c.partition]
 		m.begin(pt, s, life)

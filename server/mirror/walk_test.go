@@ -46,7 +46,7 @@ func TestChangeAnnouncedJustBeforeAReconnectIsSent(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { ks.Close() })
-		state := marks.MirrorState{Term: 1, Known: true, Changes: confirmed, Time: 5,
+		state := marks.MirrorState{Term: 1, Known: true, Current: true, Changes: confirmed, Time: 5,
 			Cursor: marks.Cursor{Order: confirmed, Time: 5, Peer: peerOf(life, 0)}}
 		m := New(Options{Target: Target{Names: true, Prefixes: []string{"s:"}}, Keyspace: ks, Source: readable{fixedState{state: state}}})
 

@@ -44,7 +44,7 @@ type node struct {
 	copied int // bytes that steps replied
 
 	makeRoom  func(valueBytes int64)
-	transfers *transfer.Set // nil in a cluster with nodes of the last release
+	transfers *transfer.Set // may be nil
 	oneLeader bool          // ~STORE is available
 
 	mostCharged int64

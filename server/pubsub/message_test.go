@@ -5,13 +5,9 @@ import "testing"
 func TestKeyEventsAreFilteredByOrigin(t *testing.T) {
 	for _, kind := range []Kind{Channels, Patterns} {
 		receiver, _ := hub(nil)
-		var wire []byte
 		sender, _ := hub(func(b []byte) {
-			wire = b
 			receiver.Receive("peer", b)
 		})
-		upgraded := true
-		sender.o.CanMarkEvents = func() bool { return upgraded }
 		all, local, peer := &ear{proto: 2}, &ear{proto: 2}, &ear{proto: 2}
 		for client, accepts := range map[*ear]func(string) bool{
 			all:   nil,
@@ -31,10 +27,5 @@ func TestKeyEventsAreFilteredByOrigin(t *testing.T) {
 		expect(t, "remote event", received(), []int{1, 0, 1})
 		sender.Publish(Message{Channel: channel, Payload: key})
 		expect(t, "PUBLISH", received(), []int{1, 1, 1})
-
-		upgraded = false
-		sender.Announce(channel, key)
-		expect(t, "event during an upgrade", received(), []int{1, 1, 1})
-		expect(t, "type byte, which older nodes read as a sharded flag", wire[0], 0)
 	}
 }

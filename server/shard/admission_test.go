@@ -179,18 +179,15 @@ func TestOneQueueCanUseItsWholeQuota(t *testing.T) {
 	})
 }
 
-func TestFullClusterEvictsDuringARollingUpgrade(t *testing.T) {
+func TestFullClusterEvictsOnlyWhatItMust(t *testing.T) {
 	withFullCluster(t, "allkeys-lru", func(t *testing.T, f *fake) {
-		for _, old := range []bool{true, false} {
-			f.old.Store(old)
-			time.Sleep(time.Second)
-			if refused := f.write(fmt.Sprint(old), fullMemory/2); refused > 0 {
-				t.Errorf("old format %v: %d writes were refused", old, refused)
-			}
-			f.checkWithinMaxMemory(t)
-			if held := f.nodes[0].ks.Dataset(); held < fullMemory*9/10 {
-				t.Errorf("old format %v: only %d bytes are left", old, held)
-			}
+		time.Sleep(time.Second)
+		if refused := f.write("new", fullMemory/2); refused > 0 {
+			t.Errorf("%d writes were refused", refused)
+		}
+		f.checkWithinMaxMemory(t)
+		if held := f.nodes[0].ks.Dataset(); held < fullMemory*9/10 {
+			t.Errorf("only %d bytes are left", held)
 		}
 	})
 }

@@ -47,10 +47,6 @@ func TestOnlyTransactionsThatEveryReplicaCanRunAreAtomicBatches(t *testing.T) {
 			}
 		}
 	}
-	f.old.Store(true)
-	if got := f.client(0).atomically("SET {a}1 x"); got != notAtomic {
-		t.Errorf("beside nodes of an older release: %s", got)
-	}
 }
 
 func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {

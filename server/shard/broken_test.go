@@ -17,7 +17,7 @@ func TestABrokenTransactionIsBrokenWhenAskedAgain(t *testing.T) {
 	for name, breakGuard := range map[string]func(*fake){
 		"by a write":        func(f *fake) { f.client(0).do("SET n 2") },
 		"by another leader": func(f *fake) { f.move(0, 1); f.client(1).do("SET n 2"); f.move(0, 0) },
-		"by its loss":       func(f *fake) { f.nodes[0].engine.DropGuards(0) },
+		"after its loss":    func(f *fake) { f.nodes[0].engine.DropGuards(0); f.client(0).do("SET n 2") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			suite.Virtual(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -24,7 +23,6 @@ func (l *turnLog) RequestReplyTurn(bytes int64, wake func(bool)) {
 func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
-		f.feature.Store(meta.FeatureRelease8)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)
 		}
@@ -47,7 +45,6 @@ func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
-		f.feature.Store(meta.FeatureRelease8)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)
 		}
@@ -74,7 +71,6 @@ func TestWriteThatMayBeLoggedRunsOnceWithoutATurn(t *testing.T) {
 	for _, pop := range [][]string{{"LPOP", "l"}, {"BLPOP", "l", "0"}} {
 		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
-			f.feature.Store(meta.FeatureRelease8)
 			for _, n := range f.nodes {
 				n.ks.SetMaxMemory(64 << 20)
 			}
@@ -107,7 +103,6 @@ func (q turnQueue) RequestReplyTurn(_ int64, wake func(bool)) { q <- wake }
 func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
-		f.feature.Store(meta.FeatureRelease8)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -129,7 +128,6 @@ func TestAnExpiryIsPublishedOnceAcrossAHandover(t *testing.T) {
 	for first := range 3 {
 		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, time.Millisecond, 0)
-			f.feature.Store(meta.FeatureRelease8)
 			c := f.client(0)
 			for _, line := range []string{"SET before v PX 5", "HSETEX hash PX 5 FIELDS 1 f v", "SET after v PX 500"} {
 				f.expiryEvents.Store(strings.Fields(line)[1], new(atomic.Int32))
@@ -147,23 +145,4 @@ func TestAnExpiryIsPublishedOnceAcrossAHandover(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A node of release 0.4.0 publishes only what it deletes while it leads, so its peers must follow the same rule.
-func TestTheCurrentLeaderPublishesAnExpiryDuringAnUpgrade(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
-		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
-		f.feature.Store(meta.FeatureRelease7)
-		f.expiryEvents.Store("k", new(atomic.Int32))
-		f.client(0).do("SET k v PX 5")
-		time.Sleep(10 * time.Millisecond)
-		f.client(0).do("SET other v")
-		f.move(0, 1)
-		time.Sleep(time.Second)
-		for i, n := range f.nodes {
-			if got := n.published.Load(); (got == 1) != (i == 1) {
-				t.Errorf("node %d has published %d events", i, got)
-			}
-		}
-	})
 }

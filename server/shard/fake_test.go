@@ -50,7 +50,6 @@ type fake struct {
 	quit       context.CancelFunc
 	feature    atomic.Uint32 // if not 0, the feature level of the cluster
 	recovering atomic.Bool
-	old        atomic.Bool                                                               // a member knows the first release only
 	lag        atomic.Int64                                                              // forwarded batches take this long to arrive
 	ahead      atomic.Bool                                                               // transactions tell their calls before
 	busy       atomic.Int64                                                              // how long a transaction may take before others are refused

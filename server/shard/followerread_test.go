@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -19,15 +20,7 @@ func (n *node) Epoch(p int) uint64   { return 1 }
 
 func (n *node) Recovering() bool { return n.fake.recovering.Load() }
 
-func (n *node) Feature() uint32 {
-	if level := n.fake.feature.Load(); level != 0 {
-		return level
-	}
-	if n.fake.old.Load() {
-		return meta.FeaturePrefixes
-	}
-	return meta.FeatureRelease6
-}
+func (n *node) Feature() uint32 { return cmp.Or(n.fake.feature.Load(), meta.OldestProtocol) }
 
 var epoch = time.Now().Add(-time.Hour)
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/engine"
 )
 
 // keyOf is a key of partition p.
@@ -64,23 +63,19 @@ func TestCallsToAHungLeaderGoToTheNext(t *testing.T) {
 	}
 }
 
-// TestUnrepeatableCallsToAHungLeaderAreUnknown: a leader hangs when it has done what it was asked, and
-// not yet said so. Those who lead next know what they have replied, if it was short.
-func TestUnrepeatableCallsToAHungLeaderAreUnknown(t *testing.T) {
+// TestNextLeaderRepliesToTheUnrepeatableCallsOfAHungLeader: a leader hangs when it has done what it was asked, and
+// not yet said so. Those who lead next know what it has replied.
+func TestNextLeaderRepliesToTheUnrepeatableCallsOfAHungLeader(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
-		f.old.Store(true) // leaders of the first release do not know what became of a transaction with a guard
 		key := keyOf(1)
 		f.client(0).do("SET", "{"+key+"}long", strings.Repeat("x", 2000))
 		f.nodes[1].mute.Store(true)
 		began := time.Now()
 		var all sync.WaitGroup
 		var incr, long string
-		tx := engine.Batch{DB: f.nodes[0].ks.View(), Keys: [][]byte{[]byte(key)}, Guards: []engine.Guard{{Key: []byte(key)}},
-			Out: new(protocol.Writer), Encode: func() []byte { return []byte("what") }}
 		all.Go(func() { incr = f.client(0).do("INCR " + key) })
 		all.Go(func() { long = f.client(0).do("GETDEL {" + key + "}long") })
-		all.Go(func() { f.nodes[0].log.Transact(&tx) })
 		time.Sleep(time.Second)
 		f.move(1, 2)
 		all.Wait()
@@ -90,11 +85,8 @@ func TestUnrepeatableCallsToAHungLeaderAreUnknown(t *testing.T) {
 		if incr != ":1" {
 			t.Errorf("INCR: %q", incr)
 		}
-		if !strings.HasPrefix(long, "-UNKNOWNOUTCOME") {
-			t.Errorf("GETDEL with a long reply: %q", long)
-		}
-		if tx.Err == nil || !strings.HasPrefix(tx.Err.Error(), "UNKNOWNOUTCOME") {
-			t.Errorf("a transaction with a guard: %v", tx.Err)
+		if long != "$2000 "+strings.Repeat("x", 2000) {
+			t.Errorf("GETDEL with a long reply: %.60q", long)
 		}
 	})
 }

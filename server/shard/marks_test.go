@@ -8,18 +8,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/shard/marks"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
 var markedPartition = layout.New(parts).Of([]byte("{k}"))
 
-// newMirroredFake returns a cluster of a feature level that mirrors the keys {k}*, once setup has run.
-func newMirroredFake(t *testing.T, feature uint32, setup ...string) *fake {
+// newMirroredFake returns a cluster that mirrors the keys {k}*, once setup has run.
+func newMirroredFake(t *testing.T, setup ...string) *fake {
 	f := newFake(t, 3, 0)
-	f.feature.Store(feature)
 	for _, line := range setup {
 		f.client(0).do(line)
 	}
@@ -52,26 +51,32 @@ func (n *node) marks() (list []string) {
 	return list
 }
 
-// Replicas of the previous release mark the keys that a command names, so all replicas must until they are gone.
+// Stored entries of version 2 mark the keys that a command names, and later ones the keys that it changes.
 func TestMarksFollowTheEntryVersion(t *testing.T) {
-	for feature, want := range map[uint32][]string{
-		meta.FeatureRelease5: {"0{k}empty+", "0{k}list", "0{k}old", "0{k}to+"},
-		meta.FeatureRelease6: {"0{k}absent+", "0{k}list", "0{k}old+", "1{k}to"},
+	for version, want := range map[uint8][]string{
+		2: {"0{k}empty+", "0{k}list", "0{k}old", "0{k}to+"},
+		3: {"0{k}absent+", "0{k}list", "0{k}old+", "1{k}to"},
 	} {
-		f := newMirroredFake(t, feature, "SET {k}old x", "RPUSH {k}list a b c")
+		f := newMirroredFake(t, "SET {k}old x", "RPUSH {k}list a b c")
+		b := wire.Batch{Origin: 1, Seq: 1, Flags: wire.FlagWrites | wire.FlagMemory}
 		for _, line := range []string{"DEL {k}absent", "LMPOP 2 {k}empty {k}list LEFT", "COPY {k}list {k}to DB 1", "EXPIRE {k}old 1000"} {
-			f.client(0).do(line)
+			b.Add(bytes.Fields([]byte(line)))
 		}
+		e := wire.Entry{Version: version, Kind: wire.KindBatches, Now: time.Now().UnixMilli()}
+		f.leader(markedPartition).Propose(markedPartition, b.Append(e.AppendHead(nil)), func(error) {})
+		f.client(0).do("SET x{k} v") // is applied after that entry
+		f.settle()
+
 		for _, n := range f.nodes {
 			if got := n.marks(); !slices.Equal(got, want) {
-				t.Errorf("feature level %d, node %s: marks %v, want %v", feature, n.id, got, want)
+				t.Errorf("version %d, node %s: marks %v, want %v", version, n.id, got, want)
 			}
 		}
 	}
 }
 
 func TestSnapshotsKeepFlushedDatabases(t *testing.T) {
-	f := newMirroredFake(t, meta.FeatureRelease6)
+	f := newMirroredFake(t)
 	f.client(0).do("FLUSHDB")
 	sn, err := f.leader(markedPartition).log.Snapshot(markedPartition)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/marks"
@@ -84,22 +83,19 @@ func TestScriptsDoNotKeepReadLeasesFromStarting(t *testing.T) {
 }
 
 func TestOnlyPartitionTakesAThousandWritesOfANodeAtOnce(t *testing.T) {
-	for _, feature := range []uint32{meta.FeatureRelease7, meta.FeatureRelease8} {
-		afar(t, func(t *testing.T, f *fake, leader *node) {
-			f.feature.Store(feature)
-			leader.beginSlow()
-			var all sync.WaitGroup
-			for range 1000 {
-				all.Go(func() { f.client(1).do("INCR n") })
-			}
-			synctest.Wait()
-			sent, _ := f.nodes[1].log.Forwarded()
-			if all.Wait(); (sent == 1000) != (feature == meta.FeatureRelease8) {
-				t.Errorf("protocol %d: %d writes were in flight", feature, sent)
-			}
-			f.allHave(t, "n", "$4 1000")
-		})
-	}
+	afar(t, func(t *testing.T, f *fake, leader *node) {
+		leader.beginSlow()
+		var all sync.WaitGroup
+		for range 1000 {
+			all.Go(func() { f.client(1).do("INCR n") })
+		}
+		synctest.Wait()
+		sent, _ := f.nodes[1].log.Forwarded()
+		if all.Wait(); sent != 1000 {
+			t.Errorf("%d writes were in flight", sent)
+		}
+		f.allHave(t, "n", "$4 1000")
+	})
 }
 
 func TestEvictionOvertakesQueuedScriptsAndTheirEntriesStaySmall(t *testing.T) {
@@ -136,27 +132,24 @@ func numbered(format string, n int) string {
 
 func TestOnlyPartitionKeepsMoreTombstones(t *testing.T) {
 	long := strings.Repeat("k", 128<<10) // counts as 1,025 tombstones
-	for _, feature := range []uint32{meta.FeatureRelease7, meta.FeatureRelease8} {
-		afar(t, func(t *testing.T, f *fake, leader *node) {
-			f.feature.Store(feature)
-			leader.log.SetMirrors([]marks.Mirror{{Name: "m", Version: 1, Prefixes: []string{"k"}}})
-			time.Sleep(time.Second)
-			sn, err := leader.log.Snapshot(0)
-			shardtest.Equal(t, err, nil)
-			var b bytes.Buffer
-			_, err = sn.WriteTo(&b)
-			sn.Close()
-			shardtest.Equal(t, err, nil)
-			shardtest.Equal(t, f.nodes[1].log.Restore(0, &b), nil)
-			for i := range 70 {
-				f.client(0).do("DEL", fmt.Sprint(long, i))
+	afar(t, func(t *testing.T, f *fake, leader *node) {
+		leader.log.SetMirrors([]marks.Mirror{{Name: "m", Version: 1, Prefixes: []string{"k"}}})
+		time.Sleep(time.Second)
+		sn, err := leader.log.Snapshot(0)
+		shardtest.Equal(t, err, nil)
+		var b bytes.Buffer
+		_, err = sn.WriteTo(&b)
+		sn.Close()
+		shardtest.Equal(t, err, nil)
+		shardtest.Equal(t, f.nodes[1].log.Restore(0, &b), nil)
+		for i := range 70 {
+			f.client(0).do("DEL", fmt.Sprint(long, i))
+		}
+		f.settle()
+		for _, n := range f.nodes {
+			if kept := len(n.marks()); kept != 70 {
+				t.Errorf("%s keeps %d tombstones", n.id, kept)
 			}
-			f.settle()
-			for _, n := range f.nodes {
-				if kept := len(n.marks()); (kept == 70) != (feature == meta.FeatureRelease8) {
-					t.Errorf("protocol %d: %s keeps %d tombstones", feature, n.id, kept)
-				}
-			}
-		})
-	}
+		}
+	})
 }

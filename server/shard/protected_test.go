@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -15,7 +14,6 @@ import (
 func TestProtectedWritesDoNotWaitForAStalledSnapshot(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 200*time.Microsecond, 0)
-		f.feature.Store(meta.FeatureRelease11)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(2 * fullMemory)
 		}

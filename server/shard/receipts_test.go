@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
@@ -25,7 +24,6 @@ const receiptMemory = 128 << 20
 func withReceipts(t *testing.T, test func(*testing.T, *fake)) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
-		f.feature.Store(meta.FeatureRelease9)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(receiptMemory)
 		}

@@ -52,7 +52,6 @@ func TestALeaseSurvivesTheLossOfItsReply(t *testing.T) {
 	}
 }
 
-// Followers do not build a long reply, and must not answer a retry with the part that they have.
 func TestARetryNeverGetsAnIncompleteReply(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
@@ -69,8 +68,8 @@ func TestARetryNeverGetsAnIncompleteReply(t *testing.T) {
 		go func() { reply <- f.client(2).do("LPOP l 2") }()
 		time.Sleep(100 * time.Millisecond)
 		f.move(0, 1)
-		if got := <-reply; !strings.HasPrefix(got, "-") {
-			t.Errorf("the retry returned %.60s, want an error", got)
+		if got := <-reply; got != "*2 $1 b $300000 "+long {
+			t.Errorf("the retry returned %.60s, want the complete reply", got)
 		}
 		if got := f.client(1).do("LRANGE l 0 -1"); got != "*1 $1 c" {
 			t.Errorf("the new leader has %.60s", got)

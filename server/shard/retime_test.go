@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -20,6 +19,7 @@ const day = 24 * time.Hour
 // stepClocks puts all wall clocks ahead of the true time, and returns when the nodes have stepped.
 func (f *fake) stepClocks(ahead time.Duration) {
 	f.wall.Store(int64(ahead))
+	time.Sleep(time.Microsecond) // so that no tick runs between the step and the caller's next action
 	for settled := false; !settled; {
 		time.Sleep(time.Second)
 		for _, n := range f.nodes {
@@ -29,10 +29,15 @@ func (f *fake) stepClocks(ahead time.Duration) {
 	}
 }
 
-// newTimed returns a cluster with checked clocks at a feature level, and a key of each partition.
-func newTimed(t *testing.T, feature uint32) (*fake, []string) {
+// hearOf gives a clock the time of a peer. While the two differ, the node logs no retime entry.
+func hearOf(c *clock.Clock, at time.Time) {
+	c.Observe("peer", time.Now(), clock.Reading{Wall: c.Now(), Time: at})
+	c.Update(clock.Alone)
+}
+
+// newTimed returns a cluster with checked clocks, and a key of each partition.
+func newTimed(t *testing.T) (*fake, []string) {
 	f, keys := newOneLeader(t)
-	f.feature.Store(feature)
 	f.stepClocks(0)
 	return f, keys
 }
@@ -64,9 +69,9 @@ func checkExpiry(t *testing.T, f *fake, key string) {
 	expectNear(t, c, "TTL "+key, -2)
 }
 
-func TestAPartitionInTheFutureIsRepairedAfterTheUpgrade(t *testing.T) {
+func TestAPartitionInTheFutureIsRepairedOnceClocksAreChecked(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		f, keys := newTimed(t, meta.FeatureRelease6)
+		f, keys := newOneLeader(t)
 		c, tag := f.client(0), "{"+keys[0]+"}"
 		c.do("SET", tag+"expired", "v", "EX", "3600")
 		f.pushIntoFuture(0, day)
@@ -77,11 +82,11 @@ func TestAPartitionInTheFutureIsRepairedAfterTheUpgrade(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, n := range f.nodes {
 			if got := n.log.TimeAhead(0); got < day-time.Minute {
-				t.Errorf("before the upgrade, node %s reports that the partition is ahead by %s", n.id, got)
+				t.Errorf("with unchecked clocks, node %s reports that the partition is ahead by %s", n.id, got)
 			}
 		}
 
-		f.feature.Store(meta.FeatureRelease7)
+		f.stepClocks(0)
 		time.Sleep(time.Second)
 		for leader, n := range f.nodes {
 			f.move(0, leader)
@@ -100,7 +105,7 @@ func TestAPartitionInTheFutureIsRepairedAfterTheUpgrade(t *testing.T) {
 
 func TestTransactionsDoNotSpreadAFutureTime(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		f, keys := newTimed(t, meta.FeatureRelease6)
+		f, keys := newOneLeader(t)
 		f.client(0).do("SET", keys[1], "v", "EX", "1800")
 		f.pushIntoFuture(0, day)
 		if got := f.exec(0, "SET "+keys[0]+" v", "APPEND "+keys[1]+" v"); got != "*2 +OK :2" {
@@ -114,7 +119,7 @@ func TestTransactionsDoNotSpreadAFutureTime(t *testing.T) {
 
 func TestKeysKeepTheirTTLsWhileClocksStepBackAndReturn(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		f, keys := newTimed(t, meta.FeatureRelease7)
+		f, keys := newTimed(t)
 		var stop atomic.Bool
 		var load sync.WaitGroup
 		for i, key := range keys[:3] {
@@ -158,7 +163,7 @@ func TestKeysKeepTheirTTLsWhileClocksStepBackAndReturn(t *testing.T) {
 
 func TestBlockedCallsTimeOutAcrossABackwardStep(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		f, keys := newTimed(t, meta.FeatureRelease7)
+		f, keys := newTimed(t)
 		var step sync.WaitGroup
 		step.Go(func() { f.stepClocks(-time.Hour) })
 		began := time.Now()
@@ -172,13 +177,13 @@ func TestBlockedCallsTimeOutAcrossABackwardStep(t *testing.T) {
 
 func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
-		f, keys := newTimed(t, meta.FeatureRelease7)
+		f, keys := newTimed(t)
 		f.client(0).do("SET", keys[0], "v", "EX", "1800")
-		time.Sleep(10 * time.Minute)          // the last entry is older than the step is large
-		f.feature.Store(meta.FeatureRelease6) // so the first leader logs no retime entry
+		time.Sleep(10 * time.Minute) // the last entry is older than the step is large
 		f.stepClocks(-5 * time.Minute)
+		hearOf(f.nodes[0].clock, time.Now()) // so the first leader logs no retime entry
+		time.Sleep(200 * time.Millisecond)
 		f.move(0, 1)
-		f.feature.Store(meta.FeatureRelease7)
 		time.Sleep(time.Second)
 		expectNear(t, f.client(1), "TTL "+keys[0], 1200)
 	})
@@ -187,20 +192,14 @@ func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) 
 func TestRenameKeepsTheTTLWhileOnlyOnePartitionIsRetimed(t *testing.T) {
 	for _, c := range []struct{ late, from, to int }{{0, 0, 1}, {0, 1, 0}, {1, 0, 1}, {1, 1, 0}} {
 		suite.Virtual(t, func(t *testing.T) {
-			f, keys := newTimed(t, meta.FeatureRelease7)
+			f, keys := newTimed(t)
 			f.move(1, 1)
 			f.client(0).do("SET", keys[c.from], "v", "EX", "600")
-			f.feature.Store(meta.FeatureRelease6)
 			f.stepClocks(-time.Hour)
 			late := f.nodes[c.late].clock
-			hearOf := func(at time.Time) {
-				late.Observe("peer", time.Now(), clock.Reading{Wall: late.Now(), Time: at})
-				late.Update(clock.Alone)
-			}
-			hearOf(time.Now()) // a reading from before the step delays this node's retime entries
-			f.feature.Store(meta.FeatureRelease7)
+			hearOf(late, time.Now()) // a reading from before the step delays this node's retime entries
 			time.Sleep(200 * time.Millisecond)
-			time.AfterFunc(100*time.Millisecond, func() { hearOf(late.Now()) })
+			time.AfterFunc(100*time.Millisecond, func() { hearOf(late, late.Now()) })
 			if got := f.exec(0, "RENAME "+keys[c.from]+" "+keys[c.to]); got != "*1 +OK" {
 				t.Errorf("%+v: RENAME returned %s", c, got)
 			}

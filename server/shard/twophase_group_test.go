@@ -57,9 +57,13 @@ func TestTransactionsTogetherCountOnce(t *testing.T) {
 func loseTogether(t *testing.T, step, fault string) {
 	f := newFakeOf(t, 3, 4, time.Millisecond, 0).servesExec()
 	f.ahead.Store(true)
+	nth := int32(4) // some run alone at first
+	if step == "prepare" {
+		nth = 1 // a separate message is rare, because most partitions prepare when they join
+	}
 	var seen atomic.Int32
 	strike := func(at string) bool {
-		if at != step || seen.Add(1) != 4 { // some run alone at first
+		if at != step || seen.Add(1) != nth {
 			return true
 		}
 		switch fault {
@@ -79,7 +83,7 @@ func loseTogether(t *testing.T, step, fault string) {
 	if done := increase(t, f, keysAmong(4, 4), clients, each); done != clients*each {
 		t.Errorf("%d transactions of %d were done", done, clients*each)
 	}
-	if seen.Load() < 4 {
+	if seen.Load() < nth {
 		t.Errorf("there were %d such steps", seen.Load())
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -36,9 +35,6 @@ func TestRenamedValueIsValidUntilTheNextInvalidation(t *testing.T) {
 				}
 			}
 			c.do("INVALIDATETAG tag")
-			rename("other")
-			expect("with older members", ":0")
-			f.feature.Store(meta.FeatureRelease8)
 			rename("other")
 			expect("after an earlier invalidation", ":1")
 			c.do("INVALIDATETAG tag")

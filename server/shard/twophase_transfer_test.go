@@ -3,14 +3,12 @@ package shard_test
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -108,7 +106,6 @@ func newTransferFake(t *testing.T) *transferFake {
 	for _, n := range f.nodes {
 		n.log.SetLargestWrite(transferWrite)
 	}
-	f.feature.Store(meta.FeatureRelease7)
 	keys := keysAmong(2, 2)
 	f.src, f.dst = keys[0], keys[1]
 	ks, err := store.Open(store.Options{Stripes: 16})
@@ -459,18 +456,6 @@ func TestATransferredStringKeepsItsTags(t *testing.T) {
 		c.do("INVALIDATETAG tag")
 		if got := c.do("EXISTS", f.dst); got != ":0" {
 			t.Errorf("EXISTS after the invalidation: %s", got)
-		}
-	})
-}
-
-func TestTransfersWaitForAllMembers(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
-		f := newTransferFake(t)
-		f.feature.Store(meta.FeatureRelease6)
-		f.build(f.src, largeKinds["list"])
-		f.atPiece(1, func() { t.Error("a piece was logged") })
-		if got := f.exec(0, "RENAME "+f.src+" "+f.dst); !slices.Contains(strings.Fields(got), "-ERR") {
-			t.Errorf("RENAME replied %s", got)
 		}
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
@@ -83,7 +82,6 @@ func TestReadOnlyTransactionLogsNothingWhileFollowersRead(t *testing.T) {
 // newFakeWithLeases returns a cluster in which one partition has read leases, and keys of partitions 0 to 2.
 func newFakeWithLeases(t *testing.T, leased int, oneLeader, planned bool) (*fake, []string) {
 	f := newFakeOf(t, 3, 4, time.Millisecond, 0).servesExec()
-	f.feature.Store(meta.FeatureRelease7)
 	f.ahead.Store(planned)
 	f.leased[leased].Store(true)
 	if oneLeader {

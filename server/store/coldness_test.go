@@ -47,13 +47,3 @@ func TestChooseVictimsStopsAtHotKeys(t *testing.T) {
 		}
 	}
 }
-
-func TestRankByTurnoverReportsTheOldestAddition(t *testing.T) {
-	for _, policy := range []string{"allkeys-adaptive", "allkeys-wtinylfu", "allkeys-gdsf"} {
-		ks, p := withOneColdKey(t, policy)
-		ks.RankByTurnover(true)
-		if got := ^ks.Coldness(p, "") / ticksPerMs; got != rankStart {
-			t.Errorf("%s reports the time %d, want %d", policy, got, uint64(rankStart))
-		}
-	}
-}

@@ -3,7 +3,6 @@ package applications
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,28 +57,16 @@ func startSite(t *testing.T, megabytes int) *site {
 func (s *site) startCluster(megabytes int) {
 	t, binary := s.t, peer.Binary(s.t)
 	hosts := []string{s.network.Host(0), s.network.Host(1), s.network.Host(2)}
-	initArgs := []string{"init", s.dir, "--hosts", strings.Join(hosts, ","), "--names", s.network.Host(balancerHost)}
+	initArgs := []string{"init", s.dir, "--hosts", strings.Join(hosts, ","), "--names", s.network.Host(balancerHost), "--evict", "cache:"}
 	// If leaders followed the traffic, the clients' node would not remain a follower.
 	flags := []string{"--maxmemory", fmt.Sprint(megabytes, "mb"), "--leaders-follow-traffic", "no",
 		"--http-tls", "no", "--http-auth", "no", "--protected-mode", "no"}
-
-	// Releases before 0.7.0 lack --evict, so they get its settings by hand.
-	help, _ := exec.Command(binary, "init", "--help").CombinedOutput() // a broken binary fails below
-	hasEvict := strings.Contains(string(help), "--evict")
-	if hasEvict {
-		initArgs = append(initArgs, "--evict", "cache:")
-	} else {
-		flags = append(flags, "--maxmemory-policy", "noeviction", "--appendonly", "yes", "--cluster-write-timeout", "10", "--sentinel-port", "26379")
-	}
 	run(t, "", nil, binary, initArgs...).wait()
 
 	s.cluster = testcluster.Run(t, testcluster.Options{
 		Nodes: 3, Mode: testcluster.Bootstrap, DefaultWriteTimeout: true, Args: flags, Dir: filepath.Join(s.dir, "nodes"), Setup: s.place,
 	})
 	check(t, s.cluster.AwaitSettled(patience))
-	if !hasEvict {
-		s.do("PREFIX", "SET", "cache:", "POLICY", "allkeys-adaptive")
-	}
 }
 
 // fill writes sessions first, because the cache's quota is only 60 % of the memory.

@@ -252,34 +252,3 @@ func TestCertificatesRotateUnderLoad(t *testing.T) {
 		c.Close()
 	}
 }
-
-// TestAnUpgradeUnderLoadClosesTheCluster puts today's program in the place of one whose bus was open
-// to everybody.
-func TestAnUpgradeUnderLoadClosesTheCluster(t *testing.T) {
-	suite.Root(t)
-	t.Setenv("RELEASE", earlier(t, "0.1.0")) // built here: on that network no module can be downloaded
-	if suite.RunsOnNetwork(t, far) {
-		return
-	}
-	o := farOptions("secret")
-	o.Binary = os.Getenv("RELEASE")
-	r := testcluster.Run(t, o)
-	l := startLoad(t, r, 6, false)
-	l.wrote(1000)
-	for _, b := range r.Nodes() {
-		b.Binary = peer.Binary(t)
-		noError(t, b.Restart())
-		l.wrote(1000)
-	}
-	l.end()
-	l.check(r.Node(0))
-	awaitSecretRotation(t, r)
-	checkJoinRefused(t, r, "same password", "--requirepass", "another")
-	checkJoinRefused(t, r, "same cluster-secret", "--protected-mode", "no")
-	r.Kill() // it stays closed, and whole
-	for _, b := range r.Nodes() {
-		noError(t, b.Start())
-	}
-	noError(t, r.AwaitReady(2*time.Minute))
-	checkJoinRefused(t, r, "same cluster-secret", "--protected-mode", "no")
-}

@@ -8,44 +8,44 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// lastRelease is the version that users upgrade from.
-const lastRelease = "0.7.0"
+// A live cluster upgrades only from the previous release.
+const (
+	lastRelease       = meta.OldestRelease
+	lastReleaseCommit = "af82b0d"
+)
 
-// releaseCommits maps each released version to its commit.
-var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5", "0.4.0": "ea14184", "0.5.0": "c833315", "0.6.0": "25007d4", "0.7.0": "bdd64bc"}
-
-// earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
+// buildLastRelease returns the path of the previous release's binary. RELEASE names a binary to use instead.
 // If the git history lacks the release, the test is skipped, or fails if CI is set.
-func earlier(t *testing.T, version string) string {
+func buildLastRelease(t *testing.T) string {
 	t.Helper()
-	commit := releaseCommits[version]
 	if binary := os.Getenv("RELEASE"); binary != "" {
 		return binary
 	}
 	root, err := peer.Root()
 	noError(t, err)
-	if out, err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
+	if out, err := exec.Command("git", "-C", root, "cat-file", "-e", lastReleaseCommit+"^{commit}").CombinedOutput(); err != nil {
 		if os.Getenv("CI") != "" {
-			t.Fatalf("CI needs the full git history, but commit %s is missing: %v: %s", commit, err, out)
+			t.Fatalf("CI needs the full git history, but commit %s is missing: %v: %s", lastReleaseCommit, err, out)
 		}
-		t.Skipf("commit %s is not in the git history: %v: %s", commit, err, out)
+		t.Skipf("commit %s is not in the git history: %v: %s", lastReleaseCommit, err, out)
 	}
 	dir := t.TempDir()
-	sh := suite.EndWithParent(exec.CommandContext(t.Context(), "sh", "-c", `git -C "$1" archive "$2" | tar x && go build -trimpath -pgo=off -o cached ./cmd/cached`, "sh", root, commit))
+	sh := suite.EndWithParent(exec.CommandContext(t.Context(), "sh", "-c", `git -C "$1" archive "$2" | tar x && go build -trimpath -pgo=off -o cached ./cmd/cached`, "sh", root, lastReleaseCommit))
 	sh.Dir = dir
 	if out, err := sh.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
+		t.Fatalf("build %s: %v\n%s", lastReleaseCommit, err, out)
 	}
 	return filepath.Join(dir, "cached")
 }
 
-// TestAnUpgradeUnderLoad upgrades a cluster of an earlier release node by node, with one rollback, while
+// TestAnUpgradeUnderLoad upgrades a cluster of the previous release node by node, with one rollback, while
 // clients read, write, run scripts and transactions, and process jobs, and while memory is full.
 // No read may be stale, no job or acknowledged write to a protected prefix may be lost, the
 // replicas of both versions must evict the same keys, and the status must name the nodes that are behind.
@@ -67,38 +67,27 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	withRollbackOnFour := append(slices.Clone(withRollback), step{node: 3})
 	cases := []struct {
 		name  string
-		from  string
 		args  []string
 		nodes []string
 		split bool
 		full  bool
 		steps []step
 	}{
-		{"full memory before a split", lastRelease, slices.Concat(auto, evicting), three, false, true, withRollback},
-		{"appendonly after a split", lastRelease, slices.Concat(auto, durable), three, true, false, withRollback},
-		{"full memory and colocated queues", lastRelease, slices.Concat(auto, evicting, colocating), four, true, true, directOnFour},
-		{"full memory on unequal nodes", lastRelease, evicting, unequal, false, true, directOnFour},
-		{"colocated on unequal nodes with appendonly", lastRelease, slices.Concat(durable, evicting, colocating), unequal, false, true, withRollbackOnFour},
-		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), three, false, true, direct},
-		{"skipping a release", "0.5.0", slices.Concat(durable, evicting), three, false, true, direct},
-		{"skipping two releases", "0.4.0", slices.Concat(durable, evicting), three, false, true, direct},
-		{"skipping three releases", "0.3.0", slices.Concat(durable, evicting), three, false, true, direct},
-		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
-		{"skipping four releases", "0.2.0", slices.Concat(durable, evicting), three, false, true, direct},
+		{"full memory before a split", slices.Concat(auto, evicting), three, false, true, withRollback},
+		{"appendonly after a split", slices.Concat(auto, durable), three, true, false, withRollback},
+		{"full memory and colocated queues", slices.Concat(auto, evicting, colocating), four, true, true, directOnFour},
+		{"full memory on unequal nodes", evicting, unequal, false, true, directOnFour},
+		{"colocated on unequal nodes with appendonly", slices.Concat(durable, evicting, colocating), unequal, false, true, withRollbackOnFour},
+		{"full memory and appendonly", slices.Concat(durable, evicting), three, false, true, direct},
 	}
 	cases = cases[:suite.Nightly(4, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
-	released := map[string]string{}
-	for _, tc := range cases {
-		if released[tc.from] == "" {
-			released[tc.from] = earlier(t, tc.from)
-		}
-	}
+	released := buildLastRelease(t)
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			o := options(len(tc.nodes), tc.args...)
-			o.Binary = released[tc.from]
+			o.Binary = released
 			o.Setup = func(n *testcluster.Node) error {
 				if size := tc.nodes[n.Index]; size != "" {
 					n.Args = append(n.Args, "--maxmemory", size)
@@ -126,17 +115,15 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			}
 			l := startLoad(t, c, writers, false)
 			app := &application{t: t, cluster: c}
-			if tc.from == lastRelease {
-				app.start()
-			}
+			app.start()
 			l.wrote(1000)
 			app.awaitProgress()
-			for i, step := range tc.steps {
+			for _, step := range tc.steps {
 				n := c.Node(step.node)
 				n.Binary = peer.Binary(t)
 				var flags []string
 				if step.rollback {
-					n.Binary = released[tc.from]
+					n.Binary = released
 				} else if step.node < 2 {
 					flags = []string{"--partitions", "auto"} // as in compose.yaml; an existing cluster ignores it
 				}
@@ -145,7 +132,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				app.avoid(nil)
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
-					if !light && (tc.from != "0.2.0" || i == len(tc.steps)-1) { // a leader of 0.2.0 does not evict for a large write
+					if !light {
 						copyLargeValue(t, c)
 					}
 				}
@@ -154,7 +141,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				checkSessions(t, c)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
 				if !step.rollback && os.Getenv("RELEASE") == "" {
-					checkNodesBehind(t, c, n, tc.from)
+					checkNodesBehind(t, c, n, lastRelease)
 				}
 			}
 			l.end()

@@ -71,7 +71,7 @@ func moveData(t *testing.T, c *testcluster.InProcess, to *testcluster.InProcess,
 	})
 	w := harness.DialWire(t, c.Nodes[2].Addr())
 	harness.Expect(t, w, "SAVE", "OK")
-	out, err := exec.Command(bin, "import-rdb", dirOf(t, w)+"/dump.rdb", "--to", to.Nodes[1].Addr()).CombinedOutput()
+	out, err := exec.Command(bin, "import-rdb", dirOf(t, w)+"/dump.rdb", "--addr", to.Nodes[1].Addr()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("import-rdb: %v: %s", err, out)
 	}

@@ -211,7 +211,7 @@ func TestAFileIsImportedIntoARunningServer(t *testing.T) {
 	p, c := harness.StartCached(t)
 	harness.Must(t, c, "SET", "s:ttl", "mine")
 	into := func(addr string, more ...string) (string, error) {
-		out, err := exec.Command(peer.Binary(t), append([]string{"import-rdb", filepath.Join(dir, "dump.rdb"), "--to", addr}, more...)...).CombinedOutput()
+		out, err := exec.Command(peer.Binary(t), append([]string{"import-rdb", filepath.Join(dir, "dump.rdb"), "--addr", addr}, more...)...).CombinedOutput()
 		return string(out), err
 	}
 	again := harness.Dial(t, peer.Run(t, peer.Redis(redis, "--dir", t.TempDir())))

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	releasedChart = "25007d4:deploy/helm/cached" // 0.6.0
+	releasedChart = "af82b0d:deploy/helm/cached" // 0.8.0
 	podsPath      = "/api/v1/namespaces/default/pods"
 )
 

@@ -25,18 +25,14 @@ type member struct {
 	c    *client.Client
 }
 
-// enter starts a node in a folder, which begins a cluster or joins a member's. older: it is
-// of a release that knows nothing of quotas.
-func enter(t *testing.T, dir string, other *member, older bool) *member {
+// enter starts a node in a folder, which begins a cluster or joins a member's.
+func enter(t *testing.T, dir string, other *member) *member {
 	t.Helper()
 	args := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru", "--cluster-enabled", "yes", "--replicas", "1", "--dir", dir}
 	if other != nil {
 		args = append(args, "--join", other.host.BusAddr(0))
 	}
 	host := &testcluster.InProcess{T: t}
-	if older {
-		host.Options.Protocol = 1
-	}
 	srv := host.Listen(filepath.Join(dir, "cluster"), args...)
 	host.Join(srv)
 	m := &member{t: t, host: host, srv: srv, dir: dir}
@@ -128,8 +124,8 @@ func TestPrefixesOutliveTheirPartitions(t *testing.T) {
 	if suite.RunsAlone(t) { // the nodes' bound counts all that their process has
 		return
 	}
-	a := enter(t, t.TempDir(), nil, false)
-	b := enter(t, t.TempDir(), a, false)
+	a := enter(t, t.TempDir(), nil)
+	b := enter(t, t.TempDir(), a)
 	everyHolds := func(when string) {
 		t.Helper()
 		for p := range a.leaders() {
@@ -161,7 +157,7 @@ func TestPrefixesOutliveTheirPartitions(t *testing.T) {
 	a.host.Await("the other leads all", a.led(1))
 	everyHolds("when its node was given up")
 
-	c := enter(t, t.TempDir(), a, false)
+	c := enter(t, t.TempDir(), a)
 	a.host.Await("the new one leads, too", a.led(2))
 	everyHolds("with a new node")
 	if got := c.do("PREFIX", "LIST"); got != said || !strings.Contains(got, "page:") {
@@ -175,43 +171,4 @@ func words(line string) (list []any) {
 		list = append(list, w)
 	}
 	return list
-}
-
-// TestQuotasAreOffUntilAllNodesKnowThem: an older node could not follow.
-func TestQuotasAreOffUntilAllNodesKnowThem(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	older := enter(t, t.TempDir(), nil, true)
-	newer := enter(t, t.TempDir(), older, false)
-	newer.host.Await("both lead", newer.led(2))
-	for _, line := range []string{"PREFIX SET page: QUOTA 10%", "PREFIX SET page: TTL 5 POLICY allkeys-lru"} {
-		if got := newer.do(words(line)...); !strings.Contains(got, "older release") {
-			t.Errorf("%s among older nodes: %s", line, got)
-		}
-	}
-	if got := newer.do("PREFIX", "SET", "page:", "TTL", "90000"); got != "OK" {
-		t.Errorf("what they know: %s", got)
-	}
-	if got := newer.do("PREFIX", "LIST"); !strings.Contains(got, "90000") {
-		t.Errorf("it is not there: %s", got)
-	}
-	older.leave()
-	older = enter(t, older.dir, newer, false)
-	newer.host.Await("all know it", func() bool { return newer.do("PREFIX", "SET", "small:", "QUOTA", "10%") == "OK" })
-	newer.host.Await("the cluster has learnt what was said before", func() bool {
-		return len(newer.srv.Node().Meta().Prefixes) == 2
-	})
-	older.host.Await("both lead again", older.led(2))
-	for p := range older.leaders() { // those of the older one were made anew
-		key := older.keyIn(p, "page:")
-		if older.do("LEASEFILL", key, "*", "VALUE", "v"); len(older.do("PTTL", key)) < 5 {
-			t.Errorf("partition %d has not learnt it", p)
-		}
-	}
-	if got := older.do("PREFIX", "LIST"); !strings.Contains(got, "90000") || !strings.Contains(got, "10%") {
-		t.Errorf("in the end: %s", got)
-	}
 }

@@ -37,7 +37,7 @@ func TestBackupsAndFeedsCannotCrossAMove(t *testing.T) {
 	expect("FEED PARTITIONS", " 3 ]")
 	for command, accepted := range map[string]string{"BACKUP BEGIN ": "copy", "FEED SYNC ": "FULLRESYNC"} {
 		for args, want := range map[string]string{
-			"1": "after 0.5.0", "1 16": "after 0.5.0", "1 16 RULES 1": "have changed", "1 16 RULES x": "syntax", "1 16 RULES 3": accepted,
+			"1": "Add RULES", "1 16": "Add RULES", "1 16 RULES 1": "have changed", "1 16 RULES x": "syntax", "1 16 RULES 3": accepted,
 		} {
 			expect(command+args, want)
 		}

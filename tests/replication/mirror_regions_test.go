@@ -230,7 +230,7 @@ func TestMirrorHealsAStampThatHasRunIntoTheFuture(t *testing.T) {
 		return
 	}
 	l := connectClusters(t, lone(t), lone(t))
-	// Until a mirror has reached its target, the source orders writes as release 0.7.0 does.
+	// Until a mirror has reached its target, the source gives each write a higher stamp.
 	l.way.lead("")
 	harness.Expect(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", l.way.Addr()), "OK")
 	time.Sleep(cursorsLogged)

@@ -16,13 +16,3 @@ func TestDetectionSkipsWithdrawnPrefixes(t *testing.T) {
 		t.Errorf("the proposal is %+v", p)
 	}
 }
-
-func TestRemovalWaitsForAllNodesToBeUpgraded(t *testing.T) {
-	s := &meta.State{Feature: meta.FeatureRelease9}
-	s.Colocation.Rules, _ = layout.ParseRules("cache:")
-	for rules, refused := range map[string]bool{"!cache:": true, "* !cache:": true, "* !page:": false, "job:": false} {
-		if _, err := resolveChange(s, ColocationChange{Rules: []string{rules}}); (err != nil) != refused {
-			t.Errorf("%s: %v", rules, err)
-		}
-	}
-}

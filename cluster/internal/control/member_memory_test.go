@@ -50,7 +50,7 @@ func TestMemoryIsRecordedOnlyAfterTheUpgrade(t *testing.T) {
 }
 
 func TestLiveMemoryChangesAreRecordedTogether(t *testing.T) {
-	s := placedState(t, meta.FeatureRelease6, 3, 100, 100, 100, 100)
+	s := placedState(t, meta.OldestProtocol, 3, 100, 100, 100, 100)
 	m, now := memoryReports{}, time.Now()
 	for _, id := range s.NodeIDs() {
 		m.add(id, &wire.Report{Incarnation: 1, Memory: 50}, now)

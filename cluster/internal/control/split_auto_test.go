@@ -9,7 +9,7 @@ import (
 )
 
 func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
-	s := &meta.State{ClusterID: "c", Feature: meta.FeatureRelease9, Replicas: 1, Split: &meta.Split{}, Nodes: map[meta.NodeID]*meta.Node{"a": {}, "b": {}},
+	s := &meta.State{ClusterID: "c", Feature: meta.OldestProtocol, Replicas: 1, Split: &meta.Split{}, Nodes: map[meta.NodeID]*meta.Node{"a": {}, "b": {}},
 		Partitions: []*meta.Partition{{Replicas: []meta.Replica{{Node: "a"}}}}}
 	o := &placement.Observations{Nodes: map[meta.NodeID]placement.Health{"a": {Alive: true}, "b": {Alive: true}}, Partitions: []placement.Group{{Leader: "a"}}}
 	var a autoSplit

@@ -16,7 +16,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// A node of 0.5.0 gossips the address that its name has on its own machine, and its peers save that address.
+// Release 0.5.0 saved the address that a name has on its own machine.
 func TestAdvertisedNameOverridesGossipedAndSavedAddresses(t *testing.T) {
 	nodetest.Virtual(t, func(t *testing.T) {
 		a := nodetest.Start(t, cluster.Options{Partitions: 1, NodeID: "a"})

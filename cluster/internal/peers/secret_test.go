@@ -50,15 +50,14 @@ func TestPasswordLetsNodesIn(t *testing.T) {
 	})
 }
 
-// TestOldClusterClosesItself upgrades the nodes of an open cluster that have a password.
-func TestOldClusterClosesItself(t *testing.T) {
-	suite.Long(t)
+func TestRollingRestartAddsAPassword(t *testing.T) {
+	suite.Extended(t)
 	nodetest.Virtual(t, func(t *testing.T) {
-		all := nodetest.Trio(t, cluster.Options{Protocol: meta.FeaturePrefixes})
+		all := nodetest.Trio(t, cluster.Options{})
 		nodetest.Fill(t, all)
 		for i, n := range all {
 			n.Close()
-			n.Opts.Protocol, n.Opts.Passwords = 0, nodetest.RightPassword
+			n.Opts.Passwords = nodetest.RightPassword
 			all[i] = nodetest.Again(t, n, all[(i+1)%3])
 			nodetest.Eventually(t, 30*time.Second, "three nodes", nodetest.Formed(3, all...))
 			nodetest.Add(t, all, i, "during")
@@ -67,6 +66,29 @@ func TestOldClusterClosesItself(t *testing.T) {
 		nodetest.CheckKept(t, all, 1)
 		refused(t, cluster.Options{}, "late", all[0])
 	})
+}
+
+// Whoever answers at a join address could otherwise capture a new node by posing as a cluster without a password.
+func TestNewNodeWithAPasswordDoesNotJoinAClusterThatCannotProveIt(t *testing.T) {
+	for name, expect := range map[string]int{"join": 0, "bootstrap-expect": 3} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Virtual(t, func(t *testing.T) {
+				open := nodetest.Start(t, cluster.Options{NodeID: "a", Partitions: 1})
+				nodetest.Eventually(t, time.Minute, "one node", nodetest.Formed(1, open))
+
+				o := cluster.Options{NodeID: "b", Partitions: 1, Dir: t.TempDir(), Join: []string{open.Addr()}, BootstrapExpect: expect, Passwords: nodetest.RightPassword}
+				n := nodetest.Start(t, o)
+				time.Sleep(20 * time.Second)
+				if n.Proc.Bus().ClusterID() != "" || open.Meta().Nodes["b"] != nil {
+					t.Fatal("the node has joined")
+				}
+
+				n.Close()
+				o.Passwords = nil
+				nodetest.Eventually(t, time.Minute, "it joins without the password", nodetest.Formed(2, open, nodetest.Start(t, o)))
+			})
+		})
+	}
 }
 
 // TestNewcomerInAClusterHalfWay joins with the secret while only one of three nodes knows it.

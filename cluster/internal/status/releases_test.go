@@ -22,9 +22,9 @@ func TestStatusNamesNodesOnOlderReleases(t *testing.T) {
 	}{
 		{"one release", []meta.Node{member("a", "0.4.0", 9), member("b", "0.4.0", 9)}, ""},
 		{
-			"releases that report 0.1.0",
-			[]meta.Node{member("a", "0.1.0", 2), member("b", "0.1.0", 7), member("c", "0.4.0", 9), member("d", "0.1.0", 8)},
-			"these nodes run an older version than 0.4.0: a (0.1.0), b (0.2.0), d (0.3.0)",
+			"several releases",
+			[]meta.Node{member("a", "0.8.0", 13), member("b", "0.9.0", 14), member("c", "0.8.1", 13)},
+			"these nodes run an older version than 0.9.0: a (0.8.0), c (0.8.1)",
 		},
 		{
 			"same protocol",
@@ -39,7 +39,7 @@ func TestStatusNamesNodesOnOlderReleases(t *testing.T) {
 	} {
 		g := &View{out: &Status{}}
 		for _, n := range tc.nodes {
-			g.out.Nodes = append(g.out.Nodes, NodeStatus{ID: n.ID, State: n.State.String(), Release: ReleaseOf(&n)})
+			g.out.Nodes = append(g.out.Nodes, NodeStatus{ID: n.ID, State: n.State.String(), Release: n.Release})
 		}
 		g.noteReleases()
 		if got := strings.Join(g.out.Notes, "\n"); got != tc.want {

@@ -39,8 +39,6 @@ func (g *View) tolerance() *Tolerance {
 		return &Tolerance{Why: "one node of a two-node cluster is not a majority", Remedy: g.addNodesRemedy(1)}
 	case g.state.Replicas == 1:
 		return &Tolerance{Why: "each partition has only one replica", Remedy: "run CONFIG SET replicas 3"}
-	case g.state.Replicas == 2 && !g.state.Arbitrates():
-		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
 	case g.state.Replicas == 2 && g.inFullStop():
 		return &Tolerance{Why: "an unreachable replica is not fenced while prepare-stop is in effect", Remedy: "run " + g.suggest("prepare-stop", "--undo")}
 	case fragile > 0:

@@ -34,27 +34,23 @@ func statusAfterFailures(s *meta.State, failed int) *View {
 }
 
 func TestStatusCountsToleratedFailures(t *testing.T) {
-	const old, current = meta.FeatureRelease5, meta.FeatureRelease6
 	for _, c := range []struct {
-		version                       uint32
 		nodes, replicas, failed, want int
 		why, outlook                  string
 	}{
-		{current, 1, 3, 0, 0, "one node", ""},
-		{current, 2, 2, 0, 0, "two-node", ""},
-		{current, 2, 3, 1, 0, "two-node", "no majority"},
-		{current, 3, 1, 1, 0, "one replica", "no leader"},
-		{old, 3, 2, 0, 0, "both", ""},
-		{old, 3, 2, 1, 0, "both", "no leader"},
-		{current, 3, 2, 0, 1, "", ""},
-		{current, 3, 3, 0, 1, "", ""},
-		{current, 3, 3, 1, 0, "16 of 16", "no other node"},
-		{current, 5, 3, 0, 1, "", ""},
-		{current, 5, 3, 1, 0, "cannot tolerate the loss of a replica", "are reassigned"},
-		{current, 5, 5, 0, 2, "", ""},
-		{current, 5, 5, 1, 1, "", "no other node"},
+		{1, 3, 0, 0, "one node", ""},
+		{2, 2, 0, 0, "two-node", ""},
+		{2, 3, 1, 0, "two-node", "no majority"},
+		{3, 1, 1, 0, "one replica", "no leader"},
+		{3, 2, 0, 1, "", ""},
+		{3, 3, 0, 1, "", ""},
+		{3, 3, 1, 0, "16 of 16", "no other node"},
+		{5, 3, 0, 1, "", ""},
+		{5, 3, 1, 0, "cannot tolerate the loss of a replica", "are reassigned"},
+		{5, 5, 0, 2, "", ""},
+		{5, 5, 1, 1, "", "no other node"},
 	} {
-		g := statusAfterFailures(placedState(t, c.version, c.replicas, make([]int64, c.nodes)...), c.failed)
+		g := statusAfterFailures(placedState(t, meta.OldestProtocol, c.replicas, make([]int64, c.nodes)...), c.failed)
 		got, outlook := g.tolerance(), g.rebuildOutlook("n0")
 		if got.Failures != c.want || !strings.Contains(got.Why, c.why) || !strings.Contains(outlook, c.outlook) {
 			t.Errorf("%+v: got %+v and %q", c, got, outlook)
@@ -67,7 +63,7 @@ func TestANodeWithAFailedDiskIsNoSpare(t *testing.T) {
 		nodes, want int
 		durable     bool
 	}{{3, 0, false}, {3, 0, true}, {5, 1, false}, {5, 0, true}} {
-		s := placedState(t, meta.FeatureRelease7, 3, make([]int64, c.nodes)...)
+		s := placedState(t, meta.OldestProtocol, 3, make([]int64, c.nodes)...)
 		g := statusAfterFailures(s, 0)
 		g.out.Meta.Voters, g.accounts["n0"] = s.NodeIDs(), Account{Fault: "full", Durable: c.durable}
 		if got := g.tolerance(); got.Failures != c.want {
@@ -84,7 +80,7 @@ func TestToleranceNamesTheNodeThatIsNoSpare(t *testing.T) {
 		"has not caught up":       func(g *View) { g.out.Partitions[3].Replicas[0].CaughtUp = false },
 		"prepare-stop":            func(g *View) { g.state.Nodes["n1"].FullStop = true },
 	} {
-		g := statusAfterFailures(placedState(t, meta.FeatureRelease7, 2, 0, 0, 0), 0)
+		g := statusAfterFailures(placedState(t, meta.OldestProtocol, 2, 0, 0, 0), 0)
 		harm(g)
 		if got := g.tolerance(); got.Failures != 0 || !strings.Contains(got.Why, why) {
 			t.Errorf("%s: got %+v", why, got)
@@ -101,7 +97,7 @@ func TestStatusNamesTheNodesThatLimitCapacity(t *testing.T) {
 		{[]int64{1500, 1500, 1500, 330}, &Capacity{Bytes: 1600, LimitedBy: []meta.NodeID{"n0", "n1", "n2"}}},
 		{[]int64{1600, 0, 1600}, nil},
 	} {
-		if got := statusAfterFailures(placedState(t, meta.FeatureRelease6, 3, c.memory...), 0).capacity(); !reflect.DeepEqual(got, c.want) {
+		if got := statusAfterFailures(placedState(t, meta.OldestProtocol, 3, c.memory...), 0).capacity(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%v: got %+v, want %+v", c.memory, got, c.want)
 		}
 	}

@@ -22,7 +22,7 @@ func TestStatusReportsWhetherEachZoneMayFail(t *testing.T) {
 		{"aaabc", 2, 0, "bc", "2 of 5 metadata voters"},
 		{"ab", 2, 0, "", "16 of 16 partitions"},
 	} {
-		s := placedState(t, meta.FeatureRelease9, c.replicas, make([]int64, len(c.zones))...)
+		s := placedState(t, meta.OldestProtocol, c.replicas, make([]int64, len(c.zones))...)
 		g := statusAfterFailures(s, c.failed)
 		if g.out.Meta.Voters = s.NodeIDs(); g.zones() != nil {
 			t.Error("a cluster without zones reports some")

@@ -16,7 +16,7 @@ type Vitals struct {
 
 	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog
 
-	// Of the last second; 0 from nodes of releases that do not tell.
+	// Of the last second.
 	Commands float32 `json:"commands_per_second"`
 	P99      float32 `json:"p99_usec"`
 

@@ -32,8 +32,8 @@ func TestHistoryNeedsSustainedTransactions(t *testing.T) {
 			a.Add(&traffic, interval)
 		}
 		_, ongoing := a.SustainedRates()
-		remembered, proposed := a.past.Used["job:"] > 0, a.History(true).Used["job:"] > 0
-		if burst := a.History(true).Bursts["job:"] > 0; burst != (name == "bulk load" || tc.ongoing) {
+		remembered, proposed := a.past.Used["job:"] > 0, a.History().Used["job:"] > 0
+		if burst := a.History().Bursts["job:"] > 0; burst != (name == "bulk load" || tc.ongoing) {
 			t.Errorf("%s: reported as a burst: %v", name, burst)
 		}
 		if remembered != tc.remembered || ongoing != tc.ongoing || proposed != (remembered || ongoing) {

@@ -27,8 +27,6 @@ type fleet struct {
 
 	// unsplit makes the fleet report one partition, and split before it serves BACKUP BEGIN.
 	unsplit atomic.Bool
-	// refuseAll is the reply to BACKUP BEGIN ALL.
-	refuseAll protocol.Error
 	// begin answers the n-th BACKUP BEGIN of a partition; "": it is copied.
 	begin func(partition string, n int) (refusal string)
 	// cut tells whether that copy breaks off, with the connection.
@@ -36,7 +34,7 @@ type fleet struct {
 }
 
 func startFleet(t *testing.T, nodes int) *fleet {
-	f := &fleet{t: t, refuseAll: "ERR there is no such partition", begun: map[string]int{}, begin: func(string, int) string { return "" }, cut: func(string, int) bool { return false }}
+	f := &fleet{t: t, begun: map[string]int{}, begin: func(string, int) string { return "" }, cut: func(string, int) bool { return false }}
 	for range nodes {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -75,10 +73,6 @@ func (f *fleet) serve(c net.Conn) {
 			out.Bulk(b)
 		case "BEGIN":
 			partition, piece = string(r.Elems[2].Str), 0
-			if partition == "ALL" {
-				out.Error(f.refuseAll)
-				break
-			}
 			if len(r.Elems) > 3 && string(r.Elems[3].Str) != "3" {
 				out.Error(protocol.Error("TRYAGAIN the partition count is now 3"))
 				break
@@ -130,7 +124,7 @@ func (f *fleet) take(dir string, parallel int) (*Manifest, []string, error) {
 	}
 	var mu sync.Mutex
 	var notices []string
-	s := Source{Dial: func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, Addr: f.addrs[0], Parallel: parallel, Progress: &Progress{}, Notice: func(text string) {
+	s := Source{Dial: func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, Addr: f.addrs[0], Parallel: parallel, PerPartition: true, Progress: &Progress{}, Notice: func(text string) {
 		mu.Lock()
 		defer mu.Unlock()
 		notices = append(notices, text)
@@ -150,7 +144,7 @@ func TestACopyThatBreaksOffIsMadeAgain(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "b")
 	m, notices, err := f.take(dir, 2)
-	if err != nil || m.Keys != 6 || len(notices) != 3 { // the fallback and two retries
+	if err != nil || m.Keys != 6 || len(notices) != 2 { // two retries
 		t.Fatalf("%v: %+v, %q", err, m, notices)
 	}
 	if f.begun["0"] != 1 || f.begun["1"] != 2 || f.begun["2"] != 3 {
@@ -166,17 +160,6 @@ func TestACopyThatBreaksOffIsMadeAgain(t *testing.T) {
 	}
 }
 
-func TestMixedVersionBackupIsNotReportedAsPointInTime(t *testing.T) {
-	for _, reply := range []protocol.Error{"ERR there is no such partition", "OLDRELEASE upgrade every node"} {
-		f := startFleet(t, 1)
-		f.refuseAll = reply
-		m, notices, err := f.take(filepath.Join(t.TempDir(), "b"), 1)
-		if err != nil || m.Keys != 6 || !m.MaySplitTransactions() || len(notices) != 1 {
-			t.Errorf("%s: manifest %+v, notices %q, error %v", reply, m, notices, err)
-		}
-	}
-}
-
 func TestABackupThatCannotBeWholeLeavesNothing(t *testing.T) {
 	for name, x := range map[string]struct {
 		begin func(string, int) string
@@ -184,12 +167,12 @@ func TestABackupThatCannotBeWholeLeavesNothing(t *testing.T) {
 		want  string
 		begun int
 	}{
-		"an older release": {func(p string, _ int) string {
+		"a refusal": {func(p string, _ int) string {
 			if p == "1" {
-				return "OLDRELEASE upgrade that node"
+				return "NOPERM no permission"
 			}
 			return ""
-		}, nil, "upgrade that node", 1},
+		}, nil, "no permission", 1},
 		"copies that always break off": {nil, func(p string, _ int) bool { return p == "1" }, "partition 1", copyTries},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -33,8 +33,7 @@ func newBackupCommand() *cobra.Command {
 "-", write a tar stream to standard output. You can connect to any node of a cluster.
 
 The keys are captured at one point in time, so the backup contains each transaction completely
-or not at all. With --per-partition, each partition is captured at a different time instead. The
-command also uses that mode, and prints a note, if a node's release is too old.
+or not at all. With --per-partition, each partition is captured at a different time instead.
 
 A tar stream is buffered in TMPDIR, which needs space for the entire backup.
 

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/cachedserver/cached/cluster"
 )
 
 func TestColocateArguments(t *testing.T) {
@@ -30,15 +28,6 @@ func TestColocateArguments(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
-		}
-	}
-}
-
-func TestOlderNodesGetNoRequestThatWithdrawsKeys(t *testing.T) {
-	s := &cluster.Status{Colocation: &cluster.ColocationStatus{Rules: []string{"cache:"}}}
-	for rules, refused := range map[string]bool{"* !cache:": true, "!other:": true, "* !other:": false, "": false} {
-		if err := checkOnlyAdds(s, cluster.ColocationChange{Rules: strings.Fields(rules)}); (err != nil) != refused {
-			t.Errorf("%q: %v", rules, err)
 		}
 	}
 }

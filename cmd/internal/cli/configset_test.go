@@ -106,9 +106,9 @@ func TestChangesToTheCallersPassword(t *testing.T) {
 }
 
 func TestMixedPersistence(t *testing.T) {
-	const log, save, none, oldRelease = cluster.PersistenceLog, cluster.PersistenceSave, cluster.PersistenceNone, ""
+	const log, save, none = cluster.PersistenceLog, cluster.PersistenceSave, cluster.PersistenceNone
 	for modes, want := range map[[2]string]bool{
-		{log, log}: false, {save, oldRelease}: false, {log, oldRelease}: true, {log, save}: true, {save, none}: true,
+		{log, log}: false, {log, none}: true, {log, save}: true, {save, none}: true,
 	} {
 		s := cluster.Status{Nodes: []cluster.NodeStatus{{ID: "unreachable"}}}
 		for _, mode := range modes {

@@ -7,7 +7,6 @@ import (
 	"testing/fstest"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -86,15 +85,14 @@ func TestAClusterIsJudged(t *testing.T) {
 		reached func(string) error
 		want    []string
 	}{
-		"healthy":                      {func(*cluster.Status) {}, open, nil},
-		"clock":                        {func(s *cluster.Status) { s.Nodes[1].ClockOff = -0.3 }, open, []string{"the clock of nb is off by -300ms"}},
-		"releases":                     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 different releases"}},
-		"zones":                        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
-		"copies":                       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
-		"own problems":                 {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
-		"two zones before the upgrade": {func(s *cluster.Status) { s.Nodes[2].Zone = "a" }, open, []string{"upgrade all nodes before you change the zones"}},
+		"healthy":      {func(*cluster.Status) {}, open, nil},
+		"clock":        {func(s *cluster.Status) { s.Nodes[1].ClockOff = -0.3 }, open, []string{"the clock of nb is off by -300ms"}},
+		"releases":     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 different releases"}},
+		"zones":        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
+		"copies":       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
+		"own problems": {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
 		"two zones": {func(s *cluster.Status) {
-			s.Nodes[2].Zone, s.Feature = "a", meta.FeatureRelease9
+			s.Nodes[2].Zone = "a"
 			s.Zones = []cluster.ZoneStatus{{Zone: "a", Why: "x"}, {Zone: "b", Survives: true}}
 		}, open, []string{"does not survive the loss of zone a, because x | add nodes with --zone NAME in a third zone"}},
 		"costly workloads": {func(s *cluster.Status) {

@@ -3,9 +3,6 @@ package cli
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,10 +10,9 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
-// TestOnePasswordWorksEverywhere checks a new cluster, and an older one after the commands in security.md.
+// TestOnePasswordWorksEverywhere checks a new cluster, and one that gets its port without TLS later.
 func TestOnePasswordWorksEverywhere(t *testing.T) {
 	suite.Long(t)
-	manual := (&initCluster{T: t}).read("../../../docs/operate/security.md")
 	const plain, sentinel = 3000, 20000 // offsets from the client port
 
 	create := func(c *initCluster, flags string) {
@@ -39,35 +35,13 @@ func TestOnePasswordWorksEverywhere(t *testing.T) {
 		c.checkApplicationAccess(plain, sentinel)
 	})
 
-	t.Run("older", func(t *testing.T) {
-		if _, err := exec.LookPath("redis-cli"); err != nil {
-			t.Skip("redis-cli is not installed")
-		}
+	t.Run("plain port added", func(t *testing.T) {
 		c := newInitCluster(t, 3)
 		create(c, "")
-		newer := regexp.MustCompile(`auth-fallback-user app| \+keys .*`) // what release 0.7.0 does not write
-		for _, host := range c.hosts {
-			path := "prod/nodes/" + host + "/cached.conf"
-			c.check(os.WriteFile(path, []byte(newer.ReplaceAllString(c.read(path), "")), 0o600))
-		}
 		start(c)
-		c.contains(c.exchange(c.addr(c.hosts[0], 0), c.tls, "AUTH "+c.password("app")+"\r\nQUIT\r\n"), "-WRONGPASS")
-
-		steps := regexp.MustCompile("(?s)older cluster.*?```sh[^\n]*\n(.*?)```").FindStringSubmatch(manual)[1]
-		local := strings.NewReplacer("10.0.0.1", c.hosts[0], "6379", strconv.Itoa(c.port))
-		for line := range strings.Lines(local.Replace(steps)) {
-			if args, ok := strings.CutPrefix(line, "cached "); ok {
-				c.run(args)
-				continue
-			}
-			out, err := suite.EndWithParent(exec.Command("sh", "-c", line)).CombinedOutput()
-			c.check(err)
-			c.contains(string(out), "OK")
-		}
-		c.run("config diff --profile prod")
 		c.contains(c.exchange(c.addr(c.hosts[2], 0), c.tls, "AUTH "+c.password("app")+"\r\nSET job x\r\nKEYS *\r\nQUIT\r\n"), "job")
 
-		// The port without TLS needs a rolling restart, which must keep the data and the changes above.
+		// The port without TLS needs a rolling restart, which must keep the data.
 		for i, host := range c.hosts {
 			c.check(c.nodes[i].Stop(time.Minute))
 			text := strings.Replace(c.read(host+"/cached.conf"), "\nport 0\n", fmt.Sprintf("\nport %d\n", c.port+plain), 1)

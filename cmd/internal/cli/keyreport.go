@@ -20,8 +20,8 @@ const (
 	notableAge  = 5 // seconds
 )
 
-// errNoKeyReport means that the node is too old for NODE KEYS, or that the user may not see its result.
-var errNoKeyReport = errors.New("key statistics require an up-to-date node and permission to run NODE KEYS and HOTKEYS")
+// errNoKeyReport means that the user may not see the result of NODE KEYS.
+var errNoKeyReport = errors.New("key statistics require permission to run NODE KEYS and HOTKEYS")
 
 // keySource is the cluster or the single node whose keys a subcommand describes.
 type keySource struct {

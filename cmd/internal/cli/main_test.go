@@ -52,9 +52,6 @@ func TestWordsThatAreNoSubcommand(t *testing.T) {
 	if err := os.WriteFile("statsu", []byte("maxmemoy 1gb\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile("config", []byte("maxmemoy 1gb\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		args []string
 		exit int
@@ -63,11 +60,9 @@ func TestWordsThatAreNoSubcommand(t *testing.T) {
 		{[]string{"statu"}, 2, "did you mean status?"},
 		{[]string{"backwards"}, 2, "run cached help to list the subcommands"},
 		{[]string{"statsu"}, 1, "statsu:1"}, // a file of this name is there: it is read
-		{[]string{"config"}, 1, "config:1"}, // likewise, though there is a subcommand
 		{[]string{"config", "shwo"}, 2, `unknown command "shwo"`},
 		{[]string{"missing.conf"}, 1, "no such file"},
-		{[]string{"status", "-addr", "127.0.0.1:1"}, 1, "cannot connect to 127.0.0.1:1"},
-		{[]string{"hotkeys", "--to=127.0.0.1:1"}, 1, "cannot connect to 127.0.0.1:1"},
+		{[]string{"status", "--addr", "127.0.0.1:1"}, 1, "cannot connect to 127.0.0.1:1"},
 		{[]string{"hotkeys", "--addr=1"}, 1, "cannot connect to 127.0.0.1:1"},
 		{[]string{"status", "--addr", "127.0.0.1:1", "--password-file", "missing"}, 1, "cannot connect to"},
 		{[]string{"secret"}, 2, "--new or --rotate"},

@@ -25,7 +25,7 @@ func TestStatusExitsAsScriptsExpect(t *testing.T) {
 
 func TestStatusShowsHitRatioAndDataDistribution(t *testing.T) {
 	for reply, want := range map[string]string{
-		`{}`:              "replicas each)\n\nNODE", // from an older release
+		`{}`:              "replicas each)\n\nNODE",
 		`{"lookups": {}}`: "hit ratio   no lookups",
 		`{"lookups": {"hits_per_second": 30, "misses_per_second": 10}}`:                  "75.0 % in the last minute (40.0 lookups per second)",
 		`{"data": {"keys": {"total": 5}, "bytes": {"total": 30, "min": 10, "max": 20}}}`: "30 B in 5 keys; 10 B to 20 B per partition",

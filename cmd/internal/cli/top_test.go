@@ -17,7 +17,7 @@ func busyNode(id string) *activity.Now {
 		Memory: activity.Memory{Used: 1 << 20, Max: 4 << 20, Resident: 2 << 20, Keys: 10, Policy: "allkeys-lru"},
 	}
 	for i := range 20 {
-		n.Commands = append(n.Commands, activity.Command{Name: fmt.Sprint("cmd", i), PerSecond: float64(i), Mean: 10, P99: float64(100 - i)})
+		n.Commands = append(n.Commands, activity.Command{Name: fmt.Sprint("cmd", i), PerSecond: float64(i), Mean: 10, Ran: 10 * float64(i), P99: float64(100 - i)})
 		n.HotKeys = append(n.HotKeys, activity.HotKey{Key: strings.Repeat("größe:", 40) + fmt.Sprint(i), PerSecond: float64(i), Share: float64(i) / 400})
 		n.Slow = append(n.Slow, activity.SlowCommand{Time: time.Now().Unix() - int64(i), Usec: 20000, Args: []string{"KEYS", "*"}})
 	}
@@ -96,18 +96,14 @@ func TestNodesAreAddedUp(t *testing.T) {
 }
 
 func TestTopCountsAnEvictionOnce(t *testing.T) {
-	for want, oldNodes := range map[string]int{"evicted/s 30 ": 0, "evicted/s (all replicas) 90 ": 1} {
-		v := &topView{Figures: map[string]float64{}}
-		for i := range 3 {
-			n := busyNode("n")
-			if n.Figures["evicted_per_second"] = 30; i >= oldNodes {
-				n.Figures["leader_evicted_per_second"] = 10
-			}
-			v.add(n, n.Node)
-		}
-		v.countRemovalsOnce()
-		if got := fmt.Sprint(v.summary()); !strings.Contains(got, want) {
-			t.Errorf("no %q in %s", want, got)
-		}
+	v := &topView{Figures: map[string]float64{}}
+	for range 3 {
+		n := busyNode("n")
+		n.Figures["evicted_per_second"], n.Figures["leader_evicted_per_second"] = 30, 10
+		v.add(n, n.Node)
+	}
+	v.countRemovalsOnce()
+	if got, want := fmt.Sprint(v.summary()), "evicted/s 30 "; !strings.Contains(got, want) {
+		t.Errorf("no %q in %s", want, got)
 	}
 }

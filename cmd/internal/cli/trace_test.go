@@ -54,11 +54,3 @@ func TestTraceLimitsAndPermissions(t *testing.T) {
 	expectRefusal(t, a, "TRACE START 1", "NOPERM")
 	expectRefusal(t, a, "TRACE READ "+id, "NOPERM")
 }
-
-func TestTraceUsesTheTLSPortOfEveryNode(t *testing.T) {
-	for announced, want := range map[string]string{"a:1 b:1": "a:9 b:9", "a:9 b:8": "a:9 b:8", "a:1 a:2": "a:1 a:2"} {
-		if got := strings.Join(withTLSPort(strings.Fields(announced), "a:9"), " "); got != want {
-			t.Errorf("%s: got %s, want %s", announced, got, want)
-		}
-	}
-}

@@ -174,14 +174,11 @@ func TestSamplesAreEncodedAndMergedByTime(t *testing.T) {
 		{Kind: store.AccessFlush, Time: 6, DB: -1, Partition: -1},
 	}
 	follower := sample{usage{Misses: 1}, []store.Access{list[0], list[2]}, ruleUsage{Protected: 0.5}}
-	if got, ok := decodeSample(follower.encode(false), false); !ok || !slices.Equal(got.accesses, follower.accesses) {
-		t.Errorf("decoded %+v without rules", got)
-	}
-	encoded := follower.encode(true)
-	if got, ok := decodeSample(encoded, true); !ok || !reflect.DeepEqual(got, follower) {
+	encoded := follower.encode()
+	if got, ok := decodeSample(encoded); !ok || !reflect.DeepEqual(got, follower) {
 		t.Errorf("decoded %+v", got)
 	}
-	if _, ok := decodeSample(encoded[:len(encoded)-1], true); ok {
+	if _, ok := decodeSample(encoded[:len(encoded)-1]); ok {
 		t.Error("a truncated sample was accepted")
 	}
 	if got := merge([]sample{{accesses: list[1:2]}, follower}); !slices.Equal(got.accesses, list) || got.misses != 1 {

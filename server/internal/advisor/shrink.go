@@ -55,7 +55,7 @@ func (h *history) obstacle(c *cache, size int, peak outcome) string {
 	case advice.Factors[size]*float64(c.maxMemory) < float64(c.minimum):
 		return "a node needs at least " + advice.Size(c.minimum)
 	case h.partial:
-		return "some nodes are unavailable or not yet upgraded"
+		return "some nodes are unavailable"
 	case peak.pressure > maxPressure:
 		return "protected keys or prefix quotas would have too little room at their peak"
 	case h.unbroken < day:

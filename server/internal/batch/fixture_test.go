@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
@@ -35,7 +34,6 @@ type fixture struct {
 	t   *testing.T
 	srv *Service
 
-	feature  uint32
 	transact func(*engine.Batch) // replaces the engine if it is set
 	refuse   func(Site, *command.Command) error
 	queued   int64    // the sum of ChargeQueue
@@ -67,7 +65,7 @@ func newFixture(t *testing.T) *fixture {
 	for _, c := range own {
 		local[table.Find(c.Name).ID()] = true
 	}
-	f := &fixture{t: t, feature: meta.FeatureRelease10}
+	f := &fixture{t: t}
 	f.Engine = engine.New(ks, func(p engine.HandlerPanic) { t.Errorf("%+v", p) })
 	scripts := scripting.New(scripting.Options{Interpreter: script.New(table, "test", 1), Config: config.New(), Engine: f.Engine, Started: time.Now()})
 	parts := multikey.NewPool(multikey.Options{Table: table, Keyspace: ks})
@@ -75,7 +73,7 @@ func newFixture(t *testing.T) *fixture {
 	f.srv = New(Options{
 		Log: f, Keyspace: ks, Table: table, Local: local, Scripts: scripts, Users: acl.New(table), Clock: clock.New(nil),
 		Logger: slog.New(slog.DiscardHandler), Node: f, Stats: stats.New(stats.Options{Commands: make([]string, table.Len())}),
-		Changes: new(atomic.Int64), Monitors: new(monitor.Feed), Member: f, Parts: parts,
+		Changes: new(atomic.Int64), Monitors: new(monitor.Feed), Parts: parts,
 	})
 	return f
 }
@@ -88,7 +86,6 @@ func (f *fixture) Transact(b *engine.Batch) {
 	}
 }
 
-func (f *fixture) Supports(feature uint32) bool  { return f.feature >= feature }
 func (f *fixture) ChargeQueue(delta int64)       { f.queued += delta }
 func (*fixture) IsReplica() bool                 { return false }
 func (*fixture) EvictForScript(int64, bool) bool { return true }

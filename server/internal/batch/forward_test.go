@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -15,31 +14,34 @@ import (
 
 const returnOne = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" // the hash of "return 1"
 
-// kindsOfWork has one batch of each kind. old is the message that cached 0.6.0 sends for it.
+// billingCaller encodes the database, user, ID, address and name of a client.
+const billingCaller = "\x00\x07default\x07\x09cluster:0\x07billing"
+
+// kindsOfWork has one batch of each kind. The previous release sends and expects the same message.
 var kindsOfWork = []struct {
-	name   string
-	submit func(*connection)
-	old    string
+	name    string
+	submit  func(*connection)
+	message string
 }{
 	{"transaction", func(c *connection) { c.exec("INCR k", "INFO") },
-		"\x21\x02\x00\x07default\x07\x00\x01\x02\x04INCR\x01k"},
+		"\x21\x82" + billingCaller + "\x00\x01\x02\x04INCR\x01k"},
 	{"script", func(c *connection) { c.do(`EVAL "return 1" 1 k`) },
-		"\x20\x02\x00\x07default\x07\x00\x01\x04\x04EVAL\x08return 1\x011\x01k"},
+		"\x20\x82" + billingCaller + "\x00\x01\x04\x04EVAL\x08return 1\x011\x01k"},
 	{"cached script", func(c *connection) {
 		_, _ = c.srv.o.Scripts.Eval([]byte("return 1"))
 		c.do("EVALSHA " + returnOne + " 0")
-	}, "\x20\x02\x00\x07default\x07\x00\x01\x03\x07EVALSHA\x28" + returnOne + "\x010\x28" + returnOne},
+	}, "\x20\x82" + billingCaller + "\x00\x01\x03\x07EVALSHA\x28" + returnOne + "\x010\x28" + returnOne},
 	{"spanning command", func(c *connection) { c.do("MSETNX a 1 b 2") },
-		"\x20\x02\x00\x07default\x07\x00\x01\x05\x06MSETNX\x01a\x011\x01b\x012"},
+		"\x20\x82" + billingCaller + "\x00\x01\x05\x06MSETNX\x01a\x011\x01b\x012"},
 	{"pipeline", func(c *connection) {
 		steps := c.pipeline()
 		c.RunSteps(c.load(steps[0].Call), steps, nil)
-	}, "\x30\x02\x00\x07default\x07\x00\x04\x02\x04INCR\x01k\x01\x05MULTI\x02\x04INCR\x01k\x01\x04EXEC"},
+	}, "\x30\x82" + billingCaller + "\x00\x04\x02\x04INCR\x01k\x01\x05MULTI\x02\x04INCR\x01k\x01\x04EXEC"},
 	{"packed deletion", func(c *connection) {
 		shares := keypack.NewLists(1)
 		shares[0].Add([]byte("k"))
 		c.DeletePacked(c.load(c.f.parse("DEL k")), shares)
-	}, "\x31\x02\x00\x07default\x07\x00\x01\x02\x03DEL" + string(pack.AppendBytes(nil, packedKey("k")))},
+	}, "\x31\x82" + billingCaller + "\x00\x01\x02\x03DEL" + string(pack.AppendBytes(nil, packedKey("k")))},
 }
 
 func packedKey(key string) []byte {
@@ -48,24 +50,15 @@ func packedKey(key string) []byte {
 	return shares[0].Take()[0]
 }
 
-func TestForwardedFormChangesOnlyWithRelease10(t *testing.T) {
+func TestForwardedFormIsStable(t *testing.T) {
 	for _, kind := range kindsOfWork {
 		t.Run(kind.name, func(t *testing.T) {
 			f := newFixture(t)
-			encode := func(feature uint32) string {
-				c := f.connect(ClientPort)
-				c.caller.Rename(func(who *Identity) { who.Name = "billing" })
-				f.feature = feature
-				return string(f.forwarded(func() { kind.submit(c) }))
-			}
-			f.expect(encode(meta.FeatureRelease9), kind.old)
-			const idEnd = len("ff\x00\x07default\x07")
-			named := kind.old[:1] + "\x82" + kind.old[2:idEnd] + "\x09cluster:0\x07billing" + kind.old[idEnd:]
-			f.expect(encode(meta.FeatureRelease10), named)
-			for _, message := range []string{kind.old, named} {
-				if reply, err := f.serve([]byte(message)); err != nil || reply == "" || request.IsErrorReply([]byte(reply)) {
-					t.Errorf("%q: replied %q, %v", message, reply, err)
-				}
+			c := f.connect(ClientPort)
+			c.caller.Rename(func(who *Identity) { who.Name = "billing" })
+			f.expect(string(f.forwarded(func() { kind.submit(c) })), kind.message)
+			if reply, err := f.serve([]byte(kind.message)); err != nil || reply == "" || request.IsErrorReply([]byte(reply)) {
+				t.Errorf("replied %q, %v", reply, err)
 			}
 		})
 	}
@@ -79,37 +72,26 @@ func TestCallerSurvivesForwarding(t *testing.T) {
 	c.caller.settings.SetNoTouch(true)
 	name := strings.Repeat("n", maxForwardedName)
 	c.caller.Rename(func(who *Identity) { who.Name = name + " is cut" })
-	for feature, wantName := range map[uint32]string{meta.FeatureRelease9: "", meta.FeatureRelease10: name} {
-		f.feature = feature
-		message := f.forwarded(func() { c.exec("INCR k") })
-		if old := "\x2f\x03\x09\x07default\x07\x00\x01\x02\x04INCR\x01k"; feature < meta.FeatureRelease10 {
-			f.expect(string(message), old)
-		}
-		leader := f.connect(ClientPort)
-		if _, _, err := leader.Receive(message, 3, 4, 5); err != nil {
-			t.Fatal(err)
-		}
-		got := &leader.caller
-		client, node := got.Origin()
-		f.expect(fmt.Sprint(got.DB(), got.Proto(), client, node), "9 3 7 4")
-		f.expect(fmt.Sprint(got.Forwarded(), got.OnClusterPort(), got.OneSlot(), got.settings.NoTouch()), "true true true true")
-		f.expect(got.Identity().Name, wantName)
+	message := f.forwarded(func() { c.exec("INCR k") })
+	leader := f.connect(ClientPort)
+	if _, _, err := leader.Receive(message, 3, 4, 5); err != nil {
+		t.Fatal(err)
 	}
+	got := &leader.caller
+	client, node := got.Origin()
+	f.expect(fmt.Sprint(got.DB(), got.Proto(), client, node), "9 3 7 4")
+	f.expect(fmt.Sprint(got.Forwarded(), got.OnClusterPort(), got.OneSlot(), got.settings.NoTouch()), "true true true true")
+	f.expect(got.Identity().Name, name)
 }
 
 func TestLeaderNamesTheClientsAddress(t *testing.T) {
 	f := newFixture(t)
-	const exec = "\x00\x01\x02\x04INCR\x01k"
-	for message, want := range map[string]string{
-		"\x01\x02\x00\x07default\x07" + exec:                     "cluster:0",
-		"\x01\x82\x00\x07default\x07\x0c192.0.2.1:50\x00" + exec: "192.0.2.1:50",
-	} {
-		leader := f.connect(ClientPort)
-		if _, _, err := leader.Receive([]byte(message), 3, 4, 5); err != nil {
-			t.Fatal(err)
-		}
-		f.expect(leader.caller.Addr(), want)
+	const message = "\x01\x82\x00\x07default\x07\x0c192.0.2.1:50\x00" + "\x00\x01\x02\x04INCR\x01k"
+	leader := f.connect(ClientPort)
+	if _, _, err := leader.Receive([]byte(message), 3, 4, 5); err != nil {
+		t.Fatal(err)
 	}
+	f.expect(leader.caller.Addr(), "192.0.2.1:50")
 }
 
 func TestEveryForwardedBatchKeepsItsNumberAndReturnsItsError(t *testing.T) {

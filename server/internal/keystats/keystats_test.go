@@ -67,14 +67,6 @@ func TestPrefixOf(t *testing.T) {
 	}
 }
 
-func TestCutAtColon(t *testing.T) {
-	for prefix, want := range map[string]string{"user_": "user_", "a:b:c:": "a:b:c:", ":1:a:b:": ":1:a:", "{*}:cart": "{*}:"} {
-		if got := cutAtColon(prefix); got != want {
-			t.Errorf("%q: %q, want %q", prefix, got, want)
-		}
-	}
-}
-
 func TestGrouping(t *testing.T) {
 	for want, keys := range map[string]map[string]int{
 		"a:=20 b:=10 ":                {"a:x:%s": 20, "b:%s": 10},

@@ -10,7 +10,7 @@ import (
 
 func TestResumeKeepsTheVersionOnlyForTheSameData(t *testing.T) {
 	s := meta.New()
-	s.Version, s.Feature = 7, meta.FeatureRelease11
+	s.Version = 7
 	s.Mirrors = map[string]string{"m": `{"addresses":["a:1"],"prefixes":["p"],"mode":"values","version":3}`}
 	for args, want := range map[string]uint64{
 		"b:2 PREFIX p AUTH u pw RESUME":       3,
@@ -28,15 +28,8 @@ func TestResumeKeepsTheVersionOnlyForTheSameData(t *testing.T) {
 	}
 }
 
-func TestCACertNeedsCertificatesAndAnUpgradedCluster(t *testing.T) {
+func TestCACertNeedsCertificates(t *testing.T) {
 	if _, err := parseDefinition(bytes.Fields([]byte("MIRROR ADD m a:1 PREFIX p CACERT ca.crt"))); !errors.Is(err, errAuthority) {
 		t.Errorf("with a file name: %v", err)
-	}
-
-	s := meta.New()
-	s.Feature = meta.FeatureRelease11 - 1
-	_, err := editCommand(s, "m", func(*definition) (*definition, error) { return &definition{Authority: "text"}, nil })
-	if !errors.Is(err, errAuthorityOlderNodes) {
-		t.Errorf("with older nodes: %v", err)
 	}
 }

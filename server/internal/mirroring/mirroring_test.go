@@ -54,11 +54,7 @@ func TestParseDefinition(t *testing.T) {
 func TestEditChecksLimitsAndSetsANewVersion(t *testing.T) {
 	add := func(*definition) (*definition, error) { return &definition{Mode: modeValues}, nil }
 	s := meta.New()
-	s.Version, s.Feature = 7, meta.FeatureRelease4-1
-	if _, err := editCommand(s, "m", add); !errors.Is(err, errOlderNodes) {
-		t.Errorf("with older nodes: %v", err)
-	}
-	s.Feature, s.Mirrors = meta.FeatureRelease4, map[string]string{}
+	s.Version, s.Mirrors = 7, map[string]string{}
 	for i := range maxMirrors {
 		s.Mirrors[strconv.Itoa(i)] = "{}"
 	}
@@ -87,7 +83,7 @@ func TestProblemsListOnlyUnhealthyMirrors(t *testing.T) {
 }
 
 func TestUnreportedPartitionsCountAsUnsent(t *testing.T) {
-	for nodes, want := range map[string]int64{"1100,0011": 0, "1100,0110": 1, "1100": 2, "1100,": 0} {
+	for nodes, want := range map[string]int64{"1100,0011": 0, "1100,0110": 1, "1100": 2} {
 		var reports []mirror.Figures
 		for led := range strings.SplitSeq(nodes, ",") {
 			reports = append(reports, mirror.Figures{Name: "m", Led: led})

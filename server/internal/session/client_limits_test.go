@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -82,19 +81,9 @@ func TestScriptsOfEvalFollowMaxmemory(t *testing.T) {
 	}
 }
 
-func TestUnsupportedACLNamesWaitForRollingUpgrade(t *testing.T) {
-	suite.Long(t)
-	old := dial(t, startWithProtocol(t, meta.FeatureRelease6))
-	if reply := old.Text("ACL SETUSER metrics +info +arcount"); !strings.Contains(reply, "cannot name 'arcount'") {
-		t.Errorf("a cluster with older nodes replied %q", reply)
-	}
-	old.Expect("ACL SETUSER metrics +info +hotkeys|get", "OK")
-	dial(t, startWithProtocol(t, meta.FeatureRelease7)).Expect("ACL SETUSER metrics +info +arcount", "OK")
-}
-
 func TestAFullNodeGrantsNoNewLeases(t *testing.T) {
 	suite.Long(t)
-	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, meta.FeatureRelease7)} {
+	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, 0)} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, srv)
 			states := func() string {

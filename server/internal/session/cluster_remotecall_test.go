@@ -6,39 +6,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
-// A node of the previous release neither sends nor understands the address and the name. While it is a member, the
-// leader's logs lack them.
 func TestForwardedScriptNamesItsClient(t *testing.T) {
-	for name, oldMember := range map[string]bool{"upgraded": false, "mixed": true} {
-		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
-				var log logBuffer
-				v := newVirtual(t, 3, "--partitions", "auto", "--audit-log", "yes")
-				v.adjust = func(i int, o *Options) {
-					if o.Logger = slog.New(slog.NewTextHandler(&log, nil)); oldMember && i == 0 {
-						o.Protocol = meta.FeatureRelease9
-					}
-				}
-				v.start()
-				defer v.close()
-				v.clients[0].Expect("ACL SETUSER app on >secret ~* +@all -del", "OK")
-				named := 0
-				for i := range v.servers {
-					if denialNamesClient(v, i, &log) {
-						named++
-					}
-				}
-				if !oldMember && named != len(v.servers) || oldMember && named == len(v.servers) {
-					t.Errorf("%d of %d denials name their client", named, len(v.servers))
-				}
-			})
-		})
-	}
+	suite.Virtual(t, func(t *testing.T) {
+		var log logBuffer
+		v := newVirtual(t, 3, "--partitions", "auto", "--audit-log", "yes")
+		v.adjust = func(_ int, o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
+		v.start()
+		defer v.close()
+		v.clients[0].Expect("ACL SETUSER app on >secret ~* +@all -del", "OK")
+		for i := range v.servers {
+			if !denialNamesClient(v, i, &log) {
+				t.Errorf("the denial does not name the client of node %d", i)
+			}
+		}
+	})
 }
 
 // denialNamesClient runs a script through node i that calls a forbidden command. It reports whether the audit log has

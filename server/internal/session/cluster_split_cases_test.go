@@ -215,12 +215,12 @@ func oldMessagesAreRefused(g *splitCluster) {
 	answered := func(kind uint8) bool {
 		const key = "3560" // in slot 0
 		leader, size := g.leaderOf(key), make(chan int, 1)
-		request := append(pack.AppendUvarints(nil, 0, 0), key...)
+		request := append(pack.AppendUvarints(nil, 1, 1, 0, 0), key...) // owner, serial, partition, database
 		g.servers[(leader+1)%len(g.servers)].Cluster.Shards.Cluster.CallAsync(virtualID(leader), kind, request, func(b []byte, _ error) { size <- len(b) })
 		return <-size > 0
 	}
-	g.await("an answer in the current layout", func() bool { return answered(host.CallWatch) })
-	if answered(host.CallWatch + unsplitKind) {
+	g.await("an answer in the current layout", func() bool { return answered(host.CallGuard) })
+	if answered(host.CallGuard + unsplitKind) {
 		g.t.Error("partition 0 served a request for its parent")
 	}
 }

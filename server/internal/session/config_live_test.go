@@ -3,13 +3,12 @@ package session_test
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestChangingTheLimitAndThePolicyTogetherEvictsNothing(t *testing.T) {
 	suite.Extended(t)
-	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, meta.FeatureRelease7)} {
+	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, 0)} {
 		t.Run(name, func(t *testing.T) {
 			c := dial(t, srv)
 			c.Expect("SET stored v", "OK")

@@ -5,12 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 )
 
 func TestConsecutiveCallsDrawIndependentSamples(t *testing.T) {
-	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, meta.FeatureRelease8)} {
+	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, 0)} {
 		c, seen := dial(t, srv), ""
 		check := func(route string, sample protocol.Reply) {
 			var members []byte

@@ -120,7 +120,7 @@ func TestAdoptAppliesOnlyNewerStates(t *testing.T) {
 	r := n.replicated(t)
 	for _, version := range []uint64{2, 1} {
 		s, text := meta.New(), strconv.FormatUint(version, 10)
-		s.Version, s.Feature = version, meta.FeaturePrefixes
+		s.Version = version
 		s.Settings = map[string]string{"slowlog-max-len": text}
 		s.Users = map[string]string{"user" + text: "on nopass"}
 		s.Prefixes = map[string]string{"a%3A" + text: command.PrefixDropped}

@@ -24,7 +24,7 @@ func newTrio(stored int64, megabytes ...int64) *trio {
 	for i, id := range []cluster.NodeID{"a", "b", "c"} {
 		topology.Nodes = append(topology.Nodes, cluster.NodeInfo{ID: id})
 		topology.Partitions[0].Replicas = append(topology.Partitions[0].Replicas, cluster.Replica{Node: id, Role: meta.Voter})
-		c.planners[i], c.locals[i] = New(id, uint64(i+1), 1), Local{Topology: topology, Groups: []store.Group{{Evicts: true}}, ReportsFloors: true}
+		c.planners[i], c.locals[i] = New(id, uint64(i+1), 1), Local{Topology: topology, Groups: []store.Group{{Evicts: true}}}
 		c.resize(i, megabytes[i])
 	}
 	c.run(1000)
@@ -101,12 +101,4 @@ func TestSmallNodeLimitsGrowthAlsoWhileItRestarts(t *testing.T) {
 	c.stored = 40 * mib
 	c.run(2000)
 	c.expect(t, "after a long absence", 40, true)
-}
-
-func TestFloorIsNotReportedDuringAnUpgrade(t *testing.T) {
-	c := newTrio(70*mib, 100, 100, 100)
-	c.locals[2].ReportsFloors = false
-	if c.run(100); c.planners[0].node("c").floor != 0 || c.planners[0].node("b").floor == 0 {
-		t.Error("only b may report its floor")
-	}
 }

@@ -14,7 +14,7 @@ func TestProtectedWritesOverdrawAPausedNodeBeforeItsSnapshotYields(t *testing.T)
 		c.locals[0].Led = []Partition{{0, []Usage{{Stored: c.stored, Evictable: 80 * mib, Coldness: 1}}}}
 		for _, i := range []int{2, 0, 2} {
 			local := c.locals[i]
-			local.Groups, local.ReportsPauses, local.ReportsUrgent = []store.Group{{Evicts: true}, {Prefix: "job:"}}, true, true
+			local.Groups = []store.Group{{Evicts: true}, {Prefix: "job:"}}
 			c.planners[i].Update(local)
 			c.planners[i].Pause(i == 2)
 			for _, m := range c.planners[i].Reports(true) {

@@ -34,7 +34,7 @@ func newRivals(leaders int, stored int64) *rivals {
 		topology.Nodes = append(topology.Nodes, cluster.NodeInfo{ID: r.Node})
 		topology.Partitions = append(topology.Partitions, cluster.Partition{Leader: r.Node, Replicas: replicas})
 		c.planners, c.stored = append(c.planners, New(r.Node, uint64(i+1), leaders)), append(c.stored, stored/int64(leaders))
-		c.locals = append(c.locals, Local{Now: 1000, Topology: topology, Groups: []store.Group{{Evicts: true}}, ReportsFloors: true,
+		c.locals = append(c.locals, Local{Now: 1000, Topology: topology, Groups: []store.Group{{Evicts: true}},
 			MaxMemory: rivalMemory, Capacity: rivalMemory, Floor: rivalFloor + Ahead(rivalMemory)})
 	}
 	c.exchange()

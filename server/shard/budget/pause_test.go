@@ -5,12 +5,12 @@ import "testing"
 func TestLeadersDoNotEvictForAPausedNode(t *testing.T) {
 	c := newPair(testMemory / 4)
 	full, coldest := c.planners[0], c.planners[1]
-	report := func(paused, supported bool) {
+	report := func(paused bool) {
 		local := full.local
-		local.Now, local.Capacity, local.ReportsPauses = c.now, testMemory/2, supported
+		local.Now, local.Capacity = c.now, testMemory/2
 		full.Update(local)
 		full.Pause(paused)
-		c.deliver(0, full.Reports(!supported)[0].Body)
+		c.deliver(0, full.Reports(false)[0].Body)
 	}
 	expect := func(when string, want bool) {
 		t.Helper()
@@ -18,17 +18,15 @@ func TestLeadersDoNotEvictForAPausedNode(t *testing.T) {
 			t.Errorf("%s: evicts = %v, want %v", when, evicts, want)
 		}
 	}
-	report(true, true)
+	report(true)
 	expect("during the pause", false)
 	if !full.NeedsEviction() || coldest.NeedsEviction() {
 		t.Error("only the full node needs evictions")
 	}
-	report(false, true)
+	report(false)
 	expect("after the pause", true)
-	report(true, true)
+	report(true)
 	c.now += peerTimeout + 1
 	c.update(1)
 	expect("when the paused node hangs", true)
-	report(true, false)
-	expect("during an upgrade", true)
 }

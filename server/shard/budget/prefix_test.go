@@ -6,25 +6,22 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-func TestPrefixesShareAPoolOnceAllMembersDo(t *testing.T) {
-	for upgraded, want := range map[bool]int{false: 50, true: 100} {
-		c := newTrio(0, 100, 100, 100)
-		pl, local := c.planners[0], c.locals[0]
-		local.PoolsByPolicy = upgraded
-		local.Groups = []store.Group{{}, {Prefix: "cold:", Evicts: true, Pool: "allkeys-lru"}, {Prefix: "hot:", Evicts: true, Pool: "allkeys-lru"}}
-		local.Led = []Partition{{0, []Usage{{}, {"cold:", 50 * mib, 0, 50 * mib, 2}, {"hot:", 50 * mib, 0, 50 * mib, 1}}}}
-		pl.Update(local)
+func TestPrefixesWithTheSamePolicyShareAPool(t *testing.T) {
+	c := newTrio(0, 100, 100, 100)
+	pl, local := c.planners[0], c.locals[0]
+	local.Groups = []store.Group{{}, {Prefix: "cold:", Evicts: true, Pool: "allkeys-lru"}, {Prefix: "hot:", Evicts: true, Pool: "allkeys-lru"}}
+	local.Led = []Partition{{0, []Usage{{}, {"cold:", 50 * mib, 0, 50 * mib, 2}, {"hot:", 50 * mib, 0, 50 * mib, 1}}}}
+	pl.Update(local)
 
-		cold := 0
-		for range 100 {
-			if x, _ := pl.NextEviction(); x.Prefix == "cold:" {
-				cold++
-			}
-			pl.Evicted()
+	cold := 0
+	for range 100 {
+		if x, _ := pl.NextEviction(); x.Prefix == "cold:" {
+			cold++
 		}
-		if cold < want-2 || cold > want+2 {
-			t.Errorf("upgraded = %t: the cold prefix had %d of 100 evictions, want %d", upgraded, cold, want)
-		}
+		pl.Evicted()
+	}
+	if cold < 98 {
+		t.Errorf("the cold prefix had %d of 100 evictions, want all", cold)
 	}
 }
 

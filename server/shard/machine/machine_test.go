@@ -35,6 +35,8 @@ func TestTickLogsMirrorsOnce(t *testing.T) {
 		a.Commit(0, wire.KindMirrors)
 		shardtest.Equal(t, a.Machine.MirrorState(0, "m", 1).Known, true)
 		a.Machine.Tick(2)
+		a.Commit(0, wire.KindMirrors) // the partition starts to hold marks
+		a.Machine.Tick(3)
 		shardtest.Equal(t, len(a.Proposals(0))+len(a.Proposals(1)), 0)
 	})
 }

@@ -95,7 +95,7 @@ func (m marker) markCommand(cmd *command.Command, args [][]byte) {
 }
 
 // skipOrder uses up the order that release 0.6.0 gives to a tag, which it takes for a key. The cursors of the mirrors
-// count orders, so all replicas must agree on them during an upgrade.
+// count orders, so a replayed log must count them as that release did.
 func (m marker) skipOrder(tag []byte) {
 	if m.mirrored(tag) {
 		m.changes.Add(1)

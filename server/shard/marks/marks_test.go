@@ -73,7 +73,7 @@ func TestTombstoneLastsUntilItIsConfirmed(t *testing.T) {
 			a := shardtest.New(t, shardtest.A)
 			s := a.Replicas[0].Marks
 			setMirror(a, 1)
-			apply(a, marks.CurrentUpdate("m", true))
+			apply(a, marks.CurrentUpdate("m"))
 			a.Write("DEL {b}1")
 			a.Write("DEL {b}2")
 			if restored {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
@@ -40,7 +39,6 @@ type node struct {
 
 func (n *node) ID() cluster.NodeID                 { return "a" }
 func (n *node) Topology() *cluster.Topology        { return n.topology }
-func (n *node) Feature() uint32                    { return meta.FeatureRelease6 }
 func (n *node) Starting() bool                     { return n.recovers.Load() }
 func (n *node) Recovering() bool                   { return n.recovers.Load() }
 func (n *node) Applied(int) uint64                 { return 0 }

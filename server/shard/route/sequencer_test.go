@@ -16,7 +16,6 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	}
 	defer ks.Close()
 	rt := &Router{host: &host.Host{Keyspace: ks}, targets: make([]target, 2)}
-	rt.usedMarks.Store(replica.HeldSeq)
 	b := &batch{Request: replica.Request{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: rt.nextBlockingSeq(0)}}}
 	was := b.Seq
 	rt.renumber(b)
@@ -33,29 +32,25 @@ func TestBlockingCallsOfDifferentPartitionsHaveDifferentNumbers(t *testing.T) {
 	}
 	defer ks.Close()
 	rt := &Router{host: &host.Host{Keyspace: ks}, targets: make([]target, 2)}
-	rt.usedMarks.Store(replica.HeldSeq)
 	first, second := rt.nextBlockingSeq(0), rt.nextBlockingSeq(1)
 	if first == second || rt.targets[0].blocking.receipt().Covers(first) || rt.targets[1].blocking.receipt().Covers(second) {
 		t.Errorf("the calls in flight, %x and %x, are equal or have a receipt", first, second)
 	}
 }
 
-func TestOnlyTransactionsRotateThroughTheLanes(t *testing.T) {
-	for want, tx := range map[int]*transaction{1: nil, replica.Lanes: {}} {
-		var n sequencer
-		used := map[uint64]bool{}
-		b := new(batch)
-		b.tx = tx
-		for range replica.Lanes {
-			n.next(b, window{lanes: replica.Lanes, batches: 1000})
-			used[b.Seq>>replica.LaneShift] = true
+func TestBatchesTakeTheFirstFreeLane(t *testing.T) {
+	var n sequencer
+	b := new(batch)
+	lane := func() int { return int(b.Seq &^ replica.HeldSeq >> replica.LaneShift) }
+	for i := range replica.ReplyCacheSize + 1 {
+		if !n.next(b, window{lanes: replica.Lanes, batches: 1000}) || lane() != i/replica.ReplyCacheSize {
+			t.Fatalf("batch %d gets the number %x", i, b.Seq)
 		}
-		if len(used) != want {
-			t.Errorf("%d lanes are used, want %d", len(used), want)
-		}
-		if !n.next(b, window{lanes: 1, batches: 1000}) || b.Seq>>replica.LaneShift != 0 {
-			t.Errorf("a batch gets the number %x after a split", b.Seq)
-		}
+	}
+
+	n.release(replica.HeldSeq | 1)
+	if !n.next(b, window{lanes: 1, batches: 1000}) || lane() != 0 {
+		t.Errorf("a batch gets the number %x after a split", b.Seq)
 	}
 }
 
@@ -76,7 +71,7 @@ func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	if n.next(last, window{lanes: 1, batches: 1000}) || len(n.release(2)) != 0 {
 		t.Error("a batch would replace the reply of one in flight")
 	}
-	if next := n.release(1); len(next) != 1 || last.Seq != replica.ReplyCacheSize+1 {
+	if next := n.release(1); len(next) != 1 || last.Seq != replica.HeldSeq|(replica.ReplyCacheSize+1) {
 		t.Errorf("%d batches continue, and the last has the number %d", len(next), last.Seq)
 	}
 }

@@ -3,7 +3,6 @@ package verify
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -25,7 +24,7 @@ func TestLoadedReadThroughValueWithoutTTLHasTheSameDigest(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer sn.Close()
-		sum, err := computeDigest(sn, now, nil, meta.FeatureRelease8)
+		sum, err := computeDigest(sn, now, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
