@@ -288,6 +288,9 @@ const FeatureRelease10 = FeatureRelease9 + 1
 // FeatureRelease11 is the protocol version of cached 0.8.0.
 const FeatureRelease11 = FeatureRelease10 + 1
 
+// FeatureRelease12 is the protocol version of cached 0.9.0.
+const FeatureRelease12 = FeatureRelease11 + 1
+
 // A running node works with the nodes, tools and mirrors of the previous release, and with no older ones. The earlier
 // protocol versions remain only because Apply replays stored logs.
 const (
