@@ -18,7 +18,7 @@ type Call struct {
 	// Writes are the client's earlier writes. It may be nil.
 	Writes WriteHistory
 
-	// StrictKeys selects the keys that the client uses atomically across partitions. It may be nil.
+	// StrictKeys selects the keys that behave as on one server, whatever their partitions. It may be nil.
 	StrictKeys *layout.Rules
 
 	// ReplyUnused is set if a script ignores the reply unless it is an error.

@@ -34,6 +34,7 @@ type changeHistory struct {
 	from     uint64     // every change at this position or a later one is in ring
 	ring     []change   // allocated at the first change; ordered by position, starting at next
 	next     int
+	ages     changeAges
 
 	_ [64]byte // partitions are applied in parallel
 }
@@ -46,6 +47,7 @@ func (h *changeHistory) add(c change) {
 		h.from = oldest.position + 1
 	}
 	h.ring[h.next] = c
+	h.ages.count++
 	if h.next++; h.next == len(h.ring) {
 		h.next = 0
 	}
@@ -53,7 +55,11 @@ func (h *changeHistory) add(c change) {
 
 // newest returns the change that precedes the latest by age. It must be called with mu held.
 func (h *changeHistory) newest(age int) change {
-	return h.ring[(h.next+len(h.ring)-1-age)%len(h.ring)]
+	i := h.next - 1 - age
+	if i < 0 {
+		i += len(h.ring)
+	}
+	return h.ring[i]
 }
 
 // forget records a change that may concern any key.
@@ -61,6 +67,7 @@ func (h *changeHistory) forget() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.from = max(h.from, h.position+1)
+	h.ages.anyKey = true
 }
 
 // reset empties the history of a partition whose data is replaced.
@@ -68,6 +75,7 @@ func (h *changeHistory) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.position, h.from, h.ring, h.next = 0, math.MaxUint64, nil, 0
+	h.ages = changeAges{}
 }
 
 // check reports whether a key of guards has changed since its guard was taken, or else whether that is unknown.
@@ -156,6 +164,7 @@ func (e *Engine) splitHistory() {
 				h.add(was.newest(age))
 			}
 		}
+		h.ages = changeAges{}
 		h.mu.Unlock()
 	}
 }

@@ -33,6 +33,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 		r.diverge(fmt.Errorf("the partition's leader changed; %w", err))
 		return
 	}
+	r.settleChanges()
 	r.host.Keyspace.Reservations().Wake()
 	if pr != nil {
 		r.applied(pr)
@@ -50,6 +51,18 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	}
 	if leads || pr != nil {
 		r.shared.rounds.Start()
+	}
+}
+
+// settleChanges dates the partition's changes for the reads of several partitions, unless some are uncommitted. It may
+// keep the queue from advancing, so a leader must call advance afterwards.
+func (r *Replica) settleChanges() {
+	if r.host.Layout().Single() || !r.applyMu.TryLock() {
+		return
+	}
+	defer r.applyMu.Unlock()
+	if r.speculated.Load() == nil {
+		r.host.Engine.SettleChanges(r.p, r.host.Cluster.Now())
 	}
 }
 

@@ -167,7 +167,7 @@ func (rt *Router) cover(f *inflight, list []*batch) (rest []*batch) {
 
 // readPartHere answers a batch under this node's lease, if possible.
 func (rt *Router) readPartHere(b *batch) bool {
-	quiet, ok := rt.reads.ReadPart(&b.Request)
+	quiet, ok := rt.readPart(b)
 	if ok {
 		b.inflight.leasedParts = true
 		rt.checkQuiet(b, quiet)
@@ -178,9 +178,18 @@ func (rt *Router) readPartHere(b *batch) bool {
 
 // servePart answers a batch that another node has sent to this one as a lease holder.
 func (rt *Router) servePart(b *batch) (ok bool) {
-	quiet, ok := rt.reads.ReadPart(&b.Request)
+	quiet, ok := rt.readPart(b)
 	b.check.version, b.check.checked = uint64(quiet), true
 	return ok
+}
+
+// readPart answers a batch under this node's lease, and returns the duration for checkQuiet.
+func (rt *Router) readPart(b *batch) (quiet time.Duration, ok bool) {
+	quiet, ok = rt.reads.ReadPart(&b.Request)
+	if ok && b.check.strict {
+		quiet = rt.unchangedFor(b)
+	}
+	return quiet, ok
 }
 
 // askLeaders sends parts to their leaders after a holder has refused them or has not replied.

@@ -40,9 +40,12 @@ type inflight struct {
 	lockFree     bool     // see NewPoll
 	readSlots    *slotSet // hash slots of the split reads, if there are any
 
+	strict        bool // see strictread.go
+	hasOtherCalls bool // a call is not a plain read
+
 	leasable    bool          // a batch is; see cover.go
 	leasedParts bool          // lease holders were asked for parts
-	began       time.Duration // by Cluster.Now, before any part was read; set if leasable
+	began       time.Duration // by Cluster.Now, before any part was read; set if leasable or strict
 }
 
 // replySlot is where the reply of a call belongs.
@@ -117,8 +120,11 @@ func (f *inflight) Submit(completed func()) {
 	f.left.Store(int32(len(f.batches)) + 1)
 	now := clock.Steady()
 	deadline := now + rt.host.Timeout().Milliseconds()
-	if f.leasable {
+	if f.leasable || f.strict {
 		f.began = rt.host.Cluster.Now()
+	}
+	if f.strict {
+		f.beginStrictChecks()
 	}
 	var remote []*batch
 	for _, b := range f.batches {
@@ -276,7 +282,7 @@ func (f *inflight) clear() {
 	}
 	f.answerBytes.Store(0)
 	f.hasSplitRead, f.lockFree, f.recipient, f.unclaimed = false, false, nil, nil
-	f.leasable, f.leasedParts = false, false
+	f.leasable, f.leasedParts, f.strict, f.hasOtherCalls = false, false, false, false
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil
@@ -300,8 +306,9 @@ func (b *batch) Reply(i int) (reply []byte) {
 	return reply
 }
 
-// Uses implements engine.Inflight.
-func (f *inflight) Uses(p int) bool { return f.open(p) != nil }
+// Uses implements engine.Inflight. Strict reads use every partition, because a read that was answered immediately could
+// not be repeated with them.
+func (f *inflight) Uses(p int) bool { return f.strict || f.open(p) != nil }
 
 // Flush proposes what the calling event loop has submitted. See host.Rounds.Flush.
 func (rt *Router) Flush() (submitted uint64) { return rt.rounds.Flush() }

@@ -74,10 +74,8 @@ func (rt *Router) isAtomic(c *engine.Call) bool {
 	case cmd.OneKey() != 0 && cmd.Apart == nil || cmd.Is(command.AllKeys):
 		return false
 	case scatter.Splits(cmd):
-		key, strict := StrictKey(c.StrictKeys, cmd, c.Args)
-		ks := rt.host.Keyspace
-		exempt := strict && c.StrictKeys.MatchName(nil) && ks.IsCache(c.DB.Index()) && !ks.PrefixProtects(key)
-		return strict && !exempt
+		_, strict := StrictKey(c.StrictKeys, cmd, c.Args)
+		return strict && cmd.Is(command.Write)
 	}
 	return true
 }

@@ -19,13 +19,13 @@ func (f *inflight) reread() {
 	rt, list := f.router, f.detachReads()
 	started := rt.host.Go(func() {
 		defer f.notify()
-		if f.leasedParts { // the versions of those parts are outdated, which must not be a reason to take locks
-			if rt.readUnlocked(list); !f.mayBeTorn() {
+		if f.leasedParts && !f.strict { // the versions of those parts are outdated, which must not be a reason to take locks
+			if rt.readUnlocked(list, f.strict); !f.mayBeTorn() {
 				return
 			}
 		}
 		for range maxRereads {
-			if rt.readUnlocked(list); !f.mayBeTorn() || f.lockFree || rt.readLocked(list) {
+			if rt.readUnlocked(list, f.strict); !f.mayBeTorn() || f.lockFree || rt.readLocked(list) {
 				return
 			}
 		}
@@ -94,8 +94,8 @@ func (f *inflight) detachReads() (list []*batch) {
 }
 
 // readUnlocked submits read-only batches and waits for their answers.
-func (rt *Router) readUnlocked(list []*batch) {
-	f, done := &inflight{router: rt, batches: list}, make(chan struct{})
+func (rt *Router) readUnlocked(list []*batch, strict bool) {
+	f, done := &inflight{router: rt, batches: list, strict: strict}, make(chan struct{})
 	for _, b := range list {
 		b.sending, b.Reread = sending{inflight: f}, true
 		rt.beginCheck(b, checkRepeat)

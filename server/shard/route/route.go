@@ -110,6 +110,9 @@ func (rt *Router) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if done = rt.plan(f, c, writes); len(f.slots) == 0 {
 		f.pass.Leave()
 	}
+	if !done && (writes || !replica.IsPlainRead(c.Cmd)) {
+		f.hasOtherCalls = true
+	}
 	return done
 }
 
@@ -150,6 +153,7 @@ func (rt *Router) plan(f *inflight, c *engine.Call, writes bool) (done bool) {
 	}
 	if done = rt.scatter(f, c, writes); !done && !writes {
 		f.markSplitRead(c.Keys)
+		f.strict = f.strict || rt.isStrictRead(c)
 	}
 	return done
 }
