@@ -25,6 +25,8 @@ var orderingLoads = []orderingLoad{
 	{"MSET of 4 keys", "MSET" + strings.Repeat(" s: VALUE", 4), 0, 1, 4_000},
 	{"MGET of 4 keys", "MGET" + strings.Repeat(" s:", 4), 5, 1, 8_000},
 	{"MGET of 4 keys", "MGET" + strings.Repeat(" s:", 4), 5, 16, 24_000},
+	{"PUBLISH 100 B", "PUBLISH news VALUE", 0, 1, 16_000},
+	{"PUBLISH 100 B", "PUBLISH news VALUE", 0, 16, 96_000},
 }
 
 func (o orderingLoad) request(_, i int) (calls [][]string) {
@@ -40,19 +42,19 @@ func (o orderingLoad) request(_, i int) (calls [][]string) {
 	return calls
 }
 
-// ordering measures the cost of strict-order.
+// ordering measures the cost of strict-keys and strict-order.
 func (b *bench) ordering() error {
-	return b.compareOrdering(b, "strict-order no", "--strict-order", "yes")
+	return b.compareOrdering(b, "not strict", "--strict-keys", "", "--strict-order", "no")
 }
 
-// compareOrdering compares a cluster that has the given settings with a default cluster of the baseline's build.
+// compareOrdering compares a cluster of 16 partitions with one of the baseline's build that has the given settings.
 func (b *bench) compareOrdering(baseline *bench, baselineName string, settings ...string) error {
-	ours, err := b.threeNodes(0, settings...)
+	ours, err := b.threeNodes(0, "--partitions", "16")
 	if err != nil {
 		return err
 	}
 	defer ours.close()
-	theirs, err := baseline.threeNodes(0)
+	theirs, err := baseline.threeNodes(0, append(settings, "--partitions", "16")...)
 	if err != nil {
 		return err
 	}

@@ -155,9 +155,9 @@ var sections = []section{
 	},
 	{
 		title:    "Strict order",
-		method:   "The cluster has the default layout. The baseline is `cached` itself, without [`strict-order yes`](../develop/consistency.md#strict-order).",
+		method:   "Three nodes have 16 partitions. The baseline is `cached` itself, without [strict order](../develop/consistency.md#strict-order).",
 		chapters: []string{"ordering"},
-		notes:    "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A cluster with one partition keeps commands in order without the setting.",
+		notes:    "A cluster with one partition keeps commands in order at no cost, and pays only for the order of messages.",
 	},
 	{
 		title:    "Scripts",

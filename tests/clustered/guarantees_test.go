@@ -41,13 +41,18 @@ func checkGuarantees(t *testing.T, c *testcluster.InProcess, tags ...string) {
 	g.run("MessagesFollowTheCommit", messagesFollowTheCommit)
 	g.run("KeyEventsArriveOnce", keyEventsArriveOnce)
 	g.run("SubscribersAreCounted", subscribersAreCounted)
-	g.configure("strict-keys", "*")
-	g.run("StrictKeysAreOrderedAndAtomic", strictPipelinesAreOrderedAndAtomic)
-	g.configure("strict-keys", "other:")
-	g.configure("strict-order", "yes")
 	g.run("StrictPipelinesAreOrderedAndAtomic", strictPipelinesAreOrderedAndAtomic)
-	g.run("StrictMessagesKeepTheConnectionsOrder", messagesKeepTheConnectionsOrder)
 	g.run("StrictMessagesHaveOneOrder", strictMessagesHaveOneOrder)
+
+	// These guarantees remain for a user who gives up strictness.
+	g.configure("strict-keys", "other:")
+	g.configure("strict-order", "no")
+	g.run("RelaxedPipelinesKeepTheOrderOfAKey", pipelinesKeepTheOrderOfAKey)
+	g.run("RelaxedHandOffsFollowEarlierWrites", handOffsFollowEarlierWrites)
+	g.run("RelaxedTransactionsAreIsolated", transactionsAreIsolated)
+	g.run("RelaxedMessagesKeepTheConnectionsOrder", messagesKeepTheConnectionsOrder)
+	g.configure("strict-keys", "*")
+	g.configure("strict-order", "yes")
 	c.Run("NodeFails", func(t *testing.T, _ *testcluster.InProcess) {
 		g.t = t
 		g.underLeases(func(*leasedCluster) {})

@@ -17,7 +17,6 @@ import (
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
-	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
@@ -118,8 +117,7 @@ type orderedClient struct {
 	history   []porcupine.Operation
 }
 
-func (c *orderedClient) randomCall() orderedCall {
-	names := []string{"SET", "SET", "GET", "GET", "MSET", "MGET", "MGET", "EXISTS", "DEL", "UNLINK"}
+func (c *orderedClient) randomCall(names []string) orderedCall {
 	call := orderedCall{name: names[c.rnd.IntN(len(names))], client: c.id, keys: c.rnd.Perm(orderedKeys)[:2+c.rnd.IntN(2)]}
 	if call.name == "SET" || call.name == "GET" {
 		call.keys = call.keys[:1]
@@ -132,9 +130,16 @@ func (c *orderedClient) randomCall() orderedCall {
 
 // pipeline sends one pipeline. It returns an error if the connection broke.
 func (c *orderedClient) pipeline(t *testing.T) error {
+	// Pipelines of only reads, and of only writes, have paths of their own.
+	names := [][]string{
+		{"SET", "SET", "GET", "GET", "MSET", "MGET", "MGET", "EXISTS", "DEL", "UNLINK"},
+		{"GET", "GET", "GET", "MGET", "EXISTS"},
+		{"SET", "SET", "SET", "MSET", "DEL"},
+	}[c.rnd.IntN(3)]
+
 	var calls [orderedDepth]orderedCall
 	for i := range calls {
-		calls[i] = c.randomCall()
+		calls[i] = c.randomCall(names)
 		c.conn.Queue(calls[i].args(c.keys)...)
 	}
 	sent := c.clock.Add(1)
@@ -218,20 +223,13 @@ func TestStrictOrderIsLinearizableUnderLeaderKills(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true})
-	harness.Must(t, nodes.Node(0).Client(t), "CONFIG", "SET", "strict-order", "yes")
 	seed := suite.Seed(t)
 	rounds := 3
 	if suite.IsSoak() {
 		rounds = 30
 	}
 	for round := range rounds {
-		err := nodes.Await("strict-order is enabled", testcluster.Timeout, func(n *testcluster.Node) error {
-			if got, err := n.Do("CONFIG", "GET", "strict-order"); fmt.Sprint(got) != "[strict-order yes]" {
-				return errors.Join(err, fmt.Errorf("CONFIG GET returns %v", got))
-			}
-			return nil
-		})
-		if err = errors.Join(err, nodes.AwaitSettled(testcluster.Timeout)); err != nil {
+		if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 			t.Fatal(err)
 		}
 		victim := nodes.Node(round % nodes.Size())

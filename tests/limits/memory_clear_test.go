@@ -79,11 +79,11 @@ func clearFullCluster(t *testing.T, partitions string) {
 	}
 
 	if partitions != "auto" {
-		cache.expect("OK", "CONFIG", "SET", "strict-order", "yes")
+		cache.expect("OK", "CONFIG", "SET", "strict-keys", "")
 		load()
 		cache.client = nodes.Node(1).Client(t)
 		cache.expect(fmt.Sprint(len(names)), append([]string{"UNLINK"}, names...)...)
-		checkEvicted("UNLINK with strict-order")
+		checkEvicted("UNLINK without strict keys")
 		return
 	}
 	cache.fill()

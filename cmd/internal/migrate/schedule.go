@@ -3,7 +3,7 @@ package migrate
 // A cached cluster runs the commands of a pipeline together only if it need not order them across
 // partitions. It waits for all earlier commands before a SELECT, before an LPUSH or a similar
 // command that follows a different write, before a command with keys in several partitions and,
-// with strict-order, at every change of partition. Each wait costs a round of replication.
+// for strict keys, at a change of partition. Each wait costs a round of replication.
 //
 // No client reads the target yet, so the replay has to keep only the order of the commands for each
 // key. It sorts them by database and partition, and sends the partitions over separate connections.

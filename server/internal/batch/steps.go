@@ -29,6 +29,7 @@ type Step struct {
 	Reply   []byte
 	Popped  command.Popped // of a blocking pop
 	Failure string         // the error code to count, or ""
+	Counted bool           // the command statistics already include it
 	Nanos   int64          // execution time on this node
 }
 
@@ -59,23 +60,7 @@ func (r *Runner) RunSteps(c *engine.Call, steps []Step, putBack func(reply []byt
 	b := r.transactSteps(c, steps, putBack)
 	result := c.Out.Drain()
 	if b.Err != nil || request.IsErrorReply(result) {
-		if !b.Uncertain {
-			return 0
-		}
-		var cause protocol.Error
-		if !errors.As(b.Err, &cause) || cause.Code() != host.ErrUnknownOutcome.Code() {
-			cause = host.ErrUnknownOutcome
-		}
-		for i := range steps {
-			if slices.ContainsFunc(steps[i].Calls(), func(q request.Call) bool { return !q.Cmd.Is(command.Read) }) {
-				c.Out.Error(cause)
-			} else {
-				c.Out.Error(host.ErrReplyLost)
-			}
-			reply := c.Out.Drain()
-			steps[i].Reply, steps[i].Failure = reply, request.CodeOf(reply)
-		}
-		return len(steps)
+		return failSteps(c, b, steps)
 	}
 	for i, reply := range stepReplies(result) {
 		st := &steps[i]
@@ -89,6 +74,47 @@ func (r *Runner) RunSteps(c *engine.Call, steps []Step, putBack func(reply []byt
 		}
 	}
 	return n
+}
+
+// RunAsTransaction runs steps that are data commands like the queue of an EXEC, which locks all their partitions in
+// advance. It returns false if none has taken effect, and none has a reply.
+func (r *Runner) RunAsTransaction(c *engine.Call, steps []Step) (done bool) {
+	tx := &Transaction{queue: r.srv.flattenSteps(steps)}
+	for _, q := range tx.queue {
+		tx.flags, tx.lacks = tx.flags|q.Cmd.Flags, tx.lacks|^q.Cmd.Flags
+	}
+	b := r.runTransaction(c, tx)
+	result := c.Out.Drain()
+	if request.IsErrorReply(result) {
+		return failSteps(c, b, steps) > 0
+	}
+
+	for i, reply := range protocol.Elements(result) {
+		steps[i].Reply, steps[i].Counted = reply, true
+	}
+	return true
+}
+
+// failSteps gives an error to all steps of a failed batch that may have committed. It returns their number, or 0 if
+// the batch has certainly not committed.
+func failSteps(c *engine.Call, b *engine.Batch, steps []Step) (n int) {
+	if !b.Uncertain {
+		return 0
+	}
+	var cause protocol.Error
+	if !errors.As(b.Err, &cause) || cause.Code() != host.ErrUnknownOutcome.Code() {
+		cause = host.ErrUnknownOutcome
+	}
+	for i := range steps {
+		if slices.ContainsFunc(steps[i].Calls(), func(q request.Call) bool { return !q.Cmd.Is(command.Read) }) {
+			c.Out.Error(cause)
+		} else {
+			c.Out.Error(host.ErrReplyLost)
+		}
+		reply := c.Out.Drain()
+		steps[i].Reply, steps[i].Failure = reply, request.CodeOf(reply)
+	}
+	return len(steps)
 }
 
 // stepReplies yields the replies in the result of a submission, which must not be an error.

@@ -41,9 +41,12 @@ func (p *Client) holdConfirmations() bool {
 	return p.confirming
 }
 
-// Confirming reports whether confirmations are held. The session must then call AwaitPeers and Release before it runs a
-// command that does not change subscriptions.
+// Confirming reports whether confirmations are held, which are the replies to changes of subscriptions or to sequenced
+// messages. The session must then call AwaitPeers and Release before it runs another kind of command.
 func (p *Client) Confirming() bool { return p.confirming }
+
+// Publishing reports whether the held confirmations are those of messages.
+func (p *Client) Publishing() bool { return p.publishing }
 
 // HoldReply moves the reply at mark behind the held confirmations and messages.
 func (p *Client) HoldReply(out *protocol.Writer, mark int) {
@@ -61,7 +64,11 @@ func (p *Client) AwaitPeers() {
 		p.conn.Kill(errUnclaimed) // the outcome is unknown
 	}
 
-	if p.awaitSequenced(); p.uncounted {
+	if !p.awaitSequenced() && p.publishing {
+		p.conn.Kill(errPublishUnknown) // the held replies would claim that the messages were delivered
+	}
+
+	if p.uncounted {
 		p.uncounted = false
 		p.srv.o.Relay.AwaitCounted()
 	}

@@ -89,7 +89,7 @@ func (p *Client) Release(out *protocol.Writer) {
 	if h == nil {
 		return
 	}
-	p.confirming = false
+	p.confirming, p.publishing = false, false
 	p.ReleaseRedirects()
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/route"
@@ -11,7 +12,8 @@ import (
 // earlier ones, the session therefore leaves it for the next submission, at the cost of a round trip.
 //
 // This file decides which data commands wait in that way. PUBLISH, EXEC, scripts, blocking commands
-// and commands that span partitions always wait (checkInflight).
+// and commands that span partitions always wait (checkInflight). Two kinds of strict pipeline avoid a round trip
+// per partition: reads are checked together, and writes run as one transaction (cluster_pipeline_spread.go).
 
 // writeRun records whether all writes of a submission are calls of the same command.
 type writeRun struct {
@@ -30,90 +32,90 @@ func (r *writeRun) continuedBy(cmd *command.Command) bool {
 	return cmd == r.last && !r.mixed && cmd.Is(command.BulkLoads)
 }
 
-// strictness holds the settings that order commands across partitions. It is immutable.
+// strictness holds the settings that make a cluster answer as one server. It is immutable.
 type strictness struct {
-	all  bool          // strict-order
-	keys *layout.Rules // strict-keys
-
-	wildcard bool // keys contains "*"
+	keys     *layout.Rules // strict-keys
+	messages bool          // strict-order
 }
 
-// strictnessFor returns the settings that apply to a session. A client of the cluster port divides its commands
-// among the nodes, so strict-keys could not order them.
-func (srv *Service) strictnessFor(s *session) strictness {
-	strict := *srv.strict.Load()
-	if s.caller.Routed() {
-		strict.keys = nil
+// strictKeysFor returns the strict keys of a session. A client of the cluster port divides its commands among the
+// nodes, so they have no order.
+func (srv *Service) strictKeysFor(s *session) *layout.Rules {
+	if s.caller.Routed() || !srv.clustered || srv.ks.Layout().MaxCount() == 1 {
+		return nil
 	}
-	return strict
+	return srv.strict.Load().keys
 }
 
 // hasStrictKey reports whether strict-keys selects a key of a command.
 func (s *session) hasStrictKey(cmd *command.Command, args [][]byte) bool {
-	_, ok := s.strictKey(cmd, args)
+	_, ok := route.StrictKey(s.strictKeys, cmd, args)
 	return ok
 }
 
-// strictKey returns the first key of a command that strict-keys selects.
-func (s *session) strictKey(cmd *command.Command, args [][]byte) (key []byte, ok bool) {
-	if !s.exemptsCache() {
-		return route.StrictKey(s.strict.keys, cmd, args)
-	}
-
-	var few [8][]byte
-	for _, key := range cmd.KeysOf(args, few[:0]) {
-		if s.srv.ks.PrefixProtects(key) && s.strict.keys.MatchName(key) {
-			return key, true
-		}
-	}
-	return nil, false
-}
-
-// exemptsCache reports whether strict-keys has "*" and the selected database is a cache, where "*" selects only the
-// keys that a prefix rule protects. The result is not stored, because SELECT or a new rule can change it at any time.
-func (s *session) exemptsCache() bool {
-	return s.strict.wildcard && s.strict.keys != nil && s.srv.ks.IsCache(s.caller.DB())
-}
-
-// strictCall remembers the last call of a submission that has a strict key. All earlier ones are in the same partition.
+// strictCall remembers the last call of a submission that has a strict key.
 type strictCall struct {
 	key    []byte
 	exists bool
 }
 
 func (c *strictCall) add(s *session, cmd *command.Command, args [][]byte) {
-	if key, ok := s.strictKey(cmd, args); ok {
+	if key, ok := route.StrictKey(s.strictKeys, cmd, args); ok {
 		c.key, c.exists = append(c.key[:0], key...), true
 	}
 }
 
 // waitsForOrder reports whether a data command must wait for the calls that l has collected.
 func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
-	if earlier := &l.begun.strict; earlier.exists {
-		if key, ok := s.strictKey(cmd, args); ok && m.shards.KeyMayOvertake(s.caller.DB(), earlier.key, key) {
-			return true
-		}
+	if m.overtakesStrictCall(s, l, cmd, args) {
+		return true
 	}
-	ordered := s.strict.all || cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
-	return ordered && m.shards.MayOvertake(l.collects, cmd, args, !s.strict.all) ||
-		m.shards.OverwritesRead(l.collects, cmd, args)
+	handsOff := cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
+	return handsOff && m.shards.MayOvertake(l.collects, cmd, args, true) || m.shards.OverwritesRead(l.collects, cmd, args)
 }
 
-// needsAtomicity reports whether the settings make a transaction of a command that is otherwise
-// split by partition. Reads are included, because a split MGET could see the second of two
-// consecutive SETs and miss the first. A connection that accepts stale reads keeps them.
-func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
-	always := s.strict.all || s.caller.OnClusterPort() || s.caller.Forwarded() // for a forwarded call, the client's node has decided
-	if !always && s.strict.keys == nil {
+// overtakesStrictCall reports whether a strict command could take effect before a collected one.
+func (m *clusterMode) overtakesStrictCall(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
+	earlier := &l.begun.strict
+	if !earlier.exists {
 		return false
 	}
-	stale := cmd.Is(command.Read) && s.age != command.Newest && s.age != command.ByLease
-	return !stale && s.cluster.shards.Scatters(cmd, args) && (always || s.hasStrictKey(cmd, args))
+	key, strict := route.StrictKey(s.strictKeys, cmd, args)
+	if !strict {
+		return false
+	}
+
+	onlyReads := l.begun.writes.last == nil && !cmd.Is(command.Write)
+	if !onlyReads && len(key) > 0 && len(earlier.key) > 0 {
+		m.shards.CountOrdered(s.caller.DB(), earlier.key, key)
+	}
+	return m.shards.MayOvertake(l.collects, cmd, args, false) && !m.shards.JoinStrictReads(l.collects, cmd)
+}
+
+// needsAtomicity reports whether the settings make a transaction of a command that otherwise runs in each partition
+// separately. A connection that accepts stale reads keeps them.
+func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
+	shards := s.cluster.shards
+	if shards.Layout().Single() {
+		return false
+	}
+	if cmd.Is(command.Empties) {
+		return s.caller.Forwarded() || s.strictKeys != nil && s.srv.member.Supports(meta.FeatureRelease12)
+	}
+
+	always := s.caller.OnClusterPort() || s.caller.Forwarded() // for a forwarded call, the client's node has decided
+	if cmd.Is(command.Read) {
+		stale := s.age != command.Newest && s.age != command.ByLease
+		if stale || !always && shards.ChecksStrictReads() {
+			return false
+		}
+	}
+	return (always || s.strictKeys != nil) && shards.Scatters(cmd, args) && (always || s.hasStrictKey(cmd, args))
 }
 
 // AdoptStrictness applies strict-order and strict-keys.
 func (srv *Service) AdoptStrictness() error {
 	keys, err := layout.ParseRules(srv.config.String("strict-keys"))
-	srv.strict.Store(&strictness{all: srv.config.Bool("strict-order"), keys: keys, wildcard: keys.MatchName(nil)})
+	srv.strict.Store(&strictness{keys: keys, messages: srv.config.Bool("strict-order")})
 	return err
 }

@@ -8,6 +8,11 @@ import (
 // run runs all steps on a worker. If the log refuses a batch, for example for lack of memory, the remaining steps
 // run one at a time, so that only the ones at fault fail.
 func (p *pipeline) run(l *execContext) {
+	if p.spread {
+		p.runSpread(l)
+		return
+	}
+
 	s, refused := p.session, false
 	for steps := p.steps; len(steps) > 0; {
 		n := 0

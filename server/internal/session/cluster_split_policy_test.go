@@ -88,7 +88,6 @@ func TestAutomaticSplitColocatesStrictKeysThatAreUsedTogether(t *testing.T) {
 func TestAutomaticSplitSpreadsACacheDatabase(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		c := g.clients[0]
-		c.Expect("CONFIG SET strict-keys *", "OK")
 		c.Expect("PREFIX SETDB 1 POLICY allkeys-adaptive", "OK")
 		c.Expect("PREFIX SET job: POLICY noeviction", "OK")
 		c.Do("SETRANGE large 500000 x")
@@ -112,7 +111,6 @@ func TestAutomaticSplitSpreadsACacheDatabase(t *testing.T) {
 func TestSplitIgnoresAFinishedBulkLoad(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		c := g.clients[0]
-		c.Expect(`CONFIG SET strict-keys *`, "OK")
 		c.Do("SETRANGE page:large 500000 x")
 		for i := range 300 {
 			if c.Do(fmt.Sprintf("MSET item:%d x item:all x", i)); i == 250 {

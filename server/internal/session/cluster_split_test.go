@@ -43,7 +43,6 @@ func TestClientsCarryOnAcrossSplit(t *testing.T) {
 			for _, check := range checks {
 				check()
 			}
-			g.configure("strict-order", "yes")
 		}
 		oldMessagesAreRefused(g)
 		newNodeAdoptsLayout(g)

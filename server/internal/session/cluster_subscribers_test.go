@@ -17,41 +17,42 @@ import (
 )
 
 func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
-	for _, nodes := range []int{3, 6} {
-		for _, partitions := range []string{"auto", "16"} {
-			t.Run(fmt.Sprint(nodes, " nodes, partitions ", partitions), func(t *testing.T) {
-				if nodes > 3 || partitions != "auto" {
-					suite.Long(t)
+	for _, c := range []struct {
+		nodes                   int
+		partitions, strictOrder string
+	}{{3, "auto", "yes"}, {3, "auto", "no"}, {3, "16", "no"}, {6, "auto", "no"}, {6, "16", "no"}, {6, "16", "yes"}} {
+		t.Run(fmt.Sprint(c.nodes, " nodes, partitions ", c.partitions, ", strict-order ", c.strictOrder), func(t *testing.T) {
+			if c.nodes > 3 || c.strictOrder == "no" {
+				suite.Long(t)
+			}
+			suite.Virtual(t, func(t *testing.T) {
+				g := &faultyCluster{keys: strings.NewReplacer(), sequenced: c.strictOrder == "yes"}
+				g.virtualNodes = newVirtual(t, c.nodes, "--partitions", c.partitions, "--port-mode", "standalone", "--strict-order", c.strictOrder,
+					"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")
+				g.network.Set(sim.Options{MinDelay: linkDelay})
+				g.adjust = func(_ int, o *Options) {
+					o.AdjustCluster = func(o *cluster.Options) { o.DrainTimeout = 5 * time.Second }
 				}
-				suite.Virtual(t, func(t *testing.T) {
-					g := &faultyCluster{keys: strings.NewReplacer()}
-					g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--port-mode", "standalone",
-						"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")
-					g.network.Set(sim.Options{MinDelay: linkDelay})
-					g.adjust = func(_ int, o *Options) {
-						o.AdjustCluster = func(o *cluster.Options) { o.DrainTimeout = 5 * time.Second }
+				g.start()
+				defer g.close()
+				defer g.kill()
+				for _, part := range []func(*faultyCluster){
+					confirmedSubscriptionsAreCounted, pipelinedSubscriptionsShareAWait, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
+					restartKeepsSubscribers, stopDeliversExpiryEvents, longCutClosesSubscribers, cutOffNodeStopsPublishing,
+					idleCrashKeepsSubscribers, scriptClaimsBeforeItCommits, crashClosesSubscribers, witnessesRevealAGap, removalKeepsSubscribers,
+				} {
+					g.await("a healthy cluster", g.healthy)
+					g.order = nil
+					for i := range c.nodes {
+						g.order = append(g.order, (g.leaderOf("0")+i)%c.nodes)
 					}
-					g.start()
-					defer g.close()
-					defer g.kill()
-					for _, part := range []func(*faultyCluster){
-						confirmedSubscriptionsAreCounted, pipelinedSubscriptionsShareAWait, briefFaultsAreBridged, deposedLeaderLeavesNoGap, overflowClosesAffectedSubscribers,
-						restartKeepsSubscribers, stopDeliversExpiryEvents, longCutClosesSubscribers, cutOffNodeStopsPublishing,
-						idleCrashKeepsSubscribers, scriptClaimsBeforeItCommits, crashClosesSubscribers, witnessesRevealAGap, removalKeepsSubscribers,
-					} {
-						g.await("a healthy cluster", g.healthy)
-						g.order = nil
-						for i := range nodes {
-							g.order = append(g.order, (g.leaderOf("0")+i)%nodes)
-						}
-						part(g)
-						for _, p := range g.conns {
-							p.Conn.Close()
-						}
+					part(g)
+					for _, p := range g.conns {
+						p.Conn.Close()
 					}
-				})
+				}
 			})
-		}
+		})
 	}
 }
 
@@ -220,7 +221,15 @@ func deposedLeaderLeavesNoGap(g *faultyCluster) {
 		}
 		time.Sleep(1500 * time.Millisecond)
 		g.network.HealAll()
-	}, "plain")
+	}, g.unaffectedByLeader()...)
+}
+
+// unaffectedByLeader returns the channels whose messages do not pass through the node order[0].
+func (g *faultyCluster) unaffectedByLeader() []string {
+	if g.sequenced && g.order[0] == 0 {
+		return nil
+	}
+	return []string{"plain"}
 }
 
 func overflowClosesAffectedSubscribers(g *faultyCluster) {
@@ -329,6 +338,9 @@ func (g *faultyCluster) subscriber(i int, command string) (closed *atomic.Bool) 
 }
 
 func cutOffNodeStopsPublishing(g *faultyCluster) {
+	if g.sequenced {
+		return // such a node cannot reach the sequencer, which quorumIsLost checks
+	}
 	first, publisher := g.subscriber(0, "SUBSCRIBE busy"), g.dial(1)
 	publisher.do("PUBLISH busy m")
 	g.isolate(1)
@@ -391,7 +403,7 @@ func crashClosesSubscribers(g *faultyCluster) {
 			time.Sleep(4 * time.Second)
 			second = g.subscriber(1, "SUBSCRIBE script")
 		})
-	}, "plain")
+	}, g.unaffectedByLeader()...)
 
 	if idle.Load() || !script.Load() || second.Load() {
 		g.t.Errorf("disconnected: of an idle channel %t, of the leader's channel %t, after resubscribing %t", idle.Load(), script.Load(), second.Load())

@@ -40,6 +40,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	case errQueued:
 		s.queueInMulti(l, cmd, args)
 	case errWorker:
+		if s.push.Confirming() {
+			return false // it is read again after the confirmations
+		}
 		if !s.srv.mode.collect(s, l, cmd, args) {
 			s.runOnWorker(l, cmd, args)
 		}
@@ -89,6 +92,8 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	s.push.EndCachingOption(cmd)
 	if s.mutes(cmd) {
 		l.out.Truncate(mark)
+	} else if s.push.Publishing() {
+		s.push.HoldReply(l.out, mark)
 	} else if cmd.Is(command.Blocking) && !s.onWorker() {
 		s.trackPop(pop{cmd, args, l.call.Popped}, l.out, mark)
 	}

@@ -132,7 +132,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Origin, c.Node = s.caller.Origin()
 	c.Writes = &s.writes
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.caller.OnClusterPort(), s.caller.OnReplicaPort()
-	c.Routed, c.StrictKeys = s.caller.Routed(), s.strict.keys
+	c.Routed, c.StrictKeys = s.caller.Routed(), s.strictKeys
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()
@@ -187,7 +187,7 @@ func (l *execContext) showHot(c *engine.Call) {
 
 // beginServe lends the context to a session for one call of Serve.
 func (l *execContext) beginServe(s *session) {
-	s.strict = s.srv.strictnessFor(s)
+	s.strictKeys = s.srv.strictKeysFor(s)
 	s.removals.ExpectNone() // all earlier commands have been answered
 	l.begin(s, s.conn.Out(), s.conn.Now())
 	l.call.Cmd = s.last.Load() // showLastCommand must not publish another session's command if none runs now

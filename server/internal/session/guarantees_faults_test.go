@@ -44,8 +44,6 @@ func leaderBecomesUnreachable(g *faultyCluster) {
 }
 
 func quorumIsLost(g *faultyCluster) {
-	g.configure("strict-order", "yes")
-	defer g.configure("strict-order", "no")
 	conns, publishers := g.dialAll("PING"), g.dialAll("PING")
 	local := g.dialAll("CLIENT CONSISTENCY LOCAL; SET $a old")
 	g.dialAll("READONLY; GET $a")
@@ -59,7 +57,7 @@ func quorumIsLost(g *faultyCluster) {
 	var outcomes []string
 	for i, p := range conns {
 		outcomes = append(outcomes, p.replies())
-		if got := publishers[i].replies(); g.order[i] != 0 && got != "PONG; UNKNOWNOUTCOME" {
+		if got := publishers[i].replies(); g.order[i] != 0 && got != "PONG; -" {
 			g.t.Errorf("node %d: PUBLISH without the ordering node: %s", i, got)
 		}
 	}
@@ -238,7 +236,7 @@ func cautiousSettingsApply(g *faultyCluster) {
 	g.isolate(1)
 	time.Sleep(2 * time.Second)
 	for _, p := range conns {
-		p.send("SET $a new; GET $b")
+		p.send("SET $a new; GET $a")
 	}
 	began := time.Now()
 	for i, p := range conns {

@@ -162,8 +162,6 @@ func followersReportReads(g *faultyCluster) {
 
 // strictWritesAreAtomic reads on all nodes, several times per round trip, while each node deletes three keys.
 func strictWritesAreAtomic(g *faultyCluster) {
-	g.configure("strict-order", "yes")
-	defer g.configure("strict-order", "no")
 	var readers []*pipedClient
 	for range 8 {
 		readers = append(readers, g.dialAll("PING")...)
@@ -192,8 +190,6 @@ func strictWritesAreAtomic(g *faultyCluster) {
 
 // strictReadsSeeOneInstant delays the read of one key, while a pipeline creates the other key and deletes that one.
 func strictReadsSeeOneInstant(g *faultyCluster) {
-	g.configure("strict-order", "yes")
-	defer g.configure("strict-order", "no")
 	keys, reads := []string{"$a", "$b", "$c"}, []string{"EXISTS", "TOUCH"}
 	for i, near := range keys {
 		far, writer, readers := keys[(i+1)%3], g.dial((i+2)%3), []*pipedClient{g.dial(i), g.dial(i)}

@@ -3,6 +3,7 @@ package session
 import (
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
@@ -60,7 +61,7 @@ type consistency struct {
 	age   command.Age
 	chose bool // it is the client's choice, so that prefixes have no say
 
-	strict strictness // a copy of the settings, which does not change while a command runs
+	strictKeys *layout.Rules // does not change while a command runs; nil: none
 }
 
 // state bits

@@ -135,8 +135,8 @@ func TestSlowLogExcludesWaitsForOtherPartitions(t *testing.T) {
 			return list
 		}
 		const discovering = `EVAL "redis.call('SET', KEYS[1], 1) return redis.call('SORT', ARGV[1] .. '', 'STORE', ARGV[1])" 1 HOME FAR`
-		for _, strict := range []string{"no", "yes"} {
-			g.configure("strict-order", strict)
+		for _, strict := range []string{"other:", "*"} {
+			g.configure("strict-keys", strict)
 			for _, node := range []int{leader, 3 - leader - hung} {
 				for _, lines := range [][]string{
 					{"MSET HOME 1 FAR 1"}, {"MSETNX HOME 1 FAR 1"}, {"MGET HOME FAR"}, {"RENAME HOME FAR"}, {"DEL HOME FAR"}, {discovering},
@@ -152,7 +152,7 @@ func TestSlowLogExcludesWaitsForOtherPartitions(t *testing.T) {
 					}
 					time.Sleep(time.Second)
 					if list := logged(); len(list) > 0 {
-						t.Errorf("%s on node %d with strict-order %s only waited, but the slow log has %v", lines, node, strict, list)
+						t.Errorf("%s on node %d with strict-keys %s only waited, but the slow log has %v", lines, node, strict, list)
 					}
 				}
 			}

@@ -27,7 +27,7 @@ func pubsubCommands() []local {
 type pushNode struct{ srv *Service }
 
 func (n pushNode) ExactPubSub() bool { return n.srv.ExactPubSub() }
-func (n pushNode) StrictOrder() bool { return n.srv.strict.Load().all }
+func (n pushNode) StrictOrder() bool { return n.srv.strict.Load().messages }
 
 func (n pushNode) CheckSubscriptions(bytes int64) error {
 	return n.srv.checkClientTable("subscriptions", "unsubscribe from some", bytes)
