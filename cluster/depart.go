@@ -30,7 +30,8 @@ import (
 
 // departure is what a node on its way out has come to.
 type departure struct {
-	progress atomic.Int64 // see Node.DrainProgress
+	progress  atomic.Int64 // see Node.DrainProgress
+	redundant atomic.Bool  // see Node.Redundant
 
 	mu      sync.Mutex // guards what follows
 	leaving bool
@@ -194,18 +195,24 @@ func (n *Node) serveLeave(r bus.Request) {
 // leave decides to go if the others suffice; else it says what is in the way.
 func (n *Node) leave(ctx context.Context) string {
 	round := n.departure.enter()
-	if why := n.quorumAtRisk(ctx); why != "" {
+	there := n.present(ctx)
+	if why := n.quorumAtRisk(there); why != "" {
 		return why
 	}
 	if !n.departure.decide(round) {
 		return "another node is about to shut down"
 	}
+	peers := n.metadata.Peers()
+	n.departure.redundant.Store(len(n.departure.notLeaving(peers)) == len(peers) && quorum.Redundant(n.Meta(), n.me.Node, there))
 	return ""
 }
 
+// Redundant reports whether Drain has found that no other member is stopping, and that the others
+// keep all of this node's data with a majority. Each of them that stops later knows that this node has gone.
+func (n *Node) Redundant() bool { return n.departure.redundant.Load() }
+
 // quorumAtRisk describes a group that has no quorum without this node, or returns "".
-func (n *Node) quorumAtRisk(ctx context.Context) string {
-	there := n.present(ctx)
+func (n *Node) quorumAtRisk(there map[NodeID]uint64) string {
 	s := n.Meta() // replicas may have moved while present waited for a node that is down
 	return cmp.Or(quorum.Short(s, n.me.Node, there), quorum.ShortOfVotes(n.metadata.Electorate(), n.me.Node, there))
 }

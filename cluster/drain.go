@@ -50,7 +50,7 @@ func (n *Node) Drain(ctx context.Context) error {
 		if latest == "" {
 			return nil
 		}
-		if n.options.KeepQuorum && n.quorumAtRisk(ctx) != "" && ctx.Err() == nil {
+		if n.options.KeepQuorum && n.quorumAtRisk(n.present(ctx)) != "" && ctx.Err() == nil {
 			extend()
 		}
 		if why == "" || ctx.Err() == nil { // after the timeout, all other nodes seem unreachable

@@ -204,6 +204,9 @@ func (n *Node) close(save func() error) error {
 	return errors.Join(err, n.proc.CloseBus())
 }
 
+// ErrNotSaved is the error of SaveAndClose if the replicas cannot be written.
+var ErrNotSaved = replicas.ErrNotSaved
+
 // SaveAndClose closes the node and saves its in-memory replicas for the next start.
 // If retry is set, it repeats a failed write until the write succeeds.
 func (n *Node) SaveAndClose(retry bool) error {

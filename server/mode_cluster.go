@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -110,7 +112,7 @@ func (m *clusterMode) adoptWALSync() error {
 
 // warnOfSave logs that a cluster does not follow the save schedule.
 func (m *clusterMode) warnOfSave() error {
-	if cfg := m.srv.config; cfg.SavesReplicas() {
+	if cfg := m.srv.config; cfg.SavesReplicas() && cfg.Given("save") {
 		m.srv.logger.Warn("cluster nodes ignore the save schedule and save only at shutdown. Set appendonly yes to write changes to disk as they happen",
 			"save", cfg.String("save"))
 	}
@@ -188,14 +190,28 @@ func (m *clusterMode) closeCluster() error {
 	return m.closeNode()
 }
 
-// closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
+// closeNode closes the cluster node and saves its replicas. Unless the user has asked for the save, a node
+// that the others can do without skips it, so that a rolling restart does not wait for the disk.
 func (m *clusterMode) closeNode() error {
-	srv := m.srv
-	if !srv.config.SavesReplicas() || !srv.shutdown.Saves(true) {
-		return srv.Node().Close()
+	srv, node := m.srv, m.srv.Node()
+	required := srv.shutdown.Saves(srv.config.Given("save"))
+	if !srv.savesReplicas() || !srv.shutdown.Saves(true) || !required && node.Redundant() {
+		return node.Close()
 	}
 	srv.disk.CancelBackground() // a partition allows one snapshot at a time
-	return srv.Node().SaveAndClose(!srv.shutdown.Forced())
+	err := node.SaveAndClose(required && !srv.shutdown.Forced())
+	if !required && errors.Is(err, cluster.ErrNotSaved) {
+		srv.logger.Error("shutting down without this node's copy of the keys", "err", err)
+		return nil
+	}
+	return err
+}
+
+// savesReplicas reports whether the node may save its replicas at shutdown. The default waits until all
+// members have it, because a save on a minority of the nodes needs an operator's decision.
+func (srv *Server) savesReplicas() bool {
+	node := srv.Node()
+	return srv.config.SavesReplicas() && (srv.config.Given("save") || node == nil || node.Feature() >= meta.FeatureRelease12)
 }
 
 // clusterSnapshots is what snapshots need of the node's cluster.

@@ -12,16 +12,12 @@ import (
 	"github.com/cachedserver/cached/server/persist"
 )
 
-// snapshotRedisVersion is the redis-ver field of RDB files. Every release recognizes the files of cached by this value
-// together with the format version, so it does not follow the version that clients are told.
-const snapshotRedisVersion = "7.2.4"
-
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {
 	srv.disk = persist.Open(persist.Options{
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Changes:  srv.sessions.Changes, Evict: func(now int64) { srv.sessions.EvictToLimit(now) }, Halt: func() { srv.halt() }, Version: snapshotRedisVersion,
+		Changes:  srv.sessions.Changes, Evict: func(now int64) { srv.sessions.EvictToLimit(now) }, Halt: func() { srv.halt() }, Version: persist.RedisVersion,
 		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn, Cluster: srv.cluster.snapshots,
 	})
 	srv.openBackups()
@@ -48,9 +44,38 @@ func (srv *Server) loads() bool { return srv.disk.Loading() }
 // Loading tells whether the node is reading, or about to read, what it held before.
 func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.DelaysStartup() }
 
+// claimSnapshot keeps other nodes in the same dir from using this node's snapshot file.
+func (srv *Server) claimSnapshot() (err error) {
+	if !srv.o.AnyPort { // the configured port does not identify such a node
+		srv.snapshotClaim, err = persist.ClaimSnapshot(srv.config, srv.encryption.Ring(), srv.logger, clustersetup.Enabled(srv.config))
+	}
+	return err
+}
+
+// snapshotIsRequired reports whether the user has asked for the final snapshot.
+func (srv *Server) snapshotIsRequired() bool {
+	return srv.shutdown.Saves(srv.config.SnapshotsRequested())
+}
+
+// closeDisk writes the final snapshot. If the user has not asked for one, a failure is only logged.
+func (srv *Server) closeDisk() error {
+	defer srv.snapshotClaim.Release()
+	mode := persist.NoSave
+	switch {
+	case !srv.savesAtEnd():
+	case !srv.snapshotIsRequired():
+		mode = persist.TrySave
+	case srv.shutdown.Forced():
+		mode = persist.SaveOnce
+	default:
+		mode = persist.RetrySave
+	}
+	return srv.disk.Close(mode)
+}
+
 // savesAtEnd tells whether the node's last act is a snapshot.
 func (srv *Server) savesAtEnd() bool {
-	if !srv.shutdown.Saves(srv.disk.SavePoints()) {
+	if !srv.shutdown.Saves(srv.disk.SavePoints()) || !srv.snapshotIsRequired() && srv.disk.Unused() {
 		return false
 	}
 	if srv.scripts.Torn() {
@@ -97,7 +122,7 @@ func (l fileLayout) ClusterDir() string {
 
 // CheckData adds notes and warnings to cfg about what a start does with the data on disk.
 // It returns an error if that start would fail.
-func CheckData(cfg *config.Config) error { return outlook.Check(cfg, snapshotRedisVersion) }
+func CheckData(cfg *config.Config) error { return outlook.Check(cfg, persist.RedisVersion) }
 
 // UnusedData describes the data in dir that a node with these settings does not load.
 // It returns nothing if the encryption keys cannot be read.

@@ -38,7 +38,7 @@ func (c Conversion) WriteRDB(ctx context.Context, out io.Writer) (err error) {
 	if err := srv.disk.LoadReadOnly(ctx, persist.Files{Log: c.Path, Source: c.Path}, srv.libraries(), func(int64) {}); err != nil {
 		return err
 	}
-	snapshot := persist.Snapshot{Version: snapshotRedisVersion, Library: srv.libraries().Codes}
+	snapshot := persist.Snapshot{Version: persist.RedisVersion, Library: srv.libraries().Codes}
 	_, err = snapshot.Stream(ctx, srv.ks, func() (io.Writer, error) { return out, nil })
 	return err
 }

@@ -17,6 +17,7 @@ func (srv *Server) Close(ctx context.Context) error {
 func (srv *Server) close(ctx context.Context) error {
 	ctx, cancel := srv.shutdown.UntilHurried(ctx)
 	defer cancel()
+	srv.snapshotClaim.BeginShutdown(srv.config.BasePort())
 	srv.mode.drain(ctx)
 	srv.shutdown.BeginClosing()
 	srv.sentinel.Close()
@@ -42,7 +43,7 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.advisor.Close()
 	srv.replicas.Close()
 	srv.keyStats.Close()
-	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.Forced()), srv.ks.Close())
+	return errors.Join(err, srv.closeDisk(), srv.ks.Close())
 }
 
 // Done returns a channel that is closed when a shutdown is requested. The owner of the node must then close it.

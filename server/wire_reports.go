@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/keystats"
 	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -60,7 +61,7 @@ func (srv *Server) vitals() cluster.Vitals {
 	persistence := cluster.PersistenceNone
 	if srv.config.Bool("appendonly") {
 		persistence = cluster.PersistenceLog
-	} else if srv.config.SavesReplicas() {
+	} else if srv.savesReplicas() {
 		persistence = cluster.PersistenceSave
 	}
 	return cluster.Vitals{
@@ -161,13 +162,13 @@ func (srv *Server) databases() []store.DBStats {
 	return srv.ks.Stats().Databases
 }
 
-// eventFile returns the file for the timeline of events, or "" if the node keeps no data on disk.
+// eventFile returns the file for the timeline of events, or "" if the user has not asked for data on disk.
 func (srv *Server) eventFile() string {
-	if srv.o.AnyPort || !srv.config.Bool("appendonly") && !srv.disk.SavePoints() {
+	if srv.o.AnyPort || !srv.config.Bool("appendonly") && !(srv.disk.SavePoints() && srv.config.SnapshotsRequested()) {
 		return ""
 	}
 	name := "events.json"
-	if srv.clustered() { // the nodes of one machine may share dir
+	if srv.clustered() || persist.HasOwnSnapshot(srv.config) { // the nodes of one machine may share dir
 		name = fmt.Sprintf("events-%d.json", srv.config.BasePort())
 	}
 	return filepath.Join(srv.config.String("dir"), name)

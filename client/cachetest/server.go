@@ -65,7 +65,7 @@ func NewServer(tb testing.TB, options ...Option) *Server {
 		set(&s)
 	}
 	cfg := config.New()
-	if err := cfg.Load(s.args, nil, nil); err != nil {
+	if err := cfg.Load(append([]string{"--dir", tb.TempDir()}, s.args...), nil, nil); err != nil {
 		tb.Fatalf("cachetest: %v", err)
 	}
 	srv, err := server.New(cfg, server.Options{Logger: s.logger, AnyPort: true})

@@ -101,7 +101,11 @@ func (c *Config) Evict() Evict { return Evict(c.String("evict")).With(c.EvictDB(
 // applyEvictDefaults assigns the defaults of e to the settings that no source has set. They rank as
 // lines of the file, because a line that is saved there overrides them. The caller holds mu or owns c.
 func (c *Config) applyEvictDefaults(e Evict) {
-	for _, p := range e.Defaults() {
+	defaults := e.Defaults()
+	if e == EvictAll { // a pure cache stores nothing
+		defaults = []Pair{{"save", ""}}
+	}
+	for _, p := range defaults {
 		if c.Ref(p.Name).from == fromDefault {
 			c.assign("the evict setting", "", p.Name, []string{p.Value}, fromFile)
 		}

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -40,7 +41,7 @@ func (v view) outputs() []output {
 		list = append(list, output{setting: "dir", what: "the cluster metadata",
 			path: filepath.Join(dir, ClusterFolder+strconv.FormatInt(port, 10), "node"), mkdir: true, vital: true})
 	}
-	if v.string("save") != "" {
+	if v.string("save") != "" && !slices.ContainsFunc(list, func(o output) bool { return o.setting == "dir" }) {
 		list = append(list, output{setting: "dir", what: "snapshots", path: filepath.Join(dir, v.string("dbfilename"))})
 	}
 	return list

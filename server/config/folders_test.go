@@ -25,9 +25,9 @@ func TestPlacesThatCannotBeWrittenAreTold(t *testing.T) {
 		args          []string
 		fault, warned string
 	}{
-		{[]string{"--dir", missing}, "", ""},                                                    // nothing is kept there
+		{[]string{"--dir", missing, "--save", ""}, "", ""},                                      // nothing is kept there
 		{[]string{"--dir", missing, "--appendonly", "yes", "--cluster-enabled", "yes"}, "", ""}, // it is made
-		{[]string{"--dir", missing, "--save", "60 1"}, "", "create the directory"},
+		{[]string{"--dir", missing}, "", "create the directory"},
 		{[]string{"--dir", file, "--appendonly", "yes"}, "set dir to another path", ""},
 		{[]string{"--dir", file, "--join", "h"}, "the cluster metadata", ""},
 		{[]string{"--logfile", file}, "", ""},

@@ -22,7 +22,6 @@ func (c *Config) Load(args, environ []string, stdin io.Reader) error {
 	}
 	faults = append(faults, c.readEnv(environ)...)
 	faults = append(faults, c.readOptions(line.options)...)
-	c.adoptSavePoints()
 	c.applyEvictDefaults(c.Evict())
 	c.warn()
 	if len(faults) > 0 {

@@ -8,15 +8,15 @@ import (
 
 func persistenceSettings() []Setting {
 	return []Setting{
-		{Name: "save", Kind: Save(), Default: "", Common: true,
-			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
-				"at startup and written at shutdown. A cluster node takes no periodic snapshots: any schedule only makes it save at a clean shutdown. An empty value disables snapshots. If you start a standalone node with a redis.conf that has no \"save\" line, the node uses Redis's default schedule, \"3600 1 300 100 60 10000\"."},
+		{Name: "save", Kind: Save(), Default: "3600 1 300 100 60 10000", Common: true, Pinnable: true,
+			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. With any schedule, the node also saves at shutdown. " +
+				"A cluster node saves only at shutdown. An empty value disables saving, and is the default with \"evict all\". Unless you set a schedule, a failed save delays no shutdown and refuses no write."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
 			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in a subdirectory named \"cluster-PORT\" (the node's data directory). CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
-			Doc: "File name of the snapshot in the \"dir\" directory."},
+			Doc: "File name of the snapshot in the \"dir\" directory. If another running node uses that file, this node adds its port to the name, as in \"dump-6380.rdb\"."},
 		{Name: "stop-writes-on-bgsave-error", Kind: Bool(), Default: "yes",
-			Doc: "Refuses writes after a snapshot has failed, until a snapshot succeeds."},
+			Doc: "Refuses writes after a snapshot has failed, until a snapshot succeeds. It applies only if you set it or \"save\", or start from a Redis configuration file."},
 		{Name: "rdbcompression", Kind: Bool(), Default: "yes",
 			Doc: "Compresses strings in snapshots."},
 		{Name: "rdbchecksum", Kind: Bool(), Default: "yes", Fixed: true,
@@ -79,3 +79,14 @@ func enterable(path string) error {
 	}
 	return nil
 }
+
+// SnapshotsRequested reports whether the user has asked for snapshots, with the save setting or by
+// starting from a Redis configuration file. Otherwise, a failed snapshot is only logged.
+func (c *Config) SnapshotsRequested() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.Ref("save").from != fromDefault || c.author.redis != ""
+}
+
+// SavesReplicas reports whether a cluster node with this configuration saves its replicas at a clean shutdown.
+func (c *Config) SavesReplicas() bool { return !c.Bool("appendonly") && len(c.SaveRules()) > 0 }

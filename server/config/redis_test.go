@@ -119,6 +119,7 @@ func TestGetHasRedissNamesAndForms(t *testing.T) {
 	if len(theirs) < 190 {
 		t.Fatalf("only %d names from Redis", len(theirs))
 	}
+	theirs["save"] = "3600 1 300 100 60 10000" // Redis's default, which startRedis overrides
 	c := fresh(t)
 	for _, p := range c.Get("*") {
 		value, known := theirs[p.Name]

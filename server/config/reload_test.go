@@ -35,7 +35,7 @@ func TestReloadTellsWhatTheFileSaysAnew(t *testing.T) {
 	if c.Int("timeout") != 2 || c.Int("slowlog-max-len") != 9 || c.Int("hz") != 33 || len(c.SaveRules()) != 2 {
 		t.Errorf("timeout %d, slowlog-max-len %d, hz %d, save %v", c.Int("timeout"), c.Int("slowlog-max-len"), c.Int("hz"), c.SaveRules())
 	}
-	reload("", "timeout|0|maxmemory|50%|save||slowlog-max-len|128|databases")
+	reload("", "timeout|0|maxmemory|50%|save|3600 1 300 100 60 10000|slowlog-max-len|128|databases")
 	reload("", "")
 	os.WriteFile(file, []byte("timeout x\n"), 0o600)
 	if _, _, _, err := c.Reload(); err == nil || !strings.Contains(err.Error(), "a.conf:1") {

@@ -122,8 +122,7 @@ func (c *Config) rewritten(old string, refs []*Ref, kept ...Kept) string {
 
 // differing returns the settings among refs that text, read as the file, would set to
 // something else than what is in force. Lines that are faults are passed over:
-// the file may have been edited since it was loaded. A file of Redis that does not say save
-// differs whatever is in force, for what it means depends on who has written into it.
+// the file may have been edited since it was loaded.
 func (c *Config) differing(text string, refs []*Ref) []*Ref {
 	read := newConfig(c.Machine())
 	file := c.File()
@@ -138,11 +137,10 @@ func (c *Config) differing(text string, refs []*Ref) []*Ref {
 	var list []*Ref
 	for i, r := range c.refs {
 		given, now := r.set.Secret && r.from == fromEnv, read.refs[i]
-		unsaid := r.set.Name == "save" && now.from == fromDefault && read.author.redis != ""
-		if r.staged != nil || !unsaid && !slices.Contains(refs, r) {
+		if r.staged != nil || !slices.Contains(refs, r) {
 			continue
 		}
-		if !r.set.FileOnly && !given && (unsaid || r.set.pins(now.v.Load(), r.v.Load()) || !sameWritten(r.v.Load(), now.v.Load())) {
+		if !r.set.FileOnly && !given && (r.set.pins(now.v.Load(), r.v.Load()) || !sameWritten(r.v.Load(), now.v.Load())) {
 			list = append(list, r)
 		}
 	}

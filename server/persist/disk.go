@@ -108,9 +108,7 @@ func Open(o Options) *Disk {
 }
 
 // SnapshotPath is where snapshots are written and read.
-func (d *Disk) SnapshotPath() string {
-	return filepath.Join(d.o.Config.String("dir"), d.o.Config.String("dbfilename"))
-}
+func (d *Disk) SnapshotPath() string { return snapshotPath(d.o.Config) }
 
 // CheckDir returns an error if a restart with the current dir setting would not find the
 // node's data. Changing dir redirects snapshots, but moves neither an open append-only log
@@ -136,20 +134,30 @@ func (d *Disk) Tick(now time.Time) {
 	d.renewIfDue(now)
 }
 
+// FinalSave selects whether Close writes a snapshot, and what a failure means.
+type FinalSave int
+
+// The values of FinalSave.
+const (
+	NoSave    FinalSave = iota
+	TrySave             // a failure is only logged
+	SaveOnce            // Close returns the failure
+	RetrySave           // Close retries until it succeeds, unless an append-only file or a cluster has the data
+)
+
 // Close makes the files whole, when nobody changes the keyspace any more and nobody has a
 // snapshot lent: what is being written in the background is given up, then comes a last
 // snapshot if save says so, and what the append-only file lacks.
-//
-// If insist is set, a last snapshot that cannot be written is tried again until it can, for
-// what it would hold is nowhere else, unless an append-only file or a cluster has it.
-func (d *Disk) Close(save, insist bool) error {
+func (d *Disk) Close(save FinalSave) error {
 	d.loading.stop()
 	d.CancelBackground()
 	d.ctx = context.Background()
 	var err error
-	if save && !d.Loading() {
-		err = d.saveLast()
-		for err != nil && insist && !d.AppendOnly() && d.o.Cluster == nil {
+	if save != NoSave && !d.Loading() {
+		if err = d.saveLast(); save == TrySave {
+			err = nil
+		}
+		for err != nil && save == RetrySave && !d.AppendOnly() && d.o.Cluster == nil {
 			d.o.Logger.Error("shutdown is blocked until the snapshot is written: check that its directory exists, is writable and has free space. "+
 				"To exit now, send another signal; changes since the last snapshot will be lost",
 				"file", d.SnapshotPath(), "again_in", retryAfter.String(), "err", err)
@@ -175,10 +183,16 @@ var (
 // Fault is why writes are to be refused now; nil: they may be taken.
 func (d *Disk) Fault() error {
 	switch {
-	case d.unsaved.Load() && d.SavePoints() && d.o.Config.Bool("stop-writes-on-bgsave-error"):
+	case d.unsaved.Load() && d.SavePoints() && d.stopsWrites():
 		return ErrUnsaved
 	case d.failing.Load():
 		return ErrFailing
 	}
 	return nil
+}
+
+// stopsWrites reports whether a failed snapshot makes the node refuse writes.
+func (d *Disk) stopsWrites() bool {
+	const setting = "stop-writes-on-bgsave-error"
+	return d.o.Config.Bool(setting) && (d.o.Config.SnapshotsRequested() || d.o.Config.Given(setting))
 }

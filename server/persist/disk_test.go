@@ -98,7 +98,11 @@ func (r *rig) recover() {
 
 func (r *rig) close(save bool) {
 	r.t.Helper()
-	if err := r.disk.Close(save, false); err != nil {
+	mode := NoSave
+	if save {
+		mode = SaveOnce
+	}
+	if err := r.disk.Close(mode); err != nil {
 		r.t.Fatal(err)
 	}
 }

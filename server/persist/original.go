@@ -17,6 +17,7 @@ import (
 type Head struct {
 	Program string // that wrote it, with its release, as "Redis 7.0.15"; "": cached did
 	Cluster bool   // a cluster node wrote it
+	Port    string // of the node that wrote it; "": unknown
 	Size    int64
 	Time    time.Time // when it was written
 }
@@ -44,7 +45,7 @@ func HeadOf(path string, keys *atrest.Ring, version string) (h Head, err error) 
 	if err != nil && !errors.Is(err, io.EOF) {
 		return h, err
 	}
-	h.Program = program(rd, version)
+	h.Program, h.Port = program(rd, version), rd.Aux(auxPort)
 	h.Cluster = rd.Aux(auxCluster) != "" || rd.Aux(auxPart) != ""
 	return h, nil
 }

@@ -141,8 +141,8 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		args                []string
 		want                []string
 	}{
-		{"memory only", "", "", nil, []string{"memory only because the save setting is empty"}},
-		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb will not be loaded"}},
+		{"memory only", "", "", []string{"--save", ""}, []string{"memory only because the save setting is empty"}},
+		{"memory only, with a snapshot", "redis-ver", "7.0.15", []string{"--save", ""}, []string{"memory only", "will be loaded at startup"}},
 		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"will start empty", "schedule set by save 60 1"}},
 		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"will be loaded at startup", "schedule set by save 60 1"}},
 		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"The file from Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
@@ -205,7 +205,7 @@ func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 		r := newRig(t, dir, "--save", "60 1")
 		r.run("SET k 7")
 		ended := make(chan error, 1)
-		go func() { ended <- r.disk.Close(true, true) }()
+		go func() { ended <- r.disk.Close(RetrySave) }()
 		time.Sleep(time.Hour)
 		select {
 		case err := <-ended:

@@ -15,9 +15,9 @@ import (
 // Outlook says what a standalone node will do with the data in dir, for people who are about to start it.
 // The error is one with which that start would end.
 func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, error) {
-	path := filepath.Join(cfg.String("dir"), cfg.String("dbfilename"))
+	path := snapshotPath(cfg)
 	h, err := HeadOf(path, keys, version)
-	there := !errors.Is(err, fs.ErrNotExist)
+	there := hasSnapshot(cfg)
 	saves := len(cfg.SaveRules()) > 0
 	logs, log := cfg.Bool("appendonly"), FindFiles(cfg, keys).Log
 	if logs {
@@ -34,9 +34,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 		return fmt.Sprintf("at the next start, the node will load the snapshot %s and create an append-only log from it", path), nil
 	case logs:
 		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. If there is no log yet, it will start empty", filepath.Join(cfg.String("dir"), cfg.String("appenddirname"))), nil
-	case !saves && there:
-		return fmt.Sprintf("the snapshot %s will not be loaded, because the save setting is empty. Data will be kept in memory only", path), nil
-	case !saves:
+	case !saves && !there:
 		return "values are in memory only because the save setting is empty", nil
 	case !there:
 		return fmt.Sprintf("the node will start empty. It will write the snapshot %s %s", path, savePoints(cfg)), nil
@@ -45,7 +43,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case err != nil:
 		return "", withSnapshotAdvice(inFile(path, err))
 	}
-	text := fmt.Sprintf("the snapshot %s (%d bytes) will be loaded at startup. A new snapshot will be written %s", path, h.Size, savePoints(cfg))
+	text := fmt.Sprintf("the snapshot %s (%d bytes) will be loaded at startup", path, h.Size)
+	if !saves {
+		return text + ". Later changes are in memory only because the save setting is empty", nil
+	}
+	text += ". A new snapshot will be written " + savePoints(cfg)
 	if h.Program != "" {
 		text += fmt.Sprintf(". The file from %s will be kept as %s*", h.Program, filepath.Base(path)+originals)
 	}
@@ -54,11 +56,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 
 // savePoints tells when snapshots are written.
 func savePoints(cfg *config.Config) string {
-	text := "at shutdown and on the schedule set by save " + cfg.String("save")
-	if file := cfg.AdoptedSavePoints(); file != "" {
-		text += fmt.Sprintf(" (Redis's default, because %s is a Redis configuration file without a save directive)", file)
-	}
-	return text
+	return "at shutdown and on the schedule set by save " + cfg.String("save")
 }
 
 // withSnapshotAdvice appends the fix for an error from loading a snapshot, unless the error includes one.

@@ -3,8 +3,6 @@ package persist
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -60,37 +58,17 @@ func (d *Disk) StopLoading() { d.loading.stop() }
 
 // expectFiles has clients wait for Recover, if there is something to recover.
 func (d *Disk) expectFiles() {
-	path, log := d.SnapshotPath(), d.o.Logger
-	_, err := os.Stat(path)
-	there := !errors.Is(err, fs.ErrNotExist)
-	if file := d.o.Config.AdoptedSavePoints(); file != "" && d.o.Cluster == nil {
-		log.Info("the Redis configuration file has no save directive; using the default Redis snapshot schedule. To keep values in memory only, set save \"\"",
-			"config", file, "save", d.o.Config.String("save"), "file", path)
+	if d.o.Cluster != nil { // what a cluster keeps, its groups keep
+		return
 	}
-	if d.o.Cluster == nil && !d.keepsAOF() {
-		if unused := FindFiles(d.o.Config, d.o.Keys).Log; unused != "" {
-			log.Warn("ignoring an append-only log because appendonly is no. To load the log, restart with appendonly yes", "path", unused)
-		}
+	if unused := FindFiles(d.o.Config, d.o.Keys).Log; unused != "" && !d.keepsAOF() {
+		d.o.Logger.Warn("ignoring an append-only log because appendonly is no. To load the log, restart with appendonly yes", "path", unused)
 	}
-	switch {
-	case d.o.Cluster != nil: // what a cluster keeps, its groups keep
-	case there && d.SavePoints(), d.keepsAOF():
-		d.loading.on.Store(true)
-	case there && d.foreign(path):
-		log.Warn("ignoring a Redis snapshot because persistence is disabled. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
-	case err == nil:
-		log.Info("ignoring a snapshot because persistence is disabled. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
-	}
-}
-
-// foreign tells whether another program wrote a snapshot.
-func (d *Disk) foreign(path string) bool {
-	h, err := HeadOf(path, d.o.Keys, d.o.Version)
-	return err == nil && h.Program != ""
+	d.loading.on.Store(d.keepsAOF() || hasSnapshot(d.o.Config))
 }
 
 // Recover reads what the node left: its append-only file if it keeps one, or else its
-// snapshot, if the configuration has save points. Of a node that is about to follow a master
+// snapshot. Of a node that is about to follow a master
 // it returns the place in the master's history, if the snapshot has one; what seems to have
 // expired stays there, for the master may have prolonged it.
 func (d *Disk) Recover(follows bool) (Origin, error) {

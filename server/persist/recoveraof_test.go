@@ -24,14 +24,14 @@ func withLog(t *testing.T, dir string, use func(*rig)) {
 	r := newRig(t, dir, "--appendonly", "yes")
 	r.recover()
 	use(r)
-	noError(t, r.disk.Close(false, false))
+	noError(t, r.disk.Close(NoSave))
 }
 
 func TestFailedFirstStartDoesNotHideTheSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	r := newRig(t, dir)
 	r.run("SET old v")
-	noError(t, r.disk.Close(true, false))
+	noError(t, r.disk.Close(SaveOnce))
 	path := r.disk.SnapshotPath()
 	intact, err := os.ReadFile(path)
 	noError(t, err)
@@ -41,7 +41,7 @@ func TestFailedFirstStartDoesNotHideTheSnapshot(t *testing.T) {
 	if _, err := r.disk.Recover(false); err == nil {
 		t.Fatal("a truncated snapshot was loaded")
 	}
-	noError(t, r.disk.Close(false, false))
+	noError(t, r.disk.Close(NoSave))
 
 	noError(t, os.WriteFile(path, intact, 0o600))
 	withLog(t, dir, func(r *rig) { r.run("SET new v") })
@@ -82,7 +82,7 @@ func TestOutlookFailsForALogThatCannotBeOpened(t *testing.T) {
 	r := newRig(t, dir, "--appendonly", "yes")
 	r.keys.Use(keys)
 	r.recover()
-	noError(t, r.disk.Close(false, false))
+	noError(t, r.disk.Close(NoSave))
 	cfg := r.disk.o.Config
 	_, err = Outlook(cfg, r.keys, "")
 	noError(t, err)

@@ -85,7 +85,7 @@ func (d *Disk) rewriteIfDue(now time.Time) {
 		return
 	}
 	d.mu.Lock()
-	free := d.current == nil && d.rewrites.mayRetry(now)
+	free := d.current == nil && d.rewrites.mayRetry(now, retryAfter)
 	scheduled := d.rewrites.scheduled || f.IsStale() || !f.hasFirstKey()
 	d.mu.Unlock()
 	if !free {

@@ -23,6 +23,10 @@ type runs struct {
 // retryAfter is how long an automatic snapshot waits after a failure, as in Redis.
 const retryAfter = 5 * time.Second
 
+// unrequestedRetryAfter replaces retryAfter for snapshots that the user has not asked for, which
+// must not keep filling a small disk or the log.
+const unrequestedRetryAfter = 5 * time.Minute
+
 // never is took before the first run.
 const never = -time.Second
 
@@ -40,8 +44,8 @@ func (r *runs) end(done Written, err error) {
 func (r *runs) failed() bool { return r.failures > 0 }
 
 // mayRetry tells whether an automatic run may be tried.
-func (r *runs) mayRetry(now time.Time) bool {
-	return !r.failed() || now.Sub(r.failedAt) >= retryAfter
+func (r *runs) mayRetry(now time.Time, delay time.Duration) bool {
+	return !r.failed() || now.Sub(r.failedAt) >= delay
 }
 
 // lasting is how long the present run has taken; negative: there is none.

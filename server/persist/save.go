@@ -81,7 +81,9 @@ func (d *Disk) beginSave() (*Snapshot, error) {
 		return nil, ErrSaving
 	}
 	d.saves.scheduled, d.saves.marked = false, d.o.Changes()
-	return d.take(&d.saves.runs), nil
+	sn := d.take(&d.saves.runs)
+	sn.Port = d.o.Config.BasePort()
+	return sn, nil
 }
 
 // take makes a snapshot of a kind the present one. Called with mu held, when there is none.
@@ -186,10 +188,13 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 
 // saveIfDue begins a snapshot that was scheduled, or that a save point asks for.
 func (d *Disk) saveIfDue(now time.Time) {
-	rules, changes := d.o.Config.SaveRules(), d.o.Changes()
+	rules, changes, delay := d.o.Config.SaveRules(), d.o.Changes(), retryAfter
+	if d.unsaved.Load() && !d.stopsWrites() && !d.o.Config.SnapshotsRequested() {
+		delay = unrequestedRetryAfter
+	}
 	d.mu.Lock()
 	scheduled := d.saves.scheduled && d.current == nil
-	ready := d.current == nil && d.saves.mayRetry(now)
+	ready := d.current == nil && d.saves.mayRetry(now, delay)
 	changes -= d.saves.changes
 	age := now.Sub(d.saves.last)
 	d.mu.Unlock()
@@ -258,4 +263,9 @@ func (d *Disk) giveBack() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.current, d.saves.running = nil, false
+}
+
+// Unused reports whether a final snapshot would only leave an empty file in the directory.
+func (d *Disk) Unused() bool {
+	return d.o.Changes() == 0 && d.ks.Memory().Keys == 0 && len(d.o.Functions.Codes()) == 0 && !hasSnapshot(d.o.Config)
 }

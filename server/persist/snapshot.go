@@ -19,6 +19,10 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
+// RedisVersion is the redis-ver field of RDB files. Every release recognizes the files of cached by this value
+// together with the format version, so it does not follow the version that clients are told.
+const RedisVersion = "7.2.4"
+
 // Snapshot is how a snapshot is written.
 type Snapshot struct {
 	Path     string
@@ -34,6 +38,7 @@ type Snapshot struct {
 	Plain    bool            // it is for a Redis up to 7.2, which knows no expiring fields
 	Part     string          // which part of a cluster's data it is, noted in the file; "": all
 	Cluster  bool            // a cluster node writes it, which is noted in the file
+	Port     int             // of the node that writes it, noted in the file; 0: none
 	Past     int64           // ms: what has expired by then is left out; 0: all is written
 
 	// Origin is set on a node that follows a master: it calls mark while nothing of the
@@ -158,6 +163,9 @@ const auxPart = "cached-part"
 // auxCluster marks a snapshot that a cluster node wrote.
 const auxCluster = "cached-cluster"
 
+// auxPort notes the port of the node that wrote a snapshot.
+const auxPort = "cached-port"
+
 // notes are what Redis notes in its files, under its names.
 func (s *Snapshot) notes(w *rdb.Writer, now time.Time) {
 	w.Aux("redis-ver", s.Version)
@@ -174,6 +182,9 @@ func (s *Snapshot) notes(w *rdb.Writer, now time.Time) {
 	}
 	if s.Cluster {
 		w.AuxInt(auxCluster, 1)
+	}
+	if s.Port != 0 {
+		w.AuxInt(auxPort, int64(s.Port))
 	}
 	s.origin.write(w)
 	if s.Library == nil {

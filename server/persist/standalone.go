@@ -24,7 +24,7 @@ type Files struct {
 // FindFiles looks for data files without changing them.
 func FindFiles(cfg *config.Config, keys *atrest.Ring) (f Files) {
 	dir, name := cfg.String("dir"), cfg.String("appendfilename")
-	if path := filepath.Join(dir, cfg.String("dbfilename")); mayExist(path) {
+	if path := snapshotPath(cfg); hasSnapshot(cfg) {
 		if head, err := HeadOf(path, keys, ""); err == nil && head.Cluster {
 			f.Export = path
 		} else {
@@ -36,12 +36,25 @@ func FindFiles(cfg *config.Config, keys *atrest.Ring) (f Files) {
 	} else if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
 		f.Log = filepath.Join(dir, name)
 	}
+	f.Source = f.Snapshot
 	if cfg.Bool("appendonly") {
 		f.Source = cmp.Or(f.Log, f.Snapshot)
-	} else if len(cfg.SaveRules()) > 0 {
-		f.Source = f.Snapshot
 	}
 	return f
+}
+
+func snapshotPath(cfg *config.Config) string {
+	return filepath.Join(cfg.String("dir"), cfg.String("dbfilename"))
+}
+
+// hasSnapshot reports whether there is a snapshot to load. An inaccessible dir fails the startup
+// only if the user expects snapshots in it.
+func hasSnapshot(cfg *config.Config) bool {
+	if len(cfg.SaveRules()) > 0 && cfg.SnapshotsRequested() {
+		return mayExist(snapshotPath(cfg))
+	}
+	_, err := os.Stat(snapshotPath(cfg))
+	return err == nil
 }
 
 // mayExist counts an inaccessible file as present, so that loading it reports the error.
@@ -52,7 +65,7 @@ func mayExist(path string) bool {
 
 // Standalone returns the path of the data that a standalone server left, or "" if there is none.
 func (f Files) Standalone() string {
-	return cmp.Or(f.Source, f.Log, f.Snapshot)
+	return cmp.Or(f.Source, f.Log)
 }
 
 // SetImporting makes Loading report true while the node's cluster imports its initial data.

@@ -78,7 +78,7 @@ func (b *bench) startCluster(nodes int, delay time.Duration, settings ...string)
 		return t, err
 	}
 	t.cluster, err = testcluster.New(testcluster.Options{Nodes: nodes, Binary: b.cached, DefaultWriteTimeout: true,
-		Args: append([]string{"--loglevel", "warning"}, settings...), Setup: network.PlaceNode})
+		Args: append([]string{"--loglevel", "warning", "--save", ""}, settings...), Setup: network.PlaceNode})
 	if err != nil {
 		t.close()
 		return t, err

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -147,4 +148,28 @@ func TestRecoverTheOnlyNodeThatReturnsFromAFullStop(t *testing.T) {
 		t.Fatal(out)
 	}
 	checkKeys(t, last, "k", 200)
+}
+
+func TestClusterKeepsKeysByDefaultWhenNodesStopInTurn(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(3, "--drain-timeout", "2"))
+	writeKeys(t, c, "before", 200)
+	for i, n := range c.Nodes() {
+		noError(t, n.Stop(time.Minute))
+		// The first stop could be part of a rolling restart.
+		if files, _ := filepath.Glob(filepath.Join(n.Dir(), "cluster-*", "saved")); len(files) != min(i, 1) {
+			t.Errorf("%s saved %v", n.ID, files)
+		}
+		if i == 0 {
+			_, err := c.Node(1).Do("SET", "between", "v")
+			noError(t, err)
+		}
+	}
+	noError(t, c.Start())
+	noError(t, c.AwaitHealthy(time.Minute))
+	checkKeys(t, c.Node(0), "before", 200)
+	if n, err := c.Node(0).Client(t).Int("EXISTS", "between"); err != nil || n != 1 {
+		t.Errorf("the write between two stops is lost (%v)", err)
+	}
 }

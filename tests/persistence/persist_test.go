@@ -65,26 +65,6 @@ func TestARestartBringsTheSnapshotBack(t *testing.T) {
 	}
 }
 
-func TestWithoutSavePointsNothingIsReadOrWritten(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	p, c := harness.StartCached(t, "--dir", dir)
-	harness.Must(t, c, "SET", "k", "v")
-	harness.Must(t, c, "SAVE")
-	harness.Must(t, c, "SET", "k", "later")
-	if err := p.Stop(time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	_, c = harness.StartCached(t, "--dir", dir)
-	if n := harness.Must(t, c, "DBSIZE"); n != int64(0) {
-		t.Errorf("%v keys", n)
-	}
-	_, c = harness.StartCached(t, "--dir", dir, "--save", "100 100")
-	if v := harness.Text(harness.Must(t, harness.AwaitLoaded(t, c), "GET", "k")); v != "v" {
-		t.Errorf("k is %q", v)
-	}
-}
-
 func TestABrokenSnapshotStopsTheStart(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()

@@ -38,7 +38,7 @@ func TestRedissConfigurationKeepsItsData(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	ours := peer.Run(t, peer.Cached(peer.Binary(t), "--dir", dir, "--logfile", "", "--pidfile", "").WithFile(file))
+	ours := peer.Run(t, peer.Cached(peer.Binary(t), "--dir", dir, "--logfile", "", "--pidfile", "").WithDefaultSave().WithFile(file))
 	c := harness.AwaitLoaded(t, harness.Dial(t, ours))
 	harness.ExpectContents(t, harness.Contents(t, c), want)
 	harness.Must(t, c, "SET", "s:late", "lost with the process")

@@ -54,6 +54,19 @@ func Short(s *meta.State, without meta.NodeID, there map[meta.NodeID]uint64) str
 	return ""
 }
 
+// Redundant reports whether every partition of a node keeps its data and its majority on the nodes that are there.
+func Redundant(s *meta.State, node meta.NodeID, there map[meta.NodeID]uint64) bool {
+	copies := CopiesWanted(s)
+	return !slices.ContainsFunc(s.Partitions, func(part *meta.Partition) bool {
+		mine := part.Find(node)
+		if mine == nil || s.Dead(mine) {
+			return false
+		}
+		voters, others, _ := tally(s, part, node, there)
+		return others < NeededOf(voters, copies)
+	})
+}
+
 // replacesMissingVoter reports whether a node's learner may take over the vote of a node that is retired or down.
 // Such a learner must count itself as a voter, because it can still be promoted just after it exits.
 func replacesMissingVoter(s *meta.State, part *meta.Partition, learner meta.NodeID, there map[meta.NodeID]uint64) bool {

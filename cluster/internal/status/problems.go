@@ -262,7 +262,7 @@ func (g *View) notes() {
 		}
 		g.note("%d of %d partitions have been recreated after data loss. The most recent was partition %d, which restarted %s. Cause: %s", len(affected), g.out.Count, last.Partition, how, last.Why)
 		if last.From == "" && !g.in.Durable {
-			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
+			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data after all nodes crash")
 		}
 	}
 }

@@ -115,7 +115,7 @@ func (n *configNode) restartFindings() (list []restartFinding) {
 			list = append(list, restartFinding{n.name, &d, what, "to finish the change, restart the node; in a cluster, restart one node at a time"})
 			continue
 		}
-		if d.Name == "save" || d.Name == "appendonly" || d.Name == "dir" {
+		if d.Name == "appendonly" || d.Name == "dir" {
 			what += ", so the node may not load its current data"
 		}
 		file := d.From

@@ -121,6 +121,7 @@ func startWith(t *testing.T, env []string, args ...string) *process {
 	}
 	p := &process{t: t, out: new(bytes.Buffer), port: strconv.Itoa(free)}
 	p.cmd = exec.Command(os.Args[0], append([]string{"--port", p.port, "--bind", "127.0.0.1", "--maxmemory", "64mb"}, args...)...)
+	p.cmd.Dir = t.TempDir()
 	p.cmd.Env = append(append(os.Environ(), "TEST_AS_MAIN=1"), env...)
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	if err := p.cmd.Start(); err != nil {

@@ -172,6 +172,7 @@ func startProcessWithFile(t *testing.T, file []string, args ...string) *process 
 	}
 	p := &process{t: t, out: new(bytes.Buffer), port: strconv.Itoa(free)}
 	p.cmd = suite.EndWithParent(exec.Command(os.Args[0], slices.Concat(file, []string{"--port", p.port, "--bind", "127.0.0.1", "--maxmemory", "64mb"}, args)...))
+	p.cmd.Dir = t.TempDir()
 	p.cmd.Env = append(os.Environ(), "TEST_AS_MAIN=1")
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	if err := p.cmd.Start(); err != nil {

@@ -31,7 +31,7 @@ memory or on disk. Before and after recovery, the command reports how many keys 
 hold and how recent their data is.
 
 If you can restart the lost nodes with their data directories, do that instead. Nodes with
-"appendonly yes" reload their keys from disk. Memory-only nodes restart without keys. Writes
+"appendonly yes" reload their keys from disk. Other nodes lose their keys in a crash. Writes
 held only by those nodes cannot be recovered, even if they were acknowledged.
 
 Do not restart a surviving node, because its memory may hold the only copy of the data. Never

@@ -111,7 +111,7 @@ func evictionConfig(m manifest) string {
 
 	e := m.Evict.With(m.EvictDB)
 	if e.Defaults() == nil {
-		return "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to keep the keys when all nodes stop.\n" + choice + "appendonly no\n"
+		return "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to write every change to disk.\n" + choice + "appendonly no\n"
 	}
 
 	text := "# Only the databases in \"evict-db\" and the prefixes in \"evict\" can be evicted. After the first start, change\n" +

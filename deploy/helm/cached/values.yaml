@@ -47,7 +47,7 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi} # maxmemory is derived from this limit
 
-# Volume for the node's identity and cluster metadata and, with appendonly, its data, which needs 4 times maxmemory plus 256Mi.
+# Volume for the node's identity, cluster metadata and data. It needs maxmemory plus 256Mi, or with appendonly 4 times maxmemory plus 256Mi.
 storage:
   size: 2Gi
   className: "" # defaults to the cluster's default storage class

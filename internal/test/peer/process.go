@@ -56,15 +56,22 @@ func Sentinel(bin, file string) Spec {
 	}}
 }
 
-// Cached is our own server without its http door.
+// Cached is our own server without its http door. Like Redis, it takes no snapshots by itself.
 func Cached(bin string, settings ...string) Spec {
 	if strings.HasPrefix(filepath.Base(bin), "redis-server") {
 		s := Redis(bin, settings...) // both sides Redis: what a harness measures of itself
 		s.Name = "cached"
 		return s
 	}
-	args := append([]string{"--bind", "127.0.0.1", "--http-port", "0", "--loglevel", "warning"}, settings...)
+	args := append([]string{"--bind", "127.0.0.1", "--http-port", "0", "--save", "", "--loglevel", "warning"}, settings...)
 	return Spec{Name: "cached", Bin: bin, Args: args, port: redisPort}
+}
+
+// WithDefaultSave leaves the save setting to the server's default or its configuration file.
+func (s Spec) WithDefaultSave() Spec {
+	i := slices.Index(s.Args, "--save")
+	s.Args = slices.Concat(s.Args[:i], s.Args[i+2:])
+	return s
 }
 
 // WithFile has the server read a configuration file, which its settings go over.

@@ -14,7 +14,7 @@ import (
 )
 
 // Flags returns the flags that a server needs to accept clients on Ports.
-func Flags() []string { return []string{"--bind", "127.0.0.1", "--protected-mode", "no"} }
+func Flags() []string { return []string{"--bind", "127.0.0.1", "--protected-mode", "no", "--save", ""} }
 
 // ClusterFlags returns the additional flags of a cluster node.
 func ClusterFlags(id cluster.NodeID) []string {

@@ -33,6 +33,7 @@ func inspectDir(cfg *config.Config) (*dataDir, error) {
 		return nil, err //nolint:wrapcheck // it names the file
 	}
 	clustersetup.KeepBasePort(cfg)
+	persist.PreferOwnSnapshot(cfg)
 	d := &dataDir{cfg: cfg, clusterDir: filepath.Join(cfg.String("dir"), config.ClusterFolder+strconv.Itoa(cfg.BasePort()))}
 	d.keys.Use(keys)
 	d.files = persist.FindFiles(cfg, &d.keys)
@@ -102,7 +103,7 @@ func Durability(cfg *config.Config, clustered bool) string {
 	case clustered && logs:
 		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster" + fullStopAdvice
 	case clustered && cfg.SavesReplicas():
-		return "if the save setting is enabled on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
+		return "unless save is empty on other nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
 			"because a cluster takes no scheduled snapshots. To keep keys after a crash, set appendonly yes" + fullStopAdvice
 	case clustered:
 		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
@@ -199,11 +200,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		fix := "set appendonly yes"
-		if files.Log != "" && files.Snapshot != "" { // either may have been the source
-			path, fix = filepath.Dir(path), "restore the previous save and appendonly settings"
-		}
-		return fmt.Errorf("the import of %s did not finish. To retry it, %s", path, fix)
+		return fmt.Errorf("the import of %s did not finish. To retry it, set appendonly yes", path)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func build(t testing.TB, args ...string) *Server {
 func buildWith(t testing.TB, o Options, args ...string) *Server {
 	t.Helper()
 	cfg := config.New()
-	args = append([]string{"--maxmemory", "128mb"}, args...)
+	args = append([]string{"--maxmemory", "128mb", "--dir", t.TempDir(), "--save", ""}, args...)
 	if err := cfg.Load(args, nil, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,7 @@ func (c *InProcess) Listen(dir string, args ...string) *server.Server {
 	cfg := config.New()
 	args = append([]string{"--port", "1", "--http-port", "0", "--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
 		"--enable-debug-command", "yes", "--partitions", "16", "--dir", c.T.TempDir(), "--drain-timeout", "0",
-		"--leaders-follow-traffic", "no"}, args...)
+		"--leaders-follow-traffic", "no", "--save", ""}, args...)
 	if err := cfg.Load(args, nil, nil); err != nil {
 		c.T.Fatal(err)
 	}
