@@ -43,7 +43,7 @@ func checkKeys(t *testing.T, b *testcluster.Node, prefix string, n int) {
 func TestAMinorityThatIsLeftIsGoneOnFrom(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := testcluster.Run(t, options(4, "--drain-timeout", "1"))
+	r := testcluster.Run(t, options(4, "--drain-timeout", "1", "--save", ""))
 	writeKeys(t, r, "k", 300)
 	if got, err := r.Node(3).Client(t).Do("SAVE"); err != nil || got != "PARTIAL 12 of 16 partitions were written: this node has no replicas of the other partitions" {
 		t.Errorf("SAVE of a node that has some partitions: %v, %v", got, err)
