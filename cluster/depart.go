@@ -28,6 +28,13 @@ import (
 // If all members leave or are down, as when a whole cluster is shut down, no node can take
 // anything over, so the node exits immediately. The data on disk is there at the next start.
 
+const (
+	// stopWindow is the longest gap between two shutdowns that count as one stop.
+	stopWindow = 10 * time.Second
+	// fullStopPatience is how long a node waits for unreachable members while others are stopping too.
+	fullStopPatience = 2 * time.Second
+)
+
 // departure is what a node on its way out has come to.
 type departure struct {
 	progress  atomic.Int64 // see Node.DrainProgress
@@ -147,7 +154,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 			// A node that is stopped on its own waits longer, because restarting nodes may need its data.
 			patience := stopWindow
 			if len(n.departure.leftSince(began.Add(-stopWindow))) > 0 {
-				patience = scaleDownDelay
+				patience = fullStopPatience
 			}
 			return len(n.metadata.Peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
 		}

@@ -27,7 +27,7 @@ func (n *Node) Drain(ctx context.Context) error {
 	n.watch.ApplyMayLead()
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
-	scale, extend := n.newScaleDown(ctx), func() {}
+	schedule, extend := n.newStopSchedule(ctx), func() {}
 	if _, limited := ctx.Deadline(); !limited && n.proc.Bus() != nil {
 		var giveUp context.CancelFunc
 		ctx, giveUp = context.WithCancel(ctx)
@@ -38,15 +38,12 @@ func (n *Node) Drain(ctx context.Context) error {
 			stalled.Reset(n.options.DrainTimeout)
 			n.departure.progress.Add(1)
 		}
-		defer watchResyncs(n, func() {
-			scale.restartTimeout()
-			extend()
-		})()
+		defer watchResyncs(n, extend)()
 	}
 	n.gathering.AwaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
 	for why := ""; ; {
-		latest := n.handOver(ctx, scale)
+		latest := n.handOver(ctx, schedule)
 		if latest == "" {
 			return nil
 		}
@@ -78,7 +75,7 @@ func (n *Node) Drain(ctx context.Context) error {
 func (n *Node) DrainProgress() int64 { return n.departure.progress.Load() }
 
 // handOver transfers what is led here and returns what still holds the node, or "".
-func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
+func (n *Node) handOver(ctx context.Context, schedule stopSchedule) string {
 	if s := n.Meta(); !s.Born() || len(s.Nodes) < 2 {
 		return ""
 	}
@@ -86,12 +83,12 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 		n.log.Info("the whole cluster is being stopped; skipping leadership transfer")
 		return ""
 	}
-	moving := scale.step(ctx)
+	announcing := n.announceStop(ctx, schedule)
 	why := n.replicas.HandOverPartitions(ctx)
 	if why == "" {
 		why = n.handMetaOver(ctx)
 	}
-	if why = cmp.Or(moving, why); why == "" {
+	if why = cmp.Or(announcing, why); why == "" {
 		why = n.leave(ctx)
 	}
 	if why == "" {

@@ -12,4 +12,4 @@ func (n *Node) UnreadyReason() string { return n.unreadyReason() }
 
 func (n *Node) AllVote(s *meta.State) (bool, string) { return n.allVote(s) }
 
-const ScaleDownDelay = scaleDownDelay
+const FullStopPatience = fullStopPatience

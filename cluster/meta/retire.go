@@ -3,7 +3,7 @@ package meta
 import "github.com/cachedserver/cached/internal/errtext"
 
 // A node that shuts down cleanly is first marked Stopped, which moves nothing because most
-// shutdowns are restarts. If the shutdown turns out to be a scale-down, the node is Retired: it
+// shutdowns are restarts. If it does not return within dead-after, the node is Retired: it
 // is drained, and leaves the table after it has exited. A restart undoes both marks.
 
 // MinNodes returns the number of nodes needed for all replicas and three metadata voters.

@@ -242,7 +242,6 @@ const (
 	opRelabel
 	opResize
 	opRestart
-	opScaleDown
 	opCrash
 	operationKinds
 )
@@ -270,8 +269,6 @@ func (f *fleet) operate(op int) bool {
 		for _, i := range all[:min(len(all), 4)] {
 			f.restart(i)
 		}
-	case op == opScaleDown && len(all) > 2 && f.replicas == 3:
-		f.scaleDown(all[:2+f.rnd.IntN(len(all)-2)])
 	case op == opCrash && f.status().Tolerance.Failures > 0:
 		f.logf("crash %s", name(all[0]))
 		f.crash(all[0])
@@ -319,16 +316,6 @@ func (f *fleet) remove(i int) {
 		return f.node(other).node.Meta().Nodes[name(i)] == nil && !slices.Contains(f.statusOn(other).Meta.Voters, name(i))
 	})
 	f.terminate(i)
-}
-
-func (f *fleet) scaleDown(nodes []int) {
-	f.logf("scale down by %v", others(nodes))
-	f.makeRoom(len(nodes))
-	var stopping sync.WaitGroup
-	for _, i := range nodes {
-		stopping.Go(func() { f.terminate(i) })
-	}
-	stopping.Wait()
 }
 
 // terminate stops a node as SIGTERM does.

@@ -71,7 +71,15 @@ func TestLifecycleBehindHAProxy(t *testing.T) {
 				noError(t, n.Restart())
 			}
 		}},
-		{"shrink to three nodes", false, func() { stop(nodes[3:]); start(nil) }},
+		{"shrink to three nodes", false, func() {
+			for _, n := range nodes[3:] {
+				if exit, out := tool(t, "remove", string(n.ID), "--yes", "--addr", first.Addr()); exit != 0 {
+					t.Fatal(out)
+				}
+			}
+			stop(nodes[3:])
+			start(nil)
+		}},
 		{"full stop and start", true, func() { stopAll(); start(nodes[:3]) }},
 	} {
 		began, outages := time.Now(), proxy.outages()

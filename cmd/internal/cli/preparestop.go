@@ -12,12 +12,9 @@ func newPrepareStopCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prepare-stop",
 		Short: "Prepare the cluster for stopping all of its nodes",
-		Long: `Announce that you are about to stop all nodes. Each node then exits on SIGTERM without moving
-data or waiting for quorum. The announcement applies to each node until that node restarts.
-The command itself stops no node. It warns if the nodes differ in persistence.
-
-Without this command, stopping the nodes one after another scales the cluster down. The
-remaining nodes receive all the data, and evict keys if it does not fit.`,
+		Long: `Announce that you are about to stop all nodes. Each node then exits on SIGTERM without
+transferring leadership or waiting for quorum. The announcement applies to each node until it restarts.
+The command itself stops no node. It warns if the nodes differ in persistence.`,
 		Args: cobra.NoArgs,
 		RunE: c.run((*change).prepareStop),
 	}

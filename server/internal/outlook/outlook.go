@@ -94,17 +94,15 @@ func Unused(cfg *config.Config, clustered bool) []string {
 	return d.unused(clustered)
 }
 
-const fullStopAdvice = ". Run cached prepare-stop before you stop all nodes; otherwise the cluster may move data onto the nodes that are still running and evict keys that do not fit"
-
 // Durability describes which restarts the keys survive with these settings.
 func Durability(cfg *config.Config, clustered bool) string {
 	logs, saves := cfg.Bool("appendonly"), len(cfg.SaveRules()) > 0
 	switch {
 	case clustered && logs:
-		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster" + fullStopAdvice
+		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster"
 	case clustered && cfg.SavesReplicas():
 		return "unless save is empty on other nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
-			"because a cluster takes no scheduled snapshots. To keep keys after a crash, set appendonly yes" + fullStopAdvice
+			"because a cluster takes no scheduled snapshots. To keep keys after a crash, set appendonly yes"
 	case clustered:
 		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
 	case logs:

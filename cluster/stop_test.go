@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -68,36 +69,46 @@ func terminate(t *testing.T, skew time.Duration, nodes ...*nodetest.Peer) time.D
 	return time.Since(began)
 }
 
-func TestScaleDownAndUpKeepsAllWrites(t *testing.T) {
+func TestNodesThatStopInTurnKeepAllWritesAndMembers(t *testing.T) {
 	for name, x := range map[string]struct {
-		from, to int
-		skew     time.Duration
-		options  cluster.Options
-		quick    bool
+		nodes   int
+		gap     time.Duration
+		options cluster.Options
+		quick   bool
 	}{
-		"6 to 3":              {from: 6, to: 3, quick: true},
-		"5 to 3 on disk":      {from: 5, to: 3, skew: time.Second, options: cluster.Options{Durable: true}},
-		"6 to 3 with skew":    {from: 6, to: 3, skew: 7 * time.Second},
-		"8 to 3":              {from: 8, to: 3},
-		"3 to 1":              {from: 3, to: 1},
-		"5 to 1":              {from: 5, to: 1},
-		"5 to 3, one replica": {from: 5, to: 3, skew: time.Second, options: cluster.Options{Replicas: 1}},
+		"3":               {nodes: 3, quick: true},
+		"6":               {nodes: 6},
+		"6 slowly":        {nodes: 6, gap: time.Minute},
+		"5 on disk":       {nodes: 5, gap: time.Second, options: cluster.Options{Durable: true}},
+		"5, two replicas": {nodes: 5, gap: time.Second, options: cluster.Options{Replicas: 2}},
+		"5, one replica":  {nodes: 5, gap: time.Second, options: cluster.Options{Replicas: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !x.quick {
 				suite.Long(t)
 			}
 			nodetest.Virtual(t, func(t *testing.T) {
-				all := filledCluster(t, x.from, x.options)
-				surplus, rest := all[:x.from-x.to], all[x.from-x.to:] // the first node leads the metadata group
-				t.Log("the scale-down took", terminate(t, x.skew, surplus...))
-				awaitMembers(t, rest)
-				nodetest.Fill(t, rest)
-				for i, n := range surplus {
-					all[i] = nodetest.Again(t, n, rest[0])
+				all := filledCluster(t, x.nodes, x.options)
+				for _, n := range all {
+					ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+					n.Drain(ctx) //nolint:errcheck // it times out if a quorum depends on the node
+					cancel()
+					if members := n.Meta().NodeIDs(); len(members) != x.nodes || slices.ContainsFunc(members, n.Meta().IsRetired) {
+						t.Errorf("a member is being removed after %s has stopped", n.ID())
+					}
+					if n.Redundant() {
+						n.Close()
+					} else if err := n.SaveAndClose(false); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(x.gap)
+				}
+				for i, n := range all { // the most outdated node first
+					all[i] = nodetest.Start(t, n.Opts)
+					time.Sleep(x.gap / 2)
 				}
 				awaitMembers(t, all)
-				nodetest.CheckKept(t, all, 2)
+				nodetest.CheckKept(t, all, 1)
 			})
 		})
 	}
@@ -109,7 +120,7 @@ func TestRestartAndFullStopMoveNothing(t *testing.T) {
 		all := filledCluster(t, 5, cluster.Options{Durable: true})
 		assignments := all[0].Meta().Generation
 		for _, stopped := range [][]*nodetest.Peer{all[:1], all[1:2], all} {
-			if took := terminate(t, 200*time.Millisecond, stopped...); took >= cluster.ScaleDownDelay {
+			if took := terminate(t, 200*time.Millisecond, stopped...); took >= cluster.FullStopPatience {
 				t.Errorf("stopping %d nodes took %s", len(stopped), took)
 			}
 			for i, n := range stopped {
@@ -162,7 +173,7 @@ func TestPreparedSequentialStopMovesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, n := range all {
-			if took := terminate(t, 0, n); took >= cluster.ScaleDownDelay {
+			if took := terminate(t, 0, n); took >= cluster.FullStopPatience {
 				t.Errorf("stopping %s took %s", n.ID(), took)
 			}
 			time.Sleep(3 * time.Second)
@@ -175,7 +186,5 @@ func TestPreparedSequentialStopMovesNothing(t *testing.T) {
 		if moved := all[0].Meta().Generation - assignments; moved != 0 {
 			t.Errorf("%d replicas moved", moved)
 		}
-		terminate(t, 0, all[3:]...) // the restart has enabled scaling down again
-		awaitMembers(t, all[:3])
 	})
 }
