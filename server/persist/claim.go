@@ -18,12 +18,12 @@ import (
 )
 
 // Nodes that run in one directory must not load or overwrite each other's snapshots. The first node
-// uses dbfilename, so a lone node keeps its keys when its port changes. It locks NAME.lock and writes
+// uses dbfilename, so a lone node keeps its keys when its port changes. It locks NAME-lock and writes
 // its port there. A node that finds the lock taken adds its port to the name. It creates that file
 // immediately and prefers it from then on, so the order of later starts does not matter.
 
 const (
-	lockSuffix = ".lock"
+	lockSuffix = "-lock"
 	stopping   = "stopping" // replaces the port in the lock file during a shutdown
 	lockRetry  = 20 * time.Millisecond
 )
@@ -40,6 +40,9 @@ func ClaimSnapshot(cfg *config.Config, keys *atrest.Ring, log *slog.Logger, clus
 	for {
 		PreferOwnSnapshot(cfg)
 		path := snapshotPath(cfg)
+		if head, err := HeadOf(path, keys, ""); err == nil && clustered && head.Cluster && head.Port != "" && head.Port != port {
+			return claimOwn(cfg, keys, port, clustered) // the emergency snapshot of another member
+		}
 		lock, err := lockFile(path+lockSuffix, len(cfg.SaveRules()) > 0 || hasSnapshot(cfg))
 		if err == nil {
 			claim := Claim{lock}
@@ -74,16 +77,16 @@ func claimOwn(cfg *config.Config, keys *atrest.Ring, port string, clustered bool
 	if err := useOwnName(cfg); err != nil {
 		return Claim{}, err
 	}
-	own := snapshotPath(cfg)
+	own, saves := snapshotPath(cfg), !clustered && len(cfg.SaveRules()) > 0
 	if head, err := HeadOf(shared, keys, ""); err == nil && head.Port == port && !head.Cluster {
 		// The other node started while this one was stopped, and has not overwritten its keys yet.
 		if err := copyFile(shared, own); err != nil {
 			return Claim{}, fmt.Errorf("cannot copy this node's snapshot, which another node now uses: %w", err)
 		}
-	} else if !clustered && len(cfg.SaveRules()) > 0 {
+	} else if saves {
 		writeEmpty(own, keys) //nolint:errcheck // the next snapshot reports an unwritable directory
 	}
-	lock, _ := lockFile(own+lockSuffix, len(cfg.SaveRules()) > 0) //nolint:errcheck // only a node on the same port competes for it
+	lock, _ := lockFile(own+lockSuffix, saves) //nolint:errcheck // only a node on the same port competes for it
 	claim := Claim{lock}
 	claim.announce(port)
 	return claim, nil

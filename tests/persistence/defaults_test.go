@@ -28,7 +28,11 @@ func (n defaultNode) do(words ...string) any {
 
 func (n defaultNode) expect(key, want string) {
 	n.t.Helper()
-	if got, _ := n.do("GET", key).([]byte); string(got) != want {
+	got := ""
+	if value := n.do("GET", key); value != nil {
+		got = harness.Text(value)
+	}
+	if got != want {
 		n.t.Errorf("%s on %s is %q, want %q", key, n.Addr, got, want)
 	}
 }
