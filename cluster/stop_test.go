@@ -138,9 +138,10 @@ func TestRestartAndFullStopMoveNothing(t *testing.T) {
 func TestDepartedNodeDoesNotBlockARollingUpgrade(t *testing.T) {
 	suite.Long(t)
 	nodetest.Virtual(t, func(t *testing.T) {
-		all := filledCluster(t, 4, cluster.Options{})
+		all := filledCluster(t, 4, cluster.Options{DeadAfter: 10 * time.Second})
 		terminate(t, 0, all[3])
 		all = all[:3]
+		awaitMembers(t, all)
 		for i, n := range all {
 			terminate(t, 0, n)
 			n.Opts.Protocol = local.ProtocolVersion + 1
