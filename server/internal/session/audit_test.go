@@ -33,7 +33,7 @@ func (b *logBuffer) take() string {
 func TestTheAuditLogTellsWhoDidWhatAndNoValues(t *testing.T) {
 	var log logBuffer
 	cfg := config.New()
-	if err := cfg.Load([]string{"--audit-log", "yes", "--requirepass", "hunter2"}, nil, nil); err != nil {
+	if err := cfg.Load([]string{"--audit-log", "yes", "--requirepass", "hunter2", "--dir", t.TempDir()}, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	srv, err := New(cfg, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), AnyPort: true})
