@@ -176,6 +176,9 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}
+	if ev.Class&command.NotifyTag != 0 && c != nil && c.DB != nil && c.DB.Partition() >= 0 {
+		p = c.DB.Partition() // each partition invalidates the tag at its own time
+	}
 	leads := p >= 0 && b.o.Shards.Leads(p)
 	if ev.Key != nil && b.publishes(c, ev, leads) {
 		b.o.Publish(ev)
@@ -184,7 +187,7 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	if !leads || wants == 0 {
 		return
 	}
-	if bits := wantedOf(c, ev) & (wants | changeTag | changeFlush); bits&(wantKeys|wantFeed) != 0 {
+	if bits := wantedOf(c, ev) & (wants | changeTag | changeFlush); bits&(wantKeys|wantFeed|changeTag) != 0 {
 		b.parts[p].add(b, p, bits, ev, b.authorOf(by))
 	}
 }
@@ -212,7 +215,7 @@ func wantedOf(c *command.Call, ev *command.Event) (bits uint32) {
 	case ev.Key == nil:
 		return wantKeys | wantFeed | changeFlush
 	case ev.Class&command.NotifyTag != 0:
-		return wantFeed | changeTag
+		return wantFeed | changeTag // without wantKeys, which would make the tag a key
 	case ev.Class&command.NotifyAside != 0:
 		return 0
 	}

@@ -211,7 +211,7 @@ func (b *Broker) invalidate(lost []int) {
 // serveChanges tells this node's clients of what a leader has published.
 func (b *Broker) serveChanges(from cluster.NodeID, body []byte, _ func([]byte)) {
 	own := b.ownWants()
-	flushed := false
+	flushed, tagsDropped := false, false
 	for u := (pack.Reader{Rest: body}); u.More(); {
 		p, term, first, count := int(u.Uvarint()), u.Uvarint(), u.Uvarint(), u.Uvarint()
 		list := pack.Reader{Rest: u.Bytes()}
@@ -234,6 +234,10 @@ func (b *Broker) serveChanges(from cluster.NodeID, body []byte, _ func([]byte)) 
 			}
 			if skip > 0 {
 				continue
+			}
+			if bits&changeTag != 0 && own&wantKeys != 0 && !tagsDropped {
+				b.o.Tracking.TagsInvalidated()
+				tagsDropped = true
 			}
 			flushed = b.deliver(own, bits, db, name, by, flushed)
 		}
@@ -305,7 +309,7 @@ type Noted struct {
 func (b *Broker) Note(list []Noted, client uint64, cmd *command.Command, args [][]byte) []Noted {
 	for _, key := range cmd.KeysOf(args, nil) {
 		p := b.o.Shards.Layout().Of(key)
-		b.o.Tracking.Remember(key, client)
+		b.o.Tracking.RememberTagged(key, client)
 		list = append(list, Noted{string(key), p, b.subs.epoch(b, p)})
 	}
 	b.o.Tracking.Trim()
@@ -364,14 +368,18 @@ func (b *Broker) Settled() bool {
 
 // Read notes a key that was read here. Without a read lease, a follower's value may be older than
 // the changes that were published already, so nobody may keep it.
-func (b *Broker) Read(key []byte, by *command.Caller) {
+func (b *Broker) Read(key []byte, by *command.Caller, tagged bool) {
 	if t := b.o.Tracking.Broadcaster(by.Origin); t != nil {
 		if !by.Leased && !b.o.Shards.Leads(b.o.Shards.Layout().Of(key)) {
 			t.Invalidate(key)
 		}
 		return
 	}
-	b.o.Tracking.Remember(key, by.Origin)
+	if tagged {
+		b.o.Tracking.RememberTagged(key, by.Origin)
+	} else {
+		b.o.Tracking.Remember(key, by.Origin)
+	}
 	if p := b.o.Shards.Layout().Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
 		b.o.Shards.Go(func() { b.o.Tracking.Forget(own) })

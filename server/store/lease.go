@@ -100,6 +100,12 @@ func (db *DB) FindLease(key []byte, touch bool) (header []byte, ok bool) {
 	return s.lend(stored[:value.LeaseLen(stored)]), true
 }
 
+// HasTags reports whether a key has a value with tags, hidden or not.
+func (db *DB) HasTags(key []byte) bool {
+	s, handle, e := db.findLeased(key, false)
+	return handle != 0 && !value.EachTag(s.value(e), func(uint32, uint64) bool { return false })
+}
+
 func (db *DB) findLeased(key []byte, touch bool) (s *stripe, handle uint32, e entry) {
 	hash := db.v.hashOf(key)
 	s = db.v.ks.stripe(hash)

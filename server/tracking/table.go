@@ -53,9 +53,10 @@ type Table struct {
 const locks = 64
 
 type part struct {
-	mu   sync.Mutex
-	keys map[string]readers // guarded by mu
-	_    [40]byte
+	mu     sync.Mutex
+	keys   map[string]readers  // guarded by mu
+	tagged map[string]struct{} // guarded by mu; the keys whose value may have tags
+	_      [32]byte
 }
 
 // New returns an empty table.
@@ -176,12 +177,20 @@ func (tab *Table) count(keys, items, bytes int64) {
 	tab.o.Charge(bytes)
 }
 
-// Remember notes that a client has read a key. Trim follows when no stripe is needed any
+// Remember notes that a client has read a key whose value has no tags. Trim follows when no stripe is needed any
 // more.
-func (tab *Table) Remember(key []byte, client uint64) {
+func (tab *Table) Remember(key []byte, client uint64) { tab.remember(key, client, false) }
+
+// RememberTagged is Remember for a value that has tags, or that this node has not seen.
+func (tab *Table) RememberTagged(key []byte, client uint64) { tab.remember(key, client, true) }
+
+func (tab *Table) remember(key []byte, client uint64, tagged bool) {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if tagged {
+		tab.markTagged(p, key)
+	}
 	set, found := p.keys[string(key)]
 	if !found {
 		if p.keys == nil {
@@ -206,6 +215,7 @@ func (tab *Table) take(key []byte, keep uint64) (set readers, found bool) {
 	if set, found = p.keys[string(key)]; found {
 		delete(p.keys, string(key))
 		tab.count(-1, -set.len(), -set.cost(len(key)))
+		tab.unmarkTagged(p, string(key))
 	}
 	if found && keep != 0 {
 		for id := range set.all {
@@ -213,6 +223,7 @@ func (tab *Table) take(key []byte, keep uint64) (set readers, found bool) {
 				kept := readers{first: keep}
 				p.keys[string(key)] = kept
 				tab.count(1, 1, kept.cost(len(key)))
+				tab.markTagged(p, key) // the change may have added tags
 			}
 		}
 	}
@@ -252,8 +263,9 @@ func (tab *Table) clear() {
 		p.mu.Lock()
 		for key, set := range p.keys { // order: all go
 			tab.count(-1, -set.len(), -set.cost(len(key)))
+			tab.unmarkTagged(p, key)
 		}
-		p.keys = nil
+		p.keys, p.tagged = nil, nil
 		p.mu.Unlock()
 	}
 }

@@ -1,6 +1,8 @@
 package push
 
 import (
+	"slices"
+
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -14,7 +16,7 @@ import (
 type Notifier interface {
 	Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	Called(c *command.Call, by *command.Caller)
-	Read(key []byte, by *command.Caller)
+	Read(key []byte, by *command.Caller, tagged bool)
 
 	// Note and Check stand around a call of a tracking client that may run on another
 	// node: before it is sent, and when its answer is here.
@@ -60,6 +62,9 @@ func (n *localNotifier) Called(c *command.Call, by *command.Caller) {
 	if !n.tracking.Any() {
 		return
 	}
+	if slices.ContainsFunc(c.Events, func(ev command.Event) bool { return ev.Class&command.NotifyTag != 0 }) {
+		n.tracking.TagsInvalidated()
+	}
 	var last []byte
 	for i := range c.Events {
 		ev := &c.Events[i]
@@ -72,7 +77,13 @@ func (n *localNotifier) Called(c *command.Call, by *command.Caller) {
 	}
 }
 
-func (n *localNotifier) Read(key []byte, by *command.Caller) { n.tracking.Remember(key, by.Origin) }
+func (n *localNotifier) Read(key []byte, by *command.Caller, tagged bool) {
+	if tagged {
+		n.tracking.RememberTagged(key, by.Origin)
+	} else {
+		n.tracking.Remember(key, by.Origin)
+	}
+}
 
 func (*localNotifier) Note([]broadcast.Noted, uint64, *command.Command, [][]byte) []broadcast.Noted {
 	return nil
@@ -108,11 +119,11 @@ func (e *listener) Called(c *engine.Call) { e.notifier.Called(&c.Call, &c.Caller
 func (e *listener) Read(c *engine.Call) {
 	defer e.tracking.Trim()
 	if i := c.Cmd.OneKey(); i != 0 {
-		e.notifier.Read(c.Args[i], &c.Caller)
+		e.notifier.Read(c.Args[i], &c.Caller, c.DB.HasTags(c.Args[i]))
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	for _, key := range c.Keys {
-		e.notifier.Read(key, &c.Caller)
+		e.notifier.Read(key, &c.Caller, c.DB.HasTags(key))
 	}
 }
