@@ -39,6 +39,7 @@ const (
 type departure struct {
 	progress  atomic.Int64 // see Node.DrainProgress
 	redundant atomic.Bool  // see Node.Redundant
+	timeout   atomic.Int64 // see Node.SetDrainTimeout
 
 	mu      sync.Mutex // guards what follows
 	leaving bool

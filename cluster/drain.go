@@ -32,10 +32,10 @@ func (n *Node) Drain(ctx context.Context) error {
 		var giveUp context.CancelFunc
 		ctx, giveUp = context.WithCancel(ctx)
 		defer giveUp()
-		stalled := time.AfterFunc(n.options.DrainTimeout, giveUp)
+		stalled := time.AfterFunc(n.drainTimeout(), giveUp)
 		defer stalled.Stop()
 		extend = func() {
-			stalled.Reset(n.options.DrainTimeout)
+			stalled.Reset(n.drainTimeout())
 			n.departure.progress.Add(1)
 		}
 		defer watchResyncs(n, extend)()
@@ -69,6 +69,13 @@ func (n *Node) Drain(ctx context.Context) error {
 		case <-time.After(drainStep):
 		}
 	}
+}
+
+// SetDrainTimeout replaces Options.DrainTimeout. Call it before Drain.
+func (n *Node) SetDrainTimeout(d time.Duration) { n.departure.timeout.Store(int64(d)) }
+
+func (n *Node) drainTimeout() time.Duration {
+	return cmp.Or(time.Duration(n.departure.timeout.Load()), n.options.DrainTimeout)
 }
 
 // DrainProgress returns a counter that grows whenever the timeout of Drain is extended.

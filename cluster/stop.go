@@ -25,7 +25,7 @@ const (
 type stopSchedule struct{ announced, demoted time.Time }
 
 func (n *Node) newStopSchedule(ctx context.Context) stopSchedule {
-	now, timeout := time.Now(), n.options.DrainTimeout
+	now, timeout := time.Now(), n.drainTimeout()
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = deadline.Sub(now)
 	}

@@ -28,6 +28,9 @@ func CheckUsers(cfg *config.Config) error {
 	return errors.Join(commands.Disable(cfg), auth.Validate(cfg, commands.Table(), ring))
 }
 
+// NeedsPassword reports whether clients must log in before they run commands.
+func (srv *Server) NeedsPassword() bool { return srv.auth.NeedsPassword() }
+
 // MayLook reports whether the HTTP port shows this node's statistics to a client at address from.
 // The user must have a password and permission to run INFO.
 func (srv *Server) MayLook(from, name, password string) bool {

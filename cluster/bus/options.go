@@ -21,6 +21,15 @@ type Passwords interface {
 	Of(user string) []*secret.Secret
 }
 
+// HasPassword reports whether p, which may be nil, has a password to present at the moment.
+func HasPassword(p Passwords) bool {
+	if p == nil {
+		return false
+	}
+	_, proof := p.Own()
+	return proof != nil
+}
+
 // Options of a bus, a field for each setting. Zero fields take the defaults told.
 type Options struct {
 	Self        NodeID // required; must not hold '#'

@@ -57,7 +57,9 @@ type membership struct {
 }
 
 // requires tells whether connections can be made to prove anything.
-func (o *Options) requires() bool { return o.TLS == nil && (o.Secrets != nil || o.Passwords != nil) }
+func (o *Options) requires() bool {
+	return o.TLS == nil && (o.Secrets != nil || HasPassword(o.Passwords))
+}
 
 var errRetired = errors.New("the connection uses an old cluster secret that is no longer accepted")
 
@@ -79,7 +81,8 @@ func (b *Bus) retired(far *Peer) bool {
 // RequireSecret ends what Options.AllowClear and AllowClear allow, and all connections that
 // proved nothing.
 func (b *Bus) RequireSecret() {
-	if !b.opts.requires() || b.membership.required.Swap(true) {
+	canProve := b.opts.TLS == nil && len(*b.membership.secrets.Load()) > 0 || b.opts.requires()
+	if !canProve || b.membership.required.Swap(true) {
 		return
 	}
 	b.membership.since.Store(int64(b.elapsed()))

@@ -14,8 +14,7 @@ x-node: &node
   image: cached
   pull_policy: never # node-1 builds the image for all nodes
   # All nodes use the same command and can start in any order.
-  # --partitions applies only to a new cluster. Existing volumes keep their layout.
-  command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3", "--partitions", "auto"]
+  command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}
     CACHED_EVICT_DB: # passed on if it is set

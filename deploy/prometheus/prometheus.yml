@@ -6,8 +6,9 @@ scrape_configs:
   - job_name: cached
     static_configs:
       - targets: ["10.0.0.1:9121", "10.0.0.2:9121", "10.0.0.3:9121"]
-    # With --http-auth yes and --http-tls yes:
+    # With --http-tls yes:
     # scheme: https
+    # If the nodes have a password. With requirepass alone, the user name is "default".
     # basic_auth:
     #   username: metrics
     #   password_file: /etc/prometheus/cached.password

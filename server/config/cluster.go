@@ -17,8 +17,8 @@ func clusterSettings() []Setting {
 			Doc: "Number of nodes to wait for before creating a new cluster. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
 			Doc: "Number of nodes that store each partition (a shard of the keyspace). For example, 3 means one leader and two followers. Use CONFIG SET to change the number in a running cluster. When the number changes, the cluster adds or removes replicas in the background."},
-		{Name: "partitions", Kind: partitionsKind{}, Default: "16", Fixed: true, Ours: true,
-			Doc: "Number of partitions (shards) that the keyspace is divided into. With \"auto\", a new cluster starts with one partition, and splits into 16 when further nodes add capacity (see auto-split). Otherwise use 1, or a power of two from 16 to 4096; such a number cannot change after the cluster is created. Nodes that join a cluster need no setting. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU overhead on the nodes that hold it. Use \"auto\" or the default unless the cluster will have more than about 16 nodes. For such a large cluster, use 64 to 1024 partitions."},
+		{Name: "partitions", Kind: partitionsKind{}, Default: "auto", Fixed: true, Ours: true,
+			Doc: "Number of partitions (shards) that the keyspace is divided into. With \"auto\", a new cluster starts with one partition, and splits into 16 when further nodes add capacity (see auto-split). Otherwise use 1, or a power of two from 16 to 4096; such a number cannot change after the cluster is created. The setting applies only when a cluster is created, so an existing cluster keeps its layout. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU overhead on the nodes that hold it. Use \"auto\" unless the cluster will have more than about 16 nodes. For such a large cluster, use 64 to 1024 partitions."},
 		{Name: "auto-split", Kind: Bool(), Default: "yes", Ours: true,
 			Doc: "Lets a cluster with \"partitions auto\" split by itself when it has more nodes than replicas. A cluster that is in use does so only if it gains at least 20 % capacity and its transactions keep their speed. With \"no\" on any node, only cached split splits the cluster."},
 		{Name: "colocate", Kind: Words("key prefixes, * for all keys, and !PREFIX for exceptions", 0, checkColocation), Fixed: true, Ours: true,
@@ -41,8 +41,8 @@ func clusterSettings() []Setting {
 			Doc: "Evicts keys to make room for a replica that does not fit, after a node has failed or has returned with less memory. By default, the replica waits for room, and the cluster tolerates fewer failures meanwhile. Turn this on if all evictable keys are cached data."},
 		{Name: "partition-loss-policy", Kind: Enum("wait", "reset"), Default: "wait", Fixed: true, Ours: true,
 			Doc: "What happens to a partition when half or more of its replicas are unreachable. With \"wait\", commands for the partition fail until the nodes return or you declare them permanently lost. With \"reset\", the partition restarts empty after the dead-after timeout. Clients then get cache misses instead of errors. A reset deletes all keys in the partition, even keys that the eviction policy would never evict. Set the same value on all nodes."},
-		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
-			Doc: "How long a request can wait while its partition has no leader or no quorum. The default timeout is long enough for a failover to complete. By default, a request fails early if too few replicas are reachable to elect a leader. Setting this timeout yourself, even to the default value, turns off that early failure."},
+		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "10s", Fixed: true, Ours: true,
+			Doc: "How long a request can wait while its partition has no leader or no quorum. Once a partition has had no reachable majority for twice this time, its requests fail immediately."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
 			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
 				"are refused. Repeated APPEND or SETRANGE calls can still build a value that is larger than this limit. " +
@@ -62,9 +62,9 @@ func clusterSettings() []Setting {
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
 			Doc: "Maximum number of bytes per second that a node sends when it copies partitions to other nodes (a resync). 0 means no limit. Several nodes can send to a joining node at the same time. The joining node receives at most twice this rate in total."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. By default, the timeout starts again whenever a resync makes progress. A value that you set, even 30s, is a fixed limit and can cost data. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
+			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. The timeout starts again whenever a resync makes progress. With 0, the node does not wait. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
 		{Name: "drain-keep-quorum", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
-			Doc: "Keeps a stopping node running for as long as a quorum depends on it, even if no resync makes progress. Use it with a supervisor that restarts nodes while others are down, as Kubernetes does. The node still exits when all other nodes are down or stopping, after a second signal, or at a drain-timeout that you set."},
+			Doc: "Keeps a stopping node running for as long as a quorum depends on it, even if no resync makes progress. Use it with a supervisor that restarts nodes while others are down, as Kubernetes does. The node still exits when all other nodes are down or stopping, after a second signal, or with \"drain-timeout 0\"."},
 	}
 }
 

@@ -169,8 +169,8 @@ func TestEnvironment(t *testing.T) {
 func TestAnHTTPPortThatOthersReachIsWarnedOf(t *testing.T) {
 	const certificate = "\ntls-cert-file c\ntls-key-file k"
 	for text, want := range map[string]string{
-		"": "anyone who can reach this node (bound to 10.0.0.1) can read", "http-port 0": "", "http-bind 127.0.0.1": "", "http-auth yes": "to http-port unencrypted",
-		"http-auth yes\nhttp-tls yes" + certificate: "", "http-tls yes" + certificate: "anyone who can reach",
+		"": "to http-port unencrypted", "http-auth no": "anyone who can reach this node (bound to 10.0.0.1) can read", "http-port 0": "", "http-bind 127.0.0.1": "", "http-auth yes": "to http-port unencrypted",
+		"http-auth yes\nhttp-tls yes" + certificate: "", "http-tls yes" + certificate: "",
 	} {
 		c, err := loadText(t, "bind 10.0.0.1\nrequirepass x\n"+text)
 		if err != nil {
@@ -272,7 +272,7 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 	want := []string{
 		"stdin:5: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS",
 		"maxmemory 20gb is more than the 10240 MiB available to the machine or container; the process may be OOM-killed unless you lower maxmemory",
-		"anyone who can reach this node (bound to *) can read metrics and node names on HTTP port 9121. To require a login, set http-auth yes and http-tls yes",
+		"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1",
 	}
 	got := c.Warnings()
 	slices.Sort(got)

@@ -75,10 +75,15 @@ func portsDiffer(v view) Faults {
 // protectedMode refuses a server that anybody could use. Whether declared users
 // close it is seen by whoever reads them: see Exposed.
 func protectedMode(v view) Faults {
-	if v.string("requirepass") != "" || v.string("aclfile") != "" || v.int("user") > 0 {
+	if hasLogins(v) {
 		return nil
 	}
 	return exposed(v)
+}
+
+// hasLogins reports whether the configuration has a password or users.
+func hasLogins(v view) bool {
+	return v.string("requirepass") != "" || v.string("aclfile") != "" || v.int("user") > 0
 }
 
 // Exposed returns why a server whose default user needs no password would be
@@ -161,12 +166,13 @@ func cautions(v view) []string {
 // httpCautions are for an http port that others than this machine reach.
 func httpCautions(v view) []string {
 	port, _ := v.httpPort()
+	auth := v.string("http-auth")
 	switch at := v.httpBind(); {
 	case port == 0 || loopback(at):
 		return nil
-	case !v.bool("http-auth") && v.string("http-port-allow") != "":
+	case auth != "yes" && v.string("http-port-allow") != "":
 		return nil
-	case !v.bool("http-auth"):
+	case auth == "no", auth == "auto" && !hasLogins(v):
 		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names on HTTP port %d. To require a login, set http-auth yes and http-tls yes", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}

@@ -5,16 +5,15 @@ import (
 	"net/netip"
 )
 
+func (o *Options) guarded() bool { return o.Guarded != nil && o.Guarded() }
+
 // guard asks for a name and a password (RFC 7617) before anything but the health checks,
-// which those who restart nodes make without. mayLook nil: nobody is asked.
-func guard(mayLook func(from, user, password string) bool, h http.Handler) http.Handler {
-	if mayLook == nil {
-		return h
-	}
+// which those who restart nodes make without.
+func guard(o Options, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" {
+		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" && o.guarded() {
 			user, password, given := r.BasicAuth()
-			if !given || !mayLook(r.RemoteAddr, user, password) {
+			if !given || !o.Login(r.RemoteAddr, user, password) {
 				askLogin(w)
 				return
 			}
@@ -27,7 +26,7 @@ func guard(mayLook func(from, user, password string) bool, h http.Handler) http.
 // to some users. It refuses where the password would be sent in the clear.
 func login(o Options) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if o.Login == nil || o.TLS == nil && o.MayLook == nil && !fromHere(r) {
+		if o.Login == nil || o.TLS == nil && !o.guarded() && !fromHere(r) {
 			http.Error(w, "login refused because the password would be sent unencrypted; log in from the node's machine, or start the node with --http-tls yes", http.StatusForbidden)
 			return
 		}

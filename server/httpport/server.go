@@ -56,11 +56,10 @@ type Options struct {
 	// Admits tells whether an address may connect; nil: all may.
 	Admits func(from netip.Addr) bool
 
-	// MayLook tells whether a user who gives this password may see more than whether the
-	// node lives and is ready. from is the client's address. nil: everybody may.
-	MayLook func(from, user, password string) bool
+	// Guarded reports whether everything except the health checks needs a login at present. It may be nil.
+	Guarded func() bool
 
-	// Login is the same for /login, which there is though MayLook is nil.
+	// Login reports whether a user with this password may see the node's statistics. from is the client's address.
 	Login func(from, user, password string) bool
 	Log   *slog.Logger
 }
@@ -96,7 +95,7 @@ func Open(o Options) (*Server, error) {
 		serving = handshake.NewListener(serving, o.TLS, handshake.HTTP, headerWait)
 	}
 	d := &Server{listener: l, done: make(chan struct{}), server: &http.Server{
-		Handler:           guard(o.MayLook, handler(o)),
+		Handler:           guard(o, handler(o)),
 		ReadHeaderTimeout: headerWait,
 		IdleTimeout:       idleWait,
 		MaxHeaderBytes:    headerBytes,

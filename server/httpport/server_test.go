@@ -393,7 +393,7 @@ func TestVisitorsMayLogInThoughNobodyIsAsked(t *testing.T) {
 		}
 		o.Source = sections
 		w := &recorder{header: http.Header{}}
-		guard(o.MayLook, handler(o)).ServeHTTP(w, r)
+		guard(o, handler(o)).ServeHTTP(w, r)
 		return w.code, w.header
 	}
 	const here, away = "127.0.0.1:1", "10.1.2.3:4"
@@ -409,7 +409,7 @@ func TestVisitorsMayLogInThoughNobodyIsAsked(t *testing.T) {
 		{Options{Login: knows}, here, "ops", http.StatusSeeOther},
 		{Options{Login: knows}, away, "ops", http.StatusForbidden}, // in the clear
 		{Options{Login: knows, TLS: new(tls.Config)}, away, "ops", http.StatusSeeOther},
-		{Options{Login: knows, MayLook: knows}, away, "ops", http.StatusSeeOther},
+		{Options{Login: knows, Guarded: func() bool { return true }}, away, "ops", http.StatusSeeOther},
 		{Options{}, here, "ops", http.StatusForbidden},
 	} {
 		code, header := visit(x.o, x.from, "/login", x.user)

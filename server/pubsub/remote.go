@@ -9,11 +9,9 @@ import (
 )
 
 const (
-	// staleAfter is how long a node's subscribers are counted after its last update.
-	staleAfter = 4 * heartbeatInterval
-	// LongStaleAfter replaces staleAfter if Options.KeepsCounts says so. By then, a node that is cut off has
-	// disconnected its subscribers.
-	LongStaleAfter = 4 * time.Second
+	// StaleAfter is how long a node's subscribers are counted after its last update. By then, a node that is
+	// cut off has disconnected its subscribers.
+	StaleAfter = 4 * time.Second
 	// forgetAfter is how long stale counts are kept, so that a short stall needs no new snapshot.
 	forgetAfter = 10 * time.Second
 )
@@ -67,7 +65,7 @@ func (h *Hub) ApplyReport(node string, update []byte) bool {
 		r.current, r.snapshot = r.snapshot, nil
 	}
 	r.seq, r.updated, r.stale = seq, time.Now(), false
-	r.expiry.Reset(staleAfter)
+	r.expiry.Reset(StaleAfter)
 	rs.refresh()
 	return true
 }
@@ -79,7 +77,7 @@ func Completes(update []byte) bool { return update[0]&snapshotComplete != 0 }
 func (h *Hub) beginSnapshot(node string) *remote {
 	r := h.remotes.nodes[node]
 	if r == nil {
-		r = &remote{expiry: time.AfterFunc(staleAfter, func() { h.expire(node) })}
+		r = &remote{expiry: time.AfterFunc(StaleAfter, func() { h.expire(node) })}
 		h.remotes.nodes[node] = r
 	}
 	if r.stale { // the counts may be those of a process that has died
@@ -93,7 +91,6 @@ func (h *Hub) beginSnapshot(node string) *remote {
 
 // expire stops counting the subscribers of a node that sends no updates, and later frees its tables.
 func (h *Hub) expire(node string) {
-	keeps := h.o.KeepsCounts != nil && h.o.KeepsCounts()
 	rs := &h.remotes
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -105,9 +102,7 @@ func (h *Hub) expire(node string) {
 	case age >= forgetAfter:
 		h.o.ChargeRemote(-r.current.memory() - r.snapshot.memory())
 		delete(rs.nodes, node)
-	case keeps && age < LongStaleAfter:
-		r.expiry.Reset(LongStaleAfter - age)
-	case age >= staleAfter:
+	case age >= StaleAfter:
 		r.stale = true
 		r.expiry.Reset(forgetAfter - age)
 	}

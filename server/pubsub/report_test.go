@@ -70,7 +70,7 @@ func TestClusterViewAddsOtherNodes(t *testing.T) {
 func TestUnreachableNodeIsNotCounted(t *testing.T) {
 	withLink(t, func(t *testing.T, l *link) {
 		s := subscribeTo(l.from, Channels, "0")
-		for i, outage := range []time.Duration{time.Second, time.Second, time.Minute} {
+		for i, outage := range []time.Duration{StaleAfter + time.Second, StaleAfter + time.Second, time.Minute} {
 			time.Sleep(time.Second)
 			expect(t, "channels", l.to.Cluster().Names(false, nil), []int{i})
 			l.down.Store(true)

@@ -130,20 +130,24 @@ func TestNothingIsSentToAHungLeader(t *testing.T) {
 	}
 }
 
-// TestANodeWithoutMajorityAnswersAtOnce: a partition of which a majority does not respond gets no leader, so
-// nobody waits for one.
-func TestANodeWithoutMajorityAnswersAtOnce(t *testing.T) {
+func TestRequestsWaitForAMajorityOnlyAtTheStartOfAnOutage(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).do("SET " + keyOf(1) + " 1")
 		f.nodes[1].hung.Store(true)
 		f.nodes[2].hung.Store(true)
-		for _, want := range []string{"-UNKNOWNOUTCOME", "-CLUSTERDOWN"} { // what was sent, and what was not
+		expect := func(want string, wait time.Duration) {
+			t.Helper()
 			began := time.Now()
-			if got := f.client(0).do("INCR " + keyOf(1)); !strings.HasPrefix(got, want) || time.Since(began) > time.Second {
-				t.Errorf("a write where no majority is reached: %q after %s, want %s within a second", got, time.Since(began), want)
+			if got := f.client(0).do("INCR " + keyOf(1)); !strings.HasPrefix(got, want) || time.Since(began).Round(time.Second) != wait {
+				t.Errorf("got %q after %s, want %s after %s", got, time.Since(began), want, wait)
 			}
 		}
+		expect("-UNKNOWNOUTCOME", 3*time.Second) // it was sent
+		expect("-CLUSTERDOWN", 3*time.Second)
+
+		time.Sleep(time.Second)
+		expect("-CLUSTERDOWN", 0)
 	})
 }
 

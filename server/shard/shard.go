@@ -75,8 +75,6 @@ type Options struct {
 	DiskFailed func(cluster.NodeID) bool
 
 	Timeout    time.Duration // request timeout; defaults to 10 s
-	Waits      bool          // requests wait for their timeout even without a reachable majority
-	Forming    time.Duration // time after Start during which requests wait for the first elections
 	Strict     bool          // reads use leases only if the client asks for it
 	Contention int           // number of concurrent cross-partition transactions from which they share a home; defaults to 4
 	Exact      bool          // use the operating system's timers; must be false in virtual time
@@ -113,7 +111,7 @@ func New(o Options) *Log {
 	}
 	h := host.New(host.Config{
 		Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: cmp.Or(o.Logger, slog.Default()), Clock: o.Clock, DiskFailed: o.DiskFailed, Slow: o.Slow,
-		RequestTimeout: cmp.Or(o.Timeout, 10*time.Second), Forming: o.Forming, Waits: o.Waits, Strict: o.Strict, Durable: o.Durable,
+		RequestTimeout: cmp.Or(o.Timeout, 10*time.Second), Strict: o.Strict, Durable: o.Durable,
 	}, o.Entropy)
 	replicas := make([]*replica.Replica, h.Layout().Count())
 	l := &Log{Host: h, Demand: host.NewDemand(h), rounds: new(host.Rounds), replicas: replicas, o: o}

@@ -132,7 +132,7 @@ func play(t *testing.T, p plan) {
 		}
 		stop := crew(8, combining, p.seed, f, notes, books, d)
 		defer stop()
-		defer books.watchMessages(f, false)()
+		defer books.watchMessages(f)()
 		defer n.auditor.watch()()
 		found := p.underReads(t, f, notes, func() {
 			for round, name := range p.faults {

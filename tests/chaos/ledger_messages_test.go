@@ -3,7 +3,6 @@ package chaos
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -24,8 +23,6 @@ const (
 // messageLedger checks that a subscriber receives each acknowledged message once, or is disconnected.
 type messageLedger struct {
 	*ledger
-	// oneServer is true with port-mode standalone. Otherwise, messages may be lost with their publisher's node.
-	oneServer bool
 
 	lock          sync.Mutex      // guards subscriptions and their fields
 	subscriptions []*subscription // confirmed and still connected
@@ -41,8 +38,8 @@ type subscription struct {
 type messageID struct{ node, conn, n int }
 
 // watchMessages runs a publisher and a subscriber on each node until stop is called.
-func (l *ledger) watchMessages(f *testcluster.Cluster, oneServer bool) (stop func()) {
-	m := &messageLedger{ledger: l, oneServer: oneServer}
+func (l *ledger) watchMessages(f *testcluster.Cluster) (stop func()) {
+	m := &messageLedger{ledger: l}
 	stopPublishing, stopListening := make(chan struct{}), make(chan struct{})
 	var publishers, subscribers sync.WaitGroup
 	for _, node := range f.Nodes() {
@@ -83,7 +80,7 @@ func (m *messageLedger) gap() string {
 }
 
 // scripted reports whether a message is published by a script, and thus on a leader.
-func (m *messageLedger) scripted(id messageID) bool { return m.oneServer && id.n%3 == 2 }
+func (m *messageLedger) scripted(id messageID) bool { return id.n%3 == 2 }
 
 func (m *messageLedger) publish(node *testcluster.Node, conn int, stop chan struct{}) {
 	c, err := dial(node.Addr())
@@ -105,8 +102,6 @@ func (m *messageLedger) publish(node *testcluster.Node, conn int, stop chan stru
 		for _, s := range audience {
 			if err == nil && r.Kind == protocol.IntKind && !s.received[id] {
 				s.missing[id] = true
-			} else if err != nil && !m.oneServer {
-				maps.DeleteFunc(s.missing, func(other messageID, _ bool) bool { return other.node == id.node })
 			}
 		}
 		m.lock.Unlock()
@@ -169,7 +164,7 @@ func TestHistoriesOfSubscribersOnOneServer(t *testing.T) {
 	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(uint64(number("CHAOS_SEED", 1)), 2)), setup: setup{replicas: 3}}
 	n.auditor = newAuditor(n, notes, shares, processStall)
 	for _, name := range []string{"pause", "isolate", "kill"} {
-		stop := books.watchMessages(f, true)
+		stop := books.watchMessages(f)
 		time.Sleep(500 * time.Millisecond)
 		err := errors.Join(n.strike(name), f.AwaitReady(90*time.Second))
 		if stop(); err != nil || len(books.faults) > 0 {

@@ -57,8 +57,7 @@ func startBinary(t testing.TB, binary, dir string, nodes int, args ...string) (*
 	return testcluster.Run(t, testcluster.Options{
 		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir, Binary: binary,
 		Args: append([]string{"--protected-mode", "no", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru", "--enable-debug-command", "yes",
-			"--drain-timeout", "15"}, args...),
-		DefaultWriteTimeout: true, // it is part of the outages that these tests measure
+			"--drain-timeout", "15", "--cluster-write-timeout", "2"}, args...), // the timeout is part of the outages that these tests measure
 		Setup: func(n *testcluster.Node) error {
 			n.ID = string(name(n.Index))
 			if slices.Contains(args, "--tls-cluster") {

@@ -99,7 +99,7 @@ func closeUnderAScript(t *testing.T) (ran bool) {
 	partitions := c.Nodes[0].Node().Topology().Partitions
 	leader := partitions[int(protocol.Slot([]byte(key)))*len(partitions)/protocol.Slots].Leader
 	lead := slices.IndexFunc(c.Nodes, func(srv *server.Server) bool { return srv.Node().ID() == leader })
-	w := harness.DialWire(t, c.Nodes[(lead+1)%3].Addr())
+	w := harness.DialWire(t, c.Nodes[(lead+1)%3].Addr()).WithPreciseErrors(t)
 	w.Send("EVAL", "redis.call('SET',KEYS[1],'half') for i=1,1e7 do end redis.call('SET',KEYS[1],'whole') return 'done'", "1", key)
 	time.Sleep(200 * time.Millisecond) // it works
 	ctx, cancel := context.WithCancel(context.Background())

@@ -173,7 +173,7 @@ func aKilledLeaderLosesAndDoublesNothing(t *testing.T, c *testcluster.InProcess)
 	var load sync.WaitGroup
 	stop := make(chan struct{})
 	for g := range 6 {
-		w := harness.DialWire(t, c.Nodes[1+g%2].Addr())
+		w := harness.DialWire(t, c.Nodes[1+g%2].Addr()).WithPreciseErrors(t)
 		load.Go(func() {
 			for i := 0; ; i++ {
 				select {
@@ -226,7 +226,7 @@ func aKilledLeaderLosesAndDoublesNothing(t *testing.T, c *testcluster.InProcess)
 	c.Nodes[0].Node().Close()
 	last := c.Nodes[1]
 	c.Await("a node that is left alone says that it is not ready", func() bool { return last.Ready() != nil })
-	w = harness.DialWire(t, last.Addr())
+	w = harness.DialWire(t, last.Addr()).WithPreciseErrors(t)
 	c.Await("a write is surely not done there", func() bool { // one that went to the dead node may be
 		return strings.HasPrefix(w.Do(t, "INCR n0"), "(error) CLUSTERDOWN")
 	})

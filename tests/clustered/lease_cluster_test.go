@@ -105,7 +105,7 @@ func oneTokenIsGoodThoughTheLeaderDies(t *testing.T, c *testcluster.InProcess) {
 	var loads atomic.Int64
 	got := make(chan string, 20)
 	for i := range 20 {
-		w := harness.DialWire(t, c.Nodes[1+i%2].Addr())
+		w := harness.DialWire(t, c.Nodes[1+i%2].Addr()).WithPreciseErrors(t)
 		go func() { got <- readThrough(t, w, key, 20000, &loads, 0) }()
 	}
 	time.Sleep(100 * time.Millisecond)
@@ -145,7 +145,7 @@ func oneTokenIsGoodThoughTheLeaderDies(t *testing.T, c *testcluster.InProcess) {
 
 // anotherLoadsWhenTheLoaderIsDead has a loader never answer.
 func anotherLoadsWhenTheLoaderIsDead(t *testing.T, c *testcluster.InProcess) {
-	dead, w := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
+	dead, w := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr()).WithPreciseErrors(t)
 	for k := range 5 {
 		key := fmt.Sprint("dead", k)
 		began := time.Now()

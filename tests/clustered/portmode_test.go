@@ -82,15 +82,13 @@ func dialMailers(t *testing.T, c *testcluster.InProcess) (mailers []*harness.Wir
 	return mailers, ids
 }
 
-func standalonePortListsClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
-	mailers, localIDs := dialMailers(t, c)
-	wantClients(t, mailers[0], "CLIENT LIST NAME mailer", localIDs[0])
-
-	admin := useStandalonePort(t, c)
-	var ids []string
+func clientPortListsClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+	mailers, ids := dialMailers(t, c)
+	admin := harness.DialWire(t, c.Nodes[0].Addr())
+	var localIDs []string
 	for i, w := range mailers {
-		id := clientIDOf(t, w)
-		ids = append(ids, id)
+		id := ids[i]
+		localIDs = append(localIDs, strings.TrimLeft(id[len(id)-12:], "0"))
 		wantClients(t, w, "CLIENT INFO", id)
 		wantClients(t, admin, "CLIENT LIST ID "+id, id)
 		wantClients(t, w, "CLIENT LIST ID "+localIDs[i], id)
@@ -114,8 +112,8 @@ func standalonePortListsClientsOfAllNodes(t *testing.T, c *testcluster.InProcess
 	}
 }
 
-func standalonePortKillsAndUnblocksClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
-	admin := useStandalonePort(t, c)
+func clientPortKillsAndUnblocksClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+	admin := harness.DialWire(t, c.Nodes[0].Addr())
 	mailers, ids := dialMailers(t, c)
 	harness.Expect(t, admin, "MULTI", "OK", "CLIENT UNBLOCK "+ids[1], "QUEUED", "EXEC", "1) (integer) 0")
 	for i, w := range mailers {
@@ -146,10 +144,10 @@ func standalonePortKillsAndUnblocksClientsOfAllNodes(t *testing.T, c *testcluste
 	kill(mailers[2].Conn.LocalAddr().String(), "OK", mailers[2])
 }
 
-func standalonePortShowsDenialsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+func clientPortShowsDenialsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+	harness.Expect(t, harness.DialWire(t, c.Nodes[0].Addr()), "ACL LOG RESET", "OK")
 	for i, node := range []int{1, 0, 2} {
 		w := harness.DialWire(t, c.Nodes[node].Addr())
-		harness.Expect(t, w, "ACL LOG RESET", "OK")
 		w.Do(t, fmt.Sprintf("AUTH stranger%d wrong", i))
 		denied := c.Nodes[node].Now().UnixMilli()
 		for _, n := range c.Nodes {
@@ -164,10 +162,9 @@ func standalonePortShowsDenialsOfAllNodes(t *testing.T, c *testcluster.InProcess
 			t.Errorf("%s lists %q, want %q:\n%s", command, got, want, reply)
 		}
 	}
-	wantUsers(harness.DialWire(t, c.Nodes[0].Addr()), "ACL LOG", "stranger1")
 
 	const all = "stranger2 stranger1 stranger0"
-	admin, slots := useStandalonePort(t, c), harness.DialWire(t, c.Nodes[2].AddrCluster())
+	admin, slots := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[2].AddrCluster())
 	wantUsers(admin, "ACL LOG", all)
 	wantUsers(admin, "ACL LOG 9223372036854775807", all)
 	wantUsers(admin, "ACL LOG 2", "stranger2 stranger1")

@@ -141,14 +141,14 @@ func survivesItsLeader(t *testing.T, c *testcluster.InProcess) {
 		leader++
 	}
 	others := []string{c.Nodes[(leader+1)%3].Addr(), c.Nodes[(leader+2)%3].Addr()}
-	first := inDatabase(t, others[0])
+	first := inDatabase(t, others[0]).WithPreciseErrors(t)
 	harness.Expect(t, first, "XGROUP CREATE s g $ MKSTREAM", "OK")
 	first.Send("FUNCTION", "LOAD", "REPLACE", giveAndFetch)
 	first.Reply(t)
 	waiting := waitForKeys(t, others)
 	ear := harness.DialWire(t, others[1])
 	ear.Do(t, "SUBSCRIBE news")
-	watching := inDatabase(t, others[0])
+	watching := inDatabase(t, others[0]).WithPreciseErrors(t)
 	harness.Expect(t, watching, "WATCH n", "OK", "MULTI", "OK", "INCR watched", "QUEUED")
 
 	var all []*work
@@ -158,7 +158,7 @@ func survivesItsLeader(t *testing.T, c *testcluster.InProcess) {
 		k := &work{queue: q, t: t, acked: map[string]bool{}, taken: map[string]int{}}
 		all = append(all, k)
 		for _, addr := range others {
-			give, fetch := inDatabase(t, addr), inDatabase(t, addr)
+			give, fetch := inDatabase(t, addr).WithPreciseErrors(t), inDatabase(t, addr).WithPreciseErrors(t)
 			putting.Go(func() { until(stop, func() { k.give(give) }) })
 			taking.Go(func() { until(drained, func() { k.fetch(fetch) }) })
 		}
@@ -255,7 +255,7 @@ func waitForKeys(t *testing.T, addrs []string) (serve func(w *harness.Wire)) {
 func countTogether(t *testing.T, addrs []string, stop chan struct{}, work *sync.WaitGroup) (check func()) {
 	var acked, unclear atomic.Int64
 	for _, addr := range addrs {
-		w := inDatabase(t, addr)
+		w := inDatabase(t, addr).WithPreciseErrors(t)
 		work.Go(func() {
 			until(stop, func() {
 				if got := w.Do(t, "WATCH total"); got != "OK" {
@@ -280,7 +280,7 @@ func countTogether(t *testing.T, addrs []string, stop chan struct{}, work *sync.
 	}
 	return func() {
 		n := int64(0)
-		fmt.Sscanf(inDatabase(t, addrs[0]).Do(t, "GET total"), "\"%d\"", &n)
+		fmt.Sscanf(inDatabase(t, addrs[0]).WithPreciseErrors(t).Do(t, "GET total"), "\"%d\"", &n)
 		if n < acked.Load() || n > acked.Load()+unclear.Load() {
 			t.Errorf("%d counted, %d acknowledged, %d unclear", n, acked.Load(), unclear.Load())
 		}

@@ -155,7 +155,7 @@ func (c *orderedClient) pipeline(t *testing.T) error {
 			c.succeeded++
 		case !replied:
 			broken = err
-		case code == "CLUSTERDOWN" || code == "TRYAGAIN":
+		case code == "LOADING" || code == "CLUSTERDOWN" || code == "TRYAGAIN":
 			continue // it must have had no effect
 		case code != "UNKNOWNOUTCOME":
 			t.Errorf("%v: %v", call.args(c.keys), err)

@@ -102,7 +102,7 @@ func expectAll(t *testing.T, text string, parts ...string) {
 func TestTheConsoleInABrowser(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	c, addr := startWithHTTP(t)
+	c, addr := startWithHTTP(t, "--http-auth", "no")
 	const hostile = "<img/src=x/onerror=document.title='broken'>"
 	harness.Must(t, c, "CONFIG", "SET", "slowlog-log-slower-than", "0")
 	harness.Must(t, c, "CLIENT", "SETNAME", hostile)

@@ -17,7 +17,7 @@ import (
 
 func TestExplainObeysKeyPermissions(t *testing.T) {
 	t.Parallel()
-	c, addr := startWithHTTP(t)
+	c, addr := startWithHTTP(t, "--http-auth", "no")
 	harness.Must(t, c, "MSET", "mine:a b", "v", "secret mine:", "v")
 	harness.Must(t, c, "ACL", "SETUSER", "u", "on", ">pw", "~mine:*", "+node|explain", "+exists")
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")

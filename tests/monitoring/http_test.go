@@ -155,3 +155,23 @@ func TestWithALoginStrangersSeeOnlyThatTheNodeLivesAndIsReady(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordClosesHTTPExceptForHealthChecks(t *testing.T) {
+	t.Parallel()
+	c, addr := startWithHTTP(t)
+	want := func(url string, status int) {
+		t.Helper()
+		if code, text := harness.HTTPGet(t, "http://"+url); code != status {
+			t.Errorf("%s: got %d %.80s, want %d", url, code, text, status)
+		}
+	}
+	want(addr+"/metrics", http.StatusOK)
+
+	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
+	for _, path := range []string{"/metrics", "/api/v1/info", "/console/", "/debug/pprof/"} {
+		want(addr+path, http.StatusUnauthorized)
+		want("default:secret@"+addr+path, http.StatusOK)
+	}
+	want(addr+"/livez", http.StatusOK)
+	want(addr+"/readyz", http.StatusOK)
+}

@@ -18,7 +18,7 @@ import (
 
 func TestPrefixMetricsRequireHotKeysPermission(t *testing.T) {
 	t.Parallel()
-	c, addr := startWithHTTP(t)
+	c, addr := startWithHTTP(t, "--http-auth", "no")
 	harness.Must(t, c, "MSET", "private:1", "v", "\xff\n:1", "v", "\xfe\n:1", "v", `\xff\n:1`, "v")
 	harness.Must(t, c, "ACL", "SETUSER", "keys", "on", ">pw", "+hotkeys")
 	harness.Must(t, c, "ACL", "SETUSER", "info", "on", ">pw", "+info")

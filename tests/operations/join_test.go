@@ -32,7 +32,7 @@ func TestAJoinerTakesTheClustersNumberOfPartitions(t *testing.T) {
 	b, err := r.Add("--partitions", "64")
 	noError(t, err)
 	noError(t, b.AwaitReady(time.Minute))
-	if !b.Logged("ignoring the partitions setting", `"configured":64`) {
+	if !b.Logged("ignoring the partitions setting", `"configured":"64"`) {
 		t.Error("it does not say so")
 	}
 	if got := configGet(t, b, "partitions"); got != "[partitions 16]" {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -121,6 +122,7 @@ func (l *load) pipeline(c *peer.Client, s *series) error {
 }
 
 func (l *load) note(reply string) {
+	reply = strings.TrimPrefix(reply, respconn.OutagePrefix)
 	if l.downs && (strings.HasPrefix(reply, "CLUSTERDOWN") || strings.HasPrefix(reply, "UNKNOWNOUTCOME")) {
 		return
 	}

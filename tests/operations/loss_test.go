@@ -76,9 +76,7 @@ func TestAPowerCutOfAllInMemoryBringsTheSameClusterEmpty(t *testing.T) {
 func TestSharedChangesFailWithClusterDownWithoutQuorum(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	o := options(3)
-	o.DefaultWriteTimeout = true
-	r := testcluster.Run(t, o)
+	r := testcluster.Run(t, options(3, "--cluster-write-timeout", "2"))
 	survivor := r.Node(2)
 	r.Node(0).Kill()
 	r.Node(1).Kill()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,9 +56,12 @@ func writesGoToLeaders(t *testing.T, cl *testcluster.Cluster, c *client.Client) 
 			must(t, c.Set(t.Context(), key, nil, 0))
 			_, err = c.Do(t.Context(), "GETDEL", key)
 			must(t, err)
+			id, err := leader.Do("CLIENT", "ID")
+			must(t, err)
+			onLeader := regexp.MustCompile(fmt.Sprintf(`\bid=%d\d{12} .*cmd=getdel`, id.(int64)/1e12)) // an ID starts with its node's number
 			clients, err := leader.Do("CLIENT", "LIST")
 			must(t, c.Set(t.Context(), key, nil, 0)) // replaces the connection's last command
-			if !strings.Contains(fmt.Sprintf("%s", clients), "cmd=getdel") {
+			if !onLeader.MatchString(fmt.Sprintf("%s", clients)) {
 				return fmt.Errorf("the leader's clients are %s", clients)
 			}
 			return err

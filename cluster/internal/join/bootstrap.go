@@ -54,7 +54,7 @@ func (j *Joiner) bootstrap(heard []hello) error {
 			return fmt.Errorf("node %s at %s was started with %d partitions, but this node was started with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, j.options.Partitions)
 		}
 		if h.Unsplit != j.options.StartUnsplit {
-			return fmt.Errorf("only one of this node and node %s at %s was started with partitions auto: use the same --partitions on all nodes", h.Node, h.addr)
+			return fmt.Errorf("only one of this node and node %s at %s has partitions auto: use the same --partitions on all nodes", h.Node, h.addr)
 		}
 		if own := j.options.Colocate.String(); h.Colocate != own {
 			return fmt.Errorf("node %s at %s colocates %q, but this node colocates %q: use the same --colocate on all nodes", h.Node, h.addr, h.Colocate, own)

@@ -57,7 +57,11 @@ func (d *Directory) OpenBus() error {
 	if err != nil {
 		return err
 	}
-	return d.proc.OpenBus(d.KnownSecrets(), d.passwords(), allowClear)
+	passwords := d.options.Passwords // the bus needs them even if the first one is set later
+	if d.options.Secrets != nil || d.options.TLS != nil {
+		passwords = nil
+	}
+	return d.proc.OpenBus(d.KnownSecrets(), passwords, allowClear)
 }
 
 // Serve lets the bus resolve node IDs, and registers the bus handlers.

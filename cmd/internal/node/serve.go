@@ -124,7 +124,8 @@ func run(args []string, std Streams) (err error) {
 	// First of all when it ends: no new clients, and others lead, while the http
 	// port still tells so.
 	parts.add("drain", func(ctx context.Context) error {
-		if !cfg.Given("drain-timeout") && !srv.Hurried() {
+		if node := srv.Node(); node != nil && parts.patience > 0 {
+			node.SetDrainTimeout(parts.patience)
 			ctx = context.WithoutCancel(ctx) // the node stays while a resync advances
 		}
 		return srv.Leave(ctx)

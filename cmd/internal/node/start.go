@@ -30,14 +30,11 @@ func openHTTP(cfg *config.Config, srv *server.Server, logger *slog.Logger) (*htt
 	if err != nil {
 		return nil, err
 	}
-	var mayLook func(from, user, password string) bool
-	if cfg.Bool("http-auth") {
-		mayLook = srv.MayLook
-	}
+	auth := cfg.String("http-auth")
 	return httpport.Open(httpport.Options{
 		Addr:     net.JoinHostPort(host(cfg.HTTPBind()), strconv.Itoa(port)),
 		TLS:      encryption,
-		MayLook:  mayLook,
+		Guarded:  func() bool { return auth == "yes" || auth == "auto" && srv.NeedsPassword() },
 		Login:    srv.MayLook,
 		Admits:   srv.Admits("http-port"),
 		Optional: derived,

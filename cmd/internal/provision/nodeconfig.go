@@ -56,8 +56,7 @@ bus-port %d
 cluster-secret %q
 join %s
 %s
-# Use one partition until the cluster grows, and look like one Redis server on tls-port.
-partitions auto
+# Look like one Redis server on tls-port.
 port-mode standalone
 %s
 %sdir .

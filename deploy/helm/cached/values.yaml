@@ -40,7 +40,6 @@ evictDb: ""
 evict: ""
 
 # Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}
-# For a new cluster, add partitions: auto. An existing cluster keeps its layout.
 settings: {}
 
 resources:
@@ -52,7 +51,7 @@ storage:
   size: 2Gi
   className: "" # defaults to the cluster's default storage class
 
-# The longest time that a stopping node stays while the cluster needs its data or its vote.
+# How long a stopping node stays for its vote. A transfer of its data that makes progress gets 35 s more.
 # auto is as long as a quorum depends on the node, or a transfer of its data makes progress, up to one hour.
 drainSeconds: auto
 # Time a stopping pod keeps serving while it is removed from the Service. Ignored before Kubernetes 1.30.

@@ -36,7 +36,7 @@ const (
 	Lingers
 	// MakesReplica marks a command that makes the node replicate another server.
 	MakesReplica
-	// AllNodes marks a command that covers the other nodes with port-mode standalone.
+	// AllNodes marks a command that covers the other nodes, except on the cluster port.
 	AllNodes
 	// ScriptableInTests allows a command in scripts after DEBUG SET-DISABLE-DENY-SCRIPTS 1. The
 	// command must neither wait for a stripe nor change its session.

@@ -89,7 +89,7 @@ func (d *Description) flags() string {
 func (r *Registry) AppendLine(b []byte, c Client, now int64) []byte {
 	d := c.Describe()
 	d.Wait = "" // its own command is running, and go-redis refuses unknown fields here
-	return d.appendLine(b, r.publicIDBase(), now)
+	return d.appendLine(b, r.IDBase(), now)
 }
 
 // appendLine appends the line of CLIENT LIST and CLIENT INFO, with idBase added to the ID.

@@ -10,8 +10,7 @@ import (
 //	node number * idsPerNode + local ID
 //
 // The server uses local IDs internally, because it accepts connections before the cluster has
-// numbered the node. Replies contain cluster-wide IDs with port-mode standalone. Commands accept
-// both forms, so an ID remains valid when the setting changes.
+// numbered the node. Replies contain cluster-wide IDs, and commands accept both forms.
 
 // idsPerNode keeps IDs below 2^53 up to meta.MaxNodeNumber, so JavaScript reads them exactly.
 const idsPerNode = 1_000_000_000_000
@@ -26,16 +25,8 @@ func (r *Registry) AdoptNodeNumber(node *cluster.Node, s *meta.State) {
 // IDBase returns the start of the node's range of cluster-wide IDs, or 0 if the node has no number.
 func (r *Registry) IDBase() uint64 { return r.idBase.Load() }
 
-// publicIDBase returns the offset that replies add to local IDs. It is always 0 on a standalone node.
-func (r *Registry) publicIDBase() uint64 {
-	if r.o.Config.String("port-mode") != "standalone" {
-		return 0
-	}
-	return r.idBase.Load()
-}
-
 // PublicID converts a local ID to the ID that replies contain.
-func (r *Registry) PublicID(local uint64) uint64 { return r.publicIDBase() + local }
+func (r *Registry) PublicID(local uint64) uint64 { return r.IDBase() + local }
 
 // LocalID converts a cluster-wide ID of this node to a local ID. It returns other IDs unchanged.
 func (r *Registry) LocalID(id uint64) uint64 {

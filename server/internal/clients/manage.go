@@ -15,7 +15,7 @@ func (h Handler) clientList(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	lines := h.list(&p.filter, h.Conn, h.publicIDBase(), c.Now)
+	lines := h.list(&p.filter, h.Conn, h.IDBase(), c.Now)
 	if !c.Scripted && h.Conn.CoversAllNodes(c.Cmd) {
 		var err error
 		if lines, err = h.mergeLists(lines, c.Args[2:]); err != nil {

@@ -19,17 +19,12 @@ func Secrets(cfg *config.Config) secret.Ring {
 	return r
 }
 
-// passwords returns the passwords with which nodes authenticate each other. It returns nil if the bus
-// listens only on loopback, or if this node has no password to present.
+// passwords returns the passwords with which nodes authenticate each other. They follow the users at run time.
 func (s *Setup) passwords() bus.Passwords {
-	p := &nodePasswords{cfg: s.cfg, users: s.users, proofs: map[[2]string]*secret.Secret{}}
-	if host := busHost(s.cfg.Words("bind")); s.test != nil || IsLoopback(host) {
+	if s.test != nil {
 		return nil
 	}
-	if _, digest := p.own(); digest == "" {
-		return nil
-	}
-	return p
+	return &nodePasswords{cfg: s.cfg, users: s.users, proofs: map[[2]string]*secret.Secret{}}
 }
 
 // nodePasswords implements bus.Passwords with the passwords of the users that have all permissions.
@@ -69,6 +64,14 @@ func (p *nodePasswords) own() (user, digest string) {
 	if digests := p.digests(acl.DefaultName); len(digests) > 0 {
 		return acl.DefaultName, digests[0]
 	}
+	if p.users.Default().Rules().Open() {
+		return "", ""
+	}
+	for _, u := range p.users.List() {
+		if digests := p.digests(u.Name()); len(digests) > 0 {
+			return u.Name(), digests[0]
+		}
+	}
 	return "", ""
 }
 
@@ -103,7 +106,7 @@ func (s *Setup) warnOfOpenBus(o *cluster.Options) {
 	switch {
 	case o.TLS != nil && o.Secrets != nil:
 		s.logger.Warn("ignoring cluster-secret because tls-cluster authenticates nodes with certificates")
-	case o.TLS == nil && o.Secrets == nil && o.Passwords == nil && !IsLoopback(o.Bind[0]):
+	case o.TLS == nil && o.Secrets == nil && !bus.HasPassword(o.Passwords) && !IsLoopback(o.Bind[0]):
 		s.logger.Warn("anyone who can reach the bus port can join the cluster and read all keys. "+
 			"Set a password (requirepass), enable tls-cluster, or set the same cluster-secret on all nodes. To generate a secret, run `cached secret --new`",
 			"address", o.Bind[0])

@@ -91,7 +91,7 @@ func (s *Setup) Partitions() int {
 	if !known || actual == configured {
 		return configured
 	}
-	s.ignorePartitions(actual)
+	s.adoptPartitions(strconv.Itoa(actual))
 	return actual
 }
 
@@ -100,26 +100,18 @@ func (s *Setup) AdoptLayout(state *meta.State) {
 	switch auto := s.cfg.String("partitions") == "auto"; {
 	case !state.Born() || auto == (state.Split != nil):
 	case auto:
-		s.ignorePartitions(len(state.Partitions))
-	case s.cfg.Given("partitions"):
-		s.ignorePartitions("auto")
+		s.adoptPartitions(strconv.Itoa(len(state.Partitions)))
 	default:
-		s.setPartitions("auto")
+		s.adoptPartitions("auto")
 	}
 }
 
-// ignorePartitions replaces the configured value with actual, which is a number or "auto".
-func (s *Setup) ignorePartitions(actual any) {
-	var configured any = s.cfg.Int("partitions")
-	if s.cfg.String("partitions") == "auto" {
-		configured = "auto"
+// adoptPartitions replaces the setting with actual, which is a number or "auto". It warns if the user has set another value.
+func (s *Setup) adoptPartitions(actual string) {
+	if s.cfg.Given("partitions") {
+		s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %s partitions", actual),
+			"partitions", actual, "configured", s.cfg.String("partitions"))
 	}
-	s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %v partitions", actual),
-		"partitions", actual, "configured", configured)
-	s.setPartitions(fmt.Sprint(actual))
-}
-
-func (s *Setup) setPartitions(actual string) {
 	if err := s.cfg.Infer("partitions", "the cluster", actual); err != nil {
 		s.logger.Error("internal error: CONFIG GET partitions may return a wrong value on this node; use cached status instead", "err", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -35,14 +36,14 @@ func TestReachableBusUsesPasswordsOrIsReportedAsOpen(t *testing.T) {
 		passwords, warned bool
 	}{
 		{"--bind 127.0.0.1", false, false},
-		{"--bind 127.0.0.1 --requirepass x", false, false},
+		{"--bind 127.0.0.1 --requirepass x", true, false},
 		{"--bind 0.0.0.0", false, true},
 		{"--bind 0.0.0.0 --requirepass x", true, false},
 		{"--bind 0.0.0.0 --masterauth x", true, false},
 	} {
 		s, log := newSetup(t, c.args)
 		o, err := s.Options(6379, 7379, 8379)
-		if err != nil || (o.Passwords != nil) != c.passwords || strings.Contains(log.String(), "anyone who can reach") != c.warned {
+		if err != nil || bus.HasPassword(o.Passwords) != c.passwords || strings.Contains(log.String(), "anyone who can reach") != c.warned {
 			t.Errorf("%s: passwords %v, error %v, log %q", c.args, o.Passwords, err, log)
 		}
 	}

@@ -10,12 +10,3 @@ import (
 func CallTimeout(cfg *config.Config) time.Duration {
 	return time.Duration(cfg.Int("cluster-write-timeout")) * time.Second
 }
-
-// ClientPatience is how long clients wait: cluster-write-timeout where somebody has set it, for that
-// is asking to wait, and else the usual time.
-func ClientPatience(cfg *config.Config, usual time.Duration) time.Duration {
-	if cfg.Given("cluster-write-timeout") {
-		return CallTimeout(cfg)
-	}
-	return usual
-}

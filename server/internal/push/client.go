@@ -35,7 +35,7 @@ type Options struct {
 
 // Node has the settings and limits that apply to all Clients.
 type Node interface {
-	// ExactPubSub reports whether the cluster presents itself as one server, and all its nodes number their messages.
+	// ExactPubSub reports whether the node has joined a cluster, whose nodes number their messages.
 	ExactPubSub() bool
 	// StrictOrder returns the setting strict-order.
 	StrictOrder() bool

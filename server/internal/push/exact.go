@@ -5,7 +5,7 @@ import (
 )
 
 // A client of a single Redis assumes that it has missed no message while it is connected, and that a confirmed
-// subscription is counted. This file keeps both true where a cluster presents itself as one server.
+// subscription is counted. This file keeps both true in a cluster, except on the cluster port.
 
 func (p *Client) exactPubSub() bool { return !p.caller.OneSlot() && p.srv.o.Node.ExactPubSub() }
 

@@ -89,7 +89,7 @@ func TestJobIsDeliveredOrPutBackWheneverItsWorkerIsKilled(t *testing.T) {
 				time.Sleep(50 * time.Millisecond)
 				producer.send("RPUSH $a job")
 				time.Sleep(time.Duration(step)*linkDelay/2 + 7*time.Microsecond)
-				g.servers[g.order[node]].Network.ByID(id).Kill(network.ErrKilled)
+				connByID(g.servers[g.order[node]], id).Kill(network.ErrKilled)
 				time.Sleep(100 * time.Millisecond)
 				producer.expect("LLEN $a; DEL $a", fmt.Sprintf("1; %d; %[1]d", 1-len(worker.in)))
 			}
@@ -100,7 +100,7 @@ func TestJobIsDeliveredOrPutBackWheneverItsWorkerIsKilled(t *testing.T) {
 func TestStandaloneNodePutsBackAnUnwrittenJob(t *testing.T) {
 	srv := start(t, "--save", "")
 	producer, worker := dial(t, srv), dial(t, srv)
-	conn := srv.Network.ByID(uint64(worker.Do("CLIENT ID").Int))
+	conn := connByID(srv, uint64(worker.Do("CLIENT ID").Int))
 	worker.Send("BLPOP q 0")
 	servertest.Eventually(t, "the worker blocks", func() bool { return srv.Sessions().BlockedClients() == 1 })
 	conn.Post(func(c *network.Conn) {
@@ -116,7 +116,7 @@ func TestStandaloneNodePutsBackAnUnwrittenJob(t *testing.T) {
 func TestJobThatStaysInTheOutputBufferIsPutBack(t *testing.T) {
 	srv := start(t, "--save", "")
 	producer, worker := dial(t, srv), dial(t, srv)
-	conn := srv.Network.ByID(uint64(worker.Do("CLIENT ID").Int))
+	conn := connByID(srv, uint64(worker.Do("CLIENT ID").Int))
 	producer.Expect("RPUSH q written unwritten", "(integer) 2")
 	worker.Do("BLPOP q 0")
 	conn.Post(func(c *network.Conn) {

@@ -12,7 +12,7 @@ import (
 // libraries and scripts. A restarted node waits too, because a user may have lost permissions in the meantime.
 // Metadata that contains this incarnation of the node also contains all earlier changes.
 
-// AdmitFor is the default time for which clients wait for a node that has just started.
+// AdmitFor is how long pub/sub commands wait for a node that has just started.
 const AdmitFor = 10 * time.Second
 
 // checkMember makes a command wait until the node has joined, unless it concerns only the connection or the node.
@@ -20,7 +20,7 @@ func (s *session) checkMember(cmd *command.Command) error {
 	if s.srv.locals[cmd.ID()].early && !s.needsNodeNumber(cmd) {
 		return nil
 	}
-	if cmd.Group == "pubsub" && !s.batch.InMulti() && s.wantsRedisSignals(cmd) {
+	if cmd.Group == "pubsub" && !s.batch.InMulti() && s.isStandaloneApplication(cmd) {
 		return s.awaitJoining()
 	}
 	err := s.awaitBarrier(forJoining, s.srv.joining.Wait(s.wake), cmd)

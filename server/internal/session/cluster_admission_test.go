@@ -20,7 +20,7 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 	srv := outsider(t)
 	early, c := dial(t, srv), dial(t, srv)
 	early.Send("GET k", "DEL k")
-	for _, line := range []string{"PING", "CLIENT ID", "CLUSTER KEYSLOT k", "COMMAND COUNT", "INFO server", "TIME"} {
+	for _, line := range []string{"PING", "CLIENT GETNAME", "CLUSTER KEYSLOT k", "COMMAND COUNT", "INFO server", "TIME"} {
 		if got := c.Text(line); strings.HasPrefix(got, "CLUSTERDOWN") {
 			t.Errorf("%s: %s", line, got)
 		}
@@ -33,7 +33,7 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 			t.Errorf("who came early: %s", got)
 		}
 	}
-	for _, line := range []string{"SET k v", "EVAL 'return 1' 0", "PUBLISH c m", "AUTH secret"} {
+	for _, line := range []string{"SET k v", "EVAL 'return 1' 0", "AUTH secret"} {
 		if got := c.Text(line); !strings.HasPrefix(got, loading) {
 			t.Errorf("%s: %s", line, got)
 		}

@@ -53,7 +53,7 @@ func TestRequestsWaitForASlowMove(t *testing.T) {
 		g.network.Pause(g.servers[0].Node().ID())
 		defer g.network.Resume(g.servers[0].Node().ID())
 		began = time.Now()
-		if g.dial(1).expect("GET page:1", "CLUSTERDOWN"); time.Since(began) > 3*time.Second {
+		if g.dial(1).expect("GET page:1", "LOADING"); time.Since(began) > 3*time.Second {
 			t.Errorf("GET failed after %v", time.Since(began))
 		}
 	})

@@ -1,8 +1,6 @@
 package session
 
 import (
-	"time"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
@@ -20,10 +18,6 @@ import (
 // not refused: the log keeps it until somebody leads, so that a client which finds a
 // living node during a failover gets its answer and no error. Only after leaderlessFor
 // is it refused at once.
-
-// leaderlessFor is how long a slot may be without a leader before its commands are
-// refused rather than kept.
-const leaderlessFor = 3 * time.Second
 
 // clusterListener serves clients of Redis Cluster.
 type clusterListener struct {
@@ -95,7 +89,7 @@ func (s clusterSession) redirect(slot int, need command.Flags) error {
 	case leader == node.ID(): // its client is to look at its map, or to send this again
 	case s.age != command.Newest && need&command.Write == 0 && s.cluster.shards.MayRead(p, s.age):
 		return nil
-	case leader == "" && srv.outages.Leaderless(p, clustersetup.ClientPatience(srv.config, leaderlessFor)):
+	case leader == "" && srv.outages.Leaderless(p, clustersetup.CallTimeout(srv.config)):
 		return errClusterDown
 	case leader != "" && srv.outages.Linked(leader):
 	case s.redirecting == redirectNow:

@@ -15,7 +15,7 @@ import (
 func withGrowingCluster(t *testing.T, test func(t *testing.T, g *faultyCluster, addSpare func())) {
 	suite.Virtual(t, func(t *testing.T) {
 		g := &faultyCluster{order: []int{0, 1}, keys: strings.NewReplacer()}
-		g.virtualNodes = newVirtual(t, 2, "--partitions", "auto", "--replicas", "1", "--maxmemory", "4gb", "--appendonly", "yes")
+		g.virtualNodes = newVirtual(t, 2, "--partitions", "auto", "--replicas", "1", "--maxmemory", "4gb", "--appendonly", "yes", "--cluster-write-timeout", "2")
 		g.adjust = func(_ int, o *Options) {
 			o.AdjustCluster = func(o *cluster.Options) { o.SplitDelay = 10 * time.Second }
 		}

@@ -27,7 +27,7 @@ func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
 			}
 			suite.Virtual(t, func(t *testing.T) {
 				g := &faultyCluster{keys: strings.NewReplacer(), sequenced: c.strictOrder == "yes"}
-				g.virtualNodes = newVirtual(t, c.nodes, "--partitions", c.partitions, "--port-mode", "standalone", "--strict-order", c.strictOrder,
+				g.virtualNodes = newVirtual(t, c.nodes, "--partitions", c.partitions, "--cluster-write-timeout", "2", "--strict-order", c.strictOrder,
 					"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")
 				g.network.Set(sim.Options{MinDelay: linkDelay})
 				g.adjust = func(_ int, o *Options) {
@@ -233,12 +233,15 @@ func (g *faultyCluster) unaffectedByLeader() []string {
 }
 
 func overflowClosesAffectedSubscribers(g *faultyCluster) {
-	g.configure("port-mode", "auto")
-	defer g.configure("port-mode", "standalone")
-	publisher, busy, pattern, quiet := g.dial(0), g.dial(1), g.dial(1), g.dial(1)
+	// On the cluster port, only an overflow disconnects a subscriber.
+	port := g.listeners[g.order[1]].Find(g.servers[g.order[1]].AddrCluster())
+	publisher, busy, pattern, quiet := g.dial(0), g.dialPort(port), g.dialPort(port), g.dialPort(port)
 	busy.do("SUBSCRIBE busy")
 	pattern.do("PSUBSCRIBE b*")
 	quiet.do("SUBSCRIBE quiet")
+	publisher.do("PUBLISH busy m") // claims the channel
+	busy.expectPush("message busy m", time.Second)
+	pattern.expectPush("pmessage b* busy m", time.Second)
 	go g.cutFor(0, 4*time.Second)()
 	time.Sleep(time.Second)
 	began := time.Now()

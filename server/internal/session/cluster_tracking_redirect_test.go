@@ -14,7 +14,7 @@ import (
 func TestTrackingRedirectsToAnotherNode(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
 		g := &faultyCluster{keys: strings.NewReplacer()}
-		g.virtualNodes = newVirtual(t, 3, "--partitions", "auto", "--port-mode", "standalone", "--leaders-follow-traffic", "no")
+		g.virtualNodes = newVirtual(t, 3, "--partitions", "auto", "--leaders-follow-traffic", "no")
 		g.network.Set(sim.Options{MinDelay: linkDelay})
 		g.start()
 		defer g.close()

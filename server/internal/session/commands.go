@@ -25,7 +25,7 @@ type local struct {
 	confirms     bool // what it answers are pushes, which CLIENT REPLY OFF does not mute
 	early        bool // answered before the node is a member of its cluster
 	makesReplica bool // makes the node follow another, which none of a cluster does
-	allNodes     bool // waits for the other nodes with port-mode standalone
+	allNodes     bool // waits for the other nodes, except on the cluster port
 
 	// tested: scripts may call it after DEBUG SET-DISABLE-DENY-SCRIPTS 1. It must neither wait for
 	// stripes, which the script holds, nor change its session.

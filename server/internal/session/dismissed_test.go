@@ -32,7 +32,7 @@ func TestPendingWritesAreResentOnlyIfTheClientLeftByItself(t *testing.T) {
 				client.send(write)
 				time.Sleep(100 * time.Millisecond)
 				if killed {
-					g.servers[g.order[1]].Network.ByID(id).Kill(network.ErrKilled)
+					connByID(g.servers[g.order[1]], id).Kill(network.ErrKilled)
 				} else {
 					client.Conn.Close()
 				}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/pubsub"
 )
 
 // leaderBecomesUnreachable isolates a follower, which therefore learns of no other leader.
@@ -29,22 +30,23 @@ func leaderBecomesUnreachable(g *faultyCluster) {
 		g.t.Errorf("writes waited %v for the holder of a read lease", took)
 	}
 	conns[1].send("GET $a")
-	time.Sleep(time.Second - time.Since(began))
-	conns[0].expect("PUBSUB NUMSUB $a", "$a 2")
 	for _, p := range trackers {
 		p.expectPush("invalidate $a", 1800*time.Millisecond-time.Since(began)) // the timeout is checked every 300 ms
 	}
-	if got := conns[1].replies(); got != "CLUSTERDOWN" {
+	if got := conns[1].replies(); got != "LOADING" {
 		g.t.Errorf("the isolated node replied %s", got)
 	}
-	g.network.HealAll()
+	time.Sleep(pubsub.StaleAfter + time.Second - time.Since(began))
+	conns[0].expect("PUBSUB NUMSUB $a", "$a 2")
+	conns = g.healAndRedial()
+	g.dial(1).do("SUBSCRIBE $a") // the isolated node has disconnected its subscriber
 	for _, p := range conns {
 		p.await("GET $a; PUBSUB NUMSUB $a", "new; $a 3")
 	}
 }
 
 func quorumIsLost(g *faultyCluster) {
-	conns, publishers := g.dialAll("PING"), g.dialAll("PING")
+	conns, publishers := g.dialAll(preciseErrors), g.dialAll(preciseErrors)
 	local := g.dialAll("CLIENT CONSISTENCY LOCAL; SET $a old")
 	g.dialAll("READONLY; GET $a")
 	g.acquireLeases()
@@ -57,22 +59,23 @@ func quorumIsLost(g *faultyCluster) {
 	var outcomes []string
 	for i, p := range conns {
 		outcomes = append(outcomes, p.replies())
-		if got := publishers[i].replies(); g.order[i] != 0 && got != "PONG; -" {
+		if got := publishers[i].replies(); g.order[i] != 0 && got != "PONG; CLUSTERDOWN" {
 			g.t.Errorf("node %d: PUBLISH without the ordering node: %s", i, got)
 		}
 	}
 	g.await("the nodes to close their clients", func() bool {
 		return !slices.ContainsFunc(conns, func(p *pipedClient) bool { return !p.closed() })
 	})
+	time.Sleep(2 * time.Second) // the outage has then lasted for more than two timeouts
 	bounded := g.dialAll("READONLY")
-	for i, p := range g.dialAll("PING") {
+	for i, p := range g.dialAll(preciseErrors) {
 		began := time.Now()
 		p.expect("SET $a new; GET $b; MULTI; SET $b new; SET $c new; EXEC; ECHO end", "CLUSTERDOWN; CLUSTERDOWN; OK; QUEUED; QUEUED; "+g.execRefusal()+"; end")
 		if took := time.Since(began); took >= 2*time.Second {
 			g.t.Errorf("node %d waited %v for an impossible election", i, took)
 		}
 		local[i].expect("GET $a; MGET $b $c", "old; old old")
-		bounded[i].expect("GET $a; GET $b", "CLUSTERDOWN; CLUSTERDOWN")
+		bounded[i].expect("GET $a; GET $b", "LOADING; LOADING")
 	}
 	for i, p := range g.healAndRedial() {
 		p.await("GET $a; GET $b; GET $c", "old; old; old")
@@ -139,12 +142,12 @@ func otherPartitionsKeepWorking(g *faultyCluster) {
 		if virtualID(i) == first || virtualID(i) == second {
 			continue
 		}
-		commands, want := "GET "+keys[0], "CLUSTERDOWN"
+		commands, want := "GET "+keys[0], "LOADING"
 		for _, key := range working {
 			commands += fmt.Sprintf("; SET %s %d; GET %[1]s", key, i)
 			want += fmt.Sprint("; OK; ", i)
 		}
-		p.expect(commands+"; SET "+keys[0]+" new", want+"; CLUSTERDOWN")
+		p.expect(commands+"; SET "+keys[0]+" new", want+"; LOADING")
 		p.expect("MULTI; DEL "+strings.Join(working, " ")+"; EXEC", fmt.Sprint("OK; QUEUED; ", len(working)))
 	}
 	for _, p := range g.healAndRedial() {
@@ -240,7 +243,7 @@ func cautiousSettingsApply(g *faultyCluster) {
 	}
 	began := time.Now()
 	for i, p := range conns {
-		if got := p.replies(); got != "CLUSTERDOWN; CLUSTERDOWN" || time.Since(began).Round(time.Second) != 3*time.Second {
+		if got := p.replies(); got != "LOADING; LOADING" || time.Since(began).Round(time.Second) != 3*time.Second {
 			g.t.Errorf("node %d replied %s after %v", i, got, time.Since(began))
 		}
 	}

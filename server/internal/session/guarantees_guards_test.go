@@ -24,7 +24,7 @@ func failedGuardsAbort(g *faultyCluster) {
 		p.send("WATCH $a")
 	}
 	for _, p := range conns {
-		if got := p.replies(); got != "CLUSTERDOWN" {
+		if got := p.replies(); got != "LOADING" {
 			g.t.Errorf("WATCH on an isolated node replied %q", got)
 		}
 	}

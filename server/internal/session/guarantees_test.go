@@ -76,7 +76,8 @@ func startFaultyCluster(t *testing.T, nodes int, partitions string, args ...stri
 	for range nodes {
 		g.disks = append(g.disks, simdisk.New())
 	}
-	g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--appendonly", "yes", "--appendfsync", "always", "--leaders-follow-traffic", "no")
+	g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--appendonly", "yes", "--appendfsync", "always", "--leaders-follow-traffic", "no",
+		"--cluster-write-timeout", "2") // the tests measure outages against it
 	g.args = append(g.args, args...)
 	g.network.Set(sim.Options{MinDelay: linkDelay})
 	g.adjust = func(i int, o *Options) {
@@ -180,6 +181,9 @@ func (g *faultyCluster) dialPort(port *virtual.Listener) *pipedClient {
 	g.conns = append(g.conns, p)
 	return p
 }
+
+// preciseErrors makes a connection get CLUSTERDOWN and UNKNOWNOUTCOME untranslated, as the Go SDK does.
+const preciseErrors = "CLIENT SETINFO LIB-NAME cached-go"
 
 func (g *faultyCluster) dialAll(setup string) (conns []*pipedClient) {
 	for i := range g.order {

@@ -92,8 +92,11 @@ func sampleCalls(table *command.Table) map[string]*command.Command {
 // expectTimelyReply sends a call to the former leader and to a follower, and checks the replies in the background.
 func (g *faultyCluster) expectTimelyReply(replies *sync.WaitGroup, when, line string, cmd *command.Command) {
 	limit := 2500 * time.Millisecond
-	if cmd.Is(command.Blocking) {
+	switch {
+	case cmd.Is(command.Blocking), strings.HasSuffix(cmd.Name, "SUBSCRIBE"): // a subscription waits 3 s for the other nodes
 		limit += time.Second
+	case cmd.FullName() == "client|list": // it waits for the other nodes, and for a worker
+		limit = 10 * time.Second
 	}
 	for node := range 2 {
 		p, began := g.dial(node), time.Now()
@@ -102,7 +105,7 @@ func (g *faultyCluster) expectTimelyReply(replies *sync.WaitGroup, when, line st
 			defer p.Conn.Close()
 			select {
 			case r, open := <-p.in:
-				mayClose := cmd.Is(command.Blocking) && cmd.Is(command.Write) // instead of UNKNOWNOUTCOME
+				mayClose := !cmd.Is(command.Read) // instead of UNKNOWNOUTCOME
 				if took := time.Since(began); !open && !mayClose || took > limit || cmd.Is(command.Read) && flatten(r) == "UNKNOWNOUTCOME" {
 					g.t.Errorf("%s, node %d: %s: got %.40q after %v (connected: %t)", when, node, line, flatten(r), took, open)
 				}
@@ -184,7 +187,7 @@ func TestIsolatedNodeClosesApplications(t *testing.T) {
 		if slices.ContainsFunc(operators, (*pipedClient).closed) {
 			g.t.Error("an operator was disconnected")
 		}
-		operator.expect("PING; CONFIG GET appendonly", "CLUSTERDOWN; appendonly yes")
+		operator.expect("PING; CONFIG GET appendonly", "LOADING; appendonly yes")
 		local.expect("PING; GET $a", "PONG; old")
 		bounded.expect("PING", "PONG")
 		poller.expect("RPUSH $aq job", "-; 1")
@@ -195,7 +198,7 @@ func TestIsolatedNodeClosesApplications(t *testing.T) {
 			if time.Sleep(time.Second); p.closed() {
 				reconnects, p = reconnects+1, g.dial(0)
 			}
-			p.expect("GET $a", "CLUSTERDOWN")
+			p.expect("GET $a", "LOADING")
 		}
 		if reconnects != 3 {
 			g.t.Errorf("a client reconnected %d times in a minute, want 3", reconnects)
@@ -209,8 +212,8 @@ func TestIsolatedNodeClosesApplications(t *testing.T) {
 		time.Sleep(time.Second)
 		reader, other := connect("GET $a"), connect("GET $b")
 		g.isolate(0)
-		time.Sleep(2 * time.Second)
-		other.expect("GET $b", "CLUSTERDOWN")
+		time.Sleep(500 * time.Millisecond) // the read leases expire
+		other.expect("GET $b", "LOADING")
 		time.Sleep(4 * time.Second)
 		if reader.expect("GET $a", "old"); !other.closed() {
 			g.t.Error("a client whose reads fail is still connected")

@@ -2,11 +2,9 @@ package session
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/shard/host"
 )
@@ -17,15 +15,6 @@ import (
 
 // outagePrefix precedes the precise error. It must equal respconn.OutagePrefix, which the tools remove.
 const outagePrefix = "LOADING The dataset is unavailable: "
-
-// wantsRedisSignals reports whether an outage must look like a Redis outage to cmd, which may be nil.
-func (s *session) wantsRedisSignals(cmd *command.Command) bool {
-	if !s.isStandaloneApplication(cmd) {
-		return false
-	}
-	consumes := cmd.Is(command.Blocking) && !cmd.Is(command.Claims) || strings.HasSuffix(cmd.Name, "SUBSCRIBE")
-	return consumes || s.srv.standalonePort() || s.srv.sentinel.Enabled()
-}
 
 // isStandaloneApplication reports whether cmd, which may be nil, comes from an application that takes the cluster for one Redis.
 func (s *session) isStandaloneApplication(cmd *command.Command) bool {
@@ -39,17 +28,11 @@ func (s *session) isStandaloneApplication(cmd *command.Command) bool {
 // outcome is unknown instead, in which case the caller must call closeAt.
 func (s *session) signalOutage(cmd *command.Command, out *protocol.Writer, mark int) (unknown bool) {
 	reply, _ := out.Since(mark)
-	if !request.IsErrorReply(reply) || !s.srv.clustered {
+	if !request.IsErrorReply(reply) || !s.isStandaloneApplication(cmd) {
 		return false
 	}
 
-	// A node that has not joined yet is starting, for which Redis replies LOADING. So it does that in every port mode.
 	failure := protocol.Error(bytes.TrimSpace(reply[1:]))
-	starting := failure == admin.ErrNotJoined && s.isStandaloneApplication(cmd)
-	if !starting && !s.wantsRedisSignals(cmd) {
-		return false
-	}
-
 	if failure.Code() == "CLUSTERDOWN" || failure == host.ErrReplyLost || host.IsLockTimeout(string(failure)) {
 		out.Truncate(mark)
 		out.Raw([]byte("-" + outagePrefix + failure + "\r\n")) // the statistics keep the precise code

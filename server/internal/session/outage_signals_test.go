@@ -14,7 +14,6 @@ func TestStandalonePortReportsAnOutageAsRedisDoes(t *testing.T) {
 	suite.Long(t)
 	onThreeAndSixNodes(t, func(g *faultyCluster) {
 		g.renew()
-		g.configure("port-mode", "standalone")
 		writer, sdk := g.dial(0), g.dial(0)
 		sdk.do("CLIENT SETINFO LIB-NAME cached-go")
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/internal/session"
+	"github.com/cachedserver/cached/server/network"
 )
 
 // outputOf returns the unsent and withheld bytes of a client.
@@ -63,3 +64,6 @@ func TestHeldPushesCountTowardsOutputLimits(t *testing.T) {
 		servertest.Eventually(t, "the memory is released", func() bool { return srv.HeldByClients.Load() < 32<<10 })
 	}
 }
+
+// connByID returns the connection with an ID from CLIENT ID, which in a cluster starts with the node's number.
+func connByID(srv *Server, id uint64) *network.Conn { return srv.Network.ByID(id % 1e12) }

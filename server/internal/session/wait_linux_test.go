@@ -104,7 +104,8 @@ func (f *waitFixture) connect(addr string) {
 }
 
 func (f *waitFixture) sessionOf(c *client) *session.Session {
-	return f.srv.Network.ByID(uint64(c.Do("CLIENT ID").Int)).Session.(*session.Session)
+	id := c.Do("HELLO").Elems[7].Int // CLIENT ID would wait until the node has joined
+	return connByID(f.srv, uint64(id)).Session.(*session.Session)
 }
 
 // replaceEcho gives ECHO another handler.

@@ -26,7 +26,7 @@ func pubsubCommands() []local {
 // pushNode implements push.Node.
 type pushNode struct{ srv *Service }
 
-func (n pushNode) ExactPubSub() bool { return n.srv.ExactPubSub() }
+func (n pushNode) ExactPubSub() bool { return n.srv.member.HasPeers() }
 func (n pushNode) StrictOrder() bool { return n.srv.strict.Load().messages }
 
 func (n pushNode) CheckSubscriptions(bytes int64) error {

@@ -123,7 +123,7 @@ func (s *session) putAside(reason waitReason, c *engine.Call, work func(out *pro
 // workersOf are the workers that a command runs on: those who wait long have some of
 // their own.
 func (srv *Service) workersOf(cmd *command.Command) *engine.Workers {
-	if own := &srv.locals[cmd.ID()]; own.lingers || own.allNodes && srv.standalonePort() {
+	if own := &srv.locals[cmd.ID()]; own.lingers || own.allNodes && srv.clustered {
 		return srv.readers
 	}
 	return srv.workers

@@ -17,11 +17,13 @@ type Leaders struct {
 	host            *Host
 	remote          remoteCalls
 	withoutMajority []atomic.Int32 // by partition, consecutive ticks without a leader or a reachable majority
+	majorityLostAt  []atomic.Int64 // by partition, the first of those ticks, by clock.Steady
 }
 
 // NewLeaders returns the leaders of h's partitions.
 func NewLeaders(h *Host, leads func(p int) bool) *Leaders {
-	return &Leaders{Leads: leads, host: h, withoutMajority: make([]atomic.Int32, h.Layout().Count())}
+	n := h.Layout().Count()
+	return &Leaders{Leads: leads, host: h, withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n)}
 }
 
 // Leader returns the leader of a partition, or "" if none is known.

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -11,9 +12,9 @@ import (
 // noMajorityAfter is how many consecutive ticks must find no majority. A single tick could just find a busy node.
 const noMajorityAfter = 3
 
-// FindLeaderless updates the result of NoMajority. It is called every tick.
+// FindLeaderless updates the results of LacksMajority and NoMajority. It is called every tick.
 func (l *Leaders) FindLeaderless() {
-	if l.host.Waits || !l.host.formed.Load() {
+	if !l.host.formed.Load() {
 		return
 	}
 	topo, responds := l.host.Cluster.Topology(), map[cluster.NodeID]bool{}
@@ -37,8 +38,8 @@ func (l *Leaders) FindLeaderless() {
 		}
 		if reachable*2 > voters || reachable > 0 && topo.Arbitrates && reachesMost() {
 			l.withoutMajority[p].Store(0)
-		} else {
-			l.withoutMajority[p].Add(1)
+		} else if l.withoutMajority[p].Add(1) == 1 {
+			l.majorityLostAt[p].Store(clock.Steady())
 		}
 	}
 }
@@ -55,9 +56,16 @@ func (l *Leaders) reachesMostNodes(topo *cluster.Topology) bool {
 	return reached*2 >= len(topo.Nodes)
 }
 
-// NoMajority reports whether a partition is unlikely to get a reachable leader soon.
-func (l *Leaders) NoMajority(p int) bool {
+// LacksMajority reports whether a partition is unlikely to get a reachable leader soon. Requests that have a
+// fallback stop waiting then.
+func (l *Leaders) LacksMajority(p int) bool {
 	return l.withoutMajority[p].Load() >= noMajorityAfter || l.host.Abandoned()
+}
+
+// NoMajority reports whether a partition has lacked a majority for so long that requests fail immediately. That takes
+// two timeouts, so that the requests which arrive during the first one can wait for their whole timeout.
+func (l *Leaders) NoMajority(p int) bool {
+	return l.host.Abandoned() || l.LacksMajority(p) && clock.Steady()-l.majorityLostAt[p].Load() >= 2*l.host.Timeout().Milliseconds()
 }
 
 // BlameDisks returns the client's error for a request that has failed with err in partition p. It names the disks

@@ -41,5 +41,5 @@ func (rt *Router) extendWait(b *batch, now int64) (waiting bool) {
 		call.until = min(call.until, now+timeout)
 	}
 	b.Deadline = max(b.Deadline, min(now, call.until)+timeout)
-	return now < call.until && !(call.failsFast && rt.leaders.NoMajority(b.Partition))
+	return now < call.until && !(call.failsFast && rt.leaders.LacksMajority(b.Partition))
 }

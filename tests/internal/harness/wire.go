@@ -170,3 +170,10 @@ func Expect(t *testing.T, w *Wire, pairs ...string) {
 		}
 	}
 }
+
+// WithPreciseErrors makes the connection get CLUSTERDOWN and UNKNOWNOUTCOME untranslated, as the Go SDK does.
+func (w *Wire) WithPreciseErrors(t *testing.T) *Wire {
+	t.Helper()
+	Expect(t, w, "CLIENT SETINFO LIB-NAME cached-go", "OK")
+	return w
+}

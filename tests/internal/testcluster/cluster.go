@@ -50,6 +50,10 @@ type Options struct {
 	// 60 s unless Args or Config sets it, because a busy machine can stall for longer than the default.
 	DefaultWriteTimeout bool
 
+	// DefaultPartitions keeps the server's default layout. Otherwise the cluster has 16 partitions unless
+	// Args or Config sets them, because most tests need keys with different leaders.
+	DefaultPartitions bool
+
 	// SpreadLeaders sets leaders-follow-traffic to no, for tests of transactions between leaders on different nodes.
 	SpreadLeaders bool
 
@@ -118,12 +122,18 @@ func (c *Cluster) newNode() (*Node, error) {
 		return nil, err
 	}
 	n := &Node{Index: index, ID: fmt.Sprint("n", index+1), Binary: o.Binary, Args: slices.Clone(o.Args), cluster: c, endpoint: endpoint}
-	if o.Mode != Standalone && !o.DefaultWriteTimeout {
+	setDefault := func(name, value string) {
 		if o.Config == "" {
-			n.Args = slices.Insert(n.Args, 0, "--cluster-write-timeout", "60")
+			n.Args = slices.Insert(n.Args, 0, "--"+name, value)
 		} else { // a flag would override the file
-			o.Config = "cluster-write-timeout 60\n" + o.Config
+			o.Config = name + " " + value + "\n" + o.Config
 		}
+	}
+	if o.Mode != Standalone && !o.DefaultWriteTimeout {
+		setDefault("cluster-write-timeout", "60")
+	}
+	if founds := o.Mode == JoinFirst && index == 0 || o.Mode == Bootstrap && index < o.Nodes; founds && !o.DefaultPartitions {
+		setDefault("partitions", "16")
 	}
 	if o.Setup != nil {
 		if err := o.Setup(n); err != nil {

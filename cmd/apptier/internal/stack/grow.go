@@ -122,5 +122,5 @@ func (s *Stack) nodeArgs(name, addr string, all []string) []string {
 	}
 	return append(s.listenArgs(portOf(addr), name), "--bind", "127.0.0.1", "--node-id", name,
 		"--join", strings.Join(buses, ","), "--bootstrap-expect", strconv.Itoa(len(all)),
-		"--partitions", "auto", "--dead-after", "10s", "--maxmemory", s.options.MaxMemory, "--evict-db", strconv.Itoa(embeddedCacheDB))
+		"--dead-after", "10s", "--maxmemory", s.options.MaxMemory, "--evict-db", strconv.Itoa(embeddedCacheDB))
 }

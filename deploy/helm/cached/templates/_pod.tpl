@@ -92,8 +92,10 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
         - name: CACHED_PASSWORD # for cached status and its like, by kubectl exec
           valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
+        {{- if not $drain }}
         - name: CACHED_DRAIN_KEEP_QUORUM # an older image would refuse the flag
           value: "yes"
+        {{- end }}
         - name: BOOTSTRAP_EXPECT
           valueFrom: {configMapKeyRef: {name: {{ include "cached.name" . }}-bootstrap, key: expect}}
         - name: POD_NAME
