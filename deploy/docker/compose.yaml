@@ -6,7 +6,7 @@
 # Each node may use 512 MiB, so the cluster needs 1.5 GiB. For another limit per node, set NODE_MEMORY=2g
 # before the first start.
 #
-# By default, any key can be evicted. To keep jobs, locks and sessions, put the line CACHED_EVICT_DB=1 in the
+# By default, locks and sessions can be evicted. To keep them, put the line CACHED_EVICT_DB=1 in the
 # file .env beside this one, and use database 1 for cached data. CACHED_EVICT=cache:,page: selects keys by prefix.
 name: cached
 

@@ -35,7 +35,7 @@ func ReadWithoutConfig(ask Ask) Settings {
 func readInfo(ask Ask) (s Settings, cached bool) {
 	r, _ := ask("INFO")
 	info := splitFields(string(r.Str), "\r\n", ":")
-	s.Policy, s.Unlimited = info["maxmemory_policy"], info["maxmemory"] == "0"
+	s.Policy, s.Unlimited = ServerPolicy(info), info["maxmemory"] == "0"
 	s.AppendOnly = map[string]string{"0": "no", "1": "yes"}[info["aof_enabled"]]
 	if cached = info["cached_version"] != ""; cached {
 		s.Rules = ask.rules()

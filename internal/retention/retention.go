@@ -29,7 +29,7 @@ type Rule struct {
 var (
 	fsyncOrder    = []string{"no", "everysec", "always"}
 	snapshotOrder = []string{"never", "only at shutdown", "periodically"}
-	scopeOrder    = []string{"allkeys", "volatile", "noeviction"}
+	scopeOrder    = []string{"allkeys", ValuesOnly, "volatile", "noeviction"}
 )
 
 // Snapshots describes when a server saves, given whether it has a save schedule and belongs to a cached cluster.
@@ -69,14 +69,13 @@ func RuleFor(rules []Rule, db int, key string) (rule Rule) {
 	return rule
 }
 
-// scope returns the first word of the policy that applies to a key.
+// scope returns the Scope of the policy that applies to a key.
 func (s Settings) scope(db int, key string) string {
 	rule := RuleFor(s.Rules, db, key)
 	if s.Unlimited && !rule.HasQuota {
 		return "noeviction"
 	}
-	scope, _, _ := strings.Cut(cmp.Or(rule.Policy, s.Policy), "-")
-	return scope
+	return Scope(cmp.Or(rule.Policy, s.Policy))
 }
 
 // Warnings returns a sentence, to follow the words "the target", for each way in which it is weaker than the source.

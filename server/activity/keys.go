@@ -68,6 +68,8 @@ type KeyClass struct {
 	HasTTL bool  `json:"has_ttl"`
 	Keys   int64 `json:"keys"`
 	Bytes  int64 `json:"bytes"` // before compression
+
+	Collection bool `json:"collection,omitempty"` // a list, hash, set, sorted set or stream
 }
 
 // LargeKey is one of the largest keys.

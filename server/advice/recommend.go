@@ -102,7 +102,7 @@ func (r *Report) recommendPolicy(own *Curve) {
 		r.add("", "With the same memory, the policy %s would %s. Change the POLICY of the rules in PREFIX LIST that evict. "+
 			"Keep maxmemory-policy at noeviction, because it protects all other keys.", best.Policy, effect(from, best.Points[Current]))
 	default:
-		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s.", best.Policy, effect(from, best.Points[Current]))
+		r.add(setCommand("maxmemory-policy", best.Policy), "With the same memory, the policy %s would %s. It evicts queues and tag sets too.", best.Policy, effect(from, best.Points[Current]))
 	}
 }
 

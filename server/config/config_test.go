@@ -52,7 +52,7 @@ func TestAFreshConfigIsValidAndSilent(t *testing.T) {
 	if got := c.Int("maxmemory"); got != 5*gib {
 		t.Errorf("maxmemory = %d, want half of the machine", got)
 	}
-	if got := c.String("maxmemory-policy"); got != "allkeys-adaptive" {
+	if got := c.String("maxmemory-policy"); got != "volatile-or-string" {
 		t.Errorf("policy = %s", got)
 	}
 	if got := c.Words("bind"); !slices.Equal(got, []string{"127.0.0.1", "-::1"}) {

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // Evict is a value of the evict setting: empty, EvictAll, EvictNone, or sorted prefixes separated by commas.
@@ -25,7 +25,7 @@ const (
 )
 
 // EvictPolicy is the policy of the rules that evict and evict-db create.
-const EvictPolicy = "allkeys-adaptive"
+const EvictPolicy = retention.Adaptive
 
 // ParseEvict parses "all", "none", or prefixes that are separated by commas or white space.
 func ParseEvict(text string) (Evict, error) {
@@ -81,18 +81,7 @@ func (e Evict) Defaults() []Pair {
 	if e == "" || e == EvictAll {
 		return nil
 	}
-	strict := strings.Join(append([]string{"*"}, e.StrictExceptions()...), " ")
-	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"cluster-write-timeout", "10"}, {"port-mode", "standalone"}, {"strict-keys", strict}}
-}
-
-// StrictExceptions returns the rules of strict-keys that exempt the prefixes of e.
-func (e Evict) StrictExceptions() (rules []string) {
-	for _, prefix := range e.Prefixes() {
-		if layout.CheckPrefix(prefix) == nil { // otherwise its keys are strict too, which is only slower
-			rules = append(rules, "!"+prefix)
-		}
-	}
-	return rules
+	return []Pair{{"maxmemory-policy", "noeviction"}, {"appendonly", "yes"}, {"port-mode", "standalone"}}
 }
 
 // Evict returns the evict setting, or EvictNone if only evict-db is set.
@@ -109,6 +98,14 @@ func (c *Config) applyEvictDefaults(e Evict) {
 		if c.Ref(p.Name).from == fromDefault {
 			c.assign("the evict setting", "", p.Name, []string{p.Value}, fromFile)
 		}
+	}
+
+	switch policy := c.Ref("maxmemory-policy"); {
+	case policy.from != fromDefault:
+	case e == EvictAll:
+		c.assign("the evict setting", "", policy.set.Name, []string{retention.ValuesFirst}, fromFile)
+	case c.author.redis != "": // Redis's default applies to Redis's file
+		c.assign(c.author.redis, "", policy.set.Name, []string{"noeviction"}, fromFile)
 	}
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -61,10 +62,39 @@ func TestEvictChangesOnlyDefaults(t *testing.T) {
 		}
 		return c
 	}
-	start("", "allkeys-adaptive no 7")
-	start("all", "allkeys-adaptive no 7")
+	start("", "volatile-or-string no 7")
+	start("all", "volatile-first no 7")
 	c := start("none", "noeviction yes 7")
 	check(c.Set([]string{"appendonly", "no"}, true))
 	check(c.Rewrite())
 	start("none", "noeviction no 7")
+}
+
+func TestPolicyOfAFileThatNamesNone(t *testing.T) {
+	debian, err := os.ReadFile("../../deploy/debian/cached.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct{ name, text, want string }{
+		{"redis.conf", "maxmemory 32mb\n", "noeviction no"},
+		{"6379.conf", "# Redis configuration file example.\n", "noeviction no"},
+		{"redis.conf", "maxmemory-policy allkeys-lru\n", "allkeys-lru no"},
+		{"redis.conf", "evict all\n", "volatile-first no"},
+		{"cached.conf", "maxmemory 32mb\n", "volatile-or-string no"},
+		{"cached.conf", string(debian) + "cluster-enabled yes\nevict-db 1\n", "noeviction yes"},
+	} {
+		file := filepath.Join(t.TempDir(), tc.name)
+		if err := os.WriteFile(file, []byte(tc.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, when := range []string{"before", "after"} {
+			c := New()
+			if err := errors.Join(c.Load([]string{file, "--dir", t.TempDir()}, nil, nil), c.Rewrite()); err != nil {
+				t.Fatal(err)
+			}
+			if got := c.String("maxmemory-policy") + " " + c.String("appendonly"); got != tc.want {
+				t.Errorf("%s with %.40q, %s a rewrite: got %s, want %s", tc.name, tc.text, when, got, tc.want)
+			}
+		}
+	}
 }

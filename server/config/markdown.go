@@ -16,7 +16,7 @@ const markdownHead = "# Configuration\n\n" +
 	"4. The default.\n\n" +
 	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: you can change the setting only if `enable-protected-configs` allows it.\n\n" +
 	"`CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
-	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy is `allkeys-adaptive`. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
+	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy takes strings, JSON documents and keys with a TTL. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
 	"Files can be in UTF-8, or in UTF-16 with a byte order mark. Lines must end with LF or CRLF.\n\n" +
 	"Sizes are in bytes unless they have a unit. The units `k`, `m` and `g` are powers of 1000. The units `kb`, `mb`, `gb`, `Ki`, `Mi` and `Gi` are powers of 1024. Fractions such as `1.5gb` are allowed.\n"
 

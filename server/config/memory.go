@@ -1,7 +1,10 @@
 package config
 
+import "github.com/cachedserver/cached/internal/retention"
+
 // policies names every eviction policy; the default stands in the setting.
 var policies = []string{
+	retention.ValuesOnly, retention.ValuesFirst,
 	"allkeys-adaptive", "allkeys-lru", "allkeys-lrm", "allkeys-lfu", "allkeys-fifo", "allkeys-random",
 	"allkeys-wtinylfu", "allkeys-gdsf",
 	"volatile-adaptive", "volatile-lru", "volatile-lrm", "volatile-lfu", "volatile-fifo", "volatile-random",
@@ -18,10 +21,10 @@ func memorySettings() []Setting {
 	return []Setting{
 		{Name: "maxmemory", Kind: MachineShare(), Default: "50%", Common: true, Local: true,
 			Doc: "Memory limit for the entire process, in bytes or as a percentage of the machine's or container's memory. 0 means no limit. (Redis's default is 0.)"},
-		{Name: "maxmemory-policy", Kind: Enum(policies...), Default: "allkeys-adaptive", Common: true,
-			Doc: "Eviction policy used when maxmemory is reached. The \"allkeys-*\" policies can evict any key; the \"volatile-*\" policies evict only keys with a TTL. (Redis's default is \"noeviction\".)"},
+		{Name: "maxmemory-policy", Kind: Enum(policies...), Default: retention.ValuesOnly, Common: true,
+			Doc: "Eviction policy used when maxmemory is reached. The default never evicts a list, hash, set, sorted set or stream that has no TTL, and \"volatile-first\" evicts them last. The other \"volatile-*\" policies evict only keys with a TTL, and \"allkeys-*\" any key. (Redis's default is \"noeviction\", which also applies to a redis.conf.)"},
 		{Name: "evict", Kind: evictKind{Text("all, none, or key prefixes separated by commas")}, Fixed: true, Ours: true,
-			Doc: "Keys that may be evicted. Prefixes or \"none\" change five defaults to suit jobs, locks and sessions: \"maxmemory-policy noeviction\", \"appendonly yes\", \"cluster-write-timeout 10\", \"port-mode standalone\", and strict-keys for the other keys. Prefixes require a cluster. Each gets a rule with the policy \"allkeys-adaptive\" and no quota, unless it has or had a rule. To change the rules later, use \"cached eviction\". \"all\" keeps the defaults, and disables the log's warning about queues."},
+			Doc: "Keys that may be evicted. Prefixes or \"none\" change defaults to suit jobs, locks and sessions: \"maxmemory-policy noeviction\", \"appendonly yes\", and \"port-mode standalone\". Prefixes require a cluster. Each gets a rule with the policy \"allkeys-adaptive\" and no quota, unless it has or had a rule. To change the rules later, use \"cached eviction\". \"all\" selects \"maxmemory-policy volatile-first\"."},
 		{Name: "evict-db", Kind: evictDBKind{Text("database numbers separated by commas")}, Fixed: true, Ours: true,
 			Doc: "Databases whose keys may be evicted. All other keys are protected, unless evict lists their prefix. The setting requires a cluster, changes the same defaults as evict, and creates rules in the same way."},
 		{Name: "hit-ratio-prediction", Kind: Bool(), Default: "yes", Ours: true,

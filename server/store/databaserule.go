@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/cachedserver/cached/internal/retention"
 )
@@ -36,16 +35,26 @@ func (ks *Keyspace) CurrentRules() []Prefix {
 	return ks.ledger(0).Prefixes()
 }
 
-// IsCache reports whether CurrentRules gives a database a policy that may evict all of its keys.
-func (ks *Keyspace) IsCache(db int) bool {
+// DatabasePolicy returns the maxmemory-policy that acts like the rule of a database, or "" if it has no rule.
+func (ks *Keyspace) DatabasePolicy(db int) string {
 	rules := ks.CurrentRules()
 	for i := range rules {
-		if p := &rules[i]; p.forDatabase && p.database == db {
-			return evictsAll(p.Policy)
+		switch p := &rules[i]; {
+		case !p.forDatabase || p.database != db:
+		case p.Policy == retention.Adaptive:
+			return retention.ValuesFirst
+		default:
+			return p.Policy
 		}
 	}
-	return false
+	return ""
 }
+
+// IsCache reports whether CurrentRules gives a database a policy that may evict all of its cached values.
+func (ks *Keyspace) IsCache(db int) bool { return retention.EvictsValues(ks.DatabasePolicy(db)) }
+
+// EvictsValues reports whether the node's policy may evict all cached values.
+func (ks *Keyspace) EvictsValues() bool { return retention.EvictsValues(ks.Policy()) }
 
 // ProtectingPrefixes returns the prefixes in CurrentRules that keep keys from eviction in a cache database.
 func (ks *Keyspace) ProtectingPrefixes() (names []string) {
@@ -68,9 +77,9 @@ func (ks *Keyspace) PrefixProtects(key []byte) (protects bool) {
 	return protects
 }
 
-func (ks *Keyspace) protects(p *Prefix) bool { return !evictsAll(cmp.Or(p.Policy, ks.Policy())) }
-
-func evictsAll(policy string) bool { return strings.HasPrefix(policy, "allkeys-") }
+func (ks *Keyspace) protects(p *Prefix) bool {
+	return !retention.EvictsValues(cmp.Or(p.Policy, ks.Policy()))
+}
 
 // ofDatabase returns the rule of a database, or nil.
 func (hs stripePrefixes) ofDatabase(db int) *stripePrefix {

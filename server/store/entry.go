@@ -49,6 +49,9 @@ func (e entry) kind() Kind {
 	return k
 }
 
+// isValue reports whether the entry is a cached value, that is, anything but a collection without a TTL.
+func (e entry) isValue() bool { return e[0]&hasTTL != 0 || !Kind(e[0]&7).IsCollection() }
+
 func (e entry) encoding() Encoding { return encodingOf[e.kind()][e[0]>>3&3] }
 func (e entry) setEncoding(enc Encoding) {
 	e[0] = e[0]&^(3<<3) | enc.code(e.kind())<<3

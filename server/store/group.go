@@ -14,7 +14,7 @@ import (
 //
 //	over its quota        its coldest entries go, whatever stripe they are in, and no others
 //	the node is too full  pools share the loss by what they hold. A pool is all entries whose
-//	                      policies have the same name, and it loses its coldest entry, whatever
+//	                      policies rank keys alike, and it loses its coldest entry, whatever
 //	                      the prefix. A prefix under noeviction is in none
 //
 // A standalone node compares a group's bytes with its quota. In a cluster the leaders add up
@@ -107,7 +107,7 @@ func (ks *Keyspace) Leveled() bool { return ks.leveled.Load() > 0 }
 func (ks *Keyspace) join(p *Prefix) *prefixGroup {
 	r := &rule{quota: p.Quota, percent: p.Percent}
 	if p.Policy != "" {
-		r.scheme, _ = newScheme(p.Policy, ks.o.Seed) // setPrefix has seen that there is one
+		r.scheme, _ = newRuleScheme(p.Policy, ks.o.Seed) // setPrefix has seen that there is one
 	}
 	ks.groups.mu.Lock()
 	defer ks.groups.mu.Unlock()
@@ -149,29 +149,31 @@ func (ks *Keyspace) regroup() {
 	}
 	slices.SortFunc(gs.all, func(a, b *prefixGroup) int { return strings.Compare(a.name, b.name) })
 
-	byPolicy := map[string]int{ks.scheme.Load().name: 0} // the index in pools
+	byPolicy := map[string]int{ks.scheme.Load().pool(): 0} // the index in pools
 	for _, g := range gs.all {
 		r := g.rule.Load()
 		gs.bounded = gs.bounded || r.quota > 0 || r.percent > 0
 
 		sc := ks.schemeOf(g)
-		switch i, exists := byPolicy[sc.name]; {
+		switch i, exists := byPolicy[sc.pool()]; {
 		case sc.kind == "":
 			gs.pinned = append(gs.pinned, g)
 		case exists:
 			gs.pools[i] = append(gs.pools[i], g)
 		default:
-			byPolicy[sc.name] = len(gs.pools)
+			byPolicy[sc.pool()] = len(gs.pools)
 			gs.pools = append(gs.pools, pool{g})
 		}
 	}
 	ks.groups.now.Store(gs)
 }
 
-// schemeOf is the policy of a group.
+// schemeOf is the policy of a group; the node's for nil.
 func (ks *Keyspace) schemeOf(g *prefixGroup) *scheme {
-	if sc := g.rule.Load().scheme; sc != nil {
-		return sc
+	if g != nil {
+		if sc := g.rule.Load().scheme; sc != nil {
+			return sc
+		}
 	}
 	return ks.scheme.Load()
 }
@@ -225,11 +227,15 @@ func (s *stripe) victimOf(g *prefixGroup) (handle uint32, cold uint64) {
 	return handle, cold
 }
 
-// retryVictim has the policy of an entry's prefix, that had no victim, be asked again.
+// retryVictim has the policy of a written entry be asked again, if it had no victim or only a collection that goes last.
 func (s *stripe) retryVictim(e entry) {
-	if h := s.prefixOf(e); h != nil {
-		if cold := &h.group.parts[s.number].cold; cold.Load() == 0 {
-			cold.Store(coldnessUnknown)
+	cold := &s.cold
+	if s.prefixPolicies {
+		if h := s.prefixOf(e); h != nil {
+			cold = &h.group.parts[s.number].cold
 		}
+	}
+	if c := cold.Load(); c == 0 || s.tiers && isLastTier(c) && e.isValue() {
+		cold.Store(coldnessUnknown)
 	}
 }

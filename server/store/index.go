@@ -31,13 +31,14 @@ type index struct {
 	marks bool   // its entries are marks of keys
 	gone  uint64 // up to which fragment a flushed one is emptied
 
-	keys     int
-	expires  int
-	ttls     int64 // sum of the times of expiry, modulo 2^64
-	dataset  int64 // sum of the charges of its entries
-	saved    int64 // the part of dataset that compression saves
-	volatile int64 // the part of dataset that is in entries with a TTL
-	garbage  int64 // bytes of a flushed index that count as free
+	keys    int
+	expires int
+	ttls    int64 // sum of the times of expiry, modulo 2^64
+	dataset int64 // sum of the charges of its entries
+	saved   int64 // the part of dataset that compression saves
+	garbage int64 // bytes of a flushed index that count as free
+
+	classBytes // parts of dataset
 }
 
 const (

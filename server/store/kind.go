@@ -23,6 +23,9 @@ var kindNames = [...]string{"string", "list", "set", "zset", "hash", "stream", "
 // String returns Redis's name of the kind.
 func (k Kind) String() string { return kindNames[min(k, None)] }
 
+// IsCollection reports whether k is a list, set, sorted set, hash or stream.
+func (k Kind) IsCollection() bool { return k >= List && k <= Stream }
+
 // Encoding is how a value is represented, under Redis's names.
 type Encoding uint8
 

@@ -53,9 +53,7 @@ func (db *DB) ReplaceInt(key []byte, v Value, n int64) {
 // addCharge accounts for a change in the size of an entry.
 func (s *stripe) addCharge(ix *index, e entry, delta int64) {
 	ix.dataset += delta
-	if e[0]&hasTTL != 0 {
-		ix.volatile += delta
-	}
+	ix.classBytes.add(e, delta)
 	if s.prefixes != nil && !ix.marks {
 		s.countEntry(e, 0, delta)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/eviction"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // scheme is a maxmemory-policy: a policy, and which entries it is told of.
@@ -12,6 +13,8 @@ type scheme struct {
 	name     string // as the user says it
 	kind     string // as package eviction says it; "": none
 	volatile bool   // it knows only entries with a TTL
+	values   bool   // it knows only cached values; see entry.isValue
+	tiered   bool   // it evicts cached values before all other entries
 	ticking  bool   // it wants the ticks of the node
 	seed     uint64
 }
@@ -24,7 +27,7 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	if name == "" || name == noEviction {
 		return &scheme{name: noEviction}, nil
 	}
-	scope, kind, ok := strings.Cut(name, "-")
+	scope, kind, ok := strings.Cut(retention.Ranking(name), "-")
 	if !ok || scope != "allkeys" && scope != "volatile" {
 		return nil, fmt.Errorf("unknown eviction policy %q", name)
 	}
@@ -32,8 +35,25 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create eviction policy %q: %w", name, err)
 	}
-	return &scheme{name: name, kind: kind, volatile: scope == "volatile", ticking: p.NeedsTick(), seed: seed}, nil
+	return &scheme{
+		name: name, kind: kind, ticking: p.NeedsTick(), seed: seed,
+		volatile: scope == "volatile", values: name == retention.ValuesOnly, tiered: name == retention.ValuesFirst,
+	}, nil
 }
+
+// newRuleScheme is newScheme for the policy of a rule.
+func newRuleScheme(name string, seed uint64) (*scheme, error) {
+	sc, err := newScheme(name, seed)
+	if name == retention.Adaptive {
+		sc.tiered = true
+	}
+	return sc, err
+}
+
+func (sc *scheme) equal(o *scheme) bool { return sc.name == o.name && sc.tiered == o.tiered }
+
+// pool is the same for all schemes whose coldness can be compared.
+func (sc *scheme) pool() string { return retention.Ranking(sc.name) }
 
 // policy returns a new instance, nil for none.
 func (sc *scheme) policy(instances int) eviction.Policy {
@@ -43,6 +63,9 @@ func (sc *scheme) policy(instances int) eviction.Policy {
 	p, err := eviction.New(sc.kind, eviction.Options{Seed: sc.seed, Instances: instances})
 	if err != nil {
 		panic(err) // newScheme has made one
+	}
+	if sc.tiered {
+		return &tieredPolicy{Adaptive: p.(*eviction.Adaptive), instances: instances}
 	}
 	return p
 }
@@ -60,9 +83,9 @@ func (s *stripe) setPolicy(sc *scheme) {
 	s.noteTicking()
 }
 
-// covers tells whether the scheme's policy is for an entry: any, or one with a TTL.
+// covers tells whether the scheme's policy is for an entry: any, a cached value, or one with a TTL.
 func (sc *scheme) covers(e entry) bool {
-	return sc.kind != "" && (e[0]&hasTTL != 0 || !sc.volatile)
+	return sc.kind != "" && (e[0]&hasTTL != 0 || !sc.volatile && (!sc.values || e.isValue()))
 }
 
 // policyOf is the policy that knows an entry, nil if none does.
@@ -95,6 +118,9 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 	if is == was {
 		if is != nil {
 			is.Update(handle, s.facts(is, e, hash))
+			if s.tiers {
+				s.retryVictim(e) // it may have become a cached value
+			}
 		}
 		return
 	}
@@ -106,12 +132,7 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 		if s.change != nil && is == s.policy {
 			s.change.mark(handle, true)
 		}
-		if s.prefixPolicies {
-			s.retryVictim(e)
-		}
-		if s.cold.Load() == 0 {
-			s.cold.Store(coldnessUnknown)
-		}
+		s.retryVictim(e)
 	}
 }
 

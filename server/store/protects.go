@@ -1,6 +1,11 @@
 package store
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/protocol"
+)
 
 // Protects reports whether CurrentRules, or else the node's policy, forbids the eviction of a key. It takes no lock.
 func (ks *Keyspace) Protects(db int, key []byte) bool {
@@ -27,4 +32,15 @@ func (ks *Keyspace) Protects(db int, key []byte) bool {
 		return rule.Policy == noEviction
 	}
 	return ks.Policy() == noEviction
+}
+
+const errOnlyCollections = protocol.ErrOOM + " With maxmemory-policy " + retention.ValuesOnly +
+	", lists, hashes, sets, sorted sets and streams are evicted only if they have a TTL."
+
+// FullError returns the error for a write that finds no memory. Under the policies of Redis, it has Redis's text.
+func (ks *Keyspace) FullError() protocol.Error {
+	if ks.scheme.Load().values {
+		return errOnlyCollections
+	}
+	return protocol.ErrOOM
 }

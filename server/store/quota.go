@@ -56,6 +56,15 @@ func (ks *Keyspace) bytesIn(g *prefixGroup, p int) (n int64) {
 	return n
 }
 
+// mostlyProtected reports whether over half of a group's bytes in a partition were protected when last measured.
+func (ks *Keyspace) mostlyProtected(g *prefixGroup, p int) bool {
+	var protected int64
+	for i, end := ks.bounds(p); i < end; i++ {
+		protected += g.parts[i].protected.Load()
+	}
+	return protected > ks.bytesIn(g, p)/2
+}
+
 // boundOf is the group that bounds a key, nil if none does, and the key's stripe.
 func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 	gs := ks.groups.now.Load()
@@ -111,6 +120,8 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 	case limit == 0 || held+bytes <= limit:
 		return Fits, g.name
 	case bytes > limit || sc.kind == "" || sc.volatile && ks.layout.Partitioned():
+		return Full, g.name
+	case sc.values && ks.layout.Partitioned() && ks.mostlyProtected(g, stripe/ks.stripesPerPartition()):
 		return Full, g.name
 	}
 	return Crowded, g.name

@@ -132,7 +132,7 @@ func (s *stripe) advanceOld(c *policyChange, n int) (left int) {
 
 // requeued returns the number of entries that p has moved to find victims, or 0 if p does not count them.
 func requeued(p eviction.Policy) uint64 {
-	if a, ok := p.(*eviction.Adaptive); ok {
+	if a := adaptiveOf(p); a != nil {
 		return a.Requeued()
 	}
 	return 0

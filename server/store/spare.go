@@ -32,9 +32,20 @@ var spareTTLs = [eviction.SpareClasses/spareKinds - 1]int64{30_000, 120_000, 900
 
 // setSparer sets the sparer of an adaptive policy. The other policies stay exact.
 func setSparer(p eviction.Policy, sp eviction.Sparer) {
-	if a, ok := p.(*eviction.Adaptive); ok {
+	if t, ok := p.(*tieredPolicy); ok && sp != nil {
+		t.owner = sp.(*sparer)
+	}
+	if a := adaptiveOf(p); a != nil {
 		a.SetSparer(sp)
 	}
+}
+
+// entryOf returns the entry in a slot of the sparer's policy.
+func (sp *sparer) entryOf(slot uint32) entry {
+	if sp.prefix != nil {
+		slot = sp.prefix.handleOf(slot)
+	}
+	return sp.s.heap.Bytes(slot)
 }
 
 // isSpared reports whether an entry's policy currently spares it.
@@ -43,17 +54,16 @@ func (s *stripe) isSpared(handle uint32, e entry) bool {
 	if pp, ok := p.(*prefixPolicy); ok {
 		p, slot = pp.policy, pp.slotOf(handle)
 	}
+	if t, ok := p.(*tieredPolicy); ok {
+		p = t.tierOf(slot)
+	}
 	a, ok := p.(*eviction.Adaptive)
 	return ok && a.IsSpared(slot)
 }
 
 // Spare accepts a small key that has a TTL or is named like a lock.
 func (sp *sparer) Spare(slot uint32) (eviction.Spared, bool) {
-	s, handle := sp.s, slot
-	if sp.prefix != nil {
-		handle = sp.prefix.handleOf(slot)
-	}
-	e := entry(s.heap.Bytes(handle))
+	s, e := sp.s, sp.entryOf(slot)
 	size := s.charge(e)
 	if size > eviction.MaxSparedSize || s.ids[e.index()].db < 0 {
 		return eviction.Spared{}, false
@@ -118,7 +128,7 @@ func (s *stripe) evictableBytes(g *prefixGroup) (own, all, policies int64) {
 		if h.group == nil {
 			continue
 		}
-		bytes := h.Bytes - h.scheme.protected(h.Bytes, h.volatile)
+		bytes := h.Bytes - h.scheme.protected(h.Bytes, h.classBytes)
 		node, all = node-h.Bytes, all+bytes
 		if h.group == g {
 			own = bytes

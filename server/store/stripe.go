@@ -92,6 +92,7 @@ type prefixState struct {
 	slots          slots       // of entries in policies of prefixes
 	prefixPolicies bool        // a prefix has a policy of its own
 	ticking        bool        // a policy wants the ticks of the node
+	tiers          bool        // a policy is a tieredPolicy
 	leveled        bool        // a prefix has a level of consistency
 	removedHidden  []hiddenKey // hidden keys that the write at hand takes away
 }
@@ -261,6 +262,7 @@ func (s *stripe) enter(ix *index, handle uint32, now int64) {
 	e := entry(s.heap.Bytes(handle))
 	c := s.charge(e)
 	ix.dataset += c
+	ix.classBytes.add(e, c)
 	ix.keys++
 	if e.compressedOrHot() {
 		s.countState(ix, e, 1)
@@ -273,7 +275,6 @@ func (s *stripe) enter(ix *index, handle uint32, now int64) {
 	}
 	if at := e.expireAt(); at != 0 {
 		ix.expires++
-		ix.volatile += c
 		ix.ttls += at
 		s.wheel.start(now)
 		s.wheel.add(handle)
@@ -285,6 +286,7 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	e := entry(s.heap.Bytes(handle))
 	c := s.charge(e)
 	ix.dataset -= c
+	ix.classBytes.add(e, -c)
 	ix.keys--
 	if e.compressedOrHot() {
 		s.countState(ix, e, -1)
@@ -299,7 +301,6 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	}
 	if at := e.expireAt(); at != 0 {
 		ix.expires--
-		ix.volatile -= c
 		ix.ttls -= at
 		s.wheel.remove(handle)
 		s.noteDue()

@@ -18,8 +18,9 @@ type stripePrefix struct {
 	database int  // that it selects, or noDatabase
 	direct   bool // its policy uses handles as slots; see prefixPolicy
 
-	volatile int64 // the part of Bytes that is in keys with a TTL
-	expired  int64 // keys, while removals are recorded
+	classBytes // parts of Bytes
+
+	expired int64 // keys, while removals are recorded
 }
 
 // stripePrefixes are those of a stripe, the longest names first and database rules last; nil where there are none.
@@ -47,16 +48,14 @@ func (s *stripe) countEntry(e entry, keys, bytes int64) {
 			continue
 		}
 		s.count(h, keys, bytes)
-		if e[0]&hasTTL != 0 {
-			h.volatile += bytes
-		}
+		h.classBytes.add(e, bytes)
 	}
 }
 
 // resetCounts sets the keys and bytes of a prefix to zero.
 func (s *stripe) resetCounts(h *stripePrefix) {
 	s.count(h, -h.Keys, -h.Bytes)
-	h.volatile = 0
+	h.classBytes = classBytes{}
 }
 
 func (s *stripe) count(h *stripePrefix, keys, bytes int64) {
@@ -159,7 +158,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 			if sc == nil {
 				sc = s.scheme
 			}
-			if was >= 0 && old[was].group != nil && old[was].scheme.name == sc.name {
+			if was >= 0 && old[was].group != nil && old[was].scheme.equal(sc) {
 				h.scheme, h.policy = old[was].scheme, old[was].policy
 			} else {
 				s.resetPolicy(&h, sc)
@@ -242,11 +241,12 @@ func (s *stripe) eachEntry(visit func(handle uint32)) {
 
 // noteTicking notes what the stripe's ticks depend on.
 func (s *stripe) noteTicking() {
-	s.prefixPolicies, s.ticking = false, s.scheme.ticking
+	s.prefixPolicies, s.ticking, s.tiers = false, s.scheme.ticking, s.scheme.tiered
 	for i := range s.prefixes {
 		if sh := s.prefixes[i].policy; sh != nil {
 			s.prefixPolicies = true
 			s.ticking = s.ticking || sh.NeedsTick()
+			s.tiers = s.tiers || s.prefixes[i].scheme.tiered
 		}
 	}
 }
@@ -256,7 +256,7 @@ func (s *stripe) noteTicking() {
 func (s *stripe) followPolicy(sc *scheme) {
 	old, changed := slices.Clone(s.prefixes), false
 	for i := range s.prefixes {
-		if h := &s.prefixes[i]; h.group != nil && h.follow && h.scheme.name != sc.name {
+		if h := &s.prefixes[i]; h.group != nil && h.follow && !h.scheme.equal(sc) {
 			s.resetPolicy(h, sc)
 			changed = true
 		}

@@ -8,7 +8,11 @@ type Group struct {
 	Percent int64  // quota in percent of maxmemory; 0: none
 	Evicts  bool   // its policy is not noeviction
 	Pool    string // its policy, or "" if that is the node's; coldness is comparable within a Pool
+	Tiered  bool   // its collections without a TTL go last
 }
+
+// GoesLast reports whether a coldness of the group belongs to a collection that must outlast all cached values.
+func (g Group) GoesLast(coldness uint64) bool { return g.Tiered && isLastTier(coldness) }
 
 // Groups returns the group of all other keys, followed by the prefixes in order of their names.
 func (ks *Keyspace) Groups() []Group {
@@ -27,12 +31,12 @@ func (ks *Keyspace) Group(prefix string) Group { return ks.describe(ks.groups.no
 func (ks *Keyspace) describe(g *prefixGroup) Group {
 	node := ks.scheme.Load()
 	if g == nil {
-		return Group{Evicts: node.kind != ""}
+		return Group{Evicts: node.kind != "", Tiered: node.tiered}
 	}
 	r, sc := g.rule.Load(), ks.schemeOf(g)
-	group := Group{Prefix: g.name, Quota: r.quota, Percent: r.percent, Evicts: sc.kind != ""}
-	if sc.name != node.name {
-		group.Pool = sc.name
+	group := Group{Prefix: g.name, Quota: r.quota, Percent: r.percent, Evicts: sc.kind != "", Tiered: sc.tiered}
+	if sc.pool() != node.pool() {
+		group.Pool = sc.pool()
 	}
 	return group
 }
@@ -71,22 +75,22 @@ func (ks *Keyspace) Protected(p int, prefix string) (bytes int64) {
 func (s *stripe) protectedBytes(g *prefixGroup) int64 {
 	if g != nil {
 		if h := s.prefixes.ofGroup(g); h != nil {
-			return h.scheme.protected(h.Bytes, h.volatile)
+			return h.scheme.protected(h.Bytes, h.classBytes)
 		}
 		return 0
 	}
-	bytes, volatile := s.dataset, int64(0)
+	bytes, sum := s.dataset, classBytes{}
 	for _, ix := range s.ids {
 		if ix != nil && ix.db >= 0 && !ix.marks {
-			volatile += ix.volatile
+			sum = classBytes{sum.volatile + ix.volatile, sum.values + ix.values}
 		}
 	}
 	for i := range s.prefixes {
 		if h := &s.prefixes[i]; h.group != nil {
-			bytes, volatile = bytes-h.Bytes, volatile-h.volatile
+			bytes, sum = bytes-h.Bytes, classBytes{sum.volatile - h.volatile, sum.values - h.values}
 		}
 	}
-	return max(s.scheme.protected(bytes, volatile), 0)
+	return max(s.scheme.protected(bytes, sum), 0)
 }
 
 // protectedStored returns the protected bytes of all groups. It assumes that all values compress equally well.
@@ -94,19 +98,36 @@ func (s *stripe) protectedStored() int64 {
 	bytes := s.protectedBytes(nil)
 	for i := range s.prefixes {
 		if h := &s.prefixes[i]; h.group != nil {
-			bytes += h.scheme.protected(h.Bytes, h.volatile)
+			bytes += h.scheme.protected(h.Bytes, h.classBytes)
 		}
 	}
 	return bytes - int64(float64(bytes)*float64(s.saved)/float64(max(s.dataset, 1)))
 }
 
+// classBytes counts the bytes of the entries to which a scheme can be limited.
+type classBytes struct {
+	volatile int64 // entries with a TTL
+	values   int64 // cached values, which include those entries
+}
+
+func (b *classBytes) add(e entry, bytes int64) {
+	if e[0]&hasTTL != 0 {
+		b.volatile += bytes
+	}
+	if e.isValue() {
+		b.values += bytes
+	}
+}
+
 // protected returns how many of the given bytes the scheme may not evict.
-func (sc *scheme) protected(bytes, volatile int64) int64 {
+func (sc *scheme) protected(bytes int64, of classBytes) int64 {
 	switch {
 	case sc.kind == "":
 		return bytes
 	case sc.volatile:
-		return bytes - volatile
+		return bytes - of.volatile
+	case sc.values:
+		return bytes - of.values
 	}
 	return 0
 }

@@ -134,10 +134,7 @@ func (x *victimSearch) removeNext(s *stripe, remove func(*stripe, uint32, entry)
 
 // noteVictim records that the policy of a group has chosen a victim. A nil group stands for all other keys.
 func (ks *Keyspace) noteVictim(g *prefixGroup) {
-	sc := ks.scheme.Load()
-	if g != nil {
-		sc = ks.schemeOf(g)
-	}
+	sc := ks.schemeOf(g)
 	if last := ks.evictedBy.Load(); sc.kind != "" && (last == nil || last.name != sc.name) {
 		ks.evictedBy.Store(sc)
 	}

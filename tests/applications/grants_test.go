@@ -16,7 +16,7 @@ import (
 // startInitNode runs a one-node cluster from cached init. The result returns CACHE_URL and CACHE_CA for a user.
 func startInitNode(t *testing.T) (envOf func(user string) []string) {
 	dir, addr := t.TempDir(), port.Addr(t)
-	run(t, dir, nil, peer.Binary(t), "init", ".", "--hosts", "127.0.0.1", "--port", port.Of(addr)).wait()
+	run(t, dir, nil, peer.Binary(t), "init", ".", "--hosts", "127.0.0.1", "--port", port.Of(addr), "--evict", "all", "--sentinel-port", "0").wait()
 	p, err := peer.Launch(peer.Spec{Name: addr, Bin: peer.Binary(t), Args: []string{"cached.conf"}, Dir: filepath.Join(dir, "nodes", "127.0.0.1")}, addr)
 	check(t, err)
 	t.Cleanup(p.Kill)

@@ -120,7 +120,7 @@ server/internal/outage: server/internal/membership cluster
 server/internal/clusteradmin: internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
-server/internal/advisor: cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
+server/internal/advisor: internal/retention cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
 server/internal/diagnostics: server/internal/admin server/internal/argv server/stats server/engine server/command protocol
 server/internal/hotkeys: server/internal/admin server/internal/argv server/internal/process server/stats server/engine server/command protocol
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
@@ -131,7 +131,7 @@ server/internal/giveway: cluster server/reserve server/shard/budget server/store
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
-server/internal/keystats: server/internal/keyname server/internal/membership cluster server/activity server/stats server/store
+server/internal/keystats: internal/retention server/internal/keyname server/internal/membership cluster server/activity server/stats server/store
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol
@@ -144,7 +144,7 @@ server/internal/clients: server/internal/admin server/internal/argv server/inter
 server/internal/cpuwatch: server/internal/scripting internal/handshake cluster server/internal/process server/network
 server/internal/info: server/internal/admit internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
-server/internal/sharedconfig: server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
+server/internal/sharedconfig: internal/retention server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
 server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
 server/internal/recorder: internal/atomicfile server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store

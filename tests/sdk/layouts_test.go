@@ -85,7 +85,7 @@ func dialInitCluster(t *testing.T) *client.Client {
 	base, err := port.Free()
 	must(t, err)
 	at := strconv.Itoa(base)
-	generate := exec.Command(peer.Binary(t), "init", dir, "--hosts", strings.Join(hosts, ","), "--names", "cache.invalid", "--port", at)
+	generate := exec.Command(peer.Binary(t), "init", dir, "--hosts", strings.Join(hosts, ","), "--names", "cache.invalid", "--port", at, "--evict", "all", "--sentinel-port", "0")
 	if out, err := suite.EndWithParent(generate).CombinedOutput(); err != nil {
 		t.Fatalf("cached init: %v\n%s", err, out)
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/internal/test/peer"
 )
 
@@ -57,7 +58,7 @@ func (r *runner) checkEffects(name string) error {
 // mayRefuseWrite reports whether the settings explain the error of a write.
 func (r *runner) mayRefuseWrite(err error) bool {
 	reply, _ := errors.AsType[peer.ErrReply](err)
-	return strings.HasPrefix(string(reply), "OOM") && !strings.HasPrefix(r.want["maxmemory-policy"], "allkeys") ||
+	return strings.HasPrefix(string(reply), "OOM") && !retention.EvictsValues(r.want["maxmemory-policy"]) ||
 		strings.HasPrefix(string(reply), "NOREPLICAS") && r.want["min-replicas-to-write"] != "0"
 }
 

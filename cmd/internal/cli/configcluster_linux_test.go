@@ -19,7 +19,7 @@ func TestConfigurationOfAClusterStaysConsistent(t *testing.T) {
 	var err error
 	c.port, err = port.Free()
 	c.check(err)
-	c.run(fmt.Sprintf("init prod --hosts %s --port %d", strings.Join(c.hosts, ","), c.port))
+	c.run(fmt.Sprintf("init prod --hosts %s --port %d --evict all --sentinel-port 0", strings.Join(c.hosts, ","), c.port))
 	c.tls, err = (&target{authority: "prod/ca.crt"}).tlsConfig("")
 	c.check(err)
 	for _, host := range c.hosts {

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -52,13 +54,7 @@ func addedData(s *cluster.Status, v cluster.Vitals, replicas int64) int64 {
 	return v.Dataset * replicas / int64(s.Copies)
 }
 
-// evictionScope ranks policies by the keys that they may evict: none, keys with a TTL, or all.
+// evictionScope ranks policies by the keys that they may evict: none, keys with a TTL, cached values, or all.
 func evictionScope(policy string) int {
-	switch kind, _, _ := strings.Cut(strings.ToLower(policy), "-"); kind {
-	case "noeviction":
-		return 0
-	case "volatile":
-		return 1
-	}
-	return 2
+	return slices.Index([]string{"noeviction", "volatile", retention.ValuesOnly, "allkeys"}, retention.Scope(strings.ToLower(policy)))
 }

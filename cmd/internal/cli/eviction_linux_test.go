@@ -35,12 +35,6 @@ func TestEvictionChoiceKeepsOtherRules(t *testing.T) {
 			t.Errorf("keepQuotas %t:\n got %s\nwant %s", keepQuotas, got, want)
 		}
 	}
-
-	for present, want := range map[string]string{"* !cache: !mine: !tmp:": "* !cache: !mine: !new:", "": "", "job:": "job:"} {
-		if got := rules.strictKeys(present, choice); got != want {
-			t.Errorf("strict-keys %q becomes %q, want %q", present, got, want)
-		}
-	}
 }
 
 func TestEvictionChoiceSurvivesTheOldConfiguration(t *testing.T) {
@@ -78,7 +72,6 @@ func TestEvictionChoiceSurvivesTheOldConfiguration(t *testing.T) {
 	out := c.run(change + operator)
 	c.contains(out, "already has this choice")
 	c.contains(out, "evictable          5 keys")
-	c.contains(send("CONFIG GET strict-keys"), "\r\n* !cache:\r\n")
 
 	c.contains(c.run("init prod --hosts 127.0.0.99"), "Only keys in database 1 and keys that start with cache: can be evicted")
 }

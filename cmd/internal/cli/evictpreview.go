@@ -21,14 +21,20 @@ type evictionState struct {
 }
 
 // evicts reports whether a key may be evicted.
-func (s evictionState) evicts(db int, key string, hasTTL bool) bool {
+func (s evictionState) evicts(key string, class activity.KeyClass) bool {
 	var rules []retention.Rule
 	for _, r := range s.rules { // order: the longest prefix decides
 		rules = append(rules, retention.Rule{Prefix: r.name, Policy: r.policy, HasQuota: r.quota != ""})
 	}
 
-	policy := cmp.Or(retention.RuleFor(rules, db, key).Policy, s.policy)
-	return strings.HasPrefix(policy, "allkeys-") || strings.HasPrefix(policy, "volatile-") && hasTTL
+	policy := cmp.Or(retention.RuleFor(rules, class.DB, key).Policy, s.policy)
+	switch retention.Scope(policy) {
+	case retention.ValuesOnly:
+		return class.HasTTL || !class.Collection
+	case "volatile":
+		return class.HasTTL
+	}
+	return retention.EvictsValues(policy)
 }
 
 // evictionPreview counts each key of the cluster once, by the effect of a change.
@@ -60,7 +66,7 @@ func previewEviction(all *configNodes, before, after evictionState) (*evictionPr
 		}
 
 		sum := &p.StaysProtected
-		switch was, is := before.evicts(class.DB, key, class.HasTTL), after.evicts(class.DB, key, class.HasTTL); {
+		switch was, is := before.evicts(key, class), after.evicts(key, class); {
 		case was && is:
 			sum = &p.StaysEvictable
 		case was:

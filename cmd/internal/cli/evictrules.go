@@ -67,7 +67,7 @@ func (r evictRule) command() []string {
 	return retention.RuleCommand(r.name, "SET "+strings.Join(r.options(), " "))
 }
 
-func (r evictRule) evictsAll() bool { return strings.HasPrefix(r.policy, "allkeys-") }
+func (r evictRule) evictsAll() bool { return retention.Scope(r.policy) == "allkeys" }
 
 // changesFor returns the rules that must change so that only the chosen keys are evictable under noeviction.
 // It leaves alone the rules that protect keys, and those that refine a chosen prefix.
@@ -123,22 +123,4 @@ func (rules evictRules) choice() evictChoice {
 	c.prefixes, _ = config.ParseEvict(strings.Join(prefixes, ","))
 	c.databases, _ = config.ParseEvictDB(strings.Join(databases, ","))
 	return c
-}
-
-// strictKeys returns the value of strict-keys after a change from the rules to a choice. Only a value
-// that starts with "*" has exceptions for cached keys.
-func (rules evictRules) strictKeys(present string, c evictChoice) string {
-	words := strings.Fields(present)
-	if len(words) == 0 || words[0] != "*" {
-		return present
-	}
-
-	old, wanted := rules.choice().prefixes.StrictExceptions(), c.prefixes.StrictExceptions()
-	words = slices.DeleteFunc(words, func(w string) bool { return slices.Contains(old, w) && !slices.Contains(wanted, w) })
-	for _, exception := range wanted {
-		if !slices.Contains(words, exception) && !slices.Contains(words, exception[1:]) {
-			words = append(words, exception)
-		}
-	}
-	return strings.Join(words, " ")
 }

@@ -21,9 +21,9 @@ app, operator, backup and metrics. The output shows how to start the nodes, whic
 and how to connect. DIR also gets a connection profile for --profile, and a Prometheus
 configuration. Each node is named after its host.
 
-By default, any key can be evicted, including jobs, locks and sessions. To keep them, pass
---evict-db 1 and use database 1 only for the cache. You can also list the prefixes of your cache
-entries in --evict, or pass --evict none. Each of these also stores all keys on disk.
+A new cluster needs a choice of the keys that may be evicted. We recommend --evict-db 1, with
+database 1 used only for the cache. You can also list the prefixes of your cache entries in --evict,
+or pass --evict none. Each of these stores all keys on disk. For a pure cache, pass --evict all.
 
 Keep DIR private, because it holds the passwords, the cluster secret and the key of a new CA.
 The key of your own CA is never copied, so pass --ca-key on every run.
@@ -75,7 +75,7 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	f.StringSliceVar(&o.Names, "names", nil, "`list` of additional names or addresses for the certificates, such as a load balancer's or *.example.com")
 	f.StringSliceVar(&o.Colocate, "colocate", nil, "`list` of key prefixes that the new cluster keeps in one partition, as in the colocate setting")
 	f.IntVar(&o.Port, "port", 0, "TLS `port` for clients, from which the other ports are derived (default 6379)")
-	f.IntVar(&sentinelPort, "sentinel-port", 0, "`port` for Sentinel clients, or 0 for none (default with --evict or --evict-db: derived from --port, normally 26379)")
+	f.IntVar(&sentinelPort, "sentinel-port", 0, "`port` for Sentinel clients, or 0 for none (default: derived from --port, normally 26379)")
 	f.IntVar(&o.PlainPort, "plain-port", 0, "additional client `port` without TLS; the cluster and Sentinel ports then also accept such clients, and all still require a password")
 	f.StringVar(&o.CACert, "ca-cert", "", "`file` with the certificate of your own CA, followed by its issuers up to the root (default: create a CA)")
 	f.StringVar(&o.CAKey, "ca-key", "", "`file` with the CA's unencrypted private key")

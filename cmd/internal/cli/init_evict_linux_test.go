@@ -14,17 +14,18 @@ import (
 func TestInitSaysWhatCanBeEvicted(t *testing.T) {
 	c := newInitCluster(t, 0)
 	for flags, want := range map[string]string{
-		"a": "sessions can be evicted", "b --evict all": "sessions can be evicted", "c --evict none": "No key is evicted",
+		"b --evict all": "sessions can be evicted", "c --evict none": "No key is evicted",
 		"d --evict cache: --evict page:": "cache: or page: can be evicted. They use all memory",
 		"g --evict-db 1":                 "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/0\n  Cache:                    rediss://app:PASSWORD@[2001:db8::1]:6379/1\n",
 		"h --evict-db 1,0 --evict page:": "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/2",
-		"i":                              "may use 75% of its host's memory",
-		"j --maxmemory 4gb":              "may use 4gb of memory",
+		"i --evict all":                  "may use 75% of its host's memory",
+		"j --evict all --maxmemory 4gb":  "may use 4gb of memory",
 		"e --evict none --port 50000":    "[2001:db8::1]:53000,a.example:53000",
 	} {
 		c.contains(c.run("init --hosts 2001:db8::1,a.example "+flags), want)
 	}
 	c.contains(c.run("init c --offline --hosts b.example"), "@[2001:db8::1]:6379,a.example:6379,b.example:6379?ssl_ca_certs=c/ca.crt")
+	c.contains(c.run("init f --hosts a.example", 1), "recommend --evict-db 1")
 	c.contains(c.run("init f --hosts a.example --evict=", exitMisused), "0 items")
 	c.contains(c.run(`init f --hosts a.example --evict "a,b:"`, exitMisused), "contains a comma")
 

@@ -43,7 +43,7 @@ func TestOneCommandExplainsEachIncident(t *testing.T) {
 }
 
 func (c *incidents) createSmall() {
-	c.run(fmt.Sprintf("init prod --hosts %s --port %d", strings.Join(c.hosts, ","), c.port))
+	c.run(fmt.Sprintf("init prod --hosts %s --port %d --evict all --sentinel-port 0", strings.Join(c.hosts, ","), c.port))
 	var err error
 	c.tls, err = (&target{authority: "prod/ca.crt"}).tlsConfig("")
 	c.check(err)

@@ -53,7 +53,7 @@ func newInitCluster(t *testing.T, hosts int) *initCluster {
 
 // create starts a cluster on the first three hosts, and returns the output of cached init.
 func (c *initCluster) create() string {
-	printed := c.run(fmt.Sprintf("init prod --hosts %s --port %d", strings.Join(c.hosts[:3], ","), c.port))
+	printed := c.run(fmt.Sprintf("init prod --hosts %s --port %d --evict all --sentinel-port 0", strings.Join(c.hosts[:3], ","), c.port))
 	var err error
 	c.tls, err = (&target{authority: "prod/ca.crt"}).tlsConfig("")
 	c.check(err)
@@ -309,11 +309,11 @@ func (c *initCluster) useSDK(user, password, prefix string) {
 	c.check(cache.InvalidateTags(ctx, prefix+":tag"))
 	_, err = sdk.Publish(ctx, prefix+":news", nil)
 	c.check(err)
-	_, err = client.NewSessions(sdk, prefix+":sessions", client.Text(), client.SessionPolicy{Protect: true}).Start(ctx, "ann", "cart")
+	_, err = client.NewSessions(sdk, prefix+":sessions", client.Text(), client.SessionPolicy{}).Start(ctx, "ann", "cart")
 	c.check(err)
-	_, err = client.NewQueue(sdk, prefix+":jobs", client.Text(), client.QueuePolicy{Protect: true}).Put(ctx, "job")
+	_, err = client.NewQueue(sdk, prefix+":jobs", client.Text(), client.QueuePolicy{}).Put(ctx, "job")
 	c.check(err)
-	eventually(c.T, "Protect has added its rules", func() bool {
+	eventually(c.T, "the SDK has added its rules", func() bool {
 		rules, err := sdk.Do(ctx, "PREFIX", "LIST")
 		c.check(err)
 		return strings.Contains(rules.String(), prefix+":sessions:") && strings.Contains(rules.String(), prefix+":jobs:")

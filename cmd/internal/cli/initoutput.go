@@ -169,10 +169,7 @@ func writeEvictionSummary(w io.Writer, r provision.Result) {
 	evict, policy := choice.prefixes.With(choice.databases), r.Settings.Get("maxmemory-policy")
 	switch protected := policy == "noeviction" || policy == "" && evict.Defaults() != nil; {
 	case !protected:
-		fmt.Fprintln(w, "Jobs, locks and sessions can be evicted when memory is full.")
-		if evict == "" {
-			fmt.Fprintln(w, "To keep them, create the cluster with --evict-db 1 or --evict none, or see docs/develop/job-queues.md.")
-		}
+		fmt.Fprintln(w, "Jobs, locks and sessions can be evicted when memory is full. To change that, run cached eviction.")
 	case choice.String() != "":
 		fmt.Fprintf(w, "Only %s can be evicted. They use all memory that other keys leave free.\n", choice)
 		fmt.Fprintln(w, "If other keys fill the memory, writes fail with OOM. To change the choice, run cached eviction.")

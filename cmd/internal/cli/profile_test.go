@@ -26,7 +26,7 @@ func statusTarget(flags string) (*target, error) {
 
 func TestFlagsOverrideProfile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if exit, _, stderr := tool("init", "prod", "--hosts", "127.0.0.2", "--port", "7000"); exit != 0 {
+	if exit, _, stderr := tool("init", "prod", "--hosts", "127.0.0.2", "--port", "7000", "--evict", "all"); exit != 0 {
 		t.Fatal(stderr)
 	}
 	t.Setenv("CACHED_PROFILE", "prod")

@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/internal/textfile"
 )
 
-// users are the ACL users of a new cluster. The SDK's Protect option needs INFO and PREFIX, and Sentinel clients need ROLE.
+// users are the ACL users of a new cluster. The SDK needs INFO and PREFIX to protect its keys, and Sentinel clients need ROLE.
 // Frameworks use the remaining commands of app to clear their cache, find their workers and check the eviction policy.
 var users = []struct{ name, rules string }{
 	{"app", "~* &* +@all -@dangerous +info +role +prefix|list +prefix|set +keys +sort +sort_ro +client|list +config|get +flushdb|cache"},

@@ -57,13 +57,16 @@ func (r *run) loadManifest() error {
 }
 
 func (r *run) newManifest() error {
+	if r.Evict.With(r.EvictDB) == "" {
+		return errors.New("choose which keys may be evicted. We recommend --evict-db 1: use database 1 for cached data, and database 0 " +
+			"for jobs, locks and sessions. The alternatives are --evict with key prefixes, --evict none and --evict all")
+	}
+
 	r.manifest = manifest{Port: cmp.Or(r.Port, defaultPort), BootstrapHosts: r.Hosts, Colocate: r.Colocate, NamedNodes: true, Evict: r.Evict}
 	r.manifest.EvictDB, r.manifest.MaxMemory = r.EvictDB, cmp.Or(r.MaxMemory, DefaultMaxMemory)
 	p := portsFrom(r.manifest.Port)
 	if r.SentinelPort == nil {
-		if r.Evict.With(r.EvictDB) != "" { // existing scripts must not get another port, which a Redis Sentinel may be using
-			r.manifest.SentinelPort = p.DefaultSentinel()
-		}
+		r.manifest.SentinelPort = p.DefaultSentinel()
 		return nil
 	}
 	port := *r.SentinelPort

@@ -110,11 +110,11 @@ func evictionConfig(m manifest) string {
 
 	e := m.Evict.With(m.EvictDB)
 	if e.Defaults() == nil {
-		return "# Any key can be evicted at maxmemory. Set \"appendonly yes\" to write every change to disk.\n" + choice + "appendonly no\n"
+		return "# Keys are evicted at maxmemory. Set \"appendonly yes\" to write every change to disk.\n" + choice + "appendonly no\n"
 	}
 
 	text := "# Only the databases in \"evict-db\" and the prefixes in \"evict\" can be evicted. After the first start, change\n" +
-		"# that choice with \"cached eviction\". All keys are stored on disk, and commands wait for a slow failover.\n" + choice
+		"# that choice with \"cached eviction\". All keys are stored on disk.\n" + choice
 	for _, p := range e.Defaults() {
 		if p.Name != "port-mode" { // configFormat sets it
 			text += settingLine(p.Name, p.Value)

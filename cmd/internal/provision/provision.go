@@ -55,7 +55,7 @@ type Options struct {
 	Evict         config.Evict
 	EvictDB       config.EvictDB
 	MaxMemory     string // "" selects DefaultMaxMemory
-	SentinelPort  *int   // nil selects the default port if Evict or EvictDB is set, and otherwise none
+	SentinelPort  *int   // nil selects the default port
 	PlainPort     int    // client port without TLS, or 0 for none
 	Renew         bool
 	Colocate      []string // rules of the colocate setting

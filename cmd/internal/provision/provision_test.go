@@ -26,6 +26,9 @@ func check(t *testing.T, err error) {
 func runIn(t *testing.T, o Options) (map[string]string, error) {
 	t.Helper()
 	o.Dir, o.Days = "out", 30
+	if !exists("out/cluster.json") && o.Evict.With(o.EvictDB) == "" {
+		o.Evict = config.EvictAll
+	}
 	_, err := Run(o)
 	return snapshot(t), err
 }

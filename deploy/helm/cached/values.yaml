@@ -32,7 +32,7 @@ tls:
     # Anyone with a certificate from that CA can join the cluster.
     existingSecret: ""
 
-# By default, any key can be evicted, including jobs, locks and sessions. The next two values protect all keys
+# By default, strings and keys with a TTL can be evicted, including locks and sessions. The next two values protect all keys
 # that they do not select. They also store all keys on the volume, so check storage.size.
 # Databases that may be evicted, such as 1 or [1, 2].
 evictDb: ""

@@ -3,6 +3,7 @@ package advisor
 import (
 	"math"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -10,17 +11,17 @@ import (
 // Keys under noeviction hit and miss alike at every size. If other keys are evictable, the simulations therefore
 // omit these keys and their memory. Otherwise they would evict idle sessions to make room for cached data.
 
-// simulatedPolicy returns maxmemory-policy, or the policy of the rules if only they allow eviction. The
+// simulatedPolicy returns the ranking of maxmemory-policy, or that of the rules if only they allow eviction. The
 // alphabetical order prefers allkeys-adaptive, and gives all nodes the same result.
 func simulatedPolicy(ks *store.Keyspace) (policy string, fromRule bool) {
-	policy = ks.Policy()
+	policy = retention.Ranking(ks.Policy())
 	if policy != noEviction {
 		return policy, false
 	}
 
 	for _, rule := range ks.CurrentRules() {
-		if rule.Policy != "" && rule.Policy != noEviction && (!fromRule || rule.Policy < policy) {
-			policy, fromRule = rule.Policy, true
+		if own := retention.Ranking(rule.Policy); own != "" && own != noEviction && (!fromRule || own < policy) {
+			policy, fromRule = own, true
 		}
 	}
 	return policy, fromRule

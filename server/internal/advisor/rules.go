@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -68,7 +69,7 @@ func measureRules(ks *store.Keyspace, u usage, groups []group, simulatedKeys int
 	policy, _ := simulatedPolicy(ks)
 	capacity := float64(max(u.Capacity[advice.Current], 1))
 	for _, g := range groups {
-		if g.Evicts && cmp.Or(g.policy, ks.Policy()) != policy {
+		if g.Evicts && retention.Ranking(cmp.Or(g.policy, ks.Policy())) != policy {
 			r.Separate += g.bytes / capacity
 		} else {
 			r.Protected += g.protected / capacity

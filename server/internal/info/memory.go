@@ -1,6 +1,10 @@
 package info
 
-import "github.com/cachedserver/cached/server/reserve"
+import (
+	"cmp"
+
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // writeMemory reports used_memory, which maxmemory limits. The allocator_* fields and the ratios
 // show how well the pages are filled.
@@ -17,7 +21,10 @@ func (s *Snapshot) writeMemory(f *fields) {
 	f.bytes("total_system_memory", s.Memory.Machine)
 	s.Memory.writeScripts(f)
 	f.bytes("maxmemory", s.Memory.Max)
-	f.text("maxmemory_policy", s.Memory.Policy)
+	f.text("maxmemory_policy", cmp.Or(s.Memory.DatabasePolicy, s.Memory.Policy))
+	if s.Memory.DatabasePolicy != "" {
+		f.text("cached_maxmemory_policy", s.Memory.Policy)
+	}
 	f.ratio("allocator_frag_ratio", m.Resident, m.Used)
 	f.ints("allocator_frag_bytes", m.Resident-m.Used)
 	f.text("allocator_rss_ratio", "1.00")

@@ -93,6 +93,7 @@ type Clients struct {
 type Memory struct {
 	Machine, Max, ClientBuffers int64
 	Policy                      string
+	DatabasePolicy              string // of the rule for the client's database, if there is one
 
 	LuaStates                           int
 	Scripts, ScriptBytes                int

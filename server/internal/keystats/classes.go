@@ -32,7 +32,7 @@ func (r *Reporter) Classify(prefixes [][]byte) map[int][]activity.KeyClass {
 func (r *Reporter) classify(p int, prefixes [][]byte) []activity.KeyClass {
 	classes, index := []activity.KeyClass{}, map[activity.KeyClass]int{}
 	r.o.Keyspace.Census(p, r.o.Now().UnixMilli(), func(k *store.KeyInfo) {
-		class := activity.KeyClass{DB: k.ID.DB(), Prefix: longestPrefix(prefixes, k.Name), HasTTL: k.HasTTL}
+		class := activity.KeyClass{DB: k.ID.DB(), Prefix: longestPrefix(prefixes, k.Name), HasTTL: k.HasTTL, Collection: k.Kind.IsCollection()}
 		i, ok := index[class]
 		if !ok {
 			i = len(classes)

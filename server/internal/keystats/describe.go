@@ -2,9 +2,11 @@ package keystats
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -107,7 +109,7 @@ func evictability(x *activity.Explanation) string {
 		return "yes, under the policy " + x.Policy
 	case x.Policy == "noeviction":
 		return "no, because its policy is noeviction"
-	case strings.HasPrefix(x.Policy, "volatile-") && x.Value.ExpiresAt == 0:
+	case x.Value.ExpiresAt == 0 && (retention.Scope(x.Policy) == "volatile" || x.Policy == retention.ValuesOnly && isCollection(x.Value.Type)):
 		return "no, because it has no TTL and its policy is " + x.Policy
 	}
 	return "no, because there is no memory limit"
@@ -127,4 +129,8 @@ func ruleText(r *activity.KeyRule) string {
 		return fmt.Sprintf(`prefix "%s", with a quota of %d bytes`, r.Prefix, r.Quota)
 	}
 	return fmt.Sprintf(`prefix "%s", without a quota`, r.Prefix)
+}
+
+func isCollection(kind string) bool {
+	return slices.Contains([]string{"list", "hash", "set", "zset", "stream"}, kind)
 }

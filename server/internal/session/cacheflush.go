@@ -3,7 +3,6 @@ package session
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/batch"
@@ -45,7 +44,7 @@ func protectionOf(ks *store.Keyspace, db int) string {
 
 	rule := store.DatabaseRule(db)
 	hasRule := slices.ContainsFunc(ks.CurrentRules(), func(p store.Prefix) bool { return p.Name == rule })
-	if hasRule || !strings.HasPrefix(ks.Policy(), "allkeys-") {
+	if hasRule || !ks.EvictsValues() {
 		return fmt.Sprintf("database %d is protected from eviction", db)
 	}
 	if len(ks.ProtectingPrefixes()) > 0 {

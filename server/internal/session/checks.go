@@ -79,9 +79,18 @@ func (s *session) checkMemory(l *execContext, cmd *command.Command) error {
 		return nil
 	}
 	if !l.evictForWrite(s.srv) || s.srv.mode.fullFor(s, cmd) {
-		return protocol.ErrOOM
+		return s.srv.ks.FullError()
 	}
 	return nil
+}
+
+// explainOOM replaces a partition's OOM reply, which starts at mark, with the node's own. The partition cannot name
+// the policy, because all replicas must compute the same reply.
+func (s *session) explainOOM(out *protocol.Writer, mark int) {
+	if reply, _ := out.Since(mark); string(reply) == "-"+string(protocol.ErrOOM)+"\r\n" {
+		out.Truncate(mark)
+		out.Raw([]byte("-" + s.srv.ks.FullError() + "\r\n"))
+	}
 }
 
 // evictForWrite evicts as much as a loop can wait for. False: the policy lets nothing more be

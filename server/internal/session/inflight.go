@@ -267,6 +267,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	case t.muted:
 		out.Truncate(mark)
 	case failed:
+		f.session.explainOOM(out, mark)
 		if f.session.signalOutage(t.cmd, out, mark) && f.unknownAt < 0 {
 			f.unknownAt = mark
 		}

@@ -98,7 +98,7 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 func (long *longCommand) checkMemory(l *execContext) {
 	srv := long.session.srv
 	if long.refusal == nil && long.cmd.Is(command.DenyOOM) && !srv.loads() && !srv.isReplica() && !l.evictForWrite(srv) {
-		long.refuse(protocol.ErrOOM)
+		long.refuse(srv.ks.FullError())
 	}
 }
 

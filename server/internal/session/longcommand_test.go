@@ -152,6 +152,6 @@ func TestLongArgumentsOfRefusedCommandsTakeNoMemory(t *testing.T) {
 
 	admin.Expect("SETRANGE big 40000000 x", "(integer) 40000001", "CONFIG SET maxmemory 32mb", "OK")
 	c.Write(encode([]string{"SET", "other", value}, []string{"PING"}))
-	c.AwaitReplies(protocol.ErrOOM.Error(), "PONG")
+	c.AwaitReplies(srv.Keyspace.FullError().Error(), "PONG")
 	admin.Expect("EXISTS other", "(integer) 0")
 }

@@ -48,7 +48,9 @@ type InfoClient interface {
 type infoConn struct{ s *session }
 
 func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
-	return c.s.srv.node.Snapshot(set, scripted, c)
+	snapshot := c.s.srv.node.Snapshot(set, scripted, c)
+	snapshot.Memory.DatabasePolicy = c.s.srv.ks.DatabasePolicy(c.s.caller.DB())
+	return snapshot
 }
 
 func (c infoConn) SeesOneServer() bool    { return c.s.seesOneServer() }

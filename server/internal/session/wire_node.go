@@ -32,7 +32,9 @@ func (c nodeCounters) Reset() {
 // configConn implements sharedconfig.Conn.
 type configConn struct{ s *session }
 
-func (c configConn) Local() bool  { return c.s.onThisMachine() }
+func (c configConn) Local() bool            { return c.s.onThisMachine() }
+func (c configConn) DatabasePolicy() string { return c.s.srv.ks.DatabasePolicy(c.s.caller.DB()) }
+
 func (c configConn) MaySet() bool { return c.s.mayRun("CONFIG SET name value") }
 
 func backupCommands() []local {

@@ -210,7 +210,7 @@ func (w *workerCall) perform() {
 		defer w.lockOutLoops()()
 	}
 	if l.evictFirst && !s.srv.makeRoom(l.call.Now, s.srv.engine.IsProtected(&l.call)) {
-		l.out.Error(s.failTransaction(l.call.Cmd, protocol.ErrOOM))
+		l.out.Error(s.failTransaction(l.call.Cmd, s.srv.ks.FullError()))
 		return
 	}
 	if l.evictFirst {
@@ -274,7 +274,7 @@ func (w *workerCall) reply(c *network.Conn) {
 	w.out.MoveTo(c.Out())
 	if s.mutes(l.call.Cmd) {
 		c.Out().Truncate(mark)
-	} else if s.signalOutage(l.call.Cmd, c.Out(), mark) {
+	} else if s.explainOOM(c.Out(), mark); s.signalOutage(l.call.Cmd, c.Out(), mark) {
 		s.closeAt(mark)
 	} else {
 		s.withholdPop(popOf(&l.call), w.ns > int64(promptPop), c.Out(), mark)

@@ -41,6 +41,7 @@ func (*fakeNode) SetFenced(bool)                  {}
 func (*fakeNode) Joining() bool                   { return false }
 func (*fakeNode) Adopt(*meta.State)               {}
 func (*fakeNode) Local() bool                     { return true }
+func (*fakeNode) DatabasePolicy() string          { return "" }
 func (*fakeNode) MaySet() bool                    { return true }
 
 func (n *fakeNode) options(t *testing.T, flags ...string) Options {
