@@ -46,6 +46,8 @@ var (
 	ErrInvalidate = errors.New("client: the database update committed, but cache invalidation may have failed")
 	// ErrCodec: a value cannot be encoded, or what is stored cannot be decoded.
 	ErrCodec = errors.New("client: cannot encode or decode a value")
+	// ErrEvictable: the server could evict a job, session or lock, and the client cannot prevent that. Nothing was stored.
+	ErrEvictable = errors.New("client: the server could evict these keys")
 )
 
 // ServerError is an error that the server answered: the command was not run, or

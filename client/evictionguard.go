@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"math"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,16 +15,17 @@ import (
 	"time"
 )
 
-// evictionGuard protects the keys of a Queue, Sessions or Locks from eviction if its policy says so, and
-// logs a warning if the server can evict them. It never fails a call, because queues and sessions
-// also run on servers that have no prefix rules, and for users who may not set them.
+// evictionGuard keeps the keys of a Queue, Sessions or Locks from eviction. If the server could evict them, the guard
+// adds a prefix rule. If that is not possible, it refuses new keys.
 type evictionGuard struct {
 	c        *Client
 	kind     string   // "queue", "sessions" or "locks": the log attribute that holds name
 	name     string   // followed by a colon, it is the prefix to protect
 	keys     []string // the keys, or the text that all of them start with
-	volatile bool     // the keys have a TTL, so the volatile-* policies evict them too
-	protect  bool
+	volatile bool     // the keys have a TTL; otherwise they are collections
+
+	refusal  atomic.Pointer[error] // the result of the last complete check
+	mirrored atomic.Bool           // the keys are safe, and the cluster has a mirror
 
 	due     atomic.Int64  // when the next check is due, in Unix ns; MaxInt64 while a check runs
 	checked chan struct{} // closed after the first attempt at a check
@@ -32,14 +35,14 @@ type evictionGuard struct {
 
 const (
 	guardRetry   = 250 * time.Millisecond // after a temporary error
-	guardRestore = 10 * time.Second       // between checks of a rule, which a restarted server may have lost
-	guardRecheck = 5 * time.Minute        // between checks that can only log
+	guardRecheck = 10 * time.Second       // a restarted server may have lost the rule
 )
 
-// ensure starts a check if one is due. Callers wait only for the first attempt of the first check.
-func (g *evictionGuard) ensure(ctx context.Context) {
-	if !g.protect && !g.c.opts.logger.Enabled(ctx, slog.LevelWarn) {
-		return
+// ensure starts a check if one is due, and returns ErrEvictable if new keys would not be safe.
+// Callers wait only for the first attempt of the first check.
+func (g *evictionGuard) ensure(ctx context.Context) error {
+	if g.c.opts.allowEviction {
+		return nil
 	}
 	if due := g.due.Load(); due <= g.c.opts.now().UnixNano() && g.due.CompareAndSwap(due, math.MaxInt64) && !g.c.work(g.run) {
 		g.release() // the client is closed
@@ -48,63 +51,96 @@ func (g *evictionGuard) ensure(ctx context.Context) {
 	case <-g.checked:
 	case <-ctx.Done():
 	}
+	if err := g.refusal.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
+
+// maintain is ensure for calls that must go on even if the keys are not safe, because they use existing keys.
+func (g *evictionGuard) maintain(ctx context.Context) { _ = g.ensure(ctx) }
 
 func (g *evictionGuard) release() { g.once.Do(func() { close(g.checked) }) }
 
 // run checks until it has a result, and schedules the next check.
 func (g *evictionGuard) run() {
 	for {
-		pause, done := g.check()
-		if done {
-			g.due.Store(g.c.opts.now().Add(pause).UnixNano())
+		err := g.check()
+		done := err == nil || errors.Is(err, ErrEvictable) || permanent(err)
+		switch {
+		case err == nil:
+			g.warned = ""
+			g.refusal.Store(nil)
+		case g.c.life.Err() != nil:
+		case errors.Is(err, ErrEvictable):
+			g.warn("client: the server may evict queue, session or lock keys", err)
+			g.refusal.Store(&err)
+		case done:
+			g.warn("client: cannot check whether the server can evict these keys", err)
+		default:
+			g.warn("client: cannot protect keys from eviction yet; retrying", err)
 		}
-		if g.release(); done || !sleep(g.c.life, pause) {
+
+		if done {
+			g.due.Store(g.c.opts.now().Add(guardRecheck).UnixNano())
+		}
+		if g.release(); done || !sleep(g.c.life, guardRetry) {
 			return
 		}
 	}
 }
 
-// check makes one attempt, and returns how long to wait before the next one.
-func (g *evictionGuard) check() (pause time.Duration, done bool) {
+// check makes one attempt, and returns nil if the keys are safe.
+func (g *evictionGuard) check() error {
 	ctx, cancel := context.WithTimeout(g.c.life, g.c.opts.timeout)
 	defer cancel()
-	rules, ruleErr := g.c.prefixRules(ctx)
-	if ruleErr == nil && g.protect {
-		if ruleErr = g.setRules(ctx, rules); ruleErr == nil {
-			g.warned = ""
-			return guardRestore, true
+	v, err := g.c.Do(Idempotent(ctx), "INFO", "memory", "prefixes", "mirrors")
+	if err != nil {
+		return err
+	}
+	info, err := v.Text()
+	if err != nil {
+		return err
+	}
+
+	rules, err := g.c.prefixRules(ctx)
+	if permanent(err) {
+		rules = rulesInInfo(info) // an administrator may have set the rule
+	} else if err != nil {
+		return err
+	}
+
+	if policy := g.evictingPolicy(info, rules, g.c.opts.db); policy != "" {
+		if err == nil {
+			err = g.setRules(ctx, rules)
+		}
+		if permanent(err) {
+			g.mirrored.Store(false)
+			return failuref(ErrEvictable, err, "the policy %s can evict %s %q in database %d. %s. PREFIX failed",
+				policy, g.kind, g.name, g.c.opts.db, g.remedy(info, rules))
+		} else if err != nil {
+			return err
 		}
 	}
-	policy, err := "", ruleErr
-	if ruleErr == nil || permanent(ruleErr) {
-		policy, err = g.evictingPolicy(ctx, rules)
+	g.mirrored.Store(infoField(info, "mirror0") != "")
+	return nil
+}
+
+// remedy names a database in which the keys are safe, if there is one.
+func (g *evictionGuard) remedy(info string, rules []prefixRule) string {
+	for db := range len(rules) + 1 { // one of these has no rule
+		if g.evictingPolicy(info, rules, db) == "" {
+			return fmt.Sprintf("Use a client for database %d", db)
+		}
 	}
-	switch {
-	case g.c.life.Err() != nil:
-	case err != nil && !permanent(err) && g.protect:
-		g.warn("client: cannot protect keys from eviction yet; retrying", "err", causeText(err))
-		return guardRetry, false
-	case err != nil && !permanent(err):
-		return guardRestore, true
-	case err != nil:
-		g.warn("client: cannot check whether the server can evict these keys", "err", errors.Join(ruleErr, err))
-	case policy == "":
-		g.warned = ""
-	case ruleErr == nil:
-		g.warn("client: the server may evict queue, session or lock keys; to prevent this, set the Protect field in the policy of the queue, session store or locks", "policy", policy)
-	default:
-		g.warn("client: the server may evict queue, session or lock keys. To protect them, let this user run the PREFIX command (cached servers only), or set maxmemory-policy noeviction",
-			"policy", policy, "err", ruleErr)
-	}
-	return guardRecheck, true
+	return "No database is safe, so set maxmemory-policy noeviction, or let this user run PREFIX on a cached server"
 }
 
 // warn logs a warning unless it repeats the previous one.
-func (g *evictionGuard) warn(message string, args ...any) {
+func (g *evictionGuard) warn(message string, err error) {
 	if message != g.warned {
 		g.warned = message
-		g.c.opts.logger.Warn(message, append([]any{g.kind, g.name, "prefix", g.name + ":"}, args...)...)
+		g.c.opts.logger.Warn(message, g.kind, g.name, "prefix", g.name+":", "err", causeText(err))
 	}
 }
 
@@ -128,27 +164,30 @@ func (g *evictionGuard) setRules(ctx context.Context, rules []prefixRule) error 
 	return nil
 }
 
-// evictingPolicy returns the policy that can evict one of the keys, or "" if they are safe.
-func (g *evictionGuard) evictingPolicy(ctx context.Context, rules []prefixRule) (string, error) {
-	v, err := g.c.Do(ctx, "INFO", "memory")
-	if err != nil {
-		return "", err
-	}
-	info, err := v.Text()
-	if err != nil {
-		return "", err
-	}
+// evictingPolicy returns the policy that can evict one of the keys in a database, or "" if they are safe.
+func (g *evictionGuard) evictingPolicy(info string, rules []prefixRule, db int) string {
 	for _, key := range g.keys {
-		rule := evictionRuleFor(rules, g.c.opts.db, key)
-		if rule.policy == "" {
-			rule.policy = infoField(info, "maxmemory_policy")
-		}
+		rule := evictionRuleFor(rules, db, key)
+		policy := cmp.Or(rule.policy, infoField(info, "cached_maxmemory_policy"), infoField(info, "maxmemory_policy"))
 		limited := rule.hasQuota || infoField(info, "maxmemory") != "0"
-		if limited && (strings.HasPrefix(rule.policy, "allkeys-") || g.volatile && strings.HasPrefix(rule.policy, "volatile-")) {
-			return rule.policy, nil
+		anyKey := strings.HasPrefix(policy, "allkeys-") || policy == "volatile-first"
+		if limited && (anyKey || g.volatile && strings.HasPrefix(policy, "volatile-")) {
+			return policy
 		}
 	}
-	return "", nil
+	return ""
+}
+
+// rulesInInfo returns the rules in the text of INFO, without their options.
+func rulesInInfo(info string) (rules []prefixRule) {
+	for {
+		line := infoField(info, "prefix"+strconv.Itoa(len(rules)))
+		if line == "" {
+			return rules
+		}
+		fields, _ := url.ParseQuery(strings.ReplaceAll(line, ",", "&")) // the server escapes the name
+		rules = append(rules, prefixRule{prefix: fields.Get("name"), policy: fields.Get("policy"), hasQuota: fields.Get("quota") != "0"})
+	}
 }
 
 // infoField returns the value of a field in the text of INFO, or "" if it is missing.

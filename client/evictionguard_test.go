@@ -1,7 +1,9 @@
 package client_test
 
 import (
+	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -60,27 +62,32 @@ func ruleOf(t *testing.T, c *client.Client, prefix string) (text string) {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-func TestEvictableQueuesAndSessionsAreReportedOnce(t *testing.T) {
+func TestQueuesSessionsAndLocksAreProtectedOrRefused(t *testing.T) {
 	t.Parallel()
+	const safe, ruled, refused = "safe", "ruled", "refused"
+	const denied, noEviction = "ACL SETUSER default -prefix", "CONFIG SET maxmemory-policy noeviction"
+	const cache = "PREFIX SETDB 0 POLICY allkeys-adaptive"
 	for _, tc := range []struct {
-		name            string
-		redis, protect  bool
-		setup           []string
-		queue, sessions int
+		name          string
+		redis, allow  bool
+		setup         []string
+		queue, others string
+		advice        string
+		warnings      int
 	}{
-		{name: "default", queue: 1, sessions: 1},
-		{name: "Protect", protect: true},
-		{name: "noeviction", setup: []string{"CONFIG SET maxmemory-policy noeviction"}},
-		{name: "volatile policy", setup: []string{"CONFIG SET maxmemory-policy volatile-lru"}, sessions: 1},
-		{name: "rule", setup: []string{"PREFIX SET ma POLICY noeviction"}, sessions: 1},
-		{name: "hidden rule", setup: []string{"PREFIX SET ma POLICY noeviction", "PREFIX SET mail:{mail}:l TTL 5"}, queue: 1, sessions: 1},
-		{name: "cache database", setup: []string{"CONFIG SET maxmemory-policy noeviction", "PREFIX SETDB 0 POLICY allkeys-lru"}, queue: 1, sessions: 1},
-		{name: "other cache database", setup: []string{"CONFIG SET maxmemory-policy noeviction", "PREFIX SETDB 1 POLICY allkeys-lru"}},
-		{name: "no permission", protect: true, setup: []string{"ACL SETUSER default -prefix"}, queue: 1, sessions: 1},
-		{name: "no permission to check", setup: []string{"ACL SETUSER default -@dangerous"}, queue: 1, sessions: 1},
-		{name: "Redis", redis: true, protect: true},
-		{name: "Redis without a limit", redis: true, setup: []string{"CONFIG SET maxmemory-policy allkeys-lru"}},
-		{name: "Redis evicts", redis: true, protect: true, setup: []string{"CONFIG SET maxmemory-policy allkeys-lru maxmemory 64mb"}, queue: 1, sessions: 1},
+		{name: "default", queue: safe, others: ruled},
+		{name: "allkeys", setup: []string{"CONFIG SET maxmemory-policy allkeys-lru"}, queue: ruled, others: ruled},
+		{name: "noeviction", setup: []string{noEviction}, queue: safe, others: safe},
+		{name: "cache database", setup: []string{noEviction, cache}, queue: ruled, others: ruled},
+		{name: "other cache database", setup: []string{noEviction, "PREFIX SETDB 1 POLICY allkeys-lru"}, queue: safe, others: safe},
+		{name: "no permission", setup: []string{denied}, queue: safe, others: refused, advice: "maxmemory-policy noeviction", warnings: 1},
+		{name: "no permission in a cache database", setup: []string{noEviction, cache, denied}, queue: refused, others: refused, advice: "client for database 1", warnings: 1},
+		{name: "administrator's rule", setup: []string{"PREFIX SET s POLICY noeviction", denied}, queue: safe, others: safe},
+		{name: "no permission to check", setup: []string{"ACL SETUSER default -info"}, queue: safe, others: safe, warnings: 1},
+		{name: "eviction allowed", allow: true, setup: []string{cache, denied}, queue: safe, others: safe},
+		{name: "Redis", redis: true, queue: safe, others: safe},
+		{name: "Redis without a limit", redis: true, setup: []string{"CONFIG SET maxmemory-policy allkeys-lru"}, queue: safe, others: safe},
+		{name: "Redis evicts", redis: true, setup: []string{"CONFIG SET maxmemory-policy allkeys-lru maxmemory 64mb"}, queue: refused, others: refused, advice: "noeviction", warnings: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -91,43 +98,59 @@ func TestEvictableQueuesAndSessionsAreReportedOnce(t *testing.T) {
 				w.srv = cachetest.NewServer(t, cachetest.WithDirective("maxmemory", "4gb"))
 			}
 			var log warnings
-			c := w.dial(t, log.option())
+			options := []client.Option{log.option()}
+			if tc.allow {
+				options = append(options, client.WithEvictionAllowed())
+			}
+			c := w.dial(t, options...)
 			for _, line := range tc.setup {
 				runLine(t, c, line)
 			}
-			q := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{Protect: tc.protect})
-			s := baskets(c, client.SessionPolicy{Protect: tc.protect})
-			for range 3 {
-				_, err := q.Put(timeout(t), "letter")
+
+			outcome := func(prefix string, err error) string {
+				if errors.Is(err, client.ErrEvictable) && strings.Contains(err.Error(), tc.advice) {
+					return refused
+				}
 				must(t, err)
-				_, err = s.Start(timeout(t), "ann", basket{})
-				must(t, err)
+				if !tc.redis && !slices.Contains(tc.setup, denied) && ruleOf(t, c, prefix) == "0 noeviction" {
+					return ruled
+				}
+				return safe
 			}
-			equal(t, "warnings about the queue", log.count("queue=mail"), tc.queue)
-			equal(t, "warnings about the sessions", log.count("sessions=session"), tc.sessions)
+			q, s := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{}), baskets(c, client.SessionPolicy{})
+			locks := client.NewLocks(c, "stock", client.LockPolicy{})
+			for _, id := range []string{"ann", "bob"} {
+				_, err := q.Put(timeout(t), "letter")
+				equal(t, "the queue", outcome("mail:", err), tc.queue)
+				_, err = s.Start(timeout(t), id, basket{})
+				equal(t, "the sessions", outcome("session:", err), tc.others)
+				_, err = locks.Acquire(timeout(t), id)
+				equal(t, "the locks", outcome("stock:", err), tc.others)
+			}
+			equal(t, "warnings about the sessions", log.count("sessions=session"), tc.warnings)
 		})
 	}
 }
 
-func TestProtectKeepsTheOptionsOfExistingRules(t *testing.T) {
+func TestProtectionKeepsTheOptionsOfExistingRules(t *testing.T) {
 	t.Parallel()
-	c := cachetest.NewServer(t).Client()
+	c := cachetest.NewServer(t, cachetest.WithDirective("maxmemory", "4gb")).Client()
 	runLine(t, c, "PREFIX SET session: TTL 7 LEVEL bounded 500 QUOTA 10%")
 	runLine(t, c, "PREFIX SET ma QUOTA 1mb POLICY allkeys-lru")
-	_, err := baskets(c, client.SessionPolicy{Protect: true}).Start(timeout(t), "ann", basket{})
+	_, err := baskets(c, client.SessionPolicy{}).Start(timeout(t), "ann", basket{})
 	must(t, err)
-	_, err = client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{Protect: true}).Put(timeout(t), "letter")
+	_, err = client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{}).Put(timeout(t), "letter")
 	must(t, err)
 	equal(t, "session:", ruleOf(t, c, "session:"), "7 bounded:500 10% noeviction")
 	equal(t, "mail:", ruleOf(t, c, "mail:"), "0 1048576 noeviction")
 	equal(t, "ma", ruleOf(t, c, "ma"), "0 1048576 allkeys-lru")
 }
 
-func TestProtectRestoresALostRule(t *testing.T) {
+func TestProtectionRestoresALostRule(t *testing.T) {
 	t.Parallel()
-	srv := cachetest.NewServer(t)
+	srv := cachetest.NewServer(t, cachetest.WithDirective("maxmemory", "4gb"))
 	ctx, c := timeout(t), srv.Client()
-	s := baskets(c, client.SessionPolicy{Protect: true})
+	s := baskets(c, client.SessionPolicy{})
 	token, err := s.Start(ctx, "ann", basket{})
 	must(t, err)
 	runLine(t, c, "PREFIX DEL session:")

@@ -25,7 +25,7 @@ func ExampleLocks() {
 		return true
 	}
 
-	locks := client.NewLocks(c, "invoice", client.LockPolicy{TTL: time.Minute, Protect: true})
+	locks := client.NewLocks(c, "invoice", client.LockPolicy{TTL: time.Minute})
 	for range 2 {
 		lock, err := locks.Acquire(ctx, "42")
 		if err != nil {

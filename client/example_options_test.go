@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -202,4 +203,19 @@ func ExampleWithClock() {
 	// Output:
 	// near
 	// hit
+}
+
+func ExampleWithEvictionAllowed() {
+	tb, end := cachetest.Program()
+	defer end()
+	srv, ctx := cachetest.NewServer(tb, cachetest.WithDirective("maxmemory", "4gb")), context.Background()
+	srv.Client().Do(ctx, "ACL", "SETUSER", "default", "-prefix") // so the store cannot protect its keys
+
+	for _, c := range []*client.Client{srv.Client(), srv.Client(client.WithEvictionAllowed())} {
+		_, err := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{}).Start(ctx, "ann", "")
+		fmt.Println(errors.Is(err, client.ErrEvictable))
+	}
+	// Output:
+	// true
+	// false
 }

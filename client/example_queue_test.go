@@ -14,7 +14,7 @@ func ExampleQueue() {
 	tb, end := cachetest.Program()
 	defer end()
 	c, ctx := cachetest.NewServer(tb).Client(), context.Background()
-	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 1, Protect: true})
+	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 1})
 	mail.Put(ctx, "a letter to nowhere", client.JobID("1"))
 	mail.Put(ctx, "a letter to Ann", client.JobID("2"), client.Delay(100*time.Millisecond))
 
@@ -47,7 +47,7 @@ func ExampleSessions() {
 	tb, end := cachetest.Program()
 	defer end()
 	c, ctx := cachetest.NewServer(tb).Client(), context.Background()
-	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour, Protect: true})
+	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour})
 	token, err := sessions.Start(ctx, "ann", "an empty basket")
 	if err != nil {
 		panic(err)
@@ -86,25 +86,11 @@ func ExampleValue_collections() {
 	// map[log:[{1-1 map[event:start]}]] <nil>
 }
 
-func ExampleQueuePolicy_protect() {
-	tb, end := cachetest.Program()
-	defer end()
-	c, ctx := cachetest.NewServer(tb).Client(), context.Background()
-	mail := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{Protect: true})
-	mail.Put(ctx, "a letter to Ann") // first sets a rule for the prefix "mail:"
-
-	v, _ := c.Do(ctx, "PREFIX", "LIST")
-	rules, _ := v.Array()
-	rule, _ := rules[0].TextMap()
-	fmt.Println(rule["prefix"], rule["policy"])
-	// Output: mail: noeviction
-}
-
 func ExampleSessions_Rotate() {
 	tb, end := cachetest.Program()
 	defer end()
 	c, ctx := cachetest.NewServer(tb).Client(), context.Background()
-	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{Protect: true})
+	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{})
 	token, _ := sessions.Start(ctx, "ann", "an empty basket")
 
 	// Two requests carry the same cookie. The browser may keep either reply.

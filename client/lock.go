@@ -17,7 +17,9 @@ var ErrLockLost = errors.New("client: lock lost")
 
 // Locks is a set of distributed locks, each identified by a string. It is safe for concurrent use.
 //
-// A holder can be paused past the end of its lock, and a server can evict a lock. Pass Lock.Token
+// Locks protect their keys from eviction as a Queue does, or else Acquire returns ErrEvictable.
+//
+// A holder can be paused past the end of its lock. Pass Lock.Token
 // to the resource that the lock guards, and have it reject tokens below the highest that it has seen.
 type Locks struct {
 	c     *Client
@@ -31,8 +33,9 @@ type LockPolicy struct {
 	// TTL is how long a lock outlives a holder that has died (default 15 s, minimum 100 ms).
 	// A live holder keeps its lock through an outage that is shorter than about half the TTL.
 	TTL time.Duration
-	// Protect exempts the locks from eviction. It works like QueuePolicy.Protect, on all keys
-	// that start with the name of the Locks and a colon.
+	// Protect has no effect.
+	//
+	// Deprecated: The keys are protected from eviction by default.
 	Protect bool
 }
 
@@ -51,7 +54,7 @@ func NewLocks(c *Client, name string, p LockPolicy) *Locks {
 		p.TTL = 15 * time.Second
 	}
 	guard := &evictionGuard{
-		c: c, kind: "locks", name: name, keys: []string{name + ":{"}, volatile: true, protect: p.Protect,
+		c: c, kind: "locks", name: name, keys: []string{name + ":{"}, volatile: true,
 		checked: make(chan struct{}),
 	}
 	return &Locks{c, name, max(p.TTL, 100*time.Millisecond), guard}
@@ -85,7 +88,9 @@ func (s *Locks) Acquire(ctx context.Context, id string) (*Lock, error) {
 		locks: s, key: s.name + ":{lock:" + id + "}", owner: rand.Text(), released: make(chan struct{}),
 		values: context.WithoutCancel(ctx),
 	}
-	s.guard.ensure(ctx)
+	if err := s.guard.ensure(ctx); err != nil {
+		return nil, err
+	}
 	var err error
 	for pause := 2 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, lockPoll) {
 		sent := time.Now()
@@ -152,7 +157,7 @@ func (l *Lock) renew(sent time.Time) {
 	defer expiry.Stop()
 	defer context.AfterFunc(c.life, lose)()
 	for next := sent.Add(ttl / 6); sleep(l.ctx, time.Until(next)); {
-		l.locks.guard.ensure(l.ctx)
+		l.locks.guard.maintain(l.ctx)
 		sent = time.Now()
 		switch held, err := l.run(l.ctx, renewLock, strconv.FormatInt(l.token, 10), ms(ttl)); {
 		case err != nil:

@@ -34,6 +34,8 @@ type options struct {
 	conns       int // log2 of the pipelined connections a node; 0: by processors
 	now         func() time.Time
 	scripts     bool // never use the server's own lease commands
+
+	allowEviction bool
 }
 
 func defaults() options {
@@ -132,6 +134,10 @@ func WithCallName(f func(context.Context) string) Option {
 
 // WithDatabase selects a database. It goes before what the URL says.
 func WithDatabase(db int) Option { return func(o *options) { o.db = db } }
+
+// WithEvictionAllowed lets queues, sessions and locks store keys that the server can evict. By default, they protect
+// their keys with a prefix rule, or else return ErrEvictable.
+func WithEvictionAllowed() Option { return func(o *options) { o.allowEviction = true } }
 
 // WithClock replaces the clock that ages what Caches keep; for tests. Timeouts
 // and deadlines stay on the machine's.

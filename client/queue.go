@@ -17,7 +17,8 @@ import (
 // and do nothing for one that is there.
 //
 // The jobs lie in a stream. What a server promises for acknowledged writes holds for them.
-// By default, a server that is out of memory evicts jobs. Set QueuePolicy.Protect to prevent that.
+// If the server could evict them, the queue sets the policy noeviction for all keys that start with its name
+// and a colon. If it cannot, Put returns ErrEvictable.
 type Queue[T any] struct {
 	c      *Client
 	name   string
@@ -48,13 +49,9 @@ type QueuePolicy struct {
 	Grace time.Duration
 	// KeepDead is how many dead letters are kept, about (default 10,000).
 	KeepDead int
-	// Protect exempts the queue from eviction. Before its first write, the queue sets the policy
-	// noeviction for all keys that start with its name and a colon, and keeps the other options of
-	// an existing prefix rule. While the queue is in use, it restores a lost rule within 10 s.
+	// Protect has no effect.
 	//
-	// Protect needs a cached server and permission to run PREFIX. Otherwise, the queue works without
-	// protection. With or without Protect, the logger of WithLogger gets a warning if the server
-	// can evict the queue.
+	// Deprecated: The keys are protected from eviction by default.
 	Protect bool
 }
 
@@ -104,7 +101,7 @@ func NewQueue[T any](c *Client, name string, codec Codec[T], p QueuePolicy) *Que
 	key := tagged(name)
 	q := &Queue[T]{c: c, name: name, codec: codec, policy: p.withDefaults(), jobs: key + ":jobs", later: key + ":later", dead: key + ":dead"}
 	q.guard = &evictionGuard{
-		c: c, kind: "queue", name: name, keys: []string{q.jobs, q.later, q.dead}, protect: p.Protect,
+		c: c, kind: "queue", name: name, keys: []string{q.jobs, q.later, q.dead},
 		checked: make(chan struct{}),
 	}
 	return q
@@ -144,7 +141,9 @@ func (q *Queue[T]) Put(ctx context.Context, v T, options ...PutOption) (id strin
 	if err != nil {
 		return "", failuref(ErrCodec, err, "cannot encode a job for queue %q", q.name)
 	}
-	q.guard.ensure(ctx)
+	if err := q.guard.ensure(ctx); err != nil {
+		return "", err
+	}
 	_, err = putJob.call(ctx, q.c, []string{q.jobs, q.later}, []string{p.id, strconv.FormatInt(p.delay.Milliseconds(), 10), string(b)}, write)
 	return p.id, err
 }
@@ -202,7 +201,7 @@ func (q *Queue[T]) Dead(ctx context.Context) iter.Seq2[DeadJob[T], error] {
 
 // Requeue has a dead letter tried again, as if it was new.
 func (q *Queue[T]) Requeue(ctx context.Context, d DeadJob[T]) error {
-	q.guard.ensure(ctx)
+	q.guard.maintain(ctx)
 	return reviveJob.run(ctx, q.c, []string{q.dead, q.jobs}, []string{d.entry}, write)
 }
 

@@ -171,7 +171,7 @@ func TestTheFirstWorkerDrainsAQueueThatIsOutOfMemory(t *testing.T) {
 	t.Parallel()
 	servers(t, func(t *testing.T, w world) {
 		c := w.dial(t)
-		q := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{Protect: true})
+		q := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{})
 		for i := range 20 {
 			_, err := q.Put(timeout(t), strings.Repeat("x", 1000), client.Delay(time.Duration(i%2)*time.Millisecond))
 			must(t, err)

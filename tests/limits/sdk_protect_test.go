@@ -55,8 +55,8 @@ func checkProtection(t *testing.T, addrs string, megabytes int, event func()) {
 			t.Fatalf("%s: got %v, want %v", what, err, want)
 		}
 	}
-	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{Protect: true, Grace: time.Hour})
-	queue := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{Protect: true})
+	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{Grace: time.Hour})
+	queue := client.NewQueue(c, "mail", client.Text(), client.QueuePolicy{})
 	tokens, jobs := make([]string, 50), map[string]bool{}
 	for i := range tokens {
 		id, delay := fmt.Sprint(i), time.Duration(i%2)*time.Millisecond

@@ -224,7 +224,7 @@ var cases = []struct {
 		}
 	}},
 	{"sessions", "full absent absent", func(r *trial) {
-		s := client.NewSessions(r.c, r.a, client.Text(), client.SessionPolicy{TTL: time.Hour, Protect: true})
+		s := client.NewSessions(r.c, r.a, client.Text(), client.SessionPolicy{TTL: time.Hour})
 		token, err := s.Start(r.ctx, "ann", "empty")
 		r.ok(err)
 		other, err := s.Start(r.ctx, "ann", "empty")
@@ -240,7 +240,7 @@ var cases = []struct {
 		r.note(s.Get(r.ctx, other))
 	}},
 	{"queue", "bad bad 0", func(r *trial) {
-		q := client.NewQueue(r.c, r.a, client.Text(), client.QueuePolicy{Workers: 1, Attempts: 1, Protect: true})
+		q := client.NewQueue(r.c, r.a, client.Text(), client.QueuePolicy{Workers: 1, Attempts: 1})
 		for _, job := range []string{"good", "bad"} {
 			_, err := q.Put(r.ctx, job, client.JobID(job))
 			r.ok(err)

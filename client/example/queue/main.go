@@ -22,7 +22,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 4, LockTTL: 5 * time.Second, Protect: true})
+	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 4, LockTTL: 5 * time.Second})
 	for _, letter := range os.Args[2:] {
 		id, err := mail.Put(ctx, letter)
 		for client.IsDown(err) && ctx.Err() == nil { // for example, during a failover

@@ -21,7 +21,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour, Protect: true})
+	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour})
 	http.HandleFunc("POST /signin", func(w http.ResponseWriter, r *http.Request) { // once the password was checked
 		token, err := sessions.Start(r.Context(), r.FormValue("user"), "an empty basket")
 		if err != nil {

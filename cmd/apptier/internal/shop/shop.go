@@ -129,11 +129,9 @@ func New(db *database.DB, clients Clients, f files.Store, log *slog.Logger, spac
 	s.images = client.NewCache(c, space+"image", client.Raw(), pictures)
 	s.generations = client.NewCache(c, space+"generation", client.JSON[int64](), p)
 
-	renditions, uploads := renditionJobs, uploadJobs
-	renditions.Protect, uploads.Protect = clients.Shared(), clients.Shared()
-	s.renditions = client.NewQueue(s.state, renditionQueue(space), client.JSON[renditionJob](), renditions)
-	s.uploads = client.NewQueue(s.state, UploadQueue(space), client.JSON[uploadJob](), uploads)
-	s.locks = client.NewLocks(s.state, space+"locks", client.LockPolicy{TTL: lockTTL, Protect: clients.Shared()})
+	s.renditions = client.NewQueue(s.state, renditionQueue(space), client.JSON[renditionJob](), renditionJobs)
+	s.uploads = client.NewQueue(s.state, UploadQueue(space), client.JSON[uploadJob](), uploadJobs)
+	s.locks = client.NewLocks(s.state, space+"locks", client.LockPolicy{TTL: lockTTL})
 	return s
 }
 
