@@ -33,10 +33,6 @@ type LockPolicy struct {
 	// TTL is how long a lock outlives a holder that has died (default 15 s, minimum 100 ms).
 	// A live holder keeps its lock through an outage that is shorter than about half the TTL.
 	TTL time.Duration
-	// Protect has no effect.
-	//
-	// Deprecated: The keys are protected from eviction by default.
-	Protect bool
 }
 
 const (

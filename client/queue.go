@@ -49,10 +49,6 @@ type QueuePolicy struct {
 	Grace time.Duration
 	// KeepDead is how many dead letters are kept, about (default 10,000).
 	KeepDead int
-	// Protect has no effect.
-	//
-	// Deprecated: The keys are protected from eviction by default.
-	Protect bool
 }
 
 func (p QueuePolicy) withDefaults() QueuePolicy {
