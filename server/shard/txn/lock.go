@@ -15,7 +15,7 @@ import (
 // lockMember locks the declared partitions of a member, and reports whether it may run.
 func (co *coordinator) lockMember(x *attempt) bool {
 	first := !co.ran
-	if first && !(co.checkHomeTime() && co.lockAboveHome(co.grouped())) {
+	if first && !(co.checkHomeTime() && co.lockAboveHome(co.grouped() || x.locksInParallel())) {
 		return false
 	}
 	if co.ran = true; !x.local {
@@ -40,6 +40,15 @@ func (co *coordinator) checkHomeTime() bool {
 		return false
 	}
 	return true
+}
+
+// minParallelLocks is the number of partitions from which locking in parallel saves round trips for a single transaction.
+// Below it, the prepare that travels with the last lock saves as many.
+const minParallelLocks = 3
+
+// locksInParallel reports whether an attempt tries all its locks at once. Guards are checked only by join.
+func (x *attempt) locksInParallel() bool {
+	return x.plan != nil && !x.local && !x.guarded && len(x.shares) >= minParallelLocks
 }
 
 func (co *coordinator) lockAboveHome(parallel bool) bool {
