@@ -53,14 +53,12 @@ func TestAClusterIsOneCache(t *testing.T) {
 		for _, k := range keys {
 			words = append(words, k, "v")
 		}
-		if _, err = c.Do(ctx, words...); !errors.Is(err, client.ErrAmbiguous) || !strings.Contains(err.Error(), "OOM the keys of the prefix") {
-			t.Errorf("a write that one partition refused, and others did: %v", err)
+		if _, err = c.Do(ctx, words...); err == nil || errors.Is(err, client.ErrAmbiguous) || !strings.Contains(err.Error(), "OOM the keys of the prefix") {
+			t.Errorf("a write that one partition refused: %v", err)
 		}
 		n, err = c.Del(ctx, keys...)
 		must(t, err)
-		if n == 0 {
-			t.Error("no partition did it")
-		}
+		equal(t, "keys that the other partitions stored", n, 0)
 	})
 	t.Run("stampede", func(t *testing.T) {
 		ctx := timeout(t)

@@ -27,10 +27,11 @@ type evictionGuard struct {
 	refusal  atomic.Pointer[error] // the result of the last complete check
 	mirrored atomic.Bool           // the keys are safe, and the cluster has a mirror
 
-	due     atomic.Int64  // when the next check is due, in Unix ns; MaxInt64 while a check runs
-	checked chan struct{} // closed after the first attempt at a check
-	once    sync.Once     // closes checked
-	warned  string        // the last warning; owned by the goroutine that runs the check
+	due      atomic.Int64  // when the next check is due, in Unix ns; MaxInt64 while a check runs
+	checked  chan struct{} // closed after the first attempt at a check
+	firstErr error         // of that attempt, if the server was unavailable; set before checked is closed
+	once     sync.Once     // closes checked
+	warned   string        // the last warning; owned by the goroutine that runs the check
 }
 
 const (
@@ -38,18 +39,24 @@ const (
 	guardRecheck = 10 * time.Second       // a restarted server may have lost the rule
 )
 
-// ensure starts a check if one is due, and returns ErrEvictable if new keys would not be safe.
-// Callers wait only for the first attempt of the first check.
+// ensure starts a check if one is due, and returns ErrEvictable if new keys would not be safe. Callers wait only for the
+// first attempt of the first check. If the server is unavailable, they get its error instead of waiting a second time.
 func (g *evictionGuard) ensure(ctx context.Context) error {
 	if g.c.opts.allowEviction {
 		return nil
 	}
-	if due := g.due.Load(); due <= g.c.opts.now().UnixNano() && g.due.CompareAndSwap(due, math.MaxInt64) && !g.c.work(g.run) {
-		g.release() // the client is closed
-	}
+	g.maintain()
+
 	select {
 	case <-g.checked:
-	case <-ctx.Done():
+	default:
+		select {
+		case <-g.checked:
+			if g.firstErr != nil {
+				return g.firstErr
+			}
+		case <-ctx.Done():
+		}
 	}
 	if err := g.refusal.Load(); err != nil {
 		return *err
@@ -57,10 +64,26 @@ func (g *evictionGuard) ensure(ctx context.Context) error {
 	return nil
 }
 
-// maintain is ensure for calls that must go on even if the keys are not safe, because they use existing keys.
-func (g *evictionGuard) maintain(ctx context.Context) { _ = g.ensure(ctx) }
+// maintain starts a check if one is due. It is for calls that continue even if the keys are not safe, because they use existing keys.
+func (g *evictionGuard) maintain() {
+	due := g.due.Load()
+	if g.c.opts.allowEviction || due > g.c.opts.now().UnixNano() || !g.due.CompareAndSwap(due, math.MaxInt64) {
+		return
+	}
+	if !g.c.work(g.run) {
+		g.release(nil) // the client is closed
+	}
+}
 
-func (g *evictionGuard) release() { g.once.Do(func() { close(g.checked) }) }
+// release ends the wait for the first attempt, whose result is err.
+func (g *evictionGuard) release(err error) {
+	g.once.Do(func() {
+		if IsDown(err) || errors.Is(err, context.DeadlineExceeded) {
+			g.firstErr = err
+		}
+		close(g.checked)
+	})
+}
 
 // run checks until it has a result, and schedules the next check.
 func (g *evictionGuard) run() {
@@ -83,8 +106,11 @@ func (g *evictionGuard) run() {
 
 		if done {
 			g.due.Store(g.c.opts.now().Add(guardRecheck).UnixNano())
+			g.release(nil)
+			return
 		}
-		if g.release(); done || !sleep(g.c.life, guardRetry) {
+		g.release(err)
+		if !sleep(g.c.life, guardRetry) {
 			return
 		}
 	}

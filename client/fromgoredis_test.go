@@ -34,7 +34,7 @@ func (d *profileTable) SetCity(_ context.Context, _, city string) error {
 
 // dialAsShown is compiled only: there are no such hosts.
 func dialAsShown(ctx context.Context) error {
-	c, err := client.Dial(ctx, "redis://user:password@host1:6379,host2:6379/0",
+	c, err := client.Dial(ctx, "redis://user:password@host1:6379,host2:6379/1",
 		client.WithTimeouts(time.Second, 500*time.Millisecond),
 		client.WithNearCache(64<<20, 10*time.Second))
 	defer c.Close()

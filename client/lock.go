@@ -84,7 +84,7 @@ func (s *Locks) Acquire(ctx context.Context, id string) (*Lock, error) {
 		locks: s, key: s.name + ":{lock:" + id + "}", owner: rand.Text(), released: make(chan struct{}),
 		values: context.WithoutCancel(ctx),
 	}
-	if err := s.guard.ensure(ctx); err != nil {
+	if err := s.guard.ensure(ctx); errors.Is(err, ErrEvictable) { // the loop below waits for an unavailable server
 		return nil, err
 	}
 	var err error
@@ -153,7 +153,7 @@ func (l *Lock) renew(sent time.Time) {
 	defer expiry.Stop()
 	defer context.AfterFunc(c.life, lose)()
 	for next := sent.Add(ttl / 6); sleep(l.ctx, time.Until(next)); {
-		l.locks.guard.maintain(l.ctx)
+		l.locks.guard.maintain()
 		sent = time.Now()
 		switch held, err := l.run(l.ctx, renewLock, strconv.FormatInt(l.token, 10), ms(ttl)); {
 		case err != nil:

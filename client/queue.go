@@ -197,7 +197,7 @@ func (q *Queue[T]) Dead(ctx context.Context) iter.Seq2[DeadJob[T], error] {
 
 // Requeue has a dead letter tried again, as if it was new.
 func (q *Queue[T]) Requeue(ctx context.Context, d DeadJob[T]) error {
-	q.guard.maintain(ctx)
+	q.guard.maintain()
 	return reviveJob.run(ctx, q.c, []string{q.dead, q.jobs}, []string{d.entry}, write)
 }
 

@@ -92,7 +92,7 @@ const (
 // receive begins handlers until ctx ends.
 func (w *worker[T]) receive(ctx context.Context) error {
 	for w.takePlace(ctx) {
-		w.q.guard.maintain(ctx)
+		w.q.guard.maintain()
 		n := 1
 		for n < w.q.policy.Workers && w.tryPlace() {
 			n++

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/cachedserver/cached/internal/textfile"
 )
 
 // urlOptions are the query options of go-redis's ParseURL and ParseClusterURL that have an
@@ -75,7 +74,7 @@ func (t *target) readCAFile(path string) error {
 	case t.skipVerify:
 		return errors.New("skip_verify disables verification, so the CA file would be ignored; remove one of the two options")
 	}
-	pem, err := textfile.ReadFile(path)
+	pem, err := os.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("cannot read the CA file: %w", err)
 	}
