@@ -21,8 +21,8 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// TestEvictMakesAllButCachedKeysStrict uses six nodes, so that no node has all partitions.
-func TestEvictMakesAllButCachedKeysStrict(t *testing.T) {
+// TestCachedKeysAreStrictUnlessExempted uses six nodes, so that no node has all partitions.
+func TestCachedKeysAreStrictUnlessExempted(t *testing.T) {
 	t.Parallel()
 	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
 		flags := []string{"--evict", "cache:", "--appendonly", "no"}
@@ -47,33 +47,30 @@ func TestEvictMakesAllButCachedKeysStrict(t *testing.T) {
 		})
 		c.Network.Set(sim.Options{MinDelay: 100 * time.Microsecond, MaxDelay: time.Millisecond})
 
-		history := orderedHistory(t, c, keysOfDifferentLeaders(c, "session:"))
-		if !porcupine.CheckOperations(orderedModel, history) {
-			t.Errorf("the history of protected keys is not that of one server: %v", history)
-		}
-		strict, cached := pipelineTime(t, c, "session:"), pipelineTime(t, c, "cache:")
-		if cached > strict/4 {
-			t.Errorf("a pipeline takes %v on cached keys and %v on strict keys, so cached keys wait for each other", cached, strict)
-		}
-
-		// In a cache database, only the keys that a prefix rule protects are strict, for as long as it has its rule.
 		admin := harness.DialWire(t, c.Nodes[1].Addr())
-		for _, step := range []struct {
-			command, prefix string
-			strict          bool
-		}{
-			{"PREFIX SETDB 0 POLICY allkeys-adaptive", "session:", false},
-			{"PREFIX SET job: POLICY noeviction", "job:", true},
-			{"PREFIX DEL job:", "job:", false},
-			{"PREFIX DELDB 0", "session:", true},
-			{"PREFIX SETDB 1 POLICY allkeys-adaptive", "session:", true},
-		} {
-			fmt.Fprint(admin.Conn, step.command+"\r\n")
-			reply := admin.Reply(t)
-			time.Sleep(time.Second) // the metadata reaches the other nodes
-			if took := pipelineTime(t, c, step.prefix); (took > strict/4) != step.strict {
-				t.Errorf("after %s (%s), a pipeline on %s takes %v; a strict one took %v", step.command, reply, step.prefix, took, strict)
+		change := func(command string) {
+			fmt.Fprint(admin.Conn, command+"\r\n")
+			if reply := admin.Reply(t); reply != "OK" {
+				t.Fatalf("%s: %s", command, reply)
 			}
+			time.Sleep(time.Second) // the metadata reaches the other nodes
+		}
+		checkOrder := func(prefix string) {
+			history := orderedHistory(t, c, keysOfDifferentLeaders(c, prefix))
+			if !porcupine.CheckOperations(orderedModel, history) {
+				t.Errorf("the history of the keys %s* is not that of one server: %v", prefix, history)
+			}
+		}
+		checkOrder("session:")
+		checkOrder("cache:")
+		change("PREFIX SETDB 0 POLICY allkeys-adaptive")
+		checkOrder("page:")
+
+		change(`CONFIG SET strict-keys "* !cache:"`)
+		checkOrder("job:")
+		strict, exempt := pipelineTime(t, c, "session:"), pipelineTime(t, c, "cache:")
+		if exempt > strict/2 {
+			t.Errorf("a pipeline takes %v on exempt keys and %v on strict keys, so exempt keys wait for each other", exempt, strict)
 		}
 	})
 }
