@@ -78,7 +78,7 @@ func allowedValues(s *Setting) string {
 	if choices := s.Choices(); choices != nil {
 		return "`" + strings.Join(choices, "`, `") + "`"
 	}
-	text := markLiterals(s.Kind.Allowed())
+	text := markLiterals(strings.Replace(s.Kind.Allowed(), sizeWords, "a size", 1)) // the introduction lists the units
 	if s.Unit != "" {
 		text += " (" + s.Unit + ")"
 	}
