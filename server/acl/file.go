@@ -20,7 +20,7 @@ type Loaded struct {
 
 // Load reads a file of lines "user NAME RULE ..." and puts its users in place of
 // all. It may be encrypted. Any fault, and all are told, leaves everything as it was. A default user
-// that the file does not name is the unlimited one.
+// that the file does not name has all permissions, and the password requirepass.
 func (us *Users) Load(path string, keys *atrest.Ring) (Loaded, error) {
 	text, err := keys.ReadFile(path)
 	if err != nil {
@@ -39,7 +39,7 @@ func (us *Users) Load(path string, keys *atrest.Ring) (Loaded, error) {
 			"WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
 	if f.read[DefaultName] == nil {
-		f.read[DefaultName] = us.unlimited()
+		f.read[DefaultName] = us.withRequirepass(us.unlimited())
 	}
 	var l Loaded
 	l.Changed, l.Gone = us.replace(f.read)

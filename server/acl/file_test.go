@@ -167,3 +167,17 @@ func TestTheSameRefusalWithinAMinuteIsOneEntry(t *testing.T) {
 		t.Errorf("after a reset: %d refusals counted", l.Count(ByKey))
 	}
 }
+
+func TestFileWithoutDefaultUserKeepsRequirepass(t *testing.T) {
+	path := write(t, "user bob on\n")
+	for password, open := range map[string]bool{"": true, "secret": false} {
+		us := New(table(t))
+		us.SetDefaultPassword(password)
+		if _, err := us.Load(path, nil); err != nil {
+			t.Fatal(err)
+		}
+		if got := us.Default().Rules().Open(); got != open {
+			t.Errorf("with requirepass %q, the default user is open: %t", password, got)
+		}
+	}
+}

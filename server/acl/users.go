@@ -39,6 +39,8 @@ type Users struct {
 
 	mu  sync.Mutex                       // serialises changes
 	set atomic.Pointer[map[string]*User] // the map never changes once it is here
+
+	requirepass atomic.Pointer[string] // see SetDefaultPassword; nil: none
 }
 
 // New returns the default user alone, who may do everything without a password.
@@ -152,13 +154,20 @@ func (us *Users) strip(gone []*User) {
 func (us *Users) SetDefaultPassword(password string) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
+	us.requirepass.Store(&password)
 	u := us.Default()
-	r := u.Rules().clone()
-	r.passwords, r.nopass = nil, password == ""
-	if password != "" {
-		_ = r.password('>', password) // adding one cannot fail
+	u.rules.Store(us.withRequirepass(u.Rules()))
+}
+
+// withRequirepass returns a copy of the default user's rules whose only password is requirepass, if there is one.
+func (us *Users) withRequirepass(rules *Rules) *Rules {
+	r := rules.clone()
+	r.passwords, r.nopass = nil, true
+	if password := us.requirepass.Load(); password != nil && *password != "" {
+		r.nopass = false
+		_ = r.password('>', *password) // adding one cannot fail
 	}
-	u.rules.Store(r.seal())
+	return r.seal()
 }
 
 // replace puts the users of a file in place of all. The default user, and those

@@ -82,33 +82,8 @@ func (c *Config) assignSecret(name string, r *Ref, path string) Faults {
 		return Faults{missing(name+": "+path, err)}
 	}
 	secret := strings.TrimRight(string(text), "\r\n")
-	faults := c.assign(name, "", r.set.Name, []string{secret}, fromEnv)
-	if secret == "" && len(faults) == 0 {
-		v := *r.v.Load()
-		v.emptyFile = path
-		r.v.Store(&v)
+	if secret == "" { // the node would run without the protection that its operator has asked for
+		return Faults{{Where: name, Problem: path + " is empty", Remedy: "write the secret to the file, or unset the variable"}}
 	}
-	return faults
-}
-
-// emptyFileWarning returns a warning if the secret c.refs[i] is unset because its file was
-// empty, and "" otherwise. The caller holds mu.
-func (c *Config) emptyFileWarning(i int) string {
-	r := c.refs[i]
-	if i >= len(c.loaded) || c.loaded[i].emptyFile == "" || r.v.Load().text != "" {
-		return ""
-	}
-	effect := r.set.Name + " is not set"
-	if r.set.Name == "requirepass" {
-		effect += " and clients may be able to connect without a password"
-	}
-	return r.set.EnvName() + "_FILE: " + c.loaded[i].emptyFile + " is empty, so " + effect + ". Write the secret to the file, or unset the variable"
-}
-
-func (c *Config) warnOfEmptyFiles() {
-	for i := range c.refs {
-		if w := c.emptyFileWarning(i); w != "" {
-			c.warnings = append(c.warnings, w)
-		}
-	}
+	return c.assign(name, "", r.set.Name, []string{secret}, fromEnv)
 }

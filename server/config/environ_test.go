@@ -2,37 +2,24 @@ package config
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
 )
 
-func TestReloadWarnsOfEmptiedPasswordFile(t *testing.T) {
-	noError := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+func TestReloadRefusesAnEmptiedPasswordFile(t *testing.T) {
 	c, file := New(), write(t, "password", "secret\n")
-	check := func(when string, want bool) {
-		t.Helper()
-		logged := strings.Contains(strings.Join(c.Warnings(), "\n"), file)
-		listed := slices.ContainsFunc(c.Origins(), func(o Origin) bool { return strings.Contains(o.Warning, file) })
-		if logged != want || listed != want {
-			t.Errorf("%s: file named in Warnings: %v, in Origins: %v; want %v", when, logged, listed, want)
-		}
+	if err := c.Load(nil, []string{"CACHED_REQUIREPASS_FILE=" + file}, nil); err != nil {
+		t.Fatal(err)
 	}
-	noError(c.Load(nil, []string{"CACHED_REQUIREPASS_FILE=" + file}, nil))
-	check("at startup", false)
+	if err := os.Truncate(file, 0); err != nil {
+		t.Fatal(err)
+	}
 
-	noError(os.Truncate(file, 0))
-	pairs, _, applied, err := c.Reload()
-	noError(err)
-	noError(c.Set(pairs, true))
-	applied()
-	check("after the reload", true)
-
-	noError(c.Set([]string{"requirepass", "new"}, true))
-	check("after CONFIG SET", false)
+	_, _, _, err := c.Reload()
+	if err == nil || !strings.Contains(err.Error(), file+" is empty") {
+		t.Errorf("the reload returned %v", err)
+	}
+	if got := c.String("requirepass"); got != "secret" {
+		t.Errorf("the password is now %q", got)
+	}
 }

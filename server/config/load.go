@@ -29,7 +29,6 @@ func (c *Config) Load(args, environ []string, stdin io.Reader) error {
 		return append(faults, c.refused()...)
 	}
 	c.loaded = c.values()
-	c.warnOfEmptyFiles()
 	return append(c.faults(c.view()), c.checkJoinFiles()...).err()
 }
 

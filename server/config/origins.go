@@ -7,7 +7,6 @@ type Origin struct {
 	Default string `json:"default"` // likewise
 	From    string `json:"from"`    // "default", "cached.conf:12", "CACHED_PORT", "--port", "CONFIG SET"
 
-	Warning string `json:"warning,omitempty"` // a problem with the source that the value does not show
 	Written string `json:"written,omitempty"` // the value with its unit, such as 50%, if that differs from Value
 }
 
@@ -19,11 +18,11 @@ func (c *Config) Origins() []Origin {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var list []Origin
-	for i, r := range c.refs {
+	for _, r := range c.refs {
 		if r.set.Hidden || r.set.FileOnly && r.from == fromDefault {
 			continue
 		}
-		o := Origin{Name: r.set.Name, Value: shown(r.set, r.v.Load()), Default: shown(r.set, r.set.initial), From: r.where, Warning: c.emptyFileWarning(i)}
+		o := Origin{Name: r.set.Name, Value: shown(r.set, r.v.Load()), Default: shown(r.set, r.set.initial), From: r.where}
 		if r.from == fromDefault {
 			o.From = "default"
 		} else if written := shownAsWritten(r.set, r.v.Load()); written != o.Value {

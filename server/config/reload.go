@@ -48,7 +48,6 @@ func (c *Config) Reload() (pairs, restart []string, applied func(), err error) {
 		defer c.mu.Unlock()
 		c.loaded = now
 		if len(pairs) > 0 {
-			c.warnOfEmptyFiles()
 		}
 	}, nil
 }

@@ -11,9 +11,7 @@ type Value struct {
 	written string // as the user wrote it, for REWRITE: 64mb, 50%
 	num     int64  // integers, bytes, seconds; a bool's 0 or 1; an enum's index
 	parts   any    // what list kinds parsed into
-
-	emptyFile string // path of the empty file that a secret was read from
-	builtin   bool   // it is the default, which no source has set
+	builtin bool   // it is the default, which no source has set
 }
 
 // Given reports whether the value was set explicitly, even if it equals the default.

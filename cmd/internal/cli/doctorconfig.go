@@ -18,9 +18,6 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 	for _, o := range settings {
 		name := "CACHED_" + strings.ToUpper(strings.ReplaceAll(o.Name, "-", "_"))
 		from[name] = o.From
-		if o.Warning != "" {
-			c.Warn(o.Warning)
-		}
 		if !o.Changed() && o.Name != "maxmemory-policy" || slices.Contains(unread, o.Name) { // evict changes that default
 			continue
 		}
@@ -57,8 +54,13 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 	}
 	d.disk(settings, info)
 	d.data(c, settings, info)
-	if info["rdb_last_bgsave_status"] == "err" || info["aof_last_write_status"] == "err" {
-		d.problem(about, "check the node's log for the cause; the disk may be full or the --dir directory may not be writable", "the last write of a snapshot or the append-only log failed")
+	const diskRemedy = "check the node's log for the cause; the disk may be full or the --dir directory may not be writable"
+	defaultSave := slices.ContainsFunc(settings, func(o config.Origin) bool { return o.Name == "save" && o.From == "default" })
+	switch unsaved := info["rdb_last_bgsave_status"] == "err"; {
+	case unsaved && !defaultSave || info["aof_last_write_status"] == "err":
+		d.problem(about, diskRemedy, "the last write of a snapshot or the append-only log failed")
+	case unsaved:
+		d.warn(about, diskRemedy, "the last snapshot failed, so a restart would lose recent keys")
 	}
 	if len(faults)+len(warnings) == 0 {
 		d.ok(about, "the settings are valid")

@@ -255,7 +255,7 @@ func TestCheckConfigTellsFaultsOfUsers(t *testing.T) {
 
 func TestARequirepassWithoutEffectIsWarnedOf(t *testing.T) {
 	for rules, warned := range map[string]bool{
-		"user bob on\n": true, "user default on nopass ~* +@all\n": true,
+		"user bob on\n": false, "user default on nopass ~* +@all\n": true,
 		"user default on >pw ~* +@all\n": false, "user default off\n": false,
 	} {
 		file := tempFile(t, "users.acl", rules)
