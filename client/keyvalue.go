@@ -93,15 +93,14 @@ func lifetime(ttl time.Duration) []string {
 
 func millis(d time.Duration) int64 { return max(1, d.Milliseconds()) }
 
-// Del deletes keys and returns how many there were. In a cluster the keys are
-// split by node or slot, and sent concurrently: the whole is not atomic, and
-// after an error some may be deleted.
+// Del deletes keys and returns how many there were. In a Redis Cluster it is atomic
+// only within each slot, and after an error some keys may be deleted.
 func (c *Client) Del(ctx context.Context, keys ...string) (int64, error) {
 	if len(keys) == 0 {
 		return 0, nil
 	}
 	var qs []*request
-	for _, group := range c.bySlot(keys) {
+	for _, group := range c.together(keys) {
 		qs = append(qs, &request{name: "DEL", args: group, keys: len(group)})
 	}
 	n := int64(0)
@@ -113,19 +112,19 @@ func (c *Client) Del(ctx context.Context, keys ...string) (int64, error) {
 	return n, err
 }
 
-// MGet returns what is stored at those of keys that hold strings. In a cluster
-// the keys are split, and each node gets its part in one round trip.
+// MGet returns what is stored at those of keys that hold strings. In a Redis
+// Cluster the keys are split, and each node gets its part in one round trip.
 func (c *Client) MGet(ctx context.Context, keys ...string) (map[string][]byte, error) {
-	return c.mget(ctx, keys, true)
+	return c.mget(ctx, keys, c.together, true)
 }
 
-func (c *Client) mget(ctx context.Context, keys []string, mayLag bool) (map[string][]byte, error) {
+func (c *Client) mget(ctx context.Context, keys []string, divide func([]string) [][]string, mayLag bool) (map[string][]byte, error) {
 	found := make(map[string][]byte, len(keys))
 	if len(keys) == 0 {
 		return found, nil
 	}
 	var qs []*request
-	for _, group := range c.bySlot(keys) {
+	for _, group := range divide(keys) {
 		qs = append(qs, &request{name: "MGET", args: group, keys: len(group), kind: read, mayLag: mayLag})
 	}
 	err := c.each(ctx, qs, func(i int, v Value) error {
@@ -143,7 +142,7 @@ func (c *Client) mget(ctx context.Context, keys []string, mayLag bool) (map[stri
 	return found, nil
 }
 
-// MSet stores values, for ttl, or for good when ttl is 0. In a cluster it is
+// MSet stores values, for ttl, or for good when ttl is 0. In a Redis Cluster it is
 // atomic only within each slot. Before Redis 8.4 and Valkey 9.1 each key is set for
 // itself if there is a ttl. A negative ttl removes the keys, as in Set.
 func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Duration) error {
@@ -163,7 +162,7 @@ func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Du
 			qs = append(qs, &request{name: "SET", args: append([]string{k, string(values[k])}, lifetime(ttl)...), keys: 1})
 		}
 	} else {
-		for _, group := range c.bySlot(keys) {
+		for _, group := range c.together(keys) {
 			q := &request{name: "MSET", keys: len(group)}
 			for _, k := range group {
 				q.args = append(q.args, k, string(values[k]))
@@ -179,12 +178,8 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 	if !c.takesRecent() {
 		return false, nil
 	}
-	groups, err := c.atomicGroups(ctx, keys)
-	if err != nil {
-		return true, err
-	}
 	var qs []*request
-	for _, group := range groups {
+	for _, group := range c.together(keys) {
 		q := &request{name: "MSETEX", args: []string{strconv.Itoa(len(group))}, route: 1, keys: len(group)}
 		for _, k := range group {
 			q.args = append(q.args, k, string(values[k]))
@@ -204,9 +199,9 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 	return true, err
 }
 
-// atomicGroups groups keys for a command that is atomic, such as MSETEX. Across the partitions of a cached
+// leaseGroups groups keys for MLEASE, whose keys need no common instant. Across the partitions of a cached
 // cluster it would be a distributed transaction, and a few of those move all leaders to one node.
-func (c *Client) atomicGroups(ctx context.Context, keys []string) ([][]string, error) {
+func (c *Client) leaseGroups(ctx context.Context, keys []string) ([][]string, error) {
 	groups := groupBy(keys, Slot)
 	if len(groups) == 1 {
 		return groups, nil
@@ -215,6 +210,14 @@ func (c *Client) atomicGroups(ctx context.Context, keys []string) ([][]string, e
 		return [][]string{keys}, err
 	}
 	return groups, nil
+}
+
+// together groups keys for a command that must be atomic. Only a Redis Cluster needs more than one group.
+func (c *Client) together(keys []string) [][]string {
+	if l := c.link.Load(); l != nil && l.router.Load() != nil {
+		return [][]string{keys}
+	}
+	return c.bySlot(keys)
 }
 
 // bySlot groups keys so that each group may stand in one command: by leader for cached, and by slot for Redis Cluster.

@@ -150,7 +150,7 @@ func (s scripted) dropUntagged(ctx context.Context, entries []*entry) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	numbers, err := s.c.mget(ctx, keys, false)
+	numbers, err := s.c.mget(ctx, keys, s.c.bySlot, false)
 	if err != nil {
 		return err
 	}

@@ -38,10 +38,9 @@ type strictness struct {
 	messages bool          // strict-order
 }
 
-// strictKeysFor returns the strict keys of a session. A client of the cluster port divides its commands among the
-// nodes, so they have no order.
+// strictKeysFor returns the strict keys of a session. The rules of Redis Cluster have none.
 func (srv *Service) strictKeysFor(s *session) *layout.Rules {
-	if s.caller.Routed() || !srv.clustered || srv.ks.Layout().MaxCount() == 1 {
+	if s.caller.OnClusterPort() || !srv.clustered || srv.ks.Layout().MaxCount() == 1 {
 		return nil
 	}
 	return srv.strict.Load().keys
@@ -59,7 +58,14 @@ type strictCall struct {
 	exists bool
 }
 
+// ordersStrictKeys reports whether the session's commands on strict keys keep their order. The Go SDK sends unrelated
+// calls through each connection to a cluster port, and divides a program's calls among the nodes, so it gets only atomicity.
+func (s *session) ordersStrictKeys() bool { return s.strictKeys != nil && !s.caller.Routed() }
+
 func (c *strictCall) add(s *session, cmd *command.Command, args [][]byte) {
+	if !s.ordersStrictKeys() {
+		return
+	}
 	if key, ok := route.StrictKey(s.strictKeys, cmd, args); ok {
 		c.key, c.exists = append(c.key[:0], key...), true
 	}

@@ -15,7 +15,7 @@ const minSpreadRounds = 4
 // spreads reports whether a write begins a strict pipeline that is worth a transaction.
 func (s clusterSession) spreads(l *execContext, cmd *command.Command, args [][]byte) bool {
 	shards := s.cluster.shards
-	if l.evictFirst || shards.Layout().Single() || !s.isSpreadStep(cmd, args) {
+	if l.evictFirst || !s.ordersStrictKeys() || shards.Layout().Single() || !s.isSpreadStep(cmd, args) {
 		return false
 	}
 
