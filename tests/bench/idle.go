@@ -16,7 +16,7 @@ func (b *bench) idle() error {
 		return err
 	}
 	servers[0].name = oneNodeName
-	if err := b.addShapes(&servers, []clusterShape{onePartition, defaultLayout}, 0); err != nil {
+	if err := b.addShapes(&servers, []clusterShape{onePartition, sixteenPartitions}, 0); err != nil {
 		return err
 	}
 	if err := b.addPrimaries(&servers, 0); err != nil {

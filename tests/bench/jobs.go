@@ -36,7 +36,7 @@ var (
 func (b *bench) jobs() error {
 	var servers lineup
 	defer servers.close()
-	if err := b.addShapes(&servers, []clusterShape{onePartition, defaultLayout}, libraryDelay); err != nil {
+	if err := b.addShapes(&servers, []clusterShape{onePartition, sixteenPartitions}, libraryDelay); err != nil {
 		return err
 	}
 	if err := servers.addStandalone(each(b.rivals, func(r rival) peer.Spec { return r.spec() })); err != nil {

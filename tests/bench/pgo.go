@@ -163,7 +163,7 @@ func (b *bench) profileOnePartition() ([][]byte, error) {
 
 // profileDefaultLayout covers requests that span partitions.
 func (b *bench) profileDefaultLayout() ([][]byte, error) {
-	return b.profileCluster(defaultLayout, nil, func(p *endpoint) error { return b.trainSaturated(p, oneAddressLoads()) })
+	return b.profileCluster(sixteenPartitions, nil, func(p *endpoint) error { return b.trainSaturated(p, oneAddressLoads()) })
 }
 
 // profileFullCache profiles a cluster with one partition while it evicts values of all sizes.

@@ -28,7 +28,7 @@ Unless a section says otherwise, clients connect to all nodes without TLS, keys 
 | Name | Configuration |
 |---|---|
 ` + "| three nodes | `partitions auto`, which means one partition, and a cluster bus that `cluster-secret` encrypts. There is no WAL. |\n" +
-	`| default layout | Three nodes with the default settings: 16 partitions and an unencrypted bus. |
+	`| 16 partitions | Three nodes with 16 partitions and an unencrypted bus. |
 | six nodes | The settings of *three nodes*, after the split into 16 partitions. |
 | six nodes, colocated | The same, with [colocated prefixes](../operate/colocation.md) for the keys of transactions, scripts and queues. |
 
@@ -104,7 +104,7 @@ var sections = []section{
 		chapters: []string{oneAddressChapter, spreadChapter},
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. " +
 			"A script is slowest when its keys have leaders on different nodes, because it needs round trips between them. " +
-			"The default layout avoids that by [gathering its leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.\n\n" +
+			"Three nodes with 16 partitions avoid that by [gathering their leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.\n\n" +
 			"With only 50 requests in flight, six nodes batch little work. [More hosts](#more-hosts) shows their lower cost under a load that grows with the cluster.",
 	},
 	{

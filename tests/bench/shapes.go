@@ -20,9 +20,9 @@ type clusterShape struct {
 }
 
 var (
-	onePartition  = clusterShape{name: "three nodes", nodes: 3, settings: []string{"--partitions", "auto", "--cluster-secret", secret.New().Text()}}
-	defaultLayout = clusterShape{name: "default layout", nodes: 3}
-	sixNodes      = clusterShape{name: "six nodes", nodes: 6, settings: onePartition.settings, split: true}
+	onePartition      = clusterShape{name: "three nodes", nodes: 3, settings: []string{"--partitions", "auto", "--cluster-secret", secret.New().Text()}}
+	sixteenPartitions = clusterShape{name: "16 partitions", nodes: 3, settings: []string{"--partitions", "16"}}
+	sixNodes          = clusterShape{name: "six nodes", nodes: 6, settings: onePartition.settings, split: true}
 )
 
 const (

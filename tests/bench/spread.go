@@ -10,11 +10,11 @@ type layout struct {
 	entryNodes int
 }
 
-var layouts = []layout{{onePartition, 3}, {defaultLayout, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
+var layouts = []layout{{onePartition, 3}, {sixteenPartitions, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
 
 func (l layout) loads() []commandLoad {
 	single, mget, script := keyspace.getAndSet(1), multiKey(10).with("MGET [ key:$k ]"), twoKeyScript()
-	script.movesLeaders = l.name == defaultLayout.name
+	script.movesLeaders = l.name == sixteenPartitions.name
 	suffix := shapeSeparator + l.name
 	if l.entryNodes == 1 {
 		suffix += ", one address"

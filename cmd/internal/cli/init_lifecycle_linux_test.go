@@ -111,7 +111,7 @@ func (c *lifeCycle) addHosts() {
 	c.run("init prod --hosts " + strings.Join(c.hosts[3:], ","))
 	for _, host := range c.hosts[3:] {
 		c.start(host)
-		c.contains(c.read(host+"/cached.conf"), "\nmaxmemory 10%\nappendonly yes\n")
+		c.contains(c.read(host+"/cached.conf"), "\nmaxmemory 10%\nevict all\nappendonly yes\n")
 	}
 	c.awaitHealthy(6)
 	c.run("split --yes")
