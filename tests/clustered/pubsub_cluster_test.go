@@ -1,7 +1,9 @@
 package clustered
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -62,12 +64,28 @@ func messagesKeepTheirOrder(t *testing.T, nodes *testcluster.Cluster) {
 }
 
 func countsFollowTheLiveNodes(t *testing.T, nodes *testcluster.Cluster) {
+	// A node disconnects the subscribers that may have missed a message of a failed node. They subscribe again, as
+	// client libraries do, until their own node is gone.
+	var subscribers sync.WaitGroup
+	t.Cleanup(subscribers.Wait)
 	subscribe := func(n *testcluster.Node) {
-		s := n.Client(t)
-		harness.Must(t, s, "SUBSCRIBE", "peers")
-		harness.Must(t, s, "SSUBSCRIBE", "peers")
-		harness.Must(t, s, "PSUBSCRIBE", "peer*")
-		harness.Must(t, s, "PSUBSCRIBE", n.ID+"*")
+		subscribers.Go(func() {
+			for t.Context().Err() == nil {
+				s, err := n.Dial()
+				if err != nil {
+					return
+				}
+				stop := context.AfterFunc(t.Context(), func() { s.Close() })
+				s.Queue("SUBSCRIBE", "peers")
+				s.Queue("SSUBSCRIBE", "peers")
+				s.Queue("PSUBSCRIBE", "peer*", n.ID+"*")
+				for err = s.Flush(); err == nil; {
+					_, err = s.Read()
+				}
+				stop()
+				s.Close()
+			}
+		})
 	}
 	await := func(want any, args ...string) {
 		t.Helper()

@@ -40,8 +40,14 @@ func TestShardedClusterAnswersAsOneServer(t *testing.T) {
 		// The same checks must fail once the user has given up strictness.
 		g.dial(0).await(`CONFIG SET strict-keys ""`, "OK")
 		time.Sleep(time.Second)
-		if len(tornReads(g, orderedWrites["pipeline"])) == 0 || partialFlushes(g) == 0 {
-			t.Error("the checks notice nothing without strict keys")
+		// A read has to fall between the parts of a write, which a single round does not guarantee.
+		torn, partial := 0, 0
+		for round := 0; round < 20 && (torn == 0 || partial == 0); round++ {
+			torn += len(tornReads(g, orderedWrites["pipeline"]))
+			partial += partialFlushes(g)
+		}
+		if torn == 0 || partial == 0 {
+			t.Errorf("without strict keys, the checks noticed %d torn reads and %d partial flushes", torn, partial)
 		}
 	})
 }
