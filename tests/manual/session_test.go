@@ -138,6 +138,12 @@ func (s *session) run(line string, want []string) {
 		s.kill(w[1:])
 		return
 	}
+	if len(w) == 2 && w[0] == "rm" && filepath.IsLocal(w[1]) { // later steps may depend on the file's absence
+		if err := os.Remove(filepath.Join(s.dir, w[1])); err != nil {
+			s.t.Fatalf("%s: %v", line, err)
+		}
+		return
+	}
 	c, err := s.command(w)
 	switch {
 	case errors.Is(err, errChecked):
