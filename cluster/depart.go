@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/internal/quorum"
+	"github.com/cachedserver/cached/cluster/internal/replicas"
 	"github.com/cachedserver/cached/cluster/internal/wire"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // A node that leaves must know that the others are a majority without it, not as
@@ -33,6 +36,8 @@ const (
 	stopWindow = 10 * time.Second
 	// fullStopPatience is how long a node waits for unreachable members while others are stopping too.
 	fullStopPatience = 2 * time.Second
+	// endPatience is how long a node that exits waits for the members to acknowledge announceEnd.
+	endPatience = 200 * time.Millisecond
 )
 
 // departure is what a node on its way out has come to.
@@ -47,6 +52,7 @@ type departure struct {
 	round   uint64
 	others  map[NodeID]bool      // that leave or have left, and were not heard to stay since
 	askedAt map[NodeID]time.Time // when each member last asked to leave
+	ended   map[NodeID]uint64    // the lineages that members have given up; see announceEnd
 }
 
 // The stages of a departure, as they are told.
@@ -92,6 +98,22 @@ func (d *departure) noteRequest(by NodeID) {
 		d.askedAt = map[NodeID]time.Time{}
 	}
 	d.askedAt[by] = time.Now()
+}
+
+// noteEnd records that the replicas of a member's lineage will never run again.
+func (d *departure) noteEnd(node NodeID, lineage uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ended == nil {
+		d.ended = map[NodeID]uint64{}
+	}
+	d.ended[node] = lineage
+}
+
+func (d *departure) endedLineages() map[NodeID]uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.ended)
 }
 
 // leftSince returns the nodes that asked to leave after t.
@@ -191,8 +213,13 @@ func (n *Node) hearStopped() {
 var errAllLeave = errors.New("cannot transfer leadership, because all members are shutting down")
 
 // serveLeave answers a node that wants to leave: whether this one stays, and since when
-// its data is there.
+// its data is there. A request with a body comes from announceEnd.
 func (n *Node) serveLeave(r bus.Request) {
+	if len(r.Body) == 8 {
+		n.departure.noteEnd(r.From, binary.LittleEndian.Uint64(r.Body))
+		r.Reply(nil)
+		return
+	}
 	if n.Meta().Nodes[r.From] != nil {
 		n.departure.noteRequest(r.From)
 	}
@@ -218,6 +245,23 @@ func (n *Node) leave(ctx context.Context) string {
 // Redundant reports whether Drain has found that no other member is stopping, and that the others
 // keep all of this node's data with a majority. Each of them that stops later knows that this node has gone.
 func (n *Node) Redundant() bool { return n.departure.redundant.Load() }
+
+// announceEnd tells the members that this node has skipped its save, after it has closed its replicas.
+// A member that saves later can then prove that no majority ran on without it.
+func (n *Node) announceEnd() {
+	if !n.Redundant() || n.Feature() < meta.FeatureRelease12 || n.replicas.WAL() != nil || replicas.HasSavedReplicas(n.me.Dir()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), endPatience)
+	defer cancel()
+	var told sync.WaitGroup
+	for _, peer := range n.metadata.Peers() {
+		told.Go(func() {
+			n.proc.Bus().Call(ctx, peer, wire.KindLeave, binary.LittleEndian.AppendUint64(nil, n.proc.Lineage())) //nolint:errcheck // that member then lacks the proof
+		})
+	}
+	told.Wait()
+}
 
 // quorumAtRisk describes a group that has no quorum without this node, or returns "".
 func (n *Node) quorumAtRisk(there map[NodeID]uint64) string {

@@ -198,6 +198,7 @@ func (n *Node) close(save func() error) error {
 	n.peers.ClosePool()
 	err := save()
 	n.replicas.CloseReplicas()
+	n.announceEnd()
 	n.peers.Book().Save() // a node that ends soon after it has joined must find its peers, too
 	err = errors.Join(err, n.metadata.Close(), n.replicas.CloseWAL())
 	n.watch.NoteWritten()
@@ -210,6 +211,8 @@ var ErrNotSaved = replicas.ErrNotSaved
 // SaveAndClose closes the node and saves its in-memory replicas for the next start.
 // If retry is set, it repeats a failed write until the write succeeds.
 func (n *Node) SaveAndClose(retry bool) error {
-	n.closing.Do(func() { n.closeErr = n.close(func() error { return n.replicas.SaveReplicas(retry) }) })
+	n.closing.Do(func() {
+		n.closeErr = n.close(func() error { return n.replicas.SaveReplicas(retry, n.departure.endedLineages()) })
+	})
 	return n.closeErr
 }

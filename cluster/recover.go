@@ -87,7 +87,7 @@ func (n *Node) leaderless(ctx context.Context) bool {
 	return false
 }
 
-// A partition waits for an operator if its only surviving replicas were saved at a shutdown.
+// A partition waits for an operator if its only surviving replicas were saved at a shutdown, at the user's request.
 // Using them could bring back old values, and starting empty would destroy the last copy.
 
 // rejoinPoll is how often RecoverSaved checks whether the restarted nodes have rejoined.

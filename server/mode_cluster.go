@@ -208,7 +208,7 @@ func (m *clusterMode) closeNode() error {
 }
 
 // savesReplicas reports whether the node may save its replicas at shutdown. The default waits until all
-// members have it, because a save on a minority of the nodes needs an operator's decision.
+// members have it, because older ones make a save on a minority of the nodes wait for an operator.
 func (srv *Server) savesReplicas() bool {
 	node := srv.Node()
 	return srv.config.SavesReplicas() && (srv.config.Given("save") || node == nil || node.Feature() >= meta.FeatureRelease12)

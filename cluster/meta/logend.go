@@ -11,6 +11,10 @@ type LogEnd struct {
 
 	// Resumed is set if the replica was loaded from a save and has not caught up since (FeatureRelease6).
 	Resumed bool `json:"resumed,omitempty"`
+	// Optional is set if the replica is Resumed and the user has not asked for saves (FeatureRelease12).
+	Optional bool `json:"optional,omitempty"`
+	// Outlived lists the generations that had ended for good when an Optional replica stopped.
+	Outlived []uint64 `json:"outlived,omitempty"`
 }
 
 // VotesFor says whether w may vote for x, by Raft's rule.

@@ -74,6 +74,7 @@ type Options struct {
 	ResetOnLoss  bool          // a partition without a majority restarts empty after DeadAfter
 	DrainTimeout time.Duration // 30 s: how long Drain waits without progress, if its context has no deadline
 	KeepQuorum   bool          // DrainTimeout does not expire while a quorum depends on this node
+	OptionalSave bool          // the user has not asked for saves, so no partition waits for a decision about this node's
 	Strict       bool          // reads never trust clocks: LeaseHolds is always false
 	FillRate     int64         // bytes a second to fill copies on other nodes with, all together; 0: no limit
 	LogBytes     int64         // 64 MiB: bound of the log in memory, all partitions of this node together

@@ -51,6 +51,7 @@ type Host struct {
 	oldWALs          oldWALs    // WALs that were moved aside and may be needed
 
 	// These track the replicas that the previous run saved (save.go).
+	outlived      map[int][]uint64       // from the manifest that this start accepted; constant after Start
 	saved         *savedManifest         // nil if there is nothing left to load; owned by the reconcile loop after Start
 	loadFault     atomic.Pointer[string] // why the saved replicas cannot be loaded
 	saveProgress  atomic.Int64

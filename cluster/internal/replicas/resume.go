@@ -44,6 +44,7 @@ func (h *Host) findSaved() error {
 		}
 	}
 	h.saved, h.logWrittenAt, me.Lineage = m, m.SavedAt, 0 // no WAL has newer data
+	h.outlived = m.Outlived
 	return h.writeManifest(m)
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -216,4 +217,80 @@ func TestRecoverSavedWorksAsSoonAsStatusAdvisesIt(t *testing.T) {
 		nodetest.Eventually(t, time.Minute, "all replicas are back", nodetest.Formed(3, all...))
 		nodetest.WantCounter(t, all, 1)
 	})
+}
+
+// stopByDefault stops a node as SIGTERM does with the default settings.
+func stopByDefault(t *testing.T, n *nodetest.Peer) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	n.Drain(ctx) //nolint:errcheck // it times out if a quorum depends on the node
+	if n.Redundant() {
+		nodetest.StopWithoutSaving(n)
+	} else {
+		nodetest.SaveAndStop(t, n)
+	}
+}
+
+func TestOptionalSaveOnAMinorityNeedsNoOperator(t *testing.T) {
+	for name, x := range map[string]struct {
+		stop func(t *testing.T, all []*nodetest.Peer)
+		want int // 0 if the saved copy must be discarded
+	}{
+		"stop, crash, stop": {want: 2, stop: func(t *testing.T, all []*nodetest.Peer) {
+			stopByDefault(t, all[0])
+			nodetest.Increment(t, all[1:])
+			nodetest.StopWithoutSaving(all[1])
+			stopByDefault(t, all[2])
+		}},
+		"two crash, one stops": {stop: func(t *testing.T, all []*nodetest.Peer) {
+			nodetest.StopWithoutSaving(all[:2]...)
+			stopByDefault(t, all[2])
+		}},
+		"two crash after a full stop": {stop: func(t *testing.T, all []*nodetest.Peer) {
+			nodetest.SaveAndStop(t, all...)
+			nodetest.RestartAll(t, all[:2])
+			nodetest.Increment(t, all[:2])
+			nodetest.StopWithoutSaving(all[:2]...)
+		}},
+		"writes after the save": {stop: func(t *testing.T, all []*nodetest.Peer) {
+			nodetest.SaveAndStop(t, all[2])
+			nodetest.Increment(t, all[:2])
+			nodetest.StopWithoutSaving(all[:2]...)
+		}},
+		"writes after the save, by a node that had stopped and resumed": {stop: func(t *testing.T, all []*nodetest.Peer) {
+			if err := all[0].Drain(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			nodetest.SaveAndStop(t, all[0], all[2])
+			nodetest.RestartAll(t, all[:1])
+			nodetest.Increment(t, all[:2])
+			nodetest.StopWithoutSaving(all[:2]...)
+		}},
+		"outdated copy is saved again": {stop: func(t *testing.T, all []*nodetest.Peer) {
+			nodetest.SaveAndStop(t, all[2])
+			nodetest.Increment(t, all[:2])
+			nodetest.StopWithoutSaving(all[:2]...)
+			nodetest.RestartAll(t, all[1:])
+			nodetest.Eventually(t, time.Minute, "the saved replica is open", hasReplica(all[2]))
+			time.Sleep(5 * time.Second) // it learns that b's replicas are dead
+			nodetest.SaveAndStop(t, all[2])
+			nodetest.StopWithoutSaving(all[1])
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Virtual(t, func(t *testing.T) {
+				all := nodetest.SavingTrio(t, cluster.Options{OptionalSave: true})
+				time.Sleep(time.Second) // every follower receives the write
+				x.stop(t, all)
+				nodetest.RestartAll(t, all)
+				nodetest.Eventually(t, time.Minute, "all replicas are back", nodetest.Formed(3, all...))
+				nodetest.WantCounter(t, all, x.want)
+				lost := all[0].Meta().Lost
+				if len(lost) != nodetest.SavedPartitions || strings.Contains(lost[0].Why, "discarded") != (x.want == 0) {
+					t.Errorf("the recovery was recorded as %+v", lost)
+				}
+			})
+		})
+	}
 }

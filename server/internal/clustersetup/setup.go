@@ -163,6 +163,7 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)
 	o.UsableMemory = func() int64 { return UsableMemory(cfg) }
 	o.DeadAfter = time.Duration(cfg.Int("dead-after")) * time.Second
+	o.OptionalSave = !cfg.SnapshotsRequested()
 	o.KeepQuorum = cfg.Bool("drain-keep-quorum")
 	o.ResetOnLoss = cfg.String("partition-loss-policy") == "reset"
 	if s.test != nil {
