@@ -8,8 +8,9 @@ import (
 
 // WriteSlots answers CLUSTER SLOTS. Like Redis, it omits replicas that have failed.
 func (v *View) WriteSlots(out *protocol.Writer) {
-	out.Array(len(v.Ranges))
-	for _, r := range v.Ranges {
+	ranges := v.withFallbacks()
+	out.Array(len(ranges))
+	for _, r := range ranges {
 		replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(i int) bool { return !v.Nodes[i].Up })
 		out.Array(3 + len(replicas))
 		out.Int(int64(r.First))

@@ -4,7 +4,7 @@
 // A member leads some partitions and follows others, which no Redis node can do. Each member therefore
 // appears as two nodes with fixed roles. Its cluster port is a master, even while it owns no slots. Its
 // replica port is a replica of one master (replicas.go). CLUSTER SLOTS, SHARDS and NODES are all written
-// from one View, so they agree.
+// from one View, so they agree, except on two fallback slots (fallback.go).
 package slots
 
 import (
@@ -27,6 +27,8 @@ type View struct {
 	Slots    int     // 0 until the cluster has partitions
 	Led      int     // slots whose leader responds
 	Failed   int     // slots that have had no leader for so long that commands are refused
+
+	fallbacks bool // Viewer.Fallbacks
 }
 
 // Node is a master or a replica.
@@ -59,6 +61,8 @@ type Viewer struct {
 	Encrypted bool // the client uses TLS
 	// Health adds each node's health to CLUSTER SLOTS. It also tells the Go SDK that every node accepts its any-key connections.
 	Health bool
+	// Fallbacks makes CLUSTER SLOTS list several masters even if one member leads every partition (fallback.go).
+	Fallbacks bool
 }
 
 // ID returns the ID of a member's master.
@@ -86,7 +90,7 @@ func (v Viewer) Port(n *cluster.NodeInfo) int {
 // Of returns the view of a topology. up reports whether a member responds.
 func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *View {
 	index := indexOf(t)
-	v := &View{Members: len(t.Nodes), Me: index.find(t.Self)}
+	v := &View{Members: len(t.Nodes), Me: index.find(t.Self), fallbacks: viewer.Fallbacks}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: viewer.Port(n), BusPort: n.BusPort, Up: up(n), Master: -1})

@@ -47,13 +47,19 @@ type slotRange struct {
 	nodes    []string
 }
 
-// slotsOf is what a node says of who has which slots.
-func slotsOf(addr string) (ranges []slotRange, err error) {
+// slotsOf is what a node says of who has which slots. It names a library, so that every master is a leader.
+func slotsOf(addr string) ([]slotRange, error) { return slotsFor("test", addr) }
+
+// slotsFor returns the slot map that a node shows to a client library, which may have no name.
+func slotsFor(library, addr string) (ranges []slotRange, err error) {
 	c, err := peer.Dial(addr)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
+	if _, err := c.Do("CLIENT", "SETINFO", "LIB-NAME", library); err != nil {
+		return nil, err
+	}
 	reply, err := c.Do("CLUSTER", "SLOTS")
 	if err != nil {
 		return nil, err

@@ -91,6 +91,8 @@ func (s clusterSession) redirect(slot int, need command.Flags) error {
 		return nil
 	case leader == "" && srv.outages.Leaderless(p, clustersetup.CallTimeout(srv.config)):
 		return errClusterDown
+	case s.forwardsFallback(slot, leader):
+		return nil
 	case leader != "" && srv.outages.Linked(leader):
 	case s.redirecting == redirectNow:
 		leader = node.ID()
