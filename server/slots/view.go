@@ -4,7 +4,7 @@
 // A member leads some partitions and follows others, which no Redis node can do. Each member therefore
 // appears as two nodes with fixed roles. Its cluster port is a master, even while it owns no slots. Its
 // replica port is a replica of one master (replicas.go). CLUSTER SLOTS, SHARDS and NODES are all written
-// from one View, so they agree, except on two fallback slots (fallback.go).
+// from one View, so they agree, except on fallback slots (fallback.go).
 package slots
 
 import (
@@ -28,7 +28,7 @@ type View struct {
 	Led      int     // slots whose leader responds
 	Failed   int     // slots that have had no leader for so long that commands are refused
 
-	fallbacks bool // Viewer.Fallbacks
+	fallbacks Fallbacks // Viewer.Fallbacks
 }
 
 // Node is a master or a replica.
@@ -62,7 +62,7 @@ type Viewer struct {
 	// Health adds each node's health to CLUSTER SLOTS. It also tells the Go SDK that every node accepts its any-key connections.
 	Health bool
 	// Fallbacks makes CLUSTER SLOTS list several masters even if one member leads every partition (fallback.go).
-	Fallbacks bool
+	Fallbacks Fallbacks
 }
 
 // ID returns the ID of a member's master.

@@ -156,12 +156,14 @@ func TestWhichReplicasAreListed(t *testing.T) {
 		{"one copy", topologyOf(2, "A", "B"), "", Viewer{}, "map[0-8191:[8000] 8192-16383:[8001]]"},
 		{"a holder stands in for a failed leader", topologyOf(3, "bC", "Ab"), "c", Viewer{}, "map[0-8191:[8001] 8192-16383:[8000 9000]]"},
 		{"this member stands in if no holder responds", topologyOf(3, "bc"), "bc", Viewer{}, "map[0-16383:[8000 9000]]"},
-		{"two members are fallbacks for the only master", topologyOf(4, "aBc"), "", Viewer{Fallbacks: true},
+		{"two members are fallbacks for the only master", topologyOf(4, "aBc"), "", Viewer{Fallbacks: 1},
 			"map[0-16380:[8001 9000 9001 9002] 16381-16381:[8000] 16382-16382:[8002] 16383-16383:[8001 9000 9001 9002]]"},
-		{"gathered leaders have a fallback that responds", topologyOf(3, "Abc", "Abc"), "b", Viewer{Fallbacks: true},
+		{"gathered leaders have a fallback that responds", topologyOf(3, "Abc", "Abc"), "b", Viewer{Fallbacks: 1},
 			"map[0-16380:[8000 9000 9002] 16381-16381:[8002] 16382-16383:[8000 9000 9002]]"},
-		{"a single member has no fallback", topologyOf(1, "A"), "", Viewer{Fallbacks: true}, "map[0-16383:[8000]]"},
-		{"two masters need no fallback", topologyOf(3, "A", "B"), "", Viewer{Fallbacks: true}, "map[0-8191:[8000] 8192-16383:[8001]]"},
+		{"wide fallbacks", topologyOf(3, "Abc"), "", Viewer{Fallbacks: 512},
+			"map[0-15358:[8000 9000 9001 9002] 15359-15870:[8001] 15871-16382:[8002] 16383-16383:[8000 9000 9001 9002]]"},
+		{"a single member has no fallback", topologyOf(1, "A"), "", Viewer{Fallbacks: 1}, "map[0-16383:[8000]]"},
+		{"two masters need no fallback", topologyOf(3, "A", "B"), "", Viewer{Fallbacks: 1}, "map[0-8191:[8000] 8192-16383:[8001]]"},
 		{"the SDK sees every copy", topologyOf(3, "Abc", "aBc"), "", Viewer{AllCopies: true}, "map[0-8191:[8000 8001 8002] 8192-16383:[8001 8000 8002]]"},
 	} {
 		if got := fmt.Sprint(fromSlots(t, Of(c.topology, allBut(c.down), c.viewer))); got != c.want {

@@ -86,6 +86,31 @@ func TestFallbackMastersServeTheirSlots(t *testing.T) {
 	}
 }
 
+// node-redis 4 and 5 reload their slot map only after a MOVED, which must come from a surviving master.
+func TestFallbackMastersRedirectNodeRedisOnceAfterAFailover(t *testing.T) {
+	t.Parallel()
+	suite.Long(t)
+	c, leader := startDefaultCluster(t)
+	get, survivors := "GET "+keyInSlot(16000), []*harness.Wire{}
+	for _, n := range c.Running() {
+		if n != leader {
+			w := harness.DialWire(t, n.ClusterAddr())
+			harness.Expect(t, w, "CLIENT SETINFO LIB-NAME node-redis", "OK", get, "(nil)")
+			survivors = append(survivors, w)
+		}
+	}
+	leader.Kill()
+	awaitSlots(t, c, "a new leader", time.Minute, func([]slotRange) bool { return mastersLive(c) })
+	for _, w := range survivors {
+		for end := time.Now().Add(time.Minute); !strings.HasPrefix(w.Do(t, get), "(error) MOVED"); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the client was not redirected")
+			}
+		}
+		w.AwaitReply(t, get, "(nil)")
+	}
+}
+
 // phpredisWriter writes once, waits for a line of input, and must then make 100 writes to new keys within a minute.
 const phpredisWriter = `
 $c = new RedisCluster(null, [$argv[1]]);
