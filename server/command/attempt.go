@@ -41,7 +41,7 @@ type Claim interface {
 	ExpectReply() (allowance int64)
 	// RequestReplyTurn calls wake when the client has a turn, or has disconnected. wake must not block.
 	RequestReplyTurn(bytes int64, wake func(granted bool))
-	// Dismissed reports whether the server has closed the connection before the client did.
+	// Dismissed reports whether the client was disconnected or has timed out.
 	Dismissed() bool
 }
 

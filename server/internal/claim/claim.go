@@ -46,7 +46,7 @@ type Cluster interface {
 type Session interface {
 	// Blocking reports whether the client waits in a blocking command. Any goroutine may call it.
 	Blocking() bool
-	// Dismissed reports whether the server has closed the connection before the client did. Any goroutine may call it.
+	// Dismissed reports whether the client was disconnected or has timed out. Any goroutine may call it.
 	Dismissed() bool
 	// LeaveThrottle stops counting the request as work in flight. It is called on the connection's thread.
 	LeaveThrottle()

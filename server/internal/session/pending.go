@@ -76,7 +76,9 @@ func (p *pending) blocks() bool {
 // abandon is called when the session closes.
 func (p *pending) abandon() {
 	s := p.session
-	s.switchTo(dismissed, s.conn.Killed() && !s.wait.hungUp)
+	if s.conn.Killed() && !s.wait.hungUp {
+		s.set(dismissed)
+	}
 
 	p.work.abandon()
 	if p.blocking != nil {

@@ -74,7 +74,7 @@ const (
 
 	failedCutOff   // a command has failed while the node was cut off
 	awaitedJoining // see awaitJoining
-	dismissed      // the server has closed the connection before the client did
+	dismissed      // the server has closed the connection before the client did, or the client has timed out
 )
 
 func (s *session) is(bits uint32) bool { return s.state.Load()&bits != 0 }

@@ -115,9 +115,25 @@ func (s *session) interrupt(action waitAction) (keep bool) {
 		return false
 	case dropIfBlocking:
 		return !s.wait.blocking
+	case dropIfTimedOut:
+		return !s.dropTimedOut()
 	case yieldPlace:
 		return s.deferTurn()
 	}
+	return true
+}
+
+// clientPatience is longer than a failover, and shorter than the default timeouts of most client libraries.
+const clientPatience = 1500 * time.Millisecond
+
+// dropTimedOut dismisses a client that has hung up after a long wait for the cluster, and reports whether it did.
+// Such a client repeats its write on a new connection, and may then send newer ones. If the first attempt kept
+// waiting for a leader, it would apply twice or overwrite them.
+func (s *session) dropTimedOut() bool {
+	if s.srv.cluster == nil || time.Duration(stats.Nanotime()-s.wait.since) < clientPatience {
+		return false
+	}
+	s.set(dismissed)
 	return true
 }
 

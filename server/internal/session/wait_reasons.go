@@ -43,6 +43,7 @@ const (
 	timeOutNow                       // the wait ends as if it had timed out
 	dropRequest                      // the connection closes, and the request does not run
 	dropIfBlocking                   // dropRequest for a command that could pop an element for a client that has left
+	dropIfTimedOut                   // dropRequest for a client that has given up on a slow cluster; see dropTimedOut
 	yieldPlace                       // connected clients may overtake the request
 )
 
@@ -69,8 +70,8 @@ var waitRules = [waitReasons]waitRule{
 	forBuffers:     {name: "buffers"},
 	forReply:       {name: "reply", keepsReplyTurn: true},
 	forMemory:      {name: "memory", keepsReplyTurn: true},
-	forReplication: {name: "replication"},
-	forWorker:      {name: "worker"},
+	forReplication: {name: "replication", hangUp: dropIfTimedOut},
+	forWorker:      {name: "worker", hangUp: dropIfTimedOut},
 	forPeers:       {name: "peers"},
 	forReplicas:    {name: "wait", hangUp: dropRequest},
 	forBlocked:     {name: "blocked", hangUp: cancelCall, shutdown: cancelCall, showsBlocked: true},

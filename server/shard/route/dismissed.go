@@ -6,10 +6,10 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A client whose connection the server has closed repeats its write on another connection, and continues with newer
+// A client that was disconnected or has timed out repeats its write on another connection, and continues with newer
 // writes. A later attempt of the first write would overwrite them.
 
-// isDismissed reports whether a write must not be sent because the server has disconnected its client. Blocking
+// isDismissed reports whether a write must not be sent because its client has given up on it. Blocking
 // calls are cancelled instead.
 func (b *batch) isDismissed() bool {
 	var client command.Claim
