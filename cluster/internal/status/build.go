@@ -134,7 +134,7 @@ func (g *View) partitions() {
 			g.out.Led++
 			g.addData(&st)
 		} else {
-			st.Copy = g.copyOf(p, part.Epoch)
+			st.Copy, st.Unread = g.copyOf(p, part.Epoch), g.unreadCopies(p)
 			st.OnlySaved = g.state.SavedCopy(part, LogEnds(g.accounts, p, part.Epoch)) != nil
 		}
 		whole := led && len(part.Replicas) >= g.state.Replicas
@@ -181,6 +181,7 @@ func slotsOf(p int, l layout.Layout) [2]int { return [2]int{l.FirstSlot(p), l.La
 
 func (g *View) replica(r *meta.Replica, st *PartitionStatus, others []PeerAccount) ReplicaStatus {
 	out := ReplicaStatus{Node: r.Node, Role: r.Role.String(), Dead: g.state.Dead(r)}
+	out.Fenced = r == g.state.Partitions[st.ID].FencedReplica()
 	if st.Leader == r.Node && !out.Dead {
 		out.Leads, out.Known, out.CaughtUp = true, true, true
 		return out

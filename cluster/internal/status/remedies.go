@@ -78,6 +78,9 @@ func (g *View) creationRemedy() string {
 
 // electionRemedy is for leaderless partitions whose surviving replicas are all reachable.
 func (g *View) electionRemedy(leaderless []int) string {
+	if remedy := g.awaitedCopyRemedy(); remedy != "" {
+		return remedy
+	}
 	for _, n := range g.out.Nodes {
 		for _, p := range g.accounts[n.ID].Unreadable {
 			if slices.Contains(leaderless, p) && g.out.Partitions[p].Copy == nil {
@@ -85,9 +88,6 @@ func (g *View) electionRemedy(leaderless []int) string {
 					"To continue with empty partitions instead, delete its %s* directories and restart it", n.ID, datadir.WALDir+datadir.AsideSuffix)
 			}
 		}
-	}
-	if remedy := g.awaitedCopyRemedy(); remedy != "" {
-		return remedy
 	}
 	if len(g.activeNodes()) == 0 {
 		return g.addNodesRemedy(1)

@@ -128,6 +128,10 @@ type PartitionStatus struct {
 	Copy      *CopyStatus     `json:"copy,omitempty"`       // the most complete one that is left, while there is no leader
 	OnlySaved bool            `json:"only_saved,omitempty"` // it waits for Node.RecoverSaved
 
+	// Unread lists the members whose disk may hold an earlier replica of a partition without a leader, but which are
+	// unreachable or cannot read it.
+	Unread []meta.NodeID `json:"unread_copies,omitempty"`
+
 	// PreferredLeader is set if the traffic determines the leader, instead of the leader balancer.
 	PreferredLeader meta.NodeID `json:"preferred_leader,omitempty"`
 }
@@ -141,7 +145,8 @@ type ReplicaStatus struct {
 	Known    bool        `json:"known"` // its leader told
 	Lag      uint64      `json:"lag"`   // entries behind the leader
 	CaughtUp bool        `json:"caught_up"`
-	Dead     bool        `json:"dead,omitempty"` // proven
+	Dead     bool        `json:"dead,omitempty"`   // proven
+	Fenced   bool        `json:"fenced,omitempty"` // the partition may have continued without it
 	Filled   int64       `json:"filled,omitempty"`
 	Waits    bool        `json:"waits,omitempty"` // to be filled, after others
 }

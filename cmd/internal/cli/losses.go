@@ -63,23 +63,40 @@ func remaining(s *cluster.Status, p *cluster.PartitionStatus, lost []string) (vo
 	return votes, there, silent
 }
 
-// keeps says that a partition loses nothing: a majority of its copies stays, or the one of
-// two that has everything.
-func keeps(votes, left int) bool { return votes == 0 || left >= votes/2+1 || votes == 2 && left == 1 }
+// keeps reports whether a partition loses nothing with the lost nodes. That requires a majority of its replicas,
+// or one of two that every write has reached.
+func keeps(s *cluster.Status, p *cluster.PartitionStatus, lost []string) bool {
+	votes, there, silent := remaining(s, p, lost)
+	left := slices.Concat(there, silent)
+	return votes == 0 || len(left) > votes/2 || votes == 2 && slices.ContainsFunc(p.Replicas, func(r cluster.ReplicaStatus) bool {
+		return slices.Contains(left, r.Node) && !r.Fenced && (r.Leads || r.Role == "voter" || r.Role == "leaving")
+	})
+}
+
+// mayHaveCopy returns the remaining members whose disk may hold a copy of a partition that they have not reported.
+func mayHaveCopy(s *cluster.Status, p *cluster.PartitionStatus, lost []string) []string {
+	nodes := slices.Clone(p.Unread)
+	for _, r := range p.Replicas { // also learners, because a voter of two becomes one when its node stops
+		if !r.Dead && !slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == r.Node && n.Answers }) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return slices.DeleteFunc(nodes, func(id string) bool { return slices.Contains(lost, id) })
+}
 
 // unheard says that a copy is there of which its node has not told yet.
 func unheard(s *cluster.Status, p *cluster.PartitionStatus, lost []string) bool {
-	votes, there, silent := remaining(s, p, lost)
-	return p.Copy == nil && len(there) > 0 && !keeps(votes, len(there)+len(silent))
+	_, there, _ := remaining(s, p, lost)
+	return p.Copy == nil && len(there) > 0 && !keeps(s, p, lost)
 }
 
 func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) *losses {
 	l := &losses{Count: s.Count, Waits: map[string]bool{}}
 	for i := range list {
 		p := &list[i]
-		votes, there, silent := remaining(s, p, lost)
-		switch {
-		case keeps(votes, len(there)+len(silent)):
+		_, there, _ := remaining(s, p, lost)
+		switch unread := mayHaveCopy(s, p, lost); {
+		case keeps(s, p, lost):
 		case p.Copy != nil && !slices.Contains(lost, p.Copy.Node):
 			l.From = append(l.From, p.ID)
 			l.Keys += max(p.Copy.Keys, 0)
@@ -87,8 +104,8 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 			l.Age = max(l.Age, p.Copy.Age)
 		case len(there) > 0:
 			l.From = append(l.From, p.ID)
-		case len(silent) > 0:
-			for _, id := range silent {
+		case len(unread) > 0:
+			for _, id := range unread {
 				l.Waits[id] = true
 			}
 		default:
