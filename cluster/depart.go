@@ -237,7 +237,7 @@ func (n *Node) leave(ctx context.Context) string {
 	if !n.departure.decide(round) {
 		return "another node is about to shut down"
 	}
-	peers := n.metadata.Peers()
+	peers := slices.DeleteFunc(slices.Clone(n.metadata.Peers()), n.Meta().IsReplaced)
 	n.departure.redundant.Store(len(n.departure.notLeaving(peers)) == len(peers) && quorum.Redundant(n.Meta(), n.me.Node, there))
 	return ""
 }

@@ -135,34 +135,41 @@ func TestRestartAndFullStopMoveNothing(t *testing.T) {
 	})
 }
 
-func TestDepartedNodeDoesNotBlockARollingUpgrade(t *testing.T) {
+func TestStoppedNodeIsReplacedAndDoesNotBlockARollingUpgrade(t *testing.T) {
 	suite.Long(t)
-	nodetest.Virtual(t, func(t *testing.T) {
-		all := filledCluster(t, 4, cluster.Options{DeadAfter: 10 * time.Second})
-		terminate(t, 0, all[3])
-		all = all[:3]
-		awaitMembers(t, all)
-		for i, n := range all {
-			terminate(t, 0, n)
-			n.Opts.Protocol = local.ProtocolVersion + 1
-			all[i] = nodetest.Start(t, n.Opts)
-			awaitMembers(t, all)
-		}
-		nodetest.CheckKept(t, all, 1)
-		if got := all[0].Meta().Feature; got != local.ProtocolVersion+1 {
-			t.Errorf("the feature level is %d, want %d", got, local.ProtocolVersion+1)
-		}
-	})
-}
-
-func TestStoppedNodeIsRemovedAfterDeadAfter(t *testing.T) {
-	suite.Long(t)
-	nodetest.Virtual(t, func(t *testing.T) {
-		all := filledCluster(t, 4, cluster.Options{DeadAfter: 10 * time.Second})
-		terminate(t, 0, all[3])
-		awaitMembers(t, all[:3])
-		nodetest.CheckKept(t, all[:3], 1)
-	})
+	for _, durable := range []bool{false, true} {
+		t.Run(fmt.Sprint("durable=", durable), func(t *testing.T) {
+			nodetest.Virtual(t, func(t *testing.T) {
+				all := filledCluster(t, 4, cluster.Options{DeadAfter: 10 * time.Second, Durable: durable, KeepQuorum: true})
+				stopped := all[3].ID()
+				terminate(t, 0, all[3])
+				all = all[:3]
+				for i, n := range all { // the first one waits for dead-after
+					terminate(t, 0, n)
+					if i > 0 && !n.Redundant() {
+						t.Errorf("%s has to save its keys, although the other nodes have them", n.ID())
+					}
+					n.Opts.Protocol = local.ProtocolVersion + 1
+					all[i] = nodetest.Start(t, n.Opts)
+					nodetest.Eventually(t, time.Minute, "the node is ready", func() string {
+						_, why := all[i].Ready()
+						return why
+					})
+				}
+				nodetest.CheckKept(t, all, 1)
+				if s := all[0].Meta(); !s.IsReplaced(stopped) {
+					t.Fatalf("the stopped node is %+v, want a member without replicas", s.Nodes[stopped])
+				}
+				if err := all[0].Metadata.CommitMeta(t.Context(), meta.Command{Kind: meta.Remove, ID: stopped}); err != nil {
+					t.Fatal(err)
+				}
+				awaitMembers(t, all)
+				if got := all[0].Meta().Feature; got != local.ProtocolVersion+1 {
+					t.Errorf("the feature level is %d, want %d", got, local.ProtocolVersion+1)
+				}
+			})
+		})
+	}
 }
 
 func TestPreparedSequentialStopMovesNothing(t *testing.T) {

@@ -68,8 +68,8 @@ const (
 	Heard            Kind = "heard"        // ID: heard again
 	GiveUp           Kind = "giveup"       // ID: an operator's word that this incarnation is dead
 	Stop             Kind = "stop"         // ID, Generation (its incarnation): the node is shutting down; since FeatureRelease6
-	Retire           Kind = "retire"       // ID, Generation, Keep: drain a stopped node if Keep active nodes remain; since FeatureRelease6
-	Depart           Kind = "depart"       // ID, Generation: take an empty retired node out of the table; since FeatureRelease6
+	Retire           Kind = "retire"       // ID, Generation, Keep: drain a stopped node if Keep active nodes remain; only up to 0.8.0
+	Depart           Kind = "depart"       // ID, Generation: take an empty retired node out of the table; only up to 0.8.0
 	PrepareStop      Kind = "preparestop"  // the whole cluster is about to be stopped; since FeatureRelease6
 	CancelStop       Kind = "cancelstop"   // undoes PrepareStop; since FeatureRelease6
 	Assign           Kind = "assign"       // Partition, Epoch, ID, Replaces: a learner, under the next generation

@@ -2,10 +2,11 @@ package meta
 
 import "github.com/cachedserver/cached/internal/errtext"
 
-// AllActive reports whether every member is meant to hold replicas and none counts as dead.
+// AllActive reports whether every member is meant to hold replicas and none counts as dead, apart from those
+// that have been replaced.
 func (s *State) AllActive() bool {
 	for _, n := range s.Nodes { // order: any
-		if n.State != Active || n.Silent {
+		if (n.State != Active || n.Silent) && !s.IsReplaced(n.ID) {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ package meta
 // before it exits, and are promoted again when they have caught up. See ../ARBITRATION.md.
 
 // StandsBy reports whether a node that was shut down keeps its replicas until dead-after. A second shutdown
-// ends that, because the cluster is then being scaled down or stopped.
+// ends that, because the cluster is then being stopped.
 func (s *State) StandsBy(id NodeID) bool {
 	n := s.Nodes[id]
 	if n == nil || !n.KeepsLog || n.State != Active || n.Silent || !s.Arbitrates() {

@@ -89,7 +89,7 @@ type Node struct {
 	Remove      bool      `json:"remove"`                 // leaves the table once it carries nothing
 	Stopped     bool      `json:"stopped,omitempty"`      // this incarnation is shutting down, or has shut down cleanly
 	KeepsLog    bool      `json:"keeps_log,omitempty"`    // it is Stopped, and can resume its replicas from a WAL; since FeatureRelease7
-	Retired     bool      `json:"retired,omitempty"`      // Draining because of a scale-down; a restart makes it Active again
+	Retired     bool      `json:"retired,omitempty"`      // Draining because of Retire; a restart makes it Active again
 	FullStop    bool      `json:"full_stop,omitempty"`    // this incarnation will be stopped with the whole cluster
 	TakesSecret bool      `json:"takes_secret,omitempty"` // it uses the secret that the metadata has
 	Secret      string    `json:"secret,omitempty"`       // which cluster secret it knows, by ID; "": none

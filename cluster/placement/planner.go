@@ -135,9 +135,7 @@ func Plan(s *meta.State, o *Observations) []Step {
 	}
 	pl.placeWithinRoom()
 	pl.taking = pl.incoming()
-	pl.urgent = pl.hasUrgentMoves()
 	pl.silences()
-	pl.retirements()
 	for p := range s.Partitions {
 		if step, ok := pl.partition(p); ok {
 			step.Partition, step.Epoch = p, s.Partitions[p].Epoch
@@ -157,7 +155,6 @@ type planner struct {
 	fills    map[NodeID]int
 	taking   map[NodeID]int // replicas that are still to come to a node, or are being filled
 	assigned map[int]NodeID // the new replicas of this plan, by partition
-	urgent   bool           // see hasUrgentMoves
 	steps    []Step
 }
 

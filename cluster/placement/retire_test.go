@@ -3,10 +3,12 @@ package placement
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
+// Stored logs contain Retire and Depart, and nodes of release 0.8.0 propose them.
 func TestRetirement(t *testing.T) {
 	stop := meta.Command{Kind: meta.Stop, ID: "e", Generation: 1}
 	retire := meta.Command{Kind: meta.Retire, ID: "e", Generation: 1, Keep: 4}
@@ -35,5 +37,55 @@ func TestRetirement(t *testing.T) {
 	}
 	if _, err := meta.Apply(fiveOf(t, meta.FeatureRelease5), stop); !errors.Is(err, meta.ErrRefused) {
 		t.Errorf("stop before all nodes are upgraded: %v", err)
+	}
+}
+
+// stopForGood shuts a node down and lets dead-after pass.
+func (f *fleet) stopForGood(id NodeID) {
+	f.apply(meta.Command{Kind: meta.Stop, ID: id, Generation: f.state.Nodes[id].Incarnation})
+	f.seen.Nodes[id] = Health{DeadFor: time.Hour}
+	f.run()
+}
+
+func TestFullNodeRegainsItsReplicasBesideAStoppedMember(t *testing.T) {
+	f := newFleet(t, 16, 3, "aaaa", 1600)
+	f.stopForGood("n004")
+	if n := f.state.Nodes["n004"]; n == nil || n.State != meta.Active || !f.state.IsReplaced("n004") {
+		t.Fatalf("the stopped node is %+v, want an active member without replicas", n)
+	}
+	for p := range f.state.Partitions {
+		f.seen.Memory.Pinned[p] = 100
+	}
+	f.start("n001", "a", 1600)
+	f.seen.Memory.Room["n001"] = Room{Capacity: 1500, Ceiling: 1600}
+	f.run()
+	if got := f.state.Carries("n001"); got != 16 {
+		t.Errorf("the restarted node has %d replicas, want 16", got)
+	}
+}
+
+func TestRemovalWaitsUntilTheProtectedKeysFit(t *testing.T) {
+	f := newFleet(t, 16, 3, "aaaaaa", 1000)
+	for p := range f.state.Partitions {
+		f.seen.Memory.Pinned[p] = 100
+	}
+	for _, id := range []NodeID{"n004", "n005", "n006"} {
+		f.apply(meta.Command{Kind: meta.Remove, ID: id})
+	}
+	f.run() // fails if a node gets more than it can hold
+	for p, part := range f.state.Partitions {
+		if len(part.Replicas) != 3 {
+			t.Errorf("partition %d has the replicas %+v, want 3", p, part.Replicas)
+		}
+	}
+	if len(f.state.Nodes) == 3 {
+		t.Fatal("the nodes were removed without room for their keys")
+	}
+	f.evicts = true // the check uses the memory with which a node has joined
+	for id := range f.seen.Memory.Room {
+		f.seen.Memory.Room[id] = Room{Capacity: 2000, Ceiling: 2000}
+	}
+	if f.run(); len(f.state.Nodes) != 3 {
+		t.Errorf("with enough room, the members are %v", f.state.NodeIDs())
 	}
 }

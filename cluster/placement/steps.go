@@ -329,9 +329,6 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 	if h, known := v.seen.Nodes[id]; v.fills[id] >= fillsPerNode || (known && !h.Alive) {
 		return Step{}, false
 	}
-	if v.urgent && !v.state.PartitionNeedsRetired(v.part) {
-		return Step{}, false
-	}
 	for i := range v.part.Replicas { // one change a partition at a time
 		if role := v.part.Replicas[i].Role; role == meta.Learner || role == meta.Promoting {
 			return Step{}, false

@@ -39,10 +39,6 @@ func describePlacement(c meta.Command) string {
 		return fmt.Sprintf("marking node %s as dead", c.ID)
 	case meta.Heard:
 		return fmt.Sprintf("marking node %s as reachable again", c.ID)
-	case meta.Retire:
-		return fmt.Sprintf("moving all replicas off node %s", c.ID)
-	case meta.Depart:
-		return fmt.Sprintf("removing node %s from the cluster", c.ID)
 	case meta.SetSurplus:
 		return "updating the partition sizes that are used to place replicas"
 	case meta.SetMemory:

@@ -2,15 +2,12 @@ package meta
 
 import "github.com/cachedserver/cached/internal/errtext"
 
-// A node that shuts down cleanly is first marked Stopped, which moves nothing because most
-// shutdowns are restarts. If it does not return within dead-after, the node is Retired: it
-// is drained, and leaves the table after it has exited. A restart undoes both marks.
+// A node that shuts down cleanly is marked Stopped, which moves nothing. It remains a member until an operator
+// removes it. Only releases up to 0.8.0 propose Retire, which drains a stopped node, and Depart, which then removes
+// it. Stored logs and clusters that are being upgraded contain both commands. A restart undoes Stop and Retire.
 
-// MinNodes returns the number of nodes needed for all replicas and three metadata voters.
-func (s *State) MinNodes() int { return max(s.Replicas, 3) }
-
-// CanRetire reports whether a node is stopped and active, and at least keep other active nodes exist.
-func (s *State) CanRetire(id NodeID, keep int) bool {
+// canRetire reports whether a node is stopped and active, and at least keep other active nodes exist.
+func (s *State) canRetire(id NodeID, keep int) bool {
 	if s.Importing() && s.Import.Node == id { // its departure would cancel the import
 		return false
 	}
@@ -27,31 +24,14 @@ func (s *State) CanRetire(id NodeID, keep int) bool {
 // IsStopped reports whether a member is shutting down or has shut down cleanly.
 func (s *State) IsStopped(id NodeID) bool { return s.Nodes[id] != nil && s.Nodes[id].Stopped }
 
-// IsRetired reports whether a member is being removed by a scale-down.
+// IsReplaced reports whether a stopped member has stayed away for dead-after, and other nodes have taken over all of
+// its replicas. The other nodes can then restart as if it were not a member.
+func (s *State) IsReplaced(id NodeID) bool {
+	return s.IsStopped(id) && s.Nodes[id].Silent && s.Carries(id) == 0
+}
+
+// IsRetired reports whether a member is being drained because of Retire.
 func (s *State) IsRetired(id NodeID) bool { return s.Nodes[id] != nil && s.Nodes[id].Retired }
-
-// NeedsRetired reports whether a Raft group with these voters has no majority without the retired nodes.
-func (s *State) NeedsRetired(voters []NodeID) bool {
-	retired := 0
-	for _, id := range voters {
-		if s.IsRetired(id) {
-			retired++
-		}
-	}
-	return retired > 0 && 2*retired >= len(voters)
-}
-
-// PartitionNeedsRetired is NeedsRetired for a partition. It assumes the worse case for a replica
-// whose vote is changing.
-func (s *State) PartitionNeedsRetired(p *Partition) bool {
-	var voters []NodeID
-	for _, r := range p.Replicas {
-		if r.Role == Voter || r.Role == Leaving || r.Role != Learner && s.IsRetired(r.Node) {
-			voters = append(voters, r.Node)
-		}
-	}
-	return s.NeedsRetired(voters)
-}
 
 // applyShutdown applies Stop, Retire or Depart.
 func (s *State) applyShutdown(c *Command) error {
@@ -66,7 +46,7 @@ func (s *State) applyShutdown(c *Command) error {
 	switch {
 	case c.Kind == Stop:
 		n.Stopped, n.KeepsLog = true, c.KeepsLog
-	case c.Kind == Retire && s.CanRetire(c.ID, c.Keep):
+	case c.Kind == Retire && s.canRetire(c.ID, c.Keep):
 		n.State, n.Retired = Draining, true
 	case c.Kind == Depart && n.Retired && s.Carries(c.ID) == 0:
 		n.Remove = true
