@@ -22,6 +22,7 @@ type change struct {
 	undo, dead, yes bool
 	allowEmpty      bool // partitions may begin empty
 	noWait          bool
+	ifMember        bool
 	output          *choice
 	std             streams // in JSON, what goes on is told to people on std.err, and std.out is that, too
 	outcome         outcome
@@ -74,21 +75,31 @@ You do not need to drain a node to restart it, because SIGTERM transfers leaders
 func newRemoveCommand() *cobra.Command {
 	var c change
 	cmd := &cobra.Command{
-		Use:   "remove NODE",
+		Use:   "remove NODE...",
 		Short: "Remove a node from the cluster permanently",
-		Long: `Drain a node and remove it from the cluster. Afterwards, stop its process and delete its data
-directory; otherwise it rejoins at its next start.
+		Long: `Drain nodes and remove them from the cluster. Afterwards, stop their processes and delete their data
+directories; otherwise they rejoin at their next start. The removal waits while the protected keys
+do not fit on the other nodes. To cancel it, run cached drain NODE --undo.
 
 Use --dead for a node that is permanently lost. Its replicas are declared lost immediately.
 Partitions that lose their majority recover from the most complete surviving replica.
 With --dead, the command asks for confirmation. It fails if the node is still reachable.`,
-		Args: cobra.ExactArgs(1),
-		RunE: c.run((*change).remove),
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			switch {
+			case !c.dead:
+				return c.run(func(c *change) error { return c.remove(names) })(cmd, names)
+			case len(names) > 1 || c.ifMember:
+				return usageError("use --dead with one node, and without --if-member")
+			}
+			return c.run((*change).removeDead)(cmd, names)
+		},
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
 	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&c.ifMember, "if-member", false, "skip each NODE that is not the exact id of a member")
 	f.BoolVar(&c.noWait, "no-wait", false, "do not wait for the removal to finish")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
@@ -155,22 +166,53 @@ func (c *change) drain() error {
 	return c.follow(a, n.ID, "drained", "is drained: it holds no replicas")
 }
 
-func (c *change) remove() error {
+// remove drains all the nodes together, so that no replica moves to a node that is removed next.
+func (c *change) remove(names []string) error {
+	a, err := c.dial()
+	if err != nil {
+		return err
+	}
+	defer a.close()
+	s, err := a.status()
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, name := range names {
+		n, err := find(s.Nodes, name)
+		switch {
+		case c.ifMember && !isMember(s, name):
+			fmt.Fprintf(c.std.out, "%s is not a member\n", name)
+		case err != nil:
+			return err
+		case !slices.Contains(ids, n.ID):
+			if !n.Answers {
+				fmt.Fprintf(c.std.err, "%s is unreachable; if it is permanently lost, use --dead to replace it immediately\n", n.ID)
+			}
+			c.warnOfDrain(s, n)
+			ids, n.State = append(ids, n.ID), "draining" // the next warning must not count on this node
+		}
+	}
+	c.outcome = outcome{State: "removed", Node: strings.Join(ids, ",")}
+	for _, id := range ids {
+		if _, err := a.ask("NODE", "REMOVE", id); err != nil {
+			return err
+		}
+	}
+	for _, id := range ids {
+		if err := c.follow(a, id, "removed", "was removed from the cluster: stop its process and delete its data directory"); err != nil || c.noWait {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *change) removeDead() error {
 	a, s, n, err := c.begin()
 	if err != nil {
 		return err
 	}
 	defer a.close()
-	if !c.dead {
-		if !n.Answers {
-			fmt.Fprintf(c.std.err, "%s is unreachable; if it is permanently lost, use --dead to replace it immediately\n", n.ID)
-		}
-		c.warnOfDrain(s, n)
-		if _, err := a.ask("NODE", "REMOVE", n.ID); err != nil {
-			return err
-		}
-		return c.follow(a, n.ID, "removed", "was removed from the cluster: stop its process and delete its data directory")
-	}
 	if n.Answers {
 		return fmt.Errorf("%s is still responding, so it is not dead. Stop the node first, or omit --dead", n.ID)
 	}
@@ -206,12 +248,18 @@ func (c *change) follow(a *asked, id, state, done string) error {
 	}
 	look := style{terminal: node.IsTerminal(c.std.out)}
 	first, last, moved := 0, "", time.Now()
+	told := map[string]bool{} // by remedy
 	for {
 		s, err := a.status()
 		if err != nil {
 			return err
 		}
 		i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == id })
+		// A node loses its vote shortly after its membership. Stopping it earlier could cost the metadata its quorum.
+		if i < 0 && !c.dead && s.Meta.Leader != "" && slices.Contains(s.Meta.Voters, id) && isMember(s, s.Asked) && time.Since(moved) < askPatience {
+			time.Sleep(200 * time.Millisecond)
+			continue
+		}
 		if i < 0 || s.Nodes[i].Replicas == 0 && s.Nodes[i].State == "draining" && state == "drained" {
 			if look.terminal && last != "" {
 				fmt.Fprintln(c.std.out)
@@ -232,9 +280,19 @@ func (c *change) follow(a *asked, id, state, done string) error {
 			if err := stuck(s, id); err != nil {
 				return err
 			}
+			for _, p := range s.Problems {
+				if !told[p.Remedy] {
+					told[p.Remedy] = true
+					fmt.Fprintf(c.std.err, "\nstill waiting for the replicas of %s to move.\n  problem: %s\n  fix: %s\n", id, p.What, p.Remedy)
+				}
+			}
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
+}
+
+func isMember(s *cluster.Status, id string) bool {
+	return slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == id })
 }
 
 // stuckAfter is how long nothing may move before it is asked what is in the way.

@@ -119,8 +119,7 @@ func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 	}
 	for _, name := range names {
 		name = strings.TrimSpace(name)
-		isMember := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == name })
-		if !isMember && slices.Contains(s.Meta.Voters, name) { // removed, but stopped before it lost its vote
+		if !isMember(s, name) && slices.Contains(s.Meta.Voters, name) { // removed, but stopped before it lost its vote
 			lost = append(lost, name)
 			continue
 		}
