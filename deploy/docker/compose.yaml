@@ -8,6 +8,15 @@
 #
 # By default, locks and sessions can be evicted. To keep them, put the line CACHED_EVICT_DB=1 in the
 # file .env beside this one, and use database 1 for cached data. CACHED_EVICT=cache:,page: selects keys by prefix.
+#
+# Stopping a node does not remove it from the cluster. To shrink the cluster, export CACHED_PASSWORD,
+# and remove the node first by running these commands in this directory:
+#
+#   id=$(docker compose exec -e CACHED_PASSWORD="$CACHED_PASSWORD" node-3 cached status --output json | jq -r .asked)
+#   docker compose exec -e CACHED_PASSWORD="$CACHED_PASSWORD" node-1 cached remove "$id"
+#   docker compose down --volumes node-3
+#
+# Then delete its service from this file. Fewer than three nodes cannot tolerate a failure.
 name: cached
 
 x-node: &node

@@ -11,6 +11,11 @@ import (
 const (
 	releasedChart = "af82b0d:deploy/helm/cached" // 0.8.0
 	podsPath      = "/api/v1/namespaces/default/pods"
+	removalPath   = "/apis/batch/v1/namespaces/default/jobs/cached-remove"
+
+	jobFailed   = `"conditions": [{"type": "FailureTarget", "status": "True"}, {"type": "Failed", "status": "True"}]`
+	jobComplete = `"completionTime": "2026-01-01T00:00:01Z",
+		"conditions": [{"type": "SuccessCriteriaMet", "status": "True"}, {"type": "Complete", "status": "True"}]`
 )
 
 func TestChart(t *testing.T) {
@@ -45,10 +50,27 @@ func TestChart(t *testing.T) {
 	k.run(0, 1, 2)
 	upgrade("nodes=3,image.tag=next", 2) // the chart may still have the released version number
 	finishRollout()
+	sh(t, `helm upgrade cached ../../deploy/helm/cached --set image.tag=next`) // with the new default of storage.size
+	k.awaitTerminating()
 
 	t.Log("scale without restarts")
 	refused("nodes=1,image.tag=new", "other pods are being removed")
-	upgrade("nodes=1", 1, 2)
+	scaleDown := func(jobStatus string) error {
+		t.Helper()
+		done := make(chan error, 1)
+		go func() {
+			_, err := try(helmUpgrade, "nodes=1")
+			done <- err
+		}()
+		k.finishRemoval(jobStatus, "cached-1", "cached-2")
+		return <-done
+	}
+	if scaleDown(jobFailed) == nil {
+		t.Error("the upgrade has succeeded although the removal has failed")
+	}
+	k.awaitTerminating()
+	check(t, scaleDown(jobComplete))
+	k.awaitTerminating(1, 2)
 	refused("image.tag=new", "other pods are being removed")
 	k.exit(1, 2)
 	upgrade("nodes=3")
@@ -81,6 +103,30 @@ func (k kubernetes) run(pods ...int) {
 func (k kubernetes) setReady(pod int, status string) {
 	patch := fmt.Sprintf(`{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": %q}]}}`, status)
 	check(k.t, k.call("PATCH", podPath(pod)+"/status", patch, nil))
+}
+
+// finishRemoval acts as the Job controller. It waits for a new Job that removes the nodes, and gives it the status.
+func (k kubernetes) finishRemoval(status string, nodes ...string) {
+	k.t.Helper()
+	await(k.t, func() error {
+		var job struct {
+			Spec struct {
+				Template struct {
+					Spec struct{ Containers []struct{ Args []string } }
+				}
+			}
+			Status struct{ StartTime string }
+		}
+		if err := k.call("GET", removalPath, "", &job); err != nil {
+			return err
+		}
+		if args := job.Spec.Template.Spec.Containers[0].Args; job.Status.StartTime != "" || !slices.Equal(args[len(args)-len(nodes):], nodes) {
+			return fmt.Errorf("want a new Job that removes %v, got %+v", nodes, job)
+		}
+		return nil
+	})
+	k.awaitTerminating() // no pod stops before its node is removed
+	check(k.t, k.call("PATCH", removalPath+"/status", `{"status": {"startTime": "2026-01-01T00:00:00Z", `+status+`}}`, nil))
 }
 
 // exit completes the deletion of terminating pods.

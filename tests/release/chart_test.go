@@ -20,6 +20,11 @@ import (
 // the one that make peers installs.
 func helmTemplate(t *testing.T, values string, flags ...string) (string, error) {
 	t.Helper()
+	return helmTemplateOf(t, filepath.Join(root, "deploy/helm/cached"), values, flags...)
+}
+
+func helmTemplateOf(t *testing.T, dir, values string, flags ...string) (string, error) {
+	t.Helper()
 	helm, err := exec.LookPath("helm")
 	if err != nil {
 		cache, _ := os.UserCacheDir() // without it, the lookup fails
@@ -31,7 +36,7 @@ func helmTemplate(t *testing.T, values string, flags ...string) (string, error) 
 		}
 		t.Skip("helm is missing: make peers installs it if micromamba is available")
 	}
-	cmd := exec.Command(helm, append([]string{"template", "cached", filepath.Join(root, "deploy/helm/cached"), "--values", "-"}, flags...)...)
+	cmd := exec.Command(helm, append([]string{"template", "cached", dir, "--values", "-"}, flags...)...)
 	cmd.Stdin = strings.NewReader(values)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -1,4 +1,5 @@
 # Number of pods, each running one node. The cluster forms once all of them have started.
+# When you reduce it, helm upgrade first removes the surplus nodes from the cluster.
 nodes: 3
 
 image:
@@ -33,7 +34,7 @@ tls:
     existingSecret: ""
 
 # By default, strings and keys with a TTL can be evicted, including locks and sessions. The next two values protect all keys
-# that they do not select. They also store all keys on the volume, so check storage.size.
+# that they do not select. They also store all keys on the volume.
 # Databases that may be evicted, such as 1 or [1, 2].
 evictDb: ""
 # Key prefixes that may be evicted, in quotes, such as "cache:,page:". "none" protects all keys, and "all" protects none.
@@ -46,9 +47,10 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi} # maxmemory is derived from this limit
 
-# Volume for the node's identity, cluster metadata and data. It needs maxmemory plus 256Mi, or with appendonly 4 times maxmemory plus 256Mi.
+# Volume for the node's identity, cluster metadata and data. It needs maxmemory plus 256Mi, or 4 times maxmemory plus 256Mi
+# with evictDb, evict or appendonly. Helm cannot change the size later.
 storage:
-  size: 2Gi
+  size: "" # defaults to 4Gi for a new release, and to the current size for an existing one
   className: "" # defaults to the cluster's default storage class
 
 # How long a stopping node stays for its vote. A transfer of its data that makes progress gets 35 s more.

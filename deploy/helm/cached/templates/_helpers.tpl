@@ -49,6 +49,19 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- join "," (ternary .Values.evictDb (list .Values.evictDb) (kindIs "slice" .Values.evictDb)) }}
 {{- end }}
 
+{{/* cached.storageSize defaults to the size that the StatefulSet has, because Kubernetes refuses to change it. */}}
+{{- define "cached.storageSize" -}}
+{{- $size := "4Gi" }}
+{{- range include "cached.live" . | fromJson | dig "spec" "volumeClaimTemplates" list }}
+  {{- $size = .spec.resources.requests.storage }}
+{{- end }}
+{{- include "cached.value" .Values.storage.size | default $size }}
+{{- end }}
+
+{{- define "cached.image" -}}
+{{ .Values.image.repository }}:{{ include "cached.value" .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
 {{/*
 cached.password is the configured password, or else the one in the Secret, or else a new one.
 A new password is stored in .Values so that all templates see the same one.

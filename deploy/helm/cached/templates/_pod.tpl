@@ -38,7 +38,7 @@ spec:
     {{- end }}
   containers:
     - name: cached
-      image: "{{ .Values.image.repository }}:{{ include "cached.value" .Values.image.tag | default .Chart.AppVersion }}"
+      image: "{{ include "cached.image" . }}"
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
         - "--bind=0.0.0.0 -::"

@@ -22,7 +22,7 @@ The argument is a list of the root context and the checksum of the new template.
 {{- $root := first . }}
 {{- $name := include "cached.name" $root }}
 {{- $nodes := int $root.Values.nodes }}
-{{- $live := lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name }}
+{{- $live := include "cached.live" $root | fromJson }}
 {{- if and $live (ne (dig "metadata" "annotations" "checksum/pod" "" $live) (last .)) }}
   {{- $replicas := int $live.spec.replicas }}
   {{- $obstacle := "" }}

@@ -28,4 +28,4 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ include "cached.value" .Values.storage.size }}}}
+        resources: {requests: {storage: {{ include "cached.storageSize" . }}}}
