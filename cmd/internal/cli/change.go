@@ -247,7 +247,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 		return nil
 	}
 	look := style{terminal: node.IsTerminal(c.std.out)}
-	first, last, moved := 0, "", time.Now()
+	first, last, moved, listed := 0, "", time.Now(), time.Now()
 	told := map[string]bool{} // by remedy
 	for {
 		s, err := a.status()
@@ -256,7 +256,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 		}
 		i := slices.IndexFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == id })
 		// A node loses its vote shortly after its membership. Stopping it earlier could cost the metadata its quorum.
-		if i < 0 && !c.dead && s.Meta.Leader != "" && slices.Contains(s.Meta.Voters, id) && isMember(s, s.Asked) && time.Since(moved) < askPatience {
+		if i < 0 && !c.dead && slices.Contains(s.Meta.Voters, id) && isMember(s, s.Asked) && time.Since(listed) < askPatience {
 			time.Sleep(200 * time.Millisecond)
 			continue
 		}
@@ -271,7 +271,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 			return nil
 		}
 		left := s.Nodes[i].Replicas
-		first = max(first, left)
+		first, listed = max(first, left), time.Now()
 		if line := fmt.Sprintf("%s done; %d of %d replicas remain on %s", look.bar(int64(first-left), int64(first)), left, first, id); line != last {
 			last, moved = line, time.Now()
 			c.tell(look, line)
