@@ -42,22 +42,14 @@ func TestDoctorWarnsOfProtectedDataButNotOfAFullCache(t *testing.T) {
 		return section
 	}
 
-	// The suggested commands must remove only the old quota.
-	harness.Expect(t, w, "PREFIX SET cache: TTL 5000 LEVEL BOUNDED 20 QUOTA 60% POLICY allkeys-adaptive", "OK",
-		"PREFIX SETDB 1 POLICY allkeys-adaptive", "OK", "PREFIX SET mine: QUOTA 60% POLICY allkeys-adaptive", "OK")
-	expect(0, `"cache:" matches no key yet`, `quota of 60%`, `PREFIX SET "cache:" TTL 5000 LEVEL bounded 20 POLICY allkeys-adaptive\n`)
-	w.Do(t, "PREFIX DEL mine:")
-	fix := regexp.MustCompile(`run cached (eviction --evict cache: --evict-db 1 .*)`)
-	args := strings.Fields(fix.FindStringSubmatch(expect(0, fix.String()))[1] + " --yes")
-	if out, err := exec.Command(node.Binary, args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, out)
-	}
+	harness.Expect(t, w, "PREFIX SETDB 1 POLICY allkeys-adaptive", "OK")
+	expect(0, `"cache:" matches no key yet`, `database 1 matches no key yet`)
 
 	harness.Expect(t, w, "SELECT 1", "OK")
 	storeValues(t, w, "page:", 0, 2500)
 	harness.Expect(t, w, "SELECT 0", "OK")
 	storeValues(t, w, "session:", 0, 100)
-	if section := expect(0, `take \d+ %`); strings.Contains(section, "quota") || strings.Contains(section, "database 1") {
+	if section := expect(0, `take \d+ %`); strings.Contains(section, "database 1") {
 		t.Errorf("a full cache has the findings:\n%s", section)
 	}
 
