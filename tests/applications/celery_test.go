@@ -19,7 +19,7 @@ import (
 //     reconnects locks unacked_mutex and fetches jobs. Killing it then blocks all restores for five
 //     minutes, or loses the job that it has just popped.
 //   - The chord ends after the failover. The client waits for its result in a pub/sub message,
-//     which a dying node may not deliver.
+//     which it misses while it is disconnected.
 func TestCelery(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
@@ -27,6 +27,7 @@ func TestCelery(t *testing.T) {
 	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "jobs.py", "celery_jobs.py", "celery_client.py")
 		work := jobs(dir)
+		s.subscribes = true
 		env := []string{"REDIS=" + s.url(), "CONNECTIONS_CUT=" + strconv.FormatBool(cut)}
 		worker := func(name string) *program {
 			return run(t, dir, env, py, "-m", "celery", "-A", "celery_jobs", "worker", "-c", "2", "-n", name, "--without-gossip", "--without-mingle")
@@ -44,6 +45,7 @@ func TestCelery(t *testing.T) {
 			work.await(t, "done", 210)
 			s.killLeader()
 		}
+		check(t, s.cluster.AwaitHealthy(patience)) // subscribers are disconnected at the latest when the failed node returns
 		if err := os.WriteFile(filepath.Join(dir, "failed-over"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}

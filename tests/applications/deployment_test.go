@@ -97,7 +97,7 @@ func (d *deployment) failOver(app *program, rounds int) {
 	app.awaitRounds(rounds)
 	app.stop()
 	for _, f := range d.survivors {
-		if n := f.cut.Load(); n > 0 {
+		if n := f.cut.Load(); n > 0 && !d.subscribes {
 			t.Errorf("a surviving node closed %d connections", n)
 		}
 	}

@@ -42,6 +42,10 @@ type scenario struct {
 	victim  *testcluster.Node // the node to kill if there are several partitions
 	spared  *testcluster.Node // the application's node, if it must not be killed
 	*forwarder
+
+	// subscribes is set for an application that uses pub/sub. Healthy nodes disconnect the subscribers to which
+	// a failed node may have owed a message.
+	subscribes bool
 }
 
 // onEach runs a test with an application that is connected to the node that will die, and
@@ -74,7 +78,7 @@ func onEachNetwork(t *testing.T, delay time.Duration, run func(t *testing.T, s *
 			}
 			s := newScenario(t, delay, suite.Partitions(t, x.parts[0], x.parts[1]), x.cut, flags...)
 			run(t, s, x.cut)
-			if n := s.cut.Load(); !x.cut && n > 0 {
+			if n := s.cut.Load(); !x.cut && !s.subscribes && n > 0 {
 				t.Errorf("%d connections were cut", n)
 			}
 		})
@@ -107,7 +111,7 @@ func newScenario(t *testing.T, delay time.Duration, partitions string, viaVictim
 		first = (first + 1) % nodes
 		spared = c.Node(first)
 	}
-	return &scenario{t, c, leaders[0], spared, forward(t, slices.Concat(c.Nodes()[first:], c.Nodes()[:first]))}
+	return &scenario{t, c, leaders[0], spared, forward(t, slices.Concat(c.Nodes()[first:], c.Nodes()[:first])), false}
 }
 
 // killLeader kills a leader and starts it again once other nodes have taken over.

@@ -64,7 +64,8 @@ func (s *site) startCluster(megabytes int) {
 	run(t, "", nil, binary, initArgs...).wait()
 
 	s.cluster = testcluster.Run(t, testcluster.Options{
-		Nodes: 3, Mode: testcluster.Bootstrap, DefaultWriteTimeout: true, Args: flags, Dir: filepath.Join(s.dir, "nodes"), Setup: s.place,
+		Nodes: 3, Mode: testcluster.Bootstrap, DefaultWriteTimeout: true, DefaultPartitions: true,
+		Args: flags, Dir: filepath.Join(s.dir, "nodes"), Setup: s.place,
 	})
 	check(t, s.cluster.AwaitSettled(patience))
 }

@@ -30,7 +30,7 @@ func TestOperationsWithStandalonePortMode(t *testing.T) {
 	}
 	run("3 of 3 voters reachable", "status")
 	// The doctor's exit status depends on the machine.
-	if _, out := tool(t, "doctor", "--addr", n.Addr()); !strings.Contains(out, "lost when all nodes stop") {
+	if _, out := tool(t, "doctor", "--addr", n.Addr()); !strings.Contains(out, "lost if all nodes crash") {
 		t.Errorf("the doctor does not describe the durability of a cluster: %s", out)
 	}
 
