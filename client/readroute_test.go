@@ -81,16 +81,15 @@ func TestBatchedReadsAvoidFollowersThatLackSomeKeys(t *testing.T) {
 	})
 }
 
-func TestMSetWithTTLSpansSlotsOnlyOnAStandaloneServer(t *testing.T) {
+func TestMSetWithTTLIsOneCommand(t *testing.T) {
 	for _, tc := range []struct {
 		standalone bool
 		routing    Routing
-		want       int
-	}{{false, Auto, 2}, {false, Single, 2}, {true, Auto, 1}, {true, Single, 1}} {
+	}{{false, Auto}, {false, Single}, {true, Auto}, {true, Single}} {
 		suite.Virtual(t, func(t *testing.T) {
 			s := &fakeServer{standalone: tc.standalone}
 			err := s.dial(t, WithRouting(tc.routing)).MSet(t.Context(), map[string][]byte{"{a}1": nil, "{a}2": nil, "b": nil}, time.Hour)
-			if commands, _ := s.take(); err != nil || len(commands) != tc.want {
+			if commands, _ := s.take(); err != nil || len(commands) != 1 {
 				t.Errorf("%+v: sent %q, %v", tc, commands, err)
 			}
 		})
