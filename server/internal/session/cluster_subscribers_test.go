@@ -208,9 +208,16 @@ func pipelinedSubscriptionsShareAWait(g *faultyCluster) {
 }
 
 func briefFaultsAreBridged(g *faultyCluster) {
-	g.publishDuring("reset", 0, 1, g.network.ResetConnections, "plain", "script")
+	// A message has an unknown outcome if the link to the ordering node, which is node 0, breaks during its call.
+	unless := func(callBreaks bool, channels ...string) []string {
+		if g.sequenced && callBreaks {
+			return nil
+		}
+		return channels
+	}
+	g.publishDuring("reset", 0, 1, g.network.ResetConnections, unless(g.order[0] != 0, "plain", "script")...)
 	for _, d := range []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond} {
-		g.publishDuring(fmt.Sprint("cut of ", d), 0, 1, g.cutFor(1, d), "plain")
+		g.publishDuring(fmt.Sprint("cut of ", d), 0, 1, g.cutFor(1, d), unless(g.order[1] == 0, "plain")...)
 	}
 }
 
