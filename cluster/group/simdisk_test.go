@@ -211,6 +211,7 @@ func TestAnOldSnapshotDoesNotReplaceTheOneThatWasInstalled(t *testing.T) {
 			}
 			return behind == 2
 		})
+		l.sim.ResetConnections() // the cut link may hold all missing entries, which would make a snapshot unnecessary
 		l.sim.HealAll()
 		disk := s.disks[late.node]
 		l.eventually("it is being filled", time.Minute, func() bool {
