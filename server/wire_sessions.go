@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clients"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/internal/session"
@@ -60,6 +61,7 @@ func (srv *Server) openClients() {
 	srv.clients = clients.New(clients.Options{
 		Config: srv.config, Directory: srv.sessions.Directory(), Master: masterConn{srv}, Member: &srv.member, Pause: &srv.pauses,
 		Tracking: srv.tracking, Redirects: srv.redirects, Notifier: srv.notifier, Users: srv.auth.Users(), Shutdown: srv.shutdown, Now: srv.Now,
+		WriteTimeout: clustersetup.CallTimeout(srv.config),
 	})
 }
 

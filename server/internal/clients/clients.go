@@ -109,6 +109,8 @@ type Options struct {
 	Users     interface{ Lookup(name string) *acl.User }
 	Shutdown  interface{ Leaving() bool }
 	Now       func() time.Time // the time of commands
+
+	WriteTimeout time.Duration // for which a write waits for a majority
 }
 
 // Registry manages the client connections of a node.

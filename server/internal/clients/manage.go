@@ -18,7 +18,8 @@ func (h Handler) clientList(c *engine.Call) {
 	lines := h.list(&p.filter, h.Conn, h.IDBase(), c.Now)
 	if !c.Scripted && h.Conn.CoversAllNodes(c.Cmd) {
 		var err error
-		if lines, err = h.mergeLists(lines, c.Args[2:]); err != nil {
+		c.Budget.Own.Blocked(func() { lines, err = h.mergeLists(lines, c.Args[2:]) })
+		if err != nil {
 			c.Out.Error(err)
 			return
 		}

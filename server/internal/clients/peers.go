@@ -43,17 +43,23 @@ func filterRequest(op uint8, args [][]byte) []byte {
 
 // mergeLists returns this node's CLIENT LIST lines and those of the other nodes, ordered by ID. It omits the
 // clients of failed nodes. It retries a node until that is decided, because workers such as RQ's exit on an error.
+// A node in a minority cannot decide, because it may be the one that is cut off. It waits only as long as a write does.
 func (r *Registry) mergeLists(own []byte, args [][]byte) ([]byte, error) {
-	for end := time.Now().Add(listTimeout); ; time.Sleep(listRetryDelay) {
+	for began := time.Now(); ; time.Sleep(listRetryDelay) {
 		merged, missing := r.collectLists(own, args)
 		t := r.o.Member.Node().Topology()
 		undecided := slices.ContainsFunc(missing, func(id cluster.NodeID) bool {
 			n, ok := t.Node(id)
 			return ok && n.Alive
 		})
+		timeout, minority := listTimeout, 2*len(missing) > len(t.Nodes)
+		if minority {
+			timeout = r.o.WriteTimeout
+		}
+
 		switch {
-		case undecided && time.Now().Before(end):
-		case undecided, 2*len(missing) > len(t.Nodes): // in a minority, this node may be the one that is cut off
+		case undecided && time.Since(began) < timeout:
+		case undecided, minority:
 			return nil, errListIncomplete(missing)
 		default:
 			return merged, nil

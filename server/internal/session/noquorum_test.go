@@ -92,11 +92,8 @@ func sampleCalls(table *command.Table) map[string]*command.Command {
 // expectTimelyReply sends a call to the former leader and to a follower, and checks the replies in the background.
 func (g *faultyCluster) expectTimelyReply(replies *sync.WaitGroup, when, line string, cmd *command.Command) {
 	limit := 2500 * time.Millisecond
-	switch {
-	case cmd.Is(command.Blocking), strings.HasSuffix(cmd.Name, "SUBSCRIBE"): // a subscription waits 3 s for the other nodes
+	if cmd.Is(command.Blocking) || strings.HasSuffix(cmd.Name, "SUBSCRIBE") { // a subscription waits 3 s for the other nodes
 		limit += time.Second
-	case cmd.FullName() == "client|list": // it waits for the other nodes, and for a worker
-		limit = 10 * time.Second
 	}
 	for node := range 2 {
 		p, began := g.dial(node), time.Now()
