@@ -45,6 +45,11 @@ func (m Message) append(b []byte) []byte {
 	return append(b, m.Payload...)
 }
 
+// Encode returns the message in the form that Options.Spread and Hub.Receive take, with TrailerRoom bytes to spare.
+func (m Message) Encode() []byte {
+	return m.append(make([]byte, 0, len(m.Channel)+len(m.Payload)+6+TrailerRoom))
+}
+
 // readMessage decodes a message, whose bytes stay where they are.
 func readMessage(b []byte) (m Message, ok bool) {
 	r := pack.Reader{Rest: b}

@@ -62,23 +62,32 @@ func (r *Relay) lockStream(from cluster.NodeID, p position) *inbound {
 		in.setAbsent(false)
 	}
 	in.verdict.final = false // the process is reachable, so it may publish again
-	if p.number > in.expected.number && !r.hub.HasSubscribers() {
-		in.expected = p
-	}
+	r.skipUnneeded(in, p)
 	return in
 }
 
-// serveNumbered delivers the next message of a stream. It drops any other, which is a duplicate or will be resent.
+// skipUnneeded continues a stream at p if nobody on this node needs the missing messages.
+func (r *Relay) skipUnneeded(in *inbound, p position) {
+	if p.number > in.expected.number && !r.hub.HasSubscribers() {
+		in.expected = p
+	}
+}
+
+// receive delivers the next message of a stream. It drops any other, which is a duplicate or will be resent.
+func (r *Relay) receive(in *inbound, from cluster.NodeID, p position, message []byte) {
+	if p == in.expected {
+		in.expected.number++
+		r.hub.Receive(from, message)
+	}
+}
+
 func (r *Relay) serveNumbered(from cluster.NodeID, body []byte, _ func([]byte)) {
 	message, p, ok := cutPosition(body)
 	if !ok {
 		return
 	}
 	in := r.lockStream(from, p)
-	if p == in.expected {
-		in.expected.number++
-		r.hub.Receive(from, message)
-	}
+	r.receive(in, from, p, message)
 	in.mu.Unlock()
 	r.reportCongestion()
 }

@@ -64,10 +64,7 @@ func (p *Client) AwaitPeers() {
 		p.conn.Kill(errUnclaimed) // the outcome is unknown
 	}
 
-	if !p.awaitSequenced() && p.publishing {
-		p.conn.Kill(errPublishUnknown) // the held replies would claim that the messages were delivered
-	}
-
+	p.awaitSequenced()
 	if p.uncounted {
 		p.uncounted = false
 		p.srv.o.Relay.AwaitCounted()

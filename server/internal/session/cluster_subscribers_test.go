@@ -26,7 +26,7 @@ func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
 				suite.Long(t)
 			}
 			suite.Virtual(t, func(t *testing.T) {
-				g := &faultyCluster{keys: strings.NewReplacer(), sequenced: c.strictOrder == "yes"}
+				g := &faultyCluster{keys: strings.NewReplacer()}
 				g.virtualNodes = newVirtual(t, c.nodes, "--partitions", c.partitions, "--cluster-write-timeout", "2", "--strict-order", c.strictOrder,
 					"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")
 				g.network.Set(sim.Options{MinDelay: linkDelay})
@@ -208,16 +208,9 @@ func pipelinedSubscriptionsShareAWait(g *faultyCluster) {
 }
 
 func briefFaultsAreBridged(g *faultyCluster) {
-	// A message has an unknown outcome if the link to the ordering node, which is node 0, breaks during its call.
-	unless := func(callBreaks bool, channels ...string) []string {
-		if g.sequenced && callBreaks {
-			return nil
-		}
-		return channels
-	}
-	g.publishDuring("reset", 0, 1, g.network.ResetConnections, unless(g.order[0] != 0, "plain", "script")...)
+	g.publishDuring("reset", 0, 1, g.network.ResetConnections, "plain", "script")
 	for _, d := range []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond} {
-		g.publishDuring(fmt.Sprint("cut of ", d), 0, 1, g.cutFor(1, d), unless(g.order[1] == 0, "plain")...)
+		g.publishDuring(fmt.Sprint("cut of ", d), 0, 1, g.cutFor(1, d), "plain")
 	}
 }
 
@@ -228,15 +221,7 @@ func deposedLeaderLeavesNoGap(g *faultyCluster) {
 		}
 		time.Sleep(1500 * time.Millisecond)
 		g.network.HealAll()
-	}, g.unaffectedByLeader()...)
-}
-
-// unaffectedByLeader returns the channels whose messages do not pass through the node order[0].
-func (g *faultyCluster) unaffectedByLeader() []string {
-	if g.sequenced && g.order[0] == 0 {
-		return nil
-	}
-	return []string{"plain"}
+	}, "plain")
 }
 
 func overflowClosesAffectedSubscribers(g *faultyCluster) {
@@ -348,9 +333,6 @@ func (g *faultyCluster) subscriber(i int, command string) (closed *atomic.Bool) 
 }
 
 func cutOffNodeStopsPublishing(g *faultyCluster) {
-	if g.sequenced {
-		return // such a node cannot reach the sequencer, which quorumIsLost checks
-	}
 	first, publisher := g.subscriber(0, "SUBSCRIBE busy"), g.dial(1)
 	publisher.do("PUBLISH busy m")
 	g.isolate(1)
@@ -413,7 +395,7 @@ func crashClosesSubscribers(g *faultyCluster) {
 			time.Sleep(4 * time.Second)
 			second = g.subscriber(1, "SUBSCRIBE script")
 		})
-	}, g.unaffectedByLeader()...)
+	}, "plain")
 
 	if idle.Load() || !script.Load() || second.Load() {
 		g.t.Errorf("disconnected: of an idle channel %t, of the leader's channel %t, after resubscribing %t", idle.Load(), script.Load(), second.Load())

@@ -63,8 +63,6 @@ type faultyCluster struct {
 	offsets []atomic.Int64 // of the system clocks
 	boots   int
 
-	sequenced bool // messages pass through the first node
-
 	runs  int
 	keys  *strings.Replacer
 	order []int // the nodes, starting with the leader of $a
