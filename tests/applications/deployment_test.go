@@ -97,7 +97,7 @@ func (d *deployment) failOver(app *program, rounds int) {
 	app.awaitRounds(rounds)
 	app.stop()
 	for _, f := range d.survivors {
-		if n := f.cut.Load(); n > 0 && !d.subscribes {
+		if n := f.cut.Load(); n > 0 {
 			t.Errorf("a surviving node closed %d connections", n)
 		}
 	}

@@ -2,6 +2,7 @@ package pubsubrelay
 
 import (
 	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -10,20 +11,26 @@ import (
 const fullBatch = 256 << 10
 
 // Batch is a list of consecutive messages of this node that pass through the sequencer together.
-// Relay.sending guards its fields until it is sealed, and messages and first afterwards too.
+// Relay.sending guards its fields until it is sealed, and messages, first and confirmed afterwards too.
 type Batch struct {
 	messages  [][]byte // encoded; nil once they are in the backlog
 	sequenced [][]byte // the messages from Sequence, which local subscribers have yet to receive
 	size      int
 	sealed    bool   // it takes no further message
 	first     uint64 // the number of its first message, once it is being sent
+	queued    time.Time
+	confirmed bool // all nodes have the sequenced messages, or their claims were accepted when they entered the backlog
 
 	delivery sync.Once
 	done     chan struct{}
 }
 
 // Wait waits until the reachable nodes have the batch's sequenced messages, and all earlier messages of this node.
-func (b *Batch) Wait() { <-b.done }
+// It returns false if this node is cut off, in which case subscribers may or may not receive the messages.
+func (b *Batch) Wait() (confirmed bool) {
+	<-b.done
+	return b.confirmed
+}
 
 // batchQueue holds the unfinished batches, of which the first is being sent. Relay.sending guards it.
 //
@@ -51,7 +58,7 @@ func (q *batchQueue) holdsMessages() bool {
 func (q *batchQueue) add(encoded []byte) *Batch {
 	b := q.last()
 	if b == nil || b.sealed || b.size >= fullBatch {
-		b = &Batch{done: make(chan struct{})}
+		b = &Batch{queued: time.Now(), done: make(chan struct{})}
 		q.batches = append(q.batches, b)
 	}
 	b.messages, b.size = append(b.messages, encoded), b.size+len(encoded)
@@ -76,13 +83,13 @@ func (r *Relay) Spread(encoded []byte) {
 	limit := backlogLimit(r.o.MaxMemory())
 	r.sending.Lock()
 	defer r.sending.Unlock()
+	r.use(pubsub.ClassOf(encoded))
 	q := &r.queue
 	if !q.holdsMessages() {
 		r.cast(r.record(encoded, limit))
 		return
 	}
 
-	r.use(pubsub.ClassOf(encoded))
 	q.add(encoded)
 	if q.spread += len(encoded); q.spread > limit { // the sequencer is stalled or too slow
 		r.castQueue()
@@ -97,7 +104,21 @@ func (r *Relay) castQueue() {
 }
 
 // castBatch sends the messages of a batch directly, unless they are in the backlog. The caller holds r.sending.
-func (r *Relay) castBatch(b *Batch) { r.recordBatch(b, r.cast) }
+func (r *Relay) castBatch(b *Batch) {
+	r.claimBatch(b)
+	r.recordBatch(b, r.cast)
+}
+
+// claimBatch claims the channels of a batch that is about to enter the backlog. The caller holds r.sending.
+func (r *Relay) claimBatch(b *Batch) {
+	if b.messages == nil {
+		return
+	}
+	b.confirmed = true
+	for _, encoded := range b.sequenced {
+		b.confirmed = r.use(pubsub.ClassOf(encoded)) && b.confirmed
+	}
+}
 
 // recordBatch moves the messages of a batch to the backlog, and passes each body to send. The caller holds r.sending.
 func (r *Relay) recordBatch(b *Batch, send func(body []byte)) {
@@ -119,6 +140,9 @@ func (r *Relay) recordBatch(b *Batch, send func(body []byte)) {
 // useQueued keeps the claims of the messages that wait for a slow sequencer. The caller holds r.sending.
 func (r *Relay) useQueued() {
 	for _, b := range r.queue.batches {
+		if time.Since(b.queued) < claimPeriod/2 {
+			return
+		}
 		for _, encoded := range b.messages {
 			r.use(pubsub.ClassOf(encoded))
 		}

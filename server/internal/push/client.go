@@ -77,7 +77,7 @@ type Client struct {
 	tracker    atomic.Pointer[tracking.Tracker]  // how it caches
 	held       atomic.Pointer[heldPushes]        // invalidations that wait for outstanding replies
 	redirects  atomic.Pointer[heldRedirects]     // the same for invalidations that go to another connection
-	sequenced  *pubsubrelay.Batch                // has the last message that the session has not waited for, with strict-order
+	sequenced  []*pubsubrelay.Batch              // have the messages that the session has not waited for, with strict-order
 	uncounted  bool                              // it has changed subscriptions that other nodes must count
 	unclaimed  []pubsub.Class                    // of the messages of its call on a worker, whose reply waits for their claims
 	confirming bool                              // see Confirming

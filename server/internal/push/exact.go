@@ -64,7 +64,9 @@ func (p *Client) AwaitPeers() {
 		p.conn.Kill(errUnclaimed) // the outcome is unknown
 	}
 
-	p.awaitSequenced()
+	if !p.awaitSequenced() && p.publishing {
+		p.conn.Kill(errPublishUnknown) // the held replies would claim that the messages were delivered
+	}
 	if p.uncounted {
 		p.uncounted = false
 		p.srv.o.Relay.AwaitCounted()

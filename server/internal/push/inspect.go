@@ -74,7 +74,7 @@ func (p *Client) pendingCounts() (await func()) {
 // MayRunLong reports whether a pub/sub command may wait, or visits too many names for an event loop.
 func (p *Client) MayRunLong(cmd *command.Command, args [][]byte) bool {
 	if request.Publishes(cmd) {
-		return !p.claimed(args[1]) || p.subscribers().SlowToPublish(args[1])
+		return !p.mayPublish(args[1]) || p.subscribers().SlowToPublish(args[1])
 	}
 	if cmd.Parent() != nil && p.pendingCounts() != nil {
 		return true

@@ -73,6 +73,46 @@ func TestFailureOfTheSequencerLosesNoMessage(t *testing.T) {
 	})
 }
 
+func TestCrashOfAPublishingNodeKeepsSubscribers(t *testing.T) {
+	for _, node := range []int{0, 2} {
+		withSequencer(t, func(g *faultyCluster) {
+			subscriber, publisher := g.dial(1), g.dial(node)
+			subscriber.do("SUBSCRIBE news")
+			for range 100 {
+				publisher.do("PUBLISH news before")
+				time.Sleep(10 * time.Millisecond)
+			}
+			g.crash(node, func() { time.Sleep(5 * time.Second) })
+			g.await("a healthy cluster", g.healthy)
+			g.dial(node).do("PUBLISH news after")
+
+			if got := g.payloads(subscriber, 101); got[100] != "after" {
+				g.t.Errorf("the last message is %q", got[100])
+			}
+		})
+	}
+}
+
+// The other nodes give up on the publisher after about 3 s, and must not skip a message that it acknowledges later.
+func TestMessageThatWaitsForACutToHealIsDelivered(t *testing.T) {
+	for _, publishAfter := range []time.Duration{0, 2 * time.Second} {
+		withSequencer(t, func(g *faultyCluster) {
+			subscriber, publisher := g.dial(1), g.dial(2)
+			subscriber.do("SUBSCRIBE news")
+			g.isolate(2)
+			time.Sleep(publishAfter)
+			publisher.send("PUBLISH news m")
+			time.Sleep(3400*time.Millisecond - publishAfter)
+			g.network.HealAll()
+
+			if got := publisher.replies(); got != "1" {
+				g.t.Fatalf("PUBLISH returned %q", got)
+			}
+			g.payloads(subscriber, 1)
+		})
+	}
+}
+
 func TestDirectMessagesDoNotDisturbTheOrder(t *testing.T) {
 	withSequencer(t, func(g *faultyCluster) {
 		const each = 100
@@ -112,7 +152,7 @@ func TestDirectMessagesDoNotPileUpBehindAStalledSequencer(t *testing.T) {
 		const count, size = 20, 16 << 10 // more than the backlog of 256 KiB
 		subscriber, ordered, direct := g.dial(1), g.dial(2), g.dialClusterPort(2)
 		subscriber.do("SUBSCRIBE news")
-		ordered.do("PUBLISH news claimed")
+		direct.do("PUBLISH news claimed")
 		g.payloads(subscriber, 1)
 
 		g.isolate(0)

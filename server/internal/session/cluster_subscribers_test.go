@@ -227,7 +227,7 @@ func deposedLeaderLeavesNoGap(g *faultyCluster) {
 func overflowClosesAffectedSubscribers(g *faultyCluster) {
 	// On the cluster port, only an overflow disconnects a subscriber.
 	port := g.listeners[g.order[1]].Find(g.servers[g.order[1]].AddrCluster())
-	publisher, busy, pattern, quiet := g.dial(0), g.dialPort(port), g.dialPort(port), g.dialPort(port)
+	publisher, busy, pattern, quiet := g.dialClusterPort(0), g.dialPort(port), g.dialPort(port), g.dialPort(port)
 	busy.do("SUBSCRIBE busy")
 	pattern.do("PSUBSCRIBE b*")
 	quiet.do("SUBSCRIBE quiet")
@@ -333,10 +333,10 @@ func (g *faultyCluster) subscriber(i int, command string) (closed *atomic.Bool) 
 }
 
 func cutOffNodeStopsPublishing(g *faultyCluster) {
-	first, publisher := g.subscriber(0, "SUBSCRIBE busy"), g.dial(1)
+	first, publisher := g.subscriber(0, "SUBSCRIBE busy"), g.dialClusterPort(1) // it does not wait for other nodes
 	publisher.do("PUBLISH busy m")
 	g.isolate(1)
-	publisher.expect("PUBLISH busy m", "1")
+	publisher.expect("PUBLISH busy m", "0")
 	time.Sleep(4 * time.Second)
 	if !first.Load() {
 		g.t.Error("a subscriber that has missed a message is still connected")

@@ -9,10 +9,9 @@ const { io } = require('socket.io-client');
 const { connections, eventually, onError, rounds } = require('./deployment.cjs');
 
 async function start(connection, i) {
-  const closes = { publisher: 0, subscriber: 0 };
-  const redis = (role) => new Redis(connection).on('error', onError(i)).on('close', () => closes[role]++);
+  const redis = () => new Redis(connection).on('error', onError(i));
   const http = createServer();
-  const server = new Server(http, { adapter: createAdapter(redis('publisher'), redis('subscriber')) });
+  const server = new Server(http, { adapter: createAdapter(redis(), redis()) });
   server.on('connection', (socket) => {
     socket.data.instance = i;
     socket.join('room');
@@ -25,7 +24,7 @@ async function start(connection, i) {
   client.on('round', (sender, round) => received[sender].push(round));
   client.on('identify', (reply) => reply(i));
   await once(client, 'connect');
-  return { i, server, received, closes };
+  return { i, server, received };
 }
 
 // findServers makes requests that wait for as many replies as PUBSUB NUMSUB counts servers.
@@ -51,14 +50,11 @@ async function main() {
   });
   await findServers(instances);
 
-  // Pub/sub does not replay the messages that a subscriber missed while it was disconnected, and ioredis
-  // repeats a PUBLISH whose connection was closed. Each closed connection thus explains one break in the sequence.
-  for (const { received, closes } of survivors) {
+  // Pub/sub does not replay the messages that the first instance missed while it was disconnected.
+  for (const { received } of survivors) {
     for (const sender of survivors) {
       await eventually(() => received[sender.i].at(-1), count - 1);
-      const breaks = received[sender.i].filter((round, n, all) => round !== (all[n - 1] ?? -1) + 1);
-      assert.ok(closes.subscriber <= 1, `the subscriber was disconnected ${closes.subscriber} times`);
-      assert.ok(breaks.length <= closes.subscriber + sender.closes.publisher, `the sequence breaks at ${breaks}`);
+      assert.deepEqual(received[sender.i], [...Array(count).keys()]);
     }
   }
   console.log(`${count} broadcasts per server`);
