@@ -53,7 +53,7 @@ func TestChartRemovesNodesOnlyWhenItScalesDown(t *testing.T) {
 		"nodes: 6":                      "",
 		"nodes: 0":                      "",
 		"{nodes: 4, tls: {existingSecret: a, authClients: true}, acl: {existingSecret: b, user: admin}, auth: {password: c}}": remove +
-			"--user=admin --tls --insecure --cert=/etc/cached/tls/tls.crt --key=/etc/cached/tls/tls.key cached-4",
+			"--user=admin --tls --pin=/etc/cached/tls/tls.crt --cert=/etc/cached/tls/tls.crt --key=/etc/cached/tls/tls.key cached-4",
 	} {
 		if got := strings.Join(removalArgs(renderUpgrade(t, 5, values)), " "); got != want {
 			t.Errorf("%s: the hook runs %q, want %q", values, got, want)

@@ -86,6 +86,17 @@ func TestTLSWithoutHostVerifiesLoopbackNames(t *testing.T) {
 	}
 }
 
+func TestPinAcceptsOneCertificateWhateverItsNames(t *testing.T) {
+	port, own := serveEmptyStatusOverTLS(t, &x509.Certificate{DNSNames: []string{"cache.example"}})
+	_, other := serveEmptyStatusOverTLS(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}})
+	for file, want := range map[string]string{own: "", other: "is not the one in the --pin file", "address_test.go": "contains no PEM certificate"} {
+		exit, _, stderr := tool("status", "--tls", "-p", port, "--pin", file)
+		if (exit == 0) != (want == "") || !strings.Contains(stderr, want) {
+			t.Errorf("--pin %s: exit %d: %s", file, exit, stderr)
+		}
+	}
+}
+
 // serveEmptyStatusOverTLS starts a server with a self-signed certificate, and returns the certificate's file.
 func serveEmptyStatusOverTLS(t *testing.T, template *x509.Certificate) (port, caFile string) {
 	t.Helper()

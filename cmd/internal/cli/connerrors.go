@@ -79,7 +79,7 @@ func (t *target) handshakeAdvice(err error) string {
 		return ". The server may be short of CPU; check its log. Also check that this port is its tls-port"
 	case errors.As(err, new(x509.HostnameError)):
 		return ". Connect with a host name that the certificate lists"
-	case errors.As(err, new(*tls.CertificateVerificationError)), isTLSAlert(err):
+	case errors.As(err, new(*tls.CertificateVerificationError)), errors.Is(err, errNotPinned), isTLSAlert(err):
 		return ""
 	}
 	return ". Check that this port is the server's tls-port"

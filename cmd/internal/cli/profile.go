@@ -25,7 +25,7 @@ func (t *target) loadProfile(flags *pflag.FlagSet) error {
 		return err
 	}
 	explicit := *t
-	explicit.tls = t.tls || p.TLS && (t.insecure || t.authority != "" || t.cert != "")
+	explicit.tls = t.tls || p.TLS && (t.insecure || t.authority != "" || t.pin != "" || t.cert != "")
 	t.explicit = &explicit
 	if !flags.Changed("tls") {
 		t.tls = p.TLS

@@ -45,7 +45,7 @@ spec:
             {{- if .Values.tls.existingSecret }}
             {{- /* The certificate does not name the pod, and its Secret may have no CA. */}}
             - --tls
-            - --insecure
+            - --pin=/etc/cached/tls/tls.crt
             {{- end }}
             {{- if .Values.tls.authClients }}
             - --cert=/etc/cached/tls/tls.crt
@@ -63,10 +63,15 @@ spec:
           {{- with .Values.securityContext }}
           securityContext: {{- toYaml . | nindent 12 }}
           {{- end }}
-      {{- if .Values.tls.authClients }}
+      {{- if .Values.tls.existingSecret }}
           volumeMounts:
             - {name: tls, mountPath: /etc/cached/tls, readOnly: true}
       volumes:
-        - {name: tls, secret: {secretName: {{ .Values.tls.existingSecret | quote }}}}
+        - name: tls
+          secret:
+            secretName: {{ .Values.tls.existingSecret | quote }}
+            {{- if not .Values.tls.authClients }}
+            items: [{key: tls.crt, path: tls.crt}]
+            {{- end }}
       {{- end }}
 {{- end }}
