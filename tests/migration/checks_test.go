@@ -56,7 +56,7 @@ func TestAnUnsupportedKeyIsSkippedOnlyOnRequest(t *testing.T) {
 	source.run("JSON.SET copied $ {}")
 	migrate(t, from, to).exits(1, `cannot migrate key "copied"`)
 
-	m := migrate(t, from, to, "--skip-unsupported", patient)
+	m := migrate(t, from, to, "--skip-unsupported", "--flush-target", patient)
 	m.await(`Skipping key "copied"`)
 	source.run("JSON.SET replayed $ {}")
 	m.await(`Skipping key "replayed"`)

@@ -410,7 +410,7 @@ func TestCutoverWithoutConfig(t *testing.T) {
 	// Evictions and messages advance the offset too, but are not writes.
 	wire = startTripwire(t, to, handoverRequest)
 	source.run("SET expiring v EX 3600")
-	m = migrate(t, from, wire.addr, patient, "--cutover", "--writers-stopped")
+	m = migrate(t, from, wire.addr, patient, "--cutover", "--writers-stopped", "--flush-target")
 	wire.await(t)
 	source.run("PUBLISH channel message")
 	source.run("ACL SETUSER default +config")

@@ -89,8 +89,7 @@ func TestFailuresNeitherLoseNorRepeatAnIncrement(t *testing.T) {
 	m.await("no differences")
 	m.kill()
 	source.run("DEL deleted")
-	m = migrate(t, from, cluster.Node(0).Addr(), patient)
-	m.await("earlier migration. Copying again")
+	m = migrate(t, from, cluster.Node(0).Addr(), "--flush-target", patient)
 	m.await("caught up")
 
 	cluster.Node(0).Kill()
@@ -264,7 +263,7 @@ func TestRedisClusterIsFollowedUntilItsSlotsMove(t *testing.T) {
 	m.exits(1, "slots of the source cluster are moving")
 
 	nodes[0].run("CLUSTER SETSLOT 0 STABLE")
-	m = migrate(t, addrs[0], to, patient)
+	m = migrate(t, addrs[0], to, "--flush-target", patient)
 	m.await("caught up")
 	nodes[0].run("FLUSHALL")
 	m.await("Copying again")

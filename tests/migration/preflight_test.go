@@ -194,7 +194,7 @@ func TestAnAbortedMigrationReportsTheExtendedTTLs(t *testing.T) {
 		func(m *migration) { must(t, m.cmd.Process.Signal(syscall.SIGTERM)) },
 		func(*migration) { source.run("REPLICAOF 127.0.0.1 %s", from[strings.LastIndex(from, ":")+1:]) },
 	} {
-		m := migrate(t, from, to)
+		m := migrate(t, from, to, "--flush-target")
 		m.await("caught up")
 		abort(m)
 		m.await("did not finish")

@@ -127,7 +127,7 @@ func TestRedisTargetRefusesOnlyReadThroughValues(t *testing.T) {
 	from.run("MSET plain v invalidated v")
 	from.run("LEASEFILL copied * VALUE v")
 	migrate(t, source, target).exits(1, "only a cached target can store")
-	m := migrate(t, source, target, "--skip-unsupported", patient)
+	m := migrate(t, source, target, "--skip-unsupported", "--flush-target", patient)
 	m.await("caught up")
 	for _, line := range []string{"LEASEFILL replayed * VALUE v", "LEASE loading", "INVALIDATETAG tag", "INVALIDATE invalidated"} {
 		from.run("%s", line)

@@ -52,7 +52,7 @@ func TestKeysThatDifferAreCopiedAgain(t *testing.T) {
 	source, target := dial(t, from), dial(t, to)
 	source.run("MSET changed v missing v same v ttl v")
 	source.run("RPUSH order a b")
-	m := migrate(t, from, to, patient)
+	m := migrate(t, from, to, "--flush-target", patient) // which permits deleting the extra key
 	m.await("caught up")
 	for _, line := range []string{"SET changed w", "SET extra v", "DEL missing", "LMOVE order order LEFT RIGHT", "EXPIRE ttl 1000"} {
 		target.run("%s", line)
@@ -72,7 +72,7 @@ func TestAKeyThatStillDiffersIsSkippedOnlyOnRequest(t *testing.T) {
 	migrate(t, from, damaging, "--cutover", patient).exits(1, `keys: "damaged" in database 0.`)
 	source.expect("SET plain w", "OK")
 
-	migrate(t, from, damaging, "--cutover", "--skip-unsupported", patient).exits(0, `Skipping key "damaged"`)
+	migrate(t, from, damaging, "--cutover", "--skip-unsupported", "--flush-target", patient).exits(0, `Skipping key "damaged"`)
 	dial(t, to).expect("KEYS *", "[plain]")
 }
 

@@ -36,6 +36,9 @@ type Options struct {
 	// verify a checksum. It needs Redis 6.2, and excludes Replace.
 	UseSet bool
 
+	// Writing, if not nil, is called before a key is sent.
+	Writing func(Key)
+
 	// FieldExpires, if not nil, is called with the expiry time of each hash field that has one.
 	FieldExpires func(key string, at int64)
 
@@ -103,6 +106,9 @@ const (
 
 // New starts a Loader. The caller must call Close, and must not use the target until then.
 func New(ctx context.Context, to *Target, o Options) *Loader {
+	if o.Writing == nil {
+		o.Writing = func(Key) {}
+	}
 	l := &Loader{o: o, to: to, batches: make(chan batch)}
 	l.ctx, l.fail = context.WithCancelCause(ctx)
 	for range max(o.Connections, 1) {
@@ -267,6 +273,7 @@ func (l *Loader) settle(key Key, refusal respconn.ReplyError, again bool) error 
 
 // add queues the command that was written to l.out.
 func (l *Loader) add(key Key, done func(r protocol.Reply, again bool) error) error {
+	l.o.Writing(key)
 	c := &command{key: key.Name, slot: slotOf(key.Name), frame: takeFrame(&l.out), done: done}
 	if len(c.frame) > unbatchedBytes {
 		l.send(l.to, batch{db: key.DB, commands: []*command{c}})

@@ -79,6 +79,7 @@ func (v *longValue) begin() error {
 	if err := v.l.to.Select(v.key.DB); err != nil {
 		return err
 	}
+	v.l.o.Writing(v.key)
 	name := "EXISTS"
 	if v.l.o.Replace {
 		name = "DEL"

@@ -104,6 +104,9 @@ func (c *comparison) compareTargetPage(db int, keys []string) error {
 	if err != nil {
 		return err
 	}
+	if err := c.written.checkAll(db, suspects); err != nil { // recheck would delete them
+		return err
+	}
 	return c.recheck(db, suspects, compareTimeout)
 }
 

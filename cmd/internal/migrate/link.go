@@ -129,6 +129,7 @@ func (a *attempt) withLoader(copy func(*load.Loader) error) error {
 	defer to.Close()
 	c := load.New(a.ctx, to, load.Options{
 		Server: a.target.server, Connections: connections, UseSet: true, Stored: &a.copied,
+		Writing:      func(key load.Key) { a.written.add(key.DB, key.Name) },
 		FieldExpires: func(key string, at int64) { a.replay.fieldTimes.add([]byte(key), periodAt(at)) },
 		Refused: func(key load.Key, reply respconn.ReplyError) error {
 			if a.Scan && strings.HasPrefix(string(reply), "BUSYKEY") { // SCAN can return a key twice

@@ -6,8 +6,8 @@
 //
 // No replayed command is ever sent twice. If the outcome of a command is unknown, or the source
 // cannot resume a link, the attempt ends, and the next attempt clears the target and copies
-// everything again. A marker key shows that the target's data is such a disposable copy
-// (target.go). The target must not expire keys by itself until the cutover (expiry.go).
+// everything again. Without Options.FlushTarget, it deletes only keys that this process has written
+// (written.go). The target must not expire keys by itself until the cutover (expiry.go).
 //
 // The package leaves the replication protocol to server/replicate, the storing of values to
 // cmd/internal/load, and credentials and TLS to its caller.
@@ -105,6 +105,8 @@ type migration struct {
 	claimed     bool     // this process has written to the target
 	mayFlush    bool     // the target may be flushed even without a marker
 	interrupted Request  // in progress when the last attempt ended, or ""
+
+	written *writtenKeys // by all attempts
 
 	replicas   map[string]replicaSet // all that were ever seen, by the address of their primary
 	foundFence bool                  // an earlier run left the source fenced

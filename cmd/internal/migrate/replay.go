@@ -193,6 +193,15 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
 		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed at this stage of the migration. Avoid SWAPDB until the migration has finished")
 	}
+	if name != "SWAPDB" {
+		flushed := db
+		if name == "FLUSHALL" {
+			flushed = allDatabases
+		}
+		if err := r.a.checkFlush(flushed); err != nil {
+			return fmt.Errorf("cannot replay %s: %w", name, err)
+		}
+	}
 	r.a.mayFlush = true
 	for _, step := range []struct {
 		db   int
@@ -222,7 +231,7 @@ func (r *replayer) sendAlone(db int, args [][]byte) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
-	r.batch.add(db, args, nil, r.describe(db, args))
+	r.schedule(db, args, nil)
 	return r.flush()
 }
 
@@ -240,15 +249,21 @@ func (r *replayer) enqueue(db int, args [][]byte) error {
 	case step > 0 && len(args) == 1+step*len(keys) && r.batch.spans(keys):
 		for part := range slices.Chunk(args[1:], step) {
 			part = append(args[:1:1], part...)
-			r.batch.add(db, part, part[1:2], r.describe(db, part))
+			r.schedule(db, part, part[1:2])
 		}
 	default:
-		r.batch.add(db, args, keys, r.describe(db, args))
+		r.schedule(db, args, keys)
 	}
 	if r.batch.full() {
 		return r.flush()
 	}
 	return nil
+}
+
+func (r *replayer) schedule(db int, args, keys [][]byte) {
+	p := r.describe(db, args)
+	r.a.written.addCommand(p.name, db, args, keys)
+	r.batch.add(db, args, keys, p)
 }
 
 // argumentsPerKey lists the commands that can be split into one call for each key.

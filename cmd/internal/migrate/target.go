@@ -16,7 +16,7 @@ import (
 )
 
 // markerKey exists in database 0 of the target from before the first copied key until the end of
-// the cutover. It permits a later run to delete the target's data. Its value identifies the
+// the cutover. It permits a later attempt to delete the copy. Its value identifies the
 // process, so that the older of two concurrent migrations stops.
 const markerKey = "cached:migrate:incomplete"
 
@@ -146,7 +146,7 @@ func (a *attempt) clearTarget() error {
 	if err != nil {
 		return err
 	}
-	_, keys, err := t.databases()
+	used, keys, err := t.databases()
 	if err != nil {
 		return err
 	}
@@ -157,10 +157,17 @@ func (a *attempt) clearTarget() error {
 		return err
 	case marked && a.claimed && string(marker.Str) != a.token:
 		return errTakenOver
-	case marked && !a.claimed:
-		a.printf("The target has incomplete data left by an earlier migration. Copying again from the start.")
+	case marked && !a.claimed && !a.mayFlush && keys+int64(len(libraries)) > 1:
+		return permanent("the target is not empty (keys: %d in databases %v, function libraries: %d). An earlier migration did not finish, "+
+			"but other clients may have written keys too: use --flush-target to delete all of its data", keys-1, used, len(libraries))
 	case !marked && !a.mayFlush && keys+int64(len(libraries)) > 0:
 		return permanent("the target is not empty (keys: %d, function libraries: %d): use --flush-target to delete its data", keys, len(libraries))
+	}
+	if !a.FlushTarget && a.written == nil {
+		a.written = newWrittenKeys(a.source.keys)
+	}
+	if err := a.checkFlush(allDatabases); err != nil {
+		return err
 	}
 	// An interrupted FLUSHALL can delete the marker and leave other keys.
 	a.mayFlush = true
@@ -169,7 +176,7 @@ func (a *attempt) clearTarget() error {
 			return err
 		}
 	}
-	if _, err := t.do("SET", markerKey, a.token); err != nil {
+	if _, err := t.in(0, "SET", markerKey, a.token); err != nil {
 		return err
 	}
 	a.claimed, a.mayFlush = true, a.FlushTarget
@@ -190,7 +197,7 @@ func (m *migration) reportUnfinished(err error) {
 		ttls = ""
 	}
 	m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy.%s\n"+
-		"Run this command again to copy the data from the start, or delete the copy by running FLUSHALL and FUNCTION FLUSH on %s.", ttls, m.To.Addr)
+		"To start over, run this command with --flush-target. To give up, run FLUSHALL and FUNCTION FLUSH on %s. Both delete all keys there, including those of other clients.", ttls, m.To.Addr)
 }
 
 var errTakenOver = permanentError{errors.New("another cached migrate process is now writing to the target: run only one migration per target")}
