@@ -88,6 +88,13 @@ func Warnings(source, target Settings, prefixes ...string) []string {
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
 }
 
+// Exposes reports whether a change of one server's settings makes any keys evictable, now or once it has a memory limit.
+func Exposes(before, after Settings) bool {
+	now := evictionWarning(before, after, nil) != ""
+	before.Unlimited, after.Unlimited = false, false
+	return now || evictionWarning(before, after, nil) != ""
+}
+
 func evictionWarning(source, target Settings, copied []string) string {
 	if len(copied) == 0 {
 		copied = []string{""}

@@ -25,6 +25,9 @@ type Destination struct {
 	KeysOnly bool
 	Notice   func(text string) // is told what was left as it is
 
+	// CommandLine returns a shell command that sends a command to the destination.
+	CommandLine func(words []string) string
+
 	// Watch, if not nil, is called before Prepare reads the backup. Prepare passes each unexpired key to the
 	// function that Watch returns.
 	Watch func(retention.Ask) (seen func(key []byte), err error)
@@ -33,6 +36,7 @@ type Destination struct {
 
 	addrs  []string
 	server load.Server
+	empty  bool // it had no keys when Prepare ran
 }
 
 // ErrThere is wrapped by the refusal to overwrite keys.
@@ -46,8 +50,7 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 	}
 	defer t.Close()
 	there := &existing{target: t}
-	empty, err := t.Empty()
-	if err != nil {
+	if d.empty, err = t.Empty(); err != nil {
 		return err
 	}
 	watch := func([]byte) {}
@@ -60,7 +63,7 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 
 	seen := func(e *rdb.Entry) error {
 		watch(e.Key)
-		if empty || d.Replace || d.Missing {
+		if d.empty || d.Replace || d.Missing {
 			return nil
 		}
 		return there.look(e)
@@ -124,16 +127,13 @@ func (d *Destination) Restore(ctx context.Context, b *Backup, p *Progress) (load
 	for _, text := range retention.Warnings(b.Shared.RetentionWithRules(), retention.Read(t.Ask)) { // with the restored settings
 		d.Notice("the target " + text)
 	}
-	before, err := t.Evicted()
-	if err != nil {
-		return load.Count{}, err
-	}
+	evicted := t.WatchEvictions(d.server)
 	count, err := d.keys(ctx, b, p)
 	if err != nil {
 		return count, err
 	}
-	if after, err := t.Evicted(); err == nil && after > before {
-		d.Notice(fmt.Sprintf("%d keys were evicted during the restore. Some restored keys may be missing: raise maxmemory and restore again with --missing", after-before))
+	if n := evicted(); n > 0 {
+		d.Notice(fmt.Sprintf("%d keys were evicted during the restore. Some restored keys may be missing: raise maxmemory and restore again with --missing", n))
 	}
 	return count, s.end()
 }

@@ -20,6 +20,9 @@ type sharing struct {
 	target *load.Target
 	of     *backup.Shared
 	have   backup.Shared // of a target that is cached
+
+	eviction retention.Settings // the target's, with the rules restored so far
+	withheld bool               // an eviction rule was not restored
 }
 
 // ownSettings fit a machine or its network, and stay what they are.
@@ -46,6 +49,7 @@ func (s *sharing) begin() error {
 		}
 		return nil
 	}
+	s.eviction = s.have.RetentionWithRules()
 	s.colocation()
 	s.prefixes()
 	s.settings()
@@ -131,30 +135,65 @@ func libraryName(code string) string {
 }
 
 func (s *sharing) prefixes() {
-	for _, p := range s.of.Prefixes {
-		i := slices.IndexFunc(s.have.Prefixes, func(have backup.Prefix) bool { return have.Name == p.Name })
-		if i >= 0 && s.have.Prefixes[i] != p && !s.Replace {
-			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), "")
-			continue
+	rules := s.of.RetentionWithRules().Rules
+	for n, p := range s.of.Prefixes {
+		what, words := fmt.Sprintf("the rule for key prefix %q", p.Name), retention.RuleCommand(string(p.Name), "SET "+p.Said)
+		if db, ok := retention.RuleDatabase(string(p.Name)); ok {
+			what = fmt.Sprintf("the rule for database %d", db)
 		}
-		if _, err := s.target.Ask(retention.RuleCommand(string(p.Name), "SET "+p.Said)...); err != nil {
-			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), load.Reason(err).Error())
+		next := s.eviction
+		next.Rules = append(slices.Clip(next.Rules), rules[n])
+
+		i := slices.IndexFunc(s.have.Prefixes, func(have backup.Prefix) bool { return have.Name == p.Name })
+		switch {
+		case i >= 0 && s.have.Prefixes[i] != p && !s.Replace:
+			s.left(what, "")
+		case s.exposes(next):
+			s.withhold(what, exposesKeys, words)
+		default:
+			if _, err := s.target.Ask(words...); err != nil {
+				s.left(what, load.Reason(err).Error())
+			} else {
+				s.eviction = next
+			}
 		}
 	}
+}
+
+const exposesKeys = "it would make protected keys evictable"
+
+// exposes reports whether the restore must not change the target's eviction settings to next. Any change is allowed if
+// the backup replaces the data: with Replace, or on a new server that has no keys and no eviction rules.
+func (s *sharing) exposes(next retention.Settings) bool {
+	isNew := s.empty && !s.Missing && len(s.have.Prefixes) == 0 && s.have.Retention.Policy != "noeviction"
+	return !s.Replace && !isNew && retention.Exposes(s.eviction, next)
+}
+
+// withhold prints the command for an eviction rule instead of sending it.
+func (s *sharing) withhold(what, why string, words []string) {
+	s.withheld = true
+	s.left(what, why+". To restore it anyway, run:\n  "+s.CommandLine(words))
 }
 
 func (s *sharing) settings() {
 	for _, name := range slices.Sorted(maps.Keys(s.of.Settings)) {
 		value := s.of.Settings[name]
 		have, set := s.have.Settings[name]
-		if name == "maxmemory-policy" && s.have.Retention.Policy == "noeviction" { // a cluster's Settings omit its configuration files
-			have, set = s.have.Retention.Policy, true
+		isPolicy, next := name == "maxmemory-policy", s.eviction
+		if isPolicy {
+			next.Policy = strings.ToLower(value)
 		}
 		switch {
-		case set && have == value:
+		case set && have == value, isPolicy && next.Policy == s.eviction.Policy:
 			continue
 		case slices.Contains(ownSettings, name):
 			s.left("the setting "+name, "this setting is specific to each machine; its value in the backup is "+value)
+			continue
+		case isPolicy && s.exposes(next):
+			s.withhold("the setting "+name, exposesKeys, []string{"CONFIG", "SET", name, value})
+			continue
+		case isPolicy && s.withheld:
+			s.withhold("the setting "+name, "without the rules above, a full cache could refuse writes", []string{"CONFIG", "SET", name, value})
 			continue
 		case set && !s.Replace:
 			s.left("the setting "+name, "")

@@ -85,7 +85,7 @@ func (o *importOptions) run(file string, std streams) error {
 	}
 	bar := progressBar{out: o.out, shown: node.IsTerminal(o.out), total: size}
 	began := time.Now()
-	before, infoErr := t.Evicted()
+	evicted := t.WatchEvictions(server)
 	var stored atomic.Int64
 	l := load.New(context.Background(), t, load.Options{Server: server, Replace: o.replace, Stored: &stored})
 	err = l.File(rd, load.FileOptions{Functions: true, Seen: func() error { bar.show(rd.Offset(), stored.Load()); return nil }})
@@ -95,9 +95,9 @@ func (o *importOptions) run(file string, std streams) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) && isTruncated(rd) {
 		err = fmt.Errorf("%s is truncated (%w). Import an intact copy", file, err)
 	}
-	if err == nil && infoErr == nil {
-		if after, err := t.Evicted(); err == nil && after > before {
-			fmt.Fprintf(std.err, "note: %d keys were evicted during the import. Some imported keys may be missing: raise maxmemory and import again\n", after-before)
+	if err == nil {
+		if n := evicted(); n > 0 {
+			fmt.Fprintf(std.err, "note: %d keys were evicted during the import. Some imported keys may be missing: raise maxmemory and import again\n", n)
 		}
 	}
 	left := rd.LeftOut()

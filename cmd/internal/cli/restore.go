@@ -25,9 +25,11 @@ Redis or Redis Cluster. PATH is a directory, a tar file, or "-" for standard inp
 backup is verified before anything is written.
 
 By default, the restore aborts without changes if a key in the backup already exists.
-Existing users, functions, prefix rules and settings are kept unless you use --replace. Keys
-keep their original expiry times, and expired keys are skipped. If --replace will change your own
-password, the command says so before it writes anything. Users are restored last.
+Existing users, functions, prefix rules and settings are kept unless you use --replace. A rule
+that would expose protected keys to eviction is printed as a command instead of being added, unless
+you use --replace or the server is new. Keys keep their original expiry times, and expired keys
+are skipped. If --replace will change your own password, the command says so before it writes
+anything. Users are restored last.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
 overwriting newer writes. Add --keys-only so that deleted users do not come back.
@@ -52,7 +54,7 @@ the restored keys also reach the other region.`,
 			return usageError("--missing skips existing keys and --replace overwrites them: choose one")
 		}
 		w := watched{streams: streamsOf(cmd), json: output.value == "json"}
-		d.Dial, d.Addr, d.Notice = t.dialAny, t.addr, w.notice
+		d.Dial, d.Addr, d.Notice, d.CommandLine = t.dialAny, t.addr, w.notice, t.redisCLICommand
 		password, err := t.password()
 		if err != nil {
 			return err

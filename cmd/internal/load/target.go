@@ -179,22 +179,6 @@ func (t *Target) Empty() (bool, error) {
 	return empty, t.Flush()
 }
 
-// Evicted is how many keys the masters have evicted since they started: in a cluster of cached,
-// the server that is asked.
-func (t *Target) Evicted() (n int64, err error) {
-	for _, addr := range t.masters() {
-		t.out.Command("INFO", "stats")
-		t.add(&command{about: "INFO", slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error {
-			_, text, _ := strings.Cut(string(r.Str), "evicted_keys:")
-			text, _, _ = strings.Cut(text, "\r\n")
-			here, _ := strconv.ParseInt(text, 10, 64) //nolint:errcheck // a server that does not tell has evicted none
-			n += here
-			return failure("the INFO command failed", r)
-		}})
-	}
-	return n, t.Flush()
-}
-
 // masters are the servers that have slots, or the one that takes all.
 func (t *Target) masters() []string {
 	if t.slots == nil {

@@ -1,0 +1,43 @@
+package persistence
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/tests/internal/harness"
+)
+
+func TestRestoreMakesKeysEvictableOnlyWithReplace(t *testing.T) {
+	t.Parallel()
+	from, source := harness.StartCached(t)
+	harness.Must(t, source, "SET", "job", "v")
+	harness.Must(t, source, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	harness.Must(t, source, "PREFIX", "SETDB", "1", "POLICY", "allkeys-lru")
+	harness.Must(t, source, "PREFIX", "SET", "session:short:", "TTL", "5000") // it would hide the target's rule
+	harness.Must(t, source, "PREFIX", "SET", "job:", "POLICY", "noeviction")
+	dir := filepath.Join(t.TempDir(), "b")
+	toolSays(t, true, "1 keys", "backup", dir, "--addr", from.Addr)
+
+	to, target := harness.StartCached(t)
+	harness.Must(t, target, "PREFIX", "SET", "session:", "POLICY", "noeviction")
+	settings := func() string {
+		return harness.Text(harness.Must(t, target, "PREFIX", "LIST")) + harness.Text(harness.Must(t, target, "CONFIG", "GET", "maxmemory-policy"))
+	}
+	for _, flags := range [][]string{nil, {"--missing"}} {
+		out, ok := tool(t, nil, append([]string{"restore", dir, "--addr", to.Addr}, flags...)...)
+		for _, command := range []string{"PREFIX SETDB 1 POLICY allkeys-lru", "PREFIX SET session:short: TTL 5000", "CONFIG SET maxmemory-policy allkeys-lru"} {
+			if !ok || !strings.Contains(out, " -p "+to.Addr[strings.LastIndex(to.Addr, ":")+1:]+" "+command+"\n") {
+				t.Errorf("restore %v does not print %q: %s", flags, command, out)
+			}
+		}
+		if got := settings(); strings.Contains(got, "allkeys") || strings.Contains(got, "short") || !strings.Contains(got, "job:") {
+			t.Errorf("after restore %v: %s", flags, got)
+		}
+	}
+
+	toolSays(t, true, "1 keys restored", "restore", dir, "--addr", to.Addr, "--replace")
+	if got := settings(); strings.Count(got, "allkeys-lru") != 2 || !strings.Contains(got, "short") {
+		t.Errorf("after restore --replace: %s", got)
+	}
+}
