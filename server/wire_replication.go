@@ -49,6 +49,6 @@ func (srv *Server) openFeeds() {
 func (srv *Server) openMirrors() {
 	srv.mirrors = mirroring.New(mirroring.Options{
 		Member: &srv.member, Keyspace: srv.ks, Dial: srv.certs.Dial, DialTrusting: srv.certs.DialTrusting, Logger: srv.logger, Now: srv.Now,
-		Retention: func() retention.Settings { return srv.backups.Retention() },
+		Retention: func() retention.Settings { return srv.backups.Retention() }, Joining: srv.joining.Closed,
 	})
 }

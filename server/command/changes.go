@@ -18,9 +18,8 @@ type Change struct {
 	Created bool // the key is known to have been absent before the call wrote it
 	Fill    bool // see Command.IsFill
 
-	TTLOnly  bool // only the TTL of the key, or of some fields, has changed
-	Ends     bool // the new TTL is meant as a deletion, so no other cluster may extend it
-	Consumed bool // a worker has taken elements from a list or stream
+	TTLOnly bool // only the TTL of the key, or of some fields, has changed
+	Ends    bool // the new TTL is meant as a deletion, so no other cluster may extend it
 }
 
 // changeList collects the changes of one call.
@@ -81,8 +80,6 @@ func (c *Call) countChangeAt(db int, key []byte, event string) {
 		switch event {
 		case "expire", "persist", "hexpire", "hpersist":
 			ch.TTLOnly = true
-		case "lpop", "rpop":
-			ch.Consumed = true
 		}
 		c.listChange(ch)
 	}
@@ -108,7 +105,7 @@ func (c *Call) listChange(ch Change) {
 	}
 	if n := len(l.list); n > 0 && l.list[n-1].DB == ch.DB && bytes.Equal(l.list[n-1].Key, ch.Key) {
 		last := &l.list[n-1]
-		last.TTLOnly, last.Ends, last.Consumed = last.TTLOnly && ch.TTLOnly, ch.Ends, last.Consumed || ch.Consumed
+		last.TTLOnly, last.Ends = last.TTLOnly && ch.TTLOnly, ch.Ends
 		return
 	}
 	ch.Fill = c.Cmd.IsFill(c.Args)

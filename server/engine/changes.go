@@ -19,7 +19,7 @@ const (
 	changeFill
 	changeTTLOnly
 	changeEnds
-	changeConsumed
+	_ // set in stored logs, and ignored
 )
 
 // ListChanges makes all calls from now on list their changes to the wanted keys; see
@@ -54,9 +54,6 @@ func appendChanges(effects *[]byte, c *Call) {
 		if ch.Ends {
 			flags |= changeEnds
 		}
-		if ch.Consumed {
-			flags |= changeConsumed
-		}
 		args = append(args, binary.AppendUvarint([]byte{flags}, uint64(ch.DB)), ch.Key)
 	}
 	e := protocol.Entry{Version: command.ListsChangesFrom, Now: c.Now, Commands: [][][]byte{args}}
@@ -72,6 +69,6 @@ func EachChange(args [][]byte, visit func(command.Change)) {
 		d := pack.Reader{Rest: args[i]}
 		flags := d.Byte()
 		visit(command.Change{DB: int(d.Uvarint()), Key: args[i+1], Created: flags&changeCreated != 0, Fill: flags&changeFill != 0,
-			TTLOnly: flags&changeTTLOnly != 0, Ends: flags&changeEnds != 0, Consumed: flags&changeConsumed != 0})
+			TTLOnly: flags&changeTTLOnly != 0, Ends: flags&changeEnds != 0})
 	}
 }

@@ -28,6 +28,7 @@ type Group struct {
 
 type running struct {
 	*Mirror
+	ctx  context.Context // ends with stop
 	stop context.CancelFunc
 }
 
@@ -72,7 +73,7 @@ func (g *Group) begin(t Target) *running {
 	m := New(o)
 	ctx, stop := context.WithCancel(context.Background())
 	g.work.Go(func() { m.Run(ctx) })
-	return &running{m, stop}
+	return &running{m, ctx, stop}
 }
 
 // Close ends all mirrors.

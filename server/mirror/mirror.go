@@ -13,7 +13,7 @@
 //
 // Promises: of two writes the one with the newer mark is kept in both clusters; a change of only the
 // TTL loses against any other write; what was sent twice
-// changes nothing; writers never wait for a mirror. Not promised: that nothing is lost with a
+// changes nothing; writers wait for a mirror only after an outage of their own cluster (catchup.go). Not promised: that nothing is lost with a
 // cluster (Figures tells by how much the other is behind), any order between keys, or an exact copy:
 // what is evicted, has expired or was flushed here stays there.
 //
@@ -87,7 +87,6 @@ type Mirror struct {
 
 	compared      time.Time // when compareRetention last ran
 	compareDenied bool      // further attempts would fill the target's ACL log
-	queuesChecked time.Time // when checkQueues last asked the target
 
 	conflicts conflicts
 	figures
@@ -103,7 +102,6 @@ type figures struct {
 	fault    atomic.Pointer[string]
 	warning  atomic.Pointer[string] // from compareRetention
 	refusal  atomic.Pointer[string] // the target's last reply to a change that it refused
-	queues   atomic.Pointer[string] // from checkQueues
 	peer     atomic.Uint64          // see link.peer
 }
 
@@ -192,9 +190,6 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 			saved = time.Now()
 			m.save()
 			m.logConflicts()
-			if err := m.checkQueues(l); err != nil {
-				return worked, err
-			}
 		}
 		if more {
 			continue
@@ -280,6 +275,12 @@ type Figures struct {
 
 	// Delivered has, by the Life of a target, the time in ms before which it has received all writes.
 	Delivered map[uint64]int64 `json:"delivered,omitempty"`
+
+	// Peer is the number of the other cluster, or 0 if it has not been reached.
+	Peer uint64 `json:"peer,omitempty"`
+
+	// Holding is set if a node holds writes to mirrored keys until it has caught up. Package mirroring sets it.
+	Holding bool `json:"holding,omitempty"`
 }
 
 // Add joins the figures of two nodes.
@@ -297,6 +298,8 @@ func (f Figures) Add(other Figures) Figures {
 	other.Warning = cmp.Or(other.Warning, f.Warning)
 	other.Fault = cmp.Or(other.Fault, f.Fault)
 	other.Undecided = cmp.Or(other.Undecided, f.Undecided)
+	other.Peer = cmp.Or(other.Peer, f.Peer)
+	other.Holding = other.Holding || f.Holding
 	other.Delivered = earliest(f.Delivered, other.Delivered)
 	led := []byte(cmp.Or(other.Led, f.Led))
 	for p := range min(len(led), len(f.Led)) {
@@ -319,9 +322,7 @@ func (m *Mirror) Figures() Figures {
 	if text := m.warning.Load(); text != nil {
 		f.Warning = *text
 	}
-	if text := m.queues.Load(); text != nil {
-		f.Warning = strings.TrimSpace(*text + " " + f.Warning)
-	}
+	f.Peer = m.peer.Load()
 	f.Undecided = m.conflicts.describeUndecided()
 	now, leads := time.Now(), false
 	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Count())

@@ -220,7 +220,6 @@ func TestMirrorCountsAndExplainsAnOverwrittenQueue(t *testing.T) {
 	if got := west.Do(t, "NODE EXPLAIN session:queue"); !strings.Contains(got, "by the cluster of mirror") || !strings.Contains(got, "other") {
 		t.Errorf("NODE EXPLAIN: %s", got)
 	}
-	r.clusters[0].Await("the warning", func() bool { return strings.Contains(east.Do(t, "MIRROR LIST"), "workers consume") })
 }
 
 func TestMirrorHealsAStampThatHasRunIntoTheFuture(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/mirror"
 )
 
 // Handler runs one MIRROR command.
@@ -52,10 +53,11 @@ func Commands() []admin.Command[Handler] {
 		}, Run: inCluster(Handler.del)},
 		{Command: command.Command{
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
-			Syntax:  "[incarnation]",
+			Syntax:  "[incarnation [cluster]]",
 			Summary: "Returns this cluster's ID and current time.",
 			Notes: []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster.",
-				"With the source's `incarnation`, the reply lists the prefixes that this cluster mirrors back to it, each with the time before which all writes have been delivered."},
+				"With the source's `incarnation`, the reply lists the prefixes that this cluster mirrors back to it, each with the time before which all writes have been delivered.",
+				"With the source's `cluster` ID too, the reply is a state and the number of changes sent. The state is 0 if this cluster mirrors no values back, 1 if the source has caught up, and 2 if it is behind."},
 			Flags: command.AnyUser | command.NoScript | command.NoMulti | command.Unbounded,
 		}, Run: inCluster(Handler.hello)},
 		{Command: command.Command{
@@ -140,6 +142,10 @@ func (h Handler) hello(c *engine.Call) {
 		c.Out.Error(protocol.ErrLoading)
 		return
 	}
+	if len(c.Args) == 4 {
+		h.reportBacklog(c)
+		return
+	}
 	if len(c.Args) > 2 {
 		h.listDelivered(c)
 		return
@@ -150,6 +156,28 @@ func (h Handler) hello(c *engine.Call) {
 	c.Out.BulkString(strconv.FormatUint(m.shards.Life(), 10))
 	c.Out.Int(m.o.Now().UnixMilli())
 	c.Out.Int(int64(m.o.Member.Node().Feature()))
+}
+
+// reportBacklog tells a cluster that has returned from an outage whether it has caught up with this one.
+func (h Handler) reportBacklog(c *engine.Call) {
+	life, err := strconv.ParseUint(string(c.Args[2]), 10, 64)
+	number, err2 := strconv.ParseUint(string(c.Args[3]), 10, 64)
+	if err != nil || err2 != nil {
+		c.Out.Error(protocol.ErrSyntax)
+		return
+	}
+
+	var list []mirror.Figures
+	figures := h.Mirrors.clusterFigures()
+	for name, encoded := range h.Mirrors.o.Member.Node().Meta().Mirrors { // order: the results are a sum and a maximum
+		if d, _ := decodeDefinition(encoded); d.Mode != modeInvalidate {
+			list = append(list, figures[name])
+		}
+	}
+	state, sent := mirror.Backlog(list, life, number)
+	c.Out.Array(2)
+	c.Out.Int(state)
+	c.Out.Int(sent)
 }
 
 // listDelivered replies with the prefixes whose values the caller's cluster has received from this one.

@@ -37,6 +37,7 @@ type Options struct {
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 	Logger   *slog.Logger
 	Now      func() time.Time
+	Joining  func() bool // reports whether the node has started and does not serve clients yet
 
 	Retention    func() retention.Settings
 	DialTrusting func(ctx context.Context, addr, authority string) (net.Conn, error)
@@ -47,10 +48,15 @@ type Mirrors struct {
 	o       Options
 	shards  *shard.Log // set by Attach
 	senders mirror.Group
+	hold    hold
 }
 
 // New returns an empty set of mirrors.
-func New(o Options) *Mirrors { return &Mirrors{o: o} }
+func New(o Options) *Mirrors {
+	m := &Mirrors{o: o}
+	m.hold.ctx, m.hold.stop = context.WithCancel(context.Background())
+	return m
+}
 
 // Attach sets the log whose changes are mirrored. A cluster node calls it once, before Adopt.
 // The log is not an option of New, because it needs this observer for its own construction.
@@ -81,12 +87,18 @@ func (m *Mirrors) Origin(mark store.Mark) string {
 }
 
 // Close stops all senders and waits for them.
-func (m *Mirrors) Close() { m.senders.Close() }
+func (m *Mirrors) Close() {
+	m.hold.watching.Do(func() {}) // a later Adopt starts nothing
+	m.hold.stop()
+	m.senders.Close()
+	m.hold.work.Wait()
+}
 
 // Adopt starts and stops senders to match the definitions in the metadata.
 func (m *Mirrors) Adopt(s *meta.State) {
 	var marked []marks.Mirror
 	var targets []mirror.Target
+	var held []string
 	for _, name := range slices.Sorted(maps.Keys(s.Mirrors)) {
 		d, err := decodeDefinition(s.Mirrors[name])
 		if err != nil {
@@ -94,6 +106,9 @@ func (m *Mirrors) Adopt(s *meta.State) {
 			continue
 		}
 		namesOnly := d.Mode == modeInvalidate
+		if !namesOnly {
+			held = append(held, d.Prefixes...)
+		}
 		marked = append(marked, marks.Mirror{Name: name, Version: d.Version, Prefixes: d.Prefixes, Names: namesOnly})
 		targets = append(targets, mirror.Target{
 			Name: name, Version: d.Version, Addresses: d.Addresses, Prefixes: d.Prefixes, Names: namesOnly, User: d.User, Password: d.Password,
@@ -102,10 +117,21 @@ func (m *Mirrors) Adopt(s *meta.State) {
 	}
 	m.shards.SetMirrors(marked)
 	m.senders.Set(targets)
+	m.adoptHeld(held)
 }
 
 // Figures returns the statistics of this node's senders.
-func (m *Mirrors) Figures() []mirror.Figures { return m.senders.Figures() }
+func (m *Mirrors) Figures() []mirror.Figures {
+	list := m.senders.Figures()
+	if len(list) == 0 {
+		return nil
+	}
+	holding := !m.hold.watched.Load() && m.o.Joining() || m.hold.barrier.Closed()
+	for i := range list {
+		list[i].Holding = holding
+	}
+	return list
+}
 
 // ServeFigures handles membership.CallMirrors, with which another node asks for Figures.
 func (m *Mirrors) ServeFigures(_ cluster.NodeID, _ []byte, reply func([]byte)) {
@@ -152,6 +178,10 @@ func (m *Mirrors) Problems() []cluster.Problem {
 }
 
 func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
+	if slices.ContainsFunc(slices.Collect(maps.Values(figures)), func(f mirror.Figures) bool { return f.Holding }) {
+		list = append(list, cluster.Problem{What: "writes to mirrored keys wait until this cluster has caught up with the other regions",
+			Remedy: "wait, for at most five minutes. The mirrors of the other regions show the progress (docs/operate/mirrors.md)"})
+	}
 	for _, name := range slices.Sorted(maps.Keys(figures)) {
 		f := figures[name]
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))

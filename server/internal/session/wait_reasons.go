@@ -9,7 +9,7 @@ const (
 	notWaiting waitReason = iota
 
 	// The request has not started. It stays in the input, and is checked again after the wait.
-	forJoining  // the node is not a member of its cluster yet
+	forJoining  // the node is not a member of its cluster yet, or its region is catching up
 	forLogin    // failed logins are being throttled
 	forScript   // a script has reserved a stripe
 	forLayout   // a split or a move of keys is in progress

@@ -117,10 +117,6 @@ func (m marker) markChange(ch command.Change) {
 	if ch.TTLOnly && m.ordersExactly() {
 		next = m.touch(was, next.Order)
 	}
-	if last := m.consumed.Load(); ch.Consumed && (last == nil || *last != string(ch.Key)) {
-		key := string(ch.Key)
-		m.consumed.Store(&key)
-	}
 
 	switch {
 	case ch.Fill && m.mirroredAs(ch.Key, false): // a loaded value makes no other cluster's value stale

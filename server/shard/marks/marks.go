@@ -69,8 +69,6 @@ type State struct {
 	holds     atomic.Bool // marks are held until they are confirmed; see held.go
 	held      heldMarks
 	forgotten atomic.Pointer[Forgotten] // nil: there are none
-
-	consumed atomic.Pointer[string] // see MirrorState; not replicated
 }
 
 // Conflict implements store.MarkKeeper.
