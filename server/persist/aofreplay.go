@@ -195,7 +195,11 @@ type records struct {
 
 func (r *records) magic() error {
 	head := len(r.cipher.Header())
-	if b, _ := r.in.Peek(head); head > 0 && !bytes.Equal(b, r.cipher.Header()) { //nolint:errcheck // too few: then they differ
+	start, err := r.in.Peek(head + len(aofMagic))
+	if err != nil && err != io.EOF { // a file that cannot be read must not be emptied
+		return err
+	}
+	if !bytes.HasPrefix(start, r.cipher.Header()) {
 		return errTorn
 	}
 	r.in.Discard(head)
@@ -240,10 +244,7 @@ func (r *records) next(apply func(*protocol.Entry) error) error {
 		return err
 	}
 	if n == 0 || crcOf(b) != binary.LittleEndian.Uint32(head[4:]) {
-		if n == left-recordHeader || r.blank() {
-			return errTorn
-		}
-		return errDamage
+		return r.tornOrDamaged()
 	}
 	if err := r.run(b, apply); err != nil {
 		return err
@@ -296,15 +297,17 @@ func (r *records) run(b []byte, apply func(*protocol.Entry) error) (err error) {
 	return nil
 }
 
-// blank tells whether the rest of the file is zeros, which is what a file system may
-// leave of writes that it had only made room for.
-func (r *records) blank() bool {
+// tornOrDamaged classifies an invalid record. It is torn if the rest of the file is empty or zeros,
+// which a file system may leave of writes that it had only made room for.
+func (r *records) tornOrDamaged() error {
 	for {
 		switch c, err := r.in.ReadByte(); {
+		case err == io.EOF:
+			return errTorn
 		case err != nil:
-			return err == io.EOF
+			return err
 		case c != 0:
-			return false
+			return errDamage
 		}
 	}
 }
