@@ -128,9 +128,13 @@ func (n *Node) open() error {
 		return errors.Join(err, b.Close())
 	}
 	n.serve()
-	err := n.joiner.Enter()
+	if err := n.joiner.Enter(); err != nil {
+		return errors.Join(err, b.Close())
+	}
+
+	// A file that lacks this incarnation counts as an outdated copy from now on.
 	n.me.Opened = n.me.Incarnation
-	if err = errors.Join(err, n.me.Save()); err != nil {
+	if err := n.me.Save(); err != nil {
 		return errors.Join(err, b.Close())
 	}
 	return nil

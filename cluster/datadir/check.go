@@ -29,16 +29,25 @@ type metaSummary struct {
 var (
 	errInUse   = errors.New("in use by another process")
 	errDamaged = errors.New("invalid file contents")
+	errUnused  = errors.New("nothing was ever stored in the file")
 )
 
-// readMetaSummary reads and verifies all of meta.db.
+// readMetaSummary reads and verifies all of meta.db, without writing to it.
 func readMetaSummary(dir string, keys *atrest.Ring) (f metaSummary, err error) {
 	path := filepath.Join(dir, MetaFile)
 	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return f, nil
 	}
+
+	// bbolt turns a read error into a memory fault, and package raft skips a snapshot that it cannot read.
+	if err := cmp.Or(readFiles(path), readFiles(filepath.Join(dir, metaSnapshotsDir))); err != nil {
+		return f, fmt.Errorf("cannot read the cluster metadata: %w", err)
+	}
 	err = catchCorruption(func() error {
-		store, err := OpenMetaStore(path, keys)
+		store, err := inspectMetaStore(path, keys)
+		if errors.Is(err, errUnused) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -97,7 +106,7 @@ func (me *Identity) load(log *slog.Logger) error {
 	defer func() { // take the secret from whichever file is intact
 		me.Secret, me.OwnSecret = cmp.Or(summary.secret, me.Secret), cmp.Or(summary.text, me.OwnSecret)
 	}()
-	if errors.Is(metaErr, errInUse) || errors.Is(metaErr, os.ErrPermission) || errors.Is(metaErr, atrest.ErrKey) {
+	if metaErr != nil && !Damaged(metaErr) {
 		return metaErr
 	}
 	usable := metaErr == nil && summary.exists

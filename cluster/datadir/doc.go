@@ -11,6 +11,7 @@
 //	written.json   how far meta.db and the WAL had been written
 //	peers.json     the addresses of the other nodes, used as hints
 //
+// A file that the system refuses to read or write is not inconsistent (Refused): the startup fails.
 // An inconsistent file is never deleted at startup. It is moved aside (MoveAside), and one warning
 // is logged. A node that lost its metadata or its WAL resyncs as a new replica. A node that lost its
 // identity never bootstraps a cluster.

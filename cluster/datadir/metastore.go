@@ -55,7 +55,16 @@ var _ raft.StableStore = (*MetaStore)(nil)
 
 // OpenMetaStore opens or creates the store at path, and locks it against other processes.
 func OpenMetaStore(path string, keys *atrest.Ring) (*MetaStore, error) {
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType})
+	return openMetaStore(path, keys, false, (*bbolt.DB).Update)
+}
+
+// inspectMetaStore opens an existing store read-only. It returns errUnused if the file has no buckets yet.
+func inspectMetaStore(path string, keys *atrest.Ring) (*MetaStore, error) {
+	return openMetaStore(path, keys, true, (*bbolt.DB).View)
+}
+
+func openMetaStore(path string, keys *atrest.Ring, readOnly bool, run func(*bbolt.DB, func(*bbolt.Tx) error) error) (*MetaStore, error) {
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType, ReadOnly: readOnly, PreLoadFreelist: true})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s is %w; stop that process, or give this node its own --dir", path, errInUse)
 	}
@@ -63,7 +72,7 @@ func OpenMetaStore(path string, keys *atrest.Ring) (*MetaStore, error) {
 		return nil, fmt.Errorf("cannot open %s: %w", path, err)
 	}
 	s := &MetaStore{path: path, keys: keys, db: db}
-	if err := db.Update(s.prepare); err != nil {
+	if err := run(db, s.prepare); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot open the cluster metadata: %w", err), db.Close())
 	}
 	return s, nil
@@ -75,6 +84,9 @@ func (s *MetaStore) prepare(tx *bbolt.Tx) error {
 		var err error
 		s.cipher, err = s.keys.Open(stable.Get(cipherKey), s.path)
 		return err
+	}
+	if !tx.Writable() {
+		return errUnused
 	}
 	_, err := tx.CreateBucketIfNotExists(logBucket)
 	stable, err2 := tx.CreateBucketIfNotExists(stableBucket)

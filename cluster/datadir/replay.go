@@ -11,7 +11,7 @@ import (
 
 // replayMeta rebuilds the metadata from meta.db and its snapshots.
 func replayMeta(dir string, keys *atrest.Ring) (s *meta.State, disk string, opened uint64, err error) {
-	store, err := OpenMetaStore(filepath.Join(dir, MetaFile), keys)
+	store, err := inspectMetaStore(filepath.Join(dir, MetaFile), keys)
 	if err != nil {
 		return nil, "", 0, err
 	}

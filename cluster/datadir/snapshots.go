@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // MetaSnapshots stores the snapshots of the metadata group in package raft's format: one directory
@@ -29,7 +30,7 @@ const (
 func OpenMetaSnapshots(dir string, keys *atrest.Ring) (*MetaSnapshots, error) {
 	store, err := raft.NewFileSnapshotStore(dir, 2, io.Discard)
 	if err != nil {
-		return nil, fmt.Errorf("cannot open the cluster metadata snapshots: %w", err)
+		return nil, errtext.Classify(errRefused, fmt.Errorf("cannot open the cluster metadata snapshots: %w", err))
 	}
 	return &MetaSnapshots{store, filepath.Join(dir, metaSnapshotsDir), keys}, nil
 }

@@ -53,26 +53,36 @@ func (s *segment) unreserve() error {
 // may have been reserved.
 func written(rest []byte) []byte { return bytes.TrimRight(rest, "\x00") }
 
-// LastSegment is the number of the last segment in a directory, and where its records end; 0:
-// there is none. A nil file system is the operating system's.
+// LastSegment is FindEnd for a directory that is known to be readable.
 func LastSegment(fs FS, dir string) (number uint64, end int64) {
+	number, end, _ = FindEnd(fs, dir) //nolint:errcheck // see above
+	return number, end
+}
+
+// FindEnd returns the number of the last segment in a directory, or 0, and the offset at which its records end.
+// A nil file system is the operating system's.
+func FindEnd(fs FS, dir string) (number uint64, end int64, err error) {
 	if fs == nil {
 		fs = system{}
 	}
-	names, _ := fs.ReadDir(dir) //nolint:errcheck // none, then
+	names, err := fs.ReadDir(dir)
+	if err != nil {
+		return 0, 0, err
+	}
 	for _, name := range slices.Backward(names) {
 		if _, err := fmt.Sscanf(name, "%016x.wal", &number); err == nil {
-			return number, recordsEnd(fs, filepath.Join(dir, name))
+			end, err = recordsEnd(fs, filepath.Join(dir, name))
+			return number, end, err
 		}
 	}
-	return 0, 0
+	return 0, 0, nil
 }
 
 // recordsEnd is the length of a segment without what is reserved.
-func recordsEnd(fs FS, path string) int64 {
+func recordsEnd(fs FS, path string) (int64, error) {
 	f, err := fs.OpenFile(path, os.O_RDONLY)
 	if err != nil {
-		return 0
+		return 0, err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
 	scan := newScanner(f)
@@ -87,14 +97,14 @@ func recordsEnd(fs FS, path string) int64 {
 			if len(scan.rest(at)) == 0 {
 				break
 			}
-			return scan.size
+			return scan.size, scan.err
 		}
 		at += int64(size)
 	}
-	return at
+	return at, scan.err
 }
 
-// End is what LastSegment will find.
+// End is what FindEnd will find.
 func (w *WAL) End() (number uint64, end int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -55,7 +55,7 @@ func (b *AddressBook) Load() {
 	case err == nil:
 		err = errors.New("the file belongs to another node")
 	}
-	if !errors.Is(err, os.ErrNotExist) {
+	if !errors.Is(err, os.ErrNotExist) && !datadir.Refused(err) {
 		moved = d.me.DiscardPeers()
 	}
 	d.log.Warn("cannot load the saved addresses of the other cluster nodes", "file", path, "why", err, "moved_to", moved,

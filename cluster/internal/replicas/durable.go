@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
-	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/internal/local"
@@ -48,7 +46,10 @@ func (h *Host) Inherit() error {
 	boot, was := h.proc.Boot(), cmp.Or(me.Boot, h.proc.Before().Boot) // node.json may have been made again
 	me.Boot = boot
 	h.logWrittenAt = lastWritten(path)
-	why, damaged := h.unfit(path, boot != "" && boot == was)
+	why, damaged, err := h.unfit(path, boot != "" && boot == was)
+	if err != nil {
+		return fmt.Errorf("cannot read the WAL: %w", err)
+	}
 	if why == "" {
 		h.proc.SetLineage(me.Lineage)
 		return me.Save()
@@ -58,27 +59,33 @@ func (h *Host) Inherit() error {
 
 // unfit says why the log on disk cannot be continued, "": it can. Damaged means that
 // something is missing which was there, so that what is left does not tell what there was.
-func (h *Host) unfit(path string, sameBoot bool) (why string, damaged bool) {
+// It returns an error if the system refuses to read the log.
+func (h *Host) unfit(path string, sameBoot bool) (why string, damaged bool, err error) {
 	me, noted := h.me, h.proc.Before()
-	since, synced, err := datadir.ReadLineage(path)
-	segment, bytes := wal.LastSegment(h.options.LogFS, filepath.Join(path, "log"))
 	switch {
 	case me.Lost():
-		return "cannot determine which node wrote the WAL", false
+		return "cannot determine which node wrote the WAL", false, nil
 	case me.Lineage == 0:
-		return "the WAL is outdated, because this node later ran with appendonly disabled", false
-	case errors.Is(err, os.ErrNotExist):
-		return "part of the WAL is missing", true
-	case err != nil:
-		return err.Error(), true
-	case since != me.Lineage:
-		return "the WAL belongs to another node, or does not match the identity file of this node", true
-	case !synced && !sameBoot:
-		return "the machine rebooted before all writes were fsynced", false
-	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == h.proc.Boot():
-		return "part of the WAL is missing", true
+		return "the WAL is outdated, because this node later ran with appendonly disabled", false, nil
 	}
-	return "", false
+
+	since, synced, err := datadir.ReadLineage(path)
+	segment, bytes, endErr := wal.FindEnd(h.options.LogFS, filepath.Join(path, "log"))
+	switch {
+	case datadir.Refused(err):
+		return "", false, err
+	case datadir.Refused(endErr):
+		return "", false, endErr
+	case err != nil:
+		return "part of the WAL is missing", true, nil
+	case since != me.Lineage:
+		return "the WAL belongs to another node, or does not match the identity file of this node", true, nil
+	case !synced && !sameBoot:
+		return "the machine rebooted before all writes were fsynced", false, nil
+	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == h.proc.Boot():
+		return "part of the WAL is missing", true, nil
+	}
+	return "", false, nil
 }
 
 // startOver moves the log aside, if there is any, and begins a new lineage.
@@ -92,6 +99,9 @@ func (h *Host) startOver(why string, damaged bool) error {
 	me.Lineage = 0
 	if err := me.Save(); err != nil {
 		return err
+	}
+	if !had {
+		_ = os.Remove(path) // an empty directory, left by a start on a full disk, must not use up a name for old WALs
 	}
 	to, err := datadir.MoveAside(path)
 	missing := errors.Is(err, os.ErrNotExist)
@@ -135,7 +145,7 @@ func (h *Host) OpenWAL() error {
 		return nil
 	}
 	w, err := h.openLog()
-	if damage(err) {
+	if datadir.Damaged(err) {
 		if err := h.startOver(err.Error(), true); err != nil {
 			return err
 		}
@@ -145,7 +155,9 @@ func (h *Host) OpenWAL() error {
 		return fmt.Errorf("cannot open the WAL: %w", err)
 	}
 	h.wal = w
-	h.openRecoverableLogs()
+	if err := h.openRecoverableLogs(); err != nil {
+		return fmt.Errorf("cannot read an old WAL, which may hold the only copy of some keys: %w", err)
+	}
 	return h.SetSync(h.options.Sync)
 }
 
@@ -186,17 +198,6 @@ func (h *Host) checkLog(w *wal.WAL) error {
 		}
 	}
 	return seal.SetUint64(openedKey, me.Incarnation)
-}
-
-// damage tells what a log or a snapshot lacks from what the system refuses, such as a file
-// that may not be opened, and from a key that is missing: that is for a person, and the files
-// stay where they are.
-func damage(err error) bool {
-	if errors.Is(err, atrest.ErrKey) {
-		return false
-	}
-	var refused syscall.Errno
-	return err != nil && (!errors.As(err, &refused) || refused == syscall.ENOENT)
 }
 
 // SetSync changes Options.Sync, for the logs of all partitions. After "always" all that

@@ -92,7 +92,7 @@ func (o *oldWALs) noteFailure(generation uint64, err error) {
 	if o.failed == nil {
 		o.failed = map[uint64]seedFailure{}
 	}
-	o.failed[generation] = seedFailure{time.Now(), damage(err)}
+	o.failed[generation] = seedFailure{time.Now(), datadir.Damaged(err)}
 }
 
 // logs returns the logs of all old WALs. Those from which a recovery has failed are reported as unreadable.
@@ -110,14 +110,21 @@ func (o *oldWALs) logs() (list []wire.RecoverableReport) {
 	return list
 }
 
-// openRecoverableLogs opens the WALs that this start and earlier ones have moved aside.
-func (h *Host) openRecoverableLogs() {
-	dirs, _ := dirlist.Match(h.me.Dir(), recoverableDir, "") //nolint:errcheck // the current WAL was opened in the same directory
+// openRecoverableLogs opens the WALs that this start and earlier ones have moved aside. It fails if the system
+// refuses to read one, because a WAL that counts as unreadable is eventually deleted.
+func (h *Host) openRecoverableLogs() error {
+	dirs, err := dirlist.Match(h.me.Dir(), recoverableDir, "")
+	if err != nil {
+		return err
+	}
 	for _, dir := range dirs {
 		if _, err := os.Stat(filepath.Join(dir, keptFile)); err == nil {
 			continue
 		}
-		old := h.openOldWAL(dir)
+		old, err := h.openOldWAL(dir)
+		if datadir.Refused(err) {
+			return err
+		}
 		h.oldWALs.add(old)
 		if old.wal != nil && len(old.logs) == 0 && old.lineage != 0 && old.lineage != h.me.Aside {
 			h.oldWALs.close(old)
@@ -127,23 +134,28 @@ func (h *Host) openRecoverableLogs() {
 	if len(h.oldWALs.all()) == 0 {
 		h.me.Aside = 0 // an operator has deleted the damaged WAL, so there is nothing to wait for
 	}
+	return nil
 }
 
-func (h *Host) openOldWAL(dir string) *oldWAL {
-	lineage, synced, _ := datadir.ReadLineage(dir) //nolint:errcheck // Identity.Aside has the lineage of a damaged WAL
+// openOldWAL opens the WAL in dir. After an error, the result describes an unreadable WAL.
+func (h *Host) openOldWAL(dir string) (*oldWAL, error) {
+	lineage, synced, err := datadir.ReadLineage(dir) // if the file is missing, Identity.Aside has the lineage
 	old := &oldWAL{dir: dir, lineage: lineage}
+	if datadir.Refused(err) {
+		return old, err
+	}
 	if _, err := os.Stat(filepath.Join(dir, "log")); err != nil {
-		return old
+		return old, err
 	}
 	w, err := wal.Open(wal.Options{
 		Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: h.log, Keys: h.options.Keys, AfterPowerLoss: !synced && lineage != h.me.Aside,
 	})
 	if err != nil {
 		h.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
-		return old
+		return old, err
 	}
 	old.wal, old.logs = w, h.listLogs(w, dir)
-	return old
+	return old, nil
 }
 
 // listLogs describes the logs in an old WAL.

@@ -39,7 +39,7 @@ func (h *Host) findSaved() error {
 		return h.rejectSaved("the files come from another node or from an older shutdown")
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
-		if err := h.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !damage(err) {
+		if err := h.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !datadir.Damaged(err) {
 			return fmt.Errorf("cannot read the data saved at shutdown: %w", err)
 		}
 	}
@@ -141,7 +141,7 @@ func (h *Host) loadReplica(p int, part *meta.Partition) error {
 	if want.Generation != place.newest && !seeds {
 		return nil
 	}
-	if err := h.readSaved(name, group.VerifySuspended); damage(err) {
+	if err := h.readSaved(name, group.VerifySuspended); datadir.Damaged(err) {
 		h.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", p, "error", err)
 		aside := h.savedPath("") + datadir.AsideSuffix
 		if os.MkdirAll(aside, 0o700) == nil {

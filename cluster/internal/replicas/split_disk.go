@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -144,7 +145,7 @@ func (h *Host) recoverFromSaved(s *meta.State) error {
 		return nil
 	}
 	name := h.saved.fileName(0)
-	if err := h.readSaved(name, group.VerifySuspended); damage(err) {
+	if err := h.readSaved(name, group.VerifySuspended); datadir.Damaged(err) {
 		h.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", 0, "error", err)
 		return nil
 	}
@@ -187,7 +188,7 @@ func (h *Host) recoverFromOldWALs(s *meta.State) error {
 			continue
 		}
 		var unreadable []wire.RecoverableReport
-		if err := h.recoverFromWAL(s, old.wal); damage(err) {
+		if err := h.recoverFromWAL(s, old.wal); datadir.Damaged(err) {
 			h.log.Warn("cannot read a partition from the old WAL", "dir", old.dir, "partition", 0, "error", err)
 			h.dropAll()
 			for _, p := range h.unwrittenChildren(s, old.wal) {
