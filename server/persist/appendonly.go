@@ -1,8 +1,10 @@
 package persist
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/config"
@@ -40,11 +42,26 @@ func (d *Disk) Committed() bool {
 	return f == nil || f.committed()
 }
 
-// Flush has all that changed on disk, whatever appendfsync says. False: there is no
-// append-only file, or it cannot be written.
+// Flush syncs all changes, whatever appendfsync says, and reports whether a restart would load them. It returns
+// false if there is no append-only file, if the file cannot be written, or if its first snapshot is incomplete.
 func (d *Disk) Flush() bool {
 	f := d.aof.Load()
-	return f != nil && f.Flush()
+	return f != nil && !f.IsStale() && f.Flush()
+}
+
+// snapshotPoll is how often AwaitFlush checks for the log's first snapshot.
+const snapshotPoll = 10 * time.Millisecond
+
+// AwaitFlush is like Flush, but waits for the log's first snapshot until ctx ends or abandoned returns true.
+func (d *Disk) AwaitFlush(ctx context.Context, abandoned func() bool) bool {
+	for f := d.aof.Load(); f != nil && f.IsStale() && !abandoned(); f = d.aof.Load() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(snapshotPoll):
+		}
+	}
+	return d.Flush()
 }
 
 func (d *Disk) aofOptions() AOFOptions {

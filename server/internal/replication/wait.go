@@ -26,7 +26,8 @@ func WaitCommands() []admin.Command[Handler] {
 			Syntax:  "numlocal numreplicas timeout",
 			Summary: "Waits until this connection's writes are on disk.",
 			Notes: []string{
-				"The command starts the fsync itself, so it does not wait for the next one of `appendfsync everysec`.",
+				"The command starts the fsync itself, so it does not wait for the next one of `appendfsync everysec`. " +
+					"A standalone node that has just enabled `appendonly` counts only after the log's first snapshot is complete.",
 				"In a cluster, `numlocal` refers to the leaders of the partitions, and `numreplicas` to their followers. The reply counts at most `numreplicas` followers. " +
 					"If fewer are reachable, the command returns as soon as a majority has synced. " +
 					"On the cluster port, the command covers the partitions that the connection has written to. On other ports, it covers all partitions.",
