@@ -173,3 +173,20 @@ func TestClusterKeepsKeysByDefaultWhenNodesStopInTurn(t *testing.T) {
 		t.Errorf("the write between two stops is lost (%v)", err)
 	}
 }
+
+func TestWALsKeepKeysWhenTheLastNodeToStopLosesItsDisk(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap, DefaultPartitions: true,
+		Args: []string{"--appendonly", "yes", "--drain-timeout", "2"}})
+	noError(t, c.Start())
+	writeKeys(t, c, "k", 200)
+	for _, n := range c.Nodes() {
+		noError(t, n.Stop(time.Minute))
+	}
+
+	noError(t, c.Node(2).Wipe())
+	noError(t, c.Start())
+	noError(t, c.AwaitHealthy(time.Minute))
+	checkKeys(t, c.Node(2), "k", 200)
+}

@@ -20,7 +20,9 @@ func (h *Host) FillAccount(a *status.Account) {
 	})
 	a.Copies, a.Room, a.Disk = h.copies(), h.reportRoom(led), h.Space()
 	for _, r := range h.reportRecoverable(h.metadata.Meta()) {
-		if r.Index == 0 && !r.Withheld {
+		if r.Withheld {
+			a.Withheld = append(a.Withheld, r.Partition)
+		} else if r.Index == 0 {
 			a.Unreadable = append(a.Unreadable, r.Partition)
 		}
 	}

@@ -34,6 +34,7 @@ type Account struct {
 	Copies     []ReplicaAccount          `json:"copies,omitempty"`     // of partitions without a leader
 	LogEnds    []wire.LeaderlessReport   `json:"log_ends,omitempty"`   // of replicas without a leader
 	Unreadable []int                     `json:"unreadable,omitempty"` // partitions whose old WAL cannot be read
+	Withheld   []int                     `json:"withheld,omitempty"`   // partitions whose recovery from an old WAL the disk has refused
 	Voters     []meta.NodeID             `json:"voters,omitempty"`     // of the meta group, by its leader
 	Learners   []meta.NodeID             `json:"learners,omitempty"`
 	Preferred  map[int]meta.NodeID       `json:"preferred,omitempty"` // see control.Controller.PreferredLeaders

@@ -82,6 +82,11 @@ func (g *View) electionRemedy(leaderless []int) string {
 		return remedy
 	}
 	for _, n := range g.out.Nodes {
+		if slices.ContainsFunc(g.accounts[n.ID].Withheld, func(p int) bool { return slices.Contains(leaderless, p) }) {
+			return "repair the disk of node " + n.ID + " or free up space on it. The node has a copy of the keys, and retries the recovery automatically"
+		}
+	}
+	for _, n := range g.out.Nodes {
 		for _, p := range g.accounts[n.ID].Unreadable {
 			if slices.Contains(leaderless, p) && g.out.Partitions[p].Copy == nil {
 				return fmt.Sprintf("restore the data directory of node %s, whose WAL is unreadable. "+
