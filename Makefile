@@ -56,7 +56,7 @@ fuzz: ## Fuzz each parser (FUZZTIME=30s)
 	test -z "$$failed" || { echo "failed fuzz targets:$$failed"; exit 1; }
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool, a browser and Spin, and the applications that run on it.
-PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx gdnsd systemd nftables e2fsprogs spin gcc libc6-dev
+PEERS = redis-server redis-tools prometheus chromium postgresql haproxy nginx gdnsd systemd nftables e2fsprogs btrfs-progs spin gcc libc6-dev
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis

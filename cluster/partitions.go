@@ -1,6 +1,9 @@
 package cluster
 
-import "github.com/cachedserver/cached/cluster/health"
+import (
+	"github.com/cachedserver/cached/cluster/health"
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 // This file has the calls about the replicas on this node. The server makes many of them for each command, so they
 // reach package replicas without an interface or a lock.
@@ -84,6 +87,20 @@ func (n *Node) SetDiskSpace(s health.Space) { n.replicas.SetSpace(s) }
 
 // DiskSpace returns the value that SetDiskSpace has set.
 func (n *Node) DiskSpace() health.Space { return n.replicas.Space() }
+
+// ExtendWAL does what Options.ExtendWAL does, while the node runs. The node must have a WAL.
+func (n *Node) ExtendWAL(path string) { n.replicas.ExtendWAL(path) }
+
+// DiskSharers returns the number of members with a WAL on this node's file system, including this node.
+func (n *Node) DiskSharers() int {
+	s, sharers := n.Meta(), 1
+	for id, m := range s.Nodes { // order: counted
+		if id != n.me.Node && m.State != meta.Removed && m.Volume != "" && m.Volume == n.proc.Volume() {
+			sharers++
+		}
+	}
+	return sharers
+}
 
 // ReclaimDisk starts to replace the WAL with snapshots, and closes the channel when that has ended. The node must have a WAL.
 func (n *Node) ReclaimDisk() <-chan struct{} { return n.replicas.Reclaim() }

@@ -82,3 +82,20 @@ func TestRefusedStartSetsNoFileAside(t *testing.T) {
 		nodetest.CheckKept(t, all, 1)
 	})
 }
+
+func TestNodesCountTheMembersOnTheirDisk(t *testing.T) {
+	nodetest.Virtual(t, func(t *testing.T) {
+		all := nodetest.Trio(t, cluster.Options{Durable: true, BootID: "one machine"})
+		join := []string{all[0].Addr()}
+		all = append(all,
+			nodetest.Start(t, cluster.Options{Durable: true, BootID: "another machine", Dir: t.TempDir(), Join: join}),
+			nodetest.Start(t, cluster.Options{BootID: "one machine", Dir: t.TempDir(), Join: join}))
+		nodetest.Eventually(t, time.Minute, "five nodes", nodetest.Formed(3, all...))
+
+		for i, want := range []int{3, 3, 3, 1, 1} {
+			if got := all[i].DiskSharers(); got != want {
+				t.Errorf("node %d counts %d nodes on its disk, want %d", i, got, want)
+			}
+		}
+	})
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/diskspace"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -116,8 +117,14 @@ func (s *MetaStore) view(f func(*bbolt.Tx) error) error {
 func (s *MetaStore) update(f func(*bbolt.Tx) error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.db.Update(f)
+	return s.db.Update(func(tx *bbolt.Tx) error {
+		_ = diskspace.Reserve(s.path, tx.Size()+metaHeadroom) // the commit reports a lack of space
+		return f(tx)
+	})
 }
+
+// metaHeadroom is the space that stays allocated behind the last page, for elections and joins on a full disk.
+const metaHeadroom = 256 << 10
 
 // put sets a value. It must be called with mu held.
 func (s *MetaStore) put(tx *bbolt.Tx, bucket, key, val []byte) error {

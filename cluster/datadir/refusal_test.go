@@ -32,3 +32,21 @@ func TestStoreWithoutBucketsCountsAsMissing(t *testing.T) {
 		t.Errorf("got %+v, %v", summary, err)
 	}
 }
+
+func TestOverwriteChangesOnlyFilesOfOnePage(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if overwrite(path, []byte("text")) {
+		t.Error("a missing file was created")
+	}
+
+	must(t, WriteFile(path, []byte("the first text")))
+	for _, text := range []string{"shorter", "longer than the first text"} {
+		ok := overwrite(path, []byte(text))
+		if overwrite(path, make([]byte, pageSize+1)) {
+			t.Error("more than a page was written")
+		}
+		if got, err := os.ReadFile(path); !ok || err != nil || string(got) != text {
+			t.Errorf("got %q, %t, %v; want %q", got, ok, err, text)
+		}
+	}
+}

@@ -1,10 +1,9 @@
 package group
 
 import (
-	"errors"
-	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/internal/diskspace"
 	"github.com/hashicorp/raft"
 )
 
@@ -26,7 +25,7 @@ func (l *log) writeToDisk(entries []*raft.Log) error {
 	l.onStoring(entries)
 	for {
 		err := l.disk.StoreLogs(entries)
-		if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) || !l.awaitSpace() {
+		if !diskspace.Full(err) || !l.awaitSpace() {
 			return err
 		}
 	}

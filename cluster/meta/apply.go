@@ -233,6 +233,9 @@ func (s *State) join(n *Node) error {
 	if n.Version < FeatureRelease8 || s.Feature < FeatureRelease8 && len(s.Nodes) > 0 {
 		next.TLSPort = 0 // likewise
 	}
+	if n.Version < FeatureRelease12 || s.Feature < FeatureRelease12 && len(s.Nodes) > 0 {
+		next.Volume = "" // likewise
+	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort

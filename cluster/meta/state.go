@@ -101,6 +101,8 @@ type Node struct {
 
 	Memory int64 `json:"memory,omitempty"` // usable bytes, which weight the placement; 0 before FeatureRelease6
 	Lease  Lease `json:"lease,omitzero"`   // of this incarnation
+
+	Volume string `json:"volume,omitempty"` // equal for nodes with a WAL on the same file system; "" before FeatureRelease12
 }
 
 // Replica is one copy of a partition.

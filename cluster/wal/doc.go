@@ -49,6 +49,8 @@
 // times the writes on ext4. fallocate alone brings two thirds of that, for its blocks are noted as written
 // by the same journal. Price: short records are written twice, and where the log ends is told from records.
 //
+// On a full disk that returns no freed blocks, an allocated file becomes the last segment (extend.go).
+//
 // # When the disk fails
 //
 // A failed write costs that write only: what stands of it is cut off before the next one. A failed sync is

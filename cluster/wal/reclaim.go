@@ -6,7 +6,7 @@ func (w *WAL) Reclaim() error {
 	defer w.tidy()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped() || !wasteful(w.head()) {
+	if w.stopped() || w.Extended() || !wasteful(w.head()) {
 		return nil
 	}
 

@@ -171,6 +171,9 @@ func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bo
 	}
 	if len(rest) > 0 {
 		w.opts.Logger.Warn("discarding an incomplete write at the end of the WAL", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)
+	} else if scan.size-s.size > int64(len(zeros)) { // see Extend
+		s.reserved = scan.size
+		return nil
 	}
 	return errtext.Join(s.file.Truncate(s.size), s.file.Sync())
 }

@@ -40,24 +40,31 @@ func (w *WAL) writable() (*segment, error) {
 // rotateNow syncs the log and begins a segment, with mu held. With Always, the replicas continue after a power
 // loss, so Open must not find a gap. After a key change, no record may be written with the old key.
 func (w *WAL) rotateNow() (*segment, error) {
-	head := w.head()
-	if err := head.unreserve(); err != nil {
+	if err := w.finishHead(); err != nil {
 		return nil, err
-	}
-	for _, s := range w.unsynced() {
-		if err := s.sync(); err != nil {
-			return nil, errors.Join(err, s.keepLost())
-		}
-		s.covered(s.size)
 	}
 
 	w.creating.Lock()
 	defer w.creating.Unlock()
-	w.createNext(head.number + 1)
+	w.createNext(w.head().number + 1)
 	if w.next != nil {
 		w.segments, w.next = append(w.segments, w.next), nil
 	}
 	return w.head(), nil
+}
+
+// finishHead trims the head and syncs the log, so that another segment may follow. It must be called with mu held.
+func (w *WAL) finishHead() error {
+	if err := w.head().unreserve(); err != nil {
+		return err
+	}
+	for _, s := range w.unsynced() {
+		if err := s.sync(); err != nil {
+			return errors.Join(err, s.keepLost())
+		}
+		s.covered(s.size)
+	}
+	return nil
 }
 
 // rotate replaces a full head without making appends wait for the disk. After a failure, the next append retries.

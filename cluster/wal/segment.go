@@ -61,17 +61,21 @@ func createSegment(fs FS, dir string, number uint64, keys *atrest.Ring) (*segmen
 		return nil, err
 	}
 	s.file = f
-	_, err = f.Write(binary.LittleEndian.AppendUint64(append(s.cipher.Header(), magic...), number))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
+	if err = s.writeHeader(); err == nil {
 		err = fs.SyncDir(dir)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), fs.Remove(s.path))
 	}
 	return s, nil
+}
+
+// writeHeader writes and syncs the beginning of a file that has just been opened.
+func (s *segment) writeHeader() error {
+	if _, err := s.file.Write(binary.LittleEndian.AppendUint64(append(s.cipher.Header(), magic...), s.number)); err != nil {
+		return err
+	}
+	return s.file.Sync()
 }
 
 // write puts bytes at the end. If it fails, nothing of them stays.

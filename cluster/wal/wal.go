@@ -57,6 +57,8 @@ type WAL struct {
 
 	fault atomic.Pointer[error] // why the last write or sync failed; nil: it did not. Changed with mu held
 
+	extended atomic.Bool // see Extended; changed with mu held
+
 	syncing    sync.Mutex // guards the three below
 	synced     int64      // written, as far as it is safe
 	busy       bool       // somebody syncs
@@ -264,12 +266,16 @@ func (w *WAL) Mend() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fault.Store(nil)
+	if w.extended.Swap(false) {
+		w.tidy()
+	}
 }
 
 // fail must be called with mu held.
 func (w *WAL) fail(err error) error {
 	err = fmt.Errorf("WAL write failed: %w", err)
 	w.fault.Store(&err)
+	w.extended.Store(false)
 	return err
 }
 
@@ -424,7 +430,7 @@ func (w *WAL) compact() error {
 				return fmt.Errorf("cannot start a new WAL segment: %w", err)
 			}
 		}
-		if len(w.segments) == 1 || !wasteful(oldest) && !w.bloated() && (!outdated || w.stopped()) {
+		if len(w.segments) == 1 || w.Extended() || !wasteful(oldest) && !w.bloated() && (!outdated || w.stopped()) {
 			w.mu.Unlock()
 			return nil
 		}
@@ -543,7 +549,11 @@ func (w *WAL) Close() error {
 	close(w.stop)
 	w.done.Wait()
 	w.mu.Lock()
-	target, err := w.written, w.head().unreserve()
+	target := w.written
+	var err error
+	if !w.head().extended() {
+		err = w.head().unreserve()
+	}
 	w.mu.Unlock()
 	return errors.Join(err, w.syncTo(target), w.closeFiles())
 }

@@ -1,8 +1,10 @@
 package operations
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -90,4 +92,100 @@ func TestFullDisksRestartAndRecoverByDeletion(t *testing.T) {
 
 	awaitReply(t, c, "OK", "FLUSHALL")
 	awaitReply(t, c, "OK", "SET", "new", "1")
+}
+
+// reserveOwner is the user who may fill the reserved blocks of ext4, which is usually root.
+const reserveOwner = 57001
+
+// onImages starts three nodes with a WAL, each on a file system image. They cannot use the reserved blocks.
+func onImages(t *testing.T, size, mkfs, mountOptions string) *testcluster.Cluster {
+	suite.Root(t)
+	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Args: []string{"--appendonly", "yes", "--maxmemory", "64mb"}})
+	for _, n := range c.Nodes() {
+		script := `mkdir -p "$0" && truncate -s "$1" "$0.img" && $2 "$0.img" && mount -o "$3" "$0.img" "$0"`
+		if out, err := exec.Command("sh", "-c", script, n.Dir(), size, mkfs, mountOptions).CombinedOutput(); err != nil {
+			t.Skipf("cannot mount an image: %s", out)
+		}
+		t.Cleanup(func() { syscall.Unmount(n.Dir(), syscall.MNT_DETACH) })
+		n.Wrap = func(argv []string) []string {
+			return append([]string{"setpriv", "--bounding-set=-sys_resource", "--inh-caps=-sys_resource"}, argv...)
+		}
+	}
+	noError(t, c.Start())
+	return c
+}
+
+// fillDisk takes all space on a node's disk, including the reserved blocks. It returns the file's path.
+func fillDisk(t *testing.T, n *testcluster.Node) string {
+	f, err := os.Create(filepath.Join(n.Dir(), "other"))
+	noError(t, err)
+	defer f.Close()
+
+	fill := exec.Command("head", "-c", "1G", "/dev/zero")
+	fill.Stdout, fill.Dir = f, "/"
+	fill.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: reserveOwner, Gid: reserveOwner}}
+	if err := fill.Run(); !errors.As(err, new(*exec.ExitError)) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+	return f.Name()
+}
+
+// checkFullDisksServeReads restarts a cluster on full disks twice, calls whileFull, and then frees the space.
+func checkFullDisksServeReads(t *testing.T, c *testcluster.Cluster, whileFull func()) {
+	awaitReply(t, c, "OK", "SET", "kept", "value")
+	noError(t, c.AwaitSettled(testcluster.Timeout))
+	noError(t, c.Await("the recovery space is allocated", testcluster.Timeout, func(n *testcluster.Node) error {
+		s, err := n.Status()
+		if err == nil && s.Nodes[n.Index].Disk.Available == 0 {
+			err = errors.New("the disk has not been measured")
+		}
+		return err
+	}))
+	c.Kill()
+	var others []string
+	for _, n := range c.Nodes() {
+		others = append(others, fillDisk(t, n))
+	}
+
+	for range 2 {
+		c.Kill()
+		for _, n := range c.Nodes() {
+			noError(t, n.Start())
+		}
+		awaitReply(t, c, "value", "GET", "kept")
+	}
+	whileFull()
+
+	for i, n := range c.Nodes() {
+		if aside, _ := filepath.Glob(filepath.Join(n.Dir(), "*", "*.was*")); len(aside) > 0 {
+			t.Errorf("intact files were set aside: %q", aside)
+		}
+		noError(t, os.Remove(others[i]))
+	}
+	awaitReply(t, c, "OK", "SET", "new", "1")
+	awaitReply(t, c, "value", "GET", "kept")
+}
+
+func TestDisksThatRootHasFilledServeReads(t *testing.T) {
+	c := onImages(t, "64M", "mkfs.ext4 -q -b 4096 -m 25", fmt.Sprintf("loop,resuid=%d,resgid=%[1]d", reserveOwner))
+	checkFullDisksServeReads(t, c, func() {
+		noError(t, c.Node(0).AwaitStatus("the status names the cause", testcluster.Timeout, func(s *cluster.Status) bool {
+			problems := fmt.Sprint(s.Problems)
+			return strings.Contains(problems, "reserve of root") && !strings.Contains(problems, "delete keys")
+		}))
+
+		// By now the nodes know that their disks have failed, and they must still elect leaders.
+		for _, n := range c.Nodes() {
+			n.Kill()
+			noError(t, n.Start())
+			awaitReply(t, c, "value", "GET", "kept")
+		}
+	})
+}
+
+func TestFullBtrfsDisksServeReads(t *testing.T) {
+	if suite.Nightly(0, 1) == 0 {
+		t.Skip("it writes 750 MB, and runs only with NIGHTLY=1")
+	}
+	checkFullDisksServeReads(t, onImages(t, "256M", "mkfs.btrfs -q", "loop"), func() {})
 }

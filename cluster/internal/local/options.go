@@ -69,6 +69,9 @@ type Options struct {
 	Keys    *atrest.Ring // that the files in Dir are encrypted with; nil: they are in the clear
 	BootID  string       // names a start of the machine; "": the system's
 
+	// ExtendWAL names a file of zeros whose space the WAL takes over at the start, because the disk has no other.
+	ExtendWAL string
+
 	Heartbeat    time.Duration // 500 ms: a follower that hears nothing for so long asks for votes
 	DeadAfter    time.Duration // 5 min: a node silent for so long is replaced
 	ResetOnLoss  bool          // a partition without a majority restarts empty after DeadAfter

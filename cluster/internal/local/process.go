@@ -19,6 +19,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/diskspace"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -31,6 +32,7 @@ type Process struct {
 	budget  *group.Budget
 	started time.Time
 	boot    string
+	volume  string
 	before  datadir.Progress
 	lineage uint64 // not changed after the loops have started
 
@@ -65,6 +67,9 @@ func New(o Options) (*Process, error) {
 		options: o, log: o.Logger.With("node", me.Node), me: me, lineage: me.Incarnation,
 		budget: group.NewBudget(o.LogBytes), started: time.Now(), boot: cmp.Or(o.BootID, bootID()),
 		reconcileNow: make(chan struct{}, 1), reportDue: make(chan struct{}, 1),
+	}
+	if device, known := diskspace.Device(o.Dir); known && o.Durable && p.boot != "" {
+		p.volume = fmt.Sprintf("%s/%x", p.boot, device)
 	}
 	if p.before, err = datadir.TakeProgress(o.Dir); err != nil {
 		return nil, err
@@ -124,6 +129,9 @@ func (p *Process) Started() time.Time { return p.started }
 
 // Boot returns an ID that changes with each start of the machine, or "" if the system has none.
 func (p *Process) Boot() string { return p.boot }
+
+// Volume identifies the file system of the WAL among all machines. It is "" without a WAL, or if it is unknown.
+func (p *Process) Volume() string { return p.volume }
 
 // Before returns how far the files had come at the end of the previous run.
 func (p *Process) Before() datadir.Progress { return p.before }

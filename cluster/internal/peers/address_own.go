@@ -83,7 +83,7 @@ func (d *Directory) atCurrentAddress(m *meta.Node) *meta.Node {
 		moved, now := *m, d.Record()
 		moved.Host, moved.Port, moved.ClusterPort, moved.BusPort, moved.HTTPPort = d.OwnHost(), now.Port, now.ClusterPort, now.BusPort, now.HTTPPort
 		moved.TLSPort = now.TLSPort
-		if moved.ReplicaPort != 0 { // see announcesPorts
+		if moved.ReplicaPort != 0 { // see recordIsComplete
 			moved.ReplicaPort = now.ReplicaPort
 		}
 		return &moved
@@ -110,6 +110,7 @@ func (d *Directory) Record() meta.Node {
 		Host: d.reachedAt(), Port: d.options.Port, TLSPort: d.options.TLSPort, ClusterPort: d.options.ClusterPort, BusPort: busPort,
 		HTTPPort: d.options.HTTPPort, Zone: d.options.Zone, Version: d.options.Protocol, Release: d.options.Release,
 		Secret: d.SecretID(), TakesSecret: d.passwords() != nil, Memory: d.proc.UsableMemory(), ReplicaPort: d.options.ReplicaPort,
+		Volume: d.proc.Volume(),
 	}
 }
 

@@ -175,6 +175,9 @@ func (h *Host) openLog() (*wal.WAL, error) {
 	if err != nil {
 		return nil, err
 	}
+	if h.options.ExtendWAL != "" {
+		h.extend(w, h.options.ExtendWAL)
+	}
 	if err := h.checkLog(w); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}

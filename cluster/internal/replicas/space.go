@@ -1,6 +1,9 @@
 package replicas
 
-import "github.com/cachedserver/cached/cluster/health"
+import (
+	"github.com/cachedserver/cached/cluster/health"
+	"github.com/cachedserver/cached/cluster/wal"
+)
 
 // SetSpace publishes a measurement of the disk.
 func (h *Host) SetSpace(s health.Space) { h.space.Store(&s) }
@@ -25,4 +28,13 @@ func (h *Host) Reclaim() <-chan struct{} {
 		}
 	})
 	return done
+}
+
+// ExtendWAL gives the WAL the space of a file of zeros. See wal.WAL.Extend.
+func (h *Host) ExtendWAL(path string) { h.extend(h.wal, path) }
+
+func (h *Host) extend(w *wal.WAL, path string) {
+	if err := w.Extend(path); err != nil {
+		h.log.Warn("the disk is full, and the WAL cannot use the space that was set aside for it", "file", path, "error", err)
+	}
 }

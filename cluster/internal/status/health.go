@@ -61,6 +61,10 @@ func (g *View) judgeDisk(n NodeStatus) {
 	if n.Health.Cause == health.DiskHung {
 		remedy = g.unlessOverloaded("check the node's disk or volume; the node resumes automatically when the disk responds", n.ID)
 	}
+	if n.Disk.Exhausted {
+		n.DiskFault = "the disk is full, and space that the node frees goes to other programs, to the reserve of root or to file system snapshots"
+		remedy = "delete other files on the disk, or enlarge it, because keys cannot be deleted now; the node resumes automatically"
+	}
 	switch {
 	case !n.Durable:
 		g.problem(false, remedy, "node %s cannot write to its disk (%s). It still serves its partitions from memory, but cannot store changes to the cluster metadata", n.ID, n.DiskFault)
@@ -94,6 +98,7 @@ func (g *View) unwritablePartitions(id meta.NodeID) (count int) {
 func (g *View) judgeSpace() {
 	for _, n := range g.out.Nodes {
 		switch {
+		case n.Disk.Exhausted && n.DiskFault != "": // see judgeDisk
 		case n.Disk.Refuses:
 			g.problem(true, "delete keys with DEL, FLUSHDB or FLUSHALL, or free up disk space; writes then resume automatically",
 				"the disk of node %s is full or has no room for the next snapshot, so writes that add data fail with MISCONF", n.ID)

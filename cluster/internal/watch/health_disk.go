@@ -85,7 +85,7 @@ func (w *Watcher) watchDisk(probe bool) {
 
 // probeDisk tries a write. After a failure, it lets the WAL resume once a whole reserve fits again.
 func (w *Watcher) probeDisk(failed bool) error {
-	if !failed {
+	if log := w.hooks.WAL(); !failed && (log == nil || !log.Extended()) {
 		if err := w.proc.ProbeReserve(); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -6,7 +6,8 @@
 //  2. When the free space gets close to the size of a snapshot, the node replaces its logs with snapshots.
 //  3. The node reports a full disk if no space is left, or if keys that cannot be evicted would soon leave no room for
 //     a snapshot. A partition whose majority is full accepts only writes that add no data.
-//  4. Those writes, and the snapshot that frees the disk after them, get the space of a ballast file.
+//  4. Those writes, and the snapshot that frees the disk after them, get the space of a ballast file. If the file
+//     system keeps the blocks that the ballast frees, the WAL takes over the file for restarts and elections.
 //
 // A full node that no majority needs keeps its ballast, and fails like a node with any other disk error.
 package diskguard
@@ -72,7 +73,7 @@ func (g *Guard) run(stop <-chan struct{}) {
 		interval := time.Second
 		if known {
 			g.check(u)
-			if u.free < diskspace.Needed(u.data)+1<<30 { // a second of writes could fill it
+			if u.share() < diskspace.Needed(u.data)+1<<30 { // a second of writes could fill it
 				interval = alarm.Tick
 			}
 		}
@@ -89,6 +90,7 @@ func (g *Guard) measure() (u usage, known bool) {
 	u.ballast = ballastIn(g.Dir).size()
 	u.own = u.ballast + sizeOf(filepath.Join(g.Dir, datadir.WALDir))
 	u.free, known = diskspace.Free(g.Dir)
+	u.others = int64(g.Node.DiskSharers() - 1)
 
 	for p := range g.Keyspace.Layout().Count() {
 		size := g.Keyspace.PartitionSize(p)
@@ -117,6 +119,7 @@ func (g *Guard) check(u usage) {
 	noSpace := g.keepBallast(u, refuses)
 
 	expected := u.data + g.Memory.Backlog()
+	g.limit.shareWith(u.others)
 	holds := g.limit.update(u.available(), expected, noSpace || g.Node.Starting())
 	disk := budget.Disk{Full: noSpace || u.data > g.limit.recoverable()}
 	if noSpace || g.Node.Starting() {
@@ -128,7 +131,8 @@ func (g *Guard) check(u usage) {
 	g.reclaim(u, disk.Full)
 
 	space := health.Space{Available: u.available(), Needed: diskspace.Needed(g.fullSize(u)), Holds: holds,
-		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0, Refuses: refuses && disk.Full}
+		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0, Refuses: refuses && disk.Full,
+		Others: int(u.others), Exhausted: u.ballast == 0 && u.free < u.step()}
 	g.Node.SetDiskSpace(space)
 	if space.TooSmall() && !g.warned {
 		g.warned = true
@@ -154,16 +158,22 @@ func (g *Guard) keepBallast(u usage, refuses bool) (noSpace bool) {
 	missing := max(target-u.ballast, 0)
 	if u.free >= missing+2*step {
 		if missing > 0 {
-			b.grow(target)
+			_ = b.grow(target) // the next measurement retries
 		}
 		g.tappedAt = time.Time{}
 		return false
 	}
 
+	if u.ballast == 0 {
+		_ = b.grow(0) // the WAL may have taken the file, and an empty one shows that the space is used up
+	}
+
 	// The entry that the WAL cannot write may be larger than a step. The last step is kept for a restart.
 	failed := g.Node.WALFailed(g.Node.ID())
 	if refuses && u.ballast > step && (u.free < step/2 || failed && time.Since(g.tappedAt) > walRetry) {
-		b.release(min(step, u.ballast-step))
+		if !b.release(min(step, u.ballast-step)) {
+			g.Node.ExtendWAL(string(b))
+		}
 		g.tappedAt = time.Now()
 	}
 	return u.free < step || failed || !g.tappedAt.IsZero() || u.ballast < minSteps*step
@@ -186,7 +196,7 @@ func (g *Guard) reclaim(u usage, full bool) {
 	}
 
 	if lacks := u.largest + u.step()/2 - u.free; lacks > 0 {
-		if !full || lacks > u.ballast-u.step()/2 {
+		if !full || lacks > ballastIn(g.Dir).size()-u.step()/2 {
 			return
 		}
 		ballastIn(g.Dir).release(lacks)

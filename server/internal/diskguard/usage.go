@@ -5,6 +5,7 @@ import "github.com/cachedserver/cached/internal/diskspace"
 // usage is one measurement, in bytes.
 type usage struct {
 	free    int64
+	others  int64 // the number of other nodes on the same file system
 	own     int64 // the WAL, the snapshots and the ballast
 	ballast int64
 	data    int64 // uncompressed
@@ -12,7 +13,10 @@ type usage struct {
 	saved   int64 // by compression
 }
 
-func (u usage) available() int64 { return u.free + u.own }
+// share returns this node's part of the free space.
+func (u usage) share() int64 { return u.free / (u.others + 1) }
+
+func (u usage) available() int64 { return u.share() + u.own }
 
 func (u usage) step() int64 { return max(min(maxStep, u.available()/64), 4096) }
 
@@ -30,7 +34,7 @@ func (u usage) reclaimDue(kept int64, full bool) bool {
 	if full {
 		worth = u.step()
 	}
-	return u.free < u.data+u.data/2+min(diskspace.Overhead/2, u.available()/4) && u.garbage()-kept > worth
+	return u.share() < u.data+u.data/2+min(diskspace.Overhead/2, u.available()/4) && u.garbage()-kept > worth
 }
 
 // slackShare is the fraction of the limit by which evictions can leave the data below it.
@@ -38,8 +42,17 @@ const slackShare = 32
 
 // limit is the data above which the node asks for evictions.
 type limit struct {
-	bytes int64
-	peak  int64 // the most space that has been available
+	bytes  int64
+	peak   int64 // the most space that has been available
+	others int64 // the last usage.others
+}
+
+// shareWith lowers the peak when more nodes use the disk, because they keep their space.
+func (l *limit) shareWith(others int64) {
+	if others > l.others {
+		l.peak = l.peak / (others + 1) * (l.others + 1)
+	}
+	l.others = others
 }
 
 // recoverable returns the most data that leaves room for a second snapshot, without which deletions free no space.

@@ -61,3 +61,18 @@ func TestFlushDuringAReclaimMakesAnotherOneDue(t *testing.T) {
 		t.Error("a reclaim that has freed nothing is repeated")
 	}
 }
+
+func TestNodesOnOneDiskDivideIt(t *testing.T) {
+	const disk = 3000 * mib
+	var l limit
+	l.update(usage{free: disk}.available(), 0, false) // the first node starts alone
+
+	shared := usage{free: disk - 3*100*mib, own: 100 * mib, others: 2}
+	l.shareWith(shared.others)
+	if got, want := l.update(shared.available(), 50*mib, false), diskspace.Holds(disk/3); got != want {
+		t.Errorf("limit = %d MiB, want %d", got/mib, want/mib)
+	}
+	if got := l.recoverable(); got != 400*mib {
+		t.Errorf("protected keys may fill %d MiB, want 40 %% of a third of the disk", got/mib)
+	}
+}
