@@ -75,15 +75,15 @@ server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   internal/bufpool server/command +server/command
-cluster/datadir: internal/atomicfile internal/errtext cluster cluster/atrest cluster/syncdir
+cluster/datadir: internal/atomicfile internal/diskspace internal/errtext cluster cluster/atrest cluster/syncdir
 cluster/internal/wire:      cluster internal/errtext
 cluster/internal/quorum:    cluster/internal/wire +cluster/internal/wire
 cluster/internal/workload:  cluster/internal/quorum +cluster/internal/quorum
-cluster/internal/local:     internal/atomicfile cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
+cluster/internal/local:     internal/atomicfile internal/diskspace cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
 cluster/internal/status:    cluster/clock cluster/datadir cluster/internal/workload +cluster/internal/workload
 cluster/internal/metagroup: cluster/internal/status cluster/internal/local +cluster/internal/local
 cluster/internal/peers:     internal/textfile protocol cluster/internal/metagroup +cluster/internal/metagroup
-cluster/internal/watch:     cluster/internal/peers +cluster/internal/peers
+cluster/internal/watch:     internal/diskspace cluster/internal/peers +cluster/internal/peers
 cluster/internal/replicas:  internal/dirlist internal/diskspace cluster/internal/watch +cluster/internal/watch
 cluster/internal/join:      cluster/internal/replicas +cluster/internal/replicas
 cluster/internal/control:   internal/bytesize cluster/internal/join +cluster/internal/join
