@@ -268,41 +268,12 @@ func (c *Client) dialTransport(o *opening, track bool) (rueidis.Client, error) {
 		rc.Close()
 		return nil, errors.New("cluster routing is enabled, but the server is not a cluster; remove the WithRouting(Cluster) option")
 	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster:
-		nodes := rc.Nodes()
-		if len(nodes) == 0 && c.opts.db != 0 {
-			return c.chooseWhileForming(o, rc, track)
-		}
-		if c.behind(o.ctx, nodes) {
+		if c.behind(o.ctx, rc.Nodes()) {
 			rc.Close()
 			return single(c.transportOptions(o, true, track))
 		}
 	}
 	return rc, err
-}
-
-// chooseWhileForming returns the transport for a database other than 0 of a cluster that lists no nodes yet, so that
-// they cannot be tried. The ports that cached will list serve only database 0, but those of Valkey serve all. It closes
-// cluster unless it returns it.
-func (c *Client) chooseWhileForming(o *opening, cluster rueidis.Client, track bool) (rueidis.Client, error) {
-	// Unlike cluster, this transport skips the addresses that are not up yet.
-	one, err := single(c.transportOptions(o, true, track))
-	if err != nil {
-		cluster.Close()
-		return nil, err
-	}
-
-	rows, err := one.Do(o.ctx, one.B().Arbitrary("COMMAND", "INFO", family[0]).ReadOnly()).ToArray()
-	switch {
-	case err != nil: // a wrong guess would last as long as the client
-		one.Close()
-		cluster.Close()
-		return nil, err
-	case len(rows) == 1 && rows[0].IsArray():
-		cluster.Close()
-		return one, nil
-	}
-	one.Close()
-	return cluster, nil
 }
 
 // behind reports that a cluster's servers cannot be reached where it says they are, only

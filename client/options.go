@@ -150,8 +150,7 @@ type Routing uint8
 const (
 	// Auto asks the first server. In a cluster, requests go directly to the nodes that
 	// CLUSTER SLOTS names. A cached cluster still accepts any keys in one command. If no
-	// node is reachable at its own address, or there is no cluster, Auto is Single. It is also
-	// Single for the databases other than 0 of a cached cluster.
+	// node is reachable at its own address, or there is no cluster, Auto is Single.
 	Auto Routing = iota
 	// Single sends everything to one address of the list, and to the next when it
 	// fails: right for cached's any-key port behind a balancer.

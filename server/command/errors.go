@@ -147,8 +147,6 @@ const (
 	ErrSortBySlots      = protocol.Error("ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
 	ErrSortGetSlots     = protocol.Error("ERR GET option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
 	ErrSwapSlots        = protocol.Error("ERR SWAPDB is not allowed in cluster mode")
-	errMoveInCluster    = protocol.Error("ERR MOVE is not allowed in cluster mode")
-	errCopyInCluster    = protocol.Error("ERR Copying to another database is not allowed in cluster mode")
 	ErrSortGet          = protocol.Error("ERR GET option of SORT denied due to insufficient ACL permissions.")
 	ErrSortScores       = protocol.Error("ERR One or more scores can't be converted into double")
 	ErrHashNotInteger   = protocol.Error("ERR hash value is not an integer")

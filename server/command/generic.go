@@ -1,16 +1,13 @@
 package command
 
-import (
-	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/store"
-)
+import "github.com/cachedserver/cached/server/store"
 
 var genericCommands = []Command{
 	{
 		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "source destination [DB db] [REPLACE]",
 		Summary: "Copies a key, including its time to live.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey, OtherDB: copyElsewhere,
+		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey,
 	},
 	{
 		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys; a large value is freed in the background",
@@ -30,7 +27,7 @@ var genericCommands = []Command{
 		Name: "MOVE", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key db",
 		Summary: "Moves a key to another database, unless that database already has a key with the same name.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Update), Run: move, OtherDB: moveElsewhere,
+		Flags:   Write | Fast, Keys: key(RW | Access | Update), Run: move,
 	},
 	{
 		Name: "RANDOMKEY", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
@@ -98,18 +95,6 @@ func copyKey(c *Call) {
 	c.Out.Int(1)
 }
 
-// copyElsewhere refuses copies to another database than 0.
-func copyElsewhere(args [][]byte) error {
-	for i := 3; i+1 < len(args); i++ {
-		if equalFold(args[i], "DB") {
-			if n, ok := protocol.ParseInt(args[i+1]); ok && n != 0 {
-				return errCopyInCluster
-			}
-		}
-	}
-	return nil
-}
-
 func readCopyOptions(c *Call) (to *store.DB, replace, ok bool) {
 	to = c.DB
 	o := c.options(3)
@@ -151,9 +136,6 @@ func exists(c *Call) {
 	}
 	c.Out.Int(n)
 }
-
-// moveElsewhere refuses all calls: each names another database.
-func moveElsewhere([][]byte) error { return errMoveInCluster }
 
 func move(c *Call) {
 	key := c.Args[1]

@@ -36,7 +36,7 @@ func theClusterPortSendsClientsToTheLeader(t *testing.T, c *testcluster.InProces
 		"EVAL return(1) 1 "+foreign, moved, "EVAL return(redis.call('incr',KEYS[1])) 1 "+own, "(integer) 2", "EVAL return(1) 0", "(integer) 1",
 		"BLPOP "+foreign+" 0", moved, "WATCH "+foreign, moved, "SSUBSCRIBE "+foreign, moved, "SPUBLISH "+foreign+" x", moved, "SPUBLISH "+own+" x", "(integer) 0",
 		"XREAD COUNT 1 STREAMS "+foreign+" 0", moved, "OBJECT ENCODING "+foreign, moved,
-		"SELECT 0", "OK", "SELECT 1", "(error) ERR SELECT is not allowed in cluster mode", "ASKING", "OK", "PING", "PONG",
+		"SELECT 1", "OK", "SELECT 0", "OK", "ASKING", "OK", "PING", "PONG",
 		"SET "+foreign, "(error) ERR wrong number of arguments for 'set' command",
 	)
 	harness.Expect(t, w, "MULTI", "OK", "INCR "+own, "QUEUED", "INCR "+own, "QUEUED", "EXEC", "1) (integer) 3\n2) (integer) 4",

@@ -14,7 +14,7 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// An application may start together with its cluster. The cluster port, which it learns of later, has only database 0.
+// An application may start together with its cluster. It learns of the cluster ports only later.
 func TestSDKUsesDatabase1OfAClusterThatFormsAfterDial(t *testing.T) {
 	suite.Long(t)
 	buses := []string{port.Addr(t), port.Addr(t)}
@@ -48,18 +48,19 @@ func TestSDKUsesDatabase1OfAClusterThatFormsAfterDial(t *testing.T) {
 		return
 	}
 
-	sendFromAll := func(args ...any) {
-		for _, c := range clients {
-			_, err := c.Do(ctx, args...)
-			for ; client.IsDown(err) && ctx.Err() == nil; _, err = c.Do(ctx, args...) {
-				time.Sleep(50 * time.Millisecond)
-			}
-			if err != nil {
-				t.Fatalf("%v: %v", args, err)
-			}
+	// Dial has made its first attempt, so every client has seen a cluster without nodes.
+	start(buses[1])
+	for _, c := range clients {
+		err := c.Set(ctx, "k", []byte("v"), 0)
+		for ; client.IsDown(err) && ctx.Err() == nil; err = c.Set(ctx, "k", []byte("v"), 0) {
+			time.Sleep(50 * time.Millisecond)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if topology, err := c.Topology(ctx); err != nil || !topology.Cluster {
+			t.Fatalf("the client does not route: %+v, %v", topology, err)
 		}
 	}
-	sendFromAll("TIME") // all have connected before the cluster forms
-	start(buses[1])
-	sendFromAll("SET", "k", "v")
+	harness.Expect(t, harness.DialWire(t, running), "EXISTS k", "(integer) 0", "SELECT 1", "OK", "EXISTS k", "(integer) 1")
 }

@@ -41,22 +41,20 @@ func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *testcluster.InProcess)
 const noCluster = "(error) ERR Can not run script on cluster, 'no-cluster' flag is set."
 
 // clusterPortRefuses has the cluster port of a node that has all slots refuse what Redis
-// 7.0.15 and 7.2 refuse there, and no more.
+// 7.0.15 and 7.2 refuse there, except for other databases, which it serves as Valkey 9 does.
 func clusterPortRefuses(t *testing.T, addr string) {
 	const (
 		cross  = "(error) CROSSSLOT Keys in request don't hash to the same slot"
 		slots  = "(error) ERR Script attempted to access keys that do not hash to the same slot script: ..."
 		sortBy = "(error) ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."
 		swap   = "(error) ERR SWAPDB is not allowed in cluster mode"
-		choose = "(error) ERR SELECT is not allowed in cluster mode"
-		move   = "(error) ERR MOVE is not allowed in cluster mode"
-		copyTo = "(error) ERR Copying to another database is not allowed in cluster mode"
 	)
 	w := harness.DialWire(t, addr)
 	harness.Expect(t, w, "MSET a 1 b 2", cross, "MSETEX 2 a 1 b 2", cross, "RENAME a b", cross, "BLPOP a b 1", cross, "WATCH a b", cross, "EVAL return(1) 2 a b", cross,
-		"SELECT 1", choose, "SWAPDB 0 1", swap, "SORT l BY w_*", sortBy, "MOVE a 1", move, "COPY {a} x{a} REPLACE DB 1", copyTo,
-		"COPY {a} x{a} DB 0", "(integer) 0", "EVAL return(redis.call('move',KEYS[1],1)) 1 a", move+" script: ...",
-		"EVAL return(redis.call('select','1')) 0", choose+" script: ...", "EVAL return(redis.call('swapdb','0','1')) 0", swap+" script: ...",
+		"SWAPDB 0 1", swap, "SORT l BY w_*", sortBy,
+		"SET {d} v", "OK", "COPY {d} x{d} DB 1", "(integer) 1", "COPY {d} x DB 1", cross, "MOVE {d} 1", "(integer) 1", "EXISTS {d}", "(integer) 0",
+		"SELECT 1", "OK", "CLUSTER COUNTKEYSINSLOT 11298", "(integer) 2", "DEL {d} x{d}", "(integer) 2", "SELECT 0", "OK",
+		"EVAL return(redis.call('select','1')) 0", "OK", "EVAL return(redis.call('swapdb','0','1')) 0", swap+" script: ...",
 		"EVAL return(redis.call('sort','l','by','w_*')) 0", sortBy+" script: ...",
 		"EVAL return(redis.call('mset','a',1,'b',1)) 0", slots,
 		"EVAL return({redis.call('set','a',1),redis.call('set','b',1)}) 0", "1) OK\n2) OK",

@@ -33,6 +33,9 @@ func TestEveryLayoutGivesTheSameResults(t *testing.T) {
 		c := dial(t, "redis://"+cl.Node(0).Addr())
 		runCases(t, c, "new")
 		t.Run("followers serve hits", func(t *testing.T) { followersServeHits(t, cl, c) })
+		cache := dial(t, "redis://"+cl.Node(0).Addr()+"/1")
+		runCases(t, cache, "new") // the same keys
+		t.Run("followers serve hits in database 1", func(t *testing.T) { followersServeHits(t, cl, cache) })
 		t.Run("graceful restart", func(t *testing.T) { transactionsSurviveRestart(t, cl, c) })
 		t.Run("hung leader", func(t *testing.T) { callsLeaveHungLeader(t, cl) })
 		leader, err := cl.Leader("k")
@@ -40,6 +43,8 @@ func TestEveryLayoutGivesTheSameResults(t *testing.T) {
 		leader.Kill()
 		eventually(t, "a write after the crash", func() error { return c.Set(t.Context(), "k", nil, 0) })
 		runCases(t, c, "failed-over")
+		eventually(t, "a write in database 1 after the crash", func() error { return cache.Set(t.Context(), "k", nil, 0) })
+		runCases(t, cache, "failed-over")
 	})
 	t.Run("six nodes", func(t *testing.T) {
 		cl := runCluster(t, 6, "--auto-split", "no", "--leaders-follow-traffic", "no")
@@ -54,6 +59,9 @@ func TestEveryLayoutGivesTheSameResults(t *testing.T) {
 		change("NODE", "SPLIT")
 		runCases(t, c, "split")
 		t.Run("writes go to leaders", func(t *testing.T) { writesGoToLeaders(t, cl, c) })
+		cache := dial(t, "redis://"+cl.Node(5).ClusterAddr()+"/1")
+		runCases(t, cache, "split")
+		t.Run("writes go to leaders in database 1", func(t *testing.T) { writesGoToLeaders(t, cl, cache) })
 		change("NODE", "COLOCATE", "colocated:")
 		runCases(t, c, "colocated")
 	})

@@ -30,19 +30,13 @@ func (r *Runner) Init(srv *Service, caller *Caller, session Session) {
 // InExec reports whether the current command is part of a running transaction.
 func (r *Runner) InExec() bool { return r.execTx != nil }
 
-// CheckOneSlot is why the cluster port refuses a command that may concern other slots than its
-// keys', or another database; nil: it does not. Where all slots are in one partition nobody
-// else refuses it.
+// CheckOneSlot returns the cluster port's refusal of a command that may use other slots than those of its keys, or nil.
+// Nothing else refuses such a command while all slots are in one partition.
 func (r *Runner) CheckOneSlot(cmd *command.Command, args [][]byte) error {
-	switch {
-	case !r.caller.onClusterPort:
+	if !r.caller.onClusterPort || cmd.Apart == nil {
 		return nil
-	case cmd.OtherDB != nil:
-		return cmd.OtherDB(args)
-	case cmd.Apart != nil:
-		return cmd.ApartUnder(r.srv.o.Keyspace.Layout().Rules(), args)
 	}
-	return nil
+	return cmd.ApartUnder(r.srv.o.Keyspace.Layout().Rules(), args)
 }
 
 // restoreDB selects the database in which a transaction or script began.

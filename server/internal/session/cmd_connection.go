@@ -3,6 +3,7 @@ package session
 import (
 	"math"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
@@ -146,7 +147,8 @@ func (s *session) selectDB(c *engine.Call) {
 		c.Out.Error(protocol.ErrNotInteger)
 	case n != int64(int32(n)):
 		c.Out.Error(admin.ErrRange(math.MinInt32, math.MaxInt32))
-	case s.caller.OnClusterPort() && n != 0:
+	case s.caller.OnClusterPort() && n != 0 && s.srv.member.HasPeers() && !s.srv.member.Supports(meta.FeatureRelease12):
+		// The previous release refuses this, and a client that routes must be able to select the database on every node.
 		c.Out.Error(errSelectInCluster)
 	case n < 0 || n >= int64(s.srv.ks.Databases()):
 		c.Out.Error(protocol.ErrDBIndex)
