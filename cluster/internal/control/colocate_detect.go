@@ -66,7 +66,7 @@ func (c *prefixChooser) choose() error {
 		}
 	}
 	if c.history.Used[""]+c.history.Busy[""] > 0 && !slices.Contains(c.present.Words(), "*") {
-		c.skipped = append(c.skipped, SkippedPrefix{Why: "they have no common prefix", Busy: c.history.Busy[""] > 0})
+		c.skipped = append(c.skipped, SkippedPrefix{Why: "they are in a cache database, or have no common prefix", Busy: c.history.Busy[""] > 0})
 	}
 	defer c.skipBursts()
 	if len(wide)+len(short) == 0 {

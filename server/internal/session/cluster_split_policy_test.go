@@ -108,6 +108,25 @@ func TestAutomaticSplitSpreadsACacheDatabase(t *testing.T) {
 	})
 }
 
+func TestFrequentMultiKeyWritesInACacheDatabasePostponeTheSplit(t *testing.T) {
+	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
+		c := g.clients[0]
+		c.Expect("PREFIX SETDB 1 POLICY allkeys-adaptive", "OK")
+		c.Expect("SELECT 1", "OK")
+		c.Do("SETRANGE large 500000 x")
+		addSpare()
+		for i := range 500 {
+			c.Do(fmt.Sprintf("MSET page:%d x page:all x", i))
+			time.Sleep(50 * time.Millisecond)
+		}
+
+		g.await("the postponement", func() bool { return g.servers[0].Node().Status(t.Context()).Split.Reason == placement.SplitTransactions })
+		if p, err := g.servers[0].Node().ProposeColocation(t.Context()); err != nil || len(p.Added) > 0 {
+			t.Errorf("the proposal is %+v, %v", p, err)
+		}
+	})
+}
+
 func TestSplitIgnoresAFinishedBulkLoad(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		c := g.clients[0]

@@ -42,8 +42,12 @@ func (s *prefixSample) addKeys(keys ...[]byte) {
 	for _, key := range keys[:min(len(keys), maxSampledKeys-s.keys)] {
 		group := s.layout.Group(key)
 		s.keys, s.group, s.spans = s.keys+1, group, s.spans || s.group >= 0 && s.group != group
-		if !s.layout.Rules().Match(key) && (s.cache == nil || s.cache.PrefixProtects(key)) {
+		switch {
+		case s.layout.Rules().Match(key):
+		case s.cache == nil || s.cache.PrefixProtects(key):
 			s.addPrefix(layout.NarrowPrefix(key))
+		default: // no rule is proposed for it, so frequent transactions postpone the split
+			s.addPrefix(nil)
 		}
 	}
 }
