@@ -17,7 +17,8 @@ import (
 // outdated map, a split or a colocation rule never changes a result.
 type router struct {
 	c     *Client
-	seed  *member // the addresses in the URL, for when no known node is reachable
+	seed  *member      // the addresses in the URL, for when no known node is reachable
+	seeds []*connGroup // each of those addresses, for the slot map only
 	table atomic.Pointer[routeTable]
 	home  atomic.Pointer[member] // receives requests without keys, so that they see one server
 	usage usage
@@ -81,6 +82,9 @@ func (c *Client) startRouter(ctx context.Context, l *link, idle bool) error {
 	}
 	r := &router{c: c, members: map[string]*member{}, checked: make(chan struct{}, 1)}
 	r.seed = newMember(r, "")
+	for _, addr := range c.target.addrs {
+		r.seeds = append(r.seeds, newConnGroup(c, addr))
+	}
 	r.adopt(first.slots)
 	r.home.Store(r.members[first.addr])
 	r.awaitChecks(ctx)
@@ -160,21 +164,36 @@ func (r *router) adopt(slots slotMap) {
 // followSlotMap reloads the slot map until the router is closed.
 func (r *router) followSlotMap() {
 	for r.usage.wait(r.seed.life) {
-		members := r.table.Load().members
-		m, limit := r.best(members, rand.IntN(len(members))), silentAfter
-		if !m.healthy() {
-			limit += 2 * time.Duration(m.latency.Load())
-			if m == r.seed || rand.IntN(2) == 0 { // all nodes may have new addresses
-				m, limit = r.seed, r.c.opts.dialTimeout
-			}
-		}
+		source, limit := r.slotMapSource()
 		ctx, cancel := context.WithTimeout(r.c.life, limit)
-		slots, err := readSlotMap(ctx, m.control.transport(Leader).patiently())
+		slots, err := readSlotMap(ctx, source.transport(Leader).patiently())
 		cancel()
 		if err == nil && slots.routable() {
 			r.adopt(slots)
 		}
 	}
+}
+
+// slotMapSource returns whom to ask for the slot map, and how long to wait. A node that is cut off may list only itself,
+// and all nodes may have new addresses. Without a healthy node, it therefore tries the unlisted ones and the URL's.
+func (r *router) slotMapSource() (*connGroup, time.Duration) {
+	members := r.table.Load().members
+	m := r.best(members, rand.IntN(len(members)))
+	switch {
+	case m.healthy():
+		return m.control, silentAfter
+	case m == r.seed || rand.IntN(2) == 0:
+		return r.seeds[rand.IntN(len(r.seeds))], r.c.opts.dialTimeout
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range r.members { // order: any will do
+		if other.state.Load() < m.state.Load() {
+			m = other
+		}
+	}
+	return m.control, silentAfter + 2*time.Duration(m.latency.Load())
 }
 
 func (t *routeTable) findCommonReplicas() {
@@ -287,6 +306,9 @@ func (r *router) close() {
 		wg.Go(m.close)
 	}
 	r.seed.close()
+	for _, g := range r.seeds {
+		g.abort()
+	}
 	wg.Wait()
 }
 
