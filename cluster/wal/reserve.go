@@ -53,12 +53,6 @@ func (s *segment) unreserve() error {
 // may have been reserved.
 func written(rest []byte) []byte { return bytes.TrimRight(rest, "\x00") }
 
-// LastSegment is FindEnd for a directory that is known to be readable.
-func LastSegment(fs FS, dir string) (number uint64, end int64) {
-	number, end, _ = FindEnd(fs, dir) //nolint:errcheck // see above
-	return number, end
-}
-
 // FindEnd returns the number of the last segment in a directory, or 0, and the offset at which its records end.
 // A nil file system is the operating system's.
 func FindEnd(fs FS, dir string) (number uint64, end int64, err error) {

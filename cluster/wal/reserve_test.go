@@ -39,7 +39,7 @@ func checkSyncedEntriesTakeReservedPlace(t *testing.T, keys *atrest.Ring) {
 		}
 	}
 	number, end := w.End()
-	if n, e := LastSegment(nil, dir); n != number || e != end || int64(length) <= end {
+	if n, e, err := FindEnd(nil, dir); err != nil || n != number || e != end || int64(length) <= end {
 		t.Errorf("segment %d of %d bytes ends at %d; by its file segment %d does at %d", number, length, end, n, e)
 	}
 

@@ -174,7 +174,7 @@ func (w *world) cutPower(nodes []int) (err error) {
 // interrupted leaves it. A nil fs is the operating system's file system.
 func tearWAL(fs wal.FS, dataDir string) (err error) {
 	dir := filepath.Join(dataDir, datadir.WALDir, "log")
-	number, end := wal.LastSegment(fs, dir)
+	number, end, _ := wal.FindEnd(fs, dir) // the number is 0 after an error
 	if number == 0 {
 		return nil
 	}
