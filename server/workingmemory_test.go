@@ -97,6 +97,47 @@ func TestScriptFailsIfNodeCannotMakeRoom(t *testing.T) {
 	c.Expect("CONFIG SET maxmemory 128mb", "OK", large, "(integer) 15000000")
 }
 
+func TestScriptLimitCountsEvictableBytes(t *testing.T) {
+	srv := build(t, "--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru")
+	srv.cron.stop()
+	srv.cron = startIdleCron(srv)
+	srv.heap.Reset(&modelHeap{})
+	if err := srv.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, srv)
+	c.Do("CONFIG SET maxmemory 160mb")
+	for i := 0; i < 2000 && srv.ks.Over() < -512<<10; i++ {
+		c.Do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
+	}
+
+	runtime.GC()
+	line := `EVAL "return #string.rep('x', 50e6)" 0`
+	if got := c.Text(line); !strings.Contains(got, "limit of 41943040 bytes") || srv.ks.Stats().Evicted > 0 {
+		t.Errorf("above a quarter of maxmemory: %s, and %d keys were evicted", got, srv.ks.Stats().Evicted)
+	}
+	c.Expect(`EVAL "return #string.rep('x', 30e6)" 0`, "(integer) 30000000")
+
+	c.Do("HSET hash f " + strings.Repeat("x", 100_000))
+	for i := 0; i < 2000 && srv.ks.Over() < -512<<10; i++ {
+		c.Do(fmt.Sprintf("SETRANGE refill%d 100000 x", i))
+	}
+	runtime.GC()
+	c.Expect(`EVAL "return #redis.call('HRANDFIELD', 'hash', -280, 'WITHVALUES')" 0`, "(integer) 560")
+}
+
+func TestScriptMayLogAsManyDeletionsAsTheirKeysMakeRoomFor(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "64mb", "--appendonly", "yes", "--dir", t.TempDir())
+	c, name := dial(t, srv), strings.Repeat("k", 10_000)
+	if err := srv.Recover(); err != nil {
+		t.Fatal(err)
+	}
+	for i := 0; i < 1000 && srv.ks.Over() < -512<<10; i++ {
+		c.Do(fmt.Sprintf("SETRANGE %s%d 60000 x", name, i))
+	}
+	c.Expect(`EVAL "local name = string.rep('k', 1e4) for i = 0, 999 do redis.call('DEL', name .. i) end return 1" 0`, "(integer) 1", "DBSIZE", "(integer) 0")
+}
+
 func TestJSONEditsCountAsWorkingMemory(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
 	c.Do("JSON.SET doc $ [0" + strings.Repeat(",0", 99_999) + "]")

@@ -63,10 +63,11 @@ type Attempt struct {
 
 // history is the state that a request keeps from one attempt to the next.
 type history struct {
-	begun    bool  // the following two fields are set
-	base     int64 // size of the reservation for the arguments
-	free     int64 // free memory before the request ran
-	acquired int64 // bytes beyond base that the request has waited for
+	begun     bool  // the following three fields are set
+	base      int64 // size of the reservation for the arguments
+	free      int64 // free memory before the request ran
+	evictable int64 // evictable bytes at that time
+	acquired  int64 // bytes beyond base that the request has waited for
 }
 
 // progress is the state of one attempt.
@@ -259,7 +260,7 @@ func (b *Budget) evictionLimit() int64 {
 
 func (b *Budget) beginHistory(a *Attempt) {
 	if !a.begun {
-		a.history = history{begun: true, base: a.Reservation.Size(), free: max(b.written()-b.over(), 0)}
+		a.history = history{begun: true, base: a.Reservation.Size(), free: max(b.written()-b.over(), 0), evictable: b.Node.EvictableEstimate()}
 	}
 }
 

@@ -119,25 +119,51 @@ func (b *Budget) Free() int64 {
 	return max(-b.over(), 0)
 }
 
-// Limit returns the size limit for data of which the given number of copies exist at once.
-func (b *Budget) Limit(copies int64) int64 {
+// Limit returns the size limit for data of which the given number of copies exist at once. Evictable bytes
+// count as free memory, as far as they are evicted for one request.
+func (b *Budget) Limit(copies int64) int64 { return b.limitOf(copies, true) }
+
+func (b *Budget) limitOf(copies int64, evicts bool) int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
-	free := b.Free()
+	free, evictable := b.Free(), b.Node.EvictableEstimate()
 	if a := b.Attempt(); a.begun { // the call's own charge and evictions must not move its limit
-		free = max(a.free-b.written(), 0)
+		free, evictable = max(a.free-b.written(), 0), a.evictable
 	}
-	return max(reserve.Working.Of(b.Node.MaxMemory()), (free+minWork)/copies)
+
+	room := free + minWork
+	if evicts {
+		room = max(room, min(free+evictable, reserve.Eviction.Of(b.Node.MaxMemory())))
+	}
+	return max(reserve.Working.Of(b.Node.MaxMemory()), room/copies)
 }
 
-// TransactionLimit is Limit for the Lua values or writes that a transaction or script accumulates.
+// TransactionLimit is Limit for the Lua values or copies that a transaction or script accumulates.
 // It is lower on a full node, because it need not leave room for the largest value.
 func (b *Budget) TransactionLimit(copies int64) int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
 	return max(b.Limit(1), 2*minWork) / copies
+}
+
+// WriteLimit is TransactionLimit for the writes of a script. Evictable bytes count only if the script can roll back,
+// because it may hold the locks that their eviction needs.
+func (b *Budget) WriteLimit(copies int64) int64 {
+	if !b.limited() {
+		return math.MaxInt64
+	}
+	return max(b.limitOf(1, b.rollsBack()), 2*minWork) / copies
+}
+
+// Freed returns the memory that a batch has freed by deleting keys, and may use for its log records. It is 0 if the
+// batch keeps those keys for a rollback.
+func (b *Budget) Freed() int64 {
+	if !b.limited() || !b.batch || b.rollsBack() {
+		return 0
+	}
+	return min(max(b.dataset-b.Node.Dataset()-b.Attempt().evicted, 0), reserve.AllReservations.Of(b.Node.MaxMemory()))
 }
 
 // CopyLimit returns the size of the largest operands of a write for which CoverCopy can reserve every copy.
@@ -339,7 +365,9 @@ func (c *Call) countString(n int, pinned bool) bool {
 		return true
 	}
 	if b.limit == 0 {
-		b.limit = b.ReplyLimit()
+		if b.limit = b.ReplyLimit(); b.ToScript { // a reply that is long enough to matter is not copied
+			b.limit = max(b.limit, min(b.Limit(1), reserve.Eviction.Of(b.Node.MaxMemory())))
+		}
 		if b.direct = b.limit / measureShare; c.Out.UsesChunks() && !b.Copied { // chunks leave no garbage while the pool can keep them
 			b.direct = max(b.direct, min(b.Free()/2, reserve.PooledBuffers.Of(b.Node.MaxMemory())))
 		}

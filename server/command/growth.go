@@ -65,7 +65,7 @@ func (b *Budget) checkOverrun(scripted bool) protocol.Error {
 	limit, grown := reserve.Working.Of(b.Node.MaxMemory()), b.written()
 	b.largestWrite, b.grown = max(b.largestWrite, grown-b.grown), grown
 	if scripted { // nothing was evicted in advance
-		limit = min(limit, b.TransactionLimit(2)+b.largestWrite)
+		limit = min(limit, b.WriteLimit(2)+b.largestWrite)
 	}
 	over := b.over()
 	if a := b.Attempt(); scripted && (a.evicted > 0 || a.Retried()) { // evictions must not let a runaway script replace the whole cache

@@ -89,9 +89,12 @@ func (tx *Tx) checkEffects(c *Call) error {
 		return nil
 	}
 	if e.limit == 0 {
-		e.limit = c.Budget.TransactionLimit(reserve.Replicated.Copies())
+		e.limit = c.Budget.WriteLimit(reserve.Replicated.Copies())
 	}
 	left := e.limit - max(e.total-max(e.largest, tx.batch.Needs), 0)
+	if left < 0 {
+		left += c.Budget.Freed() / reserve.Replicated.Copies()
+	}
 	if left < 0 {
 		return command.ErrEffectsMemory(e.limit)
 	}

@@ -23,6 +23,14 @@ func (ks *Keyspace) Evictable() int64 {
 	return max(stored-int64(float64(protected)*float64(stored)/float64(max(uncompressed, 1))), 0)
 }
 
+// EvictableEstimate is like Evictable, but is cheap enough for every command. It counts uncompressed bytes.
+func (ks *Keyspace) EvictableEstimate() int64 {
+	if !ks.Evicts() {
+		return 0
+	}
+	return ks.evictable.Load()
+}
+
 // ExpireUnlocked deletes the expired data of unlocked stripes until coming more bytes fit into maxmemory.
 func (ks *Keyspace) ExpireUnlocked(now, coming int64) {
 	for ks.Over()+coming > 0 {
