@@ -75,7 +75,7 @@ type (
 
 // Why a change of the colocation rules was refused.
 var (
-	ErrMoveTooLarge  = control.ErrMoveTooLarge  // it exceeds a limit, a quota or the free memory
+	ErrMoveTooLarge  = control.ErrMoveTooLarge  // it exceeds a limit, a quota or the memory
 	ErrChangeRefused = control.ErrChangeRefused // a retry would fail too
 )
 

@@ -48,7 +48,7 @@ func (p *ColocationPlan) Moved() int64 { return p.Total.Bytes + p.Released.Bytes
 
 // These errors refuse a change of the rules.
 var (
-	// ErrMoveTooLarge means that ColocationPlan.Moved exceeds ColocationPlan.Limit, a quota or the free memory.
+	// ErrMoveTooLarge means that ColocationPlan.Moved exceeds ColocationPlan.Limit, a quota or the memory.
 	ErrMoveTooLarge = errors.New("too much data to colocate")
 	// ErrChangeRefused means that a retry of the same ColocationChange would fail too.
 	ErrChangeRefused = errors.New("the colocation rules cannot be changed")
