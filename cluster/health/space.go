@@ -13,6 +13,9 @@ type Space struct {
 
 	Others    int  `json:"others,omitempty"`    // the other nodes on the same file system
 	Exhausted bool `json:"exhausted,omitempty"` // the disk is still full, although the node has given up its recovery space
+
+	Room     int64 `json:"-"` // Holds after compression
+	Exceeded bool  `json:"-"` // the node has more data than Holds, and can still write
 }
 
 // TooSmall reports whether the disk limits the data before maxmemory does.

@@ -17,11 +17,12 @@ import (
 // fleet is a cluster with zones and memory limits, in which every step succeeds.
 type fleet struct {
 	*testing.T
-	state  *meta.State
-	seen   Observations
-	votes  MetaGroup
-	starts uint64
-	evicts bool // a node may receive more than it can hold
+	state   *meta.State
+	seen    Observations
+	votes   MetaGroup
+	starts  uint64
+	version uint32 // of the nodes that start; 0 is the oldest
+	evicts  bool   // a node may receive more than it can hold
 }
 
 // newFleet starts one node for each letter of zones. Each partition has 100 bytes.
@@ -56,7 +57,7 @@ func (f *fleet) apply(c meta.Command) {
 func (f *fleet) start(id NodeID, zone string, memory int64) NodeID {
 	f.starts++
 	id = cmp.Or(id, fmt.Sprintf("n%03d", f.starts))
-	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: meta.OldestProtocol}})
+	f.apply(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: f.starts, Lineage: f.starts, Zone: zone, Memory: memory, Version: cmp.Or(f.version, meta.OldestProtocol)}})
 	f.seen.Nodes[id], f.seen.Memory.Room[id] = Health{Alive: true, MayLead: true}, Room{Capacity: memory, Ceiling: memory}
 	for p := range f.seen.Partitions {
 		if g := &f.seen.Partitions[p]; g.Leader == id {

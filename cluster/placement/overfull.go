@@ -15,16 +15,17 @@ const (
 	ShedReplicas
 )
 
-// overfull removes the replica of an overfull follower, if all other replicas are healthy and form a majority.
+// overfull removes the replica of an overfull or undersized node, if all other replicas are healthy and form a majority.
 func (v *view) overfull() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		room := v.seen.Memory.Room[r.Node]
-		if room.Relief < ShedReplicas || r.Role != meta.Voter || r.Node == v.group.Leader || v.keptOn(r.Node) <= room.WithoutEvictions() {
+		asks := room.Relief == ShedReplicas && r.Node != v.group.Leader && v.keptOn(r.Node) > room.WithoutEvictions()
+		if r.Role != meta.Voter || !asks && !v.outgrown(r.Node) {
 			continue
 		}
 		if v.healthyOthers(r) >= max(v.state.Replicas/2+1, v.possible()-1) && v.quorumWithout(r.Node, r.Generation) {
-			return v.commit(meta.SetRole, r, meta.Expelling, "the replica does not fit into the memory of its node")
+			return v.commit(meta.SetRole, r, meta.Expelling, "the replica does not fit on its node")
 		}
 	}
 	return Step{}, false
@@ -47,6 +48,5 @@ func (pl *planner) keptOn(id NodeID) (bytes int64) {
 
 // shed reports whether a replica that is marked for removal must not wait for its substitute, because memory is short.
 func (v *view) shed(r *meta.Replica) bool {
-	room := v.seen.Memory.Room[r.Node]
-	return room.Relief == ShedReplicas || room.KeepsKeys && v.part.NoRoom != "" && v.state.Replicas > 2
+	return v.seen.Memory.Room[r.Node].Relief == ShedReplicas || v.part.NoRoom != "" && v.state.Replicas > 2
 }

@@ -305,7 +305,7 @@ func (v *view) begin() (Step, bool) {
 	if len(want) == 0 || v.seen.Paused {
 		return Step{}, false
 	}
-	if bytes, reported := v.required(v.part.NoRoom)[v.p]; v.part.NoRoom != "" && reported && bytes == 0 && !v.hasAllReplicas(v.p) {
+	if bytes, reported := v.required(v.part.NoRoom)[v.p]; v.part.NoRoom != "" && reported && bytes == 0 && !v.hasAllReplicas(v.p) && !v.wouldLimit(v.part.NoRoom) {
 		return v.noteNoRoom("") // the move is no longer optional, and evictions can make room
 	}
 	for _, id := range want {

@@ -46,12 +46,17 @@ func (pl *placement) fitsInto(limit Quota, p, node int) bool {
 
 // accepts reports whether p fits on a node that has not reached its cap.
 func (pl *placement) accepts(p, node int) bool {
-	return (!pl.limits.Capped[pl.nodes[node].ID] || len(pl.carried[node]) < pl.share[node]) && pl.fits(p, node)
+	return pl.belowCap(p, node) && pl.fits(p, node)
 }
 
-// candidates returns the strictest filter that leaves a node for a missing replica of p.
+func (pl *placement) belowCap(_, node int) bool {
+	return !pl.limits.Capped[pl.nodes[node].ID] || len(pl.carried[node]) < pl.share[node]
+}
+
+// candidates returns the strictest filter that leaves a node for a missing replica of p. If no node has room,
+// the caps spread the evictions, which would otherwise be those that the fullest zone needs.
 func (pl *placement) candidates(p int) filter {
-	for _, allowed := range []filter{pl.accepts, pl.fits} {
+	for _, allowed := range []filter{pl.accepts, pl.fits, pl.belowCap} {
 		if pl.leastCrowd(p, allowed) < len(pl.nodes) {
 			return allowed
 		}

@@ -64,6 +64,9 @@ func startBelowFloor(t *testing.T, nodes int) *belowFloor {
 		}
 		o.Mode, o.Args = testcluster.Bootstrap, append(o.Args, "--partitions", partitions, "--dead-after", "2s")
 	}
+	if nodes > 3 { // a rebuild on the spare nodes is new data for them
+		o.Args = append(o.Args, "--rebuild-evicts", "no")
+	}
 	f.Cluster = testcluster.Run(t, o)
 	f.awaitHealthy()
 	f.must(f.storePages(f.Node(0)))

@@ -16,7 +16,9 @@ import (
 )
 
 // onSmallDisks starts three nodes with a WAL, each on a file system of 64 MiB.
-func onSmallDisks(t *testing.T) *testcluster.Cluster {
+func onSmallDisks(t *testing.T) *testcluster.Cluster { return onDisks(t, "64m") }
+
+func onDisks(t *testing.T, size string) *testcluster.Cluster {
 	suite.Root(t)
 	var mounts []string
 	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Args: []string{"--appendonly", "yes", "--maxmemory", "256mb", "--evict", "cache:"},
@@ -25,7 +27,7 @@ func onSmallDisks(t *testing.T) *testcluster.Cluster {
 			if err := os.MkdirAll(n.Dir(), 0o700); err != nil {
 				return err
 			}
-			return syscall.Mount("tmpfs", n.Dir(), "tmpfs", 0, "size=64m")
+			return syscall.Mount("tmpfs", n.Dir(), "tmpfs", 0, "size="+size)
 		}})
 	t.Cleanup(func() {
 		for _, dir := range mounts {
@@ -188,4 +190,22 @@ func TestFullBtrfsDisksServeReads(t *testing.T) {
 		t.Skip("it writes 750 MB, and runs only with NIGHTLY=1")
 	}
 	checkFullDisksServeReads(t, onImages(t, "256M", "mkfs.btrfs -q", "loop"), func() {})
+}
+
+func TestRestartOnOneCrowdedDiskEvictsNothing(t *testing.T) {
+	c := onDisks(t, "512m")
+	n, crowded := c.Node(0), c.Node(2)
+	storePages(t, n, 0, 600)
+
+	noError(t, crowded.Stop(testcluster.Timeout))
+	noError(t, syscall.Mount("", crowded.Dir(), "", syscall.MS_REMOUNT, "size=128m"))
+	noError(t, crowded.Start())
+	storePages(t, n, 600, 850) // more than 30 % of the smaller disk
+	noError(t, n.AwaitStatus("the status names the disk", testcluster.Timeout, func(s *cluster.Status) bool {
+		return strings.Contains(fmt.Sprint(s.Problems), "node "+crowded.ID+" does without some replicas, because its disk")
+	}))
+	wantReply(t, n, "DBSIZE", "850")
+
+	noError(t, syscall.Mount("", crowded.Dir(), "", syscall.MS_REMOUNT, "size=512m"))
+	noError(t, c.AwaitHealthy(testcluster.Timeout))
 }

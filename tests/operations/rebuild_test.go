@@ -2,6 +2,7 @@ package operations
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,48 @@ func TestRebuildWaitsForRoom(t *testing.T) {
 		t.Error("the metrics do not count the partitions without room")
 	}
 
-	wantReply(t, n, "CONFIG SET maxmemory-policy allkeys-lru rebuild-evicts yes", "OK")
+	wantReply(t, n, "CONFIG SET maxmemory-policy allkeys-lru", "OK")
 	noError(t, n.AwaitStatus("the rebuild", testcluster.Timeout, func(s *cluster.Status) bool { return s.Healthy == s.Count }))
+}
+
+// storePages writes cache entries of 50 kB.
+func storePages(t *testing.T, n *testcluster.Node, from, to int) {
+	t.Helper()
+	c, page := n.Client(t), strings.Repeat("x", 50_000)
+	for i := from; i < to; i++ {
+		must(t, c, "SET", fmt.Sprint("cache:", i), page)
+	}
+}
+
+// awaitProblem waits until the status names a problem, and a node has given up its replicas.
+func awaitProblem(t *testing.T, asked, small *testcluster.Node, text string) {
+	t.Helper()
+	noError(t, asked.AwaitStatus(text, testcluster.Timeout, func(s *cluster.Status) bool {
+		empty := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == small.ID && n.Replicas == 0 })
+		return empty && s.Led == s.Count && strings.Contains(fmt.Sprint(s.Problems), text)
+	}))
+}
+
+func TestSmallNodeDoesWithoutItsReplica(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(3, "--partitions", "auto", "--maxmemory", "192mb", "--evict", "cache:"))
+	noError(t, c.AwaitHealthy(testcluster.Timeout))
+	n, small := c.Node(0), c.Node(2)
+	tooSmall := "do not fit into the maxmemory of node " + small.ID
+	storePages(t, n, 0, 1200)
+
+	noError(t, small.Stop(testcluster.Timeout))
+	noError(t, small.Start("--maxmemory", "48mb"))
+	awaitProblem(t, n, small, tooSmall)
+	storePages(t, n, 1200, 1300)
+	wantReply(t, n, "DBSIZE", "1300")
+
+	// The replica returns when it fits, and goes again when the cache outgrows it.
+	wantReply(t, n, "FLUSHALL", "OK")
+	noError(t, c.AwaitHealthy(testcluster.Timeout))
+	storePages(t, n, 0, 1000)
+	awaitProblem(t, n, small, tooSmall)
+	storePages(t, n, 0, 1300)
+	wantReply(t, n, "DBSIZE", "1300")
 }

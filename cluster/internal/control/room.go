@@ -11,7 +11,7 @@ func (c *Controller) addRoom(from meta.NodeID, r *wire.Report) {
 	if r.Incarnation == 0 || r.Joining { // not a whole report, or the node does not have the cluster's settings yet
 		return
 	}
-	c.room.Room[from] = r.Room.Room
+	c.room.Room[from], c.room.Disk[from] = r.Room.Room, r.Room.DiskRoom
 	for _, g := range r.Groups {
 		c.room.Pinned[g.Partition] = r.Room.Pinned[g.Partition]
 		c.room.Stored[g.Partition] = r.Room.Stored[g.Partition]
@@ -25,7 +25,7 @@ func (c *Controller) observeRoom(s *meta.State) placement.Memory {
 	m := placement.NewMemory()
 	for id, room := range c.room.Room {
 		if n := s.Nodes[id]; n != nil && n.Incarnation == c.nodes[id].incarnation {
-			m.Room[id] = room
+			m.Room[id], m.Disk[id] = room, c.room.Disk[id]
 		}
 	}
 	for p, bytes := range c.room.Pinned {

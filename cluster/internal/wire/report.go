@@ -67,6 +67,7 @@ type RecoverableReport struct {
 // RoomReport is a node's room, and the sizes of the partitions that it leads.
 type RoomReport struct {
 	placement.Room
+	placement.DiskRoom
 	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
 	Stored map[int]int64 `json:"stored,omitempty"` // likewise
 	Floor  int64         `json:"floor,omitempty"`

@@ -30,7 +30,7 @@ func (t *target) drainWarning(s *cluster.Status, n *cluster.NodeStatus) string {
 	case others < s.Copies:
 		return fmt.Sprintf("without %s, each partition has only %d of its %d replicas. Add a node to restore full replication", n.ID, others, s.Copies)
 	case !unlimited && n.Dataset > free:
-		return fmt.Sprintf("%s holds %s of data, but the other nodes have only %s free. They will evict keys if maxmemory-policy allows it", n.ID, size(n.Dataset), size(free))
+		return fmt.Sprintf("%s holds %s of data, but the other nodes have only %s free. They will evict cached keys to make room, and the move waits if the protected keys do not fit", n.ID, size(n.Dataset), size(free))
 	}
 	return ""
 }

@@ -16,7 +16,7 @@ func TestDrainWarnsOfItsConsequences(t *testing.T) {
 	}{
 		{2, "alive", 10, 100, ""},
 		{2, "alive", 95, 0, ""},
-		{2, "alive", 95, 100, "will evict keys"},
+		{2, "alive", 95, 100, "will evict cached keys"},
 		{3, "alive", 95, 100, "only 2 of its 3 replicas"},
 		{3, "draining", 10, 100, "no other node"},
 	} {

@@ -2,7 +2,7 @@
 // in which a filling disk meets them:
 //
 //  1. The node reports the data that its disk holds by the formula of package diskspace, and the leaders evict for
-//     that limit as they do for maxmemory.
+//     that limit if a majority shares it. Otherwise the node gives up replicas.
 //  2. When the free space gets close to the size of a snapshot, the node replaces its logs with snapshots.
 //  3. The node reports a full disk if no space is left, or if keys that cannot be evicted would soon leave no room for
 //     a snapshot. A partition whose majority is full accepts only writes that add no data.
@@ -51,6 +51,7 @@ type Guard struct {
 	kept       int64           // the least usage.garbage since the last reclaim
 	reclaiming <-chan struct{} // nil unless a reclaim is running
 	warned     bool
+	ratio      float64 // the last measured compression, which outlasts the replicas
 
 	reclaimedData int64 // usage.data when the last reclaim began
 }
@@ -124,15 +125,16 @@ func (g *Guard) check(u usage) {
 	disk := budget.Disk{Full: noSpace || u.data > g.limit.recoverable()}
 	if noSpace || g.Node.Starting() {
 		holds = diskspace.Holds(u.available()) // for the status; no limit is in force
-	} else if expected > holds/2 {
+	} else if expected > holds/2 || holds < g.fullSize(u) { // a fuller node may need this one for a majority
 		disk.Limit = holds
 	}
 	g.Memory.SetDisk(disk)
 	g.reclaim(u, disk.Full)
 
 	space := health.Space{Available: u.available(), Needed: diskspace.Needed(g.fullSize(u)), Holds: holds,
-		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0, Refuses: refuses && disk.Full,
+		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0 && g.Memory.DiskBinds(), Refuses: refuses && disk.Full,
 		Others: int(u.others), Exhausted: u.ballast == 0 && u.free < u.step()}
+	space.Room, space.Exceeded = max(int64(float64(holds)/max(g.ratio, 1)), 1), disk.Limit > 0 && u.data > holds
 	g.Node.SetDiskSpace(space)
 	if space.TooSmall() && !g.warned {
 		g.warned = true
@@ -145,6 +147,7 @@ func (g *Guard) fullSize(u usage) int64 {
 	ratio := 1.0
 	if resident := u.data - u.saved; resident > 16<<20 {
 		ratio = float64(u.data) / float64(resident)
+		g.ratio = ratio
 	} else if g.Keyspace.Compression() != store.CompressionOff {
 		ratio = usualCompression
 	}

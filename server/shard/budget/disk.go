@@ -18,19 +18,43 @@ type Disk struct {
 // leastCacheShare is the fraction of a disk limit that evictable keys keep, however large the other keys are.
 const leastCacheShare = 8
 
-// limitDisks puts the disk limits in force. They only cause evictions, and never delay or refuse a write.
+// limitDisks puts the disk limits in force that a majority of a partition's replicas report. They only cause evictions,
+// and never delay or refuse a write. A node with a smaller disk than the majority gives up replicas instead.
 func (pl *Planner) limitDisks() {
+	pl.diskBinds = false
 	for _, n := range pl.nodes {
 		if n.disk.Limit <= 0 {
 			continue
 		}
-		pl.addLimit(limit{covers: pl.storedOn(n.id), evictsOnly: true, largest: math.MaxInt64})
+
+		covers, size := pl.storedOn(n.id), n.disk.Limit
+		var stored, limited int64
+		for p, part := range pl.local.Topology.Partitions {
+			if !covers[p] {
+				continue
+			}
+			stored++
+			agreed := pl.majorityLimit(part, func(n *node) int64 { return n.disk.Limit }, math.MaxInt64)
+			if covers[p] = agreed < math.MaxInt64; covers[p] {
+				limited, size = limited+1, max(size, agreed)
+			}
+		}
+		if limited == 0 {
+			continue
+		}
+
+		pl.diskBinds = pl.diskBinds || n == pl.self && size-size/8 <= n.disk.Limit
+		size = size / stored * limited
+		pl.addLimit(limit{covers: covers, evictsOnly: true, largest: math.MaxInt64})
 
 		l := &pl.limits[len(pl.limits)-1]
-		l.size = max(n.disk.Limit, l.total.Stored-l.total.Evictable+n.disk.Limit/leastCacheShare)
-		l.reserve = reserve.EvictAhead.Of(n.disk.Limit)
+		l.size = max(size, l.total.Stored-l.total.Evictable+size/leastCacheShare)
+		l.reserve = reserve.EvictAhead.Of(size)
 	}
 }
+
+// DiskBinds reports whether the leaders evict at about the limit of this node's disk.
+func (pl *Planner) DiskBinds() bool { return pl.diskBinds }
 
 // OutOfDisk lists the partitions that cannot commit a write without a replica whose disk is full.
 func (pl *Planner) OutOfDisk() (partitions []int) {

@@ -16,7 +16,8 @@
 // Sizes count uncompressed bytes. Each node also reports what value compression saves in its own
 // replicas, which adds to its capacity; see [Savings].
 //
-// A prefix quota is the same calculation over the bytes of one prefix. Both are a limit. So is a small [Disk].
+// A prefix quota is the same calculation over the bytes of one prefix. Both are a limit. So is a small [Disk],
+// if a majority of a partition's replicas have one.
 //
 // # Eviction
 //

@@ -102,3 +102,13 @@ func TestSmallNodeLimitsGrowthAlsoWhileItRestarts(t *testing.T) {
 	c.run(2000)
 	c.expect(t, "after a long absence", 40, true)
 }
+
+func TestNothingIsEvictedForAFollowerThatReturnsSmaller(t *testing.T) {
+	c := newTrio(70*mib, 100, 100, 100)
+	c.resize(2, 25)
+	c.locals[2].Floor = 0 // it does not have the eviction rules yet
+	c.run(2000)
+	if c.expect(t, "after the restart", 70, true); !c.planners[2].Pressure().Misfit {
+		t.Error("the small node does not give up its replica")
+	}
+}

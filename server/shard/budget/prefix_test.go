@@ -37,6 +37,12 @@ func TestPercentageQuotaIgnoresAMisfit(t *testing.T) {
 	c.expect(t, "one node has shrunk", 50, true)
 
 	c.resize(2, 100)
+	c.run(100)
+	c.resize(2, 70)
+	c.run(2000)
+	c.expect(t, "one node is smaller, and has room for the keys", 50, true)
+
+	c.resize(2, 100)
 	c.stored = 62 * mib
 	c.run(2000)
 	c.expect(t, "above the quota", 60, true)

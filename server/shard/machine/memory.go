@@ -37,7 +37,7 @@ func (m *Machine) PrepareResync(ctx context.Context, p int, to cluster.NodeID) e
 }
 
 // SetRebuildEvicts sets whether keys are evicted to make a replica fit into a node.
-func (m *Machine) SetRebuildEvicts(evicts bool) { m.memory.SetRebuildEvicts(evicts) }
+func (m *Machine) SetRebuildEvicts(evicts bool) { m.rebuildEvicts.Store(evicts) }
 
 // Pressure returns how the floors of all nodes affect this one.
 func (m *Machine) Pressure() budget.Pressure { return m.memory.Pressure() }
@@ -48,7 +48,7 @@ func (m *Machine) RequestRelief(r cluster.Relief) { m.relief.Store(uint32(r)) }
 // FloorState returns what the placement of replicas must know about this node's floor.
 func (m *Machine) FloorState() cluster.FloorState {
 	ks := m.host.Keyspace
-	return cluster.FloorState{Bytes: ks.Floor(), Crowded: ks.Crowded(), Relief: cluster.Relief(m.relief.Load()), RebuildEvicts: m.memory.RebuildEvicts()}
+	return cluster.FloorState{Bytes: ks.Floor(), Crowded: ks.Crowded(), Relief: cluster.Relief(m.relief.Load()), RebuildEvicts: m.rebuildEvicts.Load()}
 }
 
 // PerformEvictions does nothing, because leaders evict before they propose.

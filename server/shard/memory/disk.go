@@ -14,6 +14,13 @@ func (c *Controller) SetDisk(d budget.Disk) {
 	}
 }
 
+// DiskBinds reports whether the leaders evict at about the limit of this node's disk.
+func (c *Controller) DiskBinds() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.planner.DiskBinds()
+}
+
 // OutOfDisk lists the partitions that accept only deletions, because their disks are full. It takes no lock.
 func (c *Controller) OutOfDisk() []int {
 	if list := c.outOfDisk.Load(); list != nil {

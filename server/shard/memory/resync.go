@@ -36,9 +36,3 @@ func (c *Controller) PrepareResync(ctx context.Context, p int, to cluster.NodeID
 	}
 	return nil
 }
-
-// SetRebuildEvicts sets whether keys are evicted to make a replica fit into a node.
-func (c *Controller) SetRebuildEvicts(evicts bool) { c.rebuildEvicts.Store(evicts) }
-
-// RebuildEvicts returns the value that SetRebuildEvicts has set.
-func (c *Controller) RebuildEvicts() bool { return c.rebuildEvicts.Load() }
