@@ -120,7 +120,9 @@ func TestFrequentMultiKeyWritesInACacheDatabasePostponeTheSplit(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 
-		g.await("the postponement", func() bool { return g.servers[0].Node().Status(t.Context()).Split.Reason == placement.SplitTransactions })
+		g.await("the postponement", func() bool {
+			return g.servers[0].Node().Status(t.Context()).Split.Reason == placement.SplitTransactions
+		})
 		if p, err := g.servers[0].Node().ProposeColocation(t.Context()); err != nil || len(p.Added) > 0 {
 			t.Errorf("the proposal is %+v, %v", p, err)
 		}

@@ -59,8 +59,8 @@ func quorumIsLost(g *faultyCluster) {
 	var outcomes []string
 	for i, p := range conns {
 		outcomes = append(outcomes, p.replies())
-		if got := publishers[i].replies(); g.order[i] != 0 && got != "PONG; CLUSTERDOWN" {
-			g.t.Errorf("node %d: PUBLISH without the ordering node: %s", i, got)
+		if got := publishers[i].replies(); got != "PONG; -" { // the outcome is unknown
+			g.t.Errorf("node %d: PUBLISH as the quorum is lost: %s", i, got)
 		}
 	}
 	g.await("the nodes to close their clients", func() bool {
@@ -70,7 +70,7 @@ func quorumIsLost(g *faultyCluster) {
 	bounded := g.dialAll("READONLY")
 	for i, p := range g.dialAll(preciseErrors) {
 		began := time.Now()
-		p.expect("SET $a new; GET $b; MULTI; SET $b new; SET $c new; EXEC; ECHO end", "CLUSTERDOWN; CLUSTERDOWN; OK; QUEUED; QUEUED; "+g.execRefusal()+"; end")
+		p.expect("SET $a new; GET $b; PUBLISH c m; MULTI; SET $b new; SET $c new; EXEC; ECHO end", "CLUSTERDOWN; CLUSTERDOWN; CLUSTERDOWN; OK; QUEUED; QUEUED; "+g.execRefusal()+"; end")
 		if took := time.Since(began); took >= 2*time.Second {
 			g.t.Errorf("node %d waited %v for an impossible election", i, took)
 		}
