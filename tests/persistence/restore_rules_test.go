@@ -41,3 +41,33 @@ func TestRestoreMakesKeysEvictableOnlyWithReplace(t *testing.T) {
 		t.Errorf("after restore --replace: %s", got)
 	}
 }
+
+// An application may have written to a new server before its data is restored.
+func TestRestoreProtectsKeysOnAServerWithDefaultSettings(t *testing.T) {
+	t.Parallel()
+	from, source := harness.StartCached(t)
+	harness.Must(t, source, "SET", "session", "v", "EX", "3600")
+	harness.Must(t, source, "CONFIG", "SET", "maxmemory-policy", "noeviction")
+	harness.Must(t, source, "PREFIX", "SETDB", "1", "POLICY", "allkeys-lru")
+	harness.Must(t, source, "PREFIX", "SET", "[page]", "POLICY", "allkeys-lru")
+	dir := filepath.Join(t.TempDir(), "b")
+	toolSays(t, true, "1 keys", "backup", dir, "--addr", from.Addr)
+
+	for _, c := range []struct{ db, list, withheld string }{{"0", "p", ""}, {"1", "jobs", "(db1)"}, {"2", "[page]jobs", "[page]"}} {
+		to, target := harness.StartCached(t)
+		harness.Must(t, target, "SELECT", c.db)
+		harness.Must(t, target, "RPUSH", c.list, "job")
+		toolSays(t, true, "1 keys restored", "restore", dir, "--addr", to.Addr, "--missing")
+
+		rules := harness.Text(harness.Must(t, target, "PREFIX", "LIST"))
+		for _, rule := range []string{"(db1)", "[page]"} {
+			if strings.Contains(rules, rule) == (rule == c.withheld) {
+				t.Errorf("with the list %s in database %s, the rules are %s", c.list, c.db, rules)
+			}
+		}
+		harness.Must(t, target, "SELECT", "0")
+		if policy := harness.Text(harness.Must(t, target, "CONFIG", "GET", "maxmemory-policy")); !strings.Contains(policy, "noeviction") {
+			t.Errorf("with the list %s in database %s, the policy is %s", c.list, c.db, policy)
+		}
+	}
+}

@@ -148,7 +148,7 @@ func (s *sharing) prefixes() {
 		switch {
 		case i >= 0 && s.have.Prefixes[i] != p && !s.Replace:
 			s.left(what, "")
-		case s.exposes(next):
+		case s.exposes(next, string(p.Name)):
 			s.withhold(what, exposesKeys, words)
 		default:
 			if _, err := s.target.Ask(words...); err != nil {
@@ -162,11 +162,31 @@ func (s *sharing) prefixes() {
 
 const exposesKeys = "it would make protected keys evictable"
 
-// exposes reports whether the restore must not change the target's eviction settings to next. Any change is allowed if
-// the backup replaces the data: with Replace, or on a new server that has no keys and no eviction rules.
-func (s *sharing) exposes(next retention.Settings) bool {
-	isNew := s.empty && !s.Missing && len(s.have.Prefixes) == 0 && s.have.Retention.Policy != "noeviction"
-	return !s.Replace && !isNew && retention.Exposes(s.eviction, next)
+// exposes reports whether the restore must not change the target's eviction settings to next, by adding a rule, or
+// by setting the policy if rule is "". The backup replaces the data with Replace, and also where the target has
+// neither keys nor a choice of its own.
+func (s *sharing) exposes(next retention.Settings, rule string) bool {
+	if s.Replace || !retention.Exposes(s.eviction, next) {
+		return false
+	}
+	return s.hasChosen() || !s.empty && s.mayHaveKeys(rule)
+}
+
+// hasChosen reports whether the target's operator has chosen which keys are protected.
+func (s *sharing) hasChosen() bool {
+	return len(s.have.Prefixes) > 0 || s.have.Retention.Policy == "noeviction"
+}
+
+// mayHaveKeys reports whether a rule may cover keys of the target.
+func (s *sharing) mayHaveKeys(rule string) bool {
+	used, err := s.target.UsedDatabases()
+	if db, ok := retention.RuleDatabase(rule); ok {
+		return err != nil || slices.Contains(used, db)
+	}
+	return err != nil || slices.ContainsFunc(used, func(db int) bool {
+		found, err := s.target.HasPrefix(db, rule)
+		return found || err != nil
+	})
 }
 
 // withhold prints the command for an eviction rule instead of sending it.
@@ -189,10 +209,10 @@ func (s *sharing) settings() {
 		case slices.Contains(ownSettings, name):
 			s.left("the setting "+name, "this setting is specific to each machine; its value in the backup is "+value)
 			continue
-		case isPolicy && s.exposes(next):
+		case isPolicy && s.exposes(next, ""):
 			s.withhold("the setting "+name, exposesKeys, []string{"CONFIG", "SET", name, value})
 			continue
-		case isPolicy && s.withheld:
+		case isPolicy && s.withheld && s.hasChosen():
 			s.withhold("the setting "+name, "without the rules above, a full cache could refuse writes", []string{"CONFIG", "SET", name, value})
 			continue
 		case set && !s.Replace:

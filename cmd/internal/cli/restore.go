@@ -27,9 +27,9 @@ backup is verified before anything is written.
 By default, the restore aborts without changes if a key in the backup already exists.
 Existing users, functions, prefix rules and settings are kept unless you use --replace. A rule
 that would expose protected keys to eviction is printed as a command instead of being added, unless
-you use --replace or the server is new. Keys keep their original expiry times, and expired keys
-are skipped. If --replace will change your own password, the command says so before it writes
-anything. Users are restored last.
+you use --replace, or the server has no rules and no keys that the rule covers. Keys keep their
+original expiry times, and expired keys are skipped. If --replace will change your own password,
+the command says so before it writes anything. Users are restored last.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
 overwriting newer writes. Add --keys-only so that deleted users do not come back.

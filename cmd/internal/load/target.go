@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -166,17 +167,53 @@ func (t *Target) Exists(db int, key string, yes func()) error {
 	return nil
 }
 
-// Empty tells whether no master has a key.
+// Empty reports whether no master has a key.
 func (t *Target) Empty() (bool, error) {
-	empty := true
+	used, err := t.UsedDatabases()
+	return len(used) == 0, err
+}
+
+// UsedDatabases returns the databases in which a master has keys.
+func (t *Target) UsedDatabases() (used []int, err error) {
 	for _, addr := range t.masters() {
 		t.out.Command("INFO", "keyspace")
 		t.add(&command{about: "INFO", slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error {
-			empty = empty && !strings.Contains(string(r.Str), "keys=")
+			for line := range strings.Lines(string(r.Str)) {
+				var db int
+				if _, err := fmt.Sscanf(line, "db%d:keys=", &db); err == nil && !slices.Contains(used, db) {
+					used = append(used, db)
+				}
+			}
 			return failure("the INFO command failed", r)
 		}})
 	}
-	return empty, t.Flush()
+	err = t.Flush()
+	return used, err
+}
+
+// HasPrefix reports whether a database has a key that begins with prefix. The target must not be a Redis Cluster.
+func (t *Target) HasPrefix(db int, prefix string) (bool, error) {
+	if err := t.Select(db); err != nil {
+		return false, err
+	}
+	defer t.Select(0) //nolint:errcheck // nothing is queued then
+	var pattern []byte
+	for _, c := range []byte(prefix) {
+		pattern = append(pattern, '\\', c)
+	}
+	for cursor, more := "0", true; more; more = cursor != "0" {
+		r, err := t.Ask("SCAN", cursor, "MATCH", string(pattern)+"*", "COUNT", "10000")
+		switch {
+		case err != nil:
+			return false, err
+		case len(r.Elems) != 2:
+			return false, protocol.ErrReply
+		case len(r.Elems[1].Elems) > 0:
+			return true, nil
+		}
+		cursor = string(r.Elems[0].Str)
+	}
+	return false, nil
 }
 
 // masters are the servers that have slots, or the one that takes all.
