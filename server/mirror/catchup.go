@@ -23,10 +23,15 @@ const (
 	catchUpStall = 30 * time.Second
 	// catchUpMost limits the wait for a source that keeps sending, but cannot keep up with its writers.
 	catchUpMost = 5 * time.Minute
+	// catchUpElection is how long a source may have no leader. It can send nothing then, so it counts as unreachable.
+	catchUpElection = 5 * time.Second
+	// catchUpSettle is the shortest time after which a lag that does not shrink counts as the usual lag of the link.
+	catchUpSettle = 3 * time.Second
 )
 
 var (
 	errSourceStalled = fmt.Errorf("the other cluster has changes to send, but has sent none for %v; run cached mirrors there", catchUpStall)
+	errSourceDown    = errors.New("the other cluster is unavailable")
 	errSourceSlow    = fmt.Errorf("it has taken more than %v", catchUpMost)
 )
 
@@ -69,6 +74,7 @@ func catchUp(ctx context.Context, o Options, loaded func() bool) error {
 
 	var l *link
 	var sent int64
+	trend, led := lagTrend{began: time.Now()}, time.Now()
 	for progressed := time.Now(); time.Since(progressed) < catchUpStall; {
 		var err error
 		if l == nil {
@@ -86,12 +92,20 @@ func catchUp(ctx context.Context, o Options, loaded func() bool) error {
 		case err != nil:
 			l.conn.Close()
 			l = nil
-		case len(r.Elems) != 2:
+		case len(r.Elems) != 3:
 			return protocol.ErrReply
-		case r.Elems[0].Int == noMirror, r.Elems[0].Int == caughtUp && complete:
-			return nil
-		case r.Elems[1].Int != sent || !complete:
-			sent, progressed = r.Elems[1].Int, time.Now()
+		case r.Elems[0].Int == unavailable:
+			if time.Since(led) >= catchUpElection {
+				return errSourceDown
+			}
+		default:
+			state, lag := r.Elems[0].Int, time.Duration(r.Elems[2].Int)*time.Millisecond
+			if state == noMirror || complete && (state == caughtUp || state == sending && trend.settled(lag)) {
+				return nil
+			}
+			if led = time.Now(); r.Elems[1].Int != sent || !complete {
+				sent, progressed = r.Elems[1].Int, time.Now()
+			}
 		}
 
 		select {
@@ -101,6 +115,24 @@ func catchUp(ctx context.Context, o Options, loaded func() bool) error {
 		}
 	}
 	return errSourceStalled
+}
+
+// lagTrend follows the lag of a source that is sending.
+type lagTrend struct {
+	began    time.Time // when the catch-up began
+	least    time.Duration
+	improved time.Time // when the lag last fell clearly below least
+}
+
+// settled reports whether the changes of the outage have arrived, and a longer wait would not reduce the lag.
+func (t *lagTrend) settled(lag time.Duration) bool {
+	switch {
+	case lag >= time.Since(t.began):
+		return false
+	case t.improved.IsZero() || lag < t.least*3/4:
+		t.least, t.improved = lag, time.Now()
+	}
+	return time.Since(t.improved) >= max(catchUpSettle, t.least)
 }
 
 // connectAny connects to the node of the target that replies first. All connections close when ctx ends.
@@ -138,15 +170,17 @@ func connectAny(ctx context.Context, o Options) (*link, error) {
 const (
 	noMirror = iota
 	caughtUp
+	sending // the link works, but lags
 	behind
+	unavailable // no partition has a leader
 )
 
 // usualLag is the lag below which a target with unconfirmed changes has caught up.
 const usualLag = time.Second
 
-// Backlog returns the state of the mirrors of values to one incarnation of a cluster, and the number of changes that
-// they have sent. Each element of mirrors must be the sum over all nodes.
-func Backlog(mirrors []Figures, life, cluster uint64) (state, sent int64) {
+// Backlog returns the state of the mirrors of values to one incarnation of a cluster, the number of changes that
+// they have sent, and their lag. Each element of mirrors must be the sum over all nodes.
+func Backlog(mirrors []Figures, life, cluster uint64) (state, sent int64, lag time.Duration) {
 	for _, f := range mirrors {
 		_, reached := f.Delivered[life]
 		leaderless := strings.Contains(f.Led, "0")
@@ -154,9 +188,14 @@ func Backlog(mirrors []Figures, life, cluster uint64) (state, sent int64) {
 			continue
 		}
 		state, sent = max(state, caughtUp), sent+f.Sent
-		if !reached || len(f.Delivered) > 1 || leaderless || f.ToSend > 0 && (f.Lag >= usualLag || f.Fault != "") {
-			state = behind
+		switch {
+		case leaderless && !strings.Contains(f.Led, "1"):
+			state = unavailable
+		case !reached || len(f.Delivered) > 1 || leaderless || f.ToSend > 0 && f.Fault != "":
+			state = max(state, behind)
+		case f.ToSend > 0 && f.Lag >= usualLag:
+			state, lag = max(state, sending), max(lag, f.Lag)
 		}
 	}
-	return state, sent
+	return state, sent, lag
 }

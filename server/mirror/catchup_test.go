@@ -36,7 +36,12 @@ func serveBacklog(conn net.Conn, backlog func() string) {
 }
 
 func TestCatchUpAlwaysEnds(t *testing.T) {
-	state := func(state int, sent time.Duration) string { return fmt.Sprintf("*2\r\n:%d\r\n:%d\r\n", state, sent) }
+	state := func(state int, sent time.Duration) string {
+		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n:0\r\n", state, sent)
+	}
+	lagging := func(sent, lag time.Duration) string {
+		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n:%d\r\n", sending, sent, lag.Milliseconds())
+	}
 	for name, c := range map[string]struct {
 		backlog func(elapsed time.Duration) string // nil: unreachable
 		loading time.Duration
@@ -50,6 +55,14 @@ func TestCatchUpAlwaysEnds(t *testing.T) {
 		"stalled":         {backlog: func(time.Duration) string { return state(behind, 0) }, want: catchUpStall, fails: true},
 		"silent":          {backlog: func(time.Duration) string { return "" }, want: catchUpStall, fails: true},
 		"always too slow": {backlog: func(d time.Duration) string { return state(behind, d) }, want: catchUpMost, fails: true},
+		"without quorum":  {backlog: func(time.Duration) string { return state(unavailable, 0) }, want: catchUpElection, fails: true},
+		"slow link":       {backlog: func(d time.Duration) string { return lagging(d, 2*time.Second) }, want: 2*time.Second + catchUpSettle},
+		"shrinking lag": {want: time.Minute, backlog: func(d time.Duration) string {
+			if d < time.Minute {
+				return lagging(d, max(time.Minute-d, usualLag))
+			}
+			return state(caughtUp, d)
+		}},
 		"long backlog": {want: 2 * time.Minute, backlog: func(d time.Duration) string {
 			if d < 2*time.Minute {
 				return state(behind, d)
@@ -87,14 +100,14 @@ func TestBacklog(t *testing.T) {
 	}{
 		"idle during the outage": {Figures{Led: "1", Delivered: reached, Lag: time.Hour, Fault: "down"}, caughtUp},
 		"busy":                   {Figures{Led: "1", Delivered: reached, ToSend: 9, Lag: roundEvery}, caughtUp},
-		"old changes":            {Figures{Led: "1", Delivered: reached, ToSend: 1, Lag: time.Minute}, behind},
+		"old changes":            {Figures{Led: "1", Delivered: reached, ToSend: 1, Lag: time.Minute}, sending},
 		"not reconnected":        {Figures{Led: "1", Delivered: reached, ToSend: 1, Fault: "down"}, behind},
 		"caller lost its keys":   {Figures{Led: "1", Delivered: other, Peer: cluster}, behind},
 		"no leader":              {Figures{Led: "10", Delivered: reached}, behind},
-		"starting":               {Figures{Led: "00"}, behind},
+		"starting":               {Figures{Led: "00"}, unavailable},
 		"third cluster":          {Figures{Led: "10", Delivered: other, Peer: 4, ToSend: 1, Lag: time.Hour}, noMirror},
 	} {
-		if got, _ := Backlog([]Figures{c.f}, life, cluster); got != c.want {
+		if got, _, _ := Backlog([]Figures{c.f}, life, cluster); got != c.want {
 			t.Errorf("%s: state %d, want %d", name, got, c.want)
 		}
 	}

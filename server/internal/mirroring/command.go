@@ -57,7 +57,7 @@ func Commands() []admin.Command[Handler] {
 			Summary: "Returns this cluster's ID and current time.",
 			Notes: []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster.",
 				"With the source's `incarnation`, the reply lists the prefixes that this cluster mirrors back to it, each with the time before which all writes have been delivered.",
-				"With the source's `cluster` ID too, the reply is a state and the number of changes sent. The state is 0 if this cluster mirrors no values back, 1 if the source has caught up, and 2 if it is behind."},
+				"With the source's `cluster` ID too, the reply describes the mirrors back to it: their state, the number of changes sent, and their lag in milliseconds."},
 			Flags: command.AnyUser | command.NoScript | command.NoMulti | command.Unbounded,
 		}, Run: inCluster(Handler.hello)},
 		{Command: command.Command{
@@ -174,10 +174,11 @@ func (h Handler) reportBacklog(c *engine.Call) {
 			list = append(list, figures[name])
 		}
 	}
-	state, sent := mirror.Backlog(list, life, number)
-	c.Out.Array(2)
+	state, sent, lag := mirror.Backlog(list, life, number)
+	c.Out.Array(3)
 	c.Out.Int(state)
 	c.Out.Int(sent)
+	c.Out.Int(lag.Milliseconds())
 }
 
 // listDelivered replies with the prefixes whose values the caller's cluster has received from this one.
