@@ -118,6 +118,14 @@ func TestScriptLimitCountsEvictableBytes(t *testing.T) {
 	}
 	c.Expect(`EVAL "return #string.rep('x', 30e6)" 0`, "(integer) 30000000")
 
+	// The memory that was evicted for a script must not raise the limit of its retry.
+	c.Do("CONFIG SET maxmemory 200mb")
+	free := -srv.ks.Over()
+	if got := c.Text(fmt.Sprintf(`EVAL "return #string.rep('x', %d)" 0`, max(free, 50<<20)+4<<20)); !strings.Contains(got, "limit of") {
+		t.Errorf("with %d bytes free: %s", free, got)
+	}
+	c.Do("CONFIG SET maxmemory 160mb")
+
 	c.Do("HSET hash f " + strings.Repeat("x", 100_000))
 	for i := 0; i < 2000 && srv.ks.Over() < -512<<10; i++ {
 		c.Do(fmt.Sprintf("SETRANGE refill%d 100000 x", i))

@@ -133,8 +133,8 @@ func (b *Budget) limitOf(copies int64, evicts bool) int64 {
 	}
 
 	room := free + minWork
-	if evicts {
-		room = max(room, min(free+evictable, reserve.Eviction.Of(b.Node.MaxMemory())))
+	if evicts && evictable > 0 { // the limit must not grow with the memory that earlier calls have freed by evictions
+		room = max(free, min(free+max(evictable, minWork), b.evictionLimit()))
 	}
 	return max(reserve.Working.Of(b.Node.MaxMemory()), room/copies)
 }
