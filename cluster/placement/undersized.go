@@ -10,7 +10,8 @@ import (
 
 // An evicted key is deleted from all replicas, so the node that fills up first limits the others. Keys are therefore not
 // evicted to fit a replica into a node that is smaller than the majority of the partition's nodes. A node is undersized
-// if it is also much fuller than they are. It gives up replicas as the data grows.
+// if it is also much fuller than they are. It gives up replicas as the data grows. The exception is a replica with
+// protected keys that fits into its memory, because a larger cache is not worth their redundancy.
 
 // These ratios compare the sizes and loads of nodes.
 const (
@@ -80,7 +81,7 @@ func (v *view) undersized(id NodeID, bytes int64, ratio float64) bool {
 // outgrown reports whether an undersized node must give up its replica of the partition.
 func (v *view) outgrown(id NodeID) bool {
 	room, disk := v.seen.Memory.Room[id], v.seen.Memory.Disk[id]
-	byMemory := room.Capacity > 0 && v.smaller(id, v.settledMemory)
+	byMemory := room.Capacity > 0 && v.seen.Memory.Pinned[v.p] == 0 && v.smaller(id, v.settledMemory)
 	if !byMemory && !disk.Exceeded {
 		return false
 	}
@@ -100,5 +101,6 @@ func (v *view) wouldLimit(id NodeID) bool {
 	held, _ := v.bytesOn(id, m.Stored)
 	bytes := held + m.Stored[v.p]
 	fills := func(limit int64) bool { return limit > 0 && float64(bytes) > clearly*float64(limit) }
-	return fills(m.Room[id].WithoutEvictions()) && v.undersized(id, bytes, much) || fills(m.Disk[id].Bytes) && v.undersized(id, bytes, clearly)
+	byMemory := m.Pinned[v.p] == 0 && fills(m.Room[id].WithoutEvictions()) && v.undersized(id, bytes, much)
+	return byMemory || fills(m.Disk[id].Bytes) && v.undersized(id, bytes, clearly)
 }

@@ -31,6 +31,27 @@ func (f *fleet) resize(id NodeID, memory int64, settled bool) {
 	f.run()
 }
 
+// protect makes some bytes of each partition unevictable.
+func (f *fleet) protect(bytes int64) {
+	for p := range f.state.Partitions {
+		f.seen.Memory.Pinned[p] = bytes
+	}
+}
+
+func TestRebuildLeavesRoomForProtectedWrites(t *testing.T) {
+	const memory, protected = 800, 78 // of 100 bytes per partition
+	f := newCache(t, 3, "aaaaaa", memory)
+	f.evicts = true
+	f.protect(protected)
+	f.kill("n006")
+	f.run()
+	for _, id := range f.state.NodeIDs() {
+		if got := f.state.Carries(id) * protected; got > memory*7/8 {
+			t.Errorf("node %s holds %d protected bytes of %d", id, got, memory)
+		}
+	}
+}
+
 func TestFullCacheSpreadsTheReplicasOfALostNode(t *testing.T) {
 	for _, zones := range []string{"aaaaaa", "abcabc"} {
 		f := newCache(t, 3, zones, 800)
@@ -82,6 +103,7 @@ func TestUndersizedNodeGivesUpReplicas(t *testing.T) {
 		"the quorum needs it":      {func(f *fleet) { f.kill("n003"); f.resize("n001", 850, true) }, 16},
 		"during an upgrade":        {func(f *fleet) { f.state.Feature--; f.resize("n001", 850, true) }, 16},
 		"nothing would be evicted": {func(f *fleet) { f.seen.Memory.Pinned = f.seen.Memory.Stored; f.resize("n001", 850, true) }, 16},
+		"it has protected keys":    {func(f *fleet) { f.protect(1); f.resize("n001", 850, true) }, 16},
 		"a crowded disk":           {func(f *fleet) { f.seen.Memory.Disk["n001"] = DiskRoom{850, true}; f.run() }, 8},
 		"a disk that cannot write": {func(f *fleet) { f.seen.Memory.Disk["n001"] = DiskRoom{Bytes: 1}; f.run() }, 16},
 	} {
