@@ -54,7 +54,7 @@ func theReplicaPortIsAReplicaOfOneMaster(t *testing.T, c *testcluster.InProcess)
 		}
 		harness.Expect(t, master, "SET "+key+" v", "OK")
 		harness.Expect(t, w, "GET "+key, moved(key, m), "GET "+own, moved(own, i), "READONLY", "OK",
-			"SET "+key+" w", moved(key, m), "SET "+own+" w", moved(own, i), "FLUSHALL", "(error) READONLY...", "SELECT 1", "(error) ERR...")
+			"SET "+key+" w", moved(key, m), "SET "+own+" w", moved(own, i), "FLUSHALL", "(error) READONLY...", "SELECT 1", "OK", "SELECT 0", "OK")
 		c.Await("the replica has its master's keys, and no others", func() bool {
 			return w.Do(t, "GET "+key) == `"v"` && w.Do(t, "DBSIZE") == master.Do(t, "DBSIZE") && slices.Equal(scanAll(t, w), scanAll(t, master)) &&
 				averages.ReplaceAllString(w.Do(t, "INFO keyspace"), "") == averages.ReplaceAllString(master.Do(t, "INFO keyspace"), "")

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -172,5 +174,31 @@ func TestDirectMessagesDoNotPileUpBehindAStalledSequencer(t *testing.T) {
 			g.t.Errorf("received %.10q again", got[0])
 		}
 		g.network.HealAll()
+	})
+}
+
+func TestClusterWithThePreviousProtocolSendsDirectlyAndRefusesSelect(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		g := &faultyCluster{keys: strings.NewReplacer(), order: []int{0, 1, 2}}
+		g.virtualNodes = newVirtual(t, 3)
+		g.network.Set(sim.Options{MinDelay: linkDelay})
+		g.adjust = func(_ int, o *Options) {
+			o.AdjustCluster = func(o *cluster.Options) { o.Protocol = meta.OldestProtocol }
+		}
+		g.start()
+		defer g.close()
+		defer g.kill()
+		g.await("a healthy cluster", g.healthy)
+
+		subscribers := g.dialAll("SUBSCRIBE news")
+		for node := range 3 {
+			g.dial(node).expect(fmt.Sprint("PUBLISH news ", node), "3")
+		}
+		for node, s := range subscribers {
+			if got := g.payloads(s, 3); !slices.Equal(got, []string{"0", "1", "2"}) {
+				t.Errorf("node %d received %v", node, got)
+			}
+		}
+		g.dialClusterPort(0).expect("SELECT 1; SELECT 0", "ERR; OK")
 	})
 }
