@@ -86,7 +86,8 @@ func (v *view) outgrown(id NodeID) bool {
 		return false
 	}
 
-	limit, kept := room.WithoutEvictions(), v.keptOn(id)
+	// Evictions keep a full node just below its room, which is larger while the node is idle.
+	limit, kept := room.WithoutEvictions()/headroomShare*(headroomShare-1), v.keptOn(id)
 	if room.Crowded { // the shortage may be brief, so the node asks for relief itself
 		limit = v.settledMemory(id)
 	}
