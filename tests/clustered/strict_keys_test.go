@@ -68,6 +68,10 @@ func TestCachedKeysAreStrictUnlessExempted(t *testing.T) {
 
 		change(`CONFIG SET strict-keys "* !cache:"`)
 		checkOrder("job:")
+
+		// With a fixed delay, and without the read leases of the histories, the durations count hops.
+		c.Network.Set(sim.Options{MinDelay: time.Millisecond})
+		time.Sleep(10 * time.Second)
 		strict, exempt := pipelineTime(t, c, "session:"), pipelineTime(t, c, "cache:")
 		if exempt > strict/2 {
 			t.Errorf("a pipeline takes %v on exempt keys and %v on strict keys, so exempt keys wait for each other", exempt, strict)
