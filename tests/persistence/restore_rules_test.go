@@ -71,3 +71,20 @@ func TestRestoreProtectsKeysOnAServerWithDefaultSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreIntoANewServerAddsRulesAndKeepsNoEviction(t *testing.T) {
+	t.Parallel()
+	from, source := harness.StartCached(t)
+	harness.Must(t, source, "SET", "page:1", "v")
+	harness.Must(t, source, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	harness.Must(t, source, "PREFIX", "SET", "page:", "POLICY", "allkeys-lfu")
+	dir := filepath.Join(t.TempDir(), "b")
+	toolSays(t, true, "1 keys", "backup", dir, "--addr", from.Addr)
+
+	to, target := harness.StartCached(t, "--maxmemory-policy", "noeviction")
+	toolSays(t, true, "1 keys restored", "restore", dir, "--addr", to.Addr)
+	got := harness.Text(harness.Must(t, target, "PREFIX", "LIST")) + harness.Text(harness.Must(t, target, "CONFIG", "GET", "maxmemory-policy"))
+	if !strings.Contains(got, "allkeys-lfu") || !strings.Contains(got, "noeviction") {
+		t.Errorf("the rules and the policy are %s", got)
+	}
+}

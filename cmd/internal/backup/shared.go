@@ -163,10 +163,11 @@ func (s *sharing) prefixes() {
 const exposesKeys = "it would make protected keys evictable"
 
 // exposes reports whether the restore must not change the target's eviction settings to next, by adding a rule, or
-// by setting the policy if rule is "". The backup replaces the data with Replace, and also where the target has
-// neither keys nor a choice of its own.
+// by setting the policy if rule is "". The backup replaces the data with Replace, on a server without keys and rules,
+// and wherever the target has neither keys nor a choice of its own.
 func (s *sharing) exposes(next retention.Settings, rule string) bool {
-	if s.Replace || !retention.Exposes(s.eviction, next) {
+	isNew := s.empty && !s.Missing && len(s.have.Prefixes) == 0
+	if s.Replace || isNew && rule != "" || !retention.Exposes(s.eviction, next) {
 		return false
 	}
 	return s.hasChosen() || !s.empty && s.mayHaveKeys(rule)
