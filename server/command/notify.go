@@ -115,6 +115,8 @@ type Event struct {
 type ChangeHistory interface {
 	// NoteChange records a change of a key in partition p. key is nil if any key may have changed.
 	NoteChange(p, db int, key []byte)
+	// NoteFlush records a flush in partition p. It breaks no WATCH by itself, because the absence of a key shows its change.
+	NoteFlush(p int)
 }
 
 // remember passes a change to the History.
@@ -174,8 +176,10 @@ func (c *Call) NotifyRemovedHidden(db int, key []byte) { c.notifyAt(NotifyLease,
 // notifyWhole notes that a whole database was changed.
 func (c *Call) notifyWhole(event string, db int) {
 	c.Changes++
-	if event == Swapped { // after a flush, the absence of a key shows its change
+	if event == Swapped {
 		c.remember(db, nil)
+	} else if p := c.DB.Partition(); c.History != nil && p >= 0 {
+		c.History.NoteFlush(p)
 	}
 	if c.Wanted != 0 {
 		c.Events = append(c.Events, Event{Name: event, DB: db})

@@ -47,6 +47,14 @@ func (a *changeAges) settle(now time.Duration) {
 	a.checkpoints = append(a.checkpoints, checkpoint{a.count, now})
 }
 
+// NoteFlush implements command.ChangeHistory. A read must not take a key that a flush has deleted for unchanged.
+func (e *Engine) NoteFlush(p int) {
+	h := &e.watches.histories[p]
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.ages.anyKey = true
+}
+
 // SettleChanges records that all changes of partition p have taken effect by now. The caller must keep the partition
 // from making uncommitted changes, from before it reads the clock.
 func (e *Engine) SettleChanges(p int, now time.Duration) {

@@ -27,7 +27,11 @@ func TestUnchangedForNeverOverstates(t *testing.T) {
 			key := []byte(strconv.Itoa(k))
 			switch action := rnd.IntN(200); {
 			case action == 0:
-				e.NoteChange(0, 0, nil)
+				if k%2 == 0 {
+					e.NoteChange(0, 0, nil)
+				} else {
+					e.NoteFlush(0)
+				}
 				for i := range unsettled {
 					unsettled[i] = true
 				}
