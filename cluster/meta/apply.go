@@ -199,6 +199,10 @@ func (s *State) born(b *Birth) error {
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{}
 	}
+	if len(b.CacheDatabases) > 0 {
+		s.Feature = FeatureRelease12
+		s.setCacheDatabases(b.CacheDatabases)
+	}
 	return nil
 }
 
@@ -252,11 +256,11 @@ func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
 		return errtext.Reword(ErrRefused, "internal error: the replica placement lists %d partitions, but the cluster has %d", len(table), len(s.Partitions))
 	}
-	for p, row := range table {
-		if s.Partitions[p].Epoch != 0 {
+	for p, part := range s.All() {
+		if part.Epoch != 0 {
 			return errtext.Reword(ErrStale, "the cluster's partitions have already been created")
 		}
-		if err := s.begin(p, row); err != nil {
+		if err := s.begin(p, table[p]); err != nil {
 			return err
 		}
 	}
@@ -268,7 +272,7 @@ func (s *State) begin(p int, row []NodeID) error {
 	if len(row) == 0 || len(row) > MaxReplicas {
 		return errtext.Reword(ErrRefused, "internal error: partition %d was assigned %d replicas; expected 1 to %d", p, len(row), MaxReplicas)
 	}
-	next := &Partition{Epoch: s.Partitions[p].Epoch + 1}
+	next := &Partition{Epoch: s.Partitions[p].Epoch + 1, Cache: s.Partitions[p].Cache}
 	for _, id := range row {
 		n := s.Nodes[id]
 		if n == nil || n.State == Removed {
@@ -278,7 +282,7 @@ func (s *State) begin(p int, row []NodeID) error {
 			return errtext.Reword(ErrNoNode, "cannot place two replicas of partition %d on node %s", p, id)
 		}
 		s.Generation++
-		next.Replicas = append(next.Replicas, Replica{Node: id, Lineage: n.Lineage, Generation: s.Generation, Role: Voter})
+		next.Replicas = append(next.Replicas, Replica{Node: id, Lineage: n.LineageOf(next.Cache), Generation: s.Generation, Role: Voter, Cache: next.Cache})
 	}
 	next.Founders = slices.Clone(next.Replicas)
 	s.Partitions[p] = next

@@ -49,6 +49,7 @@ type Command struct {
 	Rules      *layout.Rules     `json:"rules,omitempty"`
 	History    History           `json:"history,omitzero"`
 	Surplus    []int64           `json:"surplus,omitempty"`
+	Cache      bool              `json:"cache,omitempty"` // the command concerns the cache partitions; since FeatureRelease12
 }
 
 // Kind says what a command does.
@@ -125,6 +126,8 @@ type Birth struct {
 	Unsplit    bool   `json:"unsplit,omitempty"`     // the cluster starts with one partition, and has Partitions after a split
 
 	Colocated *layout.Rules `json:"colocated,omitempty"`
+
+	CacheDatabases []int `json:"cache_databases,omitempty"` // in ascending order
 }
 
 const commandFormat = 1

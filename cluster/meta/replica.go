@@ -8,7 +8,7 @@ import (
 
 // change gives a copy of a partition to be edited, put in the state already.
 func (s *State) change(c *Command) (*Partition, error) {
-	if c.Partition < 0 || c.Partition >= len(s.Partitions) {
+	if !s.Layout().Has(c.Partition) {
 		return nil, errtext.Reword(ErrRefused, "internal error: partition %d does not exist", c.Partition)
 	}
 	next := *s.Partitions[c.Partition]
@@ -57,7 +57,7 @@ func (s *State) assign(c *Command) error {
 	}
 	s.Generation++
 	p.NoRoom = ""
-	p.Replicas = append(p.Replicas, Replica{Node: c.ID, Lineage: n.Lineage, Generation: s.Generation, Role: Learner})
+	p.Replicas = append(p.Replicas, Replica{Node: c.ID, Lineage: n.LineageOf(p.Cache), Generation: s.Generation, Role: Learner, Cache: p.Cache})
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -36,12 +37,12 @@ func (s *State) SplitEpoch() uint64 {
 	return s.Split.Epoch
 }
 
-// MaxPartitions returns the number of partitions after any split.
+// MaxPartitions returns the number of durable partitions after any split.
 func (s *State) MaxPartitions() int {
 	if s.Split != nil {
 		return layout.SplitCount
 	}
-	return len(s.Partitions)
+	return cmp.Or(s.Cache.First, len(s.Partitions))
 }
 
 // Founders returns the replicas with which partition p began, in the order of Parents.
@@ -92,7 +93,7 @@ func (s *State) checkAtRest() error {
 	if s.Importing() || s.Partition(0).Epoch == 0 {
 		return errtext.Reword(ErrRefused, "the cluster is still being created")
 	}
-	for _, part := range s.Partitions {
+	for _, part := range s.All() {
 		if !part.Resting() || len(part.Fallbacks) > 0 || slices.ContainsFunc(part.Replicas, func(r Replica) bool { return s.Dead(&r) }) {
 			return errtext.Reword(ErrRefused, "a replica is being moved or resynced")
 		}

@@ -111,6 +111,7 @@ type Replica struct {
 	Lineage    uint64 `json:"lineage"`    // the node's when the replica was assigned; another one proves it dead
 	Generation uint64 `json:"generation"` // counts the assignments; never the same twice
 	Role       Role   `json:"role"`
+	Cache      bool   `json:"cache,omitempty"` // it has no disk, so Lineage is its node's incarnation
 }
 
 // Partition is where one partition lives.
@@ -121,6 +122,7 @@ type Partition struct {
 	Founders       []Replica `json:"founders"`        // of this epoch: its group's first configuration
 	SeedGeneration uint64    `json:"relic,omitempty"` // generation of the earlier replica from whose copy the founder begins; 0: it is empty
 	Replicas       []Replica `json:"replicas"`
+	Cache          bool      `json:"cache,omitempty"` // it holds the cache databases; since FeatureRelease12
 
 	// Fallbacks are replicas of earlier epochs whose logs are still on disk, the most complete first. They are
 	// listed until a recovery has finished, so that it can be repeated. Since FeatureRelease7.
@@ -148,15 +150,17 @@ type State struct {
 	FormerText string       `json:"former_secret_text,omitempty"` // the one before, while nodes change over; "": none
 	SecretText string       `json:"secret_text,omitempty"`        // the secret that the cluster made itself; not to be shown. "": none
 	Secret     string       `json:"secret,omitempty"`             // which cluster secret all connections prove, by ID; "": they need not
-	Partitions []*Partition `json:"partitions"`
-	Import     *Import      `json:"import,omitempty"`      // nil if the cluster started empty
-	LastNumber int          `json:"last_number,omitempty"` // the most recently assigned Node.Number
+	Partitions []*Partition `json:"partitions"`                   // by number, which may have a gap; see All
+	Import     *Import      `json:"import,omitempty"`             // nil if the cluster started empty
+	LastNumber int          `json:"last_number,omitempty"`        // the most recently assigned Node.Number
 	Designated Designation  `json:"designated,omitzero"`
 	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
 	// Split is nil if the partition count is fixed. Since FeatureRelease8.
 	Split *Split `json:"split,omitempty"`
+	// Cache is zero until the cluster has a cache database. Since FeatureRelease12.
+	Cache Cache `json:"cache,omitzero"`
 	// History is kept until the split. Since FeatureRelease9.
 	History History `json:"history,omitzero"`
 	// SplitAbove is the number of members when Replicas was last lowered before the split. Only further nodes cause
@@ -245,7 +249,7 @@ func (s *State) Dead(r *Replica) bool {
 	if n == nil || n.State == Removed {
 		return true
 	}
-	return n.Lineage != r.Lineage
+	return n.LineageOf(r.Cache) != r.Lineage
 }
 
 const snapshotFormat = 1

@@ -2,44 +2,67 @@
 package layout
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Layout divides the hash slots into equal, consecutive ranges, one per partition. Colocated keys belong to the last
-// partition, whatever their slot. A Layout is immutable. The zero value has no partitions, and stands for a standalone node.
+// Layout divides the hash slots among the partitions of one Kind, in equal, consecutive ranges. Colocated keys belong to
+// the last partition, whatever their slot. A Layout is immutable. The zero value has no partitions, and stands for a
+// standalone node.
 type Layout struct {
-	count   int
-	unsplit bool
-	rules   *Rules
+	first, count int
+	kind         Kind
+	unsplit      bool
+	rules        *Rules
 }
 
 // SplitCount is the number of partitions that a split creates.
 const SplitCount = 16
 
-// Unsplit returns the layout of one partition that can be split.
+// Unsplit returns the layout of one durable partition that can be split.
 func Unsplit() Layout { return Layout{count: 1, unsplit: true} }
 
-// New returns the layout of count partitions, which must be 0 or a power of two.
+// New returns the layout of count durable partitions, which must be 0 or a power of two.
 func New(count int) Layout { return Layout{count: count} }
 
 // With returns the layout with other colocation rules.
-func (l Layout) With(r *Rules) Layout { return Layout{l.count, l.unsplit, r} }
+func (l Layout) With(r *Rules) Layout {
+	l.rules = r
+	return l
+}
+
+// Kind returns the kind of the partitions.
+func (l Layout) Kind() Kind { return l.kind }
+
+// First returns the number of the first partition.
+func (l Layout) First() int { return l.first }
+
+// End returns the number after that of the last partition.
+func (l Layout) End() int { return l.first + l.count }
+
+// All yields the partitions in ascending order.
+func (l Layout) All() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for p := l.first; p < l.End() && yield(p); p++ {
+		}
+	}
+}
 
 // Rules returns the colocation rules, or nil.
 func (l Layout) Rules() *Rules { return l.rules }
 
 // Last returns the partition of the colocated keys.
-func (l Layout) Last() int { return max(l.count-1, 0) }
+func (l Layout) Last() int { return l.first + max(l.count-1, 0) }
 
 // Count returns the number of partitions.
 func (l Layout) Count() int { return l.count }
 
-// CanSplit reports whether this is the Unsplit layout.
+// CanSplit reports whether there is one partition that can be split.
 func (l Layout) CanSplit() bool { return l.unsplit }
 
-// MaxCount returns the number of partitions after any split. Tables that are indexed by partition need this size.
+// MaxCount returns the number of partitions after any split.
 func (l Layout) MaxCount() int {
 	if l.unsplit {
 		return SplitCount
@@ -50,15 +73,11 @@ func (l Layout) MaxCount() int {
 // Partitioned reports whether there are partitions, as on every node of a cluster.
 func (l Layout) Partitioned() bool { return l.count > 0 }
 
-// Single reports whether one partition holds all keys.
+// Single reports whether one partition holds all keys of its kind.
 func (l Layout) Single() bool { return l.count == 1 }
 
-// Central reports whether p is the only partition or holds the colocated keys. Such a partition may receive most
-// requests, so it gets the limits of a whole node.
-func (l Layout) Central(p int) bool { return l.count == 1 || l.rules != nil && p == l.Last() }
-
 // Has reports whether p is the number of a partition.
-func (l Layout) Has(p int) bool { return p >= 0 && p < l.count }
+func (l Layout) Has(p int) bool { return p >= l.first && p < l.End() }
 
 // Of returns the partition of a key, or 0 if there are no partitions.
 func (l Layout) Of(key []byte) int {
@@ -77,10 +96,10 @@ func (l Layout) Group(key []byte) int {
 }
 
 // OfSlot returns the partition of a hash slot.
-func (l Layout) OfSlot(slot int) int { return slot * l.count / protocol.Slots }
+func (l Layout) OfSlot(slot int) int { return l.first + slot*l.count/protocol.Slots }
 
 // FirstSlot returns the lowest hash slot of a partition.
-func (l Layout) FirstSlot(p int) int { return p * protocol.Slots / l.count }
+func (l Layout) FirstSlot(p int) int { return (p - l.first) * protocol.Slots / l.count }
 
 // LastSlot returns the highest hash slot of a partition.
 func (l Layout) LastSlot(p int) int { return l.FirstSlot(p+1) - 1 }
@@ -113,7 +132,7 @@ func (l Layout) Together(keys [][]byte) bool {
 
 // AllExcept returns all partitions except one, in ascending order.
 func (l Layout) AllExcept(excluded int) (list []int) {
-	for p := range l.count {
+	for p := range l.All() {
 		if p != excluded {
 			list = append(list, p)
 		}

@@ -44,6 +44,9 @@ type Splitter interface {
 	// SetUnsplit gives an empty Machine one partition, or splits that partition. No replica is open. After an error,
 	// the layout has changed too, but the partitions must be dropped.
 	SetUnsplit(unsplit bool) error
+	// SetCache gives the Machine count cache partitions, which hold the databases of c. The node is sealed. If count
+	// grows from 1, it splits that partition, whose replica is not open. Errors are as for SetUnsplit.
+	SetCache(count int, c meta.Cache) error
 }
 
 // CPUWatcher reports whether the node is short of CPU. Its methods must not block.

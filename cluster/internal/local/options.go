@@ -55,6 +55,8 @@ type Options struct {
 	StartUnsplit bool
 	// Colocate holds the colocation rules of a cluster that this node creates. The Machine must be a Colocator.
 	Colocate *layout.Rules
+	// CacheDatabases lists, in ascending order, the databases that a cluster that this node creates keeps in cache partitions.
+	CacheDatabases []int
 	// Splitter changes the Machine's layout. Every member of such a cluster needs one.
 	Splitter Splitter
 	// SplitDelay is how long a cluster with data must have more nodes than replicas before it splits. The default is

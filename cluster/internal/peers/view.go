@@ -1,6 +1,8 @@
 package peers
 
 import (
+	"iter"
+
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 )
@@ -12,13 +14,13 @@ type Topology struct {
 	ClusterID  string // "" before the node belongs to a cluster
 	Name       string
 	Self       meta.NodeID
-	HashSeed   uint64 // secret: of the key hash
-	Replicas   int    // copies wanted of each partition
-	Arbitrates bool   // a partition can continue with one of two replicas
-	SplitEpoch uint64 // the epoch in which a split has created the partitions, or 0
-	Colocated  *layout.Rules
-	Partitions []Partition
-	Nodes      []NodeInfo // in order of ID
+	HashSeed   uint64          // secret: of the key hash
+	Replicas   int             // copies wanted of each partition
+	Arbitrates bool            // a partition can continue with one of two replicas
+	SplitEpoch uint64          // the epoch in which a split has created the partitions, or 0
+	Keys       *layout.Cluster // nil means that all Partitions are durable; see Layout
+	Partitions []Partition     // by number, which may have a gap; see All
+	Nodes      []NodeInfo      // in order of ID
 	index      map[meta.NodeID]int
 }
 
@@ -73,7 +75,36 @@ func (t *Topology) Node(id meta.NodeID) (*NodeInfo, bool) {
 }
 
 // Layout returns the mapping of keys to partitions. It has none until the cluster has formed.
-func (t *Topology) Layout() layout.Layout { return layout.New(len(t.Partitions)).With(t.Colocated) }
+func (t *Topology) Layout() *layout.Cluster {
+	if t.Keys == nil {
+		return layout.NewCluster(layout.New(len(t.Partitions)))
+	}
+	return t.Keys
+}
+
+// All yields the partitions of both kinds, with their numbers.
+func (t *Topology) All() iter.Seq2[int, Partition] {
+	return func(yield func(int, Partition) bool) {
+		for p := range t.Layout().All() {
+			if !yield(p, t.Partitions[p]) {
+				return
+			}
+		}
+	}
+}
+
+// Any reports whether some partition satisfies f.
+func (t *Topology) Any(f func(Partition) bool) bool {
+	for _, part := range t.All() {
+		if f(part) {
+			return true
+		}
+	}
+	return false
+}
+
+// Durable returns the durable partitions, which are numbered from 0.
+func (t *Topology) Durable() []Partition { return t.Partitions[:t.Layout().Durable().Count()] }
 
 // Partition returns partition p, or the zero value if it does not exist yet.
 func (t *Topology) Partition(p int) Partition {
@@ -82,6 +113,3 @@ func (t *Topology) Partition(p int) Partition {
 	}
 	return t.Partitions[p]
 }
-
-// PartitionOf maps a slot (0..16383) to its partition.
-func (t *Topology) PartitionOf(slot int) int { return t.Layout().OfSlot(slot) }

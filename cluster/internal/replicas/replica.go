@@ -65,7 +65,7 @@ func (h *Host) Freshness(p int, generation uint64) (age time.Duration, known, op
 // places returns the places of all partitions, and creates them at the first call.
 func (h *Host) places(s *meta.State) []replicaPlace {
 	if h.slots.Load() == nil {
-		slots := make([]replicaPlace, s.MaxPartitions())
+		slots := make([]replicaPlace, s.Layout().Limit())
 		h.slots.Store(&slots)
 	}
 	return *h.slots.Load()

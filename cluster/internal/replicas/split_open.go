@@ -3,7 +3,6 @@ package replicas
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
@@ -25,19 +24,45 @@ type inheritance struct {
 
 // hasLayoutOf reports whether the Machine has the partitions and rules of s. Only then may s be published.
 func (h *Host) hasLayoutOf(s *meta.State) bool {
-	return h.split.rulesVersion.Load() == s.Colocation.Version && (s.Split == nil || int(h.split.partitions.Load()) == len(s.Partitions))
+	return h.split.rulesVersion.Load() == s.Colocation.Version && h.hasDurableOf(s) && h.hasCacheOf(s)
+}
+
+func (h *Host) hasDurableOf(s *meta.State) bool {
+	return s.Split == nil || int(h.split.partitions.Load()) == len(s.DurablePartitions())
+}
+
+func (h *Host) hasCacheOf(s *meta.State) bool {
+	return h.split.cacheVersion.Load() == s.Cache.Version && int(h.split.cachePartitions.Load()) == len(s.CachePartitions())
+}
+
+// followCache gives the Machine the cache partitions and databases of s. It returns false if that must be retried.
+func (h *Host) followCache(s *meta.State) bool {
+	x := &h.split
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !x.sealed { // this process took no part in the change
+		defer h.options.Splitter.Resume()
+		if h.options.Splitter.Pause(h.proc.Context()) != nil || h.options.Splitter.Seal(h.proc.Context()) != nil {
+			return false
+		}
+	}
+
+	h.options.Splitter.SetCache(len(s.CachePartitions()), s.Cache) //nolint:errcheck // no cache replica is open
+	x.cacheVersion.Store(s.Cache.Version)
+	x.cachePartitions.Store(int32(len(s.CachePartitions())))
+	return true
 }
 
 // FollowLayout gives the Machine the partitions and rules of s. It returns false if that must be retried.
 func (h *Host) FollowLayout(s *meta.State) bool {
-	if !h.followColocation(s.Colocation) {
+	if !h.followColocation(s.Colocation) || !h.hasCacheOf(s) && !h.followCache(s) {
 		return false
 	}
-	if !h.hasLayoutOf(s) {
+	if !h.hasDurableOf(s) {
 		if !h.changeLayout(s) {
 			return false
 		}
-		h.split.partitions.Store(int32(len(s.Partitions)))
+		h.split.partitions.Store(int32(len(s.DurablePartitions())))
 	}
 	h.followAttempt(s)
 	return true
@@ -87,7 +112,7 @@ func (h *Host) dropAll() {
 
 // bequeath records that the Machine holds the initial state of all children.
 func (h *Host) bequeath(s *meta.State, saved bool) {
-	for p := range h.places(s) {
+	for p := range layout.SplitCount {
 		h.places(s)[p].inherited = &inheritance{generation: s.Split.Child(p, h.me.Node), seed: seedOf(s.Split), saved: saved}
 	}
 }
@@ -150,7 +175,7 @@ func (h *Host) resumeAfterSplit() {
 	ctx, cancel := context.WithTimeout(h.proc.Context(), SplitTimeout)
 	defer cancel()
 	local.PollEvery(ctx, splitPoll, func() bool { //nolint:errcheck // after a timeout, requests wait for their own leaders
-		return !slices.ContainsFunc(h.peers.Topology().Partitions, func(p peers.Partition) bool { return p.Leader == "" })
+		return !h.peers.Topology().Any(func(p peers.Partition) bool { return p.Leader == "" })
 	})
 	x := &h.split
 	x.mu.Lock()

@@ -102,6 +102,9 @@ type splitState struct {
 
 	decided, rulesVersion atomic.Uint64 // of the meta.Colocation that the Machine has adopted
 
+	cacheVersion    atomic.Uint64 // of the meta.Cache that the Machine has adopted
+	cachePartitions atomic.Int32  // the count that it has adopted
+
 	mu       sync.Mutex // serializes the calls of the Splitter, and guards the next fields
 	paused   attemptID  // the attempt for which clients are paused, or zero
 	pausedAt time.Time
