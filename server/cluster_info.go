@@ -70,8 +70,8 @@ func (m *clusterMode) followers(behind map[cluster.NodeID]cluster.Behind) (list 
 
 func (m *clusterMode) collectCluster(s *info.Snapshot) {
 	srv, c := m.srv, &s.Cluster
-	c.Facts, c.Partitions = m.srv.sessions.SlotView().Facts(), m.shards.Layout().Count()
-	for p := range c.Partitions {
+	c.Facts, c.Partitions = m.srv.sessions.SlotView().Facts(), m.shards.Layout().Total()
+	for p := range m.shards.Layout().All() {
 		if m.shards.Leads(p) {
 			c.Led++
 		}
@@ -96,9 +96,8 @@ func (m *clusterMode) partitionInfo() (list []info.Partition) {
 	if node == nil {
 		return nil
 	}
-	all := node.Topology().Partitions
-	for p := range min(len(all), ks.Layout().Count()) {
-		for _, r := range all[p].Replicas {
+	for p, part := range node.Topology().All() {
+		for _, r := range part.Replicas {
 			if r.Node == node.ID() {
 				list = append(list, info.Partition{
 					Number: p, Leader: m.shards.Leads(p),

@@ -251,6 +251,8 @@ func (m splitter) Seal(ctx context.Context) error { return m.shards.Seal(ctx) }
 
 func (m splitter) SetUnsplit(unsplit bool) error { return m.shards.SetUnsplit(unsplit) }
 
+func (m splitter) SetCache(count int, c meta.Cache) error { return m.shards.SetCache(count, c) }
+
 func (m splitter) Pause(ctx context.Context) error {
 	timeout := clustersetup.CallTimeout(m.srv.config)
 	if node := m.srv.Node(); node != nil {

@@ -60,7 +60,7 @@ func newSharing(t *testing.T, policy string) *sharing {
 	}
 	for i := 0; slices.ContainsFunc(s.keys[:], func(keys []string) bool { return len(keys) < 400 }); i++ {
 		key := fmt.Sprint("key:", i)
-		if n := s.srv.ks.StripeOf([]byte(key)); n < sharingLoops && len(s.keys[n]) < 400 {
+		if n := s.srv.ks.StripeOf(0, []byte(key)); n < sharingLoops && len(s.keys[n]) < 400 {
 			s.keys[n] = append(s.keys[n], key)
 		}
 	}

@@ -221,7 +221,7 @@ func (c *Cluster) Leader(key string) int {
 		if len(topology.Partitions) == 0 {
 			continue
 		}
-		leader := topology.Partitions[topology.Layout().Of([]byte(key))].Leader
+		leader := topology.Partitions[topology.Layout().Durable().Of([]byte(key))].Leader
 		for i, n := range c.nodes {
 			if n.srv != nil && n.srv.Node().ID() == leader {
 				return i

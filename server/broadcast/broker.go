@@ -109,12 +109,12 @@ type Options struct {
 	Publish  func(*command.Event)
 
 	// PublishesExpiry reports whether this node publishes the expiry of a key or its fields. If it is nil, the leader does.
-	PublishesExpiry func(key []byte) bool
+	PublishesExpiry func(db int, key []byte) bool
 }
 
 // Shards is what a Broker knows of the partitions.
 type Shards interface {
-	Layout() layout.Layout
+	Layout() *layout.Cluster
 	Origin() uint64              // incarnation of this node
 	Leads(p int) bool            // whether this node leads one
 	Leader(p int) cluster.NodeID // who leads one; "": unknown
@@ -125,7 +125,7 @@ type Shards interface {
 func New(o Options) *Broker {
 	l := o.Shards.Layout()
 	return &Broker{
-		o: o, parts: make([]publisher, l.Count()), subs: subscriptions{parts: make([]subscription, l.Count())},
+		o: o, parts: make([]publisher, l.Limit()), subs: subscriptions{parts: make([]subscription, l.Limit())},
 		subscribers: map[cluster.NodeID]subscriber{},
 		rush:        make(chan struct{}, 1), ask: make(chan struct{}, 1), quit: make(chan struct{}),
 	}
@@ -172,7 +172,7 @@ func (b *Broker) Led(p int, term uint64, leads bool) {
 func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event) {
 	p := -1
 	if ev.Key != nil {
-		p = b.o.Shards.Layout().Of(ev.Key)
+		p = b.o.Shards.Layout().In(ev.DB).Of(ev.Key)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}
@@ -197,7 +197,7 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 func (b *Broker) publishes(c *command.Call, ev *command.Event, leads bool) bool {
 	const expiry = command.NotifyExpired | command.NotifyHash | command.NotifyGeneric
 	if c == nil && ev.Class&expiry != 0 && b.o.PublishesExpiry != nil {
-		return b.o.PublishesExpiry(ev.Key)
+		return b.o.PublishesExpiry(ev.DB, ev.Key)
 	}
 	return leads
 }

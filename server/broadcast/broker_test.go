@@ -17,7 +17,7 @@ type shards struct {
 	leads  bool
 }
 
-func (s shards) Layout() layout.Layout     { return layout.New(1) }
+func (s shards) Layout() *layout.Cluster   { return layout.NewCluster(layout.New(1)) }
 func (s shards) Origin() uint64            { return s.origin }
 func (s shards) Leads(int) bool            { return s.leads }
 func (s shards) Leader(int) cluster.NodeID { return "a" }

@@ -161,8 +161,8 @@ func (b *Broker) leadersChanged(t *cluster.Topology) {
 	var lost []int
 	b.subs.mu.Lock()
 	formed := b.subs.parts[0].partitionEpoch != 0 // a partition that appears later comes from a split
-	for p := range min(len(b.subs.parts), len(t.Partitions)) {
-		e, part := &b.subs.parts[p], &t.Partitions[p]
+	for p, part := range t.All() {
+		e := &b.subs.parts[p]
 		mine := e.next == 0
 		if formed && e.partitionEpoch != part.Epoch { // even reads without a leader are outdated
 			e.live = e.live && mine
@@ -184,14 +184,14 @@ func (b *Broker) leadersChanged(t *cluster.Topology) {
 // KeysMoved invalidates the keys of the last partition after it has gained some. A gap that is later found in the
 // changes of their previous partitions would no longer cover them.
 func (b *Broker) KeysMoved() {
-	if l := b.o.Shards.Layout(); !l.Single() {
+	if l := b.o.Shards.Layout().Durable(); !l.Single() {
 		b.invalidate([]int{l.Last()})
 	}
 }
 
 // KeysReleased is KeysMoved for all other partitions.
 func (b *Broker) KeysReleased() {
-	l := b.o.Shards.Layout()
+	l := b.o.Shards.Layout().Durable()
 	b.invalidate(l.AllExcept(l.Last()))
 }
 
@@ -204,7 +204,8 @@ func (b *Broker) invalidate(lost []int) {
 	for _, p := range lost {
 		gone[p] = true
 	}
-	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[b.o.Shards.Layout().Of(key)] })
+	l := b.o.Shards.Layout() // tracking does not know a key's database
+	b.o.Tracking.ForgetAll(func(key []byte) bool { return gone[l.Durable().Of(key)] || gone[l.Cache().Of(key)] })
 	b.o.Stale.Doubt()
 }
 
@@ -306,9 +307,9 @@ type Noted struct {
 }
 
 // Note notes the keys that a tracking client is about to read, before they are read.
-func (b *Broker) Note(list []Noted, client uint64, cmd *command.Command, args [][]byte) []Noted {
+func (b *Broker) Note(list []Noted, client uint64, db int, cmd *command.Command, args [][]byte) []Noted {
 	for _, key := range cmd.KeysOf(args, nil) {
-		p := b.o.Shards.Layout().Of(key)
+		p := b.o.Shards.Layout().In(db).Of(key)
 		b.o.Tracking.RememberTagged(key, client)
 		list = append(list, Noted{string(key), p, b.subs.epoch(b, p)})
 	}
@@ -358,7 +359,7 @@ func (b *Broker) Settled() bool {
 	if b.ownWants()&^b.wants.Load() != 0 {
 		b.updateWants() // from now on we tell ourselves
 	}
-	for p := range b.o.Shards.Layout().Count() {
+	for p := range b.o.Shards.Layout().All() {
 		if b.subs.epoch(b, p) == 0 {
 			return false
 		}
@@ -368,9 +369,9 @@ func (b *Broker) Settled() bool {
 
 // Read notes a key that was read here. Without a read lease, a follower's value may be older than
 // the changes that were published already, so nobody may keep it.
-func (b *Broker) Read(key []byte, by *command.Caller, tagged bool) {
+func (b *Broker) Read(db int, key []byte, by *command.Caller, tagged bool) {
 	if t := b.o.Tracking.Broadcaster(by.Origin); t != nil {
-		if !by.Leased && !b.o.Shards.Leads(b.o.Shards.Layout().Of(key)) {
+		if !by.Leased && !b.o.Shards.Leads(b.o.Shards.Layout().In(db).Of(key)) {
 			t.Invalidate(key)
 		}
 		return
@@ -380,7 +381,7 @@ func (b *Broker) Read(key []byte, by *command.Caller, tagged bool) {
 	} else {
 		b.o.Tracking.Remember(key, by.Origin)
 	}
-	if p := b.o.Shards.Layout().Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
+	if p := b.o.Shards.Layout().In(db).Of(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
 		b.o.Shards.Go(func() { b.o.Tracking.Forget(own) })
 	}

@@ -125,7 +125,7 @@ func (c *Call) listSwapped(a, b int) {
 	}
 	for _, n := range []int{a, b} {
 		for db, cursor := c.DB.At(n), uint64(0); ; {
-			if cursor = db.Scan(cursor, maxKeptChanges, collect); cursor == 0 || db.Keyspace().PartitionAt(cursor) != db.Partition() {
+			if cursor = db.Scan(cursor, maxKeptChanges, collect); cursor == 0 || db.Keyspace().PartitionAt(db.Layout().Kind(), cursor) != db.Partition() {
 				break
 			}
 		}

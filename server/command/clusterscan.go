@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -91,7 +92,7 @@ func clusterScan(c *Call) {
 		c.beginPage().endAt(CursorOfSlot(0).In(ks))
 		return
 	case !s.oneSlot:
-	case s.slot != at.slot && at.slot != colocatedSlot(ks):
+	case s.slot != at.slot && at.slot != colocatedSlot(ks, c.DB.Layout()):
 		c.Out.Error(ErrCursorSlot)
 		return
 	default:
@@ -106,8 +107,9 @@ const slotStep = 1024
 
 // scanFrom makes one step and returns the next cursor.
 func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *scanPage) (next string) {
-	ks := db.Keyspace()
-	from := ks.SlotCursor(at.slot)
+	ks, l := db.Keyspace(), db.Layout()
+	k := l.Kind()
+	from := ks.SlotCursor(k, at.slot)
 	if at.order == ks.Order() {
 		from += at.position
 	}
@@ -116,30 +118,30 @@ func scanFrom(db *store.DB, at ClusterCursor, s *scanOptions, found *scanPage) (
 			found.add(key)
 		}
 	})
-	slot := ks.FirstSlot(to)
-	switch colocated := colocatedSlot(ks); {
+	slot := ks.FirstSlot(k, to)
+	switch colocated := colocatedSlot(ks, l); {
 	case to == 0:
 		return "0"
 	case !s.oneSlot:
-	case slot == ks.FirstSlot(from):
+	case slot == ks.FirstSlot(k, from):
 		slot = at.slot
 	case colocated < 0:
 		return "0"
 	case slot != colocated:
 		return CursorOfSlot(colocated).In(ks)
 	}
-	if position := to - ks.SlotCursor(slot); position > 0 {
+	if position := to - ks.SlotCursor(k, slot); position > 0 {
 		return ClusterCursor{ks.Order(), slot, position}.In(ks)
 	}
 	return CursorOfSlot(slot).In(ks)
 }
 
 // colocatedSlot returns the first slot of the last partition, where the scan of any slot ends, or -1 without rules.
-func colocatedSlot(ks *store.Keyspace) int {
-	if ks.Layout().Rules() == nil {
+func colocatedSlot(ks *store.Keyspace, l layout.Layout) int {
+	if l.Rules() == nil {
 		return -1
 	}
-	return ks.FirstSlot(ks.SlotCursor(protocol.Slots - 1))
+	return ks.FirstSlot(l.Kind(), ks.SlotCursor(l.Kind(), protocol.Slots-1))
 }
 
 // ScansOneSlot tells whether a call of CLUSTERSCAN is about one slot.

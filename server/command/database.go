@@ -25,7 +25,7 @@ var databaseCommands = []Command{
 		Name: "SWAPDB", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 		Syntax:  "index1 index2",
 		Summary: "Swaps the contents of two databases.",
-		Flags:   Write | Fast | AllKeys | AtOnce | Empties | Swaps, Categories: CatKeyspace | CatDangerous, Run: swapDB, Apart: swapApart,
+		Flags:   Write | Fast | AllKeys | AtOnce | Empties | Swaps | NamesDatabase, Categories: CatKeyspace | CatDangerous, Run: swapDB, Apart: swapApart,
 	},
 }
 

@@ -28,7 +28,7 @@ func (c *Call) AdmitDuplicate(key []byte, size int64) protocol.Error {
 		}
 	}
 	if c.Cmd.Growth != nil && b.Node.Bounded() && !b.QuotaAdmitted {
-		if prefix := b.Node.CannotFit(key, 0, size); prefix != "" {
+		if prefix := b.Node.CannotFit(c.DB.Index(), key, 0, size); prefix != "" {
 			return protocol.PrefixFull(prefix)
 		}
 	}

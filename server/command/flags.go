@@ -40,6 +40,10 @@ const (
 	// what names no key is about those that one node leads: of a command that is ours
 	// alone no such client knows that it has to ask all nodes.
 	Everywhere
+	// AllDatabases: is sent to the partitions of both kinds, whichever database is selected.
+	AllDatabases
+	// NamesDatabase: its arguments may name a database; see Command.Databases.
+	NamesDatabase
 	// Touches: marks keys as just used even for a client that asked for NO-TOUCH.
 	Touches
 	// Unbounded: may run for long; it runs on a worker, never on a network loop.

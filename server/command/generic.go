@@ -7,7 +7,7 @@ var genericCommands = []Command{
 		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "source destination [DB db] [REPLACE]",
 		Summary: "Copies a key, including its time to live.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey,
+		Flags:   Write | DenyOOM | NamesDatabase, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey,
 	},
 	{
 		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys; a large value is freed in the background",
@@ -27,7 +27,7 @@ var genericCommands = []Command{
 		Name: "MOVE", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key db",
 		Summary: "Moves a key to another database, unless that database already has a key with the same name.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Update), Run: move,
+		Flags:   Write | Fast | NamesDatabase, Keys: key(RW | Access | Update), Run: move,
 	},
 	{
 		Name: "RANDOMKEY", Group: "generic", Since: "1.0.0", Complexity: "O(1)",

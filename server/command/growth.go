@@ -113,7 +113,7 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	if bytes >= smallValue && ks.Bounded() && !c.Budget.QuotaAdmitted {
 		c.Cmd.EachWritten(c.Args, func(key []byte) bool {
 			c.DB.ReclaimQuota(key, bytes)
-			c.Budget.fullPrefix = ks.CannotFit(key, c.sizeOf(key), bytes)
+			c.Budget.fullPrefix = ks.CannotFit(c.DB.Index(), key, c.sizeOf(key), bytes)
 			return false
 		})
 	}

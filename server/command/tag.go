@@ -20,7 +20,7 @@ var tagCommands = []Command{
 		Syntax:  "tag [tag ...]",
 		Summary: "Invalidates all cached values that have any of the given tags.",
 		Notes:   []string{"The command also applies to values that clients are still loading from your database. When a client tries to store such a value, LEASEFILL rejects it."},
-		Flags:   Write | AllKeys | AtOnce | Everywhere | DropsTags, Run: invalidateTag,
+		Flags:   Write | AllKeys | AllDatabases | AtOnce | Everywhere | DropsTags, Run: invalidateTag,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},
 }

@@ -43,7 +43,7 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 		broken = func(HandlerPanic) {}
 	}
 	e := &Engine{ks: ks, broken: broken}
-	e.watches.open(ks.Layout().Count())
+	e.watches.open(ks.Layout().Limit())
 	ks.Expiring(e.expiring)
 	return e
 }

@@ -100,10 +100,10 @@ var removals = [...]command.Event{
 // Removed is what the keyspace's owner gives it as [store.Options].Removed.
 func (e *Engine) Removed(db int, key []byte, why store.Removal) {
 	if j := e.journals.Load(); j != nil && why != store.FieldsExpired {
-		j.removed(e.partitionOf(key), db, key)
+		j.removed(e.partitionOf(db, key), db, key)
 	}
 	if why == store.FieldsExpired && e.ks.Layout().Partitioned() {
-		e.NoteChange(e.ks.Layout().Of(key), db, key)
+		e.NoteChange(e.ks.Layout().In(db).Of(key), db, key)
 	}
 	if e.wanted()&removals[why].Class != 0 {
 		e.tellRemoved(db, key, why)

@@ -73,11 +73,11 @@ func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (
 
 func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, string) {
 	needed := func() bool {
-		fit, _ := e.ks.Fit(key, need)
+		fit, _ := e.ks.Fit(0, key, need)
 		return fit != store.Fits
 	}
 	for left := victims; left > 0; left-- {
-		fit, prefix := e.ks.Fit(key, need)
+		fit, prefix := e.ks.Fit(0, key, need)
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""

@@ -122,7 +122,7 @@ func (e *Engine) expiring(db int, key []byte, fields iter.Seq[[]byte]) {
 	}
 	if len(args) > 2 {
 		entry := protocol.Entry{Version: protocol.EntryVersion, DB: uint32(db), Commands: [][][]byte{args}}
-		j.observe(e.partitionOf(key), &entry)
+		j.observe(e.partitionOf(db, key), &entry)
 		j.put(&entry, nil)
 	}
 }

@@ -53,9 +53,9 @@ func (j *journals) observe(partition int, e *protocol.Entry) {
 }
 
 // partitionOf returns the partition of a key, or -1 on a standalone node.
-func (e *Engine) partitionOf(key []byte) int {
+func (e *Engine) partitionOf(db int, key []byte) int {
 	if !e.ks.Layout().Partitioned() {
 		return -1
 	}
-	return e.ks.Layout().Of(key)
+	return e.ks.Layout().In(db).Of(key)
 }

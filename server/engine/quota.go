@@ -79,7 +79,7 @@ func indexOfPrefix(needs []QuotaNeed, prefix string) int {
 func (e *Engine) checkQuotas(db *store.DB, needs ...QuotaNeed) error {
 	for _, n := range needs {
 		db.ReclaimQuota(n.key, n.Bytes)
-		if e.ks.FitPrefix(n.Prefix, n.key, n.Bytes) == store.Full {
+		if e.ks.FitPrefix(n.Prefix, db.Index(), n.key, n.Bytes) == store.Full {
 			e.ks.Refused(n.Prefix)
 			return protocol.PrefixFull(n.Prefix)
 		}

@@ -48,6 +48,7 @@ type Batch struct {
 
 	Encode      func() []byte // serializes the batch for another node; nil if it cannot be forwarded
 	Origin, Seq uint64        // identify the batch in the reply cache
+	Epoch       uint64        // of the cache that it may change; 0 in a durable database
 	Home        int           // the partition that it was sent to and, once it is queued, the one that runs it
 
 	// Unclaimed, if set, gets the reply of an Uncertain batch if the log later finds that it has committed. It must
@@ -308,7 +309,7 @@ func (tx *Tx) TouchesOtherKeys(cmd *command.Command, args [][]byte) bool {
 	if cmd.Is(command.Agreed) { // it changes the cluster's metadata, which cannot be rolled back
 		return true
 	}
-	if b := tx.batch; cmd.Is(command.AllKeys) || cmd.ApartUnder(tx.engine.ks.Layout().Rules(), args) != nil {
+	if b := tx.batch; cmd.Is(command.AllKeys) || cmd.ApartUnder(tx.engine.ks.Layout().In(b.DB.Index()).Rules(), args) != nil {
 		b.Wide, b.Undeclared = true, true
 		return !b.AllowWide
 	}

@@ -410,7 +410,7 @@ func (e *Engine) serve(db *store.DB, now int64, ready *readyKeys) {
 
 func (e *Engine) serveKey(db *store.DB, now int64, r readyKey, ready *readyKeys) {
 	key := []byte(r.key)
-	if p := db.Partition(); p >= 0 && e.ks.Layout().Of(key) != p {
+	if p := db.Partition(); p >= 0 && e.ks.Layout().In(r.db).Of(key) != p {
 		return // a flush or swap lists the keys of all partitions, but only p is locked
 	}
 	db.Select(r.db)

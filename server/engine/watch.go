@@ -65,7 +65,7 @@ func (e *Engine) WatchAs(id GuardID, ticket uint32, db *store.DB, now int64, key
 	db.LockKey(key) // writers consult the table under the same lock
 	defer db.Unlock()
 	_, existed := db.Peek(key)
-	ticket = e.watches.add(id, db.Index(), key, trackedGuard{ticket: ticket, partition: uint16(e.ks.Layout().Of(key))})
+	ticket = e.watches.add(id, db.Index(), key, trackedGuard{ticket: ticket, partition: uint16(db.Layout().Of(key))})
 	return Guard{GuardID: id, Key: append([]byte(nil), key...), DB: db.Index(), ticket: ticket, existed: existed}
 }
 
@@ -142,7 +142,7 @@ func (e *Engine) checkGuards(b *Batch, guards []Guard) (broken, lost bool) {
 
 // adoptGuards is checkGuards for untracked guards of one partition, whose stripes are locked.
 func (e *Engine) adoptGuards(guards []*Guard) (broken, lost bool) {
-	p := e.ks.Layout().Of(guards[0].Key)
+	p := e.ks.Layout().In(guards[0].DB).Of(guards[0].Key)
 	changed, unknown := e.watches.histories[p].check(guards)
 	if changed || unknown {
 		return true, unknown

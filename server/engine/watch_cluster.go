@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -70,19 +71,21 @@ func (e *Engine) GuardsIn(p int) (ids []GuardID) {
 	return ids
 }
 
-// SplitGuards follows a change of the layout, in which all partitions continue the log of the first.
-func (e *Engine) SplitGuards() {
-	e.splitHistory()
+// SplitGuards follows a change of the layout, in which all partitions of a kind continue the log of the first.
+func (e *Engine) SplitGuards(k layout.Kind) {
+	w, l := &e.watches, e.ks.Layout().Of(k)
+	e.splitHistory(l)
 
-	w, layout := &e.watches, e.ks.Layout()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	// order: each guard is handled independently
 	for _, o := range w.owners {
 		// order: each guard is handled independently
 		for serial, g := range o.guards {
-			g.partition = uint16(layout.Of([]byte(g.key.key)))
-			o.guards[serial] = g
+			if int(g.partition) == l.First() {
+				g.partition = uint16(l.Of([]byte(g.key.key)))
+				o.guards[serial] = g
+			}
 		}
 	}
 }

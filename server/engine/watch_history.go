@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -107,7 +108,7 @@ func (h *changeHistory) check(guards []*Guard) (changed, unknown bool) {
 // newRing returns the ring for a partition of the current layout.
 func (e *Engine) newRing() []change {
 	bytes := reserve.WatchHistory.Of(cmp.Or(e.ks.MaxMemory(), assumedMemory))
-	return make([]change, bytes/changeSize/int64(max(e.ks.Layout().Count(), 1)))
+	return make([]change, bytes/changeSize/int64(max(e.ks.Layout().Total(), 1)))
 }
 
 // NoteChange implements command.ChangeHistory.
@@ -146,18 +147,18 @@ func (e *Engine) Position(p int) uint64 {
 	return h.position
 }
 
-// splitHistory gives every partition the position of the first, and as many of its changes as fit.
-func (e *Engine) splitHistory() {
-	parent := &e.watches.histories[0]
+// splitHistory gives every partition of l the position of the first, and as many of its changes as fit.
+func (e *Engine) splitHistory(l layout.Layout) {
+	parent := &e.watches.histories[l.First()]
 	parent.mu.Lock()
 	was := changeHistory{position: parent.position, from: parent.from, ring: parent.ring, next: parent.next}
 	parent.mu.Unlock()
 
-	for p := range e.watches.histories {
+	for p := l.First(); p < l.First()+l.MaxCount(); p++ {
 		h := &e.watches.histories[p]
 		h.mu.Lock()
 		h.position, h.from, h.ring, h.next = was.position, was.from, nil, 0
-		if was.ring != nil && p < e.ks.Layout().Count() {
+		if was.ring != nil && l.Has(p) {
 			h.ring = e.newRing()
 			// The change that does not fit is added too, so that its loss raises from.
 			for age := min(len(was.ring)-1, len(h.ring)); age >= 0; age-- {

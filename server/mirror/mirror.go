@@ -115,7 +115,7 @@ const (
 
 // New returns a mirror that sends nothing before Run.
 func New(o Options) *Mirror {
-	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Keyspace.Layout().MaxCount())}
+	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Keyspace.Layout().Limit())}
 	for p := range m.parts {
 		m.parts[p].p = p
 	}
@@ -325,7 +325,7 @@ func (m *Mirror) Figures() Figures {
 	f.Peer = m.peer.Load()
 	f.Undecided = m.conflicts.describeUndecided()
 	now, leads := time.Now(), false
-	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Count())
+	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Durable().Count())
 	for p := range led {
 		s := m.o.Source.MirrorState(p, m.o.Name, m.o.Version)
 		if s.Term == 0 {

@@ -17,7 +17,7 @@ func isPeer(peer, life, rules uint64) bool {
 
 // needsAll reports whether the target may lack any key of a partition.
 func (m *Mirror) needsAll(pt *partition) bool {
-	l := m.o.Keyspace.Layout()
+	l := m.o.Keyspace.Layout().Durable()
 	switch confirmed := (pt.next.Peer^pt.peer)>>rulesShift ^ pt.rules; {
 	case pt.next.Time == 0:
 		return true

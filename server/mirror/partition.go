@@ -66,7 +66,7 @@ const (
 // queueLimit returns how much memory the queue of one partition may take.
 func (m *Mirror) queueLimit() int {
 	if memory := m.o.Keyspace.MaxMemory(); memory > 0 {
-		return int(min(mostBytes, reserve.MirrorQueues.Of(memory)/int64(m.o.Keyspace.Layout().Count())))
+		return int(min(mostBytes, reserve.MirrorQueues.Of(memory)/int64(m.o.Keyspace.Layout().Total())))
 	}
 	return mostBytes
 }

@@ -109,13 +109,14 @@ func (c *call) copyPatternKeys(db int, left *int64) (err []byte) {
 
 // byPartition calls f for keys of one partition after the other, each key once, until it returns an
 // error.
-func (r *Runner) byPartition(keys [][]byte, f func(keys [][]byte) (err []byte)) (err []byte) {
-	groups := make([][][]byte, r.node.Layout().Count())
+func (c *call) byPartition(keys [][]byte, f func(keys [][]byte) (err []byte)) (err []byte) {
+	l := c.node.Layout().In(c.Call.DB.Index())
+	groups := make([][][]byte, l.End())
 	seen := make(map[string]bool, len(keys))
 	for _, key := range keys {
 		if !seen[string(key)] {
 			seen[string(key)] = true
-			p := r.node.Layout().Of(key)
+			p := l.Of(key)
 			groups[p] = append(groups[p], key)
 		}
 	}

@@ -194,7 +194,7 @@ func empty(reply []byte) bool {
 
 // partitionOf is where the i-th key of the call lies.
 func (c *call) partitionOf(i int) int {
-	return c.node.Layout().Of(c.Args[c.refs[i].Pos])
+	return c.node.Layout().In(c.Call.DB.Index()).Of(c.Args[c.refs[i].Pos])
 }
 
 // groups are the keys of the call by partition, in the order of the first key of each.

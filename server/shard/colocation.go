@@ -29,7 +29,7 @@ var errLeaderChanged = errors.New("its leader has changed")
 
 // MeasureKeys implements cluster.Colocator.
 func (l *Log) MeasureKeys(ctx context.Context, p int, rules *layout.Rules) (map[string]cluster.KeySize, error) {
-	present, sizes := l.Layout().Rules(), map[string]cluster.KeySize{}
+	present, sizes := l.Layout().Durable().Rules(), map[string]cluster.KeySize{}
 	err := l.measure(ctx, p, func(key []byte) bool { return rules.Match(key) && !present.Match(key) }, func(name store.EntryName, size cluster.KeySize) {
 		rule := rules.RuleOf(name.Key)
 		if layout.IsUnrelated(rule, name.Key) {
@@ -42,7 +42,7 @@ func (l *Log) MeasureKeys(ctx context.Context, p int, rules *layout.Rules) (map[
 
 // MeasureColocated implements cluster.Releaser.
 func (l *Log) MeasureColocated(ctx context.Context, rules *layout.Rules) (all, evictable cluster.KeySize, err error) {
-	err = l.measure(ctx, l.Layout().Last(), rules.Match, func(name store.EntryName, size cluster.KeySize) {
+	err = l.measure(ctx, l.Layout().Durable().Last(), rules.Match, func(name store.EntryName, size cluster.KeySize) {
 		if all = all.Plus(size); name.Evictable {
 			evictable = evictable.Plus(size)
 		}
@@ -77,7 +77,7 @@ func (l *Log) measure(ctx context.Context, p int, match func(key []byte) bool, v
 
 // DropColocated implements cluster.Releaser.
 func (l *Log) DropColocated(ctx context.Context, rules *layout.Rules, bytes int64) error {
-	r := l.replicas[l.Layout().Last()]
+	r := l.replicas[l.Layout().Durable().Last()]
 	if !r.Leads() || !r.Settled() {
 		return errLeaderChanged
 	}
@@ -86,7 +86,7 @@ func (l *Log) DropColocated(ctx context.Context, rules *layout.Rules, bytes int6
 
 // CopyKeys implements cluster.Colocator.
 func (l *Log) CopyKeys(ctx context.Context, p int, c meta.Colocation) (index uint64, err error) {
-	last := l.Layout().Last()
+	last := l.Layout().Durable().Last()
 	var targets []int
 	if p != last && !c.Rules.Covers(c.Next) {
 		targets = []int{last}
@@ -97,13 +97,13 @@ func (l *Log) CopyKeys(ctx context.Context, p int, c meta.Colocation) (index uin
 
 // ReleaseKeys implements cluster.Releaser.
 func (l *Log) ReleaseKeys(ctx context.Context, c meta.Colocation) (indexes []uint64, err error) {
-	last := l.Layout().Last()
-	return l.export(ctx, last, c, l.Layout().AllExcept(last))
+	last := l.Layout().Durable().Last()
+	return l.export(ctx, last, c, l.Layout().Durable().AllExcept(last))
 }
 
 // export copies the keys that leave partition p to the targets. It returns, by partition, an index that covers the copies.
 func (l *Log) export(ctx context.Context, p int, c meta.Colocation, targets []int) (indexes []uint64, err error) {
-	indexes = make([]uint64, l.Layout().Count())
+	indexes = make([]uint64, l.Layout().Durable().Count())
 	send := func(pieces []replica.Piece, now int64) error { return l.sendPieces(ctx, pieces, now, indexes) }
 	r := l.replicas[p]
 	if err = r.Export(ctx, c, targets, send); err != nil || !r.Marks.OwesSweep(r.Clock.Now()) {
@@ -125,7 +125,7 @@ func (l *Log) sendPieces(ctx context.Context, pieces []replica.Piece, now int64,
 	answers := make([]chan []byte, len(pieces))
 	for i, piece := range pieces {
 		kind, head := uint8(host.CallImport), []byte(nil)
-		if piece.Partition != l.Layout().Last() {
+		if piece.Partition != l.Layout().Durable().Last() {
 			kind, head = host.CallRelease, binary.AppendUvarint(nil, uint64(piece.Partition))
 		}
 		body := pack.AppendLong(pack.AppendUvarints(head, uint64(piece.Memory), uint64(now)), piece.Body)
@@ -154,12 +154,12 @@ func (l *Log) sendPieces(ctx context.Context, pieces []replica.Piece, now int64,
 func importRefusal(why string) []byte { return append([]byte{0}, why...) }
 
 func (l *Log) serveImport(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	l.importPiece(l.replicas[l.Layout().Last()], body, reply)
+	l.importPiece(l.replicas[l.Layout().Durable().Last()], body, reply)
 }
 
 func (l *Log) serveRelease(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
-	if p := int(d.Uvarint()); d.Bad || !l.Layout().Has(p) {
+	if p := int(d.Uvarint()); d.Bad || !l.Layout().Durable().Has(p) {
 		reply(importRefusal("it does not exist"))
 	} else {
 		l.importPiece(l.replicas[p], bytes.Clone(d.Rest), reply)

@@ -118,7 +118,7 @@ func (n *node) countExpiry(_ int, key []byte, why store.Removal) {
 	if why != store.Expired && why != store.FieldsExpired {
 		return
 	}
-	if count, ok := n.fake.expiryEvents.Load(string(key)); ok && n.log.PublishesExpiry(key) {
+	if count, ok := n.fake.expiryEvents.Load(string(key)); ok && n.log.PublishesExpiry(0, key) {
 		count.(*atomic.Int32).Add(1)
 		n.published.Add(1)
 	}

@@ -50,12 +50,12 @@ type fake struct {
 	quit       context.CancelFunc
 	feature    atomic.Uint32 // if not 0, the feature level of the cluster
 	recovering atomic.Bool
-	lag        atomic.Int64                                                              // forwarded batches take this long to arrive
-	ahead      atomic.Bool                                                               // transactions tell their calls before
-	busy       atomic.Int64                                                              // how long a transaction may take before others are refused
-	answers    atomic.Int64                                                              // how long an answer is awaited; 0: for ever
-	version    atomic.Uint32                                                             // of the last entry
-	runs       func(on *node, what []byte, home int, origin, seq uint64) ([]byte, error) // what another node sent to be run
+	lag        atomic.Int64                                                                     // forwarded batches take this long to arrive
+	ahead      atomic.Bool                                                                      // transactions tell their calls before
+	busy       atomic.Int64                                                                     // how long a transaction may take before others are refused
+	answers    atomic.Int64                                                                     // how long an answer is awaited; 0: for ever
+	version    atomic.Uint32                                                                    // of the last entry
+	runs       func(on *node, what []byte, home int, epoch, origin, seq uint64) ([]byte, error) // what another node sent to be run
 	done       sync.WaitGroup
 
 	// steps is told of each message of a transaction over several partitions before it is sent, and of each entry before
@@ -158,11 +158,11 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 			Entropy: func() uint64 { return seed.Add(1) * 0x9e3779b97f4a7c15 }, Timeout: 3 * time.Second, CompareEvery: compare, Contention: 2,
 			Busy:    func() time.Duration { return time.Duration(f.busy.Load()) },
 			Unknown: func(r []replica.Rule) { nd.shown.Store(&r) },
-			Run: func(what []byte, home int, origin, seq uint64) ([]byte, error) {
+			Run: func(what []byte, home int, epoch, origin, seq uint64) ([]byte, error) {
 				if f.runs == nil {
 					return nil, cluster.ErrUnknown
 				}
-				return f.runs(nd, what, home, origin, seq)
+				return f.runs(nd, what, home, epoch, origin, seq)
 			},
 			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(p int) bool { return f.disksFull.Load() || f.unwritable[p].Load() },
 			DiskFailed: func(cluster.NodeID) bool { return f.disksFull.Load() }})

@@ -15,7 +15,7 @@ func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[s
 	if !l.replicas[p].Leads() {
 		return nil, errors.New("its leader has changed")
 	}
-	ks, now := l.Keyspace, l.Layout()
+	ks, now := l.Keyspace, l.Layout().Durable()
 	next := layout.New(now.MaxCount()).With(to)
 	rest := &cluster.GroupDemand{Stored: ks.PartitionSize(p), Sent: make([]int64, next.Count())}
 	groups := map[string]*cluster.GroupDemand{"": rest}

@@ -99,7 +99,7 @@ func TestScriptReplyWithPinnedValuesSurvivesAFailover(t *testing.T) {
 	withReceipts(t, func(t *testing.T, f *fake) {
 		job := strings.Repeat("j", 1<<20)
 		f.client(0).do("SET", "k", job)
-		f.runs = func(on *node, _ []byte, _ int, origin, seq uint64) ([]byte, error) {
+		f.runs = func(on *node, _ []byte, _ int, _, origin, seq uint64) ([]byte, error) {
 			return []byte(on.runScript(engine.Batch{Origin: origin, Seq: seq}, func() {}, "GET k", "DEL k")), nil
 		}
 		f.nodes[0].mute.Store(true)

@@ -34,7 +34,7 @@ type Options struct {
 	Clock    *clock.Clock // the node's time; defaults to a new clock
 	// Run executes a transaction that another node has encoded with Batch.Encode. origin and seq identify it, and home is
 	// its partition if it names no keys.
-	Run func(what []byte, home int, origin, seq uint64) (reply []byte, err error)
+	Run func(what []byte, home int, epoch, origin, seq uint64) (reply []byte, err error)
 
 	// Steps, if set, runs a cross-partition call as a series of single-partition calls. It returns false, having run
 	// nothing, if the call cannot be split. makeRoom, if not nil, reserves memory for copying large values. transfers, if
@@ -113,7 +113,7 @@ func New(o Options) *Log {
 		Engine: o.Engine, Table: o.Table, Settings: o.Settings, Logger: cmp.Or(o.Logger, slog.Default()), Clock: o.Clock, DiskFailed: o.DiskFailed, Slow: o.Slow,
 		RequestTimeout: cmp.Or(o.Timeout, 10*time.Second), Strict: o.Strict, Durable: o.Durable,
 	}, o.Entropy)
-	replicas := make([]*replica.Replica, h.Layout().Count())
+	replicas := make([]*replica.Replica, h.Layout().Limit())
 	l := &Log{Host: h, Demand: host.NewDemand(h), rounds: new(host.Rounds), replicas: replicas, o: o}
 	l.rounds.Open(o.Synced)
 	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 )
@@ -30,11 +31,26 @@ func (l *Log) Seal(ctx context.Context) error {
 
 // SetUnsplit implements cluster.Splitter.
 func (l *Log) SetUnsplit(unsplit bool) error {
+	return l.changeLayout(l.replicas[:l.Layout().Cache().First()], func() { l.Keyspace.SetUnsplit(unsplit) })
+}
+
+// SetCache implements cluster.Splitter.
+func (l *Log) SetCache(count int, c meta.Cache) error {
+	cache, change := l.Layout().Cache(), func() { l.AdoptCache(count, c) }
+	if count == cache.Count() {
+		change()
+		return nil
+	}
+	return l.changeLayout(l.replicas[cache.First():], change)
+}
+
+// changeLayout calls change, which changes the number of partitions of the kind that the replicas have.
+func (l *Log) changeLayout(replicas []*replica.Replica, change func()) error {
 	defer l.Unseal()
 	l.DropReadLeases()
-	return replica.ChangeLayout(l.replicas, func() {
+	return replica.ChangeLayout(replicas, func() {
 		l.Memory().SuspendForLayout(func() uint8 {
-			l.Keyspace.SetUnsplit(unsplit)
+			change()
 			return l.Kind(host.CastUsage)
 		})
 	})

@@ -139,7 +139,7 @@ func TestATransactionIsNotRefusedBecauseOfItself(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		f.busy.Store(int64(time.Second))
 		leave := make(chan struct{})
-		f.runs = func(on *node, _ []byte, _ int, origin, seq uint64) ([]byte, error) {
+		f.runs = func(on *node, _ []byte, _ int, _, origin, seq uint64) ([]byte, error) {
 			db, out := on.ks.View(), new(protocol.Writer)
 			b := engine.Batch{DB: db, Now: time.Now().UnixMilli(), All: true, Out: out, Origin: origin, Seq: seq}
 			b.Body = func(tx *engine.Tx) {

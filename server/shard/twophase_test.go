@@ -24,7 +24,7 @@ func (f *fake) exec(node int, commands ...string) string {
 
 // servesExec has nodes run transactions for each other.
 func (f *fake) servesExec() *fake {
-	f.runs = func(on *node, what []byte, home int, origin, seq uint64) ([]byte, error) {
+	f.runs = func(on *node, what []byte, home int, epoch, origin, seq uint64) ([]byte, error) {
 		var guards []engine.Guard
 		d := pack.Reader{Rest: what}
 		for range d.Uvarint() {

@@ -2,14 +2,14 @@ package slots
 
 import "github.com/cachedserver/cached/cluster"
 
-// MasterOf returns the member that this node's replica port follows.
-func MasterOf(t *cluster.Topology) cluster.NodeID {
+// MasterOf returns the member that this node's replica port follows in a database.
+func MasterOf(t *cluster.Topology, db int) cluster.NodeID {
 	index := indexOf(t)
 	self := index.find(t.Self)
 	if self < 0 {
 		return t.Self
 	}
-	return t.Nodes[chooseMasters(t, index)[self]].ID
+	return t.Nodes[chooseMasters(t, db, index)[self]].ID
 }
 
 // chooseMasters returns, for each member, the member that its replica port follows.
@@ -18,10 +18,10 @@ func MasterOf(t *cluster.Topology) cluster.NodeID {
 // with the fewest replicas so far, and among those the nearest before it in order of name. The amount of
 // shared data is ignored, so that the choice survives most leader moves. A member without candidates
 // follows its own master.
-func chooseMasters(t *cluster.Topology, index memberIndex) []int {
+func chooseMasters(t *cluster.Topology, db int, index memberIndex) []int {
 	n := len(t.Nodes)
 	follows := make([]bool, n*n) // by follower and leader
-	for p := range t.Partitions {
+	for p := range t.Layout().In(db).All() {
 		if leader := index.find(t.Partitions[p].Leader); leader >= 0 {
 			for _, i := range index.holders(&t.Partitions[p]) {
 				follows[i*n+leader] = true
@@ -45,9 +45,9 @@ func chooseMasters(t *cluster.Topology, index memberIndex) []int {
 }
 
 // addReplicas lists the replica ports, unless the cluster has only one copy of its data.
-func (v *View) addReplicas(t *cluster.Topology, index memberIndex) {
+func (v *View) addReplicas(t *cluster.Topology, db int, index memberIndex) {
 	replicated := min(t.Replicas, len(t.Nodes)) > 1
-	for i, master := range chooseMasters(t, index) {
+	for i, master := range chooseMasters(t, db, index) {
 		if i == v.Me {
 			v.Followed = master
 		}

@@ -54,6 +54,7 @@ type Range struct {
 
 // Viewer describes the client that a View is made for.
 type Viewer struct {
+	DB            int // whose partitions the view describes
 	OnReplicaPort bool
 	// AllCopies lists every member that stores a range as its replica, under the member's cluster port.
 	// No Redis Cluster has that topology, but the Go SDK needs it to find the nearest copy.
@@ -102,9 +103,9 @@ func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *Vi
 		v.Slots = cluster.Slots
 	}
 	if !viewer.AllCopies {
-		v.addReplicas(t, index)
+		v.addReplicas(t, viewer.DB, index)
 	}
-	for p := range t.Partitions {
+	for p := range t.Layout().In(viewer.DB).All() {
 		v.addPartition(t, p, index, viewer.AllCopies)
 	}
 	for i := v.Members; i < len(v.Nodes); i++ {
@@ -157,7 +158,7 @@ func (index memberIndex) holders(part *cluster.Partition) (list []int) {
 }
 
 func (v *View) addPartition(t *cluster.Topology, p int, index memberIndex, allCopies bool) {
-	part, l := &t.Partitions[p], t.Layout()
+	part, l := &t.Partitions[p], t.Layout().Beside(p)
 	leader, holders := index.find(part.Leader), index.holders(part)
 	v.Epoch += part.Term
 	if leader >= 0 {

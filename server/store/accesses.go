@@ -27,7 +27,7 @@ const (
 	samplesPerEviction = 4
 )
 
-func (s *stripe) sampleAccess(frag uint32) { s.accesses.add(frag, sampleSlots/len(s.ks.stripes)) }
+func (s *stripe) sampleAccess(frag uint32) { s.accesses.add(frag, sampleSlots/s.ks.o.Stripes) }
 
 func (t *accessSamples) add(frag uint32, slots int) { t.put(t.slotOf(frag, slots), frag) }
 

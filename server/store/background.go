@@ -287,6 +287,6 @@ func (s *stripe) maintainLocked(tight bool) (more bool) {
 
 // ReportedDeadline returns the deadline of the key, or of its earliest field, whose expiry is being reported.
 // It may be called only during such a report, while the key's stripe is locked.
-func (ks *Keyspace) ReportedDeadline(key []byte) int64 {
-	return ks.stripes[ks.StripeOf(key)].reportedDeadline
+func (ks *Keyspace) ReportedDeadline(db int, key []byte) int64 {
+	return ks.stripeIn(db, key).reportedDeadline
 }

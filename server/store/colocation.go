@@ -20,7 +20,7 @@ func (ks *Keyspace) SetRules(r *layout.Rules) { ks.View().SetRules(r) }
 // StoreByNodeRules gives all partitions the node's rules, for keys that are loaded before any log exists.
 func (ks *Keyspace) StoreByNodeRules() {
 	db := ks.View()
-	for p := range ks.Layout().Count() {
+	for p := range ks.Layout().Durable().All() {
 		db.RestrictTo(p)
 		db.SetRules(ks.rules.Load())
 	}
@@ -34,6 +34,9 @@ func (db *DB) SetRules(r *layout.Rules) {
 		db.v.ks.removals.movedAt.Store(db.v.ks.clockTime())
 	}
 	db.v.rules.Store(r)
+	if ks := db.v.ks; db.v.rules == &ks.rules {
+		ks.current.Store(ks.Layout().WithDurable(ks.Layout().Durable().With(r)))
+	}
 }
 
 // WithRules calls f while only this view uses other rules. The view must hold all its stripes.
@@ -45,29 +48,40 @@ func (db *DB) WithRules(r *layout.Rules, f func()) {
 	f()
 }
 
-// Layout returns the layout with the view's rules.
-func (db *DB) Layout() layout.Layout { return db.v.ks.Layout().With(db.v.rules.Load()) }
+// Layout returns the layout of the view's keys, with the view's rules.
+func (db *DB) Layout() layout.Layout {
+	r := db.v.region()
+	return db.v.ks.Layout().Of(r.kind).With(db.v.rulesIn(r))
+}
+
+// rulesIn returns the view's rules in its region. The cache has none.
+func (v *view) rulesIn(r *region) *layout.Rules {
+	if r.kind == layout.Cache {
+		return nil
+	}
+	return v.rules.Load()
+}
 
 // IsStray reports whether the view stores a key in another stripe than the node expects. That happens while a replica
 // applies entries from before a move. Clients must not hear of changes to such a key.
 func (db *DB) IsStray(key []byte) bool {
-	ks, own := db.v.ks, db.v.rules.Load()
-	node := ks.rules.Load()
-	return own != node && ks.hashBy(own, key) != ks.hashBy(node, key)
+	ks, r := db.v.ks, db.v.region()
+	own, node := db.v.rulesIn(r), ks.Layout().In(db.v.main.n)
+	return r.kind != node.Kind() || own != node.Rules() && ks.hashBy(own, key) != ks.hashBy(node.Rules(), key)
 }
 
 // isStray is DB.IsStray for a key in this stripe.
-func (s *stripe) isStray(key []byte) bool {
-	ks := s.ks
-	if !ks.layout.Partitioned() || ks.storedRules[s.number/ks.stripesPerPartition()].Load() == ks.rules.Load() {
+func (s *stripe) isStray(db int, key []byte) bool {
+	ks, node := s.ks, s.ks.Layout().In(db)
+	if !ks.layout.Partitioned() || node.Kind() == s.region().kind && ks.storedRules[s.partition()].Load() == node.Rules() {
 		return false
 	}
-	return ks.StripeOf(key) != s.number
+	return ks.stripeIn(db, key) != s
 }
 
 // mayHoldKeyTwice reports whether a partition stores keys by other rules than the last one. All stripes must be locked.
 func (ks *Keyspace) mayHoldKeyTwice() bool {
-	last := ks.Layout().Last()
+	last := ks.Layout().Durable().Last()
 	for p := range last {
 		if !ks.storedRules[p].Load().Equal(ks.storedRules[last].Load()) && ks.of(p)[0].dataset > 0 && ks.of(last)[0].dataset > 0 {
 			return true
@@ -84,10 +98,13 @@ func (ks *Keyspace) hashBy(r *layout.Rules, key []byte) uint64 {
 	return ks.hash.sum(key)
 }
 
-func (v *view) sum(key []byte) uint64 { return v.ks.hashBy(v.rules.Load(), key) }
+func (v *view) sum(key []byte) uint64 { return v.ks.hashBy(v.rulesIn(v.region()), key) }
 
 // sum returns the hash of a key that is stored in this stripe.
 func (s *stripe) sum(key []byte) uint64 {
+	if s.inCache() {
+		return s.ks.hash.sum(key)
+	}
 	return s.ks.hash.sum(key) | uint64(s.number)<<(64-s.ks.bits)
 }
 

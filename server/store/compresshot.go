@@ -25,7 +25,7 @@ func (s *stripe) sampleRead(handle uint32, e entry) {
 	}
 	if e.state() != isCompressed|wasRead {
 		e.setState(e.state() | wasRead)
-	} else if s.mayExpand(e) && len(s.hotQueue) < max(hotQueueLen/len(s.ks.stripes), minHotQueueLen) {
+	} else if s.mayExpand(e) && len(s.hotQueue) < max(hotQueueLen/s.ks.o.Stripes, minHotQueueLen) {
 		s.hotQueue = append(s.hotQueue, s.refer(handle, e))
 		e.setState(isCompressed)
 	}

@@ -56,10 +56,10 @@ func (ks *Keyspace) IsCache(db int) bool { return retention.EvictsValues(ks.Data
 // EvictsValues reports whether the node's policy may evict all cached values.
 func (ks *Keyspace) EvictsValues() bool { return retention.EvictsValues(ks.Policy()) }
 
-// ProtectingPrefixes returns the prefixes in CurrentRules that keep keys from eviction in a cache database.
-func (ks *Keyspace) ProtectingPrefixes() (names []string) {
+// ProtectingPrefixes returns the prefixes in CurrentRules that keep keys from eviction in a database for which IsCache holds.
+func (ks *Keyspace) ProtectingPrefixes(db int) (names []string) {
 	for _, p := range ks.CurrentRules() {
-		if !p.forDatabase && p.Governed() && ks.protects(&p) {
+		if !p.forDatabase && p.governs(ks.Layout().KindIn(db)) && ks.protects(&p) {
 			names = append(names, p.Name)
 		}
 	}

@@ -42,8 +42,8 @@ func TestPrefixRulesWithAPolicyWinOverADatabaseRule(t *testing.T) {
 		setPrefix(t, db, p)
 	}
 
-	if ks.IsCache(0) || !ks.IsCache(1) || !slices.Equal(ks.ProtectingPrefixes(), []string{"job:"}) {
-		t.Errorf("IsCache: %v and %v, protected: %q", ks.IsCache(0), ks.IsCache(1), ks.ProtectingPrefixes())
+	if ks.IsCache(0) || !ks.IsCache(1) || !slices.Equal(ks.ProtectingPrefixes(1), []string{"job:"}) {
+		t.Errorf("IsCache: %v and %v, protected: %q", ks.IsCache(0), ks.IsCache(1), ks.ProtectingPrefixes(1))
 	}
 	if in := ks.Inspect(1, []byte("timed:1"), 1000); !in.Evictable || in.Rule.Name != "(db1)" {
 		t.Errorf("a prefix with only a TTL: %+v", in)

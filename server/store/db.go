@@ -3,6 +3,7 @@ package store
 import (
 	"math/bits"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/store/heap"
 )
 
@@ -48,8 +49,9 @@ type view struct {
 	many bool    // locked by LockKeys or LockAll: those in held
 	held []uint64
 
-	lo, hi int // the stripes that whole-database methods look at; see Only
-	only   int // the partition that they are; -1: they are all
+	lo, hi int     // the stripes that whole-database methods look at; see Only
+	only   int     // the partition that they are; -1: they are all
+	within *region // of that partition, or nil
 
 	removedHidden []hiddenKey // see EachRemovedHidden
 
@@ -133,16 +135,27 @@ func ExpiryCutoff(version uint8, now int64) int64 {
 // Wrote tells whether the keyspace was changed through this view since Begin.
 func (db *DB) Wrote() bool { return db.v.wrote }
 
+// routing is all that decides the stripe of a view's key. It changes only while those stripes are locked.
+type routing struct {
+	rules  *layout.Rules
+	layout *layout.Cluster
+}
+
+func (v *view) routing() routing { return routing{v.rules.Load(), v.ks.Layout()} }
+
 // LockKey locks the stripe of a key. The key's bytes must stay as they are
 // until Unlock.
 func (db *DB) LockKey(key []byte) {
-	v, rules := db.v, db.v.rules.Load()
-	if v.hash = v.ks.hash.sum(key); rules != nil && rules.Match(key) { // hashBy would not be inlined
+	v, was, r := db.v, db.v.routing(), db.v.within
+	if r == nil {
+		r = &v.ks.regions[was.layout.KindIn(v.main.n)]
+	}
+	if v.hash = v.ks.hash.sum(key); was.rules != nil && r.kind == layout.Durable && was.rules.Match(key) { // hashBy would not be inlined
 		v.hash |= v.ks.hash.lastPartition()
 	}
 	v.key = key
-	v.one = v.ks.stripe(v.hash)
-	if v.one.mu.Lock(); v.rules.Load() != rules { // the key may have moved
+	v.one = &v.ks.stripes[r.number(v.hash)]
+	if v.one.mu.Lock(); v.routing() != was { // the key may have moved
 		v.one.mu.Unlock()
 		db.LockKey(key)
 	}
@@ -154,12 +167,12 @@ func (db *DB) LockKeys(keys [][]byte) {
 		db.LockKey(keys[0])
 		return
 	}
-	v, rules := db.v, db.v.rules.Load()
+	v, was := db.v, db.v.routing()
 	for _, key := range keys {
 		i := v.stripeNumber(key)
 		v.held[i/64] |= 1 << (i % 64)
 	}
-	if v.lockHeld(); v.rules.Load() != rules {
+	if v.lockHeld(); v.routing() != was {
 		v.unlockHeld()
 		db.LockKeys(keys)
 	}
@@ -167,7 +180,7 @@ func (db *DB) LockKeys(keys [][]byte) {
 
 // TryLockKeys is LockKeys that does not wait. If a stripe is busy, it locks nothing and returns false.
 func (db *DB) TryLockKeys(keys [][]byte) bool {
-	v, rules := db.v, db.v.rules.Load()
+	v, was := db.v, db.v.routing()
 	for _, key := range keys {
 		i := v.stripeNumber(key)
 		if s := &v.ks.stripes[i]; !v.holds(s, i) && !s.mu.TryLock() {
@@ -176,7 +189,7 @@ func (db *DB) TryLockKeys(keys [][]byte) bool {
 		}
 		v.held[i/64] |= 1 << (i % 64)
 	}
-	if v.many = true; v.rules.Load() != rules {
+	if v.many = true; v.routing() != was {
 		v.unlockHeld()
 	}
 	return v.many
@@ -285,7 +298,7 @@ func (v *view) hashOf(key []byte) uint64 {
 	return v.sum(key)
 }
 
-func (v *view) stripeNumber(key []byte) int { return int(v.sum(key) >> (64 - v.ks.bits)) }
+func (v *view) stripeNumber(key []byte) int { return v.region().number(v.sum(key)) }
 
 // stripeOf returns a key's stripe and hash.
 func (v *view) stripeOf(key []byte) (*stripe, uint64) {
@@ -293,7 +306,7 @@ func (v *view) stripeOf(key []byte) (*stripe, uint64) {
 		return v.one, v.hash
 	}
 	hash := v.sum(key)
-	return v.ks.stripe(hash), hash
+	return v.stripe(hash), hash
 }
 
 // isLockedKey tells whether LockKey was called with this very slice.

@@ -49,7 +49,7 @@ func (v *view) touchEntry(s *stripe, handle uint32, e entry, hash uint64) {
 	switch evictable := s.hit(handle, e, hash, v.now); {
 	case !s.ks.layout.Partitioned():
 	case v.follower.active: // the leader needs the access for the idle time too
-		s.followerReads.addProbing(s.ks.frag(hash), followerReadSlots/len(s.ks.stripes))
+		s.followerReads.addProbing(s.ks.frag(hash), followerReadSlots/s.ks.o.Stripes)
 	case evictable:
 		s.sampleAccess(s.ks.frag(hash))
 	}

@@ -157,7 +157,7 @@ func (db *DB) ReclaimGarbage() {
 // ReclaimQuota is ReclaimGarbage for a key's quota, which must have room for growth more bytes.
 func (db *DB) ReclaimQuota(key []byte, growth int64) {
 	for range maxGarbageSteps {
-		if fit, _ := db.v.ks.Fit(key, growth); fit == Fits || !db.v.ks.freeGarbage(db.v, false) {
+		if fit, _ := db.v.ks.Fit(db.n, key, growth); fit == Fits || !db.v.ks.freeGarbage(db.v, false) {
 			return
 		}
 	}

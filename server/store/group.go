@@ -6,6 +6,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // Eviction by prefix. The keys of a prefix that has a quota or a policy of its own are
@@ -90,10 +93,15 @@ func (gs *grouping) find(name string) *prefixGroup {
 // Governed tells whether a prefix has a group.
 func (p *Prefix) Governed() bool { return p.Quota > 0 || p.Percent > 0 || p.Policy != "" }
 
+// governs reports whether a rule has a group in partitions of a kind. No prefix can protect a key in the cache.
+func (p *Prefix) governs(k layout.Kind) bool {
+	return p.Governed() && (k == layout.Durable || p.forDatabase || retention.EvictsValues(p.Policy))
+}
+
 // AgeOf is how old what a read of a key sees may be, by what is said of its prefix, as
 // command.Age; false: nothing is.
-func (ks *Keyspace) AgeOf(key []byte) (age int64, ok bool) {
-	p := ks.stripe(ks.hashBy(ks.rules.Load(), key)).ledger.Load().PrefixOf(key)
+func (ks *Keyspace) AgeOf(db int, key []byte) (age int64, ok bool) {
+	p := ks.stripeIn(db, key).ledger.Load().PrefixOf(key)
 	if p == nil || !p.Leveled {
 		return 0, false
 	}

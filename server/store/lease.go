@@ -108,7 +108,7 @@ func (db *DB) HasTags(key []byte) bool {
 
 func (db *DB) findLeased(key []byte, touch bool) (s *stripe, handle uint32, e entry) {
 	hash := db.v.hashOf(key)
-	s = db.v.ks.stripe(hash)
+	s = db.v.stripe(hash)
 	handle, e = db.find(s, hash, key)
 	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
 		return s, 0, nil
@@ -148,7 +148,7 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 // Current tells whether no tag of the payload of a key was invalidated since it was
 // filled.
 func (db *DB) Current(key, payload []byte) bool {
-	return db.v.ks.stripe(db.v.hashOf(key)).current(payload)
+	return db.v.stripe(db.v.hashOf(key)).current(payload)
 }
 
 // CountRead counts a hit or a miss as Get does.

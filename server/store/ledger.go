@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -185,7 +186,7 @@ func (l *Ledger) Read(b []byte, epoch bool) error {
 
 // LedgerOf is the Ledger of a key's partition.
 func (db *DB) LedgerOf(key []byte) *Ledger {
-	return db.v.ks.stripe(db.v.hashOf(key)).ledger.Load()
+	return db.v.stripe(db.v.hashOf(key)).ledger.Load()
 }
 
 // EachLedger calls f for the Ledgers of what the view sees: see Only.
@@ -203,7 +204,7 @@ func (db *DB) EachLedger(f func(*Ledger)) {
 func (ks *Keyspace) openLedgers() {
 	var l *Ledger
 	for i := range ks.stripes {
-		if i%ks.stripesPerPartition() == 0 {
+		if i <= ks.o.Stripes && i%ks.regions[layout.Durable].fixed == 0 { // the cache starts unsplit
 			l = NewLedger(ks.layout.Count())
 		}
 		ks.stripes[i].ledger.Store(l)
@@ -221,10 +222,13 @@ func (ks *Keyspace) SetEpochs(epoch uint64) {
 	}
 }
 
-// Ledgers are those of all partitions, in their order: of a node that is alone, one.
+// StripeLedger returns the Ledger of a stripe's partition.
+func (ks *Keyspace) StripeLedger(stripe int) *Ledger { return ks.stripes[stripe].ledger.Load() }
+
+// Ledgers are those of all durable partitions, in their order: of a node that is alone, one.
 func (ks *Keyspace) Ledgers() []*Ledger {
 	var all []*Ledger
-	for i := range ks.stripes {
+	for i := range ks.o.Stripes {
 		if l := ks.stripes[i].ledger.Load(); !slices.Contains(all[max(len(all)-1, 0):], l) {
 			all = append(all, l)
 		}

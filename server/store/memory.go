@@ -238,7 +238,7 @@ func (ks *Keyspace) SetMaxMemory(n int64) {
 	ks.updateFloor()
 	batch := int64(maxBatch)
 	if n > 0 {
-		batch = min(batch, n/int64(1024*len(ks.stripes)))
+		batch = min(batch, n/int64(1024*ks.o.Stripes))
 	}
 	ks.batch.Store(batch)
 	ks.updateTight()
@@ -252,7 +252,7 @@ func (ks *Keyspace) updateTight() {
 	var tight, near bool
 	if limit > 0 {
 		free := limit - ks.Resident()
-		toDetectStranded := int64(len(ks.stripes)*ks.pageBytes) * heap.PagesToDetectStranded
+		toDetectStranded := int64(ks.o.Stripes*ks.pageBytes) * heap.PagesToDetectStranded
 		tight, near = free <= 0, free <= max(toDetectStranded, reserve.ReturnAhead.Of(limit))
 	}
 	if near != ks.nearTight.Load() {

@@ -24,18 +24,12 @@ func stripesOf(partitions int) int {
 	return partitions
 }
 
-// stripesPerPartition returns the number of stripes in each partition.
-func (ks *Keyspace) stripesPerPartition() int {
-	if ks.unsplit.Load() {
-		return len(ks.stripes)
-	}
-	return ks.fixedStripes
-}
-
 // bounds returns the range of a partition's stripes. It is empty for a partition that only a split will create.
 func (ks *Keyspace) bounds(p int) (lo, hi int) {
-	each := ks.stripesPerPartition()
-	return min(p*each, len(ks.stripes)), min((p+1)*each, len(ks.stripes))
+	r := ks.regionOf(p)
+	each := ks.stripesEach(r)
+	lo = r.lo + (p-r.first)*each
+	return min(lo, r.hi), min(lo+each, r.hi)
 }
 
 // of returns the stripes of a partition.
@@ -45,43 +39,44 @@ func (ks *Keyspace) of(p int) []stripe {
 }
 
 // firstStripe returns the stripe that holds a partition's shared state, or that will after the split.
-func (ks *Keyspace) firstStripe(p int) int { return p * ks.fixedStripes }
-
-// MultiStripe tells whether a partition has several stripes.
-func (ks *Keyspace) MultiStripe() bool {
-	return ks.layout.Partitioned() && ks.stripesPerPartition() > 1
+func (ks *Keyspace) firstStripe(p int) int {
+	r := ks.regionOf(p)
+	return r.lo + (p-r.first)*r.fixed
 }
 
-// CursorOf is the cursor at which a SCAN of a partition begins.
-func (ks *Keyspace) CursorOf(p int) uint64 { return uint64(p*ks.stripesPerPartition()) << 32 }
+// MultiStripe tells whether a partition has several stripes.
+func (ks *Keyspace) MultiStripe(p int) bool {
+	return ks.layout.Partitioned() && ks.stripesEach(ks.regionOf(p)) > 1
+}
 
-// PartitionAt is the partition of a cursor of SCAN; there may be none of that number.
-func (ks *Keyspace) PartitionAt(cursor uint64) int { return int(cursor>>32) / ks.stripesPerPartition() }
+// CursorOf is the cursor at which a SCAN of a partition begins. Cursors count from the first partition of its kind.
+func (ks *Keyspace) CursorOf(p int) uint64 {
+	r := ks.regionOf(p)
+	return uint64((p-r.first)*ks.stripesEach(r)) << 32
+}
 
-// FirstSlot is the first slot of a cursor's partition.
-func (ks *Keyspace) FirstSlot(cursor uint64) int {
-	if ks.layout.Count() <= 1 {
-		return 0
-	}
-	return ks.layout.FirstSlot(int(cursor>>32) / ks.fixedStripes)
+// PartitionAt is the partition of a cursor of SCAN; there may be none of that number and kind.
+func (ks *Keyspace) PartitionAt(k layout.Kind, cursor uint64) int {
+	r := &ks.regions[k]
+	return r.first + int(cursor>>32)/ks.stripesEach(r)
+}
+
+// FirstSlot is the first slot of a cursor's partition, as if the kind had split.
+func (ks *Keyspace) FirstSlot(k layout.Kind, cursor uint64) int {
+	return ks.regions[k].slots().FirstSlot(int(cursor>>32) / ks.regions[k].fixed)
 }
 
 // SlotCursor is the cursor at which a SCAN of a slot's partition begins.
-func (ks *Keyspace) SlotCursor(slot int) uint64 {
-	return uint64(ks.firstStripe(ks.layout.OfSlot(slot))) << 32
+func (ks *Keyspace) SlotCursor(k layout.Kind, slot int) uint64 {
+	return uint64(ks.regions[k].slots().OfSlot(slot)*ks.regions[k].fixed) << 32
 }
+
+// slots returns the ranges of slots by which the region's stripes are ordered.
+func (r *region) slots() layout.Layout { return layout.New((r.hi - r.lo) / r.fixed) }
 
 // Order tells orders of keys apart: cursors mean the same only in keyspaces that have the same. It gives away
 // little of the hash's secret.
 func (ks *Keyspace) Order() uint16 { return uint16(mix(ks.hash.k[0], ks.hash.k[3]) >> 48) }
-
-// Layout returns the node's partitions. A standalone node has none.
-func (ks *Keyspace) Layout() layout.Layout {
-	if ks.unsplit.Load() {
-		return layout.Unsplit().With(ks.rules.Load())
-	}
-	return ks.layout.With(ks.rules.Load())
-}
 
 // Reseed gives a keyspace that never held a key another seed of its hash. Nobody
 // may use it meanwhile.
@@ -96,11 +91,11 @@ func (ks *Keyspace) Reseed(seed uint64) {
 func (db *DB) RestrictTo(p int) {
 	v := db.v
 	v.only = p
-	v.lo, v.hi = v.ks.bounds(p)
 	if p < 0 {
-		v.lo, v.hi, v.rules = 0, len(v.ks.stripes), &v.ks.rules
+		v.lo, v.hi, v.within, v.rules = 0, len(v.ks.stripes), nil, &v.ks.rules
 	} else {
-		v.rules = &v.ks.storedRules[p]
+		v.lo, v.hi = v.ks.bounds(p)
+		v.within, v.rules = v.ks.regionOf(p), &v.ks.storedRules[p]
 	}
 }
 
@@ -172,13 +167,14 @@ func (db *DB) ColocatedInSlots(first, last int, visit func(slot uint16, key []by
 }
 
 func (db *DB) inSlots(first, last int, colocated bool, visit func(slot uint16, key []byte) bool) {
-	v, rules := db.v, db.v.ks.rules.Load()
-	lo, hi := v.ks.layout.OfSlot(first), v.ks.layout.OfSlot(last)
+	v, r := db.v, db.v.region()
+	rules, ranges := v.ks.Layout().Of(r.kind).Rules(), r.slots()
+	lo, hi := ranges.OfSlot(first), ranges.OfSlot(last)
 	if colocated {
-		lo, hi = v.ks.layout.Last(), v.ks.layout.Last()
+		lo, hi = ranges.Last(), ranges.Last()
 	}
 	more := true
-	for i := v.ks.firstStripe(lo); more && i < v.ks.firstStripe(hi+1); i++ {
+	for i := r.lo + lo*r.fixed; more && i < r.lo+(hi+1)*r.fixed; i++ {
 		for from := uint64(0); more && from < 1<<32; {
 			left := stepEntries
 			v.step(i, func(s *stripe) {

@@ -1,6 +1,10 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/layout"
+)
 
 // PartitionEvictions returns the number of keys evicted from this node's replica of a partition
 // since the keyspace was opened or its statistics were reset.
@@ -48,7 +52,11 @@ func (ks *Keyspace) PartitionPrefixUses(p int) (uses []PrefixUse) {
 
 // partitionQuota returns a partition's equal share of a quota. The shares of a quota in bytes add up exactly.
 func (ks *Keyspace) partitionQuota(g *prefixGroup, p int) int64 {
-	n := int64(max(ks.Layout().Count(), 1))
+	l := ks.Layout()
+	if l.KindOf(p) == layout.Cache {
+		p += l.Durable().Count() - l.Cache().First() // closes the gap in the numbers
+	}
+	n := int64(max(l.Total(), 1))
 	if g.rule.Load().percent != 0 {
 		n = min(max(ks.hosted.Load(), 1), n)
 	}

@@ -76,7 +76,7 @@ func (ks *Keyspace) Policy() string { return ks.scheme.Load().name }
 // setPolicy gives the stripe a policy that knows nothing.
 func (s *stripe) setPolicy(sc *scheme) {
 	s.scheme, s.change = sc, nil
-	s.policy = sc.policy(len(s.ks.stripes))
+	s.policy = sc.policy(s.ks.o.Stripes)
 	setSparer(s.policy, &sparer{s: s})
 	s.counts, _ = s.policy.(eviction.Counter)
 	s.cold.Store(coldnessUnknown)
@@ -179,7 +179,7 @@ func (s *stripe) hit(handle uint32, e entry, hash uint64, now int64) bool {
 // are compared across nodes, which share no counter, so the exact policies get the time in milliseconds there.
 func (s *stripe) tick(p eviction.Policy) uint64 {
 	switch {
-	case len(s.ks.stripes) == 1 && !s.prefixPolicies:
+	case s.ks.o.Stripes == 1 && !s.prefixPolicies:
 		return 0
 	case s.ticking && s.ks.layout.Count() > 1 && p.NeedsTick():
 		return s.clock / ticksPerMs * exactTicksPerMs

@@ -41,7 +41,7 @@ func (db *DB) Prefetch(keys [][]byte) {
 	n := 0
 	for _, key := range keys[:min(len(keys), MaxPrefetch)] {
 		hash := v.sum(key)
-		i := int(hash >> (64 - v.ks.bits))
+		i := v.region().number(hash)
 		s := &v.ks.stripes[i]
 		if !v.holds(s, i) && !s.mu.TryLock() {
 			continue
@@ -65,7 +65,7 @@ func (db *DB) PrefetchLocked(args [][]byte, step int) {
 	n := 0
 	for at := 0; at < min(len(args), step*MaxPrefetch); at += step {
 		hash := v.sum(args[at])
-		i := int(hash >> (64 - v.ks.bits))
+		i := v.region().number(hash)
 		if s := &v.ks.stripes[i]; v.holds(s, i) && all[n].begin(s, db.n, hash) {
 			n++
 		}
@@ -98,7 +98,7 @@ const MinPrefetchElements = 4
 func (db *DB) PrefetchElements(key []byte, count int, element func(i int) []byte) {
 	v := db.v
 	hash := v.hashOf(key)
-	stripe := int(hash >> (64 - v.ks.bits))
+	stripe := v.region().number(hash)
 	s := &v.ks.stripes[stripe]
 	if !v.holds(s, stripe) {
 		if !s.mu.TryLock() {

@@ -64,12 +64,12 @@ func TestAPrefixOverItsQuotaLosesItsOwnKeysInItsOwnOrder(t *testing.T) {
 		for i := range 300 {
 			for _, prefix := range []string{"p:", "o:"} {
 				key := fmt.Appendf(nil, "%s%03d", prefix, i)
-				fit, name := ks.Fit(key, charged(string(key), 50))
+				fit, name := ks.Fit(0, key, charged(string(key), 50))
 				for fit == Crowded {
 					if name != "p:" || !ks.EvictPrefixIf(name, 1000, always) {
 						t.Fatalf("%q has nothing to evict", name)
 					}
-					fit, name = ks.Fit(key, charged(string(key), 50))
+					fit, name = ks.Fit(0, key, charged(string(key), 50))
 				}
 				if fit == Full {
 					t.Fatalf("no room for %s", key)
@@ -108,11 +108,11 @@ func TestAQuotaWithoutVictimsIsFull(t *testing.T) {
 	db.SetString([]byte("b:1"), make([]byte, 10_000), 0)
 	db.SetString([]byte("c:1"), make([]byte, 900), 0)
 	for key, want := range map[string]Fit{"a:2": Full, "b:2": Crowded, "c:2": Crowded, "d:2": Fits} {
-		if got, _ := ks.Fit([]byte(key), 900); got != want {
+		if got, _ := ks.Fit(0, []byte(key), 900); got != want {
 			t.Errorf("%s: %v, want %v", key, got, want)
 		}
 	}
-	if got, name := ks.Fit([]byte("c:2"), 1001); got != Full || name != "c:" {
+	if got, name := ks.Fit(0, []byte("c:2"), 1001); got != Full || name != "c:" {
 		t.Errorf("a value above the quota: %v of %s", got, name)
 	}
 	if ks.EvictPrefixIf("b:", 1000, always) {
@@ -322,13 +322,13 @@ func TestFitCountsTheBytesOfOtherPartitions(t *testing.T) {
 	key := []byte("q{x}")
 	p := layout.New(16).Of(key)
 	db.SetString(key, make([]byte, 9000), 0)
-	if fit, _ := ks.Fit(key, 6000); fit != Fits {
+	if fit, _ := ks.Fit(0, key, 6000); fit != Fits {
 		t.Errorf("one partition cannot use the whole quota: %v", fit)
 	}
 	ks.SetPrefixRoom(p, "q", ks.PrefixBytes(p, "q"), 1000)
 	db.SetString(key, make([]byte, 9400), 0)
 	for bytes, want := range map[int64]Fit{600: Fits, 601: Full} {
-		if fit, _ := ks.Fit(key, bytes); fit != want {
+		if fit, _ := ks.Fit(0, key, bytes); fit != want {
 			t.Errorf("%d bytes with room for 600: %v, want %v", bytes, fit, want)
 		}
 	}
@@ -347,7 +347,7 @@ func TestNothingIsAllocatedForPrefixes(t *testing.T) {
 		db.SetString(key, val, 0)
 		if n := testing.AllocsPerRun(200, func() {
 			if ks.Bounded() {
-				ks.Fit(key, 100)
+				ks.Fit(0, key, 100)
 			}
 			db.LockKey(key)
 			db.SetString(key, val, 0)

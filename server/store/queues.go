@@ -12,7 +12,7 @@ func (s *stripe) mayBeQueue(db int, key []byte, kind Kind) bool {
 // noteQueue records the creation of a collection for Queues.
 func (db *DB) noteQueue(key []byte, kind Kind) {
 	ks := db.v.ks
-	if (kind == List || kind == Stream) && !ks.queues.Load() && db.n != ks.stagesDB() && ks.stripe(db.v.hashOf(key)).mayBeQueue(db.n, key, kind) {
+	if (kind == List || kind == Stream) && !ks.queues.Load() && db.n != ks.stagesDB() && db.v.stripe(db.v.hashOf(key)).mayBeQueue(db.n, key, kind) {
 		ks.queues.Store(true)
 	}
 }

@@ -32,7 +32,7 @@ func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
 
 // localQuota returns the part of a group's quota that evenly spread keys take on this node.
 func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
-	if n := int64(ks.Layout().Count()); n > 0 && g.rule.Load().percent == 0 {
+	if n := int64(ks.Layout().Total()); n > 0 && g.rule.Load().percent == 0 {
 		return ks.quotaOf(g) * min(max(ks.hosted.Load(), 1), n) / n
 	}
 	return ks.quotaOf(g)
@@ -66,12 +66,12 @@ func (ks *Keyspace) mostlyProtected(g *prefixGroup, p int) bool {
 }
 
 // boundOf is the group that bounds a key, nil if none does, and the key's stripe.
-func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
+func (ks *Keyspace) boundOf(db int, key []byte) (g *prefixGroup, stripe int) {
 	gs := ks.groups.now.Load()
 	if gs == nil || !gs.bounded {
 		return nil, 0
 	}
-	s := ks.stripe(ks.hashBy(ks.rules.Load(), key))
+	s := ks.stripeIn(db, key)
 	p := s.quotaRule(key)
 	if p == nil {
 		return nil, 0
@@ -80,14 +80,14 @@ func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 }
 
 func (s *stripe) quotaRule(key []byte) *Prefix {
-	if p := s.ledger.Load().PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) {
+	if p := s.ledger.Load().PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) && p.governs(s.region().kind) {
 		return p
 	}
 	return nil
 }
 
-// QuotaPrefix returns the prefix whose quota limits a key, by the rules of the given partition. That
-// need not be the key's partition, whose replica on this node may lag or be missing. It takes no lock.
+// QuotaPrefix returns the prefix whose quota limits a key, by the rules of the given partition. That must be
+// of the key's kind. It need not be the key's partition, whose replica on this node may lag or be missing. It takes no lock.
 func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
 	if p := ks.stripes[ks.firstStripe(partition)].quotaRule(key); p != nil {
 		return p.Name
@@ -96,15 +96,15 @@ func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
 }
 
 // FitPrefix is Fit for a key whose prefix is known.
-func (ks *Keyspace) FitPrefix(name string, key []byte, bytes int64) Fit {
-	fit, _ := ks.fit(ks.groups.now.Load().find(name), ks.stripe(ks.hashBy(ks.rules.Load(), key)).number, bytes)
+func (ks *Keyspace) FitPrefix(name string, db int, key []byte, bytes int64) Fit {
+	fit, _ := ks.fit(ks.groups.now.Load().find(name), ks.StripeOf(db, key), bytes)
 	return fit
 }
 
 // Fit reports how a write of the given size fits into the quota of its key's prefix, and
 // returns the prefix. It takes no lock.
-func (ks *Keyspace) Fit(key []byte, bytes int64) (fit Fit, name string) {
-	g, stripe := ks.boundOf(key)
+func (ks *Keyspace) Fit(db int, key []byte, bytes int64) (fit Fit, name string) {
+	g, stripe := ks.boundOf(db, key)
 	return ks.fit(g, stripe, bytes)
 }
 
@@ -113,7 +113,7 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 		return Fits, ""
 	}
 	limit, held := ks.quotaOf(g), g.bytes.Load()
-	if p := stripe / ks.stripesPerPartition(); ks.layout.Partitioned() {
+	if p := ks.stripes[stripe].partition(); ks.layout.Partitioned() {
 		held = ks.bytesIn(g, p) + g.parts[ks.firstStripe(p)].elsewhere.Load()
 	}
 	switch sc := ks.schemeOf(g); {
@@ -121,7 +121,7 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 		return Fits, g.name
 	case bytes > limit || sc.kind == "" || sc.volatile && ks.layout.Partitioned():
 		return Full, g.name
-	case sc.values && ks.layout.Partitioned() && ks.mostlyProtected(g, stripe/ks.stripesPerPartition()):
+	case sc.values && ks.layout.Partitioned() && ks.mostlyProtected(g, ks.stripes[stripe].partition()):
 		return Full, g.name
 	}
 	return Crowded, g.name
@@ -129,9 +129,9 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 
 // CannotFit returns the prefix of a key of the given size if its quota does not let the key grow by
 // so many bytes, whatever is evicted. Otherwise it returns "". It takes no lock.
-func (ks *Keyspace) CannotFit(key []byte, size, growth int64) (prefix string) {
-	g, _ := ks.boundOf(key)
-	if fit, _ := ks.Fit(key, growth); g != nil && fit != Fits && (size+growth > ks.quotaOf(g) || ks.schemeOf(g).kind == "") {
+func (ks *Keyspace) CannotFit(db int, key []byte, size, growth int64) (prefix string) {
+	g, _ := ks.boundOf(db, key)
+	if fit, _ := ks.Fit(db, key, growth); g != nil && fit != Fits && (size+growth > ks.quotaOf(g) || ks.schemeOf(g).kind == "") {
 		return g.name
 	}
 	return ""

@@ -46,7 +46,7 @@ func (v *view) addRead(s *stripe, key []byte, hit bool) {
 	t := &s.reads
 	if !v.lookups.muted {
 		if t.list == nil {
-			t.list = make([]SampledRead, 0, max(readSampleSlots/len(s.ks.stripes), minStripeSamples))
+			t.list = make([]SampledRead, 0, max(readSampleSlots/s.ks.o.Stripes, minStripeSamples))
 			t.random = uint64(s.number)
 		}
 		r := SampledRead{Hit: hit}

@@ -16,7 +16,7 @@ func (ks *Keyspace) Evictable() int64 {
 	stored := ks.Dataset()
 	uncompressed, protected := stored+ks.Saved(), int64(0)
 	for _, g := range ks.Groups() {
-		for p := range max(ks.Layout().Count(), 1) {
+		for p := range ks.partitionSizes {
 			protected += ks.Protected(p, g.Prefix)
 		}
 	}
@@ -62,7 +62,7 @@ func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
 	locked, why := map[*stripe]bool{}, Departure{CauseMaxMemory, ks.clockTime()}
 	needed := func() bool { return ks.Over()+coming > 0 && ks.MaxMemory() > 0 && !ks.AtFloor() }
 	evict := func(p pool) bool {
-		for 2*len(locked) <= len(ks.stripes) {
+		for 2*len(locked) <= ks.o.Stripes {
 			s, g, next := ks.coldest(p, locked)
 			if s == nil {
 				break

@@ -23,7 +23,7 @@ func hashToRelocate(t *testing.T, fields int) (ks *Keyspace, h *hashes, dst stri
 		}
 	}
 	h.set("src", "run", strings.Repeat("v", 100_000))
-	for i := 0; dst == "" || ks.StripeOf([]byte(dst)) == ks.StripeOf([]byte("src")); i++ {
+	for i := 0; dst == "" || ks.StripeOf(0, []byte(dst)) == ks.StripeOf(0, []byte("src")); i++ {
 		dst = fmt.Sprint("dst", i)
 	}
 	h.m[dst] = h.m["src"]

@@ -108,7 +108,7 @@ func (s *stripe) expireFields(reminder uint32, now int64, budget *int) {
 	s.waker = Item{v: &s.wakerView, s: s, ix: ix, handle: handle, guarded: s.inSnapshot(handle)}
 	h := value.OpenHash(&s.waker, nil)
 	s.reportedDeadline = h.NextExpiry()
-	if tell := s.ks.expiring; tell != nil && !s.isStray(s.key(s.heap.Bytes(handle))) {
+	if tell := s.ks.expiring; tell != nil && !s.isStray(ix.home, s.key(s.heap.Bytes(handle))) {
 		tell(ix.db, s.key(s.heap.Bytes(handle)), h.Due(now, purgeStep))
 	}
 	n := h.Purge(now, purgeStep)
@@ -165,7 +165,7 @@ func (s *stripe) reportAbsent(ix *index, handle uint32, e entry, at instant) (go
 	case s.isAbsent(handle, e, at):
 		h := value.OpenHash(&s.waker, nil)
 		s.reportedDeadline = h.NextExpiry()
-		if tell := s.ks.expiring; tell != nil && !s.isStray(s.key(e)) {
+		if tell := s.ks.expiring; tell != nil && !s.isStray(ix.home, s.key(e)) {
 			tell(ix.db, s.key(e), h.Due(at.cutoff, purgeStep))
 		}
 		s.fieldsExpired += int64(h.Len())

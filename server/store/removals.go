@@ -3,6 +3,7 @@ package store
 import (
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/prefetch"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/value"
@@ -42,7 +43,11 @@ func (ks *Keyspace) RecordRemovals(on bool, maxMemory int64) {
 	if maxMemory == 0 {
 		total = reserve.RemovalRecords.Max() / 16
 	}
-	limit := (total - removalPrefixBytes) / int64(len(ks.stripes))
+	stripes := ks.o.Stripes
+	if ks.Layout().Cache().Count() > 0 {
+		stripes = len(ks.stripes)
+	}
+	limit := (total - removalPrefixBytes) / int64(stripes)
 	if !on || limit < minRemovalLog {
 		limit = 0
 	}
@@ -255,13 +260,13 @@ func (s *stripe) recorded(db int, hash uint64, key []byte) KeyHistory {
 // replica of the former partition has applied the move.
 func (ks *Keyspace) FormerHistory(db int, key []byte) (h KeyHistory, movedBy int64) {
 	hash := ks.hashBy(nil, key)
-	if hash == ks.hashBy(ks.rules.Load(), key) {
+	if hash == ks.hashBy(ks.Layout().In(db).Rules(), key) {
 		return h, 0
 	}
-	s := ks.stripe(hash)
+	s := &ks.stripes[ks.regions[layout.Durable].number(hash)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ks.storedRules[s.number/ks.stripesPerPartition()].Load().Match(key) {
+	if ks.storedRules[s.partition()].Load().Match(key) {
 		h = s.history(db, hash, key)
 	}
 	return h, ks.removals.movedAt.Load()

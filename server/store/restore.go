@@ -47,7 +47,7 @@ func (ks *Keyspace) EstimateKeyAges(bytes int64, coldness uint64, newest int64) 
 // BeginRestore tells the policies of an empty partition that the keys written until EndRestore come
 // from a snapshot and have the given ages. It may be called again before the first key.
 func (ks *Keyspace) BeginRestore(p int, ages KeyAges) {
-	ages.Bytes /= int64(ks.stripesPerPartition()) // each stripe dates its own keys
+	ages.Bytes /= int64(ks.stripesEach(ks.regionOf(p))) // each stripe dates its own keys
 	ks.eachOf(p, func(s *stripe) { s.restoring, s.clock = &ages, 0 })
 }
 

@@ -16,7 +16,7 @@ import (
 // partition and load all the savepoint's records.
 func (sn *Snapshot) RollBack() bool {
 	db := sn.ks.View()
-	db.RestrictTo(sn.lo / sn.ks.stripesPerPartition())
+	db.RestrictTo(sn.ks.stripes[sn.lo].partition())
 	db.LockAll()
 	defer db.Unlock()
 	for i := range sn.views { // also if the caller must reload the partition

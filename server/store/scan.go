@@ -13,7 +13,7 @@ import (
 // compaction changes the order. This is the canonical order of the keyspace,
 // that of snapshots too.
 //
-// A cursor is a stripe's number and a hash fragment, the lowest not yet
+// A cursor is a stripe's number in its region and a hash fragment, the lowest not yet
 // visited: less than 2^40, which every client can hold. Keys with one fragment
 // travel together.
 func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, v Value)) (next uint64) {
@@ -34,19 +34,17 @@ type ScanFilter struct {
 
 // ScanFiltered is like Scan, but visits the keys that filter selects. The other keys count too.
 func (db *DB) ScanFiltered(cursor uint64, count int, filter ScanFilter, visit func(key []byte, v Value)) (next uint64) {
-	left := max(count, 1)
-	if first := uint64(db.v.lo); cursor>>32 < first {
-		cursor = first << 32
-	}
-	all := uint64(len(db.v.ks.stripes))
-	for i := cursor >> 32; i < uint64(db.v.hi); i++ {
+	left, r := max(count, 1), db.v.region()
+	lo, hi, all := uint64(max(db.v.lo, r.lo)-r.lo), uint64(min(db.v.hi, r.hi)-r.lo), uint64(r.hi-r.lo)
+	cursor = max(cursor, lo<<32)
+	for i := cursor >> 32; i < hi; i++ {
 		from := cursor & (1<<32 - 1)
 		cursor = 0
-		db.v.step(int(i), func(s *stripe) { from = db.scanFiltered(s, from, &left, filter, visit) })
+		db.v.step(r.lo+int(i), func(s *stripe) { from = db.scanFiltered(s, from, &left, filter, visit) })
 		if from < 1<<32 {
 			return i<<32 | from
 		}
-		if i+1 < all && (left <= 0 || i+1 == uint64(db.v.hi)) {
+		if i+1 < all && (left <= 0 || i+1 == hi) {
 			return (i + 1) << 32
 		}
 	}

@@ -7,7 +7,7 @@ import "github.com/cachedserver/cached/server/value"
 // key holds now. Adopt or Discard must follow in the same call.
 func (db *DB) Scratch(key []byte, kind Kind, enc Encoding) *Item {
 	db.v.wrote = true
-	s := db.v.ks.stripe(db.v.hashOf(key))
+	s := db.v.stripe(db.v.hashOf(key))
 	sh := shape{kind: kind, enc: enc}
 	n, _ := sh.size(s.heap.MaxBlock())
 	s.heap.Quiet = true

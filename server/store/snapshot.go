@@ -84,9 +84,11 @@ func (ks *Keyspace) Snapshot() (*Snapshot, error) { return ks.SnapshotAt(nil) }
 
 // SnapshotAt is Snapshot that calls mark, if it is not nil, at the instant itself,
 // while all stripes are locked. It returns ErrBusy while a move has left a key in two partitions.
+// The snapshot omits the cache partitions, and does not lock them.
 func (ks *Keyspace) SnapshotAt(mark func()) (*Snapshot, error) {
-	moving := false
-	sn, err := ks.snapshot(ks.View(), func() {
+	moving, db := false, ks.View()
+	db.v.hi = ks.o.Stripes
+	sn, err := ks.snapshot(db, func() {
 		if moving = ks.mayHoldKeyTwice(); !moving && mark != nil {
 			mark()
 		}

@@ -95,7 +95,7 @@ func (sn *Snapshot) spill(buffer []byte) (left int64) {
 	largest := max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt)
 	var staying, block []Record
 	var size int64
-	failed := false
+	failed := sn.lo >= sn.ks.o.Stripes // no cached value may reach a file
 	for i, r := range sn.records {
 		if failed || r.size() > largest {
 			staying = append(staying, r)

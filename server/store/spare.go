@@ -116,7 +116,7 @@ func (sp *sparer) Limit() int64 {
 			shared = min(shared, quota) // spared keys now displace the prefix's own keys
 		}
 	}
-	return max(own, shared/int64(len(s.ks.stripes))) / spareShare
+	return max(own, shared/int64(s.ks.o.Stripes)) / spareShare
 }
 
 // evictableBytes returns the bytes that the policy of g may evict, the bytes that any of the stripe's

@@ -1,24 +1,50 @@
 package store
 
-import "slices"
+import (
+	"slices"
 
-// SetUnsplit assigns all stripes to partition 0, or returns them to their own partitions. The keyspace must have been
-// opened with layout.SplitCount partitions, and must be empty to become unsplit. No key moves. Each resulting
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// SetUnsplit assigns all durable stripes to partition 0, or returns them to their own partitions. The keyspace must have
+// been opened with layout.SplitCount partitions, and must be empty to become unsplit. No key moves. Each resulting
 // partition gets a copy of partition 0's ledger and rules. No write may be in progress.
 func (ks *Keyspace) SetUnsplit(unsplit bool) {
 	db := ks.View()
 	db.LockAll()
 	defer db.Unlock()
-	ks.unsplit.Store(unsplit)
-	parent := ks.ledger(0)
-	for p := range ks.layout.Count() {
+	durable := ks.layout
+	if unsplit {
+		durable = layout.Unsplit()
+	}
+	ks.current.Store(ks.Layout().WithDurable(durable.With(ks.rules.Load())))
+	ks.divide(&ks.regions[layout.Durable])
+}
+
+// SetCache sets the number of cache partitions, and the databases that they hold. No key moves. A split of the cache
+// works as in SetUnsplit. No write may be in progress.
+func (ks *Keyspace) SetCache(count int, databases []int) {
+	db := ks.View()
+	db.LockAll()
+	defer db.Unlock()
+	was := ks.Layout()
+	ks.current.Store(was.WithCache(count, databases))
+	if count != was.Cache().Count() {
+		ks.divide(&ks.regions[layout.Cache])
+	}
+}
+
+// divide gives each partition of a region its size, and a copy of the first one's ledger and rules.
+func (ks *Keyspace) divide(r *region) {
+	parent := ks.ledger(r.first)
+	for p := r.first; p < r.first+(r.hi-r.lo)/r.fixed; p++ {
 		ledger, part := parent.clone(), ks.of(p)
 		var size, saved int64
 		for i := range part {
 			part[i].ledger.Store(ledger)
 			size, saved = size+part[i].toldDataset, saved+part[i].toldSaved
 		}
-		ks.storedRules[p].Store(ks.storedRules[0].Load())
+		ks.storedRules[p].Store(ks.storedRules[r.first].Load())
 		ks.partitionSizes[p].Store(size)
 		ks.partitionSaved[p].Store(saved)
 	}

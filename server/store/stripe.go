@@ -461,7 +461,7 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 			why = Ended
 		}
 	}
-	if tell := s.ks.o.Removed; tell != nil && ix.db >= 0 && !s.isStray(s.key(e)) {
+	if tell := s.ks.o.Removed; tell != nil && ix.db >= 0 && !s.isStray(ix.db, s.key(e)) {
 		tell(ix.db, s.key(e), why)
 	}
 }
@@ -495,7 +495,7 @@ func (s *stripe) used() int64 {
 func (s *stripe) tell() {
 	u := s.used()
 	s.ks.used.Add(u - s.toldUsed)
-	p, grown, saved := s.number/s.ks.stripesPerPartition(), s.dataset-s.toldDataset, s.saved-s.toldSaved
+	p, grown, saved := s.partition(), s.dataset-s.toldDataset, s.saved-s.toldSaved
 	s.ks.dataset.Add(grown - saved)
 	s.ks.overhead.Add(u - s.toldUsed - (grown - saved))
 	s.ks.partitionSizes[p].Add(grown)

@@ -89,7 +89,7 @@ func (h *stripePrefix) policyFor(e entry) eviction.Policy {
 // resetPolicy gives a prefix an empty policy.
 func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 	h.scheme, h.policy = sc, nil
-	if p := sc.policy(len(s.ks.stripes)); p != nil {
+	if p := sc.policy(s.ks.o.Stripes); p != nil {
 		at := &s.slots
 		if h.direct {
 			at = nil
@@ -152,7 +152,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 			h.Hits, h.Misses, h.Evicted = old[was].Hits, old[was].Misses, old[was].Evicted
 			h.expired = old[was].expired
 		}
-		if p.Governed() {
+		if p.governs(s.region().kind) {
 			h.group = s.ks.join(p)
 			sc := h.group.rule.Load().scheme
 			if sc == nil {

@@ -47,9 +47,9 @@ func (db *DB) hold(kind AccessKind, hash uint64, key []byte) *Access {
 	if v.measureWrites(); len(h.list) >= maxHeldAccesses || len(h.keys) >= maxHeldKeyBytes {
 		v.releaseAccesses(true)
 	}
-	partition := v.ks.stripe(hash).number / v.ks.stripesPerPartition()
+	partition := v.stripe(hash).partition()
 	a := Access{Kind: kind, Hash: hash, Time: v.now, DB: int32(db.n), Partition: int16(partition)}
-	protected := kind != AccessFlush && v.ks.Evicts() && v.ks.stripe(hash).schemeFor(db.n, key).kind == ""
+	protected := kind != AccessFlush && v.ks.Evicts() && v.stripe(hash).schemeFor(db.n, key).kind == ""
 	h.list = append(h.list, heldAccess{a, len(h.keys), len(h.keys) + len(key), protected})
 	h.keys = append(h.keys, key...)
 	return &h.list[len(h.list)-1].Access
@@ -57,7 +57,7 @@ func (db *DB) hold(kind AccessKind, hash uint64, key []byte) *Access {
 
 // holdRead is hold for a hit or a miss.
 func (db *DB) holdRead(hash uint64, key []byte, hit, passive bool) {
-	s, kind := db.v.ks.stripe(hash), AccessMiss
+	s, kind := db.v.stripe(hash), AccessMiss
 	handle, e := s.findEntry(s.dbs[db.n], hash, key)
 	if hit {
 		kind = AccessHit
@@ -95,7 +95,7 @@ func (v *view) measureWrites() {
 	h := &v.sampled
 	for ; h.measured < len(h.list); h.measured++ {
 		a := &h.list[h.measured]
-		s := v.ks.stripe(a.Hash)
+		s := &v.ks.stripes[v.ks.regionOf(int(a.Partition)).number(a.Hash)]
 		if !a.writes() || !v.holds(s, s.number) {
 			continue
 		}

@@ -187,7 +187,7 @@ func (v *view) eviction(s *stripe, e entry) Departure {
 // Evicted deletes a key that the leader's policy has let go, also one that commands do not see, such as a stale value.
 func (db *DB) Evicted(key []byte) {
 	hash := db.v.hashOf(key)
-	s := db.v.ks.stripe(hash)
+	s := db.v.stripe(hash)
 	handle := s.find(s.dbs[db.n], hash, key)
 	if handle == 0 {
 		return

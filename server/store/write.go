@@ -5,7 +5,7 @@ import "github.com/cachedserver/cached/server/store/heap"
 // put makes or replaces a key's entry; the caller fills the value returned.
 func (db *DB) put(key []byte, sh *shape) (s *stripe, handle uint32) {
 	hash := db.v.hashOf(key)
-	s = db.v.ks.stripe(hash)
+	s = db.v.stripe(hash)
 	db.beginPut(s, hash, key)
 	handle = s.write(s.index(db.n), hash, key, sh, db.v.instant)
 	db.endPut(s)
@@ -105,7 +105,7 @@ func (db *DB) Edit(key []byte, n int, spans ...Span) []byte {
 
 // expandInt rewrites a number as its digits.
 func (db *DB) expandInt(key []byte, e entry) {
-	s := db.v.ks.stripe(db.v.hashOf(key))
+	s := db.v.stripe(db.v.hashOf(key))
 	v := Value{db.v, s, heap.Lend(e, 0)}
 	digits := v.Bytes()
 	sh := shape{kind: String, enc: Raw, valLen: len(digits), expire: e.expireAt()}
@@ -159,7 +159,7 @@ func (db *DB) Delete(key []byte) bool { return db.DeleteAs(key, CauseDeleted) }
 func (db *DB) DeleteAs(key []byte, cause Cause) bool {
 	hash := db.v.hashOf(key)
 	db.sample(AccessDelete, hash, key)
-	s := db.v.ks.stripe(hash)
+	s := db.v.stripe(hash)
 	handle := s.find(s.dbs[db.n], hash, key)
 	if handle == 0 {
 		return false
@@ -183,7 +183,7 @@ func (db *DB) DeleteAs(key []byte, cause Cause) bool {
 func (db *DB) remove(key []byte) bool {
 	hash := db.v.hashOf(key)
 	db.sample(AccessDelete, hash, key)
-	s := db.v.ks.stripe(hash)
+	s := db.v.stripe(hash)
 	handle := s.find(s.dbs[db.n], hash, key)
 	db.v.recordCommand(s, s.heap.Bytes(handle), hash, CauseRenamed)
 	db.discard(s, handle, hash)
@@ -253,7 +253,7 @@ func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 	}
 	s.preserve(handle)
 	e := entry(s.heap.Bytes(handle))
-	if e.chunked() && (s == db.v.ks.stripe(db.v.hashOf(dst)) || !s.inSnapshot(handle)) {
+	if e.chunked() && (s == db.v.stripe(db.v.hashOf(dst)) || !s.inSnapshot(handle)) {
 		sh := shape{kind: e.kind(), enc: e.encoding(), valLen: s.valueLen(e), expire: e.expireAt()}
 		into, made := to.put(dst, &sh)
 		to.v.item(into, made).inherit(s, handle)

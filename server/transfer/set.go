@@ -28,7 +28,7 @@ type Host interface {
 	// Do runs a command by itself on the leader of its first key, and returns the encoded reply.
 	Do(db int, args ...[]byte) (reply []byte)
 	// StageName returns a name that no other stage has, in the stripe of a key.
-	StageName(key []byte) []byte
+	StageName(db int, key []byte) []byte
 }
 
 // Key is a key in a database.
@@ -163,7 +163,7 @@ func (s *Set) Run() {
 			continue
 		}
 		s.discard(t)
-		t.name = s.host.StageName([]byte(t.to.Name))
+		t.name = s.host.StageName(t.to.DB, []byte(t.to.Name))
 		t.tries++
 		if t.failure = s.stage(t); t.failure != "" {
 			s.discard(t)

@@ -89,7 +89,7 @@ func timeWrites(t *testing.T, way time.Duration, clients int, words string) (mea
 // leaderOf is the node that leads a key's partition.
 func (w *world) leaderOf(key string) int {
 	top := w.node(0).node.Topology()
-	leader := top.Partitions[top.PartitionOf(int(protocol.Slot([]byte(key))))].Leader
+	leader := top.Partitions[top.Layout().Durable().OfSlot(int(protocol.Slot([]byte(key))))].Leader
 	for i := range w.nodes {
 		if name(i) == leader {
 			return i

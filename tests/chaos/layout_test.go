@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -65,7 +66,7 @@ func (s *sessions) run(out *protocol.Writer, command func(*simulated, *protocol.
 
 func (s *sessions) ready() bool {
 	if n := s.node; n.world.admitsClients(s.index) && len(n.node.Topology().Partitions) == len(n.node.Meta().Partitions) &&
-		n.node.Topology().Colocated.Equal(n.node.Meta().Colocation.Rules) {
+		n.node.Topology().Layout().Durable().Rules().Equal(n.node.Meta().Colocation.Rules) {
 		s.admitted.Store(true)
 	}
 	return s.admitted.Load() && !s.paused.Load()
@@ -103,6 +104,8 @@ func (s *sessions) Seal(ctx context.Context) error {
 	s.step("seal")
 	return s.node.log.Seal(ctx)
 }
+
+func (s *sessions) SetCache(count int, c meta.Cache) error { return s.node.log.SetCache(count, c) }
 
 func (s *sessions) SetUnsplit(unsplit bool) error {
 	s.step("open")

@@ -26,7 +26,7 @@ func (m tracedMachine) step(name string) {
 }
 
 func (m tracedMachine) CopyKeys(ctx context.Context, p int, c meta.Colocation) (uint64, error) {
-	if p != m.Layout().Last() {
+	if p != m.Layout().Durable().Last() {
 		m.step("copy")
 		defer m.step("copied")
 	} else if m.step("imported"); m.trial.failsCopy {
@@ -63,7 +63,7 @@ func (m tracedMachine) Apply(p int, index, term uint64, entry []byte) {
 // reloads reports whether this node reloads a partition that may hold copies.
 func (m tracedMachine) reloads(p int) bool {
 	x := m.trial
-	return x.roles != nil && m.sessions.index == x.roles[followerRole] && (p == m.Layout().Last() || p < 2 && x.from != "")
+	return x.roles != nil && m.sessions.index == x.roles[followerRole] && (p == m.Layout().Durable().Last() || p < 2 && x.from != "")
 }
 
 // reload replaces a replica with its own snapshot, as a resync between the import and settle entries would.

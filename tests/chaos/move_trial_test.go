@@ -74,7 +74,7 @@ func (x *moveTrial) start() {
 func (x *moveTrial) assignRoles() {
 	w := x.world
 	top := w.node(0).node.Topology()
-	last := top.Partition(top.Layout().Last())
+	last := top.Partition(top.Layout().Durable().Last())
 	rank := func(i int) int {
 		switch {
 		case name(i) == last.Leader:
@@ -142,7 +142,7 @@ func (x *moveTrial) settled() bool {
 		if s.Colocating() || !n.sessions.ready() || s.Version != w.node(0).node.Meta().Version || n.log.Colocation().Decided != s.Colocation.Decided {
 			return false
 		}
-		if !n.node.Topology().Colocated.Equal(s.Colocation.Rules) {
+		if !n.node.Topology().Layout().Durable().Rules().Equal(s.Colocation.Rules) {
 			return false
 		}
 		for p, part := range n.node.Topology().Partitions {
@@ -157,7 +157,7 @@ func (x *moveTrial) settled() bool {
 // checkNoStrayKeys fails if a settled replica holds a key of another partition.
 func (x *moveTrial) checkNoStrayKeys() {
 	for i, n := range x.world.nodes {
-		l, db := n.ks.Layout(), n.ks.View()
+		l, db := n.ks.Layout().Durable(), n.ks.View()
 		for p := range l.Count() {
 			if db.RestrictTo(p); !n.log.Settled(p) {
 				continue

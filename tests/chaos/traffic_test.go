@@ -29,7 +29,7 @@ type shiftingTraffic struct {
 func (s shiftingTraffic) TakeTraffic() *meta.Traffic {
 	t := new(meta.Traffic)
 	turn := int(time.Now().UnixNano() / int64(shiftEvery))
-	for p := range s.Layout().Count() {
+	for p := range s.Layout().Durable().Count() {
 		if s.world.shifting.Load() && (turn+turn%2*p)%3 == s.node {
 			t.Loads = append(t.Loads, meta.Load{Partition: p, Plain: 1000})
 		}

@@ -58,7 +58,7 @@ func unpack(b []byte) *transaction {
 }
 
 // runFor runs a transaction for another node.
-func (n *simulated) runFor(what []byte, home int, origin, seq uint64) ([]byte, error) {
+func (n *simulated) runFor(what []byte, home int, epoch, origin, seq uint64) ([]byte, error) {
 	var out protocol.Writer
 	b := engine.Batch{Origin: origin, Seq: seq, Home: home, Out: &out}
 	n.transact(&b, unpack(what))

@@ -287,7 +287,7 @@ func offsetInShards(t *testing.T, w *harness.Wire, id string) int64 {
 
 func readsOfReplicasKeepTheirBound(t *testing.T, c *testcluster.InProcess) {
 	key := keyLedBy(c, 1, "k")
-	p := c.Nodes[0].Node().Topology().PartitionOf(int(protocol.Slot([]byte(key))))
+	p := c.Nodes[0].Node().Topology().Layout().Durable().OfSlot(int(protocol.Slot([]byte(key))))
 	leader, w := harness.DialWire(t, c.Nodes[1].AddrCluster()), harness.DialWire(t, c.Nodes[0].AddrCluster())
 	harness.Expect(t, leader, "SET "+key+" 0", "OK")
 	if got := w.Do(t, "GET "+key); !strings.HasPrefix(got, "(error) MOVED") {

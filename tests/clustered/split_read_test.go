@@ -118,7 +118,7 @@ func (s *splitReads) onlyTheRefusedPartIsRepeated() {
 func (s *splitReads) farKey(near string) (key string, follower int) {
 	topology := s.c.Nodes[0].Node().Topology()
 	stores := func(i int, key string) bool {
-		return slices.ContainsFunc(topology.Partitions[topology.Layout().Of([]byte(key))].Replicas,
+		return slices.ContainsFunc(topology.Partitions[topology.Layout().Durable().Of([]byte(key))].Replicas,
 			func(r cluster.Replica) bool { return r.Node == s.c.Nodes[i].Node().ID() })
 	}
 	for k := range 1000 {

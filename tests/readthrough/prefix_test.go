@@ -109,7 +109,7 @@ func (m *member) led(nodes int) func() bool {
 func (m *member) keyIn(p int, prefix string) string {
 	for i := 0; ; i++ {
 		key := fmt.Sprint(prefix, i)
-		if m.srv.Node().Topology().PartitionOf(int(protocol.Slot([]byte(key)))) == p {
+		if m.srv.Node().Topology().Layout().Durable().OfSlot(int(protocol.Slot([]byte(key)))) == p {
 			return key
 		}
 	}

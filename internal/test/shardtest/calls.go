@@ -44,7 +44,7 @@ func (n *Node) Transaction(lines ...string) *engine.Batch {
 // Enqueue passes a command to the replica of its key. The channel receives the reply, or the error of the request.
 func (n *Node) Enqueue(seq uint64, flags uint8, line string) <-chan string {
 	args, result := bytes.Fields([]byte(line)), make(chan string, 1)
-	b := &replica.Request{Batch: wire.Batch{Origin: 1, Seq: seq, Flags: flags}, Partition: n.Host.Layout().Of(args[1])}
+	b := &replica.Request{Batch: wire.Batch{Origin: 1, Seq: seq, Flags: flags}, Partition: n.Host.Layout().Durable().Of(args[1])}
 	b.Add(args)
 	b.Done = func(err error) {
 		if err != nil {
@@ -62,7 +62,7 @@ func (n *Node) Enqueue(seq uint64, flags uint8, line string) <-chan string {
 func (n *Node) Write(line string, followers ...*Node) {
 	n.t.Helper()
 	n.Enqueue(0, wire.FlagWrites, line)
-	n.Commit(n.Host.Layout().Of([]byte(strings.Fields(line)[1])), wire.KindBatches, followers...)
+	n.Commit(n.Host.Layout().Durable().Of([]byte(strings.Fields(line)[1])), wire.KindBatches, followers...)
 }
 
 // Stored returns the string that the keyspace holds for a key, even if it is uncommitted, or "".

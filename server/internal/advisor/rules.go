@@ -54,7 +54,7 @@ func measureGroups(ks *store.Keyspace, u usage) []group {
 		}
 	}
 	for i := range groups {
-		for p := range max(ks.Layout().Count(), 1) {
+		for p := range max(ks.Layout().Limit(), 1) {
 			groups[i].protected += float64(ks.Protected(p, groups[i].Prefix))
 		}
 	}

@@ -56,7 +56,7 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	led := []int{0}
 	if node != nil {
 		u.Led, led = 0, nil
-		for p := range s.ks.Layout().Count() {
+		for p := range s.ks.Layout().All() {
 			if node.Leads(p) != 0 {
 				u.Leads++
 				led = append(led, p)

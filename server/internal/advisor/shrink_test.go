@@ -75,7 +75,7 @@ func (s *site) add(t tenant) {
 
 // write admits a write as the engine does.
 func (s *site) write(name []byte) {
-	fit, prefix := s.ks.Fit(name, siteValue)
+	fit, prefix := s.ks.Fit(0, name, siteValue)
 	if fit == store.Full || fit == store.Crowded && s.ks.Protected(0, prefix) > 0 || s.ks.Over() > 0 {
 		s.failures++
 		return

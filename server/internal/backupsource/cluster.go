@@ -52,7 +52,7 @@ type clusterCopier struct {
 	member *membership.Membership
 }
 
-func (c clusterCopier) partitions() int { return c.shards.Layout().Count() }
+func (c clusterCopier) partitions() int { return c.shards.Layout().Durable().Count() }
 
 func (c clusterCopier) begin(p int) (backup.Mark, error) {
 	leader := c.shards.Leader(p)
@@ -184,8 +184,8 @@ func jsonReply(result any, err error) ([]byte, error) {
 
 // beginLocal starts a snapshot of a partition that this node leads.
 func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
-	if !c.shards.Layout().Has(p) {
-		return backup.Mark{}, errNoPartition(c.shards.Layout().Count())
+	if !c.shards.Layout().Durable().Has(p) {
+		return backup.Mark{}, errNoPartition(c.shards.Layout().Durable().Count())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), markTimeout)
 	defer cancel()

@@ -43,11 +43,11 @@ func (r *Runner) DeletePacked(c *engine.Call, shares []keypack.List) {
 
 // deletePacked runs the command of c on the keys in blocks, as one transaction. It replies unless it returns an error.
 func (r *Runner) deletePacked(c *engine.Call, blocks [][]byte) error {
-	args, name, layout := c.Args, c.Args[0], r.srv.o.Keyspace.Layout()
+	args, name, layout := c.Args, c.Args[0], r.srv.o.Keyspace.Layout().In(c.DB.Index())
 	defer func() { c.Args = args }()
 	var keys [][]byte
 	var reader keypack.Reader
-	declared := make([]bool, layout.Count())
+	declared := make([]bool, layout.End())
 	for _, block := range blocks { // one key declares each partition
 		call, ok := reader.Command(name, block)
 		if !ok {

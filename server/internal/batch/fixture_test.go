@@ -216,7 +216,7 @@ func (f *fixture) forwarded(submit func()) (message []byte) {
 // serve runs a message as the leader does.
 func (f *fixture) serve(message []byte) (reply string, err error) {
 	c := f.connect(ClientPort)
-	first, ordinary, err := c.Receive(message, 3, 4, 5)
+	first, ordinary, err := c.Receive(message, 3, 0, 4, 5)
 	switch {
 	case err != nil:
 		return "", err

@@ -74,7 +74,7 @@ func TestCallerSurvivesForwarding(t *testing.T) {
 	c.caller.Rename(func(who *Identity) { who.Name = name + " is cut" })
 	message := f.forwarded(func() { c.exec("INCR k") })
 	leader := f.connect(ClientPort)
-	if _, _, err := leader.Receive(message, 3, 4, 5); err != nil {
+	if _, _, err := leader.Receive(message, 3, 0, 4, 5); err != nil {
 		t.Fatal(err)
 	}
 	got := &leader.caller
@@ -88,7 +88,7 @@ func TestLeaderNamesTheClientsAddress(t *testing.T) {
 	f := newFixture(t)
 	const message = "\x01\x82\x00\x07default\x07\x0c192.0.2.1:50\x00" + "\x00\x01\x02\x04INCR\x01k"
 	leader := f.connect(ClientPort)
-	if _, _, err := leader.Receive([]byte(message), 3, 4, 5); err != nil {
+	if _, _, err := leader.Receive([]byte(message), 3, 0, 4, 5); err != nil {
 		t.Fatal(err)
 	}
 	f.expect(leader.caller.Addr(), "192.0.2.1:50")

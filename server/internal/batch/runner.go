@@ -36,7 +36,7 @@ func (r *Runner) CheckOneSlot(cmd *command.Command, args [][]byte) error {
 	if !r.caller.onClusterPort || cmd.Apart == nil {
 		return nil
 	}
-	return cmd.ApartUnder(r.srv.o.Keyspace.Layout().Rules(), args)
+	return cmd.ApartUnder(r.srv.o.Keyspace.Layout().In(r.caller.DB()).Rules(), args)
 }
 
 // restoreDB selects the database in which a transaction or script began.
@@ -63,7 +63,7 @@ func (r *Runner) NoteReads(queue ...request.Call) (list []broadcast.Noted) {
 	for _, q := range queue {
 		caches = caches || q.Cmd.FullName() == "client|caching" // if EXEC is forwarded, this runs after the reads
 		if caches && (request.Cacheable(q.Cmd) || q.Cmd.Group == "scripting") {
-			list = r.srv.o.Notifier.Note(list, r.caller.conn.ID(), q.Cmd, q.Args)
+			list = r.srv.o.Notifier.Note(list, r.caller.conn.ID(), r.caller.DB(), q.Cmd, q.Args)
 			r.watchUndeclared(q)
 		}
 	}

@@ -59,7 +59,7 @@ func (h *scriptHost) noteUndeclared(cmd *command.Command, args [][]byte) {
 		}
 	}
 	if r.caller.remote == nil && len(reads.keys) > known {
-		reads.noted = r.srv.o.Notifier.Note(reads.noted, r.caller.conn.ID(), cmd, args)
+		reads.noted = r.srv.o.Notifier.Note(reads.noted, r.caller.conn.ID(), r.caller.DB(), cmd, args)
 	}
 }
 

@@ -28,7 +28,7 @@ func (r *Runner) submit(c *engine.Call, b *engine.Batch, w work) {
 	caller, remote := r.caller, r.caller.remote
 	*b = engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: caller.OneSlot(), Routed: caller.routed}
 	if b.Attempt = r.newAttempt(c); remote != nil {
-		b.Origin, b.Seq, b.Home = remote.origin, remote.seq, remote.home
+		b.Origin, b.Seq, b.Home, b.Epoch = remote.origin, remote.seq, remote.home, remote.epoch
 	}
 	w.describe(b)
 

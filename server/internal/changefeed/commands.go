@@ -90,7 +90,7 @@ func (h Handler) partitions(c *engine.Call) {
 		return
 	}
 	shards, topology := h.Source.o.Shards, node.Topology()
-	l, colocation, fields := shards.Layout(), shards.Colocation(), 4
+	l, colocation, fields := shards.Layout().Durable(), shards.Colocation(), 4
 	if colocation.Version != 0 {
 		fields = 6
 	}
@@ -158,7 +158,7 @@ func (h Handler) partition(c *engine.Call) (p int, ok bool) {
 		return 0, false
 	}
 	n, ok := protocol.ParseInt(c.Args[2])
-	if !ok || n < 0 || n >= int64(h.Source.o.Shards.Layout().Count()) {
+	if !ok || n < 0 || n >= int64(h.Source.o.Shards.Layout().Durable().Count()) {
 		c.Out.Error(errNoPartition)
 		return 0, false
 	}

@@ -85,7 +85,7 @@ func (s *Source) subscribe(ctx context.Context, f *feed, expected admin.Expected
 }
 
 func (s *Source) checkLayout(partition int, expected admin.ExpectedLayout) error {
-	return expected.Check(partition, s.o.Shards.Layout().Count(), s.o.Member.Node().Meta().Split != nil, s.o.Shards.Colocation().Version)
+	return expected.Check(partition, s.o.Shards.Layout().Durable().Count(), s.o.Member.Node().Meta().Split != nil, s.o.Shards.Colocation().Version)
 }
 
 func (s *Source) newFeed(ctx context.Context, abort func(), partition int) *feed {
@@ -184,7 +184,7 @@ func (f *feed) sendSnapshot(sn *store.Snapshot, client Client) error {
 		sn.Close()
 		return err
 	}
-	part := fmt.Sprintf("partition %d of %d", f.partition, f.source.o.Shards.Layout().Count())
+	part := fmt.Sprintf("partition %d of %d", f.partition, f.source.o.Shards.Layout().Durable().Count())
 	if _, err := f.source.o.Disk.SnapshotOfPart(part).StreamMarked(f.open, sn, out); err != nil {
 		return err
 	}

@@ -35,9 +35,9 @@ type Node struct {
 // Cluster describes where the data of a request goes.
 type Cluster interface {
 	// Forwards reports whether another node leads the key's partition.
-	Forwards(key []byte) bool
+	Forwards(db int, key []byte) bool
 	// Stores reports whether this node has a replica of the key's partition.
-	Stores(key []byte) bool
+	Stores(db int, key []byte) bool
 	// CheckWriteSize refuses a write that is too large for the log.
 	CheckWriteSize(bytes int64) error
 }

@@ -78,8 +78,8 @@ func newNode(t *testing.T) *Node {
 // remoteCluster has all keys on other nodes.
 type remoteCluster struct{}
 
-func (remoteCluster) Forwards([]byte) bool       { return true }
-func (remoteCluster) Stores([]byte) bool         { return false }
+func (remoteCluster) Forwards(int, []byte) bool  { return true }
+func (remoteCluster) Stores(int, []byte) bool    { return false }
 func (remoteCluster) CheckWriteSize(int64) error { return nil }
 
 type idleSession struct{}
@@ -156,7 +156,7 @@ func (c *client) describe(w Wait) string {
 
 func TestWritesCountTheirCopiesInACluster(t *testing.T) {
 	n, head := newNode(t), [][]byte{[]byte("SET"), []byte("key")}
-	if got, want := n.NewUpload(head, false).route, reserve.Logged|reserve.Sent; got != want {
+	if got, want := n.NewUpload(0, head, false).route, reserve.Logged|reserve.Sent; got != want {
 		t.Errorf("a forwarded write has route %b, want %b", got, want)
 	}
 }

@@ -83,7 +83,7 @@ func (c *Claim) guessCall(view *command.Call, q request.Call, negligible int64) 
 	declared := script && c.session.DeclaresKeys(q)
 
 	// It does not wait for a stripe, because a script may hold that for long.
-	elsewhere := n.clustered() && slices.ContainsFunc(keys, func(key []byte) bool { return !n.Cluster.Stores(key) })
+	elsewhere := n.clustered() && slices.ContainsFunc(keys, func(key []byte) bool { return !n.Cluster.Stores(db.Index(), key) })
 	if elsewhere || !db.TryLockKeys(keys) {
 		return 0, false
 	}

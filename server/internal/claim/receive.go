@@ -3,6 +3,7 @@ package claim
 import (
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/request"
@@ -53,15 +54,15 @@ func (c *Claim) Receive(in Incoming, text []byte, projected int64, behind bool) 
 	route := reserve.Appended
 	if received >= reserve.Slack && !n.clustered() && !in.InMulti {
 		if cmd := request.CommandOf(n.Table, text); cmd != nil && cmd.Is(command.Write) {
-			route |= n.writeRoute(nil)
+			route |= n.writeRoute(in.DB, nil)
 		}
 	}
 	return c.reserve(reserve.Estimate(received-received%reserve.Slack, route, maxMemory), size, in.Queued)
 }
 
 // NewUpload returns the state of a long command whose arguments begin with head. scripted means that it may run a script.
-func (n *Node) NewUpload(head [][]byte, scripted bool) Upload {
-	return Upload{route: n.writeRoute(head), scripted: scripted}
+func (n *Node) NewUpload(db int, head [][]byte, scripted bool) Upload {
+	return Upload{route: n.writeRoute(db, head), scripted: scripted}
 }
 
 // ReceiveLong reserves the copies of a long command, whose buffers hold buffered bytes. It refuses a write that cannot
@@ -138,7 +139,7 @@ func (n *Node) ForeseeRefusal(in Incoming) error {
 	if err := n.Cluster.CheckWriteSize(in.Size); err != nil && !in.InMulti {
 		return err
 	}
-	if !cmd.Is(command.DenyOOM) || !ks.Evicts() || cmd.OneKey() == 0 && !ks.Layout().Single() { // its parts may fit
+	if !cmd.Is(command.DenyOOM) || !ks.Evicts() || cmd.OneKey() == 0 && !ks.Layout().In(in.DB).Single() { // its parts may fit
 		return nil
 	}
 
@@ -170,16 +171,16 @@ func (n *Node) largestWrite(buffered int64) int64 {
 }
 
 // writeRoute returns the temporary copies of a long write whose arguments begin with head.
-func (n *Node) writeRoute(head [][]byte) reserve.Route {
+func (n *Node) writeRoute(db int, head [][]byte) reserve.Route {
 	if !n.clustered() && !n.Engine.Journaled() {
 		return 0
 	}
 
 	route := reserve.Logged
-	if n.clustered() && len(head) > 1 && n.Cluster.Forwards(head[1]) { // this node keeps the request for a retry
+	if n.clustered() && len(head) > 1 && n.Cluster.Forwards(db, head[1]) { // this node keeps the request for a retry
 		route |= reserve.Sent
 	}
-	if n.clustered() && n.Config.Bool("appendonly") || !n.clustered() && n.EncryptsLog() {
+	if n.clustered() && n.Config.Bool("appendonly") && n.Keyspace.Layout().KindIn(db) == layout.Durable || !n.clustered() && n.EncryptsLog() {
 		route |= reserve.Persisted
 	}
 	return route

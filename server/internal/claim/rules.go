@@ -25,8 +25,9 @@ const (
 // Incoming has the facts of a request that is still arriving.
 type Incoming struct {
 	Cmd    *command.Command // nil if it is not known
-	Size   int64            // as far as the client has announced it
-	Queued int64            // memory of the client's transaction
+	DB     int
+	Size   int64 // as far as the client has announced it
+	Queued int64 // memory of the client's transaction
 
 	InMulti       bool
 	Authenticated bool

@@ -118,7 +118,7 @@ func (n *Node) batchRoute(q request.Call, size int64) (route reserve.Route) {
 	case n.clustered():
 		return reserve.Logged
 	case q.Cmd.Is(command.Write) || script && !q.Cmd.Is(command.Read):
-		route = n.writeRoute(q.Args)
+		route = n.writeRoute(0, q.Args)
 	}
 
 	// A library with variables could keep the arguments of its function.

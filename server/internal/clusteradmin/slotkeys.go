@@ -69,7 +69,7 @@ func ServeSlotKeys(node *cluster.Node, e *engine.Engine, start func(func()) bool
 
 // colocatedKeys returns the colocated keys of a range of slots. It returns none if this node stores none of the slots.
 func (h Handler) colocatedKeys(c *engine.Call, first, last int, limit int64) (found slotKeys, err error) {
-	l := c.DB.Keyspace().Layout()
+	l := c.DB.Keyspace().Layout().In(c.DB.Index())
 	if l.Rules() == nil || !h.partitions.Up() {
 		return found, nil
 	}

@@ -143,8 +143,8 @@ func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (li
 	topo, me, master := h.member.Node().Topology(), h.member.Node().ID(), h.Conn.Master()
 	c.DB.Begin(c.Now, true)
 	for slot := first; slot <= last; {
-		p := topo.PartitionOf(slot)
-		end := min(last, topo.Layout().LastSlot(p)) + 1
+		p := topo.Layout().In(c.DB.Index()).OfSlot(slot)
+		end := min(last, topo.Layout().Beside(p).LastSlot(p)) + 1
 		if part := &topo.Partitions[p]; h.partitions.Leader(p) == master || !h.Conn.OnClusterPort() && hasReplica(part, me) {
 			c.DB.InSlots(slot, end-1, func(slot uint16, _ []byte) bool {
 				keys[slot]++

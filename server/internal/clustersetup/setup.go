@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -100,7 +101,7 @@ func (s *Setup) AdoptLayout(state *meta.State) {
 	switch auto := s.cfg.String("partitions") == "auto"; {
 	case !state.Born() || auto == (state.Split != nil):
 	case auto:
-		s.adoptPartitions(strconv.Itoa(len(state.Partitions)))
+		s.adoptPartitions(strconv.Itoa(state.MaxPartitions()))
 	default:
 		s.adoptPartitions("auto")
 	}
@@ -155,6 +156,7 @@ func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, er
 	}
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.StartUnsplit = cfg.String("partitions") == "auto"
+	o.CacheDatabases = slices.DeleteFunc(cfg.EvictDB().Numbers(), func(db int) bool { return db == 0 }) // clients that cannot select a database use 0
 	o.AutoSplit = func() bool { return cfg.Bool("auto-split") }
 	if o.Colocate, err = layout.ParseRules(cfg.String("colocate")); err != nil {
 		return o, err

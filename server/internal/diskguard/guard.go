@@ -93,7 +93,7 @@ func (g *Guard) measure() (u usage, known bool) {
 	u.free, known = diskspace.Free(g.Dir)
 	u.others = int64(g.Node.DiskSharers() - 1)
 
-	for p := range g.Keyspace.Layout().Count() {
+	for p := range g.Keyspace.Layout().Durable().All() {
 		size := g.Keyspace.PartitionSize(p)
 		u.data, u.largest, u.saved = u.data+size, max(u.largest, size), u.saved+g.Keyspace.PartitionSaved(p)
 	}

@@ -27,7 +27,7 @@ const (
 
 // scan is the result of visiting all keys of some partitions.
 type scan struct {
-	layout     layout.Layout
+	layout     *layout.Cluster
 	partitions []int
 	counters   []store.PartitionCounters // of each partition, before the scan
 	rules      []string
@@ -51,7 +51,7 @@ type censusCache struct {
 	running chan struct{} // closed when the census in progress ends; nil if there is none
 }
 
-func (c *census) covers(l layout.Layout, partitions []int, rules []string) bool {
+func (c *census) covers(l *layout.Cluster, partitions []int, rules []string) bool {
 	return c != nil && c.layout == l && slices.Equal(c.partitions, partitions) && slices.Equal(c.rules, rules)
 }
 

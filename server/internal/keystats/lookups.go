@@ -28,11 +28,10 @@ func (r *Reporter) CollectLookups() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fade(time.Now())
-	ledgers := ks.Ledgers()
 	for stripe := range ks.Stripes() {
 		var weight float64
 		l.buf, weight = ks.TakeReads(stripe, l.buf)
-		rules := ledgers[stripe*len(ledgers)/ks.Stripes()]
+		rules := ks.StripeLedger(stripe)
 		for i := range l.buf {
 			switch read := &l.buf[i]; {
 			case rules.PrefixOf(read.Key()) != nil: // the keyspace counts these exactly

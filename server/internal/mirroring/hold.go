@@ -127,7 +127,7 @@ func (m *Mirrors) catchUp() (release bool) {
 
 // countLeaders returns how many partitions have a leader, and how many there are.
 func (m *Mirrors) countLeaders() (led, all int) {
-	all = m.shards.Layout().Count()
+	all = m.shards.Layout().Durable().Count()
 	if m.o.Member.Node() == nil || !m.shards.Up() {
 		return 0, all
 	}

@@ -1,7 +1,6 @@
 package outage
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +63,7 @@ func (i *Isolation) Duration() time.Duration {
 // ReachesLeader reports whether the leader of any partition responds. The cluster node must have started.
 func (t *Tracker) ReachesLeader() bool {
 	node := t.member.Node()
-	return slices.ContainsFunc(node.Topology().Partitions, func(p cluster.Partition) bool {
+	return node.Topology().Any(func(p cluster.Partition) bool {
 		return p.Leader != "" && node.Responds(p.Leader)
 	})
 }

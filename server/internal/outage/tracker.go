@@ -20,7 +20,7 @@ const cutOffAfter = 500 * time.Millisecond
 
 // Log is the replicated log whose partitions are tracked.
 type Log interface {
-	Layout() layout.Layout
+	Layout() *layout.Cluster
 	// Up reports whether the log has started.
 	Up() bool
 }
@@ -52,7 +52,7 @@ type Ended struct {
 
 // New returns a Tracker for the partitions of log.
 func New(log Log, member *membership.Membership) *Tracker {
-	n := log.Layout().Count()
+	n := log.Layout().Limit()
 	return &Tracker{
 		log: log, member: member, leaderlessSince: make([]atomic.Int64, n),
 		leaders: make([]cluster.NodeID, n), lost: map[cluster.NodeID]bool{}, unservedSince: make([]time.Time, n),
@@ -65,8 +65,8 @@ func (t *Tracker) Observe(topology *cluster.Topology) { t.observe(topology, time
 func (t *Tracker) observe(topology *cluster.Topology, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for p := range min(len(t.leaderlessSince), len(topology.Partitions)) {
-		leader := topology.Partitions[p].Leader
+	for p, part := range topology.All() {
+		leader := part.Leader
 		if leader == "" {
 			t.leaderlessSince[p].CompareAndSwap(0, now.UnixNano())
 			t.begin(p, now)
@@ -178,11 +178,12 @@ func (t *Tracker) Leaderless(p int, d time.Duration) bool {
 	return since != 0 && time.Since(time.Unix(0, since)) > d
 }
 
-// LeaderlessSlots returns how many hash slots have had no leader for longer than d.
-func (t *Tracker) LeaderlessSlots(d time.Duration) (slots int) {
-	for p := range t.leaderlessSince {
+// LeaderlessSlots returns how many hash slots of a database have had no leader for longer than d.
+func (t *Tracker) LeaderlessSlots(db int, d time.Duration) (slots int) {
+	l := t.log.Layout().In(db)
+	for p := range l.All() {
 		if t.Leaderless(p, d) {
-			slots += t.log.Layout().Width()
+			slots += l.Width()
 		}
 	}
 	return slots
@@ -198,11 +199,11 @@ func (t *Tracker) CutOff() bool {
 		return false
 	}
 	lost, topology := 0, node.Topology()
-	for p := range topology.Partitions {
-		leader := topology.Partitions[p].Leader
+	for p, part := range topology.All() {
+		leader := part.Leader
 		if leader == "" && t.Leaderless(p, cutOffAfter) || leader != "" && leader != node.ID() && !t.Linked(leader) {
 			lost++
 		}
 	}
-	return lost > 0 && lost*3 >= len(topology.Partitions)
+	return lost > 0 && lost*3 >= topology.Layout().Total()
 }

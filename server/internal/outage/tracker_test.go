@@ -11,7 +11,7 @@ import (
 // stoppedLog is a Log with that many partitions.
 type stoppedLog int
 
-func (n stoppedLog) Layout() layout.Layout { return layout.New(int(n)) }
+func (n stoppedLog) Layout() *layout.Cluster { return layout.NewCluster(layout.New(int(n))) }
 func (stoppedLog) Up() bool                { return false }
 
 func led(ids ...cluster.NodeID) *cluster.Topology {
@@ -73,7 +73,7 @@ func TestLossAndFailoverAreEachCountedOnce(t *testing.T) {
 func TestLeaderlessSlots(t *testing.T) {
 	tracker := New(stoppedLog(4), nil)
 	tracker.observe(led("n1", "", "n1", "n1"), time.Now().Add(-time.Minute))
-	if short, long := tracker.LeaderlessSlots(time.Second), tracker.LeaderlessSlots(time.Hour); short != cluster.Slots/4 || long != 0 {
+	if short, long := tracker.LeaderlessSlots(0, time.Second), tracker.LeaderlessSlots(0, time.Hour); short != cluster.Slots/4 || long != 0 {
 		t.Errorf("%d slots for a second, %d for an hour", short, long)
 	}
 }

@@ -5,9 +5,10 @@ import (
 	"github.com/cachedserver/cached/server/slots"
 )
 
-// followedMaster is the member that the replica port follows in one topology.
+// followedMaster is the member that the replica port follows in one topology and database.
 type followedMaster struct {
 	topology *cluster.Topology
+	db       int
 	id       cluster.NodeID
 }
 
@@ -33,10 +34,10 @@ func (p *Client) acceptsKeyEvent(origin cluster.NodeID) bool {
 	case !p.caller.OnReplicaPort() || !p.srv.o.Shards.Up():
 		return origin == ""
 	}
-	t := p.srv.o.Member.Node().Topology()
+	t, db := p.srv.o.Member.Node().Topology(), p.caller.DB()
 	master := scope.followed.Load()
-	if master == nil || master.topology != t {
-		master = &followedMaster{t, slots.MasterOf(t)}
+	if master == nil || master.topology != t || master.db != db {
+		master = &followedMaster{t, db, slots.MasterOf(t, db)}
 		scope.followed.Store(master)
 	}
 	return origin == master.id || origin == "" && master.id == t.Self

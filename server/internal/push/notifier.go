@@ -16,11 +16,11 @@ import (
 type Notifier interface {
 	Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	Called(c *command.Call, by *command.Caller)
-	Read(key []byte, by *command.Caller, tagged bool)
+	Read(db int, key []byte, by *command.Caller, tagged bool)
 
 	// Note and Check stand around a call of a tracking client that may run on another
 	// node: before it is sent, and when its answer is here.
-	Note(list []broadcast.Noted, client uint64, cmd *command.Command, args [][]byte) []broadcast.Noted
+	Note(list []broadcast.Noted, client uint64, db int, cmd *command.Command, args [][]byte) []broadcast.Noted
 	Check(list []broadcast.Noted)
 
 	// Settled tells whether all changes from now on will be told; Await waits for it,
@@ -77,7 +77,7 @@ func (n *localNotifier) Called(c *command.Call, by *command.Caller) {
 	}
 }
 
-func (n *localNotifier) Read(key []byte, by *command.Caller, tagged bool) {
+func (n *localNotifier) Read(_ int, key []byte, by *command.Caller, tagged bool) {
 	if tagged {
 		n.tracking.RememberTagged(key, by.Origin)
 	} else {
@@ -85,7 +85,7 @@ func (n *localNotifier) Read(key []byte, by *command.Caller, tagged bool) {
 	}
 }
 
-func (*localNotifier) Note([]broadcast.Noted, uint64, *command.Command, [][]byte) []broadcast.Noted {
+func (*localNotifier) Note([]broadcast.Noted, uint64, int, *command.Command, [][]byte) []broadcast.Noted {
 	return nil
 }
 func (*localNotifier) Check([]broadcast.Noted) {}
@@ -119,11 +119,11 @@ func (e *listener) Called(c *engine.Call) { e.notifier.Called(&c.Call, &c.Caller
 func (e *listener) Read(c *engine.Call) {
 	defer e.tracking.Trim()
 	if i := c.Cmd.OneKey(); i != 0 {
-		e.notifier.Read(c.Args[i], &c.Caller, c.DB.HasTags(c.Args[i]))
+		e.notifier.Read(c.DB.Index(), c.Args[i], &c.Caller, c.DB.HasTags(c.Args[i]))
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	for _, key := range c.Keys {
-		e.notifier.Read(key, &c.Caller, c.DB.HasTags(key))
+		e.notifier.Read(c.DB.Index(), key, &c.Caller, c.DB.HasTags(key))
 	}
 }

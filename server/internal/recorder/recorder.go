@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -77,9 +78,9 @@ type Recorder struct {
 	shrinkage     shrinkage
 
 	// Only Record uses these fields.
-	second, ten   counters                  // at the last point of each series
-	topology      *cluster.Topology         // at the last call
-	partitions    []store.PartitionCounters // at the last call that found new removals
+	second, ten   counters                                     // at the last point of each series
+	topology      *cluster.Topology                            // at the last call
+	partitions    [len(layout.Kinds)][]store.PartitionCounters // at the last call that found new removals
 	ready         bool
 	overload      overload.Source
 	unserved      int // partitions without a leader at the last call

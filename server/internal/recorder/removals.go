@@ -1,6 +1,9 @@
 package recorder
 
-import "github.com/cachedserver/cached/server/store"
+import (
+	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/store"
+)
 
 // ledRemovals counts the keys that left a partition while this node led it. Every replica
 // removes the same keys, so only these counts may be summed over a cluster.
@@ -16,28 +19,31 @@ func (r *Recorder) countRemovals(was, now *counters) {
 	now.led = was.led
 	l := r.o.Keyspace.Layout()
 	unchanged := was.usage != nil && was.usage.Keyspace.Evicted == total.Evicted && was.usage.Keyspace.Expired == total.Expired
-	if unchanged && len(r.partitions) == l.Count() {
-		return
-	}
-	current := make([]store.PartitionCounters, l.Count())
-	for p := range current {
-		current[p] = r.o.Keyspace.PartitionCounters(p)
-	}
-	if r.o.Keyspace.Layout() != l {
-		return
-	}
 	topology := node.Topology()
-	for p, removed := range removalsBetween(r.partitions, current) {
-		if topology.Partition(p).Leader == node.ID() {
-			now.led.evicted += removed.evicted
-			now.led.expired += removed.expired
+	for _, kind := range layout.Kinds {
+		of := l.Of(kind)
+		if unchanged && len(r.partitions[kind]) == of.Count() {
+			continue
 		}
+		var current []store.PartitionCounters
+		for p := range of.All() {
+			current = append(current, r.o.Keyspace.PartitionCounters(p))
+		}
+		if r.o.Keyspace.Layout() != l {
+			return
+		}
+		for i, removed := range removalsBetween(r.partitions[kind], current) {
+			if topology.Partition(of.First()+i).Leader == node.ID() {
+				now.led.evicted += removed.evicted
+				now.led.expired += removed.expired
+			}
+		}
+		r.partitions[kind] = current
 	}
-	r.partitions = current
 }
 
 // removalsBetween returns the removals of each partition between two readings. A split divides the counters of
-// partition 0 among all partitions, so only their sum can be compared with the reading before it.
+// one partition among all of its kind, so only their sum can be compared with the reading before it.
 func removalsBetween(was, now []store.PartitionCounters) []ledRemovals {
 	if len(was) == 1 {
 		var sum store.PartitionCounters

@@ -128,7 +128,7 @@ func (r *Recorder) read() reading {
 	var partitions, stored int64 = 1, 1
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
-		now.nodes, partitions, stored = int64(max(len(topology.Nodes), 1)), int64(len(topology.Partitions)), 0
+		now.nodes, partitions, stored = int64(max(len(topology.Nodes), 1)), int64(topology.Layout().Total()), 0
 		for _, part := range topology.Partitions {
 			if slices.ContainsFunc(part.Replicas, func(x cluster.Replica) bool { return x.Node == node.ID() }) {
 				stored++

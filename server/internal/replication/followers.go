@@ -12,14 +12,14 @@ import (
 // LacksFollowers reports whether any partition has fewer than n such followers. It ignores a partition whose
 // majority includes n followers, because Raft enforces that number, and reports an outage with its usual errors.
 func LacksFollowers(t *cluster.Topology, n int64) bool {
-	return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool {
+	return slices.ContainsFunc(t.Durable(), func(p cluster.Partition) bool {
 		return n > majorityFollowers(p) && n > liveFollowers(t, p)
 	})
 }
 
 // LiveFollowers returns the lowest number of such followers in any partition.
 func LiveFollowers(t *cluster.Topology) (least int64) {
-	for i, p := range t.Partitions {
+	for i, p := range t.Durable() {
 		if n := liveFollowers(t, p); i == 0 || n < least {
 			least = n
 		}

@@ -87,7 +87,7 @@ func (s *Scheduler) avoidsReserved(c Client, cmd *command.Command, args [][]byte
 		return false // new scripts would starve the clients that wait for all scripts to end
 	}
 	for _, key := range cmd.KeysOf(args, nil) {
-		if s.reserved.stripes[s.ks.StripeOf(key)].Load() != 0 {
+		if s.reserved.stripes[s.ks.StripeOf(0, key)].Load() != 0 {
 			return false
 		}
 	}

@@ -86,7 +86,7 @@ func (s *Scheduler) stripesFor(c Client, cmd *command.Command, args [][]byte) Re
 	}
 	var r Reservation
 	for _, key := range cmd.KeysOf(args, nil) {
-		r.stripes = append(r.stripes, s.ks.StripeOf(key))
+		r.stripes = append(r.stripes, s.ks.StripeOf(0, key))
 	}
 	return r
 }

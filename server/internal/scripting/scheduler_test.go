@@ -76,7 +76,7 @@ func (f fixture) admit(line string, want bool) *fakeClient {
 // otherKey returns a key that is not in the stripe of key.
 func (f fixture) otherKey(key string) string {
 	for i := range 1000 {
-		if other := strconv.Itoa(i); f.ks.StripeOf([]byte(other)) != f.ks.StripeOf([]byte(key)) {
+		if other := strconv.Itoa(i); f.ks.StripeOf(0, []byte(other)) != f.ks.StripeOf(0, []byte(key)) {
 			return other
 		}
 	}

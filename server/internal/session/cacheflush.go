@@ -17,15 +17,14 @@ func (s *session) checkFlush(at checkContext, l *execContext, site *batch.Site, 
 		return nil
 	}
 
-	var db int
 	var now int64
 	if at == fromClient {
-		db, now = s.batch.NextDB(), l.call.Now
+		now = l.call.Now
 	} else {
-		db, now = site.Call.DB.Index(), site.Call.Now
+		now = site.Call.Now
 	}
 
-	why := protectionOf(s.srv.ks, db)
+	why := protectionOf(s.srv.ks, s.checkedDB(at, site))
 	if why == "" {
 		return nil
 	}
@@ -47,7 +46,7 @@ func protectionOf(ks *store.Keyspace, db int) string {
 	if hasRule || !ks.EvictsValues() {
 		return fmt.Sprintf("database %d is protected from eviction", db)
 	}
-	if len(ks.ProtectingPrefixes()) > 0 {
+	if len(ks.ProtectingPrefixes(db)) > 0 {
 		return fmt.Sprintf("a prefix rule protects keys of database %d from eviction", db)
 	}
 	return ""

@@ -31,7 +31,7 @@ func (s clusterSession) forwardsFallback(slot int, leader cluster.NodeID) bool {
 	if s.lossesSeen != s.srv.outages.Losses() && needsSelfRedirect(s.library()) && s.batch.Transaction() == nil {
 		return false // one MOVED makes the client reload its slot map
 	}
-	for p := range s.cluster.shards.Layout().Count() {
+	for p := range s.layout().All() {
 		if s.cluster.shards.Leader(p) != leader {
 			return false
 		}

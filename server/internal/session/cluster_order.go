@@ -40,7 +40,7 @@ type strictness struct {
 
 // strictKeysFor returns the strict keys of a session. The rules of Redis Cluster have none.
 func (srv *Service) strictKeysFor(s *session) *layout.Rules {
-	if s.caller.OnClusterPort() || !srv.clustered || srv.ks.Layout().MaxCount() == 1 {
+	if s.caller.OnClusterPort() || !srv.clustered || srv.ks.Layout().Durable().MaxCount() == 1 {
 		return nil
 	}
 	return srv.strict.Load().keys
@@ -77,7 +77,7 @@ func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Com
 		return true
 	}
 	handsOff := cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
-	return handsOff && m.shards.MayOvertake(l.collects, cmd, args, true) || m.shards.OverwritesRead(l.collects, cmd, args)
+	return handsOff && m.shards.MayOvertake(l.collects, s.caller.DB(), cmd, args, true) || m.shards.OverwritesRead(l.collects, cmd, args)
 }
 
 // overtakesStrictCall reports whether a strict command could take effect before a collected one.
@@ -95,14 +95,14 @@ func (m *clusterMode) overtakesStrictCall(s *session, l *execContext, cmd *comma
 	if !onlyReads && len(key) > 0 && len(earlier.key) > 0 {
 		m.shards.CountOrdered(s.caller.DB(), earlier.key, key)
 	}
-	return m.shards.MayOvertake(l.collects, cmd, args, false) && !m.shards.JoinStrictReads(l.collects, cmd)
+	return m.shards.MayOvertake(l.collects, s.caller.DB(), cmd, args, false) && !m.shards.JoinStrictReads(l.collects, cmd)
 }
 
 // needsAtomicity reports whether the settings make a transaction of a command that otherwise runs in each partition
 // separately. A connection that accepts stale reads keeps them.
 func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
 	shards := s.cluster.shards
-	if shards.Layout().Single() {
+	if s.layout().Single() {
 		return false
 	}
 	if cmd.Is(command.Empties) {
@@ -116,7 +116,7 @@ func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool
 			return false
 		}
 	}
-	return (always || s.strictKeys != nil) && shards.Scatters(cmd, args) && (always || s.hasStrictKey(cmd, args))
+	return (always || s.strictKeys != nil) && shards.Scatters(s.caller.DB(), cmd, args) && (always || s.hasStrictKey(cmd, args))
 }
 
 // AdoptStrictness applies strict-order and strict-keys.

@@ -16,7 +16,7 @@ func (p *pipeline) run(l *execContext) {
 	s, refused := p.session, false
 	for steps := p.steps; len(steps) > 0; {
 		n := 0
-		for !refused && n < len(steps) && s.cluster.shards.SharesCommit(steps[0].Keys[0], steps[n].Keys, s.caller.OneSlot()) {
+		for !refused && n < len(steps) && s.cluster.shards.SharesCommit(s.caller.DB(), steps[0].Keys[0], steps[n].Keys, s.caller.OneSlot()) {
 			n++
 		}
 		if l.call.Now = s.srv.clock.Millis(); n > 1 {

@@ -15,18 +15,18 @@ const minSpreadRounds = 4
 // spreads reports whether a write begins a strict pipeline that is worth a transaction.
 func (s clusterSession) spreads(l *execContext, cmd *command.Command, args [][]byte) bool {
 	shards := s.cluster.shards
-	if l.evictFirst || !s.ordersStrictKeys() || shards.Layout().Single() || !s.isSpreadStep(cmd, args) {
+	if l.evictFirst || !s.ordersStrictKeys() || s.layout().Single() || !s.isSpreadStep(cmd, args) {
 		return false
 	}
 
-	last, _ := shards.SolePartition(cmd, args)
+	last, _ := shards.SolePartition(s.caller.DB(), cmd, args)
 	rounds, size := 1, request.Size(args)
 	for cmd, args := range s.upcoming(l) {
 		size += request.Size(args)
 		if size > maxPipelineBytes || !s.isSpreadStep(cmd, args) {
 			return false
 		}
-		if p, one := shards.SolePartition(cmd, args); p != last || !one {
+		if p, one := shards.SolePartition(s.caller.DB(), cmd, args); p != last || !one {
 			last, rounds = p, rounds+1
 		}
 		if rounds == minSpreadRounds {
@@ -39,7 +39,7 @@ func (s clusterSession) spreads(l *execContext, cmd *command.Command, args [][]b
 // isSpreadStep reports whether a command can be part of such a transaction.
 func (s clusterSession) isSpreadStep(cmd *command.Command, args [][]byte) bool {
 	stale := cmd.Is(command.Read) && s.age != command.Newest && s.age != command.ByLease
-	return !stale && s.usesNamedKeys(cmd) && s.hasStrictKey(cmd, args) && !s.cluster.shards.Spans(cmd, args)
+	return !stale && s.usesNamedKeys(cmd) && s.hasStrictKey(cmd, args) && !s.cluster.shards.Spans(s.caller.DB(), cmd, args)
 }
 
 // runSpread runs all steps as one transaction. If that is refused, they run one at a time, so that only those at fault fail.

@@ -79,7 +79,7 @@ func (s clusterSession) redirect(slot int, need command.Flags) error {
 	if len(topo.Partitions) == 0 {
 		return errClusterDown
 	}
-	p := topo.PartitionOf(slot)
+	p := s.layout().OfSlot(slot)
 	leader := s.cluster.shards.Leader(p)
 	switch {
 	case leader == node.ID() && !s.mustRedirect():

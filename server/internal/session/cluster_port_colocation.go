@@ -13,7 +13,7 @@ import (
 // servesAsOwner reports whether a command uses a colocated key that this node can serve from the last partition.
 func (s clusterSession) servesAsOwner(slot int, cmd *command.Command, args [][]byte, need command.Flags) bool {
 	shards := s.cluster.shards
-	l := shards.Layout()
+	l := s.layout()
 	if l.Rules() == nil || cmd.Is(command.PubSub) || !shards.Up() || shards.Leads(l.OfSlot(slot)) {
 		return false
 	}
@@ -32,8 +32,8 @@ func (s clusterSession) servesAsOwner(slot int, cmd *command.Command, args [][]b
 }
 
 // dividesSlot reports whether only some keys of a single-slot command are colocated.
-func (m *clusterMode) dividesSlot(cmd *command.Command, args [][]byte) bool {
-	l := m.shards.Layout()
+func (m *clusterMode) dividesSlot(db int, cmd *command.Command, args [][]byte) bool {
+	l := m.shards.Layout().In(db)
 	if l.Rules() == nil || cmd.OneKey() != 0 {
 		return false
 	}

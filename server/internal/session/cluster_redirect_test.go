@@ -29,12 +29,12 @@ func member(t *testing.T, args ...string) (*Server, *client) {
 	c := newClient(t, conn)
 	servertest.Eventually(t, "the node leads all partitions", func() bool {
 		led := 0
-		for p := range srv.Cluster.Shards.Layout().Count() {
+		for p := range srv.Cluster.Shards.Layout().Durable().Count() {
 			if srv.Cluster.Shards.Leads(p) {
 				led++
 			}
 		}
-		return led == srv.Cluster.Shards.Layout().Count() && c.Text("SET warm 1") == "OK"
+		return led == srv.Cluster.Shards.Layout().Durable().Count() && c.Text("SET warm 1") == "OK"
 	})
 	return srv, c
 }

@@ -9,11 +9,11 @@ import (
 
 // ServeRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.
-func (srv *Service) ServeRemoteCall(body []byte, home int, origin, seq uint64) (reply []byte, err error) {
+func (srv *Service) ServeRemoteCall(body []byte, home int, epoch, origin, seq uint64) (reply []byte, err error) {
 	s := srv.allocSession(network.Detached(0), batch.ClientPort)
 	defer s.claim.Finish()
 	s.set(authenticated)
-	first, ordinary, err := s.batch.Receive(body, home, origin, seq)
+	first, ordinary, err := s.batch.Receive(body, home, epoch, origin, seq)
 	if err != nil {
 		return nil, err
 	}

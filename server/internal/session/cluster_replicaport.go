@@ -42,7 +42,7 @@ func (m *clusterMode) redirectToMaster(s *session, slot int) error {
 		return errClusterDown
 	}
 	topology := m.srv.member.Node().Topology()
-	master := m.shards.Leader(topology.PartitionOf(slot))
+	master := m.shards.Leader(s.layout().OfSlot(slot))
 	if !m.srv.outages.Linked(master) {
 		master = topology.Self
 	}
@@ -56,7 +56,7 @@ func (m *clusterMode) redirectToMaster(s *session, slot int) error {
 // master returns the member whose slots the session's port serves. The cluster node must have started.
 func (s *session) master() cluster.NodeID {
 	if s.caller.OnReplicaPort() {
-		return slots.MasterOf(s.srv.member.Node().Topology())
+		return slots.MasterOf(s.srv.member.Node().Topology(), s.caller.DB())
 	}
 	return s.srv.member.Node().ID()
 }

@@ -30,8 +30,8 @@ func (w *writtenSlots) add(slot int, cmd *command.Command) {
 }
 
 // partitions returns the partitions of the slots. The last partition stores the colocated keys of every slot.
-func (w writtenSlots) partitions(t *cluster.Topology, colocated bool) (list []int) {
-	if len(t.Partitions) == 0 {
+func (w writtenSlots) partitions(l layout.Layout) (list []int) {
+	if l.Count() == 0 {
 		return nil
 	}
 
@@ -39,17 +39,17 @@ func (w writtenSlots) partitions(t *cluster.Topology, colocated bool) (list []in
 		if w != 0 && w&(1<<bit) == 0 {
 			continue
 		}
-		for p := t.PartitionOf(slotRanges.FirstSlot(bit)); p <= t.PartitionOf(slotRanges.LastSlot(bit)); p++ {
+		for p := l.OfSlot(slotRanges.FirstSlot(bit)); p <= l.OfSlot(slotRanges.LastSlot(bit)); p++ {
 			list = append(list, p)
 		}
 	}
-	if colocated {
-		list = append(list, len(t.Partitions)-1)
+	if l.Rules() != nil {
+		list = append(list, l.Last())
 	}
 	return slices.Compact(list)
 }
 
 func (c replicationConn) WrittenPartitions() func(*cluster.Topology) []int {
-	slots, keyspace := c.s.writes.slots, c.s.srv.engine.Keyspace()
-	return func(t *cluster.Topology) []int { return slots.partitions(t, keyspace.Layout().Rules() != nil) }
+	slots, db := c.s.writes.slots, c.s.caller.DB()
+	return func(t *cluster.Topology) []int { return slots.partitions(t.Layout().In(db)) }
 }

@@ -59,7 +59,7 @@ func connectionCommands() []local {
 			Name: "SELECT", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "index",
 			Summary: "Selects the database for this connection.",
-			Flags:   command.Loading | command.Stale | command.Fast,
+			Flags:   command.Loading | command.Stale | command.Fast | command.NamesDatabase,
 		}, run: (*session).selectDB},
 	}
 }

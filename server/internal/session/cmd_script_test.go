@@ -61,7 +61,7 @@ func TestCommandsWaitForAScriptThatIsNotYetLate(t *testing.T) {
 func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 	srv := startWide(t, "--maxmemory", "8gb", "--busy-reply-threshold", "0")
 	mine, other := "a", "b"
-	for i := 0; srv.Keyspace.StripeOf([]byte(mine)) == srv.Keyspace.StripeOf([]byte(other)); i++ {
+	for i := 0; srv.Keyspace.StripeOf(0, []byte(mine)) == srv.Keyspace.StripeOf(0, []byte(other)); i++ {
 		other = fmt.Sprint("b", i)
 	}
 	one, two, three := dial(t, srv), dial(t, srv), dial(t, srv)

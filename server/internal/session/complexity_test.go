@@ -323,12 +323,12 @@ func (d *sizedDeployment) awaitSpreadLeaders() {
 				}
 			}
 		}
-		return slices.Min(led) >= d.servers[0].Cluster.Shards.Layout().Count()/len(led)
+		return slices.Min(led) >= d.servers[0].Cluster.Shards.Layout().Durable().Count()/len(led)
 	})
 }
 
 func (d *sizedDeployment) partition(key string) int {
-	return d.servers[0].Cluster.Shards.Layout().Of([]byte(key))
+	return d.servers[0].Cluster.Shards.Layout().Durable().Of([]byte(key))
 }
 
 // leader returns the index of the node that leads a key's partition.

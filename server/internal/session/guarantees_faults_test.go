@@ -105,7 +105,7 @@ func otherPartitionsKeepWorking(g *faultyCluster) {
 	}
 	keys := make([]string, len(t.Partitions))
 	for n := 0; slices.Contains(keys, ""); n++ {
-		keys[t.PartitionOf(int(protocol.Slot(fmt.Append(nil, n))))] = fmt.Sprint(n)
+		keys[t.Layout().Durable().OfSlot(int(protocol.Slot(fmt.Append(nil, n))))] = fmt.Sprint(n)
 	}
 	first, second := t.Partitions[0].Replicas[0].Node, t.Partitions[0].Replicas[1].Node
 	var working []string
@@ -165,7 +165,9 @@ func (g *faultyCluster) healAndRedial() []*pipedClient {
 // execRefusal returns the error of a transaction on $b and $c that finds no leader.
 func (g *faultyCluster) execRefusal() string {
 	t := g.servers[0].Node().Topology()
-	partition := func(key string) int { return t.PartitionOf(int(protocol.Slot([]byte(g.keys.Replace(key))))) }
+	partition := func(key string) int {
+		return t.Layout().Durable().OfSlot(int(protocol.Slot([]byte(g.keys.Replace(key)))))
+	}
 	if partition("$b") == partition("$c") {
 		return "CLUSTERDOWN"
 	}

@@ -97,7 +97,7 @@ func (g *faultyCluster) await(what string, ok func() bool) {
 
 func (g *faultyCluster) leaderOf(key string) int {
 	t := g.servers[0].Node().Topology()
-	leader := t.Partitions[t.PartitionOf(int(protocol.Slot([]byte(key))))].Leader
+	leader := t.Partitions[t.Layout().Durable().OfSlot(int(protocol.Slot([]byte(key))))].Leader
 	return slices.IndexFunc(g.servers, func(srv *Server) bool { return srv.Node().ID() == leader })
 }
 

@@ -119,7 +119,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	l.begun.strict.add(s, cmd, l.call.Args)
 	s.noteWrite(cmd, l.call.Args)
 	if l.call.Tracked && s.push.Caches() {
-		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), cmd, l.call.Args)
+		l.begun.noted = s.srv.notifier.Note(l.begun.noted, s.conn.ID(), s.caller.DB(), cmd, l.call.Args)
 	}
 	s.push.EndCachingOption(cmd)
 	l.out = l.collects.Out()

@@ -65,7 +65,7 @@ func (s *session) beginLong(in []byte) {
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.enabled.Resolve(head) // the number of arguments is checked at the end
-		long.upload = s.srv.claims.NewUpload(head, long.cmd != nil && s.scripted(long.cmd))
+		long.upload = s.srv.claims.NewUpload(s.caller.DB(), head, long.cmd != nil && s.scripted(long.cmd))
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
 		}

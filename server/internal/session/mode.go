@@ -20,8 +20,8 @@ type mode interface {
 type modeChecks interface {
 	// checkReplicas refuses writes while too few Redis replicas are connected, or the cluster is fenced.
 	checkReplicas() error
-	// checkDiskSpace refuses a write that adds data to a partition whose disks are full.
-	checkDiskSpace(cmd *command.Command, args [][]byte, flags command.Flags) error
+	// checkDiskSpace refuses a write to a durable database whose disks are full. Deletions pass while some space is left.
+	checkDiskSpace(db int, cmd *command.Command, args [][]byte, flags command.Flags) error
 	// checkQueueable refuses a command that MULTI must not queue.
 	checkQueueable(cmd *command.Command) error
 	// checkClusterPort redirects or refuses a command on the cluster port or the replica port.
@@ -59,7 +59,7 @@ type modeBatches interface {
 	// flush sends the calls that a connection has submitted to other nodes.
 	flush()
 	// hasOneLeader reports whether one node runs all commands on the keys.
-	hasOneLeader(keys [][]byte) bool
+	hasOneLeader(db int, keys [][]byte) bool
 	// coordinate does the part of a data command that involves several partitions or the metadata group.
 	// It runs on a worker. If it returns false, the caller submits the command to the log.
 	coordinate(s *session, c *engine.Call) (handled bool)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admit"
@@ -43,6 +44,9 @@ func newClusterMode(srv *Service, c *Cluster) *clusterMode {
 	return m
 }
 
+// layout returns the partitions of the selected database.
+func (s *session) layout() layout.Layout { return s.srv.ks.Layout().In(s.caller.DB()) }
+
 // clusterSession is a session with access to the cluster's state. Only clusterMode creates one,
 // so its methods cannot run on a standalone node.
 type clusterSession struct {
@@ -54,7 +58,7 @@ func (m *clusterMode) session(s *session) clusterSession { return clusterSession
 
 func (m *clusterMode) flush() { m.shards.Flush() }
 
-// checkReplicas refuses writes after FEED FENCE, while the disks are full, and below min-replicas-to-write.
+// checkReplicas refuses writes after FEED FENCE, and below min-replicas-to-write.
 func (m *clusterMode) checkReplicas() error {
 	if m.shards.Fenced() {
 		return host.ErrFenced
@@ -63,23 +67,24 @@ func (m *clusterMode) checkReplicas() error {
 	if node == nil {
 		return nil
 	}
-	if node.DisksFull() {
-		return host.ErrDisksFull
-	}
 	if n := m.srv.replicas.Required(); n > 0 && replication.LacksFollowers(node.Topology(), n) && m.srv.config.Int("min-replicas-max-lag") > 0 {
 		return errFewReplicas
 	}
 	return nil
 }
 
-func (m *clusterMode) checkDiskSpace(cmd *command.Command, args [][]byte, flags command.Flags) error {
+func (m *clusterMode) checkDiskSpace(db int, cmd *command.Command, args [][]byte, flags command.Flags) error {
+	if node := m.srv.member.Node(); node != nil && node.DisksFull() && m.shards.Layout().KindIn(db) == layout.Durable {
+		return host.ErrDisksFull
+	}
+
 	full := m.shards.Memory().OutOfDisk()
 	if full == nil || flags&command.DenyOOM == 0 {
 		return nil
 	}
 
-	keys, layout := cmd.KeysOf(args, nil), m.shards.Layout()
-	if len(keys) == 0 || slices.ContainsFunc(keys, func(key []byte) bool { return slices.Contains(full, layout.Of(key)) }) {
+	keys, l := cmd.KeysOf(args, nil), m.shards.Layout().In(db)
+	if len(keys) == 0 && l.Kind() == layout.Durable || slices.ContainsFunc(keys, func(key []byte) bool { return slices.Contains(full, l.Of(key)) }) {
 		return host.ErrNoDiskSpace
 	}
 	return nil
@@ -95,15 +100,20 @@ func (m *clusterMode) checkQueueable(cmd *command.Command) error {
 
 // sharded treats a cluster that will always have one partition as a single node, except on the cluster port.
 func (m *clusterMode) sharded(s *session) bool {
-	return s.caller.OnClusterPort() || m.shards.Layout().MaxCount() > 1
+	return s.caller.OnClusterPort() || m.shards.Layout().Durable().MaxCount() > 1
 }
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
-	return (!s.caller.OneSlot() || m.dividesSlot(cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
+	return m.needsTransaction(s, cmd, args) || s.standIns(cmd, args) != nil
 }
 
-func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
-	l := m.shards.Layout()
+// needsTransaction reports whether a data command must lock several partitions of the selected database.
+func (m *clusterMode) needsTransaction(s *session, cmd *command.Command, args [][]byte) bool {
+	return (!s.caller.OneSlot() || m.dividesSlot(s.caller.DB(), cmd, args)) && (m.handles[cmd.ID()] && m.shards.Spans(s.caller.DB(), cmd, args) || m.session(s).needsAtomicity(cmd, args))
+}
+
+func (m *clusterMode) hasOneLeader(db int, keys [][]byte) bool {
+	l := m.shards.Layout().In(db)
 	leader := m.shards.Leader(l.Of(keys[0]))
 	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(l.Of(key)) != leader })
 }
@@ -125,7 +135,11 @@ func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
 		m.session(s).runDeletion(c, sp)
 		return true
 	}
-	if m.spans(s, c.Cmd, c.Args) {
+	if databases := s.standIns(c.Cmd, c.Args); databases != nil {
+		m.session(s).runInEach(c, databases)
+		return true
+	}
+	if m.needsTransaction(s, c.Cmd, c.Args) {
 		m.session(s).runSpanning(c)
 		return true
 	}

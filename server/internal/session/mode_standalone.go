@@ -20,7 +20,9 @@ func (m *standaloneMode) checkReplicas() error {
 	return nil
 }
 
-func (*standaloneMode) checkDiskSpace(*command.Command, [][]byte, command.Flags) error { return nil }
+func (*standaloneMode) checkDiskSpace(int, *command.Command, [][]byte, command.Flags) error {
+	return nil
+}
 
 func (*standaloneMode) checkClusterPort(*session, *command.Command, [][]byte, command.Flags) error {
 	return nil
@@ -55,7 +57,7 @@ func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecas
 	return f
 }
 
-func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
+func (*standaloneMode) hasOneLeader(int, [][]byte) bool { return true }
 
 func (*standaloneMode) collect(*session, *execContext, *command.Command, [][]byte) bool {
 	return false

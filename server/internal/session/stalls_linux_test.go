@@ -11,7 +11,7 @@ import (
 func TestLockedStripeDelaysOnlyItsClients(t *testing.T) {
 	srv := start(t, "--maxmemory", "1gb")
 	free := "free"
-	for i := 0; srv.Keyspace.StripeOf([]byte(free)) == srv.Keyspace.StripeOf([]byte("locked")); i++ {
+	for i := 0; srv.Keyspace.StripeOf(0, []byte(free)) == srv.Keyspace.StripeOf(0, []byte("locked")); i++ {
 		free = fmt.Sprint("free", i)
 	}
 	holder := srv.Keyspace.View()

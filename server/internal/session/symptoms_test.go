@@ -123,7 +123,7 @@ func TestSlowLogExcludesWaitsForOtherPartitions(t *testing.T) {
 			t.Fatal("no suitable key")
 			return ""
 		}
-		home := keyWhere(func(key string) bool { return v.servers[0].Keyspace.Layout().Of([]byte(key)) == 0 })
+		home := keyWhere(func(key string) bool { return v.servers[0].Keyspace.Layout().Durable().Of([]byte(key)) == 0 })
 		far := keyWhere(func(key string) bool { return g.leaderOf(key) != g.leaderOf(home) })
 		leader, hung := g.leaderOf(home), g.leaderOf(far)
 		keys := strings.NewReplacer("HOME", home, "FAR", far)

@@ -2,7 +2,6 @@ package session
 
 import (
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -81,7 +80,7 @@ func (srv *Service) awaitsFailover() bool {
 		return false
 	}
 	linked := node.Linked()
-	return slices.ContainsFunc(node.Topology().Partitions, func(p cluster.Partition) bool {
+	return node.Topology().Any(func(p cluster.Partition) bool {
 		return p.Leader != node.ID() && !linked[p.Leader]
 	})
 }

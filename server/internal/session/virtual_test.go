@@ -120,7 +120,7 @@ func (v *virtualNodes) healthy() bool {
 // replicasAgree reports whether all nodes have applied the same entries.
 func (v *virtualNodes) replicasAgree() bool {
 	for _, srv := range v.servers[1:] {
-		for p := range srv.Cluster.Shards.Layout().Count() {
+		for p := range srv.Cluster.Shards.Layout().Durable().Count() {
 			if srv.Node().Applied(p) != v.servers[0].Node().Applied(p) {
 				return false
 			}

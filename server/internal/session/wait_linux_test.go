@@ -212,7 +212,7 @@ func (f *waitFixture) split() (finish func()) {
 	}
 	var splitting sync.WaitGroup
 	node := f.srv.Node()
-	done := func() bool { return f.srv.Keyspace.Layout().Count() > 1 }
+	done := func() bool { return f.srv.Keyspace.Layout().Durable().Count() > 1 }
 	splitting.Go(func() {
 		servertest.Eventually(f.t, "the cluster splits", func() bool { return done() || node.Split(context.Background()) == nil })
 	})

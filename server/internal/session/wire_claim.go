@@ -40,7 +40,7 @@ func (s *session) awaitClaim(w claim.Wait) error {
 // incoming returns the facts of a request that is arriving. cmd may be nil.
 func (s *session) incoming(cmd *command.Command, size int64) claim.Incoming {
 	return claim.Incoming{
-		Cmd: cmd, Size: size, Queued: s.batch.Transaction().Bytes(),
+		Cmd: cmd, DB: s.caller.DB(), Size: size, Queued: s.batch.Transaction().Bytes(),
 		InMulti: s.batch.InMulti(), Authenticated: s.is(authenticated), NoEvict: s.settings.NoEvict(),
 	}
 }

@@ -146,7 +146,7 @@ func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Work
 			keys = q.Cmd.KeysOf(q.Args, keys)
 		}
 	}
-	if len(keys) == 0 || !s.srv.mode.hasOneLeader(keys) {
+	if len(keys) == 0 || !s.srv.mode.hasOneLeader(s.caller.DB(), keys) {
 		return s.srv.scripts.Workers()
 	}
 	return s.srv.scripts.OrderedWorkers()

@@ -28,8 +28,9 @@ func (pl *Planner) limitDisks() {
 		}
 
 		covers, size := pl.storedOn(n.id), n.disk.Limit
+		clear(covers[len(pl.local.Topology.Durable()):])
 		var stored, limited int64
-		for p, part := range pl.local.Topology.Partitions {
+		for p, part := range pl.local.Topology.Durable() {
 			if !covers[p] {
 				continue
 			}
@@ -68,7 +69,7 @@ func (pl *Planner) OutOfDisk() (partitions []int) {
 		return nil
 	}
 
-	for p, part := range pl.local.Topology.Partitions {
+	for p, part := range pl.local.Topology.Durable() {
 		voters, fullVoters := 0, 0
 		for _, r := range part.Replicas {
 			if r.Role == meta.Learner {

@@ -23,9 +23,16 @@ func (h *Host) AdoptColocation(c meta.Colocation) {
 	h.Keyspace.SetRules(c.Rules)
 }
 
-// Stamp adds the version of the rules to the partition number of a request, which may arrive after its keys have moved.
+// AdoptCache makes the node route by c, with count cache partitions. The node must be sealed.
+func (h *Host) AdoptCache(count int, c meta.Cache) {
+	h.cacheVersion.Store(c.Version)
+	h.Keyspace.SetCache(count, c.Databases)
+}
+
+// Stamp adds the versions of the rules and of the list of cache databases to the partition number of a request, which may
+// arrive after its keys have moved.
 func (h *Host) Stamp(partition uint64) uint64 {
-	return partition | h.Colocation().Version<<versionShift
+	return partition | (h.Colocation().Version+h.cacheVersion.Load()<<8)<<versionShift
 }
 
 // Unstamp undoes Stamp, and reports whether the request was routed by this node's rules.

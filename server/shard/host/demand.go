@@ -38,7 +38,7 @@ type Demand struct {
 
 // NewDemand returns a counter for h's partitions.
 func NewDemand(h *Host) *Demand {
-	n := h.Layout().Count()
+	n := h.Layout().Limit()
 	return &Demand{host: h, loads: make([]partitionLoad, n), leased: make([]int64, n), links: map[[2]int]int64{}}
 }
 
@@ -49,7 +49,8 @@ type partitionLoad struct {
 
 // addSamples must be called with mu held.
 func (d *Demand) addSamples(n int) {
-	if d.samples += min(n, len(d.loads)); d.samples >= max(samplesPerStep, 32*len(d.loads)) {
+	partitions := d.host.Layout().Durable().MaxCount()
+	if d.samples += min(n, partitions); d.samples >= max(samplesPerStep, 32*partitions) {
 		d.samples = 0
 		d.halve()
 	}
@@ -66,18 +67,18 @@ func (d *Demand) CountCall(c *engine.Call) {
 		return // a follower can serve it
 	}
 	if i := c.Cmd.OneKey(); i != 0 {
-		d.addRequest(c.Args[i:i+1], c.Home || c.Routed, weight)
+		d.addRequest(c.DB.Index(), c.Args[i:i+1], c.Home || c.Routed, weight)
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
-	d.addRequest(c.Keys, c.Home || c.Routed, weight)
+	d.addRequest(c.DB.Index(), c.Keys, c.Home || c.Routed, weight)
 }
 
 // CountTransaction counts a transaction or script, unless another node has forwarded it.
 func (d *Demand) CountTransaction(t *engine.Batch) {
 	d.host.Activity.Note()
 	if weight := d.sample(); weight != 0 && t.Seq == 0 {
-		d.addRequest(t.Keys, t.OneSlot || t.Routed, weight)
+		d.addRequest(t.DB.Index(), t.Keys, t.OneSlot || t.Routed, weight)
 	}
 }
 
@@ -92,7 +93,7 @@ func (d *Demand) CountIn(p int, clusterPort bool) {
 	}
 }
 
-func (d *Demand) addRequest(keys [][]byte, clusterPort bool, weight int64) {
+func (d *Demand) addRequest(db int, keys [][]byte, clusterPort bool, weight int64) {
 	if len(keys) == 0 {
 		return
 	}
@@ -101,7 +102,7 @@ func (d *Demand) addRequest(keys [][]byte, clusterPort bool, weight int64) {
 	defer d.mu.Unlock()
 	d.requests++
 	for _, key := range keys {
-		if load := &d.loads[d.host.Layout().Of(key)]; load.lastRequest != d.requests {
+		if load := &d.loads[d.host.Layout().In(db).Of(key)]; load.lastRequest != d.requests {
 			load.lastRequest = d.requests
 			load.add(clusterPort, weight)
 		}

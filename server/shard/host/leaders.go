@@ -22,7 +22,7 @@ type Leaders struct {
 
 // NewLeaders returns the leaders of h's partitions.
 func NewLeaders(h *Host, leads func(p int) bool) *Leaders {
-	n := h.Layout().Count()
+	n := h.Layout().Limit()
 	return &Leaders{Leads: leads, host: h, withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n)}
 }
 
@@ -169,7 +169,7 @@ func (r *remoteCalls) awaited(since int64) map[cluster.NodeID]bool {
 func (l *Leaders) probe(now int64) (unresponsive map[cluster.NodeID]bool) {
 	unresponsive = l.remote.awaited(now - probeAfter)
 	if before := l.remote.unresponsive.Load(); before != nil {
-		for p := range l.host.Layout().Count() {
+		for p := range l.host.Layout().All() {
 			if leader := l.Leader(p); (*before)[leader] {
 				unresponsive[leader] = true
 			}

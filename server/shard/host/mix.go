@@ -36,8 +36,8 @@ type mixCounter struct {
 
 // SampleMix returns the weight with which to pass a command to CountMix, or 0 to skip it. It always returns 0 unless
 // the partition can be split.
-func (d *Demand) SampleMix() int64 {
-	if !d.host.Layout().CanSplit() {
+func (d *Demand) SampleMix(db int) int64 {
+	if !d.host.Layout().In(db).CanSplit() {
 		return 0
 	}
 	return d.mix.sample()

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -19,13 +20,13 @@ func (l *Leaders) FindLeaderless() {
 	}
 	topo, responds := l.host.Cluster.Topology(), map[cluster.NodeID]bool{}
 	reachesMost := sync.OnceValue(func() bool { return l.reachesMostNodes(topo) })
-	for p := range min(l.host.Layout().Count(), len(topo.Partitions)) {
+	for p, part := range topo.All() {
 		if l.HasLeader(p) {
 			l.withoutMajority[p].Store(0)
 			continue
 		}
 		voters, reachable := 0, 0
-		for _, r := range topo.Partitions[p].Replicas {
+		for _, r := range part.Replicas {
 			if r.Role != meta.Voter && r.Role != meta.Leaving {
 				continue
 			}
@@ -36,7 +37,9 @@ func (l *Leaders) FindLeaderless() {
 				reachable++
 			}
 		}
-		if reachable*2 > voters || reachable > 0 && topo.Arbitrates && reachesMost() {
+		// The metadata group can always revive the cache, if only by emptying it.
+		revivable := reachable > 0 && topo.Arbitrates || topo.Layout().KindOf(p) == layout.Cache
+		if reachable*2 > voters || revivable && reachesMost() {
 			l.withoutMajority[p].Store(0)
 		} else if l.withoutMajority[p].Add(1) == 1 {
 			l.majorityLostAt[p].Store(clock.Steady())
@@ -72,7 +75,7 @@ func (l *Leaders) NoMajority(p int) bool {
 // as the cause if so many have failed that the partition cannot commit, or cannot elect a leader.
 func (l *Leaders) BlameDisks(p int, err protocol.Error) protocol.Error {
 	parts := l.host.Cluster.Topology().Partitions
-	if l.host.DiskFailed == nil || p >= len(parts) {
+	if l.host.DiskFailed == nil || p >= len(parts) || l.host.Layout().KindOf(p) == layout.Cache {
 		return err
 	}
 	voters, failed, working := 0, 0, 0

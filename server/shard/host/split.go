@@ -65,7 +65,7 @@ func (h *Host) Unseal() {
 
 // Kind returns the kind that a message has in the current layout.
 func (h *Host) Kind(kind uint8) uint8 {
-	if h.Layout().CanSplit() {
+	if h.Layout().Durable().CanSplit() {
 		return kind + unsplitKind
 	}
 	return kind
@@ -97,7 +97,7 @@ func (h *Host) Handle(kind uint8, serve func(from cluster.NodeID, body []byte, r
 				pass, ok = h.TryEnter()
 			}
 			switch {
-			case !ok || h.Layout().CanSplit() != unsplit:
+			case !ok || h.Layout().Durable().CanSplit() != unsplit:
 				pass.Leave()
 				reply(nil)
 			case isRequest:

@@ -16,7 +16,7 @@ func (r *Reader) ApplyPrefixLevel(c *engine.Call) (back func()) {
 	was := c.Age
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	for i, key := range c.Keys {
-		age, ok := r.host.Keyspace.AgeOf(key)
+		age, ok := r.host.Keyspace.AgeOf(c.DB.Index(), key)
 		if !ok || i > 0 && command.Age(age) != c.Age {
 			c.Age = was
 			break

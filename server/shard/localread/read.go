@@ -107,8 +107,9 @@ func tryRead(e *engine.Engine, c *engine.Call) bool {
 func (r *Reader) lookAtKeys(c *engine.Call, look lookFunc) bool {
 	views, ok := make([]replicaView, 0, 16), len(c.Keys) > 0
 	var seen uint64 // partitions from 64 on are appended once per key
+	l := r.host.Layout().In(c.DB.Index())
 	for _, key := range c.Keys {
-		p := r.host.Layout().Of(key)
+		p := l.Of(key)
 		if seen&(1<<p) != 0 {
 			continue
 		}
@@ -117,7 +118,7 @@ func (r *Reader) lookAtKeys(c *engine.Call, look lookFunc) bool {
 		v, viewable := src.view(c)
 		// Adopting the time of a partition that is ahead would expire keys of the others early.
 		ok = ok && viewable && (v.lease != nil || src.Clock.ReadTime(c.Now) == c.Now)
-		if views = append(views, v); seen == 1<<r.host.Layout().Count()-1 && r.host.Layout().Count() <= 64 {
+		if views = append(views, v); len(views) == l.Count() && l.End() <= 64 {
 			break
 		}
 	}
@@ -259,7 +260,7 @@ func (r *Reader) refusesKey(views []replicaView, keys [][]byte, f func(replicaVi
 			continue
 		}
 		for _, key := range keys {
-			if f(v, key) && (len(views) == 1 || r.host.Layout().Of(key) == v.src.p) {
+			if f(v, key) && (len(views) == 1 || r.host.Layout().Beside(v.src.p).Of(key) == v.src.p) {
 				v.pending.stall.noteRefusal(v.pending.uncommitted.Last(), r.host.Cluster.Now())
 				return true
 			}
@@ -325,9 +326,9 @@ func (r *Reader) ReadLocal(c *engine.Call) (done bool) {
 	}
 	// The read counts as the transaction that it replaces, so that its partitions keep one leader.
 	if c.Node == 0 { // otherwise the client's node has counted it
-		r.demand.CountTransaction(&engine.Batch{Keys: c.Keys})
+		r.demand.CountTransaction(&engine.Batch{DB: c.DB, Keys: c.Keys})
 	}
-	r.demand.CountLinks(r.host.Layout().OfKeys(c.Keys), 1)
+	r.demand.CountLinks(r.host.Layout().In(c.DB.Index()).OfKeys(c.Keys), 1)
 	return true
 }
 

@@ -22,7 +22,7 @@ func read(t *testing.T, n *shardtest.Node, age command.Age, line string) string 
 	case len(c.Args) > 2:
 		done = r.ReadLocal(c)
 	default:
-		done = r.ReadHere(c, n.Host.Layout().Of(c.Args[1]))
+		done = r.ReadHere(c, n.Host.Layout().Durable().Of(c.Args[1]))
 	}
 	reply := shardtest.Text(c.Out.Drain())
 	shardtest.Equal(t, done, reply != "")

@@ -57,7 +57,7 @@ func (r *Reader) ReadStale(c *engine.Call) bool {
 		return false
 	}
 	return r.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
-		if r.leaders.HasLeader(r.host.Layout().Of(c.Keys[0])) {
+		if r.leaders.HasLeader(r.host.Layout().In(c.DB.Index()).Of(c.Keys[0])) {
 			return readOrUnwind(e, c)
 		}
 		e.Read(c) // a postponed read needs a leader
@@ -74,7 +74,7 @@ func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	turns, partitions := make([]uint64, 0, 8), make([]int, 0, 16)
 	now, earliest, latest := c.Now, int64(math.MaxInt64), int64(0)
 	for _, key := range c.Keys {
-		p := r.host.Layout().Of(key)
+		p := r.host.Layout().In(c.DB.Index()).Of(key)
 		turn, ok := r.mayReadStale(p, c.Age)
 		if r.awaitsLeasedWrite(c, p, key) {
 			return false
@@ -105,7 +105,7 @@ func (r *Reader) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	defer c.DB.EndFollowerRead()
 	return r.tryLook(c, look, func() bool {
 		for i, key := range keys {
-			if src := r.sources[r.host.Layout().Of(key)]; src.Stamp()+src.Redoing() != turns[i] {
+			if src := r.sources[r.host.Layout().In(c.DB.Index()).Of(key)]; src.Stamp()+src.Redoing() != turns[i] {
 				return false
 			}
 		}

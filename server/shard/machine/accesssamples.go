@@ -26,7 +26,7 @@ func (m *Machine) sendAccessSamples() {
 	bodies := map[cluster.NodeID][]byte{}
 	var frags []uint32
 	var one []byte
-	for p := range min(m.host.Layout().Count(), len(topo.Partitions)) {
+	for p := range topo.All() {
 		leads := m.replicas[p].Leads()
 		if leads {
 			frags = m.host.Keyspace.AccessSamples(p, frags[:0])

@@ -48,13 +48,14 @@ func (m *Machine) ExpireAll() {
 
 // OwesExpiryEvents reports whether Replica.OwesExpiryEvents holds for any partition.
 func (m *Machine) OwesExpiryEvents() bool {
-	return slices.ContainsFunc(m.replicas[:m.host.Layout().Count()], (*replica.Replica).OwesExpiryEvents)
+	return slices.ContainsFunc(m.replicas, (*replica.Replica).OwesExpiryEvents)
 }
 
 // expireRound deletes some expired data of every partition, and reports whether more is left.
 func (e *expirer) expireRound() (more bool) {
 	freed, urgent := false, e.urgent.Swap(false)
-	for p, r := range e.replicas[:e.host.Layout().Count()] {
+	for p := range e.host.Layout().All() {
+		r := e.replicas[p]
 		if !r.Clock.HasExpired() {
 			if urgent || r.ExpiryLags(expireGrace) {
 				r.CheckExpiry()
@@ -80,8 +81,8 @@ func (e *expirer) expireRound() (more bool) {
 // key need be evicted yet. In that case it starts the next round without a rest.
 func (e *expirer) ExpiryFreesMemory(now int64) bool {
 	backlog := now < e.freeingUntil.Load()
-	for p := 0; p < e.host.Layout().Count() && !backlog && !e.fruitless.Load(); p++ {
-		backlog = e.replicas[p].ExpiryLags(expireGrace)
+	for p := range e.host.Layout().All() {
+		backlog = backlog || !e.fruitless.Load() && e.replicas[p].ExpiryLags(expireGrace)
 	}
 	if !backlog && !e.fruitless.Load() && e.massExpiryBegins() {
 		backlog = true
@@ -97,8 +98,8 @@ func (e *expirer) ExpiryFreesMemory(now int64) bool {
 // because a busy cache always has some.
 func (e *expirer) massExpiryBegins() bool {
 	left := int64(massExpiry)
-	for p := 0; p < e.host.Layout().Count() && left > 0; p++ {
-		if now := e.replicas[p].Clock.Now(); e.host.Keyspace.DueIn(p) >= now-massWindow && e.replicas[p].Gate()&1 == 0 {
+	for p := range e.host.Layout().All() {
+		if now := e.replicas[p].Clock.Now(); left > 0 && e.host.Keyspace.DueIn(p) >= now-massWindow && e.replicas[p].Gate()&1 == 0 {
 			left -= e.host.Keyspace.CountDue(p, now-1, left)
 		}
 	}

@@ -26,7 +26,7 @@ func (m *Machine) BoundChanged() { m.memory.Broadcast() }
 // Full reports whether a write that needs memory would be refused. It is for commands that are
 // checked without a leader: those that MULTI queues, scripts, and the server's own. With several
 // partitions it returns false, because only the leader can tell.
-func (m *Machine) Full() bool { return m.host.Layout().Single() && m.AnyFull() }
+func (m *Machine) Full() bool { return m.host.Layout().Total() == 1 && m.AnyFull() }
 
 // AnyFull reports whether any partition would refuse a write that needs memory.
 func (m *Machine) AnyFull() bool { return m.memory.AnyFull() }

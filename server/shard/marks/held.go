@@ -36,7 +36,7 @@ func (st *State) noteHeld(db int, key []byte) {
 
 	limit := int64(maxHeldList)
 	if memory := st.host.Keyspace.MaxMemory(); memory > 0 {
-		limit = min(limit, reserve.MirrorQueues.Of(memory)/int64(st.host.Layout().Count()))
+		limit = min(limit, reserve.MirrorQueues.Of(memory)/int64(st.host.Layout().Total()))
 	}
 	if h.incomplete || int64(len(h.list)+len(key)) > limit {
 		h.list, h.incomplete = nil, true
@@ -116,7 +116,7 @@ func (m marker) scanHeld(visit func(key []byte)) {
 	ks := m.host.Keyspace
 	for db := range ks.Databases() + 1 { // the last one has the tags
 		m.db.Select(db)
-		for cursor, more := ks.CursorOf(m.p), true; more; more = cursor != 0 && ks.PartitionAt(cursor) == m.p {
+		for cursor, more := ks.CursorOf(m.p), true; more; more = cursor != 0 && ks.PartitionAt(ks.Layout().KindOf(m.p), cursor) == m.p {
 			var keys []string
 			cursor = m.db.ScanMarks(cursor, step, func(key []byte, mark store.Mark) {
 				if mark.Held {

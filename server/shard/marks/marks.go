@@ -81,10 +81,13 @@ func (st *State) Conflict(db int, key []byte, was store.Mark) {
 
 // NewStates returns the states of h's partitions.
 func NewStates(h *host.Host) []*State {
-	all := make([]*State, h.Layout().Count())
+	all := make([]*State, h.Layout().Limit())
 	list := func() {
 		h.Engine.ListChanges(func(key []byte) bool {
-			l := h.Layout() // a replica may still be applying entries from before the key moved
+			l := h.Layout().Durable() // a replica may still be applying entries from before the key moved
+			if cache := h.Layout().Cache(); cache.Count() > 0 && all[cache.Of(key)].MayHaveMark(key) {
+				return true
+			}
 			mayMove := l.Rules().Match(key) || h.Colocation().Released != 0
 			return all[l.With(nil).Of(key)].MayHaveMark(key) || mayMove && all[l.Last()].MayHaveMark(key)
 		})

@@ -229,7 +229,7 @@ func (c *Controller) AnyFull() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	full := func() bool {
-		for p := range c.ks.Layout().Count() {
+		for p := range c.ks.Layout().All() {
 			if c.planner.MaxWrite(p, "") <= 0 {
 				return true
 			}

@@ -34,7 +34,7 @@ func (a *Account) renewCredit() {
 	if update := c.updates.Load(); a.credit.update != update {
 		a.credit = credit{update: update}
 	}
-	more := min(maxCredit, c.planner.Tolerance()/int64(creditShare*c.ks.Layout().Count())) - a.credit.bytes
+	more := min(maxCredit, c.planner.Tolerance()/int64(creditShare*c.ks.Layout().Total())) - a.credit.bytes
 	if more > 0 && c.planner.Admit(budget.Write{Partition: a.p, Bytes: more}) {
 		a.credit.bytes += more
 	}

@@ -57,7 +57,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 // settleChanges dates the partition's changes for the reads of several partitions, unless some are uncommitted. It may
 // keep the queue from advancing, so a leader must call advance afterwards.
 func (r *Replica) settleChanges() {
-	if r.host.Layout().Single() || !r.applyMu.TryLock() {
+	if r.host.Layout().Beside(r.p).Single() || !r.applyMu.TryLock() {
 		return
 	}
 	defer r.applyMu.Unlock()

@@ -67,7 +67,7 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, 
 	case len(targets) == 0:
 		return nil
 	}
-	db, term, l := r.host.Keyspace.View(), r.Term(), r.host.Layout()
+	db, term, l := r.host.Keyspace.View(), r.Term(), r.host.Layout().Beside(r.p)
 	db.RestrictTo(r.p)
 	during, err := l.During(c.Next, targets[0]) // the same for all targets
 	if err != nil {

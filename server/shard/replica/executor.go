@@ -148,7 +148,7 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 	c := &ex.call
 	ex.setClient(b)
 	d := pack.Reader{Rest: b.Body}
-	held, whole := 0, !ex.host.Keyspace.MultiStripe()
+	held, whole := 0, !ex.host.Keyspace.MultiStripe(ex.p)
 	for d.More() {
 		ex.args = wire.ReadArgs(&d, ex.args)
 		if ex.prefetch.left == 0 {

@@ -61,13 +61,13 @@ func (a *admission) forecastCall(f *command.Forecast, rd *reader, db int, args [
 	if cmd == nil || cmd.Growth == nil || !cmd.Accepts(len(args)) {
 		return
 	}
-	if cmd.Apart != nil && !a.host.Layout().Single() && cmd.Apart(args) != nil {
+	if cmd.Apart != nil && !a.host.Layout().Beside(a.p).Single() && cmd.Apart(args) != nil {
 		return
 	}
 	c.Keys = cmd.KeysOf(args, c.Keys[:0])
 	defer clear(c.Keys)
 	for _, key := range c.Keys {
-		if a.host.Layout().Of(key) != a.p {
+		if a.host.Layout().Beside(a.p).Of(key) != a.p {
 			return
 		}
 	}

@@ -187,7 +187,9 @@ func (r *Replica) Stamp() uint64 {
 
 // MayStartReadLease reports whether a follower without a read lease may get one now. A cross-partition transaction
 // relies on FollowersRead. The only partition has none, and a stream of scripts would keep its gate shut.
-func (r *Replica) MayStartReadLease() bool { return r.host.Layout().Single() || r.gate.Load()&1 == 0 }
+func (r *Replica) MayStartReadLease() bool {
+	return r.host.Layout().Beside(r.p).Single() || r.gate.Load()&1 == 0
+}
 
 // FollowersRead reports whether a follower may serve reads of a partition that this node leads. If it returns false
 // during a cross-partition transaction, the result stays false until the gate opens.

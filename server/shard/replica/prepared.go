@@ -109,7 +109,7 @@ func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
 		r.ledger.committed = map[int]wire.TxID{}
 	}
 	for range d.Uvarint() {
-		if p := int(d.Uvarint()); !d.Bad && p < r.host.Layout().Count() {
+		if p := int(d.Uvarint()); !d.Bad && r.host.Layout().Beside(r.p).Has(p) {
 			r.ledger.committed[p] = id
 		}
 	}

@@ -239,7 +239,7 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case !r.Leads() || b.Link.isClosed():
+	case !r.Leads() || b.Link.isClosed() || b.Epoch != 0 && b.Epoch != r.host.Cluster.Epoch(r.p):
 		return false, host.ErrNotLogged
 	case r.state.get().log != logWritable && r.shared.queuedBytes() > maxHeld:
 		return false, host.ErrLogFull

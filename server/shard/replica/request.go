@@ -18,6 +18,7 @@ type Request struct {
 	Partition int
 	From      cluster.NodeID // the sender, or "" for this node
 	Link      *Link          // nil unless it is a forwarded batch of plain commands
+	Epoch     uint64         // of the cache that it may change; 0 for a durable partition, and for the leader's own requests
 	Client    uint64         // on the node of origin; 0 if unknown
 	Deadline  int64          // ms, by clock.Steady
 	Allowance int64          // see command.Attempt.Allowance

@@ -12,8 +12,8 @@ var errUnsplittable = errors.New("this node's replica may be inconsistent")
 // ReleaseBlocked makes the senders of all blocked calls retry them.
 func (r *Replica) ReleaseBlocked() { r.blocked.redirectAll() }
 
-// ChangeLayout calls change, which changes the keyspace's layout, and then gives every replica the state of the first.
-// No Raft group may be open, and no request may be in progress. After an error, the layout has changed too, but the
+// ChangeLayout calls change, which changes the keyspace's layout, and then gives all replicas of one kind the state of the first.
+// None of their Raft groups may be open, and no request may be in progress. After an error, the layout has changed too, but the
 // replicas must be dropped.
 func ChangeLayout(all []*Replica, change func()) (err error) {
 	parent := all[0]
@@ -37,7 +37,7 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 		r.inherit(parent)
 	}
 	change()
-	parent.host.Engine.SplitGuards()
+	parent.host.Engine.SplitGuards(parent.host.Layout().KindOf(parent.p))
 	for _, r := range all {
 		r.exec.db.RestrictTo(r.p)
 		r.applyMu.Unlock()

@@ -43,7 +43,7 @@ func (rt *Router) countCall(c *engine.Call) {
 	if c.Home {
 		rt.countRouted(c)
 	}
-	if !rt.host.Layout().CanSplit() {
+	if !rt.layoutOf(c).CanSplit() {
 		return
 	}
 	if s := rt.sample(rt.isAtomic(c), c.DB.Index()); s != nil {
@@ -70,8 +70,8 @@ var requestSamples = sync.Pool{New: func() any { return new(requestSample) }}
 
 // sample returns nil unless the current request is sampled. The caller must pass any other result to countSample.
 func (rt *Router) sample(atomic bool, db int) *requestSample {
-	mixWeight, prefixWeight := rt.demand.SampleMix(), int64(0)
-	if atomic && rt.host.Layout().MaxCount() > 1 {
+	mixWeight, prefixWeight := rt.demand.SampleMix(db), int64(0)
+	if atomic && rt.host.Layout().In(db).MaxCount() > 1 {
 		prefixWeight = rt.demand.Transactions.Sample()
 	}
 	if mixWeight == 0 && prefixWeight == 0 {
@@ -83,7 +83,7 @@ func (rt *Router) sample(atomic bool, db int) *requestSample {
 	if rt.host.Keyspace.IsCache(db) {
 		s.prefixes.cache = rt.host.Keyspace
 	}
-	s.prefixes.reset(rt.host.Layout())
+	s.prefixes.reset(rt.host.Layout().In(db))
 	return s
 }
 

@@ -56,6 +56,7 @@ func (rt *Router) route(b *batch) {
 	case b.unresolved != nil:
 		rt.resolveLastIDs(b)
 	case rt.leaders.Leads(b.Partition):
+		rt.chooseEpoch(b)
 		rt.replicas[b.Partition].Enqueue(&b.Request, false)
 	default:
 		rt.forward([]*batch{b})

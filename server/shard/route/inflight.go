@@ -136,6 +136,7 @@ func (f *inflight) Submit(completed func()) {
 		case b.unresolved != nil:
 			rt.resolveLastIDs(b)
 		case r.Leads():
+			rt.chooseEpoch(b)
 			r.Enqueue(&b.Request, true)
 		default:
 			remote = append(remote, b)

@@ -30,10 +30,13 @@ func (rt *Router) replyLimit(p int) int64 {
 	if memory := rt.host.Keyspace.MaxMemory(); memory > 0 {
 		total = reserve.HeldReplies.Of(memory)
 	}
-	switch l := rt.host.Layout(); {
+	if rt.host.Layout().Cache().Count() > 0 {
+		total /= 2
+	}
+	switch l := rt.host.Layout().Beside(p); {
 	case l.Rules() == nil || l.Single():
 		total /= int64(l.Count())
-	case l.Central(p):
+	case p == l.Last():
 		total /= 2
 	default:
 		total /= 2 * int64(l.Count()-1)

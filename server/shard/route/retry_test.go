@@ -45,7 +45,7 @@ func newRouter(n *shardtest.Node) (rt *route.Router) {
 		Leaders: n.Leaders, Demand: n.Demand, Rounds: n.Rounds, Replicas: n.Replicas, Memory: n.Machine.Memory(),
 		Reads:        localread.New(n.Host, n.Leaders, n.Demand, n.Replicas),
 		Transactions: txn.New(n.Host, n.Leaders, n.Demand, n.Replicas, txn.Commands{}, 0),
-		Run: func(line []byte, home int, origin, seq uint64) ([]byte, error) {
+		Run: func(line []byte, home int, epoch, origin, seq uint64) ([]byte, error) {
 			b := n.Transaction(string(line))
 			b.Home, b.Origin, b.Seq = home, origin, seq
 			rt.Transact(b)

@@ -2,6 +2,7 @@ package route
 
 import (
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -22,7 +23,7 @@ func (rt *Router) Propose(c *engine.Call) (done bool) {
 		return true
 	}
 	rt.countCall(c)
-	if c.Cmd.Quick != nil && rt.host.Up() && (rt.reads.QuickHere(c, rt.host.Layout().Of(c.Args[c.Cmd.OneKey()])) || rt.reads.QuickStale(c)) {
+	if c.Cmd.Quick != nil && rt.host.Up() && (rt.reads.QuickHere(c, rt.layoutOf(c).Of(c.Args[c.Cmd.OneKey()])) || rt.reads.QuickStale(c)) {
 		return true
 	}
 	return rt.addInflight(c, true)
@@ -47,6 +48,9 @@ func (rt *Router) Read(c *engine.Call) (done bool) {
 	return rt.addInflight(c, writes)
 }
 
+// layoutOf returns the partitions that hold the keys of a call.
+func (rt *Router) layoutOf(c *engine.Call) layout.Layout { return rt.host.Layout().In(c.DB.Index()) }
+
 // onlyReads reports whether a call neither writes nor waits, although its command's flags allow that.
 func onlyReads(c *engine.Call) bool {
 	return replica.IsPlainRead(c.Cmd) || c.Cmd.Name == "XREAD" && c.Cmd.MaxWait(c.Args) == 0
@@ -54,10 +58,10 @@ func onlyReads(c *engine.Call) bool {
 
 // refuseOtherSlots refuses a call that may read keys of other slots.
 func (rt *Router) refuseOtherSlots(c *engine.Call) bool {
-	if c.Cmd.Apart == nil || rt.host.Layout().Single() {
+	if c.Cmd.Apart == nil || rt.layoutOf(c).Single() {
 		return false
 	}
-	err := c.Cmd.ApartUnder(rt.host.Layout().Rules(), c.Args)
+	err := c.Cmd.ApartUnder(rt.layoutOf(c).Rules(), c.Args)
 	if err != nil { // the cluster port has already refused such calls
 		c.Out.Error(host.SeveralSlots(err, c.Cmd.HasKeys()))
 	}
@@ -70,7 +74,7 @@ func (rt *Router) partitionOfOneKey(c *engine.Call) (p int, one bool) {
 	if i == 0 {
 		return 0, false
 	}
-	return rt.host.Layout().Of(c.Args[i]), true
+	return rt.layoutOf(c).Of(c.Args[i]), true
 }
 
 // addInflight adds a call to its Inflight. If it has none, addInflight waits for the reply.
@@ -128,7 +132,7 @@ func (rt *Router) plan(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return rt.beginIn(f, c, p, writes)
 	}
 	if c.Cmd.Is(command.AllKeys) {
-		if done = rt.beginAll(f, c, writes); !done && !writes && !c.Home && scatter.ReadsAllAtOnce(c.Cmd) {
+		if done = rt.beginAll(f, c, writes); !done && !writes && !c.Home && scatter.ReadsAllAtOnce(c.Cmd) && !rt.layoutOf(c).Single() {
 			f.markSplitRead(nil)
 		}
 		return done
@@ -141,11 +145,11 @@ func (rt *Router) plan(f *inflight, c *engine.Call, writes bool) (done bool) {
 		c.NoWait = was
 		return true
 	}
-	if rt.host.Layout().Together(c.Keys) {
+	if rt.layoutOf(c).Together(c.Keys) {
 		if !writes && replica.IsPlainRead(c.Cmd) && rt.reads.ReadUnsplit(c) {
 			return true
 		}
-		return rt.beginIn(f, c, rt.host.Layout().Of(c.Keys[0]), writes)
+		return rt.beginIn(f, c, rt.layoutOf(c).Of(c.Keys[0]), writes)
 	}
 	if !scatter.Splits(c.Cmd) {
 		c.Out.Error(host.SeveralSlots(protocol.ErrCrossSlot, true))
@@ -211,8 +215,8 @@ func (rt *Router) Leader(p int) cluster.NodeID {
 }
 
 // Forwards reports whether a write to a key would be sent to another node.
-func (rt *Router) Forwards(key []byte) bool {
-	return rt.host.Up() && !rt.leaders.Leads(rt.host.Layout().Of(key))
+func (rt *Router) Forwards(db int, key []byte) bool {
+	return rt.host.Up() && !rt.leaders.Leads(rt.host.Layout().In(db).Of(key))
 }
 
 // adoptArguments points a large call's arguments at their copy in its batch, so that the caller can free the

@@ -17,7 +17,7 @@ const maxScanPartitions = 64
 
 // beginClusterScan takes CLUSTERSCAN to the partition of its cursor's slot.
 func (rt *Router) beginClusterScan(f *inflight, c *engine.Call) {
-	p := scatter.ClusterScanPartition(rt.host.Layout(), c.Args[1])
+	p := scatter.ClusterScanPartition(rt.layoutOf(c), c.Args[1])
 	if end := rt.scanEnd(c, p); end > p+1 && !command.ScansOneSlot(c.Args) {
 		rt.beginScans(f, c, p, end)
 		return
@@ -28,7 +28,7 @@ func (rt *Router) beginClusterScan(f *inflight, c *engine.Call) {
 // scanEnd returns the exclusive end of the range of partitions for a scan that starts in p.
 func (rt *Router) scanEnd(c *engine.Call, p int) (end int) {
 	want := scatter.ScanCount(c.Args)
-	for end = p; end < rt.host.Layout().Count() && end-p < maxScanPartitions && want > 0; end++ {
+	for end = p; end < rt.layoutOf(c).End() && end-p < maxScanPartitions && want > 0; end++ {
 		want -= rt.host.Keyspace.PartitionKeys(end)
 	}
 	return end
@@ -36,12 +36,12 @@ func (rt *Router) scanEnd(c *engine.Call, p int) (end int) {
 
 // beginScans scans the partitions in [p, end). The call's cursor applies to the first.
 func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
-	g := scatter.NewScan(rt.host.Layout(), rt.host.Keyspace, c.Cmd)
+	g := scatter.NewScan(rt.layoutOf(c), rt.host.Keyspace, c.Cmd)
 	for q := p; q < end; q++ {
 		args := c.Args
 		if q > p {
 			args = slices.Clone(c.Args)
-			args[1] = scatter.CursorAt(rt.host.Layout(), rt.host.Keyspace, c.Cmd, q)
+			args[1] = scatter.CursorAt(rt.layoutOf(c), rt.host.Keyspace, c.Cmd, q)
 		}
 		b, i := f.put(c, q, args, false)
 		g.Parts = append(g.Parts, scatter.Part{Partition: q, Source: b, Index: i})
@@ -52,25 +52,25 @@ func (rt *Router) beginScans(f *inflight, c *engine.Call, p, end int) {
 // beginCursor routes SCAN by its cursor. Writes to all keys get here only with a single partition; see Spans.
 func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if writes {
-		f.add(c, 0, c.Args, writes)
+		f.add(c, rt.layoutOf(c).First(), c.Args, writes)
 		return false
 	}
 	if c.Cmd.HasKeys() {
 		rt.beginClusterScan(f, c)
 		return false
 	}
-	p, ok := scatter.ScanPartition(rt.host.Keyspace, c.Args[1])
-	if master := rt.master(c); ok && c.Home && p < rt.host.Layout().Count() && rt.leaders.Leader(p) != master {
-		if p = rt.nextLedBy(master, p); p < rt.host.Layout().Count() {
+	p, ok := scatter.ScanPartition(rt.layoutOf(c), rt.host.Keyspace, c.Args[1])
+	if master := rt.master(c); ok && c.Home && p < rt.layoutOf(c).End() && rt.leaders.Leader(p) != master {
+		if p = rt.nextLedBy(master, p); p < rt.layoutOf(c).End() {
 			args := slices.Clone(c.Args)
-			args[1] = scatter.CursorAt(rt.host.Layout(), rt.host.Keyspace, c.Cmd, p)
+			args[1] = scatter.CursorAt(rt.layoutOf(c), rt.host.Keyspace, c.Cmd, p)
 			f.add(c, p, args, false)
 			return false
 		}
 	}
 	if !ok {
-		p = 0 // its leader reports the invalid cursor
-	} else if !rt.host.Layout().Has(p) {
+		p = rt.layoutOf(c).First() // its leader reports the invalid cursor
+	} else if !rt.layoutOf(c).Has(p) {
 		c.Out.Array(2)
 		c.Out.BulkString("0")
 		c.Out.Array(0)
@@ -86,7 +86,7 @@ func (rt *Router) beginCursor(f *inflight, c *engine.Call, writes bool) (done bo
 
 // nextLedBy returns the first partition from p on that a node leads.
 func (rt *Router) nextLedBy(node cluster.NodeID, p int) int {
-	for p < rt.host.Layout().Count() && rt.leaders.Leader(p) != node {
+	for end := rt.host.Layout().Beside(p).End(); p < end && rt.leaders.Leader(p) != node; {
 		p++
 	}
 	return p

@@ -13,7 +13,7 @@ func (rt *Router) scatter(f *inflight, c *engine.Call, writes bool) (done bool) 
 	if !writes && rt.reads.ReadUnsplit(c) {
 		return true
 	}
-	g, args := scatter.Split(rt.host.Layout(), c.Cmd, c.Args, writes)
+	g, args := scatter.Split(rt.layoutOf(c), c.Cmd, c.Args, writes)
 	if g == nil {
 		rt.host.Engine.Read(c)
 		return true
@@ -42,8 +42,12 @@ func (rt *Router) beginAll(f *inflight, c *engine.Call, writes bool) (done bool)
 	}
 	g := scatter.All(&c.Call)
 	home, master := c.Home && !c.Cmd.Is(command.Everywhere), rt.master(c)
-	for p := range rt.host.Layout().Count() {
-		if home && rt.leaders.Leader(p) != master {
+	partitions := rt.layoutOf(c).All()
+	if c.Cmd.Is(command.AllDatabases) {
+		partitions = rt.host.Layout().All()
+	}
+	for p := range partitions {
+		if home && rt.layoutOf(c).Has(p) && rt.leaders.Leader(p) != master {
 			continue
 		}
 		b, i := f.put(c, p, c.Args, writes)
@@ -63,7 +67,7 @@ func (rt *Router) beginAll(f *inflight, c *engine.Call, writes bool) (done bool)
 // master returns the node whose keys a call with Home covers.
 func (rt *Router) master(c *engine.Call) cluster.NodeID {
 	if c.Replica {
-		return slots.MasterOf(rt.host.Cluster.Topology())
+		return slots.MasterOf(rt.host.Cluster.Topology(), c.DB.Index())
 	}
 	return rt.host.Cluster.ID()
 }

@@ -10,10 +10,10 @@ import (
 )
 
 // StageName returns a unique name in the stripe of a key. All nodes assign names to stripes alike.
-func (rt *Router) StageName(key []byte) []byte {
-	id, stripe := rt.host.NewID(), rt.host.Keyspace.StripeOf(key)
+func (rt *Router) StageName(db int, key []byte) []byte {
+	id, stripe := rt.host.NewID(), rt.host.Keyspace.StripeOf(db, key)
 	for n := 0; ; n++ {
-		if name := fmt.Appendf(nil, "\x00stage:%x:%d", id, n); rt.host.Keyspace.StripeOf(name) == stripe {
+		if name := fmt.Appendf(nil, "\x00stage:%x:%d", id, n); rt.host.Keyspace.StripeOf(db, name) == stripe {
 			return name
 		}
 	}

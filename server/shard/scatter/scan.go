@@ -50,10 +50,10 @@ func CursorAt(l layout.Layout, ks *store.Keyspace, cmd *command.Command, p int) 
 }
 
 // ScanPartition returns the partition of a SCAN cursor, which may not exist.
-func ScanPartition(ks *store.Keyspace, cursor []byte) (p int, valid bool) {
+func ScanPartition(l layout.Layout, ks *store.Keyspace, cursor []byte) (p int, valid bool) {
 	n, valid := command.Cursor(cursor)
 	position, _ := ks.Position(n)
-	return ks.PartitionAt(position), valid
+	return ks.PartitionAt(l.Kind(), position), valid
 }
 
 // ClusterScanPartition returns the partition of a CLUSTERSCAN cursor.

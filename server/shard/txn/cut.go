@@ -15,7 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A cut is a snapshot of all partitions at one point in time. It is taken by a read-only
+// A cut is a snapshot of all durable partitions at one point in time. It is taken by a read-only
 // transaction that locks every partition, so each other transaction is entirely before or after
 // it. Each leader keeps its snapshots until the backup claims them. They hold only committed
 // data, and so remain valid when leadership moves.
@@ -91,7 +91,7 @@ func (m *Manager) Cut(id uint64) ([]cluster.NodeID, error) {
 // keeps a cut from holding the healthy partitions while it waits for an unavailable one.
 func (co *coordinator) probe() bool {
 	defer co.restart()
-	for _, p := range co.manager.host.Layout().AllExcept(0) {
+	for _, p := range co.manager.host.Layout().Durable().AllExcept(0) {
 		co.add(p)
 	}
 	_, ok := co.endAll(request{op: wire.TxJoin | wire.TxPrepare})
@@ -102,7 +102,7 @@ func (co *coordinator) probe() bool {
 // leaders, or nil if it fails.
 func (co *coordinator) cut(id uint64) []cluster.NodeID {
 	m, x := co.manager, co.group[0]
-	for _, p := range m.host.Layout().AllExcept(0) {
+	for _, p := range m.host.Layout().Durable().AllExcept(0) {
 		x.shares = append(x.shares, share{p: p})
 	}
 	if !co.lockAboveHome(true) || !m.calls.cuts.add(id, 0) {

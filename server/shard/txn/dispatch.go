@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -29,7 +30,7 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		c.Out.Error(host.ErrDown)
 		return true
 	}
-	partitions, mark, p := co.manager.host.Layout(), c.Out.Mark(), co.id.Home
+	partitions, mark, p := co.layout(), c.Out.Mark(), co.id.Home
 	co.written.note(partitions, c.Cmd, c.Args)
 	if c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0]); len(c.Keys) > 0 {
 		p = partitions.Of(c.Keys[0])
@@ -61,6 +62,9 @@ func (co *coordinator) Run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	c.CountReply(mark)
 	return true
 }
+
+// layout returns the partitions that the transaction can use, which are those of its home's kind.
+func (co *coordinator) layout() layout.Layout { return co.manager.host.Layout().Beside(co.id.Home) }
 
 // runDirectly runs a call in a local participant with the client's own writer and memory budget. A large string is
 // then sent without a copy, and does not count against the reply limit.
@@ -122,7 +126,7 @@ func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, 
 func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 	m := co.manager
 	if scatter.Splits(c.Cmd) {
-		if g, args := scatter.Split(m.host.Layout(), c.Cmd, c.Args, c.Cmd.Is(command.Write)); g != nil {
+		if g, args := scatter.Split(co.layout(), c.Cmd, c.Args, c.Cmd.Is(command.Write)); g != nil {
 			c.Changes = 0
 			for at := range g.Parts {
 				part := &g.Parts[at]
@@ -164,8 +168,8 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 		}
 		var changes int
 		var reply []byte
-		if p := m.host.Layout().Of(keys[0]); !m.host.Layout().AllIn(p, keys[1:]) {
-			changes, reply = co.storeInPlace(tx, m.host.Layout().OfKeys(keys), p, x)
+		if p := co.layout().Of(keys[0]); !co.layout().AllIn(p, keys[1:]) {
+			changes, reply = co.storeInPlace(tx, co.layout().OfKeys(keys), p, x)
 		} else {
 			changes, reply = co.runIn(tx, p, x)
 		}
@@ -176,7 +180,7 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 
 // readInPlace runs a transaction's read of several local partitions, and reports whether it did.
 func (co *coordinator) readInPlace(tx *engine.Tx, c *engine.Call) bool {
-	return replica.IsPlainRead(c.Cmd) && co.withOperands(co.manager.host.Layout().OfKeys(c.Keys), co.id.Home, c.Now, func() { tx.RunHere(c) })
+	return replica.IsPlainRead(c.Cmd) && co.withOperands(co.layout().OfKeys(c.Keys), co.id.Home, c.Now, func() { tx.RunHere(c) })
 }
 
 // storeInPlace runs a step that changes only partition target, and reads the other listed partitions.

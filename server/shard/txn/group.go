@@ -59,8 +59,8 @@ func (x *attempt) makePlan() {
 		if err != nil || cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || cmd.Apart != nil {
 			return
 		}
-		planned.written.note(m.host.Layout(), cmd, args)
-		partitions := m.host.Layout().OfKeys(cmd.KeysOf(args, nil))
+		planned.written.note(m.host.Layout().Beside(x.home), cmd, args)
+		partitions := m.host.Layout().Beside(x.home).OfKeys(cmd.KeysOf(args, nil))
 		if len(partitions) == 1 {
 			add(partitions[0], cmd, args)
 			continue
@@ -68,7 +68,7 @@ func (x *attempt) makePlan() {
 		if len(partitions) == 0 || !scatter.Splits(cmd) {
 			return
 		}
-		g, apart := scatter.Split(m.host.Layout(), cmd, args, false)
+		g, apart := scatter.Split(m.host.Layout().Beside(x.home), cmd, args, false)
 		if g == nil {
 			return
 		}

@@ -25,7 +25,7 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 	case c.Cmd.Is(command.Write) || scatter.RunsEverywhere(c.Cmd):
 		co.runEverywhere(tx, c)
 	case c.Cmd.HasKeys():
-		_, reply := co.runIn(tx, scatter.ClusterScanPartition(co.manager.host.Layout(), c.Args[1]), co.manager.calls.callOf(c, c.Args))
+		_, reply := co.runIn(tx, scatter.ClusterScanPartition(co.layout(), c.Args[1]), co.manager.calls.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
 	default:
 		co.scan(tx, c)
@@ -35,7 +35,7 @@ func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
 // runEverywhere runs a call in every partition and joins the replies.
 func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 	// Rolling back a flush reloads the partition, so a write starts only when it has all locks.
-	for p := range co.manager.replicas {
+	for p := range co.layout().All() {
 		if c.Cmd.Is(command.Write) && p != co.id.Home && !co.reach(p) {
 			c.Out.Error(host.ErrDown)
 			return
@@ -43,7 +43,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 	}
 	g, call := scatter.All(&c.Call), co.manager.calls.callOf(c, c.Args)
 	size, limit := int64(0), c.Budget.ReplyLimit()
-	for p := range co.manager.replicas {
+	for p := range co.layout().All() {
 		changes, reply := co.runIn(tx, p, call)
 		if wire.IsError(reply) { // either the arguments are invalid, or nothing will be committed
 			wire.RelayReply(c.Out, reply)
@@ -65,8 +65,8 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 // scan runs SCAN. It continues in the next partition if one ends before COUNT keys are found.
 func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	m := co.manager
-	p, valid := scatter.ScanPartition(m.host.Keyspace, c.Args[1])
-	if !valid || !m.host.Layout().Has(p) { // every partition gives the same reply
+	p, valid := scatter.ScanPartition(co.layout(), m.host.Keyspace, c.Args[1])
+	if !valid || !co.layout().Has(p) { // every partition gives the same reply
 		_, reply := co.runIn(tx, co.id.Home, m.calls.callOf(c, c.Args))
 		wire.RelayReply(c.Out, reply)
 		return
@@ -86,7 +86,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 		co.noteListed(p, c.DB.Index(), page)
 		n, names := wire.ArrayOf(page)
 		found, keys = found+n, append(keys, names...)
-		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), scatter.CursorAt(m.host.Layout(), m.host.Keyspace, c.Cmd, p)) {
+		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), scatter.CursorAt(co.layout(), m.host.Keyspace, c.Cmd, p)) {
 			break
 		}
 		args = slices.Concat(c.Args, [][]byte{count, []byte(strconv.Itoa(want - found))})

@@ -61,7 +61,7 @@ func (co *coordinator) noteWorkload(began time.Time) {
 	if !ok || co.group[0].local && !m.findsKeys(t) {
 		return
 	}
-	list := m.host.Layout().OfKeys(t.Keys)
+	list := co.layout().OfKeys(t.Keys)
 	if m.findsKeys(t) || co.group[0].guarded {
 		list = co.partitions()
 	}

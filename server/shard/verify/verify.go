@@ -64,24 +64,25 @@ func (vf *Verifier) VerifyAll(ctx context.Context) []Verification {
 	switch {
 	case !decided:
 		return []Verification{{State: Unfinished, Why: "the partition is being split"}}
-	case len(all) != vf.host.Layout().Count(): // the result may cover only the first of the new partitions
+	case len(all) != vf.host.Layout().Total(): // the result may cover only the first of the new partitions
 		return vf.verifyEach(ctx)
 	}
 	return all
 }
 
 func (vf *Verifier) verifyEach(ctx context.Context) []Verification {
-	all := make([]Verification, vf.host.Layout().Count())
+	partitions := slices.Collect(vf.host.Layout().All())
+	all := make([]Verification, len(partitions))
 	led := map[cluster.NodeID][]int{}
-	for p := range all {
+	for i, p := range partitions {
 		leader := vf.leaders.Leader(p)
-		led[leader] = append(led[leader], p)
+		led[leader] = append(led[leader], i)
 	}
 	var asking sync.WaitGroup
 	for leader, list := range led {
 		asking.Go(func() {
-			for _, p := range list {
-				all[p] = vf.verifyAt(ctx, leader, p)
+			for _, i := range list {
+				all[i] = vf.verifyAt(ctx, leader, partitions[i])
 			}
 		})
 	}
@@ -344,7 +345,7 @@ const (
 // VerifyPeriodically verifies each partition that this node leads once per interval, until the host closes. It spreads
 // the partitions over the interval, and skips those without new entries so that idle groups stay idle.
 func (vf *Verifier) VerifyPeriodically(every time.Duration) {
-	n := vf.host.Layout().MaxCount()
+	n := vf.host.Layout().Limit()
 	turn := time.NewTicker(max(cmp.Or(every, defaultInterval)/time.Duration(n), time.Millisecond))
 	defer turn.Stop()
 	compared := make([]uint64, n) // index of the last entry that the replicas were compared at

@@ -193,7 +193,7 @@ func (c *InProcess) Healthy(replicas int) bool {
 // Leader returns the index of the node that leads the key's partition according to node 0, or -1.
 func (c *InProcess) Leader(key string) int {
 	topology := c.Nodes[0].Node().Topology()
-	leader := topology.Partitions[topology.Layout().Of([]byte(key))].Leader
+	leader := topology.Partitions[topology.Layout().Durable().Of([]byte(key))].Leader
 	return slices.IndexFunc(c.Nodes, func(srv *server.Server) bool { return srv.Node().ID() == leader })
 }
 
