@@ -39,8 +39,8 @@ func (a watchAdapter) IsolateReplicas(diskFailed bool) { a.n.replicas.IsolateRep
 
 type replicasAdapter struct{ n *Node }
 
-func (a replicasAdapter) ExtendLease(id NodeID, incarnation uint64, done func(wire.Extension, error)) {
-	a.n.controller.ExtendLease(id, incarnation, done)
+func (a replicasAdapter) ExtendLease(id NodeID, incarnation uint64, cache bool, done func(wire.Extension, error)) {
+	a.n.controller.ExtendLease(id, incarnation, cache, done)
 }
 
 type controlAdapter struct{ n *Node }

@@ -103,6 +103,7 @@ type (
 	Capacity         = status.Capacity
 	ZoneStatus       = status.ZoneStatus
 	SplitStatus      = status.SplitStatus
+	CacheStatus      = status.CacheStatus
 	ColocationStatus = status.ColocationStatus
 )
 

@@ -231,7 +231,7 @@ func (n *Node) serveLeave(r bus.Request) {
 func (n *Node) leave(ctx context.Context) string {
 	round := n.departure.enter()
 	there := n.present(ctx)
-	if why := n.quorumAtRisk(there); why != "" {
+	if why := n.quorumAtRisk(there, n.Meta()); why != "" { // replicas may have moved while present waited for a node that is down
 		return why
 	}
 	if !n.departure.decide(round) {
@@ -264,8 +264,7 @@ func (n *Node) announceEnd() {
 }
 
 // quorumAtRisk describes a group that has no quorum without this node, or returns "".
-func (n *Node) quorumAtRisk(there map[NodeID]uint64) string {
-	s := n.Meta() // replicas may have moved while present waited for a node that is down
+func (n *Node) quorumAtRisk(there map[NodeID]uint64, s *meta.State) string {
 	return cmp.Or(quorum.Short(s, n.me.Node, there), quorum.ShortOfVotes(n.metadata.Electorate(), n.me.Node, there))
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 const (
@@ -47,7 +48,7 @@ func (n *Node) Drain(ctx context.Context) error {
 		if latest == "" {
 			return nil
 		}
-		if n.options.KeepQuorum && n.quorumAtRisk(n.present(ctx)) != "" && ctx.Err() == nil {
+		if n.options.KeepQuorum && n.durableQuorumAtRisk(ctx) && ctx.Err() == nil {
 			extend()
 		}
 		if why == "" || ctx.Err() == nil { // after the timeout, all other nodes seem unreachable
@@ -69,6 +70,13 @@ func (n *Node) Drain(ctx context.Context) error {
 		case <-time.After(drainStep):
 		}
 	}
+}
+
+// durableQuorumAtRisk ignores the cache, which is not worth an unlimited wait.
+func (n *Node) durableQuorumAtRisk(ctx context.Context) bool {
+	there := n.present(ctx)
+	s, _ := n.Meta().Only(layout.Durable)
+	return n.quorumAtRisk(there, s) != ""
 }
 
 // SetDrainTimeout replaces Options.DrainTimeout. Call it before Drain.

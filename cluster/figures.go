@@ -25,6 +25,7 @@ type Figures struct {
 	MetaLeader         bool // there is one
 	Lost               int  // partitions recreated, empty, in the cluster's life
 	Resets             int  // how many of those were reset by partition-loss-policy
+	CacheResets        int  // how often the cache was emptied after a failure
 	LogBytes, LogBound int64
 	ClockOff           time.Duration
 	Clock              clock.Condition
@@ -34,7 +35,7 @@ type Figures struct {
 	NoRoom             int // partitions that need a replica for which no node has room
 	AwaitingCopy       int // leaderless partitions that may recover from a log on a member's disk
 	Bus                bus.Stats
-	Wanted, Fewest     int // copies wanted of each partition; the fewest that one has
+	Wanted, Fewest     int // copies wanted of each durable partition; the fewest that one has
 }
 
 // MetaLeader is the node that leads the meta group, "" if this one knows of none.
@@ -46,7 +47,7 @@ func (n *Node) Figures() Figures {
 	f := Figures{
 		Nodes: len(s.Nodes), Elections: n.replicas.ElectionsWon(), LeadsMeta: n.metadata.Leads(), MetaLeader: n.metadata.Leader() != "",
 		Lost: len(s.Lost), LogBytes: n.proc.Budget().Used(), LogBound: n.proc.Budget().Total(),
-		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.Health(n.me.Node), Disk: n.DiskSpace(),
+		Bus: n.proc.Bus().Stats(), Wanted: s.Replicas, Resets: s.Resets, CacheResets: s.CacheResets, Health: n.Health(n.me.Node), Disk: n.DiskSpace(),
 	}
 	clockStatus := n.options.Clock.Status()
 	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.replicas.FuturePartitions())
@@ -56,7 +57,7 @@ func (n *Node) Figures() Figures {
 			f.Alive++
 		}
 	}
-	for _, p := range n.Topology().Partitions {
+	for _, p := range n.Topology().All() {
 		if p.Leader == "" {
 			f.Leaderless++
 		}
@@ -67,19 +68,19 @@ func (n *Node) Figures() Figures {
 	return f
 }
 
-// Held is how many of the cluster's partitions this node has whole copies of.
+// Held is how many of the cluster's durable partitions this node has whole copies of.
 func (n *Node) Held() (held, of int) {
 	s := n.Meta()
-	for p, part := range s.Partitions {
+	for p, part := range s.DurablePartitions() {
 		if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) && n.replicas.Hosts(p) {
 			held++
 		}
 	}
-	return held, len(s.Partitions)
+	return held, len(s.DurablePartitions())
 }
 
 func (f *Figures) copies(s *meta.State, self NodeID) {
-	for p, part := range s.Partitions {
+	for p, part := range s.All() {
 		votes := 0
 		for i := range part.Replicas {
 			if r := &part.Replicas[i]; r.Role == meta.Learner {
@@ -96,7 +97,7 @@ func (f *Figures) copies(s *meta.State, self NodeID) {
 		if quorum.AwaitsCopy(s, part) {
 			f.AwaitingCopy++
 		}
-		if p == 0 || votes < f.Fewest {
+		if p == 0 || votes < f.Fewest && !part.Cache {
 			f.Fewest = votes
 		}
 	}

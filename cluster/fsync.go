@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/internal/replicas"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // An acknowledged write is in the WAL of a majority, but unless appendfsync is always, it may not be on disk yet.
@@ -125,6 +126,9 @@ func (f *fsyncProgress) add(r fsyncReply) {
 // count returns the replicas that have synced so far, and the nodes that must be asked again.
 func (f *fsyncProgress) count(t *Topology, partitions []int) (have Synced, lagging []NodeID) {
 	for i, p := range partitions {
+		if t.Layout().KindOf(p) == layout.Cache { // it has no disk
+			return Synced{}, nil
+		}
 		synced, nodes := f.countPartition(p, t.Partitions[p])
 		if i > 0 {
 			synced = Synced{Leader: have.Leader && synced.Leader, Followers: min(have.Followers, synced.Followers)}

@@ -75,7 +75,7 @@ func (n *Node) Health(id NodeID) health.State { return n.watch.Health(id) }
 // NoteOverload records that clients send more work than this node has CPU time for. The resulting delays do not demote it.
 func (n *Node) NoteOverload() { n.watch.NoteOverload() }
 
-// DisksFull reports whether this node's disk and so many others have write errors that no partition
+// DisksFull reports whether this node's disk and so many others have write errors that no durable partition
 // can commit a write. Reads continue in that state.
 func (n *Node) DisksFull() bool { return n.watch.DisksFull() }
 

@@ -113,15 +113,16 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 	waiting, total, elsewhere := 0, 0, 0
 	for p, desired := range placement.Desired(s) {
 		r, wanted := s.Partitions[p].Find(n.me.Node), slices.Contains(desired, n.me.Node)
+		lostReplica := n.startedEmpty() || s.Partitions[p].Cache
 		if full := s.Partitions[p].NoRoom; r == nil && full != "" {
 			// A rolling restart must not continue without the replica. With a node missing, this one is needed to serve.
-			if n.startedEmpty() && s.AllActive() && quorum.LacksRoom(s, s.Partitions[p]) {
+			if lostReplica && s.AllActive() && quorum.LacksRoom(s, s.Partitions[p]) && !n.awaitsNode(s, p) {
 				return false, fmt.Sprintf("a replica of partition %d does not fit into the maxmemory of node %s", p, full)
 			}
 			continue
 		}
 		if r == nil && !wanted {
-			if n.startedEmpty() && n.isBeingRebuilt(s, p, desired) {
+			if lostReplica && n.isBeingRebuilt(s, p, desired) {
 				elsewhere++
 			}
 			continue
@@ -145,6 +146,11 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 
 func (n *Node) startedEmpty() bool { return n.proc.Lineage() == n.me.Incarnation }
 
+// awaitsNode reports whether p is a cache partition whose rebuild may be waiting for a member that is down.
+func (n *Node) awaitsNode(s *meta.State, p int) bool {
+	return s.Partitions[p].Cache && slices.ContainsFunc(s.NodeIDs(), func(id NodeID) bool { return !n.mayBeAlive(id) && !s.IsReplaced(id) })
+}
+
 // isBeingRebuilt reports whether partition p lacks a voter that a reachable node will provide.
 // Placement may give a replica that this node lost in its restart to another node.
 func (n *Node) isBeingRebuilt(s *meta.State, p int, desired []NodeID) bool {
@@ -162,7 +168,7 @@ func (n *Node) caughtUp(s *meta.State, p int, r *meta.Replica) bool {
 		return false
 	}
 	// It founded the group or was promoted because it had caught up. A founder waits for the first election.
-	if leader, _ := n.peers.LeaderOf(p); n.startedEmpty() && leader != "" {
+	if leader, _ := n.peers.LeaderOf(p); (n.startedEmpty() || r.Cache) && leader != "" {
 		return true
 	}
 	if fresh && age < n.proc.SilentAfter() {

@@ -124,7 +124,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 // savedRecoveries returns a command for each partition of which only saved replicas survive.
 func savedRecoveries(s *meta.State, accounts map[NodeID]status.Account, keep bool) (batch []meta.Command) {
 	desired := placement.Desired(s)
-	for p, part := range s.Partitions {
+	for p, part := range s.DurablePartitions() {
 		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: status.LogEnds(accounts, p, part.Epoch)}
 		switch best := s.SavedCopy(part, c.LogEnds); {
 		case best == nil:

@@ -9,6 +9,9 @@ import (
 // FormerReplicas returns the replicas of p whose logs may be on the disk of a member: the dead
 // replicas and the fallbacks.
 func (s *State) FormerReplicas(p *Partition) []Replica {
+	if p.Cache {
+		return nil
+	}
 	dead := slices.DeleteFunc(slices.Clone(p.Replicas), func(r Replica) bool { return !s.Dead(&r) })
 	return slices.DeleteFunc(append(dead, p.Fallbacks...), func(r Replica) bool { return !s.MayReturn(r.Node) })
 }

@@ -18,9 +18,12 @@ const (
 	restartGrace = 10 * time.Second
 )
 
-// Arbitrates reports whether the metadata group fences unreachable replicas.
-func (s *State) Arbitrates() bool {
-	return s.Replicas == 2 && len(s.Nodes) >= 3 && s.Feature >= FeatureRelease6
+// Arbitrates is ArbitratesIn for the kind of partition 0, which is durable except in a result of Only.
+func (s *State) Arbitrates() bool { return s.ArbitratesIn(s.Partition(0)) }
+
+// ArbitratesIn reports whether the metadata group fences the unreachable replicas of a partition.
+func (s *State) ArbitratesIn(p *Partition) bool {
+	return p.Cache || s.Replicas == 2 && len(s.Nodes) >= 3 && s.Feature >= FeatureRelease6
 }
 
 // CertainlyVotes reports whether the replica is a voter in every configuration that its group may have.
@@ -59,7 +62,7 @@ func (s *State) fenceReplica(c *Command) error {
 	if err != nil {
 		return err
 	}
-	if !s.Arbitrates() || p.Fenced != 0 || r.Role == Learner || s.SurvivorsOf(p, r) == nil {
+	if !s.ArbitratesIn(p) || p.Fenced != 0 || r.Role == Learner || s.SurvivorsOf(p, r) == nil {
 		return errtext.Reword(ErrStale, "the replica of partition %d on node %s is unreachable, but cannot be removed safely", c.Partition, c.ID)
 	}
 	p.Fenced, r.Role = r.Generation, Expelling

@@ -37,7 +37,7 @@ func (s *State) assign(c *Command) error {
 	}
 	n := s.Nodes[c.ID]
 	switch {
-	case p.Epoch != c.Epoch || p.Epoch == 0:
+	case p.Epoch != c.Epoch || p.Epoch == 0 || p.Cache && s.CacheClosed():
 		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	case n == nil || n.State == Removed:
 		return errtext.Reword(ErrNoNode, "cannot add a replica on %s: no such node in the cluster", c.ID)
@@ -140,11 +140,14 @@ func (s *State) rebuild(c *Command) error {
 // recreate makes a partition again, only if no configuration that its group may have now can
 // ever have a majority again: from a copy that is left, or empty.
 func (s *State) recreate(c *Command) error {
+	if c.Cache {
+		return s.foundCache(c)
+	}
 	p, err := s.change(c)
 	if err != nil {
 		return err
 	}
-	if p.Epoch != c.Epoch || len(c.Table) != 1 {
+	if p.Cache || p.Epoch != c.Epoch || len(c.Table) != 1 {
 		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	}
 	if s.SoleLives(p) || s.Survivor(p, c.LogEnds) != nil {

@@ -14,6 +14,8 @@ import (
 type Lease struct {
 	Renewal uint64        `json:"renewal"` // the metadata version of the last renewal
 	Period  time.Duration `json:"period"`
+
+	Cache CacheLease `json:"cache,omitzero"` // a separate promise for the cache replicas; since FeatureRelease12
 }
 
 func (s *State) renewLease(c *Command) error {
@@ -22,7 +24,14 @@ func (s *State) renewLease(c *Command) error {
 		return errtext.Reword(ErrStale, "cannot renew the lease of node %s; the node may have restarted or been removed", c.ID)
 	}
 	n := *old
-	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}
+	switch {
+	case !c.Cache:
+		n.Lease.Renewal, n.Lease.Period = s.Version+1, c.Period
+	case c.Epoch != uint64(s.CacheResets):
+		return errtext.Reword(ErrStale, "node %s has not dropped its old cache replicas yet", c.ID)
+	default:
+		n.Lease.Cache = CacheLease{Renewal: s.Version + 1, Period: c.Period, Resets: s.CacheResets}
+	}
 	s.Nodes[c.ID] = &n
 	return nil
 }
@@ -51,11 +60,14 @@ func (s *State) MayReset(p *Partition, expired map[NodeID]uint64) bool {
 }
 
 func (s *State) reset(c *Command) error {
+	if c.Cache {
+		return s.closeCache(c)
+	}
 	p, err := s.change(c)
 	if err != nil {
 		return err
 	}
-	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.MayReset(p, c.Expired) {
+	if p.Cache || p.Epoch != c.Epoch || len(c.Table) != 1 || !s.MayReset(p, c.Expired) {
 		return errtext.Reword(ErrStale, "partition %d was not reset, because it may still have a quorum", c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
@@ -70,7 +82,7 @@ func (s *State) reset(c *Command) error {
 // CheckTerm refuses a reset that is logged in another term than the one in which it was planned. The
 // leader of the later term may have extended the leases that the reset considers expired.
 func (s *State) CheckTerm(c *Command, term uint64) error {
-	isReset := func(c Command) bool { return c.Kind == Reset }
+	isReset := func(c Command) bool { return c.Kind == Reset || c.Kind == Recreate && c.Cache }
 	if s.Feature >= FeatureRelease7 && c.Term != term && (isReset(*c) || slices.ContainsFunc(c.Batch, isReset)) {
 		return errtext.Reword(ErrStale, "no partition was reset, because the leader of the cluster metadata has changed")
 	}

@@ -157,6 +157,9 @@ type State struct {
 	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
+	// CacheResets counts how often the cache was emptied after a failure. Since FeatureRelease12.
+	CacheResets int `json:"cache_resets,omitempty"`
+
 	// Split is nil if the partition count is fixed. Since FeatureRelease8.
 	Split *Split `json:"split,omitempty"`
 	// Cache is zero until the cluster has a cache database. Since FeatureRelease12.

@@ -6,13 +6,18 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/ring"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // WhyNoCapacity returns why the cluster could hold as much data without the given node, and what would help.
 // It returns "" if the node adds capacity, is needed for the replica count, or waits for a split, and also if the
 // partitions differ in size.
 func WhyNoCapacity(s *meta.State, m Memory, id NodeID) string {
-	pl := &planner{state: s, seen: &Observations{Memory: m}}
+	if len(s.CachePartitions()) > 1 { // every node adds to a split cache
+		return ""
+	}
+	pl := plannerFor(s, &Observations{Memory: m}, layout.Durable)
+	s, m = pl.state, pl.seen.Memory
 	nodes := pl.members()
 	unknown := slices.ContainsFunc(nodes, func(n ring.Node) bool { return n.Weight == 0 })
 	if !s.Born() || s.CanSplit() || s.Surplus != nil || unknown || !pl.mayCarry(id) || len(nodes) <= s.Replicas {

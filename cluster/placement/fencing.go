@@ -29,7 +29,7 @@ func (pl *planner) arbitrate(p int, part *meta.Partition) (Step, bool) {
 		return Step{}, false
 	}
 	for _, r := range part.VotersExcept(0) {
-		if n := pl.state.Nodes[r.Node]; n != nil && n.FullStop && !n.Silent { // it returns with the rest of the cluster
+		if n := pl.state.Nodes[r.Node]; n != nil && n.FullStop && !n.Silent && !part.Cache { // it returns with the rest of the cluster
 			continue
 		}
 		wait, why := pl.seen.FenceAfter, "the replica is unreachable"

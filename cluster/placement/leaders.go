@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -133,8 +134,8 @@ func (pl *planner) shortenChain(led map[NodeID]int) {
 // DesiredLeader returns the node on which the traffic wants the leader of partition p, or "" if the
 // leader is free to be balanced. current is the present leader, or "" to ignore it.
 func DesiredLeader(s *meta.State, affinities []Affinity, p int, current NodeID) NodeID {
-	if anchor := s.Anchor(p); anchor != "" || p >= len(affinities) {
-		return anchor
+	if fixed := cmp.Or(masterOf(s, p), s.Anchor(p)); fixed != "" || p >= len(affinities) {
+		return fixed
 	}
 	return affinities[p].Preferred(current)
 }
@@ -148,10 +149,18 @@ func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *meta.Replica, w
 	case !v.mayLead(leader):
 		return to, "the leader's node must not lead"
 	case v.seen.Streaming || v.awaitsReplicas(to.Node):
+	case v.unfitMaster(leader) && !v.unfitMaster(to.Node):
+		return to, "the leader is the Sentinel master, and its node is too small for the cache"
+	case v.unfitMaster(to.Node):
 	case to.Node == desired:
 		return to, "following the traffic"
 	case desired == "" && counted && led[leader]-led[to.Node] >= 2:
 		return to, "balancing leaders"
 	}
 	return nil, ""
+}
+
+// unfitMaster reports whether leading the partition would make a small node the Sentinel master.
+func (v *view) unfitMaster(id NodeID) bool {
+	return v.seen.small[id] && !v.part.Cache && len(v.state.Partitions) == 1 && v.state.Designated.Node != ""
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/ring"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Observations is what the planner is told beside the metadata. None of it proves
@@ -27,6 +28,9 @@ type Observations struct {
 	ResetAfter time.Duration     // how long a partition is leaderless before it is reset; 0 means never
 	Expired    map[NodeID]uint64 // the last renewals of the leases that have expired
 
+	CacheResetAfter time.Duration     // like ResetAfter, for the cache
+	CacheExpired    map[NodeID]uint64 // like Expired, for the cache leases; 0 for a node that has failed to get one
+
 	Traffic       map[NodeID]*meta.Traffic // from recent reports
 	IgnoreTraffic bool                     // a node is configured to keep leaders spread
 	Streaming     bool                     // a change feed or a backup is open, so optional transfers must wait
@@ -35,6 +39,10 @@ type Observations struct {
 	// Waits, if it is not nil, is told of a copy that is caught up and yet gets no vote, and
 	// of the voters that it waits for.
 	Waits func(p int, copy NodeID, voters []NodeID)
+
+	// These fields are set by ofKind.
+	first int             // the real number of partition 0
+	small map[NodeID]bool // see smallNodes
 }
 
 // Health is what is seen of a node.
@@ -45,6 +53,9 @@ type Health struct {
 
 	LastResort bool // MayLead is false, but it can continue alone after a fence
 	Unhealthy  bool // it is demoted, and should lead only if no other node can
+
+	Slow       bool // it is Unhealthy, and has symptoms that are not those of its disk
+	DiskFailed bool
 }
 
 // Group is a partition's group as its leader last reported it.
@@ -119,13 +130,25 @@ func Plan(s *meta.State, o *Observations) []Step {
 	if !s.Born() || s.AwaitsSeed() || s.Splitting() || s.Colocating() {
 		return nil
 	}
-	pl := &planner{state: s, seen: o, fills: map[NodeID]int{}, assigned: map[int]NodeID{}}
+	pl := plannerFor(s, o, layout.Durable)
 	if s.Partitions[0].Epoch == 0 {
-		return pl.found()
+		if members := len(pl.members()); members == 0 || members < s.Expect {
+			return nil
+		}
+		table := desired(s, &Observations{Nodes: o.Nodes, DeadAfter: o.DeadAfter})
+		return []Step{{Action: Commit, Command: meta.Command{Kind: meta.CreatePartitions, Table: table}, Why: "initial placement"}}
 	}
 	if id := s.CommonSecret(); id != s.Secret && id != "" {
 		pl.steps = append(pl.steps, Step{Command: meta.Command{Kind: meta.RequireSecret, Secret: id}, Why: "all nodes have the cluster secret"})
 	}
+	pl.silences()
+	pl.plan()
+	return append(pl.steps, planCache(s, o)...)
+}
+
+// plan adds the steps for the partitions.
+func (pl *planner) plan() {
+	s := pl.state
 	for _, p := range s.Partitions {
 		for _, r := range p.Replicas {
 			if r.Role == meta.Learner || r.Role == meta.Promoting {
@@ -135,7 +158,6 @@ func Plan(s *meta.State, o *Observations) []Step {
 	}
 	pl.placeWithinRoom()
 	pl.taking = pl.incoming()
-	pl.silences()
 	for p := range s.Partitions {
 		if step, ok := pl.partition(p); ok {
 			step.Partition, step.Epoch = p, s.Partitions[p].Epoch
@@ -143,9 +165,9 @@ func Plan(s *meta.State, o *Observations) []Step {
 		}
 	}
 	pl.balanceLeaders()
-	return pl.steps
 }
 
+// planner sees the partitions of one kind, as if the cluster had no others. See ofKind.
 type planner struct {
 	state    *meta.State
 	seen     *Observations
@@ -200,15 +222,6 @@ func (pl *planner) members() []ring.Node {
 	return nodes
 }
 
-func (pl *planner) found() []Step {
-	nodes := pl.members()
-	if len(nodes) == 0 || len(nodes) < pl.state.Expect {
-		return nil
-	}
-	table := ring.Place(len(pl.state.Partitions), pl.state.Replicas, nodes, nil)
-	return []Step{{Action: Commit, Command: meta.Command{Kind: meta.CreatePartitions, Table: table}, Why: "initial placement"}}
-}
-
 // place asks the ring, which keeps what is first in each row: replicas that are
 // meant to stay, then those meant to leave, which come back if their substitutes failed.
 func (pl *planner) place(limits ring.Limits) [][]NodeID {
@@ -228,6 +241,9 @@ func (pl *planner) place(limits ring.Limits) [][]NodeID {
 	if s.CanSplit() {
 		keepParentInPlace(nodes, current[0])
 	}
+	if s.Partition(0).Cache {
+		nodes = pl.cacheNodes(nodes, current)
+	}
 	limits.Surplus = s.Surplus
 	return ring.PlaceWithin(len(s.Partitions), s.Replicas, nodes, current, limits)
 }
@@ -238,7 +254,16 @@ func Desired(s *meta.State) [][]NodeID {
 	if !s.Born() {
 		return nil
 	}
-	return (&planner{state: s, seen: &Observations{}}).place(ring.Limits{})
+	return desired(s, &Observations{})
+}
+
+func desired(s *meta.State, o *Observations) [][]NodeID {
+	table := make([][]NodeID, len(s.Partitions))
+	for _, kind := range kindsIn(s) {
+		pl := plannerFor(s, o, kind)
+		copy(table[pl.seen.first:], pl.place(ring.Limits{}))
+	}
+	return table
 }
 
 // partition finds the next step of one partition: what is safest and most
@@ -247,6 +272,9 @@ func (pl *planner) partition(p int) (Step, bool) {
 	part, g := pl.state.Partitions[p], pl.group(p)
 	if step, ok := pl.arbitrate(p, part); ok {
 		return step, true
+	}
+	if part.Cache && pl.state.QuorumLost(part) {
+		return pl.recreate(p, part, g)
 	}
 	if g.Leader == "" {
 		step, ok := pl.recoverLeaderless(p, part, g)

@@ -9,7 +9,10 @@ import (
 // reset restarts a leaderless partition empty if the policy allows it.
 func (pl *planner) reset(p int, part *meta.Partition, g *Group) (Step, bool) {
 	seen := pl.seen
-	if seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.MayReset(part, seen.Expired) {
+	if part.Cache && g.Leaderless >= seen.ResetAfter && pl.lacksVoter(part) {
+		return pl.closeCache(p, "had no majority for the period of the lease")
+	}
+	if part.Cache || seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.MayReset(part, seen.Expired) {
 		return Step{}, false
 	}
 	nodes := slices.DeleteFunc(slices.Clone(pl.desired[p]), func(id NodeID) bool { return !seen.Nodes[id].Alive || seen.Expired[id] != 0 })

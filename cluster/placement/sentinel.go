@@ -1,6 +1,9 @@
 package placement
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -13,7 +16,7 @@ import (
 type SentinelView struct {
 	State      *meta.State
 	MetaLeader NodeID
-	SoleLeader NodeID // of the partition, if the cluster has only one
+	SoleLeader NodeID // of the durable partition, if the cluster has only one
 	Failed     bool   // the designated node has not responded for several checks
 	Responds   func(NodeID) bool
 	Demoted    func(NodeID) bool // reports that a node is unhealthy; may be nil
@@ -26,15 +29,15 @@ func isSentinelCandidate(n *meta.Node) bool {
 
 func (s SentinelView) isDemoted(id NodeID) bool { return s.Demoted != nil && s.Demoted(id) }
 
-// FirstCandidate returns the responding candidate with the lowest ID, or "". Healthy nodes come first.
+// FirstCandidate returns the responding candidate with the lowest ID, or "". Healthy nodes come first, then those that
+// store the unsplit cache, then those that are large enough for it.
 func (s SentinelView) FirstCandidate() (first NodeID) {
+	var best []int
+	holders, small := CacheHolders(s.State), smallNodes(s.State)
 	for _, id := range s.State.NodeIDs() {
-		switch {
-		case !isSentinelCandidate(s.State.Nodes[id]) || !s.Responds(id):
-		case !s.isDemoted(id):
-			return id
-		case first == "":
-			first = id
+		rank := []int{oneIf(!s.isDemoted(id)), oneIf(slices.Contains(holders, id)), oneIf(!small[id])}
+		if isSentinelCandidate(s.State.Nodes[id]) && slices.Compare(rank, best) > 0 && s.Responds(id) {
+			first, best = id, rank
 		}
 	}
 	return first
@@ -55,14 +58,15 @@ func (s SentinelView) Decider() NodeID {
 // Choice returns the node that should be designated. If no node qualifies, the designation stays.
 func (s SentinelView) Choice() NodeID {
 	current, next := s.State.Designated.Node, ""
-	switch {
-	case len(s.State.Partitions) == 1:
+	small := smallNodes(s.State)
+	switch sole := len(s.State.DurablePartitions()) == 1; {
+	case sole && !small[s.SoleLeader]:
 		if s.State.Nodes[s.SoleLeader] != nil && s.Responds(s.SoleLeader) {
 			next = s.SoleLeader
 		}
 	case s.Failed || !isSentinelCandidate(s.State.Nodes[current]):
-		next = s.FirstCandidate()
-	case s.isDemoted(current):
+		next = cmp.Or(s.FirstCandidate(), s.SoleLeader)
+	case s.isDemoted(current) || small[current]:
 		if first := s.FirstCandidate(); !s.isDemoted(first) {
 			next = first
 		}

@@ -302,7 +302,10 @@ func (v *view) quorumWithout(node NodeID, generation uint64) bool {
 // begin starts a change towards the desired place, if the group is at rest.
 func (v *view) begin() (Step, bool) {
 	want := v.desired[v.p]
-	if len(want) == 0 || v.seen.Paused {
+	standsBy := func(r meta.Replica) bool {
+		return r.Cache && v.state.AwaitsDemotion(v.part, r.Node) && v.mayCarry(r.Node)
+	}
+	if len(want) == 0 || v.seen.Paused || slices.ContainsFunc(v.part.Replicas, standsBy) { // a move would cancel the demotion
 		return Step{}, false
 	}
 	if bytes, reported := v.required(v.part.NoRoom)[v.p]; v.part.NoRoom != "" && reported && bytes == 0 && !v.hasAllReplicas(v.p) && !v.wouldLimit(v.part.NoRoom) {

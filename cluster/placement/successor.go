@@ -63,7 +63,7 @@ func (v *view) successor(led map[NodeID]int, least eligibility) (best *meta.Repl
 		if r.Node == v.group.Leader || grade < least || s == nil || !s.Voter {
 			continue
 		}
-		rank := []int{int(grade), oneIf(!v.awaitsReplicas(r.Node)), oneIf(r.Node == desired), -led[r.Node]}
+		rank := []int{int(grade), oneIf(!v.unfitMaster(r.Node)), oneIf(!v.awaitsReplicas(r.Node)), oneIf(r.Node == desired), -led[r.Node]}
 		if slices.Compare(rank, bestRank) > 0 {
 			best, bestRank = r, rank
 		}

@@ -12,7 +12,8 @@ type demand struct {
 }
 
 // sumTraffic returns the demand for each partition, and the highest rate that a single sample stands for.
-func sumTraffic(s *meta.State, traffic map[NodeID]*meta.Traffic) (all []demand, sampleRate float64) {
+// The reports have the number first for partition 0 of s.
+func sumTraffic(s *meta.State, traffic map[NodeID]*meta.Traffic, first int) (all []demand, sampleRate float64) {
 	all = make([]demand, len(s.Partitions))
 	exists := func(p int) bool { return p >= 0 && p < len(all) }
 	for _, id := range s.NodeIDs() {
@@ -22,7 +23,7 @@ func sumTraffic(s *meta.State, traffic map[NodeID]*meta.Traffic) (all []demand, 
 		}
 		sampleRate = max(sampleRate, float64(t.Weight)/t.Seconds)
 		for _, l := range t.Loads {
-			if exists(l.Partition) {
+			if l.Partition -= first; exists(l.Partition) {
 				d := &all[l.Partition]
 				d.requests += float64(l.Plain+l.Routed) / t.Seconds
 				d.leased += float64(l.Leased) / t.Seconds
@@ -31,7 +32,7 @@ func sumTraffic(s *meta.State, traffic map[NodeID]*meta.Traffic) (all []demand, 
 			}
 		}
 		for _, l := range t.Links {
-			if exists(l.Home) && exists(l.Other) {
+			if l.Home, l.Other = l.Home-first, l.Other-first; exists(l.Home) && exists(l.Other) {
 				addRate(&all[l.Home].links, l.Other, float64(l.Count)/t.Seconds)
 				addRate(&all[l.Other].links, l.Home, float64(l.Count)/t.Seconds)
 			}

@@ -24,6 +24,11 @@ func describePlacement(c meta.Command) string {
 	case meta.Rebuild:
 		return fmt.Sprintf("scheduling a full resync of partition %d on %s", c.Partition, c.ID)
 	case meta.Recreate, meta.Reset:
+		if c.Cache && c.Kind == meta.Reset {
+			return "emptying the cache"
+		} else if c.Cache {
+			return "starting the cache"
+		}
 		return fmt.Sprintf("recreating partition %d", c.Partition)
 	case meta.FinishRecovery:
 		return fmt.Sprintf("finishing the recovery of partition %d", c.Partition)

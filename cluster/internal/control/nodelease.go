@@ -9,7 +9,7 @@ import (
 )
 
 func (c *Controller) serveExtendLease(r bus.Request) {
-	c.ExtendLease(r.From, r.Peer.Incarnation, func(e wire.Extension, err error) {
+	c.ExtendLease(r.From, r.Peer.Incarnation, len(r.Body) > 0, func(e wire.Extension, err error) {
 		if err != nil {
 			r.Refuse("this node does not lead the metadata group")
 			return
@@ -20,9 +20,13 @@ func (c *Controller) serveExtendLease(r bus.Request) {
 
 // ExtendLease restarts the controller's wait for a lease. The barrier proves that no later leader had
 // started its own wait when the request was sent.
-func (c *Controller) ExtendLease(id meta.NodeID, incarnation uint64, done func(wire.Extension, error)) {
+func (c *Controller) ExtendLease(id meta.NodeID, incarnation uint64, cache bool, done func(wire.Extension, error)) {
 	if !c.metadata.Leads() {
 		done(wire.Extension{}, wire.ErrNotLeader)
+		return
+	}
+	if cache {
+		c.extendCacheLease(id, incarnation, done)
 		return
 	}
 	m := c.metadata.Meta().Nodes[id]

@@ -18,8 +18,11 @@ func (p *Process) ResetPeriod() time.Duration {
 	if !p.options.ResetOnLoss {
 		return 0
 	}
-	return max(p.options.DeadAfter, 10*p.options.Heartbeat)
+	return max(p.options.DeadAfter, p.CacheLeasePeriod())
 }
+
+// CacheLeasePeriod returns how long a cache partition has no majority before the cache is emptied: 5 s by default.
+func (p *Process) CacheLeasePeriod() time.Duration { return 10 * p.options.Heartbeat }
 
 // ReportEvery is how often a node reports without news: 2 s by default.
 func (p *Process) ReportEvery() time.Duration { return 4 * p.options.Heartbeat }

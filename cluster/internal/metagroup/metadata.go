@@ -433,5 +433,5 @@ func (t *Replica) LogLosses() {
 	if last.From != "" {
 		what = "partitions were recreated from the most complete surviving replica; any writes missing from that replica were lost"
 	}
-	t.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
+	t.log.Warn(what, "partitions", lost, "of", len(s.DurablePartitions()), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/cachedserver/cached/cluster/internal/replicas"
 	"github.com/cachedserver/cached/cluster/internal/watch"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -138,7 +139,11 @@ func Formed(copies int, peers ...*Peer) func() string {
 			if len(top.Partitions) == 0 {
 				return n.ID() + " has no topology"
 			}
-			for p, part := range top.Partitions {
+			for p, part := range top.All() {
+				copies := copies
+				if top.Layout().KindOf(p) == layout.Cache {
+					copies = min(copies, 2)
+				}
 				if part.Leader == "" {
 					return fmt.Sprintf("%s: partition %d has no leader", n.ID(), p)
 				}

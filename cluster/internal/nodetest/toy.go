@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // Toy is a Machine of counters: an entry "name\x00id" adds one to the name, once
@@ -123,3 +125,24 @@ func (m *Toy) Lead(p int, term uint64, leads bool) {
 		m.leads[p] = term
 	}
 }
+
+// Splitter is a cluster.Splitter for a Toy, whose counters stay in the first partition of their kind.
+type Splitter struct{}
+
+// CheckSplit implements cluster.Splitter.
+func (Splitter) CheckSplit() error { return nil }
+
+// Pause implements cluster.Splitter.
+func (Splitter) Pause(context.Context) error { return nil }
+
+// Seal implements cluster.Splitter.
+func (Splitter) Seal(context.Context) error { return nil }
+
+// Resume implements cluster.Splitter.
+func (Splitter) Resume() {}
+
+// SetUnsplit implements cluster.Splitter.
+func (Splitter) SetUnsplit(bool) error { return nil }
+
+// SetCache implements cluster.Splitter.
+func (Splitter) SetCache(int, meta.Cache) error { return nil }

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"encoding/binary"
+	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -74,8 +75,8 @@ func (t *leaderTable) get(p int) leadership {
 	return t.known[p]
 }
 
-// all tells whether a leader is known of each of so many partitions.
-func (t *leaderTable) all(partitions int) bool {
+// all tells whether a leader is known of each of the partitions.
+func (t *leaderTable) all(partitions iter.Seq[int]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p := range partitions {
@@ -206,7 +207,7 @@ func (d *Directory) AskWhoLeads() {
 	d.proc.Go(func() {
 		for few := range slices.Chunk(d.metadata.Peers(), 3) {
 			d.askSomeWhoLeads(few)
-			if d.proc.Context().Err() != nil || d.leaders.all(len(d.metadata.Meta().Partitions)) {
+			if d.proc.Context().Err() != nil || d.leaders.all(d.metadata.Meta().Layout().All()) {
 				return
 			}
 		}

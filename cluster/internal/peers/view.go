@@ -15,8 +15,8 @@ type Topology struct {
 	Name       string
 	Self       meta.NodeID
 	HashSeed   uint64          // secret: of the key hash
-	Replicas   int             // copies wanted of each partition
-	Arbitrates bool            // a partition can continue with one of two replicas
+	Replicas   int             // copies wanted of each durable partition
+	Arbitrates bool            // a durable partition can continue with one of two replicas; a cache partition always can
 	SplitEpoch uint64          // the epoch in which a split has created the partitions, or 0
 	Keys       *layout.Cluster // nil means that all Partitions are durable; see Layout
 	Partitions []Partition     // by number, which may have a gap; see All

@@ -47,17 +47,17 @@ func Short(s *meta.State, without meta.NodeID, there map[meta.NodeID]uint64) str
 				return why
 			}
 		}
-		if voters+unsure > 1 && others < NeededOf(voters, copies) {
+		if voters+unsure > 1 && others < NeededOf(voters, min(copies, s.ReplicasOf(part))) {
 			return fmt.Sprintf("without this node, partition %d has no quorum: only %d of %d replicas remain", p, others, voters+unsure)
 		}
 	}
 	return ""
 }
 
-// Redundant reports whether every partition of a node keeps its data and its majority on the nodes that are there.
+// Redundant reports whether every durable partition of a node keeps its data and its majority on the nodes that are there.
 func Redundant(s *meta.State, node meta.NodeID, there map[meta.NodeID]uint64) bool {
 	copies := CopiesWanted(s)
-	return !slices.ContainsFunc(s.Partitions, func(part *meta.Partition) bool {
+	return !slices.ContainsFunc(s.DurablePartitions(), func(part *meta.Partition) bool {
 		mine := part.Find(node)
 		if mine == nil || s.Dead(mine) {
 			return false
@@ -71,10 +71,15 @@ func Redundant(s *meta.State, node meta.NodeID, there map[meta.NodeID]uint64) bo
 // Such a learner must count itself as a voter, because it can still be promoted just after it exits.
 func replacesMissingVoter(s *meta.State, part *meta.Partition, learner meta.NodeID, there map[meta.NodeID]uint64) bool {
 	return !s.IsRetired(learner) && slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
-		lineage, answers := there[r.Node]
-		down := r.Role != meta.Learner && (!answers || lineage != r.Lineage)
-		return s.IsRetired(r.Node) || down && !s.StandsBy(learner)
+		down := r.Role != meta.Learner && !isThere(&r, there)
+		return s.IsRetired(r.Node) || down && !s.StandsByIn(part, learner)
 	})
+}
+
+// isThere reports whether the node of a replica has replied, with the replica's lineage if it is durable.
+func isThere(r *meta.Replica, there map[meta.NodeID]uint64) bool {
+	lineage, answers := there[r.Node]
+	return answers && (r.Cache || lineage == r.Lineage)
 }
 
 // tally counts who votes in a partition, and who of them is there without a node. Unsure
@@ -83,8 +88,7 @@ func replacesMissingVoter(s *meta.State, part *meta.Partition, learner meta.Node
 func tally(s *meta.State, part *meta.Partition, without meta.NodeID, there map[meta.NodeID]uint64) (voters, others, unsure int) {
 	for i := range part.Replicas {
 		r := &part.Replicas[i]
-		lineage, answers := there[r.Node]
-		switch stays := r.Node != without && answers && lineage == r.Lineage && !s.Dead(r); {
+		switch stays := r.Node != without && isThere(r, there) && !s.Dead(r); {
 		case r.Role == meta.Learner && r.Node != without:
 		case !stays:
 			voters++

@@ -71,7 +71,7 @@ func LacksRoom(s *meta.State, part *meta.Partition) bool {
 	if part.NoRoom == "" {
 		return false
 	}
-	return LiveVoters(s, part) < s.Replicas || slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
+	return LiveVoters(s, part) < s.ReplicasOf(part) || slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
 		n := s.Nodes[r.Node]
 		return n == nil || n.State != meta.Active || n.Silent
 	})

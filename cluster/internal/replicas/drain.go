@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/internal/quorum"
+	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // HandOverPartitions transfers the leaderships of all partitions. It returns why one has to stay, or "".
@@ -42,16 +43,21 @@ func (r *replica) handOver(ctx context.Context) string {
 			}
 		}
 	}
-	needed := quorum.NeededOf(voters, quorum.CopiesWanted(r.host.metadata.Meta()))
+	s := r.host.metadata.Meta()
+	needed := quorum.NeededOf(voters, min(quorum.CopiesWanted(s), s.ReplicasOf(s.Partition(r.p))))
 	switch {
 	case voters == 1:
-		return quorum.OnlyReplica(r.host.metadata.Meta(), r.p, r.host.me.Node)
+		return quorum.OnlyReplica(s, r.p, r.host.me.Node)
 	case healthy < needed:
 		return fmt.Sprintf("without this node, partition %d has only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := r.host.watch.TransferLeadership(ctx, r.group, r.host.metadata.Meta().Anchor(r.p)); err != nil {
+	desired := placement.DesiredLeader(s, nil, r.p, "")
+	if holders := placement.CacheHolders(s); len(s.DurablePartitions()) == 1 && len(holders) > 0 {
+		desired = holders[0] // the durable leader is the Sentinel master
+	}
+	if err := r.host.watch.TransferLeadership(ctx, r.group, desired); err != nil {
 		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
 	}
 	return ""

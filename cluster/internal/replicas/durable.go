@@ -223,9 +223,12 @@ func (h *Host) SetSync(mode string) error {
 	return h.mark(true)
 }
 
+// logs reports whether the replicas of partition p use the WAL.
+func (h *Host) logs(p int) bool { return h.wal != nil && !h.metadata.Meta().Partition(p).Cache }
+
 // disk is where a replica keeps itself; nil in memory.
 func (h *Host) disk(p int, generation uint64) *group.Disk {
-	if h.wal == nil {
+	if !h.logs(p) {
 		return nil
 	}
 	k := logKey(p, generation)
@@ -234,7 +237,7 @@ func (h *Host) disk(p int, generation uint64) *group.Disk {
 
 // forget deletes the log of a replica that has left, or moves it aside if its partition was reset.
 func (h *Host) forget(p int, generation uint64) {
-	if h.wal == nil {
+	if !h.logs(p) {
 		return
 	}
 	k := logKey(p, generation)

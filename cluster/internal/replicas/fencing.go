@@ -15,10 +15,12 @@ import (
 // openingGrace returns the additional time that a newly opened replica gives its peer to open.
 func (h *Host) openingGrace() time.Duration { return 20 * h.options.Heartbeat }
 
+func (r *replica) arbitrates() bool { return r.cache || r.host.metadata.Meta().Arbitrates() }
+
 // noteLeaderChange restarts the replica's stall timer.
 func (r *replica) noteLeaderChange(leader group.ServerID) {
 	r.stallsFrom.Store(int64(r.host.proc.Now()))
-	if leader == "" && r.host.metadata.Meta().Arbitrates() {
+	if leader == "" && r.arbitrates() {
 		r.host.proc.ReportNow()
 	}
 }
@@ -26,7 +28,7 @@ func (r *replica) noteLeaderChange(leader group.ServerID) {
 // stalledFor returns how long a leaderless replica has waited. It returns 0 if the cluster does not
 // arbitrate or the replica cannot take over.
 func (r *replica) stalledFor() time.Duration {
-	if !r.host.metadata.Meta().Arbitrates() || r.broken.Load() {
+	if !r.arbitrates() || r.broken.Load() {
 		return 0
 	}
 	return max(0, r.host.proc.Now()-time.Duration(r.stallsFrom.Load()))
@@ -49,7 +51,7 @@ func (r *replica) takeOver(ctx context.Context, o wire.Order) error {
 // Such a peer must be fenced before it is removed, or it could be chosen as the survivor itself.
 func (r *replica) needsFence(voters []uint64) bool {
 	s := r.host.metadata.Meta()
-	return s.Arbitrates() && slices.ContainsFunc(s.Partition(r.p).Replicas, func(peer meta.Replica) bool {
+	return r.arbitrates() && slices.ContainsFunc(s.Partition(r.p).Replicas, func(peer meta.Replica) bool {
 		return peer.Generation != r.generation && slices.Contains(voters, peer.Generation) && !s.Dead(&peer)
 	})
 }

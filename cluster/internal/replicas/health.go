@@ -12,11 +12,17 @@ import (
 
 // SetCandidacy is also called periodically, for groups that were being opened during a change.
 func (h *Host) SetCandidacy() {
-	c := h.watch.Candidacy()
-	h.each(func(r *replica) { r.group.SetCandidacy(c) })
+	h.each(func(r *replica) { r.group.SetCandidacy(r.candidacy()) })
 	if g := h.metadata.Group(); g != nil {
 		g.SetCandidacy(h.watch.MetaCandidacy())
 	}
+}
+
+func (r *replica) candidacy() group.Candidacy {
+	if r.cache {
+		return r.host.watch.CacheCandidacy()
+	}
+	return r.host.watch.Candidacy()
 }
 
 // IsolateReplicas makes the replicas on a failed disk behave like dead ones, so that elections and
@@ -26,7 +32,7 @@ func (h *Host) SetCandidacy() {
 func (h *Host) IsolateReplicas(diskFailed bool) {
 	arbitrates := h.metadata.Meta().Arbitrates()
 	h.each(func(r *replica) {
-		r.isolated.Store(diskFailed && h.wal != nil && h.continuesWithoutMe(r.group, arbitrates))
+		r.isolated.Store(diskFailed && h.logs(r.p) && h.continuesWithoutMe(r.group, arbitrates))
 	})
 	if g := h.metadata.Group(); g != nil {
 		leader, _ := g.Leader()
@@ -58,7 +64,7 @@ func (h *Host) WALFailed(id meta.NodeID) bool {
 // errors, and that no other node can take over. Writes keep waiting for a disk that only hangs.
 func (h *Host) Unwritable(p int) bool {
 	r := h.replicaOf(p)
-	if r == nil || h.wal == nil || r.group.Leads() == 0 {
+	if r == nil || h.wal == nil || r.cache || r.group.Leads() == 0 {
 		return false
 	}
 	works := func(id meta.NodeID) bool { return h.watch.Health(id).Cause != health.DiskError }
@@ -78,5 +84,5 @@ func (r *replica) disksAllowTransfer(to meta.NodeID) bool {
 		return !h.watch.Health(id).DiskSuspect
 	}
 	canFence := h.metadata.Meta().Arbitrates() && quorum.IsMajority(h.metadata.Electorate(), works)
-	return h.wal == nil || works(to) && quorum.CanCommit(quorum.VotersOf(r.group), canFence, works)
+	return !h.logs(r.p) || works(to) && quorum.CanCommit(quorum.VotersOf(r.group), canFence, works)
 }

@@ -20,8 +20,8 @@ import (
 
 // Hooks is what the replicas need from this node's controller.
 type Hooks interface {
-	// ExtendLease extends the lease of an incarnation while this node leads the metadata group.
-	ExtendLease(id meta.NodeID, incarnation uint64, done func(wire.Extension, error))
+	// ExtendLease extends the node lease or the cache lease of an incarnation while this node leads the metadata group.
+	ExtendLease(id meta.NodeID, incarnation uint64, cache bool, done func(wire.Extension, error))
 }
 
 // Host runs this node's replicas of partitions, and keeps their files.
@@ -37,10 +37,11 @@ type Host struct {
 	space    atomic.Pointer[health.Space] // see SetSpace
 	hooks    Hooks
 
-	slots     atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
-	lease     nodeLease
-	elections elections
-	split     splitState
+	slots      atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
+	lease      nodeLease
+	cacheLease cacheLease
+	elections  elections
+	split      splitState
 
 	wal              *wal.WAL   // of all partitions; nil in memory
 	syncing          sync.Mutex // one SetSync at a time

@@ -288,7 +288,7 @@ func (h *Host) isReplaced(s *meta.State, old *oldWAL) bool {
 	if len(h.oldWALs.all()) >= manyOldWALs {
 		wanted = min(wanted, (s.Replicas+1)/2)
 	}
-	for p, part := range s.Partitions {
+	for p, part := range s.DurablePartitions() {
 		if len(h.formerReplicas(s, part)) > 0 {
 			return false
 		}

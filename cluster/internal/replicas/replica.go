@@ -31,6 +31,7 @@ type replica struct {
 	p          int
 	epoch      uint64
 	generation uint64
+	cache      bool
 	group      *group.Group
 	broken     atomic.Bool
 	isolated   atomic.Bool   // see Host.IsolateReplicas
@@ -95,11 +96,10 @@ func (h *Host) ReconcileReplicas(s *meta.State) {
 		h.peers.AskWhoLeads()
 	}
 	var changes sync.WaitGroup
-	defer h.awaitReplicaChanges(&changes)
-	for p, part := range s.Partitions {
+	for p, part := range s.All() {
 		place := &places[p]
 		var want *meta.Replica
-		if r := part.Find(h.me.Node); current && r != nil && r.Lineage == h.proc.Lineage() {
+		if r := part.Find(h.me.Node); current && r != nil && h.owns(r) {
 			want = r
 		}
 		have := place.open.Load()
@@ -114,6 +114,18 @@ func (h *Host) ReconcileReplicas(s *meta.State) {
 			}()
 		}
 	}
+	h.awaitReplicaChanges(&changes)
+	if current {
+		h.followCacheResets(s)
+	}
+}
+
+// owns reports whether a replica was assigned to the data that this process has.
+func (h *Host) owns(r *meta.Replica) bool {
+	if r.Cache {
+		return r.Lineage == h.me.Incarnation
+	}
+	return r.Lineage == h.proc.Lineage()
 }
 
 // noteBegun notes which replicas may have had state, before the first of them is opened. A
@@ -123,7 +135,7 @@ func (h *Host) noteBegun(s *meta.State) {
 		return
 	}
 	newest := uint64(0)
-	for _, part := range s.Partitions {
+	for _, part := range s.DurablePartitions() {
 		if r := part.Find(h.me.Node); r != nil && r.Lineage == h.proc.Lineage() {
 			newest = max(newest, r.Generation)
 		}
@@ -255,6 +267,7 @@ func (h *Host) AskAgain() {
 
 func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.Seed, suspended *group.Suspended) error {
 	h := r.host
+	r.cache = part.Cache
 	if seed == nil && suspended == nil && r.needsParent() {
 		return errEmptied
 	}
@@ -280,21 +293,25 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		}
 	}
 	var permit func() bool
-	if h.options.ResetOnLoss || disk != nil {
+	if h.options.ResetOnLoss || disk != nil || r.cache {
 		permit = r.permitted
+	}
+	spillDir := h.options.Dir
+	if r.cache {
+		spillDir = ""
 	}
 	id := uint64(r.p) + 1
 	g, err := group.Open(group.Options{
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: h.options.Strict,
 		Transport: h.proc.Bus().Transport(id, raft.ServerID(local), part.Epoch),
-		Timings:   h.proc.Timings(), Budget: h.proc.Budget(), SpillDir: h.options.Dir, Logger: h.log.With("partition", r.p), Now: h.proc.Bus().Now, Permit: permit, Avoid: h.watch.Avoids, Slow: h.watch.IsSlow,
+		Timings:   h.proc.Timings(), Budget: h.proc.Budget(), SpillDir: spillDir, Logger: h.log.With("partition", r.p), Now: h.proc.Bus().Now, Permit: permit, Avoid: h.watch.Avoids, Slow: h.watch.IsSlow,
 		Events: group.Events{Lead: r.lead, Elected: func() { h.elections.win(r.p) }, Deposed: h.watch.NoteDeposed, Transferring: r.prepareTransfer,
 			Room: r.room, Leader: r.leader, Stored: r.stored, Broken: r.breaks},
 	})
 	if err != nil {
 		return err
 	}
-	g.SetCandidacy(h.watch.Candidacy())
+	g.SetCandidacy(r.candidacy())
 	r.stallsFrom.CompareAndSwap(0, int64(h.proc.Now()+h.openingGrace()))
 	r.group = g
 	return nil

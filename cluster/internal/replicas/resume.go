@@ -115,7 +115,7 @@ func (h *Host) loadReplicas(s *meta.State) error {
 	errs := make([]error, len(s.Partitions))
 	turns := make(chan struct{}, runtime.GOMAXPROCS(0))
 	var loading sync.WaitGroup
-	for p, part := range s.Partitions {
+	for p, part := range s.DurablePartitions() {
 		loading.Go(func() {
 			turns <- struct{}{}
 			defer func() { <-turns }()

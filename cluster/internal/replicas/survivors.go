@@ -14,7 +14,7 @@ import (
 // copies are those here whose partition has no leader.
 func (h *Host) copies() (list []status.ReplicaAccount) {
 	h.each(func(r *replica) {
-		if leader, _ := r.group.Leader(); leader != "" || r.broken.Load() {
+		if leader, _ := r.group.Leader(); leader != "" || r.broken.Load() || r.cache {
 			return
 		}
 		c := status.ReplicaAccount{Partition: r.p, Epoch: r.epoch, CopyStatus: status.CopyStatus{Node: h.me.Node, Keys: -1, Age: h.age(r)}}
@@ -28,7 +28,7 @@ func (h *Host) copies() (list []status.ReplicaAccount) {
 	})
 	s := h.metadata.StoredMeta()
 	if h.metadata.AwaitsMetaLeader() { // its replicas are on disk and not open yet
-		for p, part := range s.Partitions {
+		for p, part := range s.DurablePartitions() {
 			if r := part.Find(h.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) {
 				list = append(list, status.ReplicaAccount{Partition: p, Epoch: part.Epoch,
 					CopyStatus: status.CopyStatus{Node: h.me.Node, Keys: -1, Age: seconds(time.Since(h.logWrittenAt))}})

@@ -65,7 +65,7 @@ func Build(in Input) *View {
 	g := &View{in: in, state: s, accounts: in.Accounts, rejected: in.Rejected, led: map[int]ledBy{}, removed: in.Removed}
 	g.out = &Status{
 		Cluster: s.ClusterID, Name: s.Name, Asked: in.Asked, Feature: s.Feature, Copies: s.Replicas,
-		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.Partitions),
+		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.DurablePartitions()),
 		Commands: remedy.Common(),
 	}
 	g.leaders()
@@ -122,8 +122,14 @@ func (g *View) meta() {
 }
 
 func (g *View) partitions() {
-	for p, part := range g.state.Partitions {
-		st := PartitionStatus{ID: p, Epoch: part.Epoch, Slots: slotsOf(p, layout.New(len(g.state.Partitions))), Replicas: []ReplicaStatus{}}
+	keys := g.state.Layout()
+	g.out.Cache = g.cache()
+	for p, part := range g.state.All() {
+		st := PartitionStatus{ID: p, Kind: keys.KindOf(p).String(), Epoch: part.Epoch, Slots: slotsOf(p, keys.Beside(p)), Replicas: []ReplicaStatus{}}
+		withLeader, healthy, data := &g.out.Led, &g.out.Healthy, &g.out.Data
+		if c := g.out.Cache; part.Cache {
+			withLeader, healthy, data = &c.Led, &c.Healthy, &c.Data
+		}
 		if st.PreferredLeader = g.accounts[g.out.Meta.Leader].Preferred[p]; st.PreferredLeader != "" {
 			g.out.Following++
 		}
@@ -131,13 +137,13 @@ func (g *View) partitions() {
 		if led {
 			st.Leader, st.Term, st.Index, st.Bytes, st.Keys = l.node, l.group.Term, l.group.Index, l.group.Bytes, l.group.Keys
 			st.Evicted = l.group.Evicted
-			g.out.Led++
-			g.addData(&st)
-		} else {
+			*withLeader++
+			*data = (*data).with(&st)
+		} else if !part.Cache {
 			st.Copy, st.Unread = g.copyOf(p, part.Epoch), g.unreadCopies(p)
 			st.OnlySaved = g.state.SavedCopy(part, LogEnds(g.accounts, p, part.Epoch)) != nil
 		}
-		whole := led && len(part.Replicas) >= g.state.Replicas
+		whole := led && len(part.Replicas) >= g.state.ReplicasOf(part)
 		for i := range part.Replicas {
 			r := g.replica(&part.Replicas[i], &st, l.group.Others)
 			whole = whole && r.CaughtUp && part.Replicas[i].Role == meta.Voter
@@ -145,20 +151,29 @@ func (g *View) partitions() {
 			g.move(part, &part.Replicas[i], &st, r)
 		}
 		if whole {
-			g.out.Healthy++
+			*healthy++
 		}
 		g.out.Partitions = append(g.out.Partitions, st)
 	}
 }
 
-// addData includes a partition in the summary of the cluster's data.
-func (g *View) addData(p *PartitionStatus) {
-	if g.out.Data == nil {
-		g.out.Data = &DataStatus{Keys: Spread{Min: p.Keys}, Bytes: Spread{Min: p.Bytes}, Evicted: Spread{Min: p.Evicted}}
+// with includes a partition in a summary, which may be nil.
+func (d *DataStatus) with(p *PartitionStatus) *DataStatus {
+	if d == nil {
+		d = &DataStatus{Keys: Spread{Min: p.Keys}, Bytes: Spread{Min: p.Bytes}, Evicted: Spread{Min: p.Evicted}}
 	}
-	g.out.Data.Keys.add(p.Keys)
-	g.out.Data.Bytes.add(p.Bytes)
-	g.out.Data.Evicted.add(p.Evicted)
+	d.Keys.add(p.Keys)
+	d.Bytes.add(p.Bytes)
+	d.Evicted.add(p.Evicted)
+	return d
+}
+
+// durable returns the status of the durable partitions, by number.
+func (g *View) durable() []PartitionStatus {
+	if g.out.Cache == nil {
+		return g.out.Partitions
+	}
+	return g.out.Partitions[:g.out.Count]
 }
 
 func (s *Spread) add(v int64) { *s = Spread{s.Total + v, min(s.Min, v), max(s.Max, v)} }

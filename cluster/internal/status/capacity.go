@@ -7,9 +7,10 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
-// Capacity estimates how much data the cluster can hold with its current placement, if the keys that are not
+// Capacity estimates how much durable data the cluster can hold with its current placement, if the keys that are not
 // colocated are spread evenly over the partitions. Like DataStatus, it counts one replica of each partition.
 type Capacity struct {
 	Bytes     int64         `json:"bytes"`
@@ -20,7 +21,8 @@ type Capacity struct {
 
 // capacity returns nil if the memory of a node with replicas is unknown.
 func (g *View) capacity() *Capacity {
-	return g.capacityWith(placement.Current(g.state), g.colocatedShare())
+	durable, _ := g.state.Only(layout.Durable)
+	return g.capacityWith(placement.Current(durable), g.colocatedShare())
 }
 
 // colocatedShare returns 0 for a dataset that is too small to predict the share in a full cluster.
@@ -33,10 +35,11 @@ func (g *View) colocatedShare() float64 {
 
 // SpreadCapacity is the capacity after any split, if a share of the data is colocated.
 func (g *View) SpreadCapacity(colocated float64) *Capacity {
-	if g.state.CanSplit() {
-		return g.capacityWith(placement.DesiredAfterSplit(g.state), colocated)
+	durable, _ := g.state.Only(layout.Durable)
+	if durable.CanSplit() {
+		return g.capacityWith(placement.DesiredAfterSplit(durable), colocated)
 	}
-	return g.capacityWith(placement.Current(g.state), colocated)
+	return g.capacityWith(placement.Current(durable), colocated)
 }
 
 // capacityWith is capacity for any placement and colocated share.

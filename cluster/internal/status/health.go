@@ -86,7 +86,7 @@ func (g *View) unwritablePartitions(id meta.NodeID) (count int) {
 		a, answers := g.accounts[id]
 		return answers && a.Fault == ""
 	}
-	for _, part := range g.state.Partitions {
+	for _, part := range g.state.DurablePartitions() {
 		if part.Find(id) != nil && !quorum.IsWritable(g.state, part, g.out.Meta.Voters, works) {
 			count++
 		}

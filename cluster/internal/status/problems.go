@@ -33,6 +33,7 @@ func (g *View) judge() {
 	g.judgeImport()
 	g.judgeAwaitedCopies()
 	g.judgeLeaders()
+	g.judgeCache()
 	g.judgeSaved()
 	g.judgeNodes()
 	g.judgeAddresses()
@@ -50,7 +51,7 @@ func (g *View) judge() {
 	g.notePersistence()
 	g.notes()
 	if g.out.Following > 0 {
-		g.note("%d of %d partitions prefer a leader on the node that runs their transactions or receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
+		g.note("%d of %d partitions prefer a leader on the node that runs their transactions or receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, len(g.out.Partitions))
 	}
 	g.out.State = statusOK
 	for _, p := range g.out.Problems {
@@ -106,7 +107,7 @@ func (g *View) silent(ids []meta.NodeID) (missing []meta.NodeID) {
 func (g *View) judgeLeaders() {
 	var leaderless []int
 	needed := map[meta.NodeID]bool{}
-	for _, p := range g.out.Partitions {
+	for _, p := range g.durable() {
 		if p.Leader != "" || p.Epoch == 0 || p.OnlySaved {
 			continue
 		}
@@ -185,8 +186,8 @@ func (g *View) judgeNodes() {
 func (g *View) judgeCopies() {
 	active := len(g.activeNodes())
 	short := 0
-	for p, part := range g.state.Partitions {
-		if part.Epoch != 0 && g.copiesOf(p) < g.state.Replicas {
+	for _, p := range g.durable() {
+		if p.Epoch != 0 && g.copiesOf(p) < g.state.Replicas {
 			short++
 		}
 	}
@@ -205,8 +206,8 @@ func (g *View) judgeCopies() {
 }
 
 // copiesOf counts a partition's caught-up voters.
-func (g *View) copiesOf(p int) (n int) {
-	for _, r := range g.out.Partitions[p].Replicas {
+func (g *View) copiesOf(p PartitionStatus) (n int) {
+	for _, r := range p.Replicas {
 		votes := r.Role == meta.Voter.String() || r.Role == meta.Leaving.String()
 		if _, answers := g.accounts[r.Node]; votes && !r.Dead && answers && (r.CaughtUp || !r.Known) {
 			n++
@@ -217,7 +218,7 @@ func (g *View) copiesOf(p int) (n int) {
 
 // noteMemory tells whose memory bounds a cluster with one partition.
 func (g *View) noteMemory() {
-	if g.out.Count != 1 || g.state.CanSplit() {
+	if len(g.out.Partitions) != 1 || g.state.CanSplit() {
 		return
 	}
 	var least *NodeStatus

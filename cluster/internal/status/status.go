@@ -19,14 +19,14 @@ type Status struct {
 	Asked      meta.NodeID               `json:"asked"`   // who gathered this
 	State      string                    `json:"state"`   // ok; degraded: all is served, but less would be survived; down: something is not served
 	Feature    uint32                    `json:"feature"` // the protocol version that all nodes speak
-	Copies     int                       `json:"copies"`  // wanted of each partition
+	Copies     int                       `json:"copies"`  // wanted of each durable partition
 	Meta       MetaStatus                `json:"meta"`
 	Nodes      []NodeStatus              `json:"nodes"`
 	Moves      []Move                    `json:"moves"`
 	Problems   []Problem                 `json:"problems"`
-	Notes      []string                  `json:"notes"` // worth knowing, nothing to be done
-	Lost       []meta.Loss               `json:"lost"`  // partitions recreated, empty
-	Count      int                       `json:"partitions"`
+	Notes      []string                  `json:"notes"`                       // worth knowing, nothing to be done
+	Lost       []meta.Loss               `json:"lost"`                        // partitions recreated, empty
+	Count      int                       `json:"partitions"`                  // durable ones; Led, Healthy, Data, Tolerance and Capacity also describe only those
 	Led        int                       `json:"led"`                         // partitions with a leader
 	Healthy    int                       `json:"healthy"`                     // with a leader and all copies caught up
 	Following  int                       `json:"following_traffic,omitempty"` // partitions that have a preferred leader
@@ -39,8 +39,9 @@ type Status struct {
 	Costly     []workload.CostlyWorkload `json:"costly_workloads,omitempty"`
 	Split      *SplitStatus              `json:"split,omitempty"` // nil if the number of partitions is fixed
 	Colocation *ColocationStatus         `json:"colocation,omitempty"`
-	Commands   remedy.List               `json:"commands"` // that the texts above may suggest
-	Partitions []PartitionStatus         `json:"-"`
+	Cache      *CacheStatus              `json:"cache,omitempty"` // nil if there are no cache partitions
+	Commands   remedy.List               `json:"commands"`        // that the texts above may suggest
+	Partitions []PartitionStatus         `json:"-"`               // the durable ones, then those of the cache
 }
 
 // Lookups holds the key lookups per second of all nodes together, averaged over the last minute.
@@ -116,6 +117,7 @@ type NodeStatus struct {
 // PartitionStatus is one partition's.
 type PartitionStatus struct {
 	ID        int             `json:"partition"`
+	Kind      string          `json:"kind"`   // durable or cache
 	Slots     [2]int          `json:"slots"`  // the first and the last
 	Leader    meta.NodeID     `json:"leader"` // "" while there is none
 	Term      uint64          `json:"term"`

@@ -10,7 +10,7 @@ import (
 )
 
 // Tolerance is the number of nodes that can fail together right now, whichever they are, while all
-// keys remain available and the metadata group keeps its majority.
+// durable keys remain available and the metadata group keeps its majority.
 type Tolerance struct {
 	Failures int    `json:"node_failures"`
 	Why      string `json:"why,omitempty"`    // set if Failures is 0
@@ -20,7 +20,7 @@ type Tolerance struct {
 func (g *View) tolerance() *Tolerance {
 	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
 	failures, fragile := g.out.Meta.Alive-len(g.unreliableVoters())-g.out.Meta.Needed, 0
-	for p := range g.out.Partitions {
+	for p := range g.durable() {
 		spare := g.spareReplicas(p)
 		if failures = min(failures, spare); spare <= 0 {
 			fragile++
@@ -86,7 +86,7 @@ func (g *View) replicaFault(r ReplicaStatus) string {
 
 // fragileCause returns a clause that names a node because of which a partition has no spare replica, or "".
 func (g *View) fragileCause() string {
-	for p, part := range g.out.Partitions {
+	for p, part := range g.durable() {
 		for _, r := range part.Replicas {
 			if fault := g.replicaFault(r); fault != "" && g.spareReplicas(p) <= 0 {
 				return ", because node " + r.Node + " " + fault
@@ -121,7 +121,7 @@ func (g *View) rebuildObstacle(id meta.NodeID) string {
 	if g.out.Meta.Alive < g.out.Meta.Needed {
 		return "the metadata group has no majority"
 	}
-	for p, part := range g.state.Partitions {
+	for p, part := range g.state.DurablePartitions() {
 		if part.Find(id) != nil && g.out.Partitions[p].Leader == "" {
 			return "their partitions have no leader"
 		}

@@ -42,7 +42,7 @@ func (g *View) outageWithout(lost []meta.NodeID) string {
 	}
 	var reasons []string
 	unavailable := 0
-	for p := range g.out.Partitions {
+	for p := range g.durable() {
 		if g.spareReplicas(p, lost...) < 0 {
 			unavailable++
 		}

@@ -146,7 +146,7 @@ func (w *Watcher) observeDisk(now, interval time.Duration) health.Disk {
 	return disk
 }
 
-// DisksFull reports whether this node's disk and so many others have write errors that no partition
+// DisksFull reports whether this node's disk and so many others have write errors that no durable partition
 // can commit a write. Reads continue in that state.
 func (w *Watcher) DisksFull() bool { return w.diskWatch.refusesWrites.Load() }
 
@@ -154,5 +154,5 @@ func (w *Watcher) anyPartitionWritable() bool {
 	s := w.metadata.Meta()
 	works := func(id meta.NodeID) bool { return id != w.me.Node && w.Health(id).Cause != health.DiskError }
 	electorate := w.metadata.Electorate()
-	return slices.ContainsFunc(s.Partitions, func(part *meta.Partition) bool { return quorum.IsWritable(s, part, electorate, works) })
+	return slices.ContainsFunc(s.DurablePartitions(), func(part *meta.Partition) bool { return quorum.IsWritable(s, part, electorate, works) })
 }

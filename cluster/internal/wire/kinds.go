@@ -29,7 +29,7 @@ const (
 	KindWhoLeads                 // which partitions do you know the leaders of?
 	KindSecret                   // what is the cluster's secret? (strangers too, that have proven a password)
 	KindHealth                   // here is my health; what is yours?
-	KindExtendLease              // extend my node lease
+	KindExtendLease              // extend my node lease; with a body, my cache lease
 	KindGather                   // gather the leaders of these partitions
 	KindSplit                    // take this step of a split
 	KindDemand                   // where would a move need memory?

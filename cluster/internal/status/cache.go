@@ -1,0 +1,64 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/cachedserver/cached/cluster/placement"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// CacheStatus describes the cache partitions.
+type CacheStatus struct {
+	Databases []int       `json:"databases"`
+	Count     int         `json:"partitions"`
+	Copies    int         `json:"copies"` // wanted of each partition
+	Led       int         `json:"led"`
+	Healthy   int         `json:"healthy"`
+	Data      *DataStatus `json:"data,omitempty"`     // nil if no partition has a leader
+	Capacity  int64       `json:"capacity,omitempty"` // the bytes that fit beside the present durable data; 0 if unknown
+	Resets    int         `json:"resets"`             // how often the cache was emptied after a failure
+}
+
+// cache returns nil if there are no cache partitions. The caller adds the partitions to the result.
+func (g *View) cache() *CacheStatus {
+	if g.state.Cache.First == 0 {
+		return nil
+	}
+	only, _ := g.state.Only(layout.Cache)
+	c := &CacheStatus{Databases: append([]int{}, g.state.Cache.Databases...), Count: len(only.Partitions), Copies: only.Replicas, Resets: g.state.CacheResets}
+
+	for id, replicas := range placement.CountReplicas(placement.Current(only)) { // order: the minimum
+		memory := g.accounts[id].Memory
+		for p, part := range g.state.DurablePartitions() {
+			if part.Find(id) != nil {
+				memory -= g.led[p].group.Bytes
+			}
+		}
+		if bytes := memory / int64(replicas) * int64(c.Count); bytes > 0 {
+			c.Capacity = min(cmp.Or(c.Capacity, bytes), bytes)
+		}
+	}
+	return c
+}
+
+// judgeCache reports the cache partitions without a leader, and those that lack a replica although its node runs.
+func (g *View) judgeCache() {
+	c := g.out.Cache
+	if c == nil || g.state.Partitions[0].Epoch == 0 {
+		return
+	}
+	short, active := 0, g.activeNodes()
+	for _, p := range g.out.Partitions[g.out.Count:] {
+		if g.copiesOf(p) < min(c.Copies, len(active)) {
+			short++
+		}
+	}
+
+	switch {
+	case c.Led < c.Count:
+		g.problem(true, cmp.Or(g.clockRemedy(), g.waitUnlessBlocked("wait a few seconds; the cache fails over or restarts empty by itself")),
+			"%d of %d cache partitions have no leader: reads and writes of their keys fail with CLUSTERDOWN", c.Count-c.Led, c.Count)
+	case short > 0 && len(g.silent(active)) == 0:
+		g.problem(false, g.resyncRemedy(), "%d of %d cache partitions have fewer than %d caught-up replicas", short, c.Count, c.Copies)
+	}
+}

@@ -1,0 +1,144 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/ring"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// This file has the rules that apply only to cache partitions. See ../CACHE.md.
+
+// planCache returns the steps for the cache partitions, with their real numbers.
+func planCache(s *meta.State, o *Observations) []Step {
+	if s.Cache.First == 0 {
+		return nil
+	}
+	pl := plannerFor(s, o, layout.Cache)
+	if s.CacheClosed() {
+		c := meta.Command{Kind: meta.Recreate, Cache: true, Epoch: pl.state.Partitions[0].Epoch, Table: pl.place(ring.Limits{}), Expired: o.CacheExpired}
+		if len(c.Table[0]) == 0 || !s.MayFoundCache(o.CacheExpired) {
+			return nil
+		}
+		return []Step{{Action: Commit, Partition: -1, Command: c, Why: "no node can serve an earlier epoch of the cache"}}
+	}
+
+	pl.plan()
+	for i := range pl.steps {
+		step := &pl.steps[i]
+		if step.Partition += s.Cache.First; step.Command.Cache {
+			return []Step{*step} // it closes all partitions
+		}
+		step.Command.Partition = step.Partition
+	}
+	return pl.steps
+}
+
+// judgeForCache changes what counts as a failure. The cache needs the cache lease of a node, but not its disk.
+func (o *Observations) judgeForCache(s *meta.State) {
+	o.Nodes, o.Memory.Disk = maps.Clone(o.Nodes), nil
+	o.ResetAfter, o.Expired = o.CacheResetAfter, o.CacheExpired
+	closed, away := len(s.Partitions[0].Founders) == 0, false
+	for id, h := range o.Nodes { // order: each by itself
+		h.Unhealthy, h.LastResort = h.Slow, h.LastResort || h.DiskFailed
+		if _, expired := o.Expired[id]; expired || closed && !h.Alive || h.DiskFailed && s.Carries(id) == 0 {
+			h.Alive, h.DeadFor = false, max(h.DeadFor, o.DeadAfter)
+		}
+		o.Nodes[id] = h
+		n := s.Nodes[id]
+		away = away || n != nil && n.State == meta.Active && !n.Silent && (!h.Alive || h.Slow)
+	}
+
+	// A split cache fills all nodes, so it evicts nothing to replace a node that may return.
+	if away && len(s.Partitions) > 1 {
+		for id, room := range o.Memory.Room { // order: each by itself
+			room.KeepsKeys = room.Capacity > 0
+			o.Memory.Room[id] = room
+		}
+	}
+}
+
+// lacksVoter reports whether a replica that an election or a takeover may need has stopped.
+func (pl *planner) lacksVoter(part *meta.Partition) bool {
+	return slices.ContainsFunc(part.VotersExcept(part.Fenced), func(r meta.Replica) bool {
+		_, expired := pl.seen.Expired[r.Node]
+		return expired || pl.state.Dead(&r)
+	})
+}
+
+// closeCache returns the step that empties the whole cache. It returns false if no node could run a new one.
+func (pl *planner) closeCache(p int, cause string) (Step, bool) {
+	c := meta.Command{Kind: meta.Reset, Cache: true, Epoch: pl.state.Partitions[p].Epoch}
+	return Step{Action: Commit, Command: c, Why: fmt.Sprintf("cache partition %d %s", pl.seen.first+p, cause)}, len(pl.desired[p]) > 0
+}
+
+// smallNodes returns the nodes that would limit an unsplit cache, because enough others have clearly more memory. Spare
+// nodes beside an unsplit durable partition set no standard, because they cannot become the Sentinel master.
+func smallNodes(s *meta.State) map[NodeID]bool {
+	cache, durable := s.CachePartitions(), s.DurablePartitions()
+	if len(cache) != 1 {
+		return nil
+	}
+	var sizes []int64
+	for id, n := range s.Nodes { // order: sorted below
+		if n.State == meta.Active && (len(durable) > 1 || len(durable[0].Replicas) < 3 || durable[0].Find(id) != nil) {
+			sizes = append(sizes, n.Memory)
+		}
+	}
+	slices.Sort(sizes)
+
+	small, needed := map[NodeID]bool{}, len(sizes)-s.ReplicasOf(cache[0])
+	for id, n := range s.Nodes { // order: fills a map
+		small[id] = needed >= 0 && n.Memory > 0 && float64(n.Memory) < clearly*float64(sizes[needed])
+	}
+	return small
+}
+
+// cacheNodes returns the members among which the ring places the cache. An unsplit cache avoids small nodes, and moves
+// only to the Sentinel master, which this function adds to current.
+func (pl *planner) cacheNodes(members []ring.Node, current [][]NodeID) (nodes []ring.Node) {
+	if len(current) > 1 {
+		return members
+	}
+	for _, n := range members {
+		if !pl.seen.small[n.ID] {
+			nodes = append(nodes, ring.Node{ID: n.ID, Zone: n.Zone})
+		}
+	}
+	if len(nodes) == 0 {
+		return members
+	}
+
+	master := pl.state.Designated.Node
+	unused := func(id NodeID) bool { return !slices.ContainsFunc(nodes, func(n ring.Node) bool { return n.ID == id }) }
+	if !unused(master) {
+		others := slices.DeleteFunc(current[0], func(id NodeID) bool { return id == master || unused(id) })
+		slices.SortStableFunc(others, func(a, b NodeID) int { return oneIf(pl.mayLead(b)) - oneIf(pl.mayLead(a)) })
+		current[0] = append(others[:min(len(others), pl.state.Replicas-1)], master) // the zones move the first one
+	}
+	return nodes
+}
+
+// masterOf returns the Sentinel master if it stores cache partition p, or "".
+func masterOf(s *meta.State, p int) NodeID {
+	if part := s.Partition(p); part.Cache && part.Find(s.Designated.Node) != nil {
+		return s.Designated.Node
+	}
+	return ""
+}
+
+// CacheHolders returns the nodes that have a live voter of the unsplit cache. They are the best Sentinel masters,
+// because the cache need not move for them.
+func CacheHolders(s *meta.State) (nodes []NodeID) {
+	if cache := s.CachePartitions(); len(cache) == 1 {
+		for _, r := range cache[0].Replicas {
+			if r.Role == meta.Voter && !s.Dead(&r) && !s.IsStopped(r.Node) {
+				nodes = append(nodes, r.Node)
+			}
+		}
+	}
+	return nodes
+}
