@@ -25,6 +25,8 @@
 //     TestRecoveryBeginsWithTheSurvivor, TestTheLastCopyOutlivesRestarts
 //   - the logs of a durable node are gone; its disk is full:
 //     TestDiskGoneIsNoDisk, TestAFullDiskHarmsOneNode
+//   - both voters of the cache are cut off; a fenced cache replica outlives its survivor:
+//     TestCacheRestartsEmptyWhenBothVotersAreCutOff, TestFencedCacheReplicaDoesNotOutliveItsSurvivor
 //   - the meta group has lost its majority for good:
 //     TestRecover
 //   - all machines restarted, not everything synced; one of them:

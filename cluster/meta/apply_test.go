@@ -48,7 +48,7 @@ func snapshotOf(s *State) []byte {
 func randomCommand(t *rapid.T) Command {
 	ids := rapid.SampledFrom([]NodeID{"", "a", "b", "c"})
 	c := Command{
-		Kind:       rapid.SampledFrom([]Kind{Born, Join, Join, Join, CreatePartitions, Drain, Undrain, Remove, GiveUp, Assign, SetRole, Unassign, Rebuild, Recreate, SetReplicas, SetSettings, Many, "new"}).Draw(t, "kind"),
+		Kind:       rapid.SampledFrom([]Kind{Born, Join, Join, Join, CreatePartitions, Drain, Undrain, Remove, GiveUp, Assign, SetRole, Unassign, Rebuild, Recreate, Reset, RenewLease, SetReplicas, SetSettings, Many, "new"}).Draw(t, "kind"),
 		ID:         ids.Draw(t, "id"),
 		Replaces:   ids.Draw(t, "replaces"),
 		Partition:  rapid.IntRange(-1, 3).Draw(t, "partition"),
@@ -56,13 +56,18 @@ func randomCommand(t *rapid.T) Command {
 		Generation: uint64(rapid.IntRange(0, 8).Draw(t, "generation")),
 		Role:       Role(rapid.IntRange(0, 3).Draw(t, "role")),
 		Names:      map[string]string{"x": "1"},
+		Cache:      rapid.Bool().Draw(t, "cache"),
+		Period:     1,
 	}
 	switch c.Kind {
 	case Born:
 		c.Birth = &Birth{ClusterID: "c", Partitions: 2, Replicas: 2}
+		if c.Cache {
+			c.Birth.Partitions, c.Birth.CacheDatabases = 1, []int{1}
+		}
 	case Join:
 		inc := uint64(rapid.IntRange(0, 5).Draw(t, "incarnation"))
-		c.Node = &Node{ID: c.ID, Incarnation: inc, Lineage: inc, Version: uint32(rapid.IntRange(0, 2).Draw(t, "version"))}
+		c.Node = &Node{ID: c.ID, Incarnation: inc, Lineage: inc, Version: rapid.SampledFrom([]uint32{0, 1, 2, FeatureRelease12}).Draw(t, "version")}
 	case CreatePartitions, Recreate:
 		c.Table = [][]NodeID{{ids.Draw(t, "x")}, {ids.Draw(t, "y"), ids.Draw(t, "z")}}[:rapid.IntRange(1, 2).Draw(t, "rows")]
 	case Many:

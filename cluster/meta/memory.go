@@ -22,6 +22,9 @@ func (s *State) setMemory(c *Command) error {
 	switch {
 	case s.Feature < FeatureRelease6:
 		return errtext.Reword(ErrRefused, "cannot balance replicas by memory size until all nodes are upgraded")
+	case c.Cache:
+		s.DurableBytes = c.Memory
+		return nil
 	case n == nil || n.Incarnation != c.Generation:
 		return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
 	}

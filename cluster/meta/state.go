@@ -176,6 +176,10 @@ type State struct {
 	// is nil if the partitions count as equal. Since FeatureRelease10.
 	Surplus []int64 `json:"surplus,omitempty"`
 
+	// DurableBytes is the size of the only durable partition, as far as the placement of a split cache allows for it.
+	// SetMemory with Command.Cache sets it. Since FeatureRelease12.
+	DurableBytes int64 `json:"durable_bytes,omitempty"`
+
 	// Anchors is indexed by partition, or nil if no leaders are gathered; see Anchor. Since FeatureRelease8.
 	Anchors []NodeID `json:"anchors,omitempty"`
 

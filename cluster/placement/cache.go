@@ -97,10 +97,16 @@ func smallNodes(s *meta.State) map[NodeID]bool {
 	return small
 }
 
-// cacheNodes returns the members among which the ring places the cache. An unsplit cache avoids small nodes, and moves
-// only to the Sentinel master, which this function adds to current.
+// cacheNodes returns the members among which the ring places the cache. A split cache follows the memory that the
+// durable data leaves. An unsplit cache avoids small nodes, and moves only to the Sentinel master, which
+// this function adds to current.
 func (pl *planner) cacheNodes(members []ring.Node, current [][]NodeID) (nodes []ring.Node) {
 	if len(current) > 1 {
+		for i, n := range members {
+			if sole := pl.seen.sole; sole != nil && sole.Find(n.ID) != nil && n.Weight > 0 {
+				members[i].Weight = max(n.Weight-pl.state.DurableBytes, 1)
+			}
+		}
 		return members
 	}
 	for _, n := range members {

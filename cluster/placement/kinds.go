@@ -26,6 +26,9 @@ func ofKind(s *meta.State, o *Observations, kind layout.Kind) (*meta.State, *Obs
 
 	seen, end := *o, first+len(only.Partitions)
 	seen.first, seen.small = first, smallNodes(s)
+	if durable := s.DurablePartitions(); len(durable) == 1 {
+		seen.sole = durable[0]
+	}
 	seen.Partitions, seen.Affinities = between(o.Partitions, first, end), between(o.Affinities, first, end)
 	seen.Stalled = renumber(o.Stalled, first, end)
 	m := &seen.Memory

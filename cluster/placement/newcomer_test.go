@@ -16,7 +16,7 @@ import (
 func TestANewcomersLossTakesNothing(t *testing.T) {
 	suite.Extended(t)
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(t, 3, 8, 3)
+		w := newWorld(t, 3, 8, 0, 3)
 		w.settle(50)
 		w.nodes["n01"].up, w.nodes["n01"].changed = false, w.now
 		w.settle(rapid.IntRange(0, 5).Draw(t, "before the newcomer"))
@@ -44,7 +44,7 @@ func TestANewcomersLossTakesNothing(t *testing.T) {
 func TestANewcomerLeadsWhenItIsFilled(t *testing.T) {
 	suite.Extended(t)
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(t, 3, 16, 3)
+		w := newWorld(t, 3, 16, 0, 3)
 		w.settle(rapid.IntRange(40, 50).Draw(t, "before the newcomer"))
 		w.join("")
 		leads := func() (n int) {

@@ -43,6 +43,7 @@ type Observations struct {
 	// These fields are set by ofKind.
 	first int             // the real number of partition 0
 	small map[NodeID]bool // see smallNodes
+	sole  *meta.Partition // the durable partition, if there is only one
 }
 
 // Health is what is seen of a node.

@@ -20,13 +20,14 @@ import (
 func TestPlannerKeepsTheInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 5).Draw(t, "nodes")
-		w := newWorld(t, nodes, 4, rapid.IntRange(1, 3).Draw(t, "replicas"))
+		w := newWorld(t, nodes, 4, rapid.SampledFrom([]int{0, 1, 4}).Draw(t, "cache partitions"), rapid.IntRange(1, 3).Draw(t, "replicas"))
 		var late []Step
 		for range rapid.IntRange(10, 120).Draw(t, "turns") {
 			w.event()
 			w.now += time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second
 			w.run()
-			steps := Plan(w.state, w.observe(time.Minute, func() bool { return rapid.IntRange(0, 9).Draw(t, "fresh") > 0 }))
+			seen := w.observe(time.Minute, func() bool { return rapid.IntRange(0, 9).Draw(t, "fresh") > 0 })
+			steps := Plan(w.state, seen)
 			for i, s := range append(late, steps...) {
 				if rapid.IntRange(0, 4).Draw(t, "done") > 0 {
 					w.late = i < len(late)
@@ -99,7 +100,8 @@ func (w *world) converge() {
 	for range 400 {
 		w.now += time.Second
 		w.run()
-		steps = Plan(w.state, w.observe(time.Minute, func() bool { return true }))
+		seen := w.observe(time.Minute, func() bool { return true })
+		steps = Plan(w.state, seen)
 		if len(steps) == 0 && w.settled() == "" {
 			return
 		}
@@ -114,7 +116,7 @@ func (w *world) settled() string {
 	led := map[NodeID]int{}
 	for p, part := range w.state.Partitions {
 		g := w.group[p]
-		if g.leader == nil || !part.Resting() || len(part.Replicas) != min(w.state.Replicas, len(w.state.Nodes)) || len(g.servers) != len(part.Replicas) {
+		if g.leader == nil || !part.Resting() || len(part.Replicas) != min(w.state.ReplicasOf(part), len(w.state.Nodes)) || len(g.servers) != len(part.Replicas) {
 			return fmt.Sprintf("partition %d: %+v, group %+v", p, part.Replicas, g)
 		}
 		led[g.leader.node]++

@@ -29,6 +29,9 @@ type simNode struct {
 	up      bool
 	changed time.Duration
 	clock   bool
+
+	resets   int           // of the cache, as far as it knows
+	leaseEnd time.Duration // of its cache lease
 }
 
 // simGroup is the true group of a partition in its newest epoch.
@@ -53,9 +56,16 @@ type simServer struct {
 	term       uint64
 }
 
-func newWorld(t *rapid.T, nodes, partitions, replicas int) *world {
-	w := &world{t: t, state: meta.New(), nodes: map[NodeID]*simNode{}, group: make([]*simGroup, partitions)}
-	w.must(meta.Command{Kind: meta.Born, Birth: &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas, Expect: nodes}})
+func newWorld(t *rapid.T, nodes, partitions, cachePartitions, replicas int) *world {
+	w := &world{t: t, state: meta.New(), nodes: map[NodeID]*simNode{}, group: make([]*simGroup, partitions+cachePartitions)}
+	birth := &meta.Birth{ClusterID: "c", Partitions: partitions, Replicas: replicas, Expect: nodes}
+	if cachePartitions > 0 {
+		birth.CacheDatabases = []int{1}
+	}
+	w.must(meta.Command{Kind: meta.Born, Birth: birth})
+	for len(w.state.Partitions) < len(w.group) {
+		w.state.Partitions = append(w.state.Partitions, &meta.Partition{Cache: true})
+	}
 	for range nodes {
 		w.join("")
 	}
@@ -80,8 +90,36 @@ func (w *world) commit(c meta.Command) error {
 		w.t.Fatalf("decode: %v", err)
 	}
 	next, err := meta.Apply(w.state, decoded)
+	if w.state.CacheClosed() && !next.CacheClosed() {
+		w.checkOldCacheStopped()
+	}
 	w.state = next
 	return err
+}
+
+const simLease = 5 * time.Second
+
+// checkOldCacheStopped fails if a node that has not learned of the last reset may still hold its lease.
+func (w *world) checkOldCacheStopped() {
+	for id, n := range w.nodes {
+		if !w.givenUp(id) && n.resets < w.state.CacheResets && w.now < n.leaseEnd {
+			w.t.Fatalf("the cache is founded while node %s may serve the previous one", id)
+		}
+	}
+}
+
+// renewCacheLeases lets the connected nodes learn of resets, and hold their leases.
+func (w *world) renewCacheLeases() {
+	for _, id := range w.state.NodeIDs() {
+		n, lease := w.nodes[id], w.state.Nodes[id].Lease.Cache
+		if w.state.Cache.First == 0 || !n.up || w.givenUp(id) {
+			continue
+		}
+		n.resets, n.leaseEnd = w.state.CacheResets, w.now+simLease
+		if lease.Renewal == 0 || lease.Resets != n.resets {
+			w.must(meta.Command{Kind: meta.RenewLease, Cache: true, ID: id, Generation: n.inc, Period: simLease, Epoch: uint64(n.resets)})
+		}
+	}
 }
 
 // join starts a node, new or again; memory is empty then.
@@ -92,7 +130,7 @@ func (w *world) join(id NodeID) {
 	}
 	n := &simNode{id: id, inc: w.inc, up: true, changed: w.now, clock: true}
 	w.nodes[id] = n
-	w.must(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: meta.OldestProtocol}})
+	w.must(meta.Command{Kind: meta.Join, Node: &meta.Node{ID: id, Incarnation: w.inc, Lineage: w.inc, Version: max(w.state.Feature, meta.OldestProtocol)}})
 }
 
 func (w *world) lives(s *simServer) bool {
@@ -104,7 +142,12 @@ func (w *world) lives(s *simServer) bool {
 func (w *world) run() {
 	for p, part := range w.state.Partitions {
 		g := w.group[p]
-		if part.Epoch > g.epoch {
+		if part.Cache && (part.Epoch != w.state.CachePartitions()[0].Epoch || part.SeedGeneration != 0) {
+			w.t.Fatalf("cache partition %d has its own epoch, or continues from a copy: %+v", p, part)
+		}
+		if part.Cache && w.state.CacheClosed() {
+			*g = simGroup{}
+		} else if part.Epoch > g.epoch {
 			had := w.checkAnew(p, g, part)
 			*g = simGroup{epoch: part.Epoch, config: 1, left: w.now, acked: had}
 			for _, f := range part.Founders {
@@ -218,13 +261,17 @@ func (w *world) givenUp(id NodeID) bool {
 }
 
 func (w *world) observe(deadAfter time.Duration, fresh func() bool) *Observations {
-	o := &Observations{Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{}, DeadAfter: deadAfter}
+	o := &Observations{Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{}, DeadAfter: deadAfter, CacheResetAfter: simLease, CacheExpired: map[NodeID]uint64{}}
+	w.renewCacheLeases()
 	for id, n := range w.nodes {
 		h := Health{Alive: n.up, MayLead: n.clock}
 		if !n.up {
 			h.DeadFor = w.now - n.changed
 		}
 		o.Nodes[id], o.Told[id] = h, n.up
+		if m := w.state.Nodes[id]; m != nil && !n.up && w.now >= n.leaseEnd {
+			o.CacheExpired[id] = m.Lease.Cache.Renewal
+		}
 	}
 	for p, g := range w.group {
 		out := Group{Epoch: g.epoch, Term: g.term, Config: g.config, Leaderless: w.now - g.left}
@@ -353,7 +400,7 @@ func (w *world) salvage(s Step) {
 // wanted is how many caught-up voters must stay when one goes that may live: all
 // copies, or one less if it goes to come back as its own substitute.
 func (w *world) wanted(p int) int {
-	active := 0
+	active, replicas := 0, w.state.ReplicasOf(w.state.Partitions[p])
 	for _, n := range w.state.Nodes {
 		if n.State == meta.Active {
 			active++
@@ -361,8 +408,8 @@ func (w *world) wanted(p int) int {
 	}
 	for _, r := range w.state.Partitions[p].Replicas {
 		if n := w.state.Nodes[r.Node]; r.Role == meta.Expelling && n != nil && n.State == meta.Active {
-			return min(w.state.Replicas, active) - 1
+			return min(replicas, active) - 1
 		}
 	}
-	return w.state.Replicas
+	return replicas
 }

@@ -47,6 +47,9 @@ func describePlacement(c meta.Command) string {
 	case meta.SetSurplus:
 		return "updating the partition sizes that are used to place replicas"
 	case meta.SetMemory:
+		if c.Cache {
+			return "updating the memory that the durable data leaves for the cache"
+		}
 		return fmt.Sprintf("updating the memory size that is used to place replicas on node %s", c.ID)
 	}
 	return "updating the cluster metadata"
