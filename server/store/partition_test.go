@@ -48,7 +48,7 @@ func countClearAndScan(t *testing.T, parts int) {
 	for p := range parts {
 		db.RestrictTo(p)
 		n, c := 0, ks.CursorOf(p)
-		for again := true; again; again = c != 0 && ks.PartitionAt(c) == p {
+		for again := true; again; again = c != 0 && ks.PartitionAt(layout.Durable, c) == p {
 			c = db.Scan(c, 10, func([]byte, store.Value) { n++ })
 		}
 		if n != want[p] || db.Len() != want[p] || ks.PartitionKeys(p) != want[p] || db.Partition() != p {

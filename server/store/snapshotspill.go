@@ -67,7 +67,7 @@ func (ks *Keyspace) startSpill(urgent bool) {
 			if !urgent && !sn.watch.spill.used.Load() {
 				continue
 			}
-			if left := sn.spill(buffer); left > 0 && !sn.watch.essential.Load() {
+			if left := sn.spill(buffer); left > 0 && (!sn.watch.essential.Load() || sn.ofCache()) {
 				holders, held = append(holders, sn), held+left
 			}
 		}
@@ -82,6 +82,10 @@ func (ks *Keyspace) startSpill(urgent bool) {
 	}()
 }
 
+// ofCache reports whether the snapshot reads a cache partition. No cached value may reach a file, so such a snapshot
+// is aborted instead, and its resync restarts.
+func (sn *Snapshot) ofCache() bool { return sn.ks.stripes[sn.lo].inCache() }
+
 // spill moves the snapshot's unread records to its file. It returns the bytes that stay in memory, because a value is
 // too large to be read back in one piece or the file cannot be written.
 func (sn *Snapshot) spill(buffer []byte) (left int64) {
@@ -95,7 +99,7 @@ func (sn *Snapshot) spill(buffer []byte) (left int64) {
 	largest := max(reserve.BackupCopies.Of(sn.ks.MaxMemory()), drainAt)
 	var staying, block []Record
 	var size int64
-	failed := sn.lo >= sn.ks.o.Stripes // no cached value may reach a file
+	failed := sn.ofCache()
 	for i, r := range sn.records {
 		if failed || r.size() > largest {
 			staying = append(staying, r)

@@ -110,3 +110,32 @@ func TestSnapshotThatCannotSpillIsAbortedUnlessItIsEssential(t *testing.T) {
 		})
 	}
 }
+
+func TestSnapshotOfTheCacheIsAbortedInsteadOfSpilled(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		const keys = 2 * drainAt / 4000
+		dir := t.TempDir()
+		ks, db, _ := opened(t, Options{Partitions: 1, TempDir: func() string { return dir }})
+		ks.SetCache(1, []int{1})
+		db.Select(1)
+		for id := range keys {
+			db.SetString(documentKey(id), make([]byte, 4000), 0)
+		}
+
+		sn, err := ks.SnapshotOf(ks.Layout().Cache().First())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer sn.Close()
+		sn.PaceEviction(defaultStallTimeout, true)
+		for id := range keys {
+			db.Delete(documentKey(id))
+		}
+
+		ks.YieldToProtectedWrites()
+		synctest.Wait()
+		if spilled := ks.snapshots.spills.bytes.Load(); !errors.Is(sn.Err(), ErrOutrun) || spilled != 0 {
+			t.Errorf("the snapshot has error %v, and has spilled %d bytes", sn.Err(), spilled)
+		}
+	})
+}
