@@ -86,7 +86,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 		co.noteListed(p, c.DB.Index(), page)
 		n, names := wire.ArrayOf(page)
 		found, keys = found+n, append(keys, names...)
-		if p++; found >= want || len(keys) > wire.MaxEntry || !slices.Equal(wire.BulkOf(next), scatter.CursorAt(co.layout(), m.host.Keyspace, c.Cmd, p)) {
+		if p++; found >= want || len(keys) > wire.MaxEntry || !co.layout().Has(p) || !slices.Equal(wire.BulkOf(next), scatter.CursorAt(co.layout(), m.host.Keyspace, c.Cmd, p)) {
 			break
 		}
 		args = slices.Concat(c.Args, [][]byte{count, []byte(strconv.Itoa(want - found))})
