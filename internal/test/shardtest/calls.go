@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // Call returns the call of a command line, with its own view and writer.
@@ -19,13 +20,19 @@ func (n *Node) Call(line string) *engine.Call {
 	cmd, err := n.Host.Table.Resolve(args)
 	Equal(n.t, err, nil)
 	return &engine.Call{Call: command.Call{
-		Cmd: cmd, Args: args, DB: n.Host.Keyspace.View(), Now: n.Host.Clock.Millis(), Out: new(protocol.Writer), Settings: n.Host.Settings(),
+		Cmd: cmd, Args: args, DB: n.view(), Now: n.Host.Clock.Millis(), Out: new(protocol.Writer), Settings: n.Host.Settings(),
 	}}
+}
+
+func (n *Node) view() *store.DB {
+	db := n.Host.Keyspace.View()
+	db.Select(n.db)
+	return db
 }
 
 // Transaction returns a batch that runs the command lines.
 func (n *Node) Transaction(lines ...string) *engine.Batch {
-	b := &engine.Batch{DB: n.Host.Keyspace.View(), Now: n.Host.Clock.Millis(), Out: new(protocol.Writer)}
+	b := &engine.Batch{DB: n.view(), Now: n.Host.Clock.Millis(), Out: new(protocol.Writer)}
 	var calls []*engine.Call
 	for _, line := range lines {
 		c := n.Call(line)

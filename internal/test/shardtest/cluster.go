@@ -34,7 +34,7 @@ type Cluster struct {
 	id       cluster.NodeID
 	started  time.Time
 	topology atomic.Pointer[cluster.Topology]
-	applied  [Partitions]atomic.Uint64
+	applied  [CachePartition + 1]atomic.Uint64
 	handlers map[uint8]func(cluster.NodeID, []byte, func([]byte))
 
 	mu        sync.Mutex // guards the fields below
@@ -140,7 +140,7 @@ func (c *Cluster) Now() time.Duration { return time.Since(c.started) }
 func (c *Cluster) Applied(p int) uint64 { return c.applied[p].Load() }
 
 // Epoch implements host.Cluster.
-func (c *Cluster) Epoch(int) uint64 { return 1 }
+func (c *Cluster) Epoch(p int) uint64 { return c.Topology().Partition(p).Epoch }
 
 // Feature implements host.Cluster.
 func (c *Cluster) Feature() uint32 { return meta.OldestProtocol }

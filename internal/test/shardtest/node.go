@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -48,7 +49,8 @@ type Node struct {
 	Replicas []*replica.Replica
 	Machine  *machine.Machine
 
-	t *testing.T
+	t  *testing.T
+	db int // of its calls
 }
 
 var commands = sync.OnceValues(func() (*command.Table, error) { return command.NewTable(command.Data()) })
@@ -86,7 +88,7 @@ func New(t *testing.T, id cluster.NodeID) *Node {
 func (n *Node) close() {
 	n.Host.Close()
 	n.Machine.Memory().Close()
-	for p := range Partitions {
+	for p := range n.Cluster.Topology().Partitions {
 		Elect(p, "", n)
 		for _, pr := range n.Proposals(p) {
 			pr.Done(cluster.ErrUnknown)
@@ -107,6 +109,25 @@ func Elect(p int, leader cluster.NodeID, nodes ...*Node) {
 		n.Cluster.topology.Store(&topology)
 		n.Machine.Lead(p, n.Cluster.Term(p), leader == n.Cluster.id)
 	}
+}
+
+// CachePartition is the number of the partition that RestartCache creates.
+const CachePartition = Partitions
+
+// RestartCache begins the next epoch of an empty cache on the given nodes, and makes their calls use its database.
+func RestartCache(leader cluster.NodeID, nodes ...*Node) {
+	for _, n := range nodes {
+		n.db = 1
+		n.Host.AdoptCache(1, meta.Cache{Databases: []int{n.db}, Version: 1})
+		n.Machine.Lead(CachePartition, 0, false)
+		n.Machine.Drop(CachePartition)
+
+		topology := *n.Cluster.Topology()
+		cache := cluster.Partition{Epoch: topology.Partition(CachePartition).Epoch + 1, Replicas: topology.Partitions[0].Replicas}
+		topology.Keys, topology.Partitions = n.Host.Layout(), append(slices.Clone(topology.Partitions[:Partitions]), cache)
+		n.Cluster.topology.Store(&topology)
+	}
+	Elect(CachePartition, leader, nodes...)
 }
 
 // Settle returns when the node can make no progress without the test or a timer.

@@ -47,7 +47,7 @@ func newRouter(n *shardtest.Node) (rt *route.Router) {
 		Transactions: txn.New(n.Host, n.Leaders, n.Demand, n.Replicas, txn.Commands{}, 0),
 		Run: func(line []byte, home int, epoch, origin, seq uint64) ([]byte, error) {
 			b := n.Transaction(string(line))
-			b.Home, b.Origin, b.Seq = home, origin, seq
+			b.Home, b.Epoch, b.Origin, b.Seq = home, epoch, origin, seq
 			rt.Transact(b)
 			return b.Out.Drain(), b.Err
 		},
