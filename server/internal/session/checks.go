@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -55,9 +56,9 @@ func checkLoading(flags command.Flags) error {
 	return protocol.ErrLoading
 }
 
-// checkWritable refuses writes while the disk fails or replicas are missing.
-func (srv *Service) checkWritable() error {
-	if err := srv.disk.Fault(); err != nil {
+// checkWritable refuses writes to a database while its disk fails or replicas are missing.
+func (srv *Service) checkWritable(db int) error {
+	if err := srv.disk.Fault(); err != nil && srv.ks.Layout().KindIn(db) == layout.Durable {
 		return persistence.ErrDisk(err)
 	}
 	return srv.mode.checkReplicas()
