@@ -16,7 +16,7 @@ import (
 )
 
 // evictionGuard keeps the keys of a Queue, Sessions or Locks from eviction. If the server could evict them, the guard
-// adds a prefix rule. If that is not possible, it refuses new keys.
+// adds a prefix rule. If that is not possible, as in a cache database, it refuses new keys.
 type evictionGuard struct {
 	c        *Client
 	kind     string   // "queue", "sessions" or "locks": the log attribute that holds name
@@ -136,6 +136,11 @@ func (g *evictionGuard) check() error {
 		return err
 	}
 
+	if isCacheDatabase(info, g.c.opts.db) {
+		g.mirrored.Store(false)
+		return failuref(ErrEvictable, nil, "database %d is a cache database, in which no rule can protect %s %q. %s",
+			g.c.opts.db, g.kind, g.name, g.remedy(info, rules))
+	}
 	if policy := g.evictingPolicy(info, rules, g.c.opts.db); policy != "" {
 		if err == nil {
 			err = g.setRules(ctx, rules)
@@ -152,10 +157,15 @@ func (g *evictionGuard) check() error {
 	return nil
 }
 
+// isCacheDatabase reports whether the text of INFO lists a database among those that the cluster may empty at any time.
+func isCacheDatabase(info string, db int) bool {
+	return slices.Contains(strings.Split(infoField(info, "cached_cache_databases"), ","), strconv.Itoa(db))
+}
+
 // remedy names a database in which the keys are safe, if there is one.
 func (g *evictionGuard) remedy(info string, rules []prefixRule) string {
 	for db := range len(rules) + 1 { // one of these has no rule
-		if g.evictingPolicy(info, rules, db) == "" {
+		if !isCacheDatabase(info, db) && g.evictingPolicy(info, rules, db) == "" {
 			return fmt.Sprintf("Use a client for database %d", db)
 		}
 	}

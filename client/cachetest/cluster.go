@@ -254,7 +254,7 @@ func (c *Cluster) WaitReady() {
 }
 
 func (c *Cluster) whole(srv *server.Server) bool {
-	partitions := srv.Node().Topology().Partitions
+	partitions := srv.Node().Topology().Durable()
 	for _, p := range partitions {
 		if p.Leader == "" || len(p.Replicas) < min(3, len(c.nodes)) {
 			return false
