@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // Flags returns the flags that a server needs to accept clients on Ports.
@@ -24,17 +25,21 @@ func ClusterFlags(id cluster.NodeID) []string {
 }
 
 // Healthy reports whether the node is ready and sees each partition with a leader and exactly that
-// many replicas, all of them voters.
+// many replicas, all of them voters. A cache partition has at most two.
 func Healthy(node *cluster.Node, replicas int) bool {
-	partitions := node.Topology().Partitions
-	for _, p := range partitions {
+	topology := node.Topology()
+	for number, p := range topology.All() {
+		want := replicas
+		if topology.Layout().KindOf(number) == layout.Cache {
+			want = min(replicas, 2)
+		}
 		changing := slices.ContainsFunc(p.Replicas, func(r cluster.Replica) bool { return r.Role != meta.Voter })
-		if p.Leader == "" || len(p.Replicas) != replicas || changing {
+		if p.Leader == "" || len(p.Replicas) != want || changing {
 			return false
 		}
 	}
 	ready, _ := node.Ready()
-	return ready && len(partitions) > 0
+	return ready && len(topology.Partitions) > 0
 }
 
 // AwaitTimeouts lets the calls between stopped nodes time out, because no goroutine may outlive suite.Virtual.

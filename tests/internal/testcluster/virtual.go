@@ -70,6 +70,7 @@ func (c *InProcess) virtualFlags(dir string) []string {
 }
 
 // balanced reports whether the nodes agree on the leaders, and their shares differ by at most one partition.
+// The leaders of a cache follow Sentinel's master instead.
 func (c *InProcess) balanced() bool {
 	first := c.Nodes[0].Node().Topology().Partitions
 	var led []int
@@ -81,7 +82,7 @@ func (c *InProcess) balanced() bool {
 		}
 		led = append(led, c.PartitionsLed(i))
 	}
-	return slices.Max(led)-slices.Min(led) <= 1
+	return slices.Max(led)-slices.Min(led) <= 1 || c.Nodes[0].Node().Topology().Layout().Cache().Count() > 0
 }
 
 // setBusLatency sets the delay between virtual nodes. It must be zero during a resync: see virtual.ClusterFlags.
