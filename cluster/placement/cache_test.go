@@ -170,3 +170,14 @@ func TestSplitCacheLeavesRoomForDurableData(t *testing.T) {
 	f.run()
 	f.expectCache(map[NodeID]int{"n001": 1, "n002": 16, "n003": 15})
 }
+
+func TestCacheThatARunningClusterAddsIsFounded(t *testing.T) {
+	f := newFleet(t, 16, 3, "abc", 10_000)
+	f.state.Cache.First, f.state.Partitions = 16, append(f.state.Partitions, &meta.Partition{Cache: true})
+	f.seen.Nodes["n002"] = Health{DeadFor: time.Second}
+	f.run()
+	f.expectCache(map[NodeID]int{"n001": 1, "n003": 1})
+	if epoch := f.state.Partitions[16].Epoch; epoch != 1 {
+		t.Errorf("the cache has epoch %d", epoch)
+	}
+}
