@@ -41,6 +41,7 @@ func planCache(s *meta.State, o *Observations) []Step {
 func (o *Observations) judgeForCache(s *meta.State) {
 	o.Nodes, o.Memory.Disk = maps.Clone(o.Nodes), nil
 	o.ResetAfter, o.Expired = o.CacheResetAfter, o.CacheExpired
+	o.FenceAfter = o.FenceAfter * 2 / 3 // a late election timeout must still leave the pause below 2 s
 	closed, away := len(s.Partitions[0].Founders) == 0, false
 	for id, h := range o.Nodes { // order: each by itself
 		h.Unhealthy, h.LastResort = h.Slow, h.LastResort || h.DiskFailed
