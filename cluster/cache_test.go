@@ -141,6 +141,7 @@ func TestCacheSurvivesOneFailure(t *testing.T) {
 		for role, name := range []string{"leader", "follower"} {
 			t.Run(failure+" of the "+name, func(t *testing.T) {
 				withCacheCluster(t, "abc", nil, func(c *cacheCluster) {
+					time.Sleep(3 * time.Second) // a new follower's election timeout is random
 					victim, event := c.holders(cachePartition)[role], time.Now()
 					if failure == "crash" {
 						c.crash(victim)
@@ -253,6 +254,7 @@ func TestCacheRestartsEmptyWhenBothVotersAreCutOff(t *testing.T) {
 // The fenced replica lacks the writes that the survivor has acknowledged alone, so it must not continue.
 func TestFencedCacheReplicaDoesNotOutliveItsSurvivor(t *testing.T) {
 	withCacheCluster(t, "abcde", nil, func(c *cacheCluster) {
+		time.Sleep(3 * time.Second)
 		everyone, voters := c.nodes, c.holders(cachePartition)
 		c.net.Pause(voters[0].ID())
 		c.omit(voters[0])
