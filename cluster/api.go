@@ -41,6 +41,7 @@ type (
 	FloorState  = replicas.FloorState  // describes the data that a node does not evict
 	Relief      = replicas.Relief      // is what an overfull node asks for
 	Colocator   = replicas.Colocator   // keeps keys in the last partition
+	Switcher    = replicas.Switcher    // can move databases between the kinds
 	Releaser    = replicas.Releaser    // also withdraws colocation rules
 	KeySize     = replicas.KeySize     // is the size of a set of keys
 	DemandMeter = control.DemandMeter  // predicts where a move needs memory

@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"github.com/cachedserver/cached/internal/layout"
 )
 
-// This file has the calls that change where keys and leaders are: splits, colocation and gathering.
+// This file has the calls that change where keys and leaders are: splits, colocation, switches and gathering.
 
 // Colocate makes one attempt to change the rules and to move their keys. It is ChangeColocation without options.
 func (n *Node) Colocate(ctx context.Context, rules ...string) (ColocationPlan, error) {
@@ -36,14 +38,24 @@ func (n *Node) ProposeChange(ctx context.Context, change ColocationChange) (p Co
 	return n.coordinator.ProposeChange(ctx, change)
 }
 
-// CheckSplit returns the reason why the cluster cannot be split now, or nil. It asks every member.
-func (n *Node) CheckSplit(ctx context.Context) error { return n.coordinator.CheckSplit(ctx) }
+// CheckSplit returns the reason why a kind cannot be split now, or nil. It asks every member.
+func (n *Node) CheckSplit(ctx context.Context, kind layout.Kind) error {
+	return n.coordinator.CheckSplit(ctx, kind)
+}
 
-// Split makes one attempt to split the cluster's only partition. Any member can call it. After ErrUnknown, the
+// Split makes one attempt to split the only partition of a kind. Any member can call it. After ErrUnknown, the
 // metadata shows the outcome. After any other error, this attempt has changed nothing.
-func (n *Node) Split(ctx context.Context) error { return n.coordinator.Split(ctx) }
+func (n *Node) Split(ctx context.Context, kind layout.Kind) error {
+	return n.coordinator.Split(ctx, kind)
+}
 
-// ColocateAndSplit adds colocation rules, and then calls Split. The rules stay if only the split fails.
+// SetKind makes one attempt to move databases to the partitions of a kind, where they start empty. Any member can
+// call it. After ErrUnknown, the metadata shows the outcome. After any other error, no key was deleted.
+func (n *Node) SetKind(ctx context.Context, kind layout.Kind, databases ...int) error {
+	return n.coordinator.SetKind(ctx, kind, databases...)
+}
+
+// ColocateAndSplit adds colocation rules, and then splits the durable partition. The rules stay if only the split fails.
 func (n *Node) ColocateAndSplit(ctx context.Context, rules ...string) error {
 	return n.coordinator.ColocateAndSplit(ctx, rules...)
 }

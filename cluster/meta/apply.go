@@ -89,7 +89,7 @@ func (s *State) apply(c *Command) error {
 		return s.setAnchors(c.Anchors)
 	case BeginSplit, AbortSplit, CommitSplit:
 		return s.applySplit(c)
-	case BeginColocation, BeginRelease, AbortColocation, CommitColocation:
+	case BeginColocation, BeginRelease, BeginSwitch, AbortColocation, CommitColocation:
 		return s.applyColocation(c)
 	case SetHistory:
 		return s.setHistory(c.History)
@@ -369,7 +369,7 @@ func (s *State) setReplicas(n uint64) error {
 	if n < 1 || n > MaxReplicas {
 		return errtext.Reword(ErrRefused, "invalid replica count %d; use 1 to %d", n, MaxReplicas)
 	}
-	if int(n) < s.Replicas && s.CanSplit() && s.Feature >= FeatureRelease9 {
+	if int(n) < s.Replicas && s.CanSplitAny() && s.Feature >= FeatureRelease9 {
 		s.SplitAbove = len(s.Nodes)
 	}
 	s.Replicas = int(n)

@@ -16,16 +16,18 @@ type Cache struct {
 	Databases []int  `json:"databases,omitempty"` // in ascending order; never database 0
 	Version   uint64 `json:"version"`             // counts the changes of Databases
 	First     int    `json:"first"`               // the number of the first cache partition
+	Split     *Split `json:"split,omitempty"`     // nil if the cache is fixed to one partition
 }
 
 // setCacheDatabases replaces the list of cache databases. The first call adds a cache partition that has no replicas yet.
 func (s *State) setCacheDatabases(databases []int) {
 	if s.Cache.First == 0 {
 		s.Cache.First = s.MaxPartitions()
-		for len(s.Partitions) < s.Cache.First {
-			s.Partitions = append(s.Partitions, &Partition{})
+		s.growPartitions(s.Cache.First + 1)
+		s.Partitions[s.Cache.First] = &Partition{Cache: true}
+		if s.Layout().Cache().CanSplit() {
+			s.Cache.Split = &Split{First: s.Cache.First}
 		}
-		s.Partitions = append(s.Partitions, &Partition{Cache: true})
 	}
 	s.Cache.Databases = databases
 	s.Cache.Version++

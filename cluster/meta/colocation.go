@@ -18,14 +18,20 @@ type Colocation struct {
 	Released  uint64        `json:"released,omitempty"`  // the last Version that took keys out of the last partition
 	Withdrawn *layout.Rules `json:"withdrawn,omitempty"` // the keys that were colocated, and that detection must leave alone
 
+	// Emptied has, by database, the last attempt that changed its kind. Since FeatureRelease12.
+	Emptied map[int]uint64 `json:"emptied,omitempty"`
+
 	// These fields are set while attempt Decided+1 is pending.
 	Next      *layout.Rules `json:"next,omitempty"`
 	Releasing bool          `json:"releasing,omitempty"` // Next lacks some keys of Rules, and may be nil
+	Switch    []int         `json:"switch,omitempty"`    // the databases that change their kind, while the rules stay
 	Timeout   time.Duration `json:"timeout,omitempty"`
 }
 
-// Colocating reports whether an attempt to change the rules is undecided.
-func (s *State) Colocating() bool { return s.Colocation.Next != nil || s.Colocation.Releasing }
+// Colocating reports whether an attempt to change the rules or the kind of a database is undecided.
+func (s *State) Colocating() bool {
+	return s.Colocation.Next != nil || s.Colocation.Releasing || s.Colocation.Switch != nil
+}
 
 // CheckRelease returns an error if some node cannot withdraw a rule.
 func (s *State) CheckRelease() error {
@@ -46,10 +52,12 @@ func (s *State) CheckColocation() error {
 func (s *State) applyColocation(c *Command) error {
 	x := &s.Colocation
 	switch {
-	case c.Kind == BeginColocation || c.Kind == BeginRelease:
+	case c.Kind == BeginColocation || c.Kind == BeginRelease || c.Kind == BeginSwitch:
 		return s.beginColocation(c)
 	case !s.Colocating() || c.Attempt != x.Decided+1:
 		return errAttemptEnded
+	case c.Kind == CommitColocation && x.Switch != nil:
+		s.commitSwitch()
 	case c.Kind == CommitColocation:
 		x.commit()
 	}
@@ -65,8 +73,11 @@ func (s *State) beginColocation(c *Command) error {
 	if s.Splitting() || s.Colocating() || c.Attempt != x.Decided+1 {
 		return errAttemptPending
 	}
-	if c.Kind == BeginRelease {
+	switch c.Kind {
+	case BeginRelease:
 		return s.beginRelease(c)
+	case BeginSwitch:
+		return s.beginSwitch(c)
 	}
 	next, err := x.Rules.Union(c.Rules)
 	if err != nil {
@@ -106,5 +117,5 @@ func (x *Colocation) commit() {
 }
 
 func (x *Colocation) endAttempt() {
-	x.Decided, x.Next, x.Releasing, x.Timeout = x.Decided+1, nil, false, 0
+	x.Decided, x.Next, x.Releasing, x.Switch, x.Timeout = x.Decided+1, nil, false, nil, 0
 }

@@ -49,6 +49,7 @@ type Command struct {
 	Rules      *layout.Rules     `json:"rules,omitempty"`
 	History    History           `json:"history,omitzero"`
 	Surplus    []int64           `json:"surplus,omitempty"`
+	Databases  []int             `json:"databases,omitempty"`
 	Cache      bool              `json:"cache,omitempty"` // the command concerns the cache partitions; since FeatureRelease12
 }
 
@@ -100,11 +101,12 @@ const (
 	SetMemory        Kind = "memory"       // ID, Generation (its incarnation), Memory; since FeatureRelease6
 	Designate        Kind = "designate"    // ID, Generation (its incarnation), Epoch (the old): Sentinel clients are sent there; since FeatureRelease6
 	SetAnchors       Kind = "anchors"      // Anchors: replaces State.Anchors; since FeatureRelease8
-	BeginSplit       Kind = "beginsplit"   // Attempt (the next one); since FeatureRelease8
-	AbortSplit       Kind = "abortsplit"   // Attempt; since FeatureRelease8
-	CommitSplit      Kind = "split"        // Attempt, ID (the leader), LogEnds (of all sealed replicas), Anchors; since FeatureRelease8
+	BeginSplit       Kind = "beginsplit"   // Attempt (the next one), Cache; since FeatureRelease8
+	AbortSplit       Kind = "abortsplit"   // Attempt, Cache; since FeatureRelease8
+	CommitSplit      Kind = "split"        // Attempt, Cache, ID (the leader), LogEnds (of all sealed replicas), Anchors; since FeatureRelease8
 	BeginColocation  Kind = "beginmove"    // Attempt (the next one), Rules (to add), Period (the timeout); since FeatureRelease9
 	BeginRelease     Kind = "beginrelease" // as BeginColocation, but Rules replaces the present rules; since FeatureRelease10
+	BeginSwitch      Kind = "beginswitch"  // as BeginColocation, but Databases change their kind; since FeatureRelease12
 	AbortColocation  Kind = "abortmove"    // Attempt; since FeatureRelease9
 	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
 	SetHistory       Kind = "history"      // History; since FeatureRelease9

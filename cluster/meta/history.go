@@ -20,6 +20,9 @@ const (
 	historyHours = 25
 )
 
+// CacheKeys takes the place of a prefix for all keys of the cache partitions, which no rule can colocate.
+const CacheKeys = "(cache)"
+
 // PrefixCount estimates the number of requests, or their rate, from samples.
 type PrefixCount struct {
 	Requests float64 `json:"n"`
@@ -46,6 +49,9 @@ func (c *PrefixCounts) Add(prefix string, n PrefixCount) {
 
 // admitPrefix returns the name under which a table of limited size records a new prefix.
 func admitPrefix[V any](table map[string]V, prefix string, limit int) string {
+	if prefix == CacheKeys {
+		return prefix
+	}
 	wide, siblings := layout.WidePrefix(prefix), 0
 	for other := range table { // order: a count
 		if layout.WidePrefix(other) == wide {
@@ -152,7 +158,7 @@ func (h History) Equal(other History) bool {
 func (h History) IsZero() bool { return h.Equal(History{}) }
 
 func (s *State) setHistory(h History) error {
-	if !s.CanSplit() {
+	if !s.CanSplitAny() {
 		return ErrStale
 	}
 	s.History = h

@@ -9,8 +9,9 @@ import (
 	"github.com/cachedserver/cached/internal/layout"
 )
 
-// Split is the progress of a cluster from one partition, the parent, to layout.SplitCount children. See ../SPLIT.md.
+// Split is the progress of one kind of partitions from one, the parent, to layout.SplitCount children. See ../SPLIT.md.
 type Split struct {
+	First   int    `json:"first,omitempty"`   // the number of the parent and of the first child
 	Attempt uint64 `json:"attempt,omitempty"` // the number of the latest attempt
 	Pending bool   `json:"pending,omitempty"` // that attempt is undecided
 
@@ -23,13 +24,52 @@ type Split struct {
 	Generation uint64    `json:"generation,omitempty"` // the last one before those of the children
 }
 
-// CanSplit reports whether the cluster has one partition that can be split.
-func (s *State) CanSplit() bool { return s.Split != nil && s.Split.Epoch == 0 }
+// Unsplit reports whether there is one partition that can be split. x may be nil.
+func (x *Split) Unsplit() bool { return x != nil && x.Epoch == 0 }
+
+// SplitOf returns the progress of a kind, or nil if its partition count is fixed.
+func (s *State) SplitOf(kind layout.Kind) *Split { return *s.splitField(kind) }
+
+func (s *State) splitField(kind layout.Kind) **Split {
+	if kind == layout.Cache {
+		return &s.Cache.Split
+	}
+	return &s.Split
+}
+
+// CanSplit reports whether the cluster has one durable partition that can be split.
+func (s *State) CanSplit() bool { return s.Split.Unsplit() }
+
+// CanSplitAny reports whether either kind can be split.
+func (s *State) CanSplitAny() bool { return s.Split.Unsplit() || s.Cache.Split.Unsplit() }
+
+// GrowingKind returns the kind that growth splits. It is the cache if that has a database and is not fixed to one partition.
+func (s *State) GrowingKind() layout.Kind {
+	if len(s.Cache.Databases) > 0 && s.Cache.Split != nil {
+		return layout.Cache
+	}
+	return layout.Durable
+}
+
+// PendingSplit returns the kind whose attempt to split is undecided, if there is one.
+func (s *State) PendingSplit() (kind layout.Kind, pending bool) {
+	for _, kind := range layout.Kinds {
+		if x := s.SplitOf(kind); x != nil && x.Pending {
+			return kind, true
+		}
+	}
+	return layout.Durable, false
+}
 
 // Splitting reports whether an attempt to split is undecided.
-func (s *State) Splitting() bool { return s.Split != nil && s.Split.Pending }
+func (s *State) Splitting() bool {
+	_, pending := s.PendingSplit()
+	return pending
+}
 
-// SplitEpoch returns the epoch in which the split has created the partitions, or 0 if there was no split.
+func (x *Split) aborted() *Split { return &Split{First: x.First, Attempt: x.Attempt} }
+
+// SplitEpoch returns the epoch in which the split has created the durable partitions, or 0 if there was no split.
 func (s *State) SplitEpoch() uint64 {
 	if s.Split == nil {
 		return 0
@@ -49,7 +89,7 @@ func (s *State) MaxPartitions() int {
 func (x *Split) Founders(p int) []Replica {
 	list := slices.Clone(x.Parents)
 	for i := range list {
-		list[i].Generation = x.Generation + uint64(p*len(list)+i+1)
+		list[i].Generation = x.Generation + uint64((p-x.First)*len(list)+i+1)
 	}
 	return list
 }
@@ -64,7 +104,7 @@ func (x *Split) Parent(id NodeID) uint64 {
 
 // Child returns the generation of a node's first replica of partition p, or 0. x may be nil.
 func (x *Split) Child(p int, id NodeID) uint64 {
-	if x == nil {
+	if x == nil || p < x.First || p >= x.First+layout.SplitCount {
 		return 0
 	}
 	return generationOn(x.Founders(p), id)
@@ -77,13 +117,17 @@ func generationOn(list []Replica, id NodeID) uint64 {
 	return 0
 }
 
-// CheckSplit returns the reason why the metadata does not allow a split now, or nil.
-func (s *State) CheckSplit() error {
-	switch {
-	case s.Split == nil:
+// CheckSplit returns the reason why the metadata does not allow a split of a kind now, or nil.
+func (s *State) CheckSplit(kind layout.Kind) error {
+	switch x := s.SplitOf(kind); {
+	case kind == layout.Cache && s.Cache.First == 0:
+		return errtext.Reword(ErrRefused, "the cluster has no cache database; cached eviction creates one")
+	case x == nil:
 		return errtext.Reword(ErrRefused, "the cluster was not created with partitions auto; use cached migrate to move its data to one that was")
-	case !s.CanSplit():
-		return errtext.Reword(ErrRefused, "the cluster has already been split")
+	case !x.Unsplit():
+		return errtext.Reword(ErrRefused, "the %s partition has already been split", kind)
+	case kind == layout.Cache && s.CacheClosed():
+		return errtext.Reword(ErrRefused, "the cache is starting")
 	}
 	return s.checkAtRest()
 }
@@ -112,28 +156,34 @@ var (
 )
 
 func (s *State) applySplit(c *Command) error {
-	if c.Kind == BeginSplit {
-		if err := s.CheckSplit(); err != nil {
+	kind := layout.Durable
+	if c.Cache {
+		kind = layout.Cache
+	}
+	field := s.splitField(kind)
+	x := *field
+	switch {
+	case c.Kind == BeginSplit:
+		if err := s.CheckSplit(kind); err != nil {
 			return err
 		}
-		if s.Split.Pending || s.Colocating() || c.Attempt != s.Split.Attempt+1 {
+		if s.Splitting() || s.Colocating() || c.Attempt != x.Attempt+1 {
 			return errAttemptPending
 		}
-		s.Split = &Split{Attempt: c.Attempt, Pending: true}
-		return nil
-	}
-	if !s.Splitting() || c.Attempt != s.Split.Attempt {
+		*field = &Split{First: x.First, Attempt: c.Attempt, Pending: true}
+	case x == nil || !x.Pending || c.Attempt != x.Attempt:
 		return errAttemptEnded
+	case c.Kind == AbortSplit:
+		*field = x.aborted()
+	default:
+		return s.commitSplit(c, field)
 	}
-	if c.Kind == AbortSplit {
-		s.Split = &Split{Attempt: c.Attempt}
-		return nil
-	}
-	return s.commitSplit(c)
+	return nil
 }
 
-func (s *State) commitSplit(c *Command) error {
-	parent := s.Partitions[0]
+func (s *State) commitSplit(c *Command, field **Split) error {
+	first := (*field).First
+	parent := s.Partitions[first]
 	for _, r := range parent.Replicas {
 		if !slices.ContainsFunc(c.LogEnds, func(end LogEnd) bool {
 			return end.Generation == r.Generation && end.Index != 0 && end.Index == c.LogEnds[0].Index && end.Term == c.LogEnds[0].Term
@@ -141,26 +191,58 @@ func (s *State) commitSplit(c *Command) error {
 			return errtext.Reword(ErrRefused, "the replica on node %s is not in sync with the leader", r.Node)
 		}
 	}
-	s.Split = &Split{Attempt: c.Attempt, Epoch: parent.Epoch + 1, Term: c.LogEnds[0].Term, Index: c.LogEnds[0].Index,
+	x := &Split{First: first, Attempt: c.Attempt, Epoch: parent.Epoch + 1, Term: c.LogEnds[0].Term, Index: c.LogEnds[0].Index,
 		Leader: c.ID, Parents: parent.Replicas, Generation: s.Generation}
-	s.History, s.SplitAbove = History{}, 0
-	s.Partitions = make([]*Partition, layout.SplitCount)
-	for p := range s.Partitions {
-		s.Partitions[p] = &Partition{Epoch: s.Split.Epoch, Founders: s.Split.Founders(p), Replicas: s.Split.Founders(p)}
+	if *field = x; !s.CanSplitAny() {
+		s.History, s.SplitAbove = History{}, 0
+	}
+
+	s.growPartitions(first + layout.SplitCount)
+	for p := first; p < first+layout.SplitCount; p++ {
+		s.Partitions[p] = &Partition{Epoch: x.Epoch, Founders: x.Founders(p), Replicas: x.Founders(p), Cache: parent.Cache}
 		s.Generation += uint64(len(parent.Replicas))
 	}
-	return s.setAnchors(c.Anchors)
+	if len(c.Anchors) > 0 {
+		s.Anchors = padded(s.Anchors, len(s.Partitions))
+		copy(s.Anchors[first:first+layout.SplitCount], c.Anchors)
+	}
+	return nil
+}
+
+// growPartitions adds empty entries to the tables that are indexed by partition, until they have count.
+func (s *State) growPartitions(count int) {
+	for len(s.Partitions) < count {
+		s.Partitions = append(s.Partitions, &Partition{})
+	}
+	if s.Anchors != nil {
+		s.Anchors = padded(s.Anchors, len(s.Partitions))
+	}
+	if s.Surplus != nil {
+		s.Surplus = padded(s.Surplus, len(s.Partitions))
+	}
+}
+
+// padded returns a copy of a table with the given size.
+func padded[T any](table []T, size int) []T {
+	longer := make([]T, size)
+	copy(longer, table)
+	return longer
 }
 
 // abortDisturbedAttempt aborts a split or a move if the last command has changed the processes or replicas that take part in it.
 func (s *State) abortDisturbedAttempt(before *State) {
 	sameProcess := func(a, b *Node) bool { return a.Incarnation == b.Incarnation && a.State == b.State }
-	switch {
-	case !s.Splitting() && !s.Colocating():
+	switch kind, splitting := s.PendingSplit(); {
+	case !splitting && !s.Colocating():
 	case slices.Equal(s.Partitions, before.Partitions) && maps.EqualFunc(s.Nodes, before.Nodes, sameProcess) && s.checkAtRest() == nil:
-	case s.Splitting():
-		s.Split = &Split{Attempt: s.Split.Attempt}
+	case splitting:
+		*s.splitField(kind) = s.SplitOf(kind).aborted()
 	default:
 		s.Colocation.endAttempt()
 	}
+}
+
+// AdvancesAttempt reports whether a split or a switch has begun or ended since an earlier state.
+func (s *State) AdvancesAttempt(was *State) bool {
+	return s.Split != was.Split || s.Cache.Split != was.Cache.Split || len(s.Colocation.Switch) != len(was.Colocation.Switch)
 }

@@ -164,7 +164,7 @@ type State struct {
 	Split *Split `json:"split,omitempty"`
 	// Cache is zero until the cluster has a cache database. Since FeatureRelease12.
 	Cache Cache `json:"cache,omitzero"`
-	// History is kept until the split. Since FeatureRelease9.
+	// History is kept until both kinds have split. Since FeatureRelease9.
 	History History `json:"history,omitzero"`
 	// SplitAbove is the number of members when Replicas was last lowered before the split. Only further nodes cause
 	// an automatic split. Since FeatureRelease9.

@@ -2,12 +2,13 @@ package meta
 
 // Traffic is what one node has counted during an interval.
 type Traffic struct {
-	Seconds float64 `json:"s"`
-	Weight  int64   `json:"w,omitempty"` // the most requests that one sample stands for
-	Loads   []Load  `json:"l,omitempty"`
-	Links   []Link  `json:"k,omitempty"`
-	CPU     float64 `json:"c,omitempty"` // the share of its cores that the node used; since FeatureRelease8
-	Mix     Mix     `json:"-"`           // counted until the split, and reported in Usage
+	Seconds  float64 `json:"s"`
+	Weight   int64   `json:"w,omitempty"` // the most requests that one sample stands for
+	Loads    []Load  `json:"l,omitempty"`
+	Links    []Link  `json:"k,omitempty"`
+	CPU      float64 `json:"c,omitempty"` // the share of its cores that the node used; since FeatureRelease8
+	Mix      Mix     `json:"-"`           // counted until the split, and reported in Usage
+	CacheMix Mix     `json:"-"`           // the same for the cache partition
 
 	Prefixes PrefixTraffic `json:"-"` // reported in Usage and as a History
 }

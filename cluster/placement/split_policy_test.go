@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func TestDecideSplit(t *testing.T) {
@@ -54,7 +55,7 @@ func TestDecideSplit(t *testing.T) {
 		for _, change := range c.changes {
 			change()
 		}
-		if got := DecideSplit(s, o, usage, delayOver); got != c.want {
+		if got := DecideSplit(s, layout.Durable, o, usage, delayOver); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}

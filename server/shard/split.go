@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 )
 
@@ -51,7 +50,7 @@ func (l *Log) changeLayout(replicas []*replica.Replica, change func()) error {
 	return replica.ChangeLayout(replicas, func() {
 		l.Memory().SuspendForLayout(func() uint8 {
 			change()
-			return l.Kind(host.CastUsage)
+			return l.UsageKind()
 		})
 	})
 }

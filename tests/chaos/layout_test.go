@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -33,7 +34,7 @@ func (w *world) maybeSplit(roundsLeft int) {
 // split makes one attempt, which node i coordinates.
 func (w *world) split(i int) {
 	w.ask(i, func(n *simulated, _ *protocol.Writer) {
-		w.notes.fault("split by %s: %v", name(i), n.node.Split(context.Background()))
+		w.notes.fault("split by %s: %v", name(i), n.node.Split(context.Background(), layout.Durable))
 	})
 }
 

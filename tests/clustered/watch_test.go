@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -30,7 +31,7 @@ func watchAcrossFaults(t *testing.T, nodes int, partitions string) {
 			c.Await("the joins", func() bool { return c.Healthy(3) })
 			c.Await("16 partitions", func() bool {
 				n := c.Nodes[0].Node()
-				return len(n.Topology().Partitions) == 16 || n.Split(t.Context()) == nil
+				return len(n.Topology().Partitions) == 16 || n.Split(t.Context(), layout.Durable) == nil
 			})
 			time.Sleep(10 * time.Second)
 			c.Await("the rebalancing", func() bool { return c.Healthy(3) })

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/tests/internal/harness"
@@ -28,13 +29,13 @@ func TestBackupsAndFeedsCannotCrossASplit(t *testing.T) {
 	node, client := c.Nodes[0].Node(), dialAddr(t, c.Nodes[0].Addr())
 	postpones := func(what string, end func()) {
 		t.Helper()
-		if node.Split(t.Context()) == nil {
+		if node.Split(t.Context(), layout.Durable) == nil {
 			t.Fatalf("the cluster split during %s", what)
 		}
 		end()
-		c.Await("the end of "+what, func() bool { return node.CheckSplit(t.Context()) == nil })
+		c.Await("the end of "+what, func() bool { return node.CheckSplit(t.Context(), layout.Durable) == nil })
 	}
-	c.Await("a split is possible", func() bool { return node.CheckSplit(t.Context()) == nil })
+	c.Await("a split is possible", func() bool { return node.CheckSplit(t.Context(), layout.Durable) == nil })
 	feed := openFeed(t, client, 0)
 	postpones("a feed", func() { feed.conn.Close() })
 

@@ -33,7 +33,7 @@ func (co *Coordinator) ChangeColocation(ctx context.Context, c ColocationChange)
 			return m.ColocationPlan, err
 		}
 	}
-	return m.ColocationPlan, co.attemptMove(ctx, m, r)
+	return m.ColocationPlan, co.moveKeys(ctx, m, r)
 }
 
 // dropForMove evicts the keys that a move cannot take, and returns the plan for the others.
@@ -41,7 +41,7 @@ func (co *Coordinator) dropForMove(ctx context.Context, s *meta.State, c Colocat
 	if err := co.checkMove(ctx, r); err != nil {
 		return m, err
 	}
-	if co.metadata.Meta().Colocation != s.Colocation {
+	if now := co.metadata.Meta(); now.Colocating() || now.Colocation.Decided != s.Colocation.Decided {
 		return m, errors.New("another move has begun")
 	}
 	bytes := m.Drop
@@ -70,43 +70,54 @@ func (co *Coordinator) checkMove(ctx context.Context, r replicas.SplitRequest) e
 	return err
 }
 
-func (co *Coordinator) attemptMove(ctx context.Context, m move, r replicas.SplitRequest) error {
-	timeout := replicas.SplitTimeout + 3*m.Pause
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	if err := co.checkMove(ctx, r); err != nil {
-		return err
-	}
-	begin := meta.Command{Kind: meta.BeginColocation, Attempt: r.Attempt, Rules: m.next, Period: timeout}
+func (co *Coordinator) moveKeys(ctx context.Context, m move, r replicas.SplitRequest) error {
+	begin := meta.Command{Kind: meta.BeginColocation, Attempt: r.Attempt, Rules: m.next, Period: replicas.SplitTimeout + 3*m.Pause}
 	if m.released != nil {
 		begin.Kind = meta.BeginRelease
 	}
-	err := co.metadata.CommitMeta(ctx, begin)
-	if err != nil {
+	if err := co.attemptMove(ctx, begin, func(ctx context.Context) error { return co.copyKeys(ctx, m, r) }); err != nil {
 		return err
 	}
-	if err = co.prepareMove(ctx, m, r); err == nil {
+	moved := m.Total.Plus(m.Released)
+	co.log.Info("changed the colocation rules", "rules", m.next.String(), "keys", moved.Keys, "bytes", moved.Bytes)
+	return nil
+}
+
+// attemptMove begins an attempt, calls prepare while all members are sealed, and commits the attempt.
+func (co *Coordinator) attemptMove(ctx context.Context, begin meta.Command, prepare func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, begin.Period)
+	defer cancel()
+	r := replicas.SplitRequest{Move: true, Attempt: begin.Attempt}
+	if err := co.checkMove(ctx, r); err != nil {
+		return err
+	}
+	if err := co.metadata.CommitMeta(ctx, begin); err != nil {
+		return err
+	}
+
+	members := co.metadata.Meta().NodeIDs()
+	_, err := co.replicas.AskAllToSplit(ctx, members, r.At(replicas.StepPause))
+	if err == nil {
+		_, err = co.replicas.AskAllToSplit(ctx, members, r.At(replicas.StepSeal))
+	}
+	if err == nil {
+		err = prepare(ctx)
+	}
+	if err == nil {
 		err = co.metadata.CommitMeta(ctx, meta.Command{Kind: meta.CommitColocation, Attempt: r.Attempt})
 	}
 	if err != nil {
 		co.replicas.Abort(r)
 		return err
 	}
-	co.replicas.AskAllToSplit(ctx, co.metadata.Meta().NodeIDs(), r.At(replicas.StepSettled)) //nolint:errcheck // the move is committed, and a late node settles by itself
-	moved := m.Total.Plus(m.Released)
-	co.log.Info("changed the colocation rules", "rules", m.next.String(), "keys", moved.Keys, "bytes", moved.Bytes)
+	co.replicas.AskAllToSplit(ctx, members, r.At(replicas.StepSettled)) //nolint:errcheck // the move is committed, and a late node settles by itself
 	return nil
 }
 
-// prepareMove pauses and seals all members, and gives the new partitions of the keys a durable copy.
-func (co *Coordinator) prepareMove(ctx context.Context, m move, r replicas.SplitRequest) error {
+// copyKeys gives the new partitions of the keys a durable copy.
+func (co *Coordinator) copyKeys(ctx context.Context, m move, r replicas.SplitRequest) error {
 	s := co.metadata.Meta()
-	for _, step := range []replicas.SplitStep{replicas.StepPause, replicas.StepSeal} {
-		if _, err := co.replicas.AskAllToSplit(ctx, s.NodeIDs(), r.At(step)); err != nil {
-			return err
-		}
-	}
-	last := len(s.Partitions) - 1
+	last := len(s.DurablePartitions()) - 1
 	if m.released != nil {
 		a, err := co.askLastLeader(ctx, r.At(replicas.StepRelease))
 		if err != nil {
@@ -142,7 +153,7 @@ func (co *Coordinator) askLeaders(ctx context.Context, first, end int, r replica
 
 // askLastLeader sends a request to the leader of the last partition.
 func (co *Coordinator) askLastLeader(ctx context.Context, r replicas.SplitRequest) (replicas.SplitAnswer, error) {
-	count := len(co.metadata.Meta().Partitions)
+	count := len(co.metadata.Meta().DurablePartitions())
 	answers, err := co.askLeaders(ctx, count-1, count, r)
 	if err != nil {
 		return replicas.SplitAnswer{}, err

@@ -29,7 +29,7 @@ type demandAnswer struct {
 // measureDemand returns the result of DemandMeter.MeasureDemand for each partition.
 func (co *Coordinator) measureDemand(ctx context.Context, s *meta.State, to *layout.Rules) ([]map[string]*GroupDemand, error) {
 	led := map[meta.NodeID][]int{}
-	for p := range s.Partitions {
+	for p := range s.DurablePartitions() {
 		leader := co.peers.Topology().Partition(p).Leader
 		if leader == "" {
 			return nil, fmt.Errorf("partition %d has no leader", p)
@@ -37,7 +37,7 @@ func (co *Coordinator) measureDemand(ctx context.Context, s *meta.State, to *lay
 		led[leader] = append(led[leader], p)
 	}
 	ids := s.NodeIDs()
-	demand, failures := make([]map[string]*GroupDemand, len(s.Partitions)), make([]error, len(ids))
+	demand, failures := make([]map[string]*GroupDemand, len(s.DurablePartitions())), make([]error, len(ids))
 	var asked sync.WaitGroup
 	for i, id := range ids {
 		r := demandRequest{led[id], to}
@@ -81,7 +81,7 @@ func (co *Coordinator) answerDemand(ctx context.Context, r demandRequest) (a dem
 	defer cancel()
 	a.Groups = map[int]map[string]*GroupDemand{}
 	for _, p := range r.Partitions {
-		if p < 0 || p >= len(co.metadata.Meta().Partitions) {
+		if p < 0 || p >= len(co.metadata.Meta().DurablePartitions()) {
 			return demandAnswer{Refusal: fmt.Sprintf("it does not know partition %d yet", p)}
 		}
 		groups, err := meter.MeasureDemand(ctx, p, r.To)

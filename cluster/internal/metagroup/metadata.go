@@ -199,7 +199,7 @@ func (t *Replica) Apply(_, term uint64, data []byte) {
 	}
 	t.finish(binary.LittleEndian.Uint64(data), err)
 	if t.state.Load() != was {
-		if g := t.group.Load(); g != nil && (len(cmd.Names)+len(cmd.Forget) > 0 || cmd.Kind == meta.PrepareStop || cmd.Kind == meta.CancelStop || cmd.Kind == meta.Designate || cmd.Kind == meta.SetAnchors || t.state.Load().Split != was.Split) {
+		if g := t.group.Load(); g != nil && (len(cmd.Names)+len(cmd.Forget) > 0 || cmd.Kind == meta.PrepareStop || cmd.Kind == meta.CancelStop || cmd.Kind == meta.Designate || cmd.Kind == meta.SetAnchors || t.state.Load().AdvancesAttempt(was)) {
 			g.Announce() // who changes settings or users waits until all nodes have them
 		}
 		if cmd.Kind == meta.SetAnchors {

@@ -21,6 +21,9 @@ const (
 	StepSync    SplitStep = "sync"
 	StepSettled SplitStep = "settled" // waits until the node's replicas have applied the outcome
 
+	// StepCheckCache precedes a switch of databases to the cache.
+	StepCheckCache SplitStep = "checkcache"
+
 	// The leader of the last partition takes these steps.
 	StepMeasureRelease SplitStep = "measurerelease"
 	StepDrop           SplitStep = "drop"
@@ -28,7 +31,7 @@ const (
 )
 
 func (s SplitStep) onlyMoves() bool {
-	return slices.Contains([]SplitStep{StepMeasure, StepCopy, StepSync, StepSettled, StepMeasureRelease, StepDrop, StepRelease}, s)
+	return slices.Contains([]SplitStep{StepMeasure, StepCopy, StepSync, StepSettled, StepMeasureRelease, StepDrop, StepRelease, StepCheckCache}, s)
 }
 
 // ErrNoColocator means that the node's Machine or Splitter cannot move keys.
@@ -52,7 +55,7 @@ func (h *Host) takeMoveStep(ctx context.Context, r SplitRequest) (a SplitAnswer,
 	defer cancel()
 	switch r.Step {
 	case StepSync:
-		indexes := make([]uint64, len(s.Partitions))
+		indexes := make([]uint64, len(s.DurablePartitions()))
 		copy(indexes, r.Indexes)
 		indexes[len(indexes)-1] = r.Index
 		return a, h.syncCopies(ctx, indexes)
@@ -66,11 +69,13 @@ func (h *Host) takeMoveStep(ctx context.Context, r SplitRequest) (a SplitAnswer,
 		})
 	}
 	a.Sizes = map[string]KeySize{}
-	for p, leader := range r.Leaders[:min(len(r.Leaders), len(s.Partitions))] {
+	for p, leader := range r.Leaders[:min(len(r.Leaders), len(s.DurablePartitions()))] {
 		var sizes map[string]KeySize
 		var index uint64
 		switch {
 		case leader != h.me.Node:
+		case r.Step == StepCheckCache:
+			sizes, err = h.measureUncacheable(ctx, p, r.Databases)
 		case r.Step == StepMeasure:
 			sizes, err = machine.MeasureKeys(ctx, p, r.Rules)
 		default:
@@ -85,6 +90,14 @@ func (h *Host) takeMoveStep(ctx context.Context, r SplitRequest) (a SplitAnswer,
 		}
 	}
 	return a, nil
+}
+
+func (h *Host) measureUncacheable(ctx context.Context, p int, databases []int) (map[string]KeySize, error) {
+	machine, ok := h.options.Machine.(Switcher)
+	if !ok {
+		return nil, ErrNoColocator
+	}
+	return machine.MeasureUncacheable(ctx, p, databases)
 }
 
 func (h *Host) takeReleaseStep(ctx context.Context, r SplitRequest, c meta.Colocation) (a SplitAnswer, err error) {
@@ -173,6 +186,14 @@ type Releaser interface {
 	DropColocated(ctx context.Context, rules *layout.Rules, bytes int64) error
 	// ReleaseKeys is CopyKeys for the keys that leave the last partition. It returns an index for each partition.
 	ReleaseKeys(ctx context.Context, c meta.Colocation) (indexes []uint64, err error)
+}
+
+// Switcher is a Colocator whose replicas delete the keys of meta.Colocation.Emptied when they settle.
+type Switcher interface {
+	Colocator
+	// MeasureUncacheable returns the size of the keys that keep databases out of the cache, in a partition that this
+	// node leads. Each name describes a group of them, such as "protected keys of database 1".
+	MeasureUncacheable(ctx context.Context, p int, databases []int) (map[string]KeySize, error)
 }
 
 // KeySize is the size of a set of keys in one replica.

@@ -65,8 +65,8 @@ func holdsParent(w *wal.WAL, s *meta.State, id meta.NodeID) bool {
 
 // needsParent reports whether the replica was created by a split, and has no snapshot on disk.
 func (r *replica) needsParent() bool {
-	h := r.host
-	return r.generation == h.metadata.Meta().Split.Child(r.p, h.me.Node) && (h.wal == nil || !h.disk(r.p, r.generation).HasSnapshot())
+	h, s := r.host, r.host.metadata.Meta()
+	return r.generation == s.SplitOf(s.Layout().KindOf(r.p)).Child(r.p, h.me.Node) && (!h.logs(r.p) || !h.disk(r.p, r.generation).HasSnapshot())
 }
 
 // childrenNeedParent reports whether a restart would need the parent's log.
@@ -132,7 +132,7 @@ func (h *Host) recoverChildren(s *meta.State) bool {
 		h.loadFault.Store(nil)
 		return true
 	}
-	h.dropAll()
+	h.dropChildren(s.Split)
 	fault := "cannot finish the partition split: " + err.Error()
 	h.loadFault.Store(&fault)
 	h.split.failedAt = time.Now()
@@ -161,7 +161,7 @@ func (h *Host) recoverFromSaved(s *meta.State) error {
 	case h.wal != nil:
 		return h.writeChildren(s, h.wal)
 	}
-	h.bequeath(s, true)
+	h.bequeath(s, s.Split, true)
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (h *Host) recoverFromOldWALs(s *meta.State) error {
 		var unreadable []wire.RecoverableReport
 		if err := h.recoverFromWAL(s, old.wal); datadir.Damaged(err) {
 			h.log.Warn("cannot read a partition from the old WAL", "dir", old.dir, "partition", 0, "error", err)
-			h.dropAll()
+			h.dropChildren(s.Split)
 			for _, p := range h.unwrittenChildren(s, old.wal) {
 				unreadable = append(unreadable, wire.RecoverableReport{Partition: p, Generation: s.Split.Child(p, h.me.Node)})
 			}
@@ -219,7 +219,10 @@ func (h *Host) loadAndSplit(s *meta.State, load func(parent group.Machine) error
 		return err
 	}
 	before := *s
-	before.Partitions = []*meta.Partition{{}}
+	before.Split, before.Partitions = &meta.Split{}, append([]*meta.Partition{{}}, s.Partitions[1:]...)
+	if s.Cache.First == 0 {
+		before.Partitions = before.Partitions[:1]
+	}
 	h.metadata.PublishMetadata(s)
 	h.peers.Publish(&before)
 	if err := load(&replica{host: h}); err != nil {
@@ -243,7 +246,7 @@ func (h *Host) unwrittenChildren(s *meta.State, w *wal.WAL) (list []int) {
 
 // writeChildren moves the children's initial state from the Machine to w.
 func (h *Host) writeChildren(s *meta.State, w *wal.WAL) error {
-	defer h.dropAll()
+	defer h.dropChildren(s.Split)
 	for _, p := range h.unwrittenChildren(s, w) {
 		disk := recoverableLog(w, logKey(p, s.Split.Child(p, h.me.Node)))
 		if err := disk.WriteSeed(&replica{host: h, p: p}, seedOf(s.Split), wire.ServerIDs(s.Split.Founders(p))); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/internal/local"
-	"github.com/cachedserver/cached/cluster/internal/peers"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 )
@@ -28,11 +27,11 @@ func (h *Host) hasLayoutOf(s *meta.State) bool {
 }
 
 func (h *Host) hasDurableOf(s *meta.State) bool {
-	return s.Split == nil || int(h.split.partitions.Load()) == len(s.DurablePartitions())
+	return s.Split == nil || int(h.split.partitions[layout.Durable].Load()) == len(s.DurablePartitions())
 }
 
 func (h *Host) hasCacheOf(s *meta.State) bool {
-	return h.split.cacheVersion.Load() == s.Cache.Version && int(h.split.cachePartitions.Load()) == len(s.CachePartitions())
+	return h.split.cacheVersion.Load() == s.Cache.Version && int(h.split.partitions[layout.Cache].Load()) == len(s.CachePartitions())
 }
 
 // followCache gives the Machine the cache partitions and databases of s. It returns false if that must be retried.
@@ -47,9 +46,15 @@ func (h *Host) followCache(s *meta.State) bool {
 		}
 	}
 
-	h.options.Splitter.SetCache(len(s.CachePartitions()), s.Cache) //nolint:errcheck // no cache replica is open
+	count := len(s.CachePartitions())
+	change := func() error { return h.options.Splitter.SetCache(count, s.Cache) }
+	if parent := h.replicaOf(s.Cache.First); parent != nil && count > 1 && x.partitions[layout.Cache].Load() == 1 {
+		h.splitReplica(s, s.Cache.Split, parent, change)
+	} else {
+		change() //nolint:errcheck // only the split of a replica can fail
+	}
 	x.cacheVersion.Store(s.Cache.Version)
-	x.cachePartitions.Store(int32(len(s.CachePartitions())))
+	x.partitions[layout.Cache].Store(int32(count))
 	return true
 }
 
@@ -62,7 +67,7 @@ func (h *Host) FollowLayout(s *meta.State) bool {
 		if !h.changeLayout(s) {
 			return false
 		}
-		h.split.partitions.Store(int32(len(s.DurablePartitions())))
+		h.split.partitions[layout.Durable].Store(int32(len(s.DurablePartitions())))
 	}
 	h.followAttempt(s)
 	return true
@@ -72,7 +77,7 @@ func (h *Host) changeLayout(s *meta.State) bool {
 	h.split.mu.Lock()
 	defer h.split.mu.Unlock()
 	if parent := h.replicaOf(0); parent != nil {
-		h.splitReplica(s, parent)
+		h.splitReplica(s, s.Split, parent, func() error { return h.setUnsplit(false) })
 	} else if !h.recoverChildren(s) {
 		return false
 	}
@@ -88,32 +93,32 @@ func (h *Host) setUnsplit(unsplit bool) error {
 	return h.options.Splitter.SetUnsplit(unsplit)
 }
 
-// splitReplica closes the parent, and leaves its keys in the Machine for the children.
-func (h *Host) splitReplica(s *meta.State, parent *replica) {
-	h.places(s)[0].open.Store(nil)
-	err := errors.Join(parent.group.Retire(), h.setUnsplit(false))
+// splitReplica closes the parent, and leaves its keys in the Machine for the children. divide splits the Machine.
+func (h *Host) splitReplica(s *meta.State, x *meta.Split, parent *replica, divide func() error) {
+	h.places(s)[x.First].open.Store(nil)
+	err := errors.Join(parent.group.Retire(), divide())
 	switch {
-	case parent.generation != s.Split.Parent(h.me.Node): // it had already been moved away
-		h.dropAll()
-		h.forget(0, parent.generation)
+	case parent.generation != x.Parent(h.me.Node): // it had already been moved away
+		h.dropChildren(x)
+		h.forget(x.First, parent.generation)
 	case err != nil:
 		h.log.Warn("cannot split this node's replica; resyncing from peers", "error", err)
-		h.dropAll()
+		h.dropChildren(x)
 	default:
-		h.bequeath(s, false)
+		h.bequeath(s, x, false)
 	}
 }
 
-func (h *Host) dropAll() {
-	for p := range layout.SplitCount {
-		h.options.Machine.Drop(p)
+func (h *Host) dropChildren(x *meta.Split) {
+	for i := range layout.SplitCount {
+		h.options.Machine.Drop(x.First + i)
 	}
 }
 
 // bequeath records that the Machine holds the initial state of all children.
-func (h *Host) bequeath(s *meta.State, saved bool) {
-	for p := range layout.SplitCount {
-		h.places(s)[p].inherited = &inheritance{generation: s.Split.Child(p, h.me.Node), seed: seedOf(s.Split), saved: saved}
+func (h *Host) bequeath(s *meta.State, x *meta.Split, saved bool) {
+	for p := x.First; p < x.First+layout.SplitCount; p++ {
+		h.places(s)[p].inherited = &inheritance{generation: x.Child(p, h.me.Node), seed: seedOf(x), saved: saved}
 	}
 }
 
@@ -142,47 +147,66 @@ func (h *Host) openChild(p int, place *replicaPlace, part *meta.Partition, want 
 
 // SettleSplit completes a split after the children have been opened.
 func (h *Host) SettleSplit(s *meta.State) {
-	if s.SplitEpoch() == 0 || !h.swept {
+	if !h.swept {
 		return
 	}
-	if !h.split.opened.Swap(true) {
-		if s.Split.Leader == h.me.Node && h.peers.Topology().Partition(0).Leader == "" {
-			h.proc.Loop(func() { h.leadChildren(s.Split) })
+	for _, kind := range layout.Kinds {
+		x := s.SplitOf(kind)
+		if x == nil || x.Unsplit() || h.split.opened[kind].Swap(true) {
+			continue
 		}
-		h.proc.Loop(h.resumeAfterSplit)
+		if x.Leader == h.me.Node && h.peers.Topology().Partition(x.First).Leader == "" {
+			h.proc.Loop(func() { h.leadChildren(kind, x) })
+		}
+		h.proc.Loop(func() { h.resumeAfterSplit(kind) })
 	}
-	if !h.split.settled && !h.childrenNeedParent(s) {
+	if s.SplitEpoch() != 0 && !h.split.settled && !h.childrenNeedParent(s) {
 		h.split.settled = h.deleteParent(s)
 	}
 }
 
 // leadChildren starts the first elections as soon as the other replicas can vote.
-func (h *Host) leadChildren(x *meta.Split) {
+func (h *Host) leadChildren(kind layout.Kind, x *meta.Split) {
 	ctx, cancel := context.WithTimeout(h.proc.Context(), h.options.Heartbeat)
 	defer cancel()
 	var nodes []meta.NodeID
 	for _, r := range x.Parents {
 		nodes = append(nodes, r.Node)
 	}
-	if _, err := h.AskAllToSplit(ctx, nodes, SplitRequest{Step: stepOpened}); err != nil {
+	if _, err := h.AskAllToSplit(ctx, nodes, SplitRequest{Step: stepOpened, Kind: kind}); err != nil {
 		return // the election timeouts take over
 	}
-	h.each(func(r *replica) { r.group.CampaignFirst(ctx) }) //nolint:errcheck // likewise
+	h.each(func(r *replica) {
+		if r.generation == x.Child(r.p, h.me.Node) {
+			r.group.CampaignFirst(ctx) //nolint:errcheck // likewise
+		}
+	})
 }
 
 // resumeAfterSplit ends the pause when all children have leaders, so that no client is told of an outage.
-func (h *Host) resumeAfterSplit() {
+func (h *Host) resumeAfterSplit(kind layout.Kind) {
 	ctx, cancel := context.WithTimeout(h.proc.Context(), SplitTimeout)
 	defer cancel()
 	local.PollEvery(ctx, splitPoll, func() bool { //nolint:errcheck // after a timeout, requests wait for their own leaders
-		return !h.peers.Topology().Any(func(p peers.Partition) bool { return p.Leader == "" })
+		return h.HasLeaders(kind)
 	})
 	x := &h.split
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.paused.number == 0 || x.paused.move {
+	if x.paused.number == 0 || x.paused.move || x.paused.kind != kind {
 		return
 	}
 	h.endPause()
-	h.log.Info("the partition was split", "partitions", layout.SplitCount, "paused", time.Since(x.pausedAt).Round(time.Millisecond).String())
+	h.log.Info("the partition was split", "kind", kind.String(), "partitions", layout.SplitCount, "paused", time.Since(x.pausedAt).Round(time.Millisecond).String())
+}
+
+// HasLeaders reports whether this node knows a leader of every partition of a kind.
+func (h *Host) HasLeaders(kind layout.Kind) bool {
+	t := h.peers.Topology()
+	for p := range t.Layout().Of(kind).All() {
+		if t.Partition(p).Leader == "" {
+			return false
+		}
+	}
+	return true
 }

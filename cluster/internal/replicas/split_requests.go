@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 const (
@@ -28,7 +29,7 @@ func (h *Host) abortAttempt(id attemptID) {
 	if id.move {
 		kind = meta.AbortColocation
 	}
-	h.metadata.ProposeMeta(meta.Command{Kind: kind, Attempt: id.number}, func(error) {})
+	h.metadata.ProposeMeta(meta.Command{Kind: kind, Attempt: id.number, Cache: id.kind == layout.Cache}, func(error) {})
 }
 
 // AskAllToSplit sends a request to several nodes concurrently, and stops at the first error.

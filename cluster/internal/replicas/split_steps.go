@@ -35,10 +35,14 @@ type SplitRequest struct {
 	Attempt uint64    `json:"attempt,omitempty"`
 	Index   uint64    `json:"index,omitempty"` // at which the leader has sealed, or which covers the copies of a move
 
+	Kind layout.Kind `json:"kind,omitempty"` // that is split
+
 	// These fields belong to a move.
 	Move    bool          `json:"move,omitempty"`
 	Rules   *layout.Rules `json:"rules,omitempty"`
 	Leaders []meta.NodeID `json:"leaders,omitempty"` // by partition; each takes the step for its partitions
+
+	Databases []int `json:"databases,omitempty"` // of StepCheckCache
 
 	// These fields belong to a move that releases keys.
 	Indexes []uint64 `json:"indexes,omitempty"` // Index for the partitions before the last one
@@ -51,21 +55,22 @@ func (r SplitRequest) At(step SplitStep) SplitRequest {
 	return r
 }
 
-func (r SplitRequest) id() attemptID { return attemptID{r.Move, r.Attempt} }
+func (r SplitRequest) id() attemptID { return attemptID{r.Move, r.Kind, r.Attempt} }
 
-// attemptID identifies an attempt. Splits and moves are numbered separately, from 1.
+// attemptID identifies an attempt. Moves and the splits of each kind are numbered separately, from 1.
 type attemptID struct {
 	move   bool
+	kind   layout.Kind
 	number uint64
 }
 
 // pendingAttempt returns the undecided attempt and its timeout, or zero values.
 func pendingAttempt(s *meta.State) (attemptID, time.Duration) {
-	switch {
-	case s.Splitting():
-		return attemptID{number: s.Split.Attempt}, SplitTimeout
+	switch kind, splitting := s.PendingSplit(); {
+	case splitting:
+		return attemptID{kind: kind, number: s.SplitOf(kind).Attempt}, SplitTimeout
 	case s.Colocating():
-		return attemptID{true, s.Colocation.Decided + 1}, s.Colocation.Timeout
+		return attemptID{move: true, number: s.Colocation.Decided + 1}, s.Colocation.Timeout
 	}
 	return attemptID{}, 0
 }
@@ -79,7 +84,8 @@ func (id attemptID) decidedIn(s *meta.State) bool {
 	if id.move {
 		return s.Colocation.Decided >= id.number
 	}
-	return s.Split != nil && s.Split.Attempt >= id.number && !id.pendingIn(s)
+	x := s.SplitOf(id.kind)
+	return x != nil && x.Attempt >= id.number && !id.pendingIn(s)
 }
 
 // SplitAnswer is a member's reply to a SplitRequest.
@@ -97,13 +103,12 @@ type SplitAnswer struct {
 
 // splitState is a node's part in a split.
 type splitState struct {
-	partitions atomic.Int32 // the count that the Machine has adopted, or 0
-	opened     atomic.Bool  // see stepOpened
+	partitions [len(layout.Kinds)]atomic.Int32 // the counts that the Machine has adopted, or 0
+	opened     [len(layout.Kinds)]atomic.Bool  // see stepOpened
 
 	decided, rulesVersion atomic.Uint64 // of the meta.Colocation that the Machine has adopted
 
-	cacheVersion    atomic.Uint64 // of the meta.Cache that the Machine has adopted
-	cachePartitions atomic.Int32  // the count that it has adopted
+	cacheVersion atomic.Uint64 // of the meta.Cache that the Machine has adopted
 
 	mu       sync.Mutex // serializes the calls of the Splitter, and guards the next fields
 	paused   attemptID  // the attempt for which clients are paused, or zero
@@ -122,7 +127,7 @@ var errAttemptOver = errors.New("the attempt was aborted")
 
 func (h *Host) serveSplit(r bus.Request) {
 	var request SplitRequest
-	if json.Unmarshal(r.Body, &request) != nil {
+	if json.Unmarshal(r.Body, &request) != nil || request.Kind > layout.Cache {
 		r.Refuse("malformed request to split the partition")
 		return
 	}
@@ -147,16 +152,16 @@ func (h *Host) takePauseStep(ctx context.Context, r SplitRequest) (a SplitAnswer
 	defer cancel()
 	switch {
 	case r.Step == stepOpened:
-		err = local.PollEvery(ctx, splitPoll, h.split.opened.Load)
-	case !h.metadata.IsMember() || h.options.Splitter == nil || !r.Move && h.split.partitions.Load() != 1:
+		err = local.PollEvery(ctx, splitPoll, h.split.opened[r.Kind].Load)
+	case !h.metadata.IsMember() || h.options.Splitter == nil || !r.Move && h.split.partitions[r.Kind].Load() != 1:
 		err = errors.New("it is still starting")
 	case r.Step == StepCheck:
-		err = h.checkOwnSplit(r.Move)
+		err = h.checkOwnSplit(r.id())
 	case r.Step == StepPause:
 		err = h.pauseForSplit(ctx, r.id())
 	case r.Step == StepSeal:
-		a.Transactions = h.mix.Rates().Transactions
-		if a.End, err = h.sealForSplit(ctx, r); err == nil {
+		a.Transactions = h.mix.Rates(r.Kind).Transactions
+		if a.End, err = h.sealForSplit(ctx, r); err == nil && r.Kind == layout.Durable {
 			err = h.syncParent(a.End.Generation)
 		}
 	default:
@@ -165,21 +170,29 @@ func (h *Host) takePauseStep(ctx context.Context, r SplitRequest) (a SplitAnswer
 	return a, err
 }
 
-func (h *Host) checkOwnSplit(move bool) error {
-	switch r := h.replicaOf(0); {
+// parentIn returns the local replica of the partition that an attempt splits, or nil.
+func (h *Host) parentIn(attempt attemptID) *replica {
+	if x := h.metadata.Meta().SplitOf(attempt.kind); x != nil && !attempt.move {
+		return h.replicaOf(x.First)
+	}
+	return nil
+}
+
+func (h *Host) checkOwnSplit(attempt attemptID) error {
+	switch r := h.parentIn(attempt); {
 	case h.proc.Draining():
 		return errors.New("it is shutting down")
 	case h.proc.Starting():
 		return errors.New("it is still starting")
 	case len(h.FuturePartitions()) > 0:
 		return errors.New("its clock is being corrected")
-	case h.watch.DiskFault() != "" && move:
+	case h.watch.DiskFault() != "" && attempt.move:
 		return errors.New("it cannot write its WAL")
-	case r != nil && !move:
+	case r != nil:
 		if age, known := r.group.Fresh(); !known || age > h.proc.SilentAfter() {
 			return errors.New("its replica is behind the leader")
 		}
-		if err := h.checkRoomForChildren(); err != nil {
+		if err := h.checkRoomForChildren(); err != nil && !r.cache {
 			return err
 		}
 	}
@@ -216,7 +229,7 @@ func (h *Host) sealForSplit(ctx context.Context, request SplitRequest) (end meta
 	if err := h.options.Splitter.Seal(ctx); err != nil {
 		return end, err
 	}
-	if r := h.replicaOf(0); r != nil && !request.Move {
+	if r := h.parentIn(request.id()); r != nil {
 		at, err := r.group.Seal(ctx, request.Index)
 		if err != nil {
 			return end, err
@@ -246,7 +259,7 @@ func (h *Host) followAttempt(s *meta.State) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.paused.decidedIn(s) && (x.paused.move || s.CanSplit()) || x.paused.pendingIn(s) && !x.sealed {
+	if x.paused.decidedIn(s) && (x.paused.move || s.SplitOf(x.paused.kind).Unsplit()) || x.paused.pendingIn(s) && !x.sealed {
 		h.endPause()
 	}
 }
@@ -256,7 +269,7 @@ func (h *Host) endPause() {
 	if h.split.paused.number == 0 {
 		return
 	}
-	if r := h.replicaOf(0); r != nil {
+	if r := h.parentIn(h.split.paused); r != nil {
 		r.group.Unseal()
 	}
 	h.options.Splitter.Resume()

@@ -46,6 +46,9 @@ type Account struct {
 	Rates meta.Mix    `json:"rates,omitzero"`
 	Split SplitStatus `json:"split,omitzero"` // see control.Controller.SplitStatus
 
+	CacheRates meta.Mix    `json:"cache_rates,omitzero"`
+	CacheSplit SplitStatus `json:"cache_split,omitzero"`
+
 	History meta.History `json:"history,omitzero"`
 
 	Received uint64 `json:"received,omitempty"` // bytes of snapshots since the node started

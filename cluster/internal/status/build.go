@@ -75,6 +75,9 @@ func Build(in Input) *View {
 	g.judge()
 	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
 	g.out.Split, g.out.Zones, g.out.Colocation = g.split(), g.zones(), g.colocation()
+	if g.out.Cache != nil {
+		g.out.Cache.Split = g.cacheSplit()
+	}
 	return g
 }
 

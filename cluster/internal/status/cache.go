@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/layout"
 )
@@ -17,6 +18,8 @@ type CacheStatus struct {
 	Data      *DataStatus `json:"data,omitempty"`     // nil if no partition has a leader
 	Capacity  int64       `json:"capacity,omitempty"` // the bytes that fit beside the present durable data; 0 if unknown
 	Resets    int         `json:"resets"`             // how often the cache was emptied after a failure
+
+	Split *SplitStatus `json:"split,omitempty"` // nil if the cache is fixed to one partition
 }
 
 // cache returns nil if there are no cache partitions. The caller adds the partitions to the result.
@@ -26,19 +29,24 @@ func (g *View) cache() *CacheStatus {
 	}
 	only, _ := g.state.Only(layout.Cache)
 	c := &CacheStatus{Databases: append([]int{}, g.state.Cache.Databases...), Count: len(only.Partitions), Copies: only.Replicas, Resets: g.state.CacheResets}
+	c.Capacity = g.cacheCapacity(placement.Current(only))
+	return c
+}
 
-	for id, replicas := range placement.CountReplicas(placement.Current(only)) { // order: the minimum
+// cacheCapacity returns CacheStatus.Capacity for a placement of the cache partitions.
+func (g *View) cacheCapacity(table [][]meta.NodeID) (capacity int64) {
+	for id, replicas := range placement.CountReplicas(table) { // order: the minimum
 		memory := g.accounts[id].Memory
 		for p, part := range g.state.DurablePartitions() {
 			if part.Find(id) != nil {
 				memory -= g.led[p].group.Bytes
 			}
 		}
-		if bytes := memory / int64(replicas) * int64(c.Count); bytes > 0 {
-			c.Capacity = min(cmp.Or(c.Capacity, bytes), bytes)
+		if bytes := memory / int64(replicas) * int64(len(table)); bytes > 0 {
+			capacity = min(cmp.Or(capacity, bytes), bytes)
 		}
 	}
-	return c
+	return capacity
 }
 
 // judgeCache reports the cache partitions without a leader, and those that lack a replica although its node runs.

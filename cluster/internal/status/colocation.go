@@ -20,7 +20,7 @@ func (g *View) colocation() *ColocationStatus {
 		return nil
 	}
 	x := &ColocationStatus{Rules: g.state.Colocation.Rules.Words(), Bytes: g.ColocatedBytes()}
-	last, memory := len(g.state.Partitions)-1, g.Memory()
+	last, memory := g.out.Count-1, g.Memory()
 	if last < 1 {
 		return x
 	}
@@ -45,11 +45,11 @@ func (g *View) colocation() *ColocationStatus {
 
 // ColocatedBytes returns by how much the last partition exceeds the average of the others, which needs no scan.
 func (g *View) ColocatedBytes() int64 {
-	if g.state.Colocation.Rules == nil || len(g.led) < 2 || g.out.Data == nil {
+	if g.state.Colocation.Rules == nil || g.out.Led < 2 {
 		return 0
 	}
-	last := g.led[len(g.state.Partitions)-1].group.Bytes
-	return max(last-(g.out.Data.Bytes.Total-last)/int64(len(g.led)-1), 0)
+	last := g.led[g.out.Count-1].group.Bytes
+	return max(last-(g.out.Data.Bytes.Total-last)/int64(g.out.Led-1), 0)
 }
 
 // ShareOf returns bytes as a share of the dataset.
@@ -57,15 +57,18 @@ func (g *View) ShareOf(bytes int64) float64 {
 	return min(float64(bytes)/float64(max(g.out.Data.Bytes.Total, 1)), 1)
 }
 
-// History merges the stored history with those of the nodes. An unsplit cluster can do without the latter.
+// History merges the stored history of the durable keys with those of the nodes. An unsplit cluster can do without the latter.
 func (g *View) History() (meta.History, error) {
-	all := g.state.History
+	all := meta.History{}.Merge(g.state.History, 0)
 	for _, id := range g.state.NodeIDs() {
 		a, answered := g.accounts[id]
 		if !answered && !g.state.CanSplit() {
 			return all, fmt.Errorf("node %s does not respond", id)
 		}
 		all = all.Merge(a.History, 0)
+	}
+	for _, recent := range []meta.RecentPrefixes{all.Used, all.Busy, all.Bursts} {
+		delete(recent, meta.CacheKeys)
 	}
 	return all, nil
 }

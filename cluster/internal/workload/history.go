@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // This file turns samples of commands into a meta.History. Each node keeps its own in memory. Until the split, the
@@ -20,6 +21,7 @@ const mixWindow = 5 * time.Minute
 type MixAverage struct {
 	mu       sync.Mutex
 	counts   meta.Mix
+	cache    meta.Mix
 	prefixes meta.PrefixTraffic
 	activity prefixActivity
 	seconds  float64
@@ -33,6 +35,7 @@ func (a *MixAverage) Add(t *meta.Traffic, elapsed time.Duration) {
 	defer a.mu.Unlock()
 	kept := math.Exp(-elapsed.Seconds() / mixWindow.Seconds())
 	a.counts, a.seconds = t.Mix.Plus(a.counts, kept), elapsed.Seconds()+a.seconds*kept
+	a.cache = t.CacheMix.Plus(a.cache, kept)
 	a.prefixes.Decay(kept)
 	a.activity.advance(elapsed)
 	a.addPrefixes(t.Prefixes)
@@ -63,11 +66,15 @@ func (a *MixAverage) ForgetSpanning() {
 	a.counts = meta.Mix{Commands: a.counts.Commands, Spanning: a.counts.Spanning - a.counts.Transactions}
 }
 
-// Rates returns the average counts per second.
-func (a *MixAverage) Rates() meta.Mix {
+// Rates returns the average counts per second in the partition of one kind.
+func (a *MixAverage) Rates(kind layout.Kind) meta.Mix {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return meta.Mix{}.Plus(a.counts, 1/max(a.seconds, 1))
+	counts := a.counts
+	if kind == layout.Cache {
+		counts = a.cache
+	}
+	return meta.Mix{}.Plus(counts, 1/max(a.seconds, 1))
 }
 
 // SustainedRates returns the rates to remember, and whether ongoing transactions are too recent to be among them.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 func TestHistoryNeedsSustainedTransactions(t *testing.T) {
@@ -45,10 +46,10 @@ func TestHistoryNeedsSustainedTransactions(t *testing.T) {
 func TestTransactionsAreRememberedThroughShortPauses(t *testing.T) {
 	var a MixAverage
 	a.Add(&meta.Traffic{Mix: meta.Mix{Transactions: 6000}}, time.Minute)
-	if a.Add(&meta.Traffic{}, time.Minute); !a.Rates().ManyTransactions() {
-		t.Errorf("after a minute: %+v", a.Rates())
+	if a.Add(&meta.Traffic{}, time.Minute); !a.Rates(layout.Durable).ManyTransactions() {
+		t.Errorf("after a minute: %+v", a.Rates(layout.Durable))
 	}
-	if a.Add(&meta.Traffic{}, 10*time.Minute); a.Rates().ManyTransactions() {
-		t.Errorf("after 11 minutes: %+v", a.Rates())
+	if a.Add(&meta.Traffic{}, 10*time.Minute); a.Rates(layout.Durable).ManyTransactions() {
+		t.Errorf("after 11 minutes: %+v", a.Rates(layout.Durable))
 	}
 }

@@ -3,9 +3,11 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/advice"
 )
 
@@ -39,6 +41,9 @@ output gives that reason instead of a prediction.`,
 		if err := a.view(&r, "NODE", "ADVICE"); err != nil {
 			return err
 		}
+		if s, err := a.status(); err == nil { // a standalone node has none
+			r.adviseOnSplit(s.Cache)
+		}
 		r.Note = t.runnable(r.Note)
 		for i := range r.Advice {
 			r.Advice[i].Command = t.runnableLine(r.Advice[i].Command)
@@ -62,6 +67,32 @@ func (a *asked) sizeHint() string {
 }
 
 type adviceReport struct{ advice.Report }
+
+// adviseOnSplit adds the gain and the cost of splitting a cache that evicts keys. cache may be nil.
+func (r *adviceReport) adviseOnSplit(cache *cluster.CacheStatus) {
+	curve := r.Curve(r.Policy)
+	if cache == nil || cache.Split == nil || cache.Split.Capacity == nil || cache.Capacity == 0 || curve == nil || r.Misses == nil || r.Misses.Evicted == 0 {
+		return
+	}
+	gain := float64(cache.Split.Capacity.Bytes) / float64(cache.Capacity)
+	if gain <= 1 {
+		return
+	}
+
+	// The curve has a point at each doubling of maxmemory, of which the cache has only a part.
+	doublings := min(math.Log2(r.ExemptShare+gain*(1-r.ExemptShare)), advice.Quadruple-advice.Current)
+	i := min(advice.Current+int(doublings), advice.Double)
+	low, high := curve.Points[i].HitRatio, curve.Points[i+1].HitRatio
+	predicted := low + (high-low)*(doublings-float64(i-advice.Current))
+
+	var slower float64
+	if rates := cache.Split.Rates; rates.Commands > 0 {
+		slower = rates.Spanning / rates.Commands
+	}
+	r.Advice = append(r.Advice, advice.Advice{Command: "cached split", Text: fmt.Sprintf(
+		"A split would let these nodes cache %.1f times the keys, for a hit ratio of about %.1f %% instead of %.1f %%. %.1f %% of the cache's recent commands would get slower.",
+		gain, 100*predicted, 100*curve.Points[advice.Current].HitRatio, 100*slower)})
+}
 
 func (r *adviceReport) writeTable(w io.Writer, look style) error {
 	fmt.Fprintf(w, "prediction  %s\n", r.State)

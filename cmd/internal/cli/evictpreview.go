@@ -18,10 +18,15 @@ import (
 type evictionState struct {
 	policy string
 	rules  evictRules
+	cache  []int // the databases without a disk, in which no prefix rule protects a key
 }
 
 // evicts reports whether a key may be evicted.
 func (s evictionState) evicts(key string, class activity.KeyClass) bool {
+	if slices.Contains(s.cache, class.DB) {
+		return true
+	}
+
 	var rules []retention.Rule
 	for _, r := range s.rules { // order: the longest prefix decides
 		rules = append(rules, retention.Rule{Prefix: r.name, Policy: r.policy, HasQuota: r.quota != ""})
@@ -43,6 +48,10 @@ type evictionPreview struct {
 	BecomesProtected cluster.KeySize `json:"becomes_protected"`
 	StaysEvictable   cluster.KeySize `json:"stays_evictable"`
 	StaysProtected   cluster.KeySize `json:"stays_protected"`
+
+	Emptied []int `json:"emptied_databases,omitempty"` // because they change their kind
+
+	keys, protected map[int]int64 // by database; protected before or after the change
 }
 
 func previewEviction(all *configNodes, before, after evictionState) (*evictionPreview, error) {
@@ -58,7 +67,7 @@ func previewEviction(all *configNodes, before, after evictionState) (*evictionPr
 		return nil, err
 	}
 
-	p := new(evictionPreview)
+	p := &evictionPreview{keys: map[int]int64{}, protected: map[int]int64{}}
 	for _, class := range classes {
 		var key string
 		if class.Prefix >= 0 && class.Prefix < len(prefixes) {
@@ -75,6 +84,9 @@ func previewEviction(all *configNodes, before, after evictionState) (*evictionPr
 			sum = &p.BecomesEvictable
 		}
 		*sum = sum.Plus(cluster.KeySize{Keys: class.Keys, Bytes: class.Bytes})
+		if p.keys[class.DB] += class.Keys; sum != &p.StaysEvictable {
+			p.protected[class.DB] += class.Keys
+		}
 	}
 	return p, nil
 }
@@ -96,8 +108,9 @@ func (c *configNodes) census(prefixes []string) ([]activity.KeyClass, error) {
 		}
 	}
 
-	if missing := c.status.Count - len(partitions); missing > 0 {
-		return nil, fmt.Errorf("cannot count the keys of %d of %d partitions, because their leaders are unreachable or changing; repeat the command", missing, c.status.Count)
+	count := c.status.Count + cmp.Or(c.status.Cache, new(cluster.CacheStatus)).Count
+	if missing := count - len(partitions); missing > 0 {
+		return nil, fmt.Errorf("cannot count the keys of %d of %d partitions, because their leaders are unreachable or changing; repeat the command", missing, count)
 	}
 	return slices.Concat(slices.Collect(maps.Values(partitions))...), nil
 }
@@ -136,6 +149,9 @@ func (s evictionState) describe(name string) string {
 	parts := []string{cmp.Or(r.policy, "no policy")}
 	if r.quota != "" {
 		parts = append(parts, "quota "+r.quota)
+	}
+	if db, ok := retention.RuleDatabase(name); ok && slices.Contains(s.cache, db) {
+		parts = append(parts, "no disk")
 	}
 	return strings.Join(parts, ", ")
 }

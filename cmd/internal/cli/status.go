@@ -169,7 +169,7 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	fmt.Fprintf(w, "metadata    %s; %d of %d voters reachable, %d needed for quorum\n", leader, s.Meta.Alive, len(s.Meta.Voters), s.Meta.Needed)
 	fmt.Fprintf(w, "partitions  %d of %d have a leader; %d are fully replicated (%d replicas each)\n", s.Led, s.Count, s.Healthy, s.Copies)
 	writeLimits(w, &s)
-	writeSplitStatus(w, s.Split)
+	writeSplitStatus(w, &s)
 	writeColocationStatus(w, s.Colocation)
 	writeCacheSummary(w, &s)
 	var protected float64

@@ -71,3 +71,17 @@ func errCannotColocate(why error) error {
 }
 
 func errRulesRefused(why error) error { return protocol.Errorf("ERR %s", why) }
+
+const (
+	errSwitchUnknown = protocol.Error("UNKNOWNOUTCOME The change was not confirmed; cached status shows whether it took effect")
+	errMayNotSwitch  = protocol.Error("NOPERM changing the kind of a database empties it, and requires permission to run FLUSHDB")
+)
+
+// errCannotSwitch starts with a text that makes `cached eviction` retry.
+func errCannotSwitch(why error) error {
+	return protocol.Errorf("ERR cannot change the kind of a database: %s"+errcode.NotReady, why)
+}
+
+func errNotEvictable(db int64) error {
+	return protocol.Errorf("ERR database %d has no rule that makes its keys evictable; add one with PREFIX SETDB, or use cached eviction", db)
+}

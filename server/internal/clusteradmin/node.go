@@ -151,11 +151,20 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRotateSecret},
 			{Command: command.Command{
-				Name: "SPLIT", Syntax: "[COLOCATE prefixes]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
-				Summary: "Splits the only partition of a cluster with \"partitions auto\" into 16.",
+				Name: "SETKIND", Syntax: "<kind: CACHE | DURABLE> index [index ...]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Moves databases to the cache partitions or the durable ones, and deletes their keys.",
+				Notes: []string{
+					"Use cached eviction, which shows the consequences first. A database that already has the kind keeps its keys.",
+					"A cache database needs a rule from PREFIX SETDB that evicts its keys, and must have no protected keys or mirrored values. The command requires permission to run FLUSHDB.",
+				},
+				Flags: admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeSetKind},
+			{Command: command.Command{
+				Name: "SPLIT", Syntax: "[kind: CACHE | DURABLE | COLOCATE prefixes]", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Summary: "Splits the only cache partition, or the only durable partition, into 16.",
 				Notes: []string{
 					"A split cannot be undone. Use cached split, which shows the consequences first.",
-					"It first colocates the prefixes that recent transactions used. COLOCATE replaces them with a space-separated list, which may be empty.",
+					"The default is CACHE if the cluster has a cache database. DURABLE first colocates the prefixes that recent transactions used. COLOCATE is DURABLE, but replaces them with a space-separated list, which may be empty.",
 				},
 				Flags: admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeSplit},

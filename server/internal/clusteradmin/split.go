@@ -5,13 +5,18 @@ import (
 	"errors"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 func (h Handler) nodeSplit(c *engine.Call) {
-	detect := len(c.Args) == 2
+	kind, named := layout.Durable, false
+	if len(c.Args) == 3 {
+		kind, named = parseKind(c.Args[2])
+	}
+	detect := len(c.Args) == 2 || named
 	if !detect && (len(c.Args) != 4 || !argv.Is(c.Args[2], "COLOCATE")) {
 		c.Out.Error(protocol.ErrSyntax)
 		return
@@ -24,11 +29,16 @@ func (h Handler) nodeSplit(c *engine.Call) {
 	if !ok {
 		return
 	}
+	if len(c.Args) == 2 {
+		kind = node.Meta().GrowingKind()
+	}
 	var err error
-	if detect {
+	if kind == layout.Cache {
+		err = node.Split(context.Background(), kind)
+	} else if detect {
 		rules, err = detectRules(node)
 	}
-	if err == nil {
+	if kind == layout.Durable && err == nil {
 		err = node.ColocateAndSplit(context.Background(), rules...)
 	}
 	switch {
@@ -45,7 +55,7 @@ func (h Handler) nodeSplit(c *engine.Call) {
 
 // detectRules returns the prefixes that a split should colocate. It scans no keys if the cluster cannot split.
 func detectRules(node *cluster.Node) ([]string, error) {
-	if err := node.Meta().CheckSplit(); err != nil {
+	if err := node.Meta().CheckSplit(layout.Durable); err != nil {
 		return nil, err
 	}
 	p, err := node.ProposeColocation(context.Background())

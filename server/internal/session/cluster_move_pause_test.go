@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 )
 
@@ -28,7 +29,7 @@ func TestRequestsWaitForASlowMove(t *testing.T) {
 	withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
 		g.dial(0).expect("CONFIG SET auto-split no; MSET job:1 a page:1 b", "OK; OK")
 		addSpare()
-		g.await("a cluster that can move keys", func() bool { return g.servers[0].Node().CheckSplit(t.Context()) == nil })
+		g.await("a cluster that can move keys", func() bool { return g.servers[0].Node().CheckSplit(t.Context(), layout.Durable) == nil })
 		slowSettle(g.servers[0])
 		g.dial(0).send("NODE COLOCATE job:")
 		time.Sleep(time.Second)

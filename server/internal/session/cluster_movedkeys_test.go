@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +84,7 @@ func refusesALargeMove(g *splitCluster) {
 	p.expect("SETRANGE other:large 2000000 x", "2000001")
 	g.configure("cluster-max-write", "1048576")
 	before := node.Meta().Colocation
-	if _, err := node.Colocate(g.t.Context(), "other:"); !strings.Contains(fmt.Sprint(err), "cached migrate") || node.Meta().Colocation != before {
+	if _, err := node.Colocate(g.t.Context(), "other:"); !strings.Contains(fmt.Sprint(err), "cached migrate") || !reflect.DeepEqual(node.Meta().Colocation, before) {
 		g.t.Errorf("error %v; the rules are %q", err, node.Meta().Colocation.Rules)
 	}
 }

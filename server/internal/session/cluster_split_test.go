@@ -12,6 +12,7 @@ import (
 
 	sdk "github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/servertest"
@@ -60,7 +61,7 @@ func startSplitCluster(t *testing.T) *splitCluster {
 	g.dial(0).expect("SETRANGE ballast 16999999 x", "17000000") // an unused cluster would split by itself
 	g.servers = g.servers[:4]
 	g.join(3)
-	g.await("a cluster that can split", func() bool { return g.servers[0].Node().CheckSplit(t.Context()) == nil })
+	g.await("a cluster that can split", func() bool { return g.servers[0].Node().CheckSplit(t.Context(), layout.Durable) == nil })
 	return g
 }
 
@@ -183,7 +184,7 @@ func TestSplitAfterSlowScript(t *testing.T) {
 	slow.Send(`EVAL "while true do end" 1 a`)
 	servertest.Eventually(t, "a busy script", func() bool { return flatten(admin.Do("INCR n")) == "BUSY" })
 	servertest.Eventually(t, "an attempt that the script aborts", func() bool {
-		return strings.Contains(fmt.Sprint(v.servers[0].Node().Split(t.Context())), "still running")
+		return strings.Contains(fmt.Sprint(v.servers[0].Node().Split(t.Context(), layout.Durable)), "still running")
 	})
 	servertest.Eventually(t, "the end of the pause", func() bool { return flatten(v.clients[1].Do("INCR n")) == "BUSY" })
 	admin.Expect("SCRIPT KILL", "OK")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -214,7 +215,7 @@ func (f *waitFixture) split() (finish func()) {
 	node := f.srv.Node()
 	done := func() bool { return f.srv.Keyspace.Layout().Durable().Count() > 1 }
 	splitting.Go(func() {
-		servertest.Eventually(f.t, "the cluster splits", func() bool { return done() || node.Split(context.Background()) == nil })
+		servertest.Eventually(f.t, "the cluster splits", func() bool { return done() || node.Split(context.Background(), layout.Durable) == nil })
 	})
 	if f.delaysSplit {
 		servertest.Eventually(f.t, "the split begins", func() bool { return f.srv.SplitPause.Closed() || done() })

@@ -30,9 +30,13 @@ func (h *Host) AdoptCache(count int, c meta.Cache) {
 }
 
 // Stamp adds the versions of the rules and of the list of cache databases to the partition number of a request, which may
-// arrive after its keys have moved.
+// arrive after its keys have moved. For a cache partition, it also tells whether the cache has split.
 func (h *Host) Stamp(partition uint64) uint64 {
-	return partition | (h.Colocation().Version+h.cacheVersion.Load()<<8)<<versionShift
+	version := h.Colocation().Version + h.cacheVersion.Load()<<8
+	if cache := h.Layout().Cache(); cache.Count() > 1 && cache.Has(int(uint16(partition))) {
+		version ^= 1 << 15
+	}
+	return partition | version<<versionShift
 }
 
 // Unstamp undoes Stamp, and reports whether the request was routed by this node's rules.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -25,7 +26,7 @@ type Demand struct {
 
 	sampler
 	host     *Host
-	mix      mixCounter
+	mix      [len(layout.Kinds)]mixCounter
 	disabled atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
@@ -141,7 +142,8 @@ func (d *Demand) CountLinks(partitions []int, transactions int) {
 
 // Take ends an interval and returns its counts. leased returns the total reads that a read lease has served in a partition.
 func (d *Demand) Take(leased func(p int) int64) *meta.Traffic {
-	t := &meta.Traffic{Mix: d.mix.take(), Prefixes: meta.PrefixTraffic{Transactions: d.Transactions.take(), Routed: d.Routed.take()}}
+	t := &meta.Traffic{Mix: d.mix[layout.Durable].take(), CacheMix: d.mix[layout.Cache].take()}
+	t.Prefixes = meta.PrefixTraffic{Transactions: d.Transactions.take(), Routed: d.Routed.take()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for p, load := range d.loads {

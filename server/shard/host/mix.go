@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // mixSamplesPerStep is lower than samplesPerStep, because the counts are averaged over minutes.
@@ -37,15 +38,16 @@ type mixCounter struct {
 // SampleMix returns the weight with which to pass a command to CountMix, or 0 to skip it. It always returns 0 unless
 // the partition can be split.
 func (d *Demand) SampleMix(db int) int64 {
-	if !d.host.Layout().In(db).CanSplit() {
+	l := d.host.Layout().In(db)
+	if !l.CanSplit() {
 		return 0
 	}
-	return d.mix.sample()
+	return d.mix[l.Kind()].sample()
 }
 
 // CountMix adds a sample.
-func (d *Demand) CountMix(sample meta.Mix, weight int64) {
-	m := &d.mix
+func (d *Demand) CountMix(kind layout.Kind, sample meta.Mix, weight int64) {
+	m := &d.mix[kind]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.counts = m.counts.Plus(sample, float64(weight))

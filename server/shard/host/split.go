@@ -11,6 +11,7 @@ import (
 // A request that was planned for the unsplit partition must not reach partition 0 after the split, because it may
 // name the keys of other partitions. The same holds across a move of keys. So requests are counted, and both wait
 // until there are none. Messages between nodes carry the layout in their kind, because they can be delayed for any time.
+// The split of the cache changes Stamp and UsageKind instead, because durable partitions need their other messages.
 
 const (
 	// unsplitKind is added to the kind of a message in the unsplit layout.
@@ -69,6 +70,15 @@ func (h *Host) Kind(kind uint8) uint8 {
 		return kind + unsplitKind
 	}
 	return kind
+}
+
+// UsageKind returns the kind of the memory reports in the current layout. A report about an unsplit cache must not be
+// taken for that of its first child, which would seem to be 16 times too large.
+func (h *Host) UsageKind() uint8 {
+	if h.Layout().Cache().Count() > 1 {
+		return h.Kind(CastSplitCacheUsage)
+	}
+	return h.Kind(CastUsage)
 }
 
 // CallAsync is Cluster.CallAsync for a message that depends on the layout.

@@ -39,3 +39,17 @@ func (st *State) SweepUpdate() (update []byte, applied func() bool) {
 	before := st.changes.Load()
 	return []byte{updateSweep}, func() bool { return st.lost.Load() > before }
 }
+
+// MirrorsValue reports whether a mirror sends the value of a key in database n, or another cluster has written it.
+// db must hold no lock.
+func (st *State) MirrorsValue(db *store.DB, n int, key []byte) bool {
+	if !st.Active() {
+		return false
+	}
+	db.Select(n)
+	db.Begin(0, true)
+	db.LockKey(key)
+	defer db.Unlock()
+	m, marked := db.Mark(key)
+	return st.mirroredAs(key, false) || marked && m.Order == 0
+}

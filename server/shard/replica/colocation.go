@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -38,7 +39,15 @@ func (r *Replica) Settle() {
 		return
 	}
 	c := r.host.Colocation()
-	r.push(r.moveRequest(wire.KindSettle, appendMove(nil, c.Decided, c.Rules), func(error) {
+	rules := c.Rules
+	if r.host.Layout().KindOf(r.p) == layout.Cache {
+		rules = nil
+	}
+	body := appendMove(nil, c.Decided, rules)
+	for _, db := range slices.Sorted(maps.Keys(c.Emptied)) {
+		body = pack.AppendUvarints(body, uint64(db), c.Emptied[db])
+	}
+	r.push(r.moveRequest(wire.KindSettle, body, func(error) {
 		r.evictedTo.Store(r.lastIndex.Load()) // followers learn of the commit from the next entry
 		r.settling.Store(false)
 	}), false)
@@ -169,5 +178,19 @@ func (r *Replica) applyMove(e *wire.Entry, d *pack.Reader) {
 		return
 	}
 	r.exec.adoptRules(rules)
+	for d.More() && !d.Bad {
+		if db, switched := int(d.Uvarint()), d.Uvarint(); switched > r.settled.Load() {
+			r.exec.flush(*e, db)
+		}
+	}
 	r.settled.Store(attempt)
+}
+
+// flush runs FLUSHDB as a part of entry e, so that client-side caches, watches and mirrors follow.
+func (ex *executor) flush(e wire.Entry, db int) {
+	flush := wire.Batch{Flags: wire.FlagWrites, DB: db}
+	flush.Add([][]byte{[]byte("FLUSHDB"), []byte("ASYNC")})
+	e.Body = flush.Append(nil)
+	flush.Recycle()
+	ex.eachBatch(&e, func(_ int, b *Request) { ex.runBatch(&e, b, nil) })
 }

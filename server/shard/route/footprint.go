@@ -40,10 +40,11 @@ func (f footprint) mix(atomic bool) meta.Mix {
 // countCall counts a command outside of a transaction. With several partitions, Transact sees those that span slots.
 func (rt *Router) countCall(c *engine.Call) {
 	rt.demand.CountCall(c)
-	if c.Home {
+	l := rt.layoutOf(c)
+	if c.Home && l.Kind() == layout.Durable {
 		rt.countRouted(c)
 	}
-	if !rt.layoutOf(c).CanSplit() {
+	if !l.CanSplit() {
 		return
 	}
 	if s := rt.sample(rt.isAtomic(c), c.DB.Index()); s != nil {
@@ -71,7 +72,8 @@ var requestSamples = sync.Pool{New: func() any { return new(requestSample) }}
 // sample returns nil unless the current request is sampled. The caller must pass any other result to countSample.
 func (rt *Router) sample(atomic bool, db int) *requestSample {
 	mixWeight, prefixWeight := rt.demand.SampleMix(db), int64(0)
-	if atomic && rt.host.Layout().In(db).MaxCount() > 1 {
+	l := rt.host.Layout().In(db)
+	if atomic && (l.CanSplit() || l.Kind() == layout.Durable && l.Count() > 1) {
 		prefixWeight = rt.demand.Transactions.Sample()
 	}
 	if mixWeight == 0 && prefixWeight == 0 {
@@ -83,7 +85,7 @@ func (rt *Router) sample(atomic bool, db int) *requestSample {
 	if rt.host.Keyspace.IsCache(db) {
 		s.prefixes.cache = rt.host.Keyspace
 	}
-	s.prefixes.reset(rt.host.Layout().In(db))
+	s.prefixes.reset(l)
 	return s
 }
 
@@ -91,7 +93,7 @@ func (rt *Router) countSample(s *requestSample) {
 	s.addKeys(s.declared...)
 	s.EndStep()
 	if s.mixWeight != 0 {
-		rt.demand.CountMix(s.done, s.mixWeight)
+		rt.demand.CountMix(s.prefixes.layout.Kind(), s.done, s.mixWeight)
 	}
 	if s.prefixWeight != 0 {
 		rt.demand.Transactions.Count(s.prefixWeight, s.prefixes.prefixes...)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -26,7 +27,7 @@ type prefixSample struct {
 	text     []byte
 	keys     int
 
-	cache *store.Keyspace // set in a cache database, whose evictable keys must spread over all partitions
+	cache *store.Keyspace // set in an evictable database, whose cached keys must spread over all partitions
 
 	// These fields describe the current step.
 	first int // its first index in prefixes
@@ -59,6 +60,9 @@ func (s *prefixSample) addAnyKey() {
 }
 
 func (s *prefixSample) addPrefix(prefix []byte) {
+	if s.layout.Kind() == layout.Cache {
+		prefix = []byte(meta.CacheKeys)
+	}
 	if len(s.prefixes) < maxSampledPrefixes && !slices.ContainsFunc(s.prefixes[s.first:], func(p []byte) bool { return bytes.Equal(p, prefix) }) {
 		s.text = append(s.text, prefix...)
 		s.prefixes = append(s.prefixes, s.text[len(s.text)-len(prefix):])

@@ -25,7 +25,7 @@ import (
 //	mirrors   see package marks
 //	retime    shift in ms (signed varint)
 //	import    attempt | (length, rules) | ledger number | keys; see replica/movedkeys.go
-//	settle    attempt | (length, rules)
+//	settle    attempt | (length, rules) | (database, the last attempt that changed its kind)*
 //	guards    term | version of the rules | (owner, serial, ticket, database, changed, (length, key))*
 type Entry struct {
 	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
