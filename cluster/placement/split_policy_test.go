@@ -94,3 +94,54 @@ func sealedState(t *testing.T) (*meta.State, meta.Command) {
 	}
 	return s, commit
 }
+
+func TestGrowthSplitsTheCacheAndLeavesDurableDataWhole(t *testing.T) {
+	var (
+		s     *meta.State
+		o     *Observations
+		usage map[NodeID]Usage
+	)
+	overloaded := func(partition int, rates meta.Mix) func() {
+		return func() {
+			usage["a"] = Usage{Overloaded: true, Rates: rates}
+			o.Traffic = map[NodeID]*meta.Traffic{"b": {Loads: []meta.Load{{Partition: partition, Plain: 1000}}}}
+		}
+	}
+	busy := meta.Mix{Commands: 100, Spanning: 60, Transactions: 60}
+	for name, c := range map[string]struct {
+		durable, cache SplitReason
+		change         func()
+	}{
+		"grown":                      {SplitFits, SplitGrown, func() {}},
+		"new":                        {SplitFits, SplitEmpty, func() { s.History.Established = false }},
+		"three nodes":                {SplitFits, SplitNoSpare, func() { s.Nodes["spare"].Stopped = true }},
+		"transactions on jobs":       {SplitFits, SplitGrown, func() { usage["b"] = Usage{Rates: busy} }},
+		"transactions in the cache":  {SplitFits, SplitTransactions, func() { usage["b"] = Usage{CacheRates: busy} }},
+		"the same, earlier that day": {SplitFits, SplitTransactions, func() { s.History.Busy = meta.RecentPrefixes{meta.CacheKeys: 3} }},
+		"full of jobs":               {SplitFull, SplitGrown, func() { o.Memory.Pinned[0] = 86 << 20 }},
+		"overloaded by sessions":     {SplitOverloaded, SplitGrown, overloaded(0, meta.Mix{Commands: 100})},
+		"overloaded by transactions": {SplitFits, SplitGrown, overloaded(0, busy)},
+		"overloaded by the cache":    {SplitFits, SplitGrown, overloaded(16, meta.Mix{Commands: 100})},
+		"no cache database is left":  {SplitGrown, SplitFits, func() { s.Cache.Databases = nil }},
+	} {
+		s, _ = sealedState(t)
+		s.Feature = meta.FeatureRelease12
+		var err error
+		s, err = meta.Apply(s, meta.Command{Kind: meta.Many, Batch: []meta.Command{
+			{Kind: meta.AbortSplit, Attempt: 1}, {Kind: meta.BeginSwitch, Attempt: 1, Databases: []int{1}}, {Kind: meta.CommitColocation, Attempt: 1},
+			{Kind: meta.Recreate, Cache: true, Table: [][]NodeID{{"a", "b"}}}, {Kind: meta.SetHistory, History: meta.History{Established: true}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		o = &Observations{Nodes: map[NodeID]Health{}, Partitions: slices.Repeat([]Group{{Leader: "a"}}, len(s.Partitions)), Memory: NewMemory()}
+		usage = map[NodeID]Usage{}
+		for _, id := range s.NodeIDs() {
+			o.Nodes[id], o.Memory.Room[id], usage[id] = Health{Alive: true}, Room{Capacity: 90 << 20, Ceiling: 100 << 20}, Usage{}
+		}
+		c.change()
+		if durable, cache := DecideSplit(s, layout.Durable, o, usage, true), DecideSplit(s, layout.Cache, o, usage, true); durable != c.durable || cache != c.cache {
+			t.Errorf("%s: got %s and %s, want %s and %s", name, durable, cache, c.durable, c.cache)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -83,6 +84,12 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	cases = cases[:suite.Nightly(4, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
 	released := buildLastRelease(t)
+	for _, split := range []bool{false, true} {
+		t.Run(fmt.Sprint("the cache leaves the disk with split ", split), func(t *testing.T) {
+			t.Parallel()
+			switchAfterUpgrade(t, released, split)
+		})
+	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

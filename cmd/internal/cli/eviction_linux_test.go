@@ -63,13 +63,15 @@ func TestEvictionChoiceSurvivesTheOldConfiguration(t *testing.T) {
 	c.contains(c.run(change+operator, 1), "no changes were made")
 	c.contains(c.run("eviction --evict-db 16"+operator, 1), "does not exist")
 	c.contains(c.run("eviction"+operator), "evictable          4 keys")
-	c.contains(c.run(change+" --yes"+operator), "in effect")
+	c.contains(c.run(change+" --yes"+operator, 1), "add --allow-empty")
+	c.contains(c.run(change+" --yes --allow-empty"+operator), "Database 1 stays on disk")
 
 	c.check(node.Stop(time.Minute))
 	c.check(os.WriteFile(dir+"/cached.conf", []byte(oldFile), 0o600))
 	c.launch(dir, addr, "cached.conf", "--replicas", "1")
 	c.awaitHealthy(1)
-	out := c.run(change + operator)
+	c.contains(c.run(change+operator, 1), "protected now")
+	out := c.run(change + " --yes" + operator)
 	c.contains(out, "already has this choice")
 	c.contains(out, "evictable          5 keys")
 

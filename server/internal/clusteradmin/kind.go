@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
@@ -47,7 +48,7 @@ func (h Handler) nodeSetKind(c *engine.Call) {
 	switch err := node.SetKind(context.Background(), kind, databases...); {
 	case err == nil:
 		if node.Meta().Cache.Version != version {
-			h.Conn.NoteChange("config", fmt.Sprintf("databases %v were emptied and moved to the %s partitions", databases, kind), "")
+			h.Conn.NoteChange(activity.KindEviction, fmt.Sprintf("databases %v were emptied and moved to the %s partitions", databases, kind), "")
 		}
 		c.Out.OK()
 	case errors.Is(err, cluster.ErrUnknown):

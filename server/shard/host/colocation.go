@@ -8,6 +8,9 @@ import (
 // versionShift is the position of the rules' version in the partition number of a request.
 const versionShift = 48
 
+// numberMask removes the flags that a request adds to a partition number.
+const numberMask = 2*meta.MaxPartitions - 1
+
 // Colocation returns the outcome of the moves that this node knows. The caller must not change it.
 func (h *Host) Colocation() *meta.Colocation { return h.colocation.Load() }
 
@@ -33,7 +36,7 @@ func (h *Host) AdoptCache(count int, c meta.Cache) {
 // arrive after its keys have moved. For a cache partition, it also tells whether the cache has split.
 func (h *Host) Stamp(partition uint64) uint64 {
 	version := h.Colocation().Version + h.cacheVersion.Load()<<8
-	if cache := h.Layout().Cache(); cache.Count() > 1 && cache.Has(int(uint16(partition))) {
+	if cache := h.Layout().Cache(); cache.Count() > 1 && cache.Has(int(partition&numberMask)) {
 		version ^= 1 << 15
 	}
 	return partition | version<<versionShift
