@@ -186,7 +186,7 @@ func Split(l layout.Layout, cmd *command.Command, call [][]byte, writes bool) (g
 	g = &Gather{join: joinerOf(cmd), n: len(refs), wrote: writes}
 	g.Parts = make([]Part, 0, min(len(refs), l.Count()))
 	partOfKey, counts := make([]int, 0, usualKeys), make([]int, 0, usualKeys)
-	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.Count())...) // by partition: 1 + index in g.Parts
+	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, l.End())...) // by partition: 1 + index in g.Parts
 	for _, r := range refs {
 		p := l.Of(call[r.Pos])
 		if numbers[p] == 0 {
