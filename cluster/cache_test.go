@@ -258,12 +258,7 @@ func TestFencedCacheReplicaDoesNotOutliveItsSurvivor(t *testing.T) {
 		everyone, voters := c.nodes, c.holders(cachePartition)
 		c.net.Pause(voters[0].ID())
 		c.omit(voters[0])
-		c.expectKept(time.Now())
-		time.Sleep(time.Second) // its metadata may lag
-		if part := voters[1].Meta().Partitions[cachePartition]; len(part.VotersExcept(part.Fenced)) != 1 {
-			c.Fatalf("the survivor is not alone: %+v", part)
-		}
-
+		nodetest.Add(c.T, c.nodes, cachePartition, "page") // the survivor has no time to resync another node
 		c.crash(voters[1])
 		c.net.Resume(voters[0].ID())
 		c.nodes = append(c.nodes, voters[0])

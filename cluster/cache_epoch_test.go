@@ -1,0 +1,77 @@
+package cluster_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/internal/nodetest"
+	"github.com/cachedserver/cached/internal/layout"
+)
+
+// split splits the cache, waits until its replicas have spread, and gives each new partition a page.
+func (c *cacheCluster) split() {
+	c.Helper()
+	nodetest.Eventually(c.T, time.Minute, "the cache is split", func() string {
+		if err := c.nodes[0].Split(c.Context(), layout.Cache); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	time.Sleep(15 * time.Second)
+	c.settle()
+	for _, p := range c.nodes[0].Meta().Layout().Cache().AllExcept(cachePartition) {
+		nodetest.Add(c.T, c.nodes, p, "page")
+	}
+}
+
+func TestSplitCacheIsEmptiedAsAWhole(t *testing.T) {
+	withCacheCluster(t, "abcde", nil, func(c *cacheCluster) {
+		c.split()
+		everyone, voters := c.nodes, c.holders(cachePartition)
+		c.omit(voters...)
+		c.net.Partition([]string{voters[0].ID(), voters[1].ID()}, []string{c.nodes[0].ID(), c.nodes[1].ID(), c.nodes[2].ID()})
+
+		// One node is slow to drop its keys, but the others would be ready.
+		slow := make(chan struct{})
+		c.nodes[0].Toy.DelayDrops(slow)
+		nodetest.Eventually(c.T, time.Minute, "the cache is closed", func() string {
+			if !c.nodes[1].Meta().CacheClosed() {
+				return "it has replicas"
+			}
+			return ""
+		})
+		time.Sleep(2 * time.Second)
+		if !c.nodes[1].Meta().CacheClosed() {
+			c.Error("the cache was founded before all nodes had dropped their keys")
+		}
+		close(slow)
+		c.expectNoOldReplica(everyone, voters[0].Epoch(cachePartition))
+		c.expect(0, 1)
+	})
+}
+
+func TestSplitCacheSurvivesACrashAndARollingRestart(t *testing.T) {
+	withCacheCluster(t, "abc", nil, func(c *cacheCluster) {
+		c.split()
+		for i, n := range append(slices.Clone(c.nodes), nil) {
+			if i == 3 {
+				n = c.nodes[0] // it crashes
+				time.Sleep(5 * time.Second)
+			} else if err := n.Drain(c.Context()); err != nil {
+				c.Fatal(err)
+			}
+			event := time.Now()
+			c.crash(n)
+			for p := range n.Meta().Layout().Cache().All() {
+				if nodetest.Read(c.T, c.nodes, p, "page") != 1 {
+					c.Fatalf("partition %d is empty after the stop of node %s", p, n.ID())
+				}
+			}
+			c.expectKept(event)
+
+			c.restart(n)
+			nodetest.Eventually(c.T, time.Minute, "the node is ready", func() string { _, why := c.nodes[2].Ready(); return why })
+		}
+	})
+}
