@@ -416,3 +416,6 @@ func errNotEvictable(bytes, limit int64) protocol.Error {
 func errUnknownArgument(word []byte) protocol.Error {
 	return protocol.Errorf("ERR unknown argument: %.128s", word)
 }
+
+// ErrMixesKinds refuses a request that needs both a cache database and a durable one.
+const ErrMixesKinds protocol.Error = "ERR a command, transaction or script cannot use both a cache database and a durable one, because they are stored in separate partitions"

@@ -2,13 +2,9 @@ package command
 
 import (
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/protocol"
 )
 
 // One request uses one kind of partition, so that durable data never waits for the cache. See cluster/CACHE.md.
-
-// ErrMixesKinds refuses a request that needs both a cache database and a durable one.
-const ErrMixesKinds protocol.Error = "ERR a command, transaction or script cannot use both a cache database and a durable one, because they are stored in separate partitions"
 
 // Databases returns the databases that a call names in its arguments, as far as they are valid numbers.
 func (c *Command) Databases(args [][]byte) (list []int) {

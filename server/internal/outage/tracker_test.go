@@ -12,7 +12,7 @@ import (
 type stoppedLog int
 
 func (n stoppedLog) Layout() *layout.Cluster { return layout.NewCluster(layout.New(int(n))) }
-func (stoppedLog) Up() bool                { return false }
+func (stoppedLog) Up() bool                  { return false }
 
 func led(ids ...cluster.NodeID) *cluster.Topology {
 	topology := new(cluster.Topology)
