@@ -169,6 +169,9 @@ func (s *Server) tell(kind, format string, args ...any) {
 	s.events = s.events[max(0, len(s.events)-mostEvents):]
 }
 
+// unsplitPartitions counts one durable partition and one cache partition.
+const unsplitPartitions = 2
+
 // notice compares with the last sample, and tells what changed. s.mu is held.
 func (s *Server) notice(now sample) {
 	if len(s.samples) == 0 {
@@ -182,8 +185,8 @@ func (s *Server) notice(now sample) {
 			s.tell("bad", "%s is unreachable; it led %d of %d partitions", name, old.Leads, old.Partitions)
 		case known && !old.Up && n.Up:
 			s.tell("good", "%s is back", name)
-		case old.Up && n.Partitions == 1 && n.Leads > old.Leads:
-			s.tell("", "%s is now the leader", name)
+		case old.Up && n.Partitions <= unsplitPartitions && n.Leads > old.Leads:
+			s.tell("", "%s is now a leader", name)
 		case old.Up && n.Up && n.Leads-old.Leads >= 5:
 			s.tell("", "%s took over %d partitions and now leads %d", name, n.Leads-old.Leads, n.Leads)
 		}

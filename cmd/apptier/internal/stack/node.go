@@ -57,8 +57,9 @@ func (w *Watch) Health(ctx context.Context) Health {
 // settled is the part of NODE STATUS that says whether anything still moves.
 type settled struct {
 	Partitions, Led, Healthy int
-	Copies                   int // wanted of each partition
-	Following                int `json:"following_traffic"` // partitions whose leaders are not balanced
+	Copies                   int                                    // wanted of each partition
+	Following                int                                    `json:"following_traffic"` // partitions whose leaders are not balanced
+	Cache                    struct{ Partitions, Led, Healthy int } // the fields above describe the durable partitions
 	Moves                    []struct{}
 	Nodes                    []struct {
 		State string
@@ -87,13 +88,14 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	if err != nil {
 		return err.Error()
 	}
+	s.Partitions, s.Led, s.Healthy = s.Partitions+s.Cache.Partitions, s.Led+s.Cache.Led, s.Healthy+s.Cache.Healthy
 	whole := s.Healthy
 	if nodes < s.Copies {
 		whole = s.Led // there are fewer nodes than copies are wanted
 	}
 	ready := 0
 	for _, n := range s.Nodes {
-		if n.State == "alive" && n.Ready && n.Replicas >= n.Wanted && (s.Following > 0 || n.Leads >= share(int64(s.Partitions), nodes)) {
+		if n.State == "alive" && n.Ready && n.Replicas >= n.Wanted && (s.Following > 0 || n.Leads >= share(int64(s.Cache.Partitions), nodes)) {
 			ready++
 		}
 	}

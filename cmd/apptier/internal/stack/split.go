@@ -6,8 +6,8 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/access"
 )
 
-// GrowCache adds nodes to the cluster of region 1 until it has count nodes, and waits until the keys
-// are spread over them. It requests the split, because a cluster that is in use would wait ten minutes.
+// GrowCache adds nodes to the cluster of region 1 until it has count nodes, and waits until the cached
+// keys are spread over them. It requests the split, because a cluster that is in use would wait ten minutes.
 // The web servers and workers keep their configuration.
 func (s *Stack) GrowCache(ctx context.Context, count int) error {
 	if err := s.startNodes(1, count); err != nil {
@@ -23,10 +23,10 @@ func (s *Stack) GrowCache(ctx context.Context, count int) error {
 	admin := Watch{c}
 	defer admin.Close()
 	err = untilSuccess(ctx, "the cache to split its partition", func() error {
-		if admin.Health(ctx).Partitions > 1 { // an unconfirmed attempt has succeeded
+		if status, err := admin.status(ctx); err == nil && status.Cache.Partitions > 1 { // an unconfirmed attempt has succeeded
 			return nil
 		}
-		_, err := admin.Do(ctx, "NODE", "SPLIT")
+		_, err := admin.Do(ctx, "NODE", "SPLIT", "CACHE")
 		return err
 	})
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *Stack) GrowCache(ctx context.Context, count int) error {
 
 // Layout describes how a cluster spreads its keys.
 type Layout struct {
-	Partitions int
+	Partitions int // of the cache
 	Nodes      int // nodes that hold at least one replica
 }
 
@@ -53,7 +53,7 @@ func (s *Stack) Layout(ctx context.Context) (Layout, error) {
 		status, err = w.status(ctx)
 		return err
 	})
-	l := Layout{Partitions: status.Partitions}
+	l := Layout{Partitions: status.Cache.Partitions}
 	for _, n := range status.Nodes {
 		if n.Replicas > 0 {
 			l.Nodes++
