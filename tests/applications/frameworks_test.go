@@ -18,12 +18,17 @@ import (
 const frameworksPage = "../../docs/develop/frameworks.md"
 
 // TestFrameworks runs Rails with Sidekiq, Django with Celery, and Laravel on one cluster, with the
-// settings of the manual. They overfill and clear the cache while each host is killed in turn, and must
+// settings of the manual. They overfill and clear the cache while three hosts are killed in turn, and must
 // keep every session, lock and job. The workers are inside a job at each kill, because a job whose fetch
 // is interrupted can be lost, as with Redis.
 func TestFrameworks(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
+	t.Run("three nodes", func(t *testing.T) { runFrameworks(t, "127.0.9.", 3) })
+	t.Run("six nodes", func(t *testing.T) { runFrameworks(t, "127.0.13.", 6) })
+}
+
+func runFrameworks(t *testing.T, subnet string, hosts int) {
 	const maxmemory = 32 << 20
 	needs(t, "haproxy", "haproxy")
 	needs(t, "ruby-sidekiq", "sidekiq")
@@ -31,10 +36,11 @@ func TestFrameworks(t *testing.T) {
 	needsLibrary(t, "php-laravel-framework and php-redis", "php", "-r", "require 'Illuminate/autoload.php'; new Redis();")
 	py := python(t, "python3-django-redis and python3-celery", "django_redis", "celery")
 
-	p := startProduction(t, "127.0.9.", frameworksInit(t), maxmemory)
+	p := startFrameworksCluster(t, subnet, hosts, maxmemory)
 	p.startBalancer()
+	laravel := startLaravel(p)
 	sites := []*website{
-		startRails(p, "balancer"), startDjango(p, py, "sentinel"), startLaravel(p),
+		startRails(p, "balancer"), startDjango(p, py, "sentinel"), laravel,
 		startRails(p, "sentinel"), startDjango(p, py, "balancer"),
 	}
 	each := func(step func(*website) error) { t.Helper(); concurrently(t, sites, step)() }
@@ -49,11 +55,11 @@ func TestFrameworks(t *testing.T) {
 	}
 	each(func(w *website) error { return w.expect("lock", 0, "true") })
 
-	// With this many visits each, the websites together write more than maxmemory.
-	visits := maxmemory/(len(sites)*fillEntries*entrySize) + 1
+	// With this many visits each, the websites together write more than the cache can hold in two replicas.
+	visits := maxmemory*(hosts/2)/(len(sites)*fillEntries*entrySize) + 1
 	began := time.Now()
 	reached := func(step string) { t.Logf("%5.1f s: %s", time.Since(began).Seconds(), step) }
-	for i, host := range p.hosts {
+	for i, host := range p.hosts[:3] {
 		survivor := p.hosts[(i+1)%len(p.hosts)]
 		each(func(w *website) error { return w.visit(visits) })
 		for _, w := range sites {
@@ -79,6 +85,7 @@ func TestFrameworks(t *testing.T) {
 				t.Fatalf("%s: %v", w.name, err)
 			}
 		}
+		check(t, laravel.expect("tags", i, "[true,false,true]"))
 		runJobs()
 		reached("cleared the cache and ran all jobs")
 

@@ -40,8 +40,10 @@ func startProduction(t *testing.T, subnet, command string, maxmemory int, flags 
 	parent := t.TempDir()
 	p := &production{
 		t: t, dir: filepath.Join(parent, "prod"), flags: append(flags, "--maxmemory", strconv.Itoa(maxmemory)), port: base,
-		hosts: []string{subnet + "1", subnet + "2", subnet + "3"}, balancer: subnet + "100",
-		servers: map[string]*program{},
+		balancer: subnet + "100", servers: map[string]*program{},
+	}
+	for i := range max(strings.Count(command, "10.0.0."), 3) {
+		p.hosts = append(p.hosts, subnet+strconv.Itoa(i+1))
 	}
 	p.localize = strings.NewReplacer("10.0.0.", subnet, "cache.internal", p.balancer, "26379", strconv.Itoa(base+20000))
 
@@ -50,6 +52,20 @@ func startProduction(t *testing.T, subnet, command string, maxmemory int, flags 
 	for _, host := range p.hosts {
 		p.start(host)
 	}
+	p.awaitHealthy(p.hosts[0])
+	return p
+}
+
+// startFrameworksCluster starts the cluster of the page on frameworks, with three hosts or six. Six have a split cache.
+func startFrameworksCluster(t *testing.T, subnet string, hosts, maxmemory int) *production {
+	t.Helper()
+	command := frameworksInit(t)
+	if hosts == 3 {
+		return startProduction(t, subnet, command, maxmemory)
+	}
+
+	p := startProduction(t, subnet, strings.Replace(command, "10.0.0.3", "10.0.0.3,10.0.0.4,10.0.0.5,10.0.0.6", 1), maxmemory, "--auto-split", "no")
+	run(t, "", nil, peer.Binary(t), "split", "--yes", "--profile", p.dir).wait()
 	p.awaitHealthy(p.hosts[0])
 	return p
 }

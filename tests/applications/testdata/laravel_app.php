@@ -87,6 +87,15 @@ Route::get('enqueue', fn () => Illuminate\Support\Facades\Queue::push(new Job(re
 Route::get('has', fn () => json_encode(Cache::has(request('n') . ':0')));
 Route::get('clear', fn () => json_encode(Cache::flush()));
 Route::get('lock', fn () => json_encode(Cache::lock('lock:' . request('n'), 3600)->get()));
+// Reports whether a tagged entry exists before and after the flush of its tag, and whether one with another tag does.
+Route::get('tags', function () {
+    [$news, $sport] = [Cache::tags(['pages', 'news']), Cache::tags(['pages', 'sport'])];
+    $news->put(request('n'), 'text', 3600);
+    $sport->forever(request('n'), 'text');
+    $before = $news->has(request('n'));
+    Cache::tags('news')->flush();
+    return json_encode([$before, $news->has(request('n')), $sport->has(request('n'))]);
+});
 Route::get('fill', function () {
     foreach (range(0, 31) as $i) {
         Cache::put(request('n') . ":$i", random_bytes(15000), 3600) || throw new Exception('the cache refused an entry');

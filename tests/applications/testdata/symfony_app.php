@@ -26,7 +26,8 @@ function request(int $instance, string $namespace, callable $work): mixed
 {
     $address = explode(',', getenv('REDIS'))[$instance];
     try {
-        $pool = new RedisTagAwareAdapter(RedisTagAwareAdapter::createConnection("redis://$address"), $namespace);
+        $url = sprintf(getenv('REDIS_URL') ?: 'redis://%s', $address);
+        $pool = new RedisTagAwareAdapter(RedisTagAwareAdapter::createConnection($url), $namespace);
         $pool->setLogger(new ThrowingLogger());
         $result = $work($pool);
 
@@ -81,8 +82,8 @@ for ($round = 0; !file_exists('stop'); ++$round) {
         $ratios[] = runRound($round);
         file_put_contents('done', "$round\n", FILE_APPEND);
     } catch (Disconnected $e) {
-        if ($disconnected) {
-            throw $e; // one kill interrupts at most one request
+        if ($disconnected && !getenv('REDIS_URL')) {
+            throw $e; // behind a forwarder, one kill interrupts at most one request
         }
         $disconnected = true;
     }
