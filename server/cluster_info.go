@@ -20,7 +20,10 @@ func (m *clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 		s.Keyspace.Databases = m.shards.Databases(r.client.Scope())
 	}
 	if r.sections.Has(info.SectionPersistence) {
-		s.Persistence.WAL = m.srv.config.Bool("appendonly")
+		s.Persistence.WAL, s.Persistence.CacheDatabases = m.srv.config.Bool("appendonly"), m.shards.Layout().CacheDatabases()
+	}
+	if node := m.srv.Node(); node != nil {
+		s.Stats.CacheResets = node.Meta().CacheResets
 	}
 	if r.sections.Has(info.SectionReplication) {
 		s.Replication.Role = m.roleInfo(r.client)

@@ -22,3 +22,24 @@ func RuleCommand(name, text string) []string {
 	}
 	return append([]string{"PREFIX", verb, name}, strings.Fields(options)...)
 }
+
+// CacheField is the field of INFO persistence that lists the cache databases, if there are any.
+const CacheField = "cached_cache_databases"
+
+// FormatDatabases returns the value of CacheField, such as "db1,db2".
+func FormatDatabases(databases []int) string {
+	var names []string
+	for _, db := range databases {
+		names = append(names, "db"+strconv.Itoa(db))
+	}
+	return strings.Join(names, ",")
+}
+
+// NameDatabases returns a phrase such as "database 1" or "databases 1, 2".
+func NameDatabases(databases []int) string {
+	numbers := strings.NewReplacer("db", "", ",", ", ").Replace(FormatDatabases(databases))
+	if len(databases) == 1 {
+		return "database " + numbers
+	}
+	return "databases " + numbers
+}

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
@@ -37,6 +38,11 @@ func readInfo(ask Ask) (s Settings, cached bool) {
 	info := splitFields(string(r.Str), "\r\n", ":")
 	s.Policy, s.Unlimited = ServerPolicy(info), info["maxmemory"] == "0"
 	s.AppendOnly = map[string]string{"0": "no", "1": "yes"}[info["aof_enabled"]]
+	for name := range strings.SplitSeq(info[CacheField], ",") {
+		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
+			s.CacheDatabases = append(s.CacheDatabases, db)
+		}
+	}
 	if cached = info["cached_version"] != ""; cached {
 		s.Rules = ask.rules()
 	}

@@ -16,6 +16,9 @@ type Settings struct {
 	Fsync      string `json:"appendfsync,omitempty"`
 	Snapshots  string `json:"snapshots,omitempty"` // a result of Snapshots
 
+	// CacheDatabases never reach a disk or a backup, and no rule protects their keys.
+	CacheDatabases []int `json:"cache_databases,omitempty"`
+
 	Rules []Rule `json:"-"` // a backup stores them separately
 }
 
@@ -71,6 +74,9 @@ func RuleFor(rules []Rule, db int, key string) (rule Rule) {
 
 // scope returns the Scope of the policy that applies to a key.
 func (s Settings) scope(db int, key string) string {
+	if slices.Contains(s.CacheDatabases, db) {
+		return "allkeys"
+	}
 	rule := RuleFor(s.Rules, db, key)
 	if s.Unlimited && !rule.HasQuota {
 		return "noeviction"
@@ -84,7 +90,7 @@ func Warnings(source, target Settings, prefixes ...string) []string {
 	if target.Policy == "" && target.AppendOnly == "" {
 		return []string{"does not report its eviction and persistence settings. Check them yourself, or allow the user to run INFO."}
 	}
-	list := []string{evictionWarning(source, target, prefixes), persistenceWarning(source, target)}
+	list := []string{evictionWarning(source, target, prefixes), cacheWarning(source, target, prefixes), persistenceWarning(source, target)}
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
 }
 
@@ -95,12 +101,12 @@ func Exposes(before, after Settings) bool {
 	return now || evictionWarning(before, after, nil) != ""
 }
 
-func evictionWarning(source, target Settings, copied []string) string {
+// cases returns the prefixes and databases in which the copied keys may be treated differently.
+func cases(source, target Settings, copied []string) (prefixes []string, databases []int) {
 	if len(copied) == 0 {
 		copied = []string{""}
 	}
-	prefixes := slices.Clone(copied)
-	var databases []int
+	prefixes = slices.Clone(copied)
 	for _, r := range slices.Concat(source.Rules, target.Rules) {
 		if db, ok := RuleDatabase(r.Prefix); ok {
 			databases = append(databases, db)
@@ -109,8 +115,24 @@ func evictionWarning(source, target Settings, copied []string) string {
 		}
 	}
 	slices.Sort(prefixes)
-	prefixes = slices.Compact(prefixes)
 	slices.Sort(databases)
+	return slices.Compact(prefixes), slices.Compact(databases)
+}
+
+// cacheWarning names the target's cache databases in which the source protects some keys.
+func cacheWarning(source, target Settings, copied []string) string {
+	prefixes, _ := cases(source, target, copied)
+	exposed := slices.DeleteFunc(slices.Clone(target.CacheDatabases), func(db int) bool {
+		return !slices.ContainsFunc(prefixes, func(p string) bool { return source.scope(db, p) != "allkeys" })
+	})
+	if len(exposed) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("keeps %s as a cache without a disk. Any key there can be evicted or lost, whatever its prefix, so keep jobs, locks and sessions in another database.", NameDatabases(exposed))
+}
+
+func evictionWarning(source, target Settings, copied []string) string {
+	prefixes, databases := cases(source, target, copied)
 
 	exposes := func(db int, prefix string) bool {
 		return weaker(scopeOrder, target.scope(db, prefix), cmp.Or(source.scope(db, prefix), "noeviction"))
@@ -125,8 +147,8 @@ func evictionWarning(source, target Settings, copied []string) string {
 			exposed = append(exposed, fmt.Sprintf("prefix %q", prefix))
 		}
 	}
-	for _, db := range slices.Compact(databases) {
-		if slices.ContainsFunc(prefixes, func(p string) bool { return exposes(db, p) && !exposes(otherDatabases, p) }) {
+	for _, db := range databases {
+		if !slices.Contains(target.CacheDatabases, db) && slices.ContainsFunc(prefixes, func(p string) bool { return exposes(db, p) && !exposes(otherDatabases, p) }) {
 			exposed = append(exposed, fmt.Sprintf("database %d", db))
 		}
 	}

@@ -15,6 +15,8 @@ func TestWarningsNameOnlyWeakerSettings(t *testing.T) {
 	lru, jobs := policy("allkeys-lru"), Rule{Prefix: "job:", Policy: "noeviction"}
 	cache := Rule{Prefix: DatabaseRule(1), Policy: "allkeys-lru"}
 	unlimited := Settings{Policy: "allkeys-lru", Unlimited: true, AppendOnly: "yes"}
+	diskless := policy("noeviction", cache, jobs)
+	diskless.CacheDatabases = []int{1}
 	for _, c := range []struct {
 		source, target Settings
 		copied, want   string
@@ -37,6 +39,11 @@ func TestWarningsNameOnlyWeakerSettings(t *testing.T) {
 		{policy("noeviction"), policy("noeviction", cache, Rule{Prefix: "job:"}), "job:", "(database 1)"},
 		{policy("noeviction", cache, jobs), policy("noeviction", cache), "", "(database 1)"},
 		{policy("allkeys-lru", Rule{Prefix: DatabaseRule(0), Policy: "noeviction"}), lru, "", "(database 0)"},
+		{policy("noeviction", cache, jobs), diskless, "job:", "keeps database 1 as a cache"},
+		{policy("noeviction", cache, jobs), diskless, "page:", ""},
+		{diskless, policy("noeviction", cache), "", ""},
+		{diskless, diskless, "", ""},
+		{lru, diskless, "", ""},
 		{disk("yes", "always", ""), disk("yes", "everysec", ""), "", "appendfsync everysec"},
 		{disk("yes", "always", ""), disk("yes", "", ""), "", ""},
 		{disk("yes", "no", ""), disk("no", "", Snapshots(true, false)), "", "source has appendonly yes"},

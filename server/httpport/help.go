@@ -42,6 +42,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_partitions_led":               "Partitions that this node leads.",
 	"cached_cluster_partitions_lost_total":        "Number of times that a partition lost its quorum and was recreated. The count covers the cluster's whole lifetime.",
 	"cached_cluster_partitions_reset_total":       "Number of times that a partition was restarted with no data (see the partition-loss-policy setting). The count covers the cluster's whole lifetime.",
+	"cached_cache_resets_total":                   "Number of times that the cache databases restarted empty after a failure. The count covers the cluster's whole lifetime.",
 	"cached_cluster_unserved_seconds_total":       "Time during which this node could not reach a partition's leader, summed over all partitions.",
 	"cached_cluster_replicas":                     "Partition replicas stored on this node.",
 	"cached_cluster_replicas_filling":             "Replicas on this node that are resyncing.",

@@ -64,6 +64,9 @@ type Manifest struct {
 
 	// PointInTime is set if all partitions were captured together. Older releases omit it.
 	PointInTime bool `json:"point_in_time"`
+
+	// CacheDatabases are not in the backup.
+	CacheDatabases []int `json:"omitted_cache_databases,omitempty"`
 }
 
 // MaySplitTransactions reports whether the backup can contain only a part of a transaction.

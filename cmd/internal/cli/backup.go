@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 func newBackupCommand() *cobra.Command {
@@ -31,6 +32,7 @@ func newBackupCommand() *cobra.Command {
 		Short: "Back up a running cluster or standalone node",
 		Long: `Back up all keys, users, functions, prefix rules and settings to a new directory. If PATH is
 "-", write a tar stream to standard output. You can connect to any node of a cluster.
+The keys of cache databases are omitted.
 
 The keys are captured at one point in time, so the backup contains each transaction completely
 or not at all. With --per-partition, each partition is captured at a different time instead.
@@ -79,7 +81,10 @@ func (w *watched) begin(verb string) (ctx context.Context, p *backup.Progress, e
 
 func (w *watched) notice(text string) { fmt.Fprintf(w.err, "%snote: %s\n", clearLine(w.err), text) }
 
-func (w *watched) noteSplitTransactions(m *backup.Manifest) {
+func (w *watched) noteOmissions(m *backup.Manifest) {
+	if len(m.CacheDatabases) > 0 {
+		w.notice("this backup omits the cache in " + retention.NameDatabases(m.CacheDatabases))
+	}
 	if m.MaySplitTransactions() {
 		w.notice("the partitions in this backup were captured at different times, so a transaction that spans partitions may be incomplete")
 	}
@@ -124,7 +129,7 @@ func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 	if err = errtext.Join(err, to.Close()); err != nil {
 		return err
 	}
-	w.noteSplitTransactions(m)
+	w.noteOmissions(m)
 	if w.json {
 		return printJSON(report, m)
 	}
@@ -176,7 +181,7 @@ func (w *watched) verifyBackup(path string) error {
 		return err
 	}
 	m := b.Manifest
-	w.noteSplitTransactions(m)
+	w.noteOmissions(m)
 	if w.json {
 		return printJSON(w.out, m)
 	}

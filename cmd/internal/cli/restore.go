@@ -79,7 +79,7 @@ func (w *watched) restore(d *backup.Destination, path string, guard *mirrorGuard
 		return err
 	}
 	defer b.Close()
-	w.noteSplitTransactions(b.Manifest)
+	w.noteOmissions(b.Manifest)
 	d.Watch = func(ask retention.Ask) (func([]byte), error) { return guard.see, guard.load(ask) }
 	_, p, end := w.begin("checked")
 	err = d.Prepare(b, p)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/bytesize"
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 // attempt is one full copy and the commands that follow it.
@@ -64,6 +65,9 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	}
 	a.began = time.Now()
 	m.printf("Copying %d keys (about %s) from %s to %s.", a.source.keys, bytesize.Format(a.source.bytes), a.source.Addr, a.target.addr)
+	if omitted := a.source.seed.omitted; len(omitted) > 0 {
+		m.printf("The source's cache in %s is not copied, and stays empty on the target.", retention.NameDatabases(omitted))
+	}
 	a.replay = newReplayer(a)
 	defer a.replay.stopTracking()
 	if m.Scan {

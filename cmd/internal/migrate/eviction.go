@@ -13,6 +13,7 @@ type evictionWatch []*watchedNode
 type watchedNode struct {
 	node
 	evicted int64     // the last value of evicted_keys; -1: not read yet
+	resets  int64     // the last value of cached_cache_resets_total
 	retryAt time.Time // after a failure
 }
 
@@ -48,7 +49,11 @@ func (w evictionWatch) check() error {
 		if n.evicted >= 0 && evicted > n.evicted {
 			return permanent("the data does not fit in the target's memory: %s evicted %d keys. Raise the target's maxmemory and run the command again", n.addr, evicted-n.evicted)
 		}
-		n.evicted = evicted // lower after a restart
+		resets := stats.int("cached_cache_resets_total")
+		if n.evicted >= 0 && resets > n.resets {
+			return permanent("the target's cache restarted empty after a failure. Run the command again with --flush-target")
+		}
+		n.evicted, n.resets = evicted, max(resets, n.resets) // both are lower after a restart
 	}
 	return nil
 }

@@ -21,6 +21,8 @@ type members struct {
 	Asked string // ID of the node that replied
 
 	Partitions int
+	Data       struct{ Bytes struct{ Total int64 } } // without the cache
+	Cache      struct{ Databases []int }
 	Colocation struct{ Rules []string }
 
 	encrypted bool // connections use TLS

@@ -29,6 +29,7 @@ type node struct {
 
 	encrypted bool // the latest connection used TLS
 
+	omitted []int         // databases that are treated as empty
 	noTouch bool          // reads must not count as accesses for eviction
 	timeout time.Duration // 0: stallTimeout
 }
@@ -195,7 +196,7 @@ func (n *node) databases() (used []int, keys int64, err error) {
 	for name, text := range f { // order: sorted below
 		var db int
 		var count int64
-		if _, err := fmt.Sscanf(name+":"+text, "db%d:keys=%d", &db, &count); err == nil && count > 0 {
+		if _, err := fmt.Sscanf(name+":"+text, "db%d:keys=%d", &db, &count); err == nil && count > 0 && !slices.Contains(n.omitted, db) {
 			used, keys = append(used, db), keys+count
 		}
 	}

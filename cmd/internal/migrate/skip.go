@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/cachedserver/cached/server/command"
 )
 
 // dbKey names a key.
@@ -78,6 +80,7 @@ func (a *attempt) rejected(db int, name, write, reply string) error {
 		return permanent("the data does not fit on the target: %s\nRaise the target's memory limit and run the command again", reply)
 	case code == "MOVED" || code == "CROSSSLOT":
 		return permanent("cannot migrate to %s, because that port is for Redis Cluster clients. Set --to to the target's normal client port (6379 by default)", a.target.addr)
+	case reply == string(command.ErrMixesKinds): // another copy of this key would not repair the other database
 	case slices.Contains([]string{"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP", "INVALIDOBJ", "BUSYKEY"}, code):
 		return a.markStale(dbKey{db, name}, reason)
 	}

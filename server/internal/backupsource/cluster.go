@@ -222,6 +222,7 @@ func (c clusterCopier) describe(b *backup.Shared, encrypted bool) {
 	s := node.Meta()
 	b.Cluster, b.Auto, b.Settings = s.Name, s.Split != nil, map[string]string{}
 	b.Colocated, b.Rules = s.Colocation.Rules.Words(), s.Colocation.Version
+	b.Retention.CacheDatabases = s.Cache.Databases
 	for name, value := range s.Settings { // order: the result is a map
 		if !c.o.Config.Secret(name) {
 			b.Settings[name] = value

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/cachedserver/cached/internal/retention"
 )
 
 func (s *Snapshot) writePersistence(f *fields) {
@@ -28,6 +30,9 @@ func (s *Snapshot) writePersistence(f *fields) {
 	p.writeAOF(f)
 	f.text("encryption_key", cmp.Or(p.EncryptionKey, "none"))
 	f.ints("encryption_older_files", p.OlderFiles)
+	if len(p.CacheDatabases) > 0 {
+		f.text(retention.CacheField, retention.FormatDatabases(p.CacheDatabases))
+	}
 }
 
 func (p *Persistence) writeAOF(f *fields) {

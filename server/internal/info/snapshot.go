@@ -107,6 +107,8 @@ type Persistence struct {
 	Load Load // the current or last load
 	WAL  bool // a cluster node has appendonly set
 
+	CacheDatabases []int // they are in no file
+
 	EncryptionKey string // ID of the current key; empty without encryption
 	OlderFiles    int64  // files that do not use the current key yet
 }
@@ -135,6 +137,7 @@ type Stats struct {
 	FullSyncs, PartialSyncs, RefusedPartialSyncs int64
 	BackgroundMs                                 int64 // spent on expiry and maintenance
 	EvictedClients, EvictedScripts               int64
+	CacheResets                                  int
 	LostWatches                                  int64
 	EvictedQueues                                uint64
 	Symptoms                                     string // a symptom.Report

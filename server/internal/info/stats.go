@@ -23,7 +23,7 @@ func (s *Snapshot) writeStats(f *fields) {
 	f.text("expired_stale_perc", "0.00")
 	f.zeros("expired_time_cap_reached_count")
 	f.ints("expire_cycle_cpu_milliseconds", st.BackgroundMs)
-	f.ints("evicted_keys", s.Keyspace.Evicted)
+	f.ints("evicted_keys", s.Keyspace.Evicted, "cached_cache_resets_total", st.CacheResets)
 	f.ints("evicted_clients", st.EvictedClients, "evicted_scripts", st.EvictedScripts)
 	f.zeros("total_eviction_exceeded_time", "current_eviction_exceeded_time")
 	f.ints("keyspace_hits", s.Keyspace.Hits, "keyspace_misses", s.Keyspace.Misses)

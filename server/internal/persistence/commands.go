@@ -35,6 +35,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "BGSAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[SCHEDULE]",
 			Summary: "Writes a snapshot in the background.",
+			Notes:   []string{"The snapshot omits the cache databases of a cluster."},
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 		}, Run: Handler.bgSave},
 		{Command: command.Command{
@@ -45,6 +46,7 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "SAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Writes a snapshot and waits for it to complete.",
+			Notes:   []string{"The snapshot omits the cache databases of a cluster."},
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti | command.Unbounded,
 		}, Run: Handler.save},
 	}
