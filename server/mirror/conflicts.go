@@ -33,7 +33,7 @@ type conflicts struct {
 
 // Conflict handles a report of store.MarkKeeper for a partition that this node leads.
 func (m *Mirror) Conflict(p, db int, key []byte, was store.Mark) {
-	if m.o.Names || !m.covers(key) {
+	if m.invalidates(p) || !m.covers(key) {
 		return
 	}
 	if was.Stamp == 0 {

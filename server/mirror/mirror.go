@@ -34,6 +34,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/store"
@@ -120,6 +121,12 @@ func New(o Options) *Mirror {
 		m.parts[p].p = p
 	}
 	return m
+}
+
+// invalidates reports whether the changes of partition p are sent as invalidations. A cache partition never sends values,
+// because it may lose its tombstones at any time, and a deleted value could then return from the other cluster.
+func (m *Mirror) invalidates(p int) bool {
+	return m.o.Names || m.o.Keyspace.Layout().KindOf(p) == layout.Cache
 }
 
 // Run sends until ctx ends.
@@ -246,7 +253,7 @@ func (m *Mirror) save() {
 
 // Marked queues a key that was changed in a partition that this node leads. See replica.Marked.
 func (m *Mirror) Marked(p, db int, key []byte, mark store.Mark) {
-	if (m.covers(key) || db == m.o.Keyspace.Databases()) && !(m.o.Names && mark.Wrong != mark.Order) {
+	if (m.covers(key) || db == m.o.Keyspace.Databases()) && !(m.invalidates(p) && mark.Wrong != mark.Order) {
 		m.parts[p].add(change{db: db, key: string(key), mark: mark, at: time.Now().UnixMilli()}, m.queueLimit())
 	}
 }
@@ -267,8 +274,9 @@ type Figures struct {
 	// Warning describes the target's weaker eviction or persistence settings.
 	Warning string `json:"warning,omitempty"`
 
-	// Led has one character per partition: '1' if these statistics include the partition, and '0' if not.
-	Led string `json:"led,omitempty"`
+	// Led has one character per durable partition: '1' if these statistics include the partition, and '0' if not.
+	Led      string `json:"led,omitempty"`
+	LedCache string `json:"led_cache,omitempty"` // the same for the cache partitions
 
 	// Undecided describes deletions that the other cluster may lack, or may have undone.
 	Undecided string `json:"undecided,omitempty"`
@@ -301,12 +309,16 @@ func (f Figures) Add(other Figures) Figures {
 	other.Peer = cmp.Or(other.Peer, f.Peer)
 	other.Holding = other.Holding || f.Holding
 	other.Delivered = earliest(f.Delivered, other.Delivered)
-	led := []byte(cmp.Or(other.Led, f.Led))
-	for p := range min(len(led), len(f.Led)) {
-		led[p] = max(led[p], f.Led[p])
-	}
-	other.Led = string(led)
+	other.Led, other.LedCache = mergeLed(f.Led, other.Led), mergeLed(f.LedCache, other.LedCache)
 	return other
+}
+
+func mergeLed(a, b string) string {
+	led := []byte(cmp.Or(b, a))
+	for p := range min(len(led), len(a)) {
+		led[p] = max(led[p], a[p])
+	}
+	return string(led)
 }
 
 // silent is after how long without an answer the silence counts as lag.
@@ -325,15 +337,18 @@ func (m *Mirror) Figures() Figures {
 	f.Peer = m.peer.Load()
 	f.Undecided = m.conflicts.describeUndecided()
 	now, leads := time.Now(), false
-	led := bytes.Repeat([]byte{'0'}, m.o.Keyspace.Layout().Durable().Count())
-	for p := range led {
+	l := m.o.Keyspace.Layout()
+	led := bytes.Repeat([]byte{'0'}, l.Limit())
+	for p := range l.All() {
 		s := m.o.Source.MirrorState(p, m.o.Name, m.o.Version)
 		if s.Term == 0 {
 			continue
 		}
 		leads, led[p] = true, '1'
 		since, n := m.parts[p].behind(s)
-		f.Delivered = earliest(f.Delivered, m.parts[p].delivered(s))
+		if l.KindOf(p) == layout.Durable {
+			f.Delivered = earliest(f.Delivered, m.parts[p].delivered(s))
+		}
 		f.Fault = cmp.Or(f.Fault, m.parts[p].fault())
 		f.Refused += m.parts[p].refusedCount.Load()
 		if since == 0 {
@@ -344,7 +359,7 @@ func (m *Mirror) Figures() Figures {
 			f.Lag = max(f.Lag, now.Sub(time.UnixMilli(since)))
 		}
 	}
-	f.Led = string(led)
+	f.Led, f.LedCache = string(led[:l.Durable().End()]), string(led[l.Cache().First():l.Cache().End()])
 	if why := m.refusal.Load(); why != nil && f.Refused > 0 {
 		f.Refusal = *why
 	}

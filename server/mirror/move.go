@@ -21,7 +21,7 @@ func (m *Mirror) needsAll(pt *partition) bool {
 	switch confirmed := (pt.next.Peer^pt.peer)>>rulesShift ^ pt.rules; {
 	case pt.next.Time == 0:
 		return true
-	case l.Single():
+	case l.Single(), !l.Has(pt.p): // no key moves within the cache
 		return false
 	case pt.p == l.Last():
 		return confirmed != pt.rules

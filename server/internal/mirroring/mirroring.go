@@ -163,7 +163,7 @@ func sumReports(reports []mirror.Figures) map[string]mirror.Figures {
 		sum[f.Name] = sum[f.Name].Add(f)
 	}
 	for name, f := range sum {
-		f.ToSend += int64(strings.Count(f.Led, "0"))
+		f.ToSend += int64(strings.Count(f.Led+f.LedCache, "0"))
 		sum[name] = f
 	}
 	return sum

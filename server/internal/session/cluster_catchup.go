@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/request"
@@ -13,6 +14,9 @@ const errCatchingUp = protocol.Error("CLUSTERDOWN This node accepts writes to mi
 // checkCaughtUp makes a write to a mirrored key wait while this cluster may have an outdated value. See package mirroring.
 func (s *session) checkCaughtUp(cmd *command.Command, args [][]byte) error {
 	if s.caller.Forwarded() || s.batch.InMulti() && !s.srv.locals[cmd.ID()].exec {
+		return nil
+	}
+	if s.srv.ks.Layout().KindIn(s.caller.DB()) == layout.Cache && !cmd.Is(command.Swaps) { // it sends no values
 		return nil
 	}
 	if !slices.ContainsFunc(s.batch.CallsOf(new([1]request.Call), cmd, args), s.mayChangeMirrored) {

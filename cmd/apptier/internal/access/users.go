@@ -36,7 +36,7 @@ func users(space string) []user {
 		{Worker, "~" + space + "*" + values + checks},
 		{Edge, "~" + space + "cdn*" + values},
 		{Ops, "~ops:* ~exercise:* %R~" + space + "workers:*" + values + checks + " +node|status +prefix|setdb +mirror|add +mirror|list"},
-		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select +info +prefix|list"},
+		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|invalidate +mirror|tag +scan +select +info +prefix|list"},
 		{Admin, "~* &* +@all"},
 	}
 }
