@@ -17,7 +17,7 @@ func replicationSettings() []Setting {
 		{Name: "masteruser", Valkey: "primaryuser", Kind: Text("a name"),
 			Doc: "User name for authenticating to the master."},
 		{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Kind: Int(0, maxInt), Default: "0",
-			Doc: "Minimum number of replicas required to accept writes."},
+			Doc: "Minimum number of replicas required to accept writes. It does not apply to cache databases."},
 		{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Kind: Int(0, maxInt), Default: "10", Unit: "seconds",
 			Doc: "A replica counts towards min-replicas-to-write only if its lag is within this limit."},
 		{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Kind: Bool(), Default: "yes",

@@ -7,7 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
-// In a cluster, min-replicas-to-write counts the followers that vote and whose nodes are alive.
+// In a cluster, min-replicas-to-write counts the followers that vote and whose nodes are alive. It ignores the cache.
 
 // LacksFollowers reports whether any partition has fewer than n such followers. It ignores a partition whose
 // majority includes n followers, because Raft enforces that number, and reports an outage with its usual errors.

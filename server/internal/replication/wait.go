@@ -31,6 +31,7 @@ func WaitCommands() []admin.Command[Handler] {
 				"In a cluster, `numlocal` refers to the leaders of the partitions, and `numreplicas` to their followers. The reply counts at most `numreplicas` followers. " +
 					"If fewer are reachable, the command returns as soon as a majority has synced. " +
 					"On the cluster port, the command covers the partitions that the connection has written to. On other ports, it covers all partitions.",
+				"In a cache database, which has no disk, both counts are 0 and the command returns immediately.",
 			},
 			Tips: []string{admin.TipAllShards, admin.TipMin},
 		}, Run: Handler.waitAOF},

@@ -27,7 +27,7 @@ type Spool struct {
 }
 
 func newSpool(dir string) *Spool {
-	if spoolFiles.Add(1) <= maxSpoolFiles {
+	if spoolFiles.Add(1) <= maxSpoolFiles && dir != "" {
 		if file, err := spool.Create(dir, "request-*.tmp"); err == nil {
 			return &Spool{file: file, writer: spool.NewWriter(file, 0, make([]byte, 32<<10))}
 		}

@@ -22,7 +22,7 @@ type Spooled struct {
 }
 
 // NewSpooled returns an empty spool in dir for the request that begins with text. The request is too large from limit
-// bytes on. omitted counts its bytes outside text.
+// bytes on. omitted counts its bytes outside text. If dir is "", the spool stays in memory.
 func NewSpooled(dir string, text []byte, omitted, limit int64) *Spooled {
 	r := &Spooled{Spool: newSpool(dir), limit: limit, size: omitted}
 	r.following, r.missing = ArgumentCount(text)

@@ -22,3 +22,12 @@ func TestSpoolStopsAtTheLastByteHoweverTheRequestIsCut(t *testing.T) {
 		}
 	}
 }
+
+func TestSpoolWithoutADirectoryWritesNoFile(t *testing.T) {
+	text := []byte("*2\r\n$3\r\nDEL\r\n$3\r\nkey\r\n")
+	r := NewSpooled("", text, 0, 100)
+	defer r.Close()
+	if used, err := r.Take(text, nil); err != nil || r.InFile() != 0 || r.InMemory() != used {
+		t.Errorf("took %d bytes, of which %d are in a file and %d in memory: %v", used, r.InFile(), r.InMemory(), err)
+	}
+}

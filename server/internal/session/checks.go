@@ -56,12 +56,13 @@ func checkLoading(flags command.Flags) error {
 	return protocol.ErrLoading
 }
 
-// checkWritable refuses writes to a database while its disk fails or replicas are missing.
-func (srv *Service) checkWritable(db int) error {
-	if err := srv.disk.Fault(); err != nil && srv.ks.Layout().KindIn(db) == layout.Durable {
+// checkWritable refuses writes while the disk fails or replicas are missing. Neither stops the cache.
+func (srv *Service) checkWritable(db int, cmd *command.Command) error {
+	onlyCache := srv.ks.Layout().KindIn(db) == layout.Cache && !cmd.Is(command.Swaps) && cmd.Name != "FLUSHALL"
+	if err := srv.disk.Fault(); err != nil && !onlyCache {
 		return persistence.ErrDisk(err)
 	}
-	return srv.mode.checkReplicas()
+	return srv.mode.checkReplicas(onlyCache)
 }
 
 // checkMulti refuses a command that cannot be queued.

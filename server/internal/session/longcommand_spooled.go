@@ -3,6 +3,7 @@ package session
 import (
 	"errors"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/claim"
@@ -39,7 +40,11 @@ func (s *session) beginsForbidden(cmd *command.Command, text []byte) bool {
 // beginSpool moves the incomplete request in text to a spool. It returns the number of bytes at the end of text
 // that it has not taken.
 func (s *session) beginSpool(long *longCommand, text []byte) (left int) {
-	r := request.NewSpooled(s.srv.config.String("dir"), text, int64(long.omitted), s.srv.claims.Limit(s.incoming(long.cmd, 0)))
+	dir := s.srv.config.String("dir")
+	if s.srv.ks.Layout().KindIn(s.caller.DB()) == layout.Cache { // its keys never reach a file
+		dir = ""
+	}
+	r := request.NewSpooled(dir, text, int64(long.omitted), s.srv.claims.Limit(s.incoming(long.cmd, 0)))
 	used, _ := r.Take(text, s.limits()) // serveSpooled meets an error again
 	long.spooled, long.text = r, nil
 	s.parser.Reset()

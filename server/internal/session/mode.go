@@ -19,7 +19,7 @@ type mode interface {
 // modeChecks decides what a session may run and see.
 type modeChecks interface {
 	// checkReplicas refuses writes while too few Redis replicas are connected, or the cluster is fenced.
-	checkReplicas() error
+	checkReplicas(onlyCache bool) error
 	// checkDiskSpace refuses a write to a durable database whose disks are full. Deletions pass while some space is left.
 	checkDiskSpace(db int, cmd *command.Command, args [][]byte, flags command.Flags) error
 	// checkQueueable refuses a command that MULTI must not queue.

@@ -59,12 +59,12 @@ func (m *clusterMode) session(s *session) clusterSession { return clusterSession
 func (m *clusterMode) flush() { m.shards.Flush() }
 
 // checkReplicas refuses writes after FEED FENCE, and below min-replicas-to-write.
-func (m *clusterMode) checkReplicas() error {
+func (m *clusterMode) checkReplicas(onlyCache bool) error {
 	if m.shards.Fenced() {
 		return host.ErrFenced
 	}
 	node := m.srv.member.Node()
-	if node == nil {
+	if node == nil || onlyCache {
 		return nil
 	}
 	if n := m.srv.replicas.Required(); n > 0 && replication.LacksFollowers(node.Topology(), n) && m.srv.config.Int("min-replicas-max-lag") > 0 {

@@ -13,7 +13,7 @@ type standaloneMode struct{ srv *Service }
 
 func (*standaloneMode) flush() {}
 
-func (m *standaloneMode) checkReplicas() error {
+func (m *standaloneMode) checkReplicas(bool) error {
 	if !m.srv.isReplica() && !m.srv.replicas.Enough() {
 		return errFewReplicas
 	}

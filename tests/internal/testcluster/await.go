@@ -149,7 +149,8 @@ func (c *Cluster) checkHealthy(n *Node) error {
 		return err
 	}
 	return n.checkStatus(func(s *cluster.Status) bool {
-		return onlySlow(s) && len(s.Nodes) == len(c.Running()) && s.Healthy == s.Count && len(s.Meta.Voters) == s.Meta.Wanted
+		return onlySlow(s) && len(s.Nodes) == len(c.Running()) && s.Healthy == s.Count && len(s.Meta.Voters) == s.Meta.Wanted &&
+			(s.Cache == nil || s.Cache.Healthy == s.Cache.Count)
 	})
 }
 
