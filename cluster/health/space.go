@@ -6,7 +6,7 @@ import "fmt"
 // uncompressed. The zero value means that the space is unknown.
 type Space struct {
 	Available int64 `json:"available"`         // the node's share of the free space, plus its own files
-	Needed    int64 `json:"needed"`            // for the data that fits into maxmemory
+	Needed    int64 `json:"needed"`            // for the data that fits into maxmemory, or the protected data beside a cache database
 	Holds     int64 `json:"holds"`             // the data above which keys are evicted for the disk
 	Evicts    bool  `json:"evicts,omitempty"`  // the data has reached Holds
 	Refuses   bool  `json:"refuses,omitempty"` // the disk is full, and some of the node's partitions accept only deletions
@@ -26,9 +26,9 @@ func (s Space) Describe(node string) string {
 	if s.Others > 0 {
 		node += fmt.Sprintf(", which %d nodes share,", s.Others+1)
 	}
-	return fmt.Sprintf("the disk of %s has %d MiB for it, but a full node needs %d MiB. The disk, not maxmemory, limits its data to %d MiB",
+	return fmt.Sprintf("the disk of %s has %d MiB for it, but the node needs %d MiB. The disk, not maxmemory, limits its data to %d MiB",
 		node, s.Available>>20, s.Needed>>20, s.Holds>>20)
 }
 
 // SpaceRemedy is the fix for a disk that is too small.
-const SpaceRemedy = "enlarge the disk, free up space on it, or lower maxmemory (docs/operate/sizing.md#disk)"
+const SpaceRemedy = "enlarge the disk, free up space on it, or store less data (docs/operate/sizing.md#disk)"

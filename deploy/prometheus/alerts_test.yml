@@ -365,8 +365,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "The disk of bad is too small for its maxmemory, so the disk limits the data"
-              remedy: "Run `cached doctor` to see the sizes. Enlarge the disk, free up space on it, or lower maxmemory."
+              summary: "The disk of bad is too small, so it limits the data"
+              remedy: "Run `cached doctor` to see the sizes. Enlarge the disk, free up space on it, or store less data."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/sizing.md#disk
 
   - interval: 10s

@@ -26,7 +26,7 @@ func memorySettings() []Setting {
 		{Name: "evict", Kind: evictKind{Text("all, none, or key prefixes separated by commas")}, Fixed: true, Ours: true,
 			Doc: "Keys that may be evicted. Prefixes or \"none\" change defaults to suit jobs, locks and sessions: \"maxmemory-policy noeviction\", \"appendonly yes\", and \"port-mode standalone\". Prefixes require a cluster. Each gets a rule with the policy \"allkeys-adaptive\" and no quota, unless it has or had a rule. To change the rules later, use \"cached eviction\". \"all\" selects \"maxmemory-policy volatile-first\"."},
 		{Name: "evict-db", Kind: evictDBKind{Text("database numbers separated by commas")}, Fixed: true, Ours: true,
-			Doc: "Databases whose keys may be evicted. All other keys are protected, unless evict lists their prefix. The setting requires a cluster, changes the same defaults as evict, and creates rules in the same way."},
+			Doc: "Databases whose keys may be evicted. In a new cluster, each of them except database 0 becomes a cache database, which has two replicas and is in no file or backup. All other keys are protected, unless evict lists their prefix. The setting requires a cluster, changes the same defaults as evict, and creates rules in the same way."},
 		{Name: "hit-ratio-prediction", Kind: Bool(), Default: "yes", Ours: true,
 			Doc: "Simulates other memory limits and eviction policies on a sample of the keys, for \"cached advise\". The simulations use about 3 % of maxmemory, and at most 8 MiB."},
 		{Name: "removal-records", Kind: Bool(), Default: "yes", Ours: true,

@@ -2,7 +2,9 @@ package store
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/retention"
 )
 
@@ -52,6 +54,13 @@ func (ks *Keyspace) DatabasePolicy(db int) string {
 
 // IsCache reports whether CurrentRules gives a database a policy that may evict all of its cached values.
 func (ks *Keyspace) IsCache(db int) bool { return retention.EvictsValues(ks.DatabasePolicy(db)) }
+
+// EvictsDurable reports whether the node's policy or any of the CurrentRules may evict keys outside the cache partitions.
+func (ks *Keyspace) EvictsDurable() bool {
+	return ks.Policy() != "noeviction" || slices.ContainsFunc(ks.CurrentRules(), func(p Prefix) bool {
+		return p.Policy != "" && p.Policy != "noeviction" && (!p.forDatabase || ks.Layout().KindIn(p.database) == layout.Durable)
+	})
+}
 
 // EvictsValues reports whether the node's policy may evict all cached values.
 func (ks *Keyspace) EvictsValues() bool { return retention.EvictsValues(ks.Policy()) }

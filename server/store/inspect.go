@@ -29,6 +29,7 @@ type Inspection struct {
 // Inspect describes a key without marking an access. It searches all records of the key's prefix in one stripe.
 func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 	db := ks.View()
+	db.Select(n)
 	db.Begin(now, true)
 	db.LockKey(key)
 	defer db.Unlock()
@@ -43,7 +44,6 @@ func (ks *Keyspace) Inspect(n int, key []byte, now int64) Inspection {
 	}
 
 	if db.KeepsMarks() {
-		db.Select(n)
 		in.Mark, _ = db.Mark(key)
 	}
 

@@ -39,6 +39,12 @@ func (ks *Keyspace) regionOf(p int) *region { return &ks.regions[ks.Layout().Kin
 // regionIn returns the region in which the node expects the keys of a database.
 func (ks *Keyspace) regionIn(db int) *region { return &ks.regions[ks.Layout().KindIn(db)] }
 
+// StripesIn returns the number of stripes over which the SCAN cursors of a database range.
+func (ks *Keyspace) StripesIn(db int) int {
+	r := ks.regionIn(db)
+	return r.hi - r.lo
+}
+
 // stripesEach returns the number of stripes in each partition of a region.
 func (ks *Keyspace) stripesEach(r *region) int {
 	if ks.Layout().Of(r.kind).Count() <= 1 {

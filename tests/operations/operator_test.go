@@ -53,12 +53,12 @@ func TestRandomOperatorActionsLoseNoProtectedKey(t *testing.T) {
 	}
 
 	o.startAll()
-	noError(t, o.any().AwaitStatus("three replicas of each partition", testcluster.Timeout, func(s *cluster.Status) bool {
+	noError(t, o.any().AwaitStatus("all replicas", testcluster.Timeout, func(s *cluster.Status) bool {
 		replicas := 0
 		for _, n := range s.Nodes {
 			replicas += n.Replicas
 		}
-		return replicas == 3*s.Count && s.Healthy == s.Count
+		return replicas == 3*s.Count+2*s.Cache.Count && s.Healthy == s.Count && s.Cache.Healthy == s.Cache.Count
 	}))
 	noError(t, o.cluster.VerifyReplicas(testcluster.Timeout))
 	o.checkSessions()
@@ -230,7 +230,7 @@ func (o *operator) replaceDeadHost() {
 	o.addHost()
 }
 
-// backUp saves the sessions, a few pages, and the rule that makes the current cache database evictable.
+// backUp saves the sessions, but no pages, and the rule that makes the current cache database evictable.
 func (o *operator) backUp() {
 	o.addPages(50)
 	o.backup, o.backedUp = filepath.Join(o.t.TempDir(), "backup"), len(o.sessions)

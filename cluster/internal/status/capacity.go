@@ -56,7 +56,7 @@ func (g *View) capacityWith(table [][]meta.NodeID, colocated float64) (c *Capaci
 		}
 		memory := cmp.Or(g.accounts[id].Memory, n.Memory)
 		disk := g.accounts[id].Disk
-		byDisk := disk.TooSmall() && disk.Holds < memory
+		byDisk := (disk.TooSmall() || g.out.Cache != nil && disk.Holds > 0) && disk.Holds < memory
 		if byDisk {
 			memory = disk.Holds
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/layout"
 
 	"github.com/spf13/cobra"
 )
@@ -234,8 +235,10 @@ func (c *change) removeDead() error {
 	return c.kept(a, loss)
 }
 
+// partitions returns the durable partitions. The cache needs no recovery, and emptying it loses nothing.
 func (a *asked) partitions() (list []cluster.PartitionStatus, err error) {
-	return list, a.view(&list, "NODE", "PARTITIONS")
+	err = a.view(&list, "NODE", "PARTITIONS")
+	return slices.DeleteFunc(list, func(p cluster.PartitionStatus) bool { return p.Kind == layout.Cache.String() }), err
 }
 
 // follow shows how a node is freed, until nothing is left on it. state is what it is then, done the same for people.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/internal/diskspace"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -75,6 +76,9 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 		value[o.Name] = o.Value
 	}
 	if !isHere(info) || value["save"] == "" && value["appendonly"] != "yes" {
+		return
+	}
+	if info[retention.CacheField] != "" && value["appendonly"] == "yes" { // diskSpace checks the durable data alone
 		return
 	}
 	free, known := diskspace.Free(value["dir"])

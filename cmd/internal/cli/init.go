@@ -22,8 +22,9 @@ and how to connect. DIR also gets a connection profile for --profile, and a Prom
 configuration. Each node is named after its host.
 
 A new cluster needs a choice of the keys that may be evicted. We recommend --evict-db 1, with
-database 1 used only for the cache. You can also list the prefixes of your cache entries in --evict,
-or pass --evict none. Each of these stores all keys on disk. For a pure cache, pass --evict all.
+database 1 used only for the cache, which then needs no disk. You can also list the prefixes of your
+cache entries in --evict, or pass --evict none; both store all keys on disk. For a pure cache, pass
+--evict all.
 
 Keep DIR private, because it holds the passwords, the cluster secret and the key of a new CA.
 The key of your own CA is never copied, so pass --ca-key on every run.

@@ -15,12 +15,14 @@ func TestInitSaysWhatCanBeEvicted(t *testing.T) {
 	c := newInitCluster(t, 0)
 	for flags, want := range map[string]string{
 		"b --evict all": "sessions can be evicted", "c --evict none": "No key is evicted",
-		"d --evict cache: --evict page:": "cache: or page: can be evicted. They use all memory",
-		"g --evict-db 1":                 "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/0\n  Cache:                    rediss://app:PASSWORD@[2001:db8::1]:6379/1\n",
-		"h --evict-db 1,0 --evict page:": "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/2",
-		"i --evict all":                  "may use 75% of its host's memory",
-		"j --evict all --maxmemory 4gb":  "may use 4gb of memory",
-		"e --evict none --port 50000":    "[2001:db8::1]:53000,a.example:53000",
+		"d --evict cache: --evict page:":   "cache: or page: can be evicted. They use all memory",
+		"g --evict-db 1":                   "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/0\n  Cache:                    rediss://app:PASSWORD@[2001:db8::1]:6379/1\n",
+		"h --evict-db 1,0 --evict page:":   "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/2",
+		"k --evict-db 1 --hosts b.example": "4 times the size of the other keys, plus 256 MiB.\nOne of the three hosts may be small",
+		"l --evict-db 1 --evict page:":     "never reaches a disk or a backup.\nEach host needs 4 times its maxmemory",
+		"i --evict all":                    "may use 75% of its host's memory",
+		"j --evict all --maxmemory 4gb":    "may use 4gb of memory",
+		"e --evict none --port 50000":      "[2001:db8::1]:53000,a.example:53000",
 	} {
 		c.contains(c.run("init --hosts 2001:db8::1,a.example "+flags), want)
 	}

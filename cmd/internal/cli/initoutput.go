@@ -14,6 +14,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/provision"
 	"github.com/cachedserver/cached/internal/diskspace"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/internal/textfile"
 	"github.com/cachedserver/cached/server/config"
 )
@@ -41,6 +42,7 @@ func writeInitResult(w io.Writer, o provision.Options, r provision.Result) {
 		writeFailoverAddresses(w, o.Dir, r)
 		writeMemorySummary(w, r.Settings)
 		writeDiskSummary(w, r.Settings)
+		writeSmallHostNote(w, r)
 		writeEvictionSummary(w, r)
 	}
 	if len(r.Written) == 0 {
@@ -155,6 +157,14 @@ func writeDiskSummary(w io.Writer, s provision.Settings) {
 		return
 	}
 
+	if caches := cacheDatabasesOf(s); len(caches) > 0 {
+		fmt.Fprintf(w, "The cache in %s has two replicas, and never reaches a disk or a backup.\n", retention.NameDatabases(caches))
+	}
+	if evictsOnlyCaches(s) {
+		fmt.Fprintf(w, "Each host needs disk space of %d times the size of the other keys, plus %s.\n", diskspace.Factor, size(diskspace.Overhead))
+		return
+	}
+
 	need := fmt.Sprintf("%d times its maxmemory plus %s", diskspace.Factor, size(diskspace.Overhead))
 	limit, c := s.Get("maxmemory"), config.New()
 	err := c.Set([]string{"maxmemory", limit}, true)
@@ -162,6 +172,22 @@ func writeDiskSummary(w io.Writer, s provision.Settings) {
 		need = size(diskspace.Needed(c.Int("maxmemory")))
 	}
 	fmt.Fprintf(w, "Each host needs %s of disk space, and more with value-compression. A smaller disk limits the data.\n", need)
+}
+
+func cacheDatabasesOf(s provision.Settings) []int {
+	return slices.DeleteFunc(config.EvictDB(s.Get("evict-db")).Numbers(), func(db int) bool { return db == 0 })
+}
+
+// evictsOnlyCaches reports whether all evictable keys are in cache databases.
+func evictsOnlyCaches(s provision.Settings) bool {
+	databases := config.EvictDB(s.Get("evict-db"))
+	return config.Evict(s.Get("evict")).With(databases) == config.EvictNone && databases != "" && databases.Numbers()[0] != 0
+}
+
+func writeSmallHostNote(w io.Writer, r provision.Result) {
+	if len(r.Hosts) == 3 && evictsOnlyCaches(r.Settings) {
+		fmt.Fprintln(w, "One of the three hosts may be small, with memory only for the other keys. It could not rebuild a lost cache replica.")
+	}
 }
 
 func writeEvictionSummary(w io.Writer, r provision.Result) {

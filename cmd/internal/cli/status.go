@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -168,6 +169,7 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	}
 	fmt.Fprintf(w, "metadata    %s; %d of %d voters reachable, %d needed for quorum\n", leader, s.Meta.Alive, len(s.Meta.Voters), s.Meta.Needed)
 	fmt.Fprintf(w, "partitions  %d of %d have a leader; %d are fully replicated (%d replicas each)\n", s.Led, s.Count, s.Healthy, s.Copies)
+	writeCacheStatus(w, s.Cache)
 	writeLimits(w, &s)
 	writeSplitStatus(w, &s)
 	writeColocationStatus(w, s.Colocation)
@@ -198,6 +200,24 @@ func writeProblems(w io.Writer, problems []cluster.Problem, look style) {
 	}
 }
 
+func countOf(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func writeCacheStatus(w io.Writer, c *cluster.CacheStatus) {
+	if c == nil || len(c.Databases) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "cache       %s: %s, %s, no disk", retention.NameDatabases(c.Databases), countOf(c.Count, "partition"), countOf(c.Copies, "replica"))
+	if d := c.Data; d != nil {
+		fmt.Fprintf(w, "; %s in %d keys", size(d.Bytes.Total), d.Keys.Total)
+	}
+	fmt.Fprintln(w)
+}
+
 // writeCacheSummary writes the hit ratio and the distribution of data.
 func writeCacheSummary(w io.Writer, s *cluster.Status) {
 	if l := s.Lookups; l != nil {
@@ -207,7 +227,12 @@ func writeCacheSummary(w io.Writer, s *cluster.Status) {
 			fmt.Fprintln(w, "hit ratio   no lookups in the last minute")
 		}
 	}
-	if d := s.Data; d != nil {
+	switch d := s.Data; {
+	case d == nil:
+	case s.Cache != nil && s.Cache.Data != nil:
+		fmt.Fprintf(w, "data        %s in %d keys outside the cache\n", size(d.Bytes.Total), d.Keys.Total)
+		fmt.Fprintf(w, "evictions   %d keys in the cache, %d outside it\n", s.Cache.Data.Evicted.Total, d.Evicted.Total)
+	default:
 		fmt.Fprintf(w, "data        %s in %d keys; %s to %s per partition\n", size(d.Bytes.Total), d.Keys.Total, size(d.Bytes.Min), size(d.Bytes.Max))
 		fmt.Fprintf(w, "evictions   %d keys; %d to %d per partition\n", d.Evicted.Total, d.Evicted.Min, d.Evicted.Max)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -160,7 +161,7 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 
 func partitionTable(w io.Writer, list []cluster.PartitionStatus) {
 	t := table(w)
-	fmt.Fprintln(t, "PARTITION\tSLOTS\tLEADER\tTERM\tEPOCH\tKEYS\tSIZE\tCOPIES (lag in entries)\tEVICTED")
+	fmt.Fprintln(t, "PARTITION\tSLOTS\tLEADER\tTERM\tEPOCH\tKEYS\tSIZE\tCOPIES (lag in entries)\tEVICTED\tKIND")
 	for _, p := range list {
 		var all []string
 		for _, r := range p.Replicas {
@@ -170,7 +171,7 @@ func partitionTable(w io.Writer, list []cluster.PartitionStatus) {
 		if leader == "" {
 			leader = "NONE"
 		}
-		fmt.Fprintf(t, "%d\t%d-%d\t%s\t%d\t%d\t%d\t%s\t%s\t%d\n", p.ID, p.Slots[0], p.Slots[1], leader, p.Term, p.Epoch, p.Keys, size(p.Bytes), strings.Join(all, ", "), p.Evicted)
+		fmt.Fprintf(t, "%d\t%d-%d\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\n", p.ID, p.Slots[0], p.Slots[1], leader, p.Term, p.Epoch, p.Keys, size(p.Bytes), strings.Join(all, ", "), p.Evicted, cmp.Or(p.Kind, "durable"))
 	}
 	t.Flush()
 }

@@ -114,7 +114,8 @@ func evictionConfig(m manifest) string {
 	}
 
 	text := "# Only the databases in \"evict-db\" and the prefixes in \"evict\" can be evicted. After the first start, change\n" +
-		"# that choice with \"cached eviction\". All keys are stored on disk.\n" + choice
+		"# that choice with \"cached eviction\". All keys are stored on disk, except in the databases of \"evict-db\"\n" +
+		"# other than 0. Two hosts hold those in memory. The third may be small, but then cannot rebuild a lost replica.\n" + choice
 	for _, p := range e.Defaults() {
 		if p.Name != "port-mode" { // configFormat sets it
 			text += settingLine(p.Name, p.Value)

@@ -34,8 +34,8 @@ tls:
     existingSecret: ""
 
 # By default, strings and keys with a TTL can be evicted, including locks and sessions. The next two values protect all keys
-# that they do not select. They also store all keys on the volume.
-# Databases that may be evicted, such as 1 or [1, 2].
+# that they do not select, and store them on the volume.
+# Cache databases, such as 1 or [1, 2]. Their keys may be evicted, and never reach the volume.
 evictDb: ""
 # Key prefixes that may be evicted, in quotes, such as "cache:,page:". "none" protects all keys, and "all" protects none.
 evict: ""
@@ -47,8 +47,8 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi} # maxmemory is derived from this limit
 
-# Volume for the node's identity, cluster metadata and data. It needs maxmemory plus 256Mi, or 4 times maxmemory plus 256Mi
-# with evictDb, evict or appendonly. Helm cannot change the size later.
+# Volume for the node's identity, cluster metadata and data. It needs 256Mi plus maxmemory, or plus 4 times maxmemory with evict
+# or appendonly. With only evictDb, it needs 256Mi plus 4 times the data outside the cache. Helm cannot change the size later.
 storage:
   size: "" # defaults to 4Gi for a new release, and to the current size for an existing one
   className: "" # defaults to the cluster's default storage class

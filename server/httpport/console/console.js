@@ -47,13 +47,14 @@ function hitRatioOf({ lookups }) {
 }
 
 // drawPartitions shows the size and evictions of each partition. Bars are relative to the largest partition.
-function drawPartitions(data, partitions) {
-  $('data').hidden = !data;
-  if (!data) return;
-  document.querySelector('#data small').textContent = `${bytes(data.bytes.total)} in ${count(data.keys.total)} keys, ${count(data.evicted_keys.total)} keys evicted`;
+function drawPartitions(s, partitions) {
+  const kinds = [s?.data, s?.cache?.data].filter(Boolean);
+  $('data').hidden = kinds.length === 0;
+  const total = (field) => kinds.reduce((sum, data) => sum + data[field].total, 0);
+  document.querySelector('#data small').textContent = `${bytes(total('bytes'))} in ${count(total('keys'))} keys, ${count(total('evicted_keys'))} keys evicted`;
   document.querySelector('#data ul').replaceChildren(...partitions.map((p) => make('li', { title: p.leader ? `${count(p.keys)} keys, leader ${p.leader}` : '' },
-    make('div', {}, make('b', {}, `${p.partition}`), p.leader ? bytes(p.bytes) : mark('no leader', 'bad')),
-    bar(p.bytes / (data.bytes.max || 1)),
+    make('div', {}, make('b', {}, `${p.partition}${p.kind === 'cache' ? ' (cache)' : ''}`), p.leader ? bytes(p.bytes) : mark('no leader', 'bad')),
+    bar(p.bytes / Math.max(1, ...kinds.map((data) => data.bytes.max))),
     make('small', {}, p.leader ? `${count(p.evicted_keys)} evicted` : '–'))));
 }
 
@@ -61,7 +62,7 @@ function drawNodes(s, partitions, notReady) {
   $('cluster').hidden = !s;
   if (!s) return;
   nodes = s.nodes;
-  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partition${s.partitions === 1 ? '' : 's'}, ${s.copies} replicas each${hitRatioOf(s)}`;
+  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partition${s.partitions === 1 ? '' : 's'}, ${s.copies} replicas each${s.cache ? `, and ${s.cache.partitions} for the cache` : ''}${hitRatioOf(s)}`;
   drawLayout(s);
   fill('nodes', s.nodes.map((n) => {
     const memory = make('span', {}, n.memory_max ? bar(n.memory_used / n.memory_max) : '', n.memory_max ? percent(n.memory_used / n.memory_max) : bytes(n.memory_used));
@@ -91,7 +92,7 @@ function drawLayout({ split, colocation }) {
 // unservedOf is how many partitions have no leader. A status has none for those whose leader was
 // slow to say so: as long as this node is ready and reaches all leaders, all is served.
 function unservedOf(now, s, notReady) {
-  return s && (notReady || now.figures.partitions_leaderless > 0) ? s.partitions - s.led : 0;
+  return s && (notReady || now.figures.partitions_leaderless > 0) ? s.partitions - s.led + (s.cache ? s.cache.partitions - s.cache.led : 0) : 0;
 }
 
 function drawProblems(now, s, notReady) {
@@ -107,7 +108,7 @@ function drawHead(now, s, notReady) {
   $('about').textContent = `port ${now.port}, version ${now.version}, up ${span(now.uptime_seconds)}`;
   document.title = `${now.node || `port ${now.port}`}: cached`;
   const unserved = unservedOf(now, s, notReady);
-  const [text, grade] = unserved > 0 ? [`${unserved} of ${s.partitions} partitions unavailable`, 'bad']
+  const [text, grade] = unserved > 0 ? [`${unserved} of ${s.partitions + (s.cache?.partitions ?? 0)} partitions unavailable`, 'bad']
     : notReady ? ['not ready', 'warn'] : (s && s.state !== 'ok') || now.problems.length > 0 ? ['degraded', 'warn'] : ['ok', 'good'];
   $('state').textContent = text;
   $('state').className = `state ${grade}`;
@@ -178,7 +179,7 @@ async function look() {
   drawHead(now, s, notReady);
   drawProblems(now, s, notReady);
   drawNodes(s, partitions ?? [], notReady);
-  drawPartitions(s?.data, partitions ?? []);
+  drawPartitions(s, partitions ?? []);
   drawCharts(now);
   drawMemory(now.memory);
   drawActivity(now);

@@ -1,9 +1,12 @@
 package advisor
 
 import (
+	"math"
+	"slices"
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -55,6 +58,11 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	u.Capacity = s.sizer.capacities(u.MaxMemory, mem, node != nil)
 	led := []int{0}
 	if node != nil {
+		if s.staysSmall(node) {
+			for i := range u.Capacity {
+				u.Capacity[i] = math.MaxInt64
+			}
+		}
 		u.Led, led = 0, nil
 		for p := range s.ks.Layout().All() {
 			if node.Leads(p) != 0 {
@@ -80,6 +88,13 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	}
 	s.tap.SetRate(rate)
 	return taken
+}
+
+// staysSmall reports whether all cached data is on other nodes, so that this node's memory does not limit it.
+func (s *sampler) staysSmall(node *cluster.Node) bool {
+	parts := node.Meta().CachePartitions()
+	here := func(p *meta.Partition) bool { return len(p.Replicas) == 0 || p.Find(node.ID()) != nil }
+	return !s.ks.EvictsDurable() && len(parts) > 0 && !slices.ContainsFunc(parts, here)
 }
 
 func (s *sampler) stop() {

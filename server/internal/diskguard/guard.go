@@ -132,7 +132,7 @@ func (g *Guard) check(u usage) {
 	g.reclaim(u, disk.Full)
 
 	space := health.Space{Available: u.available(), Needed: diskspace.Needed(g.fullSize(u)), Holds: holds,
-		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0 && g.Memory.DiskBinds(), Refuses: refuses && disk.Full,
+		Evicts: disk.Limit > 0 && u.data > holds-holds/slackShare && g.Keyspace.Evictable() > 0 && g.fillsMemory() && g.Memory.DiskBinds(), Refuses: refuses && disk.Full,
 		Others: int(u.others), Exhausted: u.ballast == 0 && u.free < u.step()}
 	space.Room, space.Exceeded = max(int64(float64(holds)/max(g.ratio, 1)), 1), disk.Limit > 0 && u.data > holds
 	g.Node.SetDiskSpace(space)
@@ -142,7 +142,14 @@ func (g *Guard) check(u usage) {
 	}
 }
 
-// fullSize estimates the uncompressed size of the data that fills maxmemory.
+// fillsMemory reports whether the data on disk may grow to maxmemory in normal operation. Protected keys beside a cache
+// database do not, because the memory is sized for the cache. A node that has not joined yet cannot tell.
+func (g *Guard) fillsMemory() bool {
+	s := g.Node.Meta()
+	return s.Born() && len(s.Cache.Databases) == 0 || g.Keyspace.EvictsDurable()
+}
+
+// fullSize estimates the uncompressed size of the data for which the disk needs room.
 func (g *Guard) fullSize(u usage) int64 {
 	ratio := 1.0
 	if resident := u.data - u.saved; resident > 16<<20 {
@@ -150,6 +157,9 @@ func (g *Guard) fullSize(u usage) int64 {
 		g.ratio = ratio
 	} else if g.Keyspace.Compression() != store.CompressionOff {
 		ratio = usualCompression
+	}
+	if !g.fillsMemory() {
+		return u.data
 	}
 	return max(u.data, int64(min(float64(g.Keyspace.MaxMemory())*ratio, math.MaxInt64/8)))
 }

@@ -190,7 +190,7 @@ func (t *Tracker) LeaderlessSlots(db int, d time.Duration) (slots int) {
 }
 
 // CutOff reports whether this node is isolated from the majority of its cluster: the metadata group and at
-// least a third of the partitions have no reachable leader. If only the metadata group or a few partitions
+// least a third of the durable partitions have no reachable leader. If only the metadata group, the cache or a few partitions
 // have lost their quorum, other nodes cannot serve more than this one, so it is not cut off. Neither is it
 // while the majority elects new leaders. The cluster node must have started.
 func (t *Tracker) CutOff() bool {
@@ -199,11 +199,11 @@ func (t *Tracker) CutOff() bool {
 		return false
 	}
 	lost, topology := 0, node.Topology()
-	for p, part := range topology.All() {
+	for p, part := range topology.Durable() {
 		leader := part.Leader
 		if leader == "" && t.Leaderless(p, cutOffAfter) || leader != "" && leader != node.ID() && !t.Linked(leader) {
 			lost++
 		}
 	}
-	return lost > 0 && lost*3 >= topology.Layout().Total()
+	return lost > 0 && lost*3 >= len(topology.Durable())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/overload"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -54,6 +55,7 @@ func (r *Recorder) noteEvents(was, now *counters) {
 		if leader := node.MetaLeader(); leader != "" && len(topology.Partitions) > 0 {
 			r.losses.note(&r.events, now.at, node.Meta().Lost, leader == node.ID())
 		}
+		r.noteCacheResets(now.at, node.Meta().CacheResets)
 		r.noteOutages(now.at)
 		r.noteDiskSpace(now.at, node.DiskSpace())
 		r.mirrors.note(&r.events, now.at, r.o.Mirrors())
@@ -79,6 +81,15 @@ func (r *Recorder) noteEvictions(now *counters) {
 	} else if ended {
 		r.events.Record(now.at, counted(report(activity.KindEviction, "stopped evicting"), n, "key"))
 	}
+}
+
+// noteCacheResets records that the cache was emptied, which is an eviction and not a loss. Until the node has been
+// ready once, it may be replaying old metadata.
+func (r *Recorder) noteCacheResets(at time.Time, resets int) {
+	if r.wasReady && resets > r.cacheResets {
+		r.events.Record(at, report(activity.KindEviction, "the cache restarted empty after a failure"))
+	}
+	r.cacheResets, r.wasReady = resets, r.wasReady || r.ready
 }
 
 // noteDiskSpace records when the disk begins to limit the cache.
@@ -160,7 +171,7 @@ const shortestOutage = 100 * time.Millisecond
 func (r *Recorder) noteOutages(at time.Time) {
 	_, unserved := r.o.Outages.Total(at)
 	if unserved > r.unserved {
-		e := problem(activity.KindFailover, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
+		e := problem(activity.KindFailover, "no leader for %s (of %d in total)", partitions(unserved), r.topology.Layout().Total())
 		e.Topic = "outage"
 		r.events.Record(at, e)
 	}
@@ -181,10 +192,24 @@ func noteTopology(events *activity.Events, at time.Time, self cluster.NodeID, wa
 		events.Add(at, "%s joined", self)
 		return
 	}
-	if len(now.Partitions) != len(was.Partitions) {
-		events.Add(at, "the cluster was split into %s", partitions(len(now.Partitions)))
-	}
+	noteLayout(events, at, was.Layout(), now.Layout())
 	noteNodes(events, at, was, now)
+}
+
+func noteLayout(events *activity.Events, at time.Time, was, now *layout.Cluster) {
+	if n := now.Durable().Count(); n != was.Durable().Count() && now.Cache().Count() == 0 {
+		events.Add(at, "the cluster was split into %s", partitions(n))
+	} else if n != was.Durable().Count() {
+		events.Add(at, "the durable data was split into %s", partitions(n))
+	}
+	if n := now.Cache().Count(); n > max(was.Cache().Count(), 1) {
+		events.Add(at, "the cache was split into %s", partitions(n))
+	}
+	for _, db := range slices.Concat(was.CacheDatabases(), now.CacheDatabases()) {
+		if kind := now.KindIn(db); kind != was.KindIn(db) {
+			events.Add(at, "database %d became a %s database, and started empty", db, kind)
+		}
+	}
 }
 
 func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology) {

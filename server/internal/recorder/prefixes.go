@@ -48,7 +48,7 @@ func (r *Recorder) drawKeys() (drawn []activity.Sample) {
 		}
 		db.Select(n)
 		for range max(keysDrawn/keysTogether*d.Keys/keys, 1) {
-			at, had := uint64(rand.IntN(r.o.Keyspace.Stripes()))<<32|uint64(rand.Uint32()), len(drawn)
+			at, had := uint64(rand.IntN(r.o.Keyspace.StripesIn(n)))<<32|uint64(rand.Uint32()), len(drawn)
 			draw := func(key []byte, v store.Value) {
 				drawn = append(drawn, activity.Sample{Key: string(key[:min(len(key), prefixMost)]), Bytes: v.Size()})
 			}

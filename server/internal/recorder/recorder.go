@@ -78,20 +78,21 @@ type Recorder struct {
 	shrinkage     shrinkage
 
 	// Only Record uses these fields.
-	second, ten   counters                                     // at the last point of each series
-	topology      *cluster.Topology                            // at the last call
-	partitions    [len(layout.Kinds)][]store.PartitionCounters // at the last call that found new removals
-	ready         bool
-	overload      overload.Source
-	unserved      int // partitions without a leader at the last call
-	evicting      episode
-	evictsForDisk bool
-	refused       [len(refusals)]uint64 // errors at the last call
-	rejected      uint64                // connections refused by maxclients at the last call
-	lastOutage    time.Time             // when an outage last ended
-	failovers     failovers
-	losses        losses
-	mirrors       mirrorStalls
+	second, ten     counters                                     // at the last point of each series
+	topology        *cluster.Topology                            // at the last call
+	partitions      [len(layout.Kinds)][]store.PartitionCounters // at the last call that found new removals
+	ready, wasReady bool
+	cacheResets     int // at the last call
+	overload        overload.Source
+	unserved        int // partitions without a leader at the last call
+	evicting        episode
+	evictsForDisk   bool
+	refused         [len(refusals)]uint64 // errors at the last call
+	rejected        uint64                // connections refused by maxclients at the last call
+	lastOutage      time.Time             // when an outage last ended
+	failovers       failovers
+	losses          losses
+	mirrors         mirrorStalls
 }
 
 // New returns a Recorder with empty time series and the events from its file.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 )
 
 // A bulk deletion is recognized by its effect: a database shrinks while a client removes keys from it. Sessions and
@@ -125,13 +126,15 @@ func (r *Recorder) readSizes() {
 func (r *Recorder) read() reading {
 	databases := r.o.Databases()
 	now := reading{keys: make([]int64, len(databases)), lapsed: make([]int64, len(databases)), nodes: 1}
-	var partitions, stored int64 = 1, 1
+	var partitions, stored [len(layout.Kinds)]int64
+	l := r.o.Keyspace.Layout()
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
-		now.nodes, partitions, stored = int64(max(len(topology.Nodes), 1)), int64(topology.Layout().Total()), 0
-		for _, part := range topology.Partitions {
+		now.nodes = int64(max(len(topology.Nodes), 1))
+		for p, part := range topology.All() {
+			partitions[l.KindOf(p)]++
 			if slices.ContainsFunc(part.Replicas, func(x cluster.Replica) bool { return x.Node == node.ID() }) {
-				stored++
+				stored[l.KindOf(p)]++
 			}
 		}
 	}
@@ -141,8 +144,8 @@ func (r *Recorder) read() reading {
 		s.lapsed = make([]int64, len(databases))
 	}
 	for db, stats := range databases {
-		total := r.o.Keyspace.Lapsed(db)
-		now.keys[db], now.lapsed[db] = int64(stats.Keys), (total-s.lapsed[db])*partitions/max(stored, 1)
+		total, kind := r.o.Keyspace.Lapsed(db), l.KindIn(db)
+		now.keys[db], now.lapsed[db] = int64(stats.Keys), (total-s.lapsed[db])*max(partitions[kind], 1)/max(stored[kind], 1)
 		s.lapsed[db] = total
 	}
 	return now
