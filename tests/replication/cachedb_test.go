@@ -4,15 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 func withCache(t *testing.T, nodes int, args ...string) *testcluster.Cluster {
-	c := testcluster.Run(t, testcluster.Options{Nodes: nodes, DefaultPartitions: true, Args: append([]string{
+	return testcluster.Run(t, testcluster.Options{Nodes: nodes, DefaultPartitions: true, Args: append([]string{
 		"--evict-db", "1", "--appendonly", "yes", "--maxmemory-policy", "noeviction"}, args...)})
-	return c
 }
 
 func inDatabase(t *testing.T, n *testcluster.Node, db string) *harness.Wire {
@@ -39,8 +39,8 @@ func TestMirrorSendsOnlyInvalidationsForACacheDatabase(t *testing.T) {
 	from, fromCache := inDatabase(t, source.Node(0), "0"), inDatabase(t, source.Node(0), "1")
 	to, toCache := inDatabase(t, target.Node(0), "0"), inDatabase(t, target.Node(0), "1")
 	harness.Expect(t, toCache, "MSET s:old 1 other 1", "OK")
-	harness.Expect(t, from, "MSET s:kept 1 s:flushed 1", "OK", "MIRROR ADD west "+target.Node(0).Addr()+" PREFIX s:", "OK")
-	to.AwaitReply(t, "EXISTS s:kept s:flushed", "(integer) 2")
+	harness.Expect(t, from, "MSET s:kept 1 s:job 1", "OK", "MIRROR ADD west "+target.Node(0).Addr()+" PREFIX s:", "OK")
+	to.AwaitReply(t, "EXISTS s:kept s:job", "(integer) 2")
 	toCache.AwaitReply(t, "EXISTS s:old", "(integer) 0")
 
 	for _, change := range []string{"SET s:page new", "DEL s:page", "FLUSHDB"} {
@@ -49,12 +49,23 @@ func TestMirrorSendsOnlyInvalidationsForACacheDatabase(t *testing.T) {
 		toCache.AwaitReply(t, "GET s:page", "(nil)")
 	}
 
+	err := source.Node(0).AwaitStatus("a split cache", testcluster.Timeout, func(s *cluster.Status) bool {
+		from.Do(t, "NODE SPLIT CACHE") // a refused attempt is repeated
+		return s.Cache.Led == 16
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	harness.Expect(t, toCache, "MSET s:1 old s:2 old s:3 old", "OK")
+	harness.Expect(t, fromCache, "MSET s:1 new s:2 new s:3 new", "OK")
+	toCache.AwaitReply(t, "EXISTS s:1 s:2 s:3", "(integer) 0")
+
 	// The source may have lost an invalidation together with its cache.
 	harness.Expect(t, toCache, "SET s:page old", "OK")
 	restartAlone(t, source)
 	toCache.AwaitReply(t, "EXISTS s:page", "(integer) 0")
 	harness.Expect(t, toCache, "EXISTS other", "(integer) 1")
-	harness.Expect(t, to, "EXISTS s:kept s:flushed", "(integer) 2")
+	harness.Expect(t, to, "EXISTS s:kept s:job", "(integer) 2")
 }
 
 func TestCacheDatabaseReceivesMirroredValues(t *testing.T) {
