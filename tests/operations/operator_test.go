@@ -250,5 +250,5 @@ func (o *operator) restore() {
 func (o *operator) moveCache() {
 	o.pipeline(selectDB(o.cacheDB), []string{"FLUSHDB"})
 	o.cacheDB++
-	o.run("eviction", "--evict-db", strconv.Itoa(o.cacheDB), "--yes")
+	o.run("eviction", "--evict-db", strconv.Itoa(o.cacheDB), "--yes", "--allow-empty")
 }

@@ -188,3 +188,27 @@ func TestAutomaticSplitWaitsForARequest(t *testing.T) {
 		})
 	}
 }
+
+func TestGrowthSplitsOnlyTheCacheUnlessItRunsTransactions(t *testing.T) {
+	for busyDB, want := range []placement.SplitReason{"", placement.SplitTransactions} {
+		withGrowingCluster(t, func(t *testing.T, g *faultyCluster, addSpare func()) {
+			admin := g.dial(0)
+			admin.await("PREFIX SETDB 1 POLICY allkeys-adaptive; NODE SETKIND CACHE 1", "OK; OK")
+			admin.await(fmt.Sprintf("SELECT 1; SET page x; SELECT %d", busyDB), "OK; OK; OK")
+			addSpare()
+			for i := range 500 {
+				admin.do(fmt.Sprintf("MSET item:%d x item:all x", i))
+				time.Sleep(50 * time.Millisecond)
+			}
+
+			g.await("the decisions", func() bool {
+				s := g.servers[0].Node().Status(t.Context())
+				return s.Split.Reason == placement.SplitFits && s.Cache.Split.Reason == want && s.Cache.Split.Done == (want == "")
+			})
+			admin.expect("SELECT 1; GET page", "OK; x")
+			if rules := g.servers[0].Node().Meta().Colocation.Rules; rules != nil {
+				t.Errorf("the rules are %q", rules)
+			}
+		})
+	}
+}
