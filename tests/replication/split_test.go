@@ -16,7 +16,7 @@ import (
 func split(c *testcluster.InProcess) {
 	c.T.Helper()
 	node := c.Nodes[0].Node()
-	c.Await("the split", func() bool { return node.Split(c.T.Context()) == nil || !node.Meta().CanSplit() })
+	c.Await("the split", func() bool { return node.Split(c.T.Context(), layout.Durable) == nil || !node.Meta().CanSplit() })
 	c.Await("16 leaders", func() bool { return c.PartitionsLed(0) == 16 })
 }
 
@@ -88,4 +88,21 @@ func TestMirrorResumesAfterBothClustersSplit(t *testing.T) {
 		l.away.AwaitReply(t, fmt.Sprint("GET session:", i), `"new"`)
 	}
 	l.away.AwaitReply(t, "DBSIZE", "(integer) 40")
+}
+
+func TestDatabaseWithMirroredValuesStaysDurable(t *testing.T) {
+	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
+	source, target := lone(t, "--partitions", "auto"), lone(t, "--partitions", "auto")
+	l := connectClusters(t, source, target)
+	harness.Expect(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", l.way.Addr()), "OK", "SELECT 1", "OK", "SET session:1 x", "OK")
+	l.settle(t)
+	for _, c := range []*testcluster.InProcess{source, target} {
+		harness.Must(t, dialAddr(t, c.Nodes[0].Addr()), "PREFIX", "SETDB", "1", "POLICY", "allkeys-lru")
+		if err := c.Nodes[0].Node().SetKind(t.Context(), layout.Cache, 1); !strings.Contains(fmt.Sprint(err), "mirrored values of database 1") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	}
 }

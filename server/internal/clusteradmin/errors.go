@@ -83,5 +83,5 @@ func errCannotSwitch(why error) error {
 }
 
 func errNotEvictable(db int64) error {
-	return protocol.Errorf("ERR database %d has no rule that makes its keys evictable; add one with PREFIX SETDB, or use cached eviction", db)
+	return protocol.Errorf("ERR database %d has no rule that makes all of its keys evictable; add one with PREFIX SETDB, or use cached eviction", db)
 }

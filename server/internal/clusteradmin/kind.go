@@ -68,7 +68,7 @@ func (h Handler) parseDatabases(args [][]byte, kind layout.Kind, rules map[strin
 			return nil, command.ErrDBIndex
 		}
 		_, policy, _ := strings.Cut(rules[url.QueryEscape(retention.DatabaseRule(int(db)))], " POLICY ") // the last option
-		if kind == layout.Cache && db != 0 && !retention.EvictsValues(strings.ToLower(policy)) {
+		if kind == layout.Cache && db != 0 && retention.Scope(strings.ToLower(policy)) != "allkeys" {
 			return nil, errNotEvictable(db)
 		}
 		databases = append(databases, int(db))

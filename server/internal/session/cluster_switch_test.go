@@ -94,7 +94,7 @@ func TestSwitchEmptiesOnlyItsDatabase(t *testing.T) {
 				reader.expectReplies("OK; list x")
 
 				g.fill(1, "cached")
-				admin.expect("PREFIX DELDB 1; PREFIX SETDB 1 POLICY volatile-lru; PREFIX SETDB 1 POLICY allkeys-lfu; NODE SETKIND CACHE 1", "ERR; ERR; OK; OK")
+				admin.expect("PREFIX DELDB 1; PREFIX SETDB 1 POLICY volatile-or-string; PREFIX SETDB 1 POLICY allkeys-lfu; NODE SETKIND CACHE 1", "ERR; ERR; OK; OK")
 				g.expectKeys(1, "cached")
 				near.do("HELLO 3")
 				near.expect("CLIENT TRACKING ON; SELECT 1; GET a", "OK; OK; cached")
@@ -182,7 +182,11 @@ func TestKindsSplitSeparatelyAndKeepTheirKeys(t *testing.T) {
 						waiting = append(waiting, g.dial(2))
 						waiting[db].send(fmt.Sprintf("SELECT %d; BLPOP queue 0", db))
 					}
+					reports := g.servers[1].Cluster.Shards.UsageKind()
 					g.changeLayout("NODE SPLIT " + kind.String())
+					if g.servers[1].Cluster.Shards.UsageKind() == reports {
+						t.Error("a delayed memory report would be taken for a current one")
+					}
 					counts[kind] = layout.SplitCount
 					if l := g.servers[1].Cluster.Shards.Layout(); [2]int{l.Durable().Count(), l.Cache().Count()} != counts {
 						t.Fatalf("there are %d durable and %d cache partitions, want %v", l.Durable().Count(), l.Cache().Count(), counts)

@@ -413,3 +413,23 @@ func TestUncommittedDeletionsCountAsCapacityAfterALossOfLeadership(t *testing.T)
 		}
 	})
 }
+
+func TestReportOfAnotherLayoutIsIgnored(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		current := n.c.o.ReportKind
+		for _, kind := range []uint8{current + 1, current} {
+			n.c.mu.Lock()
+			peer := cluster.NodeID(fmt.Sprint("peer", kind))
+			n.topology.Nodes = append(n.topology.Nodes, cluster.NodeInfo{ID: peer})
+			report := n.c.planner.Reports(true)[0].Body
+			n.c.mu.Unlock()
+
+			n.c.ServeReport(kind, peer, report)
+			n.c.mu.Lock()
+			if isNews, err := n.c.planner.Receive(peer, report, nowMs()); err != nil || isNews != (kind != current) {
+				t.Errorf("a report of kind %d was ignored: %v, %v", kind, isNews, err)
+			}
+			n.c.mu.Unlock()
+		}
+	})
+}
