@@ -121,7 +121,7 @@ func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(v
 func (n *simulated) spans(words []string) bool {
 	args := toArgs(words)
 	cmd, err := n.world.table.Resolve(args)
-	return err == nil && multikey.Handles(cmd) && n.log.Spans(cmd, args)
+	return err == nil && multikey.Handles(cmd) && n.log.Spans(0, cmd, args)
 }
 
 // step runs a call of a transaction.

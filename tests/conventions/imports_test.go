@@ -117,7 +117,7 @@ server/internal/pubsubrelay: server/reserve server/internal/admit cluster server
 server/internal/admin: internal/errcode server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: internal/textfile cluster internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
-server/internal/clusteradmin: internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
+server/internal/clusteradmin: internal/retention internal/errcode server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard/verify server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
 server/internal/advisor: internal/retention cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
