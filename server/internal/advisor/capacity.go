@@ -73,7 +73,7 @@ func describe(samples []sample) (c cache) {
 		c.meanSize = max(bytes/max(keys, 1), 1)
 	}
 	for _, s := range samples {
-		if s.MaxMemory == 0 {
+		if s.MaxMemory == 0 || s.Capacity[0] == holdsNoCache {
 			continue
 		}
 		share := float64(s.Dataset+assumedSize) / (c.dataset + assumedSize)

@@ -1,7 +1,6 @@
 package advisor
 
 import (
-	"math"
 	"slices"
 	"sync"
 
@@ -58,11 +57,6 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	u.Capacity = s.sizer.capacities(u.MaxMemory, mem, node != nil)
 	led := []int{0}
 	if node != nil {
-		if s.staysSmall(node) {
-			for i := range u.Capacity {
-				u.Capacity[i] = math.MaxInt64
-			}
-		}
 		u.Led, led = 0, nil
 		for p := range s.ks.Layout().All() {
 			if node.Leads(p) != 0 {
@@ -82,6 +76,9 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	s.hits, s.misses = stats.Hits, stats.Misses
 	taken := measure(s.ks, u, led)
 	taken.accesses = s.list
+	if node != nil && s.staysSmall(node) {
+		taken.Capacity[0] = holdsNoCache
+	}
 	if buffer := bufferFor(u.MaxMemory); s.tap == nil || buffer != s.buffer {
 		s.stop()
 		s.tap, s.buffer = s.ks.OpenTap(store.TapOptions{Buffer: buffer, Repeats: maxRepeats, EvictableOnly: true}), buffer
@@ -89,6 +86,9 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 	s.tap.SetRate(rate)
 	return taken
 }
+
+// holdsNoCache replaces the first capacity of a node for which staysSmall holds.
+const holdsNoCache = -1
 
 // staysSmall reports whether all cached data is on other nodes, so that this node's memory does not limit it.
 func (s *sampler) staysSmall(node *cluster.Node) bool {
