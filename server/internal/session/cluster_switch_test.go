@@ -231,3 +231,45 @@ func TestInterruptedDurableSplitFinishesBesideACache(t *testing.T) {
 		g.expectKeys(1, "page")
 	})
 }
+
+func TestCacheKeepsItsKeysIfItsLeaderCrashesDuringASplit(t *testing.T) {
+	for step, reached := range map[string]func(*Server) bool{
+		"sealed":    func(srv *Server) bool { return srv.Cluster.Shards.Sealed() },
+		"committed": func(srv *Server) bool { return !srv.Node().Meta().Cache.Split.Unsplit() },
+		"opened": func(srv *Server) bool {
+			return srv.Cluster.Shards.Layout().Cache().Count() > 1 && !srv.SplitPause.Closed()
+		},
+	} {
+		t.Run(step, func(t *testing.T) {
+			suite.Virtual(t, func(t *testing.T) {
+				g := startKindCluster(t, "auto", "--evict-db", "1")
+				defer g.close()
+				defer g.kill()
+				g.fill(1, "page")
+				g.await("a cache that can split", func() bool { return g.servers[1].Node().CheckSplit(t.Context(), layout.Cache) == nil })
+				leader := g.servers[1].Node().Topology().Partition(layout.SplitCount).Leader
+				victim := slices.IndexFunc(g.servers, func(srv *Server) bool { return srv.Node().ID() == leader })
+				g.dial((victim + 1) % 3).send("NODE SPLIT")
+				for end := time.Now().Add(5 * time.Second); !reached(g.servers[victim]); time.Sleep(linkDelay / 4) {
+					if time.Now().After(end) {
+						t.Fatal("the step was not reached")
+					}
+				}
+
+				g.network.Crash(leader)
+				g.disks[victim] = g.disks[victim].Crash(false, nil)
+				g.servers[victim].Node().Close()
+				if err := g.servers[victim].Close(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				g.startNode(victim)
+				if err := g.servers[victim].Recover(); err != nil {
+					t.Fatal(err)
+				}
+				g.await("a healthy cluster", g.healthy)
+				g.expectKeys(0, "job")
+				g.expectKeys(1, "page")
+			})
+		})
+	}
+}
