@@ -181,3 +181,15 @@ func TestCacheThatARunningClusterAddsIsFounded(t *testing.T) {
 		t.Errorf("the cache has epoch %d", epoch)
 	}
 }
+
+func TestShrunkNodeGivesUpItsCacheReplica(t *testing.T) {
+	f := newCacheFleet(t, 1, 800, 1000, 1000, 1000)
+	replicas := f.state.Partitions[firstCache].Replicas
+	shrunk := replicas[1].Node
+	f.seen.Memory.Room[shrunk] = Room{Capacity: 200, Ceiling: 250, Usable: 200, Relief: ShedReplicas}
+	f.run()
+
+	want := map[NodeID]int{"n001": 1, "n002": 1, "n003": 1}
+	delete(want, shrunk)
+	f.expectCache(want)
+}

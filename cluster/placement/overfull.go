@@ -15,8 +15,13 @@ const (
 	ShedReplicas
 )
 
-// overfull removes the replica of an overfull or undersized node, if all other replicas are healthy and form a majority.
+// overfull removes the replica of an overfull or undersized node, if all other replicas are healthy and form a
+// majority. One of the cache's two replicas is enough, because it has every write.
 func (v *view) overfull() (Step, bool) {
+	needed := max(v.state.Replicas/2+1, v.possible()-1)
+	if v.part.Cache {
+		needed = 1
+	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		room := v.seen.Memory.Room[r.Node]
@@ -24,7 +29,7 @@ func (v *view) overfull() (Step, bool) {
 		if r.Role != meta.Voter || !asks && !v.outgrown(r.Node) {
 			continue
 		}
-		if v.healthyOthers(r) >= max(v.state.Replicas/2+1, v.possible()-1) && v.quorumWithout(r.Node, r.Generation) {
+		if v.healthyOthers(r) >= needed && v.quorumWithout(r.Node, r.Generation) {
 			return v.commit(meta.SetRole, r, meta.Expelling, "the replica does not fit on its node")
 		}
 	}

@@ -127,3 +127,14 @@ func TestNothingIsEvictedForTwoUnreachableNodes(t *testing.T) {
 		f.expectReplicas("without room", id, 8)
 	}
 }
+
+func TestReplicaDoesNotReturnToANodeThatHasJustShrunk(t *testing.T) {
+	f := newFleet(t, 1, 3, "aaa", 1000)
+	f.seen.Memory.Pinned[0], f.seen.Memory.Stored[0] = 100, 100
+	shrunk := f.state.Partitions[0].Replicas[1].Node
+	f.seen.Memory.Room[shrunk] = Room{Capacity: 60, Ceiling: 70, Usable: 60, Relief: ShedReplicas}
+	f.run()
+	f.seen.Memory.Room[shrunk] = Room{Capacity: 60, Ceiling: 70, Usable: 60}
+	f.run()
+	f.expectReplicas("before the metadata has its new size", shrunk, 0)
+}
