@@ -37,3 +37,23 @@ func TestAutomaticSplitWaitsForTheDelayAndBacksOff(t *testing.T) {
 	expect(299, false)
 	expect(300, true)
 }
+
+func TestDurableDataThatFillsItsNodeSplitsWithoutANewDelay(t *testing.T) {
+	s := &meta.State{ClusterID: "c", Feature: meta.FeatureRelease12, Replicas: 1, Split: &meta.Split{}, Nodes: map[meta.NodeID]*meta.Node{"a": {}, "b": {}},
+		Partitions: []*meta.Partition{{Replicas: []meta.Replica{{Node: "a"}}}, {Cache: true}}}
+	s.Cache = meta.Cache{First: 1, Databases: []int{1}, Split: &meta.Split{}}
+	o := &placement.Observations{Nodes: map[meta.NodeID]placement.Health{"a": {Alive: true}, "b": {Alive: true}}, Partitions: []placement.Group{{Leader: "a"}, {}}, Memory: placement.NewMemory()}
+	o.Memory.Room["a"] = placement.Room{Capacity: 1000}
+	var a autoSplit
+	decide := func(second int64) bool {
+		return a.decide(s, o, map[meta.NodeID]placement.Usage{"a": {Bytes: 1 << 30}, "b": {}}, time.Unix(second, 0), 100*time.Second)
+	}
+
+	if decide(0) || decide(500) {
+		t.Fatalf("data that fits is split: %+v", a)
+	}
+	o.Memory.Pinned[0] = 800
+	if !decide(501) {
+		t.Errorf("the split waits: %+v", a)
+	}
+}
