@@ -95,7 +95,7 @@ func (p *Prefix) Governed() bool { return p.Quota > 0 || p.Percent > 0 || p.Poli
 
 // governs reports whether a rule has a group in partitions of a kind. No prefix can protect a key in the cache.
 func (p *Prefix) governs(k layout.Kind) bool {
-	return p.Governed() && (k == layout.Durable || p.forDatabase || retention.EvictsValues(p.Policy))
+	return p.Governed() && (k == layout.Durable || p.forDatabase || retention.Scope(p.Policy) == "allkeys")
 }
 
 // AgeOf is how old what a read of a key sees may be, by what is said of its prefix, as

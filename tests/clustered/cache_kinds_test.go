@@ -181,3 +181,14 @@ func TestNoRuleProtectsKeysInACacheDatabase(t *testing.T) {
 		}
 	}
 }
+
+func TestNoRuleProtectsCollectionsInACacheDatabase(t *testing.T) {
+	if suite.RunsAlone(t) {
+		return
+	}
+	c := testcluster.RunInProcess(t, cacheFlags("auto")...)
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	w.Run(t, "PREFIX SET lists: QUOTA 1kb POLICY volatile-or-string")
+	large := "RPUSH lists:1 " + strings.Repeat("x", 4000)
+	harness.Expect(t, w, large, "(error) OOM...", "SELECT 1", "OK", large, "(integer) 1")
+}
