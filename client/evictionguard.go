@@ -120,7 +120,7 @@ func (g *evictionGuard) run() {
 func (g *evictionGuard) check() error {
 	ctx, cancel := context.WithTimeout(g.c.life, g.c.opts.timeout)
 	defer cancel()
-	v, err := g.c.Do(Idempotent(ctx), "INFO", "memory", "prefixes", "mirrors")
+	v, err := g.c.Do(Idempotent(ctx), "INFO", "memory", "persistence", "prefixes", "mirrors")
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (g *evictionGuard) check() error {
 
 // isCacheDatabase reports whether the text of INFO lists a database among those that the cluster may empty at any time.
 func isCacheDatabase(info string, db int) bool {
-	return slices.Contains(strings.Split(infoField(info, "cached_cache_databases"), ","), strconv.Itoa(db))
+	return slices.Contains(strings.Split(infoField(info, "cached_cache_databases"), ","), "db"+strconv.Itoa(db))
 }
 
 // remedy names a database in which the keys are safe, if there is one.

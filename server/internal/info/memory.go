@@ -2,8 +2,6 @@ package info
 
 import (
 	"cmp"
-	"fmt"
-	"strings"
 
 	"github.com/cachedserver/cached/server/reserve"
 )
@@ -26,9 +24,6 @@ func (s *Snapshot) writeMemory(f *fields) {
 	f.text("maxmemory_policy", cmp.Or(s.Memory.DatabasePolicy, s.Memory.Policy))
 	if s.Memory.DatabasePolicy != "" {
 		f.text("cached_maxmemory_policy", s.Memory.Policy)
-	}
-	if len(s.Memory.CacheDatabases) > 0 {
-		f.text("cached_cache_databases", strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Memory.CacheDatabases), "[]"), " ", ","))
 	}
 	f.ratio("allocator_frag_ratio", m.Resident, m.Used)
 	f.ints("allocator_frag_bytes", m.Resident-m.Used)

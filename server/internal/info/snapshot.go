@@ -94,7 +94,6 @@ type Memory struct {
 	Machine, Max, ClientBuffers int64
 	Policy                      string
 	DatabasePolicy              string // of the rule for the client's database, if there is one
-	CacheDatabases              []int  // those that cache partitions store
 
 	LuaStates                           int
 	Scripts, ScriptBytes                int

@@ -50,7 +50,6 @@ type infoConn struct{ s *session }
 func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
 	snapshot := c.s.srv.node.Snapshot(set, scripted, c)
 	snapshot.Memory.DatabasePolicy = c.s.srv.ks.DatabasePolicy(c.s.caller.DB())
-	snapshot.Memory.CacheDatabases = c.s.srv.ks.Layout().CacheDatabases()
 	return snapshot
 }
 
