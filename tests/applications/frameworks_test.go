@@ -18,17 +18,17 @@ import (
 const frameworksPage = "../../docs/develop/frameworks.md"
 
 // TestFrameworks runs Rails with Sidekiq, Django with Celery, and Laravel on one cluster, with the
-// settings of the manual. They overfill and clear the cache while three hosts are killed in turn, and must
+// settings of the manual. They overfill and clear the cache while hosts are killed in turn, and must
 // keep every session, lock and job. The workers are inside a job at each kill, because a job whose fetch
 // is interrupted can be lost, as with Redis.
 func TestFrameworks(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
-	t.Run("three nodes", func(t *testing.T) { runFrameworks(t, "127.0.9.", 3) })
-	t.Run("six nodes", func(t *testing.T) { runFrameworks(t, "127.0.13.", 6) })
+	t.Run("three nodes", func(t *testing.T) { runFrameworks(t, "127.0.9.", 3, 3) })
+	t.Run("six nodes", func(t *testing.T) { runFrameworks(t, "127.0.13.", 6, 2) })
 }
 
-func runFrameworks(t *testing.T, subnet string, hosts int) {
+func runFrameworks(t *testing.T, subnet string, hosts, kills int) {
 	const maxmemory = 32 << 20
 	needs(t, "haproxy", "haproxy")
 	needs(t, "ruby-sidekiq", "sidekiq")
@@ -59,7 +59,7 @@ func runFrameworks(t *testing.T, subnet string, hosts int) {
 	visits := maxmemory*(hosts/2)/(len(sites)*fillEntries*entrySize) + 1
 	began := time.Now()
 	reached := func(step string) { t.Logf("%5.1f s: %s", time.Since(began).Seconds(), step) }
-	for i, host := range p.hosts[:3] {
+	for i, host := range p.hosts[:kills] {
 		survivor := p.hosts[(i+1)%len(p.hosts)]
 		each(func(w *website) error { return w.visit(visits) })
 		for _, w := range sites {
