@@ -144,8 +144,8 @@ func collectStats(srv *Server, s *info.Snapshot) {
 	st.TrackedKeys, st.TrackedItems, st.TrackedPrefixes = srv.tracking.Figures()
 	st.Denied = info.Denied{
 		Auth: denied(acl.ByAuth), Command: denied(acl.ByCommand), Key: denied(acl.ByKey), Channel: denied(acl.ByChannel),
-		Certificate: denied(acl.ByCertificate),
-		Handshakes:  int64(srv.handshakes.Total()), Addresses: int64(srv.allowed.Refused()),
+		Certificate: denied(acl.ByCertificate), Database: denied(acl.ByDatabase),
+		Handshakes: int64(srv.handshakes.Total()), Addresses: int64(srv.allowed.Refused()),
 	}
 }
 

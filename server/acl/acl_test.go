@@ -15,10 +15,10 @@ func table(t testing.TB) *command.Table {
 	one := []command.KeySpec{{Flags: command.NotKey, Index: 1, Step: 1}}
 	own := []command.Command{
 		{Name: "AUTH", Group: "connection", Syntax: "password", Flags: command.NoAuth | command.Fast},
-		{Name: "SELECT", Group: "connection", Syntax: "index", Flags: command.Fast},
+		{Name: "SELECT", Group: "connection", Syntax: "index", Flags: command.Fast | command.NamesDatabase},
 		{Name: "CONFIG", Group: "server", Sub: []command.Command{
 			{Name: "GET", Group: "server", Syntax: "parameter", Flags: command.Admin},
-			{Name: "SET", Group: "server", Syntax: "parameter value", Flags: command.Admin},
+			{Name: "SET", Group: "server", Syntax: "parameter value [parameter value ...]", Flags: command.Admin},
 		}},
 		{Name: "PUBLISH", Group: "pubsub", Syntax: "channel message", Flags: command.PubSub | command.Fast, Channels: command.PublishTo},
 		{Name: "SPUBLISH", Group: "pubsub", Syntax: "channel message", Flags: command.PubSub | command.Fast, Keys: one, Channels: command.PublishTo},
@@ -236,7 +236,7 @@ func TestCallsAreCheckedAgainstCommandsKeysAndChannels(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := us.Lookup("u").Rules().Check(cmd, args)
+		d := us.Lookup("u").Rules().Check(0, cmd, args)
 		object := ""
 		if d.Denied() {
 			object = d.Object(cmd, args)
@@ -269,7 +269,7 @@ func TestChecksAllocateNothing(t *testing.T) {
 	for _, call := range []string{"GET key:1", "GET nokey", "MGET a b c d e f g", "SET set:1 2", "SET key:1 2", "PUBLISH c1 x", "SELECT 0", "DEL a"} {
 		args := words(call)
 		cmd, _ := us.table.Resolve(args)
-		if n := testing.AllocsPerRun(100, func() { rules.Check(cmd, args) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { rules.Check(0, cmd, args) }); n != 0 {
 			t.Errorf("%s: %v allocations", call, n)
 		}
 	}
@@ -303,7 +303,7 @@ func TestWhoIsGoneMayDoNothing(t *testing.T) {
 		t.Fatalf("gone %v, %v", gone, err)
 	}
 	cmd, _ := us.table.Resolve(words("GET a"))
-	if u.Rules().Unlimited() || !u.Rules().Check(cmd, words("GET a")).Denied() || u.Rules().Opens([]byte("x")) {
+	if u.Rules().Unlimited() || !u.Rules().Check(0, cmd, words("GET a")).Denied() || u.Rules().Opens([]byte("x")) {
 		t.Error("a removed user has rights")
 	}
 }
@@ -378,7 +378,7 @@ func TestRulesMayChangeWhileTheyAreAsked(t *testing.T) {
 			return
 		default:
 		}
-		if r := u.Rules(); !r.Unlimited() && r.Check(cmd, args).Reason > ByCommand || !r.Opens([]byte("pw")) {
+		if r := u.Rules(); !r.Unlimited() && r.Check(0, cmd, args).Reason > ByCommand || !r.Opens([]byte("pw")) {
 			t.Fatal("rules were seen half changed")
 		}
 		for _, o := range us.List() {

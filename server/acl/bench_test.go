@@ -28,7 +28,7 @@ func BenchmarkCheck(b *testing.B) {
 		b.Run(bench.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if r := u.Rules(); !r.Unlimited() && r.Check(cmd, args).Denied() {
+				if r := u.Rules(); !r.Unlimited() && r.Check(0, cmd, args).Denied() {
 					b.Fatal("refused")
 				}
 			}

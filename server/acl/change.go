@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -25,6 +26,7 @@ var (
 type changer struct {
 	table       *command.Table
 	allChannels bool // what new selectors may use: acl-pubsub-default
+	reserved    *reservation
 	to          *Rules
 }
 
@@ -49,6 +51,8 @@ func (ch changer) apply(rule string) error {
 		r.nopass, r.passwords = false, nil
 	case "clearselectors":
 		r.selectors = r.selectors[:1]
+	case "resetnamespace":
+		r.namespace = ""
 	case "reset":
 		*r = *newRules(ch.table, ch.allChannels)
 	default:
@@ -64,6 +68,13 @@ func (ch changer) applySigned(rule string) error {
 		return ch.to.password(rule[0], rule[1:])
 	case rule[0] == '(' && rule[len(rule)-1] == ')':
 		return ch.addSelector(rule[1 : len(rule)-1])
+	}
+	if word, name, _ := strings.Cut(rule, "="); strings.EqualFold(word, "namespace") {
+		if !namespace.Valid(name) {
+			return ErrNamespace
+		}
+		ch.to.namespace = name
+		return nil
 	}
 	return ch.grant(ch.to.selectors[0], rule)
 }
@@ -130,20 +141,25 @@ func (ch changer) grant(s *selector, rule string) error {
 		s.everyCommand(true)
 	case "nocommands", "-@all":
 		s.everyCommand(false)
-	case "alldbs": // Valkey's default; every user has all databases
+	case "alldbs":
+		s.databases = databases{}
+	case "resetdbs":
+		s.databases = databases{limited: true}
+	case "freedbs":
+		s.databases = databases{limited: true, reserved: ch.reserved}
 	default:
-		if restrictsDatabases(rule) {
-			return errDatabaseRule
-		}
 		return ch.grantSigned(s, rule)
 	}
 	return nil
 }
 
-func (ch changer) grantSigned(s *selector, rule string) error {
+func (ch changer) grantSigned(s *selector, rule string) (err error) {
 	switch {
 	case rule == "":
 		return ErrSyntax
+	case strings.HasPrefix(strings.ToLower(rule), "db="):
+		s.databases, err = parseDatabases(rule[len("db="):])
+		return err
 	case rule[0] == '~':
 		return s.grantKeys(rule[1:], reads|writes)
 	case rule[0] == '%':
@@ -212,6 +228,9 @@ func (ch changer) grantCategory(s *selector, name string, on bool) error {
 	return nil
 }
 
+// setsEvents is the only rule for the first argument of a subcommand. It allows CONFIG SET for this setting alone.
+const setsEvents = "config|set|notify-keyspace-events"
+
 // grantCommand allows a command, a subcommand, or a command with one first
 // argument, which is written as a subcommand is.
 func (ch changer) grantCommand(s *selector, name string) error {
@@ -223,7 +242,7 @@ func (ch changer) grantCommand(s *selector, name string) error {
 	switch arg := name[at+1:]; {
 	case c == nil:
 		return ch.permitUnsupported(s, name, true)
-	case c.Parent() != nil:
+	case c.Parent() != nil && !strings.EqualFold(name, setsEvents):
 		return ErrSubFirstArg
 	case arg == "":
 		return ErrSyntax

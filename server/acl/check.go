@@ -6,8 +6,8 @@ import (
 	"github.com/cachedserver/cached/server/command"
 )
 
-// Reason is what a call was refused for. A later one is closer to being allowed:
-// of several selectors' refusals the latest is told.
+// Reason is what a call was refused for. Of several selectors' refusals, the one that
+// is closest to being allowed is reported. Nodes exchange these numbers.
 type Reason uint8
 
 // The reasons. ByAuth is none of a call, but of a password that was wrong, and ByCertificate of a client's
@@ -19,25 +19,34 @@ const (
 	ByChannel
 	ByAuth
 	ByCertificate
+	ByDatabase
 )
+
+// rank orders the reasons by how close a call was to being allowed.
+func (r Reason) rank() Reason {
+	if r == ByDatabase {
+		return 0
+	}
+	return r
+}
 
 // String names the reason as ACL LOG does.
 func (r Reason) String() string {
-	return [...]string{"allowed", "command", "key", "channel", "auth", "tls-cert"}[r]
+	return [...]string{"allowed", "command", "key", "channel", "auth", "tls-cert", "database"}[r]
 }
 
 // Denial tells why a call was refused; the zero value: it was not.
 type Denial struct {
 	Reason Reason
-	Pos    int // the argument that was refused: a key or a channel
+	Pos    int // the argument that was refused: a key, a channel or a database; 0 for none
 }
 
 // Denied says whether the call was refused.
 func (d Denial) Denied() bool { return d.Reason != Allowed }
 
-// Object is what was refused: the command's full name, the key, or the channel.
+// Object is what was refused: the command's full name, the key, the channel or the database.
 func (d Denial) Object(cmd *command.Command, args [][]byte) string {
-	if d.Reason == ByCommand {
+	if d.Pos == 0 {
 		return cmd.FullName()
 	}
 	return string(args[d.Pos])
@@ -50,24 +59,28 @@ func (d Denial) Explain(user string, cmd *command.Command, args [][]byte, verbos
 	switch {
 	case d.Reason == ByCommand:
 		return "User " + user + " has no permissions to run " + what
+	case d.Reason == ByDatabase && verbose:
+		return "User " + user + " has no permissions to access database " + d.Object(cmd, args)
+	case d.Reason == ByDatabase:
+		return "No permissions to access database"
 	case verbose:
 		return "User " + user + " has no permissions to access " + what
 	}
 	return "No permissions to access a " + d.Reason.String()
 }
 
-// Check tells whether a call may be made. It allocates nothing for a call with up
+// Check tells whether a call may be made while db is selected. It allocates nothing for a call with up
 // to 16 keys.
-func (r *Rules) Check(cmd *command.Command, args [][]byte) (worst Denial) {
+func (r *Rules) Check(db int, cmd *command.Command, args [][]byte) (worst Denial) {
 	var buf [16]command.KeyRef
 	keys := keysOf(cmd, args, buf[:0])
-	worst.Reason = ByCommand
+	worst.Reason = ByDatabase
 	for _, s := range r.selectors {
-		d := s.check(cmd, args, keys)
+		d := r.check(s, db, cmd, args, keys)
 		if !d.Denied() {
 			return d
 		}
-		if d.Reason > worst.Reason || d.Reason == worst.Reason && d.Pos > worst.Pos {
+		if d.Reason.rank() > worst.Reason.rank() || d.Reason == worst.Reason && d.Pos > worst.Pos {
 			worst = d
 		}
 	}
@@ -89,10 +102,10 @@ func (r *Rules) MayBegin(cmd *command.Command, head [][]byte) bool {
 
 // CheckAnyKey tells whether a call may be made by one who, beside what the call
 // names, may also read every key: SORT finds keys in values.
-func (r *Rules) CheckAnyKey(cmd *command.Command, args [][]byte) bool {
+func (r *Rules) CheckAnyKey(db int, cmd *command.Command, args [][]byte) bool {
 	keys := keysOf(cmd, args, nil)
 	for _, s := range r.selectors {
-		if s.readsAnyKey() && !s.check(cmd, args, keys).Denied() {
+		if s.readsAnyKey() && !r.check(s, db, cmd, args, keys).Denied() {
 			return true
 		}
 	}
@@ -112,7 +125,10 @@ func keysOf(cmd *command.Command, args [][]byte, buf []command.KeyRef) []command
 	return keys
 }
 
-func (s *selector) check(cmd *command.Command, args [][]byte, keys []command.KeyRef) Denial {
+func (r *Rules) check(s *selector, db int, cmd *command.Command, args [][]byte, keys []command.KeyRef) Denial {
+	if d := s.databases.check(db, cmd, args, r.namespace != ""); d.Denied() {
+		return d
+	}
 	if !s.mayRun(cmd, args) && !s.flushesCaches(cmd) {
 		return Denial{Reason: ByCommand}
 	}
@@ -148,7 +164,7 @@ func (s *selector) mayRun(cmd *command.Command, args [][]byte) bool {
 	if cmd.Parent() != nil {
 		first = 2
 	}
-	if len(args) <= first {
+	if len(args) <= first || first == 2 && len(args) > 4 { // setsEvents allows no second setting
 		return false
 	}
 	for _, arg := range s.firstArgs[cmd.ID()] {
@@ -214,6 +230,9 @@ func (s *selector) readsAnyKey() bool {
 // LosesChannels tells whether a user with rules r could use channels that one
 // with the rules next cannot, so that subscriptions have to be looked at.
 func (r *Rules) LosesChannels(next *Rules) bool {
+	if r.namespace != next.namespace {
+		return true
+	}
 	left := next.hearing()
 	if left.allChannels {
 		return false

@@ -9,6 +9,9 @@ func (r *Rules) Describe() string {
 	for _, p := range r.passwords {
 		words = append(words, "#"+p.String())
 	}
+	if r.namespace != "" {
+		words = append(words, "namespace="+r.namespace)
+	}
 	for i, s := range r.selectors {
 		text := s.describe()
 		if i > 0 {
@@ -45,14 +48,14 @@ func (r *Rules) Passwords() []string {
 	return list
 }
 
-// Rights describes a selector for ACL GETUSER.
-type Rights struct{ Commands, Keys, Channels string }
+// Rights describes a selector for ACL GETUSER. Databases is empty for alldbs.
+type Rights struct{ Commands, Keys, Channels, Databases string }
 
 // Selectors describes the user's selectors; the first is the user's own.
 func (r *Rules) Selectors() []Rights {
 	list := make([]Rights, len(r.selectors))
 	for i, s := range r.selectors {
-		list[i] = Rights{s.describeCommands(), s.describeKeys(), s.describeChannels()}
+		list[i] = Rights{s.describeCommands(), s.describeKeys(), s.describeChannels(), s.databases.String()}
 	}
 	return list
 }
@@ -67,6 +70,9 @@ func (s *selector) describe() string {
 	}
 	if channels := s.describeChannels(); channels != "" {
 		words = append(words, channels)
+	}
+	if s.databases.limited {
+		words = append(words, s.databases.String())
 	}
 	return strings.Join(append(words, s.describeCommands()), " ")
 }

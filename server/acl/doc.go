@@ -1,11 +1,11 @@
 // Package acl tells who may do what: users, their passwords, and the commands,
-// keys and channels that each of them may use, in the rule language of Redis.
+// keys, channels and databases that each of them may use, in the rule language of Redis and Valkey.
 //
 // A session holds the *User that it proved to be. Before each command it asks
 // the user's Rules, an immutable value behind one atomic pointer:
 //
 //	r := user.Rules()
-//	if !r.Unlimited() { denial = r.Check(cmd, args) }
+//	if !r.Unlimited() { denial = r.Check(db, cmd, args) }
 //
 // so that a change of rules takes effect with the next command of every
 // connection, and costs nobody a lock. Users is the set of all users; it alone

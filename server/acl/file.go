@@ -103,7 +103,7 @@ func (f *reader) user(n int, words []string) *Rules {
 		rule = strings.Trim(rule, "\t\r\n")
 		switch err := ch.apply(rule); {
 		case err == nil:
-		case mayQuoteRule(err):
+		case errors.Is(err, ErrUnknown):
 			f.fault("%s:%d: Error in applying operation '%s': %s. ", f.path, n, rule, err)
 		case !told:
 			f.fault("%s:%d: %s. ", f.path, n, err)
@@ -180,7 +180,7 @@ func (us *Users) declare(name string, words []string) error {
 	for i, rule := range rules {
 		err := ch.apply(rule)
 		switch {
-		case mayQuoteRule(err):
+		case errors.Is(err, ErrUnknown):
 			faults = append(faults, fmt.Errorf("user %s: invalid rule '%s': %w", name, rule, err))
 		case err != nil:
 			faults = append(faults, fmt.Errorf("user %s: ACL rule number %d is invalid: %w", name, i+1, err))
@@ -193,6 +193,7 @@ func (us *Users) declare(name string, words []string) error {
 	defer us.mu.Unlock()
 	if u := us.Lookup(name); u != nil {
 		u.rules.Store(ch.to.seal())
+		us.put(u)
 		return nil
 	}
 	us.put(us.fresh(name, ch.to.seal()))

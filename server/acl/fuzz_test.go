@@ -30,7 +30,7 @@ func FuzzRules(f *testing.F) {
 		}
 		for _, call := range [][][]byte{words("GET a"), words("SET a 1"), words("CONFIG GET x"), words("SELECT 0"), words("PUBLISH c m"), words("MGET a b")} {
 			cmd, _ := tab.Resolve(call)
-			if a, b := rules.Check(cmd, call), other.Check(cmd, call); a != b {
+			if a, b := rules.Check(0, cmd, call), other.Check(0, cmd, call); a != b {
 				t.Fatalf("%q: %s: %v, as described %v", line, call, a, b)
 			}
 		}

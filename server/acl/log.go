@@ -11,9 +11,9 @@ import (
 type Log struct {
 	mu     sync.Mutex
 	max    int
-	next   int64                    // ID of the next entry
-	list   []*Entry                 // newest first
-	counts [ByCertificate + 1]int64 // refusals since the start, by reason
+	next   int64                 // ID of the next entry
+	list   []*Entry              // newest first
+	counts [ByDatabase + 1]int64 // refusals since the start, by reason
 }
 
 // Entry is one refusal, or several alike.

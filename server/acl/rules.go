@@ -13,6 +13,7 @@ type Rules struct {
 	enabled   bool
 	nopass    bool // any password opens
 	trusted   bool // payloads of RESTORE need no close look
+	namespace string
 	passwords []digest
 	selectors []*selector // the first is the user's own, always there
 	unlimited bool        // derived: the first allows everything
@@ -58,7 +59,7 @@ func (r *Rules) clone() *Rules {
 
 // seal ends the changes of a copy.
 func (r *Rules) seal() *Rules {
-	r.unlimited, r.digestAt = r.selectors[0].unlimited(), nil
+	r.unlimited, r.digestAt = r.selectors[0].unlimited() && r.namespace == "", nil
 	for _, s := range r.selectors {
 		s.forgetPlaces()
 	}

@@ -29,6 +29,8 @@ type selector struct {
 	// case with their sign; a later rule on the same thing replaces an earlier.
 	rules []string
 
+	databases databases
+
 	keys     []keyPattern // none if allKeys
 	channels [][]byte     // none if allChannels
 
@@ -129,7 +131,9 @@ func (s *selector) clone() *selector {
 
 func (s *selector) forgetPlaces() { s.keyAt, s.channelAt, s.argAt = nil, nil, nil }
 
-func (s *selector) unlimited() bool { return s.allCommands && s.allKeys && s.allChannels }
+func (s *selector) unlimited() bool {
+	return s.allCommands && s.allKeys && s.allChannels && !s.databases.limited
+}
 
 // everyCommand is +@all or -@all: it begins the list of commands anew.
 func (s *selector) everyCommand(on bool) {
@@ -144,7 +148,7 @@ func (s *selector) permit(c *command.Command, on bool) {
 	delete(s.firstArgs, c.ID())
 	s.deniedArgs = slices.DeleteFunc(s.deniedArgs, func(d deniedArg) bool { return d.command == c.ID() })
 	for _, sub := range c.Subs() {
-		s.bit(sub.ID(), on)
+		s.permit(sub, on)
 	}
 }
 

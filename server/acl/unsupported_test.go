@@ -20,7 +20,7 @@ func TestUnsupportedNamesAreKeptAndGrantNothing(t *testing.T) {
 		t.Errorf("the description is %q, want the suffix %q", text, rules)
 	}
 	again(t, us, text)
-	if d := change.User.Rules().Check(us.table.Find("set"), words("SET k v")); !d.Denied() {
+	if d := change.User.Rules().Check(0, us.table.Find("set"), words("SET k v")); !d.Denied() {
 		t.Error("SET is allowed")
 	}
 }
@@ -53,7 +53,7 @@ func TestSubcommandsThatAreArgumentsHereCanBeDenied(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := change.User.Rules()
-			if got := r.Unlimited() || !r.Check(tab.Find("hotkeys"), words("HOTKEYS Start")).Denied(); got != allowed {
+			if got := r.Unlimited() || !r.Check(0, tab.Find("hotkeys"), words("HOTKEYS Start")).Denied(); got != allowed {
 				t.Errorf("%s: HOTKEYS START allowed = %v, want %v", rules, got, allowed)
 			}
 			rules = r.Describe()

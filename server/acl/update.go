@@ -31,7 +31,7 @@ func (us *Users) Update(rules map[string]string) (Loaded, error) {
 			l.Gone = append(l.Gone, u)
 		}
 	}
-	us.set.Store(&set)
+	us.publish(set)
 	us.strip(l.Gone)
 	return l, errors.Join(faults...)
 }

@@ -37,8 +37,9 @@ type Users struct {
 	table       *command.Table
 	allChannels atomic.Bool // what new users may hear: acl-pubsub-default
 
-	mu  sync.Mutex                       // serialises changes
-	set atomic.Pointer[map[string]*User] // the map never changes once it is here
+	mu       sync.Mutex                       // serialises changes
+	set      atomic.Pointer[map[string]*User] // the map never changes once it is here
+	reserved reservation                      // derived from set
 
 	requirepass atomic.Pointer[string] // see SetDefaultPassword; nil: none
 }
@@ -46,7 +47,7 @@ type Users struct {
 // New returns the default user alone, who may do everything without a password.
 func New(table *command.Table) *Users {
 	us := &Users{table: table}
-	us.set.Store(&map[string]*User{DefaultName: us.fresh(DefaultName, us.unlimited())})
+	us.publish(map[string]*User{DefaultName: us.fresh(DefaultName, us.unlimited())})
 	return us
 }
 
@@ -70,7 +71,7 @@ func (us *Users) fresh(name string, r *Rules) *User {
 func (us *Users) blank() *Rules { return newRules(us.table, us.allChannels.Load()) }
 
 func (us *Users) changer(to *Rules) changer {
-	return changer{us.table, us.allChannels.Load(), to}
+	return changer{us.table, us.allChannels.Load(), &us.reserved, to}
 }
 
 // AllowChannels sets whether users that are new, or reset, may use every channel.
@@ -118,7 +119,9 @@ func (us *Users) Set(name string, words []string) (Change, error) {
 		us.put(u)
 		return Change{User: u}, nil
 	}
-	return Change{u, u.rules.Swap(r.seal())}, nil
+	before := u.rules.Swap(r.seal())
+	us.put(u)
+	return Change{u, before}, nil
 }
 
 // applyAll reads selectors that were given as several words, too.
@@ -135,11 +138,17 @@ func (ch changer) applyAll(words []string) error {
 	return nil
 }
 
-// put adds a user. Called with mu held.
+// publish puts a set of users into effect. The caller holds mu.
+func (us *Users) publish(set map[string]*User) {
+	us.reserved.update(set)
+	us.set.Store(&set)
+}
+
+// put adds a user, or records that its rules have changed. Called with mu held.
 func (us *Users) put(u *User) {
 	set := maps.Clone(*us.set.Load())
 	set[u.name] = u
-	us.set.Store(&set)
+	us.publish(set)
 }
 
 // strip takes all rights from users that are gone.
@@ -190,7 +199,7 @@ func (us *Users) replace(read map[string]*Rules) (changed []Change, gone []*User
 			gone = append(gone, u)
 		}
 	}
-	us.set.Store(&set)
+	us.publish(set)
 	us.strip(gone)
 	return changed, gone
 }

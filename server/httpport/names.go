@@ -180,6 +180,7 @@ var counters = map[string]string{
 	"acl_access_denied_cmd":                     "acl_access_denied_cmd_total",
 	"acl_access_denied_key":                     "acl_access_denied_key_total",
 	"acl_access_denied_channel":                 "acl_access_denied_channel_total",
+	"acl_access_denied_db":                      "acl_access_denied_db_total",
 	"acl_access_denied_tls_cert":                "acl_access_denied_tls_cert_total",
 	"used_active_time_main_thread":              "active_time_main_thread_seconds_total",
 }

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
-
-	"github.com/cachedserver/cached/server/command"
 )
 
 const audienceLocks = 64
@@ -77,7 +75,7 @@ func (a *audience) names(pattern []byte) (names []string) {
 		p := &a.parts[i]
 		p.mu.Lock()
 		for name := range p.subs { // order: as in Redis, none
-			if pattern == nil || command.Match(pattern, []byte(name), false) {
+			if pattern == nil || matches(pattern, []byte(name)) {
 				names = append(names, name)
 			}
 		}

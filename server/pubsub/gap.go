@@ -79,6 +79,7 @@ func (h *Hub) deliverDoubt(m Message) {
 
 // mayCarryEvents reports whether a subscription might receive keyspace notifications.
 func mayCarryEvents(k Kind, name string) bool {
+	name = string(plain([]byte(name)))
 	if i := strings.IndexAny(name, `*?[\`); k == Patterns && i >= 0 {
 		if strings.HasPrefix("__key", name[:i]) || strings.HasPrefix("__subkey", name[:i]) {
 			return true
@@ -94,7 +95,7 @@ func (h *Hub) reportGap(known bool, affected func(Kind, string) bool) (closed bo
 	found := subscriberSet{}
 	for k := range kinds {
 		for _, name := range h.localNames(k) {
-			if name != invalidations && affected(k, name) {
+			if string(plain([]byte(name))) != invalidations && affected(k, name) {
 				h.roll(k).collect(name, found)
 			}
 		}

@@ -96,7 +96,11 @@ func (f *forms) in(proto int) []byte {
 
 // send gives m to the subscribers that accept it and returns how many they are.
 func (f *forms) send(m *Message, to map[*Subscriber]struct{}) (n int) {
+	db, isEvent := EventDatabase(m.Channel)
 	for s := range to { // order: each gets one message
+		if isEvent && s.MayUse != nil && !s.MayUse(db) {
+			continue
+		}
 		if !m.keyEvent || s.AcceptsEvent == nil || s.AcceptsEvent(m.origin) {
 			f.sendTo(s.to)
 			n++

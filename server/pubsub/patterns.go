@@ -3,8 +3,6 @@ package pubsub
 import (
 	"sync"
 	"sync/atomic"
-
-	"github.com/cachedserver/cached/server/command"
 )
 
 // patterns are the subscribers of patterns.
@@ -90,7 +88,7 @@ func (p *patterns) matching(channel []byte) (found []string) {
 		return nil
 	}
 	for _, pattern := range p.all() {
-		if command.Match([]byte(pattern), channel, false) {
+		if matches([]byte(pattern), channel) {
 			found = append(found, pattern)
 		}
 	}
@@ -120,7 +118,7 @@ func (p *patterns) send(matched []string, m Message, body []byte) (n int) {
 	defer p.mu.RUnlock()
 	for _, pattern := range matched {
 		if set := p.subs[pattern]; set != nil {
-			form := newForms(body, wordPMessage, []byte(pattern), m.Channel, m.Payload)
+			form := newForms(body, wordPMessage, plain([]byte(pattern)), plain(m.Channel), m.Payload)
 			n += form.send(&m, set)
 		}
 	}

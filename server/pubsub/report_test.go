@@ -54,7 +54,7 @@ func TestClusterViewAddsOtherNodes(t *testing.T) {
 		time.Sleep(time.Second)
 		v, news := l.to.Cluster(), []byte("news")
 		expect(t, "NUMSUB", v.Count(false, news), 3)
-		expect(t, "NUMPAT", v.NumPatterns(), 2)
+		expect(t, "NUMPAT", v.NumPatterns(""), 2)
 		expect(t, "CHANNELS", v.Names(false, nil), []string{"", "news", "sports"})
 		expect(t, "CHANNELS s*", v.Names(false, []byte("s*")), []string{"sports"})
 		expect(t, "SHARDCHANNELS", v.Names(true, nil), []string{"news"})
@@ -63,7 +63,7 @@ func TestClusterViewAddsOtherNodes(t *testing.T) {
 		expect(t, "local PUBLISH", l.to.Local().Publish(Message{Channel: news}), 2)
 		other.Close()
 		time.Sleep(time.Second)
-		expect(t, "NUMPAT after PUNSUBSCRIBE", l.to.Cluster().NumPatterns(), 1)
+		expect(t, "NUMPAT after PUNSUBSCRIBE", l.to.Cluster().NumPatterns(""), 1)
 	})
 }
 

@@ -9,6 +9,13 @@ import (
 // Subscriber is a client's subscriptions. The client's own thread changes them; what any
 // goroutine may ask is said.
 type Subscriber struct {
+	// Namespace is the namespace of the names that the methods take and return. It must be set before the first Add.
+	Namespace string
+
+	// MayUse, if set, selects the databases whose notification channels the client receives. It must be set before
+	// the first Add, and is called with locks held.
+	MayUse func(db int) bool
+
 	// AcceptsEvent, if set, selects keyspace notifications by the node that produced them, which is
 	// empty for this node. It must be set before the first Add, and is called with locks held.
 	AcceptsEvent func(origin string) bool
@@ -51,6 +58,7 @@ func (s *Subscriber) Add(k Kind, name string) {
 	s.counts[k].Add(1)
 	s.charge(cost(name))
 	s.hub.occupancy.add()
+	name = s.qualify(k, name)
 	s.hub.roll(k).add(name, s)
 	s.hub.reporters.changed(topic{k, name})
 }
@@ -62,8 +70,9 @@ func (s *Subscriber) Remove(k Kind, name string) {
 	}
 	delete(s.names[k], name)
 	s.counts[k].Add(-1)
-	s.hub.roll(k).remove(name, s)
-	s.hub.reporters.changed(topic{k, name})
+	qualified := s.qualify(k, name)
+	s.hub.roll(k).remove(qualified, s)
+	s.hub.reporters.changed(topic{k, qualified})
 	s.hub.occupancy.subscriptions.Add(-1)
 	s.charge(-cost(name))
 }
@@ -81,7 +90,9 @@ func (s *Subscriber) Close() {
 func (s *Subscriber) Names(k Kind) []string { return slices.Sorted(maps.Keys(s.names[k])) }
 
 // Listens tells whether the client listens to a name. Any goroutine may ask.
-func (s *Subscriber) Listens(k Kind, name string) bool { return s.hub.roll(k).has(name, s) }
+func (s *Subscriber) Listens(k Kind, name string) bool {
+	return s.hub.roll(k).has(s.qualify(k, name), s)
+}
 
 // Count is to how many names the client listens. Any goroutine may ask.
 func (s *Subscriber) Count(k Kind) int { return int(s.counts[k].Load()) }

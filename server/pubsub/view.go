@@ -3,7 +3,7 @@ package pubsub
 import (
 	"slices"
 
-	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 // View counts the subscribers of one node or of the whole cluster. It is valid for one command.
@@ -44,7 +44,7 @@ func (v View) remoteReceivers(m Message) (n int) {
 			continue
 		}
 		for _, pattern := range t.names(Patterns) {
-			if command.Match([]byte(pattern), m.Channel, false) {
+			if matches([]byte(pattern), m.Channel) {
 				n += t.counts[Patterns].get([]byte(pattern))
 			}
 		}
@@ -66,12 +66,14 @@ func (v View) Names(sharded bool, pattern []byte) []string {
 	return v.union(v.hub.Names(sharded, pattern), channelKind(sharded), pattern)
 }
 
-// NumPatterns returns the number of distinct patterns that have subscribers.
-func (v View) NumPatterns() int {
-	if len(v.others) == 0 {
-		return v.hub.Len(Patterns)
+// NumPatterns returns the number of distinct patterns that have subscribers in a namespace.
+func (v View) NumPatterns(space string) (n int) {
+	for _, pattern := range v.union(slices.Clone(v.hub.patterns.all()), Patterns, nil) {
+		if in, _ := namespace.Split([]byte(pattern)); string(in) == space {
+			n++
+		}
 	}
-	return len(v.union(slices.Clone(v.hub.patterns.all()), Patterns, nil))
+	return n
 }
 
 // union adds the other nodes' matching names to the local names and removes duplicates.
@@ -79,7 +81,7 @@ func (v View) union(names []string, k Kind, pattern []byte) []string {
 	local := len(names)
 	for _, t := range v.others {
 		for _, name := range t.names(k) {
-			if pattern == nil || command.Match(pattern, []byte(name), false) {
+			if pattern == nil || matches(pattern, []byte(name)) {
 				names = append(names, name)
 			}
 		}

@@ -35,10 +35,8 @@ func TestACLFilesSavedByRedisAndValkey(t *testing.T) {
 			for _, rule := range []string{"db=0,1", "resetdbs", "(db=1)"} {
 				source.run("ACL SETUSER unused reset %s", rule)
 				source.run("ACL SAVE")
-				if _, err := target.Do("ACL", "LOAD"); err == nil || !strings.Contains(err.Error(), strings.Trim(rule, "()")) {
-					t.Errorf("the rule %s is not refused by name: %v", rule, err)
-				}
-				target.expect("ACL LIST", users)
+				target.expect("ACL LOAD", "OK")
+				target.expect("ACL LIST", strings.ReplaceAll(source.run("ACL LIST"), " alldbs", ""))
 			}
 		})
 	}

@@ -41,6 +41,7 @@ var infoDiffers = map[string]string{
 	"acl_access_denied_key":                  "Redis 7.2",
 	"acl_access_denied_channel":              "Redis 7.2",
 	"evicted_scripts":                        "Redis 7.4",
+	"acl_access_denied_db":                   "Valkey 9.1",
 	"acl_access_denied_tls_cert":             "Redis 8.6",
 
 	"client_query_buffer_limit_disconnections":  "a later Redis",

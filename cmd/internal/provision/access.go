@@ -10,12 +10,12 @@ import (
 
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/internal/textfile"
+	"github.com/cachedserver/cached/server/acl"
 )
 
-// users are the ACL users of a new cluster. The SDK needs INFO and PREFIX to protect its keys, and Sentinel clients need ROLE.
-// Frameworks use the remaining commands of app to clear their cache, find their workers and check the eviction policy.
+// users are the ACL users of a new cluster.
 var users = []struct{ name, rules string }{
-	{"app", "~* &* +@all -@dangerous +info +role +prefix|list +prefix|set +keys +sort +sort_ro +client|list +config|get +flushdb|cache"},
+	{"app", acl.SharedRules},
 	{"backup", "%R~* +ping +backup"},
 	{"metrics", "+ping +info +node|status"},
 	{"operator", "~* &* +@all"},

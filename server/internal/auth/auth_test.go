@@ -157,7 +157,7 @@ func TestRevokedPermissionAbortsBlockingCommand(t *testing.T) {
 	var aborted protocol.Error
 	s.wait = &Wait{Cmd: call.Cmd, Args: call.Args, Abort: func(err protocol.Error) bool { aborted = err; return true }}
 	f.expect(nil, "ACL SETUSER bob resetkeys", "+OK")
-	if aborted.Code() != CodeNoPermission || Allowed(s.user, call.Cmd, call.Args) {
+	if aborted.Code() != CodeNoPermission || Allowed(s.user, 0, call.Cmd, call.Args) {
 		t.Errorf("aborted with %q", aborted)
 	}
 	f.expect(nil, "ACL LOG", "queue")

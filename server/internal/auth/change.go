@@ -88,7 +88,5 @@ func (a *Authority) Apply(change Change, caller Session) {
 		a.logger.Error("ignoring an ACL change that this node cannot apply", "err", err)
 	}
 	a.disconnect(result.Gone, caller)
-	for _, changed := range result.Changed {
-		a.enforce(changed, a.now().UnixMilli())
-	}
+	a.enforce(result.Changed, a.now().UnixMilli())
 }

@@ -164,7 +164,7 @@ func (h Handler) dryRun(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	if d := user.Rules().Check(cmd, call); d.Denied() {
+	if d := user.Rules().Check(c.DB.Index(), cmd, call); d.Denied() {
 		c.Out.BulkString(d.Explain(user.Name(), cmd, call, true))
 		return
 	}
@@ -202,7 +202,12 @@ func (h Handler) getUser(c *engine.Call) {
 		return
 	}
 	rules := user.Rules()
-	c.Out.Map(6)
+	selectors := rules.Selectors()
+	own := fieldsOf(selectors[0])
+	if rules.Namespace() != "" {
+		own = append(own, [2]string{"namespace", rules.Namespace()})
+	}
+	c.Out.Map(3 + len(own))
 	c.Out.BulkString("flags")
 	flags := rules.Flags()
 	c.Out.Set(len(flags))
@@ -211,18 +216,30 @@ func (h Handler) getUser(c *engine.Call) {
 	}
 	c.Out.BulkString("passwords")
 	writeStrings(c.Out, rules.Passwords())
-	selectors := rules.Selectors()
-	writeRights(c.Out, selectors[0])
+	writeFields(c.Out, own)
 	c.Out.BulkString("selectors")
 	c.Out.Array(len(selectors) - 1)
 	for _, rights := range selectors[1:] {
-		c.Out.Map(3)
-		writeRights(c.Out, rights)
+		fields := fieldsOf(rights)
+		c.Out.Map(len(fields))
+		writeFields(c.Out, fields)
 	}
 }
 
-func writeRights(out *protocol.Writer, r acl.Rights) {
-	for _, field := range [][2]string{{"commands", r.Commands}, {"keys", r.Keys}, {"channels", r.Channels}} {
+// fieldsOf returns a selector's fields in ACL GETUSER. Without a database rule, they are those of Redis.
+func fieldsOf(r acl.Rights) [][2]string {
+	fields := [][2]string{{"commands", r.Commands}, {"keys", r.Keys}, {"channels", r.Channels}}
+	switch r.Databases {
+	case "":
+		return fields
+	case "resetdbs": // as in Valkey
+		r.Databases = ""
+	}
+	return append(fields, [2]string{"databases", r.Databases})
+}
+
+func writeFields(out *protocol.Writer, fields [][2]string) {
+	for _, field := range fields {
 		out.BulkString(field[0])
 		out.BulkString(field[1])
 	}

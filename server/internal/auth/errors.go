@@ -27,9 +27,10 @@ func errNoPermission(why string) protocol.Error { return protocol.Errorf(CodeNoP
 // errRevoked answers a command in EXEC that was allowed when it was queued.
 func errRevoked(d acl.Denial) error {
 	why := map[acl.Reason]string{
-		acl.ByCommand: "no permission to execute the command or subcommand",
-		acl.ByKey:     "no permission to touch the specified keys",
-		acl.ByChannel: "no permission to access one of the channels used as argument to the command",
+		acl.ByCommand:  "no permission to execute the command or subcommand",
+		acl.ByKey:      "no permission to touch the specified keys",
+		acl.ByDatabase: "no permission to access the database",
+		acl.ByChannel:  "no permission to access one of the channels used as argument to the command",
 	}[d.Reason]
 	return protocol.Errorf("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: %s", why)
 }

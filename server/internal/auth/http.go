@@ -50,7 +50,7 @@ func (a *Authority) authenticateHTTP(from, name, password string) (*acl.Rules, b
 
 // allows reports whether rules allow a command. See acl.Words for its form.
 func (a *Authority) allows(rules *acl.Rules, words string) bool {
-	args := acl.Words(words)
+	db, args := acl.Words(words)
 	cmd, err := a.table.Resolve(args)
-	return err == nil && !rules.Check(cmd, args).Denied()
+	return err == nil && !rules.Check(db, cmd, args).Denied()
 }

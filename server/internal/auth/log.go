@@ -118,7 +118,7 @@ func decodeDenials(reply []byte) (entries []*acl.Entry) {
 			Reason: acl.Reason(in.Byte()), Context: in.Text(), Object: in.Text(), Username: in.Text(), Client: in.Text(),
 			ID: in.Varint(), Count: in.Varint(), Created: in.Varint(), Updated: in.Varint(),
 		}
-		if !in.Bad && e.Reason <= acl.ByCertificate {
+		if !in.Bad && e.Reason <= acl.ByDatabase {
 			entries = append(entries, e)
 		}
 	}

@@ -69,7 +69,7 @@ func difference(configured *acl.Rules, user *acl.User) string {
 	switch rules := user.Rules(); {
 	case rules.NoPassword() != configured.NoPassword() || !slices.Equal(passwords(rules), passwords(configured)):
 		return "has different passwords"
-	case rules.Enabled() != configured.Enabled() || !slices.Equal(rules.Selectors(), configured.Selectors()):
+	case rules.Enabled() != configured.Enabled() || rules.Namespace() != configured.Namespace() || !slices.Equal(rules.Selectors(), configured.Selectors()):
 		return "has different permissions"
 	}
 	return ""

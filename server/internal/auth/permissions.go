@@ -6,26 +6,26 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// Allowed reports whether the user's current rules allow a call. It logs nothing.
-func Allowed(user *acl.User, cmd *command.Command, args [][]byte) bool {
-	d, err := check(user, cmd, args)
+// Allowed reports whether the user's current rules allow a call in database db. It logs nothing.
+func Allowed(user *acl.User, db int, cmd *command.Command, args [][]byte) bool {
+	d, err := check(user, db, cmd, args)
 	return !d.Denied() && err == nil
 }
 
 // check returns the permission that a call lacks. It returns an error instead if the call may use
 // keys that it does not name, and the user has no access to all keys.
-func check(user *acl.User, cmd *command.Command, args [][]byte) (acl.Denial, error) {
+func check(user *acl.User, db int, cmd *command.Command, args [][]byte) (acl.Denial, error) {
 	rules := user.Rules()
-	d := rules.Check(cmd, args)
-	if d.Denied() || cmd.Beyond == nil || rules.CheckAnyKey(cmd, args) {
+	d := rules.Check(db, cmd, args)
+	if d.Denied() || cmd.Beyond == nil || rules.CheckAnyKey(db, cmd, args) {
 		return d, nil
 	}
 	return d, cmd.Beyond(args)
 }
 
 // Deny logs a call that Allowed has rejected, and returns its error reply.
-func (a *Authority) Deny(conn Conn, cmd *command.Command, args [][]byte, now int64) error {
-	d, err := check(conn.User(), cmd, args)
+func (a *Authority) Deny(conn Conn, db int, cmd *command.Command, args [][]byte, now int64) error {
+	d, err := check(conn.User(), db, cmd, args)
 	if err != nil {
 		return err
 	}
@@ -38,8 +38,8 @@ func (a *Authority) Deny(conn Conn, cmd *command.Command, args [][]byte, now int
 }
 
 // CheckQueued checks a command again during EXEC, because the rules may have changed since it was queued.
-func (a *Authority) CheckQueued(conn Conn, cmd *command.Command, args [][]byte, now int64) error {
-	d, err := check(conn.User(), cmd, args)
+func (a *Authority) CheckQueued(conn Conn, db int, cmd *command.Command, args [][]byte, now int64) error {
+	d, err := check(conn.User(), db, cmd, args)
 	if d.Denied() {
 		a.logDeniedCall(conn, d, cmd, args, "multi", now)
 		return errRevoked(d)
@@ -49,7 +49,7 @@ func (a *Authority) CheckQueued(conn Conn, cmd *command.Command, args [][]byte, 
 
 // CheckScripted checks a command that a script calls on behalf of conn. script is the call that runs the script.
 func (a *Authority) CheckScripted(conn Conn, script *engine.Call, cmd *command.Command, args [][]byte) error {
-	d, err := check(conn.User(), cmd, args)
+	d, err := check(conn.User(), script.DB.Index(), cmd, args)
 	if d.Denied() {
 		conn.SetLastCommand(script.Cmd)
 		a.logDeniedCall(conn, d, cmd, args, "lua", script.Now)
@@ -58,11 +58,11 @@ func (a *Authority) CheckScripted(conn Conn, script *engine.Call, cmd *command.C
 	return err
 }
 
-// DenyFlush logs a refused flush of a database that is not a cache, and returns its error reply.
-// why describes the database. scripted reports whether a script made the call.
-func (a *Authority) DenyFlush(conn Conn, cmd *command.Command, why string, scripted bool, now int64) error {
+// DenyUse logs a call of a command that the user may run only in other ways, and returns its error reply.
+// why continues a sentence about the user. scripted reports whether a script made the call.
+func (a *Authority) DenyUse(conn Conn, cmd *command.Command, why string, scripted bool, now int64) error {
 	d := acl.Denial{Reason: acl.ByCommand}
-	why = "User " + conn.User().Name() + " may flush only a cache database, and " + why
+	why = "User " + conn.User().Name() + " " + why
 	if scripted {
 		a.logDeniedCall(conn, d, cmd, nil, "lua", now)
 		return errScriptDenied(why)

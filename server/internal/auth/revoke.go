@@ -27,6 +27,7 @@ type Session interface {
 
 // Wait is a blocking command in progress.
 type Wait struct {
+	DB   int
 	Cmd  *command.Command
 	Args [][]byte
 	// Abort ends the command with an error. It returns false if the command has already ended.
@@ -79,20 +80,18 @@ func (a *Authority) disconnect(users []*acl.User, caller Session) {
 	}
 }
 
-// enforce applies new rules to sessions that will not send another command soon. It aborts blocking
-// commands that are no longer allowed, and closes subscribers that have lost a channel.
-func (a *Authority) enforce(change acl.Change, now int64) {
-	rules := change.User.Rules()
-	if change.Before == nil || rules.Unlimited() {
-		return
+// enforce applies new rules to sessions that will not send another command soon. It closes subscribers that have lost
+// a channel, and aborts the blocking commands that are no longer allowed. Those may belong to any user, because a
+// change can take databases from the users with freedbs.
+func (a *Authority) enforce(changes []acl.Change, now int64) {
+	losesChannels := map[*acl.User]bool{}
+	for _, change := range changes {
+		losesChannels[change.User] = change.Before.LosesChannels(change.User.Rules())
 	}
-	losesChannels := change.Before.LosesChannels(rules)
+
 	for _, s := range a.sessions.All() {
-		if s.User() != change.User {
-			continue
-		}
 		a.abortDeniedWait(s, now)
-		if losesChannels {
+		if losesChannels[s.User()] {
 			s.WithSubscriptions(func(subs *pubsub.Subscriber) {
 				if !maySubscribe(s.User().Rules(), subs) {
 					s.Kill()
@@ -107,7 +106,7 @@ func (a *Authority) abortDeniedWait(s Session, now int64) {
 	if w == nil {
 		return
 	}
-	if d := s.User().Rules().Check(w.Cmd, w.Args); d.Denied() {
+	if d := s.User().Rules().Check(w.DB, w.Cmd, w.Args); d.Denied() {
 		if w.Abort(errNoPermission(d.Explain(s.User().Name(), w.Cmd, w.Args, false))) {
 			a.logDeniedCall(s, d, w.Cmd, w.Args, "toplevel", now)
 		}
@@ -118,7 +117,7 @@ func (a *Authority) abortDeniedWait(s Session, now int64) {
 func maySubscribe(rules *acl.Rules, subs *pubsub.Subscriber) bool {
 	allowed := func(kind pubsub.Kind) bool {
 		for _, name := range subs.Names(kind) {
-			if !rules.MayHear([]byte(name), kind == pubsub.Patterns) {
+			if subs.Namespace != rules.Namespace() || !rules.MayHear([]byte(name), kind == pubsub.Patterns) {
 				return false
 			}
 		}

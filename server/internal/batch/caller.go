@@ -121,10 +121,10 @@ func (c *Caller) actor() recorder.Caller {
 	return recorder.Caller{User: c.Identity().User.Name(), Addr: c.Addr()}
 }
 
-// may reports whether the user may make a call.
-func (c *Caller) may(cmd *command.Command, args [][]byte) bool {
+// may reports whether the user may make a call in database db.
+func (c *Caller) may(db int, cmd *command.Command, args [][]byte) bool {
 	user := c.Identity().User
-	return user.Rules().Unlimited() || auth.Allowed(user, cmd, args)
+	return user.Rules().Unlimited() || auth.Allowed(user, db, cmd, args)
 }
 
 // severalSlots words a refusal of keys in several slots: clients of the cluster port know

@@ -35,7 +35,7 @@ func (r *Runner) queuedFlushes(tx *Transaction) (list []recorder.Deletion) {
 	for _, q := range tx.queue {
 		if n, ok := r.selects(q); ok {
 			db = n
-		} else if d, ok := recorder.DescribeFlush(q.Cmd, q.Args, db); ok && r.caller.may(q.Cmd, q.Args) {
+		} else if d, ok := recorder.DescribeFlush(q.Cmd, q.Args, db); ok && r.caller.may(int(db), q.Cmd, q.Args) {
 			d.Text += " in a transaction"
 			list = append(list, d)
 		}

@@ -229,7 +229,7 @@ func (h *scriptHost) settle(out *protocol.Writer) {
 
 // Allowed is redis.acl_check_cmd.
 func (h *scriptHost) Allowed(cmd *command.Command, args [][]byte) bool {
-	return h.runner.caller.may(cmd, args)
+	return h.runner.caller.may(h.call.DB.Index(), cmd, args)
 }
 
 // Log is redis.log.

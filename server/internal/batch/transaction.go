@@ -254,11 +254,12 @@ func (tx *Transaction) detachArguments() {
 // has others.
 func (r *Runner) PlainCalls(queue []request.Call) (calls [][][]byte) {
 	for _, q := range queue {
-		if r.srv.isLocal(q.Cmd) || !r.caller.may(q.Cmd, q.Args) || r.CheckOneSlot(q.Cmd, q.Args) != nil {
+		if r.srv.isLocal(q.Cmd) || !r.caller.may(r.caller.DB(), q.Cmd, q.Args) || r.CheckOneSlot(q.Cmd, q.Args) != nil {
 			return nil
 		}
-		if q.Cmd.Is(command.EmptiesSelected) && r.caller.Identity().User.Rules().FlushesOnlyCaches(q.Cmd, q.Args) {
-			return nil // EXEC must check the database again
+		rules := r.caller.Identity().User.Rules()
+		if q.Cmd.Is(command.EmptiesSelected) && rules.FlushesOnlyCaches(r.caller.DB(), q.Cmd, q.Args) || rules.OnlyProtects(q.Cmd, q.Args) {
+			return nil // EXEC must check the database or the rule again
 		}
 		calls = append(calls, q.Args)
 	}

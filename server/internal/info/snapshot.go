@@ -153,8 +153,8 @@ type Rates struct {
 
 // Denied counts refused commands and connections by reason.
 type Denied struct {
-	Auth, Command, Key, Channel, Certificate int64
-	Handshakes, Addresses                    int64
+	Auth, Command, Key, Channel, Certificate, Database int64
+	Handshakes, Addresses                              int64
 }
 
 // Replication is the input of the Replication section.

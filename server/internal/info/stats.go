@@ -42,7 +42,7 @@ func (s *Snapshot) writeStats(f *fields) {
 	denied := &st.Denied
 	f.ints("acl_access_denied_auth", denied.Auth, "acl_access_denied_cmd", denied.Command,
 		"acl_access_denied_key", denied.Key, "acl_access_denied_channel", denied.Channel,
-		"acl_access_denied_tls_cert", denied.Certificate)
+		"acl_access_denied_tls_cert", denied.Certificate, "acl_access_denied_db", denied.Database)
 	f.ints("cached_tls_refused_total", denied.Handshakes, "cached_address_refused_total", denied.Addresses)
 	f.ints("cached_evicted_queues_total", st.EvictedQueues, "cached_watches_lost_total", st.LostWatches)
 	f.text("cached_client_symptoms", cmp.Or(st.Symptoms, "none"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/batch"
 	"github.com/cachedserver/cached/server/internal/membership"
@@ -96,6 +97,15 @@ func (p *Client) Close() {
 	p.Untrack()
 	p.redirects.Load().flush(p)
 }
+
+// rules returns the current permissions of the client's user. Any goroutine may call it.
+func (p *Client) rules() *acl.Rules { return p.caller.Identity().User.Rules() }
+
+// MayUse reports whether the client may learn of the keys in a database. Any goroutine may call it.
+func (p *Client) MayUse(db int) bool { return p.rules().MayUse(db) }
+
+// channel returns the hub's name for a channel that the client has named.
+func (p *Client) channel(name []byte) []byte { return pubsub.Qualify(p.rules().Namespace(), name) }
 
 // Receiver returns the Client as the tracking table sees it.
 func (p *Client) Receiver() tracking.Client { return receiver{p} }

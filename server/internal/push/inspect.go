@@ -1,6 +1,9 @@
 package push
 
 import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
@@ -19,7 +22,7 @@ func (p *Client) pubsubNumSub(c *engine.Call) { p.countSubscribers(c, false) }
 func (p *Client) pubsubShardNumSub(c *engine.Call) { p.countSubscribers(c, true) }
 
 func (p *Client) pubsubNumPat(c *engine.Call) {
-	c.Out.Int(int64(p.knownSubscribers(c).NumPatterns()))
+	c.Out.Int(int64(p.knownSubscribers(c).NumPatterns(p.rules().Namespace())))
 }
 
 func (p *Client) listChannels(c *engine.Call, sharded bool) {
@@ -27,14 +30,16 @@ func (p *Client) listChannels(c *engine.Call, sharded bool) {
 		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
-	var pattern []byte
+	pattern := []byte("*")
 	if len(c.Args) == 3 {
 		pattern = c.Args[2]
 	}
-	names := p.knownSubscribers(c).Names(sharded, pattern)
+	names := p.knownSubscribers(c).Names(sharded, namespace.Qualify(p.rules().Namespace(), pattern))
+	names = slices.DeleteFunc(names, func(name string) bool { return p.hides([]byte(name)) })
 	c.Out.Array(len(names))
-	for _, name := range names {
-		c.Out.BulkString(name)
+	for _, qualified := range names {
+		_, name := namespace.Split([]byte(qualified))
+		c.Out.Bulk(name)
 	}
 }
 
@@ -42,8 +47,18 @@ func (p *Client) countSubscribers(c *engine.Call, sharded bool) {
 	c.Out.Array(2 * (len(c.Args) - 2))
 	for _, name := range c.Args[2:] {
 		c.Out.Bulk(name)
-		c.Out.Int(int64(p.knownSubscribers(c).Count(sharded, name)))
+		if p.hides(name) {
+			c.Out.Int(0)
+		} else {
+			c.Out.Int(int64(p.knownSubscribers(c).Count(sharded, p.channel(name))))
+		}
 	}
+}
+
+// hides reports whether a channel carries the notifications of a database that the client may not use.
+func (p *Client) hides(channel []byte) bool {
+	db, isEvent := pubsub.EventDatabase(channel)
+	return isEvent && !p.MayUse(db)
 }
 
 // subscribers returns the subscribers that the session's replies count. As in Redis Cluster, the
@@ -74,7 +89,8 @@ func (p *Client) pendingCounts() (await func()) {
 // MayRunLong reports whether a pub/sub command may wait, or visits too many names for an event loop.
 func (p *Client) MayRunLong(cmd *command.Command, args [][]byte) bool {
 	if request.Publishes(cmd) {
-		return !p.mayPublish(args[1]) || p.subscribers().SlowToPublish(args[1])
+		channel := p.channel(args[1])
+		return !p.mayPublish(channel) || p.subscribers().SlowToPublish(channel)
 	}
 	if cmd.Parent() != nil && p.pendingCounts() != nil {
 		return true

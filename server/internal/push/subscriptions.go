@@ -111,9 +111,10 @@ func (p *Client) leave(c *engine.Call, w *way) {
 
 // subscriptions returns the session's, made if there are none.
 func (p *Client) subscriptions() *pubsub.Subscriber {
-	subs := p.subs.Load()
-	if subs == nil {
+	subs, space := p.subs.Load(), p.rules().Namespace()
+	if subs == nil || subs.Namespace != space && !p.Subscribed() {
 		subs = p.srv.o.Hub.NewSubscriber(receiver{p})
+		subs.Namespace, subs.MayUse = space, p.MayUse
 		subs.AcceptsEvent, subs.OnGap = p.keyEventFilter(), p.closeForGap
 		p.subs.Store(subs)
 	}

@@ -17,22 +17,22 @@ func (s *session) user() *acl.User { return s.caller.Identity().User }
 // limited reports whether the user's permissions need checking. Every command calls it.
 func (s *session) limited() bool { return !s.user().Rules().Unlimited() }
 
-// may reports whether the user may make a call.
+// may reports whether the user may make a call in the database of its next command.
 func (s *session) may(cmd *command.Command, args [][]byte) bool {
-	return auth.Allowed(s.user(), cmd, args)
+	return auth.Allowed(s.user(), s.batch.NextDB(), cmd, args)
 }
 
 // forbid logs a call that may has rejected, and returns its error reply.
 func (s *session) forbid(cmd *command.Command, args [][]byte, now int64) error {
-	return s.srv.auth.Deny(authConn{s}, cmd, args, now)
+	return s.srv.auth.Deny(authConn{s}, s.batch.NextDB(), cmd, args, now)
 }
 
 // forbidQueued returns an error if a command in EXEC is no longer allowed.
-func (s *session) forbidQueued(cmd *command.Command, args [][]byte, now int64) error {
+func (s *session) forbidQueued(exec *engine.Call, cmd *command.Command, args [][]byte) error {
 	if !s.limited() {
 		return nil
 	}
-	return s.srv.auth.CheckQueued(authConn{s}, cmd, args, now)
+	return s.srv.auth.CheckQueued(authConn{s}, exec.DB.Index(), cmd, args, exec.Now)
 }
 
 // forbidScript returns an error if the script that the given call runs may not call a command.
@@ -132,13 +132,7 @@ func refusalOf(err error) []byte {
 
 // mayRun reports whether the user's rights allow a command. See acl.Words for its form.
 func (s *session) mayRun(words string) bool {
-	cmd, args, err := s.srv.resolve(words)
-	return err == nil && s.may(cmd, args)
-}
-
-// resolve finds a command by its words.
-func (srv *Service) resolve(words string) (*command.Command, [][]byte, error) {
-	args := acl.Words(words)
-	cmd, err := srv.table.Resolve(args)
-	return cmd, args, err
+	db, args := acl.Words(words)
+	cmd, err := s.srv.table.Resolve(args)
+	return err == nil && auth.Allowed(s.user(), db, cmd, args)
 }

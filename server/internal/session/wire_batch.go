@@ -56,7 +56,7 @@ func (b batchSession) DoubtMessage(q request.Call) { b.s.push.Doubt(q) }
 
 func (b batchSession) Check(site batch.Site, cmd *command.Command, args [][]byte) error {
 	if site.Stage == batch.AfterExec {
-		return b.s.forbidQueued(cmd, args, site.Call.Now)
+		return b.s.forbidQueued(site.Call, cmd, args)
 	}
 	return b.s.check(checkContext(site.Stage), nil, &site, cmd, args)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/auth"
 )
 
@@ -18,6 +19,11 @@ type change struct {
 
 	flushLibraries bool // delete the libraries that the change does not name
 	flushScripts   bool // delete all scripts before adding the new ones
+}
+
+// isolates reports whether the change has rules for databases or namespaces, which older nodes cannot read.
+func (ch *change) isolates() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(ch.users)), acl.Isolates)
 }
 
 // apply makes a change on this node. The change has already been validated, so an error is specific

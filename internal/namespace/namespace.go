@@ -1,0 +1,47 @@
+// Package namespace keeps apart the channels and tags of applications that use the same names. The ACL rule
+// namespace=NAME puts a user into a namespace, and all other users share the one with the empty name.
+//
+// A node qualifies a name when a client sends it, and removes the qualifier when it sends the name back. Logs, the bus
+// and replicas therefore carry ordinary names. Names in the empty namespace stay unchanged, unless they look qualified.
+package namespace
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+// A qualified name is the marker, the namespace, a space and the name.
+var marker = []byte("\xffns:")
+
+var validName = regexp.MustCompile(`^[a-z0-9_.-]{1,64}$`) // function names ignore case
+
+// Valid reports whether name can be given to a namespace.
+func Valid(name string) bool { return validName.MatchString(name) }
+
+// Qualify returns the form of a name that differs from every name in another namespace.
+func Qualify(space string, name []byte) []byte {
+	if space == "" && !bytes.HasPrefix(name, marker) {
+		return name
+	}
+	return slices.Concat(marker, []byte(space), []byte(" "), name)
+}
+
+// Split reverses Qualify. The results refer to its argument.
+func Split(qualified []byte) (space, name []byte) {
+	rest, found := bytes.CutPrefix(qualified, marker)
+	if !found {
+		return nil, qualified
+	}
+	space, name, _ = bytes.Cut(rest, []byte(" "))
+	return space, name
+}
+
+// Scope describes the tags, functions and connections that a user can reach.
+type Scope struct {
+	Name string // the user's namespace
+	All  bool   // the user has alldbs and no namespace, so it also reaches the other namespaces
+}
+
+// Reaches reports whether the scope includes a namespace.
+func (s Scope) Reaches(space string) bool { return s.All || s.Name == space }
