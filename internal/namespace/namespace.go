@@ -1,4 +1,4 @@
-// Package namespace keeps apart the channels and tags of applications that use the same names. The ACL rule
+// Package namespace keeps apart the channels, tags and functions of applications that use the same names. The ACL rule
 // namespace=NAME puts a user into a namespace, and all other users share the one with the empty name.
 //
 // A node qualifies a name when a client sends it, and removes the qualifier when it sends the name back. Logs, the bus
@@ -45,3 +45,26 @@ type Scope struct {
 
 // Reaches reports whether the scope includes a namespace.
 func (s Scope) Reaches(space string) bool { return s.All || s.Name == space }
+
+// Tag returns the stored form of a tag. A user who reaches all namespaces passes stored tags, as a migration does.
+func (s Scope) Tag(tag []byte) []byte {
+	if s.All {
+		return tag
+	}
+	return Qualify(s.Name, tag)
+}
+
+// Function returns the stored name of a function or library, such as "shop/add". Redis allows no slash in these names.
+func (s Scope) Function(name []byte) []byte {
+	if s.All || s.Name == "" && !bytes.Contains(name, []byte("/")) {
+		return name
+	}
+	return slices.Concat([]byte(s.Name), []byte("/"), name)
+}
+
+// Viewer is a client that learns of changes to keys and tags. Any goroutine may call its methods.
+type Viewer interface {
+	// MayUse reports whether the client may learn of the keys in a database.
+	MayUse(db int) bool
+	Scope() Scope
+}

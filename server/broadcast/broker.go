@@ -72,6 +72,7 @@ type changeList struct {
 	n      uint64
 	last   int    // where the last change begins
 	name   []byte // its name
+	db     int    // its database
 	by     author // who made it
 	sealed bool   // its number was given out: what happens now gets the next
 	lost   bool   // earlier changes were dropped, so subscribers find a gap
@@ -90,6 +91,7 @@ const (
 	changeTag uint32 = 1 << (iota + 4)
 	changeFlush
 	changeAuthor // it says who made it
+	changeOneDB  // the flush concerns only its database; older nodes neither send nor read this
 )
 
 const (
@@ -187,7 +189,7 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	if !leads || wants == 0 {
 		return
 	}
-	if bits := wantedOf(c, ev) & (wants | changeTag | changeFlush); bits&(wantKeys|wantFeed|changeTag) != 0 {
+	if bits := wantedOf(c, ev) & (wants | changeTag | changeFlush | changeOneDB); bits&(wantKeys|wantFeed|changeTag) != 0 {
 		b.parts[p].add(b, p, bits, ev, b.authorOf(by))
 	}
 }
@@ -212,6 +214,8 @@ func (b *Broker) authorOf(c *command.Caller) author {
 // wantedOf says who wants to know of an event, and what it is.
 func wantedOf(c *command.Call, ev *command.Event) (bits uint32) {
 	switch {
+	case ev.Key == nil && ev.DB >= 0:
+		return wantKeys | wantFeed | changeFlush | changeOneDB
 	case ev.Key == nil:
 		return wantKeys | wantFeed | changeFlush
 	case ev.Class&command.NotifyTag != 0:
@@ -249,14 +253,14 @@ func (c *changeList) add(bits uint32, ev *command.Event, by author) bool {
 	if by != (author{}) {
 		bits |= changeAuthor
 	}
-	if c.n > 0 && !c.sealed && c.by == by && string(c.name) == string(ev.Key) && uint32(c.bytes[c.last])&^(wantKeys|wantFeed) == bits&^(wantKeys|wantFeed) && ev.Key != nil {
+	if c.n > 0 && !c.sealed && c.by == by && c.db == ev.DB && string(c.name) == string(ev.Key) && uint32(c.bytes[c.last])&^(wantKeys|wantFeed) == bits&^(wantKeys|wantFeed) && ev.Key != nil {
 		c.bytes[c.last] |= byte(bits)
 		return false
 	}
 	if len(c.bytes) > maxPending {
 		c.reset(true)
 	}
-	c.last, c.name, c.by, c.sealed = len(c.bytes), append(c.name[:0], ev.Key...), by, false
+	c.last, c.name, c.db, c.by, c.sealed = len(c.bytes), append(c.name[:0], ev.Key...), ev.DB, by, false
 	c.bytes = append(c.bytes, byte(bits))
 	c.bytes = binary.AppendUvarint(c.bytes, uint64(max(ev.DB, 0)))
 	c.bytes = pack.AppendBytes(c.bytes, ev.Key)

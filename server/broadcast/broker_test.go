@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/tracking"
@@ -29,11 +30,13 @@ type near struct {
 	told int
 }
 
-func (n *near) ID() uint64          { return n.id }
-func (n *near) Proto() int          { return 3 }
-func (n *near) Listens(string) bool { return false }
-func (n *near) Push([]byte)         { n.told++ }
-func (n *near) Send([]byte)         { n.told++ }
+func (n *near) ID() uint64             { return n.id }
+func (n *near) Proto() int             { return 3 }
+func (n *near) Listens(string) bool    { return false }
+func (n *near) MayUse(int) bool        { return true }
+func (n *near) Scope() namespace.Scope { return namespace.Scope{All: true} }
+func (n *near) Push([]byte)            { n.told++ }
+func (n *near) Send([]byte)            { n.told++ }
 
 // newBroker returns one with a client that caches, by the options of CLIENT TRACKING.
 func newBroker(t *testing.T, s shards, how string) (*Broker, *near) {

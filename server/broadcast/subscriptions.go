@@ -1,11 +1,13 @@
 package broadcast
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/invalidations"
@@ -212,7 +214,8 @@ func (b *Broker) invalidate(lost []int) {
 // serveChanges tells this node's clients of what a leader has published.
 func (b *Broker) serveChanges(from cluster.NodeID, body []byte, _ func([]byte)) {
 	own := b.ownWants()
-	flushed, tagsDropped := false, false
+	var flushed []int    // the databases whose keys are invalidated
+	var dropped []string // the namespaces whose tagged keys are
 	for u := (pack.Reader{Rest: body}); u.More(); {
 		p, term, first, count := int(u.Uvarint()), u.Uvarint(), u.Uvarint(), u.Uvarint()
 		list := pack.Reader{Rest: u.Bytes()}
@@ -236,9 +239,14 @@ func (b *Broker) serveChanges(from cluster.NodeID, body []byte, _ func([]byte)) 
 			if skip > 0 {
 				continue
 			}
-			if bits&changeTag != 0 && own&wantKeys != 0 && !tagsDropped {
-				b.o.Tracking.TagsInvalidated()
-				tagsDropped = true
+			if bits&changeTag != 0 && own&wantKeys != 0 {
+				if space, _ := namespace.Split(name); !slices.Contains(dropped, string(space)) {
+					dropped = append(dropped, string(space))
+					b.o.Tracking.TagsInvalidated(string(space))
+				}
+			}
+			if bits&(changeFlush|changeOneDB) == changeFlush {
+				db = -1
 			}
 			flushed = b.deliver(own, bits, db, name, by, flushed)
 		}
@@ -275,15 +283,15 @@ func (b *Broker) ownClient(by author) (client uint64) {
 }
 
 // deliver passes a change on; databases that were emptied are told of once.
-func (b *Broker) deliver(own, bits uint32, db int, name []byte, by uint64, flushed bool) bool {
+func (b *Broker) deliver(own, bits uint32, db int, name []byte, by uint64, flushed []int) []int {
 	bits &= own | changeTag | changeFlush
 	if bits&wantKeys != 0 {
 		switch {
 		case bits&changeFlush == 0:
-			b.o.Tracking.ChangedEarlier(append([]byte(nil), name...), by)
-		case !flushed:
-			b.o.Tracking.Flushed()
-			flushed = true
+			b.o.Tracking.ChangedEarlier(db, append([]byte(nil), name...), by)
+		case !slices.Contains(flushed, db):
+			b.o.Tracking.Flushed(db)
+			flushed = append(flushed, db)
 		}
 	}
 	if bits&wantFeed != 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -19,6 +20,7 @@ type Query struct {
 	most        int
 	block       time.Duration
 	db          int
+	viewer      namespace.Viewer
 	prefixes    [][]byte // of keys; none: all
 	tags        [][]byte // none: all
 }
@@ -29,8 +31,8 @@ const (
 )
 
 // Parse reads the arguments of INVALIDATIONS, asked in a database.
-func Parse(args [][]byte, db int) (q Query, err error) {
-	q = Query{Fresh: true, most: mostReplied, db: db}
+func Parse(args [][]byte, db int, viewer namespace.Viewer) (q Query, err error) {
+	q = Query{Fresh: true, most: mostReplied, db: db, viewer: viewer}
 	if len(args) > 0 && bytes.IndexByte(args[0], '-') > 0 {
 		var ok bool
 		if q.epoch, q.from, ok = parseCursor(args[0]); !ok {
@@ -70,16 +72,19 @@ func parseCursor(b []byte) (epoch, n uint64, ok bool) {
 	return epoch, n, found && err1 == nil && err2 == nil
 }
 
+// wants reports whether the reader gets a change. It removes the namespace from a tag.
 func (q *Query) wants(ch *Change) bool {
 	switch ch.Kind {
 	case Key:
 		begins := func(p []byte) bool { return bytes.HasPrefix(ch.Name, p) }
-		return ch.DB == q.db && (len(q.prefixes) == 0 || slices.ContainsFunc(q.prefixes, begins))
+		return ch.DB == q.db && q.viewer.MayUse(q.db) && (len(q.prefixes) == 0 || slices.ContainsFunc(q.prefixes, begins))
 	case Tag:
+		var space []byte
+		space, ch.Name = namespace.Split(ch.Name)
 		is := func(t []byte) bool { return bytes.Equal(ch.Name, t) }
-		return len(q.tags) == 0 || slices.ContainsFunc(q.tags, is)
+		return q.viewer.Scope().Reaches(string(space)) && (len(q.tags) == 0 || slices.ContainsFunc(q.tags, is))
 	}
-	return true
+	return ch.DB < 0 || q.viewer.MayUse(ch.DB)
 }
 
 // Page is an answer: where the reader has come to, whether it has to forget all, and

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -30,7 +31,7 @@ func newNear(t *testing.T) *near {
 // read reads on, and returns what was answered behind the cursor.
 func (n *near) read(how string) string {
 	n.Helper()
-	q, err := Parse(words(n.cursor+" "+how), 0)
+	q, err := Parse(words(n.cursor+" "+how), 0, operator{})
 	if err != nil {
 		n.Fatal(err)
 	}
@@ -164,7 +165,7 @@ func TestMalformedQueries(t *testing.T) {
 		"x-1": command.ErrCursor, "1-": command.ErrCursor, "-1": protocol.ErrSyntax, "PREFIX": protocol.ErrSyntax,
 		"COUNT 0": protocol.ErrSyntax, "BLOCK -1": protocol.ErrSyntax, "COUNT x": protocol.ErrSyntax, "WHAT 1": protocol.ErrSyntax,
 	} {
-		if _, err := Parse(words(line), 0); err != want {
+		if _, err := Parse(words(line), 0, operator{}); err != want {
 			t.Errorf("%q: %v, want %v", line, err, want)
 		}
 	}
@@ -196,3 +197,9 @@ func TestWhichEventsMakeCopiesWrong(t *testing.T) {
 		}
 	}
 }
+
+// operator is a reader that may use everything.
+type operator struct{}
+
+func (operator) MayUse(int) bool        { return true }
+func (operator) Scope() namespace.Scope { return namespace.Scope{All: true} }

@@ -12,7 +12,8 @@ import (
 
 // Library is a text that registers functions. It never changes.
 type Library struct {
-	Name      string
+	Name      string // with its namespace, as in "shop/mylib"
+	Namespace string
 	Code      string
 	Functions []*Function // by name
 
@@ -36,12 +37,15 @@ type Function struct {
 	lib *Library
 }
 
+// key returns the name by which FCALL finds the function, in lower case.
+func (f *Function) key() string { return strings.ToLower(qualify(f.lib.Namespace, f.Name)) }
+
 // registry holds the libraries. Readers take the set that is there; writers put
 // another in its place.
 type registry struct {
 	mu     sync.RWMutex
 	libs   map[string]*Library  // guarded by mu, as is the rest
-	funcs  map[string]*Function // of all libraries, by their names in lower case
+	funcs  map[string]*Function // of all libraries, by their keys
 	update uint64               // counts changes, so that states drop what is gone
 }
 
@@ -131,7 +135,7 @@ func (r *registry) collides(lib *Library, mode Mode) error {
 		return protocol.Errorf(textLibraryExists, lib.Name)
 	}
 	for _, f := range lib.Functions {
-		if other := r.funcs[strings.ToLower(f.Name)]; other != nil && other.lib.Name != lib.Name {
+		if other := r.funcs[f.key()]; other != nil && other.lib.Name != lib.Name {
 			return protocol.Errorf(textFunctionExists, f.Name)
 		}
 	}
@@ -146,7 +150,7 @@ func (r *registry) put(lib *Library) {
 	r.drop(lib.Name)
 	r.libs[lib.Name] = lib
 	for _, f := range lib.Functions {
-		r.funcs[strings.ToLower(f.Name)] = f
+		r.funcs[f.key()] = f
 	}
 	r.update++
 }
@@ -159,7 +163,7 @@ func (r *registry) drop(name string) bool {
 	}
 	delete(r.libs, name)
 	for _, f := range old.Functions {
-		delete(r.funcs, strings.ToLower(f.Name))
+		delete(r.funcs, f.key())
 	}
 	r.update++
 	return true

@@ -3,6 +3,7 @@ package script
 import (
 	"strings"
 
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/server/script/lua"
 
 	"github.com/cachedserver/cached/protocol"
@@ -33,6 +34,10 @@ func metadata(code string) (lib *Library, body string, err error) {
 	}
 	lib = &Library{Code: code}
 	for _, w := range words[1:] {
+		if space, ok := strings.CutPrefix(w, namespaceField); ok && lib.Namespace == "" && namespace.Valid(space) {
+			lib.Namespace = space
+			continue
+		}
 		name, ok := strings.CutPrefix(w, "name=")
 		switch {
 		case !ok:
@@ -50,6 +55,7 @@ func metadata(code string) (lib *Library, body string, err error) {
 	case !strings.EqualFold(engine, "lua"):
 		return nil, "", protocol.Errorf(textNoEngine, engine)
 	}
+	lib.Name = qualify(lib.Namespace, lib.Name)
 	return lib, "\n" + rest, nil
 }
 

@@ -9,7 +9,8 @@
 //
 // The table is limited in keys and in bytes. Trim invalidates arbitrary keys until it fits.
 //
-// As in Redis keys are noted without their database.
+// As in Redis keys are noted without their database. A client is told only of changes in the
+// databases that its user may use.
 //
 // Order of locks: a stripe, mu of the table; those of its parts are leaves, and so is mu
 // to whoever sends.

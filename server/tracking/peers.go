@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 // Peers carries invalidations to clients of other nodes, which trackers can name in REDIRECT. Its methods are called
@@ -27,7 +29,9 @@ func (tab *Table) exists(id uint64) bool { return tab.Connected(id) || tab.isRem
 
 // forward sends an invalidation to the other node that has the tracker's target.
 func (t *Tracker) forward(key []byte) {
-	key = bytes.Clone(key) // it may be sent after the caller has reused it
+	if key != nil { // it may be sent after the caller has reused it
+		key = namespace.Qualify(t.client.Scope().Name, bytes.Clone(key))
+	}
 	t.afterReplies(len(key), func() { t.table.o.Peers.Forward(t.redirect, key) })
 }
 
@@ -47,9 +51,10 @@ func (tab *Table) Targets() []uint64 {
 
 // Receive gives a local client an invalidation that another node has forwarded.
 func (tab *Table) Receive(id uint64, key []byte) {
+	space, key := namespace.Split(key)
 	m := message{key: key}
 	switch to := tab.o.Find(id); {
-	case to == nil:
+	case to == nil, key != nil && !to.Scope().Reaches(string(space)):
 	case to.Proto() == 3:
 		to.Push(m.encoded(3))
 	case to.Listens(Channel):

@@ -5,11 +5,14 @@ import (
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 // Client is one that may cache, or gets messages for one that does. Any goroutine calls
 // it, with locks held.
 type Client interface {
+	namespace.Viewer
 	ID() uint64
 	Proto() int                  // version of the protocol that it speaks, 2 or 3
 	Listens(channel string) bool // by pub/sub
@@ -188,6 +191,11 @@ func (tab *Table) remember(key []byte, client uint64, tagged bool) {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	tab.addReader(p, key, client, tagged)
+}
+
+// addReader must be called with p.mu held.
+func (tab *Table) addReader(p *part, key []byte, client uint64, tagged bool) {
 	if tagged {
 		tab.markTagged(p, key)
 	}
@@ -207,27 +215,33 @@ func (tab *Table) remember(key []byte, client uint64, tagged bool) {
 	}
 }
 
-// take removes a key from the table and returns who read it. If the client keep is a reader, it remains one.
-func (tab *Table) take(key []byte, keep uint64) (set readers, found bool) {
+// has reports whether any client has read a key.
+func (tab *Table) has(key []byte) bool {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if set, found = p.keys[string(key)]; found {
-		delete(p.keys, string(key))
-		tab.count(-1, -set.len(), -set.cost(len(key)))
-		tab.unmarkTagged(p, string(key))
+	_, found := p.keys[string(key)]
+	return found
+}
+
+// take removes a key from the table and returns who read it. The clients that pass the test stays remain readers.
+func (tab *Table) take(key []byte, stays func(client uint64) bool) (set readers, found bool) {
+	p := tab.part(key)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if set, found = p.keys[string(key)]; !found {
+		return set, false
 	}
-	if found && keep != 0 {
-		for id := range set.all {
-			if id == keep {
-				kept := readers{first: keep}
-				p.keys[string(key)] = kept
-				tab.count(1, 1, kept.cost(len(key)))
-				tab.markTagged(p, key) // the change may have added tags
-			}
+	delete(p.keys, string(key))
+	tab.count(-1, -set.len(), -set.cost(len(key)))
+	tab.unmarkTagged(p, string(key))
+
+	for id := range set.all {
+		if stays(id) {
+			tab.addReader(p, key, id, true) // the change may have added tags
 		}
 	}
-	return set, found
+	return set, true
 }
 
 // Trim forgets keys that are over the bound, and tells their clients: what is not noted

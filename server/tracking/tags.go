@@ -31,9 +31,10 @@ func (tab *Table) unmarkTagged(p *part, key string) {
 	}
 }
 
-// TagsInvalidated invalidates the keys whose value may have tags. BCAST clients must drop all keys, because their
-// reads are unknown.
-func (tab *Table) TagsInvalidated() {
+// TagsInvalidated invalidates the keys whose value may have tags, for the clients that reach the namespace of an
+// invalidated tag. BCAST clients must drop all keys, because their reads are unknown.
+func (tab *Table) TagsInvalidated(space string) {
+	concerns := func(t *Tracker) bool { return t.client.Scope().Reaches(space) }
 	for i := range tab.parts {
 		p := &tab.parts[i]
 		p.mu.Lock()
@@ -41,11 +42,11 @@ func (tab *Table) TagsInvalidated() {
 		p.mu.Unlock()
 
 		for _, key := range keys {
-			tab.Forget([]byte(key))
+			tab.tellReaders([]byte(key), 0, 0, concerns)
 		}
 	}
 
 	if tab.n.Load() != 0 {
-		tab.tellAll((*Tracker).Bcast)
+		tab.tellAll(func(t *Tracker) bool { return t.bcast && concerns(t) })
 	}
 }

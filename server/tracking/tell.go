@@ -10,17 +10,17 @@ import (
 // Channel is where clients that speak RESP2 get the messages of those who named them.
 const Channel = "__redis__:invalidate"
 
-// Changed tells of a key that has changed. by is the client that did it, 0 nobody.
-func (tab *Table) Changed(key []byte, by uint64) { tab.changed(key, by, 0) }
+// Changed tells of a key that has changed in a database. by is the client that did it, 0 nobody.
+func (tab *Table) Changed(db int, key []byte, by uint64) { tab.changed(db, key, by, 0) }
 
 // ChangedEarlier is Changed for a change that is reported asynchronously. A NOLOOP client gets no message
 // about its own change and may have read the key since, so it remains a reader of the key.
-func (tab *Table) ChangedEarlier(key []byte, by uint64) {
+func (tab *Table) ChangedEarlier(db int, key []byte, by uint64) {
 	var keep uint64
 	if t := tab.tracker(by); t != nil && t.noLoop {
 		keep = by
 	}
-	tab.changed(key, by, keep)
+	tab.changed(db, key, by, keep)
 }
 
 // Invalidate sends this client an invalidation of key, unless it uses BCAST and none of its prefixes match.
@@ -36,32 +36,40 @@ func (t *Tracker) InvalidateAll() { new(message).send(t, 0) }
 // ClearNotified reports whether an invalidation was sent since the last call.
 func (t *Tracker) ClearNotified() bool { return t.notified.Swap(false) }
 
-func (tab *Table) changed(key []byte, by, keep uint64) {
-	tab.tellReaders(key, by, keep)
+func (tab *Table) changed(db int, key []byte, by, keep uint64) {
+	tab.tellReaders(key, by, keep, func(t *Tracker) bool { return t.client.MayUse(db) })
 	if tab.n.Load() > 0 {
-		tab.tellPrefixes(key, by)
+		tab.tellPrefixes(db, key, by)
 	}
 }
 
 // Forget tells those who read a key that they may not keep it.
-func (tab *Table) Forget(key []byte) { tab.tellReaders(key, 0, 0) }
+func (tab *Table) Forget(key []byte) { tab.tellReaders(key, 0, 0, func(*Tracker) bool { return true }) }
 
-func (tab *Table) tellReaders(key []byte, by, keep uint64) {
-	set, found := tab.take(key, keep)
+// tellReaders invalidates a key for the readers that a change concerns. The others remain readers, as does keep.
+func (tab *Table) tellReaders(key []byte, by, keep uint64, concerns func(*Tracker) bool) {
+	if !tab.has(key) {
+		return
+	}
+	tab.mu.RLock()
+	defer tab.mu.RUnlock()
+	set, found := tab.take(key, func(id uint64) bool {
+		t := tab.trackers[id]
+		return t != nil && (id == keep || !concerns(t))
+	})
 	if !found {
 		return
 	}
+
 	m := message{key: key}
-	tab.mu.RLock()
-	defer tab.mu.RUnlock()
 	for id := range set.all {
-		if t := tab.trackers[id]; t != nil && !t.bcast { // else it has changed its mind since
+		if t := tab.trackers[id]; t != nil && !t.bcast && concerns(t) { // else it has changed its mind since
 			m.send(t, by)
 		}
 	}
 }
 
-func (tab *Table) tellPrefixes(key []byte, by uint64) {
+func (tab *Table) tellPrefixes(db int, key []byte, by uint64) {
 	m := message{key: key}
 	tab.mu.RLock()
 	defer tab.mu.RUnlock()
@@ -73,18 +81,31 @@ func (tab *Table) tellPrefixes(key []byte, by uint64) {
 			}
 			tab.broadcasting.Lock()
 			for t := range trackers { // order: each gets one message
-				m.send(t, by)
+				if t.client.MayUse(db) {
+					m.send(t, by)
+				}
 			}
 			tab.broadcasting.Unlock()
 		}
 	}
 }
 
-// Flushed tells all who track that every key may have changed. All stripes are locked, so
-// nobody notes a key meanwhile.
-func (tab *Table) Flushed() {
-	tab.clear()
-	tab.tellAll(func(*Tracker) bool { return true })
+// Flushed tells those who may use a database that every key may have changed. A negative db stands for all.
+// All stripes are locked, so nobody notes a key meanwhile.
+func (tab *Table) Flushed(db int) {
+	concerns := func(t *Tracker) bool { return db < 0 || t.client.MayUse(db) }
+
+	tab.mu.RLock()
+	all := true
+	for _, t := range tab.trackers { // order: all are tested
+		all = all && concerns(t)
+	}
+	if all { // otherwise some clients keep their keys, and surplus entries are harmless
+		tab.clear()
+	}
+	tab.mu.RUnlock()
+
+	tab.tellAll(concerns)
 }
 
 // ForgetAll tells clients of all keys that match, as if they had changed, and those who
@@ -145,6 +166,7 @@ func (m *message) send(t *Tracker, by uint64) {
 		t.forward(m.key)
 	case to == nil:
 		t.tellBroken()
+	case to != t.client && !to.Scope().Reaches(t.client.Scope().Name): // it would invalidate another application's cache
 	case to.Proto() == 3:
 		t.deliver(to, Client.Push, m.encoded(3))
 	case t.redirect != 0 && to.Listens(Channel):

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 // near is a client that caches.
@@ -15,11 +17,13 @@ type near struct {
 	told    []string
 }
 
-func (n *near) ID() uint64          { return n.id }
-func (n *near) Proto() int          { return n.proto }
-func (n *near) Listens(string) bool { return n.listens }
-func (n *near) Push(b []byte)       { n.Send(b) }
-func (n *near) Send(b []byte)       { n.told = append(n.told, strings.ReplaceAll(string(b), "\r\n", " ")) }
+func (n *near) ID() uint64             { return n.id }
+func (n *near) Proto() int             { return n.proto }
+func (n *near) Listens(string) bool    { return n.listens }
+func (n *near) MayUse(int) bool        { return true }
+func (n *near) Scope() namespace.Scope { return namespace.Scope{All: true} }
+func (n *near) Push(b []byte)          { n.Send(b) }
+func (n *near) Send(b []byte)          { n.told = append(n.told, strings.ReplaceAll(string(b), "\r\n", " ")) }
 
 // world is a table, its clients, and what it has told others.
 type world struct {
@@ -88,10 +92,10 @@ func TestWhoReadAKeyIsToldOnce(t *testing.T) {
 	a, b := w.client(1, 3, ""), w.client(2, 3, "")
 	w.Remember([]byte("k"), 1)
 	w.Remember([]byte("k"), 1)
-	w.Changed([]byte("other"), 2)
+	w.Changed(0, []byte("other"), 2)
 	w.heard(a)
-	w.Changed([]byte("k"), 2)
-	w.Changed([]byte("k"), 2)
+	w.Changed(0, []byte("k"), 2)
+	w.Changed(0, []byte("k"), 2)
 	w.heard(a, ofK)
 	w.heard(b)
 }
@@ -101,7 +105,7 @@ func TestNobodyIsToldOfItsOwnWritesThatAsksNotTo(t *testing.T) {
 	a, b := w.client(1, 3, "NOLOOP"), w.client(2, 3, "BCAST NOLOOP")
 	for by, want := range map[uint64][2][]string{0: {{ofK}, {ofK}}, 1: {nil, {ofK}}, 2: {{ofK}, nil}} {
 		w.Remember([]byte("k"), 1)
-		w.Changed([]byte("k"), by)
+		w.Changed(0, []byte("k"), by)
 		w.heard(a, want[0]...)
 		w.heard(b, want[1]...)
 	}
@@ -116,8 +120,8 @@ func TestPrefixesAreToldOfAllThatBeginsWithThem(t *testing.T) {
 	if err := w.track(some, "BCAST PREFIX y"); err != nil {
 		t.Fatal(err)
 	}
-	w.Changed([]byte("k"), 0)
-	w.Changed([]byte("other"), 0)
+	w.Changed(0, []byte("k"), 0)
+	w.Changed(0, []byte("other"), 0)
 	w.heard(some, ofK)
 	w.heard(all, ofK, ">2 $10 invalidate *1 $5 other ")
 	if _, _, n := w.Figures(); n != 4 {
@@ -134,7 +138,7 @@ func TestMessagesGoToWhomAClientNamed(t *testing.T) {
 	a := w.client(1, 3, "REDIRECT 9")
 	say := func() {
 		w.Remember([]byte("k"), 1)
-		w.Changed([]byte("k"), 0)
+		w.Changed(0, []byte("k"), 0)
 	}
 	say()
 	w.heard(to) // it does not listen to the channel
@@ -164,7 +168,7 @@ func TestRESP2HearsNothingByItself(t *testing.T) {
 	c := w.client(1, 2, "")
 	c.listens = true
 	w.Remember([]byte("k"), 1)
-	w.Changed([]byte("k"), 0)
+	w.Changed(0, []byte("k"), 0)
 	w.heard(c)
 }
 
@@ -192,7 +196,7 @@ func TestWhatIsInDoubtIsForgotten(t *testing.T) {
 	w.ForgetAll(func(key []byte) bool { return string(key) == "k" })
 	w.heard(a, ofK)
 	w.heard(b, ofAll)
-	w.Flushed()
+	w.Flushed(-1)
 	w.heard(a, ofAll)
 	w.heard(b, ofAll)
 	if w.keys.Load() != 0 {

@@ -43,6 +43,7 @@ eviction:        internal/bytesize internal/keyuse internal/prefetch internal/te
 protocol:        internal/bufpool
 internal/respconn: protocol
 internal/layout: protocol
+internal/namespace:
 internal/retention: protocol
 internal/errcode: internal/respconn protocol
 server/value:    internal/prefetch protocol
@@ -70,11 +71,11 @@ server/internal/dedup: protocol
 server/internal/keypack: internal/bufpool protocol
 server/engine:   internal/bufpool server/internal/dedup server/command +server/command
 server/persist:  internal/writeback internal/atomicfile internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
-server/pubsub:   protocol server/command
-server/tracking: protocol
-server/invalidations: protocol server/command
-server/broadcast:     cluster server/tracking server/invalidations server/command protocol
-server/script:   internal/bufpool server/command +server/command
+server/pubsub:   internal/namespace protocol server/command
+server/tracking: internal/namespace protocol
+server/invalidations: internal/namespace protocol server/command
+server/broadcast:     internal/namespace cluster server/tracking server/invalidations server/command protocol
+server/script:   internal/namespace internal/bufpool server/command +server/command
 cluster/datadir: internal/atomicfile internal/diskspace internal/errtext cluster cluster/atrest cluster/syncdir
 cluster/internal/wire:      cluster internal/errtext
 cluster/internal/quorum:    cluster/internal/wire +cluster/internal/wire
@@ -105,7 +106,7 @@ server/shard: server/shard/route server/shard/machine server/shard/verify +serve
 server/mirror:   internal/retention internal/errcode internal/respconn server/shard/host server/shard/marks cluster cluster/clock server/engine +server/engine
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
-server/acl:      cluster/atrest internal/atomicfile internal/textfile server/command +server/command
+server/acl:      internal/namespace server/pubsub cluster/atrest internal/atomicfile internal/textfile server/command +server/command
 server/network: server/internal/admit internal/bufpool internal/errtext internal/handshake protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: internal/handshake server/advice server/activity server/stats
@@ -131,7 +132,7 @@ server/internal/giveway: cluster server/reserve server/shard/budget server/store
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
-server/internal/keystats: internal/retention server/internal/keyname server/internal/membership cluster server/activity server/stats server/store
+server/internal/keystats: server/acl internal/retention server/internal/keyname server/internal/membership cluster server/activity server/stats server/store
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol
@@ -144,20 +145,20 @@ server/internal/clients: server/internal/admin server/internal/argv server/inter
 server/internal/cpuwatch: server/internal/scripting internal/handshake cluster server/internal/process server/network
 server/internal/info: internal/retention server/internal/admit internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
-server/internal/sharedconfig: internal/retention server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
+server/internal/sharedconfig: server/acl internal/retention server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
 server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
 server/internal/recorder: internal/atomicfile server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
-server/internal/scripting: server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
+server/internal/scripting: internal/namespace server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: internal/retention server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
 server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server/internal/request: internal/spool protocol server/command server/reserve server/stats server/store
+server/internal/request: internal/namespace server/internal/argv internal/spool protocol server/command server/reserve server/stats server/store
 server/internal/claim: protocol server/command server/config server/engine server/internal/admit server/internal/goheap server/internal/request server/internal/scripting server/network server/reserve server/store
 server/internal/batch: cluster cluster/clock protocol server/acl server/broadcast server/command server/engine server/internal/admin server/internal/auth server/internal/claim server/internal/clients server/internal/keypack server/internal/monitor server/internal/recorder server/internal/request server/internal/scripting server/multikey server/network server/script server/shard/host server/shard/route server/stats server/store server/tracking
-server/internal/push: cluster cluster/clock protocol server/broadcast server/command server/engine server/internal/admin server/internal/batch server/internal/membership server/internal/pubsubrelay server/internal/request server/invalidations server/network server/pubsub server/replicas server/slots server/tracking
-server/internal/session: cluster cluster/atrest cluster/clock internal/keyuse protocol server/acl server/activity server/broadcast server/command server/config server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/auth server/internal/backupsource server/internal/batch server/internal/certs server/internal/changefeed server/internal/claim server/internal/clients server/internal/clusteradmin server/internal/clustersetup server/internal/debugcmd server/internal/diagnostics server/internal/giveway server/internal/goheap server/internal/hotkeys server/internal/info server/internal/keypack server/internal/membership server/internal/migrate server/internal/mirroring server/internal/monitor server/internal/outage server/internal/pause server/internal/persistence server/internal/process server/internal/pubsubrelay server/internal/push server/internal/recorder server/internal/replication server/internal/request server/internal/scripting server/internal/sentinel server/internal/sharedconfig server/internal/shutdown server/internal/throttle server/internal/tracing server/internal/wakeup server/invalidations server/multikey server/network server/persist server/pubsub server/replicas server/reserve server/script server/shard server/shard/host server/shard/route server/slots server/stats server/store server/tracking
+server/internal/push: internal/namespace server/acl cluster cluster/clock protocol server/broadcast server/command server/engine server/internal/admin server/internal/batch server/internal/membership server/internal/pubsubrelay server/internal/request server/invalidations server/network server/pubsub server/replicas server/slots server/tracking
+server/internal/session: internal/namespace cluster cluster/atrest cluster/clock internal/keyuse protocol server/acl server/activity server/broadcast server/command server/config server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/auth server/internal/backupsource server/internal/batch server/internal/certs server/internal/changefeed server/internal/claim server/internal/clients server/internal/clusteradmin server/internal/clustersetup server/internal/debugcmd server/internal/diagnostics server/internal/giveway server/internal/goheap server/internal/hotkeys server/internal/info server/internal/keypack server/internal/membership server/internal/migrate server/internal/mirroring server/internal/monitor server/internal/outage server/internal/pause server/internal/persistence server/internal/process server/internal/pubsubrelay server/internal/push server/internal/recorder server/internal/replication server/internal/request server/internal/scripting server/internal/sentinel server/internal/sharedconfig server/internal/shutdown server/internal/throttle server/internal/tracing server/internal/wakeup server/invalidations server/multikey server/network server/persist server/pubsub server/replicas server/reserve server/script server/shard server/shard/host server/shard/route server/slots server/stats server/store server/tracking
 server/internal/servertest: protocol server/reserve
 server:          internal/retention server/internal/keypack internal/spool internal/keyuse internal/handshake server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/shard/replica server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
@@ -171,7 +172,7 @@ cmd/apptier: internal/textfile cmd/internal/logqueue cmd/apptier/internal client
 cmd/internal/load: internal/errcode internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/profile: internal/textfile
-cmd/internal/provision: server/config cluster/secret cmd/internal/profile internal/textfile
+cmd/internal/provision: server/acl server/config cluster/secret cmd/internal/profile internal/textfile
 cmd/internal/backup: internal/retention cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/bytesize internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol

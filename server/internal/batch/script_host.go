@@ -159,6 +159,9 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if h.repeatable && !cmd.Is(command.Read) {
 		h.repeatable, h.tx.Attempt().OnShortage = false, command.Overdraw
 	}
+	if request.HasSharedNames(cmd) {
+		args = request.Qualify(r.caller.Identity().User.Rules().Scope(), cmd, args)
+	}
 	c.Cmd, c.Args, c.Out, c.Scripted = cmd, args, out, true
 	failures := out.Errors()
 	var began int64

@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"bytes"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
@@ -24,7 +26,22 @@ func (h Handler) clientList(c *engine.Call) {
 			return
 		}
 	}
+	if scope := h.Conn.Describe().User.Rules().Scope(); !scope.All {
+		lines = h.linesIn(scope.Name, lines)
+	}
 	c.Out.Verbatim("txt", string(lines))
+}
+
+// linesIn returns the lines of CLIENT LIST whose users are in a namespace.
+func (r *Registry) linesIn(space string, lines []byte) (kept []byte) {
+	for line := range bytes.Lines(lines) {
+		_, rest, _ := bytes.Cut(line, []byte(" user="))
+		name, _, _ := bytes.Cut(rest, []byte(" "))
+		if u := r.o.Users.Lookup(string(name)); u != nil && u.Rules().Namespace() == space {
+			kept = append(kept, line...)
+		}
+	}
+	return kept
 }
 
 // list returns a line for each matching connection of this node, with idBase added to its ID.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/engine"
@@ -103,6 +104,9 @@ func (p *Client) rules() *acl.Rules { return p.caller.Identity().User.Rules() }
 
 // MayUse reports whether the client may learn of the keys in a database. Any goroutine may call it.
 func (p *Client) MayUse(db int) bool { return p.rules().MayUse(db) }
+
+// Scope returns the namespaces that the client reaches. Any goroutine may call it.
+func (p *Client) Scope() namespace.Scope { return p.rules().Scope() }
 
 // channel returns the hub's name for a channel that the client has named.
 func (p *Client) channel(name []byte) []byte { return pubsub.Qualify(p.rules().Namespace(), name) }

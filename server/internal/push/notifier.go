@@ -3,6 +3,7 @@ package push
 import (
 	"slices"
 
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -48,12 +49,12 @@ func (n *localNotifier) Changed(c *command.Call, _ *command.Caller, ev *command.
 		}
 	}
 	if ev.Key == nil {
-		n.tracking.Flushed()
+		n.tracking.Flushed(ev.DB)
 		return
 	}
 	n.events.Publish(ev)
 	if c == nil && n.tracking.Any() {
-		n.tracking.Changed(ev.Key, 0)
+		n.tracking.Changed(ev.DB, ev.Key, 0)
 	}
 }
 
@@ -62,18 +63,22 @@ func (n *localNotifier) Called(c *command.Call, by *command.Caller) {
 	if !n.tracking.Any() {
 		return
 	}
-	if slices.ContainsFunc(c.Events, func(ev command.Event) bool { return ev.Class&command.NotifyTag != 0 }) {
-		n.tracking.TagsInvalidated()
-	}
-	var last []byte
+	var last *command.Event
+	var dropped []string // the namespaces whose tagged keys are invalidated
 	for i := range c.Events {
 		ev := &c.Events[i]
+		if ev.Class&command.NotifyTag != 0 {
+			if space, _ := namespace.Split(ev.Key); !slices.Contains(dropped, string(space)) {
+				dropped = append(dropped, string(space))
+				n.tracking.TagsInvalidated(string(space))
+			}
+		}
 		silent := ev.Key == nil || ev.Class&(command.NotifyAside|command.NotifyTag) != 0
-		if silent || i > 0 && string(ev.Key) == string(last) {
+		if silent || last != nil && ev.DB == last.DB && string(ev.Key) == string(last.Key) {
 			continue
 		}
-		last = ev.Key
-		n.tracking.Changed(ev.Key, by.Origin)
+		last = ev
+		n.tracking.Changed(ev.DB, ev.Key, by.Origin)
 	}
 }
 

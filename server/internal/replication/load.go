@@ -51,7 +51,7 @@ func (f *Follower) clear() {
 	f.call.DB.Begin(0, true)
 	f.call.DB.FlushAll(false)
 	f.o.Scripts.UndefineAll()
-	f.o.Tracking.Flushed()
+	f.o.Tracking.Flushed(-1)
 	for f.ks.Maintain(64) {
 	}
 }

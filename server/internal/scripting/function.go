@@ -3,6 +3,7 @@ package scripting
 import (
 	"bytes"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -85,16 +86,20 @@ func (h Handler) functionLoad(c *engine.Call) {
 		}
 		mode = script.Replace
 	}
-	name, err := h.Catalog.LoadLibrary(string(c.Args[last]), mode)
+	scope, name := h.Conn.Scope(), ""
+	code, err := script.StoredCode(scope, string(c.Args[last]))
+	if err == nil {
+		name, err = h.Catalog.LoadLibrary(code, mode)
+	}
 	if err != nil {
 		c.Out.Error(err)
 		return
 	}
-	c.Out.BulkString(name)
+	c.Out.BulkString(strings.TrimPrefix(name, scope.Name+"/"))
 }
 
 func (h Handler) functionDelete(c *engine.Call) {
-	if err := h.Catalog.DeleteLibrary(string(c.Args[2]), h.Conn.OnClusterPort()); err != nil {
+	if err := h.Catalog.DeleteLibrary(string(h.Conn.Scope().Function(c.Args[2])), h.Conn.OnClusterPort()); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -110,7 +115,7 @@ func (h Handler) functionFlush(c *engine.Call) {
 		c.Out.Error(errFuncFlushMode)
 		return
 	}
-	if err := h.Catalog.RestoreLibraries(nil, script.Append, true); err != nil {
+	if err := h.restore(nil, script.Append, true); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -138,7 +143,7 @@ func (h Handler) functionList(c *engine.Call) {
 		}
 	}
 	mark, n := c.Out.Deferred(), 0
-	for _, lib := range h.Scheduler.Libraries() {
+	for _, lib := range h.Scheduler.LibrariesIn(h.Conn.Scope()) {
 		if pattern == nil || command.Match(pattern, []byte(lib.Name), true) {
 			writeLibrary(c.Out, lib, withCode)
 			n++
@@ -223,7 +228,7 @@ const (
 )
 
 func (h Handler) functionDump(c *engine.Call) {
-	payload, err := DumpLibraries(h.Scheduler.Libraries())
+	payload, err := DumpLibraries(h.Scheduler.LibrariesIn(h.Conn.Scope()))
 	if err != nil {
 		c.Out.Error(protocol.ErrInternalPanic)
 		return
@@ -267,11 +272,25 @@ func (h Handler) functionRestore(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	if err := h.Catalog.RestoreLibraries(codes, mode, flush); err != nil {
+	if err := h.restore(codes, mode, flush); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
+}
+
+// restore is Catalog.RestoreLibraries within the user's namespace.
+func (h Handler) restore(codes []string, mode script.Mode, flush bool) (err error) {
+	scope := h.Conn.Scope()
+	for i, code := range codes {
+		if codes[i], err = script.StoredCode(scope, code); err != nil {
+			return err
+		}
+	}
+	if flush && !scope.All {
+		return h.Catalog.ReplaceLibraries(scope.Name, codes)
+	}
+	return h.Catalog.RestoreLibraries(codes, mode, flush)
 }
 
 // parseDump returns the source of each library in the output of FUNCTION DUMP.

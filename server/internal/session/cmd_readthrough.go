@@ -24,7 +24,7 @@ func readThroughCommands() []local {
 const mostReaders = 4096
 
 func (s *session) invalidations(c *engine.Call) {
-	q, err := invalidations.Parse(c.Args[1:], s.caller.DB())
+	q, err := invalidations.Parse(c.Args[1:], s.caller.DB(), &s.push)
 	if err != nil {
 		c.Out.Error(err)
 		return

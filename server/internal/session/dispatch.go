@@ -16,6 +16,9 @@ import (
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.enabled.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
+		if s.limited() && request.HasSharedNames(cmd) {
+			args = request.Qualify(s.push.Scope(), cmd, args)
+		}
 		if s.push.Tracker() != nil {
 			s.push.BeforeCommand(cmd)
 		}

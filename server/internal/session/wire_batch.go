@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -106,7 +107,8 @@ func (c scriptConn) FindScript(sha []byte) *script.Script { return c.s.batch.Fin
 func (c scriptConn) InExec() bool                         { return c.s.batch.InExec() }
 func (c scriptConn) OnClusterPort() bool                  { return c.s.caller.OneSlot() }
 
-func (c scriptConn) ForgetScripts() { c.s.batch.ForgetScripts() }
+func (c scriptConn) Scope() namespace.Scope { return c.s.push.Scope() }
+func (c scriptConn) ForgetScripts()         { c.s.batch.ForgetScripts() }
 
 func (c scriptConn) Background(call *engine.Call, work func(*protocol.Writer, func() bool)) {
 	c.s.putAside(forPeers, call, work)

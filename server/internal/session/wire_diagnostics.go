@@ -1,6 +1,8 @@
 package session
 
 import (
+	"slices"
+
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
@@ -10,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/tracing"
 	"github.com/cachedserver/cached/server/slots"
+	"github.com/cachedserver/cached/server/store"
 )
 
 func diagnosticCommands() []local {
@@ -50,7 +53,23 @@ type infoConn struct{ s *session }
 func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
 	snapshot := c.s.srv.node.Snapshot(set, scripted, c)
 	snapshot.Memory.DatabasePolicy = c.s.srv.ks.DatabasePolicy(c.s.caller.DB())
+	c.hideDatabases(&snapshot.Keyspace)
+	snapshot.Prefixes = slices.DeleteFunc(snapshot.Prefixes, func(p store.PrefixUse) bool {
+		db, ofDatabase := store.RuleDatabase(p.Name)
+		return ofDatabase && !c.s.push.MayUse(db)
+	})
 	return snapshot
+}
+
+// hideDatabases makes the databases that the user may not use look empty.
+func (c infoConn) hideDatabases(stats *store.Stats) {
+	visible := slices.Clone(stats.Databases) // it may be shared
+	for db := range visible {
+		if !c.s.push.MayUse(db) {
+			clear(visible[db : db+1])
+		}
+	}
+	stats.Databases = visible
 }
 
 func (c infoConn) SeesOneServer() bool    { return c.s.seesOneServer() }
@@ -81,9 +100,11 @@ func (c infoConn) Unlocked() info.Sections { return c.s.srv.mode.unlockedInfo() 
 
 func (c infoConn) Footprint() *info.Footprint {
 	srv := c.s.srv
-	return &info.Footprint{
+	f := &info.Footprint{
 		Usage: *srv.node.Usage(), Backlog: srv.replicas.BacklogBytes(), ClientBuffers: srv.clientBytes(), Connections: srv.net.Len(),
 	}
+	c.hideDatabases(&f.Keyspace)
+	return f
 }
 
 func debugCommands() []local { return adminRows(debugcmd.Commands(), debugHandler) }

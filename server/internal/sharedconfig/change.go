@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/auth"
@@ -21,9 +22,11 @@ type change struct {
 	flushScripts   bool // delete all scripts before adding the new ones
 }
 
-// isolates reports whether the change has rules for databases or namespaces, which older nodes cannot read.
+// isolates reports whether the change uses rules for databases or namespaces, which older nodes cannot read.
 func (ch *change) isolates() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(ch.users)), acl.Isolates)
+	inNamespace := func(library string) bool { return strings.Contains(library, "/") }
+	return slices.ContainsFunc(slices.Collect(maps.Values(ch.users)), acl.Isolates) ||
+		slices.ContainsFunc(slices.Collect(maps.Keys(ch.libraries)), inNamespace)
 }
 
 // apply makes a change on this node. The change has already been validated, so an error is specific

@@ -41,6 +41,23 @@ func (s *Store) RestoreLibraries(codes []string, mode script.Mode, flush bool) e
 	})
 }
 
+// ReplaceLibraries atomically replaces the function libraries of a namespace.
+func (s *Store) ReplaceLibraries(space string, codes []string) error {
+	return s.backend.commit(nil, func() (change, error) {
+		names, err := s.o.Scripts.Plan(codes, script.Append, true)
+		ch := change{libraries: map[string]string{}}
+		for _, lib := range s.o.Scripts.Libraries() {
+			if lib.Namespace == space {
+				ch.libraries[lib.Name] = ""
+			}
+		}
+		for i, name := range names {
+			ch.libraries[name] = codes[i]
+		}
+		return ch, err
+	})
+}
+
 // LoadScript adds a script and returns its SHA1.
 func (s *Store) LoadScript(body string) (sha string, err error) {
 	loaded, err := s.o.Scripts.Load(body)

@@ -1,0 +1,53 @@
+package request
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/namespace"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/argv"
+)
+
+// HasSharedNames reports whether a command takes tags or the name of a function, which all databases share.
+func HasSharedNames(cmd *command.Command) bool {
+	return cmd.Is(command.DropsTags) || cmd.Name == "LEASEFILL" || cmd.Name == "FCALL" || cmd.Name == "FCALL_RO"
+}
+
+// Qualify returns the arguments of a command that passes HasSharedNames, with these names in their stored form. It must
+// be applied once, where a client or a script makes the call.
+func Qualify(scope namespace.Scope, cmd *command.Command, args [][]byte) [][]byte {
+	if scope.All {
+		return args
+	}
+
+	args = slices.Clone(args)
+	var tags [][]byte
+	switch {
+	case cmd.Is(command.DropsTags):
+		tags = args[1:]
+	case cmd.Name == "LEASEFILL":
+		tags = tagsOfFill(args)
+	default:
+		args[1] = scope.Function(args[1])
+	}
+	for i, tag := range tags {
+		tags[i] = scope.Tag(tag)
+	}
+	return args
+}
+
+// tagsOfFill returns the part of LEASEFILL's arguments that are tags. Every option except NEGATIVE takes an argument.
+func tagsOfFill(args [][]byte) [][]byte {
+	for i := 3; i+1 < len(args); i++ {
+		if argv.Is(args[i], "TAGS") {
+			n, _ := protocol.ParseInt(args[i+1]) // the command refuses a wrong count
+			rest := args[i+2:]
+			return rest[:min(max(n, 0), int64(len(rest)))]
+		}
+		if !argv.Is(args[i], "NEGATIVE") {
+			i++
+		}
+	}
+	return nil
+}
