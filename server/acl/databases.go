@@ -173,6 +173,9 @@ func (r *Rules) MayUse(db int) bool {
 	return r.unlimited || r.anyDatabases(func(d *databases) bool { return d.has(db) })
 }
 
+// MayUseAll reports whether MayUse is true for every database.
+func (r *Rules) MayUseAll() bool { return r.anyDatabases((*databases).all) }
+
 // anyDatabases reports whether the databases of some selector pass a test. Selectors without keys count only if all
 // are like that, because a selector allows all databases by default.
 func (r *Rules) anyDatabases(test func(*databases) bool) bool {

@@ -107,6 +107,12 @@ func TestApplicationsAreIsolated(t *testing.T) {
 				for _, node := range c.Nodes {
 					a.expect(harness.DialWire(t, node.AddrCluster()), "AUTH shop pw", "OK", "GET k", deniedDatabase,
 						"SELECT 4", deniedDatabase, "SELECT 2", "OK")
+
+					// The HTTP port asks these questions.
+					may := node.RightsOf("127.0.0.1:1", "wide", "pw")
+					if node.MayLook("127.0.0.1:1", "shop", "pw") || may("HOTKEYS") || may(acl.InDatabase(4, "EXISTS k")) || !may("INFO") {
+						t.Error("the HTTP port ignores the databases of a user")
+					}
 				}
 			})
 		})

@@ -150,6 +150,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				if !step.rollback && os.Getenv("RELEASE") == "" {
 					checkNodesBehind(t, c, n, lastRelease)
 				}
+				checkDatabaseRulesWait(t, c, n, released)
 			}
 			l.end()
 			l.check(c.Node(0))
@@ -184,6 +185,19 @@ func checkNodesBehind(t *testing.T, c *testcluster.Cluster, upgraded *testcluste
 	for _, n := range c.Nodes() {
 		if behind := n.Binary != upgraded.Binary && old != server.Version; strings.Contains(notes, n.ID+" ("+old+")") != behind {
 			t.Errorf("node %s runs %s: %t, but the status has these notes:\n%s", n.ID, old, behind, notes)
+		}
+	}
+}
+
+// checkDatabaseRulesWait checks that a node refuses ACL rules for databases while the cluster has a node that cannot read them.
+func checkDatabaseRulesWait(t *testing.T, c *testcluster.Cluster, n *testcluster.Node, released string) {
+	t.Helper()
+	if n.Binary == released || !slices.ContainsFunc(c.Nodes(), func(other *testcluster.Node) bool { return other.Binary == released }) {
+		return
+	}
+	for _, rule := range []string{"db=2", "namespace=shop"} {
+		if _, err := n.Do("ACL", "SETUSER", "shop", rule); err == nil || !strings.Contains(err.Error(), "until every node is upgraded") {
+			t.Errorf("ACL SETUSER with %s returned %v", rule, err)
 		}
 	}
 }

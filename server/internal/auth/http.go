@@ -7,10 +7,10 @@ import (
 )
 
 // MayReadMetrics reports whether the HTTP port shows this node's statistics to a client at address from.
-// The user must have a password and permission to run INFO.
+// The user must have a password and permission to run INFO. The statistics cover all databases, so it must have all.
 func (a *Authority) MayReadMetrics(from, name, password string) bool {
 	rules, ok := a.authenticateHTTP(from, name, password)
-	if ok && !rules.NoPassword() && a.allows(rules, "INFO") {
+	if ok && !rules.NoPassword() && a.allows(rules, "INFO") && rules.MayUseAll() {
 		return true
 	}
 	a.countFailure(from, name, []byte(password))

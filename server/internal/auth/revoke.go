@@ -90,7 +90,9 @@ func (a *Authority) enforce(changes []acl.Change, now int64) {
 	}
 
 	for _, s := range a.sessions.All() {
-		a.abortDeniedWait(s, now)
+		if u := s.User(); a.users.Lookup(u.Name()) == u { // otherwise it is being disconnected
+			a.abortDeniedWait(s, now)
+		}
 		if losesChannels[s.User()] {
 			s.WithSubscriptions(func(subs *pubsub.Subscriber) {
 				if !maySubscribe(s.User().Rules(), subs) {

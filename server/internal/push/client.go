@@ -106,10 +106,23 @@ func (p *Client) rules() *acl.Rules { return p.caller.Identity().User.Rules() }
 func (p *Client) MayUse(db int) bool { return p.rules().MayUse(db) }
 
 // Scope returns the namespaces that the client reaches. Any goroutine may call it.
-func (p *Client) Scope() namespace.Scope { return p.rules().Scope() }
+func (p *Client) Scope() namespace.Scope {
+	if p.isMaster() {
+		return namespace.Scope{All: true}
+	}
+	return p.rules().Scope()
+}
+
+// isMaster reports whether the commands come from the master that this node replicates. Its names are qualified already.
+func (p *Client) isMaster() bool { return p.conn == nil && !p.caller.Forwarded() }
 
 // channel returns the hub's name for a channel that the client has named.
-func (p *Client) channel(name []byte) []byte { return pubsub.Qualify(p.rules().Namespace(), name) }
+func (p *Client) channel(name []byte) []byte {
+	if p.isMaster() {
+		return name
+	}
+	return pubsub.Qualify(p.rules().Namespace(), name)
+}
 
 // Receiver returns the Client as the tracking table sees it.
 func (p *Client) Receiver() tracking.Client { return receiver{p} }

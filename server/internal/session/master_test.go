@@ -73,6 +73,25 @@ func followed(t *testing.T) (master, replica *client, follows *Server) {
 	return master, replica, follows
 }
 
+func TestAReplicaKeepsNamespaces(t *testing.T) {
+	t.Parallel()
+	master, replica, follows := followed(t)
+	for _, c := range []*client{master, replica} {
+		c.Expect("ACL SETUSER shop on nopass ~* &* +@all namespace=shop", "OK", "AUTH shop x", "OK")
+	}
+	outsider := dial(t, follows)
+	outsider.Do("PSUBSCRIBE *")
+	replica.Do("SUBSCRIBE news")
+
+	master.Do("PUBLISH news hello")
+	if got := replica.Reply().Elems; len(got) != 3 || string(got[1].Str) != "news" {
+		t.Errorf("the replica's subscriber received %v", got)
+	}
+	if got := outsider.Do("PING").Elems; len(got) != 2 {
+		t.Errorf("a subscriber in another namespace received %v", got)
+	}
+}
+
 func TestAReplicaCountsWhatFails(t *testing.T) {
 	t.Parallel()
 	master, replica, follows := followed(t)
