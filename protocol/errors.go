@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -55,8 +56,14 @@ const (
 	ErrInternalPanic  = Error("ERR internal error: the command was stopped before it changed anything")
 )
 
-// PrefixFull refuses a write to a prefix that has used up its quota, and says what to do.
+// databaseRule matches the name of a database's rule.
+var databaseRule = regexp.MustCompile(`^\(db(\d+)\)$`)
+
+// PrefixFull refuses a write to a prefix or database that has used up its quota, and says what to do.
 func PrefixFull(prefix string) Error {
+	if m := databaseRule.FindStringSubmatch(prefix); m != nil {
+		return Errorf("OOM database %s has used up its quota. Delete keys, or raise the quota with cached app resize or PREFIX SETDB.", m[1])
+	}
 	return Errorf("OOM the keys of the prefix '%s' have used up its quota. Delete keys, or raise the QUOTA with PREFIX SET. To evict keys automatically, give the prefix an eviction POLICY.", []byte(prefix))
 }
 

@@ -75,6 +75,7 @@ var infoCollectors = []struct {
 	{info.SectionLatencystats, collectLatencies},
 	{info.SectionKeyspace, func(srv *Server, s *info.Snapshot) { s.KeyspaceTime = srv.Now().UnixMilli() }},
 	{info.SectionPrefixes, func(srv *Server, s *info.Snapshot) { s.Prefixes = srv.ks.PrefixUses() }},
+	{info.SectionDatabases, func(srv *Server, s *info.Snapshot) { s.Databases = srv.keyStats.LocalDatabases() }},
 	{info.SectionMirrors, func(srv *Server, s *info.Snapshot) { s.Mirrors = srv.mirrors.Figures() }},
 }
 

@@ -116,7 +116,7 @@ func (r nodeReports) Advice() *advice.Report { return r.srv.Advice() }
 
 func (srv *Server) newKeyStats() *keystats.Reporter {
 	return keystats.New(keystats.Options{
-		Keyspace: srv.ks, HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Now: srv.Now, AppliedTime: srv.mode.appliedTime,
+		Keyspace: srv.ks, Stats: srv.stats, HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Now: srv.Now, AppliedTime: srv.mode.appliedTime,
 		Slow:   func() []activity.SlowCommand { return srv.recorder.SlowCommands() },
 		Origin: func(m store.Mark) string { return srv.mirrors.Origin(m) },
 	})

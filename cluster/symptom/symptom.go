@@ -13,7 +13,7 @@ import (
 
 // These symptoms are not error replies. All other symptoms are named after an error code.
 const (
-	Quota         = "quota"      // writes that exceeded the quota of a prefix; clients get OOM
+	Quota         = "quota"      // writes that exceeded the quota of a prefix or database; clients get OOM
 	MaxClients    = "maxclients" // connections refused by maxclients
 	EvictedQueues = "queues"     // evicted lists and streams that may have been queues
 )
@@ -47,8 +47,8 @@ type kind struct {
 var kinds = []kind{
 	{"OOM", refusal, false, "writes are refused with OOM, because memory is full and nothing more may be evicted, or because the requests are too large for maxmemory",
 		"run %s to see which keys fill the memory. Delete keys, let consumers work off a backlog, raise maxmemory, or allow eviction of cached data with PREFIX SET", "prefixes"},
-	{Quota, refusal, false, "writes are refused with OOM, because a prefix has used up its quota",
-		"run %s to find the prefix. Delete some of its keys, or use PREFIX SET to raise its QUOTA or to give it an eviction POLICY", "prefixes"},
+	{Quota, refusal, false, "writes are refused with OOM, because a prefix or database has used up its quota",
+		"run %s to find it. Delete some of its keys, or raise its QUOTA with PREFIX SET, PREFIX SETDB or cached app resize", "prefixes"},
 	{"MISCONF", refusal, false, "writes are refused with MISCONF, because a log or snapshot cannot be written to disk",
 		"free up disk space or repair the disk. The server log names the error", ""},
 	{"NOREPLICAS", refusal, false, "writes are refused with NOREPLICAS, because fewer replicas are connected than min-replicas-to-write requires",

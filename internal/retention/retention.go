@@ -55,9 +55,12 @@ func weaker(order []string, a, b string) bool {
 const otherDatabases = -1
 
 // RuleFor returns the rule that decides whether a key can be evicted, or the zero Rule. In a database with a
-// rule, prefixes without a policy or quota do not count.
+// rule, prefixes without a policy or quota do not count. If that rule has a quota and noeviction, no prefix counts.
 func RuleFor(rules []Rule, db int, key string) (rule Rule) {
 	ofDatabase := slices.IndexFunc(rules, func(r Rule) bool { return r.Prefix == DatabaseRule(db) })
+	if ofDatabase >= 0 && rules[ofDatabase].HasQuota && rules[ofDatabase].Policy == "noeviction" {
+		return rules[ofDatabase]
+	}
 	for _, r := range rules {
 		_, isDatabase := RuleDatabase(r.Prefix)
 		ignored := isDatabase || ofDatabase >= 0 && r.Policy == "" && !r.HasQuota

@@ -6,10 +6,14 @@ type KeysQuery struct {
 	Hot   int  // number of hot keys
 	Sizes bool // include prefixes and the largest keys, which may start a scan
 	Slow  bool // include slow commands
+
+	Databases bool // include the totals of the databases
 }
 
 // AllKeys returns the query for a complete report.
-func AllKeys(local bool) KeysQuery { return KeysQuery{Local: local, Hot: 20, Sizes: true, Slow: true} }
+func AllKeys(local bool) KeysQuery {
+	return KeysQuery{Local: local, Hot: 20, Sizes: true, Slow: true, Databases: true}
+}
 
 // Keys describes the keys of a cluster or a node. It is the reply of NODE KEYS and /api/v1/keys.
 // All names are escaped by Text.
@@ -18,6 +22,8 @@ type Keys struct {
 	Largest  []LargeKey    `json:"largest_keys"`  // largest first
 	HotKeys  []HotKey      `json:"hot_keys"`      // hottest first
 	Slow     []NodeCommand `json:"slow_commands"` // newest first
+
+	Databases []DatabaseStats `json:"databases"` // by number; only those with a rule, keys or traffic
 
 	// CountsRemovals is false if some node counts no expirations, and evictions only for prefixes with a rule.
 	CountsRemovals bool `json:"counts_removals"`
@@ -28,14 +34,33 @@ type Keys struct {
 	Withheld []string `json:"withheld"`    // commands that the user may not run
 }
 
-// PrefixStats describes the keys of a prefix. A key counts once, for the longest listed prefix that it has.
+// DatabaseStats describes a database. Its counters start with each node, or at CONFIG RESETSTAT.
+type DatabaseStats struct {
+	DB       int    `json:"db"`
+	Keys     int64  `json:"keys"`
+	Bytes    int64  `json:"bytes"`  // of one replica, before compression
+	Policy   string `json:"policy"` // of its rule; "" if it has none
+	Quota    int64  `json:"quota"`  // in bytes; 0 if it has none
+	Hits     int64  `json:"hits"`
+	Misses   int64  `json:"misses"`
+	Evicted  int64  `json:"evicted"`
+	Refused  int64  `json:"refused"` // by its quota
+	Requests int64  `json:"requests"`
+	Errors   int64  `json:"errors"`
+}
+
+// AllDatabases is the database of a prefix with a rule, because the rule applies to all of them.
+const AllDatabases = -1
+
+// PrefixStats describes the keys of a prefix in one database. Each key counts in exactly one row of a report.
 type PrefixStats struct {
+	DB        int    `json:"db"`
 	Prefix    string `json:"prefix"` // "" for all other keys
 	Keys      int64  `json:"keys"`
 	Bytes     int64  `json:"bytes"` // before compression
 	NoTTL     int64  `json:"keys_without_ttl"`
 	NeverRead int64  `json:"keys_never_read"`
-	Protected int64  `json:"protected_bytes,omitempty"` // as of the last scan; 0 for a database rule, whose keys count for their prefixes
+	Protected int64  `json:"protected_bytes,omitempty"` // as of the last scan
 
 	// Hits and Misses are totals if the prefix has a rule. Otherwise they are estimates that halve every minute.
 	Hits   float64 `json:"hits"`

@@ -78,6 +78,7 @@ type Command struct {
 // HotKey is one of the keys used most.
 type HotKey struct {
 	Key       string  `json:"key"`
+	DB        int     `json:"db"`
 	PerSecond float64 `json:"per_second"` // estimated; an upper bound
 	Error     float64 `json:"error"`      // the lower bound is less by this
 	Share     float64 `json:"share"`      // of all uses, 0 to 1

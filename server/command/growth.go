@@ -111,9 +111,10 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 		return 0, errNotEvictable(bytes, limit)
 	}
 	if bytes >= smallValue && ks.Bounded() && !c.Budget.QuotaAdmitted {
+		db := c.Cmd.WrittenDB(c.DB.Index(), c.Args)
 		c.Cmd.EachWritten(c.Args, func(key []byte) bool {
-			c.DB.ReclaimQuota(key, bytes)
-			c.Budget.fullPrefix = ks.CannotFit(c.DB.Index(), key, c.sizeOf(key), bytes)
+			c.DB.ReclaimQuota(db, key, bytes)
+			c.Budget.fullPrefix = ks.CannotFit(db, key, c.sizeOf(key), bytes)
 			return false
 		})
 	}

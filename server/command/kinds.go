@@ -31,6 +31,16 @@ func (c *Command) Databases(args [][]byte) (list []int) {
 	return list
 }
 
+// WrittenDB returns the database in which a call in database db stores data.
+func (c *Command) WrittenDB(db int, args [][]byte) int {
+	if c.Is(NamesDatabase) {
+		if named := c.Databases(args); len(named) > 0 {
+			return named[len(named)-1]
+		}
+	}
+	return db
+}
+
 // CheckKinds refuses a call in database db that would use both kinds of partition. In a transaction or script, which
 // atomic indicates, a call cannot leave the kind of db either.
 func (c *Command) CheckKinds(l *layout.Cluster, db, databases int, args [][]byte, atomic bool) error {

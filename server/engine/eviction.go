@@ -59,9 +59,9 @@ func (e *Engine) evictStep(now int64) EvictStatus {
 // EnforceQuotas evicts for a write within the quotas of its keys' prefixes, each by at most
 // one step's worth of the prefix's own keys. EvictFailed: full is a prefix that has no
 // room. Called with no stripe locked.
-func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (status EvictStatus, full string) {
-	for _, n := range e.AddQuotaNeeds(make([]QuotaNeed, 0, 2), 0, cmd, args) {
-		if status, full = e.enforceQuota(now, n.key, n.Bytes); status != EvictOK {
+func (e *Engine) EnforceQuotas(now int64, db int, cmd *command.Command, args [][]byte) (status EvictStatus, full string) {
+	for _, n := range e.AddQuotaNeeds(make([]QuotaNeed, 0, 2), 0, db, cmd, args) {
+		if status, full = e.enforceQuota(now, n); status != EvictOK {
 			break
 		}
 	}
@@ -71,13 +71,13 @@ func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (
 	return status, full
 }
 
-func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, string) {
+func (e *Engine) enforceQuota(now int64, n QuotaNeed) (EvictStatus, string) {
 	needed := func() bool {
-		fit, _ := e.ks.Fit(0, key, need)
+		fit, _ := e.ks.Fit(n.db, n.key, n.Bytes)
 		return fit != store.Fits
 	}
 	for left := victims; left > 0; left-- {
-		fit, prefix := e.ks.Fit(0, key, need)
+		fit, prefix := e.ks.Fit(n.db, n.key, n.Bytes)
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""

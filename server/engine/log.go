@@ -39,7 +39,7 @@ type Log interface {
 
 	// EnforceQuotas evicts within the quotas of the prefixes of a write's keys, likewise;
 	// full is a prefix that has none.
-	EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (status EvictStatus, full string)
+	EnforceQuotas(now int64, db int, cmd *command.Command, args [][]byte) (status EvictStatus, full string)
 
 	// Expire and Maintain do a step of background work. True: there is more.
 	Expire(now int64) (more bool)

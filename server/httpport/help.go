@@ -81,14 +81,26 @@ var ownHelp = map[string]string{
 	"cached_cluster_bus_calls_waiting":            "Requests to other nodes that are waiting for a reply.",
 	"cached_cluster_bus_refused_total":            "Connections to the cluster bus port that were rejected because the peer is unauthenticated or belongs to another cluster.",
 	"cached_cluster_bus_malformed_total":          "Malformed messages received on the bus port.",
-	"cached_cluster_keyspace_hits_total":          "Cache hits in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
-	"cached_cluster_keyspace_misses_total":        "Cache misses in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
+	"cached_cluster_keyspace_hits_total":          "Hits of evictable keys in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
+	"cached_cluster_keyspace_misses_total":        "Misses of evictable keys in the whole cluster since this node started. Every node reports the cluster's total, so do not sum this metric over nodes.",
 
 	"cached_wait_seconds_total":           "Time that requests have waited, including waits in progress.",
 	"cached_partition_leader":             "1 if this node leads the partition.",
 	"cached_partition_keys":               "Keys in this node's replica of the partition.",
 	"cached_partition_bytes":              "Bytes of data in this node's replica of the partition.",
 	"cached_partition_evicted_keys_total": "Keys evicted from this node's replica of the partition.",
+
+	"cached_evictable_hits_total":   "Hits on this node, except those of keys under noeviction while other keys are evictable.",
+	"cached_evictable_misses_total": "Misses on this node, except those of keys under noeviction while other keys are evictable.",
+
+	"cached_db_used_bytes":     "Size of the database's keys on this node, before compression.",
+	"cached_db_quota_bytes":    "This node's share of the database's quota, or 0 if it has none.",
+	"cached_db_hits_total":     "Hits in the database that this node has served.",
+	"cached_db_misses_total":   "Misses in the database that this node has served.",
+	"cached_db_evicted_total":  "Keys of the database that were evicted from this node's replicas.",
+	"cached_db_refused_total":  "Writes that this node has refused because the database reached its quota.",
+	"cached_db_requests_total": "Requests from this node's clients that have selected the database.",
+	"cached_db_errors_total":   "Error replies to this node's clients that have selected the database.",
 
 	"cached_prefix_used_bytes":    "Memory usage of the key prefix on this node, in bytes.",
 	"cached_prefix_hits_total":    "Cache hits for keys that have this prefix.",

@@ -1,6 +1,8 @@
 package httpport
 
 import (
+	"strconv"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/cachedserver/cached/server/activity"
@@ -17,9 +19,12 @@ func (c keyCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	out <- metric("cached_prefix_statistics_partial", prometheus.GaugeValue, float64(min(len(c.report.Warnings), 1)), nil)
 	for i := range c.report.Prefixes {
-		p := &c.report.Prefixes[i]
+		p, db := &c.report.Prefixes[i], "all"
+		if p.DB != activity.AllDatabases {
+			db = "db" + strconv.Itoa(p.DB)
+		}
 		gauge := func(name string, v float64) {
-			out <- metric(name, prometheus.GaugeValue, v, []string{"prefix"}, p.Prefix)
+			out <- metric(name, prometheus.GaugeValue, v, []string{"db", "prefix"}, db, p.Prefix)
 		}
 		gauge("cached_prefix_bytes", float64(p.Bytes))
 		gauge("cached_prefix_keys", float64(p.Keys))

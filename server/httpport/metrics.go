@@ -90,6 +90,8 @@ func (s *scrape) field(section string, f stats.Field) {
 		s.certificate(f)
 	case "Prefixes":
 		s.prefix(f.Value)
+	case "Databases":
+		s.databaseUse("db"+strings.TrimPrefix(f.Name, "database"), pairs(f.Value))
 	case "Mirrors":
 		s.mirror(f.Value)
 	case "Partitions":
@@ -178,6 +180,15 @@ func (s *scrape) database(db string, v map[string]float64) {
 	s.send("db_keys", prometheus.GaugeValue, v["keys"], label, db)
 	s.send("db_keys_expiring", prometheus.GaugeValue, v["expires"], label, db)
 	s.send("db_avg_ttl_seconds", prometheus.GaugeValue, v["avg_ttl"]/1000, label, db)
+}
+
+func (s *scrape) databaseUse(db string, v map[string]float64) {
+	label := []string{"db"}
+	s.out <- metric("cached_db_used_bytes", prometheus.GaugeValue, v["bytes"], label, db)
+	s.out <- metric("cached_db_quota_bytes", prometheus.GaugeValue, v["quota"], label, db)
+	for _, field := range []string{"hits", "misses", "evicted", "refused", "requests", "errors"} {
+		s.out <- metric("cached_db_"+field+"_total", prometheus.CounterValue, v[field], label, db)
+	}
 }
 
 // prefix sends what INFO tells of the keys of a prefix: its name first, quoted.

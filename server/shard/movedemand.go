@@ -40,7 +40,7 @@ func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[s
 			return nil, err
 		}
 		for _, name := range batch {
-			g := groups[ks.QuotaPrefix(p, name.Key)]
+			g := groups[ks.QuotaPrefix(p, name.DB, name.Key)]
 			if g == nil || name.Mark {
 				g = rest
 			}

@@ -17,19 +17,23 @@ import (
 // costs the hot path next to nothing. Any goroutine may call it.
 type HotKeys struct {
 	mu     sync.Mutex
-	by     map[string]*hotKey
+	by     map[hotName]*hotKey
 	heap   []*hotKey // the least first
 	last   int64     // ms of the last fading
 	window float64   // seconds that the counts stand for
 	total  float64
 }
 
+type hotName struct {
+	db   int
+	name string
+}
+
 type hotKey struct {
-	name         string
+	hotName
 	count, err   float64 // in uses
 	uses, writes float64 // since it is there
 	at           int     // in the heap
-	db           int     // where it was used last
 }
 
 const (
@@ -48,24 +52,23 @@ func (h *HotKeys) Note(key []byte, db int, write bool, uses float64, now int64) 
 	defer h.mu.Unlock()
 	h.fade(now)
 	h.total += uses
-	k := h.by[string(key)]
+	k := h.by[hotName{db, string(key)}]
 	switch {
 	case k != nil:
 	case len(h.heap) < hotCounters:
-		k = &hotKey{name: string(key), at: len(h.heap)}
+		k = &hotKey{hotName: hotName{db, string(key)}, at: len(h.heap)}
 		h.heap = append(h.heap, k)
 		h.up(k)
 		if h.by == nil {
-			h.by = make(map[string]*hotKey)
+			h.by = make(map[hotName]*hotKey)
 		}
-		h.by[k.name] = k
+		h.by[k.hotName] = k
 	default:
 		k = h.heap[0]
-		delete(h.by, k.name)
-		*k = hotKey{name: string(key), count: k.count, err: k.count, at: k.at}
-		h.by[k.name] = k
+		delete(h.by, k.hotName)
+		*k = hotKey{hotName: hotName{db, string(key)}, count: k.count, err: k.count, at: k.at}
+		h.by[k.hotName] = k
 	}
-	k.db = db
 	k.count += uses
 	k.uses += uses
 	if write {
@@ -124,7 +127,7 @@ func (h *HotKeys) swap(i, j int) {
 // HotKey is one of those used most.
 type HotKey struct {
 	Name   string
-	DB     int     // where it was used last
+	DB     int
 	PerSec float64 // uses, estimated; at most so many
 	Error  float64 // and so many fewer at least
 	Share  float64 // of all uses, 0 to 1
@@ -138,7 +141,7 @@ func (h *HotKeys) Top(n int, now int64) []HotKey {
 	h.fade(now)
 	all := slices.Clone(h.heap)
 	slices.SortFunc(all, func(a, b *hotKey) int {
-		return cmp.Or(cmp.Compare(b.count-b.err, a.count-a.err), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(b.count-b.err, a.count-a.err), cmp.Compare(a.name, b.name), cmp.Compare(a.db, b.db))
 	})
 	window := max(h.window, 1)
 	var top []HotKey

@@ -15,10 +15,11 @@ const (
 // Shard is one writer's counters. A loop's shard is written by its loop alone,
 // with plain additions; a shared one with atomic additions.
 type Shard struct {
-	owner  *Stats
-	shared bool
-	cells  []cell
-	slots  atomic.Pointer[slotUses] // made when the first command is counted by slot
+	owner   *Stats
+	shared  bool
+	cells   []cell
+	traffic []Traffic                // by database
+	slots   atomic.Pointer[slotUses] // made when the first command is counted by slot
 }
 
 // cell is one command's counters in one shard.
@@ -31,9 +32,13 @@ type cell struct {
 
 // newShard keeps a cell's distance to whatever the allocator puts beside the
 // slice, so that two loops never write to one cache line.
-func newShard(s *Stats, commands int, shared bool) *Shard {
-	const pad = 2
-	return &Shard{owner: s, shared: shared, cells: make([]cell, commands+2*pad)[pad : pad+commands]}
+func newShard(s *Stats, commands, databases int, shared bool) *Shard {
+	return &Shard{owner: s, shared: shared, cells: padded[cell](commands), traffic: padded[Traffic](databases)}
+}
+
+func padded[T any](n int) []T {
+	const pad = 4
+	return make([]T, n+2*pad)[pad : pad+n]
 }
 
 // Record counts one call of the command with the given index that took ns

@@ -24,8 +24,9 @@ import (
 
 // Options are fixed for a node's life.
 type Options struct {
-	Loops    int      // shards with a single writer each, one an event loop
-	Commands []string // names by index, in lower case; "config|get" for a subcommand
+	Loops     int      // shards with a single writer each, one an event loop
+	Commands  []string // names by index, in lower case; "config|get" for a subcommand
+	Databases int
 }
 
 // sharedShards is how many shards serve the goroutines that have no loop of
@@ -55,9 +56,10 @@ type Stats struct {
 	tracking   atomic.Bool
 	countSlots atomic.Bool
 
-	mu       sync.Mutex
-	base     []totals  // guarded by mu; where each command's counters stood at the last Reset
-	slotBase []SlotUse // guarded by mu; likewise of each slot
+	mu          sync.Mutex
+	base        []totals  // guarded by mu; where each command's counters stood at the last Reset
+	slotBase    []SlotUse // guarded by mu; likewise of each slot
+	trafficBase []Traffic // guarded by mu; likewise of each database
 }
 
 // New makes the figures of one node. The slow log and the latency monitor begin
@@ -66,8 +68,9 @@ func New(o Options) *Stats {
 	s := &Stats{names: o.Commands, loops: max(o.Loops, 1), base: make([]totals, len(o.Commands))}
 	s.used = make([]atomic.Bool, len(o.Commands))
 	for i := range s.loops + sharedShards {
-		s.shards = append(s.shards, newShard(s, len(o.Commands), i >= s.loops))
+		s.shards = append(s.shards, newShard(s, len(o.Commands), o.Databases, i >= s.loops))
 	}
+	s.trafficBase = s.sumTraffic()
 	s.tracking.Store(true)
 	s.Slowlog.SetThreshold(10_000)
 	s.Slowlog.SetMax(128)
@@ -100,7 +103,7 @@ func (s *Stats) Reset() {
 	for i := range s.base {
 		s.base[i] = s.sum(i)
 	}
-	s.slotBase = s.sumSlots()
+	s.slotBase, s.trafficBase = s.sumSlots(), s.sumTraffic()
 	s.Errors.Reset()
 	s.Rates.Reset()
 	s.LostWatches.Store(0)

@@ -19,12 +19,9 @@ type KeyInfo struct {
 
 	Protected bool // no policy may evict it
 
-	// Rule is the longest prefix with a rule that matches the key, if HasRule is set.
+	// Rule is the prefix whose PrefixUse counts the key, if HasRule is set.
 	Rule    string
 	HasRule bool
-
-	// Governor is the rule whose policy applies to the key, if that is not Rule. Otherwise it is empty.
-	Governor string
 
 	s      *stripe
 	handle uint32
@@ -89,11 +86,8 @@ func (c *census) step(s *stripe) bool {
 			Name: s.key(e), ID: KeyID(c.db)<<48 | KeyID(s.number)<<32 | KeyID(found.frag), Kind: e.kind(),
 			Bytes: s.charge(e), HasTTL: e[0]&hasTTL != 0, Read: e[4]&everRead != 0, s: s, handle: found.handle,
 		}
-		if rule := s.prefixes.of(c.key.Name); rule != nil {
+		if rule := s.prefixes.prefixFor(c.db, c.key.Name); rule != nil {
 			c.key.Rule, c.key.HasRule = rule.Name, true
-		}
-		if _, governor := s.prefixes.match(c.db, c.key.Name); governor != nil && governor.Name != c.key.Rule {
-			c.key.Governor = governor.Name
 		}
 		c.key.Protected = !s.schemeFor(c.db, c.key.Name).covers(e)
 		c.visit(&c.key)

@@ -20,6 +20,35 @@ func DatabaseRule(db int) string { return retention.DatabaseRule(db) }
 // RuleDatabase returns the database that a rule selects. It returns false for the name of a prefix rule.
 func RuleDatabase(name string) (db int, ok bool) { return retention.RuleDatabase(name) }
 
+// exclusive reports whether a database rule overrides all prefix rules. Otherwise, an application could exceed the quota of
+// its protected data by its choice of key names. A rule that evicts is never exclusive, because a prefix may protect keys.
+func (p *Prefix) exclusive() bool { return p.forDatabase && p.hasQuota() && p.Policy == noEviction }
+
+// ruleFor returns the rule whose policy and quota apply to a key in a partition of the given kind, or nil.
+// It is stripePrefixes.match for callers without a lock. The rules must be sorted by name.
+func ruleFor(rules []Prefix, kind layout.Kind, db int, key []byte) *Prefix {
+	var longest, governor, database *Prefix // longest is nil if the longest prefix has no quota or policy
+	for i := range rules {                  // a later match is longer
+		switch p := &rules[i]; {
+		case p.forDatabase && p.database == db:
+			database = p
+		case !p.matches(key):
+		case p.governs(kind):
+			longest, governor = p, p
+		default:
+			longest = nil
+		}
+	}
+
+	switch {
+	case database == nil:
+		return longest
+	case database.exclusive():
+		return database
+	}
+	return cmp.Or(governor, database)
+}
+
 // SetClusterRules records the rules in the cluster's metadata, for CurrentRules.
 func (ks *Keyspace) SetClusterRules(rules []Prefix) {
 	for i := range rules {
@@ -79,7 +108,7 @@ func (ks *Keyspace) ProtectingPrefixes(db int) (names []string) {
 func (ks *Keyspace) PrefixProtects(key []byte) (protects bool) {
 	rules := ks.CurrentRules()
 	for i := range rules { // a longer prefix of the key sorts after a shorter one
-		if p := &rules[i]; !p.forDatabase && p.Governed() && len(key) >= len(p.Name) && string(key[:len(p.Name)]) == p.Name {
+		if p := &rules[i]; p.Governed() && p.matches(key) {
 			protects = ks.protects(p)
 		}
 	}
@@ -103,27 +132,31 @@ func (hs stripePrefixes) ofDatabase(db int) *stripePrefix {
 // onlyDatabases reports whether there are rules and none is for a prefix, so that the key does not matter.
 func (hs stripePrefixes) onlyDatabases() bool { return len(hs) > 0 && hs[0].database != noDatabase }
 
-// match returns the rule whose policy applies to a key, or nil for the node's policy. It also returns the key's longest
-// prefix if that has no quota or policy. In a database with a rule, such a passive prefix has no say in eviction.
+// match returns the rule whose policy applies to a key, or nil for the node's policy. Unless that is a prefix rule, it also
+// returns the key's longest prefix if that has no quota or policy. In a database with a rule, such a passive prefix has no say in eviction.
 func (hs stripePrefixes) match(db int, key []byte) (passive, governor *stripePrefix) {
 	governor = hs.ofDatabase(db)
 	for i := 0; i < len(hs) && hs[i].database == noDatabase; i++ {
-		h := &hs[i]
-		if len(key) < len(h.Name) || string(key[:len(h.Name)]) != h.Name {
-			continue
-		}
-
-		if h.group != nil {
-			return passive, h
-		}
-		if passive == nil {
-			passive = h
-		}
-		if governor == nil {
-			break
+		switch h := &hs[i]; {
+		case len(key) < len(h.Name) || string(key[:len(h.Name)]) != h.Name:
+		case h.group == nil && governor == nil:
+			return h, nil
+		case h.group == nil:
+			passive = cmp.Or(passive, h)
+		case governor == nil || !governor.exclusive:
+			return nil, h
 		}
 	}
 	return passive, governor
+}
+
+// prefixFor returns the prefix rule whose statistics include a key, or nil.
+func (hs stripePrefixes) prefixFor(db int, key []byte) *stripePrefix {
+	passive, governor := hs.match(db, key)
+	if governor != nil && governor.database == noDatabase {
+		return governor
+	}
+	return passive
 }
 
 // countedBy returns the rules whose statistics include a key. Either may be nil.

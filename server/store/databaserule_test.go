@@ -101,7 +101,95 @@ func TestOnlyADatabaseRuleRaisesTheLedgerVersion(t *testing.T) {
 	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru"})
 	state := ks.LedgerState(0)
 	other, _, _ := opened(t, Options{Databases: 2})
-	if err := other.AdoptLedger(state); err != nil || state[0] != ledgerVersion || !other.IsCache(1) {
+	if err := other.AdoptLedger(state); err != nil || state[0] != ledgerDatabases || !other.IsCache(1) {
 		t.Errorf("version %d, error %v, rules %+v", state[0], err, other.CurrentRules())
+	}
+}
+
+func TestTheQuotaOfAProtectedDatabaseCoversEveryPrefix(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 2, Databases: 3, Policy: "noeviction"})
+	keys := []string{"plain", "job:1", "page:1"}
+	for _, p := range []Prefix{
+		{Name: "job:", Policy: "noeviction"}, {Name: "page:", Policy: "allkeys-lru"},
+		{Name: DatabaseRule(1), Policy: "noeviction"}, {Name: DatabaseRule(2), Policy: "allkeys-lru", Quota: 1000},
+	} {
+		setPrefix(t, db, p)
+	}
+	for n := range 3 {
+		db.Select(n)
+		for _, key := range keys {
+			db.SetString([]byte(key), []byte("v"), 0)
+		}
+	}
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "noeviction", Quota: 1000})
+
+	var quotas []string
+	for n := range 3 {
+		for _, key := range keys {
+			if fit, name := ks.Fit(n, []byte(key), 990); fit != Fits {
+				quotas = append(quotas, name+key)
+			}
+		}
+	}
+	if want := []string{"(db1)plain", "(db1)job:1", "(db1)page:1", "(db2)plain"}; !slices.Equal(quotas, want) {
+		t.Errorf("limited %q, want %q", quotas, want)
+	}
+	if u := ks.PrefixUses()[0]; u.Bytes != ks.DatabaseUses()[1].Bytes || !ks.Protects(1, []byte("page:1")) {
+		t.Errorf("the rule counts %+v of %+v", u, ks.DatabaseUses()[1])
+	}
+	want := []string{"0/plain", "0/job:1", "1/plain", "1/job:1", "1/page:1", "2/job:1"}
+	if got := survivors(t, ks, db, keys...); !slices.Equal(got, want) {
+		t.Errorf("left %q, want %q", got, want)
+	}
+}
+
+func TestOnlyAChangedPolicyOfExistingKeysVisitsThem(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 1, Databases: 3, Policy: "noeviction"})
+	s := &ks.stripes[0]
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "noeviction", Quota: 1000})
+	db.Select(1)
+	db.SetString([]byte("a"), []byte("v"), 0)
+
+	for _, c := range []struct {
+		rule   Prefix
+		visits bool
+	}{
+		{Prefix{Name: DatabaseRule(2), Policy: "allkeys-adaptive"}, false},
+		{Prefix{Name: DatabaseRule(1), Policy: "noeviction", Percent: 5}, false},
+		{Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru"}, true},
+		{Prefix{Name: DatabaseRule(1), Policy: "allkeys-lru", Quota: 5000}, false},
+	} {
+		s.ledger.Load().setPrefix(c.rule)
+		if got := s.reassigns(c.rule.Name); got != c.visits {
+			t.Errorf("%+v visits the keys: %t", c.rule, got)
+		}
+		setPrefix(t, db, c.rule)
+		if err := ks.check(); err != nil || ks.PrefixUses()[0].Keys != 1 {
+			t.Errorf("after %+v: %+v, %v", c.rule, ks.PrefixUses(), err)
+		}
+	}
+	db.Select(2)
+	db.SetString([]byte("a"), []byte("v"), 0)
+	if left := survivors(t, ks, db, "a"); len(left) > 0 {
+		t.Errorf("left %q", left)
+	}
+}
+
+func TestEvictableLookupsOmitProtectedKeysUnlessNothingIsEvictable(t *testing.T) {
+	ks, db, _ := opened(t, Options{Stripes: 2, Databases: 2, Policy: "noeviction"})
+	key := []byte("a")
+	db.SetString(key, key, 0)
+	db.Get(key)
+	setPrefix(t, db, Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
+	db.Get(key)
+	db.GetNoTouch(key)
+	db.Select(1)
+	db.Get(key)
+
+	if st := ks.Stats(); st.Hits != 3 || st.Misses != 1 || st.EvictableHits != 1 || st.EvictableMisses != 1 {
+		t.Errorf("%+v", st)
+	}
+	if uses := ks.DatabaseUses(); uses[0].DBCounters != (DBCounters{Hits: 3}) || uses[1].DBCounters != (DBCounters{Misses: 1}) {
+		t.Errorf("%+v", uses)
 	}
 }

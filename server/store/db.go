@@ -342,8 +342,8 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
-	db.v.noteRead(s, key, handle != 0)
-	db.v.countLookup(s, s.prefixes, db.n, key, handle != 0)
+	db.v.noteRead(s, db.n, key, handle != 0)
+	db.v.countLookup(s, db.n, key, handle != 0, true)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, handle != 0, false)
 	}
@@ -357,7 +357,7 @@ func (db *DB) Get(key []byte) (Value, bool) {
 // GetNoTouch is Get without marking the access, for TTL, TYPE, OBJECT and the like.
 func (db *DB) GetNoTouch(key []byte) (Value, bool) {
 	s, handle, hash := db.lookup(key)
-	db.v.countLookup(s, nil, db.n, key, handle != 0)
+	db.v.countLookup(s, db.n, key, handle != 0, false)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, handle != 0, true)
 	}

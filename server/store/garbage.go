@@ -154,10 +154,10 @@ func (db *DB) ReclaimGarbage() {
 	}
 }
 
-// ReclaimQuota is ReclaimGarbage for a key's quota, which must have room for growth more bytes.
-func (db *DB) ReclaimQuota(key []byte, growth int64) {
+// ReclaimQuota is ReclaimGarbage for the quota of a key in database n, which must have room for growth more bytes.
+func (db *DB) ReclaimQuota(n int, key []byte, growth int64) {
 	for range maxGarbageSteps {
-		if fit, _ := db.v.ks.Fit(db.n, key, growth); fit == Fits || !db.v.ks.freeGarbage(db.v, false) {
+		if fit, _ := db.v.ks.Fit(n, key, growth); fit == Fits || !db.v.ks.freeGarbage(db.v, false) {
 			return
 		}
 	}

@@ -23,13 +23,14 @@ import (
 // A standalone node compares a group's bytes with its quota. In a cluster the leaders add up
 // the bytes of all partitions (usage.go).
 type prefixGroup struct {
-	name    string
-	users   int // stripes that count for it; guarded by groups.mu
-	rule    atomic.Pointer[rule]
-	bytes   atomic.Int64 // of all stripes
-	refused atomic.Int64 // writes that found no room
-	parts   []part       // by stripe
-	pool    pool         // the group alone
+	name     string
+	database int // that its rule selects, or noDatabase
+	users    int // stripes that count for it; guarded by groups.mu
+	rule     atomic.Pointer[rule]
+	bytes    atomic.Int64 // of all stripes
+	refused  atomic.Int64 // writes that found no room
+	parts    []part       // by stripe
+	pool     pool         // the group alone
 }
 
 // part is a stripe's part in a group.
@@ -91,7 +92,7 @@ func (gs *grouping) find(name string) *prefixGroup {
 }
 
 // Governed tells whether a prefix has a group.
-func (p *Prefix) Governed() bool { return p.Quota > 0 || p.Percent > 0 || p.Policy != "" }
+func (p *Prefix) Governed() bool { return p.hasQuota() || p.Policy != "" }
 
 // governs reports whether a rule has a group in partitions of a kind. No prefix can protect a key in the cache.
 func (p *Prefix) governs(k layout.Kind) bool {
@@ -121,7 +122,10 @@ func (ks *Keyspace) join(p *Prefix) *prefixGroup {
 	defer ks.groups.mu.Unlock()
 	g := ks.groups.byName[p.Name]
 	if g == nil {
-		g = &prefixGroup{name: p.Name, parts: make([]part, len(ks.stripes))}
+		g = &prefixGroup{name: p.Name, database: noDatabase, parts: make([]part, len(ks.stripes))}
+		if p.forDatabase {
+			g.database = p.database
+		}
 		g.pool = pool{g}
 		if ks.groups.byName == nil {
 			ks.groups.byName = map[string]*prefixGroup{}

@@ -137,8 +137,8 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 		db.v.touchEntry(s, handle, e, hash)
 	}
 	e[4] |= everRead
-	db.v.noteRead(s, key, true)
-	db.v.countLookup(s, s.prefixes, db.n, key, true)
+	db.v.noteRead(s, db.n, key, true)
+	db.v.countLookup(s, db.n, key, true, true)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, true, false)
 	}
@@ -157,8 +157,8 @@ func (db *DB) CountRead(key []byte, hit bool) {
 	if handle, e := s.findEntry(s.dbs[db.n], hash, key); hit && handle != 0 {
 		e[4] |= everRead
 	}
-	db.v.noteRead(s, key, hit)
-	db.v.countLookup(s, s.prefixes, db.n, key, hit)
+	db.v.noteRead(s, db.n, key, hit)
+	db.v.countLookup(s, db.n, key, hit, true)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, hit, false)
 	}

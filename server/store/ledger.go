@@ -130,9 +130,10 @@ func (l *Ledger) reset() {
 // The version that begins the bytes of a Ledger. It is the lowest one that can express the
 // rules, so that earlier releases can read the Ledger unless they would misread it.
 const (
-	ledgerFirst    = 1
-	ledgerPolicies = 2 // prefixes have quotas and policies
-	ledgerVersion  = 3 // the same layout, with a database rule
+	ledgerFirst     = 1
+	ledgerPolicies  = 2 // prefixes have quotas and policies
+	ledgerDatabases = 3 // the same layout, with a database rule
+	ledgerVersion   = 4 // the same layout, with the quota of a database
 )
 
 // Append appends the state of the Ledger:
@@ -221,9 +222,6 @@ func (ks *Keyspace) SetEpochs(epoch uint64) {
 		ks.stripes[i].ledger.Load().SetEpoch(epoch)
 	}
 }
-
-// StripeLedger returns the Ledger of a stripe's partition.
-func (ks *Keyspace) StripeLedger(stripe int) *Ledger { return ks.stripes[stripe].ledger.Load() }
 
 // Ledgers are those of all durable partitions, in their order: of a node that is alone, one.
 func (ks *Keyspace) Ledgers() []*Ledger {

@@ -49,22 +49,29 @@ func (v *view) retractLookups() {
 	}
 }
 
-// countLookup counts a hit or a miss in a locked stripe, and in prefix unless it is nil.
-func (v *view) countLookup(s *stripe, rules stripePrefixes, db int, key []byte, hit bool) {
+// countLookup counts a hit or a miss in a locked stripe. Rules count only the lookups that read a value.
+func (v *view) countLookup(s *stripe, db int, key []byte, hit, readsValue bool) {
 	if v.lookups.muted {
 		return
 	}
-	v.lookups.increment(s, hit, &s.hits, &s.misses)
-	if rules == nil {
+	c := s.countersOf(db)
+	v.lookups.increment(s, hit, &c.Hits, &c.Misses)
+	if s.prefixes == nil {
 		return
 	}
 
-	passive, governor := rules.match(db, key)
-	if passive != nil {
+	passive, governor := s.prefixes.match(db, key)
+	if passive != nil && readsValue {
 		v.lookups.increment(s, hit, &passive.Hits, &passive.Misses)
 	}
+	sc := s.scheme
 	if governor != nil {
-		v.lookups.increment(s, hit, &governor.Hits, &governor.Misses)
+		if sc = governor.scheme; readsValue {
+			v.lookups.increment(s, hit, &governor.Hits, &governor.Misses)
+		}
+	}
+	if sc.kind == "" && v.ks.Evicts() {
+		v.lookups.increment(s, hit, &s.protectedHits, &s.protectedMisses)
 	}
 }
 

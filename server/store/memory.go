@@ -36,6 +36,9 @@ type Stats struct {
 	ExpiredFields                  int64 // of hashes
 	Moved                          int64 // blocks moved by compaction
 	Databases                      []DBStats
+
+	// EvictableHits and EvictableMisses omit the keys under noeviction, unless no key was evictable.
+	EvictableHits, EvictableMisses int64
 }
 
 // Stats adds the stripes' figures up, one after another.
@@ -44,8 +47,9 @@ func (ks *Keyspace) Stats() Stats {
 	for i := range ks.stripes {
 		s := &ks.stripes[i]
 		s.mu.Lock()
-		st.Hits += s.hits
-		st.Misses += s.misses
+		hits, misses := s.lookups()
+		st.Hits, st.EvictableHits = st.Hits+hits, st.EvictableHits+hits-s.protectedHits
+		st.Misses, st.EvictableMisses = st.Misses+misses, st.EvictableMisses+misses-s.protectedMisses
 		st.Expired += s.expired
 		st.Evicted += s.evicted
 		st.ExpiredFields += s.fieldsExpired
@@ -66,7 +70,8 @@ func (ks *Keyspace) ResetStats() {
 	for i := range ks.stripes {
 		s := &ks.stripes[i]
 		s.mu.Lock()
-		s.hits, s.misses, s.expired, s.evicted, s.fieldsExpired = 0, 0, 0, 0, 0
+		clear(s.counters)
+		s.protectedHits, s.protectedMisses, s.expired, s.evicted, s.fieldsExpired = 0, 0, 0, 0, 0
 		s.mu.Unlock()
 	}
 	ks.freed.Store(0)

@@ -25,7 +25,8 @@ func (ks *Keyspace) PartitionCounters(p int) (c PartitionCounters) {
 	ks.eachOf(p, func(s *stripe) {
 		c.Evicted += s.evicted
 		c.Expired += s.expired
-		c.hits += s.hits
+		hits, _ := s.lookups()
+		c.hits += hits
 		c.writes += int64(s.writes)
 		c.bytes += s.dataset
 	})
@@ -53,12 +54,15 @@ func (ks *Keyspace) PartitionPrefixUses(p int) (uses []PrefixUse) {
 // partitionQuota returns a partition's equal share of a quota. The shares of a quota in bytes add up exactly.
 func (ks *Keyspace) partitionQuota(g *prefixGroup, p int) int64 {
 	l := ks.Layout()
+	if !ks.mayHold(l.KindOf(p), g) {
+		return 0
+	}
 	if l.KindOf(p) == layout.Cache {
 		p += l.Durable().Count() - l.Cache().First() // closes the gap in the numbers
 	}
-	n := int64(max(l.Total(), 1))
+	n, hosted := ks.spread(g)
 	if g.rule.Load().percent != 0 {
-		n = min(max(ks.hosted.Load(), 1), n)
+		n = hosted
 	}
 	return (ks.quotaOf(g) + int64(p)%n) / n
 }

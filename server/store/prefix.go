@@ -25,6 +25,12 @@ type Prefix struct {
 	database    int
 }
 
+func (p *Prefix) hasQuota() bool { return p.Quota > 0 || p.Percent > 0 }
+
+func (p *Prefix) matches(key []byte) bool {
+	return !p.forDatabase && len(key) >= len(p.Name) && string(key[:len(p.Name)]) == p.Name
+}
+
 // derive sets the fields that follow from the others.
 func (p *Prefix) derive() {
 	if p.Level != "" {
@@ -38,8 +44,7 @@ func (p *Prefix) derive() {
 // MaxPrefixes is how many prefixes there may be.
 const MaxPrefixes = 64
 
-// PrefixUse is what the keys of a prefix come to. A key counts for the longest prefix
-// that it begins with, and for the rule whose policy applies to it if that is another one.
+// PrefixUse has the statistics of a rule. A key counts for at most one prefix, and for the rule of its database if that governs it.
 type PrefixUse struct {
 	Name                  string
 	Keys, Bytes           int64 // as Memory.Dataset counts them
@@ -96,8 +101,7 @@ func (l *Ledger) Prefixes() []Prefix {
 func (l *Ledger) PrefixOf(key []byte) (longest *Prefix) {
 	all := l.Prefixes()
 	for i := range all {
-		n := all[i].Name
-		if len(key) >= len(n) && string(key[:len(n)]) == n && !all[i].forDatabase && (longest == nil || len(n) > len(longest.Name)) {
+		if all[i].matches(key) && (longest == nil || len(all[i].Name) > len(longest.Name)) {
 			longest = &all[i]
 		}
 	}
@@ -128,7 +132,7 @@ func (db *DB) SetPrefix(p Prefix) (ok bool) {
 	ok = true
 	db.EachLedger(func(l *Ledger) { ok = ok && l.setPrefix(p) })
 	if ok {
-		db.v.adoptPrefixes()
+		db.v.adoptRule(p.Name)
 	}
 	return ok
 }
@@ -142,13 +146,13 @@ func (db *DB) DropPrefix(name string) (there bool) {
 		l.prefixes.Store(&kept)
 	})
 	if there {
-		db.v.adoptPrefixes()
+		db.v.adoptRule(name)
 	}
 	return there
 }
 
-func (v *view) adoptPrefixes() {
-	v.eachStripe((*stripe).adoptPrefixes)
+func (v *view) adoptRule(name string) {
+	v.eachStripe(func(s *stripe) { s.adoptRules(s.reassigns(name)) })
 	v.ks.regroup()
 }
 
@@ -212,8 +216,10 @@ func (u *PrefixUse) add(h *stripePrefix, ks *Keyspace) {
 // prefixVersion is that of a Ledger with such prefixes.
 func prefixVersion(all []Prefix) byte {
 	switch {
-	case slices.ContainsFunc(all, func(p Prefix) bool { return p.forDatabase }):
+	case slices.ContainsFunc(all, func(p Prefix) bool { return p.forDatabase && p.hasQuota() }):
 		return ledgerVersion
+	case slices.ContainsFunc(all, func(p Prefix) bool { return p.forDatabase }):
+		return ledgerDatabases
 	case slices.ContainsFunc(all, func(p Prefix) bool { return p.Governed() }):
 		return ledgerPolicies
 	}

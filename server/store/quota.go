@@ -1,5 +1,7 @@
 package store
 
+import "github.com/cachedserver/cached/internal/layout"
+
 // Fit is how a write fits into the quota of its key's prefix.
 type Fit uint8
 
@@ -18,8 +20,24 @@ func (ks *Keyspace) Bounded() bool {
 	return gs != nil && gs.bounded
 }
 
-// Hosted tells a keyspace of partitions how many of them hold keys here, for PrefixUse.Quota.
-func (ks *Keyspace) Hosted(n int) { ks.hosted.Store(int64(n)) }
+// Hosted tells a keyspace of partitions how many of a kind hold keys here, for PrefixUse.Quota.
+func (ks *Keyspace) Hosted(kind layout.Kind, n int) { ks.hosted[kind].Store(int64(n)) }
+
+// mayHold reports whether partitions of a kind can have keys of a group.
+func (ks *Keyspace) mayHold(kind layout.Kind, g *prefixGroup) bool {
+	return g.database == noDatabase || ks.Layout().KindIn(g.database) == kind
+}
+
+// spread counts the partitions that can have keys of a group, and those of them that are stored here.
+func (ks *Keyspace) spread(g *prefixGroup) (total, hosted int64) {
+	for _, kind := range layout.Kinds {
+		if ks.mayHold(kind, g) {
+			total, hosted = total+int64(ks.Layout().Of(kind).Count()), hosted+ks.hosted[kind].Load()
+		}
+	}
+	total = max(total, 1)
+	return total, min(max(hosted, 1), total)
+}
 
 // quotaOf returns the quota of a group in bytes, or 0 if it has none.
 func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
@@ -32,8 +50,9 @@ func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
 
 // localQuota returns the part of a group's quota that evenly spread keys take on this node.
 func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
-	if n := int64(ks.Layout().Total()); n > 0 && g.rule.Load().percent == 0 {
-		return ks.quotaOf(g) * min(max(ks.hosted.Load(), 1), n) / n
+	if g.rule.Load().percent == 0 {
+		total, hosted := ks.spread(g)
+		return ks.quotaOf(g) * hosted / total
 	}
 	return ks.quotaOf(g)
 }
@@ -72,24 +91,24 @@ func (ks *Keyspace) boundOf(db int, key []byte) (g *prefixGroup, stripe int) {
 		return nil, 0
 	}
 	s := ks.stripeIn(db, key)
-	p := s.quotaRule(key)
+	p := s.quotaRule(db, key)
 	if p == nil {
 		return nil, 0
 	}
 	return gs.find(p.Name), s.number
 }
 
-func (s *stripe) quotaRule(key []byte) *Prefix {
-	if p := s.ledger.Load().PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) && p.governs(s.region().kind) {
+func (s *stripe) quotaRule(db int, key []byte) *Prefix {
+	if p := ruleFor(s.ledger.Load().Prefixes(), s.region().kind, db, key); p != nil && p.hasQuota() {
 		return p
 	}
 	return nil
 }
 
-// QuotaPrefix returns the prefix whose quota limits a key, by the rules of the given partition. That must be
+// QuotaPrefix returns the name of the rule whose quota limits a key, by the rules of the given partition. That must be
 // of the key's kind. It need not be the key's partition, whose replica on this node may lag or be missing. It takes no lock.
-func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
-	if p := ks.stripes[ks.firstStripe(partition)].quotaRule(key); p != nil {
+func (ks *Keyspace) QuotaPrefix(partition, db int, key []byte) (name string) {
+	if p := ks.stripes[ks.firstStripe(partition)].quotaRule(db, key); p != nil {
 		return p.Name
 	}
 	return ""

@@ -17,6 +17,7 @@ type SampledRead struct {
 	key    [sampledKeyLen]byte
 	length uint8
 	Hit    bool
+	DB     int32
 }
 
 // Key returns the first bytes of the key.
@@ -35,21 +36,21 @@ type readSamples struct {
 // Their keys then count as read.
 func (db *DB) Consume() { db.v.consumed = everRead }
 
-// noteRead offers a lookup to the sample of its locked stripe.
-func (v *view) noteRead(s *stripe, key []byte, hit bool) {
+// noteRead offers a lookup to the sample of its locked stripe. The sample omits the keys that a prefix rule counts exactly.
+func (v *view) noteRead(s *stripe, db int, key []byte, hit bool) {
 	if s.reads.skip--; s.reads.skip < 0 {
-		v.addRead(s, key, hit)
+		v.addRead(s, db, key, hit)
 	}
 }
 
-func (v *view) addRead(s *stripe, key []byte, hit bool) {
+func (v *view) addRead(s *stripe, db int, key []byte, hit bool) {
 	t := &s.reads
-	if !v.lookups.muted {
+	if !v.lookups.muted && s.prefixes.prefixFor(db, key) == nil {
 		if t.list == nil {
 			t.list = make([]SampledRead, 0, max(readSampleSlots/s.ks.o.Stripes, minStripeSamples))
 			t.random = uint64(s.number)
 		}
-		r := SampledRead{Hit: hit}
+		r := SampledRead{Hit: hit, DB: int32(db)}
 		r.length = uint8(copy(r.key[:], key))
 		for t.list = append(t.list, r); len(t.list) == cap(t.list); {
 			t.halve()

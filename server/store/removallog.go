@@ -46,8 +46,8 @@ const (
 	maxRecords          = 1 << linkBits // in one stripe
 
 	recordsPerPage  = 16
-	recordPageBytes = int64(unsafe.Sizeof(recordPage{})) + 16 // with its pointer in a slice that doubles
-	queueBytes      = int64(unsafe.Sizeof(removalQueue{}))
+	recordPageBytes = int64(unsafe.Sizeof(recordPage{})) + 16                              // with its pointer in a slice that doubles
+	queueBytes      = int64(unsafe.Sizeof(removalQueue{}) + unsafe.Sizeof(removalCount{})) // most prefixes occur in one database
 	removalLogBytes = int64(unsafe.Sizeof(removalLog{}))
 
 	// The first queues of a log.
@@ -72,8 +72,24 @@ type removalQueue struct {
 	// The records that were added since the given savepoint began.
 	savepoint, firstNew, added uint32
 
-	lostUntil        int64 // the latest time of a dropped record
-	evicted, expired int64 // keys without a prefix rule
+	lostUntil int64 // the latest time of a dropped record
+}
+
+// removalCount counts the removed keys of a queue in one database, unless a prefix rule counts them.
+type removalCount struct {
+	prefix           uint8
+	db               int32
+	evicted, expired int64
+}
+
+func (l *removalLog) countOf(q *removalQueue, db int) *removalCount {
+	for i := range l.counts {
+		if c := &l.counts[i]; c.prefix == q.prefix && int(c.db) == db {
+			return c
+		}
+	}
+	l.counts = append(l.counts, removalCount{prefix: q.prefix, db: int32(db)})
+	return &l.counts[len(l.counts)-1]
 }
 
 // removalLog holds the latest removals of a stripe. The stripe's lock guards it.
@@ -90,6 +106,7 @@ type removalLog struct {
 	bytes      int64
 	pages      []*recordPage
 	queues     []removalQueue
+	counts     []removalCount
 	reused     *removalRecord // the record that a full log probably reuses next
 	lastName   string         // the prefix that was resolved last
 	lastPrefix uint8

@@ -144,17 +144,13 @@ func (s *stripe) recordRemoval(ix *index, e entry, hash uint64, d Departure) {
 		}
 	}
 	q := l.queueFor(l.lastPrefix, limit)
-	rule := s.prefixes.of(key)
-	if _, governor := s.prefixes.match(ix.db, key); d.Cause == CauseExpired && governor != nil && governor != rule {
-		governor.expired++
-	}
-	switch {
+	switch rule := s.prefixes.prefixFor(ix.db, key); {
 	case d.Cause == CauseExpired && rule != nil:
 		rule.expired++
 	case d.Cause == CauseExpired:
-		q.expired++
+		l.countOf(q, ix.db).expired++
 	case d.Cause.isEviction() && rule == nil: // stripe.removed counts those of a rule
-		q.evicted++
+		l.countOf(q, ix.db).evicted++
 	}
 	s.addRemoval(q, hashInDatabase(hash, ix.db), d, limit)
 }
@@ -275,7 +271,8 @@ func (ks *Keyspace) FormerHistory(db int, key []byte) (h KeyHistory, movedBy int
 // PrefixRemovals counts the keys of a prefix that were removed since the records began.
 type PrefixRemovals struct {
 	Prefix           string
-	Rule             bool // Evicted is 0, because PrefixUse has the count
+	DB               int
+	Rule             bool // it covers all databases; Evicted is 0, because PrefixUse has the count
 	Evicted, Expired int64
 }
 
@@ -285,14 +282,12 @@ func (ks *Keyspace) RecordsRemovals() bool { return ks.removals.limit.Load() > 0
 // EachPrefixRemovals visits the counts of a partition, once for each stripe and prefix. The stripe is locked meanwhile.
 func (ks *Keyspace) EachPrefixRemovals(p int, visit func(PrefixRemovals)) {
 	ks.eachOf(p, func(s *stripe) {
-		for i := range s.prefixes {
+		for i := 0; i < len(s.prefixes) && s.prefixes[i].database == noDatabase; i++ {
 			visit(PrefixRemovals{Prefix: s.prefixes[i].Name, Rule: true, Expired: s.prefixes[i].expired})
 		}
 		if l := s.validRemovals(); l != nil {
-			for _, q := range l.queues {
-				if q.evicted+q.expired > 0 {
-					visit(PrefixRemovals{Prefix: ks.removals.prefixes.load().list[q.prefix].name, Evicted: q.evicted, Expired: q.expired})
-				}
+			for _, c := range l.counts {
+				visit(PrefixRemovals{Prefix: ks.removals.prefixes.load().list[c.prefix].name, DB: int(c.db), Evicted: c.evicted, Expired: c.expired})
 			}
 		}
 	})

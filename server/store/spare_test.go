@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/value"
 )
 
@@ -186,7 +187,7 @@ func TestAdaptiveSparesLocks(t *testing.T) {
 			t.Run(tc.name+","+name, func(t *testing.T) {
 				o.Policy = tc.policy
 				c := newLockCache(t, o, tc.size, tc.ttl)
-				c.replicas[0].Keyspace().Hosted(o.Partitions)
+				c.replicas[0].Keyspace().Hosted(layout.Durable, o.Partitions)
 				if c.prefix = tc.pages; tc.rule.Name != "" {
 					setPrefix(t, c.replicas[0], tc.rule)
 				}

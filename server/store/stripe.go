@@ -80,7 +80,9 @@ type nodePolicy struct {
 
 // stripeFigures counts what has happened in a stripe.
 type stripeFigures struct {
-	hits, misses, expired, evicted int64
+	counters                       []DBCounters // by database; nil before the first use
+	protectedHits, protectedMisses int64        // lookups that Stats.EvictableHits and EvictableMisses omit
+	expired, evicted               int64
 	fieldsExpired                  int64
 	reportedDeadline               int64 // see ReportedDeadline
 }
@@ -449,6 +451,7 @@ func (s *stripe) removed(ix *index, e entry, why Removal) {
 		s.expired++
 	case why == Evicted:
 		s.evicted++
+		s.countersOf(ix.home).Evicted++
 		if s.mayBeQueue(ix.home, s.key(e), e.kind()) && e.expireAt() == 0 {
 			s.ks.evictedQueues.Add(1)
 		}

@@ -15,8 +15,9 @@ type stripePrefix struct {
 	scheme *scheme       // of policy
 	policy *prefixPolicy // its policy; nil: nothing of it is let go
 
-	database int  // that it selects, or noDatabase
-	direct   bool // its policy uses handles as slots; see prefixPolicy
+	database  int  // that it selects, or noDatabase
+	direct    bool // its policy uses handles as slots; see prefixPolicy
+	exclusive bool // see Prefix.exclusive
 
 	classBytes // parts of Bytes
 
@@ -25,11 +26,6 @@ type stripePrefix struct {
 
 // stripePrefixes are those of a stripe, the longest names first and database rules last; nil where there are none.
 type stripePrefixes []stripePrefix
-
-// of returns the longest prefix of a key, or nil.
-func (hs stripePrefixes) of(key []byte) *stripePrefix {
-	return cmp.Or(hs.match(noDatabase, key))
-}
 
 // ofGroup is the one of a group.
 func (hs stripePrefixes) ofGroup(g *prefixGroup) *stripePrefix {
@@ -103,7 +99,26 @@ func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 // adoptPrefixes begins to count for the prefixes of the Ledger, and makes entries
 // known to the policies that they belong to. No entry is lost, and those that stay where
 // they are keep their place there. The stripe is locked; others see the groups by regroup.
-func (s *stripe) adoptPrefixes() {
+func (s *stripe) adoptPrefixes() { s.adoptRules(true) }
+
+// reassigns reports whether a change of one rule may give an entry another policy or group. If not, the change
+// visits no key, so an application can be added or resized without a pause for the others.
+func (s *stripe) reassigns(name string) bool {
+	db, ok := RuleDatabase(name)
+	if !ok || slices.ContainsFunc(s.prefixes, func(h stripePrefix) bool { return h.Name == name && h.database == noDatabase }) {
+		return true
+	}
+	if !slices.ContainsFunc(s.ids, func(ix *index) bool { return ix != nil && ix.home == db && ix.keys > 0 }) {
+		return false
+	}
+	was := s.prefixes.ofDatabase(db)
+	return was == nil || !slices.ContainsFunc(s.ledger.Load().Prefixes(), func(p Prefix) bool {
+		return p.Name == name && p.Policy == was.scheme.name && p.exclusive() == was.exclusive
+	})
+}
+
+// adoptRules is adoptPrefixes. Without reassign, every entry must keep its rules.
+func (s *stripe) adoptRules(reassign bool) {
 	if s.prefixes == nil && len(s.ledger.Load().Prefixes()) == 0 {
 		return
 	}
@@ -111,11 +126,13 @@ func (s *stripe) adoptPrefixes() {
 	for s.advance() { // one change after the other
 	}
 	old := s.prefixes
-	for i := range old {
+	for i := 0; reassign && i < len(old); i++ {
 		s.resetCounts(&old[i])
 	}
 	s.prefixes = s.newPrefixes(old)
-	s.reassign(old)
+	if s.noteTicking(); reassign {
+		s.reassign(old)
+	}
 	for i := range old {
 		if g := old[i].group; g != nil {
 			s.ks.leave(g)
@@ -143,14 +160,14 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 		p := &all[i]
 		h := stripePrefix{PrefixUse: PrefixUse{Name: p.Name}, follow: p.Policy == "", database: noDatabase}
 		if p.forDatabase {
-			h.database, h.direct = p.database, !handlesTaken && p.Policy != noEviction
+			h.database, h.direct, h.exclusive = p.database, !handlesTaken && p.Policy != noEviction, p.exclusive()
 			handlesTaken = handlesTaken || h.direct
 		}
 
 		was := slices.IndexFunc(old, func(o stripePrefix) bool { return o.Name == p.Name })
 		if was >= 0 {
 			h.Hits, h.Misses, h.Evicted = old[was].Hits, old[was].Misses, old[was].Evicted
-			h.expired = old[was].expired
+			h.Keys, h.Bytes, h.classBytes, h.expired = old[was].Keys, old[was].Bytes, old[was].classBytes, old[was].expired
 		}
 		if p.governs(s.region().kind) {
 			h.group = s.ks.join(p)

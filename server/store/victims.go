@@ -178,7 +178,7 @@ func (v *view) eviction(s *stripe, e entry) Departure {
 	switch {
 	case v.evictsFor == CauseMaxMemory || v.evictsFor == CauseQuota:
 		return Departure{v.evictsFor, v.access}
-	case s.quotaRule(s.key(e)) == nil:
+	case s.quotaRule(s.ids[e.index()].home, s.key(e)) == nil:
 		return Departure{CauseMaxMemory, v.access}
 	}
 	return Departure{CauseEvicted, v.access}

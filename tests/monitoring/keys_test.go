@@ -25,7 +25,7 @@ func TestPrefixMetricsRequireHotKeysPermission(t *testing.T) {
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		_, text := harness.HTTPGet(t, "http://keys:pw@"+addr+"/metrics")
-		if metricsOf(text)[`cached_prefix_keys{prefix="private:"}`] == 1 {
+		if metricsOf(text)[`cached_prefix_keys{db="db0",prefix="private:"}`] == 1 {
 			break
 		} else if time.Now().After(end) {
 			t.Fatal(text)

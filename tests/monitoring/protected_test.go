@@ -62,7 +62,7 @@ func TestDoctorWarnsOfProtectedDataButNotOfAFullCache(t *testing.T) {
 			break
 		}
 	}
-	expect(2, `Writes fail with OOM when they fill it. The largest part is the prefix "views/"`, `"cache:" matches no key, while`)
+	expect(2, `Writes fail with OOM when they fill it. The largest part is the prefix "views/" in database 0`, "have displaced the cache", `"cache:" matches no key, while`)
 	if out := run("status"); !strings.Contains(out, "\nprotected   ") {
 		t.Errorf("cached status omits the protected data:\n%s", out)
 	}

@@ -50,6 +50,10 @@ The exit code is 0 if nothing differs, 4 if something does, and 1 if a node coul
 // identitySetting matches the settings that are expected to differ between nodes.
 var identitySetting = regexp.MustCompile(`(^|-)(port|bind|dir)$|file$|filename$|announce|^advertise|^(node-id|zone|join|include|unixsocket|cluster-enabled|bootstrap-expect|partitions)$`)
 
+// seedsRules reports whether a setting only creates the first eviction rules. The cluster stores the rules, and
+// the defaults that depend on the setting are compared under their own names.
+func seedsRules(name string) bool { return name == "evict" || name == "evict-db" }
+
 type configDiff struct {
 	Between   map[string]map[string]string `json:"between_nodes"` // values by setting and node
 	Restart   []restartFinding             `json:"restart"`
@@ -99,7 +103,7 @@ func (c *configNodes) diff(withIdentity bool) *configDiff {
 		}
 	}
 	maps.DeleteFunc(d.Between, func(name string, values map[string]string) bool {
-		return len(slices.Compact(slices.Sorted(maps.Values(values)))) == 1 || !withIdentity && identitySetting.MatchString(name)
+		return len(slices.Compact(slices.Sorted(maps.Values(values)))) == 1 || seedsRules(name) || !withIdentity && identitySetting.MatchString(name)
 	})
 	return d
 }
@@ -110,6 +114,9 @@ func (n *configNode) restartFindings() (list []restartFinding) {
 			"correct " + where + "; cached check-config on the node's machine explains the errors"}}
 	}
 	for _, d := range n.restart.Changes {
+		if seedsRules(d.Name) {
+			continue
+		}
 		what := fmt.Sprintf("a restart of %s would change %s from %s to %s (%s)", n.name, d.Name, cmp.Or(d.Value, `""`), cmp.Or(d.Next, `""`), d.From)
 		if d.Staged {
 			list = append(list, restartFinding{n.name, &d, what, "to finish the change, restart the node; in a cluster, restart one node at a time"})

@@ -18,6 +18,8 @@ func TestDoctorJudgesProtectedDataAndRules(t *testing.T) {
 		"missing node":   {protection{rules: unused, bytes: 1 << 30, ratio: 0.5}, "50 %", false},
 		"cleared cache":  {protection{complete: true, rules: []prefix{{Name: "c", Policy: "allkeys-lru", HasReads: true}}, bytes: 1 << 30, ratio: 0.69}, "69 %", false},
 		"empty queue":    {protection{complete: true, rules: []prefix{{Name: "q", Policy: "noeviction"}}, bytes: 1 << 30}, `"q" matches no key yet`, false},
+		"displaced":      {protection{bytes: 1 << 30, ratio: 0.6, tooSmall: true}, "have displaced the cache. Writes fail with OOM when they fill it. Largest", true},
+		"small cache":    {protection{bytes: 1 << 30, ratio: 0.4, tooSmall: true}, "40 %", false},
 		"nearly full":    {protection{bytes: 1 << 30, ratio: 0.71}, "fill it. Largest", true},
 	} {
 		var d diagnosis

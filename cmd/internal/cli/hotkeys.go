@@ -21,8 +21,8 @@ func newHotKeysCommand() *cobra.Command {
 		Use:   "hotkeys",
 		Short: "Show the most frequently accessed keys",
 		Long: `Show the most frequently accessed keys of a server or of the whole cluster. Each row shows a
-key's accesses per second, share of all accesses and percentage of writes. Rates are estimated
-from a sample of requests. The weight of an access halves every 30 seconds.`,
+key's accesses per second, share of all accesses, percentage of writes and database. Rates are
+estimated from a sample of requests. The weight of an access halves every 30 seconds.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")
@@ -47,6 +47,7 @@ type hotKey struct {
 	Error     float64 `json:"error"`      // and so many fewer at least
 	Share     float64 `json:"share_percent"`
 	Writes    float64 `json:"writes_percent"`
+	DB        *int    `json:"db,omitempty"` // nil if the node does not report it
 }
 
 type hotKeys []hotKey
@@ -68,7 +69,7 @@ func (s *keySource) hotKeys(count int, stderr io.Writer) (hotKeys, error) {
 	round := func(v float64) float64 { return math.Round(10*v) / 10 }
 	list := hotKeys{}
 	for _, k := range r.HotKeys {
-		list = append(list, hotKey{k.Key, round(k.PerSecond), round(k.Error), round(100 * k.Share), round(100 * k.Writes)})
+		list = append(list, hotKey{k.Key, round(k.PerSecond), round(k.Error), round(100 * k.Share), round(100 * k.Writes), &k.DB})
 	}
 	return list, nil
 }
@@ -88,16 +89,20 @@ func (a *asked) hotKeys(count int) (hotKeys, error) {
 		for i := 1; i < len(v); i++ {
 			v[i], _ = strconv.ParseFloat(string(row.Elems[i].Str), 64)
 		}
-		list = append(list, hotKey{activity.Text(string(row.Elems[0].Str)), v[1], v[2], v[3], v[4]})
+		list = append(list, hotKey{activity.Text(string(row.Elems[0].Str)), v[1], v[2], v[3], v[4], nil})
 	}
 	return list, nil
 }
 
 func (l hotKeys) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "per second\tmax overcount\tshare %\twrites %\t  key")
+	fmt.Fprintln(w, "per second\tmax overcount\tshare %\twrites %\tdb\t  key")
 	for _, k := range l {
-		fmt.Fprintf(w, "%.1f\t%.1f\t%.1f\t%.1f\t  \"%s\"\n", k.PerSecond, k.Error, k.Share, k.Writes, k.Key)
+		db := "-"
+		if k.DB != nil {
+			db = strconv.Itoa(*k.DB)
+		}
+		fmt.Fprintf(w, "%.1f\t%.1f\t%.1f\t%.1f\t%s\t  \"%s\"\n", k.PerSecond, k.Error, k.Share, k.Writes, db, k.Key)
 	}
 	return w.Flush()
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 )
 
@@ -21,25 +23,31 @@ func newPrefixesCommand() *cobra.Command {
 		Short: "Show memory use, quota and hit ratio by key prefix",
 		Long: `Show statistics by key prefix for a server or for the whole cluster: keys, bytes, hit ratio,
 evictions, expirations, keys without a TTL, and the share of keys that were written but never read.
-Up to 32 prefixes are detected automatically. Prefixes defined with PREFIX SET also show their quota
-and the writes refused for lack of memory. A row such as (db1) sums the keys that a database rule
-governs, which the other rows count too. To find the largest keys, run cached bigkeys.`,
+Up to 32 prefixes are detected in each database. A prefix defined with PREFIX SET has one row for all
+databases, which also shows its quota and the writes that it has refused. Each key counts in one row.
+If a database has a rule, a second table shows the totals by database. To find the largest keys, run
+cached bigkeys.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
 	s.addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		list, err := s.prefixes(cmd.ErrOrStderr())
+		list, databases, err := s.prefixes(cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
-		return output.print(cmd.OutOrStdout(), list)
+		err = output.print(cmd.OutOrStdout(), list)
+		if err != nil || output.json() || !slices.ContainsFunc(databases, func(d activity.DatabaseStats) bool { return d.Policy != "" }) {
+			return err
+		}
+		return writeDatabaseTotals(cmd.OutOrStdout(), databases)
 	}
 	return cmd
 }
 
 type prefix struct {
 	Name    string  `json:"prefix"`
+	DB      int     `json:"db"` // activity.AllDatabases for a rule
 	Keys    int64   `json:"keys"`
 	Bytes   int64   `json:"bytes"`
 	Quota   int64   `json:"quota"` // 0: none
@@ -57,33 +65,34 @@ type prefix struct {
 
 type prefixes []prefix
 
-func (s *keySource) prefixes(stderr io.Writer) (prefixes, error) {
+func (s *keySource) prefixes(stderr io.Writer) (prefixes, []activity.DatabaseStats, error) {
 	a, err := s.dial()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer a.close()
 	r, err := s.report(a, stderr)
 	if errors.Is(err, errNoKeyReport) {
 		fmt.Fprintf(stderr, "Showing only prefixes with a rule, on %s: full %v.\n", a.addr, err)
-		return a.prefixRules()
+		list, err := a.prefixRules()
+		return list, nil, err
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	list := prefixes{}
 	for _, p := range r.Prefixes {
 		found, hasReads := p.HitRatio()
 		neverRead := p.NeverReadRatio()
 		list = append(list, prefix{
-			Name: p.Prefix, Keys: p.Keys, Bytes: p.Bytes, Quota: p.Quota, Found: found, Evicted: p.Evicted, Refused: p.Refused,
+			Name: p.Prefix, DB: p.DB, Keys: p.Keys, Bytes: p.Bytes, Quota: p.Quota, Found: found, Evicted: p.Evicted, Refused: p.Refused,
 			Policy: p.Policy, Rule: p.Rule, HasReads: hasReads, NoTTL: &p.NoTTL, NeverRead: &neverRead,
 		})
 		if r.CountsRemovals {
 			list[len(list)-1].Expired = &p.Expired
 		}
 	}
-	return list, nil
+	return list, r.Databases, nil
 }
 
 // prefixRules returns the prefixes with a rule on one node, which may run any release.
@@ -95,7 +104,10 @@ func (a *asked) prefixRules() (prefixes, error) {
 	list := prefixes{}
 	for line := range strings.Lines(string(r.Str)) {
 		if _, figures, ok := strings.Cut(strings.TrimSpace(line), ":name="); ok {
-			list = append(list, readPrefix(figures))
+			p := readPrefix(figures)
+			if _, isDatabase := retention.RuleDatabase(p.Name); !isDatabase {
+				list = append(list, p)
+			}
 		}
 	}
 	return list, nil
@@ -113,14 +125,14 @@ func readPrefix(text string) prefix {
 	number := func(name string) int64 { n, _ := strconv.ParseInt(v[name], 10, 64); return n }
 	found, _ := strconv.ParseFloat(v["hit_ratio"], 64)
 	return prefix{
-		Name: activity.Text(name), Keys: number("keys"), Bytes: number("bytes"), Quota: number("quota"), Found: found,
+		Name: activity.Text(name), DB: activity.AllDatabases, Keys: number("keys"), Bytes: number("bytes"), Quota: number("quota"), Found: found,
 		Evicted: number("evicted"), Refused: number("refused"), Policy: v["policy"], Rule: true, HasReads: number("hits")+number("misses") > 0,
 	}
 }
 
 func (l prefixes) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tprefix\tno TTL\tnever read %\texpired\t")
+	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tprefix\tno TTL\tnever read %\texpired\tdb\t")
 	for _, p := range l {
 		fmt.Fprintln(w, strings.Join(p.cells(), "\t")+"\t")
 	}
@@ -148,5 +160,24 @@ func (p *prefix) cells() []string {
 	if p.Expired != nil {
 		cells[len(cells)-1] = fmt.Sprint(*p.Expired)
 	}
+	if p.NoTTL != nil {
+		cells = append(cells, strconv.Itoa(p.DB))
+		if p.Rule {
+			cells[len(cells)-1] = "all"
+		}
+	}
 	return cells
+}
+
+func writeDatabaseTotals(out io.Writer, list []activity.DatabaseStats) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintln(w, "\nkeys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tdatabase\t")
+	for _, d := range list {
+		p := prefix{Keys: d.Keys, Bytes: d.Bytes, Quota: d.Quota, Found: float64(d.Hits) / float64(max(d.Hits+d.Misses, 1)),
+			Evicted: d.Evicted, Refused: d.Refused, Policy: d.Policy, Rule: true}
+		cells := p.cells()
+		cells[len(cells)-1] = strconv.Itoa(d.DB)
+		fmt.Fprintln(w, strings.Join(cells, "\t")+"\t")
+	}
+	return w.Flush()
 }

@@ -13,7 +13,7 @@ import (
 // known to be harmless, so that what is new is left out until somebody has looked at it.
 
 // infoSections are those of INFO that name nothing of users.
-var infoSections = []string{"Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules", "Commandstats", "Latencystats", "Cluster", "Keyspace"}
+var infoSections = []string{"Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Modules", "Commandstats", "Latencystats", "Cluster", "Keyspace", "Databases"}
 
 func redactInfo(text []byte) []byte {
 	var out bytes.Buffer

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -66,7 +67,9 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 		Mode: modeStandalone, State: "ok", Addr: addr, Problems: []cluster.Problem{},
 		Uptime: number(info["uptime_in_seconds"]), Clients: number(info["connected_clients"]),
 		MemoryUsed: number(info["used_memory"]), MemoryMax: number(info["maxmemory"]),
-		Hits: number(info["keyspace_hits"]), Misses: number(info["keyspace_misses"]), Evicted: number(info["evicted_keys"]),
+		Hits:    number(cmp.Or(info["cached_evictable_hits_total"], info["keyspace_hits"])),
+		Misses:  number(cmp.Or(info["cached_evictable_misses_total"], info["keyspace_misses"])),
+		Evicted: number(info["evicted_keys"]),
 	}
 	s.Protected, _ = strconv.ParseFloat(info["cached_memory_protected_ratio"], 64)
 	for name, value := range info {

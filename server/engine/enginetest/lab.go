@@ -96,7 +96,7 @@ func (l *Lab) run(cmd *command.Command, args [][]byte, db *store.DB, w *protocol
 		}
 		for room := engine.EvictRunning; room == engine.EvictRunning; {
 			var full string
-			if room, full = l.Engine.EnforceQuotas(l.now, cmd, args); room == engine.EvictFailed {
+			if room, full = l.Engine.EnforceQuotas(l.now, c.DB.Index(), cmd, args); room == engine.EvictFailed {
 				w.Error(protocol.PrefixFull(full))
 				return
 			}

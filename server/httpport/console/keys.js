@@ -8,7 +8,7 @@ const rows = 10;
 function prefixRow(p, total, counted) {
   const reads = p.hits + p.misses;
   return [
-    p.prefix || mark('all others', 'soft'), make('span', {}, bar(p.bytes / total), bytes(p.bytes)), count(p.keys),
+    p.prefix || mark('all others', 'soft'), p.db < 0 ? 'all' : `${p.db}`, make('span', {}, bar(p.bytes / total), bytes(p.bytes)), count(p.keys),
     reads ? percent(p.hits / reads) : '–', count(p.keys_without_ttl), p.keys ? percent(p.keys_never_read / p.keys) : '–',
     counted || p.rule ? count(p.evicted) : '–', counted ? count(p.expired) : '–',
   ];
@@ -29,7 +29,7 @@ export function draw(report, scope) {
   $('scanned').textContent = report.age_seconds >= 5 ? `scanned ${span(report.age_seconds)} ago` : '';
   fill('prefixes', report.prefixes.map((p) => prefixRow(p, total, report.counts_removals)), noKeys());
   fill('largest', report.largest_keys.slice(0, rows).map((k) => [k.key, `${k.db}`, k.type, bytes(k.bytes), k.length === undefined ? '–' : count(k.length)]), noKeys());
-  fill('keys', report.hot_keys.slice(0, rows).map((k) => [k.key, count(k.per_second), percent(k.writes)]), hidden(report, 'HOTKEYS', 'No hot keys'));
+  fill('keys', report.hot_keys.slice(0, rows).map((k) => [k.key, `${k.db}`, count(k.per_second), percent(k.writes)]), hidden(report, 'HOTKEYS', 'No hot keys'));
   fill('slow', report.slow_commands.slice(0, rows).map((c) => [
     clock(1000 * c.time), usec(c.usec), c.args.join(' '), c.name || c.client, c.node ?? '–',
   ]), hidden(report, 'SLOWLOG GET', 'No slow commands'));

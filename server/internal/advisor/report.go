@@ -53,7 +53,7 @@ func (p *predictor) report() *advice.Report {
 		share := func(why cause) float64 { return rounded(sum.causes[why] / realMisses) }
 		r.Misses = &advice.Misses{NeverStored: share(neverStored), Expired: share(expired), Evicted: share(evicted), Invalidated: share(invalidated)}
 		if ratio := realMisses / float64(sum.misses); ratio < 0.7 || ratio > 1.4 {
-			r.AddNote("A few keys or protected keys cause many of the misses, so the shares of the causes are imprecise.")
+			r.AddNote("A few keys cause many of the misses, so the shares of the causes are imprecise.")
 		}
 	}
 	return r

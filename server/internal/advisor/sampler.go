@@ -67,13 +67,13 @@ func (s *sampler) take(rate float64, node *cluster.Node) sample {
 		}
 	}
 	if s.tap != nil {
-		if stats.Hits < s.hits || stats.Misses < s.misses { // CONFIG RESETSTAT, or a retracted read
-			s.hits, s.misses = stats.Hits, stats.Misses
+		if stats.EvictableHits < s.hits || stats.EvictableMisses < s.misses { // CONFIG RESETSTAT, or a retracted read
+			s.hits, s.misses = stats.EvictableHits, stats.EvictableMisses
 		}
-		u.Hits, u.Misses = stats.Hits-s.hits, stats.Misses-s.misses
+		u.Hits, u.Misses = stats.EvictableHits-s.hits, stats.EvictableMisses-s.misses
 		s.list, u.Lost = s.tap.Take(s.list)
 	}
-	s.hits, s.misses = stats.Hits, stats.Misses
+	s.hits, s.misses = stats.EvictableHits, stats.EvictableMisses
 	taken := measure(s.ks, u, led)
 	taken.accesses = s.list
 	if node != nil && s.staysSmall(node) {

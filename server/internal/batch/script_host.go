@@ -93,7 +93,7 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 		return err
 	}
 	if h.tx != nil && h.changes == 0 && h.runner.srv.o.Keyspace.Bounded() {
-		return h.tx.AdmitQuotas(cmd, args)
+		return h.tx.AdmitQuotas(h.call.DB.Index(), cmd, args)
 	}
 	return nil
 }

@@ -100,9 +100,14 @@ func (r *Runner) quotaWrites(calls ...request.Call) (writes []engine.Write) {
 		return nil
 	}
 	grows := slices.ContainsFunc(calls, func(q request.Call) bool { return r.srv.FlagsOf(q.Cmd, q.Args)&command.DenyOOM != 0 })
+	db := r.caller.DB()
 	for _, q := range calls {
-		if q.Cmd.Is(command.Write) || grows && r.srv.FlagsOf(q.Cmd, q.Args)&command.MayReplicate != 0 {
-			writes = append(writes, engine.Write{Cmd: q.Cmd, Args: q.Args})
+		if q.Cmd.Name == "SELECT" {
+			if named := q.Cmd.Databases(q.Args); len(named) == 1 && named[0] < r.srv.o.Keyspace.Databases() {
+				db = named[0]
+			}
+		} else if q.Cmd.Is(command.Write) || grows && r.srv.FlagsOf(q.Cmd, q.Args)&command.MayReplicate != 0 {
+			writes = append(writes, engine.Write{DB: db, Cmd: q.Cmd, Args: q.Args})
 		}
 	}
 	return writes

@@ -15,7 +15,9 @@ func (h Handler) nodeKeys(c *engine.Call) {
 		args, local = args[1:], true
 	}
 	q := activity.AllKeys(local)
-	if len(args) > 0 {
+	if len(args) == 1 && argv.Is(args[0], "DATABASES") {
+		q = activity.KeysQuery{Local: local, Databases: true}
+	} else if len(args) > 0 {
 		n, isInt := protocol.ParseInt(args[len(args)-1])
 		if len(args) != 2 || !argv.Is(args[0], "HOT") || !isInt || n < 1 {
 			c.Out.Error(protocol.ErrSyntax)

@@ -99,11 +99,11 @@ func NodeCommands() []admin.Command[Handler] {
 			}, Run: Handler.nodeExplain},
 			{Command: command.Command{
 				Name: "KEYS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys, which are scanned in the background",
-				Syntax:  "[LOCAL] [HOT count]",
-				Summary: "Returns the cluster's key prefixes, largest keys, hot keys and slow commands as JSON.",
+				Syntax:  "[LOCAL] [HOT count | DATABASES]",
+				Summary: "Returns the cluster's databases, key prefixes, largest keys, hot keys and slow commands as JSON.",
 				Notes: []string{
-					"LOCAL covers only this node. HOT returns only hot keys, and starts no scan.",
-					"Key names require permission to run HOTKEYS, and slow commands require permission to run SLOWLOG GET.",
+					"LOCAL covers only this node. HOT returns only hot keys, and DATABASES only the totals of each database. Neither starts a scan.",
+					"Key names and databases require permission to run HOTKEYS, and slow commands require permission to run SLOWLOG GET.",
 				},
 				Flags: admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeKeys},

@@ -39,10 +39,11 @@ const (
 	SectionMirrors
 	SectionPartitions
 	SectionWaitstats
+	SectionDatabases
 	SectionTLS
 
 	allSections     = SectionTLS<<1 - 1
-	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions | SectionWaitstats | SectionTLS)
+	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions | SectionWaitstats | SectionDatabases | SectionTLS)
 )
 
 // sections is in the order of the reply.
@@ -68,6 +69,7 @@ var sections = []struct {
 	{SectionMirrors, "Mirrors", (*Snapshot).writeMirrors},
 	{SectionPartitions, "Partitions", (*Snapshot).writePartitions},
 	{SectionWaitstats, "Waitstats", (*Snapshot).writeWaitstats},
+	{SectionDatabases, "Databases", (*Snapshot).writeDatabases},
 	{SectionTLS, "TLS", (*Snapshot).writeTLS},
 }
 

@@ -48,7 +48,7 @@ func TestSectionsAreChosenByNameOrBySet(t *testing.T) {
 		{"keyspace server", "Server Keyspace"},
 		{"nosuch", ""},
 		{"latencystats default", strings.Replace(plain, "Errorstats", "Errorstats Latencystats", 1)},
-		{"all", "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats Latencystats Cluster Keyspace Prefixes Mirrors Partitions Waitstats TLS"},
+		{"all", "Server Clients Memory Persistence Stats Replication CPU Modules Commandstats Errorstats Latencystats Cluster Keyspace Prefixes Mirrors Partitions Waitstats Databases TLS"},
 	} {
 		if got := chosen(strings.Fields(c.ask)...); got != c.want {
 			t.Errorf("INFO %s: %q, want %q", c.ask, got, c.want)

@@ -13,6 +13,14 @@ func (s *Snapshot) writeKeyspace(f *fields) {
 	}
 }
 
+// writeDatabases avoids the field names of the Keyspace section, because clients read all sections into one map.
+func (s *Snapshot) writeDatabases(f *fields) {
+	for _, d := range s.Databases {
+		f.format("database"+strconv.Itoa(d.DB), "bytes=%d,quota=%d,hits=%d,misses=%d,evicted=%d,refused=%d,requests=%d,errors=%d",
+			d.Bytes, d.Quota, d.Hits, d.Misses, d.Evicted, d.Refused, d.Requests, d.Errors)
+	}
+}
+
 // writePrefixes URL-escapes the names, because they may contain any byte.
 func (s *Snapshot) writePrefixes(f *fields) {
 	for i, u := range s.Prefixes {

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/cluster/symptom"
 	"github.com/cachedserver/cached/internal/handshake"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/admit"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/mirror"
@@ -46,6 +47,7 @@ type Snapshot struct {
 	Percentiles []string // latency-tracking-info-percentiles
 	Latencies   []Latency
 	Prefixes    []store.PrefixUse
+	Databases   []activity.DatabaseStats
 	Mirrors     []mirror.Figures
 	Partitions  []Partition
 	Waits       map[string]admit.Reading // by reason

@@ -44,6 +44,7 @@ func (s *Snapshot) writeStats(f *fields) {
 		"acl_access_denied_key", denied.Key, "acl_access_denied_channel", denied.Channel,
 		"acl_access_denied_tls_cert", denied.Certificate, "acl_access_denied_db", denied.Database)
 	f.ints("cached_tls_refused_total", denied.Handshakes, "cached_address_refused_total", denied.Addresses)
+	f.ints("cached_evictable_hits_total", s.Keyspace.EvictableHits, "cached_evictable_misses_total", s.Keyspace.EvictableMisses)
 	f.ints("cached_evicted_queues_total", st.EvictedQueues, "cached_watches_lost_total", st.LostWatches)
 	f.text("cached_client_symptoms", cmp.Or(st.Symptoms, "none"))
 }

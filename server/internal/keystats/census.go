@@ -31,7 +31,7 @@ type scan struct {
 	partitions []int
 	counters   []store.PartitionCounters // of each partition, before the scan
 	rules      []string
-	table      table
+	tables     tables
 	largest    []activity.LargeKey
 	keys       int
 }
@@ -86,7 +86,7 @@ func (r *Reporter) refresh(cache *censusCache, partitions []int, rules []string)
 		} else if !r.run(next.scan) {
 			return
 		}
-		next.rows, next.complete = r.subtractPeerReads(&next.table)
+		next.rows, next.complete = r.subtractPeerReads(next.tables)
 		next.finished = time.Now()
 		cache.mu.Lock()
 		defer cache.mu.Unlock()
@@ -109,26 +109,18 @@ func (r *Reporter) run(s *scan) bool {
 
 func (s *scan) visit(k *store.KeyInfo) {
 	var r *row
+	var t *table
 	if k.HasRule {
-		r = s.table.row(k.Rule, true)
+		t = s.tables.in(activity.AllDatabases)
+		r = t.row(k.Rule, true)
 	} else {
-		r = s.table.ofKey(k.Name, k.Bytes)
+		t = s.tables.in(k.ID.DB())
+		r = t.ofKey(k.Name, k.Bytes)
 	}
 	s.keys++
 	if k.Protected {
 		r.Protected += k.Bytes
 	}
-	s.count(r, k)
-	if k.Governor != "" {
-		s.count(s.table.row(k.Governor, true), k)
-	}
-
-	if len(s.largest) < keysShown || k.Bytes > s.largest[keysShown-1].Bytes {
-		s.addLarge(k)
-	}
-}
-
-func (s *scan) count(r *row, k *store.KeyInfo) {
 	r.Keys++
 	r.Bytes += k.Bytes
 	if !k.HasTTL {
@@ -136,7 +128,11 @@ func (s *scan) count(r *row, k *store.KeyInfo) {
 	}
 	if !k.Read {
 		r.NeverRead++
-		r.unread.add(k.ID, s.table.sampleLimit())
+		r.unread.add(k.ID, t.sampleLimit())
+	}
+
+	if len(s.largest) < keysShown || k.Bytes > s.largest[keysShown-1].Bytes {
+		s.addLarge(k)
 	}
 }
 

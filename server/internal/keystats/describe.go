@@ -120,15 +120,20 @@ func ruleText(r *activity.KeyRule) string {
 		return "none"
 	}
 
-	switch db, forDatabase := store.RuleDatabase(r.Prefix); {
-	case forDatabase:
-		return fmt.Sprintf("database %d", db)
-	case r.Percent > 0:
-		return fmt.Sprintf(`prefix "%s", with a quota of %d%% of maxmemory`, r.Prefix, r.Percent)
-	case r.Quota > 0:
-		return fmt.Sprintf(`prefix "%s", with a quota of %d bytes`, r.Prefix, r.Quota)
+	subject := `prefix "` + r.Prefix + `"`
+	db, forDatabase := store.RuleDatabase(r.Prefix)
+	if forDatabase {
+		subject = fmt.Sprint("database ", db)
 	}
-	return fmt.Sprintf(`prefix "%s", without a quota`, r.Prefix)
+	switch {
+	case r.Percent > 0:
+		return fmt.Sprintf("%s, with a quota of %d%% of maxmemory", subject, r.Percent)
+	case r.Quota > 0:
+		return fmt.Sprintf("%s, with a quota of %d bytes", subject, r.Quota)
+	case forDatabase:
+		return subject
+	}
+	return subject + ", without a quota"
 }
 
 func isCollection(kind string) bool {

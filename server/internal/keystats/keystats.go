@@ -24,6 +24,7 @@ import (
 // Options are the dependencies of a Reporter.
 type Options struct {
 	Keyspace *store.Keyspace
+	Stats    *stats.Stats
 	HotKeys  *stats.HotKeys
 	Slow     func() []activity.SlowCommand
 	Member   *membership.Membership

@@ -85,7 +85,7 @@ func TestGrouping(t *testing.T) {
 		for _, p := range f.current().Prefixes {
 			got += fmt.Sprintf("%s=%d ", p.Prefix, p.Keys)
 		}
-		if rows := len(f.led.last.table.rows); got != want || rows > maxDepth*rowsPerDepth+1 {
+		if rows := len(f.led.last.tables[0].rows); got != want || rows > maxDepth*rowsPerDepth+1 {
 			t.Errorf("%q from %d rows, want %q", got, rows, want)
 		}
 	}
@@ -100,7 +100,7 @@ func TestPrefixesAreLimitedAndLargestKeyIsFound(t *testing.T) {
 	for _, p := range r.Prefixes {
 		keys += p.Keys
 	}
-	if len(r.Prefixes) != prefixesShown+1 || keys != 401 || r.Prefixes[0].Prefix != `big\x1b:` {
+	if len(r.Prefixes) != prefixesShown+2 || keys != 401 || r.Prefixes[0].Prefix != `big\x1b:` {
 		t.Errorf("%d keys in %+v", keys, r.Prefixes)
 	}
 	if k := r.Largest[0]; k.Key != `big\x1b:a` || k.DB != 3 || len(r.Largest) != keysShown {

@@ -2,6 +2,8 @@ package keystats
 
 import (
 	"math"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,10 +18,11 @@ const (
 
 // recentLookups counts this node's hits and misses by detected prefix.
 type recentLookups struct {
-	mu    sync.Mutex // guards the fields below
-	table table
-	faded time.Time
-	buf   []store.SampledRead
+	mu     sync.Mutex // guards the fields below
+	tables tables
+	rules  []string // that were in effect for the counts
+	faded  time.Time
+	buf    []store.SampledRead
 }
 
 // CollectLookups counts the lookups that the keyspace has sampled. Call it after every second with lookups.
@@ -31,14 +34,12 @@ func (r *Reporter) CollectLookups() {
 	for stripe := range ks.Stripes() {
 		var weight float64
 		l.buf, weight = ks.TakeReads(stripe, l.buf)
-		rules := ks.StripeLedger(stripe)
 		for i := range l.buf {
-			switch read := &l.buf[i]; {
-			case rules.PrefixOf(read.Key()) != nil: // the keyspace counts these exactly
-			case read.Hit:
-				l.table.ofKey(read.Key(), 0).Hits += weight
-			default:
-				l.table.ofKey(read.Key(), 0).Misses += weight
+			read := &l.buf[i]
+			if row := l.tables.in(int(read.DB)).ofKey(read.Key(), 0); read.Hit {
+				row.Hits += weight
+			} else {
+				row.Misses += weight
 			}
 		}
 	}
@@ -47,15 +48,26 @@ func (r *Reporter) CollectLookups() {
 func (l *recentLookups) fade(now time.Time) {
 	factor := math.Exp2(-float64(now.Sub(l.faded)) / float64(lookupHalfLife))
 	l.faded = now
-	for _, r := range l.table.rows { // order: rows are independent
-		if r.Hits, r.Misses = r.Hits*factor, r.Misses*factor; r.Hits+r.Misses < forgottenReads {
-			l.table.remove(r)
+	for _, t := range l.tables { // order: rows are independent
+		for _, r := range t.rows { // order: likewise
+			if r.Hits, r.Misses = r.Hits*factor, r.Misses*factor; r.Hits+r.Misses < forgottenReads {
+				t.remove(r)
+			}
 		}
 	}
 }
 
-func (l *recentLookups) list() []activity.PrefixStats {
+// list returns the rows. It first drops those whose keys a rule has taken over since the last call.
+func (l *recentLookups) list(rules []string) []activity.PrefixStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.table.list()
+	for _, t := range l.tables { // order: rows are independent
+		for _, r := range t.rows { // order: likewise
+			if slices.ContainsFunc(rules, func(rule string) bool { return strings.HasPrefix(r.Prefix, rule) && !slices.Contains(l.rules, rule) }) {
+				t.remove(r)
+			}
+		}
+	}
+	l.rules = rules
+	return l.tables.list()
 }

@@ -12,7 +12,7 @@ const (
 	rowsPerDepth  = 256 // detected prefixes that a table keeps at each depth
 	admitEvery    = 31  // see ofKey
 	admitSize     = 64 << 10
-	prefixesShown = 32    // detected prefixes in a report
+	prefixesShown = 32    // detected prefixes of a database in a report
 	dominantShare = 0.9   // of all keys; such a prefix is split into the prefixes below it
 	minSplitShare = 0.01  // weight that a prefix needs to be split from its parent
 	minShownShare = 0.001 // weight that a prefix needs if there are too many to show
@@ -45,7 +45,7 @@ func (r *row) weight(total *row) float64 {
 }
 
 // table holds statistics for a limited number of prefixes. When a depth is full, its lighter half is folded
-// into the parents, so the totals stay exact. Prefixes with a rule are never folded. The zero value is empty.
+// into the parents, so the totals stay exact. Prefixes with a rule are never folded.
 type table struct {
 	rows      map[string]*row
 	atDepth   [maxDepth + 1]int // rows without a rule
@@ -93,9 +93,6 @@ func (t *table) insert(prefix string) (r *row) {
 		r, t.free = t.free[n-1], t.free[:n-1]
 	} else {
 		r = new(row)
-	}
-	if t.rows == nil {
-		t.rows = map[string]*row{}
 	}
 	r.Prefix, t.rows[prefix] = prefix, r
 	t.atDepth[depth]++
@@ -183,19 +180,35 @@ func (t *table) ancestor(prefix string) *row {
 	return t.row(prefix, false)
 }
 
-// list returns all rows by size, with the row of all other keys last.
-func (t *table) list() []activity.PrefixStats {
-	list := make([]activity.PrefixStats, 0, len(t.rows))
-	for _, r := range t.rows { // order: sorted below
-		if r.Prefix != "" {
+// tables has the table of each database, and that of the prefixes with a rule under activity.AllDatabases.
+type tables map[int]*table
+
+func (ts *tables) in(db int) *table {
+	t := (*ts)[db]
+	if t == nil {
+		if *ts == nil {
+			*ts = tables{}
+		}
+		t = &table{rows: map[string]*row{}}
+		(*ts)[db] = t
+	}
+	return t
+}
+
+func (ts *tables) rule(prefix string) *row { return ts.in(activity.AllDatabases).row(prefix, true) }
+
+// list returns all rows by size, with the rows of all other keys last.
+func (ts *tables) list() []activity.PrefixStats {
+	list := []activity.PrefixStats{}
+	for db, t := range *ts { // order: sorted below
+		for _, r := range t.rows { // order: sorted below
 			list = append(list, r.PrefixStats)
+			list[len(list)-1].DB = db
 		}
 	}
 	slices.SortFunc(list, func(a, b activity.PrefixStats) int {
-		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))
+		named := cmp.Compare(min(len(b.Prefix), 1), min(len(a.Prefix), 1))
+		return cmp.Or(named, cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.DB, b.DB))
 	})
-	if others := t.rows[""]; others != nil {
-		list = append(list, others.PrefixStats)
-	}
 	return list
 }

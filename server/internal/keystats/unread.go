@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	sampledIDs    = 16 << 10 // of all prefixes together
+	sampledIDs    = 16 << 10 // of all prefixes in a database
 	maxPrefixIDs  = 1024
 	minPrefixIDs  = 64
 	idLen         = 8
@@ -58,11 +58,11 @@ func (s *idSample) merge(o *idSample, limit int) {
 
 // subtractPeerReads returns the rows of a scan, with the keys that other nodes have read subtracted
 // from NeverRead. complete is false if some node did not reply.
-func (r *Reporter) subtractPeerReads(t *table) (list []activity.PrefixStats, complete bool) {
-	list = t.list()
+func (r *Reporter) subtractPeerReads(ts tables) (list []activity.PrefixStats, complete bool) {
+	list = ts.list()
 	var request []byte
 	for i := range list {
-		for _, id := range t.rows[list[i].Prefix].unread.ids {
+		for _, id := range ts[list[i].DB].rows[list[i].Prefix].unread.ids {
 			request = binary.LittleEndian.AppendUint64(request, uint64(id))
 		}
 	}
@@ -77,7 +77,7 @@ func (r *Reporter) subtractPeerReads(t *table) (list []activity.PrefixStats, com
 		return len(reply) == len(read)
 	})
 	for i := range list {
-		n, hits := len(t.rows[list[i].Prefix].unread.ids), int64(0)
+		n, hits := len(ts[list[i].DB].rows[list[i].Prefix].unread.ids), int64(0)
 		for _, b := range read[:n] {
 			hits += int64(b & 1)
 		}

@@ -34,12 +34,19 @@ func (s *session) endRun(l *execContext) {
 // for the rest.
 func (s *session) account(l *execContext, ns, worked int64, failed bool) {
 	if failed {
-		s.srv.stats.Errors.Add(l.out.LastErrorCode())
+		s.countError(l.out.LastErrorCode())
 	} else if l.call.Cmd.Is(command.Agreed) {
 		s.srv.recorder.NotePrefixRule(s.actor(), l.call.Args)
 	}
 	l.times.Shard.Record(request.FigureOf(l.call.Cmd), ns, request.OutcomeOf(failed))
 	l.measured.ns = worked
+}
+
+// countError counts an error reply. Only the client's node counts it for the database.
+func (s *session) countError(code string) {
+	if s.srv.stats.Errors.Add(code); !s.caller.Forwarded() {
+		s.srv.stats.Shared().CountError(s.caller.DB())
+	}
 }
 
 // noteExecution gives the call on the session's worker the execution time of its batch, for the slow log.

@@ -52,6 +52,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	default:
 		s.reject(l, cmd, args, err)
 	}
+	l.times.Shard.CountRequest(s.caller.DB())
 	return true
 }
 
@@ -167,7 +168,7 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 	s.auditRejected(cmd, err)
 	mark := l.out.Mark()
 	l.out.Error(s.failTransaction(cmd, err))
-	s.srv.stats.Errors.Add(l.out.LastErrorCode())
+	s.countError(l.out.LastErrorCode())
 	s.signalOutage(cmd, l.out, mark)
 	if cmd != nil {
 		l.times.Shard.Record(request.FigureOf(cmd), 0, stats.Rejected)

@@ -243,7 +243,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'
 	if failed {
-		f.session.srv.stats.Errors.Add(request.CodeOf(reply))
+		f.session.countError(request.CodeOf(reply))
 	}
 	if f.blocking != nil {
 		f.blocking.account(f, served, failed)

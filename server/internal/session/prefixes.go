@@ -15,7 +15,7 @@ func (s *session) enforceQuotas(l *execContext, cmd *command.Command, args [][]b
 			return protocol.PrefixFull(full)
 		}
 	}
-	status, full := s.srv.log.EnforceQuotas(l.call.Now, cmd, args)
+	status, full := s.srv.log.EnforceQuotas(l.call.Now, s.batch.NextDB(), cmd, args)
 	if status == engine.EvictFailed {
 		return protocol.PrefixFull(full)
 	}
@@ -24,9 +24,9 @@ func (s *session) enforceQuotas(l *execContext, cmd *command.Command, args [][]b
 }
 
 // enforceQuotas is the same for a worker, which goes on until it is done.
-func (srv *Service) enforceQuotas(now int64, cmd *command.Command, args [][]byte) error {
+func (srv *Service) enforceQuotas(now int64, db int, cmd *command.Command, args [][]byte) error {
 	for {
-		switch status, full := srv.log.EnforceQuotas(now, cmd, args); status {
+		switch status, full := srv.log.EnforceQuotas(now, db, cmd, args); status {
 		case engine.EvictOK:
 			return nil
 		case engine.EvictFailed:

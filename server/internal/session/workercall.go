@@ -214,7 +214,7 @@ func (w *workerCall) perform() {
 		return
 	}
 	if l.evictFirst {
-		if full := s.srv.enforceQuotas(l.call.Now, l.call.Cmd, l.call.Args); full != nil {
+		if full := s.srv.enforceQuotas(l.call.Now, l.call.DB.Index(), l.call.Cmd, l.call.Args); full != nil {
 			l.out.Error(s.failTransaction(l.call.Cmd, full))
 			return
 		}

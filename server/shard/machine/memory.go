@@ -55,7 +55,7 @@ func (m *Machine) FloorState() cluster.FloorState {
 func (m *Machine) PerformEvictions(int64) engine.EvictStatus { return engine.EvictOK }
 
 // EnforceQuotas does nothing, because leaders enforce quotas before they propose.
-func (m *Machine) EnforceQuotas(int64, *command.Command, [][]byte) (engine.EvictStatus, string) {
+func (m *Machine) EnforceQuotas(int64, int, *command.Command, [][]byte) (engine.EvictStatus, string) {
 	return engine.EvictOK, ""
 }
 

@@ -129,9 +129,9 @@ func (a *admission) quotaNeeds(b *Request) (needs []engine.QuotaNeed) {
 		switch cmd, err := a.host.Table.Resolve(args); {
 		case err != nil:
 		case b.IsAtomic():
-			needs = a.host.Engine.AddQuotaNeeds(needs, a.p, cmd, args)
+			needs = a.host.Engine.AddQuotaNeeds(needs, a.p, b.DB, cmd, args)
 		default: // each command of a pipeline counts in full
-			needs = append(needs, a.host.Engine.AddQuotaNeeds(needs[len(needs):], a.p, cmd, args)...)
+			needs = append(needs, a.host.Engine.AddQuotaNeeds(needs[len(needs):], a.p, b.DB, cmd, args)...)
 		}
 	}
 	return needs

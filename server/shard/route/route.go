@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/scatter"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // Propose adds a write to the call's Inflight, or waits for it.
@@ -237,5 +238,16 @@ func (rt *Router) mayBeNoOp(c *engine.Call) bool {
 		return false
 	}
 	// Like Redis, a full cluster refuses a command that may need memory, even if it would change nothing.
-	return !c.Cmd.Is(command.DenyOOM) || !rt.host.Keyspace.Bounded() && !rt.memory.AnyFull()
+	return !c.Cmd.Is(command.DenyOOM) || !rt.memory.AnyFull() && rt.fitsQuotas(c)
+}
+
+func (rt *Router) fitsQuotas(c *engine.Call) bool {
+	fit, ks := store.Fits, rt.host.Keyspace
+	if ks.Bounded() {
+		c.Cmd.EachWritten(c.Args, func(key []byte) bool {
+			fit, _ = ks.Fit(c.DB.Index(), key, engine.NeedOf(c.Args))
+			return fit == store.Fits
+		})
+	}
+	return fit == store.Fits
 }
