@@ -188,5 +188,5 @@ func TestStatisticsTellCacheFromState(t *testing.T) {
 
 func hasEqualLookups(text string) bool {
 	var s cluster.Status
-	return json.Unmarshal([]byte(text), &s) == nil && s.Lookups.Hits > 0 && math.Abs(s.Lookups.Hits/s.Lookups.Misses-1) < 0.1
+	return json.Unmarshal([]byte(text), &s) == nil && s.Lookups.Hits > 0 && math.Abs(float64(s.Lookups.Hits/s.Lookups.Misses)-1) < 0.1
 }

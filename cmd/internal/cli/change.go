@@ -41,6 +41,7 @@ type outcome struct {
 
 	Colocation *cluster.ColocationProposal `json:"colocation,omitempty"`
 	Eviction   *evictionPreview            `json:"eviction,omitempty"`
+	App        *appOutcome                 `json:"app,omitempty"`
 	Warnings   []string                    `json:"warnings,omitempty"`
 }
 

@@ -86,6 +86,9 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	c.useConfig()
 	c.useManualExamples(manual)
 	c.useReports()
+	for _, line := range []string{"add blog", "list --interval 1ms", "resize blog 1mb", "password blog", "remove blog --yes"} {
+		c.run("app " + line + c.as("operator"))
+	}
 	c.useDataTools()
 	c.useMembershipTools()
 	c.awaitCertificate(c.hosts[0])

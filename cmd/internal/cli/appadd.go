@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/cachedserver/cached/internal/namespace"
+	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/config"
+)
+
+const (
+	// defaultAppQuota keeps the state of the seven applications that fit into 16 databases within maxProtected.
+	defaultAppQuota = "10%"
+	// firstAppDatabase skips the databases that the manual gives to the user app.
+	firstAppDatabase = 2
+)
+
+func newAppAddCommand() *cobra.Command {
+	var c appChange
+	var quota string
+	var databases []int
+	cmd := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Create the user and the two databases of an application",
+		Long: `Create a user with a random password, a database for jobs, sessions and locks, and a cache
+database, and print the two URLs. The server keeps only a hash of the password. The user can reach
+no other database, and its channels are separate from those of other applications.
+
+The first database has a quota, and its keys are never evicted. The cache shares the free memory
+with the other caches. If the application exists, the command adds whatever it lacks, and keeps its
+password. A cache that is still on disk then starts empty.`,
+		Example: `  cached app add shop
+  cached app add billing --quota 500mb --output json`,
+		Args: cobra.ExactArgs(1),
+	}
+	cmd.Flags().StringVar(&quota, "quota", "", "`size` of the state, in bytes or as a percentage of maxmemory (default "+defaultAppQuota+")")
+	cmd.Flags().IntSliceVar(&databases, "db", nil, "`numbers` of two empty databases, in ascending order (default: the first unused ones from 2)")
+	return c.subcommand(cmd, func([]string) error {
+		switch {
+		case !namespace.Valid(c.name):
+			return usageError("the name must have 1 to 64 characters, which can be a-z, 0-9, _, . and -")
+		case databases != nil && (len(databases) != 2 || databases[0] < 1 || databases[0] >= databases[1]):
+			return usageError("--db needs two numbers above 0 in ascending order, such as 2,3")
+		case c.app.name != "" && !c.app.isApplication():
+			return fmt.Errorf("the user %s exists, and is not an application; choose another name", c.name)
+		case c.app.name != "" && databases != nil && !slices.Equal(databases, c.app.databases):
+			return fmt.Errorf("the application %s exists, and has %s", c.name, retention.NameDatabases(c.app.databases))
+		}
+		if err := checkQuota(cmp.Or(quota, defaultAppQuota)); err != nil {
+			return err
+		}
+		if c.app.name == "" {
+			if err := c.reserve(databases); err != nil {
+				return err
+			}
+		}
+		if err := c.complete(quota); err != nil {
+			return fmt.Errorf("%w\nThe application is incomplete. Run the command again to finish it, or run %s", err, c.command("app", "remove", c.name))
+		}
+		return nil
+	})
+}
+
+// databaseUses explains why each database is unavailable to the application. idle lists the others that have had
+// requests, because they may hold a queue that is empty right now.
+func (c *appChange) databaseUses() (uses map[int]string, idle map[int]bool, err error) {
+	totals, warnings, err := c.a.databaseTotals()
+	if err == nil && len(warnings) > 0 {
+		err = errors.New("cannot tell which databases are free. " + warnings[0])
+	}
+	users, usersErr := c.a.users()
+	rules, rulesErr := c.a.evictRules()
+
+	uses, idle = map[int]string{}, map[int]bool{}
+	for db, d := range totals { // order: fills maps
+		if idle[db] = d.Requests > 0; d.Keys > 0 {
+			uses[db] = "has " + keysText(d.Keys)
+		}
+	}
+	for name := range rules { // order: fills a map
+		if db, ok := retention.RuleDatabase(name); ok {
+			uses[db] = "has a rule"
+		}
+	}
+	for _, u := range slices.DeleteFunc(users, func(u aclUser) bool { return u.name == c.name }) {
+		for _, db := range u.databases {
+			uses[db] = "belongs to the user " + u.name
+		}
+	}
+	return uses, idle, cmp.Or(err, usersErr, rulesErr)
+}
+
+// chooseDatabases returns the first two unused databases.
+func chooseDatabases(count int, uses map[int]string, idle map[int]bool) ([]int, error) {
+	var free, empty []int
+	for db := firstAppDatabase; db < count; db++ {
+		if uses[db] != "" {
+			continue
+		}
+		if empty = append(empty, db); !idle[db] {
+			free = append(free, db)
+		}
+	}
+
+	switch {
+	case len(free) >= 2:
+		return free[:2], nil
+	case len(empty) >= 2:
+		return nil, fmt.Errorf("the empty databases have had requests. If no client uses them any more, add --db %d,%d", empty[0], empty[1])
+	}
+	return nil, fmt.Errorf("fewer than two of the %d databases are free. Remove an application, or raise the setting databases and restart the nodes", count)
+}
+
+// reserve creates a disabled user for the given databases, or for unused ones if that is nil.
+func (c *appChange) reserve(databases []int) error {
+	setting, err := c.a.ask("CONFIG", "GET", "databases")
+	if err != nil || len(setting.Elems) != 2 {
+		return cmp.Or(err, errors.New("the server does not report the setting databases"))
+	}
+	count := int(number(string(setting.Elems[1].Str)))
+	uses, idle, err := c.databaseUses()
+	if err == nil && databases == nil {
+		databases, err = chooseDatabases(count, uses, idle)
+	}
+	check := func() error {
+		for _, db := range databases {
+			if db >= count {
+				return fmt.Errorf("database %d does not exist, because the databases are numbered from 0 to %d", db, count-1)
+			} else if uses[db] != "" {
+				return fmt.Errorf("database %d %s; nothing was changed", db, uses[db])
+			}
+		}
+		return nil
+	}
+	if err := cmp.Or(err, check()); err != nil {
+		return err
+	}
+
+	if err := c.setUser(strings.Fields("off " + acl.ApplicationRules(c.name, databases[0], databases[1]))...); err != nil {
+		return err
+	}
+	uses, _, err = c.databaseUses() // another client may have taken them meanwhile
+	if err := cmp.Or(err, check()); err != nil {
+		_, undoErr := c.a.ask("ACL", "DELUSER", c.name)
+		return errors.Join(err, undoErr)
+	}
+	c.app = aclUser{name: c.name, namespace: c.name, databases: databases}
+	return nil
+}
+
+// complete gives the user whatever it lacks. The password comes last, so no client can write before the rules exist.
+func (c *appChange) complete(quota string) error {
+	rules, err := c.a.evictRules()
+	if err != nil {
+		return err
+	}
+	if cache := retention.DatabaseRule(c.app.cacheDB()); !rules[cache].evictsAll() {
+		if _, err := c.a.askFor(scanPatience, evictRule{name: cache, policy: config.EvictPolicy}.command()...); err != nil {
+			return err
+		}
+	}
+	quota = cmp.Or(quota, rules[retention.DatabaseRule(c.app.stateDB())].quota, defaultAppQuota)
+	if err := c.setQuota(quota); err != nil {
+		return err
+	}
+	if err := c.setKind("CACHE"); err != nil {
+		return err
+	}
+
+	state, password := "unchanged", ""
+	if len(c.app.hashes) == 0 && !slices.Contains(c.app.rules, "nopass") {
+		state = "added"
+		password, err = c.addPassword(strings.Fields("reset on " + acl.ApplicationRules(c.name, c.app.stateDB(), c.app.cacheDB()))...)
+		if err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(c.std.out, "The application %s has database %d for its state, with a quota of %s, and database %d for its cache.\n",
+		c.name, c.app.stateDB(), quota, c.app.cacheDB())
+	c.finish(state)
+	c.writeURLs(password)
+	c.warnOfExposure()
+	return c.settleUser()
+}
+
+// warnOfExposure reports the settings of the server that undermine an application.
+func (c *appChange) warnOfExposure() {
+	if retention.Read(c.a.ask).AppendOnly == "no" {
+		c.warn("the server has appendonly no, so a crash can lose jobs and sessions. To keep them, run %s", c.command("config", "set", "appendonly", "yes"))
+	}
+	users, _ := c.a.users() // the application is complete without this check
+	for _, u := range users {
+		has := func(rule string) bool { return slices.Contains(u.rules, rule) }
+		switch {
+		case !has("on") || u.databases != nil || has("freedbs") || has("resetdbs"):
+		case has("nopass"):
+			c.warn("the user %s needs no password, and can reach the databases of all applications", u.name)
+		case u.name == "app":
+			c.warn("the user app can reach the databases of all applications. To prevent that, send ACL SETUSER app freedbs")
+		}
+	}
+}
