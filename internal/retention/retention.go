@@ -87,11 +87,13 @@ func (s Settings) scope(db int, key string) string {
 	return Scope(cmp.Or(rule.Policy, s.Policy))
 }
 
+const unknownSettings = "does not report its eviction and persistence settings. Check them yourself, or allow the user to run INFO."
+
 // Warnings returns a sentence, to follow the words "the target", for each way in which it is weaker than the source.
 // If prefixes are given, only their keys count. A source with unknown settings is assumed to keep all keys on disk.
 func Warnings(source, target Settings, prefixes ...string) []string {
 	if target.Policy == "" && target.AppendOnly == "" {
-		return []string{"does not report its eviction and persistence settings. Check them yourself, or allow the user to run INFO."}
+		return []string{unknownSettings}
 	}
 	list := []string{evictionWarning(source, target, prefixes), cacheWarning(source, target, prefixes), persistenceWarning(source, target)}
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
@@ -131,7 +133,11 @@ func cacheWarning(source, target Settings, copied []string) string {
 	if len(exposed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("keeps %s as a cache without a disk. Any key there can be evicted or lost, whatever its prefix, so keep jobs, locks and sessions in another database.", NameDatabases(exposed))
+	return describeCache(exposed)
+}
+
+func describeCache(databases []int) string {
+	return fmt.Sprintf("keeps %s as a cache without a disk. Any key there can be evicted or lost, whatever its prefix, so keep jobs, locks and sessions in another database.", NameDatabases(databases))
 }
 
 func evictionWarning(source, target Settings, copied []string) string {
@@ -159,11 +165,15 @@ func evictionWarning(source, target Settings, copied []string) string {
 	if len(exposed) == 0 {
 		return ""
 	}
+	return describeExposed(source, strings.Join(exposed, ", "))
+}
+
+func describeExposed(source Settings, keys string) string {
 	verb := "keeps"
 	if source.Policy == "" {
 		verb = "may have kept"
 	}
-	return fmt.Sprintf("can evict keys that the source %s (%s). If they include jobs, locks or sessions, give them the policy noeviction.", verb, strings.Join(exposed, ", "))
+	return fmt.Sprintf("can evict keys that the source %s (%s). If they include jobs, locks or sessions, give them the policy noeviction.", verb, keys)
 }
 
 func persistenceWarning(source, target Settings) string {

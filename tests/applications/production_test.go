@@ -99,6 +99,11 @@ func (p *production) awaitHealthy(host string) {
 
 // dialCache connects to database 1 on a host as the app user.
 func (p *production) dialCache(host string) *peer.Client {
+	p.t.Helper()
+	return p.dial(host, "app", p.password("app"), "1")
+}
+
+func (p *production) dial(host, user, password, db string) *peer.Client {
 	t := p.t
 	t.Helper()
 	roots := x509.NewCertPool()
@@ -108,9 +113,9 @@ func (p *production) dialCache(host string) *peer.Client {
 	t.Cleanup(func() { conn.Close() })
 
 	c := peer.NewClient(conn)
-	_, err = c.Do("AUTH", "app", p.password("app"))
+	_, err = c.Do("AUTH", user, password)
 	check(t, err)
-	_, err = c.Do("SELECT", "1")
+	_, err = c.Do("SELECT", db)
 	check(t, err)
 	return c
 }

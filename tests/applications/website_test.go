@@ -31,6 +31,8 @@ type website struct {
 	startWorker func() *program
 	supervised  bool // whether the manual tells users to restart the worker
 
+	disconnects int // replies with the status 503
+
 	// Visit n has been acknowledged with sessions[n], and has queued the job n.
 	sessions [][]*http.Cookie
 }
@@ -68,6 +70,7 @@ func (w *website) get(route string, n int, cookies ...*http.Cookie) (body string
 			if response.StatusCode != http.StatusServiceUnavailable {
 				return "", nil, err
 			}
+			w.disconnects++
 		}
 		if time.Now().After(end) {
 			return "", nil, err

@@ -10,7 +10,7 @@ import (
 
 // warnOfLockout reports, before anything is written, that the restore will revoke the caller's credentials.
 func (d *Destination) warnOfLockout(b *Backup) {
-	if !d.Replace || d.KeysOnly || d.server.Cached == "" {
+	if !d.Replace || d.KeysOnly || d.Databases != nil || d.server.Cached == "" {
 		return
 	}
 	caller := cmp.Or(d.User, defaultUser)

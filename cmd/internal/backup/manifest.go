@@ -65,6 +65,10 @@ type Manifest struct {
 	// PointInTime is set if all partitions were captured together. Older releases omit it.
 	PointInTime bool `json:"point_in_time"`
 
+	// Databases lists the databases of a backup that does not cover all. App is the application that has them, if it was named.
+	Databases []int  `json:"databases,omitempty"`
+	App       string `json:"app,omitempty"`
+
 	// CacheDatabases are not in the backup.
 	CacheDatabases []int `json:"omitted_cache_databases,omitempty"`
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,6 +19,8 @@ import (
 // Destination is where a backup is put back: a node of cached, alone or in a cluster, a Redis, or
 // a Redis Cluster. It may have another number of nodes and partitions than where the backup is of.
 type Destination struct {
+	Choice // Prepare resolves it; with a choice, a restore changes no users, rules or settings
+
 	Dial     load.Dial
 	Addr     string
 	Parallel int  // files that are read at a time
@@ -36,7 +40,8 @@ type Destination struct {
 
 	addrs  []string
 	server load.Server
-	empty  bool // it had no keys when Prepare ran
+	spaces load.Namespaces
+	empty  bool // the chosen databases had no keys when Prepare ran
 }
 
 // ErrThere is wrapped by the refusal to overwrite keys.
@@ -49,10 +54,15 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 		return err
 	}
 	defer t.Close()
-	there := &existing{target: t}
-	if d.empty, err = t.Empty(); err != nil {
+	if err := d.choose(b, t); err != nil {
 		return err
 	}
+	there := &existing{target: t}
+	used, err := t.UsedDatabases()
+	if err != nil {
+		return err
+	}
+	d.empty = !slices.ContainsFunc(used, func(db int) bool { _, chosen := d.Databases.Source(db); return chosen })
 	watch := func([]byte) {}
 	if d.Watch != nil {
 		watch, err = d.Watch(t.Ask)
@@ -61,18 +71,26 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 		return err
 	}
 
+	found := map[int]bool{}
 	seen := func(e *rdb.Entry) error {
+		if found[e.DB] = true; !d.Databases.Has(e.DB) {
+			return nil
+		}
 		watch(e.Key)
 		if d.empty || d.Replace || d.Missing {
 			return nil
 		}
-		return there.look(e)
+		return there.look(d.Databases.Target(e.DB), string(e.Key))
 	}
 	if err := b.Check(p, seen); err != nil {
 		return err
 	}
 	if err := t.Flush(); err != nil {
 		return err
+	}
+	if chosen, others := d.Databases.Split(slices.Sorted(maps.Keys(found))); len(chosen) == 0 && len(others) > 0 && d.App == "" {
+		return fmt.Errorf("the backup has no keys in %s, but in %s. To restore a database under another number, use --db SOURCE:TARGET",
+			retention.NameDatabases(d.Databases.Sources()), retention.NameDatabases(others))
 	}
 	d.warnOfLockout(b)
 	return there.verdict()
@@ -97,9 +115,8 @@ type existing struct {
 
 const shownKeys = 3
 
-func (x *existing) look(e *rdb.Entry) error {
-	key := string(e.Key)
-	return x.target.Exists(e.DB, key, func() {
+func (x *existing) look(db int, key string) error {
+	return x.target.Exists(db, key, func() {
 		if x.n++; x.n <= shownKeys {
 			x.some = append(x.some, strconv.Quote(key))
 		}
@@ -124,22 +141,26 @@ func (d *Destination) Restore(ctx context.Context, b *Backup, p *Progress) (load
 	if err := s.begin(); err != nil {
 		return load.Count{}, err
 	}
-	for _, text := range retention.Warnings(b.Shared.RetentionWithRules(), retention.Read(t.Ask)) { // with the restored settings
-		d.Notice("the target " + text)
+	copied := &retention.Copy{
+		Source: b.Shared.RetentionWithRules(), Target: retention.Read(t.Ask), // with the restored settings
+		Warn: func(text string) { d.Notice("the target " + text) },
+	}
+	if text := retention.DiskWarning(copied.Source, copied.Target, d.Databases.Targets()); text != "" {
+		copied.Warn(text)
 	}
 	evicted := t.WatchEvictions(d.server)
-	count, err := d.keys(ctx, b, p)
+	count, err := d.keys(ctx, b, p, copied)
 	if err != nil {
 		return count, err
 	}
-	if n := evicted(); n > 0 {
+	if n := evicted(); n > 0 && copied.Evictable() {
 		d.Notice(fmt.Sprintf("%d keys were evicted during the restore. Some restored keys may be missing: raise maxmemory and restore again with --missing", n))
 	}
 	return count, s.end()
 }
 
 // keys puts all files of keys there, a few at a time. The first fault ends all.
-func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress) (load.Count, error) {
+func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress, copied *retention.Copy) (load.Count, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	p.Parts.Store(int64(b.Manifest.Partitions))
@@ -156,10 +177,11 @@ func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress) (load.Co
 			t := load.NewTarget(d.Dial, d.addrs...)
 			defer t.Close()
 			for file := range files {
-				l := load.New(ctx, t, load.Options{Server: d.server, Replace: d.Replace, Missing: d.Missing})
-				err := b.load(l, file, load.FileOptions{ReadThrough: d.server.Cached != "", Seen: func() error {
-					p.Keys.Add(1)
-					return nil
+				l := load.New(ctx, t, load.Options{Server: d.server, Databases: d.Databases, Namespaces: d.spaces, Replace: d.Replace, Missing: d.Missing})
+				err := b.load(l, file, load.FileOptions{ReadThrough: d.server.Cached != "", Seen: func(e *rdb.Entry, stored bool) {
+					if p.Keys.Add(1); stored {
+						copied.See(d.Databases.Describe(load.KeyOf(e), e.Type))
+					}
 				}})
 				loaded, closeErr := l.Close()
 				if err := cmp.Or(err, closeErr); err != nil {

@@ -32,15 +32,16 @@ var ownSettings = []string{"bind-source-addr", "maxclients", "protected-mode"}
 func (s *sharing) begin() error {
 	s.addrs = []string{s.Addr}
 	if s.server.Cached != "" {
-		if err := s.look(); err != nil && !s.KeysOnly {
+		if err := s.look(); err != nil && !s.KeysOnly && s.Databases == nil {
 			return err
 		}
 		s.addrs = append(s.addrs, s.have.Members...)
 	}
+	s.spaces = s.Databases.Namespaces(usersOf(s.of), usersOf(&s.have))
 	if s.KeysOnly {
 		return nil
 	}
-	if err := s.functions(); err != nil {
+	if err := s.functions(); err != nil || s.Databases != nil {
 		return err
 	}
 	if s.server.Cached == "" {
@@ -82,18 +83,24 @@ func (s *sharing) functions() error {
 	if err != nil {
 		return err
 	}
-	for _, code := range s.of.Functions {
-		name := libraryName(string(code))
+	for _, text := range s.of.Functions {
+		code, chosen := s.spaces.Library(string(text))
+		name := load.LibraryName(code)
 		old, exists := there[name]
 		switch {
-		case exists && old == string(code):
+		case !chosen, exists && old == code:
+		case exists && s.Databases != nil:
+			s.left("function library "+name, "the server has a different definition, and a restore of chosen databases replaces none")
 		case exists && !s.Replace:
 			s.left("function library "+name, "")
 		default:
-			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code)); err != nil {
+			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", code); err != nil {
 				return fmt.Errorf("cannot restore function library %q: %w", name, load.Reason(err))
 			}
 		}
+	}
+	if s.Databases != nil {
+		return nil
 	}
 	for _, text := range s.of.Scripts {
 		if err := s.target.AskMasters("SCRIPT", "LOAD", string(text)); err != nil {
@@ -103,35 +110,16 @@ func (s *sharing) functions() error {
 	return nil
 }
 
-// libraries are the codes of those that the target has, by name.
+// libraries returns the code of the target's libraries, by name.
 func (s *sharing) libraries() (map[string]string, error) {
-	there := map[string]string{}
 	if len(s.of.Functions) == 0 {
-		return there, nil
+		return nil, nil
 	}
-	r, err := s.target.Ask("FUNCTION", "LIST", "WITHCODE")
+	there, err := s.target.Libraries()
 	if err != nil {
 		return nil, fmt.Errorf("cannot restore the function libraries: %w. To restore only the keys, use --keys-only", load.Reason(err))
 	}
-	for _, lib := range r.Elems {
-		said := map[string]string{}
-		for i := 0; i+1 < len(lib.Elems); i += 2 {
-			said[string(lib.Elems[i].Str)] = string(lib.Elems[i+1].Str)
-		}
-		there[said["library_name"]] = said["library_code"]
-	}
 	return there, nil
-}
-
-// libraryName is the name that a library's first line gives: #!lua name=NAME.
-func libraryName(code string) string {
-	first, _, _ := strings.Cut(code, "\n")
-	for _, word := range strings.Fields(first) {
-		if name, ok := strings.CutPrefix(word, "name="); ok {
-			return name
-		}
-	}
-	return ""
 }
 
 func (s *sharing) prefixes() {
@@ -232,7 +220,7 @@ const defaultUser = "default"
 
 // end brings the users: last, since the one that restores may be among them.
 func (s *sharing) end() error {
-	if s.KeysOnly || s.server.Cached == "" {
+	if s.KeysOnly || s.Databases != nil || s.server.Cached == "" {
 		return nil
 	}
 	there := map[string]string{}

@@ -26,6 +26,7 @@ type endpoint struct {
 	user, password string
 	tls            bool
 	database       uint64
+	hasDatabase    bool
 }
 
 // parseEndpoint parses a host, a port, host:port or a URL. Its errors never quote the text,
@@ -71,6 +72,7 @@ func parseURL(scheme, rest string) (e endpoint, err error) {
 	if e.database, err = strconv.ParseUint(cmp.Or(path, "0"), 10, 31); err != nil {
 		return e, errors.New("the URL's path must be a database number")
 	}
+	e.hasDatabase = path != ""
 	e.host, e.port, err = splitHostPort(hostPort)
 	return e, err
 }
@@ -116,8 +118,8 @@ func resolveTarget(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return fmt.Errorf("invalid address: %w", err)
 	}
-	// Subcommands that write keys must not appear to write them to the URL's database.
-	if e.database != 0 && slices.Contains([]string{"restore", "import-rdb", "bench"}, cmd.Name()) {
+	// A benchmark always runs in database 0.
+	if e.hasDatabase && !slices.Contains(takeDatabase, cmd.CommandPath()) && (cmd.Name() != "bench" || e.database != 0) {
 		return errURLDatabase
 	}
 	if cmd.Flags().Changed("port") {
@@ -140,6 +142,9 @@ func targetOf(cmd *cobra.Command) *target {
 	}
 	return nil
 }
+
+// takeDatabase lists the subcommands that honour the database in --addr. All others refuse it.
+var takeDatabase = []string{"cached backup", "cached delete", "cached explain", "cached import-rdb", "cached restore"}
 
 var errURLDatabase = errors.New("this subcommand cannot select a database: remove the database number from the URL")
 

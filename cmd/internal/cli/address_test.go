@@ -22,7 +22,7 @@ func TestParseEndpoint(t *testing.T) {
 		"cache":                  {host: "cache"},
 		"fe80::1%eth0":           {host: "fe80::1%eth0"},
 		"redis://[::1]/":         {host: "::1"},
-		"REDISS://u:p@h:1/2":     {host: "h", port: "1", user: "u", password: "p", tls: true, database: 2},
+		"REDISS://u:p@h:1/2":     {host: "h", port: "1", user: "u", password: "p", tls: true, database: 2, hasDatabase: true},
 		"redis://p@h":            {host: "h", password: "p"},
 		"redis://:a/#?@+:%25b@h": {host: "h", password: "a/#?@+:%b"},
 	} {
@@ -43,7 +43,8 @@ func TestConnectionFlagsAuthenticateAndHidePasswords(t *testing.T) {
 		"-p PORT -a hunter2 status":                          0,
 		"-p PORT -a hunter2 config show":                     0,
 		"status --port PORT --addr 127.0.0.1 --pass hunter2": 0,
-		"status -u redis://ops:hunter3@ADDR/1":               0,
+		"status -u redis://ops:hunter3@ADDR/":                0,
+		"status -u redis://ops:hunter3@ADDR/0":               2,
 		"status -u redis://:wrong@ADDR -a hunter2":           0,
 		"backup saved --addr redis://hunter2@ADDR":           0,
 		"status --addr redis://:hunter3@ADDR":                1,
@@ -55,7 +56,7 @@ func TestConnectionFlagsAuthenticateAndHidePasswords(t *testing.T) {
 		"status --addr :hunter2@ADDR":                        2,
 		"status redis://:hunter2@ADDR":                       2,
 		"status -p redis://:hunter2@ADDR":                    2,
-		"restore saved -u redis://:hunter2@ADDR/1":           2,
+		"restore saved -u redis://:hunter2@ADDR/1 --db 0:2":  2,
 
 		"bench -p PORT -a hunter2 --keys 1 --against redis://:hunter%@ADDR": 2,
 		"bench -u redis://:hunter2@ADDR --keys 1 --against ADDR":            1, // a URL's password is for that server only

@@ -9,30 +9,36 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cmd/internal/backup"
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/server/rdb"
 )
 
 func newBackupCommand() *cobra.Command {
 	var (
-		t      target
-		verify bool
-		source backup.Source
+		t         target
+		verify    bool
+		source    backup.Source
+		databases databaseFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "backup PATH",
 		Short: "Back up a running cluster or standalone node",
 		Long: `Back up all keys, users, functions, prefix rules and settings to a new directory. If PATH is
 "-", write a tar stream to standard output. You can connect to any node of a cluster.
-The keys of cache databases are omitted.
+The keys of cache databases are omitted. With --app, --db or a database in the URL, the backup has
+only the chosen databases.
 
 The keys are captured at one point in time, so the backup contains each transaction completely
 or not at all. With --per-partition, each partition is captured at a different time instead.
@@ -44,6 +50,7 @@ unencrypted and readable only by their owner.
 
 Use cached restore to restore a backup.`,
 		Example: `  cached backup /backups/monday
+  cached backup /backups/shop --app shop
   cached backup - | zstd | ssh host 'cat > monday.tar.zst'
   cached backup --verify /backups/monday`,
 		Args: cobra.ExactArgs(1),
@@ -52,12 +59,20 @@ Use cached restore to restore a backup.`,
 	f.BoolVar(&verify, "verify", false, "verify the checksums and completeness of an existing backup")
 	f.IntVar(&source.Parallel, "parallel", 1, "`number` of partitions to back up in parallel with --per-partition; higher is faster but slows clients down")
 	f.BoolVar(&source.PerPartition, "per-partition", false, "back up each partition separately; needs less memory and temporary space, but the backup may contain partial transactions")
+	databases.addFlags(f, "back up", false)
+	databases.addAppFlag("back up")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if slices.ContainsFunc(databases.items, func(item string) bool { return strings.Contains(item, ":") }) {
+			return usageError("a backup keeps the numbers of its databases: use SOURCE:TARGET with cached restore")
+		}
+		if source.Choice, err = databases.choice(t.endpoint, endpoint{}); err != nil {
+			return err
+		}
 		w := watched{streams: streamsOf(cmd), json: output.value == "json"}
 		if verify {
-			return w.verifyBackup(args[0])
+			return w.verifyBackup(args[0], source.Choice)
 		}
 		return w.takeBackup(&t, args[0], &source)
 	}
@@ -81,9 +96,12 @@ func (w *watched) begin(verb string) (ctx context.Context, p *backup.Progress, e
 
 func (w *watched) notice(text string) { fmt.Fprintf(w.err, "%snote: %s\n", clearLine(w.err), text) }
 
-func (w *watched) noteOmissions(m *backup.Manifest) {
-	if len(m.CacheDatabases) > 0 {
-		w.notice("this backup omits the cache in " + retention.NameDatabases(m.CacheDatabases))
+func (w *watched) noteOmissions(m *backup.Manifest, chosen load.Databases) {
+	if len(m.Databases) > 0 {
+		w.notice("this backup covers only " + retention.NameDatabases(m.Databases))
+	}
+	if omitted, _ := chosen.Split(m.CacheDatabases); len(omitted) > 0 {
+		w.notice("this backup omits the cache in " + retention.NameDatabases(omitted))
 	}
 	if m.MaySplitTransactions() {
 		w.notice("the partitions in this backup were captured at different times, so a transaction that spans partitions may be incomplete")
@@ -129,7 +147,7 @@ func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 	if err = errtext.Join(err, to.Close()); err != nil {
 		return err
 	}
-	w.noteOmissions(m)
+	w.noteOmissions(m, nil)
 	if w.json {
 		return printJSON(report, m)
 	}
@@ -168,20 +186,30 @@ func printJSON(out io.Writer, v any) error {
 	return err
 }
 
-func (w *watched) verifyBackup(path string) error {
+func (w *watched) verifyBackup(path string, choice backup.Choice) error {
 	b, err := backup.Open(path, w.in)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
+	chosen, err := b.Choose(choice)
+	if err != nil {
+		return err
+	}
+	keys := map[int]int64{}
 	_, p, end := w.begin("checked")
-	err = b.Check(p, nil)
+	err = b.Check(p, func(e *rdb.Entry) error { keys[e.DB]++; return nil })
 	end()
 	if err != nil {
 		return err
 	}
 	m := b.Manifest
-	w.noteOmissions(m)
+	w.noteOmissions(m, chosen)
+	for _, db := range chosen.Sources() {
+		if !slices.Contains(m.CacheDatabases, db) {
+			w.notice(fmt.Sprintf("database %d has %d unexpired keys in this backup", db, keys[db]))
+		}
+	}
 	if w.json {
 		return printJSON(w.out, m)
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -23,6 +25,7 @@ import (
 
 func newImportCommand() *cobra.Command {
 	var o importOptions
+	var databases databaseFlags
 	cmd := &cobra.Command{
 		Use:   "import-rdb FILE|DIR",
 		Short: "Import an RDB file or append-only log into a running server",
@@ -34,16 +37,23 @@ You can also import an append-only directory from this server or Redis, or a Red
 name ends in ".aof". This command first replays the log in its own memory, so the whole dataset
 must fit there. The source files are not changed.
 
+With --db, or with a database in the URL, only the chosen databases are imported, and the server's
+function libraries are never replaced.
+
 If the cluster mirrors keys that are in the file, the command asks for confirmation, because
 the imported keys also reach the other region.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.chosen, err = databases.resolve(endpoint{}, o.endpoint); err != nil {
+				return err
+			}
 			outliveReader()
 			o.out = cmd.ErrOrStderr()
 			return o.run(args[0], streamsOf(cmd))
 		},
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing keys instead of skipping them")
+	databases.addFlags(cmd.Flags(), "import", true)
 	o.source.addFlags(cmd.Flags())
 	o.guard.addFlags(cmd.Flags())
 	o.output = addOutput(cmd.Flags(), "text", "json")
@@ -56,6 +66,7 @@ type importOptions struct {
 	target
 	source  importSource
 	guard   mirrorGuard
+	chosen  load.Databases
 	replace bool
 	output  *choice
 	out     io.Writer
@@ -77,8 +88,10 @@ func (o *importOptions) run(file string, std streams) error {
 		return err
 	}
 	server, _ := t.Identify() // a user who may not ask that may import: a Redis Cluster is noticed later
-	for _, text := range retention.Warnings(retention.Settings{}, retention.Read(t.Ask)) {
-		fmt.Fprintln(std.err, "note: the target", text)
+	note := (&watched{streams: std}).notice
+	copied := &retention.Copy{Target: retention.Read(t.Ask), Warn: func(text string) { note("the target " + text) }}
+	if text := retention.DiskWarning(copied.Source, copied.Target, o.chosen.Targets()); text != "" {
+		copied.Warn(text)
 	}
 	if err := o.confirmMirrored(t, file, std); err != nil {
 		return err
@@ -87,21 +100,70 @@ func (o *importOptions) run(file string, std streams) error {
 	began := time.Now()
 	evicted := t.WatchEvictions(server)
 	var stored atomic.Int64
-	l := load.New(context.Background(), t, load.Options{Server: server, Replace: o.replace, Stored: &stored})
-	err = l.File(rd, load.FileOptions{Functions: true, Seen: func() error { bar.show(rd.Offset(), stored.Load()); return nil }})
+	l := load.New(context.Background(), t, load.Options{Server: server, Databases: o.chosen, Replace: o.replace, Stored: &stored})
+	found := map[int]bool{}
+	err = l.File(rd, load.FileOptions{
+		Library: func(code string) error { return o.importLibrary(t, l, code, note) },
+		Seen: func(e *rdb.Entry, sent bool) {
+			if found[e.DB] = true; sent {
+				copied.See(o.chosen.Describe(load.KeyOf(e), e.Type))
+			}
+			bar.show(rd.Offset(), stored.Load())
+		},
+	})
 	c, closeErr := l.Close()
 	err = cmp.Or(err, closeErr)
 	bar.clear()
 	if errors.Is(err, io.ErrUnexpectedEOF) && isTruncated(rd) {
 		err = fmt.Errorf("%s is truncated (%w). Import an intact copy", file, err)
 	}
-	if err == nil {
+	switch chosen, others := o.chosen.Split(slices.Sorted(maps.Keys(found))); {
+	case err != nil || len(others) == 0:
+	case len(chosen) == 0:
+		err = fmt.Errorf("%s has no keys in %s, but in %s. To import a database under another number, use --db SOURCE:TARGET",
+			file, retention.NameDatabases(o.chosen.Sources()), retention.NameDatabases(others))
+	default:
+		note("the keys in " + retention.NameDatabases(others) + " were not imported")
+	}
+	if err == nil && copied.Evictable() {
 		if n := evicted(); n > 0 {
 			fmt.Fprintf(std.err, "note: %d keys were evicted during the import. Some imported keys may be missing: raise maxmemory and import again\n", n)
 		}
 	}
 	left := rd.LeftOut()
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
+}
+
+// importLibrary loads a function library. An import of chosen databases gives the library to the
+// application that owns them, and replaces none.
+func (o *importOptions) importLibrary(t *load.Target, l *load.Loader, code string, note func(string)) error {
+	if o.chosen == nil {
+		return l.Library(code)
+	}
+	users, err := load.ReadUsers(t.Ask)
+	if err != nil {
+		return err
+	}
+	libraries, err := t.Libraries()
+	if err != nil {
+		return err
+	}
+
+	// A file does not say which application owned a database. Its libraries may have no namespace, or the target's.
+	code, chosen := o.chosen.Namespaces(nil, users).Library(code)
+	if !chosen {
+		code, chosen = load.Same(o.chosen.Targets()).Namespaces(users, users).Library(code)
+	}
+	name := load.LibraryName(code)
+	switch old, exists := libraries[name]; {
+	case !chosen:
+		note("did not import function library " + name + ", which belongs to another application")
+	case !exists:
+		return l.Library(code)
+	case old != code:
+		note("did not import function library " + name + ": the server has a different definition")
+	}
+	return nil
 }
 
 // confirmMirrored asks before keys are imported that the target mirrors. It reads the file an extra time to find them.
@@ -131,7 +193,7 @@ func (o *importOptions) confirmMirrored(t *load.Target, file string, std streams
 		if err != nil || e.Function != nil {
 			continue
 		}
-		if e.ExpireAt == 0 || e.ExpireAt > now {
+		if o.chosen.Has(e.DB) && (e.ExpireAt == 0 || e.ExpireAt > now) {
 			o.guard.see(e.Key)
 		}
 		err = rd.Skip()

@@ -28,6 +28,7 @@ import (
 func newMigrateCommand() *cobra.Command {
 	var o migrate.Options
 	var guard mirrorGuard
+	var databases databaseFlags
 	from, to := migrationSide{target: target{side: "from"}}, migrationSide{target: target{side: "to"}}
 	cmd := &cobra.Command{
 		Use:   "migrate --from URL --to URL",
@@ -38,22 +39,28 @@ target can be any of these except a Redis Cluster.
 
 When the target has caught up, type "compare" to compare the data, or "cutover" to finish. A
 cutover compares the data, pauses the source's writers until the target has all writes, and
-makes the source refuse writes. No application may use the target before the cutover.
+makes the source refuse writes. No application may use the copy before the cutover.
 If the target mirrors keys to another region, the command asks for confirmation first.
 
-A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TLS.`,
+A URL has the form redis://[[user]:password@]host[:port][/database], or rediss://... for TLS.
+
+With --db, or with a database in a URL, only the chosen databases are copied, checked and flushed.
+Other applications can keep using the rest of the target. If only --to has a database, it receives
+database 0 of the source.`,
 		Example: `  cached migrate --from redis://old-host:6379 --to redis://new-host:6379
-  cached migrate --from rediss://old-host:6380 --from-password-file old.txt --to new-host --cutover`,
+  cached migrate --from rediss://old-host:6380 --from-password-file old.txt --to new-host --cutover
+  cached migrate --from old-host --profile prod --db 0:2`,
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
 	addMigrationSideFlags(f, &from, &to)
 	guard.addFlags(f)
+	databases.addFlags(f, "migrate", true)
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as the target has caught up")
 	f.DurationVar(&o.MaxPause, "max-pause", 900*time.Millisecond, "abort a cutover that would pause the source's writers for longer than this `duration`")
-	f.BoolVar(&o.WritersStopped, "writers-stopped", false, "for a source without CONFIG: you stop the writers before the cutover, which verifies that instead of blocking writes")
+	f.BoolVar(&o.WritersStopped, "writers-stopped", false, "for a shared source or one without CONFIG: you stop the writers before the cutover, which verifies that instead of blocking writes")
 	f.StringSliceVar(&o.IgnoredServers, "ignore-server", nil, "cut over without checking or changing the replica or former replica at this `host:port` (repeatable)")
-	f.BoolVar(&o.FlushTarget, "flush-target", false, "delete all keys and functions on the target instead of requiring an empty target")
+	f.BoolVar(&o.FlushTarget, "flush-target", false, "delete the keys of the target's chosen databases, or else all of its keys and functions, instead of requiring them to be empty")
 	f.BoolVar(&o.SkipSizeCheck, "skip-size-check", false, "start even if the source's data seems larger than the target's maxmemory")
 	f.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "if a key cannot be migrated, report it and continue instead of stopping")
 	f.BoolVar(&o.Scan, "scan", false, "copy once with SCAN and DUMP, for a source that refuses PSYNC")
@@ -70,7 +77,15 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 		if o.From, err = from.resolve(); err != nil {
 			return err
 		}
+		if to.url == "" && !f.Changed("profile") { // with --to, the variable may describe another cluster
+			to.profile = os.Getenv("CACHED_PROFILE")
+		}
 		if o.To, err = to.resolve(); err != nil {
+			return err
+		}
+		source := from.endpoint
+		source.hasDatabase = source.hasDatabase || to.endpoint.hasDatabase && !f.Changed("db") // as for a client, the default is 0
+		if o.Databases, err = databases.resolve(source, to.endpoint); err != nil {
 			return err
 		}
 		from.root = cmd.Root()
@@ -87,12 +102,14 @@ type migrationSide struct {
 
 func addMigrationSideFlags(f *pflag.FlagSet, from, to *migrationSide) {
 	f.StringVar(&from.url, "from", "", "`URL` or host:port of the source (any node of a cluster)")
+	f.StringVar(&from.profile, "from-profile", "", "`path` of the connection profile of the source")
 	f.StringVar(&from.passwordFile, "from-password-file", "", "`file` containing the password for the source")
 	f.StringVar(&from.authority, "from-cacert", "", "CA certificate `file` for verifying the source (default: the system CAs)")
 	f.StringVar(&from.cert, "from-cert", "", "client certificate `file`, if the source requires one")
 	f.StringVar(&from.key, "from-key", "", "private key `file` for --from-cert")
 	f.BoolVar(&from.insecure, "from-insecure", false, "skip verification of the source's certificate")
 	f.StringVar(&to.url, "to", "", "`URL` or host:port of the target (any node of a cluster)")
+	f.StringVar(&to.profile, "profile", "", "`path` of the connection profile of the target, or of its directory from cached init (default without --to: CACHED_PROFILE)")
 	f.StringVar(&to.passwordFile, "to-password-file", "", "`file` containing the password for the target")
 	f.StringVar(&to.authority, "to-cacert", "", "CA certificate `file` for verifying the target (default: the system CAs)")
 	f.StringVar(&to.cert, "to-cert", "", "client certificate `file`, if the target requires one")
@@ -101,18 +118,18 @@ func addMigrationSideFlags(f *pflag.FlagSet, from, to *migrationSide) {
 }
 
 func (s *migrationSide) resolve() (migrate.Endpoint, error) {
-	if s.url == "" {
+	if s.url == "" && s.profile == "" {
 		return migrate.Endpoint{}, usageError("--" + s.side + " is required")
 	}
 	e, err := parseEndpoint(s.url)
 	if err != nil {
 		return migrate.Endpoint{}, usageError(fmt.Sprintf("invalid --%s: %v", s.side, err))
 	}
-	if e.database != 0 {
-		return migrate.Endpoint{}, usageError("migrate always copies all databases: remove the database number from --" + s.side)
-	}
 	s.setEndpoint(e)
 	s.ignoreEnvironment = true // one side's password must not be sent to the other
+	if err := s.applyProfile(false); err != nil {
+		return migrate.Endpoint{}, err
+	}
 	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide, CachedOptions: s.loginOptions(), RedisCLIOptions: s.redisCLIOptions()}, nil
 }
 

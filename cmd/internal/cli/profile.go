@@ -17,6 +17,11 @@ func (t *target) loadProfile(flags *pflag.FlagSet) error {
 	if !flags.Changed("profile") {
 		t.profile = os.Getenv("CACHED_PROFILE")
 	}
+	return t.applyProfile(flags.Changed("tls"))
+}
+
+// applyProfile applies t.profile, if it is set. keepTLS means that a flag has set t.tls.
+func (t *target) applyProfile(keepTLS bool) error {
 	if t.profile == "" {
 		return nil
 	}
@@ -27,7 +32,7 @@ func (t *target) loadProfile(flags *pflag.FlagSet) error {
 	explicit := *t
 	explicit.tls = t.tls || p.TLS && (t.insecure || t.authority != "" || t.pin != "" || t.cert != "")
 	t.explicit = &explicit
-	if !flags.Changed("tls") {
+	if !keepTLS {
 		t.tls = p.TLS
 	}
 	return t.useProfile(p.In(dir))

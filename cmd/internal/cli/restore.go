@@ -13,9 +13,10 @@ import (
 
 func newRestoreCommand() *cobra.Command {
 	var (
-		t     target
-		d     backup.Destination
-		guard mirrorGuard
+		t         target
+		d         backup.Destination
+		guard     mirrorGuard
+		databases databaseFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "restore PATH",
@@ -31,6 +32,10 @@ you use --replace, or the server has no rules and no keys that the rule covers. 
 original expiry times, and expired keys are skipped. If --replace will change your own password,
 the command says so before it writes anything. Users are restored last.
 
+With --app, --db or a database in the URL, only the keys of the chosen databases and missing function
+libraries are restored. An application must exist on the server, and is restored into its current
+databases.
+
 After a cluster has lost some partitions, use --missing to restore the lost keys without
 overwriting newer writes. Add --keys-only so that deleted users do not come back.
 
@@ -38,6 +43,7 @@ If the cluster mirrors keys that are in the backup, the command asks for confirm
 the restored keys also reach the other region.`,
 		Example: `  cached restore /backups/monday --addr 10.0.0.7
   cached restore /backups/monday --missing --keys-only
+  cached restore /backups/monday --app shop --replace
   ssh host cat monday.tar.zst | zstd -d | cached restore -`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -46,10 +52,15 @@ the restored keys also reach the other region.`,
 	f.BoolVar(&d.Missing, "missing", false, "restore only keys that do not exist on the server")
 	f.BoolVar(&d.KeysOnly, "keys-only", false, "skip users, functions, prefix rules and settings")
 	f.IntVar(&d.Parallel, "parallel", 2, "`number` of partitions to restore in parallel")
+	databases.addFlags(f, "restore", true)
+	databases.addAppFlag("restore")
 	guard.addFlags(f)
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if d.Choice, err = databases.choice(endpoint{}, t.endpoint); err != nil {
+			return err
+		}
 		if d.Missing && d.Replace {
 			return usageError("--missing skips existing keys and --replace overwrites them: choose one")
 		}
@@ -79,7 +90,6 @@ func (w *watched) restore(d *backup.Destination, path string, guard *mirrorGuard
 		return err
 	}
 	defer b.Close()
-	w.noteOmissions(b.Manifest)
 	d.Watch = func(ask retention.Ask) (func([]byte), error) { return guard.see, guard.load(ask) }
 	_, p, end := w.begin("checked")
 	err = d.Prepare(b, p)
@@ -87,6 +97,7 @@ func (w *watched) restore(d *backup.Destination, path string, guard *mirrorGuard
 	if err != nil {
 		return err
 	}
+	w.noteOmissions(b.Manifest, d.Databases)
 	if err := guard.confirm(w.streams, "restore", path == "-"); err != nil {
 		return err
 	}
@@ -111,7 +122,11 @@ func (w *watched) restoredReport(d *backup.Destination, c *load.Count, took time
 	if w.json {
 		return printJSON(w.out, restored{c.Keys, c.There, c.Expired, took.Seconds()})
 	}
-	fmt.Fprintf(w.out, "%d keys restored into %s in %s\n", c.Keys, d.Addr, took.Round(time.Millisecond))
+	where := d.Addr
+	if d.Databases != nil {
+		where = retention.NameDatabases(d.Databases.Targets()) + " of " + where
+	}
+	fmt.Fprintf(w.out, "%d keys restored into %s in %s\n", c.Keys, where, took.Round(time.Millisecond))
 	if c.Expired > 0 {
 		fmt.Fprintf(w.out, "%d keys had expired\n", c.Expired)
 	}

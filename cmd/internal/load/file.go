@@ -12,12 +12,13 @@ import (
 
 // FileOptions say what File takes from a file besides its ordinary keys.
 type FileOptions struct {
-	Functions   bool         // load function libraries, replacing those of the same name
-	ReadThrough bool         // keep the tags and times of read-through values; otherwise they become strings
-	Seen        func() error // if not nil, is called for each key; an error ends the loading
+	ReadThrough bool // keep the tags and times of read-through values; otherwise they become strings
+
+	Library func(code string) error         // if not nil, is called for each function library
+	Seen    func(e *rdb.Entry, stored bool) // if not nil, is called for each key
 }
 
-// File stores the keys of a file that have not expired.
+// File stores the unexpired keys of the chosen databases of a file.
 func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 	now := time.Now().UnixMilli()
 	if o.ReadThrough {
@@ -27,6 +28,7 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 	}
 	for {
 		e, err := rd.Next()
+		stored := false
 		switch {
 		case l.ctx.Err() != nil:
 			return context.Cause(l.ctx)
@@ -34,18 +36,20 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 			return nil
 		case err != nil:
 			return fmt.Errorf("cannot read the file at byte %d: %w", rd.Offset(), err)
-		case e.Function != nil && o.Functions:
-			l.libraries++
-			err = l.to.AskMasters("FUNCTION", "LOAD", "REPLACE", string(e.Function))
+		case e.Function != nil && o.Library != nil:
+			err = o.Library(string(e.Function))
 		case e.Function != nil:
+		case !l.o.Databases.Has(e.DB):
+			err = rd.Skip()
 		case e.ExpireAt != 0 && e.ExpireAt <= now:
 			l.expired++
 			err = rd.Skip()
 		default:
+			_, stored = e.Type.Kind()
 			err = l.fileKey(rd, e, o.ReadThrough)
 		}
 		if err == nil && o.Seen != nil && e.Function == nil {
-			err = o.Seen()
+			o.Seen(e, stored)
 		}
 		if err != nil {
 			return err
@@ -54,7 +58,7 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 }
 
 func (l *Loader) fileKey(rd *rdb.Reader, e *rdb.Entry, readThrough bool) (err error) {
-	key := Key{DB: e.DB, Name: string(e.Key), ExpireAt: e.ExpireAt}
+	key := KeyOf(e)
 	switch _, supported := e.Type.Kind(); {
 	case !supported:
 		err = rd.PassOver()
@@ -74,8 +78,14 @@ func (l *Loader) fileKey(rd *rdb.Reader, e *rdb.Entry, readThrough bool) (err er
 func (l *Loader) hidden(key Key, payload []byte, now int64) error {
 	lease, text, ok := value.ReadLease(payload)
 	lease.Unclaim()
-	if !ok || lease.Form != value.Filled && lease.Form != value.Negative || lease.End() <= now && lease.End() != 0 {
+	if !ok || !l.o.Databases.Has(key.DB) || lease.Form != value.Filled && lease.Form != value.Negative || lease.End() <= now && lease.End() != 0 {
 		return nil
 	}
 	return l.Leased(key, lease, text)
+}
+
+// Library stores a function library, and replaces one with the same name.
+func (l *Loader) Library(code string) error {
+	l.libraries++
+	return l.to.AskMasters("FUNCTION", "LOAD", "REPLACE", code)
 }

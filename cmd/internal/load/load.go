@@ -27,6 +27,8 @@ import (
 // Options are fixed for the life of a Loader.
 type Options struct {
 	Server      Server        // the kind of target
+	Databases   Databases     // renumbers the databases of all keys; File also skips those that are not chosen
+	Namespaces  Namespaces    // read-through values with tags are skipped unless it keeps tags
 	Connections int           // to each server, for batches; at least one is used
 	Replace     bool          // overwrite existing keys
 	Missing     bool          // do not overwrite existing keys with read-through values either
@@ -313,7 +315,7 @@ func (l *Loader) send(t *Target, b batch) {
 	if l.ctx.Err() != nil {
 		return
 	}
-	err := t.Select(b.db)
+	err := t.Select(l.o.Databases.Target(b.db))
 	t.queue = b.commands
 	if err = cmp.Or(err, t.Flush()); err != nil {
 		l.fail(err)

@@ -76,7 +76,7 @@ func (v *longValue) noteRefusal(err error) error {
 
 // begin makes room for the key, or returns errExists.
 func (v *longValue) begin() error {
-	if err := v.l.to.Select(v.key.DB); err != nil {
+	if err := v.l.to.Select(v.l.o.Databases.Target(v.key.DB)); err != nil {
 		return err
 	}
 	v.l.o.Writing(v.key)

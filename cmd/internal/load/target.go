@@ -167,12 +167,6 @@ func (t *Target) Exists(db int, key string, yes func()) error {
 	return nil
 }
 
-// Empty reports whether no master has a key.
-func (t *Target) Empty() (bool, error) {
-	used, err := t.UsedDatabases()
-	return len(used) == 0, err
-}
-
 // UsedDatabases returns the databases in which a master has keys.
 func (t *Target) UsedDatabases() (used []int, err error) {
 	for _, addr := range t.masters() {

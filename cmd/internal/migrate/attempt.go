@@ -60,11 +60,22 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	if err := a.checkCutover(); err != nil {
 		return false, err
 	}
+	if !m.Scan && !m.claimed {
+		if err := a.checkSharedSource(); err != nil {
+			return false, err
+		}
+	}
 	if err := a.prepareTarget(); err != nil {
 		return false, err
 	}
 	a.began = time.Now()
 	m.printf("Copying %d keys (about %s) from %s to %s.", a.source.keys, bytesize.Format(a.source.bytes), a.source.Addr, a.target.addr)
+	for _, db := range m.Databases.Sources() {
+		m.printf("Database %d of the source becomes database %d of the target.", db, m.Databases.Target(db))
+	}
+	if len(a.source.others) > 0 {
+		m.printf("The source's keys in %s are not copied.", retention.NameDatabases(a.source.others))
+	}
 	if omitted := a.source.seed.omitted; len(omitted) > 0 {
 		m.printf("The source's cache in %s is not copied, and stays empty on the target.", retention.NameDatabases(omitted))
 	}
@@ -73,7 +84,7 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	if m.Scan {
 		return false, a.copyByScan()
 	}
-	m.printf("Until the cutover, TTLs on the target are extended by about 1,400 years.")
+	m.printf("Until the cutover, the TTLs of the copied keys are extended by about 1,400 years.")
 	overflows := a.source.watchOverflows()
 	if err = a.replicate(); err != nil && !isPermanent(err) && ctx.Err() == nil {
 		err = overflows.explain(a.source, err)
@@ -196,7 +207,7 @@ func (a *attempt) checkCopy() error {
 	if err := a.target.evictions.check(); err != nil {
 		return err
 	}
-	return a.replay.exclusively(a.target.checkMarker)
+	return a.replay.exclusively(a.checkMarker)
 }
 
 // ends reports whether err ends the attempt. Other errors, such as a failed query to the source,

@@ -18,6 +18,7 @@ import (
 type comparison struct {
 	*attempt
 	keys      int64
+	lost      int64   // keys that the target lacks and may have evicted
 	busy      []dbKey // small busy keys, up to maxBusy
 	busyBytes int64
 	unchecked int64       // busy keys that are not in busy
@@ -59,6 +60,12 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	a.printf("%sCompared %d keys in %v and found no differences.", a.recopyReport(), c.keys, c.took.Round(time.Millisecond))
+	if err := a.target.evictions.check(); a.ends(err) {
+		return nil, err
+	}
+	if c.lost > 0 && a.target.evictions.evicted {
+		a.printf("The target's cache is full, and has evicted about %d of the copied keys.", c.lost)
+	}
 	if n := int64(len(c.busy)+len(a.stale.all())) + c.unchecked; n > 0 {
 		a.printf("%d keys changed too often to be compared.", n)
 	}
@@ -157,7 +164,11 @@ func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (d
 	}
 	now := time.Now()
 	for _, key := range keys {
-		if !want[key].matches(got[key], now) {
+		switch {
+		case want[key].matches(got[key], now):
+		case !got[key].exists && c.mayLose(db, key):
+			c.lost++
+		default:
 			differ = append(differ, mismatch{key, sizes[key]})
 		}
 	}
@@ -267,7 +278,7 @@ func (c *comparison) compareLibraries() error {
 		if err != nil {
 			return err
 		}
-		if !slices.Equal(want, got) {
+		if !c.librariesMatch(want, got) {
 			return fmt.Errorf("the source %s and the target have different function libraries. Check FUNCTION LIST on both", n.addr)
 		}
 	}

@@ -56,7 +56,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 		return nil, err
 	}
 	a.foundFence = f.found
-	if err = f.verify(); err == nil && a.source.kind == singleServer {
+	if err = cmp.Or(a.checkSharedSource(), f.verify()); err == nil && a.source.kind == singleServer {
 		err = a.checkSentinels(f.primaries[0].pinnedNode)
 	}
 	if err != nil {
@@ -197,13 +197,13 @@ func (a *attempt) handOver() error {
 		return err
 	}
 	a.mayFlush = true // in case the reply is lost
-	_, err := a.target.in(0, "DEL", markerKey)
+	_, err := a.target.in(a.home, "DEL", markerKey)
 	if !mayPass(err) {
 		return err
 	}
 	// The marker may be gone, so the only consistent way out is to complete the handover.
 	return a.insistOnTarget(func(t *target) error {
-		marker, err := t.in(0, "GET", markerKey)
+		marker, err := t.in(a.home, "GET", markerKey)
 		if err != nil || len(marker.Str) == 0 {
 			return err
 		}
@@ -218,7 +218,7 @@ func (a *attempt) handOver() error {
 // takeBack marks the target as incomplete again.
 func (a *attempt) takeBack() error {
 	return a.insistOnTarget(func(t *target) error {
-		_, err := t.in(0, "SET", markerKey, a.token, "NX")
+		_, err := t.in(a.home, "SET", markerKey, a.token, "NX")
 		return err
 	})
 }
@@ -260,7 +260,7 @@ func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration, 
 	if a.blocksWrites(a.source) {
 		fmt.Fprintf(&b, "The source now refuses writes. Point the applications at the target.\nTo undo this and let the source accept writes, run:\n%s", a.From.undoCommands(f.nodes()))
 	} else {
-		b.WriteString("No client wrote to the source during the cutover. The source still accepts writes, and they will not reach the target. Point the applications at the target before you start them.")
+		b.WriteString("No client wrote to the migrated databases during the cutover. The source still accepts writes, and they will not reach the target. Point the applications at the target before you start them.")
 	}
 	a.Print(b.String())
 }

@@ -32,8 +32,10 @@ type fence struct {
 	paused, undone      atomic.Bool
 }
 
-// blocksWrites reports whether a cutover fences the source. A cached cluster can always be fenced.
-func (m *migration) blocksWrites(s *source) bool { return !m.WritersStopped || s.kind == cachedCluster }
+// blocksWrites reports whether a cutover fences the source. A cached cluster that moves as a whole can always be fenced.
+func (m *migration) blocksWrites(s *source) bool {
+	return !m.WritersStopped || s.kind == cachedCluster && !m.partial()
+}
 
 // openFence identifies the source's servers and reads their settings. It changes nothing.
 func (m *migration) openFence(s *source) (*fence, error) {

@@ -128,7 +128,7 @@ func (a *attempt) withLoader(copy func(*load.Loader) error) error {
 	to := load.NewTarget(a.To.Dial, a.target.addrs...)
 	defer to.Close()
 	c := load.New(a.ctx, to, load.Options{
-		Server: a.target.server, Connections: connections, UseSet: true, Stored: &a.copied,
+		Server: a.target.server, Databases: a.Databases, Connections: connections, UseSet: true, Stored: &a.copied,
 		Writing:      func(key load.Key) { a.written.add(key.DB, key.Name) },
 		FieldExpires: func(key string, at int64) { a.replay.fieldTimes.add([]byte(key), periodAt(at)) },
 		Refused: func(key load.Key, reply respconn.ReplyError) error {
@@ -166,6 +166,9 @@ func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error
 	if e.Function != nil {
 		return f.Apply(0, [][][]byte{{[]byte("FUNCTION"), []byte("LOAD"), e.Function}})
 	}
+	if !f.Databases.Has(e.DB) {
+		return rd.Skip()
+	}
 	key := load.Key{DB: e.DB, Name: string(e.Key)}
 	if _, supported := e.Type.Kind(); !supported {
 		if err := rd.Skip(); err != nil {
@@ -173,6 +176,7 @@ func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error
 		}
 		return f.unsupported(key.DB, key.Name, "its type is not supported")
 	}
+	f.retention.See(f.Databases.Describe(load.KeyOf(e), e.Type))
 	if e.Lease != nil {
 		return f.copyLeased(c, key, rd, e)
 	}
@@ -187,7 +191,7 @@ func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error
 func (f *follower) Apply(db int, commands [][][]byte) error {
 	f.awaitRecopy()
 	if f.WritersStopped {
-		f.writes.count(commands)
+		f.countWrites(db, commands)
 	}
 	return f.replay.locked(func() error { return f.replay.addAll(f.shard, db, commands) })
 }

@@ -71,6 +71,9 @@ func (r Request) noun() string {
 type Options struct {
 	From, To Endpoint
 
+	// Databases chooses the databases. If it is not nil, the others are left alone on both sides.
+	Databases load.Databases
+
 	FlushTarget     bool // delete the target's data instead of requiring an empty target
 	SkipSizeCheck   bool
 	SkipUnsupported bool // leave out the keys that the target rejects
@@ -108,6 +111,11 @@ type migration struct {
 
 	written *writtenKeys // by all attempts
 
+	home             int // the database of the marker, and of commands without keys
+	retention        *retention.Copy
+	spaces           load.Namespaces
+	foreignLibraries map[string]string // code by name; the libraries that a shared target had at the start
+
 	replicas   map[string]replicaSet // all that were ever seen, by the address of their primary
 	foundFence bool                  // an earlier run left the source fenced
 }
@@ -129,6 +137,8 @@ const maxFailures = 6
 func Run(ctx context.Context, o Options) error {
 	m := &migration{Options: o, token: rand.Text(), sourceAddrs: []string{o.From.Addr}, targetAddrs: []string{o.To.Addr}, mayFlush: o.FlushTarget}
 	m.replicas = map[string]replicaSet{}
+	m.retention = &retention.Copy{Warn: func(text string) { m.Print("Warning: the target " + text) }}
+	m.chooseHome()
 	err := m.run(ctx)
 	if err != nil && m.claimed {
 		m.reportUnfinished(err)

@@ -25,13 +25,14 @@ type node struct {
 	addr string
 	dial load.Dial
 	conn *respconn.Conn // nil: not connected
-	db   int            // selected on conn
+	db   int            // selected on conn, as the server numbers it
 
 	encrypted bool // the latest connection used TLS
 
-	omitted []int         // databases that are treated as empty
-	noTouch bool          // reads must not count as accesses for eviction
-	timeout time.Duration // 0: stallTimeout
+	chosen  load.Databases // the databases that are used, and their numbers on this server
+	omitted []int          // databases that are treated as empty
+	noTouch bool           // reads must not count as accesses for eviction
+	timeout time.Duration  // 0: stallTimeout
 }
 
 // batch is a pipeline of encoded commands.
@@ -135,6 +136,7 @@ func (n *node) in(db int, words ...string) (protocol.Reply, error) {
 }
 
 func (n *node) use(db int) error {
+	db = n.chosen.Target(db)
 	if err := n.connect(); err != nil || n.db == db {
 		return err
 	}
@@ -187,21 +189,30 @@ func parseInfo(r protocol.Reply) fields {
 	return f
 }
 
-// databases returns the databases that have keys, and the total number of keys.
-func (n *node) databases() (used []int, keys int64, err error) {
+// keyspace returns the number of keys in each of the server's databases that has any.
+func (n *node) keyspace() (map[int]int64, error) {
 	f, err := n.info("keyspace")
-	if err != nil {
-		return nil, 0, err
-	}
-	for name, text := range f { // order: sorted below
+	counts := map[int]int64{}
+	for name, text := range f { // order: the result is a map
 		var db int
 		var count int64
-		if _, err := fmt.Sscanf(name+":"+text, "db%d:keys=%d", &db, &count); err == nil && count > 0 && !slices.Contains(n.omitted, db) {
+		if _, err := fmt.Sscanf(name+":"+text, "db%d:keys=%d", &db, &count); err == nil && count > 0 {
+			counts[db] = count
+		}
+	}
+	return counts, err
+}
+
+// databases returns the chosen databases that have keys, and their total number of keys.
+func (n *node) databases() (used []int, keys int64, err error) {
+	counts, err := n.keyspace()
+	for number, count := range counts { // order: sorted below
+		if db, ok := n.chosen.Source(number); ok && !slices.Contains(n.omitted, db) {
 			used, keys = append(used, db), keys+count
 		}
 	}
 	slices.Sort(used)
-	return used, keys, nil
+	return used, keys, err
 }
 
 const pageKeys = 500

@@ -42,15 +42,19 @@ func (m *migration) checkAccess() error {
 	return p.report()
 }
 
-// compareRetention warns of every target node with weaker eviction or persistence settings than a source node.
+// compareRetention warns of every target node with weaker persistence settings than a source node. The warnings
+// about eviction follow during the copy, when the keys are known.
 func (p *preflight) compareRetention() {
-	for _, from := range p.servers {
-		for _, to := range p.servers {
-			if from.side == "source" && to.side == "target" && from.retention != nil && to.retention != nil {
-				to.warnings = withNew(to.warnings, retention.Warnings(*from.retention, *to.retention))
+	for _, from := range slices.Backward(p.servers) { // so that the given servers come last
+		for _, to := range slices.Backward(p.servers) {
+			if from.side != "source" || to.side != "target" || from.retention == nil || to.retention == nil {
+				continue
 			}
+			p.retention.Source, p.retention.Target = *from.retention, *to.retention
+			to.warnings = withNew(to.warnings, []string{retention.DiskWarning(*from.retention, *to.retention, p.Databases.Targets())})
 		}
 	}
+	p.chooseHome()
 }
 
 // withCutoverObstacle completes the report of checkAccess, so that the operator can fix everything at once.
@@ -223,7 +227,8 @@ func (p *preflight) probeTarget(in *inspection, info fields) error {
 	if info["cached_version"] == "" && mode(info) == "cluster" { // which is refused later, with advice
 		return nil
 	}
-	reads := probes("TIME", "SELECT 0", "GET KEY", "EXISTS KEY")
+	in.chosen = p.Databases
+	reads := probes("TIME", fmt.Sprint("SELECT ", p.Databases.Target(p.home)), "GET KEY", "EXISTS KEY")
 	if !p.Scan {
 		reads = append(reads, probes(append([]string{"SCAN 0 COUNT 1", "DUMP KEY"}, comparisonReads...)...)...)
 	}
@@ -259,15 +264,21 @@ func (in *inspection) checkWritable() error {
 func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 	_, keys, err := in.databases()
 	hasKeys, hasLibraries := err != nil || keys > 0, info.int("number_of_libraries") > 0
+	flush := "FLUSHALL SYNC"
+	if p.partial() {
+		flush = "FLUSHDB SYNC"
+	}
 	const largeStreams = "The migration fails if the source has a large stream."
 	list := append(probes("SET KEY 1", "RESTORE KEY 0 1", "PEXPIREAT KEY 1"),
-		newProbe("FLUSHALL SYNC").optional(hasKeys, "The migration fails if it has to start over."),
+		newProbe(flush).optional(hasKeys, "The migration fails if it has to start over."),
 		newProbe("EVAL 1 1 KEY").optional(false, largeStreams),
 		newProbe("XREVRANGE KEY + -").optional(false, largeStreams))
 	if !predates(info, 7, 0) || p.libraries {
 		const withFunctions = "The migration fails if a client creates a function library."
-		list = append(list, newProbe("FUNCTION LOAD 1").optional(p.libraries, withFunctions),
-			newProbe("FUNCTION FLUSH").optional(p.libraries || hasLibraries, withFunctions))
+		list = append(list, newProbe("FUNCTION LOAD 1").optional(p.libraries, withFunctions))
+		if !p.partial() {
+			list = append(list, newProbe("FUNCTION FLUSH").optional(p.libraries || hasLibraries, withFunctions))
+		}
 	}
 	leased := p.readThrough && info["cached_version"] != ""
 	if p.Scan {
@@ -280,7 +291,7 @@ func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 		return list
 	}
 	const ifUsed = "The migration fails if a client runs this command on the source."
-	for _, replayed := range probes("FLUSHDB", "SWAPDB 0 0", "FUNCTION DELETE 1", "FUNCTION RESTORE 1") {
+	for _, replayed := range probes("FLUSHDB", fmt.Sprintf("SWAPDB %d %[1]d", p.Databases.Target(p.home)), "FUNCTION DELETE 1", "FUNCTION RESTORE 1") {
 		list = append(list, replayed.optional(false, ifUsed))
 	}
 	if leased {
@@ -327,6 +338,9 @@ func (p *preflight) report() error {
 	}
 	if b.Len() == 0 {
 		return nil
+	}
+	if slices.ContainsFunc(p.servers, func(in *inspection) bool { return in.side == "target" && in.refuses("NODE STATUS") }) {
+		b.WriteString("\nOn a cluster from cached init, connect as its operator instead: use --profile and --db in place of --to.")
 	}
 	return permanent("cannot start the migration. Nothing was copied or deleted.%s", b.String())
 }

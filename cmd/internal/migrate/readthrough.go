@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
@@ -27,7 +28,7 @@ func (a *attempt) adopt(key dbKey, lease *value.Lease) (ok bool, err error) {
 	switch {
 	case lease.Form == value.Filled && !a.target.isCached():
 		return false, a.unsupported(key.db, key.name, readThroughReason)
-	case lease.Form == value.Unfilled || !a.target.isCached():
+	case lease.Form == value.Unfilled || !a.target.isCached() || len(lease.Tags) > 0 && !a.spaces.KeepsTags():
 		return false, nil
 	case isHeld(lease.Fresh):
 		return false, a.unsupported(key.db, key.name, reservedTimeReason)
@@ -42,6 +43,9 @@ func (f *follower) readThroughNotes(c *load.Loader) rdb.Aside {
 	return rdb.Aside{
 		Ledger: func(state []byte) error { return f.ledgerOf(f.shard).Read(state, false) },
 		Hidden: func(db int, name, payload []byte) error {
+			if !f.Databases.Has(db) {
+				return nil
+			}
 			lease, text, ok := value.ReadLease(payload)
 			if !ok {
 				return rdb.ErrFormat
@@ -130,6 +134,9 @@ func (r *replayer) addInvalidation(from *shard, tags [][]byte) error {
 	for _, tag := range tags {
 		hash := store.TagHash(tag)
 		ledger.Invalidate(hash, number)
+		if space, _ := namespace.Split(tag); !r.a.spaces.Has(string(space)) || !r.a.spaces.KeepsTags() {
+			continue
+		}
 		// A snapshot that is still being stored does not consult r.tags, so no report can be left out.
 		if !loaded || r.tags.report(from, hash, time.Now()) {
 			args = append(args, tag)
@@ -139,7 +146,7 @@ func (r *replayer) addInvalidation(from *shard, tags [][]byte) error {
 		return nil
 	}
 	r.tags.nextNumber() // the target uses one
-	return r.sendAlone(0, args)
+	return r.sendAlone(r.a.home, args)
 }
 
 // leaseInfo is the part of a LEASEINFO reply that does not depend on the server. The zero value is an ordinary key.

@@ -62,7 +62,9 @@ func newReplayer(a *attempt) *replayer {
 	if err != nil {
 		panic(err) // the table is constant
 	}
-	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions, a.target.colocated), lanes: newLanes(a.target), holds: holds{horizon: holdAll}, tags: newTagOrder(a.source.shards)}
+	batch := newSchedule(a.target.partitions, a.target.colocated)
+	batch.chosen = a.Databases
+	return &replayer{a: a, table: table, batch: batch, lanes: newLanes(a.target), holds: holds{horizon: holdAll}, tags: newTagOrder(a.source.shards)}
 }
 
 // locked runs f with the lock held. An error from f ends the attempt, because the state of the
@@ -133,6 +135,12 @@ func (r *replayer) addEntry(from *shard, e *protocol.Entry) error {
 }
 
 func (r *replayer) translate(from *shard, db int, args [][]byte) error {
+	switch chosen, others := r.a.reach(db, args); {
+	case !chosen:
+		return nil
+	case others:
+		return r.addCrossing(db, args)
+	}
 	commands, changed, err := replicate.Translate(args)
 	if err != nil {
 		return r.untranslatable(db, args, err)
@@ -174,7 +182,11 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 	if len(args) < 2 || from.partition != "" && from.partition != "0" {
 		return nil
 	}
-	switch strings.ToUpper(string(args[1])) {
+	subcommand := strings.ToUpper(string(args[1]))
+	if r.a.partial() {
+		return r.addSharedFunction(subcommand, string(args[len(args)-1]))
+	}
+	switch subcommand {
 	case "LOAD":
 		args = append(words("FUNCTION", "LOAD", "REPLACE"), args[len(args)-1])
 	case "RESTORE":
@@ -202,11 +214,24 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 			return fmt.Errorf("cannot replay %s: %w", name, err)
 		}
 	}
-	r.a.mayFlush = true
-	for _, step := range []struct {
+	type step struct {
 		db   int
 		args [][]byte
-	}{{0, words("DEL", markerKey)}, {db, args}, {0, words("SET", markerKey, r.a.token)}} {
+	}
+	home := r.a.home
+	steps := []step{{home, words("DEL", markerKey)}}
+	switch {
+	case name == "FLUSHDB":
+		steps = append(steps, step{db, args})
+	case name == "FLUSHALL" && r.a.partial():
+		for _, db := range r.a.Databases.Sources() {
+			steps = append(steps, step{db, words("FLUSHDB")})
+		}
+	default:
+		steps = append(steps, step{home, args})
+	}
+	r.a.mayFlush = true
+	for _, step := range append(steps, step{home, words("SET", markerKey, r.a.token)}) {
 		if err := r.sendAlone(step.db, step.args); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func (a *attempt) copyByScan() error {
 		return err
 	}
 	for _, code := range libraries {
-		if err := a.replay.sendAlone(0, words("FUNCTION", "LOAD", "REPLACE", code)); err != nil {
+		if err := a.replay.addFunction(new(shard), words("FUNCTION", "LOAD", code)); err != nil {
 			return err
 		}
 	}
@@ -93,6 +93,7 @@ func (a *attempt) copyPayload(c *load.Loader, key load.Key, payload []byte) erro
 	if err != nil {
 		return a.unsupported(key.DB, key.Name, "its DUMP payload has an unknown format")
 	}
+	a.retention.See(a.Databases.Describe(key, p.Type()))
 	err = c.Payload(key, p)
 	if errors.Is(err, rdb.ErrNoType) || errors.Is(err, rdb.ErrUnknown) || errors.Is(err, rdb.ErrModule) {
 		return a.unsupported(key.DB, key.Name, "its type is not supported")

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -45,6 +46,7 @@ type scheduled struct {
 // schedule collects commands and reorders those that have no key in common.
 type schedule struct {
 	layout   layout.Layout
+	chosen   load.Databases
 	encoded  protocol.Writer
 	commands []scheduled
 
@@ -85,6 +87,7 @@ func (s *schedule) add(db int, args, keys [][]byte, p pendingCommand) {
 		s.latest[h] = at
 	}
 	from := s.encoded.Len()
+	args = renumber(s.chosen, p.name, args)
 	s.encoded.Array(len(args))
 	for _, arg := range args {
 		s.encoded.Bulk(arg)
@@ -143,7 +146,7 @@ type lanes struct {
 func newLanes(t *target) *lanes {
 	l := &lanes{nodes: []*node{&t.node}}
 	for len(l.nodes) < min(t.partitions, maxLanes) {
-		l.nodes = append(l.nodes, &node{addr: t.addr, dial: t.dial})
+		l.nodes = append(l.nodes, &node{addr: t.addr, dial: t.dial, chosen: t.chosen})
 	}
 	return l
 }
@@ -174,16 +177,19 @@ func sendShare(n *node, encoded []byte, commands []*scheduled) error {
 	if len(commands) == 0 {
 		return nil
 	}
-	if err := n.connect(); err != nil {
+	// Otherwise, a refused SELECT would let the commands run in database 0, which may not be chosen.
+	if err := n.use(commands[0].db); isReply(err) {
+		return keylessFailure("SELECT", load.Reason(err))
+	} else if err != nil {
 		return err
 	}
 	var b batch
 	var sent []*scheduled // nil for a SELECT
 	db := n.db
 	for _, c := range commands {
-		if c.db != db {
-			b.add("SELECT", strconv.Itoa(c.db))
-			sent, db = append(sent, nil), c.db
+		if to := n.chosen.Target(c.db); to != db {
+			b.add("SELECT", strconv.Itoa(to))
+			sent, db = append(sent, nil), to
 		}
 		b.out.Raw(encoded[c.from:c.to])
 		b.n++
@@ -194,7 +200,7 @@ func sendShare(n *node, encoded []byte, commands []*scheduled) error {
 		if sent[i] != nil {
 			sent[i].err = err
 		} else if err != nil {
-			return keylessFailure("SELECT "+strconv.Itoa(sent[i+1].db), err)
+			return keylessFailure("SELECT "+strconv.Itoa(n.chosen.Target(sent[i+1].db)), err)
 		}
 		return nil
 	})

@@ -77,7 +77,7 @@ func (a *attempt) rejected(db int, name, write, reply string) error {
 	case isTransient(reply):
 		return fmt.Errorf("cannot migrate key %v: %s", dbKey{db, name}, reason)
 	case code == "OOM":
-		return permanent("the data does not fit on the target: %s\nRaise the target's memory limit and run the command again", reply)
+		return permanent("the data does not fit on the target: %s\nRaise the target's memory limit or the database's quota, and run the command again", reply)
 	case code == "MOVED" || code == "CROSSSLOT":
 		return permanent("cannot migrate to %s, because that port is for Redis Cluster clients. Set --to to the target's normal client port (6379 by default)", a.target.addr)
 	case reply == string(command.ErrMixesKinds): // another copy of this key would not repair the other database

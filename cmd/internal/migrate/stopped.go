@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,20 +21,24 @@ type writeCounter struct {
 	others    atomic.Int64
 }
 
-func (w *writeCounter) count(commands [][][]byte) {
+// countWrites counts the commands that can change the chosen databases.
+func (a *attempt) countWrites(db int, commands [][][]byte) {
 	for _, args := range commands {
-		switch strings.ToUpper(string(args[0])) {
-		case "SELECT", "PUBLISH", "SPUBLISH":
-		case replicate.Record:
+		chosen, _ := a.reach(db, args)
+		switch name := strings.ToUpper(string(args[0])); {
+		case name == "SELECT":
+			db, _ = strconv.Atoi(string(args[1])) // the replay reports a malformed number
+		case name == replicate.Record:
 			// The replay reports a record that cannot be decoded.
 			_ = replicate.Entries(args[len(args)-1], func(e *protocol.Entry) error {
-				w.count(e.Commands)
+				a.countWrites(int(e.DB), e.Commands)
 				return nil
 			})
-		case "DEL", "UNLINK", "HDEL":
-			w.deletions.Add(1)
+		case !chosen || name == "PUBLISH" || name == "SPUBLISH":
+		case name == "DEL" || name == "UNLINK" || name == "HDEL":
+			a.writes.deletions.Add(1)
 		default:
-			w.others.Add(1)
+			a.writes.others.Add(1)
 		}
 	}
 }

@@ -5,17 +5,17 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/bytesize"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
 )
 
-// markerKey exists in database 0 of the target from before the first copied key until the end of
+// markerKey exists in one of the target's chosen databases from before the first copied key until the end of
 // the cutover. It permits a later attempt to delete the copy. Its value identifies the
 // process, so that the older of two concurrent migrations stops.
 const markerKey = "cached:migrate:incomplete"
@@ -24,8 +24,7 @@ const markerKey = "cached:migrate:incomplete"
 type target struct {
 	node
 	addrs    []string // the connected node first
-	token    string
-	id       string // of the cached cluster, or else of the process
+	id       string   // of the cached cluster, or else of the process
 	server   load.Server
 	capacity int64         // bytes; 0: unlimited
 	skew     time.Duration // the target's clock minus ours
@@ -49,7 +48,7 @@ func (m *migration) openTarget(ctx context.Context) (t *target, err error) {
 		return conn, err
 	}
 	for _, addr := range m.targetAddrs {
-		t = &target{node: node{addr: addr, dial: dial}, token: m.token}
+		t = &target{node: node{addr: addr, dial: dial, chosen: m.Databases}}
 		if err = t.identify(); err == nil {
 			m.targetAddrs = withNew(m.targetAddrs, t.addrs)
 			return t, nil
@@ -93,7 +92,7 @@ func (a *attempt) prepareTarget() error {
 	if err := a.checkDistinct(); err != nil {
 		return err
 	}
-	if !a.SkipSizeCheck && t.capacity > 0 && a.source.bytes > t.capacity {
+	if !a.SkipSizeCheck && !a.mayLose(a.home, "") && t.capacity > 0 && a.source.bytes > t.capacity {
 		return permanent("the source has about %s of data, but the target's maxmemory allows only %s: raise maxmemory, or use --skip-size-check",
 			bytesize.Format(a.source.bytes), bytesize.Format(t.capacity))
 	}
@@ -111,7 +110,7 @@ func (a *attempt) prepareTarget() error {
 		}
 		return err
 	}
-	return t.watchEvictions()
+	return a.watchEvictions()
 }
 
 const readOnlyAdvice = "If it is a replica, set --to to its primary. If it was the source of an earlier migration, run the undo commands that the migration printed"
@@ -130,11 +129,12 @@ func (a *attempt) checkDatabases() error {
 		if err != nil {
 			return err
 		}
-		used = append(used, 0)
-		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, but the target cannot select it: %w. Raise the target's \"databases\" setting", slices.Max(used), load.Reason(err))
-		} else if err != nil {
-			return err
+		for _, db := range append(used, a.Databases.Sources()...) {
+			if err := a.target.use(db); isReply(err) {
+				return permanent("the target cannot select database %d: %w. Choose another database with --db, or raise the target's \"databases\" setting", a.Databases.Target(db), load.Reason(err))
+			} else if err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func (a *attempt) checkDatabases() error {
 
 func (a *attempt) clearTarget() error {
 	t := a.target
-	marker, err := t.in(0, "GET", markerKey)
+	marker, err := t.in(a.home, "GET", markerKey)
 	if err != nil {
 		return err
 	}
@@ -151,6 +151,12 @@ func (a *attempt) clearTarget() error {
 		return err
 	}
 	libraries, err := t.libraries()
+	if err == nil && a.partial() && !a.claimed {
+		err = a.readOwners(libraries)
+	}
+	if a.partial() { // other applications may use them
+		libraries = nil
+	}
 	marked := len(marker.Str) > 0
 	switch {
 	case err != nil:
@@ -158,13 +164,12 @@ func (a *attempt) clearTarget() error {
 	case marked && a.claimed && string(marker.Str) != a.token:
 		return errTakenOver
 	case marked && !a.claimed && !a.mayFlush && keys+int64(len(libraries)) > 1:
-		return permanent("the target is not empty (keys: %d in databases %v, function libraries: %d). An earlier migration did not finish, "+
-			"but other clients may have written keys too: use --flush-target to delete all of its data", keys-1, used, len(libraries))
-	case !marked && !a.mayFlush && keys+int64(len(libraries)) > 0:
-		return permanent("the target is not empty (keys: %d, function libraries: %d): use --flush-target to delete its data", keys, len(libraries))
+		return a.errNotEmpty(used, keys-1, len(libraries), " An earlier migration did not finish, but other clients may have written keys too.")
+	case !marked && !a.mayFlush && keys+int64(len(libraries)) > 0 && !(a.claimed && a.mayLose(a.home, markerKey)):
+		return a.errNotEmpty(used, keys, len(libraries), "")
 	}
 	if !a.FlushTarget && a.written == nil {
-		a.written = newWrittenKeys(a.source.keys)
+		a.written = newWrittenKeys(a.source.keys, a.Databases)
 	}
 	if err := a.checkFlush(allDatabases); err != nil {
 		return err
@@ -172,17 +177,41 @@ func (a *attempt) clearTarget() error {
 	// An interrupted FLUSHALL can delete the marker and leave other keys.
 	a.mayFlush = true
 	if marked || keys > 0 {
-		if _, err := t.do("FLUSHALL", "SYNC"); err != nil {
+		if err := a.flushTarget(); err != nil {
 			return err
 		}
 	}
-	if _, err := t.in(0, "SET", markerKey, a.token); err != nil {
+	if _, err := t.in(a.home, "SET", markerKey, a.token); err != nil {
 		return err
 	}
 	a.claimed, a.mayFlush = true, a.FlushTarget
 	// The functions are deleted last, when the target has shown that it accepts writes.
 	if len(libraries) > 0 {
 		_, err = t.do("FUNCTION", "FLUSH")
+	}
+	return err
+}
+
+func (m *migration) errNotEmpty(used []int, keys int64, libraries int, remark string) error {
+	for i, db := range used {
+		used[i] = m.Databases.Target(db)
+	}
+	if m.partial() {
+		return permanent("the target is not empty (keys: %d in %s).%s Choose empty databases, or use --flush-target to delete the keys in %s",
+			keys, retention.NameDatabases(used), remark, retention.NameDatabases(m.Databases.Targets()))
+	}
+	return permanent("the target is not empty (keys: %d in databases %v, function libraries: %d).%s To keep its data, choose empty databases with --db, as in --db 0:2. "+
+		"To delete all of its data, use --flush-target", keys, used, libraries, remark)
+}
+
+func (a *attempt) flushTarget() (err error) {
+	if !a.partial() {
+		_, err = a.target.do("FLUSHALL", "SYNC")
+	}
+	for _, db := range a.Databases.Sources() {
+		if _, err := a.target.in(db, "FLUSHDB", "SYNC"); err != nil {
+			return err
+		}
 	}
 	return err
 }
@@ -196,21 +225,29 @@ func (m *migration) reportUnfinished(err error) {
 	if m.Scan {
 		ttls = ""
 	}
-	m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy.%s\n"+
-		"To start over, run this command with --flush-target. To give up, run FLUSHALL and FUNCTION FLUSH on %s. Both delete all keys there, including those of other clients.", ttls, m.To.Addr)
+	cleanUp := "FLUSHALL and FUNCTION FLUSH"
+	if m.partial() {
+		cleanUp = "FLUSHDB in " + retention.NameDatabases(m.Databases.Targets())
+	}
+	m.printf("The migration did not finish. Do not use %s: the copy there is incomplete.%s\n"+
+		"To start over, run this command with --flush-target. To give up, run %s on %s. Both delete all keys there, including those of other clients.", m.describeTarget(), ttls, cleanUp, m.To.Addr)
 }
 
-var errTakenOver = permanentError{errors.New("another cached migrate process is now writing to the target: run only one migration per target")}
+var errTakenOver = permanentError{errors.New("another cached migrate process is now writing to the target: run only one migration per database")}
 
 // checkMarker returns an error if the target was flushed or another migration has claimed it.
-func (t *target) checkMarker() error {
-	marker, err := t.in(0, "GET", markerKey)
+func (a *attempt) checkMarker() error {
+	t := a.target
+	marker, err := t.in(a.home, "GET", markerKey)
 	switch {
 	case err != nil:
 		return err
+	case len(marker.Str) == 0 && a.mayLose(a.home, markerKey):
+		_, err = t.do("SET", markerKey, a.token, "NX")
+		return err
 	case len(marker.Str) == 0:
 		return errors.New("the target lost data during the migration; it may have been flushed or restarted")
-	case string(marker.Str) != t.token:
+	case string(marker.Str) != a.token:
 		return errTakenOver
 	}
 	return nil

@@ -5,13 +5,16 @@ import (
 	"hash/maphash"
 	"strconv"
 	"sync"
+
+	"github.com/cachedserver/cached/cmd/internal/load"
 )
 
 // writtenKeys remembers which keys this process has written to the target, so that it deletes no others. It is a
 // Bloom filter of names and a set of databases. It can mistake a foreign key for a written one, so callers delete
 // nothing once they have found any foreign key. A nil *writtenKeys, as with --flush-target, contains every key.
 type writtenKeys struct {
-	seed maphash.Seed
+	seed   maphash.Seed
+	chosen load.Databases
 
 	mu        sync.Mutex // guards the fields below
 	names     []uint64   // each name sets bits in one word
@@ -19,8 +22,8 @@ type writtenKeys struct {
 }
 
 // newWrittenKeys uses four bytes for each key of the source, and at least 8 MiB.
-func newWrittenKeys(sourceKeys int64) *writtenKeys {
-	return &writtenKeys{seed: maphash.MakeSeed(), names: make([]uint64, max(sourceKeys/2, 1<<20)), databases: map[int]bool{}}
+func newWrittenKeys(sourceKeys int64, chosen load.Databases) *writtenKeys {
+	return &writtenKeys{seed: maphash.MakeSeed(), chosen: chosen, names: make([]uint64, max(sourceKeys/2, 1<<20)), databases: map[int]bool{}}
 }
 
 func (w *writtenKeys) locate(name string) (word *uint64, bits uint64) {
@@ -72,7 +75,7 @@ func (w *writtenKeys) checkAll(db int, names []string) error {
 	defer w.mu.Unlock()
 	for _, name := range names {
 		if word, bits := w.locate(name); name != markerKey && (!w.databases[db] || *word&bits != bits) {
-			return foreignKey{db, name}
+			return foreignKey{w.chosen.Target(db), name}
 		}
 	}
 	return nil
@@ -85,7 +88,7 @@ func (k foreignKey) Error() string {
 	return fmt.Sprintf("another client has written to the target, for example key %v. Move its keys elsewhere, or use --flush-target to delete them", dbKey(k))
 }
 
-// allDatabases makes checkFlush examine the whole target.
+// allDatabases makes checkFlush examine all chosen databases.
 const allDatabases = -1
 
 // checkFlush returns a permanent error if a flush would delete a key that this process has not written. The caller

@@ -1,0 +1,88 @@
+package operations
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+func expectFailure(t *testing.T, n *testcluster.Node, command, text string) {
+	t.Helper()
+	if exit, out := tool(t, append(strings.Fields(command), "--addr", n.Addr())...); exit == 0 || !strings.Contains(out, text) {
+		t.Errorf("cached %s: exit %d, want a failure with %q in:\n%s", command, exit, text, out)
+	}
+}
+
+func TestBackupAndRestoreOfOneApplication(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	n := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{
+		"--partitions", "4", "--replicas", "1", "--evict-db", "3", "--maxmemory-policy", "noeviction", "--rdbcompression", "no"}}).Node(0)
+	w, dir := harness.DialWire(t, n.Addr()), t.TempDir()
+	expect := func(pairs ...string) { t.Helper(); harness.Expect(t, w, pairs...) }
+	expect("ACL SETUSER shop on >old ~* +@all db=2,3 namespace=shop", "OK", "ACL SETUSER neighbor on >secret ~* +@all db=4 namespace=neighbor", "OK")
+	for i := range 20 {
+		expect("SELECT 2", "OK", fmt.Sprintf("SET session:%d v EX 3600", i), "OK", "SELECT 4", "OK", fmt.Sprintf("SET job:%d neighbor", i), "OK")
+	}
+	for _, name := range []string{"shop", "neighbor"} {
+		_, err := n.Client(t).Do("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=lib namespace=%s\nredis.register_function('f', function() return '%[1]s' end)", name))
+		noError(t, err)
+	}
+	all, shop := filepath.Join(dir, "all"), filepath.Join(dir, "shop")
+	expectOutput(t, n, "backup "+all, "40 keys")
+	for path, flags := range map[string]string{shop: " --app shop", shop + "2": " --db 2,3 --per-partition"} { // order: any
+		expectOutput(t, n, "backup "+path+flags, "20 keys", "omits the cache in database 3")
+		expectOutput(t, n, "backup --verify "+path, "intact: 20 keys", "covers only databases 2, 3")
+		if found := filesWith(t, path, "neighbor"); len(found) > 0 {
+			t.Errorf("the other application is in %q", found)
+		}
+	}
+	expectOutput(t, n, "backup --verify --app shop "+all, "database 2 has 20 unexpired keys")
+	expectFailure(t, n, "backup --app nobody "+shop+"3", "no application")
+	expectFailure(t, n, "backup --db 3 "+shop+"3", "cannot be backed up")
+
+	// Neither the finished job nor the old password comes back.
+	expect("DEL job:0", "(integer) 1", "SELECT 2", "OK", "FLUSHDB", "OK", "ACL SETUSER shop resetpass >new", "OK")
+	expectOutput(t, n, "restore --app shop "+all, "20 keys restored into databases 2, 3")
+	expectFailure(t, n, "restore --app shop "+all, "already exist")
+	expectOutput(t, n, "restore --app shop --replace "+all, "20 keys restored")
+	expect("DBSIZE", "(integer) 20", "SELECT 4", "OK", "DBSIZE", "(integer) 19")
+	harness.Expect(t, harness.DialWire(t, n.Addr()), "AUTH shop new", "OK")
+
+	// The application's old database may now belong to another one.
+	expect("ACL DELUSER shop", "(integer) 1")
+	expectFailure(t, n, "restore "+shop, "cached app add shop")
+	expect("ACL SETUSER shop on >new ~* +@all db=6 namespace=renamed", "OK")
+	expectOutput(t, n, "restore "+shop, "20 keys restored into database 6 ")
+	expect("SELECT 6", "OK", "DBSIZE", "(integer) 20", "FCALL renamed/f 0", `"shop"`)
+
+	expectOutput(t, n, "restore --db 4:7 "+all, "20 keys restored into database 7 ")
+	expectFailure(t, n, "restore --db 8 "+all, "no keys in database 8, but in databases 2, 4")
+	expectFailure(t, n, "restore --db 4 "+shop, "covers only")
+	expect("SELECT 2", "OK", "FLUSHDB", "OK")
+	if exit, out := tool(t, "restore", all, "-u", "redis://"+n.Addr()+"/2"); exit != 0 || !strings.Contains(out, "20 keys restored") {
+		t.Errorf("a restore with a database in its URL: exit %d: %s", exit, out)
+	}
+	expect("SELECT 4", "OK", "DBSIZE", "(integer) 19")
+}
+
+func TestImportOfChosenDatabases(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	dir := t.TempDir()
+	p, _ := harness.StartCached(t, "--dir", dir)
+	harness.Expect(t, harness.DialWire(t, p.Addr), "SET old-job 1", "OK", "SELECT 1", "OK", "SET old-page 1", "OK", "SAVE", "OK")
+	command, n := "import-rdb "+filepath.Join(dir, "dump.rdb"), runWithCache(t, 1).Node(0)
+
+	if out := expectOutput(t, n, command+" --db 0:2", "1 keys imported", "database 1 were not imported"); strings.Contains(out, "the target") {
+		t.Errorf("a warning about a database that received no keys: %s", out)
+	}
+	expectFailure(t, n, command+" --db 5", "no keys in database 5")
+	harness.Expect(t, harness.DialWire(t, n.Addr()), "EXISTS old-job", "(integer) 0", "SELECT 1", "OK", "EXISTS old-page", "(integer) 0",
+		"SELECT 2", "OK", "GET old-job", `"1"`)
+}
