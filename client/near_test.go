@@ -52,7 +52,7 @@ func settle(t *testing.T, k *client.Cache[string], id, want string, load client.
 }
 
 func TestNearValuesAreDroppedWhenOthersChangeThem(t *testing.T) {
-	worlds(t, func(t *testing.T, w world) {
+	test := func(t *testing.T, w world) {
 		ctx := timeout(t)
 		near, other := nearTexts(w.dial(t, client.WithNearCache(1<<20, nearly))), texts(w.dial(t), client.Policy{TTL: time.Hour})
 		var calls atomic.Int64
@@ -78,6 +78,11 @@ func TestNearValuesAreDroppedWhenOthersChangeThem(t *testing.T) {
 				t.Fatalf("after %s", name)
 			}
 		}
+	}
+	worlds(t, test)
+	t.Run("in a namespace", func(t *testing.T) {
+		srv := cachetest.NewServer(t, cachetest.WithDirective("user", "default", "on", "nopass", "~*", "+@all", "namespace=shop"))
+		test(t, world{name: "cached", url: srv.URL(), srv: srv})
 	})
 }
 

@@ -148,7 +148,7 @@ func (r nodeReports) Explain(db int, key []byte, may func(string) bool) (*activi
 func (srv *Server) newRecorder() *recorder.Recorder {
 	return recorder.New(recorder.Options{
 		Node: recorderNode{srv}, Config: srv.config, Keyspace: srv.ks, Table: srv.table, Stats: srv.stats,
-		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups,
+		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups, OnStep: srv.keyStats.SampleDatabases,
 		Mirrors: srv.mirrors.Figures, Logger: srv.logger, EventFile: srv.eventFile, Keys: srv.encryption.Ring(),
 		Version: Version, Started: srv.started, Now: srv.Now, Shards: srv.cluster.traffic, Databases: srv.databases,
 	})

@@ -89,6 +89,16 @@ groups:
           remedy: "Run `cached doctor`, which names the largest prefix and any eviction rule that matches no key. Raise maxmemory, delete keys, or let consumers work off a backlog."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/memory.md#protect-keys-from-eviction
 
+      - alert: CachedQuotaNearlyFull
+        expr: cached_db_used_bytes / (cached_db_quota_bytes > 0) > 0.8 unless increase(cached_db_evicted_total[1h]) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.db }} uses {{ $value | humanizePercentage }} of its quota on {{ $labels.instance }}; its writes fail at 100%"
+          remedy: "Run `cached app list` to find the application. Let its consumers work off a backlog, or raise the quota with `cached app resize`."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/applications.md#watch-and-resize
+
       - alert: CachedClientErrors
         expr: rate(redis_errors_total{err=~"CLUSTERDOWN|UNKNOWNOUTCOME|TRYAGAIN|BUSY|MASTERDOWN|WRONGPASS|NOAUTH|NOPERM"}[1m]) > 1
         for: 5m

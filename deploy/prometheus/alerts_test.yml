@@ -682,6 +682,37 @@ tests:
 
   - interval: 10s
     input_series:
+      - series: cached_db_used_bytes{instance="bad",db="db2"}
+        values: "50x12 90x60"
+      - series: cached_db_quota_bytes{instance="bad",db="db2"}
+        values: "100x72"
+      - series: cached_db_used_bytes{instance="good",db="db0"}
+        values: "90x72"
+      - series: cached_db_quota_bytes{instance="good",db="db0"}
+        values: "0x72"
+      - series: cached_db_used_bytes{instance="good",db="db1"}
+        values: "99x72"
+      - series: cached_db_quota_bytes{instance="good",db="db1"}
+        values: "100x72"
+      - series: cached_db_evicted_total{instance="good",db="db1"}
+        values: "0+1x72"
+    alert_rule_test:
+      - alertname: CachedQuotaNearlyFull
+        eval_time: 3m
+      - alertname: CachedQuotaNearlyFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+              db: db2
+            exp_annotations:
+              summary: "db2 uses 90% of its quota on bad; its writes fail at 100%"
+              remedy: "Run `cached app list` to find the application. Let its consumers work off a backlog, or raise the quota with `cached app resize`."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/applications.md#watch-and-resize
+
+  - interval: 10s
+    input_series:
       - series: cached_evicted_queues_total{instance="bad"}
         values: "0x12 1x120"
       - series: cached_evicted_queues_total{instance="good"}

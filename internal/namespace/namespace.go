@@ -9,6 +9,8 @@ import (
 	"bytes"
 	"regexp"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // A qualified name is the marker, the namespace, a space and the name.
@@ -35,6 +37,14 @@ func Split(qualified []byte) (space, name []byte) {
 	}
 	space, name, _ = bytes.Cut(rest, []byte(" "))
 	return space, name
+}
+
+// Hash returns the number by which stored tags refer to a namespace. It has 31 bits, and is 0 only for the empty name.
+func Hash(space []byte) uint32 {
+	if len(space) == 0 {
+		return 0
+	}
+	return max(uint32(xxhash.Sum64(space))>>1, 1)
 }
 
 // Scope describes the tags, functions and connections that a user can reach.

@@ -8,7 +8,10 @@ import "fmt"
 const applicationRules = "~* &* +@all -@dangerous +info +role +prefix|list +keys +sort +sort_ro +client|list +config|get " +
 	"+" + setsEvents + " +flushdb|cache"
 
-// SharedRules are the rules of the user app from cached init. It loses a database as soon as an application's user
+// SharedUser is the user that cached init creates for programs.
+const SharedUser = "app"
+
+// SharedRules are the rules of SharedUser. It loses a database as soon as an application's user
 // lists it, and regains it when that user is deleted. PREFIX SET lets the SDK protect its keys.
 const SharedRules = applicationRules + " +prefix|set freedbs"
 

@@ -29,22 +29,32 @@ type databases struct {
 	reserved *reservation // if set, freedbs applies instead of the list
 }
 
-// reservation holds the databases that users with a namespace list, in ascending order. The rule freedbs excludes them.
-type reservation struct{ atomic.Pointer[[]int] }
+// reservation holds the users with a namespace, and the databases that they list. The rule freedbs excludes those.
+type reservation struct{ atomic.Pointer[reserved] }
 
-// update derives the reserved databases from all users.
+type reserved struct {
+	users     []*User // sorted by name
+	databases []int   // in ascending order
+}
+
+// update derives the reservation from all users.
 func (r *reservation) update(users map[string]*User) {
-	var list []int
+	var next reserved
 	for _, u := range users { // order: sorted below
 		if rules := u.Rules(); rules.namespace != "" {
+			next.users = append(next.users, u)
 			for _, s := range rules.selectors {
-				list = append(list, s.databases.listed...)
+				next.databases = append(next.databases, s.databases.listed...)
 			}
 		}
 	}
-	slices.Sort(list)
-	r.Store(&list)
+	slices.SortFunc(next.users, func(a, b *User) int { return strings.Compare(a.name, b.name) })
+	slices.Sort(next.databases)
+	r.Store(&next)
 }
+
+// WithNamespace returns the users that have a namespace. The caller must not change the list.
+func (us *Users) WithNamespace() []*User { return us.reserved.Load().users }
 
 // parseDatabases reads the list after "db=".
 func parseDatabases(text string) (databases, error) {
@@ -66,7 +76,7 @@ func parseDatabases(text string) (databases, error) {
 
 func (d *databases) has(db int) bool {
 	if d.reserved != nil {
-		_, found := slices.BinarySearch(*d.reserved.Load(), db)
+		_, found := slices.BinarySearch(d.reserved.Load().databases, db)
 		return !found
 	}
 	_, found := slices.BinarySearch(d.listed, db)
@@ -74,7 +84,7 @@ func (d *databases) has(db int) bool {
 }
 
 func (d *databases) all() bool {
-	return !d.limited || d.reserved != nil && len(*d.reserved.Load()) == 0
+	return !d.limited || d.reserved != nil && len(d.reserved.Load().databases) == 0
 }
 
 // String returns the rule, or "" for alldbs, which Redis does not know.

@@ -47,6 +47,16 @@ type DatabaseStats struct {
 	Refused  int64  `json:"refused"` // by its quota
 	Requests int64  `json:"requests"`
 	Errors   int64  `json:"errors"`
+
+	Recent DatabaseRates `json:"last_minute"`
+}
+
+// DatabaseRates are the counters of a database per second.
+type DatabaseRates struct {
+	Requests float64 `json:"requests"`
+	Errors   float64 `json:"errors"`
+	Hits     float64 `json:"hits"`
+	Misses   float64 `json:"misses"`
 }
 
 // AllDatabases is the database of a prefix with a rule, because the rule applies to all of them.

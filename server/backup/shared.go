@@ -14,8 +14,9 @@ type Shared struct {
 	Release    string   `json:"release"` // of the node that was asked
 	Cluster    string   `json:"cluster,omitempty"`
 	Partitions int      `json:"partitions"`
-	Members    []string `json:"members,omitempty"` // host:port of the nodes of the cluster
-	Auto       bool     `json:"auto,omitempty"`    // the cluster has "partitions auto", so BACKUP BEGIN needs the count
+	Databases  int      `json:"databases,omitempty"` // their number; releases before 0.9.0 omit it
+	Members    []string `json:"members,omitempty"`   // host:port of the nodes of the cluster
+	Auto       bool     `json:"auto,omitempty"`      // the cluster has "partitions auto", so BACKUP BEGIN needs the count
 
 	Colocated []string `json:"colocated,omitempty"` // the colocation rules
 	Rules     uint64   `json:"rules,omitempty"`     // their version, which BACKUP BEGIN needs

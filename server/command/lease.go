@@ -136,8 +136,8 @@ func (c *Call) parseLeased(key, payload []byte, found bool) leased {
 
 // untouched tells whether none of the tags was invalidated since the claim was given.
 func (l *leased) untouched() bool {
-	for at := 0; at < len(l.Tags); at += 4 {
-		if l.ledger.Since(tagAt(l.Tags, at)) > l.Number {
+	for tag := range value.Tags(l.Tags) {
+		if l.ledger.Since(tag) > l.Number {
 			return false
 		}
 	}
@@ -301,9 +301,9 @@ func (a *answer) replyTags(c *Call) {
 	if !a.tagged {
 		return
 	}
-	c.Out.Array(len(a.tags) / 4)
-	for at := 0; at < len(a.tags); at += 4 {
-		c.Out.Int(int64(tagAt(a.tags, at)))
+	c.Out.Array(value.CountTags(a.tags))
+	for tag := range value.Tags(a.tags) {
+		c.Out.Int(int64(tag))
 	}
 }
 
@@ -516,7 +516,7 @@ func leaseInfo(c *Call) {
 		c.infoInt(f.name, f.at)
 	}
 	c.infoInt("number", int64(l.Born))
-	c.infoInt("tags", int64(len(l.Tags)/4))
+	c.infoInt("tags", int64(value.CountTags(l.Tags)))
 }
 
 func (c *Call) infoInt(name string, n int64) {

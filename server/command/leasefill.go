@@ -1,7 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
 	"math"
 	"math/bits"
 
@@ -126,16 +125,12 @@ func (o *options) tags() []byte {
 		o.fail(ErrTags)
 		return nil
 	}
-	hashes := make([]byte, 0, 4*n)
-	for range n {
-		tag := o.arg()
-		hashes = binary.LittleEndian.AppendUint32(hashes, store.TagHash(tag))
+	var room [value.MaxTags]value.Tag
+	for i := range n {
+		room[i] = store.TagHash(o.arg())
 	}
-	return hashes
+	return value.EncodeTags(room[:n])
 }
-
-// tagAt is the hash of the tag that lies there.
-func tagAt(tags []byte, at int) uint32 { return binary.LittleEndian.Uint32(tags[at:]) }
 
 // settle makes times of the durations.
 func (f *fill) settle(c *Call, fresh int64) {
@@ -244,7 +239,8 @@ func leaseRestore(c *Call) {
 		return
 	}
 	for i := 2; i < c.argc(); i += 2 {
-		if _, _, ok := value.ReadLease(c.Args[i]); !ok {
+		// A number near the end of its range would make the partition's counter wrap, for all applications.
+		if l, _, ok := value.ReadLease(c.Args[i]); !ok || max(l.Number, l.Born) > math.MaxInt64 {
 			c.Out.Error(ErrBadFormat)
 			return
 		}

@@ -1,8 +1,6 @@
 package multikey
 
 import (
-	"encoding/binary"
-
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -14,8 +12,8 @@ import (
 func tagsSince(c *command.Call) {
 	var last uint64
 	ledger := c.DB.LedgerOf(c.Args[1])
-	for tags := c.Args[2]; len(tags) >= 4; tags = tags[4:] {
-		last = max(last, ledger.Since(binary.LittleEndian.Uint32(tags)))
+	for tag := range value.Tags(c.Args[2]) {
+		last = max(last, ledger.Since(tag))
 	}
 	c.Out.Int(int64(last))
 }

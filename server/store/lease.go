@@ -43,7 +43,7 @@ func (s *stripe) hidden(e entry, now int64) bool {
 
 // current tells whether no tag of a payload was invalidated since it was filled.
 func (s *stripe) current(b []byte) bool {
-	return s.ledger.Load().tags.Load() == nil || value.EachTag(b, func(tag uint32, born uint64) bool {
+	return s.ledger.Load().tags.Load() == nil || value.EachTag(b, func(tag value.Tag, born uint64) bool {
 		return s.ledger.Load().Since(tag) <= born
 	})
 }
@@ -103,7 +103,7 @@ func (db *DB) FindLease(key []byte, touch bool) (header []byte, ok bool) {
 // HasTags reports whether a key has a value with tags, hidden or not.
 func (db *DB) HasTags(key []byte) bool {
 	s, handle, e := db.findLeased(key, false)
-	return handle != 0 && !value.EachTag(s.value(e), func(uint32, uint64) bool { return false })
+	return handle != 0 && !value.EachTag(s.value(e), func(value.Tag, uint64) bool { return false })
 }
 
 func (db *DB) findLeased(key []byte, touch bool) (s *stripe, handle uint32, e entry) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -9,7 +10,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/value"
 )
 
 // Ledger is what the keys of a partition have in common beside themselves: the
@@ -20,7 +23,8 @@ import (
 // A tag is known by 32 bits of its hash, of which some choose one of a fixed number
 // of places. A place holds the number of the last invalidation of any tag that falls
 // on it: what was filled with a lower number is out of date. So two tags may go
-// together, and none is ever missed.
+// together, and none is ever missed. Each namespace has its own places, so an
+// application cannot invalidate the values of another.
 //
 // Its methods may be called by any goroutine.
 type Ledger struct {
@@ -28,7 +32,7 @@ type Ledger struct {
 	number atomic.Uint64
 	places int // a power of two
 
-	tags atomic.Pointer[[]atomic.Uint64]
+	tags atomic.Pointer[tagTables] // nil before the first invalidation
 
 	mu     sync.Mutex    // held by who makes the table; guards marks and what they keep
 	marks  []*ledgerMark // that have a table
@@ -76,21 +80,51 @@ func (l *Ledger) Raise(n uint64) {
 	}
 }
 
-// TagHash is by what a tag is known.
-func TagHash(tag []byte) uint32 { return uint32(xxhash.Sum64(tag)) }
+// TagHash identifies a tag, which may be qualified with a namespace.
+func TagHash(tag []byte) value.Tag {
+	space, name := namespace.Split(tag)
+	return value.Tag(xxhash.Sum64(name)).In(namespace.Hash(space))
+}
+
+// tagTable holds the places of one namespace.
+type tagTable struct {
+	space  uint32
+	places []atomic.Uint64
+}
+
+// tagTables are sorted by namespace. The list is never changed, only replaced.
+type tagTables []tagTable
+
+// find returns the place of a tag, or nil if its namespace has no table.
+func (ts *tagTables) find(tag value.Tag) *atomic.Uint64 {
+	if ts == nil {
+		return nil
+	}
+	for _, t := range *ts {
+		if t.space == tag.Space() {
+			return &t.places[int(tag)&(len(t.places)-1)]
+		}
+	}
+	return nil
+}
+
+func (ts *tagTables) since(tag value.Tag) uint64 {
+	if p := ts.find(tag); p != nil {
+		return p.Load()
+	}
+	return 0
+}
 
 // Invalidate has all that carries a tag and was filled by a number below n be out
 // of date.
-func (l *Ledger) Invalidate(tag uint32, n uint64) {
-	t := l.tags.Load()
-	if t == nil {
-		t = l.makeTable()
+func (l *Ledger) Invalidate(tag value.Tag, n uint64) {
+	p := l.tags.Load().find(tag)
+	if p == nil {
+		p = l.addTable(tag)
 	}
-	place := int(tag) & (l.places - 1)
 	if l.marked.Load() {
-		l.preserve(place)
+		l.preserve(tag)
 	}
-	p := &(*t)[place]
 	for {
 		have := p.Load()
 		if have >= n || p.CompareAndSwap(have, n) {
@@ -99,25 +133,26 @@ func (l *Ledger) Invalidate(tag uint32, n uint64) {
 	}
 }
 
-func (l *Ledger) makeTable() *[]atomic.Uint64 {
+// addTable gives the namespace of a tag its table, and returns the tag's place.
+func (l *Ledger) addTable(tag value.Tag) *atomic.Uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t := l.tags.Load(); t != nil {
-		return t
+	old := l.tags.Load()
+	if p := old.find(tag); p != nil {
+		return p
 	}
-	t := make([]atomic.Uint64, l.places)
-	l.tags.Store(&t)
-	return &t
+
+	tables := tagTables{{tag.Space(), make([]atomic.Uint64, l.places)}}
+	if old != nil {
+		tables = append(tables, *old...)
+	}
+	slices.SortFunc(tables, func(a, b tagTable) int { return cmp.Compare(a.space, b.space) })
+	l.tags.Store(&tables)
+	return tables.find(tag)
 }
 
 // Since is the number of the last invalidation of a tag; 0: none is known.
-func (l *Ledger) Since(tag uint32) uint64 {
-	t := l.tags.Load()
-	if t == nil {
-		return 0
-	}
-	return (*t)[int(tag)&(l.places-1)].Load()
-}
+func (l *Ledger) Since(tag value.Tag) uint64 { return l.tags.Load().since(tag) }
 
 // reset forgets all.
 func (l *Ledger) reset() {
@@ -139,6 +174,8 @@ const (
 // Append appends the state of the Ledger:
 //
 //	version 1 | epoch 8 | number 8 | prefixes | places uvarint | those in use: distance uvarint, number uvarint ...
+//
+// The distances are those between value.Tags, whose lower half is the place.
 func (l *Ledger) Append(b []byte) []byte {
 	m := l.mark()
 	defer m.end()
@@ -175,11 +212,11 @@ func (l *Ledger) Read(b []byte, epoch bool) error {
 	for r.More() {
 		step, n := r.Uvarint(), r.Uvarint()
 		at += step
-		if r.Bad || step == 0 || at >= places {
+		if r.Bad || step == 0 || uint64(uint32(at)) >= places {
 			return errLedger
 		}
-		for p := at; p < max(places, uint64(l.places)); p += places {
-			l.Invalidate(uint32(p), n)
+		for p := uint64(uint32(at)); p < max(places, uint64(l.places)); p += places {
+			l.Invalidate(value.Tag(p).In(value.Tag(at).Space()), n)
 		}
 	}
 	return nil

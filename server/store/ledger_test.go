@@ -4,18 +4,21 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/namespace"
+	"github.com/cachedserver/cached/server/value"
 )
 
 // tagged is a value as the model knows it.
 type tagged struct {
-	tags []uint32
+	tags []value.Tag
 	born uint64
 	dead bool // one of its tags was invalidated since
 }
 
 // current asks the Ledger what the model knows.
 func (v *tagged) current(l *Ledger) bool {
-	return !slices.ContainsFunc(v.tags, func(tag uint32) bool { return l.Since(tag) > v.born })
+	return !slices.ContainsFunc(v.tags, func(tag value.Tag) bool { return l.Since(tag) > v.born })
 }
 
 // TestNoInvalidationIsMissedWhicheverLedgersAreMerged compares Ledgers of all sizes, on
@@ -31,16 +34,16 @@ func TestNoInvalidationIsMissedWhicheverLedgersAreMerged(t *testing.T) {
 		for i := range ledgers {
 			ledgers[i] = &Ledger{places: 1 << rng.IntN(8)}
 		}
-		tags := make([]uint32, 60)
+		tags := make([]value.Tag, 60)
 		for i := range tags {
-			tags[i] = rng.Uint32()
+			tags[i] = value.Tag(rng.Uint32()).In(rng.Uint32N(3) << 29)
 		}
 		for step := range 500 {
 			at, from := rng.IntN(4), rng.IntN(4)
 			l := ledgers[at]
 			switch n := rng.IntN(100); {
 			case n < 60:
-				v := tagged{tags: []uint32{tags[rng.IntN(60)], tags[rng.IntN(60)]}, born: l.Next()}
+				v := tagged{tags: []value.Tag{tags[rng.IntN(60)], tags[rng.IntN(60)]}, born: l.Next()}
 				if !v.current(l) {
 					t.Fatalf("step %d: a value is out of date as soon as it is filled", step)
 				}
@@ -67,6 +70,27 @@ func TestNoInvalidationIsMissedWhicheverLedgersAreMerged(t *testing.T) {
 					t.Fatalf("step %d: of %d places, one of the tags %x was invalidated after %d, and it is not known", step, l.places, v.tags, v.born)
 				}
 			}
+		}
+	}
+}
+
+func TestANamespaceCannotInvalidateTheTagsOfAnother(t *testing.T) {
+	l := &Ledger{places: 4}
+	for i := range 100 {
+		l.Invalidate(TagHash(namespace.Qualify("shop", []byte{byte(i)})), l.Next())
+	}
+	restored := &Ledger{places: 8}
+	if err := restored.Read(l.clone().Append(nil), false); err != nil {
+		t.Fatal(err)
+	}
+
+	for space, invalidated := range map[string]bool{"shop": true, "blog": false, "": false} {
+		tag := TagHash(namespace.Qualify(space, []byte("t")))
+		if got := restored.Since(tag) > 0; got != invalidated {
+			t.Errorf("namespace %q: invalidated = %t", space, got)
+		}
+		if uint32(tag) != uint32(TagHash([]byte("t"))) {
+			t.Errorf("namespace %q changes the hash that near caches compare", space)
 		}
 	}
 }

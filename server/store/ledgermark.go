@@ -3,7 +3,6 @@ package store
 import (
 	"encoding/binary"
 	"slices"
-	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/value"
 )
@@ -14,8 +13,8 @@ type ledgerMark struct {
 	l             *Ledger
 	epoch, number uint64
 	prefixes      []Prefix
-	tags          []atomic.Uint64 // the Ledger's table; nil: it had none
-	old           map[int]uint64  // places of tags as they were, of those that have changed
+	tags          *tagTables           // the Ledger's; nil: it had none
+	old           map[value.Tag]uint64 // places of tags as they were, of those that have changed
 }
 
 // mark marks the Ledger. end must follow.
@@ -24,7 +23,7 @@ func (l *Ledger) mark() *ledgerMark {
 	if t := l.tags.Load(); t != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		m.tags, l.marks = *t, append(l.marks, m)
+		m.tags, l.marks = t, append(l.marks, m)
 		l.marked.Store(true)
 	}
 	return m
@@ -41,24 +40,29 @@ func (m *ledgerMark) end() {
 	l.marked.Store(len(l.marks) > 0)
 }
 
-// preserve keeps a place for the marks before it changes.
-func (l *Ledger) preserve(place int) {
+// placeOf returns the tag that stands for all those with the same place.
+func (l *Ledger) placeOf(tag value.Tag) value.Tag {
+	return (tag & value.Tag(l.places-1)).In(tag.Space())
+}
+
+// preserve keeps the place of a tag for the marks before it changes.
+func (l *Ledger) preserve(tag value.Tag) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, m := range l.marks {
 		if m.old == nil {
-			m.old = map[int]uint64{}
+			m.old = map[value.Tag]uint64{}
 		}
-		m.old[place] = m.at(place)
+		m.old[l.placeOf(tag)] = m.at(tag)
 	}
 }
 
-// at is what a place held at the mark. Called with the Ledger's mu held.
-func (m *ledgerMark) at(place int) uint64 {
-	if n, ok := m.old[place]; ok {
+// at is what the place of a tag held at the mark. Called with the Ledger's mu held.
+func (m *ledgerMark) at(tag value.Tag) uint64 {
+	if n, ok := m.old[m.l.placeOf(tag)]; ok {
 		return n
 	}
-	return m.tags[place].Load()
+	return m.tags.since(tag)
 }
 
 // current tells whether no tag of a leased value had been invalidated at the mark.
@@ -68,22 +72,22 @@ func (m *ledgerMark) current(leased []byte) bool {
 	}
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
-	return value.EachTag(leased, func(tag uint32, born uint64) bool {
-		return m.at(int(tag)&(len(m.tags)-1)) <= born
-	})
+	return value.EachTag(leased, func(tag value.Tag, born uint64) bool { return m.at(tag) <= born })
 }
 
-// table is a copy of the table at the mark.
-func (m *ledgerMark) table() []uint64 {
-	places := make([]uint64, len(m.tags))
+// table is a copy of a table at the mark.
+func (m *ledgerMark) table(t tagTable) []uint64 {
+	places := make([]uint64, len(t.places))
 	for i := range places {
-		places[i] = m.tags[i].Load()
+		places[i] = t.places[i].Load()
 	}
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
 	// order: each has a place of its own
-	for i, n := range m.old {
-		places[i] = n
+	for tag, n := range m.old {
+		if tag.Space() == t.space {
+			places[uint32(tag)] = n
+		}
 	}
 	return places
 }
@@ -95,12 +99,18 @@ func (m *ledgerMark) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, m.number)
 	b = appendPrefixes(b, m.prefixes, version)
 	b = binary.AppendUvarint(b, uint64(m.l.places))
-	last := -1
-	for i, n := range m.table() {
-		if n != 0 {
-			b = binary.AppendUvarint(b, uint64(i-last))
-			b = binary.AppendUvarint(b, n)
-			last = i
+	if m.tags == nil {
+		return b
+	}
+
+	last := ^value.Tag(0)
+	for _, t := range *m.tags {
+		for i, n := range m.table(t) {
+			if at := value.Tag(i).In(t.space); n != 0 {
+				b = binary.AppendUvarint(b, uint64(at-last))
+				b = binary.AppendUvarint(b, n)
+				last = at
+			}
 		}
 	}
 	return b

@@ -16,7 +16,7 @@ func (s *stripe) checkHoldings() error {
 	counted := make(stripePrefixes, len(s.prefixes))
 	for i := range counted {
 		h := &s.prefixes[i]
-		counted[i].Name, counted[i].database, counted[i].group = h.Name, h.database, h.group
+		counted[i].Name, counted[i].database, counted[i].group, counted[i].exclusive = h.Name, h.database, h.group, h.exclusive
 	}
 	s.eachEntry(func(handle uint32) {
 		e := entry(s.heap.Bytes(handle))

@@ -58,6 +58,9 @@ func (l *Ledger) clone() *Ledger {
 	c.prefixes.Store(l.prefixes.Load())
 	if tags := l.tags.Load(); tags != nil {
 		copied := slices.Clone(*tags)
+		for i := range copied {
+			copied[i].places = slices.Clone(copied[i].places)
+		}
 		c.tags.Store(&copied)
 	}
 	return c

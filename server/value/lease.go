@@ -12,7 +12,7 @@ import "encoding/binary"
 //	+--------+------+------+--------+-------+-------+--------+------+- - - - - - - - - -
 //
 // Times are ms in 6 bytes. claim (hasClaim) is epoch and number of a token and two
-// times, early (hasEarly) the factors of the early refresh, a tag 4 bytes of its hash.
+// times, early (hasEarly) the factors of the early refresh, and the tags come from EncodeTags.
 type Lease struct {
 	Form   Form
 	Filled int64  // when the value came
@@ -20,7 +20,7 @@ type Lease struct {
 	Stale  int64  // until then it may be served while somebody refreshes it
 	Kept   int64  // until then it may be served when the load fails
 	Born   uint64 // number of the lease with which it came
-	Tags   []byte // 4 bytes each: a slice of what was decoded
+	Tags   []byte // from EncodeTags; a slice of what was decoded
 
 	// The claim: who may fill. Number 0: nobody.
 	Epoch, Number uint64
@@ -53,7 +53,6 @@ const (
 
 	// MaxTags is how many tags a value may carry.
 	MaxTags = 64
-	tagLen  = 4
 )
 
 // Len is how many bytes Put takes.
@@ -73,7 +72,7 @@ func (l *Lease) claimed() bool { return l.Number != 0 || l.Quiet != 0 }
 // Put writes the Lease to the beginning of b, which has at least Len bytes.
 func (l *Lease) Put(b []byte) {
 	binary.LittleEndian.PutUint16(b, uint16(l.Len()))
-	b[2], b[3] = byte(l.Form), byte(len(l.Tags)/tagLen)
+	b[2], b[3] = byte(l.Form), byte(CountTags(l.Tags))
 	putMs(b[4:], l.Filled)
 	putMs(b[10:], l.Fresh)
 	putMs(b[16:], l.Stale)
@@ -103,7 +102,7 @@ func ReadLease(b []byte) (l Lease, value []byte, ok bool) {
 		return l, nil, false
 	}
 	n := int(binary.LittleEndian.Uint16(b))
-	form, tags := b[2], int(b[3])*tagLen
+	form, tags := b[2], tagsLen(int(b[3]), n)
 	want := leaseFixed + tags
 	if form&hasClaim != 0 {
 		want += leaseClaim
@@ -155,19 +154,6 @@ func FreshValue(b []byte, now int64) (val []byte, filled int64, ok bool) {
 		return nil, 0, false
 	}
 	return b[LeaseLen(b):], ms(b[4:]), true
-}
-
-// EachTag calls f for the hashes of the tags of a payload, with the number of the
-// lease that it came with, until f returns false; then it returns false, too.
-func EachTag(b []byte, f func(tag uint32, born uint64) bool) bool {
-	n := LeaseLen(b)
-	born := binary.LittleEndian.Uint64(b[28:])
-	for at := n - int(b[3])*tagLen; at < n; at += tagLen {
-		if !f(binary.LittleEndian.Uint32(b[at:]), born) {
-			return false
-		}
-	}
-	return true
 }
 
 // End is when all that the Lease allows is over; 0: never.

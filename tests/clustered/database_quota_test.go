@@ -89,7 +89,9 @@ func TestAFullDatabaseRefusesOnlyItsOwnGrowth(t *testing.T) {
 				t.Errorf("%+v", d)
 			}
 		}
-		harness.Expect(t, jobs, "FLUSHDB", "OK", "SET b v", "OK")
+		harness.Expect(t, jobs, "FLUSHDB", "OK")
+		time.Sleep(time.Second) // for the reports of the other leaders
+		harness.Expect(t, jobs, "SET b v", "OK")
 	})
 }
 

@@ -128,6 +128,8 @@ func (a *tenants) add() {
 	a.send(a.admin, "ACL SETUSER shop on >pw "+acl.ApplicationRules("shop", 2, 3))
 	a.send(a.admin, "ACL SETUSER blog on >pw "+acl.ApplicationRules("blog", 4, 5))
 	waiting.ExpectReplies(a.t, deniedDatabase)
+	a.send(a.admin, "ACL SETUSER blog >alone")
+	a.expect(harness.DialWire(a.t, a.addrs[0]), "AUTH alone", "OK", "ACL WHOAMI", "blog")
 	a.expect(waiting, "GET k", deniedDatabase, "SELECT 5", deniedDatabase, "SELECT 6", "OK")
 }
 

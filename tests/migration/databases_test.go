@@ -164,16 +164,18 @@ func TestFunctionsFollowTheApplicationThatOwnsTheDatabase(t *testing.T) {
 	neighbor.do("FUNCTION", "LOAD", library("copied", 3))
 	old.run("SET plain v")
 	old.run("LEASEFILL tagged * VALUE v EX 3600 TAGS 1 tag")
-	old.expect("GET tagged", "v")
+	old.run("LEASEFILL invalidated * VALUE v EX 3600 TAGS 1 other")
 
 	m := migrate(t, from, to, "--db", "2:6", patient)
 	m.await("caught up")
-	old.run("FUNCTION DELETE deleted")
+	old.runAll("FUNCTION DELETE deleted", "INVALIDATETAG other")
 	old.do("FUNCTION", "LOAD", library("replayed", 4))
 	m.cutOver()
 	moved.expect("FCALL copied 0", "1")
 	moved.expect("FCALL replayed 0", "4")
-	moved.expect("KEYS *", "[plain]") // the new application could not invalidate the tagged value
+	moved.expect("MGET plain tagged", "[v v]")
+	moved.run("INVALIDATETAG tag")
+	moved.expect("EXISTS tagged invalidated", "0")
 	if list := dial(t, to).run("FUNCTION LIST"); strings.Count(list, "library_name") != 2 {
 		t.Errorf("want two libraries: %s", list)
 	}

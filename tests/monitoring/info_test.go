@@ -71,7 +71,7 @@ func sectionsOf(t *testing.T, c *peer.Client, args ...string) (all []section) {
 // headings names the sections, but for those that Redis has not.
 func headings(all []section) (names []string) {
 	for _, s := range all {
-		if s.name != "Prefixes" && s.name != "Mirrors" && s.name != "Partitions" && s.name != "Waitstats" && s.name != "TLS" {
+		if s.name != "Prefixes" && s.name != "Mirrors" && s.name != "Partitions" && s.name != "Waitstats" && s.name != "Databases" && s.name != "TLS" {
 			names = append(names, s.name)
 		}
 	}

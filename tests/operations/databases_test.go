@@ -22,7 +22,7 @@ func TestBackupAndRestoreOfOneApplication(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	n := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{
-		"--partitions", "4", "--replicas", "1", "--evict-db", "3", "--maxmemory-policy", "noeviction", "--rdbcompression", "no"}}).Node(0)
+		"--partitions", "16", "--replicas", "1", "--evict-db", "3", "--maxmemory-policy", "noeviction", "--rdbcompression", "no"}}).Node(0)
 	w, dir := harness.DialWire(t, n.Addr()), t.TempDir()
 	expect := func(pairs ...string) { t.Helper(); harness.Expect(t, w, pairs...) }
 	expect("ACL SETUSER shop on >old ~* +@all db=2,3 namespace=shop", "OK", "ACL SETUSER neighbor on >secret ~* +@all db=4 namespace=neighbor", "OK")
@@ -44,6 +44,7 @@ func TestBackupAndRestoreOfOneApplication(t *testing.T) {
 	}
 	expectOutput(t, n, "backup --verify --app shop "+all, "database 2 has 20 unexpired keys")
 	expectFailure(t, n, "backup --app nobody "+shop+"3", "no application")
+	expectFailure(t, n, "backup --db 99 "+shop+"3", "does not exist")
 	expectFailure(t, n, "backup --db 3 "+shop+"3", "cannot be backed up")
 
 	// Neither the finished job nor the old password comes back.
@@ -69,6 +70,34 @@ func TestBackupAndRestoreOfOneApplication(t *testing.T) {
 		t.Errorf("a restore with a database in its URL: exit %d: %s", exit, out)
 	}
 	expect("SELECT 4", "OK", "DBSIZE", "(integer) 19")
+}
+
+func TestARestoreOfEverythingKeepsApplicationsApart(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	old, all := runWithCache(t, 1).Node(0), filepath.Join(t.TempDir(), "all")
+	expectOutput(t, old, "app add shop", "database 2")
+	harness.Expect(t, harness.DialWire(t, old.Addr()), "SELECT 2", "OK", "SET session v", "OK", "ACL SETUSER app on >secret ~* +@all", "OK")
+	expectOutput(t, old, "backup "+all, "2 keys")
+
+	fresh := runWithCache(t, 1).Node(0)
+	expectOutput(t, fresh, "app add blog", "database 2")
+	expectFailure(t, fresh, "restore --missing --keys-only "+all, "database 2 belongs to shop in the backup, but to blog on the server")
+	expectOutput(t, fresh, "app add shop", "database 4")
+	expectFailure(t, fresh, "restore "+all, "--db 0,2:4")
+	expectOutput(t, fresh, "app remove blog --yes", "removed")
+	expectOutput(t, fresh, "app remove shop --yes", "removed")
+	expectOutput(t, fresh, "app add blog --db 6,7", "database 6")
+
+	expectOutput(t, fresh, "restore --missing "+all, "1 keys restored")
+	if out := expectOutput(t, fresh, "app list", "shop"); strings.Contains(out, "warning") {
+		t.Errorf("the application is incomplete: %s", out)
+	}
+	w := harness.DialWire(t, fresh.Addr())
+	if info := w.Do(t, "INFO persistence"); !strings.Contains(info, "cached_cache_databases:db1,db3,db7") {
+		t.Errorf("the cache of shop is on disk: %s", info)
+	}
+	harness.Expect(t, w, "AUTH app secret", "OK", "SELECT 6", "(error) NOPERM...")
 }
 
 func TestImportOfChosenDatabases(t *testing.T) {

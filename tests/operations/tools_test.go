@@ -98,7 +98,7 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if exit, out := tool(t, "hotkeys", "--addr", alone.Addr, "--count", "1"); exit != 0 || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), ` 0.0 100.0 0.0 "page:hot"`) {
+	if exit, out := tool(t, "hotkeys", "--addr", alone.Addr, "--count", "1"); exit != 0 || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), ` 0.0 100.0 0.0 0 "page:hot"`) {
 		t.Errorf("cached hotkeys: %d %s", exit, out)
 	}
 }

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -50,6 +49,9 @@ func (s *Source) choose(m *Manifest) error {
 	if s.Databases == nil {
 		return nil
 	}
+	if last := slices.Max(m.Databases); s.shared.Databases > 0 && last >= s.shared.Databases {
+		return fmt.Errorf("database %d does not exist, because the databases are numbered from 0 to %d", last, s.shared.Databases-1)
+	}
 	if len(m.CacheDatabases) == len(m.Databases) {
 		return fmt.Errorf("the cache in %s cannot be backed up. To copy it, use cached migrate --scan", retention.NameDatabases(m.CacheDatabases))
 	}
@@ -60,10 +62,7 @@ func (s *Source) choose(m *Manifest) error {
 		return !slices.ContainsFunc(load.ParseUser(string(line)).Databases, s.Databases.Has)
 	})
 	spaces := s.Databases.Namespaces(usersOf(&s.shared), usersOf(&s.shared))
-	s.shared.Functions = slices.DeleteFunc(s.shared.Functions, func(code backup.Text) bool {
-		_, chosen := spaces.Library(string(code))
-		return !chosen
-	})
+	s.shared.Functions = slices.DeleteFunc(s.shared.Functions, func(code backup.Text) bool { return spaces.Libraries(string(code)) == nil })
 	s.shared.Prefixes = slices.DeleteFunc(s.shared.Prefixes, func(p backup.Prefix) bool {
 		db, ofDatabase := retention.RuleDatabase(string(p.Name))
 		return ofDatabase && !s.Databases.Has(db)
@@ -130,16 +129,12 @@ func (d *Destination) choose(b *Backup, t *load.Target) (err error) {
 		return err
 	}
 
-	var have backup.Shared
-	r, err := t.Ask("BACKUP", "SHARED")
-	if err == nil {
-		err = json.Unmarshal(r.Str, &have)
-	}
+	have, err := readShared(t)
 	if err != nil {
 		return fmt.Errorf("cannot read the server's applications: %w. To choose the databases yourself, use --db", load.Reason(err))
 	}
 	oldState, oldCache := appLayout(&b.Shared, d.App)
-	state, cache := appLayout(&have, d.App)
+	state, cache := appLayout(have, d.App)
 	switch {
 	case len(state)+len(cache) == 0:
 		return fmt.Errorf("the server has no application %q. Create it with cached app add %s, or choose databases with --db", d.App, d.App)

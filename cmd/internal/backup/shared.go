@@ -1,15 +1,16 @@
 package backup
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/backup"
 )
 
@@ -54,7 +55,24 @@ func (s *sharing) begin() error {
 	s.colocation()
 	s.prefixes()
 	s.settings()
+	s.applicationCaches()
 	return nil
+}
+
+// applicationCaches moves the caches of the backup's applications off the disk, if they are empty on a target cluster.
+func (s *sharing) applicationCaches() {
+	used, err := s.target.UsedDatabases()
+	if err != nil || s.have.Cluster == "" {
+		return
+	}
+	for _, u := range usersOf(s.of) {
+		if !u.IsApplication() || !slices.Contains(s.of.Retention.CacheDatabases, u.CacheDB()) || slices.Contains(used, u.CacheDB()) {
+			continue
+		}
+		if _, err := s.target.Ask("NODE", "SETKIND", "CACHE", strconv.Itoa(u.CacheDB())); err != nil {
+			s.Notice(fmt.Sprintf("the cache of the application %s is on disk: %v. To move it, run cached app add %[1]s", u.Name, load.Reason(err)))
+		}
+	}
 }
 
 // colocation reports the colocation rules that a target cluster lacks. It adds none, because a move pauses clients.
@@ -71,11 +89,12 @@ func (s *sharing) colocation() {
 
 // look learns what the target has.
 func (s *sharing) look() error {
-	r, err := s.target.Ask("BACKUP", "SHARED")
+	have, err := readShared(s.target)
 	if err != nil {
 		return fmt.Errorf("cannot read the server's users, settings and prefix rules: %w. To restore only the keys, use --keys-only", load.Reason(err))
 	}
-	return json.Unmarshal(r.Str, &s.have)
+	s.have = *have
+	return nil
 }
 
 func (s *sharing) functions() error {
@@ -83,12 +102,15 @@ func (s *sharing) functions() error {
 	if err != nil {
 		return err
 	}
-	for _, text := range s.of.Functions {
-		code, chosen := s.spaces.Library(string(text))
+	var codes []string
+	for _, code := range s.of.Functions {
+		codes = append(codes, s.spaces.Libraries(string(code))...)
+	}
+	for _, code := range codes {
 		name := load.LibraryName(code)
 		old, exists := there[name]
 		switch {
-		case !chosen, exists && old == code:
+		case exists && old == code:
 		case exists && s.Databases != nil:
 			s.left("function library "+name, "the server has a different definition, and a restore of chosen databases replaces none")
 		case exists && !s.Replace:
@@ -115,7 +137,7 @@ func (s *sharing) libraries() (map[string]string, error) {
 	if len(s.of.Functions) == 0 {
 		return nil, nil
 	}
-	there, err := s.target.Libraries()
+	there, err := load.ReadLibraries(s.target.Ask)
 	if err != nil {
 		return nil, fmt.Errorf("cannot restore the function libraries: %w. To restore only the keys, use --keys-only", load.Reason(err))
 	}
@@ -157,6 +179,9 @@ func (s *sharing) exposes(next retention.Settings, rule string) bool {
 	isNew := s.empty && !s.Missing && len(s.have.Prefixes) == 0
 	if s.Replace || isNew && rule != "" || !retention.Exposes(s.eviction, next) {
 		return false
+	}
+	if db, ok := retention.RuleDatabase(rule); ok && ownerOf(s.of, db) != "" { // without the rule, its cache could fill the memory
+		return s.mayHaveKeys(rule)
 	}
 	return s.hasChosen() || !s.empty && s.mayHaveKeys(rule)
 }
@@ -231,6 +256,9 @@ func (s *sharing) end() error {
 	var last []string
 	for _, line := range s.of.Users {
 		name, rules := userOf(string(line))
+		if name == acl.SharedUser && load.ParseUser(string(line)).ReachesAllDatabases() && hasApplications(&s.have) {
+			rules += " freedbs"
+		}
 		old, exists := there[name]
 		switch {
 		case exists && old == rules:

@@ -4,18 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 )
 
-// An application is an ACL user whose namespace is its own name, and who may use exactly two databases. The lower one
-// holds its state, and the higher one its cache. Nothing else records it. The user is created first and deleted last, so
-// it reserves the databases, and an interrupted command can be repeated.
+// An application is an ACL user that passes load.User.IsApplication. Nothing else records it. The user is created first
+// and deleted last, so it reserves the databases, and an interrupted command can be repeated.
 
 // userPatience is how long a node may take to apply a change of a user.
 const userPatience = 5 * time.Second
@@ -31,66 +30,33 @@ func newAppCommand() *cobra.Command {
 	return cmd
 }
 
-// aclUser is a line of ACL LIST, without its selectors in parentheses.
-type aclUser struct {
-	line            string
-	name, namespace string
-	hashes          []string // of its passwords, oldest first
-	databases       []int    // nil unless it has db=
-	rules           []string
-}
-
-func parseUser(line string) (u aclUser) {
-	own, _, _ := strings.Cut(line, " (")
-	words := strings.Fields(own)
-	if len(words) < 2 {
-		return u
-	}
-
-	u.line, u.name, u.rules = line, words[1], words[2:]
-	for _, word := range u.rules {
-		if hash, ok := strings.CutPrefix(word, "#"); ok {
-			u.hashes = append(u.hashes, hash)
-		} else if name, ok := strings.CutPrefix(word, "namespace="); ok {
-			u.namespace = name
-		} else if list, ok := strings.CutPrefix(word, "db="); ok {
-			u.databases = slices.Sorted(slices.Values(config.EvictDB(list).Numbers()))
-		}
-	}
-	return u
-}
-
-func (u aclUser) isApplication() bool { return u.namespace == u.name && len(u.databases) == 2 }
-func (u aclUser) stateDB() int        { return u.databases[0] }
-func (u aclUser) cacheDB() int        { return u.databases[1] }
-
-func (a *asked) users() (list []aclUser, err error) {
+func (a *asked) users() (list []load.User, err error) {
 	r, err := a.ask("ACL", "LIST")
 	for _, line := range r.Elems {
-		list = append(list, parseUser(string(line.Str)))
+		list = append(list, load.ParseUser(string(line.Str)))
 	}
 	return list, err
 }
 
-// user returns the zero aclUser if there is none with that name.
-func (a *asked) user(name string) (aclUser, error) {
+// user returns the zero value if there is none with that name.
+func (a *asked) user(name string) (load.User, error) {
 	users, err := a.users()
-	if i := slices.IndexFunc(users, func(u aclUser) bool { return u.name == name }); i >= 0 {
+	if i := slices.IndexFunc(users, func(u load.User) bool { return u.Name == name }); i >= 0 {
 		return users[i], nil
 	}
-	return aclUser{}, err
+	return load.User{}, err
 }
 
-func (a *asked) applications() ([]aclUser, error) {
+func (a *asked) applications() ([]load.User, error) {
 	users, err := a.users()
-	return slices.DeleteFunc(users, func(u aclUser) bool { return !u.isApplication() }), err
+	return slices.DeleteFunc(users, func(u load.User) bool { return !u.IsApplication() }), err
 }
 
 // databaseTotals describes each database of the whole cluster. The warnings say why it is incomplete.
 func (a *asked) databaseTotals() (totals map[int]activity.DatabaseStats, warnings []string, err error) {
 	r, err := askKeys(a, []string{"DATABASES"})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, fmt.Errorf("cannot read the statistics of the databases, which need an operator and upgraded nodes: %w", err)
 	}
 	totals = map[int]activity.DatabaseStats{}
 	for _, d := range r.Databases {
@@ -105,7 +71,7 @@ type appChange struct {
 	name string
 	a    *asked
 	all  *configNodes
-	app  aclUser // zero if it does not exist
+	app  load.User // zero if it does not exist
 }
 
 // appOutcome is the result of an appChange.
@@ -148,14 +114,24 @@ func (c *appChange) connect(do func() error) (err error) {
 }
 
 func (c *appChange) mustExist() error {
-	if !c.app.isApplication() {
+	if !c.app.IsApplication() {
 		return fmt.Errorf("there is no application %q; to list them, run %s", c.name, c.command("app", "list"))
 	}
 	return nil
 }
 
+// needAllNodes refuses a change that would stop halfway, because a database changes its kind only if all nodes take part.
+func (c *appChange) needAllNodes() error {
+	for _, n := range c.all.nodes {
+		if n.conn == nil {
+			return fmt.Errorf("%s is unreachable, and all nodes must be running; nothing was changed", n.name)
+		}
+	}
+	return nil
+}
+
 func (c *appChange) finish(state string) {
-	c.outcome.State, c.outcome.App = state, &appOutcome{Name: c.name, StateDB: c.app.stateDB(), CacheDB: c.app.cacheDB()}
+	c.outcome.State, c.outcome.App = state, &appOutcome{Name: c.name, StateDB: c.app.StateDB(), CacheDB: c.app.CacheDB()}
 }
 
 func (c *appChange) warn(format string, args ...any) {
@@ -174,15 +150,15 @@ func (c *appChange) setKind(kind string) error {
 		return nil
 	}
 	return c.retry(switchPatience, func() error {
-		_, err := c.a.askFor(scanPatience, "NODE", "SETKIND", kind, strconv.Itoa(c.app.cacheDB()))
+		_, err := c.a.askFor(scanPatience, "NODE", "SETKIND", kind, strconv.Itoa(c.app.CacheDB()))
 		return err
 	})
 }
 
 // settleUser waits until each node has the changed user, and updates the files that would otherwise contradict it.
 // A cluster stores its users, so only a standalone node needs the user in its file.
-func (c *appChange) settleUser() error {
-	want, err := c.a.user(c.name)
+func (c *appChange) settleUser(name string) error {
+	want, err := c.a.user(name)
 	if err != nil {
 		return err
 	}
@@ -191,19 +167,19 @@ func (c *appChange) settleUser() error {
 			continue
 		}
 		for began := time.Now(); time.Since(began) < userPatience; time.Sleep(20 * time.Millisecond) {
-			if got, err := n.conn.user(c.name); err != nil || got.line == want.line {
+			if got, err := n.conn.user(name); err != nil || got.Line == want.Line {
 				break
 			}
 		}
 
-		outdated := func(o config.Override) bool { return o.User == c.name && !o.Routine }
+		outdated := func(o config.Override) bool { return o.User == name && !o.Routine }
 		if c.all.status != nil && (n.readRestart() != nil || !slices.ContainsFunc(n.restart.Overrides, outdated)) {
 			continue
 		}
 		if err := n.saveUsers(); err != nil && c.all.status == nil {
-			c.warn("a restart will undo the change of the user %s, because the node cannot save its users: %v", c.name, err)
+			c.warn("a restart will undo the change of the user %s, because the node cannot save its users: %v", name, err)
 		} else if err != nil {
-			c.warn("the file of %s has an outdated line for the user %s, which the cluster overrides: %v", n.name, c.name, err)
+			c.warn("the file of %s has an outdated line for the user %s, which the cluster overrides: %v", n.name, name, err)
 		}
 	}
 	return nil

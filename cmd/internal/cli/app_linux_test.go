@@ -73,13 +73,15 @@ func TestApplicationOnAStandaloneNode(t *testing.T) {
 	eventually(t, "the job is back", func() bool { return strings.Contains(c.asApp(addr, rotated, 3, "STRLEN job"), ":2000") })
 	c.contains(c.asApp(addr, shop, 3, "PING"), "-WRONGPASS")
 	c.asApp(addr, rotated, 4, "SET page v", "GET page", "GET other", "INCR page")
-	if row := strings.Join(strings.Fields(c.run("app list --interval 1ms"+at)), " "); !strings.Contains(row, "shop 3,4 2.0 KiB 1.0 MiB") || !strings.HasSuffix(row, " 1 50.0 %") {
+	if row := strings.Join(strings.Fields(c.run("app list"+at)), " "); !strings.Contains(row, "shop 3,4 2.0 KiB 1.0 MiB") || !strings.HasSuffix(row, " 50.0 %") || strings.Contains(row, " 0.00 ") {
 		t.Errorf("cached app list: %s", row)
 	}
 
+	c.contains(c.asApp(addr, rotated, 3, `FUNCTION LOAD "#!lua name=lib\nredis.register_function('f', function() end)"`), "lib")
 	c.contains(c.run("app remove shop"+at, exitFailed), "no changes were made")
 	c.changeApp("remove shop --yes" + at)
 	c.contains(c.asApp(addr, rotated, 3, "PING"), "-WRONGPASS")
+	c.contains(c.exchange(addr, nil, "FUNCTION LIST\r\nQUIT\r\n"), "*0\r\n")
 	if blog := c.changeApp("add blog --db 3,4" + at); strings.Contains(c.read("node/cached.conf"), "shop") {
 		t.Errorf("after adding %+v, the file still has the user shop", blog)
 	}
@@ -99,6 +101,9 @@ func TestApplicationsComeAndGoWhileAnotherRuns(t *testing.T) {
 	operator, addr := c.as("operator"), c.addr(c.hosts[1], 0)
 
 	shop := c.changeApp("add shop" + operator)
+	if out := c.run("config diff" + operator); strings.Contains(out, "shop") {
+		t.Errorf("cached config diff reports the application:\n%s", out)
+	}
 	c.asApp(addr, shop, shop.CacheDB, "SET page v")
 	a, err := (&target{addr: addr, tls: true, authority: "prod/ca.crt", user: "shop", pass: shop.Password}).dial()
 	c.check(err)
@@ -143,7 +148,7 @@ func TestApplicationsComeAndGoWhileAnotherRuns(t *testing.T) {
 	finish()
 
 	var list appUsages
-	c.check(json.Unmarshal([]byte(c.run("app list --interval 1ms --output json"+operator)), &list))
+	c.check(json.Unmarshal([]byte(c.run("app list --output json"+operator)), &list))
 	if len(list) != 1 || list[0].Quota != 5<<20 || list[0].Errors != 0 || list[0].StateBytes == 0 || list[0].CacheBytes <= list[0].StateBytes {
 		t.Errorf("%+v", list)
 	}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/acl"
@@ -25,7 +27,7 @@ const (
 func newAppAddCommand() *cobra.Command {
 	var c appChange
 	var quota string
-	var databases []int
+	var numbers []string
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Create the user and the two databases of an application",
@@ -41,22 +43,29 @@ password. A cache that is still on disk then starts empty.`,
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().StringVar(&quota, "quota", "", "`size` of the state, in bytes or as a percentage of maxmemory (default "+defaultAppQuota+")")
-	cmd.Flags().IntSliceVar(&databases, "db", nil, "`numbers` of two empty databases, in ascending order (default: the first unused ones from 2)")
+	cmd.Flags().StringSliceVar(&numbers, "db", nil, "`numbers` of two empty databases, in ascending order (default: the first unused ones from 2)")
 	return c.subcommand(cmd, func([]string) error {
+		var databases []int
+		for _, text := range numbers {
+			databases = append(databases, int(number(text)))
+		}
 		switch {
 		case !namespace.Valid(c.name):
 			return usageError("the name must have 1 to 64 characters, which can be a-z, 0-9, _, . and -")
 		case databases != nil && (len(databases) != 2 || databases[0] < 1 || databases[0] >= databases[1]):
 			return usageError("--db needs two numbers above 0 in ascending order, such as 2,3")
-		case c.app.name != "" && !c.app.isApplication():
+		case c.app.Name != "" && !c.app.IsApplication():
 			return fmt.Errorf("the user %s exists, and is not an application; choose another name", c.name)
-		case c.app.name != "" && databases != nil && !slices.Equal(databases, c.app.databases):
-			return fmt.Errorf("the application %s exists, and has %s", c.name, retention.NameDatabases(c.app.databases))
+		case c.app.Name != "" && databases != nil && !slices.Equal(databases, c.app.Databases):
+			return fmt.Errorf("the application %s exists, and has %s", c.name, retention.NameDatabases(c.app.Databases))
 		}
 		if err := checkQuota(cmp.Or(quota, defaultAppQuota)); err != nil {
 			return err
 		}
-		if c.app.name == "" {
+		if err := c.needAllNodes(); err != nil {
+			return err
+		}
+		if c.app.Name == "" {
 			if err := c.reserve(databases); err != nil {
 				return err
 			}
@@ -68,7 +77,7 @@ password. A cache that is still on disk then starts empty.`,
 	})
 }
 
-// databaseUses explains why each database is unavailable to the application. idle lists the others that have had
+// databaseUses explains why each database is unavailable to the application. idle lists the others with recent
 // requests, because they may hold a queue that is empty right now.
 func (c *appChange) databaseUses() (uses map[int]string, idle map[int]bool, err error) {
 	totals, warnings, err := c.a.databaseTotals()
@@ -80,7 +89,7 @@ func (c *appChange) databaseUses() (uses map[int]string, idle map[int]bool, err 
 
 	uses, idle = map[int]string{}, map[int]bool{}
 	for db, d := range totals { // order: fills maps
-		if idle[db] = d.Requests > 0; d.Keys > 0 {
+		if idle[db] = d.Recent.Requests > 0; d.Keys > 0 {
 			uses[db] = "has " + keysText(d.Keys)
 		}
 	}
@@ -89,9 +98,9 @@ func (c *appChange) databaseUses() (uses map[int]string, idle map[int]bool, err 
 			uses[db] = "has a rule"
 		}
 	}
-	for _, u := range slices.DeleteFunc(users, func(u aclUser) bool { return u.name == c.name }) {
-		for _, db := range u.databases {
-			uses[db] = "belongs to the user " + u.name
+	for _, u := range slices.DeleteFunc(users, func(u load.User) bool { return u.Name == c.name }) {
+		for _, db := range u.Databases {
+			uses[db] = "belongs to the user " + u.Name
 		}
 	}
 	return uses, idle, cmp.Or(err, usersErr, rulesErr)
@@ -113,18 +122,30 @@ func chooseDatabases(count int, uses map[int]string, idle map[int]bool) ([]int, 
 	case len(free) >= 2:
 		return free[:2], nil
 	case len(empty) >= 2:
-		return nil, fmt.Errorf("the empty databases have had requests. If no client uses them any more, add --db %d,%d", empty[0], empty[1])
+		return nil, fmt.Errorf("the empty databases have had requests in the last minute. If no client uses them any more, add --db %d,%d", empty[0], empty[1])
 	}
 	return nil, fmt.Errorf("fewer than two of the %d databases are free. Remove an application, or raise the setting databases and restart the nodes", count)
 }
 
+// databaseCount returns the number of databases that all nodes have. They differ during the restarts that raise it.
+func (c *configNodes) databaseCount() (int, error) {
+	count := math.MaxInt
+	for _, n := range c.nodes {
+		setting, err := n.conn.ask("CONFIG", "GET", "databases")
+		if err != nil || len(setting.Elems) != 2 {
+			return 0, cmp.Or(err, fmt.Errorf("%s does not report the setting databases", n.name))
+		}
+		count = min(count, int(number(string(setting.Elems[1].Str))))
+	}
+	return count, nil
+}
+
 // reserve creates a disabled user for the given databases, or for unused ones if that is nil.
 func (c *appChange) reserve(databases []int) error {
-	setting, err := c.a.ask("CONFIG", "GET", "databases")
-	if err != nil || len(setting.Elems) != 2 {
-		return cmp.Or(err, errors.New("the server does not report the setting databases"))
+	count, err := c.all.databaseCount()
+	if err != nil {
+		return err
 	}
-	count := int(number(string(setting.Elems[1].Str)))
 	uses, idle, err := c.databaseUses()
 	if err == nil && databases == nil {
 		databases, err = chooseDatabases(count, uses, idle)
@@ -151,7 +172,7 @@ func (c *appChange) reserve(databases []int) error {
 		_, undoErr := c.a.ask("ACL", "DELUSER", c.name)
 		return errors.Join(err, undoErr)
 	}
-	c.app = aclUser{name: c.name, namespace: c.name, databases: databases}
+	c.app = load.User{Name: c.name, Namespace: c.name, Databases: databases}
 	return nil
 }
 
@@ -161,49 +182,64 @@ func (c *appChange) complete(quota string) error {
 	if err != nil {
 		return err
 	}
-	if cache := retention.DatabaseRule(c.app.cacheDB()); !rules[cache].evictsAll() {
+	if cache := retention.DatabaseRule(c.app.CacheDB()); !rules[cache].evictsAll() {
 		if _, err := c.a.askFor(scanPatience, evictRule{name: cache, policy: config.EvictPolicy}.command()...); err != nil {
 			return err
 		}
 	}
-	quota = cmp.Or(quota, rules[retention.DatabaseRule(c.app.stateDB())].quota, defaultAppQuota)
+	quota = cmp.Or(quota, rules[retention.DatabaseRule(c.app.StateDB())].quota, defaultAppQuota)
 	if err := c.setQuota(quota); err != nil {
 		return err
 	}
 	if err := c.setKind("CACHE"); err != nil {
 		return err
 	}
+	if err := c.confineSharedUser(); err != nil {
+		return err
+	}
 
 	state, password := "unchanged", ""
-	if len(c.app.hashes) == 0 && !slices.Contains(c.app.rules, "nopass") {
+	if len(c.app.Hashes) == 0 && !c.app.Has("nopass") {
 		state = "added"
-		password, err = c.addPassword(strings.Fields("reset on " + acl.ApplicationRules(c.name, c.app.stateDB(), c.app.cacheDB()))...)
+		password, err = c.addPassword(strings.Fields("reset on " + acl.ApplicationRules(c.name, c.app.StateDB(), c.app.CacheDB()))...)
 		if err != nil {
 			return err
 		}
 	}
 	fmt.Fprintf(c.std.out, "The application %s has database %d for its state, with a quota of %s, and database %d for its cache.\n",
-		c.name, c.app.stateDB(), quota, c.app.cacheDB())
+		c.name, c.app.StateDB(), quota, c.app.CacheDB())
 	c.finish(state)
 	c.writeURLs(password)
 	c.warnOfExposure()
-	return c.settleUser()
+	return c.settleUser(c.name)
 }
 
 // warnOfExposure reports the settings of the server that undermine an application.
 func (c *appChange) warnOfExposure() {
 	if retention.Read(c.a.ask).AppendOnly == "no" {
-		c.warn("the server has appendonly no, so a crash can lose jobs and sessions. To keep them, run %s", c.command("config", "set", "appendonly", "yes"))
+		lost := "jobs and sessions"
+		if c.all.status == nil { // a standalone node stores its rules with its keys
+			lost = "jobs, sessions and the quota"
+		}
+		c.warn("the server has appendonly no, so a crash can lose %s. To keep them, run %s", lost, c.command("config", "set", "appendonly", "yes"))
 	}
 	users, _ := c.a.users() // the application is complete without this check
 	for _, u := range users {
-		has := func(rule string) bool { return slices.Contains(u.rules, rule) }
-		switch {
-		case !has("on") || u.databases != nil || has("freedbs") || has("resetdbs"):
-		case has("nopass"):
-			c.warn("the user %s needs no password, and can reach the databases of all applications", u.name)
-		case u.name == "app":
-			c.warn("the user app can reach the databases of all applications. To prevent that, send ACL SETUSER app freedbs")
+		if u.ReachesAllDatabases() && u.Has("on") && u.Has("nopass") {
+			c.warn("the user %s needs no password, and can reach the databases of all applications", u.Name)
 		}
 	}
+}
+
+// confineSharedUser keeps the user app out of the applications' databases, if it has been created without freedbs.
+func (c *appChange) confineSharedUser() error {
+	const name = acl.SharedUser
+	if u, err := c.a.user(name); err != nil || !u.ReachesAllDatabases() {
+		return err
+	}
+	if _, err := c.a.ask("ACL", "SETUSER", name, "freedbs"); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.std.out, "The user %s now has the rule freedbs, so it cannot reach the databases of applications, or run SCRIPT FLUSH and SCRIPT KILL.\n", name)
+	return c.settleUser(name)
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,16 +11,13 @@ import (
 
 func newAppListCommand() *cobra.Command {
 	var t target
-	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Show each application's memory, quota, requests, errors and hit ratio",
 		Long: `Show the applications of a cluster or a standalone node. Sizes are those of one replica, before
-compression. The request rate covers --interval. Errors and the hit ratio of the cache cover the time
-since each node started.`,
+compression. The requests, the errors and the hit ratio of the cache cover the last minute.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().DurationVar(&interval, "interval", time.Second, "`duration` over which requests are counted")
 	output := addOutput(cmd.Flags(), "table", "json")
 	t.addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -30,7 +26,7 @@ since each node started.`,
 			return err
 		}
 		defer a.close()
-		list, warnings, err := a.measureApplications(interval)
+		list, warnings, err := a.measureApplications()
 		if err != nil {
 			return err
 		}
@@ -50,38 +46,30 @@ type appUsage struct {
 	Quota      int64    `json:"quota"` // in bytes; 0 if there is none
 	CacheBytes int64    `json:"cache_bytes"`
 	Requests   float64  `json:"requests_per_second"`
-	Errors     int64    `json:"errors"`
+	Errors     float64  `json:"errors_per_second"`
 	HitRatio   *float64 `json:"hit_ratio"` // nil if the cache has had no lookups
 }
 
 type appUsages []appUsage
 
-func (a *asked) measureApplications(interval time.Duration) (list appUsages, warnings []string, err error) {
+func (a *asked) measureApplications() (list appUsages, warnings []string, err error) {
 	apps, err := a.applications()
 	if err != nil || len(apps) == 0 {
 		return appUsages{}, nil, err
 	}
-	before, _, err := a.databaseTotals()
-	if err != nil {
-		return nil, nil, err
-	}
-	began := time.Now()
-	time.Sleep(interval)
-	after, warnings, err := a.databaseTotals()
-	seconds := time.Since(began).Seconds()
-
+	totals, warnings, err := a.databaseTotals()
 	for _, app := range apps {
-		state, cache := after[app.stateDB()], after[app.cacheDB()]
-		requests := state.Requests + cache.Requests - before[app.stateDB()].Requests - before[app.cacheDB()].Requests
+		state, cache := totals[app.StateDB()], totals[app.CacheDB()]
 		u := appUsage{
-			Name: app.name, StateDB: app.stateDB(), CacheDB: app.cacheDB(), StateBytes: state.Bytes, Quota: state.Quota, CacheBytes: cache.Bytes,
-			Requests: float64(max(requests, 0)) / seconds, Errors: state.Errors + cache.Errors,
+			Name: app.Name, StateDB: app.StateDB(), CacheDB: app.CacheDB(), StateBytes: state.Bytes, Quota: state.Quota, CacheBytes: cache.Bytes,
+			Requests: state.Recent.Requests + cache.Recent.Requests, Errors: state.Recent.Errors + cache.Recent.Errors,
 		}
-		if lookups := cache.Hits + cache.Misses; lookups > 0 {
-			u.HitRatio = new(float64(cache.Hits) / float64(lookups))
+		if lookups := cache.Recent.Hits + cache.Recent.Misses; lookups > 0 {
+			u.HitRatio = new(cache.Recent.Hits / lookups)
 		}
-		if state.Policy != "noeviction" || retention.Scope(cache.Policy) != "allkeys" || len(app.hashes) == 0 {
-			warnings = append(warnings, fmt.Sprintf("%s lacks a rule or a password. To complete it, run %s", app.name, a.target.command("app", "add", app.name)))
+		if state.Policy != "noeviction" || retention.Scope(cache.Policy) != "allkeys" || len(app.Hashes) == 0 {
+			warnings = append(warnings, fmt.Sprintf("%s lacks a rule or a password. To complete it, run %s. To finish its removal instead, run %s",
+				app.Name, a.target.command("app", "add", app.Name), a.target.command("app", "remove", app.Name)))
 		}
 		list = append(list, u)
 	}
@@ -90,7 +78,7 @@ func (a *asked) measureApplications(interval time.Duration) (list appUsages, war
 
 func (l appUsages) writeTable(out io.Writer, _ style) error {
 	w := table(out)
-	fmt.Fprintln(w, "NAME\tDATABASES\tSTATE\tQUOTA\tCACHE\tREQUESTS/S\tERRORS\tHIT RATIO")
+	fmt.Fprintln(w, "NAME\tDATABASES\tSTATE\tQUOTA\tCACHE\tREQUESTS/S\tERRORS/S\tHIT RATIO")
 	for _, u := range l {
 		quota, ratio := "-", "-"
 		if u.Quota > 0 {
@@ -99,7 +87,7 @@ func (l appUsages) writeTable(out io.Writer, _ style) error {
 		if u.HitRatio != nil {
 			ratio = fmt.Sprintf("%.1f %%", 100**u.HitRatio)
 		}
-		fmt.Fprintf(w, "%s\t%d,%d\t%s\t%s\t%s\t%.0f\t%d\t%s\n", u.Name, u.StateDB, u.CacheDB, size(u.StateBytes), quota, size(u.CacheBytes), u.Requests, u.Errors, ratio)
+		fmt.Fprintf(w, "%s\t%d,%d\t%s\t%s\t%s\t%.1f\t%.2f\t%s\n", u.Name, u.StateDB, u.CacheDB, size(u.StateBytes), quota, size(u.CacheBytes), u.Requests, u.Errors, ratio)
 	}
 	return w.Flush()
 }

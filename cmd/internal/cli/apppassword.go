@@ -26,7 +26,7 @@ When all clients use the new one, run the command with --revoke-old. Open connec
 		if err := c.mustExist(); err != nil {
 			return err
 		}
-		if len(c.app.hashes) == 0 {
+		if len(c.app.Hashes) == 0 {
 			return fmt.Errorf("the application has no password yet; run %s", c.command("app", "add", c.name))
 		}
 		if revoke {
@@ -40,18 +40,18 @@ When all clients use the new one, run the command with --revoke-old. Open connec
 		c.finish("changed")
 		c.writeURLs(password)
 		fmt.Fprintf(c.std.out, "When all clients use it, run %s\n", c.command("app", "password", c.name, "--revoke-old"))
-		return c.settleUser()
+		return c.settleUser(c.name)
 	})
 }
 
 func (c *appChange) revokeOldPasswords() error {
-	old := len(c.app.hashes) - 1
-	if err := c.setUser("resetpass", "#"+c.app.hashes[old]); err != nil {
+	old := len(c.app.Hashes) - 1
+	if err := c.setUser("resetpass", "#"+c.app.Hashes[old]); err != nil {
 		return err
 	}
 	c.finish("revoked")
 	fmt.Fprintf(c.std.out, "Only the newest password of %s is valid. Revoked: %d.\n", c.name, old)
-	return c.settleUser()
+	return c.settleUser(c.name)
 }
 
 // addPassword applies some rules, and then adds a random password. The server sees only its hash.

@@ -45,7 +45,7 @@ func checkQuota(quota string) error {
 
 // setQuota sets the rule of the state database, and warns if the quota cannot do its job.
 func (c *appChange) setQuota(quota string) error {
-	rule := evictRule{name: retention.DatabaseRule(c.app.stateDB()), policy: "noeviction", quota: quota}
+	rule := evictRule{name: retention.DatabaseRule(c.app.StateDB()), policy: "noeviction", quota: quota}
 	if _, err := c.a.askFor(scanPatience, rule.command()...); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (c *appChange) setQuota(quota string) error {
 	if err != nil || len(warnings) > 0 {
 		return err
 	}
-	switch state := totals[c.app.stateDB()]; {
+	switch state := totals[c.app.StateDB()]; {
 	case state.Quota == 0:
 		c.warn("a percentage sets no limit, because maxmemory is 0. Use a size in bytes")
 	case state.Bytes > state.Quota:

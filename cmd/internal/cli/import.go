@@ -144,26 +144,28 @@ func (o *importOptions) importLibrary(t *load.Target, l *load.Loader, code strin
 	if err != nil {
 		return err
 	}
-	libraries, err := t.Libraries()
+	libraries, err := load.ReadLibraries(t.Ask)
 	if err != nil {
 		return err
 	}
 
 	// A file does not say which application owned a database. Its libraries may have no namespace, or the target's.
-	code, chosen := o.chosen.Namespaces(nil, users).Library(code)
-	if !chosen {
-		code, chosen = load.Same(o.chosen.Targets()).Namespaces(users, users).Library(code)
+	codes := o.chosen.Namespaces(nil, users).Libraries(code)
+	if codes == nil {
+		codes = load.Same(o.chosen.Targets()).Namespaces(users, users).Libraries(code)
 	}
-	name := load.LibraryName(code)
-	switch old, exists := libraries[name]; {
-	case !chosen:
-		note("did not import function library " + name + ", which belongs to another application")
-	case !exists:
-		return l.Library(code)
-	case old != code:
-		note("did not import function library " + name + ": the server has a different definition")
+	if codes == nil {
+		note("did not import function library " + load.LibraryName(code) + ", which belongs to another application")
 	}
-	return nil
+	for _, code := range codes {
+		switch old, exists := libraries[load.LibraryName(code)]; {
+		case !exists:
+			err = cmp.Or(err, l.Library(code))
+		case old != code:
+			note("did not import function library " + load.LibraryName(code) + ": the server has a different definition")
+		}
+	}
+	return err
 }
 
 // confirmMirrored asks before keys are imported that the target mirrors. It reads the file an extra time to find them.

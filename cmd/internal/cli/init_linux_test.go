@@ -86,7 +86,7 @@ func TestInitClusterIsSecureAndUsable(t *testing.T) {
 	c.useConfig()
 	c.useManualExamples(manual)
 	c.useReports()
-	for _, line := range []string{"add blog", "list --interval 1ms", "resize blog 1mb", "password blog", "remove blog --yes"} {
+	for _, line := range []string{"add blog", "list", "resize blog 1mb", "password blog", "remove blog --yes"} {
 		c.run("app " + line + c.as("operator"))
 	}
 	c.useDataTools()

@@ -88,6 +88,9 @@ func (s *keySource) prefixes(stderr io.Writer) (prefixes, []activity.DatabaseSta
 			Name: p.Prefix, DB: p.DB, Keys: p.Keys, Bytes: p.Bytes, Quota: p.Quota, Found: found, Evicted: p.Evicted, Refused: p.Refused,
 			Policy: p.Policy, Rule: p.Rule, HasReads: hasReads, NoTTL: &p.NoTTL, NeverRead: &neverRead,
 		})
+		if r.Databases == nil { // the nodes do not tell databases apart
+			list[len(list)-1].DB = activity.AllDatabases
+		}
 		if r.CountsRemovals {
 			list[len(list)-1].Expired = &p.Expired
 		}
@@ -162,7 +165,7 @@ func (p *prefix) cells() []string {
 	}
 	if p.NoTTL != nil {
 		cells = append(cells, strconv.Itoa(p.DB))
-		if p.Rule {
+		if p.DB == activity.AllDatabases {
 			cells[len(cells)-1] = "all"
 		}
 	}
@@ -176,7 +179,9 @@ func writeDatabaseTotals(out io.Writer, list []activity.DatabaseStats) error {
 		p := prefix{Keys: d.Keys, Bytes: d.Bytes, Quota: d.Quota, Found: float64(d.Hits) / float64(max(d.Hits+d.Misses, 1)),
 			Evicted: d.Evicted, Refused: d.Refused, Policy: d.Policy, Rule: true}
 		cells := p.cells()
-		cells[len(cells)-1] = strconv.Itoa(d.DB)
+		if cells[len(cells)-1] = strconv.Itoa(d.DB); d.Hits+d.Misses == 0 {
+			cells[4] = "-" // the hit ratio
+		}
 		fmt.Fprintln(w, strings.Join(cells, "\t")+"\t")
 	}
 	return w.Flush()

@@ -17,7 +17,7 @@ func (l *Loader) LeasedEntry(key Key, rd *rdb.Reader, e *rdb.Entry, lease value.
 // Leased stores a read-through key, whose times are those of lease. Only a key with a value is
 // counted. A long value is not sent in parts, because that would lose its tags.
 func (l *Loader) Leased(key Key, lease value.Lease, text []byte) error {
-	if len(lease.Tags) > 0 && !l.o.Namespaces.KeepsTags() {
+	if !l.o.Namespaces.MoveTags(&lease) {
 		return nil
 	}
 	l.out.Grow(len(leaseUnlessThere) + len(key.Name) + lease.Len() + len(text) + 96)

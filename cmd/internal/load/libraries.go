@@ -1,10 +1,14 @@
 package load
 
-import "strings"
+import (
+	"strings"
 
-// Libraries returns the code of the target's function libraries, by name.
-func (t *Target) Libraries() (map[string]string, error) {
-	r, err := t.Ask("FUNCTION", "LIST", "WITHCODE")
+	"github.com/cachedserver/cached/internal/retention"
+)
+
+// ReadLibraries returns the code of a server's function libraries, by name.
+func ReadLibraries(ask retention.Ask) (map[string]string, error) {
+	r, err := ask("FUNCTION", "LIST", "WITHCODE")
 	libraries := map[string]string{}
 	for _, lib := range r.Elems {
 		fields := map[string]string{}

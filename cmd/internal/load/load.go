@@ -28,7 +28,7 @@ import (
 type Options struct {
 	Server      Server        // the kind of target
 	Databases   Databases     // renumbers the databases of all keys; File also skips those that are not chosen
-	Namespaces  Namespaces    // read-through values with tags are skipped unless it keeps tags
+	Namespaces  Namespaces    // moves the tags of read-through values
 	Connections int           // to each server, for batches; at least one is used
 	Replace     bool          // overwrite existing keys
 	Missing     bool          // do not overwrite existing keys with read-through values either

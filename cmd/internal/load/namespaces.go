@@ -3,51 +3,15 @@ package load
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/cachedserver/cached/internal/retention"
+	"github.com/cachedserver/cached/internal/namespace"
+	"github.com/cachedserver/cached/server/value"
 )
-
-// User is the part of an ACL user that identifies an application.
-type User struct {
-	Name, Namespace string
-	Databases       []int // of its db= rule
-}
-
-// ParseUser parses a line of ACL LIST.
-func ParseUser(line string) (u User) {
-	line, _, _ = strings.Cut(strings.TrimPrefix(line, "user "), " (") // selectors
-	u.Name, line, _ = strings.Cut(line, " ")
-	for _, rule := range strings.Fields(line) {
-		switch name, value, _ := strings.Cut(rule, "="); name {
-		case "namespace":
-			u.Namespace = value
-		case "db":
-			for text := range strings.SplitSeq(value, ",") {
-				db, _ := strconv.Atoi(text) // the server has validated it
-				u.Databases = append(u.Databases, db)
-			}
-		}
-	}
-	return u
-}
-
-// ReadUsers returns a server's users. It returns none if the server refuses ACL LIST.
-func ReadUsers(ask retention.Ask) (users []User, err error) {
-	r, err := ask("ACL", "LIST")
-	if refusalIn(r) != "" {
-		return nil, nil
-	}
-	for _, line := range r.Elems {
-		users = append(users, ParseUser(string(line.Str)))
-	}
-	return users, err
-}
 
 // Namespaces maps the namespaces that own the chosen databases on the source to those that own them on the
 // target. Functions and tags belong to a namespace instead of a database. A nil map keeps all namespaces.
-type Namespaces map[string]string
+type Namespaces map[string][]string
 
 // Namespaces returns the namespaces of the chosen databases, given the users of both sides.
 func (d Databases) Namespaces(source, target []User) Namespaces {
@@ -56,9 +20,8 @@ func (d Databases) Namespaces(source, target []User) Namespaces {
 	}
 	n := Namespaces{}
 	for _, db := range d.Sources() {
-		from := namespaceOf(source, db)
-		if to, ok := n[from]; !ok || to == from { // KeepsTags must notice any change
-			n[from] = namespaceOf(target, d[db])
+		if from, to := namespaceOf(source, db), namespaceOf(target, d[db]); !slices.Contains(n[from], to) {
+			n[from] = append(n[from], to)
 		}
 	}
 	return n
@@ -73,43 +36,69 @@ func namespaceOf(users []User, db int) (space string) {
 	return space
 }
 
-// Has reports whether a namespace of the source owns a chosen database.
-func (n Namespaces) Has(space string) bool {
-	_, ok := n[space]
-	return ok || n == nil
+func (n Namespaces) targets(space string) []string {
+	if n == nil {
+		return []string{space}
+	}
+	return n[space]
 }
 
-// KeepsTags reports whether the tags of read-through values stay valid. A value stores only hashes of its
-// tags, so no client could invalidate it in another namespace.
-func (n Namespaces) KeepsTags() bool {
-	for from, to := range n { // order: any difference is enough
-		if from != to {
-			return false
+// Tag returns the name that a tag of the source has on the target. It returns false unless there is exactly one.
+func (n Namespaces) Tag(tag []byte) (stored []byte, ok bool) {
+	from, name := namespace.Split(tag)
+	if to := n.targets(string(from)); len(to) == 1 {
+		return namespace.Qualify(to[0], name), true
+	}
+	return nil, false
+}
+
+// MoveTags gives the tags of a lease their namespaces on the target. It returns false if Tag would for one of them. The
+// value must then be left out, because it would miss its invalidations.
+func (n Namespaces) MoveTags(lease *value.Lease) bool {
+	if n == nil {
+		return true
+	}
+	var moved []value.Tag
+	for tag := range value.Tags(lease.Tags) {
+		for from, to := range n { // order: one matches
+			if namespace.Hash([]byte(from)) == tag.Space() && len(to) == 1 {
+				moved = append(moved, tag.In(namespace.Hash([]byte(to[0]))))
+			}
 		}
 	}
-	return true
+	complete := len(moved) == value.CountTags(lease.Tags)
+	lease.Tags = value.EncodeTags(moved)
+	return complete
 }
 
-// Library returns the code that the target must store for a function library, if the library is chosen.
-func (n Namespaces) Library(code string) (stored string, chosen bool) {
-	from := libraryField(code, "namespace")
-	to, chosen := n[from]
-	if !chosen || from == to {
-		return code, n.Has(from)
+// Libraries returns the code that the target must store for some function libraries of the source.
+func (n Namespaces) Libraries(codes ...string) (stored []string) {
+	for _, code := range codes {
+		from := libraryField(code, "namespace")
+		first, rest, _ := strings.Cut(code, "\n")
+		first = strings.Replace(first, " namespace="+from, "", 1)
+		for _, to := range n.targets(from) {
+			switch to {
+			case from:
+				stored = append(stored, code)
+			case "":
+				stored = append(stored, first+"\n"+rest)
+			default:
+				stored = append(stored, first+" namespace="+to+"\n"+rest)
+			}
+		}
 	}
-	first, rest, _ := strings.Cut(code, "\n")
-	if first = strings.Replace(first, " namespace="+from, "", 1); to != "" {
-		first += " namespace=" + to
-	}
-	return first + "\n" + rest, true
+	return stored
 }
 
-// LibraryName returns the name that a library of the source has on the target, if the library is chosen.
-func (n Namespaces) LibraryName(name string) (stored string, chosen bool) {
+// LibraryNames returns the names that a library of the source has on the target.
+func (n Namespaces) LibraryNames(name string) (stored []string) {
 	from, plain, qualified := strings.Cut(name, "/")
 	if !qualified {
 		from, plain = "", name
 	}
-	to, chosen := n[from]
-	return strings.TrimPrefix(to+"/"+plain, "/"), chosen
+	for _, to := range n.targets(from) {
+		stored = append(stored, strings.TrimPrefix(to+"/"+plain, "/"))
+	}
+	return stored
 }

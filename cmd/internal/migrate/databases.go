@@ -4,7 +4,7 @@ package migrate
 // package are those of the source. They are translated only when a command is sent to the target.
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/rdb"
 )
 
 // partial reports whether the migration covers only chosen databases.
@@ -130,7 +131,7 @@ func (r *replayer) addCrossing(db int, args [][]byte) error {
 
 // readOwners records the applications that own the chosen databases, and the libraries that the target already has.
 func (a *attempt) readOwners(libraries []string) (err error) {
-	a.foreignLibraries = map[string]string{}
+	a.foreignLibraries, a.ownLibraries = map[string]string{}, map[string]bool{}
 	for _, code := range libraries {
 		a.foreignLibraries[load.LibraryName(code)] = code
 	}
@@ -146,26 +147,48 @@ func (a *attempt) readOwners(libraries []string) (err error) {
 }
 
 // addSharedFunction replays a FUNCTION command without changing the libraries of other applications.
-func (r *replayer) addSharedFunction(subcommand, last string) error {
-	switch subcommand {
+func (r *replayer) addSharedFunction(subcommand string, args [][]byte) (err error) {
+	var deleted, loaded []string
+	switch last := string(args[len(args)-1]); subcommand {
 	case "LOAD":
-		code, chosen := r.a.spaces.Library(last)
-		name := load.LibraryName(code)
-		switch old, exists := r.a.foreignLibraries[name]; {
-		case !chosen || old == code:
-		case !exists:
-			return r.sendAlone(r.a.home, words("FUNCTION", "LOAD", "REPLACE", code))
-		case !r.a.SkipUnsupported:
-			return permanent("the target has a different function library with the name %q. Delete one of them, or use --skip-unsupported to keep the target's library", name)
-		default:
-			r.a.printf("Skipping function library %q: the target has a different one.", name)
-		}
+		loaded = []string{last}
 	case "DELETE":
-		if name, chosen := r.a.spaces.LibraryName(last); chosen && r.a.foreignLibraries[name] == "" {
-			return r.sendAlone(r.a.home, words("FUNCTION", "DELETE", name))
-		}
+		deleted = r.a.spaces.LibraryNames(last)
+	case "FLUSH":
+		deleted = slices.Sorted(maps.Keys(r.a.ownLibraries))
 	case "RESTORE":
-		return errors.New("the source ran FUNCTION RESTORE, which cannot be replayed for chosen databases")
+		if loaded, err = rdb.Functions(args[min(2, len(args)-1)]); err != nil {
+			return fmt.Errorf("cannot replay FUNCTION RESTORE: %w", err)
+		}
+		if strings.EqualFold(last, "FLUSH") {
+			deleted = slices.Sorted(maps.Keys(r.a.ownLibraries))
+		}
+	}
+
+	for _, name := range deleted {
+		if r.a.ownLibraries[name] {
+			delete(r.a.ownLibraries, name)
+			err = cmp.Or(err, r.sendAlone(r.a.home, words("FUNCTION", "DELETE", name)))
+		}
+	}
+	for _, code := range r.a.spaces.Libraries(loaded...) {
+		err = cmp.Or(err, r.loadSharedLibrary(code))
+	}
+	return err
+}
+
+func (r *replayer) loadSharedLibrary(code string) error {
+	name := load.LibraryName(code)
+	switch old, exists := r.a.foreignLibraries[name]; {
+	case !exists:
+		err := r.sendAlone(r.a.home, words("FUNCTION", "LOAD", "REPLACE", code))
+		r.a.ownLibraries[name] = err == nil
+		return err
+	case old == code:
+	case !r.a.SkipUnsupported:
+		return permanent("the target has a different function library with the name %q. Delete one of them, or use --skip-unsupported to keep the target's library", name)
+	default:
+		r.a.printf("Skipping function library %q: the target has a different one.", name)
 	}
 	return nil
 }
@@ -175,8 +198,7 @@ func (m *migration) librariesMatch(source, target []string) bool {
 	if !m.partial() {
 		return slices.Equal(source, target)
 	}
-	return !slices.ContainsFunc(source, func(code string) bool {
-		code, chosen := m.spaces.Library(code)
-		return chosen && m.foreignLibraries[load.LibraryName(code)] == "" && !slices.Contains(target, code)
+	return !slices.ContainsFunc(m.spaces.Libraries(source...), func(code string) bool {
+		return m.foreignLibraries[load.LibraryName(code)] == "" && !slices.Contains(target, code)
 	})
 }

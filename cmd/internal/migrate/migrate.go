@@ -115,6 +115,7 @@ type migration struct {
 	retention        *retention.Copy
 	spaces           load.Namespaces
 	foreignLibraries map[string]string // code by name; the libraries that a shared target had at the start
+	ownLibraries     map[string]bool   // those that the migration has loaded there
 
 	replicas   map[string]replicaSet // all that were ever seen, by the address of their primary
 	foundFence bool                  // an earlier run left the source fenced

@@ -4,13 +4,11 @@ package migrate
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
-	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
@@ -28,7 +26,7 @@ func (a *attempt) adopt(key dbKey, lease *value.Lease) (ok bool, err error) {
 	switch {
 	case lease.Form == value.Filled && !a.target.isCached():
 		return false, a.unsupported(key.db, key.name, readThroughReason)
-	case lease.Form == value.Unfilled || !a.target.isCached() || len(lease.Tags) > 0 && !a.spaces.KeepsTags():
+	case lease.Form == value.Unfilled || !a.target.isCached() || !a.spaces.MoveTags(lease):
 		return false, nil
 	case isHeld(lease.Fresh):
 		return false, a.unsupported(key.db, key.name, reservedTimeReason)
@@ -112,7 +110,7 @@ func (r *replayer) addLeased(from *shard, db int, key, payload []byte) error {
 	}
 	ledger := r.a.ledgerOf(from)
 	ledger.Raise(max(lease.Number, lease.Born))
-	valid := value.EachTag(payload, func(tag uint32, born uint64) bool {
+	valid := value.EachTag(payload, func(tag value.Tag, born uint64) bool {
 		return ledger.Since(tag) <= born && !r.tags.awaits(from, tag)
 	})
 	if valid {
@@ -134,11 +132,9 @@ func (r *replayer) addInvalidation(from *shard, tags [][]byte) error {
 	for _, tag := range tags {
 		hash := store.TagHash(tag)
 		ledger.Invalidate(hash, number)
-		if space, _ := namespace.Split(tag); !r.a.spaces.Has(string(space)) || !r.a.spaces.KeepsTags() {
-			continue
-		}
+		tag, chosen := r.a.spaces.Tag(tag)
 		// A snapshot that is still being stored does not consult r.tags, so no report can be left out.
-		if !loaded || r.tags.report(from, hash, time.Now()) {
+		if chosen && (!loaded || r.tags.report(from, hash, time.Now())) {
 			args = append(args, tag)
 		}
 	}
@@ -224,10 +220,11 @@ func (a *attempt) scanLeased(c *load.Loader, from *node, db int, keys []string) 
 		case err != nil:
 			return a.unsupported(db, key.name, fmt.Sprintf("the source refused to return this read-through value (%v)", err))
 		case len(r.Elems) == 6:
+			var tags []value.Tag
 			for _, tag := range r.Elems[5].Elems {
-				lease.Tags = binary.LittleEndian.AppendUint32(lease.Tags, uint32(tag.Int))
+				tags = append(tags, value.Tag(tag.Int))
 			}
-			r = r.Elems[1]
+			lease.Tags, r = value.EncodeTags(tags), r.Elems[1]
 		}
 		if r.Kind != protocol.BulkKind { // the value has just expired
 			return nil

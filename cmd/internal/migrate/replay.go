@@ -184,7 +184,7 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 	}
 	subcommand := strings.ToUpper(string(args[1]))
 	if r.a.partial() {
-		return r.addSharedFunction(subcommand, string(args[len(args)-1]))
+		return r.addSharedFunction(subcommand, args)
 	}
 	switch subcommand {
 	case "LOAD":

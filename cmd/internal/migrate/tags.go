@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/server/value"
 )
 
 // tagOrder orders tag invalidations against the fills of other links.
@@ -22,8 +24,8 @@ type tagOrder struct {
 	shards []*shard
 
 	// The replayer's lock guards these fields.
-	waves   map[uint32]*wave // by tag hash
-	aligned bool             // the links have caught up once, so their different starting points no longer matter
+	waves   map[value.Tag]*wave // by tag hash
+	aligned bool                // the links have caught up once, so their different starting points no longer matter
 }
 
 // wave counts the reports for a tag since all links last agreed.
@@ -43,7 +45,7 @@ const (
 
 // newTagOrder starts the numbers at the time in microseconds, which exceeds those that the target has used.
 func newTagOrder(shards []*shard) *tagOrder {
-	o := &tagOrder{shards: shards, waves: map[uint32]*wave{}}
+	o := &tagOrder{shards: shards, waves: map[value.Tag]*wave{}}
 	o.number.Store(uint64(time.Now().UnixMicro()))
 	return o
 }
@@ -53,7 +55,7 @@ func newTagOrder(shards []*shard) *tagOrder {
 func (o *tagOrder) nextNumber() uint64 { return o.number.Add(1) }
 
 // report counts a shard's report of an invalidation, and returns whether it has to be replayed.
-func (o *tagOrder) report(from *shard, tag uint32, now time.Time) bool {
+func (o *tagOrder) report(from *shard, tag value.Tag, now time.Time) bool {
 	w := o.waves[tag]
 	if w == nil {
 		if len(o.waves)*(len(o.shards)+waveOverhead) >= maxCounts {
@@ -72,7 +74,7 @@ func (o *tagOrder) report(from *shard, tag uint32, now time.Time) bool {
 }
 
 // awaits reports whether the target has applied an invalidation that the shard has yet to report.
-func (o *tagOrder) awaits(from *shard, tag uint32) bool {
+func (o *tagOrder) awaits(from *shard, tag value.Tag) bool {
 	w := o.waves[tag]
 	return w != nil && w.reports[slices.Index(o.shards, from)] < w.most
 }
@@ -84,5 +86,5 @@ func (o *tagOrder) caughtUp(to time.Time) {
 		o.aligned = true
 		clear(o.waves)
 	}
-	maps.DeleteFunc(o.waves, func(_ uint32, w *wave) bool { return to.Sub(w.began) > waveTimeout })
+	maps.DeleteFunc(o.waves, func(_ value.Tag, w *wave) bool { return to.Sub(w.began) > waveTimeout })
 }

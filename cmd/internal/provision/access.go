@@ -15,7 +15,7 @@ import (
 
 // users are the ACL users of a new cluster.
 var users = []struct{ name, rules string }{
-	{"app", acl.SharedRules},
+	{acl.SharedUser, acl.SharedRules},
 	{"backup", "%R~* +ping +backup"},
 	{"metrics", "+ping +info +node|status"},
 	{"operator", "~* &* +@all"},

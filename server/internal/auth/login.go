@@ -57,21 +57,29 @@ func (a *Authority) Verify(name string, password []byte) bool {
 
 // TakesPasswordAlone reports whether AUTH without a user name has a password to check.
 func (a *Authority) TakesPasswordAlone() bool {
-	return !a.defaultUser.Rules().NoPassword() || a.config.String("auth-fallback-user") != ""
+	return !a.defaultUser.Rules().NoPassword() || a.config.String("auth-fallback-user") != "" || len(a.users.WithNamespace()) > 0
 }
 
 // authenticate returns the user that the credentials log in as, and the rules against which the password was checked.
-// Clients without a user name send "default" in HELLO, so that name also reaches auth-fallback-user.
+// Clients without a user name send "default" in HELLO, so that name also reaches auth-fallback-user and the users with a
+// namespace. Several libraries drop the name from an application's URL.
 func (a *Authority) authenticate(name string, password []byte) (user *acl.User, rules *acl.Rules, ok bool) {
 	user, rules, ok = a.checkPassword(name, password)
-	fallback := a.config.String("auth-fallback-user")
-	if ok || name != acl.DefaultName || fallback == "" {
+	if name != acl.DefaultName || ok && !rules.NoPassword() {
 		return user, rules, ok
 	}
 
-	// A fallback user without a password would turn every wrong password into a login.
-	user, rules, ok = a.checkPassword(fallback, password)
-	return user, rules, ok && !rules.NoPassword()
+	others := a.users.WithNamespace()
+	if fallback := a.users.Lookup(a.config.String("auth-fallback-user")); fallback != nil && !ok {
+		others = append([]*acl.User{fallback}, others...)
+	}
+	for _, other := range others {
+		// A user without a password would turn every wrong password into a login.
+		if r := other.Rules(); r.Opens(password) && !r.NoPassword() {
+			return other, r, true
+		}
+	}
+	return user, rules, ok
 }
 
 // checkPassword is like authenticate, but tries only the named user.

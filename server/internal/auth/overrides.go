@@ -47,7 +47,8 @@ func (a *Authority) overrides(cfg *config.Config, configured map[string]*acl.Rul
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(stored)) { // removing a line does not delete a stored user
-		if stored[name] != "" && configured[name] == nil && (file != "" || len(places) > 0) {
+		isApplication := slices.Contains(a.users.WithNamespace(), a.users.Lookup(name)) // the cluster is its only record
+		if stored[name] != "" && configured[name] == nil && !isApplication && (file != "" || len(places) > 0) {
 			list = append(list, config.Override{Setting: "user", User: name, By: config.ByCluster, Routine: true})
 		}
 	}

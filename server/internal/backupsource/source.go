@@ -109,7 +109,7 @@ func (s *Source) Close() { s.copies.Close() }
 // shared returns everything in a backup except the keys. It omits secret settings, and users' rules
 // contain only the hashes of passwords.
 func (s *Source) shared(encrypted bool) backup.Shared {
-	b := backup.Shared{Release: s.o.Release, Partitions: s.copier.partitions(), Retention: s.configuredRetention()}
+	b := backup.Shared{Release: s.o.Release, Partitions: s.copier.partitions(), Databases: int(s.o.Config.Int("databases")), Retention: s.configuredRetention()}
 	for _, text := range s.o.Scripts.Loaded() {
 		b.Scripts = append(b.Scripts, backup.Text(text))
 	}

@@ -40,6 +40,7 @@ type Options struct {
 type Reporter struct {
 	o           Options
 	lookups     recentLookups
+	history     databaseHistory
 	led, stored censusCache
 	scrape      scrapeCache
 

@@ -50,6 +50,9 @@ func (r *Recorder) Record() {
 	}
 	r.noteEvents(&r.second, now)
 	r.second = *now
+	if r.o.OnStep != nil && now.at.Sub(r.ten.at) > hourStep*time.Second-tickTolerance {
+		r.o.OnStep()
+	}
 	if r.ten.usage == nil {
 		r.ten = *now
 	} else if now.at.Sub(r.ten.at) > hourStep*time.Second-tickTolerance {

@@ -45,6 +45,8 @@ type Options struct {
 
 	// OnLookups, if set, is called after each second in which the node served lookups.
 	OnLookups func()
+	// OnStep, if set, is called at the first Record, and then every ten seconds.
+	OnStep func()
 
 	Member  *membership.Membership
 	Outages *outage.Tracker

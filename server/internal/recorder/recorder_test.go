@@ -84,7 +84,7 @@ func TestRecordComputesRatesAndEvents(t *testing.T) {
 	node := &fakeNode{usage: info.Usage{Time: time.Unix(1000, 0)}}
 	r := New(Options{Node: node, Keyspace: new(store.Keyspace), Table: new(command.Table), Stats: stats.New(stats.Options{}), Member: new(membership.Membership)})
 	r.Record()
-	node.usage.Time, node.usage.Keyspace.Hits, node.notReady = time.Unix(1002, 0), 10, errors.New("leaving")
+	node.usage.Time, node.usage.Keyspace.EvictableHits, node.notReady = time.Unix(1002, 0), 10, errors.New("leaving")
 	r.Record()
 	if got := r.Last()[activity.Hits]; got != 5 {
 		t.Errorf("%v hits per second, want 5", got)

@@ -2,7 +2,7 @@ package scripting
 
 import (
 	"bytes"
-	"io"
+	"errors"
 	"strings"
 	"time"
 
@@ -267,9 +267,12 @@ func (h Handler) functionRestore(c *engine.Call) {
 			return
 		}
 	}
-	codes, err := parseDump(c.Args[2])
-	if err != nil {
-		c.Out.Error(err)
+	codes, err := rdb.Functions(c.Args[2])
+	if errors.Is(err, rdb.ErrNotFunction) {
+		c.Out.Error(errNotFunction)
+		return
+	} else if err != nil {
+		c.Out.Error(command.ErrPayload)
 		return
 	}
 	if err := h.restore(codes, mode, flush); err != nil {
@@ -291,30 +294,4 @@ func (h Handler) restore(codes []string, mode script.Mode, flush bool) (err erro
 		return h.Catalog.ReplaceLibraries(scope.Name, codes)
 	}
 	return h.Catalog.RestoreLibraries(codes, mode, flush)
-}
-
-// parseDump returns the source of each library in the output of FUNCTION DUMP.
-func parseDump(payload []byte) (codes []string, err error) {
-	var p rdb.Payload
-	if len(payload) != 10 { // a dump without libraries is only a footer
-		if p, err = rdb.Open(payload); err != nil {
-			return nil, command.ErrPayload
-		}
-	}
-	file := append([]byte("REDIS0010"), p.Body...)
-	file = append(append(file, 0xff), make([]byte, 8)...)
-	r, err := rdb.NewReader(bytes.NewReader(file), rdb.Limits{})
-	for err == nil {
-		var e *rdb.Entry
-		if e, err = r.Next(); err == nil {
-			if e.Function == nil {
-				return nil, errNotFunction
-			}
-			codes = append(codes, string(e.Function))
-		}
-	}
-	if err != io.EOF {
-		return nil, command.ErrPayload
-	}
-	return codes, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/diagnostics"
@@ -58,6 +59,7 @@ func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
 		db, ofDatabase := store.RuleDatabase(p.Name)
 		return ofDatabase && !c.s.push.MayUse(db)
 	})
+	snapshot.Databases = slices.DeleteFunc(snapshot.Databases, func(d activity.DatabaseStats) bool { return !c.s.push.MayUse(d.DB) })
 	return snapshot
 }
 
