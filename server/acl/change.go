@@ -20,6 +20,9 @@ var (
 	ErrNoPassword  = errors.New("The password you are trying to remove from the user does not exist")
 	ErrHash        = errors.New("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
 	ErrSubFirstArg = errors.New("Allowing first-arg of a subcommand is not supported")
+
+	ErrDatabaseRange = errors.New("The provided database ID is out of range")
+	ErrNamespace     = errors.New("A namespace must have 1 to 64 lowercase letters, digits, dots, hyphens or underscores")
 )
 
 // changer applies rules to a copy of a user's Rules.

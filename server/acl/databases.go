@@ -16,12 +16,6 @@ import (
 // AnyDatabase stands for the selected database in a check that concerns no particular one.
 const AnyDatabase = -1
 
-// Errors in the rules db= and namespace=.
-var (
-	ErrDatabaseRange = errors.New("The provided database ID is out of range")
-	ErrNamespace     = errors.New("A namespace must have 1 to 64 lowercase letters, digits, dots, hyphens or underscores")
-)
-
 // databases are the databases that a selector allows. The zero value allows all, as alldbs does.
 type databases struct {
 	limited  bool
