@@ -199,7 +199,8 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Client: c.newTransport(rc, &c.handshakes), cluster: rc.Mode() == rueidis.ClientModeCluster}
+	t := c.newTransport(rc, &c.handshakes)
+	l := &link{Client: t, cluster: t.cluster}
 	if l.cluster && !track {
 		err = c.startRouter(ctx, l, true)
 	}
@@ -209,6 +210,10 @@ func (c *Client) linkBy(ctx context.Context, o *opening, track bool) (*link, err
 	if err != nil {
 		l.Close()
 		return nil, err
+	}
+	// With several addresses, or after the failover of a Redis server, a second connection could reach other data.
+	if _, cached := l.leases.(native); cached && !t.cluster && len(c.target.addrs) == 1 {
+		t.lone = c.newLoneConn(c.life, c.transportOptions(&opening{done: true, handshakes: new(handshakes)}, true, false))
 	}
 	return l, nil
 }

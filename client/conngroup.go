@@ -38,7 +38,27 @@ func (g *connGroup) transport(from ReadFrom) *transport {
 }
 
 func (g *connGroup) newTransport(from ReadFrom) *transport {
-	o := g.c.transportOptions(&opening{done: true, handshakes: &g.handshakes}, g.addr == "", false)
+	o := g.options(from, &g.handshakes)
+	dial := o.DialCtxFn
+	var created atomic.Bool
+	o.DialCtxFn = func(ctx context.Context, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
+		if !created.Load() {
+			return nil, &dialError{err: errNoNode(addr)}
+		}
+		return dial(ctx, addr, d, t)
+	}
+	// The constructor would dial without a context. With ForceSingleClient it returns a usable client if that dial fails.
+	rc, _ := rueidis.NewClient(o)
+	created.Store(true)
+	context.AfterFunc(g.life, rc.Close)
+	t := g.c.newTransport(rc, &g.handshakes)
+	t.lone = g.c.newLoneConn(g.life, g.options(from, new(handshakes)))
+	return t
+}
+
+// options returns the options for connections that end with the group.
+func (g *connGroup) options(from ReadFrom, h *handshakes) rueidis.ClientOption {
+	o := g.c.transportOptions(&opening{done: true, handshakes: h}, g.addr == "", false)
 	o.ForceSingleClient, o.ClientSetInfo = true, []string{g.library, version}
 	if g.addr != "" {
 		o.InitAddress = []string{g.addr}
@@ -50,9 +70,8 @@ func (g *connGroup) newTransport(from ReadFrom) *transport {
 	if from != Leader {
 		dial = levelled(dial, from.level())
 	}
-	var created atomic.Bool
 	o.DialCtxFn = func(ctx context.Context, addr string, d *net.Dialer, t *tls.Config) (net.Conn, error) {
-		if !created.Load() || g.life.Err() != nil {
+		if g.life.Err() != nil {
 			return nil, &dialError{err: errNoNode(addr)}
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -64,11 +83,7 @@ func (g *connGroup) newTransport(from ReadFrom) *transport {
 		}
 		return groupConn{conn, context.AfterFunc(g.life, func() { conn.Close() })}, nil
 	}
-	// The constructor would dial without a context. With ForceSingleClient it returns a usable client if that dial fails.
-	rc, _ := rueidis.NewClient(o)
-	created.Store(true)
-	context.AfterFunc(g.life, rc.Close)
-	return g.c.newTransport(rc, &g.handshakes)
+	return o
 }
 
 type groupConn struct {
@@ -85,5 +100,6 @@ func (c groupConn) Close() error {
 func (g *connGroup) drain() {
 	for _, rc := range g.transports.Range {
 		rc.(*transport).Close()
+		rc.(*transport).lone.drain()
 	}
 }

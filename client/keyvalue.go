@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -202,14 +203,13 @@ func (c *Client) setTogether(ctx context.Context, keys []string, values map[stri
 // leaseGroups groups keys for MLEASE, whose keys need no common instant. Across the partitions of a cached
 // cluster it would be a distributed transaction, and a few of those move all leaders to one node.
 func (c *Client) leaseGroups(ctx context.Context, keys []string) ([][]string, error) {
-	groups := groupBy(keys, Slot)
-	if len(groups) == 1 {
-		return groups, nil
+	if first := Slot(keys[0]); !slices.ContainsFunc(keys, func(key string) bool { return Slot(key) != first }) {
+		return [][]string{keys}, nil
 	}
 	if partitioned, err := c.partitioned(ctx); !partitioned {
 		return [][]string{keys}, err
 	}
-	return groups, nil
+	return groupBy(keys, Slot), nil
 }
 
 // together groups keys for a command that must be atomic. Only a Redis Cluster needs more than one group.

@@ -36,18 +36,22 @@ func (k *Cache[T]) GetOrLoadMany(ctx context.Context, ids []string, load ManyLoa
 	var mine, others, bad []string
 	var leases []answer
 	var failed, why error
-	for i, a := range answers {
+	for i := range answers {
+		a, t := &answers[i], &ticket{}
+		if k.policy.Near {
+			t = &tickets[i]
+		}
 		switch a.state {
 		case isLoad, isBypass:
-			mine, leases = append(mine, ids[i]), append(leases, a)
+			mine, leases = append(mine, ids[i]), append(leases, *a)
 			continue
 		case isWait:
 			others = append(others, ids[i])
 			continue
 		case isRefresh:
-			k.refresh(ctx, ids[i], one(load, ids[i]), a)
+			k.refresh(ctx, ids[i], one(load, ids[i]), *a)
 		}
-		if err := k.takeMany(out, ids[i], a, tickets[i]); err != nil {
+		if err := k.takeMany(out, ids[i], a, t); err != nil {
 			bad, why = append(bad, ids[i]), err
 		}
 	}
@@ -144,9 +148,8 @@ func (k *Cache[T]) askManyInTime(ctx context.Context, ids []string) ([]answer, [
 }
 
 // askMany reads several keys. With a near cache they go one by one, side by
-// side, since each is to be tracked.
+// side, since each is to be tracked. Without one, there are no tickets.
 func (k *Cache[T]) askMany(ctx context.Context, ids []string) ([]answer, []ticket, error) {
-	tickets := make([]ticket, len(ids))
 	l, err := k.c.up(ctx, &request{name: "MLEASE"})
 	if err != nil {
 		return nil, nil, err
@@ -160,9 +163,9 @@ func (k *Cache[T]) askMany(ctx context.Context, ids []string) ([]answer, []ticke
 			ctx = ReadingFrom(ctx, Leader) // only a lease request can start an early refresh
 		}
 		answers, err := l.leases.read(ctx, keys, k.lease())
-		return answers, tickets, err
+		return answers, nil, err
 	}
-	answers := make([]answer, len(ids))
+	answers, tickets := make([]answer, len(ids)), make([]ticket, len(ids))
 	err = k.side(len(ids), func(i int) (err error) {
 		answers[i], tickets[i], err = k.ask(ctx, ids[i])
 		return err
@@ -190,8 +193,8 @@ func (k *Cache[T]) side(n int, f func(i int) error) error {
 }
 
 // takeMany is take for one of several. Its error is that of the codec.
-func (k *Cache[T]) takeMany(out map[string]T, id string, a answer, t ticket) error {
-	v, _, err := k.take(id, &a, &t)
+func (k *Cache[T]) takeMany(out map[string]T, id string, a *answer, t *ticket) error {
+	v, _, err := k.take(id, a, t)
 	if err == nil {
 		out[id] = v
 	}

@@ -170,6 +170,11 @@ func (c *Client) ask(ctx context.Context, rc rueidis.Client, q *request) rueidis
 		name = c.opts.callName(ctx)
 	}
 	if name == "" {
+		if t, ok := rc.(*transport); ok {
+			if r, done := t.lone.ask(ctx, q); done {
+				return r
+			}
+		}
 		return q.ask(ctx, rc)
 	}
 	set := func(name string) rueidis.Completed {

@@ -26,6 +26,7 @@ type transport struct {
 	handshakes *handshakes // tracks all connections of Client
 	cluster    bool        // Client routes by slot
 	patient    bool        // calls are always detached, and get the dial timeout on top of the command timeout
+	lone       *loneConn   // nil unless Client has one node
 	queued     atomic.Int32
 	refilling  atomic.Bool // see refillPool
 }
@@ -138,7 +139,7 @@ func (t *transport) enter(ctx context.Context, shared bool) *waiter {
 		t.queued.Add(-1)
 		return nil
 	}
-	return t.c.waiters.start(ctx, t.c.opts.timeout)
+	return t.c.waiters.start(ctx, t.c.opts.timeout, nil)
 }
 
 // leave ends a call that enter admitted. It returns false if nothing was sent and the call must be detached.

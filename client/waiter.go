@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -28,12 +29,13 @@ type waiter struct {
 	err      error // set before done is closed
 
 	caller     context.Context
+	own        io.Closer
 	cancelable bool
 	timeout    time.Duration // left when watch starts
 }
 
-// start returns a waiter for one call.
-func (ws *waiters) start(ctx context.Context, timeout time.Duration) *waiter {
+// start returns a waiter for one call. If the call has a connection of its own, ending the waiter closes it.
+func (ws *waiters) start(ctx context.Context, timeout time.Duration, own io.Closer) *waiter {
 	delay := min(watchAfter, timeout)
 	deadline, limited := ctx.Deadline()
 	if limited {
@@ -43,7 +45,7 @@ func (ws *waiters) start(ctx context.Context, timeout time.Duration) *waiter {
 	if w == nil {
 		w = &waiter{home: ws, returned: make(chan struct{}), done: make(chan struct{})}
 	}
-	w.caller, w.cancelable, w.timeout = ctx, limited || ctx.Done() != nil, timeout-delay
+	w.caller, w.own, w.cancelable, w.timeout = ctx, own, own == nil && (limited || ctx.Done() != nil), timeout-delay
 	if w.timer == nil {
 		w.timer = time.AfterFunc(delay, w.watch)
 	} else {
@@ -66,12 +68,15 @@ func (w *waiter) watch() {
 		w.err = os.ErrDeadlineExceeded
 	}
 	close(w.done)
+	if w.own != nil {
+		w.own.Close()
+	}
 }
 
 // stop releases w once its call has returned, and reports whether w had ended.
 func (w *waiter) stop() (aborted bool) {
 	if w.timer.Stop() {
-		w.caller = nil
+		w.caller, w.own = nil, nil
 		w.home.idle.Put(w)
 		return false
 	}
