@@ -51,6 +51,7 @@ func chapters() []chapter {
 		{idleChapter, speedGroup, (*bench).idle, firstRival, 5, ""},
 		{joinChapter, speedGroup, (*bench).join, firstRival, 5, ""},
 		{jobsChapter, speedGroup, (*bench).jobs, firstRival, 5, ""},
+		{sdkChapter, speedGroup, (*bench).sdk, firstRival, 5, ""},
 		{"ordering", speedGroup, (*bench).ordering, ownBaseline, 5, `^(SET 100 B,|MSET)`},
 		{"scripts", speedGroup, (*bench).scripts, allProducts, 7, `^(release|sliding|loop of [15],000)`},
 		{tlsChapter, speedGroup, (*bench).tlsClients, allProducts, 5, ""},

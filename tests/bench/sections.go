@@ -133,6 +133,14 @@ var sections = []section{
 			"The Node.js or Ruby process competes with the servers for CPU time, and can be the bottleneck.",
 	},
 	{
+		title: "Go SDK",
+		method: "The table shows the client's CPU time per call in microseconds. The SDK uses a standalone node, and the other libraries use the baseline. " +
+			"All have their default options.",
+		chapters: []string{sdkChapter},
+		notes: "The SDK does more than its peers in most rows. A miss takes a lease, a session can be revoked, a lock has a fencing token and renews itself, " +
+			"and a job is retried if its worker dies.",
+	},
+	{
 		title: "Network delay",
 		method: "This is the web tier at 5,000 requests per second with 10 % SETs. Every packet between servers is delayed in each direction, and client traffic is not. " +
 			"The ratios are to the baseline with `WAIT 1` after each SET, which also waits for a replica.",
