@@ -3,13 +3,14 @@ package protocol
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 )
 
 // Redis's defaults for the fields of [Limits] that are zero.
 const (
 	DefaultMaxBulk   = 512 << 20
-	DefaultMaxCount  = 1 << 20
+	DefaultMaxCount  = math.MaxInt32
 	DefaultMaxInline = 64 << 10
 
 	unauthMaxBulk  = 16384
@@ -20,7 +21,7 @@ const (
 // [Parser.Next], so they may change while a connection lives.
 type Limits struct {
 	MaxBulk   int // bytes of one argument (proto-max-bulk-len); 0: 512 MiB
-	MaxCount  int // arguments of one command; 0: 1 Mi
+	MaxCount  int // arguments of one command; 0: DefaultMaxCount
 	MaxInline int // bytes of an inline command, and of a length's line; 0: 64 KiB
 	// Unauthenticated connections get 10 arguments of 16 KiB, so that a
 	// stranger can say AUTH and HELLO but not fill memory.
@@ -32,7 +33,7 @@ var defaultLimits = Limits{MaxBulk: DefaultMaxBulk, MaxCount: DefaultMaxCount, M
 // The limits are clamped where a setting could make sums of them overflow: no
 // memory holds so much anyway.
 func (l *Limits) bulk() int   { return min(cmp.Or(l.MaxBulk, DefaultMaxBulk), 1<<48) }
-func (l *Limits) count() int  { return min(cmp.Or(l.MaxCount, DefaultMaxCount), 1<<30) }
+func (l *Limits) count() int  { return min(cmp.Or(l.MaxCount, DefaultMaxCount), DefaultMaxCount) }
 func (l *Limits) inline() int { return cmp.Or(l.MaxInline, DefaultMaxInline) }
 
 // Parser splits one connection's byte stream into commands. The zero value is
@@ -141,8 +142,8 @@ func (p *Parser) Need() int {
 	if !p.inBulk {
 		return 0
 	}
-	// Each further argument takes at least "$0\r\n\r\n".
-	return p.pos + p.bulk + 2 + 6*(int(p.left)-1)
+	// Each further argument takes at least "$0\r\n\r\n". Callers allocate the result, so a large count is not trusted.
+	return p.pos + p.bulk + 2 + 6*min(int(p.left)-1, 1<<20)
 }
 
 // Reset forgets a command read in part.

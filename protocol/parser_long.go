@@ -16,7 +16,7 @@ func (p *Parser) Pending() (start, length, following int) {
 
 // Head returns the arguments before the pending one, as slices of buf, which is what Next was given last.
 func (p *Parser) Head(buf []byte) (args [][]byte) {
-	trusted := Limits{MaxBulk: len(buf), MaxCount: 1 << 30}
+	trusted := Limits{MaxBulk: len(buf)}
 	count, pos, _ := readCount(buf, 0, &trusted)
 	for range count - int(p.left) {
 		n, start, _ := readBulkLength(buf, pos, 0, &trusted)

@@ -75,7 +75,7 @@ func TestParserReadsCommandsAndSaysWhatIsWrong(t *testing.T) {
 		{name: "count not a number", in: "*a\r\n", fault: "invalid multibulk length"},
 		{name: "count padded", in: "*01\r\n", fault: "invalid multibulk length"},
 		{name: "count empty", in: "*\r\n", fault: "invalid multibulk length"},
-		{name: "count above 1 Mi", in: "*1048577\r\n", fault: "invalid multibulk length"},
+		{name: "count above 32 bits", in: "*2147483648\r\n", fault: "invalid multibulk length"},
 		{name: "count above a setting", in: "*4\r\n", lim: Limits{MaxCount: 3}, fault: "invalid multibulk length"},
 		{name: "count overflows", in: "*9223372036854775808\r\n", fault: "invalid multibulk length"},
 		{name: "count unending", in: "*" + long, lim: short, fault: "too big mbulk count string"},

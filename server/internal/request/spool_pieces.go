@@ -14,7 +14,6 @@ const spooledPiece = 64 << 10
 
 // EachPiece visits a spooled request as commands of about spooledPiece bytes, until visit returns false.
 func (sp *Spool) EachPiece(visit func(args [][]byte) (more bool)) error {
-	const argumentCost = 24   // a slice header
 	const fewestArguments = 8 // so that the first piece passes the arity check
 	in := spooledArguments{r: bufio.NewReaderSize(sp.reader(), spooledPiece), limit: sp.inFile.Size + int64(sp.inMemory)}
 	left := in.number() - 1

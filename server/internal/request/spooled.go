@@ -19,6 +19,7 @@ type Spooled struct {
 	missing   int    // bytes until the next argument's header
 	following int    // arguments whose header has not been read
 	header    []byte // scratch space of scan
+	overhead  int64
 }
 
 // NewSpooled returns an empty spool in dir for the request that begins with text. The request is too large from limit
@@ -26,6 +27,7 @@ type Spooled struct {
 func NewSpooled(dir string, text []byte, omitted, limit int64) *Spooled {
 	r := &Spooled{Spool: newSpool(dir), limit: limit, size: omitted}
 	r.following, r.missing = ArgumentCount(text)
+	r.overhead = Overhead(text)
 	return r
 }
 
@@ -34,6 +36,9 @@ func (r *Spooled) Size() int64 { return r.size }
 
 // Payload returns the size of the spooled arguments, without their framing.
 func (r *Spooled) Payload() int64 { return r.payload }
+
+// Overhead returns the bytes that count in addition to Size if the request is loaded.
+func (r *Spooled) Overhead() int64 { return r.overhead }
 
 // Limit returns the size from which the request is too large.
 func (r *Spooled) Limit() int64 { return r.limit }
@@ -86,6 +91,16 @@ func ArgumentCount(text []byte) (count, line int) {
 	end := bytes.IndexByte(text, '\r')
 	n, _ := protocol.ParseInt(text[1:end])
 	return int(n), end + len("\r\n")
+}
+
+// argumentCost is the size of a slice header.
+const argumentCost = 24
+
+// Overhead returns the bytes that count towards the size of the request that begins with text if it is loaded. The
+// slice of a short argument is larger than its encoding, so the slices after the first 1,048,576 are counted.
+func Overhead(text []byte) int64 {
+	count, _ := ArgumentCount(text)
+	return argumentCost * int64(max(count-1<<20, 0))
 }
 
 // ProjectedSize returns the size that the incomplete request in text would have if its remaining arguments

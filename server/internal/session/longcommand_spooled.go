@@ -18,7 +18,8 @@ func (s *session) needsSpool(text []byte, omitted int) bool {
 		return false
 	}
 
-	in := s.incoming(request.CommandOf(s.srv.enabled, text), request.ProjectedSize(&s.parser, text)+int64(omitted))
+	size := request.ProjectedSize(&s.parser, text) + int64(omitted) + request.Overhead(text)
+	in := s.incoming(request.CommandOf(s.srv.enabled, text), size)
 	doomed := omitted == 0 && (s.srv.claims.ForeseeRefusal(in) != nil || s.beginsForbidden(in.Cmd, text))
 	return s.srv.claims.Spools(in, doomed || s.packsDeletion(in.Cmd, in.Size))
 }
@@ -69,9 +70,11 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 			used++
 		}
 		return used
+	} else if size := r.Size() + r.Overhead(); size >= r.Limit() {
+		err = claim.ErrTooLarge(size+1, r.Limit(), s.srv.ks.MaxMemory())
 	} else if refusal := s.srv.claims.ForeseeRefusal(s.incoming(long.cmd, r.Payload())); refusal != nil {
 		err = refusal
-	} else if s.awaitClaim(s.claim.ReceiveSpooled(s.incoming(long.cmd, r.Size()), r.InFile())) != nil {
+	} else if s.awaitClaim(s.claim.ReceiveSpooled(s.incoming(long.cmd, size), r.InFile()+r.Overhead())) != nil {
 		return used
 	} else if long.text, err = r.Load(1); err == nil {
 		long.closeSpool()

@@ -32,3 +32,19 @@ func TestRequestThatOnlyLooksOversizedSucceeds(t *testing.T) {
 		c.AwaitReplies("(integer) 50007", first, value, "(integer) 1")
 	}
 }
+
+func TestTheNumberOfArgumentsIsLimitedOnlyByBytes(t *testing.T) {
+	request := func(keys int) []byte {
+		return fmt.Appendf(nil, "*%d\r\n$6\r\nEXISTS\r\n%s", keys+1, strings.Repeat("$1\r\nk\r\n", keys))
+	}
+	c := dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
+	c.Expect("SET k 1", "OK")
+	c.Write(request(1_100_000))
+	c.AwaitReplies("(integer) 1100000")
+
+	c.Write(request(3_000_000)) // its text would fit, but not the slices of its arguments
+	if got := string(c.Reply().Str); !strings.Contains(got, "exceeds the limit of") {
+		t.Fatalf("got %q, want an error that names the limit", got)
+	}
+	c.Expect("GET k", "1")
+}
