@@ -55,14 +55,14 @@ func pfadd(c *Call) {
 	if !ok {
 		return
 	}
-	h := value.NewHLL()
-	if found {
-		if h, ok = c.asHLL(v); !ok {
-			return
-		}
+	var h value.HLL
+	if !found {
+		h = value.NewHLL()
+	} else if h, ok = c.asHLL(v); !ok {
+		return
 	}
 	if h.Dense() {
-		c.truth(c.addDense(key, len(h)))
+		c.truth(c.addDense(key, v, h))
 		return
 	}
 	h, raised, err := addElements(append(c.scratch[:0], h...), c.Args[2:], c.settings().SparseHLL)
@@ -92,9 +92,17 @@ func addElements(h value.HLL, elements [][]byte, sparseMax int) (_ value.HLL, ra
 	return h, raised, nil
 }
 
-// addDense counts the elements in a dense HyperLogLog of n bytes where it lies.
-func (c *Call) addDense(key []byte, n int) (raised bool) {
-	_, raised, _ = addElements(c.DB.Edit(key, n), c.Args[2:], 0)
+// addDense counts the elements in h, the dense HyperLogLog in v, where it lies. Most elements raise no register,
+// and then a plain string needs no edit.
+func (c *Call) addDense(key []byte, v store.Value, h value.HLL) (raised bool) {
+	elements := c.Args[2:]
+	for len(elements) > 0 && h.Counts(elements[0]) {
+		elements = elements[1:]
+	}
+	if len(elements) == 0 && v.IsRawString() {
+		return false
+	}
+	_, raised, _ = addElements(c.DB.Edit(key, len(h)), elements, 0)
 	if raised {
 		c.Notify(NotifyString, "pfadd", key)
 	}

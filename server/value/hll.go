@@ -90,6 +90,12 @@ func (h HLL) Add(element []byte, sparseMax int) (HLL, bool, error) {
 	return h.raise(index, v, sparseMax)
 }
 
+// Counts reports whether adding an element would leave a dense h unchanged.
+func (h HLL) Counts(element []byte) bool {
+	index, v := hllPattern(element)
+	return h.register(index) >= v
+}
+
 // hllPattern returns the register that an element falls to, and its value.
 func hllPattern(element []byte) (index int, v uint8) {
 	hash := murmur64(element, hllSeed)
@@ -239,6 +245,12 @@ func (h HLL) Runs() string {
 func (h HLL) locate(index int) (at, prev, first int, cur run, err error) {
 	at, prev = hllHeader, hllHeader
 	for at < len(h) {
+		if at+8 <= len(h) {
+			if n, ok := countShortRuns(binary.LittleEndian.Uint64(h[at:])); ok && first+n <= index {
+				first, prev, at = first+n, at+7, at+8
+				continue
+			}
+		}
 		op := &sparseOps[h[at]]
 		next, end := first+int(op.count), at+1
 		if op.long {
@@ -254,6 +266,15 @@ func (h HLL) locate(index int) (at, prev, first int, cur run, err error) {
 		first, prev, at = next, at, end
 	}
 	return 0, 0, 0, run{}, ErrCorruptHLL
+}
+
+// countShortRuns returns the number of registers in eight bytes of runs. It returns false if a run has two bytes.
+func countShortRuns(x uint64) (registers int, ok bool) {
+	const each, lanes = 0x0101010101010101, 0x00ff00ff00ff00ff
+	nonzero := x >> 7 & each
+	counts := x & (0x3f*each - 0x3c*nonzero)
+	counts = counts&lanes + counts>>8&lanes
+	return int(counts*0x0001000100010001>>48) + 8, x>>6&each&^nonzero == 0
 }
 
 func (h HLL) spliceRun(at, size int, with []byte) HLL {

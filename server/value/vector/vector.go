@@ -9,16 +9,16 @@ import (
 	"math/bits"
 )
 
-// And clears the bits of dst that are clear in src. dst must be at least as long as src.
-func And(dst, src []byte) {
-	n := andPrefix(dst[:len(src)], src)
-	andWords(dst[n:], src[n:])
+// And stores a & b in dst. dst and a must be at least as long as b, and may be the same slice.
+func And(dst, a, b []byte) {
+	n := andPrefix(dst[:len(b)], a[:len(b)], b)
+	andWords(dst[n:], a[n:], b[n:])
 }
 
-// Or sets the bits of dst that are set in src. dst must be at least as long as src.
-func Or(dst, src []byte) {
-	n := orPrefix(dst[:len(src)], src)
-	orWords(dst[n:], src[n:])
+// Or is like And, but stores a | b.
+func Or(dst, a, b []byte) {
+	n := orPrefix(dst[:len(b)], a[:len(b)], b)
+	orWords(dst[n:], a[n:], b[n:])
 }
 
 // Not inverts b.
@@ -57,21 +57,21 @@ func packSixBitWords(packed, src []byte) {
 func load(b []byte) uint64     { return binary.LittleEndian.Uint64(b) }
 func store(b []byte, x uint64) { binary.LittleEndian.PutUint64(b, x) }
 
-func andWords(dst, src []byte) {
-	for ; len(src) >= 8 && len(dst) >= 8; dst, src = dst[8:], src[8:] {
-		store(dst, load(dst)&load(src))
+func andWords(dst, a, b []byte) {
+	for ; len(dst) >= 8 && len(a) >= 8 && len(b) >= 8; dst, a, b = dst[8:], a[8:], b[8:] {
+		store(dst, load(a)&load(b))
 	}
-	for i, x := range src {
-		dst[i] &= x
+	for i, x := range b {
+		dst[i] = a[i] & x
 	}
 }
 
-func orWords(dst, src []byte) {
-	for ; len(src) >= 8 && len(dst) >= 8; dst, src = dst[8:], src[8:] {
-		store(dst, load(dst)|load(src))
+func orWords(dst, a, b []byte) {
+	for ; len(dst) >= 8 && len(a) >= 8 && len(b) >= 8; dst, a, b = dst[8:], a[8:], b[8:] {
+		store(dst, load(a)|load(b))
 	}
-	for i, x := range src {
-		dst[i] |= x
+	for i, x := range b {
+		dst[i] = a[i] | x
 	}
 }
 

@@ -10,16 +10,16 @@ func prefixLen(n int) int {
 	return n &^ 127
 }
 
-func andPrefix(dst, src []byte) (n int) {
-	if n = prefixLen(len(src)); n > 0 {
-		andAVX2(&dst[0], &src[0], n)
+func andPrefix(dst, a, b []byte) (n int) {
+	if n = prefixLen(len(b)); n > 0 {
+		andAVX2(&dst[0], &a[0], &b[0], n)
 	}
 	return n
 }
 
-func orPrefix(dst, src []byte) (n int) {
-	if n = prefixLen(len(src)); n > 0 {
-		orAVX2(&dst[0], &src[0], n)
+func orPrefix(dst, a, b []byte) (n int) {
+	if n = prefixLen(len(b)); n > 0 {
+		orAVX2(&dst[0], &a[0], &b[0], n)
 	}
 	return n
 }
@@ -33,7 +33,7 @@ func notPrefix(b []byte) (n int) {
 
 func onesCountPrefix(b []byte) (count, n int) {
 	const step = 1 << 20 // assembly cannot be preempted
-	n = prefixLen(len(b))
+	n = prefixLen(len(b)) &^ 255
 	for at := 0; at < n; at += step {
 		count += onesCountStep(b[at:min(at+step, n)])
 	}
@@ -63,10 +63,10 @@ func packSixBitPrefix(packed, src []byte) (n int) {
 func packSixBitAVX2(packed, src *byte, n int)
 
 //go:noescape
-func andAVX2(dst, src *byte, n int)
+func andAVX2(dst, a, b *byte, n int)
 
 //go:noescape
-func orAVX2(dst, src *byte, n int)
+func orAVX2(dst, a, b *byte, n int)
 
 //go:noescape
 func notAVX2(b *byte, n int)

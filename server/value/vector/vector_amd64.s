@@ -4,19 +4,21 @@
 
 #define COMBINE(op, off) \
 	VMOVDQU off(SI), Y0; \
-	op off(DI), Y0, Y0; \
+	op off(DX), Y0, Y0; \
 	VMOVDQU Y0, off(DI)
 
-// func andAVX2(dst, src *byte, n int)
-TEXT ·andAVX2(SB), NOSPLIT, $0-24
+// func andAVX2(dst, a, b *byte, n int)
+TEXT ·andAVX2(SB), NOSPLIT, $0-32
 	MOVQ dst+0(FP), DI
-	MOVQ src+8(FP), SI
-	MOVQ n+16(FP), CX
+	MOVQ a+8(FP), DX
+	MOVQ b+16(FP), SI
+	MOVQ n+24(FP), CX
 loop:
 	COMBINE(VPAND, 0)
 	COMBINE(VPAND, 32)
 	COMBINE(VPAND, 64)
 	COMBINE(VPAND, 96)
+	ADDQ $128, DX
 	ADDQ $128, SI
 	ADDQ $128, DI
 	SUBQ $128, CX
@@ -24,16 +26,18 @@ loop:
 	VZEROUPPER
 	RET
 
-// func orAVX2(dst, src *byte, n int)
-TEXT ·orAVX2(SB), NOSPLIT, $0-24
+// func orAVX2(dst, a, b *byte, n int)
+TEXT ·orAVX2(SB), NOSPLIT, $0-32
 	MOVQ dst+0(FP), DI
-	MOVQ src+8(FP), SI
-	MOVQ n+16(FP), CX
+	MOVQ a+8(FP), DX
+	MOVQ b+16(FP), SI
+	MOVQ n+24(FP), CX
 loop:
 	COMBINE(VPOR, 0)
 	COMBINE(VPOR, 32)
 	COMBINE(VPOR, 64)
 	COMBINE(VPOR, 96)
+	ADDQ $128, DX
 	ADDQ $128, SI
 	ADDQ $128, DI
 	SUBQ $128, CX
@@ -66,17 +70,37 @@ DATA nibbleCounts<>+0(SB)/8, $0x0302020102010100
 DATA nibbleCounts<>+8(SB)/8, $0x0403030203020201
 GLOBL nibbleCounts<>(SB), RODATA|NOPTR, $16
 
-// COUNT adds the bit counts of 32 bytes to the bytes of Y2.
-#define COUNT(off) \
-	VMOVDQU off(SI), Y0; \
-	VPSRLW $4, Y0, Y1; \
-	VPAND Y6, Y0, Y0; \
+// COUNT adds the bit counts of v to the four sums in Y4.
+#define COUNT(v) \
+	VPSRLW $4, v, Y1; \
+	VPAND Y6, v, Y0; \
 	VPAND Y6, Y1, Y1; \
 	VPSHUFB Y0, Y7, Y0; \
 	VPSHUFB Y1, Y7, Y1; \
 	VPADDB Y0, Y1, Y0; \
-	VPADDB Y0, Y2, Y2
+	VPSADBW Y5, Y0, Y0; \
+	VPADDQ Y0, Y4, Y4
 
+// ADD is a carry-save adder. It adds a and b to sum bit by bit, and leaves the carry in a.
+#define ADD(sum, a, b) \
+	VPXOR a, b, Y0; \
+	VPAND a, b, a; \
+	VPAND Y0, sum, Y1; \
+	VPXOR Y0, sum, sum; \
+	VPOR Y1, a, a
+
+// ADD128 adds 128 bytes to the ones in Y8 and the twos in Y9.
+#define ADD128(off, fours) \
+	VMOVDQU (off+0)(SI), fours; \
+	VMOVDQU (off+32)(SI), Y2; \
+	ADD(Y8, fours, Y2); \
+	VMOVDQU (off+64)(SI), Y3; \
+	VMOVDQU (off+96)(SI), Y2; \
+	ADD(Y8, Y3, Y2); \
+	ADD(Y9, fours, Y3)
+
+// onesCountAVX2 uses the Harley-Seal method, which counts only the carries of eight vectors. n is a multiple of 256.
+//
 // func onesCountAVX2(b *byte, n int) int
 TEXT ·onesCountAVX2(SB), NOSPLIT, $0-24
 	MOVQ b+0(FP), SI
@@ -87,17 +111,23 @@ TEXT ·onesCountAVX2(SB), NOSPLIT, $0-24
 	VBROADCASTI128 nibbleCounts<>(SB), Y7
 	VPXOR Y4, Y4, Y4 // four sums
 	VPXOR Y5, Y5, Y5
+	VPXOR Y8, Y8, Y8
+	VPXOR Y9, Y9, Y9
+	VPXOR Y10, Y10, Y10
 loop:
-	VPXOR Y2, Y2, Y2
-	COUNT(0)
-	COUNT(32)
-	COUNT(64)
-	COUNT(96)
-	VPSADBW Y5, Y2, Y2
-	VPADDQ Y2, Y4, Y4
-	ADDQ $128, SI
-	SUBQ $128, CX
+	ADD128(0, Y11)
+	ADD128(128, Y12)
+	ADD(Y10, Y11, Y12)
+	COUNT(Y11)
+	ADDQ $256, SI
+	SUBQ $256, CX
 	JNZ loop
+	VPADDQ Y4, Y4, Y4
+	COUNT(Y10)
+	VPADDQ Y4, Y4, Y4
+	COUNT(Y9)
+	VPADDQ Y4, Y4, Y4
+	COUNT(Y8)
 	VEXTRACTI128 $1, Y4, X0
 	VPADDQ X0, X4, X4
 	VPSRLDQ $8, X4, X0

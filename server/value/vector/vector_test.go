@@ -17,12 +17,12 @@ func TestVectorAndPortableLoopsMatchByteLoops(t *testing.T) {
 	r := rand.NewChaCha8([32]byte{})
 	for _, op := range []struct {
 		name           string
-		fast, portable func(dst, src []byte)
+		fast, portable func(dst, a, b []byte)
 		want           func(a, b byte) byte
 	}{
 		{"And", And, andWords, func(a, b byte) byte { return a & b }},
 		{"Or", Or, orWords, func(a, b byte) byte { return a | b }},
-		{"Not", func(d, s []byte) { Not(d[:len(s)]) }, func(d, s []byte) { notWords(d[:len(s)]) }, func(a, _ byte) byte { return ^a }},
+		{"Not", func(d, a, b []byte) { Not(d[:copy(d, a[:len(b)])]) }, func(d, a, b []byte) { notWords(d[:copy(d, a[:len(b)])]) }, func(a, _ byte) byte { return ^a }},
 	} {
 		for n := range 600 {
 			fast, src := randomBytes(r, n+40), randomBytes(r, n)
@@ -30,8 +30,16 @@ func TestVectorAndPortableLoopsMatchByteLoops(t *testing.T) {
 			for i, b := range src {
 				want[i] = op.want(want[i], b)
 			}
-			op.fast(fast, src)
-			op.portable(portable, src)
+			left := bytes.Clone(fast)
+			if n%2 == 0 {
+				clear(fast[:n])
+				clear(portable[:n])
+				op.fast(fast, left, src)
+				op.portable(portable, left, src)
+			} else {
+				op.fast(fast, fast, src)
+				op.portable(portable, portable, src)
+			}
 			if !bytes.Equal(fast, want) || !bytes.Equal(portable, want) {
 				t.Fatalf("%s of %d bytes: got %x and %x, want %x", op.name, n, fast, portable, want)
 			}
