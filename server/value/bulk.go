@@ -16,7 +16,7 @@ import (
 
 const (
 	maxBatchBytes = 1 << 20 // members beyond a full batch are added one by one
-	batchOverhead = 32      // bytes per member in addition to its own
+	batchOverhead = 40      // bytes per member in addition to its own
 )
 
 // batch holds copies of members. It is reused because its garbage would cost more than the sort.
@@ -32,6 +32,7 @@ type batch struct {
 type batchMember struct {
 	from, to uint32 // offsets in text
 	score    float64
+	loan     tree.Loan // of a shared member of a sorted set, once it is in the tree of scores
 }
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
@@ -70,7 +71,7 @@ func (b *batch) add(m []byte, score float64) bool {
 		return false
 	}
 	b.text = append(b.text, m...)
-	b.members = append(b.members, batchMember{uint32(from), uint32(len(b.text)), score + 0}) // -0 becomes 0
+	b.members = append(b.members, batchMember{from: uint32(from), to: uint32(len(b.text)), score: score + 0}) // -0 becomes 0
 	return true
 }
 
@@ -85,10 +86,15 @@ func (b *batch) sort(key func(i int) uint64) {
 	for i := range order {
 		order[i] = radix.Entry{Key: key(i), Index: i}
 	}
-	radix.Sort(order, func(i, j int) int { return bytes.Compare(b.member(i), b.member(j)) })
+	b.order = order
+	b.sortOrder()
 	b.order = slices.CompactFunc(order, func(x, y radix.Entry) bool {
 		return x.Key == y.Key && bytes.Equal(b.member(x.Index), b.member(y.Index))
 	})
+}
+
+func (b *batch) sortOrder() {
+	radix.Sort(b.order, func(i, j int) int { return bytes.Compare(b.member(i), b.member(j)) })
 }
 
 // buildTree stores the sorted members as the item's tree number i, and returns their total length.
@@ -100,7 +106,15 @@ func (b *batch) buildTree(it Item, i, keySize, scoreSize int) (length int) {
 		m := b.member(e.Index)
 		b.key = binary.LittleEndian.AppendUint64(b.key[:0], math.Float64bits(b.members[e.Index].score))
 		b.key = append(binary.BigEndian.AppendUint64(b.key, e.Key), m...)
-		b.builder.Add(b.key[16-keySize:], b.key[:scoreSize])
+		key, value, loan := b.key[16-keySize:], b.key[:scoreSize], &b.members[e.Index].loan
+		switch {
+		case *loan != 0:
+			b.builder.AddBorrowed(key, value, *loan)
+		case keySize == 8 && isShared(m): // the tree of scores
+			*loan = b.builder.AddLent(key)
+		default:
+			b.builder.Add(key, value)
+		}
 		length += len(m)
 	}
 	b.builder.Finish()
@@ -129,10 +143,15 @@ func (z *ZSet) build(b *batch) {
 		return
 	}
 	becomeChunked(z.it, 2)
-	length := b.buildTree(z.it, 1, 8, 0)
-	b.sort(b.byHash)
-	length += b.buildTree(z.it, 0, 4, 8)
-	Recharge(z.it, length+n*zsetElement)
+	b.buildTree(z.it, 1, 8, 0)
+	charged := 0
+	for i, e := range b.order { // the members keep the indexes that have their loans
+		b.order[i].Key = b.byHash(e.Index)
+		charged += memberCharge(b.member(e.Index))
+	}
+	b.sortOrder()
+	b.buildTree(z.it, 0, 4, 8)
+	Recharge(z.it, charged)
 }
 
 // Fill adds members, which may repeat, to a new set.

@@ -34,8 +34,8 @@
 //     through three or four levels at a million elements.
 //  2. Elements stand in the order of 32 bits of xxhash, the cursor of SSCAN, HSCAN and ZSCAN.
 //     Equal hashes do not degrade a tree, so no secret is needed, and all replicas agree.
-//  3. A sorted set keeps each member twice, by its bytes and by its score: chunks cannot point
-//     into each other while they move.
+//  3. A sorted set keeps a member of up to 64 bytes twice, by its bytes and by its score, so that searches
+//     stay within the nodes. Its two trees share one copy of a longer member.
 //  4. Slots hold the first four bytes of each key, so that a search reads one entry rather than
 //     seven. Price: four bytes an element. ZADD at pipeline 16 takes 0.86x of the processor time.
 //  5. Lists have dense leaves: no slots, a header of a byte or two, binary integers. Positions

@@ -66,8 +66,8 @@ func (c *HashCursor) Next() {
 			c.next++
 		}
 	} else if c.Valid = c.cursor.Valid(); c.Valid {
-		key, score := c.cursor.Take()
-		c.hash, c.Member, c.Score = binary.BigEndian.Uint32(key), key[4:], 1
+		hash, member, score := c.cursor.Take()
+		c.hash, c.Member, c.Score = hash, member, 1
 		if len(score) > 0 {
 			c.Score = math.Float64frombits(binary.LittleEndian.Uint64(score))
 		}

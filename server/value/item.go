@@ -133,15 +133,15 @@ func scan(t *tree.Tree, cursor uint64, count int, visit func(key, value []byte))
 	last := uint64(0)
 	n := 0
 	c := t.Seek(from[:])
-	for ; c.Valid(); c.Next() {
-		key := c.Key()
-		h := uint64(binary.BigEndian.Uint32(key))
+	for c.Valid() {
+		head, element, value := c.Take()
+		h := uint64(head)
 		if n >= count && h != last {
 			return h
 		}
 		last = h
 		n++
-		visit(key[4:], c.Value())
+		visit(element, value)
 	}
 	return 0
 }
@@ -149,12 +149,8 @@ func scan(t *tree.Tree, cursor uint64, count int, visit func(key, value []byte))
 // Copy fills a chunked payload made for it, as long as src, with copies of the
 // trees of src.
 func Copy(dst []byte, to tree.Memory, src []byte, from tree.Memory) {
-	copy(dst[:ChunkHeader], src)
-	for at := ChunkHeader; at+tree.HeaderSize <= len(src); at += tree.HeaderSize {
-		t := tree.Load(from, src[at:])
-		c := t.Copy(to)
-		c.Store(dst[at:])
-	}
+	copy(dst, src)
+	remap(dst, tree.Copier(to, from))
 }
 
 // FreeStep gives back at most about budget chunks of a chunked payload whose key
@@ -173,11 +169,15 @@ func FreeStep(mem tree.Memory, payload []byte, budget int) (done bool) {
 	return true
 }
 
-// Remap rewrites a chunked payload for chunks that have moved to mem; see tree.Remap.
+// Remap rewrites a chunked payload for chunks that have moved to mem; see tree.Remapper.
 func Remap(payload []byte, mem tree.Memory, place func(h uint32) uint32) {
+	remap(payload, &tree.Remapper{To: mem, Place: place})
+}
+
+func remap(payload []byte, r *tree.Remapper) {
 	for i := range trees(payload) {
-		t := tree.Load(mem, treeHeader(payload, i))
-		t = t.Remap(mem, place)
+		t := tree.Load(nil, treeHeader(payload, i))
+		t = r.Remap(&t)
 		t.Store(treeHeader(payload, i))
 	}
 }

@@ -2,6 +2,7 @@ package value
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/value/tree"
@@ -96,7 +97,7 @@ func ApplyPatch(it Item, patch []byte) bool {
 		}
 		i := int(op >> editBits)
 		t := elementsOf(it, i)
-		added, ok := applyEdit(&t, it.Memory(), op&(1<<editBits-1), &d)
+		added, ok := applyEdit(it, i, &t, op&(1<<editBits-1), &d)
 		if !ok {
 			return false
 		}
@@ -106,17 +107,19 @@ func ApplyPatch(it Item, patch []byte) bool {
 	return true
 }
 
-// applyEdit reads the operands of an edit and applies it. It returns the bytes to charge.
-func applyEdit(t *tree.Tree, mem tree.Memory, op uint64, d *pack.Reader) (added int, ok bool) {
+// applyEdit reads the operands of an edit and applies it to t, the item's tree number i. It returns the bytes to charge.
+func applyEdit(it Item, i int, t *tree.Tree, op uint64, d *pack.Reader) (added int, ok bool) {
 	switch op {
 	case editPut:
 		if key, val := d.Bytes(), d.Bytes(); !d.Bad && !t.IsSequence() {
-			t.Put(key, val)
-			return len(key) + len(val) + perEdit, true
+			if len(val) > 0 || !isOrderKey(it, i, key) || !shareMember(it, t, key) {
+				t.Put(key, val)
+			}
+			return keyedCharge(it, i, key, val), true
 		}
 	case editInsert:
 		if t.Len() == 0 {
-			*t = tree.NewSequence(mem)
+			*t = tree.NewSequence(it.Memory())
 		}
 		if at, val := d.Uvarint(), d.Bytes(); !d.Bad && t.IsSequence() && at <= uint64(t.Len()) {
 			t.InsertAt(int(at), val)
@@ -124,11 +127,54 @@ func applyEdit(t *tree.Tree, mem tree.Memory, op uint64, d *pack.Reader) (added 
 		}
 	case editDelete:
 		if at := d.Uvarint(); !d.Bad && at < uint64(t.Len()) {
+			if !t.IsSequence() {
+				key, val := t.At(int(at))
+				added = -keyedCharge(it, i, key, val)
+			}
 			t.DeleteRange(int(at), 1)
-			return 0, true
+			return added, true
 		}
 	}
 	return 0, false
+}
+
+// isOrderKey reports whether a key of the item's tree number i is the orderKey of a sorted set's member. A patch does
+// not name its type, but the only other type with two trees is the hash, whose expiry times read as NaN.
+func isOrderKey(it Item, i int, key []byte) bool {
+	return i == 1 && trees(it.Payload()) == 2 && len(key) >= 8 && !math.IsNaN(scoreOf(key))
+}
+
+// keyedCharge returns the charge for an element of the item's tree number i. The two elements of a sorted set's member
+// add up to its memberCharge.
+func keyedCharge(it Item, i int, key, val []byte) int {
+	if isOrderKey(it, i, key) {
+		const hashAndScore = 4 + 8
+		m := key[8:]
+		return memberCharge(m) - (len(m) + hashAndScore + perEdit)
+	}
+	return len(key) + len(val) + perEdit
+}
+
+// shareMember inserts an orderKey into a sorted set's tree of scores, and makes the tree of members give up its own
+// copy of the member. It returns false, and changes nothing, unless the member is shared.
+//
+// The edits of the tree of members come first, so no borrowed key outlives its lender.
+func shareMember(it Item, order *tree.Tree, key []byte) bool {
+	if !isShared(key[8:]) {
+		return false
+	}
+	var place tree.Place
+	members, byHash, want := elementsOf(it, 0), hashKey(nil, key[8:]), scoreValue(scoreOf(key))
+	if _, repeated := order.Get(key); repeated || members.IsSequence() {
+		return false
+	}
+	if score, _ := members.Find(&place, byHash); string(score) != string(want[:]) {
+		return false
+	}
+	members.DeleteAt(&place)
+	putShared(&members, order, byHash, key)
+	saveTree(it, 0, &members)
+	return true
 }
 
 // FinishPatch completes a value whose trees were built by patches. It takes the charge and the empty headers
@@ -146,6 +192,18 @@ func FinishPatch(it Item, original []byte) bool {
 			return false
 		}
 	}
-	Recharge(it, int(Charged(original)-Charged(it.Payload())))
+	// The edits have charged a sorted set exactly. Its original may come from a release that charges members twice.
+	if !isPatchedZSet(it) {
+		Recharge(it, int(Charged(original)-Charged(it.Payload())))
+	}
 	return true
+}
+
+func isPatchedZSet(it Item) bool {
+	if trees(it.Payload()) != 2 {
+		return false
+	}
+	order := elementsOf(it, 1)
+	first := order.SeekAt(0)
+	return first.Valid() && isOrderKey(it, 1, first.Key())
 }

@@ -9,9 +9,25 @@ import (
 	"github.com/cachedserver/cached/server/value/tree"
 )
 
-// zsetElement is what a member of a chunked sorted set is charged beside its bytes
-// in each of the two trees.
-const zsetElement = 38
+const (
+	// maxInlineMember is the length up to which each tree of a chunked sorted set has a copy of a member. A longer
+	// member is stored once, in a chunk that the tree of members borrows from the tree of scores.
+	maxInlineMember = 64
+
+	// The charges of a member in addition to its bytes.
+	zsetElement       = 38
+	sharedZSetElement = 60
+)
+
+func isShared(m []byte) bool { return len(m) > maxInlineMember }
+
+// memberCharge returns the bytes that a member of a chunked sorted set is charged.
+func memberCharge(m []byte) int {
+	if isShared(m) {
+		return len(m) + sharedZSetElement
+	}
+	return 2*len(m) + zsetElement
+}
 
 // ZSet is a sorted set: members ordered by (score, member). It is Packed (member,
 // score, ... in order) or Chunked: a tree of members in hash order with their
@@ -100,6 +116,10 @@ func (z *ZSet) SetFound(m []byte, score, old float64, there bool) {
 	if there && old == score {
 		return
 	}
+	if z.chunked() && isShared(m) {
+		z.setShared(m, score, old, there)
+		return
+	}
 	if z.chunked() {
 		z.setChunked(m, score, old, there)
 		return
@@ -143,13 +163,39 @@ func (z *ZSet) setChunked(m []byte, score, old float64, there bool) {
 	}
 	saveTree(z.it, 1, &order)
 	members := openTree(z.it, 0)
-	var v [8]byte
-	binary.LittleEndian.PutUint64(v[:], math.Float64bits(score))
+	v := scoreValue(score)
 	members.PutAt(&z.place, z.key, v[:])
 	if !there {
 		saveTree(z.it, 0, &members)
-		Recharge(z.it, 2*len(m)+zsetElement)
+		Recharge(z.it, memberCharge(m))
 	}
+}
+
+func (z *ZSet) setShared(m []byte, score, old float64, there bool) {
+	members, order := openTree(z.it, 0), openTree(z.it, 1)
+	key := orderKey(make([]byte, 0, 8+len(m)), old, m)
+	if there {
+		members.DeleteAt(&z.place)
+		order.Delete(key)
+	} else {
+		Recharge(z.it, memberCharge(m))
+	}
+	binary.BigEndian.PutUint64(key, sortable(score))
+	putShared(&members, &order, z.key, key)
+	saveTree(z.it, 0, &members)
+	saveTree(z.it, 1, &order)
+}
+
+// putShared inserts an absent member, given its hashKey and its orderKey.
+func putShared(members, order *tree.Tree, byHash, byScore []byte) {
+	score := scoreValue(scoreOf(byScore))
+	members.PutBorrowed(byHash, score[:], order.PutLent(byScore))
+}
+
+// scoreValue returns a score as the tree of members stores it.
+func scoreValue(score float64) (v [8]byte) {
+	binary.LittleEndian.PutUint64(v[:], math.Float64bits(score))
+	return v
 }
 
 // Remove removes the member and tells whether it was there.
@@ -177,7 +223,7 @@ func (z *ZSet) removeFound(m []byte, score float64) {
 	order.Delete(orderKey(z.tmp[:0], score, m))
 	saveTree(z.it, 0, &members)
 	saveTree(z.it, 1, &order)
-	Recharge(z.it, -2*len(m)-zsetElement)
+	Recharge(z.it, -memberCharge(m))
 }
 
 // At returns the member of the given rank, 0 <= rank < Len, and its score.
@@ -377,7 +423,7 @@ func (z *ZSet) removeRanks(rank, n int, gone func(m []byte, score float64)) {
 		key, _ := order.Locate(&z.place, rank)
 		m := key[8:]
 		gone(m, scoreOf(key))
-		charged += 2*len(m) + zsetElement
+		charged += memberCharge(m)
 		members.Delete(hashKey(z.tmp[:0], m))
 		order.DeleteAt(&z.place)
 	}
@@ -404,12 +450,15 @@ func (z *ZSet) Scan(cursor uint64, count int, visit func(m []byte, score float64
 func (z *ZSet) becomeTrees() {
 	members, order := tree.New(z.it.Memory()), tree.New(z.it.Memory())
 	charged := 0
-	var v [8]byte
 	for m, s := range z.Each {
-		binary.LittleEndian.PutUint64(v[:], math.Float64bits(s))
+		charged += memberCharge(m)
+		if isShared(m) {
+			putShared(&members, &order, hashKey(z.tmp[:0], m), orderKey(nil, s, m))
+			continue
+		}
+		v := scoreValue(s)
 		members.Put(hashKey(z.tmp[:0], m), v[:])
 		order.Put(orderKey(z.tmp[:0], s, m), nil)
-		charged += 2*len(m) + zsetElement
 	}
 	becomeChunked(z.it, 2)
 	saveTree(z.it, 0, &members)

@@ -16,8 +16,7 @@ func (b *Builder) Begin(t *Tree) {
 // Add appends a copy of an element. Its key must be greater than all earlier keys.
 func (b *Builder) Add(key, value []byte) {
 	if len(key)|len(value) >= 0x40 { // a length needs more than one byte
-		e := entry{key: b.tree.keep(key, maxInlineKey), value: b.tree.keep(value, maxInlineValue)}
-		e.write(b.open(e.size(0), headOf(key)), 0)
+		b.addEntry(entry{key: b.tree.keep(key, maxInlineKey), value: b.tree.keep(value, maxInlineValue), head: headOf(key)})
 		return
 	}
 	e := b.open(2+len(key)+len(value), headOf(key))
@@ -27,6 +26,8 @@ func (b *Builder) Add(key, value []byte) {
 		copy(e[2+len(key):], value)
 	}
 }
+
+func (b *Builder) addEntry(e entry) { e.write(b.open(e.size(0), e.head), 0) }
 
 // open appends an entry of size bytes for the caller to write.
 func (b *Builder) open(size int, head uint32) []byte {

@@ -42,7 +42,7 @@ func (t *Tree) keep(content []byte, inline int) slot {
 	}
 	h := t.mem.Alloc(len(content))
 	copy(t.mem.Bytes(h), content)
-	return slot{binary.LittleEndian.AppendUint32(nil, h), true}
+	return slot{bytes: binary.LittleEndian.AppendUint32(nil, h), outside: true}
 }
 
 // insert puts (key, value) at p, the place that find or locate named.
@@ -52,7 +52,10 @@ func (t *Tree) insert(p *path, key, value []byte) {
 
 // insertField is insert of a value that is kept already.
 func (t *Tree) insertField(p *path, key []byte, value slot) {
-	e := entry{key: t.keep(key, maxInlineKey), value: value, head: headOf(key), dense: t.sequence}
+	t.insertEntry(p, &entry{key: t.keep(key, maxInlineKey), value: value, head: headOf(key), dense: t.sequence})
+}
+
+func (t *Tree) insertEntry(p *path, e *entry) {
 	t.n++
 	if t.root != 0 && !t.sequence { // as a rule the leaf has room
 		leaf, i := t.editLeaf(p)
@@ -62,7 +65,7 @@ func (t *Tree) insertField(p *path, key []byte, value slot) {
 			return
 		}
 	}
-	t.add(p, e)
+	t.add(p, *e)
 }
 
 func (t *Tree) add(p *path, e entry) {

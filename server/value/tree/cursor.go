@@ -44,19 +44,22 @@ func (c *Cursor) Value() []byte {
 	return c.tree.valueOf(c.leaf, int(c.at().index))
 }
 
-// Take returns the element of a keyed tree and moves to the next.
-func (c *Cursor) Take() (key, value []byte) {
+// Take returns the element of a keyed tree and moves to the next. It splits the key after four bytes, so unlike Key
+// it never copies a borrowed key.
+func (c *Cursor) Take() (head uint32, tail, value []byte) {
 	at := c.at()
+	head = c.leaf.headAt(int(at.index))
 	e := c.leaf[c.leaf.slotted(int(at.index)):]
 	if n := 1 + int(e[0]>>1); e[0]&0x81 == 0 && e[n]&0x81 == 0 { // inline, with one-byte lengths
-		key, value = e[1:n], e[n+1:n+1+int(e[n]>>1)]
+		tail, value = e[1+headSize:n], e[n+1:n+1+int(e[n]>>1)]
 	} else {
-		key, value = c.Key(), c.Value()
+		key, _ := field(e)
+		tail, value = c.tree.tailOf(key), c.Value()
 	}
 	if at.index++; int(at.index) >= c.leaf.len() {
 		c.settle()
 	}
-	return key, value
+	return head, tail, value
 }
 
 // Rank returns the element's position.

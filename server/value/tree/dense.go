@@ -149,7 +149,7 @@ func denseSize(b []byte) int {
 
 func denseField(b []byte) slot {
 	if b[0] == denseOutside {
-		return slot{b[1:5], true}
+		return slot{bytes: b[1:5], outside: true}
 	}
 	return slot{}
 }
@@ -170,7 +170,7 @@ func (t *Tree) denseValue(b []byte) []byte {
 		end := n + int(x>>2)
 		return b[n:end:end]
 	case denseOutside:
-		return t.resolve(slot{b[1:5], true})
+		return t.resolve(slot{bytes: b[1:5], outside: true})
 	default:
 		u := x >> 2
 		if t.digits == nil {

@@ -224,7 +224,15 @@ func (p node) total() uint32 {
 type slot struct {
 	bytes   []byte
 	outside bool
+	// borrowed means that the chunk belongs to a key of another tree; see borrow.go.
+	borrowed bool
 }
+
+// The first bytes of the fields that are outside.
+const (
+	outsideField  = 1
+	borrowedField = 3
+)
 
 // field reads the field at the head of b and returns its length in b.
 func field(b []byte) (slot, int) {
@@ -233,12 +241,9 @@ func field(b []byte) (slot, int) {
 			end := 1 + int(x>>1)
 			return slot{bytes: b[1:end:end]}, end
 		}
-		return slot{b[1:5:5], true}, 5
+		return slot{b[1:5:5], true, x == borrowedField}, 5
 	}
 	x, n := binary.Uvarint(b)
-	if x&1 != 0 {
-		return slot{b[n : n+4 : n+4], true}, n + 4
-	}
 	end := n + int(x>>1)
 	return slot{bytes: b[n:end:end]}, end
 }
@@ -258,7 +263,9 @@ func (f slot) size() int {
 // putField writes a field and returns its length.
 func putField(b []byte, f slot) int {
 	if f.outside {
-		b[0] = 1
+		if b[0] = outsideField; f.borrowed {
+			b[0] = borrowedField
+		}
 		copy(b[1:5], f.bytes)
 		return 5
 	}

@@ -175,7 +175,7 @@ func headOf(key []byte) uint32 {
 	return h
 }
 
-// compare compares the field at off of a node with a key.
+// compare compares the field at off of a node with a key that has the same head.
 func (t *Tree) compare(p node, off int, key []byte) int {
 	if x := p[off]; x&1 == 0 && x < 0x80 {
 		own := p[off+1 : off+1+int(x>>1)]
@@ -190,6 +190,9 @@ func (t *Tree) compare(p node, off int, key []byte) int {
 		return bytes.Compare(own, key)
 	}
 	f, _ := field(p[off:])
+	if f.borrowed {
+		return bytes.Compare(t.tailOf(f), key[min(headSize, len(key)):])
+	}
 	return bytes.Compare(t.resolve(f), key)
 }
 

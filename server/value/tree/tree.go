@@ -205,7 +205,7 @@ func (t *Tree) PutJoinedAt(p *Place, key, head, tail []byte) {
 	h := t.mem.Alloc(n)
 	b := t.mem.Bytes(h)
 	copy(b[copy(b, head):], tail)
-	value := slot{binary.LittleEndian.AppendUint32(nil, h), true}
+	value := slot{bytes: binary.LittleEndian.AppendUint32(nil, h), outside: true}
 	if p.found {
 		t.replaceField(&p.path, value)
 		return
@@ -365,7 +365,7 @@ func (t *Tree) releaseEntry(leaf node, i int) (chunks int) {
 }
 
 func (t *Tree) releaseField(f slot) int {
-	if !f.outside {
+	if !f.outside || f.borrowed {
 		return 0
 	}
 	t.mem.Free(binary.LittleEndian.Uint32(f.bytes))
@@ -405,6 +405,9 @@ func (t *Tree) keyOf(leaf node, i int) []byte {
 		return leaf[off+1 : end : end]
 	}
 	f, _ := field(leaf[off:])
+	if f.borrowed {
+		return t.joinBorrowed(leaf.headAt(i), f)
+	}
 	return t.resolve(f)
 }
 
