@@ -21,16 +21,15 @@ func TestReadmeKeepsSidekiqJobs(t *testing.T) {
 	const subnet, threads, backlog = "127.0.8.", 5, 2000
 	readme := readFile(t, "../../README.md")
 	command := regexp.MustCompile("`cached (init prod [^`]*)`").FindStringSubmatch(readme)[1]
-	initializer := regexp.MustCompile("(?s)```ruby\n(.*?)```").FindStringSubmatch(readme)[1]
 	p := startProduction(t, subnet, command, 64<<20)
 
 	workerDir, producerDir := folder(t, "sidekiq_readme.rb"), t.TempDir()
 	script := filepath.Join(workerDir, "sidekiq_readme.rb")
-	check(t, os.WriteFile(filepath.Join(workerDir, "initializer.rb"), []byte(p.localize.Replace(initializer)), 0o600))
+	p.writeSettings(workerDir, "sentinel.rb", "sentinel.rb")
 	check(t, os.Symlink(p.dir, filepath.Join(workerDir, "prod")))
 	check(t, os.Symlink(p.dir, filepath.Join(producerDir, "prod")))
 
-	env := []string{"APP_PASSWORD=" + p.password("app")}
+	env := []string{"REDIS_PASSWORD=" + p.password("app"), "REDIS_CA=prod/ca.crt"}
 	producer := run(t, producerDir, env, "ruby", script, strconv.Itoa(backlog))
 	producer.awaitRounds(1)
 	work := jobs(workerDir)

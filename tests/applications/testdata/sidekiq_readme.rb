@@ -1,6 +1,9 @@
-# The application of readme_test.go. initializer.rb is the README's example.
+# The application of readme_test.go. sentinel.rb is the example in docs/develop/frameworks.md.
 require "sidekiq"
-require_relative "initializer"
+
+redis = eval(File.read(File.join(__dir__, "sentinel.rb")))
+Sidekiq.configure_client { |config| config.redis = redis }
+Sidekiq.configure_server { |config| config.redis = redis }
 
 Redis.silence_deprecations = true
 
