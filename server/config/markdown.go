@@ -16,7 +16,7 @@ const markdownHead = "# Configuration\n\n" +
 	"4. The default.\n\n" +
 	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: you can change the setting only if `enable-protected-configs` allows it.\n\n" +
 	"`CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
-	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy takes strings, JSON documents and keys with a TTL. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
+	"**By default, `cached` evicts keys.** To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
 	"Files can be in UTF-8, or in UTF-16 with a byte order mark. Lines must end with LF or CRLF.\n\n" +
 	"Sizes are in bytes unless they have a unit. The units `k`, `m` and `g` are powers of 1000. The units `kb`, `mb`, `gb`, `Ki`, `Mi` and `Gi` are powers of 1024. Fractions such as `1.5gb` are allowed.\n"
 
@@ -35,7 +35,7 @@ func Markdown() string {
 			}
 		}
 		if len(rows) > 0 {
-			fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | meaning | allowed values |\n|---|---|---|---|---|\n%s", chapter.Title, strings.Join(rows, ""))
+			fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | meaning |\n|---|---|---|---|\n%s", chapter.Title, strings.Join(rows, ""))
 		}
 	}
 	slices.Sort(ignored)
@@ -66,14 +66,24 @@ func markdownRow(s *Setting) string {
 	if s.Refused != "" {
 		meaning += " **Startup fails if you set this:** " + markLiterals(s.Refused) + "."
 	}
-	cells := []string{name, shown, live, meaning, allowedValues(s)}
+	if values := allowedValues(s); !slices.Contains(evidentValues, values) {
+		meaning += " Values: " + values + "."
+	}
+	cells := []string{name, shown, live, meaning}
 	for i, cell := range cells {
 		cells[i] = strings.ReplaceAll(cell, "|", "\\|")
 	}
 	return "| " + strings.Join(cells, " | ") + " |\n"
 }
 
-// allowedValues returns the "allowed values" cell of a setting.
+// evidentValues follow from a setting's default and description, so the page omits them.
+var evidentValues = []string{
+	"`yes`, `no`", "0 or more", "0 to 65535", "0 to 65535, or auto; 0 disables the port", "a size", "a name", "an address",
+	"a path", "a path, or empty", "a path, or empty for none", "a password", "a password, or empty for none",
+	"a file name without a path", "addresses and networks, such as 10.0.0.0/8 192.168.1.5; empty for all",
+}
+
+// allowedValues describes the values that a setting accepts.
 func allowedValues(s *Setting) string {
 	if choices := s.Choices(); choices != nil {
 		return "`" + strings.Join(choices, "`, `") + "`"

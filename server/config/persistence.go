@@ -26,7 +26,7 @@ func persistenceSettings() []Setting {
 		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no", NoEffect: "replication does not write snapshot files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
 			Doc: "File that holds the encryption keys for data on disk. List one key per line, newest first. Each key is 64 hexadecimal " +
-				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until all files are re-encrypted. Re-encryption is complete when INFO shows \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
+				"digits (`openssl rand -hex 32`). Keep the older keys until INFO shows \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
 			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this setting at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",

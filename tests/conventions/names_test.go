@@ -170,6 +170,12 @@ func (k *known) addCommands(page string) {
 			k.commands[h[1]] = true
 		}
 	}
+	_, unsupported, _ := strings.Cut(page, "## Unsupported commands")
+	for _, name := range span.FindAllStringSubmatch(unsupported, -1) {
+		if name[1] == strings.ToUpper(name[1]) {
+			k.commands[name[1]] = true
+		}
+	}
 	for _, w := range notWord.Split(page, -1) {
 		k.words[w] = true
 	}

@@ -46,9 +46,7 @@ or not at all. With --per-partition, each partition is captured at a different t
 A tar stream is buffered in TMPDIR, which needs space for the entire backup.
 
 The files contain all data and password hashes, but never the cluster secret. They are
-unencrypted and readable only by their owner.
-
-Use cached restore to restore a backup.`,
+unencrypted and readable only by their owner.`,
 		Example: `  cached backup /backups/monday
   cached backup /backups/shop --app shop
   cached backup - | zstd | ssh host 'cat > monday.tar.zst'

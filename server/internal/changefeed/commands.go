@@ -30,14 +30,14 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "FENCE", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 			Summary: "Makes the whole cluster refuse writes.",
-			Notes:   []string{"Writes are refused until you run FEED UNFENCE, even if nodes restart."},
+			Notes:   []string{"The fence survives restarts."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.fence, Traits: admin.Lingers},
 		{Command: command.Command{
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
 			Summary: "Returns the current offset of a FEED SYNC stream.",
-			Notes:   []string{"Use the offset to check whether a reader has caught up. Once the reader reaches this offset, it has received every write that was acknowledged before you ran FEED OFFSET."},
+			Notes:   []string{"Once the reader reaches this offset, it has received every write that was acknowledged before you ran FEED OFFSET."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{

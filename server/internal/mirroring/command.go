@@ -43,7 +43,7 @@ func Commands() []admin.Command[Handler] {
 			Notes: []string{"An existing mirror with the same name is replaced, and all keys are sent again. With RESUME, the mirror continues from its position if its prefixes and mode are unchanged.",
 				"To mirror in both directions, run the command on both clusters.",
 				"CACERT takes the text of the target's CA certificates in PEM format. The mirror then uses TLS, trusts only these CAs, and verifies the host in each address. No other connection trusts them. Without CACERT, the mirror uses TLS if `tls-replication` is yes.",
-				"Use MODE INVALIDATE when both clusters cache data from the same backend database. In this mode, the mirror copies no values. When a key changes on the source cluster, the mirror deletes that key from the target cluster. The same happens to keys that FLUSHDB or FLUSHALL removes from the source."},
+				"MODE INVALIDATE [deletes changed keys](../operate/mirrors.md#mirror-invalidations-only) on the target instead of copying their values."},
 		}, Run: inCluster(Handler.add), Secret: Handler.isPassword},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -55,7 +55,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 			Syntax:  "[incarnation [cluster]]",
 			Summary: "Returns this cluster's ID and current time.",
-			Notes: []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster.",
+			Notes: []string{"Only a source cluster sends this command.",
 				"With the source's `incarnation`, the reply lists the prefixes that this cluster mirrors back to it, each with the time before which all writes have been delivered.",
 				"With the source's `cluster` ID too, the reply describes the mirrors back to it: their state, the number of changes sent, and their lag in milliseconds."},
 			Flags: command.AnyUser | command.NoScript | command.NoMulti | command.Unbounded,
