@@ -35,11 +35,11 @@ func TestTheManualHasTheAlerts(t *testing.T) {
 	if !found || !closed {
 		t.Fatalf("%s has no place for the alerts", page)
 	}
-	table := "| Alert | Condition | Action |\n|---|---|---|\n"
+	table := "| Alert | Action |\n|---|---|\n"
 	tested := readFile(t, "../../deploy/prometheus/alerts_test.yml")
 	all := harness.Alerts(t)
 	for _, a := range all {
-		table += fmt.Sprintf("| %s | `%s`%s | %s |\n", a.Name, a.Expr, a.Span, a.Remedy)
+		table += fmt.Sprintf("| %s | %s |\n", a.Name, a.Remedy)
 		if strings.Count(tested, "alertname: "+a.Name+"\n") < 2 {
 			t.Errorf("%s: alerts_test.yml does not try when it fires and when it does not", a.Name)
 		}

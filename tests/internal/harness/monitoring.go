@@ -49,7 +49,7 @@ func Promtool(t *testing.T, input string, args ...string) (said string, ok bool)
 }
 
 // Alert is one rule of AlertRules.
-type Alert struct{ Name, Expr, Span, Remedy, Runbook string }
+type Alert struct{ Name, Expr, Remedy, Runbook string }
 
 // Alerts parses AlertRules.
 func Alerts(t *testing.T) (all []Alert) {
@@ -69,11 +69,7 @@ func Alerts(t *testing.T) (all []Alert) {
 		field("severity")
 		field("summary")
 		name, _, _ := strings.Cut(rule, "\n")
-		span := ""
-		if strings.Contains(rule, " for: ") {
-			span = " for " + field("for")
-		}
-		all = append(all, Alert{name, field("expr"), span, strings.Trim(field("remedy"), `"`), field("runbook_url")})
+		all = append(all, Alert{name, field("expr"), strings.Trim(field("remedy"), `"`), field("runbook_url")})
 	}
 	return all
 }
