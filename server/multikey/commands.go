@@ -285,7 +285,7 @@ func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 			s = new(command.Settings)
 		}
 		l := rdb.Loader{DB: db, Key: key, ExpireAt: at, Packing: s.Packing()}
-		return l.End(p.Read(rdb.Limits{String: int(s.MaxString)}, &l))
+		return p.Load(rdb.Limits{String: int(s.MaxString)}, l)
 	}
 	return malformedValue(packed)
 }

@@ -11,8 +11,12 @@ import (
 // A value of at most limit bytes is returned as a payload that uses the memory of buf. A longer
 // value is passed to long instead, and the payload has no Body. Capture buffers at most limit bytes.
 func (r *Reader) Capture(buf []byte, limit int, long Sink) (Payload, error) {
-	c := &capture{r: r, body: append(buf[:0], r.entry.Type.number()), long: long}
-	c.pass = c.next
+	c := &r.capture
+	if c.pass == nil {
+		c.pass = c.next
+	}
+	*c = capture{gate: c.gate, r: r, body: append(buf[:0], r.entry.Type.number()), long: long}
+	defer func() { c.body, c.long = nil, nil }()
 	r.in.tee, r.in.teeEnd = &c.body, r.in.read+int64(limit)
 	err := r.Value(c)
 	if err == nil {

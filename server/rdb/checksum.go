@@ -36,3 +36,22 @@ func updateTables(crc uint64, b []byte) uint64 {
 
 // Checksum is the CRC-64 (Jones) with which files and payloads end.
 func Checksum(b []byte) uint64 { return update(0, b) }
+
+// checksummer computes the Checksum of many short pieces. It collects them first, because update
+// is several times faster per byte on a long input.
+type checksummer struct {
+	crc     uint64
+	pending []byte
+}
+
+const maxPendingSum = 4 << 10
+
+func (c *checksummer) add(b []byte) {
+	if len(c.pending)+len(b) <= maxPendingSum {
+		c.pending = append(c.pending, b...)
+		return
+	}
+	c.crc, c.pending = update(c.sum(), b), c.pending[:0]
+}
+
+func (c *checksummer) sum() uint64 { return update(c.crc, c.pending) }

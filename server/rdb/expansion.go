@@ -1,12 +1,22 @@
 package rdb
 
+import "slices"
+
 // Expansion returns how many bytes decompression adds to the payload. It decompresses no string
 // longer than limit; complete is false if a collection contains such a string.
 func (p Payload) Expansion(limit int) (bytes int64, complete bool) {
-	in := input{rest: p.Body[1:], limit: max(limit, len(p.Body)), version: p.version}
-	if p.Body[0] == byte(typeString) {
-		in.limit = 0 // the header has the length
+	if !slices.Contains(p.Body, formLZF) { // nothing is compressed
+		return 0, true
 	}
-	_ = in.value(in.typeOfModule(typeIn(p.version, p.Body[0])), nil) // Read reports malformed data
-	return in.expansion, in.limit == 0 || !in.overLimit
+	t := p.Type()
+	in := p.input(max(limit, len(p.Body)))
+	defer in.release()
+	if t.Portable() { // a single string, whose header has the length
+		if _, special := in.form(); special == formLZF {
+			in.packedLengths()
+		}
+	} else {
+		_ = in.value(t, nil) // Read reports malformed data
+	}
+	return in.expansion, t == typeString || !in.overLimit
 }

@@ -29,7 +29,7 @@ type input struct {
 	templates map[uint64][][]byte // names of fields that hashes share
 	active    []int64             // remaining active times of the current stream; see auxActive
 
-	crc  uint64 // of all that was taken from r, if summing
+	crc  checksummer // of all that was taken from r, if summing
 	sums bool
 	read int64 // bytes taken
 
@@ -70,12 +70,14 @@ func (in *input) full(b []byte) bool {
 		}
 		copy(b, in.rest)
 		in.rest = in.rest[len(b):]
+	} else if in.r.Buffered() >= len(b) && len(b) > 0 {
+		in.r.Read(b) //nolint:errcheck // it only copies
 	} else if _, err := io.ReadFull(in.source(len(b)), b); err != nil {
 		in.fail(cut(err))
 		return false
 	}
 	if in.sums {
-		in.crc = update(in.crc, b)
+		in.crc.add(b)
 	}
 	if in.tee != nil && in.read+int64(len(b)) <= in.teeEnd {
 		*in.tee = append(*in.tee, b...)
@@ -212,12 +214,18 @@ func (in *input) int(n int) int64 {
 	return int64(binary.LittleEndian.Uint64(full[:])) >> (64 - 8*n)
 }
 
-func (in *input) unpack(dst []byte) []byte {
-	n, size := in.length(), in.length()
+// packedLengths takes the header of a compressed string: its length, and that of its text.
+func (in *input) packedLengths() (n, size uint64) {
+	n, size = in.length(), in.length()
 	if n <= uint64(len(in.rest)) && size <= lzfRatio*n {
 		in.expansion += int64(size) - int64(n)
 		in.overLimit = in.overLimit || size > uint64(in.limit)
 	}
+	return n, size
+}
+
+func (in *input) unpack(dst []byte) []byte {
+	n, size := in.packedLengths()
 	if size > uint64(in.limit) || size > lzfRatio*n {
 		in.fail(ErrTooLong)
 		return dst
@@ -226,17 +234,16 @@ func (in *input) unpack(dst []byte) []byte {
 	if in.err != nil {
 		return dst
 	}
-	text, ok := unpackLZF(in.packed, int(size))
-	if !ok {
+	at := len(dst)
+	dst = slices.Grow(dst, int(size))[:at+int(size)]
+	if !unpackLZF(dst[at:], in.packed) {
 		in.fail(ErrFormat)
+		dst = dst[:at]
 	}
 	if cap(in.packed) > grow {
 		in.packed = nil
 	}
-	if len(dst) == 0 {
-		return text
-	}
-	return append(dst, text...)
+	return dst
 }
 
 // text takes a score in the decimal form of old files.

@@ -5,21 +5,21 @@ import "math"
 // lzfRatio is more than what one byte of LZF data can stand for.
 const lzfRatio = 264
 
-// unpackLZF unpacks data that must give just size bytes. A control byte below 32
+// unpackLZF unpacks data that must fill out exactly. A control byte below 32
 // announces that many and one more bytes as they are; any other holds the length
 // (3 bits, 7: one more byte) and with the next byte the distance (13 bits) of a
 // copy from what was unpacked.
-func unpackLZF(data []byte, size int) (out []byte, ok bool) {
-	out = make([]byte, 0, size)
+func unpackLZF(out, data []byte) (ok bool) {
+	at := 0
 	for len(data) > 0 {
 		control := int(data[0])
 		data = data[1:]
 		if control < 32 {
 			n := control + 1
-			if n > len(data) || len(out)+n > size {
-				return nil, false
+			if n > len(data) || at+n > len(out) {
+				return false
 			}
-			out = append(out, data[:n]...)
+			at += copy(out[at:], data[:n])
 			data = data[n:]
 			continue
 		}
@@ -29,18 +29,18 @@ func unpackLZF(data []byte, size int) (out []byte, ok bool) {
 			data = data[1:]
 		}
 		if len(data) == 0 {
-			return nil, false
+			return false
 		}
-		from := len(out) - (control&0x1f<<8 | int(data[0])) - 1
+		from := at - (control&0x1f<<8 | int(data[0])) - 1
 		data = data[1:]
-		if from < 0 || len(out)+n > size {
-			return nil, false
+		if from < 0 || at+n > len(out) {
+			return false
 		}
-		for i := range n { // may overlap: byte by byte
-			out = append(out, out[from+i])
+		for end := at + n; at < end; { // a copy that overlaps its source repeats it
+			at += copy(out[at:end], out[from:at])
 		}
 	}
-	return out, len(out) == size
+	return at == len(out)
 }
 
 const (

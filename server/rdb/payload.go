@@ -1,6 +1,9 @@
 package rdb
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"sync"
+)
 
 // The payload of DUMP is a value and a footer:
 //
@@ -60,10 +63,43 @@ func Newer(payload []byte) bool {
 
 // Read reads the value into a sink; nil only checks it.
 func (p Payload) Read(lim Limits, sink Sink) error {
-	in := input{rest: p.Body[1:], limit: lim.string(), version: p.version, templates: p.templates}
-	err := in.value(in.typeOfModule(typeIn(p.version, p.Body[0])), sink)
+	in := p.input(lim.string())
+	defer in.release()
+	err := in.value(p.Type(), sink)
 	if err == nil && len(in.rest) > 0 {
 		err = ErrFormat
 	}
 	return err
+}
+
+// Load stores the value as the key that l describes.
+func (p Payload) Load(lim Limits, l Loader) error {
+	sink := loaders.Get().(*Loader)
+	*sink = l
+	err := sink.End(p.Read(lim, sink))
+	*sink = Loader{}
+	loaders.Put(sink)
+	return err
+}
+
+var loaders = sync.Pool{New: func() any { return new(Loader) }}
+
+// inputs keeps the parsers of payloads with their buffers, which are larger than most values.
+var inputs = sync.Pool{New: func() any { return new(input) }}
+
+const maxPooledBytes = 16 << 10
+
+// input returns a parser that is positioned after the type. The caller must release it.
+func (p Payload) input(limit int) *input {
+	in := inputs.Get().(*input)
+	in.rest, in.limit, in.version, in.templates = p.Body[1:], limit, p.version, p.templates
+	return in
+}
+
+func (in *input) release() {
+	v := &in.values
+	if cap(in.packed)+cap(v.a)+cap(v.b)+cap(v.c) <= maxPooledBytes {
+		*in = input{packed: in.packed, values: values{a: v.a, b: v.b, c: v.c}}
+		inputs.Put(in)
+	}
 }

@@ -190,7 +190,8 @@ func TestPackedStringsUnpack(t *testing.T) {
 		}
 		if out := p.pack(b); out != nil {
 			packed++
-			got, ok := unpackLZF(out, len(b))
+			got := make([]byte, len(b))
+			ok := unpackLZF(got, out)
 			if !ok || !bytes.Equal(got, b) {
 				t.Fatalf("%q came back as %q", b, got)
 			}

@@ -49,6 +49,7 @@ type Reader struct {
 	in      input
 	packed  *counter // what a compressed file is read through; nil: it is none
 	entry   Entry
+	capture capture
 	pending bool // the value of entry is not read yet
 	db      int
 	aux     map[string]string
@@ -280,7 +281,7 @@ func moduleName(id uint64) string {
 // was not computed.
 func (r *Reader) finish() error {
 	if r.in.version >= 5 {
-		sum, known := r.in.crc, r.in.sums
+		sum, known := r.in.crc.sum(), r.in.sums
 		r.in.sums = false
 		if told := binary.LittleEndian.Uint64(r.in.take(8)); r.in.err == nil && known && told != 0 && told != sum {
 			r.in.fail(ErrChecksum)
@@ -326,6 +327,6 @@ func (r *Reader) Raw(dst []byte) ([]byte, error) {
 
 // Kind is the kind of a type; ok is false for what cached cannot hold.
 func (t Type) Kind() (k Kind, ok bool) {
-	f, ok := forms[t]
-	return f.kind, ok && f.lacks == ""
+	f := &forms[t]
+	return f.kind, f.read != nil && f.lacks == ""
 }

@@ -14,8 +14,8 @@ type form struct {
 	lacks string // what to call the type, if cached has none like it; then read passes over it
 }
 
-// forms are the types that can be read.
-var forms = map[Type]form{
+// forms are the types that can be read. The others have no read function.
+var forms = [256]form{
 	typeString:       {kind: String, read: (*values).str},
 	typeList:         {kind: List, read: (*values).elements},
 	typeSet:          {kind: Set, read: (*values).elements},
@@ -79,10 +79,10 @@ func (v *values) next(in *input, sink Sink, kind Kind) {
 
 // value reads a value of a type. A nil sink takes nothing.
 func (in *input) value(t Type, sink Sink) error {
-	f, ok := forms[t]
-	if !ok && t == typeModule1 {
+	f := &forms[t]
+	if t == typeModule1 {
 		in.fail(ErrModule)
-	} else if !ok {
+	} else if f.read == nil {
 		in.fail(errtext.Reword(ErrUnknown, "the value has unknown %s type %d. Copy this key manually, and create the RDB file again without it", family(t), t&^valkey))
 	}
 	if in.err != nil {

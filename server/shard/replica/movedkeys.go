@@ -82,7 +82,7 @@ func (ex *executor) storeMovedKey(d *pack.Reader, imported bool) {
 		s := ex.host.Settings().ForStoredData()
 		l := rdb.Loader{DB: db, Key: key, ExpireAt: expireAt, Packing: s.Packing()}
 		p, err := rdb.Open(val)
-		ok = err == nil && l.End(p.Read(rdb.Limits{String: int(s.MaxString), Carried: true}, &l)) == nil
+		ok = err == nil && p.Load(rdb.Limits{String: int(s.MaxString), Carried: true}, l) == nil
 	}
 	if !ok {
 		panic(fmt.Errorf("internal error: partition %d cannot store a moved key: %w", ex.p, wire.ErrMalformed))
