@@ -30,7 +30,7 @@ func newImportCommand() *cobra.Command {
 		Use:   "import-rdb FILE|DIR",
 		Short: "Import an RDB file or append-only log into a running server",
 		Long: `Import an RDB file into a running node or Redis server. The file can come from Redis 2.8 to
-8.12, or from Valkey up to 9.2. Each key is written with RESTORE.
+8.12, or from Valkey up to 9.2. Keys are written with RESTORE or SET.
 If FILE is "-", read standard input.
 
 You can also import an append-only directory from this server or Redis, or a Redis file whose

@@ -29,13 +29,14 @@ type Options struct {
 	Server      Server        // the kind of target
 	Databases   Databases     // renumbers the databases of all keys; File also skips those that are not chosen
 	Namespaces  Namespaces    // moves the tags of read-through values
-	Connections int           // to each server, for batches; at least one is used
+	Connections int           // to each server, for batches; at least two are used
 	Replace     bool          // overwrite existing keys
 	Missing     bool          // do not overwrite existing keys with read-through values either
 	Stored      *atomic.Int64 // if not nil, counts the stored keys while the Loader runs
 
-	// UseSet stores strings with SET NX, which is faster than RESTORE because no replica has to
-	// verify a checksum. It needs Redis 6.2, and excludes Replace.
+	// UseSet stores all strings with SET, which is faster than RESTORE because no replica has to
+	// verify and decompress a payload. It needs Redis 6.2. Without it, only short strings for
+	// cached use SET, and the others remain compressed in transit.
 	UseSet bool
 
 	// Writing, if not nil, is called before a key is sent.
@@ -78,6 +79,7 @@ type Loader struct {
 	to      *Target        // for the commands that are not batched
 	convert *rdb.Converter // nil until it is needed
 	buf     []byte
+	parts   longValue // reused by Entry, which rarely needs it
 	out     protocol.Writer
 
 	pending [slotRanges]batch
@@ -100,10 +102,13 @@ const (
 	// LongValue is the length in a file above which a value is sent in parts.
 	LongValue = 16 << 20
 
+	shortString    = 1 << 10 // bytes in a file
 	convertBytes   = 1 << 20 // a longer value is sent in parts instead of being converted in memory
 	unbatchedBytes = 4 << 20 // only one longer command is in memory at a time
 	pendingBytes   = batchBytes / 2
 	slotRanges     = 16
+	eagerCommands  = batchCommands / 8 // an idle connection does not wait for a longer batch
+	minConnections = 2                 // so that the server has work while the replies of a batch are read
 )
 
 // New starts a Loader. The caller must call Close, and must not use the target until then.
@@ -113,7 +118,7 @@ func New(ctx context.Context, to *Target, o Options) *Loader {
 	}
 	l := &Loader{o: o, to: to, batches: make(chan batch)}
 	l.ctx, l.fail = context.WithCancelCause(ctx)
-	for range max(o.Connections, 1) {
+	for range max(o.Connections, minConnections) {
 		t := NewTarget(to.dial, to.addrs...)
 		t.slots = to.slots
 		l.workers.Go(func() { l.work(t) })
@@ -144,10 +149,10 @@ func (l *Loader) Entry(key Key, rd *rdb.Reader, e *rdb.Entry) error {
 	case kind == rdb.Bloom: // no command adds a part to a filter
 		limit = math.MaxInt >> 1
 	}
-	parts := &longValue{l: l, key: key}
-	p, err := rd.Capture(l.buf, limit, parts)
+	l.parts = longValue{l: l, key: key}
+	p, err := rd.Capture(l.buf, limit, &l.parts)
 	if p.Body == nil {
-		return parts.finish(err)
+		return l.parts.finish(err)
 	}
 	if cap(p.Body) <= batchBytes {
 		l.buf = p.Body
@@ -169,7 +174,7 @@ func (l *Loader) Payload(key Key, p rdb.Payload) (err error) {
 	switch {
 	case !supported:
 		return rdb.ErrNoType
-	case kind == rdb.String && l.o.UseSet:
+	case kind == rdb.String && (l.o.UseSet || l.o.Server.Cached != "" && len(p.Body) <= shortString):
 		return read(stringSink{take: func(text []byte) error { return l.set(key, text) }})
 	case t.Portable():
 		payload = rdb.Seal(p.Body, uint16(min(version, rdb.Version)))
@@ -220,7 +225,7 @@ func (l *Loader) restore(key Key, payload []byte, version int) error {
 	})
 }
 
-// set never replaces a key, so that a delayed duplicate cannot overwrite later writes.
+// set replaces a key only with Replace, so that a delayed duplicate cannot overwrite later writes.
 func (l *Loader) set(key Key, text []byte) error {
 	if len(text) > LongValue {
 		parts := &longValue{l: l, key: key}
@@ -228,11 +233,13 @@ func (l *Loader) set(key Key, text []byte) error {
 	}
 	out := &l.out
 	out.Grow(len(key.Name) + len(text) + 96)
-	out.Array(4 + 2*bit(key.ExpireAt != 0))
+	out.Array(3 + bit(!l.o.Replace) + 2*bit(key.ExpireAt != 0))
 	out.BulkString("SET")
 	out.BulkString(key.Name)
 	out.Bulk(text)
-	out.BulkString("NX")
+	if !l.o.Replace {
+		out.BulkString("NX")
+	}
 	if key.ExpireAt != 0 {
 		out.BulkString("PXAT")
 		out.BulkInt(key.ExpireAt)
@@ -286,11 +293,24 @@ func (l *Loader) add(key Key, done func(r protocol.Reply, again bool) error) err
 		l.dispatch(b)
 	}
 	b.db, b.commands, b.bytes = key.DB, append(b.commands, c), b.bytes+len(c.frame)
-	if len(b.commands) < batchCommands && b.bytes < pendingBytes {
-		return nil
+	switch n := len(b.commands); {
+	case n >= batchCommands || b.bytes >= pendingBytes:
+		l.dispatch(b)
+		return context.Cause(l.ctx)
+	case n >= eagerCommands:
+		l.offer(b)
 	}
-	l.dispatch(b)
-	return context.Cause(l.ctx)
+	return nil
+}
+
+// offer dispatches a batch if a connection is idle. All slot ranges fill at the same rate, so
+// with full batches only, the server and the parser would take turns instead of running together.
+func (l *Loader) offer(b *batch) {
+	select {
+	case l.batches <- *b:
+		b.reset()
+	default:
+	}
 }
 
 func (l *Loader) dispatch(b *batch) {
@@ -301,8 +321,10 @@ func (l *Loader) dispatch(b *batch) {
 	case l.batches <- *b:
 	case <-l.ctx.Done():
 	}
-	*b = batch{commands: make([]*command, 0, len(b.commands))}
+	b.reset()
 }
+
+func (b *batch) reset() { *b = batch{commands: make([]*command, 0, len(b.commands))} }
 
 func (l *Loader) work(t *Target) {
 	defer t.Close()

@@ -195,3 +195,29 @@ func TestARefusedLongValueLeavesNoPart(t *testing.T) {
 		t.Errorf("got %v and %+v, and the server has %v; want an OOM error and no key", err, count, f.keys)
 	}
 }
+
+func TestOnlyShortStringsForCachedUseSet(t *testing.T) {
+	for _, c := range []struct {
+		server   Server
+		length   int
+		restored int
+	}{
+		{Server{Cached: "0.8.0"}, 10, 0},
+		{Server{Cached: "0.8.0"}, 2 * shortString, 1},
+		{Server{Redis: "6.0.0"}, 10, 1}, // it lacks PXAT
+	} {
+		f := startFake(t)
+		to := NewTarget(func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, f.addr)
+		defer to.Close()
+		p, err := rdb.Open(rdb.Seal(append([]byte{0, 0x40 | byte(c.length>>8), byte(c.length)}, make([]byte, c.length)...), rdb.Version))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := New(t.Context(), to, Options{Server: c.server})
+		err = l.Payload(Key{Name: "k"}, p)
+		count, closeErr := l.Close()
+		if err := cmp.Or(err, closeErr); err != nil || count.Keys != 1 || f.keys["k"] != c.restored {
+			t.Errorf("%+v: got %v, %+v and %d calls of RESTORE", c, err, count, f.keys["k"])
+		}
+	}
+}

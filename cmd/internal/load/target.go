@@ -1,6 +1,7 @@
 package load
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
@@ -52,12 +53,14 @@ type command struct {
 // conn is a connection to one server, with its selected database.
 type conn struct {
 	*respconn.Conn
-	db int
+	out *bufio.Writer // for batches; empty between them
+	db  int
 }
 
 const (
 	batchCommands = 1024
 	batchBytes    = 1 << 20
+	writeBytes    = 128 << 10
 
 	replyPatience = time.Minute
 	tryFor        = 30 * time.Second // what a server is not ready for, or was lost with it
@@ -290,12 +293,15 @@ func (t *Target) Flush() error {
 func (t *Target) exchange(list []*command) (left []*command, why, err error) {
 	var order []string
 	byServer := map[string][]*command{}
-	for _, c := range list {
-		addr := t.serverOf(c)
+	for len(list) > 0 {
+		addr, n := t.serverOf(list[0]), 1
+		for n < len(list) && t.serverOf(list[n]) == addr {
+			n++
+		}
 		if byServer[addr] == nil {
 			order = append(order, addr)
 		}
-		byServer[addr] = append(byServer[addr], c)
+		byServer[addr], list = append(byServer[addr], list[:n]...), list[n:]
 	}
 	for _, addr := range order {
 		undone, reason, err := t.exchangeWith(addr, byServer[addr])
@@ -395,7 +401,7 @@ func (t *Target) connect(addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: respconn.New(plain)}
+	c := &conn{Conn: respconn.New(plain), out: bufio.NewWriterSize(plain, writeBytes)}
 	t.conns[addr] = c
 	return c, nil
 }
@@ -445,20 +451,19 @@ func (c *conn) call(args ...string) (protocol.Reply, error) {
 	return c.ReceiveAny()
 }
 
-// send writes commands.
+// send writes commands in few system calls. A cluster commits the commands that arrive together in
+// one log entry, so a write for each command would cost the servers several times the CPU time.
+//
+//nolint:errcheck // Flush returns the first error
 func (c *conn) send(list []*command) error {
 	c.SetTimeout(replyPatience)
 	for _, cmd := range list {
 		if cmd.ask {
-			if err := c.Send("ASKING"); err != nil {
-				return err
-			}
+			c.out.WriteString("*1\r\n$6\r\nASKING\r\n")
 		}
-		if err := c.SendEncoded(cmd.frame); err != nil {
-			return err
-		}
+		c.out.Write(cmd.frame)
 	}
-	return nil
+	return c.out.Flush()
 }
 
 // reply reads the reply of a command.
