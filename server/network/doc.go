@@ -111,6 +111,9 @@
 //     writes; they get the loop's P at once (runtimePolling). From 10 ms after the last write the loop waits
 //     as one that is alone, which saves 10 % of the CPU of reads. Under light load it serves requests inside
 //     the wait, which saves one of four polls per wakeup (runtimePolling.poll).
+//   - A standalone node also waits in the runtime's poller while its iterations are more than 2 ms apart on
+//     average. The runtime's monitor thread then stays asleep, which saves a tenth of the CPU at 80 large requests
+//     per second. The trade-off is a second poll per wakeup.
 //   - Other threads that want the processor go first (processorYield, sched_yield) in a cluster whose
 //     clients only read: those on the same machine then send together, 1.13x the rate. Price: a thread that
 //     keeps the processor has it for some ms while requests wait; trials of 50 ms find that out and end it

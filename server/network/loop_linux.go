@@ -35,7 +35,7 @@ type loop struct {
 
 	handlerMs atomic.Int64 // nowMs for handlers, which may be stalled
 
-	runtimePolling *runtimePolling // how it waits beside other goroutines; nil: they have little to do at any time
+	runtimePolling *runtimePolling // how it waits beside other goroutines, or for rare requests
 	processorYield processorYield
 	coalescing     coalescing
 
@@ -176,22 +176,18 @@ func newLoop(s *Server, id int) (*loop, error) {
 		processorYield: processorYield{yield: yieldThread},
 		coalescing:     coalescing{sleep: sleepBriefly},
 	}
+	l.runtimePolling = newRuntimePolling(l)
 	if err := l.watch(unix.EPOLL_CTL_ADD, bell, unix.EPOLLIN|unix.EPOLLET, slot{index: wakeFDIndex}); err != nil {
 		l.release()
 		return nil, err
 	}
 	l.watchdog.init(l.takeOver)
-	if s.handedOver != nil {
-		l.runtimePolling = newRuntimePolling(l)
-	}
 	return l, nil
 }
 
 func (l *loop) release() {
 	unix.Close(l.wakeFD)
-	if l.runtimePolling != nil {
-		l.runtimePolling.detach()
-	}
+	l.runtimePolling.detach()
 	unix.Close(l.epoll)
 }
 
@@ -233,7 +229,9 @@ func (l *loop) beginIteration() {
 }
 
 func (l *loop) endIteration() {
-	if l.runtimePolling != nil && !l.ended {
+	if l.srv.handedOver == nil {
+		l.runtimePolling.notePause(l.began.Sub(l.served))
+	} else if !l.ended {
 		l.runtimePolling.note(l.handOver(), l.began)
 	}
 	l.commitIteration()
@@ -290,16 +288,15 @@ func (l *loop) account(busy time.Duration) {
 // costs a fifth of all CPU when requests come ten at a time. Only a loop with
 // nothing to do for a moment lets go.
 func (l *loop) waitEvents(last int) int {
-	paused := last > 0 && (l.runtimePolling == nil || l.runtimePolling.idle(l.began)) && l.coalesce()
-	if l.runtimePolling != nil {
-		if !paused && last > 1 && len(l.yielded) == 0 && l.runtimePolling.idle(l.began) {
-			if n := l.yieldAndPoll(); n > 0 {
-				return n
-			}
+	alone := l.runtimePolling.idle(l.began)
+	paused := last > 0 && alone && l.coalesce()
+	if l.srv.handedOver != nil && alone && !paused && last > 1 && len(l.yielded) == 0 {
+		if n := l.yieldAndPoll(); n > 0 {
+			return n
 		}
-		if l.runtimePolling.use(l) {
-			return l.waitEventsShared()
-		}
+	}
+	if l.runtimePolling.use(l) {
+		return l.waitEventsShared()
 	}
 	if len(l.yielded) > 0 {
 		n, _ := pollEvents(l.epoll, l.events, 0)
@@ -367,7 +364,7 @@ func (l *loop) drainWakeFD() {
 }
 
 func (l *loop) wake() {
-	if l.runtimePolling != nil && l.runtimePolling.wake() {
+	if l.runtimePolling.wake() {
 		return
 	}
 	one := [8]byte{1}

@@ -25,9 +25,15 @@ import (
 // is alone. The runtime's poller must not have the descriptor then, since it would wake
 // a thread for each event: two thirds more CPU for a read. So it gets a duplicate of it,
 // which is closed when the loop goes its own way.
+//
+// A loop without Options.HandedOver uses the runtime's poller while requests are rare. Otherwise each request would
+// wake the runtime's monitor thread, which then polls about 60 times before it sleeps again.
 type runtimePolling struct {
 	handedOver uint64    // what others had been given at the last look
 	last       time.Time // they were given something
+
+	pause time.Duration // the moving average of the time between two iterations
+	rare  bool          // pause has exceeded rarePause, and has not fallen to half of that since
 
 	file atomic.Pointer[os.File] // the duplicate; nil: the loop goes its own way
 	raw  syscall.RawConn
@@ -37,6 +43,9 @@ type runtimePolling struct {
 
 // runtimePollingIdle is how long others must have been given nothing for a loop to go its own way.
 const runtimePollingIdle = 10 * time.Millisecond
+
+// rarePause is the average time between iterations from which requests count as rare.
+const rarePause = 2 * time.Millisecond
 
 var longAgo = time.Unix(1, 0)
 
@@ -83,11 +92,19 @@ func (s *runtimePolling) note(given uint64, now time.Time) {
 	}
 }
 
+// notePause records the time before an iteration.
+func (s *runtimePolling) notePause(d time.Duration) {
+	s.pause += (min(max(d, 0), 10*rarePause) - s.pause) / 32
+	s.rare = s.pause > rarePause || s.rare && s.pause > rarePause/2
+}
+
 // idle tells whether others have been given nothing for some time.
 func (s *runtimePolling) idle(now time.Time) bool { return now.Sub(s.last) >= runtimePollingIdle }
 
 // wanted reports whether the loop should wait in the runtime's poller.
-func (s *runtimePolling) wanted(l *loop) bool { return l.srv.fewProcessors() || !s.idle(l.began) }
+func (s *runtimePolling) wanted(l *loop) bool {
+	return s.rare || l.srv.handedOver != nil && (l.srv.fewProcessors() || !s.idle(l.began))
+}
 
 // use tells whether the loop is to wait beside others, and has it ready for that.
 func (s *runtimePolling) use(l *loop) bool {
@@ -147,7 +164,9 @@ func (s *runtimePolling) wake() bool {
 // waitEventsShared is waitEvents while others have work that the loop gives them: they go first,
 // and what comes for the loop meanwhile is done in one iteration.
 func (l *loop) waitEventsShared() int {
-	runtime.Gosched()
+	if !l.runtimePolling.rare || l.srv.fewProcessors() {
+		runtime.Gosched()
+	}
 	if len(l.yielded) > 0 || !l.mail.sleep() {
 		n, _ := pollEvents(l.epoll, l.events, 0)
 		return n

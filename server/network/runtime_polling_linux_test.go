@@ -44,6 +44,30 @@ func TestALoopIsRungWhicheverWayItWaits(t *testing.T) {
 	}
 }
 
+func TestALoopWaitsInTheRuntimeOnlyWhileRequestsAreRare(t *testing.T) {
+	var step, elapsed atomic.Int64
+	began := time.Now()
+	w := start(t, Options{
+		Loops: 1, Limits: DefaultLimits(),
+		Now: func() time.Time { return began.Add(time.Duration(elapsed.Add(step.Load()))) },
+	})
+	c := w.dial()
+	for _, pause := range []time.Duration{0, 2 * rarePause, 0, 10 * rarePause, rarePause / 20} { // a pause can span several readings
+		step.Store(int64(pause))
+		for range 200 {
+			c.ping()
+		}
+		c.send("WAIT\r\n")
+		w.eventually("it parks", func() bool { return w.toy.waiting() == 1 })
+		if attached := w.srv.loops[0].runtimePolling.file.Load() != nil; attached != (pause > rarePause) {
+			t.Errorf("with pauses of %v, waiting in the runtime's poller is %v", pause, attached)
+		}
+		w.toy.release("now")
+		c.want("$3", "now")
+		w.dial().ping()
+	}
+}
+
 func TestLoopsOfAllServersShareTheProcessors(t *testing.T) {
 	options := Options{Loops: 1, Limits: DefaultLimits()}
 	first := start(t, options).srv

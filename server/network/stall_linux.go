@@ -70,10 +70,8 @@ func (l *loop) takeOver(id uint64) {
 		s.foreign, l.shared = l.from, new(protocol.Writer)
 		l.shared.Raw(l.earlier[:l.from])
 	}
-	if l.runtimePolling != nil {
-		if file := l.runtimePolling.file.Swap(nil); file != nil {
-			l.srv.running.Go(func() { _ = file.Close() }) // Close waits if the call runs inside poll
-		}
+	if file := l.runtimePolling.file.Swap(nil); file != nil {
+		l.srv.running.Go(func() { _ = file.Close() }) // Close waits if the call runs inside poll
 	}
 	l.commitIteration()
 	l.account(l.srv.clock().Sub(l.began))
