@@ -40,9 +40,10 @@ type ZSet struct {
 	tmp [96]byte // key or encoding of the member at hand
 	num [20]byte // digits of the member last returned
 
-	place  tree.Place // where Find found the member in the tree of members
-	key    []byte     // that member's key there
-	offset int        // where Find found the member in a packed payload
+	place   tree.Place // where Find found the member in the tree of members
+	members tree.Tree  // that tree
+	key     []byte     // the member's key there
+	offset  int        // where Find found the member in a packed payload
 }
 
 // NewZSet makes the item an empty sorted set.
@@ -93,9 +94,9 @@ func (z *ZSet) Find(m []byte) (float64, bool) {
 	if !z.chunked() {
 		return z.Score(m)
 	}
-	t := openTree(z.it, 0)
+	loadTree(z.it, &z.members)
 	z.key = hashKey(z.tmp[:0], m)
-	v, ok := t.Find(&z.place, z.key)
+	v, ok := z.members.Find(&z.place, z.key)
 	if !ok {
 		return 0, false
 	}
@@ -114,10 +115,6 @@ func (z *ZSet) Set(m []byte, score float64) (isNew bool) {
 func (z *ZSet) SetFound(m []byte, score, old float64, there bool) {
 	score += 0 // -0 becomes 0
 	if there && old == score {
-		return
-	}
-	if z.chunked() && isShared(m) {
-		z.setShared(m, score, old, there)
 		return
 	}
 	if z.chunked() {
@@ -153,37 +150,35 @@ func (z *ZSet) setPacked(m []byte, score, old float64, there bool) {
 }
 
 func (z *ZSet) setChunked(m []byte, score, old float64, there bool) {
-	order := openTree(z.it, 1)
-	var buf [104]byte
-	if there {
-		var oldKey [104]byte
-		order.Move(orderKey(oldKey[:0], old, m), orderKey(buf[:0], score, m))
-	} else {
-		order.Put(orderKey(buf[:0], score, m), nil)
+	payload, v := z.it.Payload(), scoreValue(score)
+	var order tree.Tree
+	order.Load(z.it.Memory(), treeHeader(payload, 1))
+	var oldKey, newKey [8 + maxInlineMember]byte
+	switch {
+	case isShared(m):
+		z.setShared(&order, m, score, old, there)
+	case there:
+		order.Move(orderKey(oldKey[:0], old, m), orderKey(newKey[:0], score, m))
+		copy(z.members.EditFound(&z.place), v[:])
+	default:
+		order.Put(orderKey(newKey[:0], score, m), nil)
+		z.members.PutAt(&z.place, z.key, v[:])
 	}
-	saveTree(z.it, 1, &order)
-	members := openTree(z.it, 0)
-	v := scoreValue(score)
-	members.PutAt(&z.place, z.key, v[:])
+	z.members.Store(treeHeader(payload, 0))
+	order.Store(treeHeader(payload, 1))
 	if !there {
-		saveTree(z.it, 0, &members)
 		Recharge(z.it, memberCharge(m))
 	}
 }
 
-func (z *ZSet) setShared(m []byte, score, old float64, there bool) {
-	members, order := openTree(z.it, 0), openTree(z.it, 1)
+func (z *ZSet) setShared(order *tree.Tree, m []byte, score, old float64, there bool) {
 	key := orderKey(make([]byte, 0, 8+len(m)), old, m)
 	if there {
-		members.DeleteAt(&z.place)
+		z.members.DeleteAt(&z.place)
 		order.Delete(key)
-	} else {
-		Recharge(z.it, memberCharge(m))
 	}
 	binary.BigEndian.PutUint64(key, sortable(score))
-	putShared(&members, &order, z.key, key)
-	saveTree(z.it, 0, &members)
-	saveTree(z.it, 1, &order)
+	putShared(&z.members, order, z.key, key)
 }
 
 // putShared inserts an absent member, given its hashKey and its orderKey.
@@ -218,10 +213,10 @@ func (z *ZSet) Remove(m []byte) bool {
 
 // removeFound removes the member of a chunked set that Find has found.
 func (z *ZSet) removeFound(m []byte, score float64) {
-	members, order := openTree(z.it, 0), openTree(z.it, 1)
-	members.DeleteAt(&z.place)
+	order := openTree(z.it, 1)
+	z.members.DeleteAt(&z.place)
 	order.Delete(orderKey(z.tmp[:0], score, m))
-	saveTree(z.it, 0, &members)
+	saveTree(z.it, 0, &z.members)
 	saveTree(z.it, 1, &order)
 	Recharge(z.it, -memberCharge(m))
 }

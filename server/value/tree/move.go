@@ -3,47 +3,49 @@ package tree
 // Move replaces the key from, which has an empty value, by the absent key to of the same length.
 // Within a leaf it reuses the entry, because a deletion leaves a hole that only repacking reclaims.
 func (t *Tree) Move(from, to []byte) {
-	var src, dst path
+	var src path
 	t.find(&src, from)
-	inside := t.findNear(&dst, &src, to)
-	if !inside {
-		t.find(&dst, to)
-	}
 	leaf, i := t.editLeaf(&src)
-	target, j := t.leaf(&dst)
-	sameLeaf := src.at[t.height].node == dst.at[t.height].node
-	switch {
-	case sameLeaf:
-		key, _ := field(leaf[leaf.slotted(i):])
-		copy(t.editField(key), to)
-		leaf.moveSlot(i, j, headOf(to))
-	case target.live()+leaf.size(i)+slotSize <= MaxNode: // no split, so src stays valid
-		t.insert(&dst, to, nil)
-		t.remove(&src, 1)
-	default:
-		t.remove(&src, 1)
-		t.Put(to, nil)
+	j, sameLeaf := t.findNear(leaf, i, to)
+	if !sameLeaf {
+		var dst path
+		t.find(&dst, to)
+		if src.at[t.height].node != dst.at[t.height].node {
+			t.moveBetweenLeaves(&src, &dst, leaf.size(i), to)
+			return
+		}
+		j = int(dst.at[t.height].index)
 	}
+	key, _ := field(leaf[leaf.slotted(i):])
+	copy(t.editField(key), to)
+	leaf.moveSlot(i, j, headOf(to))
 }
 
-// findNear sets p to the place of an absent key if that lies inside the leaf of the entry at near.
-// Most changes of a score are small, so the entry's own head is a close bound for the search.
-func (t *Tree) findNear(p, near *path, key []byte) (inside bool) {
-	leaf, i := t.leaf(near)
+// moveBetweenLeaves replaces the entry at src, which has size bytes, by a key at dst.
+func (t *Tree) moveBetweenLeaves(src, dst *path, size int, key []byte) {
+	if target, _ := t.leaf(dst); target.live()+size+slotSize <= MaxNode { // no split, so src stays valid
+		t.insert(dst, key, nil)
+		t.remove(src, 1)
+		return
+	}
+	t.remove(src, 1)
+	t.Put(key, nil)
+}
+
+// findNear returns the place of an absent key if that lies inside the leaf.
+// Most changes of a score are small, so the head of entry i is a close bound for the search.
+func (t *Tree) findNear(leaf node, i int, key []byte) (j int, inside bool) {
 	want := target{key: key, head: headOf(key), low: leaf.headAt(0), high: leaf.headAt(leaf.len() - 1)}
 	if want.head <= want.low || want.head >= want.high {
-		return false
+		return 0, false
 	}
 
 	from := 0
 	if own := leaf.headAt(i); own < want.head {
 		from, want.low = i, own
 	}
-	j, _ := t.search(leaf, from, 0, &want)
-
-	*p = *near
-	p.at[t.height].index = int32(j)
-	return true
+	j, _ = t.search(leaf, from, 0, &want)
+	return j, true
 }
 
 // moveSlot moves entry i before entry j, and gives it a new head.
