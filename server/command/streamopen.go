@@ -62,6 +62,9 @@ func parseStreamID(b []byte, missing uint64, anySeq bool) (id value.StreamID, se
 
 // parseUint reads a number of 64 bits as C's strtoull does.
 func parseUint(b []byte) (uint64, bool) {
+	if n, ok := smallInt(b); ok {
+		return uint64(n), true
+	}
 	b = bytes.TrimLeft(b, " \t\n\v\f\r")
 	b = bytes.TrimPrefix(b, []byte("+"))
 	n, err := strconv.ParseUint(string(b), 10, 64)

@@ -288,11 +288,8 @@ func (s *Stream) Range(from, to StreamID) func(yield func(*StreamEntry) bool) {
 		c := t.SeekAt(blockOf(&t, from))
 		for ; c.Valid(); c.Next() {
 			b, base := block(c.Value()), idOfKey(c.Key())
-			for rest := b.entries(); len(rest) > 0; {
+			for rest := b.seek(base, from); len(rest) > 0; {
 				rest = e.read(b, base, rest)
-				if e.ID.Compare(from) < 0 {
-					continue
-				}
 				if e.ID.Compare(to) > 0 || !yield(&e) {
 					return
 				}
@@ -334,8 +331,13 @@ func (s *Stream) Get(id StreamID) (*StreamEntry, bool) {
 
 // Has tells whether there is an entry with an ID.
 func (s *Stream) Has(id StreamID) bool {
-	_, ok := s.Get(id)
-	return ok
+	t := openTree(s.it, 0)
+	if t.Len() == 0 {
+		return false
+	}
+	key, v := t.At(blockOf(&t, id))
+	from, to := block(v).find(idOfKey(key), id)
+	return from < to
 }
 
 // Delete removes an entry and tells whether it was there.

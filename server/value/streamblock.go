@@ -133,18 +133,38 @@ func (b block) starts(dst []int) []int {
 
 // find returns the bytes [from, to) of an entry; from == to if it is not there.
 func (b block) find(base, id StreamID) (from, to int) {
-	var e StreamEntry
-	for rest := b.entries(); len(rest) > 0; {
-		from = b.used() - len(rest)
-		rest = e.read(b, base, rest)
-		switch c := e.ID.Compare(id); {
-		case c == 0:
-			return from, b.used() - len(rest)
-		case c > 0:
-			return 0, 0
+	if rest := b.seek(base, id); len(rest) > 0 {
+		if at, _, after := splitEntry(base, rest); at == id {
+			return b.used() - len(rest), b.used() - len(after)
 		}
 	}
 	return 0, 0
+}
+
+// seek returns the entries from an ID on.
+func (b block) seek(base, id StreamID) []byte {
+	rest := b.entries()
+	for len(rest) > 0 {
+		at, _, after := splitEntry(base, rest)
+		if at.Ms > id.Ms || at.Ms == id.Ms && at.Seq >= id.Seq {
+			break
+		}
+		rest = after
+	}
+	return rest
+}
+
+// splitEntry returns the ID and the other bytes of the first entry in rest, and the entries after it.
+func splitEntry(base StreamID, rest []byte) (id StreamID, body, after []byte) {
+	size, k := binary.Uvarint(rest)
+	body, after = rest[k:k+int(size)], rest[k+int(size):]
+	ms, k := binary.Uvarint(body)
+	body = body[k:]
+	seq, k := binary.Uvarint(body)
+	if ms == 0 {
+		seq += base.Seq
+	}
+	return StreamID{base.Ms + ms, seq}, body[k:], after
 }
 
 // last returns the ID of the last entry.
@@ -157,9 +177,8 @@ func (b block) last(base StreamID) StreamID {
 		}
 		rest = rest[k+int(n):]
 	}
-	var e StreamEntry
-	e.read(b, base, rest)
-	return e.ID
+	id, _, _ := splitEntry(base, rest)
+	return id
 }
 
 // StreamEntry is one entry; its bytes end when the stream changes.
@@ -175,16 +194,8 @@ type StreamEntry struct {
 // read reads the entry at the head of rest, which belongs to b, and returns what
 // follows it.
 func (e *StreamEntry) read(b block, base StreamID, rest []byte) []byte {
-	size, k := binary.Uvarint(rest)
-	body, after := rest[k:k+int(size)], rest[k+int(size):]
-	ms, k := binary.Uvarint(body)
-	body = body[k:]
-	seq, k := binary.Uvarint(body)
-	body = body[k:]
-	if ms == 0 {
-		seq += base.Seq
-	}
-	e.ID = StreamID{base.Ms + ms, seq}
+	id, body, after := splitEntry(base, rest)
+	e.ID = id
 	n, k := binary.Uvarint(body)
 	e.n, e.shared, e.body = int(n), nil, body[k:]
 	if n == 0 {

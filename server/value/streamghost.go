@@ -32,9 +32,12 @@ func (g *StreamGroup) alive(t *tree.Tree, consumer uint32) bool {
 
 // sweep removes the ghost of an ID, which is about to change, and some others.
 func (g *StreamGroup) sweep(id StreamID) {
-	if g.ghosts == 0 {
-		return
+	if g.ghosts > 0 { // this check is inlined
+		g.sweepGhosts(id)
 	}
+}
+
+func (g *StreamGroup) sweepGhosts(id StreamID) {
 	t := g.s.groups()
 	dead, last := make([]StreamID, 0, sweptAtOnce+1), StreamID{}
 	if v, ok := t.Get(g.pendingKey(id)); ok && !g.alive(&t, pendingOf(v).owner) {

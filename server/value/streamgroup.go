@@ -105,7 +105,7 @@ func (s *Stream) edit(bytes int, change func(t *tree.Tree)) {
 	Recharge(s.it, bytes)
 }
 
-func groupKey(name []byte) []byte { return append([]byte{keyGroup}, name...) }
+func groupKey(name []byte) []byte { return append(append(make([]byte, 0, 64), keyGroup), name...) }
 
 // Groups returns the number of groups.
 func (s *Stream) Groups() int {
@@ -231,7 +231,7 @@ func (g *StreamGroup) consumerOf(name, v []byte) *StreamConsumer {
 }
 
 func (g *StreamGroup) consumerKey(name []byte) []byte {
-	return append(groupPrefix(make([]byte, 0, 5+len(name)), keyConsumer, g.id), name...)
+	return append(groupPrefix(make([]byte, 0, 64), keyConsumer, g.id), name...)
 }
 
 // Consumer returns the consumer of a name.
@@ -354,9 +354,10 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 	v = binary.LittleEndian.AppendUint64(v, count)
 	t := g.s.groups()
 	key := g.pendingKey(id)
-	if old := t.Edit(key); old != nil {
+	var place tree.Place
+	if old, found := t.Find(&place, key); found {
 		was := pendingOf(old)
-		copy(old, v)
+		copy(t.EditFound(&place), v)
 		if g.timed {
 			t.Delete(g.timeKey(was.Time, id))
 			t.Put(g.timeKey(at, id), v[:4])
@@ -367,7 +368,7 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 		}
 		t.Delete(g.ownedKey(was.owner, id))
 	} else {
-		t.Put(key, v)
+		t.PutAt(&place, key, v)
 		if g.timed {
 			t.Put(g.timeKey(at, id), v[:4])
 		}
@@ -384,13 +385,13 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 func (g *StreamGroup) Acknowledge(id StreamID) bool {
 	g.sweep(id)
 	t := g.s.groups()
-	key := g.pendingKey(id)
-	v, ok := t.Get(key)
+	var place tree.Place
+	v, ok := t.Find(&place, g.pendingKey(id))
 	if !ok {
 		return false
 	}
 	p := pendingOf(v)
-	t.Delete(key)
+	t.DeleteAt(&place)
 	t.Delete(g.ownedKey(p.owner, id))
 	if g.timed {
 		t.Delete(g.timeKey(p.Time, id))
@@ -422,7 +423,21 @@ func (g *StreamGroup) EachPending(from StreamID, of *StreamConsumer) func(yield 
 
 // NextPending returns the first entry that is pending from an ID on.
 func (g *StreamGroup) NextPending(from StreamID) (id StreamID, p Pending, ok bool) {
-	for id, p := range g.EachPending(from, nil) {
+	if g.ghosts > 0 {
+		return g.firstLive(from)
+	}
+	t, key := g.s.groups(), g.pendingKey(from)
+	c := t.Seek(key)
+	const prefix = 1 + 4
+	if !c.Valid() || !bytes.HasPrefix(c.Key(), key[:prefix]) {
+		return StreamID{}, Pending{}, false
+	}
+	return idOfKey(c.Key()[prefix:]), pendingOf(c.Value()), true
+}
+
+// firstLive is NextPending for a group with ghosts.
+func (g *StreamGroup) firstLive(from StreamID) (StreamID, Pending, bool) {
+	for id, p := range g.eachLive(from) {
 		return id, p, true
 	}
 	return StreamID{}, Pending{}, false

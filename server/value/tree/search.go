@@ -147,6 +147,9 @@ func (p node) firstHead(lo, hi int, want *target) int {
 
 // lastHead returns the first of the entries [lo, hi) whose head is above head.
 func (p node) lastHead(lo, hi int, head uint32) int {
+	if p.headAt(hi-1) == head { // in a stream's groups, most nodes have one head
+		return hi
+	}
 	return p.halve(lo, hi, func(h uint32) bool { return h <= head })
 }
 
