@@ -36,6 +36,13 @@ func (t *Tracker) InvalidateAll() { new(message).send(t, 0) }
 // ClearNotified reports whether an invalidation was sent since the last call.
 func (t *Tracker) ClearNotified() bool { return t.notified.Swap(false) }
 
+// setNotified reads first, because an atomic write is expensive and the flag is usually set.
+func (t *Tracker) setNotified() {
+	if !t.notified.Load() {
+		t.notified.Store(true)
+	}
+}
+
 func (tab *Table) changed(db int, key []byte, by, keep uint64) {
 	tab.tellReaders(key, by, keep, func(t *Tracker) bool { return t.client.MayUse(db) })
 	if tab.n.Load() > 0 {
@@ -179,19 +186,22 @@ func (t *Tracker) deliver(to Client, send func(Client, []byte), b []byte) {
 		t.afterReplies(len(b), func() { send(to, b) })
 		return
 	}
-	t.notified.Store(true)
+	t.setNotified()
 	send(to, b)
 }
 
 // afterReplies sends size bytes to another client, once the tracker's own client has the replies of its earlier reads.
 func (t *Tracker) afterReplies(size int, send func()) {
-	t.notified.Store(true)
+	t.setNotified()
 	if r, orders := t.client.(Redirector); orders {
 		r.Redirect(size, send)
 	} else {
 		send()
 	}
 }
+
+// maxFraming is the usual limit for the size of a message without its key.
+const maxFraming = 64
 
 func (m *message) encoded(proto int) []byte {
 	form := &m.push
@@ -203,6 +213,7 @@ func (m *message) encoded(proto int) []byte {
 	}
 	var w protocol.Writer
 	w.SetProto(proto)
+	w.Grow(maxFraming + len(m.key))
 	if proto == 3 {
 		w.Push(2)
 		w.BulkString("invalidate")
