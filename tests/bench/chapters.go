@@ -50,6 +50,7 @@ func chapters() []chapter {
 		{scalingChapter, speedGroup, (*bench).scaling, firstRival, 5, ""},
 		{idleChapter, speedGroup, (*bench).idle, firstRival, 5, ""},
 		{joinChapter, speedGroup, (*bench).join, firstRival, 5, ""},
+		{toolsChapter, speedGroup, (*bench).tools, firstRival, 3, ""},
 		{jobsChapter, speedGroup, (*bench).jobs, firstRival, 5, ""},
 		{sdkChapter, speedGroup, (*bench).sdk, firstRival, 5, ""},
 		{"ordering", speedGroup, (*bench).ordering, ownBaseline, 5, `^(SET 100 B,|MSET)`},

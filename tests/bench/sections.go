@@ -161,6 +161,7 @@ var sections = []section{
 		chapters: []string{joinChapter},
 		notes:    "The new node receives three quarters of the data, and the new replica all of it. Both compete with the other servers for the same cores.",
 	},
+	toolsSection,
 	{
 		title:    "Strict order",
 		method:   "Three nodes have 16 partitions. The baseline is `cached` itself, without [strict order](../develop/consistency.md#strict-order).",

@@ -29,7 +29,7 @@ type known struct {
 // foreign are names of other programs that documents show.
 var foreign = []string{
 	"down-after-milliseconds", "failover-timeout", // Redis Sentinel
-	"rdb", "replica", "functions-rdb", "pattern", "askpass", "bigkeys", "memkeys", // flags of redis-cli
+	"rdb", "replica", "functions-rdb", "pattern", "pipe", "askpass", "bigkeys", "memkeys", // flags of redis-cli
 	"redis-benchmark",                             // a tool of Redis
 	"set",                                         // a flag of helm
 	"to",                                          // a flag of migrate
