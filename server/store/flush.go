@@ -139,6 +139,20 @@ func (s *stripe) retire(ix *index) {
 	s.tell()
 }
 
+// retireIfEmpty retires a large index without keys. If a savepoint has the index, that is left to the savepoint's end,
+// because a rollback would otherwise have to reload the whole partition.
+func (s *stripe) retireIfEmpty(ix *index) {
+	if ix.keys > 0 || ix.db < 0 || len(ix.dir) < bigDir {
+		return
+	}
+	for _, p := range s.snapshots {
+		if _, has := p.dbOfIndex(ix); has && p.sn.savepoint {
+			return
+		}
+	}
+	s.retire(ix)
+}
+
 // dismantle frees some entries, or segments, of a retired index.
 func (s *stripe) dismantle() (more bool) {
 	if len(s.dying) == 0 || len(s.snapshots) > 0 { // a snapshot may still read them

@@ -89,10 +89,9 @@ func (p *snapshotView) restoreAll(db *DB) {
 	var copies []byte
 	for len(p.retained) > 0 {
 		var r Record
-		x := p.retained[0]
-		r, copies = p.record(copies[:0], x.handle, p.heap.Bytes(x.handle), int(x.db))
-		p.freeRetained(1)
+		r, copies = p.takeRetained(copies[:0])
 		db.restore(&r)
+		r.release(p.sn)
 	}
 	for r, ok := p.nextDelta(); ok; r, ok = p.nextDelta() {
 		p.s.dropKey(r.DB, r.Key)

@@ -85,6 +85,7 @@ func (p *snapshotView) end() {
 				p.s.creditFlushed(d.ix)
 				p.s.tell()
 			}
+			p.s.retireIfEmpty(d.ix)
 		}
 	}
 	if d := p.detached; d != nil {
@@ -140,8 +141,9 @@ func (p *snapshotView) wants(handle uint32) bool {
 }
 
 // dbOf is the database that an entry was in at the mark.
-func (p *snapshotView) dbOf(e entry) (db int, ok bool) {
-	ix := p.s.ids[e.index()]
+func (p *snapshotView) dbOf(e entry) (db int, ok bool) { return p.dbOfIndex(p.s.ids[e.index()]) }
+
+func (p *snapshotView) dbOfIndex(ix *index) (db int, ok bool) {
 	for _, d := range p.dbs {
 		if d.ix == ix {
 			return d.db, true

@@ -342,12 +342,12 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		s.leave(ix, handle)
 		s.removeReminder(handle)
 		s.leaveChunksToSnapshots(handle, e)
-		s.release(e)
 		if savepoint.view != nil {
 			old := s.heap.Alloc(n)
 			s.heap.Swap(handle, old)
 			savepoint.retain(old)
 		} else {
+			s.release(e)
 			s.heap.Resize(handle, n, 0)
 		}
 	}
@@ -416,16 +416,16 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 	s.leave(ix, handle)
 	s.removeReminder(handle)
 	s.leaveChunksToSnapshots(handle, e)
-	s.release(e)
-	ix.remove(s.ks.frag(hash), handle)
 	if savepoint.view != nil {
 		savepoint.retain(handle)
 	} else {
+		s.release(e)
+	}
+	ix.remove(s.ks.frag(hash), handle)
+	if savepoint.view == nil {
 		s.heap.Free(handle)
 	}
-	if ix.keys == 0 && ix.db >= 0 && len(ix.dir) >= bigDir {
-		s.retire(ix)
-	}
+	s.retireIfEmpty(ix)
 	s.updateSums()
 }
 
