@@ -97,3 +97,14 @@ func TestBacklogIsReadFromDiskOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsplitClusterWithACacheBatchesWebPages(t *testing.T) {
+	const page = 100 << 10
+	b := NewBudget(DefaultBudget)
+	if b.AddGroups(3); b.batchLimit() < page {
+		t.Errorf("the limit with three groups is %d bytes", b.batchLimit())
+	}
+	if b.AddGroups(1); b.batchLimit() != lazyBytes {
+		t.Errorf("the limit with four groups is %d bytes", b.batchLimit())
+	}
+}

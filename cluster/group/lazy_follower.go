@@ -31,9 +31,9 @@ const (
 	eagerFor = 200 * time.Millisecond
 	// slackTrip is what a quorum follower may be away more than the nearest follower, beside half as much again.
 	slackTrip = 300 * time.Microsecond
-	// lazyBytes and soleLazyBytes are the values of Budget.batchLimit.
-	lazyBytes     = 32 << 10
-	soleLazyBytes = 256 << 10
+	// lazyBytes and unsplitLazyBytes are the values of Budget.batchLimit.
+	lazyBytes        = 32 << 10
+	unsplitLazyBytes = 256 << 10
 )
 
 // roundTripper is a transport that knows how long a follower's answers to appends take.
@@ -197,15 +197,15 @@ func (l *log) mayDelay(entries []*raft.Log) bool {
 	return bytes <= l.mostDelayed()
 }
 
-// batchLimit returns how many bytes of entries a follower may receive or apply late. Several partitions need a small
-// limit, because one may hold back the evictions that make room for the writes of another. A sole partition applies
-// both in the leader's order, so it can also batch values of the size of a web page.
+// batchLimit returns how many bytes of entries a follower may receive or apply late. Many partitions need a small
+// limit, because each may hold back the evictions that make room for the writes of the others. A cluster that has not
+// split can also batch values of the size of a web page.
 func (b *Budget) batchLimit() int64 {
-	const soleGroups = 2 // the partition and the metadata
-	if b.groups.Load() > soleGroups {
+	const unsplitGroups = 3 // the metadata, a durable partition and a cache partition
+	if b.groups.Load() > unsplitGroups {
 		return lazyBytes
 	}
-	return min(max(b.idleLimit()/8, lazyBytes), soleLazyBytes)
+	return min(max(b.idleLimit()/8, lazyBytes), unsplitLazyBytes)
 }
 
 // mostDelayed is what may gather for a replica at most.

@@ -109,7 +109,7 @@ func TestFollowersApplySmallEntriesPromptlyAfterALargeOne(t *testing.T) {
 	bubble(t, func(t *testing.T, l *lab) {
 		var all []*replica
 		for _, n := range abc {
-			all = append(all, l.open(n, 1, ids(abc...), func(o *group.Options) { o.Budget.AddGroups(2) }))
+			all = append(all, l.open(n, 1, ids(abc...), func(o *group.Options) { o.Budget.AddGroups(3) }))
 		}
 		lead := l.leader(all)
 		writes(t, lead, 500)
