@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/cachedserver/cached/cluster/syncdir"
+	"github.com/cachedserver/cached/internal/writeback"
 )
 
 // FS is what the log and the snapshots use of a file system. Package simdisk has one that
@@ -59,7 +60,7 @@ func (system) Remove(name string) error     { return os.Remove(name) }
 func (system) RemoveAll(dir string) error   { return os.RemoveAll(dir) }
 func (system) SyncDir(dir string) error     { return syncdir.Sync(dir) }
 
-func (f systemFile) Sync() error { return syncFile(f.File) }
+func (f systemFile) Sync() error { return writeback.Sync(f.File) }
 
 func (f systemFile) Size() (int64, error) {
 	info, err := f.Stat()

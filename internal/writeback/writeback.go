@@ -1,4 +1,4 @@
-// Package writeback sends a large file to the disk in small steps while it is written.
+// Package writeback sends a large file to the disk in small steps while it is written, and syncs files.
 //
 // Syncing such a file in one piece fills the disk's queue. An append to another file then waits too, even if it
 // is not synced, because it updates an inode whose journal block is in that queue.

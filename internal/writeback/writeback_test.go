@@ -55,3 +55,16 @@ func TestFileReceivesAllBytes(t *testing.T) {
 		t.Errorf("read %d of %d bytes: %v", len(got), len(want), err)
 	}
 }
+
+func TestSyncReportsErrors(t *testing.T) {
+	f, err := os.Create(filepath.Join(t.TempDir(), "file"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(Sync(f), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if Sync(f) == nil {
+		t.Error("a closed file was synced")
+	}
+}

@@ -80,7 +80,7 @@ cluster/datadir: internal/atomicfile internal/diskspace internal/errtext cluster
 cluster/internal/wire:      cluster internal/errtext
 cluster/internal/quorum:    cluster/internal/wire +cluster/internal/wire
 cluster/internal/workload:  cluster/internal/quorum +cluster/internal/quorum
-cluster/internal/local:     internal/atomicfile internal/diskspace cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
+cluster/internal/local:     internal/writeback internal/atomicfile internal/diskspace cluster/atrest cluster/clock cluster/datadir cluster/secret cluster/internal/workload +cluster/internal/workload
 cluster/internal/status:    cluster/clock cluster/datadir cluster/internal/workload +cluster/internal/workload
 cluster/internal/metagroup: cluster/internal/status cluster/internal/local +cluster/internal/local
 cluster/internal/peers:     internal/textfile protocol cluster/internal/metagroup +cluster/internal/metagroup

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/cachedserver/cached/internal/atomicfile"
+	"github.com/cachedserver/cached/internal/writeback"
 )
 
 // Raft cannot continue without storing its term and vote. A file reserves room for them, and is deleted
@@ -34,7 +35,7 @@ func (p *Process) ProbeReserve() error {
 		return err
 	}
 	if _, err = f.WriteAt(make([]byte, probeBytes), reserveBytes); err == nil {
-		err = f.Sync()
+		err = writeback.Sync(f)
 	}
 	return errors.Join(err, f.Truncate(reserveBytes), f.Close())
 }

@@ -19,60 +19,65 @@ import (
 // Measured with three nodes on two cores, of whose time each gets a part, as against two
 // processors all the time: one connection's writes 1.45x at 0.56x the processor time,
 // those of 50 connections 1.14x at 0.77x, with pipelines of 16 1.11x at 0.81x.
+//
+// One processor also suffices with a WAL. An fsync releases it first (writeback.Sync), and the runtime takes it from
+// any other blocked system call within 20 ms.
 
 // processors is how many processors a node has.
 type processors struct {
-	least, most int
-	now         int
-	slack       int // looks in a row at which one fewer would have done
+	most  int
+	now   int
+	looks int     // since the last decision
+	busy  float64 // the sum of their results
 }
 
 const (
 	lookEvery = 20 * time.Millisecond
-	// A node with the fewest processors, of which less than idleBelow are busy, is looked at each idleLookEvery.
+	// A node with one processor, of which less than idleBelow is busy, is looked at each idleLookEvery.
 	idleBelow     = 0.1
 	idleLookEvery = 100 * time.Millisecond
 	// fullFrom is how busy processors are, on average, when there are to be more.
 	fullFrom = 0.85
-	// slackBelow is how busy one fewer would be at most, so that it goes, after as many looks.
+	// A processor is removed if the others would be less than slackBelow busy, on average over slackLooks looks.
+	// Single looks do not count, because each garbage collection would keep the processor for another second.
 	slackBelow = 0.7
 	slackLooks = 50
 )
 
 // next returns how many processors there are to be, after a time in which so many were busy.
 func (p *processors) next(busy float64) int {
+	p.looks, p.busy = p.looks+1, p.busy+busy
 	switch {
 	case busy > fullFrom*float64(p.now):
-		p.now, p.slack = min(2*p.now, p.most), 0
-	case p.now == p.least || busy > slackBelow*float64(p.now-1):
-		p.slack = 0
-	default:
-		if p.slack++; p.slack >= slackLooks {
-			p.now, p.slack = p.now-1, 0
-		}
+		p.now = min(2*p.now, p.most)
+	case p.looks < slackLooks:
+		return p.now
+	case p.busy/float64(p.looks) < slackBelow*float64(p.now-1):
+		p.now--
 	}
+	p.looks, p.busy = 0, 0
 	return p.now
 }
 
 // pause is the time until the next look.
 func (p *processors) pause(busy float64) time.Duration {
-	if p.now == p.least && busy < idleBelow {
+	if p.now == 1 && busy < idleBelow {
 		return max(alarm.UntilNext(idleLookEvery), lookEvery)
 	}
 	return lookEvery
 }
 
-// keepProcessors has the node's processors follow its work until it is ended: at least so many,
+// keepProcessors has the node's processors follow its work until it is ended: at least one,
 // at most as many as there are now. tell is told of fewer before there are, and of more after.
-func keepProcessors(least int, tell func(int)) (end func(context.Context) error) {
+func keepProcessors(tell func(int)) (end func(context.Context) error) {
 	most := runtime.GOMAXPROCS(0)
-	if most <= least {
+	if most == 1 {
 		return func(context.Context) error { return nil }
 	}
 	quit, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		p := processors{least: least, most: most, now: most}
+		p := processors{most: most, now: most}
 		tick := time.NewTimer(lookEvery)
 		defer tick.Stop()
 		used, at := processTime(), time.Now()

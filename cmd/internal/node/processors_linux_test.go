@@ -9,7 +9,7 @@ import (
 )
 
 func TestProcessorsFollowTheWork(t *testing.T) {
-	p := processors{least: 1, most: 8, now: 8}
+	p := processors{most: 8, now: 8}
 	for _, step := range []struct {
 		busy  float64
 		looks int
@@ -25,9 +25,9 @@ func TestProcessorsFollowTheWork(t *testing.T) {
 		{5.5, 10 * slackLooks, 8}, // seven would be too busy
 		{4.5, slackLooks, 7},      //
 		{4.5, 10 * slackLooks, 7}, // six would be
-		{0, slackLooks - 1, 7},    //
-		{5, 1, 7},                 // patience begins anew
-		{0, slackLooks - 1, 7},    //
+		{0, slackLooks - 2, 7},    //
+		{5, 1, 7},                 //
+		{0, 1, 6},                 // one busy look does not keep a processor
 	} {
 		got := 0
 		for range step.looks {
@@ -40,17 +40,17 @@ func TestProcessorsFollowTheWork(t *testing.T) {
 }
 
 func TestAnIdleNodeGivesProcessorsBack(t *testing.T) {
-	most := runtime.GOMAXPROCS(3)
+	most := runtime.GOMAXPROCS(2)
 	defer runtime.GOMAXPROCS(most)
 	var told atomic.Int64
-	end := keepProcessors(2, func(n int) { told.Store(int64(n)) })
-	for deadline := time.Now().Add(30 * time.Second); runtime.GOMAXPROCS(0) != 2; time.Sleep(time.Millisecond) {
+	end := keepProcessors(func(n int) { told.Store(int64(n)) })
+	for deadline := time.Now().Add(30 * time.Second); runtime.GOMAXPROCS(0) != 1; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("there are still as many processors as at first")
 		}
 	}
-	if got := told.Load(); got != 2 {
-		t.Errorf("told of %d processors, there are 2", got)
+	if got := told.Load(); got != 1 {
+		t.Errorf("told of %d processors, there is 1", got)
 	}
 	if err := end(context.Background()); err != nil {
 		t.Error(err)

@@ -5,6 +5,6 @@ package node
 import "context"
 
 // keepProcessors leaves the number of processors to Go.
-func keepProcessors(int, func(int)) (end func(context.Context) error) {
+func keepProcessors(func(int)) (end func(context.Context) error) {
 	return func(context.Context) error { return nil }
 }

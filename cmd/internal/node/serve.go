@@ -111,14 +111,9 @@ func run(args []string, std Streams) (err error) {
 	}
 	parts.add("close the HTTP port", httpPort.Close)
 
-	// As many processors as the cluster's work needs. A log on disk needs one more: a thread
-	// that waits for the disk keeps its own for some time.
+	// As many processors as the cluster's work needs.
 	if srv.Node() != nil {
-		least := 1
-		if cfg.Bool("appendonly") {
-			least = 2
-		}
-		parts.add("stop CPU scaling", keepProcessors(least, srv.SetProcessors))
+		parts.add("stop CPU scaling", keepProcessors(srv.SetProcessors))
 	}
 
 	// First of all when it ends: no new clients, and others lead, while the http
