@@ -174,3 +174,33 @@ func TestNewDurableReplicaGetsASnapshotInsteadOfTheWholeLog(t *testing.T) {
 		}
 	})
 }
+
+func TestLeaderAppliesALargeEntryBeforeItsSnapshot(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		var all []*replica
+		for _, node := range abc {
+			all = append(all, l.open(node, 1, ids(abc...), func(o *group.Options) {
+				store := raft.NewInmemStore()
+				o.Disk = &group.Disk{Log: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(), SnapshotBytes: 64 << 10}
+			}))
+		}
+		lead := l.leader(all)
+		l.expressed(lead)
+		before := lead.machine.taken.Load()
+		for _, r := range others(all, lead) {
+			l.sim.Pause(r.node)
+		}
+		large := op{ID: l.operations.Add(1), Kind: "set", Key: "k", Value: strings.Repeat("x", 128<<10)}
+		if err := lead.Propose(large.encode(), func(error) {}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(30 * time.Millisecond)
+		if lead.machine.taken.Load() != before {
+			t.Error("the snapshot did not wait for the commit")
+		}
+		for _, r := range others(all, lead) {
+			l.sim.Resume(r.node)
+		}
+		l.eventually("the snapshot", 500*time.Millisecond, func() bool { return lead.machine.taken.Load() > before })
+	})
+}

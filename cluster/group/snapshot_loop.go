@@ -97,6 +97,7 @@ func (g *Group) persist(due int64) (took time.Duration, ok bool) {
 
 	// Disk use peaks during a snapshot, so first delete the entries that a resync has held back.
 	g.deleteCovered()
+	g.awaitApplied()
 
 	began := time.Now()
 	err := g.snapshots.writeOwn(func() error {
@@ -114,6 +115,16 @@ func (g *Group) persist(due int64) (took time.Duration, ok bool) {
 	// The new snapshot may be smaller than the previous one.
 	g.log.setDue(g.snapshotThreshold())
 	return time.Since(began), err == nil
+}
+
+// awaitApplied gives a leader up to persistAgain to apply its log. A snapshot often becomes due through the large entry
+// of a script. The machine has run that script already, and would have to roll it back and replay it.
+func (g *Group) awaitApplied() {
+	const poll = 2 * time.Millisecond
+	last, end := g.log.storedEnd(), g.opts.Now()+persistAgain
+	for g.Leads() != 0 && g.Applied() < last && g.opts.Now() < end {
+		time.Sleep(poll)
+	}
 }
 
 func (g *Group) deleteCovered() {
