@@ -55,6 +55,7 @@ func chapters() []chapter {
 		{sdkChapter, speedGroup, (*bench).sdk, firstRival, 5, ""},
 		{"ordering", speedGroup, (*bench).ordering, ownBaseline, 5, `^(SET 100 B,|MSET)`},
 		{"scripts", speedGroup, (*bench).scripts, allProducts, 7, `^(release|sliding|loop of [15],000)`},
+		{featuresChapter, speedGroup, (*bench).features, firstRival, 5, ""},
 		{tlsChapter, speedGroup, (*bench).tlsClients, allProducts, 5, ""},
 		{perKeyChapter, countsGroup, (*bench).perKey, allProducts, 0, ""},
 		{steadyChapter, countsGroup, (*bench).steady, ownBaseline, 0, ""},

@@ -23,6 +23,7 @@ import (
 //	$g $e  the number of the request's group, and of the request within the group, from 1
 //	$x $y  a pseudorandom longitude and latitude
 //	$p     the reply to the payload command
+//	$$     a dollar sign
 type commandLoad struct {
 	label   string // the start of the row's name; the default is the command's name
 	command string
@@ -30,6 +31,7 @@ type commandLoad struct {
 	unit    string // of the size
 	depth   int    // requests per pipeline
 	conns   int    // the default is timedConns
+	fewest  int    // requests per run, however long they take
 	suffix  string // the end of the row's name
 
 	setup   string   // commands that run once, separated by semicolons
@@ -185,6 +187,8 @@ func (e *expander) appendVariable(b []byte, name byte, i, j int) []byte {
 	random := int(rand.NewPCG(uint64(i), uint64(j)<<8|uint64(name)).Uint64() >> 33)
 	var n int
 	switch name {
+	case '$':
+		return append(b, '$')
 	case 'p':
 		return append(b, e.payload...)
 	case 'v':

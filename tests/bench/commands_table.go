@@ -4,7 +4,7 @@ import "slices"
 
 // unmeasured lists the data commands that have no workload, by reason. A name may be a path.Match pattern.
 var unmeasured = []struct{ commands, reason string }{
-	{"JSON.* BF.*", "The baseline servers are built without modules. See the chapter documents."},
+	{"JSON.* BF.*", "The baseline servers are built without modules. See the chapter features."},
 	{"LEASE* MLEASE INVALIDAT* MIRROR|* PREFIX|*", "Redis and Valkey do not have these commands."},
 	{"FLUSHALL FLUSHDB", "The cache would have to be refilled after every request. See the chapter stalls."},
 	{"MOVE SWAPDB", "These are administrative commands for numbered databases."},

@@ -26,6 +26,8 @@ type endpoint struct {
 	data     string // identifies the keys that the next workload may reuse
 	waits    bool   // the web tier sends WAIT 1 with each SET
 
+	audience *audience // the clients that receive messages; may be nil
+
 	convergeTimeout time.Duration // if set, measurements wait for the leaders to move to the first node
 	unconverged     bool          // that wait has timed out
 }
@@ -58,7 +60,7 @@ func (p *endpoint) send(s *sequence, conns int) error {
 
 // prepare replaces all data with the data of a workload.
 func (p *endpoint) prepare(e *expander) error {
-	p.cursor, p.requests = 0, max(4, 16*(e.load.depth-1))
+	p.cursor, p.requests = 0, max(4, 16*(e.load.depth-1), e.load.fewest)
 	if conns := cmp.Or(e.load.conns, timedConns); conns != len(p.sockets) {
 		if err := p.connect(conns); err != nil {
 			return err
@@ -118,6 +120,9 @@ func (p *endpoint) run(e *expander, n int) (o outcome, err error) {
 	o, err = p.measure(n, func() (outcome, error) {
 		start := time.Now()
 		if err := p.send(s, len(p.sockets)); err != nil {
+			return outcome{}, err
+		}
+		if err := p.audience.await(n); err != nil {
 			return outcome{}, err
 		}
 		took := time.Since(start)

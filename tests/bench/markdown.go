@@ -61,6 +61,8 @@ func (r *report) tables(chapter string) string {
 		return webTierTable(rows)
 	case librariesChapter, jobsChapter:
 		return shapesTable(rows)
+	case featuresChapter:
+		return featuresTable(rows)
 	case steadyChapter:
 		return steadyTable(r.Steady)
 	case capacityChapter:

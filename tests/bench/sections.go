@@ -174,6 +174,7 @@ var sections = []section{
 		chapters: []string{"scripts"},
 		notes:    "CPU-bound scripts run more slowly than in Redis, but run in parallel if they use different keys.",
 	},
+	featuresSection,
 	{
 		title: "Memory per key",
 		method: "Key names have about 20 bytes. The row for a full cache compares three nodes with Redis and two replicas, at `maxmemory 512mb`, and includes all overhead. " +

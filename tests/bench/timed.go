@@ -28,7 +28,7 @@ func (o *timedOptions) registerFlags() {
 		o.rows, err = regexp.Compile(s)
 		return err
 	})
-	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, 750ms for oneaddress and spread, otherwise 500ms)")
+	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, 40ms for features, 750ms for oneaddress and spread, otherwise 500ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
 	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "open-loop chapters: `duration` of a run")
 	flag.DurationVar(&o.appRun, "app-run", 20*time.Second, "production: `duration` of a run")
@@ -43,6 +43,9 @@ func (o *timedOptions) selects(name string) bool { return o.rows == nil || o.row
 func (o *timedOptions) runTime(chapter string) time.Duration {
 	if chapter == commandsChapter {
 		return cmp.Or(o.run, 20*time.Millisecond)
+	}
+	if chapter == featuresChapter {
+		return cmp.Or(o.run, 40*time.Millisecond)
 	}
 	if chapter == oneAddressChapter || chapter == spreadChapter {
 		return cmp.Or(o.run, 750*time.Millisecond) // several servers share it
@@ -84,10 +87,12 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 	e := &expander{load: l}
 	var capable lineup
 	for i, p := range servers {
-		if err := p.prepare(e); err != nil {
-			return fmt.Errorf("%s: setup: %w", p.name, err)
+		err := p.prepare(e)
+		if err != nil {
+			err = fmt.Errorf("setup: %w", err)
+		} else {
+			_, err = p.run(e, p.requests)
 		}
-		_, err := p.run(e, p.requests)
 		if err != nil && i > 0 && strings.Contains(err.Error(), "unknown command") {
 			continue
 		} else if err != nil {
@@ -95,7 +100,7 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 		}
 		capable = append(capable, p)
 	}
-	if len(capable) < 2 {
+	if len(capable) < 2 && chapter != featuresChapter {
 		return errors.New("no baseline server has the command")
 	}
 	if l.movesLeaders {
@@ -122,6 +127,10 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 
 // addLoadRows adds a row for each metric of a closed-loop workload.
 func (b *bench) addLoadRows(chapter, what string, ours *endpoint, sides []*contender) {
+	if chapter == featuresChapter {
+		b.report.add(featureRow(what, sides))
+		return
+	}
 	sides = b.addNoise(chapter, what, sides)
 	for metric := range units {
 		if chapter == commandsChapter && metric != cpuMetric || metric == busiestMetric && len(ours.nodes) == 1 {
