@@ -122,7 +122,7 @@ func (db *DB) CapturedChanges(key, name []byte, limit int) (changes []byte, ok b
 		changes, ok = appendStringChanges(pack.AppendBytes(changes, db.leaseOf(v)), c.pin.Bytes(), v.Bytes(), limit)
 	} else {
 		it := db.ItemOf(v)
-		changes, ok = value.AppendChanges(pack.AppendBytes(changes, it.Payload()), &c.record, it, c.view.marks.Has, limit)
+		changes, ok = value.AppendChanges(pack.AppendBytes(changes, value.Original(it)), &c.record, it, c.view.marks.Has, limit)
 	}
 	if ok {
 		db.Get(key)

@@ -3,6 +3,7 @@ package value
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/value/tree"
@@ -177,6 +178,29 @@ func shareMember(it Item, order *tree.Tree, key []byte) bool {
 	return true
 }
 
+// Original returns the payload that FinishPatch needs for a chunked value.
+//
+// Releases up to 0.8.0 adopt its charge, and subtract twice a member's length when they remove the member. A sorted set
+// with shared members therefore states an upper limit of their charge, which would otherwise become negative.
+// A sample finds those members, because walking a large set would block its partition.
+func Original(it Item) []byte {
+	const sample = 256
+	payload := it.Payload()
+	if !isChunkedZSet(it) {
+		return payload
+	}
+	members := openTree(it, 0)
+	c := members.SeekAt(0)
+	for i := 0; i < sample && c.Valid(); i++ {
+		if _, m, _ := c.Take(); isShared(m) {
+			payload = slices.Clone(payload)
+			AddCharge(payload, Charged(payload)-int64(members.Len())*zsetElement)
+			break
+		}
+	}
+	return payload
+}
+
 // FinishPatch completes a value whose trees were built by patches. It takes the charge and the empty headers
 // from the payload of the original. It returns false if the number of elements differs from the original's.
 func FinishPatch(it Item, original []byte) bool {
@@ -192,14 +216,13 @@ func FinishPatch(it Item, original []byte) bool {
 			return false
 		}
 	}
-	// The edits have charged a sorted set exactly. Its original may come from a release that charges members twice.
-	if !isPatchedZSet(it) {
+	if !isChunkedZSet(it) { // the edits have charged a sorted set exactly; see Original
 		Recharge(it, int(Charged(original)-Charged(it.Payload())))
 	}
 	return true
 }
 
-func isPatchedZSet(it Item) bool {
+func isChunkedZSet(it Item) bool {
 	if trees(it.Payload()) != 2 {
 		return false
 	}

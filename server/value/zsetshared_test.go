@@ -48,8 +48,11 @@ func TestLongMembersAreStoredOnce(t *testing.T) {
 			from, it := filled(lim), newItem()
 			becomeChunked(it, 2)
 			patch, _ := AppendElements(nil, from, 0, 1<<30)
-			AddCharge(from.payload, sharedMembers*sharedLength) // as release 0.8.0 charges it
-			if !ApplyPatch(it, patch) || !FinishPatch(it, from.payload) {
+			original := Original(from)
+			if got, twice := Charged(original), int64(sharedMembers*(2*sharedLength+zsetElement)); got < twice || got > twice+twice/20 {
+				t.Errorf("release 0.8.0 would charge %d bytes and later subtract %d", got, twice)
+			}
+			if !ApplyPatch(it, patch) || !FinishPatch(it, original) {
 				t.Fatal("the patch was refused")
 			}
 			return it
