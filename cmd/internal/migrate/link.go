@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/errcode"
 	"github.com/cachedserver/cached/internal/respconn"
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/store"
@@ -55,7 +53,7 @@ func (a *attempt) openLinks() {
 		f := &follower{attempt: a, shard: sh}
 		o := replicate.Options{
 			Dial: f.dial, To: f, Observer: true, Request: sh.request, Log: slog.New(slog.DiscardHandler),
-			Timeout: func() time.Duration { return linkTimeout }, Limits: protocol.Limits{MaxCount: math.MaxInt32},
+			Timeout: func() time.Duration { return linkTimeout },
 		}
 		sh.link.Store(replicate.Follow(o, replicate.Position{}))
 		for sh.partition != "" && !sh.loaded() {
