@@ -32,7 +32,7 @@ func (l *Loader) Leased(key Key, lease value.Lease, text []byte) error {
 	}
 	l.out.BulkString(key.Name)
 	l.out.BulkOf(LeasePayload(lease, nil), text)
-	return l.add(key, func(r protocol.Reply, again bool) error {
+	return l.add(key, nil, func(r protocol.Reply, again bool) error {
 		switch refusal := refusalIn(r); {
 		case refusal == "" && lease.Form != value.Filled:
 			return nil

@@ -82,6 +82,9 @@ type Loader struct {
 	parts   longValue // reused by Entry, which rarely needs it
 	out     protocol.Writer
 
+	setDenied  atomic.Bool             // the user may not run SET, so short strings use RESTORE too
+	insteadSet func(set []byte) []byte // restoreInstead, or nil with UseSet
+
 	pending [slotRanges]batch
 	batches chan batch
 	workers sync.WaitGroup
@@ -118,6 +121,9 @@ func New(ctx context.Context, to *Target, o Options) *Loader {
 	}
 	l := &Loader{o: o, to: to, batches: make(chan batch)}
 	l.ctx, l.fail = context.WithCancelCause(ctx)
+	if !o.UseSet {
+		l.insteadSet = l.restoreInstead
+	}
 	for range max(o.Connections, minConnections) {
 		t := NewTarget(to.dial, to.addrs...)
 		t.slots = to.slots
@@ -174,7 +180,7 @@ func (l *Loader) Payload(key Key, p rdb.Payload) (err error) {
 	switch {
 	case !supported:
 		return rdb.ErrNoType
-	case kind == rdb.String && (l.o.UseSet || l.o.Server.Cached != "" && len(p.Body) <= shortString):
+	case kind == rdb.String && (l.o.UseSet || l.o.Server.Cached != "" && len(p.Body) <= shortString && !l.setDenied.Load()):
 		return read(stringSink{take: func(text []byte) error { return l.set(key, text) }})
 	case t.Portable():
 		payload = rdb.Seal(p.Body, uint16(min(version, rdb.Version)))
@@ -204,8 +210,7 @@ func (l *Loader) converted(key Key, read func(rdb.Sink) error) (payload []byte, 
 	return l.convert.PayloadOf(nil, []byte(key.Name), read)
 }
 
-func (l *Loader) restore(key Key, payload []byte, version int) error {
-	out := &l.out
+func (l *Loader) writeRestore(out *protocol.Writer, key Key, payload []byte) {
 	out.Grow(len(key.Name) + len(payload) + 96)
 	out.Array(5 + bit(l.o.Replace))
 	out.BulkString("RESTORE")
@@ -216,7 +221,11 @@ func (l *Loader) restore(key Key, payload []byte, version int) error {
 	if l.o.Replace {
 		out.BulkString("REPLACE")
 	}
-	return l.add(key, func(r protocol.Reply, again bool) error {
+}
+
+func (l *Loader) restore(key Key, payload []byte, version int) error {
+	l.writeRestore(&l.out, key, payload)
+	return l.add(key, nil, func(r protocol.Reply, again bool) error {
 		err := l.settle(key, refusalIn(r), again)
 		if err != nil && l.o.Refused == nil && errcode.Has(string(r.Str), errcode.BadPayload) {
 			return fmt.Errorf("%w. The file uses RDB version %d, which the server may not support", err, version)
@@ -244,12 +253,27 @@ func (l *Loader) set(key Key, text []byte) error {
 		out.BulkString("PXAT")
 		out.BulkInt(key.ExpireAt)
 	}
-	return l.add(key, func(r protocol.Reply, again bool) error {
+	return l.add(key, l.insteadSet, func(r protocol.Reply, again bool) error {
 		if len(r.Str) == 0 {
 			return l.settle(key, errExists, again)
 		}
 		return l.settle(key, refusalIn(r), again)
 	})
+}
+
+// restoreInstead turns a denied SET into a RESTORE, because a user for imports may have only that command.
+// Any goroutine may call it.
+func (l *Loader) restoreInstead(set []byte) []byte {
+	l.setDenied.Store(true)
+	_, args, _ := new(protocol.Parser).Next(set, nil, nil) // Loader.set wrote it
+	key := Key{Name: string(args[1])}
+	if last := len(args) - 1; last > 3 { // PXAT comes last
+		key.ExpireAt, _ = protocol.ParseInt(args[last])
+	}
+
+	var out protocol.Writer
+	l.writeRestore(&out, key, rdb.AppendText(nil, args[2]))
+	return takeFrame(&out)
 }
 
 const errExists = respconn.ReplyError("BUSYKEY Target key name already exists.")
@@ -281,9 +305,9 @@ func (l *Loader) settle(key Key, refusal respconn.ReplyError, again bool) error 
 }
 
 // add queues the command that was written to l.out.
-func (l *Loader) add(key Key, done func(r protocol.Reply, again bool) error) error {
+func (l *Loader) add(key Key, instead func(denied []byte) []byte, done func(r protocol.Reply, again bool) error) error {
 	l.o.Writing(key)
-	c := &command{key: key.Name, slot: slotOf(key.Name), frame: takeFrame(&l.out), done: done}
+	c := &command{key: key.Name, slot: slotOf(key.Name), frame: takeFrame(&l.out), done: done, instead: instead}
 	if len(c.frame) > unbatchedBytes {
 		l.send(l.to, batch{db: key.DB, commands: []*command{c}})
 		return context.Cause(l.ctx)

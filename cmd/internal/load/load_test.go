@@ -25,15 +25,21 @@ type fake struct {
 	// before the answer.
 	answer func(key string) (refusal string, lost bool)
 	slots  func() string // what CLUSTER SLOTS answers, encoded
+
+	denySet  bool
+	restored []string // guarded by mu; the arguments of each RESTORE, joined by spaces
 }
 
-func startFake(t *testing.T) *fake {
+func startFake(t *testing.T, options ...func(*fake)) *fake {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
 	f := &fake{addr: l.Addr().String(), keys: map[string]int{}, answer: func(string) (string, bool) { return "", false }}
+	for _, option := range options {
+		option(f)
+	}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go f.serve(c)
@@ -51,7 +57,12 @@ func (f *fake) serve(c net.Conn) {
 		}
 		answer := "+OK\r\n"
 		switch string(r.Elems[0].Str) {
+		case "SET":
+			if f.denySet {
+				answer = "-NOPERM User importer has no permissions to run the 'set' command\r\n"
+			}
 		case "RESTORE":
+			f.noteRestore(r.Elems[1:])
 			var lost bool
 			if answer, lost = f.restore(string(r.Elems[1].Str)); lost {
 				c.(*net.TCPConn).CloseWrite() // the answers before arrive: a connection that is closed with bytes unread loses them
@@ -67,6 +78,16 @@ func (f *fake) serve(c net.Conn) {
 			return
 		}
 	}
+}
+
+func (f *fake) noteRestore(args []protocol.Reply) {
+	var words []string
+	for _, arg := range args {
+		words = append(words, string(arg.Str))
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.restored = append(f.restored, strings.Join(words, " "))
 }
 
 func (f *fake) restore(key string) (answer string, lost bool) {
@@ -218,6 +239,36 @@ func TestOnlyShortStringsForCachedUseSet(t *testing.T) {
 		count, closeErr := l.Close()
 		if err := cmp.Or(err, closeErr); err != nil || count.Keys != 1 || f.keys["k"] != c.restored {
 			t.Errorf("%+v: got %v, %+v and %d calls of RESTORE", c, err, count, f.keys["k"])
+		}
+	}
+}
+
+func TestAUserWithoutSetRestoresShortStrings(t *testing.T) {
+	payload := rdb.AppendText(nil, []byte("value"))
+	p, err := rdb.Open(payload)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		replace  bool
+		expireAt int64
+		options  string
+	}{
+		{false, 0, "ABSTTL"},
+		{false, 1 << 42, "ABSTTL"},
+		{true, 0, "ABSTTL REPLACE"},
+		{true, 1 << 42, "ABSTTL REPLACE"},
+	} {
+		f := startFake(t, func(f *fake) { f.denySet = true })
+		to := NewTarget(func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, f.addr)
+		defer to.Close()
+		l := New(t.Context(), to, Options{Server: Server{Cached: "0.8.0"}, Replace: c.replace})
+		err := l.Payload(Key{Name: "k", ExpireAt: c.expireAt}, p)
+		count, closeErr := l.Close()
+
+		want := fmt.Sprintf("k %d %s %s", c.expireAt, payload, c.options)
+		if err := cmp.Or(err, closeErr); err != nil || count.Keys != 1 || len(f.restored) != 1 || f.restored[0] != want {
+			t.Errorf("%+v: got %v, %+v and RESTORE %q; want %q", c, err, count, f.restored, want)
 		}
 	}
 }

@@ -48,6 +48,9 @@ type command struct {
 	ask   bool   // that server has to be told that it is to take it (ASKING)
 	again bool   // it may have been done already
 	done  func(r protocol.Reply, again bool) error
+
+	// instead, if not nil, returns the frame to send if the user may not run this one.
+	instead func(denied []byte) []byte
 }
 
 // conn is a connection to one server, with its selected database.
@@ -384,6 +387,11 @@ func (c *command) retry(r protocol.Reply) (yes bool, why error) {
 		if _, addr, ok := strings.Cut(string(rest), " "); ok {
 			c.at, c.ask = addr, true
 		}
+	case "NOPERM":
+		if c.instead == nil {
+			return false, nil
+		}
+		c.frame, c.instead = c.instead(c.frame), nil
 	case "UNKNOWNOUTCOME":
 		c.again = true
 	case "CLUSTERDOWN", "LOADING", "TRYAGAIN", "MASTERDOWN":
