@@ -11,20 +11,22 @@ import (
 	"github.com/cachedserver/cached/client/cachetest"
 )
 
-// readAlone reads until the client has a second connection, and returns the ID of the one that served the last read.
+// readAlone reads until the client has a connection for lone reads, and returns its ID.
 func readAlone(t *testing.T, c, admin *client.Client) (id string) {
 	for ctx := timeout(t); ; {
 		for range 500 {
 			_, err := c.Get(ctx, "k")
 			must(t, err)
 		}
-		_, err := c.Do(ctx, "SET", "k", "v")
-		must(t, err)
+		for range 100 { // each call picks one of up to four shared connections at random
+			_, err := c.Do(ctx, "SET", "k", "v")
+			must(t, err)
+		}
 		list, err := admin.Do(ctx, "CLIENT LIST")
 		must(t, err)
 		text, _ := list.Text()
 		for line := range strings.Lines(text) {
-			if strings.Contains(line, " cmd=get ") && strings.Contains(text, " cmd=set ") {
+			if strings.Contains(line, " cmd=get ") {
 				return strings.TrimPrefix(strings.Fields(line)[0], "id=")
 			}
 		}
