@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 )
@@ -79,5 +80,49 @@ func BenchmarkJSON(b *testing.B) {
 			}
 			b.ReportAllocs()
 		})
+	}
+}
+
+// BenchmarkZIncrBy adds to the scores of random members.
+func BenchmarkZIncrBy(b *testing.B) {
+	const n = 1000
+	for _, increment := range []string{"7", "0.37", "900"} {
+		b.Run(increment, func(b *testing.B) {
+			r := newRig(b)
+			members := make([][]byte, n)
+			for i := range members {
+				members[i] = fmt.Appendf(nil, "m%d", i)
+				r.do("ZADD", "z", fmt.Sprint(i), string(members[i]))
+			}
+			rng, args := rand.New(rand.NewPCG(1, 2)), toArgs("ZINCRBY", "z", increment, "")
+			for b.Loop() {
+				args[3] = members[rng.IntN(n)]
+				r.run(args)
+				r.out.Truncate(0)
+			}
+		})
+	}
+}
+
+// BenchmarkXAck acknowledges 10,000 pending entries in order.
+func BenchmarkXAck(b *testing.B) {
+	r := newRig(b)
+	ids := make([][]byte, 10_000)
+	for i := range ids {
+		ids[i] = fmt.Appendf(nil, "%d-0", i+1)
+		r.do("XADD", "full", string(ids[i]), "f", "v")
+	}
+	r.do("XGROUP", "CREATE", "full", "g", "0")
+	r.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "full", ">")
+	args := toArgs("XACK", "s", "g", "")
+	for i := 0; b.Loop(); i = (i + 1) % len(ids) {
+		if i == 0 {
+			b.StopTimer()
+			r.do("COPY", "full", "s", "REPLACE")
+			b.StartTimer()
+		}
+		args[3] = ids[i]
+		r.run(args)
+		r.out.Truncate(0)
 	}
 }

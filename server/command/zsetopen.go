@@ -158,7 +158,7 @@ func parseScore(b []byte) (float64, bool) {
 	if bytes.IndexByte(b, '_') >= 0 { // Go's digit separators are no floats elsewhere
 		return 0, false
 	}
-	f, err := strconv.ParseFloat(hexWithExponent(b), 64)
+	f, err := strconv.ParseFloat(string(hexWithExponent(b)), 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		return 0, false
 	}
@@ -181,11 +181,11 @@ func smallInt(b []byte) (n int64, ok bool) {
 }
 
 // hexWithExponent gives a hexadecimal float the exponent that Go wants to see.
-func hexWithExponent(b []byte) string {
+func hexWithExponent(b []byte) []byte {
 	if bytes.ContainsAny(b, "xX") && !bytes.ContainsAny(b, "pP") {
-		return string(b) + "p0"
+		return append(bytes.Clone(b), "p0"...)
 	}
-	return string(b)
+	return b
 }
 
 // appendScore appends a score in the form of a RESP2 reply.

@@ -40,6 +40,7 @@ type ZSet struct {
 	tmp [96]byte // key or encoding of the member at hand
 	num [20]byte // digits of the member last returned
 
+	payload []byte     // the payload that Find saw, or nil if the set was packed
 	place   tree.Place // where Find found the member in the tree of members
 	members tree.Tree  // that tree
 	key     []byte     // the member's key there
@@ -92,9 +93,10 @@ func (z *ZSet) Score(m []byte) (float64, bool) {
 // Find is Score for a member whose score is likely to be changed then, by SetFound.
 func (z *ZSet) Find(m []byte) (float64, bool) {
 	if !z.chunked() {
+		z.payload = nil
 		return z.Score(m)
 	}
-	loadTree(z.it, &z.members)
+	z.payload = loadTree(z.it, &z.members)
 	z.key = hashKey(z.tmp[:0], m)
 	v, ok := z.members.Find(&z.place, z.key)
 	if !ok {
@@ -111,13 +113,13 @@ func (z *ZSet) Set(m []byte, score float64) (isNew bool) {
 }
 
 // SetFound gives a member a score, which is not NaN. old and there are what Find
-// said of the member, since when the set was not changed.
+// said of the member, since when no key was changed.
 func (z *ZSet) SetFound(m []byte, score, old float64, there bool) {
 	score += 0 // -0 becomes 0
 	if there && old == score {
 		return
 	}
-	if z.chunked() {
+	if z.payload != nil {
 		z.setChunked(m, score, old, there)
 		return
 	}
@@ -150,7 +152,7 @@ func (z *ZSet) setPacked(m []byte, score, old float64, there bool) {
 }
 
 func (z *ZSet) setChunked(m []byte, score, old float64, there bool) {
-	payload, v := z.it.Payload(), scoreValue(score)
+	payload, v := z.payload, scoreValue(score)
 	var order tree.Tree
 	order.Load(z.it.Memory(), treeHeader(payload, 1))
 	var oldKey, newKey [8 + maxInlineMember]byte
