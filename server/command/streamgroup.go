@@ -81,15 +81,13 @@ func xack(c *Call) {
 	if !ok {
 		return
 	}
-	var g *value.StreamGroup
-	if found {
-		g, found = s.Group(c.Args[2])
-	}
-	if !found {
+	var g value.StreamGroup
+	if !found || !g.Open(s, c.Args[2]) {
 		c.Out.Int(0)
 		return
 	}
-	ids, ok := c.streamIDs(3, c.argc())
+	var room [8]value.StreamID
+	ids, ok := c.streamIDs(room[:0], 3, c.argc())
 	if !ok {
 		return
 	}

@@ -80,8 +80,8 @@ func (c *Call) streamID(i int) (id value.StreamID, ok bool) {
 	return id, ok
 }
 
-// streamIDs reads the IDs among the arguments [i, end).
-func (c *Call) streamIDs(i, end int) (ids []value.StreamID, ok bool) {
+// streamIDs appends the IDs among the arguments [i, end) to ids.
+func (c *Call) streamIDs(ids []value.StreamID, i, end int) ([]value.StreamID, bool) {
 	for ; i < end; i++ {
 		id, ok := c.streamID(i)
 		if !ok {

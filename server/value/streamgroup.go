@@ -119,14 +119,15 @@ func (s *Stream) EachGroup(yield func(*StreamGroup) bool) {
 	t := s.groups()
 	c := t.Seek([]byte{keyGroup})
 	for ; c.Valid() && c.Key()[0] == keyGroup; c.Next() {
-		if !yield(s.groupOf(c.Key()[1:], c.Value())) {
+		g := new(StreamGroup)
+		if g.load(s, c.Key()[1:], c.Value()); !yield(g) {
 			return
 		}
 	}
 }
 
-func (s *Stream) groupOf(name, v []byte) *StreamGroup {
-	return &StreamGroup{
+func (g *StreamGroup) load(s *Stream, name, v []byte) {
+	*g = StreamGroup{
 		s: s, name: name,
 		id:   binary.LittleEndian.Uint32(v),
 		Last: idOfKey(v[4:]),
@@ -141,12 +142,20 @@ func (s *Stream) groupOf(name, v []byte) *StreamGroup {
 
 // Group returns the group of a name.
 func (s *Stream) Group(name []byte) (*StreamGroup, bool) {
+	if g := new(StreamGroup); g.Open(s, name) {
+		return g, true
+	}
+	return nil, false
+}
+
+// Open is Stream.Group without an allocation. It reports whether the group exists.
+func (g *StreamGroup) Open(s *Stream, name []byte) bool {
 	t := s.groups()
 	v, ok := t.Get(groupKey(name))
-	if !ok {
-		return nil, false
+	if ok {
+		g.load(s, name, v)
 	}
-	return s.groupOf(name, v), true
+	return ok
 }
 
 // CreateGroup makes a group; there is none of that name.

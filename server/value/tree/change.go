@@ -275,11 +275,17 @@ func (t *Tree) remove(p *path, k int) {
 		t.editLeaf(p)
 		t.releaseRange(leaf, i, i+k)
 		leaf.cut(i, k)
+		if !leaf.sparse() && len(leaf)-leaf.live() < loose { // nothing to merge or trim
+			return
+		}
 	}
 	for ; depth > 0 && t.shrink(p, depth); depth-- {
 	}
 	t.lowerRoot()
 }
+
+// sparse reports whether a node is small enough to be merged with a neighbour.
+func (p node) sparse() bool { return p.live() < MaxNode/4 }
 
 // shrink frees, merges or trims the node at depth after it has lost entries, and
 // tells whether its parent has lost one too.
@@ -291,7 +297,7 @@ func (t *Tree) shrink(p *path, depth int) bool {
 		t.dropChild(up.node, int(up.index))
 		return true
 	}
-	if n.live() < MaxNode/4 {
+	if n.sparse() {
 		if i := int(up.index); i+1 < t.node(up.node).len() && t.merge(up.node, i) || i > 0 && t.merge(up.node, i-1) {
 			return true
 		}

@@ -186,7 +186,7 @@ func (t *Tree) compare(p node, off int, key []byte) int {
 			if a, b := binary.BigEndian.Uint64(own), binary.BigEndian.Uint64(key); a != b {
 				return cmp.Compare(a, b)
 			}
-			if own, key = own[8:], key[8:]; len(key) > 16 {
+			if own, key = own[8:], key[8:]; len(key) > 24 {
 				break
 			}
 		}
