@@ -10,8 +10,9 @@ func (o *Options) guarded() bool { return o.Guarded != nil && o.Guarded() }
 // guard asks for a name and a password (RFC 7617) before anything but the health checks,
 // which those who restart nodes make without.
 func guard(o Options, h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" && o.guarded() {
+	// The delay of a failed login outlasts a closed connection, so the limit of connections does not bound the requests.
+	guarded := make(queue, 2*maxConns).serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if o.guarded() {
 			user, password, given := r.BasicAuth()
 			if !given || !o.Login(r.RemoteAddr, user, password) {
 				askLogin(w)
@@ -19,6 +20,13 @@ func guard(o Options, h http.Handler) http.Handler {
 			}
 		}
 		h.ServeHTTP(w, r)
+	}))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
+			h.ServeHTTP(w, r)
+		} else {
+			guarded(w, r)
+		}
 	})
 }
 

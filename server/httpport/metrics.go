@@ -18,20 +18,14 @@ import (
 func metrics(o Options) http.Handler {
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), collector{o})
-	scrapes := make(chan struct{}, maxScrapes)
+	scrapes, shared := make(queue, maxScrapes), prometheus.GathererFunc(Share(reg.Gather))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		private := prometheus.NewRegistry()
 		if o.Keys != nil { // before the scrape takes a slot, because a failed login is delayed
 			private.MustRegister(keyCollector{o.Keys(visitorOf(r))})
 		}
-		select {
-		case scrapes <- struct{}{}:
-			defer func() { <-scrapes }()
-			w.Header().Set("Cache-Control", "no-store")
-			promhttp.HandlerFor(prometheus.Gatherers{reg, private}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
-		default:
-			http.Error(w, "too many concurrent scrapes; retry later", http.StatusServiceUnavailable)
-		}
+		w.Header().Set("Cache-Control", "no-store")
+		scrapes.serve(promhttp.HandlerFor(prometheus.Gatherers{shared, private}, promhttp.HandlerOpts{}))(w, r)
 	})
 }
 

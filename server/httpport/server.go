@@ -66,8 +66,12 @@ type Options struct {
 
 // Limits of the port.
 const (
-	maxConns    = 64
-	maxScrapes  = 4
+	keptConns   = 128                    // from this many connections on, a new one replaces an idle one
+	maxConns    = 512                    // from this many on, it replaces the one that has been stuck for longest
+	connGrace   = 500 * time.Millisecond // for a handshake or a request, before its connection may be replaced
+	maxScrapes  = 4                      // responses in memory at a time
+	maxViews    = 16                     // likewise
+	writeWait   = 30 * time.Second       // frees the place of a client that does not read
 	headerWait  = 5 * time.Second
 	idleWait    = time.Minute
 	headerBytes = 16 << 10
@@ -90,13 +94,17 @@ func Open(o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the HTTP port: %w. Change --http-port or --http-bind, or disable HTTP with --http-port 0", err)
 	}
-	serving := limit(l, maxConns, o.Admits)
+	conns := &limited{Listener: l, admits: o.Admits}
+	var serving net.Listener = conns
 	if o.TLS != nil {
 		serving = handshake.NewListener(serving, o.TLS, handshake.HTTP, headerWait)
 	}
 	d := &Server{listener: l, done: make(chan struct{}), server: &http.Server{
 		Handler:           guard(o, handler(o)),
 		ReadHeaderTimeout: headerWait,
+		WriteTimeout:      writeWait,
+		ConnState:         conns.noteState,
+		ConnContext:       conns.connContext,
 		IdleTimeout:       idleWait,
 		MaxHeaderBytes:    headerBytes,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
@@ -144,10 +152,12 @@ func handler(o Options) http.Handler {
 	mux.HandleFunc("/debug/pprof/profile", local(pprof.Profile))
 	mux.HandleFunc("/debug/pprof/symbol", local(pprof.Symbol))
 	mux.HandleFunc("/debug/pprof/trace", local(pprof.Trace))
+	views := make(queue, maxViews)
 	for _, v := range o.Views {
-		mux.HandleFunc("GET "+apiPath+v.Name, v.serve)
+		mux.HandleFunc("GET "+apiPath+v.Name, views.serve(http.HandlerFunc(v.serve)))
 	}
-	mux.HandleFunc("GET "+apiPath+"info", View{Look: func(context.Context, Visitor) (any, error) { return infoTree(o.Source.Info("everything")), nil }}.serve)
+	info := View{Look: func(context.Context, Visitor) (any, error) { return infoTree(o.Source.Info("everything")), nil }}
+	mux.HandleFunc("GET "+apiPath+"info", views.serve(http.HandlerFunc(info.serve)))
 	mux.Handle("GET /console/", serveConsole())
 	mux.HandleFunc("GET /login", login(o))
 	mux.HandleFunc("GET /{$}", index)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -245,46 +244,6 @@ func TestATakenPortIsAnErrorUnlessOptional(t *testing.T) {
 	if err := second.Close(context.Background()); err != nil {
 		t.Error(err)
 	}
-}
-
-func TestManyIdleConnectionsDoNotGrowTheNode(t *testing.T) {
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := limit(inner, 2, nil)
-	accepted := make(chan net.Conn, 3)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			accepted <- c
-		}
-	}()
-	for range 3 {
-		c, err := net.Dial("tcp", inner.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-	}
-	first := <-accepted
-	second := <-accepted
-	select {
-	case <-accepted:
-		t.Error("a third connection over the limit of two")
-	case <-time.After(50 * time.Millisecond):
-	}
-	first.Close()
-	third := <-accepted
-	second.Close()
-	third.Close()
-	l.Close()
-	<-done
 }
 
 func TestCloseWaitsForARequestUnderWay(t *testing.T) {

@@ -59,19 +59,32 @@ func rights(srv *server.Server, v httpport.Visitor) func(command string) bool {
 
 // views are what the http port shows.
 func views(srv *server.Server) []httpport.View {
+	status := httpport.Share(func() (*cluster.Status, error) {
+		s, err := srv.Status(context.Background()) // it has its own timeout, and other visitors may wait for it
+		if err == nil {
+			s.HideKeyNames() // the visitor may lack permission to see them
+		}
+		return s, err
+	})
 	view := func(name string, part func(*cluster.Status) any) httpport.View {
-		return httpport.View{Name: name, Look: func(ctx context.Context, _ httpport.Visitor) (any, error) {
-			s, err := srv.Status(ctx)
+		return httpport.View{Name: name, Look: func(context.Context, httpport.Visitor) (any, error) {
+			s, err := status()
 			if err != nil {
 				return nil, err
 			}
-			s.HideKeyNames() // the visitor may lack permission to see them
 			return part(s), nil
 		}}
 	}
 	keys := func(name string, local bool) httpport.View {
+		complete := httpport.Share(func() (any, error) {
+			return srv.Keys(activity.AllKeys(local), func(string) bool { return true }), nil
+		})
 		return httpport.View{Name: name, Look: func(_ context.Context, v httpport.Visitor) (any, error) {
-			return srv.Keys(activity.AllKeys(local), rights(srv, v)), nil
+			may := rights(srv, v)
+			if may("HOTKEYS") && may("SLOWLOG GET") {
+				return complete()
+			}
+			return srv.Keys(activity.AllKeys(local), may), nil
 		}}
 	}
 	return []httpport.View{
