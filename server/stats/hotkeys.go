@@ -9,7 +9,7 @@ import (
 
 // HotKeys finds the keys that are used most, of any number of keys, in bounded memory:
 // Space-Saving (Metwally, Agrawal and El Abbadi 2005) with counts that fade, so that
-// what was hot an hour ago is not. It keeps hotCounters keys; one that is not among them
+// what was hot a minute ago is not. It keeps hotCounters keys; one that is not among them
 // takes the place of the one with the least count, and inherits it as its error. A key
 // with more than 1/hotCounters of all uses is surely there.
 //
@@ -38,9 +38,10 @@ type hotKey struct {
 
 const (
 	hotCounters = 512
-	hotNameMax  = 1 << 10 // longer keys are not looked at
-	hotHalf     = 30.0    // seconds in which counts halve
-	hotForgot   = 1.0 / 16
+	hotNameMax  = 1 << 10         // longer keys are not looked at
+	hotHalf     = 2.0             // seconds in which counts halve; a new rate shows to 97 % after 10 s
+	hotStep     = 0.1             // seconds between two fadings
+	hotForgot   = 1.0 / (1 << 30) // a key that was used once is listed for a minute
 )
 
 // Note shows a use of a key in a database at a time in ms. It stands for so many uses.
@@ -77,18 +78,18 @@ func (h *HotKeys) Note(key []byte, db int, write bool, uses float64, now int64) 
 	h.down(k)
 }
 
-// fade lets the counts lose weight once a second.
+// fade lets the counts lose weight, at most once per hotStep.
 func (h *HotKeys) fade(now int64) {
 	if h.last == 0 {
 		h.last = now
 	}
 	passed := float64(now-h.last) / 1000
-	if passed < 1 {
+	if passed < hotStep {
 		return
 	}
 	h.last = now
 	by := math.Exp2(-passed / hotHalf)
-	h.window = h.window*by + passed*(1+by)/2
+	h.window = h.window*by + (1-by)*hotHalf/math.Ln2
 	h.total *= by
 	for _, k := range h.heap {
 		k.count *= by
@@ -151,7 +152,7 @@ func (h *HotKeys) Top(n int, now int64) []HotKey {
 		}
 		top = append(top, HotKey{
 			Name: k.name, DB: k.db, PerSec: k.count / window, Error: k.err / window,
-			Share: k.count / max(h.total, hotForgot), Writes: k.writes / max(k.uses, 1e-9),
+			Share: k.count / max(h.total, hotForgot), Writes: k.writes / max(k.uses, hotForgot),
 		})
 	}
 	return top

@@ -44,6 +44,27 @@ func TestHotKeysAreFoundAmongMany(t *testing.T) {
 	}
 }
 
+func TestHotKeysShowANewRateWithinTenSeconds(t *testing.T) {
+	for _, before := range []int64{0, 1, 1000} { // reads per second
+		var h HotKeys
+		now := int64(1_000_000)
+		read := func(perSecond, seconds int64) {
+			for i := range perSecond * seconds {
+				h.Note([]byte("k"), 0, false, 1, now+i*1000/perSecond)
+			}
+			now += seconds * 1000
+		}
+		h.Note([]byte("other"), 0, false, 1, now)
+		read(before, 120)
+		for _, seconds := range []int64{10, 60} {
+			read(300, seconds)
+			if got := h.Top(1, now)[0].PerSec; got < 270 || got > 330 {
+				t.Errorf("%d s after a change from %d to 300 reads per second: %.0f", seconds, before, got)
+			}
+		}
+	}
+}
+
 func TestHotKeysAreBounded(t *testing.T) {
 	var h HotKeys
 	for i := range 100_000 {

@@ -22,7 +22,7 @@ func newHotKeysCommand() *cobra.Command {
 		Short: "Show the most frequently accessed keys",
 		Long: `Show the most frequently accessed keys of a server or of the whole cluster. Each row shows a
 key's accesses per second, share of all accesses, percentage of writes and database. Rates are
-estimated from a sample of requests. The weight of an access halves every 30 seconds.`,
+estimated from a sample of requests. The weight of an access halves every 2 seconds.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")
