@@ -18,6 +18,12 @@ import (
 // cutOffAfter outlasts most elections.
 const cutOffAfter = 500 * time.Millisecond
 
+// An outage is a failure, and not a planned handover or a split, once it has lasted this long.
+const (
+	failureAfter     = time.Second
+	failureAfterLoss = 100 * time.Millisecond // if the leader became unreachable
+)
+
 // Log is the replicated log whose partitions are tracked.
 type Log interface {
 	Layout() *layout.Cluster
@@ -40,11 +46,12 @@ type Tracker struct {
 	lost          map[cluster.NodeID]bool // nodes that became unreachable while they were leaders
 	failedOver    bool                    // a lost leader was replaced since the last check
 	unservedSince []time.Time             // by partition; zero if its leader is reachable
+	leaderLost    []bool                  // by partition; its leader was unreachable during the current outage
 	total         time.Duration           // of finished outages, summed over partitions
 	ended         Ended                   // since the last TakeEnded
 }
 
-// Ended summarizes finished outages.
+// Ended summarizes finished failures.
 type Ended struct {
 	Partitions int
 	Longest    time.Duration
@@ -55,7 +62,7 @@ func New(log Log, member *membership.Membership) *Tracker {
 	n := log.Layout().Limit()
 	return &Tracker{
 		log: log, member: member, leaderlessSince: make([]atomic.Int64, n),
-		leaders: make([]cluster.NodeID, n), lost: map[cluster.NodeID]bool{}, unservedSince: make([]time.Time, n),
+		leaders: make([]cluster.NodeID, n), lost: map[cluster.NodeID]bool{}, unservedSince: make([]time.Time, n), leaderLost: make([]bool, n),
 	}
 }
 
@@ -114,6 +121,7 @@ func (t *Tracker) checkLeaders(now time.Time, link func(cluster.NodeID) (linked,
 	for p, id := range t.leaders {
 		if t.lost[id] {
 			t.begin(p, now)
+			t.leaderLost[p] = true
 		} else if id != "" && t.leaderlessSince[p].Load() == 0 {
 			t.end(p, now)
 		}
@@ -136,9 +144,29 @@ func (t *Tracker) end(p int, now time.Time) {
 		return
 	}
 	took := now.Sub(t.unservedSince[p])
-	t.unservedSince[p] = time.Time{}
+	if t.failing(p, now) {
+		t.ended = Ended{t.ended.Partitions + 1, max(t.ended.Longest, took)}
+	}
+	t.unservedSince[p], t.leaderLost[p] = time.Time{}, false
 	t.total += took
-	t.ended = Ended{t.ended.Partitions + 1, max(t.ended.Longest, took)}
+}
+
+// failing reports whether the partition has an outage that counts as a failure. t.mu must be held.
+func (t *Tracker) failing(p int, now time.Time) bool {
+	since := t.unservedSince[p]
+	return !since.IsZero() && (now.Sub(since) >= failureAfter || t.leaderLost[p] && now.Sub(since) >= failureAfterLoss)
+}
+
+// Failing returns the number of ongoing outages that are failures. TakeEnded reports each of them after it ends.
+func (t *Tracker) Failing(now time.Time) (n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for p := range t.unservedSince {
+		if t.failing(p, now) {
+			n++
+		}
+	}
+	return n
 }
 
 // Losses returns a counter that grows when a leader becomes unreachable, and again when it is replaced.
@@ -160,7 +188,7 @@ func (t *Tracker) Total(now time.Time) (sum time.Duration, ongoing int) {
 	return sum, ongoing
 }
 
-// TakeEnded returns the outages that have ended since the previous call.
+// TakeEnded returns the failures that have ended since the previous call.
 func (t *Tracker) TakeEnded() Ended {
 	t.mu.Lock()
 	defer t.mu.Unlock()

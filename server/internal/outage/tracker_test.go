@@ -52,6 +52,19 @@ func TestOutagesLastUntilALeaderIsReached(t *testing.T) {
 	expect(3200, 1700, 1, Ended{})
 }
 
+func TestAHandoverIsAFailureOnlyIfItLasts(t *testing.T) {
+	for took, want := range map[time.Duration]int{300 * time.Millisecond: 0, 2 * time.Second: 1} {
+		tracker, now := New(stoppedLog(1), nil), time.Now()
+		tracker.observe(led("n1"), now)
+		tracker.observe(led(""), now)
+		failing := tracker.Failing(now.Add(took))
+		tracker.observe(led("n2"), now.Add(took))
+		if ended := tracker.TakeEnded().Partitions; failing != want || ended != want {
+			t.Errorf("a handover of %s: %d failures began and %d ended, want %d", took, failing, ended, want)
+		}
+	}
+}
+
 func TestLossAndFailoverAreEachCountedOnce(t *testing.T) {
 	tracker, now := New(stoppedLog(2), nil), time.Now()
 	check := func(n1Known bool, want uint32) {

@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/overload"
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/outage"
 )
 
 // episodeEnds is the quiet time that ends an episode. An event for each eviction would flood the list.
@@ -56,7 +57,7 @@ func (r *Recorder) noteEvents(was, now *counters) {
 			r.losses.note(&r.events, now.at, node.Meta().Lost, leader == node.ID())
 		}
 		r.noteCacheResets(now.at, node.Meta().CacheResets)
-		r.noteOutages(now.at)
+		r.noteOutages(was.at, now.at, r.o.Outages.Failing(now.at), r.o.Outages.TakeEnded())
 		r.noteDiskSpace(now.at, node.DiskSpace())
 		r.mirrors.note(&r.events, now.at, r.o.Mirrors())
 	}
@@ -163,20 +164,30 @@ func (r *Recorder) noteReadiness(at time.Time, why error) {
 	r.ready = why == nil
 }
 
-// shortestOutage is the shortest outage that becomes an event. Every election leaves partitions
-// without a leader for a few milliseconds.
-const shortestOutage = 100 * time.Millisecond
+const (
+	// frozenAfter is the time between two calls of Record that shows that the process did not run.
+	frozenAfter = 1500 * time.Millisecond
+	// catchUpTime is how long a node that was frozen may take to reconnect and find the leaders.
+	catchUpTime = 3 * time.Second
+)
 
-// noteOutages records partitions without a leader, and the duration of outages that have ended.
-func (r *Recorder) noteOutages(at time.Time) {
-	_, unserved := r.o.Outages.Total(at)
+// noteOutages records partitions without a leader, and the duration of outages that have ended. was is the time of the
+// previous call. A node that has just resumed reports no new outage, because only its own view is out of date.
+func (r *Recorder) noteOutages(was, at time.Time, unserved int, ended outage.Ended) {
+	if !was.IsZero() && at.Sub(was) > frozenAfter && at.Sub(r.resumed) > 2*catchUpTime { // repeated stalls must not hide an outage
+		r.resumed = at
+	}
+	if r.unserved == 0 && at.Sub(r.resumed) < catchUpTime {
+		return
+	}
+
 	if unserved > r.unserved {
 		e := problem(activity.KindFailover, "no leader for %s (of %d in total)", partitions(unserved), r.topology.Layout().Total())
 		e.Topic = "outage"
 		r.events.Record(at, e)
 	}
 	r.unserved = unserved
-	if ended := r.o.Outages.TakeEnded(); ended.Longest >= shortestOutage {
+	if ended.Partitions > 0 {
 		e := problem(activity.KindFailover, "%s had no leader", partitions(ended.Partitions))
 		e.Topic, e.Longest, r.lastOutage = "outage ended", ended.Longest.Milliseconds(), at
 		r.events.Record(at, e)

@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -33,6 +35,26 @@ func TestEachFailoverIsRecordedOnce(t *testing.T) {
 	}
 	expectTexts(t, &events, "failover from leader b, which stopped responding (1 partition)",
 		"failover from leader c, which stopped responding (2 partitions)")
+}
+
+func TestAResumedNodeReportsOnlyLastingOutages(t *testing.T) {
+	r := New(Options{})
+	r.topology = &cluster.Topology{Partitions: make([]cluster.Partition, 1)}
+	var was time.Time
+	note := func(second int64, unserved int, ended outage.Ended) {
+		r.noteOutages(was, time.Unix(second, 0), unserved, ended)
+		was = time.Unix(second, 0)
+	}
+	note(1, 0, outage.Ended{})
+	note(10, 1, outage.Ended{})
+	note(11, 0, outage.Ended{Partitions: 1, Longest: time.Second})
+	expectTexts(t, &r.events)
+
+	for second := range int64(5) {
+		note(20+second, 1, outage.Ended{})
+	}
+	note(40, 0, outage.Ended{Partitions: 1, Longest: time.Second})
+	expectTexts(t, &r.events, "no leader for 1 partition (of 1 in total)", "1 partition had no leader (up to 1000 ms)")
 }
 
 func TestOnlyLastingMirrorStallsAreEvents(t *testing.T) {

@@ -92,6 +92,7 @@ type Recorder struct {
 	refused         [len(refusals)]uint64 // errors at the last call
 	rejected        uint64                // connections refused by maxclients at the last call
 	lastOutage      time.Time             // when an outage last ended
+	resumed         time.Time             // when the process last continued after being frozen
 	failovers       failovers
 	losses          losses
 	mirrors         mirrorStalls
