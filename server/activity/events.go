@@ -202,6 +202,7 @@ func (e *Events) Merge(reports []Report) {
 }
 
 // List returns the events, newest first. The reports of several nodes about one happening are one event.
+// In a cluster, the name of the reporting node replaces "this node".
 func (e *Events) List() []Event {
 	reports, _ := e.Since(0)
 	slices.SortFunc(reports, func(a, b Report) int {
@@ -215,6 +216,9 @@ func (e *Events) List() []Event {
 	latest := map[subject]*line{}
 	for i := range reports {
 		r := &reports[i]
+		if r.Nodes != "" && r.Client == "" { // a node may report before it has a name; a client's text stays as it is
+			r.Text = strings.ReplaceAll(r.Text, "this node", r.Nodes)
+		}
 		if l := latest[r.subject()]; l != nil && r.Time-l.Until <= foldWindow.Milliseconds() && !slices.Contains(l.nodes, r.Nodes) {
 			l.absorb(r)
 			l.nodes = append(l.nodes, r.Nodes)

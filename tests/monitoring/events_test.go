@@ -69,6 +69,10 @@ func TestEveryNodeHasTheTimelineOfTheCluster(t *testing.T) {
 		events := timelineOf(newcomer)
 		oneEvent(t, events, "failover from leader "+dead)
 		oneEvent(t, events, "failover from")
+		oneEvent(t, events, dead+" started")
+		if unnamed := eventsWith(events, "this node"); len(unnamed) > 0 {
+			t.Errorf("events do not name their node: %+v", unnamed)
+		}
 		oneEvent(t, events, dead+" is unreachable")
 		client := oneEvent(t, events, "FLUSHALL").Client
 		for _, text := range []string{

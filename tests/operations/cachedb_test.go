@@ -143,7 +143,7 @@ func TestToolsDescribeTheCache(t *testing.T) {
 			survivor = n
 		}
 	}
-	awaitEvent(t, survivor, "this node is ready")
+	awaitEvent(t, survivor, " is ready")
 	for _, n := range holders { // otherwise one could take over before it is killed
 		noError(t, n.Pause())
 	}
