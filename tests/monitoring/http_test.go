@@ -113,6 +113,34 @@ func TestANodeTellsThatItLivesAndIsReady(t *testing.T) {
 	}
 }
 
+func TestTheMetricsUserSeesRulesButNoKeyNames(t *testing.T) {
+	t.Parallel()
+	c, addr := startWithHTTP(t, "--http-auth", "yes", "--slowlog-log-slower-than", "0")
+	harness.Must(t, c, "ACL", "SETUSER", "metrics", "on", ">pw", "+ping", "+info", "+node|status")
+	harness.Must(t, c, "ACL", "SETUSER", "operator", "on", ">pw", "~*", "+@all")
+	harness.Must(t, c, "PREFIX", "SET", "page:", "QUOTA", "1mb")
+	for _, key := range []string{"page:hidden", "hidden:1", "hidden:2"} {
+		harness.Must(t, c, "SET", key, "v")
+		harness.Must(t, c, "GET", key)
+	}
+	read := func(user, path string) string {
+		_, body := harness.HTTPGet(t, "http://"+user+":pw@"+addr+path)
+		return body
+	}
+	for _, path := range []string{"/api/v1/keys", "/api/v1/keys/local", "/api/v1/activity", "/metrics", "/api/v1/info", "/api/v1/advice", "/api/v1/history"} {
+		// The operator asks first, so that a shared result would be there to leak.
+		if body := read("operator", path); strings.Contains(path, "keys") && !strings.Contains(body, "hidden:1") {
+			t.Errorf("%s shows the operator no keys: %s", path, body)
+		}
+		if body := read("metrics", path); strings.Contains(body, "hidden:") || strings.Contains(body, ":hidden") {
+			t.Errorf("%s shows key names to the metrics user: %s", path, body)
+		}
+	}
+	if !strings.Contains(read("metrics", "/metrics"), `cached_prefix_quota_bytes{prefix="page:"}`) {
+		t.Error("the metrics user does not see the quota of a rule")
+	}
+}
+
 func TestWithALoginStrangersSeeOnlyThatTheNodeLivesAndIsReady(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
