@@ -102,3 +102,11 @@ func TestAnAccountOverridesWhatTheAskedNodeHasHeard(t *testing.T) {
 		t.Errorf("a node that did not reply is %+v", n)
 	}
 }
+
+func TestHideKeyNamesRemovesColocationRules(t *testing.T) {
+	s := Status{Colocation: &ColocationStatus{Rules: []string{"cart:ann"}, Bytes: 7}}
+	s.HideKeyNames()
+	if len(s.Colocation.Rules) > 0 || s.Colocation.Bytes != 7 {
+		t.Errorf("got %+v", s.Colocation)
+	}
+}

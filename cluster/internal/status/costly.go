@@ -9,10 +9,13 @@ import (
 
 const maxReportedWorkloads = 5
 
-// HideKeyNames removes all key names from the status.
+// HideKeyNames removes all key names from the status. That includes the colocation rules, which are detected from keys.
 func (s *Status) HideKeyNames() {
 	for i := range s.Costly {
 		s.Costly[i].Keys = ""
+	}
+	if s.Colocation != nil {
+		s.Colocation.Rules = []string{}
 	}
 }
 

@@ -240,7 +240,7 @@ func (h Handler) showStatus(c *engine.Call, part func(*cluster.Status) any) {
 		c.Out.Error(err)
 		return
 	}
-	if len(st.Costly) > 0 && !h.Conn.MayRun("HOTKEYS") {
+	if (len(st.Costly) > 0 || st.Colocation != nil) && !h.Conn.MayRun("HOTKEYS") {
 		st.HideKeyNames()
 	}
 	replyJSON(c, part(st))
