@@ -50,7 +50,7 @@ func (r *Recorder) noteEvents(was, now *counters) {
 	r.noteOverload(now.at, now.usage.Overload)
 	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
-		noteTopology(&r.events, now.at, node.ID(), r.topology, topology)
+		noteTopology(&r.events, now.at, node.ID(), r.topology, topology, r.unreachable)
 		r.topology = topology
 		r.failovers.note(&r.events, now.at, node.Failovers())
 		if leader := node.MetaLeader(); leader != "" && len(topology.Partitions) > 0 {
@@ -195,7 +195,7 @@ func (r *Recorder) noteOutages(was, at time.Time, unserved int, ended outage.End
 }
 
 // noteTopology records the differences between two topologies. was is nil on the first call.
-func noteTopology(events *activity.Events, at time.Time, self cluster.NodeID, was, now *cluster.Topology) {
+func noteTopology(events *activity.Events, at time.Time, self cluster.NodeID, was, now *cluster.Topology, unreachable map[cluster.NodeID]bool) {
 	if was == nil || was.Version == now.Version || len(now.Partitions) == 0 {
 		return
 	}
@@ -204,7 +204,7 @@ func noteTopology(events *activity.Events, at time.Time, self cluster.NodeID, wa
 		return
 	}
 	noteLayout(events, at, was.Layout(), now.Layout())
-	noteNodes(events, at, was, now)
+	noteNodes(events, at, was, now, unreachable)
 }
 
 func noteLayout(events *activity.Events, at time.Time, was, now *layout.Cluster) {
@@ -223,7 +223,9 @@ func noteLayout(events *activity.Events, at time.Time, was, now *layout.Cluster)
 	}
 }
 
-func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology) {
+// noteNodes records changes of the members, and updates unreachable. A node that has just joined may not be
+// reachable yet, which is no failure.
+func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology, unreachable map[cluster.NodeID]bool) {
 	before := make(map[cluster.NodeID]*cluster.NodeInfo, len(was.Nodes))
 	for i := range was.Nodes {
 		before[was.Nodes[i].ID] = &was.Nodes[i]
@@ -238,12 +240,17 @@ func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology
 		case old.Incarnation != n.Incarnation:
 			events.Add(at, "%s restarted", n.ID)
 		case old.Alive && !n.Alive:
+			unreachable[n.ID] = true
 			events.Record(at, problem(activity.KindFailover, "%s is unreachable", n.ID))
-		case !old.Alive && n.Alive:
+		case !old.Alive && n.Alive && unreachable[n.ID]:
 			events.Record(at, report(activity.KindFailover, "%s is reachable again", n.ID))
+		}
+		if n.Alive {
+			delete(unreachable, n.ID)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
+		delete(unreachable, id)
 		events.Add(at, "%s left the cluster", id)
 	}
 }

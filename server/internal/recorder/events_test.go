@@ -57,6 +57,16 @@ func TestAResumedNodeReportsOnlyLastingOutages(t *testing.T) {
 	expectTexts(t, &r.events, "no leader for 1 partition (of 1 in total)", "1 partition had no leader (up to 1000 ms)")
 }
 
+func TestAJoinIsNoFailover(t *testing.T) {
+	r, was := New(Options{}), new(cluster.Topology)
+	for i, alive := range []bool{false, true, false, true} {
+		now := &cluster.Topology{Nodes: []cluster.NodeInfo{{ID: "b", Alive: alive}}}
+		noteNodes(&r.events, time.Unix(int64(i), 0), was, now, r.unreachable)
+		was = now
+	}
+	expectTexts(t, &r.events, "b joined", "b is unreachable", "b is reachable again")
+}
+
 func TestOnlyLastingMirrorStallsAreEvents(t *testing.T) {
 	var stalls mirrorStalls
 	var events activity.Events

@@ -89,10 +89,11 @@ type Recorder struct {
 	unserved        int // partitions without a leader at the last call
 	evicting        episode
 	evictsForDisk   bool
-	refused         [len(refusals)]uint64 // errors at the last call
-	rejected        uint64                // connections refused by maxclients at the last call
-	lastOutage      time.Time             // when an outage last ended
-	resumed         time.Time             // when the process last continued after being frozen
+	refused         [len(refusals)]uint64   // errors at the last call
+	rejected        uint64                  // connections refused by maxclients at the last call
+	lastOutage      time.Time               // when an outage last ended
+	resumed         time.Time               // when the process last continued after being frozen
+	unreachable     map[cluster.NodeID]bool // the nodes that were reported as such
 	failovers       failovers
 	losses          losses
 	mirrors         mirrorStalls
@@ -101,6 +102,7 @@ type Recorder struct {
 // New returns a Recorder with empty time series and the events from its file.
 func New(o Options) *Recorder {
 	r := &Recorder{o: o, seconds: activity.NewSeries(1, secondsKept), hour: activity.NewSeries(hourStep, hourPoints)}
+	r.unreachable = map[cluster.NodeID]bool{}
 	r.file = &eventFile{path: o.EventFile, keys: o.Keys, logger: o.Logger}
 	r.file.load(&r.events)
 	return r

@@ -58,7 +58,7 @@ func TestEventsNameNodes(t *testing.T) {
 		{lost, first, []string{"n1 is reachable again"}},
 	} {
 		var events activity.Events
-		noteTopology(&events, time.Now(), "n2", c.was, c.now)
+		noteTopology(&events, time.Now(), "n2", c.was, c.now, map[cluster.NodeID]bool{"n1": c.was == lost})
 		var got []string
 		for _, e := range events.List() {
 			got = append(got, e.Text)
