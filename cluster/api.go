@@ -32,6 +32,7 @@ type (
 	TrafficSource = local.TrafficSource // measures the traffic that leaders follow
 	CPUWatcher    = local.CPUWatcher    // reports a shortage of CPU
 	Vitals        = wire.Vitals         // are statistics of the process
+	DataMemory    = wire.DataMemory     // is the protected, cached and free memory
 )
 
 // What a Machine may implement in addition, and the values that it returns.

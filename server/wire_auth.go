@@ -31,6 +31,17 @@ func CheckUsers(cfg *config.Config) error {
 // NeedsPassword reports whether clients must log in before they run commands.
 func (srv *Server) NeedsPassword() bool { return srv.auth.NeedsPassword() }
 
+// Users returns the lines of ACL LIST. It returns false if may does not allow that command.
+func (srv *Server) Users(may func(command string) bool) (lines []string, allowed bool) {
+	if !may("ACL LIST") {
+		return nil, false
+	}
+	for _, u := range srv.auth.Users().List() {
+		lines = append(lines, "user "+u.Name()+" "+u.Rules().Describe())
+	}
+	return lines, true
+}
+
 // MayLook reports whether the HTTP port shows this node's statistics to a client at address from.
 // The user must have a password and permission to run INFO.
 func (srv *Server) MayLook(from, name, password string) bool {

@@ -46,8 +46,8 @@ func (srv *Server) reachable() error {
 	return nil
 }
 
-// vitals are what `cached nodes` tells of this node's memory.
-func (srv *Server) vitals() cluster.Vitals {
+// Vitals returns the statistics that this node contributes to a status.
+func (srv *Server) Vitals() cluster.Vitals {
 	m, keys := srv.ks.Memory(), int64(0)
 	for _, db := range srv.ks.Stats().Databases {
 		keys += int64(db.Keys)
@@ -64,8 +64,12 @@ func (srv *Server) vitals() cluster.Vitals {
 	} else if srv.savesReplicas() {
 		persistence = cluster.PersistenceSave
 	}
+	data := cluster.DataMemory{Protected: m.Protected, Cached: max(m.Stored()-m.Protected, 0)}
+	if srv.ks.MaxMemory() > 0 {
+		data.Free = max(srv.ks.Capacity()-m.Stored(), 0)
+	}
 	return cluster.Vitals{
-		Persistence: persistence, Symptoms: srv.samples.symptoms.Report(),
+		Data: data, Persistence: persistence, Symptoms: srv.samples.symptoms.Report(),
 
 		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys, Protected: m.ProtectedRatio,
 		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready, Certificates: srv.certs.Expiry(),
@@ -181,6 +185,9 @@ func (r nodeReports) Events() []activity.Event { return r.srv.recorder.Events() 
 func (srv *Server) Activity(may func(command string) bool) *activity.Now {
 	return srv.recorder.Activity(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), may)
 }
+
+// RecentLookups returns the lookup rates of the cluster, or of a standalone node.
+func (srv *Server) RecentLookups() *cluster.Lookups { return srv.recorder.RecentLookups() }
 
 // History returns the node's time series of the last hour.
 func (srv *Server) History() *activity.History { return srv.recorder.History() }

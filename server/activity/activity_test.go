@@ -65,3 +65,11 @@ func TestTextOfUsersIsOneReadableLine(t *testing.T) {
 		}
 	}
 }
+
+func TestUnescapeReversesText(t *testing.T) {
+	for _, name := range []string{"bin:\x00\xff", "\\x00\x00", "\"\\\"\n\\", "é\ufffd\u200b"} {
+		if got, err := Unescape(Text(name)); got != name || err != nil {
+			t.Errorf("%q has become %q, %v", name, got, err)
+		}
+	}
+}

@@ -115,6 +115,9 @@ type LargeKey struct {
 	Bytes  int64  `json:"bytes"`
 	HasTTL bool   `json:"has_ttl"`
 
+	Escaped   bool `json:"escaped,omitempty"`   // see HotKey
+	Truncated bool `json:"truncated,omitempty"` // Key is only the start of a very long name
+
 	// Length is the number of elements, or the bytes of a string. It is nil for other types.
 	Length *int64 `json:"length,omitempty"`
 }

@@ -83,6 +83,8 @@ type HotKey struct {
 	Error     float64 `json:"error"`      // the lower bound is less by this
 	Share     float64 `json:"share"`      // of all uses, 0 to 1
 	Writes    float64 `json:"writes"`     // share of its uses that write, 0 to 1
+
+	Escaped bool `json:"escaped,omitempty"` // Key differs from the name, which Unescape returns
 }
 
 // Prefix is what the keys with a prefix come to, estimated from a sample.
@@ -123,4 +125,9 @@ func Text(s string) string {
 	}
 	quoted := strconv.Quote(s)
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+}
+
+// Unescape returns the original of a string that Text has changed.
+func Unescape(s string) (string, error) {
+	return strconv.Unquote(`"` + strings.ReplaceAll(s, `"`, `\"`) + `"`)
 }

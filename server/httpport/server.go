@@ -56,7 +56,7 @@ type Options struct {
 	// Admits tells whether an address may connect; nil: all may.
 	Admits func(from netip.Addr) bool
 
-	// Guarded reports whether everything except the health checks needs a login at present. It may be nil.
+	// Guarded reports whether everything except the health checks and the console's files needs a login at present. It may be nil.
 	Guarded func() bool
 
 	// Login reports whether a user with this password may see the node's statistics. from is the client's address.
@@ -199,6 +199,7 @@ const page = `<!doctype html>
 <li><a href="/metrics">/metrics</a>: Prometheus metrics, compatible with redis_exporter</li>
 <li><a href="/livez">/livez</a>: liveness check</li>
 <li><a href="/readyz">/readyz</a>: readiness check</li>
+<li><a href="/api/v1/overview">/api/v1/overview</a>: problems, nodes, memory and applications</li>
 <li><a href="/api/v1/status">/api/v1/status</a>, <a href="/api/v1/nodes">/nodes</a>, <a href="/api/v1/partitions">/partitions</a>: cluster state as JSON</li>
 <li><a href="/api/v1/activity">/api/v1/activity</a>, <a href="/api/v1/history">/history</a>: current activity and statistics for the last hour</li>
 <li><a href="/api/v1/keys">/api/v1/keys</a>: prefixes, largest keys, hot keys and slow commands</li>

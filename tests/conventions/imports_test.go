@@ -166,17 +166,18 @@ client/cachetest: client server server/config cluster
 client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
-cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
+cmd/internal/node: cmd/internal/overview internal/errtext cmd/internal/logqueue server server/config +server
 cmd/apptier/internal: internal/textfile deploy internal/atomicfile internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: internal/textfile cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/namespace internal/retention internal/errcode internal/respconn protocol server/rdb server/value
+cmd/internal/overview: cmd/internal/load cluster server/activity server/stats
 cmd/internal/progress:
 cmd/internal/profile: internal/textfile
 cmd/internal/provision: server/acl server/config cluster/secret cmd/internal/profile internal/textfile
 cmd/internal/backup: server/acl internal/retention cluster internal/errcode internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/bytesize internal/retention internal/errcode cluster internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate server/store server/value
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/namespace internal/textfile internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
+cmd/internal/cli: cmd/internal/overview internal/namespace internal/textfile internal/errcode internal/diskspace internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/profile cmd/internal/provision cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server server/shard/verify cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 internal/test:   *

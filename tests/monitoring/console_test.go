@@ -6,15 +6,15 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/chromium"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/advice"
@@ -44,6 +44,12 @@ func TestTheConsoleReadsWhatThereIs(t *testing.T) {
 	for name := range activity.NewSeries(1, 1).Columns().Figures {
 		names[name] = true
 	}
+	sources, _ := filepath.Glob("../../cmd/internal/overview/*.go") // tests cannot import that package
+	for _, file := range sources {
+		for _, m := range regexp.MustCompile(`json:"(\w+)`).FindAllStringSubmatch(readFile(t, file), -1) {
+			names[m[1]] = true
+		}
+	}
 	scripts, _ := filepath.Glob("../../server/httpport/console/*.js")
 	read := 0
 	for _, file := range scripts {
@@ -57,28 +63,6 @@ func TestTheConsoleReadsWhatThereIs(t *testing.T) {
 	if read < 40 {
 		t.Errorf("only %d names were found", read)
 	}
-}
-
-// browse opens a page in Chromium, lets its scripts run for some seconds, and returns what it
-// has become.
-func browse(t *testing.T, url string) string {
-	t.Helper()
-	bin, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("Chromium is not installed: make peers")
-	}
-	args := []string{
-		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--disable-sync", "--user-data-dir=" + t.TempDir(), "--virtual-time-budget=5000", "--dump-dom", url,
-	}
-	if os.Geteuid() == 0 { // it refuses to start otherwise
-		args = append(args, "--no-sandbox")
-	}
-	page, err := suite.EndWithParent(exec.CommandContext(t.Context(), bin, args...)).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(page)
 }
 
 const readyAdvice = `{"state": "ready", "policy": "allkeys-lru", "hit_ratio": 0.52, "missing_nodes": ["n3"],
@@ -98,10 +82,34 @@ func expectAll(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// TestTheConsoleInABrowser shows keys and names of clients as the text that they are.
+// refreshes is long enough for the page to refresh at least once.
+const refreshes = 2500 * time.Millisecond
+
+func (p page) tab(name string) {
+	p.t.Helper()
+	p.click(`nav a[href="#/` + name + `"]`)
+	p.await("#tab-"+name, ".")
+}
+
+func (p page) signIn(user, password string) {
+	p.t.Helper()
+	p.await("#signin", "Password")
+	p.Fill("#signinUser", user)
+	p.Fill("#signinPassword", password)
+	p.click("#signinSubmit")
+}
+
 func TestTheConsoleInABrowser(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	b := startBrowser(t)
+	t.Run("UserTextStaysText", func(t *testing.T) { userTextStaysText(t, b) })
+	t.Run("Keys", func(t *testing.T) { keysAreLinkedAndSelectable(t, b) })
+	t.Run("Users", func(t *testing.T) { usersSignInAndSwitch(t, b) })
+	t.Run("Cluster", func(t *testing.T) { consoleShowsIncidents(t, b) })
+}
+
+func userTextStaysText(t *testing.T, b *chromium.Page) {
 	c, addr := startWithHTTP(t, "--http-auth", "no")
 	const hostile = "<img/src=x/onerror=document.title='broken'>"
 	harness.Must(t, c, "CONFIG", "SET", "slowlog-log-slower-than", "0")
@@ -110,34 +118,127 @@ func TestTheConsoleInABrowser(t *testing.T) {
 		harness.Must(t, c, "SET", hostile+":1", "v")
 	}
 	harness.Must(t, c, "SET", hostile+":2", "v")
-	harness.Must(t, c, "ACL", "SETUSER", hostile)
-	page := browse(t, "http://"+addr+"/console/?key="+url.QueryEscape(hostile+":1"))
-	text := strings.ReplaceAll(strings.ReplaceAll(hostile, "<", "&lt;"), ">", "&gt;")
-	for part, want := range map[string]string{
-		"slow": "SET " + text, "clients": text, "prefixes": text, "largest": text, "explanation": text, "keys": text, "commands": "config set", "events": text,
-	} {
-		_, table, _ := strings.Cut(page, `<table id="`+part+`"`)
-		table, _, _ = strings.Cut(table, "</table>")
-		if !strings.Contains(table, want) {
-			t.Errorf("%s has no %s: %s", part, want, table)
-		}
-	}
-	if strings.Contains(page, "<img") || !strings.Contains(page, `class="state good" role="status">ok<`) || !strings.Contains(page, "<path d=") {
-		t.Errorf("the page has become %s", page)
-	}
-	expectAll(t, page, `<div class="scale"><span>100 %</span><span>50 %</span><span>0</span>`, "too little data", `<div id="prediction" hidden`)
-	// A real prediction needs a long run of traffic, so the second visit gets a fixed one.
+	harness.Must(t, c, "ACL", "SETUSER", hostile, "on", ">pw", "+info")
+
+	// A real prediction needs a long run of traffic, so the page gets a fixed one.
 	proxy := http.NewServeMux()
-	proxy.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr}))
+	proxy.Handle("/", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: addr}) }})
 	proxy.HandleFunc("/api/v1/advice", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, readyAdvice) })
 	front := httptest.NewServer(proxy)
-	defer front.Close()
-	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
-	page = browse(t, front.URL+"/console/")
-	expectAll(t, page, `<circle cx="75%" cy="0%"`, `<circle cx="25%" cy="100%"`, ">128 MiB<", "measured 52.0 %", "≥ 70.0", "80.0 %",
-		"Observed 10 min", "25 h", "25–40", ">4321<",
-		"Double it.", "<code>CONFIG SET maxmemory 128mb</code>", "No data from n3.")
-	if strings.Contains(page, "onerror") || !strings.Contains(page, `<a href="/login">`) {
-		t.Errorf("without the password the page shows %s", page)
+	t.Cleanup(front.Close)
+
+	p, text := openConsole(t, b, front.URL+"/console/?key="+url.QueryEscape(hostile+":1")), regexp.QuoteMeta(hostile)
+	for _, table := range []string{"#explanation", "#prefixes", "#largest", "#keys"} {
+		p.await(table, text)
 	}
+	p.await("#state", "^ok$")
+	p.tab("events")
+	p.await("#slow", "SET "+text)
+	p.fits("events", "#events", text)
+	for _, table := range []string{"#slow", "#events"} {
+		shown, err := time.Parse(time.TimeOnly+" UTC", regexp.MustCompile(`\d\d:\d\d:\d\d UTC`).FindString(p.text(table)))
+		if age := (time.Now().Unix() - shown.Unix()) % (24 * 3600); err != nil || age > 600 {
+			t.Errorf("%s does not show the time in UTC: %s", table, p.text(table))
+		}
+	}
+	p.tab("clients")
+	p.await("#commands", "config set")
+	p.fits("clients", "#clients", text)
+	p.tab("charts")
+	p.fits("charts", "#charts", `100 %\s+50 %\s+0`)
+	p.tab("sizing")
+	p.fits("sizing", "#sizing", "Double it.")
+	expectAll(t, harness.Text(p.Eval("document.body.outerHTML")), "<path d=", `<circle cx="75%" cy="0%"`, `<circle cx="25%" cy="100%"`, ">128 MiB<", "measured 52.0 %",
+		"≥ 70.0", "80.0 %", "Observed 10 min", "25 h", "25–40", ">4321<", "<code>CONFIG SET maxmemory 128mb</code>", "No data from n3.")
+	p.lacks("<img")
+
+	p.click("#switch")
+	p.signIn(hostile, "pw")
+	p.await("#user", text)
+	p.lacks("<img")
+
+	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
+	p.click("#signout")
+	p.await("#switch", "Sign in")
+	for _, tab := range []string{"keys", "events", "clients"} {
+		p.tab(tab)
+		p.await("#tab-"+tab, "Requires permission to run .* Sign in")
+	}
+	p.lacks("onerror")
+}
+
+func keysAreLinkedAndSelectable(t *testing.T, b *chromium.Page) {
+	c, addr := startWithHTTP(t)
+	long := "report:" + strings.Repeat("0123456789", 6)
+	for i, key := range []string{long, `bin:\x00\xff`, "bin:\x00\xff", "a&b=c+d #%41\\\"\n"} {
+		harness.Must(t, c, "SET", key, strings.Repeat("v", 4000-1000*i))
+	}
+	p := openConsole(t, b, "http://"+addr+"/console/#/keys")
+	name := func(row int) string { return fmt.Sprintf("#largest tbody tr:nth-child(%d) a", row) }
+	for i := range 4 { // the second and third name look the same
+		p.await(name(i+1), ".")
+		p.Eval(fmt.Sprintf("document.querySelector(%q).click()", name(i+1))) // the center of a wrapped name may be empty
+		p.await("#explanation", "exists", fmt.Sprintf(`length %d\b`, 4000-1000*i))
+	}
+	p.Eval("document.querySelector('#explainKey').select()")
+	p.Call("Input.insertText", chromium.Params{"text": `bin:\x00\xff`}, nil)
+	p.click("#explain button")
+	p.await("#explanation", "exists", "length 2000")
+	p.fits("keys", "#largest", long)
+
+	p.selectText(name(1))
+	selected := harness.Text(p.Eval("String(getSelection())"))
+	harness.Must(t, c, "DEL", long)
+	requests := p.requestsDuring(refreshes)
+	if now := harness.Text(p.Eval("String(getSelection())")); !strings.HasPrefix(selected, "report:") || now != selected {
+		t.Errorf("the selection %q has become %q", selected, now)
+	}
+	if len(requests) == 0 || len(requests) > 3 {
+		t.Errorf("a refresh has requested %q", requests)
+	}
+	p.Eval("Object.defineProperty(document, 'hidden', {value: true}).hidden")
+	if requests := p.requestsDuring(refreshes); len(requests) > 1 { // one may belong to a refresh in flight
+		t.Errorf("a hidden page has requested %q", requests)
+	}
+}
+
+func usersSignInAndSwitch(t *testing.T, b *chromium.Page) {
+	c, addr := startWithHTTP(t)
+	harness.Must(t, c, "ACL", "SETUSER", "app", "on", ">pä:ss", "~*", "+@all", "-@dangerous", "+info")
+	harness.Must(t, c, "ACL", "SETUSER", "payroll", "on", ">pw", "db=2,3", "namespace=payroll")
+	harness.Must(t, c, "CONFIG", "SET", "requirepass", "first")
+	p := openConsole(t, b, "http://"+addr+"/console")
+	p.signIn("app", "wrong")
+	p.fits("signin", "#signin", "the password is wrong")
+	p.signIn("app", "pä:ss")
+	p.await("#user", "^app$")
+	p.await("#applications", "Requires permission to run ACL LIST")
+	p.tab("events")
+	p.fits("restricted", "#eventsNote", "Some entries are hidden")
+	p.lacks("payroll")
+
+	p.click("#eventsNote button")
+	p.await("#signin", "signed in as app")
+	p.signIn("default", "first")
+	p.await("#user", "^default$")
+	if p.await("#events", "payroll"); p.text("#eventsNote") != "" {
+		t.Error("an operator sees the note about hidden events")
+	}
+	p.tab("overview")
+	p.fits("standalone", "#applications", "payroll")
+
+	harness.Must(t, c, "ACL", "LOG", "RESET")
+	harness.Must(t, c, "CONFIG", "SET", "requirepass", "second")
+	p.await("#signin", "no longer accepts your password")
+	if requests := p.requestsDuring(refreshes); len(requests) > 0 || p.text("#silent")+p.text("main") != "" {
+		t.Errorf("while signed out, the page requests %q and shows:\n%s", requests, p.text("body"))
+	}
+	if log := fmt.Sprint(harness.Texts(harness.Must(t, c, "ACL", "LOG").([]any)[0])); !strings.HasPrefix(log, "[count 1 ") {
+		t.Errorf("want one failed login, got %s", log)
+	}
+	p.signIn("default", "second")
+	p.await("#applications", "payroll")
+	p.click("#signout")
+	p.await("#signin", "requires a password")
+	p.lacks("payroll")
 }

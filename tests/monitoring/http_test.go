@@ -154,8 +154,9 @@ func TestWithALoginStrangersSeeOnlyThatTheNodeLivesAndIsReady(t *testing.T) {
 		path, user, password string
 		want                 int
 	}{
+		{"/console/", "", "", 200}, {"/api/v1/overview", "", "", 401},
 		{"/livez", "", "", 200}, {"/readyz", "", "", 200}, {"/livez/../metrics", "", "", 401}, {"//livez", "", "", 401},
-		{"/metrics", "", "", 401}, {"/", "", "", 401}, {"/api/v1/info", "", "", 401}, {"/console/", "", "", 401}, {"/debug/pprof/heap", "", "", 401},
+		{"/metrics", "", "", 401}, {"/", "", "", 401}, {"/api/v1/info", "", "", 401}, {"/console/../metrics", "", "", 401}, {"/debug/pprof/heap", "", "", 401},
 		{"/metrics", "metrics", "pw", 200}, {"/console/", "metrics", "pw", 200}, {"/debug/pprof/heap", "metrics", "pw", 200},
 		{"/metrics", "metrics", "wrong", 401}, {"/metrics", "nobody", "pw", 401}, {"/metrics", "app", "pw", 401},
 		{"/metrics", "default", "any", 401}, // who needs no password has proven nothing
@@ -196,7 +197,7 @@ func TestPasswordClosesHTTPExceptForHealthChecks(t *testing.T) {
 	want(addr+"/metrics", http.StatusOK)
 
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
-	for _, path := range []string{"/metrics", "/api/v1/info", "/console/", "/debug/pprof/"} {
+	for _, path := range []string{"/metrics", "/api/v1/info", "/api/v1/overview", "/debug/pprof/"} {
 		want(addr+path, http.StatusUnauthorized)
 		want("default:secret@"+addr+path, http.StatusOK)
 	}

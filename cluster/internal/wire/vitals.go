@@ -12,7 +12,8 @@ type Vitals struct {
 	Dataset    int64 `json:"dataset"`
 	Keys       int64 `json:"keys"`
 
-	Protected float64 `json:"protected_ratio,omitempty"` // share of the memory for data that cannot be evicted
+	Protected float64    `json:"protected_ratio,omitempty"` // share of the memory for data that cannot be evicted
+	Data      DataMemory `json:"data_memory,omitzero"`      // zero if the node's release does not report it
 
 	Persistence string `json:"persistence,omitempty"` // such as PersistenceLog
 
@@ -25,4 +26,11 @@ type Vitals struct {
 	Symptoms symptom.Report `json:"symptoms,omitempty"` // the failures that the node's clients experience
 
 	Unready string `json:"-"` // why clients should not come to a node that has all its replicas; "": they may
+}
+
+// DataMemory divides a node's memory for data, which is maxmemory without indexes, buffers and reserves.
+type DataMemory struct {
+	Protected int64 `json:"protected"` // bytes that cannot be evicted
+	Cached    int64 `json:"cached"`    // bytes that can be evicted
+	Free      int64 `json:"free"`      // 0 without a maxmemory
 }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// defaultAppQuota keeps the state of the seven applications that fit into 16 databases within maxProtected.
+	// defaultAppQuota keeps the state of the seven applications that fit into 16 databases within overview.MaxProtected.
 	defaultAppQuota = "10%"
 	// firstAppDatabase skips the databases that the manual gives to the user app.
 	firstAppDatabase = 2

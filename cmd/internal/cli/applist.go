@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cmd/internal/overview"
 	"github.com/cachedserver/cached/internal/retention"
 )
 
@@ -38,19 +39,7 @@ compression. The requests, the errors and the hit ratio of the cache cover the l
 	return cmd
 }
 
-type appUsage struct {
-	Name       string   `json:"name"`
-	StateDB    int      `json:"state_db"`
-	CacheDB    int      `json:"cache_db"`
-	StateBytes int64    `json:"state_bytes"`
-	Quota      int64    `json:"quota"` // in bytes; 0 if there is none
-	CacheBytes int64    `json:"cache_bytes"`
-	Requests   float64  `json:"requests_per_second"`
-	Errors     float64  `json:"errors_per_second"`
-	HitRatio   *float64 `json:"hit_ratio"` // nil if the cache has had no lookups
-}
-
-type appUsages []appUsage
+type appUsages []overview.Application
 
 func (a *asked) measureApplications() (list appUsages, warnings []string, err error) {
 	apps, err := a.applications()
@@ -60,18 +49,11 @@ func (a *asked) measureApplications() (list appUsages, warnings []string, err er
 	totals, warnings, err := a.databaseTotals()
 	for _, app := range apps {
 		state, cache := totals[app.StateDB()], totals[app.CacheDB()]
-		u := appUsage{
-			Name: app.Name, StateDB: app.StateDB(), CacheDB: app.CacheDB(), StateBytes: state.Bytes, Quota: state.Quota, CacheBytes: cache.Bytes,
-			Requests: state.Recent.Requests + cache.Recent.Requests, Errors: state.Recent.Errors + cache.Recent.Errors,
-		}
-		if lookups := cache.Recent.Hits + cache.Recent.Misses; lookups > 0 {
-			u.HitRatio = new(cache.Recent.Hits / lookups)
-		}
 		if state.Policy != "noeviction" || retention.Scope(cache.Policy) != "allkeys" || len(app.Hashes) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s lacks a rule or a password. To complete it, run %s. To finish its removal instead, run %s",
 				app.Name, a.target.command("app", "add", app.Name), a.target.command("app", "remove", app.Name)))
 		}
-		list = append(list, u)
+		list = append(list, overview.Measure(app, totals))
 	}
 	return list, warnings, err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/cachedserver/cached/cmd/internal/overview"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -67,7 +68,7 @@ func (c *appChange) setQuota(quota string) error {
 			promised += d.Quota
 		}
 	}
-	if memory := c.all.memoryPerReplica(); memory > 0 && float64(promised) > maxProtected*float64(memory) {
+	if memory := c.all.memoryPerReplica(); memory > 0 && float64(promised) > overview.MaxProtected*float64(memory) {
 		c.warn("the quotas add up to %s of about %s. If the applications use them, they displace the caches, and writes of all applications can fail. Raise maxmemory, or lower some quotas",
 			size(promised), size(memory))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cmd/internal/overview"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 )
@@ -153,9 +154,9 @@ func writeJSON(w io.Writer, reply []byte, _ style) (state string, err error) {
 }
 
 func writeStatus(w io.Writer, reply []byte, look style) (state string, err error) {
-	var single standaloneStatus
-	if json.Unmarshal(reply, &single) == nil && single.Mode == modeStandalone {
-		single.write(w, look)
+	var single overview.Standalone
+	if json.Unmarshal(reply, &single) == nil && single.Mode == overview.ModeStandalone {
+		writeStandalone(w, &single, look)
 		return single.State, nil
 	}
 	var s cluster.Status

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/cmd/internal/overview"
 )
 
 func TestStandaloneStatusReflectsInfo(t *testing.T) {
@@ -15,7 +17,7 @@ func TestStandaloneStatusReflectsInfo(t *testing.T) {
 		"keyspace_hits:3\nkeyspace_misses:1":                 "75.0 % of 4 lookups",
 	} {
 		var out strings.Builder
-		newStandaloneStatus(defaultAddr, fieldsOf([]byte(info))).write(&out, style{})
+		writeStandalone(&out, overview.NewStandalone(defaultAddr, fieldsOf([]byte(info))), style{})
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("INFO %q: want %q in:\n%s", info, want, &out)
 		}

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/cmd/internal/overview"
 )
 
 func TestStandaloneStatusAndDoctorReportSymptoms(t *testing.T) {
@@ -13,8 +15,8 @@ func TestStandaloneStatusAndDoctorReportSymptoms(t *testing.T) {
 	} {
 		info := map[string]string{"cached_client_symptoms": c.symptoms}
 		var page strings.Builder
-		s, d := newStandaloneStatus("", info), &diagnosis{}
-		s.write(&page, style{})
+		s, d := overview.NewStandalone("", info), &diagnosis{}
+		writeStandalone(&page, s, style{})
 		if s.State != c.state || !strings.Contains(page.String(), c.want) {
 			t.Errorf("%s: status is\n%s", c.symptoms, &page)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cmd/internal/overview"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
@@ -57,39 +58,66 @@ func rights(srv *server.Server, v httpport.Visitor) func(command string) bool {
 	return srv.RightsOfNobody(v.Addr, v.Direct)
 }
 
-// views are what the http port shows.
-func views(srv *server.Server) []httpport.View {
-	status := httpport.Share(func() (*cluster.Status, error) {
+// sharedReports is a server whose viewers share the reports that involve all nodes.
+type sharedReports struct {
+	*server.Server
+	status func() (*cluster.Status, error)
+	keys   map[activity.KeysQuery]func() (*activity.Keys, error)
+}
+
+var slowCommands = activity.KeysQuery{Slow: true}
+
+func shareReports(srv *server.Server) sharedReports {
+	r := sharedReports{Server: srv, keys: map[activity.KeysQuery]func() (*activity.Keys, error){}}
+	r.status = httpport.Share(func() (*cluster.Status, error) {
 		s, err := srv.Status(context.Background()) // it has its own timeout, and other visitors may wait for it
 		if err == nil {
 			s.HideKeyNames() // the visitor may lack permission to see them
 		}
 		return s, err
 	})
+	for _, q := range []activity.KeysQuery{activity.AllKeys(false), activity.AllKeys(true), slowCommands, {Databases: true}} {
+		r.keys[q] = httpport.Share(func() (*activity.Keys, error) { return srv.Keys(q, func(string) bool { return true }), nil })
+	}
+	return r
+}
+
+// ClusterStatus returns the status without key names. It fails on a standalone node.
+func (r sharedReports) ClusterStatus() (*cluster.Status, error) { return r.status() }
+
+// Keys shares a report only among users who may see all of it.
+func (r sharedReports) Keys(q activity.KeysQuery, may func(string) bool) *activity.Keys {
+	if shared := r.keys[q]; shared != nil && may("HOTKEYS") && may("SLOWLOG GET") {
+		report, _ := shared() // cannot fail
+		return report
+	}
+	return r.Server.Keys(q, may)
+}
+
+// views are what the http port shows.
+func views(srv *server.Server) []httpport.View {
+	shared := shareReports(srv)
 	view := func(name string, part func(*cluster.Status) any) httpport.View {
 		return httpport.View{Name: name, Look: func(context.Context, httpport.Visitor) (any, error) {
-			s, err := status()
+			s, err := shared.ClusterStatus()
 			if err != nil {
 				return nil, err
 			}
 			return part(s), nil
 		}}
 	}
-	keys := func(name string, local bool) httpport.View {
-		complete := httpport.Share(func() (any, error) {
-			return srv.Keys(activity.AllKeys(local), func(string) bool { return true }), nil
-		})
+	keys := func(name string, q activity.KeysQuery) httpport.View {
 		return httpport.View{Name: name, Look: func(_ context.Context, v httpport.Visitor) (any, error) {
-			may := rights(srv, v)
-			if may("HOTKEYS") && may("SLOWLOG GET") {
-				return complete()
-			}
-			return srv.Keys(activity.AllKeys(local), may), nil
+			return shared.Keys(q, rights(srv, v)), nil
 		}}
 	}
 	return []httpport.View{
-		keys("keys", false),
-		keys("keys/local", true),
+		{Name: "overview", Look: func(_ context.Context, v httpport.Visitor) (any, error) {
+			return overview.Build(shared, v.User, rights(srv, v)), nil
+		}},
+		keys("keys", activity.AllKeys(false)),
+		keys("keys/local", activity.AllKeys(true)),
+		keys("slow", slowCommands),
 		{Name: "explain", Look: func(_ context.Context, v httpport.Visitor) (any, error) { return explain(srv, v) }},
 		view("status", func(s *cluster.Status) any { return s }),
 		view("nodes", func(s *cluster.Status) any { return s.Nodes }),
@@ -100,14 +128,21 @@ func views(srv *server.Server) []httpport.View {
 	}
 }
 
-// explain describes the key that the query parameters "key" and "db" name.
+// explain describes the key that the query parameters "key" and "db" name. With "escaped=yes", the key is
+// in the form that activity.Text gives to binary names.
 func explain(srv *server.Server, v httpport.Visitor) (*activity.Explanation, error) {
 	query, err := url.ParseQuery(v.Query)
 	db, dbErr := strconv.Atoi(cmp.Or(query.Get("db"), "0"))
 	if err != nil || dbErr != nil || !query.Has("key") {
 		return nil, errors.New("the query must be key=NAME, optionally with db=NUMBER")
 	}
-	return srv.Explain(db, []byte(query.Get("key")), rights(srv, v))
+	key := query.Get("key")
+	if query.Get("escaped") == "yes" {
+		if key, err = activity.Unescape(key); err != nil {
+			return nil, errors.New(`the key has an invalid escape; write a byte as \xff, and a backslash as \\`)
+		}
+	}
+	return srv.Explain(db, []byte(key), rights(srv, v))
 }
 
 // host is a word of bind as package net wants it.

@@ -73,6 +73,14 @@ func Open(t testing.TB) *Page {
 	return p
 }
 
+// For reports failures to a subtest until that ends, so that subtests which run in turn can share the browser.
+func (p *Page) For(t testing.TB) *Page {
+	parent := p.t
+	p.t = t
+	t.Cleanup(func() { p.t = parent })
+	return p
+}
+
 func (p *Page) check(err error) {
 	p.t.Helper()
 	if err != nil {

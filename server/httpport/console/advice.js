@@ -1,7 +1,7 @@
 // The view of /api/v1/advice: predicted hit ratios, the reasons for misses, and advice.
 
 import { count, percent, roundBytes, span } from './format.js';
-import { $, bar, fill, make, mark, paint, svg } from './page.js';
+import { $, bar, fill, make, mark, paint, svg, update } from './page.js';
 
 const otherColours = ['#d97706', '#6d7fe0', '#c2589b', 'var(--grey)'];
 const states = { collecting: 'too little data', unreliable: 'no reliable prediction', off: 'switched off', unavailable: 'unavailable' };
@@ -77,13 +77,9 @@ function drawMisses(m) {
   fill('misses', reasons.map(([name, share]) => [name, bar(share), percent(share)]));
 }
 
-// drawAdvice replaces only the text that has changed, so that a command stays selected while the user copies it.
 function drawAdvice(list) {
-  const items = $('advice').children;
-  if (items.length !== list.length) $('advice').replaceChildren(...list.map(() => make('li', {}, make('span'), make('code'))));
-  list.forEach(({ text, command = '' }, i) => [text.replaceAll(' %', '\u00a0%'), command.replaceAll(' && ', ' &&\n')].forEach((value, k) => {
-    if (items[i].children[k].textContent !== value) items[i].children[k].textContent = value;
-  }));
+  update($('advice'), ...list.map(({ text, command = '' }) => make('li', {},
+    make('span', {}, text.replaceAll(' %', '\u00a0%')), make('code', {}, ...command ? [command.replaceAll(' && ', ' &&\n')] : []))));
   $('advice').parentElement.hidden = list.length === 0;
 }
 

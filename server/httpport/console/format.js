@@ -54,9 +54,8 @@ export function span(s) {
   return s >= 120 ? `${Math.floor(s / 60)} min` : `${Math.floor(s)} s`;
 }
 
-// clock is a time of day, with the day where that is another.
+// clock formats a time in UTC, as the server's own texts do. It includes the date unless that is today.
 export function clock(ms) {
-  const t = new Date(ms);
-  const time = t.toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' });
-  return t.toDateString() === new Date().toDateString() ? time : `${t.toLocaleDateString([], { month: 'short', day: 'numeric' })} ${time}`;
+  const [day, time] = new Date(ms).toISOString().split(/[T.]/);
+  return `${new Date().toISOString().startsWith(day) ? '' : `${day} `}${time} UTC`;
 }

@@ -1,7 +1,8 @@
-// The tables of /api/v1/keys: prefixes, largest keys, hot keys and slow commands.
+// The tables of /api/v1/keys: prefixes, largest keys and hot keys.
 
-import { bytes, clock, count, percent, span, usec } from './format.js';
-import { $, bar, fill, hidden, make, mark } from './page.js';
+import { linkTo } from './explain.js';
+import { bytes, count, percent, span } from './format.js';
+import { $, bar, fill, hidden, make, mark, update } from './page.js';
 
 const rows = 10;
 
@@ -14,23 +15,15 @@ function prefixRow(p, total, counted) {
   ];
 }
 
-// warn shows why the tables are incomplete or outdated.
-export function warn(text) {
-  $('keysWarning').hidden = !text;
-  $('keysWarning').textContent = text;
-}
-
 // draw fills the tables. scope names the nodes that they cover, and is empty on a standalone node.
 export function draw(report, scope) {
   const total = report.prefixes.reduce((sum, p) => sum + p.bytes, 0) || 1;
   const noKeys = () => hidden(report, 'HOTKEYS', report.scanning ? 'Scanning…' : 'No keys');
-  warn(report.warnings.join(' '));
+  $('keysWarning').hidden = report.warnings.length === 0;
+  update($('keysWarning'), report.warnings.join(' '));
   for (const label of document.querySelectorAll('.scope')) label.textContent = scope;
   $('scanned').textContent = report.age_seconds >= 5 ? `scanned ${span(report.age_seconds)} ago` : '';
   fill('prefixes', report.prefixes.map((p) => prefixRow(p, total, report.counts_removals)), noKeys());
-  fill('largest', report.largest_keys.slice(0, rows).map((k) => [k.key, `${k.db}`, k.type, bytes(k.bytes), k.length === undefined ? '–' : count(k.length)]), noKeys());
-  fill('keys', report.hot_keys.slice(0, rows).map((k) => [k.key, `${k.db}`, count(k.per_second), percent(k.writes)]), hidden(report, 'HOTKEYS', 'No hot keys'));
-  fill('slow', report.slow_commands.slice(0, rows).map((c) => [
-    clock(1000 * c.time), usec(c.usec), c.args.join(' '), c.name || c.client, c.node ?? '–',
-  ]), hidden(report, 'SLOWLOG GET', 'No slow commands'));
+  fill('largest', report.largest_keys.slice(0, rows).map((k) => [linkTo(k), `${k.db}`, k.type, bytes(k.bytes), k.length === undefined ? '–' : count(k.length)]), noKeys());
+  fill('keys', report.hot_keys.slice(0, rows).map((k) => [linkTo(k), `${k.db}`, count(k.per_second), percent(k.writes)]), hidden(report, 'HOTKEYS', 'No hot keys'));
 }

@@ -137,11 +137,13 @@ func (s *scan) visit(k *store.KeyInfo) {
 }
 
 func (s *scan) addLarge(k *store.KeyInfo) {
-	name := activity.Text(string(k.Name[:min(len(k.Name), maxShownLen)]))
-	if len(k.Name) > maxShownLen {
-		name += "…"
+	name := string(k.Name[:min(len(k.Name), maxShownLen)])
+	large := activity.LargeKey{Key: activity.Text(name), DB: k.ID.DB(), Type: k.Kind.String(), Bytes: k.Bytes, HasTTL: k.HasTTL, Length: knownLength(k.Length())}
+	large.Escaped, large.Truncated = large.Key != name, len(k.Name) > maxShownLen
+	if large.Truncated {
+		large.Key += "…"
 	}
-	s.largest = keepLargest(append(s.largest, activity.LargeKey{Key: name, DB: k.ID.DB(), Type: k.Kind.String(), Bytes: k.Bytes, HasTTL: k.HasTTL, Length: knownLength(k.Length())}))
+	s.largest = keepLargest(append(s.largest, large))
 }
 
 func keepLargest(list []activity.LargeKey) []activity.LargeKey {

@@ -121,7 +121,7 @@ func accountLabel(class reserve.Class) string {
 func (r *Recorder) addKeys(to *activity.Now) {
 	for _, k := range r.o.HotKeys.Top(rowsShown, r.o.Now().UnixMilli()) {
 		to.HotKeys = append(to.HotKeys, activity.HotKey{
-			Key: activity.Text(k.Name), DB: k.DB, PerSecond: k.PerSec, Error: k.Error, Share: k.Share, Writes: k.Writes,
+			Key: activity.Text(k.Name), Escaped: activity.Text(k.Name) != k.Name, DB: k.DB, PerSecond: k.PerSec, Error: k.Error, Share: k.Share, Writes: k.Writes,
 		})
 	}
 	to.Prefixes = append(to.Prefixes, r.prefixes.largest(r)...)
