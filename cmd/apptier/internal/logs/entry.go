@@ -58,6 +58,9 @@ func (e *Entry) add(key, value string) {
 	}
 }
 
+// Clock returns the time of day in UTC.
+func (e Entry) Clock() string { return e.Time.UTC().Format("15:04:05.000") }
+
 // Text returns the message and the fields as one line. Control characters are escaped, so that the text can neither
 // start another line nor reorder this one.
 func (e Entry) Text() string {

@@ -50,13 +50,16 @@ func TestSearchSelectsJSONAndPlainLines(t *testing.T) {
 		crash   = `web-10 ERROR panic: out of range`
 	)
 	for q, want := range map[Query][]string{
-		{}:                                     {request, slow, failed, crash},
-		{Request: "second"}:                    {slow, failed},
-		{Level: slog.LevelError}:               {failed, crash},
-		{Process: "web"}:                       {request, failed, crash},
-		{Process: "web-1"}:                     {request, failed},
-		{Process: "../web-1"}:                  nil,
-		{Text: `"SIZE"`}:                       {failed},
+		{}:                                  {request, slow, failed, crash},
+		{Request: "second"}:                 {slow, failed},
+		{Level: slog.LevelError}:            {failed, crash},
+		{Process: "web"}:                    {request, failed, crash},
+		{Process: "web-1"}:                  {request, failed},
+		{Process: "../web-1"}:               nil,
+		{Text: `"SIZE"`}:                    {failed},
+		{Text: `failed err="bad \"size\""`}: {failed},
+		{Text: `path="/a b\nlevel`}:         {request},
+		{Text: "WARN\tcache-1\t\tslow command client"}: {slow},
 		{Text: "keys=3"}:                       {slow},
 		{Text: "job", Level: slog.LevelWarn}:   {failed},
 		{Request: "first", Process: "cache-1"}: nil,

@@ -25,7 +25,7 @@ type Query struct {
 	Request string
 	Level   slog.Level // the lowest
 	Process string     // a name such as "web-1", or a role such as "web"
-	Text    string     // a part of the message or of a field, in any case
+	Text    string     // a part of the line as it is shown, in any case
 }
 
 // Result holds the newest lines that match a query.
@@ -47,7 +47,7 @@ func Search(ctx context.Context, dir string, q Query) (r Result, err error) {
 		return r, err
 	}
 
-	q.Text = strings.ToLower(q.Text)
+	q.Text = fold(q.Text)
 	for _, f := range files {
 		name := logFile.FindStringSubmatch(f.Name())
 		if name == nil || q.Process != "" && !strings.HasPrefix(name[1]+"-", q.Process+"-") {
@@ -93,6 +93,11 @@ func (q Query) matches(e Entry) bool {
 		return false
 	}
 
-	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Text) }
-	return has(e.Message) || has(e.Request) || slices.ContainsFunc(e.Fields, func(f Field) bool { return has(f.Key + "=" + f.Value) })
+	// The text may have been copied from a result, where it can span columns, or from the log file, where it is not escaped.
+	has := func(text string) bool { return strings.Contains(fold(text), q.Text) }
+	shown := strings.Join([]string{e.Clock(), e.Level.String(), e.Process, e.Request, e.Text()}, " ")
+	return has(shown) || has(e.Message) || slices.ContainsFunc(e.Fields, func(f Field) bool { return has(f.Key + "=" + f.Value) })
 }
+
+// fold removes differences in case and white space.
+func fold(text string) string { return strings.Join(strings.Fields(strings.ToLower(text)), " ") }

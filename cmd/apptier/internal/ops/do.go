@@ -19,6 +19,14 @@ var policies = []string{"allkeys-adaptive", "allkeys-lru", "allkeys-lfu", "allke
 // do is a button.
 func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 	action, target := r.FormValue("action"), r.FormValue("target")
+	s.mu.Lock()
+	growing := s.growing
+	s.mu.Unlock()
+	if growing && (action == "kill" || action == "kill-region") {
+		http.Error(w, "a stage is being added, and it needs all processes; wait for it to finish", http.StatusBadRequest)
+		return
+	}
+
 	var err error
 	switch action {
 	case "kill", "restart":
@@ -56,6 +64,7 @@ func (s *Server) process(action, name string) error {
 	s.note(action+"ed", name)
 	if action == "kill" {
 		p.Kill()
+		<-p.Done()
 		return nil
 	}
 	if p.Running() { // rolled: it hands over before it ends
@@ -79,7 +88,7 @@ func (s *Server) region(action, number string) error {
 	}
 	if action == "kill-region" {
 		s.note("killed", "region "+number)
-		s.work.Go(func() { s.stack.KillRegion(n) })
+		s.stack.KillRegion(n)
 		return nil
 	}
 	s.note("started", "region "+number)
@@ -101,6 +110,7 @@ func (s *Server) region(action, number string) error {
 func (s *Server) note(what, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.trouble = "" // it may name this process
 	s.tell("act", "%s %s", name, what)
 }
 

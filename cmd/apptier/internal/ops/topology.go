@@ -197,7 +197,7 @@ func nodeBox(name, addr string, h stack.Health) box {
 func webBox(p *stack.Process, f web.Figures, healthy bool) box {
 	b := plainBox(p, "down")
 	b.Class = "bad"
-	if f.Name == "" {
+	if f.Name == "" || !b.Up { // the figures can be a second old
 		return b
 	}
 	b.State, b.Class = "serving", "good"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Stage is one idea by which the site grows.
@@ -71,11 +72,23 @@ func (s *Stack) Next() int {
 	return 0
 }
 
-// Grow adds what the next stage has, while visitors are served. One call at a time.
+// Grow adds what the next stage has, while visitors are served. It changes nothing if a process is down.
+// Only one call may run at a time.
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
 		return fmt.Errorf("cannot scale the site further: stage %d is the last stage", s.Stage())
+	}
+
+	// A stage waits for every process, so it could not be completed.
+	var down []string
+	for _, p := range s.All() {
+		if !p.Running() && !p.Retired() {
+			down = append(down, p.Name)
+		}
+	}
+	if len(down) > 0 {
+		return fmt.Errorf("a stage needs all processes to be running; start %s first", strings.Join(down, ", "))
 	}
 	return s.reach(ctx, next)
 }
