@@ -42,6 +42,8 @@ func All() []Drill {
 			stack.Options{DBDelay: near}, time.Minute, update},
 		{"kill-node", "Kill cache nodes under load; expect no failed pages", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, killNode},
+		{"kill-first-node", "Grow from one server to three cache nodes, then kill the first node; expect hits while it is down", true,
+			stack.Options{Stage: 1, DBDelay: near}, 2 * time.Minute, killFirstNode},
 		{"all-cache-down", "Kill the whole cache; expect working pages and limited database load", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, allCacheDown},
 		{"freeze-cache", "Freeze the whole cache under pages and jobs; expect working pages and no lost jobs", true,

@@ -1,9 +1,12 @@
 package drill
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"time"
+
+	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 )
 
 // tour is the way through the site of people who are signed in: they look around, buy,
@@ -67,6 +70,45 @@ func killNode(r *run) error {
 	}
 	l.report(r)
 	r.note("reads that bypassed the cache", f.Cache.Direct)
+	return nil
+}
+
+// killFirstNode kills the only node that web servers were given at their start. They must find the other nodes themselves.
+func killFirstNode(r *run) error {
+	for len(r.stack.Nodes()) < 3 {
+		if err := r.stack.Grow(r.ctx); err != nil {
+			return err
+		}
+	}
+	l := r.visitors(6, func(v, turn int) wish { return wish{path: fmt.Sprintf("/photo/%d", 1+(v*7+turn*3)%20)} }, 20*time.Millisecond)
+	defer l.stop()
+	if _, err := r.awaitWarm(); err != nil {
+		return err
+	}
+
+	node := r.stack.Nodes()[0]
+	node.Kill()
+	<-node.Done()
+	killed := time.Now()
+	sleep(r.ctx, shop.MaxStale) // until then, the near caches could hide an outage
+
+	// Wait for half a second in which the cache serves the pages, and no read bypasses it.
+	var hits float64
+	var pause time.Duration
+	for direct := true; (direct || hits < 90) && pause < recovered && r.ctx.Err() == nil; {
+		pause = time.Since(killed)
+		before, err := r.figures()
+		sleep(r.ctx, 500*time.Millisecond)
+		after, afterErr := r.figures()
+		if err = cmp.Or(err, afterErr); err != nil {
+			return err
+		}
+		hits, direct = ratio(before, after), after.Cache.Direct > before.Cache.Direct
+	}
+	l.stop()
+	l.report(r)
+	r.hold("hit ratio while "+node.Name+" is down", fmt.Sprintf("%.1f %%", hits), "at least 90 %", hits >= 90)
+	r.holdTime("time until the hit ratio recovered", pause, 5*time.Second)
 	return nil
 }
 
