@@ -53,6 +53,7 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	repair, stop := context.WithCancel(context.Background())
 	defer stop()
 	wg.Go(func() { b.shop.Run(repair) })
+	wg.Go(func() { b.shop.PublishLeftovers(repair, 2*time.Second) })
 	wg.Go(func() { b.shop.ScaleWorkers(repair, *workers) })
 
 	// The pages.

@@ -46,7 +46,7 @@ func TestAnUploadIsSoldAndFollowed(t *testing.T) {
 var visitor = &http.Client{Timeout: 30 * time.Second, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
 // send asks for a page with a session's cookie, and returns the answer with its body read.
-func (d *darkroom) send(method, path, cookie, kind string, body io.Reader) (*http.Response, string) {
+func (d *darkroom) send(method, path, cookie, kind string, body io.Reader, header ...string) (*http.Response, string) {
 	d.t.Helper()
 	r, err := http.NewRequest(method, d.site+path, body)
 	if err != nil {
@@ -55,6 +55,9 @@ func (d *darkroom) send(method, path, cookie, kind string, body io.Reader) (*htt
 	r.Header.Set("Cookie", cookie)
 	r.Header.Set("Content-Type", kind)
 	r.Header.Set(request.Header, "made-up-by-a-visitor")
+	for i := 0; i+1 < len(header); i += 2 {
+		r.Header.Set(header[i], header[i+1])
+	}
 	resp, err := visitor.Do(r)
 	if err != nil {
 		d.t.Fatal(err)
@@ -68,7 +71,7 @@ func (d *darkroom) send(method, path, cookie, kind string, body io.Reader) (*htt
 }
 
 // sendPicture fills in the form of an upload.
-func (d *darkroom) sendPicture(cookie, title string, file []byte) (*http.Response, string) {
+func (d *darkroom) sendPicture(cookie, token, title string, file []byte) (*http.Response, string) {
 	d.t.Helper()
 	var b bytes.Buffer
 	form := multipart.NewWriter(&b)
@@ -77,7 +80,7 @@ func (d *darkroom) sendPicture(cookie, title string, file []byte) (*http.Respons
 		d.t.Fatal(err)
 	}
 	part.Write(file)
-	for name, value := range map[string]string{"request": "a-request-of-the-test", "title": title, "place": "Oslo", "price": "12", "crop": "square", "sharpen": "1"} {
+	for name, value := range map[string]string{"request": token, "title": title, "place": "Oslo", "price": "12", "crop": "square", "sharpen": "1"} {
 		form.WriteField(name, value)
 	}
 	form.Close()
@@ -96,9 +99,9 @@ func (d *darkroom) refuseUploads(cookie string) {
 		{cookie, nil, http.StatusBadRequest, "neither a JPEG nor a PNG"},
 		{cookie, []byte("<script>alert(1)</script>"), http.StatusBadRequest, "neither a JPEG nor a PNG"},
 		{cookie, make([]byte, picture.MostBytes+100_000), http.StatusRequestEntityTooLarge, "larger than 12 MiB"},
-		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "limit of 13 MiB"}, // the front says so
+		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "larger than 12 MiB"}, // more than the front buffers
 	} {
-		resp, body := d.sendPicture(c.cookie, "<i>Title", c.file)
+		resp, body := d.sendPicture(c.cookie, "a-request-of-the-test", "<i>Title", c.file)
 		if resp.StatusCode != c.status || !strings.Contains(body, c.want) || strings.Contains(body, "<i>Title") {
 			d.t.Errorf("%.20q: status %d, want %d and %q in %.3000s", c.file, resp.StatusCode, c.status, c.want, body)
 		}
@@ -112,7 +115,7 @@ func (d *darkroom) upload(cookie string) (photo, id string) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	resp, body := d.sendPicture(cookie, "Pier <i>at</i> noon", file)
+	resp, body := d.sendPicture(cookie, "a-request-of-the-test", "Pier <i>at</i> noon", file)
 	id = resp.Header.Get(request.Header)
 	_, progress, waits := strings.Cut(resp.Header.Get("Refresh"), "url=")
 	if resp.StatusCode != http.StatusAccepted || !waits || !request.Valid(id) || id == "made-up-by-a-visitor" {
@@ -169,7 +172,7 @@ func (d *darkroom) logged(id, processes, text string) {
 func (d *darkroom) buy(photo, cookie string, licences int) {
 	d.t.Helper()
 	for i := range licences {
-		form := url.Values{"request": {fmt.Sprint("a-licence-of-the-test-", i)}}
+		form := url.Values{"request": {fmt.Sprint("a-licence-of-photo-", photo, "-", i)}}
 		resp, _ := d.send(http.MethodPost, "/photo/"+photo+"/buy", cookie, "application/x-www-form-urlencoded", strings.NewReader(form.Encode()))
 		if to := resp.Header.Get("Location"); !strings.HasPrefix(to, "/orders") {
 			d.t.Errorf("licence %d: status %d, to %q", i, resp.StatusCode, to)

@@ -160,6 +160,17 @@ func (d *DB) NextGeneration(ctx context.Context, user int64, stain *Stain) error
 	})
 }
 
+// Revoke records that a signed token is invalid. The record is deleted some time after the token expires.
+func (d *DB) Revoke(ctx context.Context, id string, expires time.Time, stain *Stain) error {
+	return d.change(ctx, stain, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, `DELETE FROM revoked_tokens WHERE expires < ?`, time.Now().UnixMilli())
+		if err == nil {
+			_, err = tx.ExecContext(ctx, `INSERT INTO revoked_tokens (id, expires) VALUES (?, ?) ON CONFLICT DO NOTHING`, id, expires.UnixMilli())
+		}
+		return none(err, "revoke")
+	})
+}
+
 // Buy sells a licence of a photo, or returns ErrSoldOut. request names the wish:
 // the same twice is one order. What is written can never exceed what there is.
 func (d *DB) Buy(ctx context.Context, request string, photo, buyer int64, stain *Stain) error {

@@ -12,8 +12,8 @@
 //     no cached page shows them. Photos and orders use gather and DB.changePhoto instead.
 //   - Parameters are ?, and no ? stands in a literal. The id of a new row comes by INSERT ...
 //     RETURNING id, what may be there already is inserted with ON CONFLICT DO NOTHING, a
-//     list in one column is made by string_agg, and letters are compared by lower(column)
-//     LIKE a pattern in lower case.
+//     list in one column is made by string_agg, and letters are compared by the function lower and
+//     LIKE with a pattern in lower case.
 //   - Columns are BIGINT, TEXT and BLOB; times are milliseconds. A table whose ids the
 //     database gives has id INTEGER PRIMARY KEY, as SQLite wants it; postgresWords says what
 //     PostgreSQL calls otherwise.
@@ -112,7 +112,8 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 // createTables does nothing if the schema is current, because its table locks could deadlock with a purchase or a move.
 func (d *DB) createTables(ctx context.Context) error {
 	var n int
-	if d.row(forUpkeep(ctx), `SELECT count(*) FROM buckets`).Scan(&n) == nil && n == buckets {
+	const probe = `SELECT count(*) FROM buckets WHERE NOT EXISTS (SELECT 1 FROM revoked_tokens WHERE false)` // names the newest table
+	if d.row(forUpkeep(ctx), probe).Scan(&n) == nil && n == buckets {
 		return nil
 	}
 	tables := mainSchema
@@ -252,6 +253,7 @@ CREATE TABLE IF NOT EXISTS buckets (id BIGINT PRIMARY KEY, owner BIGINT NOT NULL
 
 // mainSchema assigns all buckets to the main database. The largest row of shard_counts is the number of shards.
 var mainSchema = schema + uploadSchema + fmt.Sprintf(`
+CREATE TABLE IF NOT EXISTS revoked_tokens (id TEXT PRIMARY KEY, expires BIGINT NOT NULL);
 CREATE TABLE IF NOT EXISTS shard_counts (count BIGINT PRIMARY KEY);
 WITH RECURSIVE n(id) AS (SELECT 0 UNION ALL SELECT id + 1 FROM n WHERE id < %d)
 	INSERT INTO buckets (id, owner) SELECT id, 0 FROM n WHERE true ON CONFLICT DO NOTHING;`, buckets-1)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/postgres/postgrestest"
@@ -44,14 +45,18 @@ func asks() []ask {
 		{"search", func(c ctx, d db) (any, error) { return d.Search(c, "MIST a", 1, 10) }},
 		{"search for what is special in patterns", func(c ctx, d db) (any, error) { return d.Search(c, `%_\ '`, 0, 10) }},
 		{"search for other letters", func(c ctx, d db) (any, error) { return d.Search(c, "tromsø", 0, 10) }},
-		{"profile", func(c ctx, d db) (any, error) { return d.Profile(c, "ingrid") }},
+		{"profile", func(c ctx, d db) (any, error) { return d.Profile(c, "ingrid", 18) }},
 		{"artists", func(c ctx, d db) (any, error) { return d.Artists(c, 8) }},
 		{"account", func(c ctx, d db) (any, error) { return d.Account(c, "mateo") }},
 		{"best sellers", func(c ctx, d db) (any, error) { return d.BestSellers(c, 5) }},
 		{"rename", func(c ctx, d db) (any, error) {
 			return nil, d.SetProfile(c, database.User{ID: 1, Name: "<b>Ø?", City: "$1", Bio: "it's"}, stain())
 		}},
-		{"profile after the change", func(c ctx, d db) (any, error) { return d.Profile(c, "ingrid") }},
+		{"profile after the change", func(c ctx, d db) (any, error) { return d.Profile(c, "ingrid", 18) }},
+		{"search for a capital outside ASCII", func(c ctx, d db) (any, error) { return d.Search(c, "<B>ø", 0, 10) }},
+		{"photos by", func(c ctx, d db) (any, error) { return d.PhotosBy(c, 1, 3, 5) }},
+		{"revoke", func(c ctx, d db) (any, error) { return nil, d.Revoke(c, "token", time.Now().Add(time.Hour), stain()) }},
+		{"revoked", func(c ctx, d db) (any, error) { return d.Revoked(c, "token") }},
 		{"end sessions", func(c ctx, d db) (any, error) { return nil, d.NextGeneration(c, 2, stain()) }},
 		{"generation", func(c ctx, d db) (any, error) { return d.Generation(c, 2) }},
 		{"restock", func(c ctx, d db) (any, error) { return nil, d.Restock(c, 9, 1) }},
@@ -60,7 +65,7 @@ func asks() []ask {
 		{"the last is sold", func(c ctx, d db) (any, error) { return nil, d.Buy(c, "other", 9, 3, stain()) }},
 		{"ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "wish", 9) }},
 		{"not ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "other", 9) }},
-		{"orders", func(c ctx, d db) (any, error) { return d.Orders(c, 3, 10) }},
+		{"orders", func(c ctx, d db) (any, error) { return d.Orders(c, 3, 0, 10) }},
 		{"outbox", func(c ctx, d db) (any, error) { return d.Outbox(c, 0) }},
 		{"upload", func(c ctx, d db) (any, error) {
 			return nil, d.AddUpload(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier", Price: 1200, Edit: "{}"})

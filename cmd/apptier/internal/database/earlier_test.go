@@ -28,3 +28,17 @@ func TestAFileOfAnEarlierReleaseIsOpened(t *testing.T) {
 		d.Close()
 	}
 }
+
+func TestOpenAddsTheTableOfRevokedTokens(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "db")
+	for range 2 {
+		d, err := Open(t.Context(), Options{File: file})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.primary.Exec(`DROP TABLE revoked_tokens`); err != nil { // leaves the previous schema
+			t.Error(err)
+		}
+		d.Close()
+	}
+}

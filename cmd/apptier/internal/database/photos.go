@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 // The queries that read photos. Those that span shards may return rows together with ErrPartial.
@@ -69,10 +70,10 @@ func highestFirst(a, b rankedCard) int {
 	return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(b.ID, a.ID))
 }
 
-// cards returns a page of cards in descending order of a column. Any one shard may hold all rows up to the page's end.
-func (d *DB) cards(ctx context.Context, photos []int64, column string, skip, count int, where string, args ...any) (cards []Card, err error) {
-	rows, err := gather(ctx, d, photos, (*rankedCard).fields, fmt.Sprintf(`SELECT %s, %s %s WHERE %s ORDER BY %[2]s DESC, p.id DESC LIMIT ?`,
-		cardColumns, column, fromCards, where), append(args, skip+count)...)
+// cards returns a page of cards with the newest first. Any one shard may hold all rows up to the page's end.
+func (d *DB) cards(ctx context.Context, photos []int64, skip, count int, where string, args ...any) (cards []Card, err error) {
+	rows, err := gather(ctx, d, photos, (*rankedCard).fields, `SELECT `+cardColumns+`, p.created`+fromCards+`WHERE `+where+`
+		ORDER BY p.created DESC, p.id DESC LIMIT ?`, append(args, skip+count)...)
 	for _, r := range page(rows, skip, count, highestFirst) {
 		cards = append(cards, r.Card)
 	}
@@ -81,7 +82,7 @@ func (d *DB) cards(ctx context.Context, photos []int64, column string, skip, cou
 
 // PhotoCards returns the cards of the photos that exist, by ID.
 func (d *DB) PhotoCards(ctx context.Context, ids []int64) (map[int64]Card, error) {
-	cards, err := d.cards(ctx, ids, "p.created", 0, len(ids), `p.id IN `+sqlList(ids))
+	cards, err := d.cards(ctx, ids, 0, len(ids), `p.id IN `+sqlList(ids))
 	m := make(map[int64]Card, len(cards))
 	for _, c := range cards {
 		m[c.ID] = c
@@ -91,35 +92,51 @@ func (d *DB) PhotoCards(ctx context.Context, ids []int64) (map[int64]Card, error
 
 // Latest returns a page of the newest photos.
 func (d *DB) Latest(ctx context.Context, skip, count int) ([]Card, error) {
-	return d.cards(ctx, nil, "p.created", skip, count, "true")
+	return d.cards(ctx, nil, skip, count, "true")
 }
 
-// Search returns a page of the photos that have each word in their title, place, tags or artist's name.
+// PhotosBy returns a page of an artist's photos.
+func (d *DB) PhotosBy(ctx context.Context, artist int64, skip, count int) ([]Card, error) {
+	return d.cards(ctx, nil, skip, count, "p.artist = ?", artist)
+}
+
+// Search returns a page of the photos that have each word in their title, place, tags or artist's name. The newest
+// come first. If the order depended on sales, every purchase would have to invalidate all cached searches.
 func (d *DB) Search(ctx context.Context, text string, skip, count int) ([]Card, error) {
 	var where []string
 	var args []any
 	for w := range strings.FieldsSeq(strings.ToLower(text)) {
 		like := "%" + strings.NewReplacer("%", `\%`, "_", `\_`, `\`, `\\`).Replace(w) + "%"
-		rows, err := d.query(ctx, `SELECT id FROM users WHERE lower(name) LIKE ? ESCAPE '\'`, like)
+		rows, err := d.query(ctx, `SELECT id FROM users WHERE `+lower("name", w)+` LIKE ? ESCAPE '\'`, like)
 		artists, err := collect(rows, err, oneNumber)
 		if err != nil {
 			return nil, none(err, "search")
 		}
-		where = append(where, `(lower(p.title) LIKE ? ESCAPE '\' OR lower(p.place) LIKE ? ESCAPE '\' OR p.artist IN `+sqlList(artists)+`
-			OR p.id IN (SELECT photo FROM tags WHERE tag = ?))`)
+		where = append(where, `(`+lower("p.title", w)+` LIKE ? ESCAPE '\' OR `+lower("p.place", w)+` LIKE ? ESCAPE '\'
+			OR p.artist IN `+sqlList(artists)+` OR p.id IN (SELECT photo FROM tags WHERE tag = ?))`)
 		args = append(args, like, like, w)
 	}
 	if len(where) == 0 {
 		return nil, nil
 	}
-	return d.cards(ctx, nil, "p.sold", skip, count, strings.Join(where, " AND "), args...)
+	return d.cards(ctx, nil, skip, count, strings.Join(where, " AND "), args...)
 }
 
-// profileCards is how many photos a profile shows.
-const profileCards = 18
+// lower returns SQL that converts a column to lower case, for the letters in word. The SQL function alone converts
+// only ASCII in SQLite, and in PostgreSQL with the C locale.
+func lower(column, word string) string {
+	for _, letters := range unicode.CaseRanges {
+		for r := max(rune(letters.Lo), unicode.MaxASCII); r <= rune(letters.Hi); r++ {
+			if small := unicode.ToLower(r); small != r && strings.ContainsRune(word, small) {
+				column = fmt.Sprintf("replace(%s, '%c', '%c')", column, r, small)
+			}
+		}
+	}
+	return "lower(" + column + ")"
+}
 
-// Profile returns the page of a user by handle, or ErrNone.
-func (d *DB) Profile(ctx context.Context, handle string) (p Profile, err error) {
+// Profile returns a user with the count newest photos, or ErrNone.
+func (d *DB) Profile(ctx context.Context, handle string, count int) (p Profile, err error) {
 	if err := d.row(ctx, selectUsers+`WHERE handle = ?`, handle).Scan(p.User.fields()...); err != nil {
 		return p, none(err, "profile")
 	}
@@ -129,13 +146,13 @@ func (d *DB) Profile(ctx context.Context, handle string) (p Profile, err error) 
 	}
 	rows, err := gather(ctx, d, nil, func(r *row) []any { return append(r.fields(), &r.position, &r.photos, &r.sold) },
 		`SELECT `+cardColumns+`, p.created, row_number() OVER (ORDER BY p.created DESC, p.id DESC) AS n, count(*) OVER (), sum(p.sold) OVER ()`+
-			fromCards+`WHERE p.artist = ? ORDER BY n LIMIT ?`, p.ID, profileCards)
+			fromCards+`WHERE p.artist = ? ORDER BY n LIMIT ?`, p.ID, count)
 	for _, r := range rows {
 		if r.position == 1 {
 			p.Photos, p.Sold = p.Photos+r.photos, p.Sold+r.sold
 		}
 	}
-	for _, r := range page(rows, 0, profileCards, func(a, b row) int { return highestFirst(a.rankedCard, b.rankedCard) }) {
+	for _, r := range page(rows, 0, count, func(a, b row) int { return highestFirst(a.rankedCard, b.rankedCard) }) {
 		r.Handle, r.Name = p.Handle, p.Name
 		p.Cards = append(p.Cards, r.Card)
 	}
@@ -157,12 +174,14 @@ func (d *DB) Artists(ctx context.Context, count int) (artists []User, _ error) {
 	return artists, cmp.Or(usersErr, err)
 }
 
-// Orders returns a user's purchases, the newest first.
-func (d *DB) Orders(ctx context.Context, buyer int64, count int) ([]Order, error) {
+// Orders returns a page of a user's purchases, the newest first.
+func (d *DB) Orders(ctx context.Context, buyer int64, skip, count int) ([]Order, error) {
 	orders, err := gather(ctx, d, nil, func(o *Order) []any { return append(o.Card.fields(), &o.ID, &o.Price, (*timestamp)(&o.When)) },
 		`SELECT `+cardColumns+`, o.id, o.price, o.created`+fromCards+`JOIN orders o ON o.photo = p.id
-		WHERE o.buyer = ? ORDER BY o.created DESC, o.id DESC LIMIT ?`, buyer, count)
-	orders = page(orders, 0, count, func(a, b Order) int { return cmp.Or(b.When.Compare(a.When), cmp.Compare(b.ID, a.ID)) })
+		WHERE o.buyer = ? ORDER BY o.created DESC, o.id DESC LIMIT ?`, buyer, skip+count)
+	orders = page(orders, skip, count, func(a, b Order) int { // two shards can use the same order ID
+		return cmp.Or(b.When.Compare(a.When), cmp.Compare(b.ID, a.ID), cmp.Compare(b.Card.ID, a.Card.ID))
+	})
 	return orders, cmp.Or(fillArtists(ctx, d, orders, func(o *Order) *Card { return &o.Card }), err)
 }
 

@@ -102,6 +102,12 @@ func (d *DB) Generation(ctx context.Context, user int64) (g int64, err error) {
 	return g, none(err, "generation")
 }
 
+// Revoked reports whether Revoke was called for a token.
+func (d *DB) Revoked(ctx context.Context, id string) (revoked bool, err error) {
+	err = d.row(ctx, `SELECT count(*) > 0 FROM revoked_tokens WHERE id = ?`, id).Scan(&revoked)
+	return revoked, none(err, "revoked")
+}
+
 // none makes the library's word for no row ours.
 func none(err error, what string) error {
 	switch {

@@ -148,7 +148,7 @@ func TestAnInterruptedMoveKeepsAllDataAvailable(t *testing.T) {
 				must(t, buy(t.Context(), d, "one request for all photos", photo))
 			}
 			check := func() {
-				orders, err := open(t, file).Orders(t.Context(), 1, 1000)
+				orders, err := open(t, file).Orders(t.Context(), 1, 0, 1000)
 				cards, listErr := open(t, file).Latest(t.Context(), 0, 1000)
 				if must(t, errors.Join(err, listErr)); len(orders) != 64 || len(cards) != catalogue {
 					t.Errorf("%d orders and %d photos are visible", len(orders), len(cards))

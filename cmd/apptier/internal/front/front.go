@@ -106,7 +106,7 @@ type upstream struct {
 const (
 	checkEvery   = 100 * time.Millisecond
 	checkTimeout = time.Second
-	mostBody     = 13 << 20 // bytes of a request, kept to be sent again: a picture that is uploaded
+	mostBody     = 13 << 20 // bytes of a request that are buffered; enough for a valid upload
 	mostPage     = 4 << 20  // bytes of a page or an asset that are read before any is passed on
 )
 
@@ -174,10 +174,6 @@ func (f *Front) failure(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		return // nobody waits
 	}
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		http.Error(w, fmt.Sprintf("The request exceeds the limit of %d MiB.", mostBody>>20), http.StatusRequestEntityTooLarge)
-		return
-	}
 	f.fault(r, http.StatusBadGateway, "")
 	f.log.ErrorContext(r.Context(), "cannot forward the request", "method", r.Method, "path", r.URL.Path, "err", err)
 	w.Header().Set("Retry-After", "1")
@@ -233,23 +229,20 @@ func (f *Front) RoundTrip(r *http.Request) (*http.Response, error) {
 // errNobody: there is no web server to ask.
 var errNobody = errors.New("the load balancer has no web servers configured")
 
-// keep reads a request's body, so that it can be sent again.
+// keep buffers up to mostBody bytes of a request's body, so that they can be sent again.
 func keep(r *http.Request) ([]byte, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil, nil
 	}
-	defer r.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(r.Body, mostBody+1))
-	if err == nil && len(b) > mostBody {
-		err = &http.MaxBytesError{Limit: mostBody}
-	}
-	return b, err
+	return io.ReadAll(io.LimitReader(r.Body, mostBody))
 }
 
 func (f *Front) send(u *upstream, r *http.Request, body []byte) (*http.Response, error) {
 	out := r.Clone(r.Context())
 	out.URL.Host = u.addr
-	if body != nil {
+	if len(body) == mostBody { // stream the rest, because only the web server can show the form with an error
+		out.Body = io.NopCloser(io.MultiReader(bytes.NewReader(body), r.Body))
+	} else if body != nil {
 		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	}

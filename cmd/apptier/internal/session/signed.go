@@ -5,6 +5,7 @@ package session
 
 import (
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -12,16 +13,15 @@ import (
 	"time"
 )
 
-// Session describes the user of one browser.
+// Session identifies the user of one browser. It holds nothing that the user can edit, because no write would update it.
 type Session struct {
 	User   int64
 	Handle string
-	Hue    int
 }
 
 // Signer makes tokens that contain the session itself. All web servers with the same key accept them, also after the
-// site has got a cache. Signing out only makes the browser forget such a token, so it carries its user's generation,
-// which "Log out everywhere" increments in the database.
+// site has got a cache. A token cannot be deleted, so the database revokes it: signing out stores its TokenID, and
+// "Log out everywhere" increments its user's generation.
 type Signer struct {
 	Key []byte
 	TTL time.Duration
@@ -33,12 +33,13 @@ const signedPrefix = "signed."
 type claims struct {
 	Session
 	Generation int64
-	Issued     int64 `json:"Slid"` // Unix seconds
+	Issued     int64  `json:"Slid"` // Unix seconds
+	Nonce      string // makes two sign-ins in the same second differ
 }
 
 // Sign returns a token for a session.
 func (s Signer) Sign(v Session, generation int64) (token string, err error) {
-	b, err := json.Marshal(claims{v, generation, time.Now().Unix()})
+	b, err := json.Marshal(claims{v, generation, time.Now().Unix(), rand.Text()})
 	if err != nil {
 		return "", err
 	}
@@ -60,6 +61,12 @@ func (s Signer) Verify(token string) (v Session, generation int64, ok bool) {
 		return Session{}, 0, false
 	}
 	return c.Session, c.Generation, true
+}
+
+// TokenID returns a name for a token that is safe to store, because the token cannot be derived from it.
+func TokenID(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
 func (s Signer) mac(text string) string {

@@ -89,7 +89,7 @@ func (s *Shop) Leaders(ctx context.Context, places int) []Ranked {
 		s.seedBoard(ctx)
 		return nil
 	}
-	cards, err := s.cards.GetOrLoadMany(ctx, ids, s.loadCards)
+	cards, err := s.readCards(ctx, ids)
 	if err != nil {
 		return nil
 	}
@@ -119,6 +119,18 @@ func ranking(v client.Value) (ids []string, scores []int64) {
 		ids, scores = append(ids, id), append(scores, int64(score))
 	}
 	return ids, scores
+}
+
+func (s *Shop) readCards(ctx context.Context, ids []string) (map[string]database.Card, error) {
+	if !s.bypasses(ctx) {
+		return s.cards.GetOrLoadMany(ctx, ids, s.loadCards)
+	}
+	loaded, err := s.loadCards(ctx, ids)
+	cards := map[string]database.Card{}
+	for id, c := range loaded {
+		cards[id] = c.Value
+	}
+	return cards, err
 }
 
 func (s *Shop) loadCards(ctx context.Context, ids []string) (map[string]client.Loaded[database.Card], error) {

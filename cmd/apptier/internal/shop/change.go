@@ -27,6 +27,8 @@ func (s *Shop) cacheOf(name string) invalidator {
 		return s.images
 	case "generation":
 		return s.generations
+	case "revoked":
+		return s.revoked
 	}
 	return nil
 }
@@ -65,10 +67,10 @@ func (s *Shop) clean(ctx context.Context, stain database.Stain) {
 	}
 }
 
-// SetProfile changes how a user presents himself: his page, and by tag all that
-// shows his name.
+// SetProfile changes a user's name, city and biography. It also invalidates all searches, because the new name
+// can match searches whose results did not include the user before.
 func (s *Shop) SetProfile(ctx context.Context, u database.User) error {
-	stain := &database.Stain{Cache: "profile", Key: u.Handle, Tags: []string{userTag(u.ID)}}
+	stain := &database.Stain{Cache: "profile", Key: u.Handle, Tags: []string{userTag(u.ID), searchTag}}
 	if s.client == nil {
 		return s.db.SetProfile(ctx, u, stain)
 	}
@@ -79,6 +81,12 @@ func (s *Shop) SetProfile(ctx context.Context, u database.User) error {
 func (s *Shop) EndSessions(ctx context.Context, user int64) error {
 	stain := &database.Stain{Cache: "generation", Key: strconv.FormatInt(user, 10)}
 	return s.change(ctx, stain, func(ctx context.Context) error { return s.db.NextGeneration(ctx, user, stain) })
+}
+
+// Revoke revokes one signed token, which expires at the given time at the latest.
+func (s *Shop) Revoke(ctx context.Context, id string, expires time.Time) error {
+	stain := &database.Stain{Cache: "revoked", Key: id}
+	return s.change(ctx, stain, func(ctx context.Context) error { return s.db.Revoke(ctx, id, expires, stain) })
 }
 
 // Buy sells a licence. That a photo is sold out is never taken back, so a cached
@@ -97,7 +105,7 @@ func (s *Shop) Buy(ctx context.Context, request string, photo, buyer int64) erro
 	if p.Left() <= 0 {
 		return ErrSoldOut
 	}
-	stain := &database.Stain{Cache: "photo", Key: strconv.FormatInt(photo, 10)}
+	stain := &database.Stain{Cache: "photo", Key: strconv.FormatInt(photo, 10), Tags: []string{salesTag(p.Artist)}}
 	err = s.change(ctx, stain, func(ctx context.Context) error { return s.db.Buy(ctx, request, photo, buyer, stain) })
 	if err == nil {
 		s.viewed(photo, saleScore)

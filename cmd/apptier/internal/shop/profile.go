@@ -14,18 +14,19 @@ import (
 // the others wait for its result.
 func (s *Shop) readProfile(ctx context.Context, handle string) (database.Profile, error) {
 	profile, _, err := s.profiles.GetOrLoad(ctx, handle, func(ctx context.Context) (client.Loaded[database.Profile], error) {
-		p, err := s.db.Profile(ctx, handle)
+		p, err := s.db.Profile(ctx, handle, PerPage+1)
 		if errors.Is(err, database.ErrNone) {
 			err = client.ErrNotFound // this answer is cached too, but other errors are not
 		}
 
-		// Every cached value that shows the user's name has this tag.
-		return client.Loaded[database.Profile]{Value: p, Tags: []string{userTag(p.ID)}}, err
+		// The page shows the user's name, photos and sales. A change to any of them invalidates one of these tags.
+		tags := []string{userTag(p.ID), portfolioTag(p.ID), salesTag(p.ID)}
+		return client.Loaded[database.Profile]{Value: p, Tags: tags}, err
 	})
 	return profile, err
 }
 
-// writeProfile changes the database, and then invalidates the profile and all values with the user's tag. Unlike a
+// writeProfile changes the database, and then invalidates the profile and all values with the given tags. Unlike a
 // plain delete, Update also keeps a concurrent loader from caching the old row.
 func (s *Shop) writeProfile(ctx context.Context, u database.User, outbox *database.Stain) error {
 	commit := func(ctx context.Context) error {
@@ -33,5 +34,5 @@ func (s *Shop) writeProfile(ctx context.Context, u database.User, outbox *databa
 		// finds the row and completes it. See change.go.
 		return s.db.SetProfile(ctx, u, outbox)
 	}
-	return s.profiles.Update(ctx, u.Handle, commit, userTag(u.ID))
+	return s.profiles.Update(ctx, u.Handle, commit, outbox.Tags...)
 }

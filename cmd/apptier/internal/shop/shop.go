@@ -16,6 +16,7 @@ package shop
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"strings"
@@ -38,8 +39,12 @@ var (
 // page shows after a change was acknowledged.
 const MaxStale = time.Second
 
-// PerPage is how many photos a page of the feed or of a search has.
+// PerPage is how many items a page of a list shows. The methods that return a page add the first item of the
+// next page, if there is one.
 const PerPage = 24
+
+// skip returns the number of items before a page. Pages count from 1.
+func skip(page int) int { return (page - 1) * PerPage }
 
 // readThrough is the part of *client.Cache that a Shop uses. With fields of the concrete type, Go would
 // compile Cache again for each value type in every package that uses a Shop.
@@ -72,11 +77,14 @@ type Shop struct {
 	photos      readThrough[database.Photo]
 	cards       readThrough[database.Card]
 	profiles    *client.Cache[database.Profile]
+	people      readThrough[database.User]
+	portfolios  readThrough[[]database.Card]
 	feed        readThrough[[]database.Card]
 	searches    readThrough[[]database.Card]
 	artists     readThrough[[]database.User]
 	images      readThrough[[]byte]
 	generations readThrough[int64]
+	revoked     readThrough[bool]
 
 	users      string // before the day in the keys that count users
 	sent       string // before the user in the keys that count uploads
@@ -115,19 +123,21 @@ func New(db *database.DB, clients Clients, f files.Store, log *slog.Logger, spac
 	}
 	near := p
 	near.Near = true
-	short := p
-	short.TTL = 30 * time.Second
 	pictures := p
 	pictures.TTL, pictures.OnDown = 24*time.Hour, client.LoadDirect(2) // they cost processor time
 	pictures.LoadTimeout = 15 * time.Second
 	s.photos = client.NewCache(c, space+"photo", Sealed(client.JSON[database.Photo](), keys), near)
 	s.cards = client.NewCache(c, space+"card", Sealed(client.JSON[database.Card](), keys), near)
 	s.profiles = client.NewCache(c, space+"profile", Sealed(client.JSON[database.Profile](), keys), p)
-	s.feed = client.NewCache(c, space+"feed", Sealed(client.Compressed(client.JSON[[]database.Card](), 512), keys), short)
-	s.searches = client.NewCache(c, space+"search", Sealed(client.Compressed(client.JSON[[]database.Card](), 512), keys), short)
-	s.artists = client.NewCache(c, space+"artists", Sealed(client.JSON[[]database.User](), keys), short)
+	s.people = client.NewCache(c, space+"person", Sealed(client.JSON[database.User](), keys), p)
+	list := Sealed(client.Compressed(client.JSON[[]database.Card](), 512), keys)
+	s.portfolios = client.NewCache(c, space+"portfolio", list, p)
+	s.feed = client.NewCache(c, space+"feed", list, p)
+	s.searches = client.NewCache(c, space+"search", list, p)
+	s.artists = client.NewCache(c, space+"artists", Sealed(client.JSON[[]database.User](), keys), p)
 	s.images = client.NewCache(c, space+"image", client.Raw(), pictures)
 	s.generations = client.NewCache(c, space+"generation", client.JSON[int64](), p)
+	s.revoked = client.NewCache(c, space+"revoked", client.JSON[bool](), p)
 
 	s.renditions = client.NewQueue(s.state, renditionQueue(space), client.JSON[renditionJob](), renditionJobs)
 	s.uploads = client.NewQueue(s.state, UploadQueue(space), client.JSON[uploadJob](), uploadJobs)
@@ -192,7 +202,21 @@ func orPartial[T any](v T, err error) (T, error) {
 	return v, err
 }
 
+// A cached value has a tag for each fact that it depends on, and a write invalidates the tags of the facts that it
+// changes. A list also depends on the rows that it does not contain yet, so it has a tag for its membership.
+const (
+	feedTag   = "feed"   // which photos exist
+	searchTag = "search" // which photos match a search
+)
+
+// userTag stands for a user's name, city and biography.
 func userTag(id int64) string { return "user:" + strconv.FormatInt(id, 10) }
+
+// portfolioTag stands for the list of an artist's photos.
+func portfolioTag(artist int64) string { return "portfolio:" + strconv.FormatInt(artist, 10) }
+
+// salesTag stands for the number of licences that an artist has sold.
+func salesTag(artist int64) string { return "sales:" + strconv.FormatInt(artist, 10) }
 
 // tagged are the tags of a list: its own, and one for each artist in it.
 func tagged(own string, cards []database.Card) []string {
@@ -223,18 +247,34 @@ func (s *Shop) Profile(ctx context.Context, handle string) (database.Profile, er
 		}
 	}
 
-	p, err := s.db.Profile(ctx, handle)
+	p, err := s.db.Profile(ctx, handle, PerPage+1)
 	if errors.Is(err, database.ErrPartial) {
 		return p, nil
 	}
 	return p, none(err)
 }
 
+// Portfolio returns a page of an artist's photos.
+func (s *Shop) Portfolio(ctx context.Context, artist int64, page int) ([]database.Card, error) {
+	return read(ctx, s, s.portfolios, fmt.Sprint(artist, ":", page), func(ctx context.Context) ([]database.Card, []string, error) {
+		cards, err := s.db.PhotosBy(ctx, artist, skip(page), PerPage+1)
+		return cards, tagged(portfolioTag(artist), cards), err
+	})
+}
+
+// User returns a user by handle.
+func (s *Shop) User(ctx context.Context, handle string) (database.User, error) {
+	return read(ctx, s, s.people, handle, func(ctx context.Context) (database.User, []string, error) {
+		a, err := s.db.Account(ctx, handle)
+		return a.User, []string{userTag(a.ID)}, err
+	})
+}
+
 // Feed returns a page of the newest photos, from 1.
 func (s *Shop) Feed(ctx context.Context, page int) ([]database.Card, error) {
 	return read(ctx, s, s.feed, strconv.Itoa(page), func(ctx context.Context) ([]database.Card, []string, error) {
-		cards, err := s.db.Latest(ctx, (page-1)*PerPage, PerPage)
-		return cards, tagged("feed", cards), err
+		cards, err := s.db.Latest(ctx, skip(page), PerPage+1)
+		return cards, tagged(feedTag, cards), err
 	})
 }
 
@@ -242,8 +282,8 @@ func (s *Shop) Feed(ctx context.Context, page int) ([]database.Card, error) {
 func (s *Shop) Search(ctx context.Context, text string, page int) ([]database.Card, error) {
 	text = Normal(text)
 	return read(ctx, s, s.searches, strconv.Itoa(page)+":"+text, func(ctx context.Context) ([]database.Card, []string, error) {
-		cards, err := s.db.Search(ctx, text, (page-1)*PerPage, PerPage)
-		return cards, tagged("search", cards), err
+		cards, err := s.db.Search(ctx, text, skip(page), PerPage+1)
+		return cards, tagged(searchTag, cards), err
 	})
 }
 
@@ -263,7 +303,7 @@ func Normal(text string) string {
 func (s *Shop) Artists(ctx context.Context) ([]database.User, error) {
 	return read(ctx, s, s.artists, "most", func(ctx context.Context) ([]database.User, []string, error) {
 		users, err := s.db.Artists(ctx, 8)
-		tags := []string{"feed"}
+		tags := []string{feedTag}
 		for _, u := range users {
 			tags = append(tags, userTag(u.ID))
 		}
@@ -279,6 +319,14 @@ func (s *Shop) Generation(ctx context.Context, user int64) (int64, error) {
 	})
 }
 
+// Revoked reports whether Revoke was called for a signed token.
+func (s *Shop) Revoked(ctx context.Context, id string) (bool, error) {
+	return read(ctx, s, s.revoked, id, func(ctx context.Context) (bool, []string, error) {
+		revoked, err := s.db.Revoked(ctx, id)
+		return revoked, nil, err
+	})
+}
+
 // Account returns a user by handle, from the database.
 func (s *Shop) Account(ctx context.Context, handle string) (database.Account, error) {
 	a, err := s.db.Account(ctx, handle)
@@ -288,8 +336,7 @@ func (s *Shop) Account(ctx context.Context, handle string) (database.Account, er
 	return a, err
 }
 
-// Orders returns what a user bought, from the database: who has just paid wants to
-// see it.
-func (s *Shop) Orders(ctx context.Context, user int64) ([]database.Order, error) {
-	return s.db.Orders(ctx, user, 50)
+// Orders returns a page of a user's purchases. It is not cached, because only that user reads it.
+func (s *Shop) Orders(ctx context.Context, user int64, page int) ([]database.Order, error) {
+	return s.db.Orders(ctx, user, skip(page), PerPage+1)
 }

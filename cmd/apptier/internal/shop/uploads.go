@@ -67,31 +67,59 @@ func (s *Shop) Upload(ctx context.Context, u database.Upload, e picture.Edit, b 
 	return nil
 }
 
-// Progress returns an upload, and how many wait to become photos. Where there are no workers it is made
-// into a photo now, one at a time.
+// Progress returns an upload, and the number of uploads that wait for a worker.
 func (s *Shop) Progress(ctx context.Context, id string) (u database.Upload, waiting int64, err error) {
 	u, err = s.db.Upload(ctx, id)
-	if err != nil || u.Photo != 0 || u.Failed != "" {
+	if err != nil || u.Photo != 0 || u.Failed != "" || !s.HasWorkers(ctx) {
 		return u, 0, none(err)
 	}
-	if s.HasWorkers(ctx) {
-		stats, err := s.uploads.Stats(ctx)
-		if err != nil {
-			s.log.DebugContext(ctx, "failed to read the queue length", "err", err)
-		}
-		return u, stats.Waiting, nil
+	stats, err := s.uploads.Stats(ctx)
+	if err != nil {
+		s.log.DebugContext(ctx, "failed to read the queue length", "err", err)
+	}
+	return u, stats.Waiting, nil
+}
+
+// PublishHere publishes an upload in this process, unless the site has workers or the process is busy with another
+// upload. If it skips the upload or fails, PublishLeftovers retries.
+func (s *Shop) PublishHere(ctx context.Context, id string) {
+	if !s.lacksWorkers(ctx) {
+		return
 	}
 	select {
 	case s.aside <- struct{}{}:
 		defer func() { <-s.aside }()
 	default:
-		return u, 0, nil
+		return
 	}
-	if err := s.publish(ctx, id); err != nil {
-		return u, 0, err
+	if err := s.publish(ctx, id); err != nil && ctx.Err() == nil {
+		s.log.WarnContext(ctx, "cannot publish an upload; will retry", "upload", id, "err", err)
 	}
-	u, err = s.db.Upload(ctx, id)
-	return u, 0, err
+}
+
+// PublishLeftovers publishes uploads that have waited for at least age, whenever the site has no workers, until ctx ends.
+func (s *Shop) PublishLeftovers(ctx context.Context, age time.Duration) {
+	each(ctx, sweepEvery, func() {
+		if !s.lacksWorkers(ctx) {
+			return
+		}
+		ids, err := s.db.WaitingUploads(ctx, age)
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("cannot list the waiting uploads; will retry", "err", err)
+		}
+		for _, id := range ids {
+			s.PublishHere(ctx, id)
+		}
+	})
+}
+
+// lacksWorkers reports whether the site is known to have no workers. That is unknown while the cache is down.
+func (s *Shop) lacksWorkers(ctx context.Context) bool {
+	if s.client == nil {
+		return true
+	}
+	_, err := s.state.Get(ctx, s.workers)
+	return errors.Is(err, client.ErrNotFound)
 }
 
 func none(err error) error {
@@ -138,7 +166,7 @@ func (s *Shop) publish(ctx context.Context, id string) error {
 
 // list writes the photo's row, and has lists be read again.
 func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) error {
-	stain := &database.Stain{Cache: "profile", Key: u.Handle, Tags: []string{"feed", "search"}}
+	stain := &database.Stain{Cache: "photo", Key: strconv.FormatInt(u.PhotoID(), 10), Tags: []string{feedTag, searchTag, portfolioTag(u.Artist)}}
 	first := false
 	err := s.change(ctx, stain, func(ctx context.Context) (err error) {
 		first, err = s.db.Publish(ctx, u, width, height, stain)

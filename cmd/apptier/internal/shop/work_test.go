@@ -133,14 +133,16 @@ func TestAPhotographerLearnsOfADeadLetter(t *testing.T) {
 	}
 }
 
-// TestWithoutWorkersThePageMakesThePhoto, as on a site that has but a web server; and a file that is lost is
-// made again of what was sent.
-func TestWithoutWorkersThePageMakesThePhoto(t *testing.T) {
+// TestLeftoverUploadsArePublishedWithoutWorkers also checks that a lost file is rendered again from the original.
+func TestLeftoverUploadsArePublishedWithoutWorkers(t *testing.T) {
 	s, folder := open(t, nil)
 	upload(t, s, "a")
-	u, _, err := s.Progress(t.Context(), "a")
-	if err != nil || u.Photo == 0 {
-		t.Fatalf("%+v, %v", u, err)
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() { s.PublishLeftovers(t.Context(), 0) })
+	u := await(t, s, "a")
+	if u.Photo == 0 {
+		t.Fatalf("%+v", u)
 	}
 	small, err := filepath.Glob(filepath.Join(folder, "*400x400.jpg"))
 	if err != nil || len(small) != 1 {

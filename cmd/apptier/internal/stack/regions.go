@@ -80,11 +80,16 @@ func (s *Stack) mirrorSessions(ctx context.Context) error {
 	}
 	const moments = 5 // a mirror that has just begun does not know yet what it has to send
 	calm, behind, last := 0, 1, errors.New("no response yet")
+
+	// A busy site always has something to send, because tag invalidations are mirrored too. So it is enough that
+	// the writes up to this time have arrived. The extra second lets every node start its part of a new mirror.
+	upTo := time.Now().Add(time.Second)
 	err := until(ctx, "sessions to be mirrored", func() bool {
 		calm++
 		for from := 1; from <= regions; from++ {
 			var m Mirror
-			if m, last = s.MirrorOf(ctx, from); last != nil || m.ToSend > 0 || m.Fault != "" {
+			allowed := time.Since(upTo)
+			if m, last = s.MirrorOf(ctx, from); last != nil || m.ToSend > 0 && m.Lag > allowed || m.Fault != "" {
 				calm, behind, last = 0, from, mirrorError(m, last)
 				return false
 			}

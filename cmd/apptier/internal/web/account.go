@@ -137,7 +137,14 @@ func (s *Server) settingsPage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.render(w, r, http.StatusOK, "settings", view{Title: "Settings", Data: a.User})
+	return s.settingsForm(w, r, http.StatusOK, a.User, "")
+}
+
+func (s *Server) settingsForm(w http.ResponseWriter, r *http.Request, status int, u database.User, wrong string) error {
+	return s.render(w, r, status, "settings", view{Title: "Settings", Data: struct {
+		database.User
+		Wrong string
+	}{u, wrong}})
 }
 
 func (s *Server) settings(w http.ResponseWriter, r *http.Request) error {
@@ -147,7 +154,7 @@ func (s *Server) settings(w http.ResponseWriter, r *http.Request) error {
 	}
 	u := database.User{ID: who.User, Handle: who.Handle, Name: field(r, "name"), City: field(r, "city"), Bio: field(r, "bio")}
 	if u.Name == "" {
-		return errBadForm
+		return s.settingsForm(w, r, http.StatusBadRequest, u, "Please enter a name.")
 	}
 	if err := s.Shop.SetProfile(r.Context(), u); err != nil {
 		return err

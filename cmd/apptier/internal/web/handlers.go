@@ -10,22 +10,23 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 )
 
-// gallery is a list of photos and where there are more.
-type gallery struct {
-	Cards          []database.Card
+// listPage is one page of a list, with the URLs of its neighbours.
+type listPage[T any] struct {
+	Items          []T
 	Page           int
 	Earlier, Later string
 }
 
-func newGallery(cards []database.Card, page int, url string) gallery {
-	g := gallery{Cards: cards, Page: page}
+// paginate takes a page as package shop returns it. url lacks only the number of a page.
+func paginate[T any](items []T, page int, url string) listPage[T] {
+	l := listPage[T]{Items: items, Page: page}
 	if page > 1 {
-		g.Later = url + strconv.Itoa(page-1)
+		l.Later = url + strconv.Itoa(page-1)
 	}
-	if len(cards) == shop.PerPage {
-		g.Earlier = url + strconv.Itoa(page+1)
+	if len(items) > shop.PerPage {
+		l.Items, l.Earlier = items[:shop.PerPage], url+strconv.Itoa(page+1)
 	}
-	return g
+	return l
 }
 
 func (s *Server) home(w http.ResponseWriter, r *http.Request) error {
@@ -39,10 +40,10 @@ func (s *Server) home(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return s.render(w, r, http.StatusOK, "home", view{Data: struct {
-		gallery
+		listPage[database.Card]
 		Leaders []shop.Ranked
 		Artists []database.User
-	}{newGallery(cards, page, "/?page="), s.Shop.Leaders(r.Context(), 6), artists}})
+	}{paginate(cards, page, "/?page="), s.Shop.Leaders(r.Context(), 6), artists}})
 }
 
 func (s *Server) photo(w http.ResponseWriter, r *http.Request) error {
@@ -96,7 +97,16 @@ func (s *Server) profile(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.render(w, r, http.StatusOK, "profile", view{Title: p.Name, Data: p})
+	page, cards := pageNumber(r), p.Cards
+	if page > 1 {
+		if cards, err = s.Shop.Portfolio(r.Context(), p.ID, page); err != nil {
+			return err
+		}
+	}
+	return s.render(w, r, http.StatusOK, "profile", view{Title: p.Name, Data: struct {
+		database.Profile
+		listPage[database.Card]
+	}{p, paginate(cards, page, "?page=")}})
 }
 
 func (s *Server) search(w http.ResponseWriter, r *http.Request) error {
@@ -109,9 +119,9 @@ func (s *Server) search(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	return s.render(w, r, http.StatusOK, "search", view{Title: "Search", Query: q, Data: struct {
-		gallery
+		listPage[database.Card]
 		Tags []string
-	}{newGallery(cards, page, "/search?q="+urlQuery(q)+"&page="), popular}})
+	}{paginate(cards, page, "/search?q="+urlQuery(q)+"&page="), popular}})
 }
 
 // popular are words that find something.
@@ -142,14 +152,15 @@ func (s *Server) orders(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	orders, err := s.Shop.Orders(r.Context(), who.User)
+	page := pageNumber(r)
+	orders, err := s.Shop.Orders(r.Context(), who.User, page)
 	if err != nil && !errors.Is(err, database.ErrPartial) {
 		return err
 	}
 	return s.render(w, r, http.StatusOK, "orders", view{Title: "Licences", Data: struct {
-		Orders       []database.Order
+		listPage[database.Order]
 		New, Partial bool
-	}{orders, r.FormValue("new") != "", err != nil}})
+	}{paginate(orders, page, "/orders?page="), r.FormValue("new") != "", err != nil}})
 }
 
 func (s *Server) nowhere(http.ResponseWriter, *http.Request) error { return shop.ErrNotFound }

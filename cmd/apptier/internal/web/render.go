@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/cmd/apptier/internal/session"
+	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 )
 
 // view is what every page has, and its own Data.
@@ -21,7 +21,7 @@ type view struct {
 	Theme  string // "light", "dark", or "" for the system's
 	Path   string
 	Server string
-	User   *session.Session
+	User   *database.User
 }
 
 // parse makes a set of templates for each page: the layout, the shared parts, and
@@ -87,7 +87,11 @@ func (s *Server) render(w http.ResponseWriter, r *http.Request, status int, name
 		v.Theme = asked
 	}
 	if who, err := s.signedIn(r); err == nil {
-		v.User = &who
+		u, err := s.Shop.User(r.Context(), who.Handle)
+		if err != nil { // the page works without the avatar
+			u = database.User{Handle: who.Handle, Name: who.Handle}
+		}
+		v.User = &u
 	}
 	var b bytes.Buffer
 	if err := s.templates[name].Execute(&b, v); err != nil {

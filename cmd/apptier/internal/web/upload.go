@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -17,6 +18,7 @@ import (
 // uploadForm is what the form has, also after something in it was wrong.
 type uploadForm struct {
 	Request, Title, Place, Price string
+	Crop, Sharpen, Blur          string
 	Wrong                        string
 	MostMB, MostMegapixels       int
 }
@@ -40,21 +42,23 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err // before the picture is read
 	}
+	b, err := pictureOf(r)
+	f := uploadForm{Title: field(r, "title"), Place: field(r, "place"), Price: field(r, "price"),
+		Crop: field(r, "crop"), Sharpen: field(r, "sharpen"), Blur: field(r, "blur")}
 	if !s.Shop.MayUpload(r.Context(), who.User) {
 		w.Header().Set("Retry-After", "60")
-		return s.uploadForm(w, r, http.StatusTooManyRequests, uploadForm{Wrong: fmt.Sprintf("You can upload %d pictures per minute. Please wait and try again.", shop.UploadsAMinute)})
+		f.Wrong = fmt.Sprintf("You can upload %d pictures per minute. Please wait and try again.", shop.UploadsAMinute)
+		return s.uploadForm(w, r, http.StatusTooManyRequests, f)
 	}
-	b, err := pictureOf(w, r)
-	f := uploadForm{Title: field(r, "title"), Place: field(r, "place"), Price: field(r, "price")}
 	if err != nil {
 		status := http.StatusBadRequest
-		if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+		if errors.Is(err, errTooLarge) {
 			status = http.StatusRequestEntityTooLarge
 		}
 		f.Wrong = wrongPicture(err)
 		return s.uploadForm(w, r, status, f)
 	}
-	edit, err := picture.ParseEdit(r.FormValue("crop"), r.FormValue("sharpen"), r.FormValue("blur"))
+	edit, err := picture.ParseEdit(f.Crop, f.Sharpen, f.Blur)
 	price, wrong := strconv.Atoi(f.Price)
 	request := r.FormValue("request")
 	if err != nil || len(request) < 16 || len(request) > 64 {
@@ -68,6 +72,7 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Shop.Upload(r.Context(), u, edit, b); err != nil {
 		return err
 	}
+	s.Shop.PublishHere(context.WithoutCancel(r.Context()), u.ID) // the visitor may leave
 	return s.showProgress(w, r, http.StatusAccepted, u, 0)
 }
 
@@ -77,30 +82,47 @@ func uploadID(user int64, request string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// pictureOf reads the form, as far as its picture may be large, and checks the picture before any of its
-// pixels is decoded.
-func pictureOf(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	const form = 64 << 10 // for all else
-	r.Body = http.MaxBytesReader(w, r.Body, picture.MostBytes+form)
-	if err := r.ParseMultipartForm(picture.MostBytes + form); err != nil { // all of it in memory
+var errTooLarge = errors.New("the file is too large")
+
+// pictureOf reads the form into r.Form, and returns its picture, which it checks without decoding a pixel. It discards
+// the rest of a file that is too large. Otherwise the later fields would be lost, and the browser might see a
+// connection reset instead of the form.
+func pictureOf(r *http.Request) (b []byte, err error) {
+	const maxFields, maxField = 20, 4 << 10
+	if err := r.ParseForm(); err != nil {
 		return nil, err
 	}
-	f, _, err := r.FormFile("picture")
+	form, err := r.MultipartReader()
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	b, err := io.ReadAll(f)
-	if err != nil {
-		return nil, err
+
+	for range maxFields {
+		part, err := form.NextPart()
+		if err != nil {
+			break // the end, or a broken form that the checks below and in upload reject
+		}
+		if part.FormName() == "picture" {
+			b, err = io.ReadAll(io.LimitReader(part, picture.MostBytes+1))
+		} else {
+			var value []byte
+			value, err = io.ReadAll(io.LimitReader(part, maxField))
+			r.Form.Set(part.FormName(), string(value))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	if len(b) > picture.MostBytes {
+		return nil, errTooLarge
 	}
 	return b, picture.Check(b)
 }
 
 func wrongPicture(err error) string {
-	tooLarge := (*http.MaxBytesError)(nil)
 	switch {
-	case errors.As(err, &tooLarge):
+	case errors.Is(err, errTooLarge):
 		return fmt.Sprintf("The file is larger than %d MiB. Please choose a smaller one.", picture.MostBytes>>20)
 	case errors.Is(err, picture.ErrPixels):
 		return fmt.Sprintf("The picture has more than %d megapixels. Please choose a smaller one.", picture.MostPixels/1_000_000)

@@ -120,6 +120,12 @@ func (s *Server) observe(route string, next http.Handler) http.Handler {
 	})
 }
 
+// Limits of a request body, in bytes. An upload keeps only picture.MostBytes of its body in memory.
+const (
+	maxForm   = 1 << 20
+	maxUpload = 1 << 30
+)
+
 // page makes a handler of one that may fail.
 func (s *Server) page(handle func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -127,6 +133,11 @@ func (s *Server) page(handle func(http.ResponseWriter, *http.Request) error) htt
 		w.Header().Set("X-Served-By", s.Name)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Content-Security-Policy", "default-src 'self'; style-src 'self' 'unsafe-inline'; frame-ancestors 'none'")
+		limit := int64(maxForm)
+		if r.Pattern == "POST /upload" {
+			limit = maxUpload
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		if s.Faults && r.Header.Get("X-Bypass") != "" {
 			r = r.WithContext(shop.Bypass(r.Context()))
 		}
