@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -134,7 +135,7 @@ func (w window) logSearchFindsACopiedRow() {
 	w.Click("#search button")
 	w.WaitText("#logs", "path=/upload")
 	row := w.Eval("document.querySelector('#logs tr:last-child').innerText").(string)
-	w.Fill("#search [name=text]", row)
+	w.Fill("#search [name=text]", strings.ReplaceAll(row, "\n", " ")) // as pasting does
 	w.Click("#search button")
 	w.Wait("document.querySelectorAll('#logs tr').length == 2") // the heading and that row
 	w.Center("#logs")
