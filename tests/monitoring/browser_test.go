@@ -105,13 +105,13 @@ func (p page) requestsDuring(d time.Duration) []any {
 	return p.Eval("requests").([]any)
 }
 
-// fits checks at three widths that an element matches the patterns, and that nothing needs to be scrolled sideways.
+// fits checks at four widths that an element matches the patterns, and that nothing needs to be scrolled sideways.
 func (p page) fits(name, selector string, patterns ...string) {
 	p.t.Helper()
 	for _, size := range []struct {
 		width, height int
 		scheme        string
-	}{{390, 1300, "light"}, {900, 800, "dark"}, {1280, 800, "light"}} {
+	}{{390, 1300, "light"}, {740, 800, "light"}, {900, 800, "dark"}, {1280, 800, "light"}} {
 		p.Resize(size.width, size.height)
 		p.Call("Emulation.setEmulatedMedia", chromium.Params{"features": []chromium.Params{{"name": "prefers-color-scheme", "value": size.scheme}}}, nil)
 		p.await(selector, patterns...)

@@ -96,6 +96,7 @@ func consoleShowsIncidents(t *testing.T, b *chromium.Page) {
 		p.fits("full", "#problems", `cannot be evicted take \d+ % of the memory for data on n\d`, "Fix: raise maxmemory", "refused with OOM", `shop uses 8\d % of its quota`)
 		p.await("#room", `protected ([7-9]\d|100) %`, "cached", "free")
 		p.await("#state", "problems")
+		p.lacks("noeviction")
 		p.tab("sizing")
 		p.await("#memory", "keys and values")
 		if text := p.text("#memory") + p.text("header"); strings.Contains(text, "noeviction") {
