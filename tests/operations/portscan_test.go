@@ -146,7 +146,7 @@ func TestPortScanFindsRefusalsOnly(t *testing.T) {
 		}
 		said[command], said[command+", inline"] = []byte(array), []byte(command+"\r\n")
 	}
-	for _, path := range []string{"/", "/metrics", "/livez", "/readyz", "/api/v1/status", "/api/v1/nodes", "/console", "/debug/pprof/", "/debug/pprof/heap"} {
+	for _, path := range []string{"/", "/metrics", "/livez", "/readyz", "/api/v1/status", "/api/v1/nodes", "/api/v1/overview", "/debug/pprof/", "/debug/pprof/heap"} {
 		said["HTTP "+path] = []byte("GET " + path + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 	}
 	var asking sync.WaitGroup

@@ -239,7 +239,7 @@ func (c *initCluster) checkPorts(host string) {
 		c.contains(c.exchange(c.addr(host, offset), c.tls, "AUTH default x\r\nGET shop:key\r\nQUIT\r\n"), "-NOAUTH")
 	}
 	web := c.addr(host, 2742)
-	for _, path := range []string{"/metrics", "/console", "/debug/pprof/heap"} {
+	for _, path := range []string{"/metrics", "/api/v1/overview", "/debug/pprof/heap"} {
 		c.contains(c.exchange(web, c.tls, "GET "+path+" HTTP/1.0\r\n\r\n"), "401 Unauthorized")
 	}
 	scrape, err := http.NewRequest(http.MethodGet, "https://"+web+"/metrics", nil)
