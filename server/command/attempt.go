@@ -41,6 +41,9 @@ type Claim interface {
 	ExpectReply() (allowance int64)
 	// RequestReplyTurn calls wake when the client has a turn, or has disconnected. wake must not block.
 	RequestReplyTurn(bytes int64, wake func(granted bool))
+	// ReserveReplies waits for the memory of the replies of deferred writes, and returns how much it has reserved.
+	// Any goroutine may call release, and more than once.
+	ReserveReplies(bytes int64, deadline time.Time) (reserved int64, release func())
 	// Dismissed reports whether the client was disconnected or has timed out.
 	Dismissed() bool
 }

@@ -152,5 +152,8 @@ func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
 func (*turnLog) Dismissed() bool  { return false }
 func (turnQueue) Dismissed() bool { return false }
 
+func (*turnLog) ReserveReplies(n int64, _ time.Time) (int64, func())  { return n, func() {} }
+func (turnQueue) ReserveReplies(n int64, _ time.Time) (int64, func()) { return n, func() {} }
+
 func (*turnLog) Blocked(wait func())  { wait() }
 func (turnQueue) Blocked(wait func()) { wait() }

@@ -160,3 +160,21 @@ func TestWritesCountTheirCopiesInACluster(t *testing.T) {
 		t.Errorf("a forwarded write has route %b, want %b", got, want)
 	}
 }
+
+func TestRepliesOfDeferredWritesAreReservedApartFromTheRequest(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		var c Claim
+		c.Init(newNode(t), network.Detached(0), idleSession{})
+
+		reserved, release := c.ReserveReplies(100*mib, reserve.Deadline(0))
+		if reserved != 16*mib || c.pool().Granted() != reserved || c.Held() {
+			t.Errorf("reserved %d bytes, of which the pool has %d; the request holds memory: %v", reserved, c.pool().Granted(), c.Held())
+		}
+
+		release()
+		release()
+		if left := c.pool().Granted(); left != 0 {
+			t.Errorf("%d bytes stay reserved", left)
+		}
+	})
+}

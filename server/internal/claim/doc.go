@@ -14,6 +14,7 @@
 //	run      Lend, Limit                           nothing; command.Attempt grows the reservation without waiting
 //	unwind   Grow                                  the memory or the reply turn for which the attempt has stopped
 //	defer    Worker.Defer, RequestReplyTurn        a reply turn for a reply that has exceeded its allowance
+//	resend   ReserveReplies                        a reservation for the replies of deferred writes
 //	end      Finish, Deliver                       nothing; the connection keeps a turn until the reply is sent
 //
 // A short request on a node with free memory acquires nothing, and takes no lock here.

@@ -45,6 +45,15 @@ func (c *Claim) RequestReplyTurn(bytes int64, wake func(granted bool)) {
 	c.requestTurn(bytes, wake)
 }
 
+// ReserveReplies implements command.Claim. It does not use the claim's own reservation, because a later command of the
+// pipeline may be growing that on the connection's thread.
+func (c *Claim) ReserveReplies(bytes int64, deadline time.Time) (reserved int64, release func()) {
+	bytes = min(bytes, reserve.Eviction.Of(c.node.Keyspace.MaxMemory()))
+	r := new(reserve.Reservation).Init(c.pool())
+	r.Acquire(reserve.Need{Bytes: bytes, Deadline: deadline, Expedited: true})
+	return bytes, r.Release
+}
+
 // Dismissed implements command.Claim.
 func (c *Claim) Dismissed() bool { return c.session.Dismissed() }
 

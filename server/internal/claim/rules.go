@@ -104,6 +104,10 @@ func scriptReply(stored, unknown int64, declared, refuted bool) int64 {
 	return max(stored, unknown)
 }
 
+// DefersTransaction reports whether a leader may defer the reply of a transaction with the given number of WATCH guards.
+// A guarded transaction calls GuessReply instead, because only its leader could renew the guards for a second attempt.
+func DefersTransaction(guards int) bool { return guards == 0 }
+
 // PacksDeletion reports whether the copies of a deletion would displace so many keys that a cluster should compress it.
 // over is the memory by which the node exceeds its limit, and is negative while memory is free.
 func PacksDeletion(size, over, maxMemory int64) bool {

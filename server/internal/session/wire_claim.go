@@ -66,7 +66,7 @@ func (s *session) checkReplyTurn(l *execContext, cmd *command.Command, args [][]
 	case l.pipeline != nil || !s.claim.Guesses(cmd, behind):
 		return nil
 	case s.srv.runsInline: // there is no leader
-	case s.batch.InMulti() && len(s.batch.Transaction().Guards()) == 0,
+	case s.batch.InMulti() && claim.DefersTransaction(len(s.batch.Transaction().Guards())),
 		!s.batch.InMulti() && (cmd.Is(command.Blocking) || !s.spans(cmd, args)):
 		return nil
 	}

@@ -58,4 +58,6 @@ func TestRetriesWithLargeRepliesDoNotAllRunAtOnce(t *testing.T) {
 
 func (eagerRecipient) Dismissed() bool { return false }
 
+func (eagerRecipient) ReserveReplies(n int64, _ time.Time) (int64, func()) { return n, func() {} }
+
 func (eagerRecipient) Blocked(wait func()) { wait() }
