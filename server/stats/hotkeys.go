@@ -9,9 +9,12 @@ import (
 
 // HotKeys finds the keys that are used most, of any number of keys, in bounded memory:
 // Space-Saving (Metwally, Agrawal and El Abbadi 2005) with counts that fade, so that
-// what was hot a minute ago is not. It keeps hotCounters keys; one that is not among them
+// what was hot an hour ago is not. It keeps hotCounters keys; one that is not among them
 // takes the place of the one with the least count, and inherits it as its error. A key
 // with more than 1/hotCounters of all uses is surely there.
+//
+// A second count fades within seconds, so that a new rate shows quickly. It is used only for a key with enough
+// recent samples. For other keys, chance would decide the ranking.
 //
 // Callers show it all uses while these are few, and else a sample at random ([HotRate]), so it
 // costs the hot path next to nothing. Any goroutine may call it.
@@ -21,7 +24,9 @@ type HotKeys struct {
 	heap   []*hotKey // the least first
 	last   int64     // ms of the last fading
 	window float64   // seconds that the counts stand for
-	total  float64
+
+	recentWindow float64 // seconds that the recent counts stand for
+	recentTotal  float64 // recent uses of all keys
 }
 
 type hotName struct {
@@ -33,15 +38,20 @@ type hotKey struct {
 	hotName
 	count, err   float64 // in uses
 	uses, writes float64 // since it is there
+	recent       float64 // uses since it is there, faded by hotRecentHalf
+	weight       float64 // uses that its last sample stood for
 	at           int     // in the heap
 }
 
 const (
 	hotCounters = 512
-	hotNameMax  = 1 << 10         // longer keys are not looked at
-	hotHalf     = 2.0             // seconds in which counts halve; a new rate shows to 97 % after 10 s
-	hotStep     = 0.1             // seconds between two fadings
-	hotForgot   = 1.0 / (1 << 30) // a key that was used once is listed for a minute
+	hotNameMax  = 1 << 10 // longer keys are not looked at
+	hotHalf     = 30.0    // seconds in which counts halve
+	hotStep     = 0.1     // seconds between two fadings
+	hotForgot   = 1.0 / 16
+
+	hotRecentHalf    = 2.0 // seconds in which recent counts halve; a new rate shows to 97 % after 10 s
+	hotRecentSamples = 10  // a recent count needs this many samples; its standard error is then 22 %
 )
 
 // Note shows a use of a key in a database at a time in ms. It stands for so many uses.
@@ -52,7 +62,7 @@ func (h *HotKeys) Note(key []byte, db int, write bool, uses float64, now int64) 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.fade(now)
-	h.total += uses
+	h.recentTotal += uses
 	k := h.by[hotName{db, string(key)}]
 	switch {
 	case k != nil:
@@ -72,6 +82,7 @@ func (h *HotKeys) Note(key []byte, db int, write bool, uses float64, now int64) 
 	}
 	k.count += uses
 	k.uses += uses
+	k.recent, k.weight = k.recent+uses, uses
 	if write {
 		k.writes += uses
 	}
@@ -88,14 +99,16 @@ func (h *HotKeys) fade(now int64) {
 		return
 	}
 	h.last = now
-	by := math.Exp2(-passed / hotHalf)
+	by, recentBy := math.Exp2(-passed/hotHalf), math.Exp2(-passed/hotRecentHalf)
 	h.window = h.window*by + (1-by)*hotHalf/math.Ln2
-	h.total *= by
+	h.recentWindow = h.recentWindow*recentBy + (1-recentBy)*hotRecentHalf/math.Ln2
+	h.recentTotal *= recentBy
 	for _, k := range h.heap {
 		k.count *= by
 		k.err *= by
 		k.uses *= by
 		k.writes *= by
+		k.recent *= recentBy
 	}
 }
 
@@ -140,20 +153,27 @@ func (h *HotKeys) Top(n int, now int64) []HotKey {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.fade(now)
-	all := slices.Clone(h.heap)
-	slices.SortFunc(all, func(a, b *hotKey) int {
-		return cmp.Or(cmp.Compare(b.count-b.err, a.count-a.err), cmp.Compare(a.name, b.name), cmp.Compare(a.db, b.db))
-	})
-	window := max(h.window, 1)
+	window, recentWindow := max(h.window, 1), max(h.recentWindow, 1)
 	var top []HotKey
-	for _, k := range all[:min(n, len(all))] {
-		if k.count-k.err < hotForgot {
-			break
+	sum := 0.0
+	for _, k := range h.heap {
+		rate := k.recent / recentWindow
+		if least := hotRecentSamples * k.weight / recentWindow; rate < least {
+			rate = min((k.count-k.err)/window, least)
 		}
-		top = append(top, HotKey{
-			Name: k.name, DB: k.db, PerSec: k.count / window, Error: k.err / window,
-			Share: k.count / max(h.total, hotForgot), Writes: k.writes / max(k.uses, hotForgot),
-		})
+		key := HotKey{Name: k.name, DB: k.db, PerSec: rate + k.err/window, Error: k.err / window, Writes: k.writes / max(k.uses, 1e-9)}
+		sum += key.PerSec
+		if k.count-k.err >= hotForgot {
+			top = append(top, key)
+		}
+	}
+
+	slices.SortFunc(top, func(a, b HotKey) int {
+		return cmp.Or(cmp.Compare(b.PerSec-b.Error, a.PerSec-a.Error), cmp.Compare(a.Name, b.Name), cmp.Compare(a.DB, b.DB))
+	})
+	top = top[:min(n, len(top))]
+	for i := range top {
+		top[i].Share = top[i].PerSec / max(sum, h.recentTotal/recentWindow) // the sum lags after the load has grown
 	}
 	return top
 }
@@ -162,5 +182,5 @@ func (h *HotKeys) Top(n int, now int64) []HotKey {
 func (h *HotKeys) Reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.by, h.heap, h.last, h.window, h.total = nil, nil, 0, 0, 0
+	h.by, h.heap, h.last, h.window, h.recentWindow, h.recentTotal = nil, nil, 0, 0, 0, 0
 }

@@ -65,6 +65,29 @@ func TestHotKeysShowANewRateWithinTenSeconds(t *testing.T) {
 	}
 }
 
+func TestHotKeysRankAWarmKeyAboveChanceSamples(t *testing.T) {
+	const perSecond, warm, every = 5000, 25, 40 // every is HotRate's choice for this load
+	var h HotKeys
+	rng := rand.New(rand.NewPCG(1, 2))
+	now, missed := int64(1_000_000), 0
+	for second := range 180 {
+		for range perSecond / every {
+			key := fmt.Append(nil, "cold", rng.IntN(1_000_000))
+			if rng.IntN(perSecond) < warm {
+				key = []byte("warm")
+			}
+			now += 1000 * every / perSecond
+			h.Note(key, 0, false, every, now)
+		}
+		if k := h.Top(1, now)[0]; second >= 60 && (k.Name != "warm" || k.PerSec < warm/2 || k.PerSec > 2*warm) {
+			missed++
+		}
+	}
+	if missed > 0 {
+		t.Errorf("%d of 120 reports lack the hottest key, or are wrong by a factor of two", missed)
+	}
+}
+
 func TestHotKeysAreBounded(t *testing.T) {
 	var h HotKeys
 	for i := range 100_000 {

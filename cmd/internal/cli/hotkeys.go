@@ -22,7 +22,8 @@ func newHotKeysCommand() *cobra.Command {
 		Short: "Show the most frequently accessed keys",
 		Long: `Show the most frequently accessed keys of a server or of the whole cluster. Each row shows a
 key's accesses per second, share of all accesses, percentage of writes and database. Rates are
-estimated from a sample of requests. The weight of an access halves every 2 seconds.`,
+estimated from a sample of requests. They cover the last few seconds for a key with many samples,
+and about the last minute for other keys.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")
