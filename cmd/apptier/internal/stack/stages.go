@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 )
 
 // Stage is one idea by which the site grows.
@@ -72,8 +74,8 @@ func (s *Stack) Next() int {
 	return 0
 }
 
-// Grow adds what the next stage has, while visitors are served. It changes nothing if a process is down.
-// Only one call may run at a time.
+// Grow adds what the next stage has, while visitors are served. It changes nothing if a process is down,
+// and fails if one stops meanwhile. The next call then completes the stage. Only one call may run at a time.
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
@@ -81,16 +83,45 @@ func (s *Stack) Grow(ctx context.Context) error {
 	}
 
 	// A stage waits for every process, so it could not be completed.
-	var down []string
+	if down := s.stopped(); len(down) > 0 {
+		return fmt.Errorf("%w; start %s first", errStopped, strings.Join(down, ", "))
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(s.waitStopped(ctx)) }()
+	err := s.reach(ctx, next)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errStopped) {
+		return cause
+	}
+	return err
+}
+
+var errStopped = errors.New("a stage needs all processes to be running")
+
+// stopped returns the names of the processes that should run, but do not.
+func (s *Stack) stopped() (names []string) {
 	for _, p := range s.All() {
 		if !p.Running() && !p.Retired() {
-			down = append(down, p.Name)
+			names = append(names, p.Name)
 		}
 	}
-	if len(down) > 0 {
-		return fmt.Errorf("a stage needs all processes to be running; start %s first", strings.Join(down, ", "))
+	return names
+}
+
+// waitStopped returns errStopped when a process has been down in two checks, because a restart takes only a moment.
+func (s *Stack) waitStopped(ctx context.Context) error {
+	for {
+		before := s.stopped()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+		if down := slices.DeleteFunc(s.stopped(), func(name string) bool { return !slices.Contains(before, name) }); len(down) > 0 {
+			return fmt.Errorf("%w; start %s, and add the stage again", errStopped, strings.Join(down, ", "))
+		}
 	}
-	return s.reach(ctx, next)
 }
 
 func stageNumbered(number int) (Stage, error) {
@@ -117,7 +148,7 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 		added = want.regions
 	}
 	s.mu.Lock()
-	firstCache := !s.cached && want.nodes > 0
+	firstCache := s.stage <= 1 && want.nodes > 0 // also if an earlier attempt has failed
 	s.cached = want.nodes > 0
 	s.mu.Unlock()
 	if err := s.startProcesses(want); err != nil {
