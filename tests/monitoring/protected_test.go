@@ -31,9 +31,15 @@ func TestDoctorWarnsOfProtectedDataButNotOfAFullCache(t *testing.T) {
 		out, _ := exec.Command(node.Binary, tool, "--addr", node.Addr()).CombinedOutput() // doctor exits with its findings
 		return string(out)
 	}
+	// A rule makes database 1 evictable, as in an upgraded cluster. Doctor recommends moving it however full it is.
+	move := regexp.MustCompile(`  warning database 1 holds cached data, but is stored like durable data.*\n +fix: run cached eviction --evict-db 1 --evict cache: .*\n`)
 	expect := func(warnings int, patterns ...string) (section string) {
 		t.Helper()
 		section = regexp.MustCompile(`(?m)^eviction\n(  .*\n)+`).FindString(run("doctor"))
+		if len(move.FindAllString(section, -1)) != 1 {
+			t.Fatalf("want one recommendation to move database 1 in:\n%s", section)
+		}
+		section = move.ReplaceAllString(section, "")
 		for _, pattern := range patterns {
 			if !regexp.MustCompile(pattern).MatchString(section) || strings.Count(section, "  warning ") != warnings {
 				t.Fatalf("want %d warnings and %q in:\n%s", warnings, pattern, section)
