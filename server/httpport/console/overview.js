@@ -100,7 +100,7 @@ function layoutOf(s) {
 function notesOf({ notes, cluster }) {
   const { split, colocation } = cluster ?? {};
   const size = colocation?.room ? ` (about ${bytes(colocation.bytes ?? 0)} of at most ${bytes(colocation.room)})` : '';
-  return [...notes, split && !split.done && split.explanation, colocation && `Colocated: ${colocation.rules.join(' ')}${size}`].filter(Boolean);
+  return [...notes, split && !split.done && split.explanation, colocation && `Some keys are colocated${size}. Run cached status to see their prefixes.`].filter(Boolean);
 }
 
 export function draw(o) {
