@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Replies to requests that found no leader, lost it, or timed out.
 const (
 	ErrDown           = protocol.Error("CLUSTERDOWN The partition of the key has no leader" + unchanged)
 	ErrLocked         = protocol.Error("TRYAGAIN Timeout locking the partitions that hold the keys. One partition has no leader or is locked by another transaction" + unchanged)
-	ErrUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: the partition's leader was lost before it replied")
+	ErrUnknownOutcome = wire.ErrUnknownOutcome
 	ErrLost           = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
 

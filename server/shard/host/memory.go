@@ -28,16 +28,13 @@ func (h *Host) CheckWriteSize(bytes int64) error {
 // LargestWrite returns the limit that SetLargestWrite has set.
 func (h *Host) LargestWrite() int64 { return h.largest.Load() }
 
-// LargeWrite is the size from which the transient copies of a single write matter for the memory limit.
-const LargeWrite = 2 << 20
-
 // CollectBeforeApply frees the messages that carried a large entry before the keyspace makes another copy of
 // it, if memory is short.
 func (h *Host) CollectBeforeApply(entry []byte) {
 	size := int64(len(entry))
 	switch {
 	case size < wire.MaxEntry*3/2 || h.Keyspace.MaxMemory() == 0:
-	case size >= LargeWrite && -h.Keyspace.Over() < reserve.Replicated.Copies()*size:
+	case size >= wire.LargeWrite && -h.Keyspace.Over() < reserve.Replicated.Copies()*size:
 		debug.FreeOSMemory()
 		h.Keyspace.Reservations().Overdraw(size)
 	default: // such entries create garbage faster than the periodic accounting notices it

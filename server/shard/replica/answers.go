@@ -6,7 +6,6 @@ import (
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -25,7 +24,7 @@ func withinLimit(answer []byte) []byte {
 	for d := (pack.Reader{Rest: answer}); d.More(); {
 		reply := d.Bytes()
 		if len(reply) > command.MaxRetriedReply {
-			reply = wire.ErrorReply(host.ErrUnknownOutcome)
+			reply = wire.ErrorReply(wire.ErrUnknownOutcome)
 		}
 		kept = pack.AppendBytes(kept, reply)
 	}
@@ -84,7 +83,7 @@ func (x *Turn) recordReply(mark int) {
 	case !b.changed && size > wire.ShortAnswer: // see logsAnswer
 		b.Seq = 0
 	case size > command.MaxRetriedReply:
-		b.Answer = wire.Refuse(1, host.ErrUnknownOutcome)
+		b.Answer = wire.Refuse(1, wire.ErrUnknownOutcome)
 	default:
 		b.Answer = out.AppendSince(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+size), uint64(size)), mark)
 	}

@@ -88,7 +88,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		r.openGate(speculating | undecided)
 		return pr, nil
 	}
-	ahead, void := r.speculated.Load(), isVoid(e)
+	ahead, void := r.speculated.Load(), e.IsVoid()
 	if ahead != nil && (void || !r.isLastRun(ahead, e)) {
 		if err := r.rollBackTo(ahead); err != nil {
 			return nil, err

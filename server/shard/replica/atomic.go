@@ -1,21 +1,11 @@
 package replica
 
 import (
-	"bytes"
-
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
-
-// beginAtomic is the encoded first command of an atomic batch: one empty word, which no client can send. Its reply is
-// the header of EXEC's array, or the error that refuses the whole batch.
-const beginAtomic = "\x01\x00"
-
-// IsAtomic reports whether the batch is a transaction of plain commands on one slot, without WATCH. It is
-// deterministic, so it needs no speculation and delays no read: each replica runs it with all stripes locked.
-func (b *Request) IsAtomic() bool { return bytes.HasPrefix(b.Body, []byte(beginAtomic)) }
 
 // replayAtomic is runBatch for an atomic batch.
 func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byte {
@@ -39,13 +29,13 @@ func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func
 	ex.setClient(b)
 	ex.out.Array(b.Count - 1)
 	answer = flatten(&ex.out, answer)
-	for d := (pack.Reader{Rest: b.Body[len(beginAtomic):]}); d.More(); {
+	for d := (pack.Reader{Rest: b.Body[len(wire.BeginAtomic):]}); d.More(); {
 		ex.args = wire.ReadArgs(&d, ex.args)
 		if cmd := ex.prepareCall(e, b); cmd != nil {
 			ex.marks.ExpectMark(cmd, ex.args)
-			began := ex.host.BeginCall(&ex.call)
+			began := ex.host.Slow.BeginCall(&ex.call)
 			run(&ex.call)
-			ex.host.EndCall(&ex.call, began)
+			ex.host.Slow.EndCall(&ex.call, began)
 		}
 		answer = ex.appendReply(answer)
 	}

@@ -17,7 +17,7 @@ type earlyEntry struct {
 
 // earlyBatch records what the reply cache must learn when the entry commits.
 type earlyBatch struct {
-	batchID
+	wire.BatchID
 	client uint64
 	ran    bool // false for the retry of a batch that had already run
 	answer []byte
@@ -31,7 +31,7 @@ func (r *Replica) mayApplyEarly(pr *proposal) bool {
 	}
 	if pr.early == nil {
 		pr.early = new(earlyEntry)
-		if e, keys := ownEntry(pr.entry), &pr.early.keys; e.Kind == wire.KindBatches {
+		if e, keys := wire.MustReadEntry(pr.entry), &pr.early.keys; e.Kind == wire.KindBatches {
 			eachWrite(r.host.Table, &e, func(cmd *command.Command, args [][]byte) {
 				keys.Add(cmd, args)
 				keys.all = keys.all || cmd.Is(command.Marks)
@@ -47,7 +47,7 @@ func (r *Replica) mayApplyEarly(pr *proposal) bool {
 // They are deterministic, so followers get the same result at commit. It must be called with applyMu held.
 func (r *Replica) applyEarly(s *speculation) {
 	for pr := r.claimPlain(s); pr != nil; pr = r.claimPlain(s) {
-		e := ownEntry(pr.entry)
+		e := wire.MustReadEntry(pr.entry)
 		r.Clock.latestRunTime.Store(max(r.Clock.latestRunTime.Load(), e.Now))
 		if e.Kind == wire.KindBatches {
 			r.applyBatchesEarly(pr, &e)
@@ -72,7 +72,7 @@ func (r *Replica) claimPlain(s *speculation) *proposal {
 		s.retain(pr.entry)
 		s.countEvictions(pr.requests)
 		for _, b := range pr.requests {
-			pr.early.batches = append(pr.early.batches, earlyBatch{batchID: batchID{b.Origin, b.Seq}, client: b.Client})
+			pr.early.batches = append(pr.early.batches, earlyBatch{BatchID: b.ID(), client: b.Client})
 		}
 		return pr
 	}
@@ -85,8 +85,8 @@ func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
 		x := &pr.early.batches[i]
 		if b.Client, x.ran = x.client, !r.exec.answerKnown(s, b); x.ran {
 			b.Answer = r.exec.runBatch(e, b, nil)
-			x.answer = bytes.Clone(cacheable(x.seq, e, b.Answer))
-			s.replies.keep(x.batchID, x.answer, wire.ShortAnswer)
+			x.answer = bytes.Clone(cacheable(x.Seq, e, b.Answer))
+			s.replies.keep(x.BatchID, x.answer, wire.ShortAnswer)
 		} else {
 			r.exec.skipBatch(e, b)
 		}
@@ -104,9 +104,9 @@ func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
 
 // replayRun applies the changes of a speculation's entry to the keyspace, without updating the reply cache.
 func (ex *executor) replayRun(pr *proposal) {
-	e := ownEntry(pr.entry)
+	e := wire.MustReadEntry(pr.entry)
 	if e.Kind != wire.KindBatches {
-		d := answersOf(&e)
+		d := e.Answers()
 		wire.SkipAnswers(&d)
 		ex.begin(&e)
 		ex.replayEffects(&e, &d)
@@ -124,20 +124,20 @@ func (ex *executor) replayRun(pr *proposal) {
 
 // rememberRun adds the replies of a speculation's committed entry to the reply cache.
 func (ex *executor) rememberRun(pr *proposal) {
-	e := ownEntry(pr.entry)
+	e := wire.MustReadEntry(pr.entry)
 	if e.Kind != wire.KindBatches {
-		d := answersOf(&e)
+		d := e.Answers()
 		ex.remember(&e, &d)
 		return
 	}
 	for _, x := range pr.early.batches {
-		if x.seq == 0 {
+		if x.Seq == 0 {
 			continue
 		}
 		if x.ran {
-			ex.replies.keep(&e, x.origin, x.seq, x.answer)
+			ex.replies.keep(&e, x.Origin, x.Seq, x.answer)
 		} else {
-			ex.replies.of(x.origin, x.seq, e.Now) // a retry counts as a use
+			ex.replies.of(x.Origin, x.Seq, e.Now) // a retry counts as a use
 		}
 	}
 }

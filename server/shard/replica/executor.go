@@ -102,7 +102,7 @@ func (ex *executor) eachBatch(e *wire.Entry, visit func(i int, b *Request)) {
 
 func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
 	ex.prefetch.skip(b.Count)
-	e.Seed += host.SeedStep * uint64(b.Count)
+	e.Seed += wire.SeedStep * uint64(b.Count)
 }
 
 // replay runs a batch, unless it was already applied. An answer with a capacity below bufpool.Smallest is valid until
@@ -111,7 +111,7 @@ func (ex *executor) replay(e *wire.Entry, b *Request) {
 	if b.Seq != 0 {
 		if known, answer := ex.replies.look(b.Origin, b.Seq); known != fresh {
 			if known == unknown {
-				answer = wire.Refuse(b.Count, host.ErrUnknownOutcome)
+				answer = wire.Refuse(b.Count, wire.ErrUnknownOutcome)
 			}
 			ex.replies.of(b.Origin, b.Seq, e.Now) // a retry counts as a use
 			if ex.skipBatch(e, b); !ex.unread {
@@ -141,7 +141,7 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 	if b.IsAtomic() {
 		return ex.replayAtomic(e, b, answer)
 	}
-	if b.isReceipt() {
+	if b.IsReceipt() {
 		ex.applyReceipt(b)
 		return answer
 	}
@@ -163,13 +163,13 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 			c.DB.LockAll()
 		}
 		if cmd := ex.prepareCall(e, b); cmd != nil {
-			began := ex.host.BeginCall(c)
+			began := ex.host.Slow.BeginCall(c)
 			if whole {
 				ex.host.Engine.Replay(c)
 			} else {
 				ex.host.Engine.LockAndReplay(c)
 			}
-			ex.host.EndCall(c, began)
+			ex.host.Slow.EndCall(c, began)
 			ex.marks.ExpectMark(cmd, ex.args)
 			ex.marks.MarkCall(e, c, whole)
 		}
@@ -196,14 +196,14 @@ func (ex *executor) setClient(b *Request) {
 	c.Origin, c.Node = b.Client, b.Origin
 	c.Budget = ex.host.NewBudget(0)
 	c.Budget.Unread = ex.unread
-	ex.out.SetProto(protoOf(b))
+	ex.out.SetProto(b.Proto())
 }
 
 // prepareCall sets up the call for the command in ex.args. If that is refused, it writes the error and returns nil.
 func (ex *executor) prepareCall(e *wire.Entry, b *Request) *command.Command {
 	c := &ex.call
 	c.Rand = command.NewRand(e.Seed)
-	e.Seed += host.SeedStep
+	e.Seed += wire.SeedStep
 	cmd, err := ex.resolve(b)
 	if err != nil {
 		ex.out.Error(err)
@@ -220,7 +220,7 @@ func (ex *executor) prepareCall(e *wire.Entry, b *Request) *command.Command {
 
 // resolve returns the command in ex.args, or the error that refuses it.
 func (ex *executor) resolve(b *Request) (*command.Command, error) {
-	if err := refusalError(ex.args); err != nil {
+	if err := wire.RefusalError(ex.args); err != nil {
 		return nil, err
 	}
 	cmd, err := ex.host.Table.Resolve(ex.args)
@@ -240,7 +240,7 @@ func (ex *executor) appendReply(answer []byte) []byte {
 	if b := &ex.call.Budget; b.Cut {
 		b.Cut = false
 		ex.out.Truncate(0)
-		ex.out.Error(host.ErrUnknownOutcome)
+		ex.out.Error(wire.ErrUnknownOutcome)
 	}
 	return flatten(&ex.out, answer)
 }
@@ -331,17 +331,7 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 // releaseEntry drops the scratch slices that point into the last entry, which would keep all of it in memory.
 // It must be called with applyMu held.
 func (ex *executor) releaseEntry() {
-	ex.args, ex.call.Keys, ex.call.Events = emptied(ex.args), emptied(ex.call.Keys), emptied(ex.call.Events)
+	ex.args, ex.call.Keys, ex.call.Events = wire.Emptied(ex.args), wire.Emptied(ex.call.Keys), wire.Emptied(ex.call.Events)
 	ex.call.ForgetArgs()
 	ex.prefetch.begin(pack.Reader{})
-}
-
-// emptied returns a scratch slice that refers to nothing. A long one is dropped instead of being cleared.
-func emptied[T any](scratch []T) []T {
-	const longest = 128
-	if cap(scratch) > longest {
-		return nil
-	}
-	clear(scratch[:cap(scratch)])
-	return scratch[:0]
 }

@@ -99,7 +99,7 @@ func (a *admission) measureReplies(b *Request) (size int64) {
 		}
 		c.DB.Unlock()
 	}
-	rd.args, c.Keys = emptied(rd.args), emptied(c.Keys)
+	rd.args, c.Keys = wire.Emptied(rd.args), wire.Emptied(c.Keys)
 	return size
 }
 

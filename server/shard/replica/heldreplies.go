@@ -201,14 +201,6 @@ func (r *Replica) HeldReplies() (count, size int) {
 	return count, size
 }
 
-// receiptPrefix begins the only command of a batch that carries a receipt: three empty words, which no client can
-// send. The fourth word is the receipt.
-const receiptPrefix = "\x04\x00\x00\x00"
-
-func (b *Request) isReceipt() bool {
-	return b.Seq == 0 && bytes.HasPrefix(b.Body, []byte(receiptPrefix))
-}
-
 // Collect logs a receipt, so that all replicas drop the answers that it covers. done is called once.
 func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error)) {
 	// A speculation may have committed answers that the cache has not learned yet.
@@ -225,6 +217,6 @@ func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error))
 // applyReceipt is runBatch for a receipt. It needs no rollback, because a receipt is true even if it never commits.
 func (ex *executor) applyReceipt(b *Request) {
 	ex.prefetch.skip(b.Count)
-	word := pack.Reader{Rest: b.Body[len(receiptPrefix):]}
+	word := pack.Reader{Rest: b.Body[len(wire.ReceiptPrefix):]}
 	ex.replies.held.collect(b.Origin, wire.ReadReceipt(&pack.Reader{Rest: word.Bytes()}))
 }

@@ -38,7 +38,7 @@ func NamesItsKeys(cmd *command.Command) bool {
 }
 
 // Reset empties the set.
-func (s *KeySet) Reset() { s.hashes, s.all = emptied(s.hashes), false }
+func (s *KeySet) Reset() { s.hashes, s.all = wire.Emptied(s.hashes), false }
 
 // has reports whether the set includes a key. The hashes must be sorted.
 func (s *KeySet) has(key []byte) bool { return s.hasHash(HashKey(key)) }
@@ -99,7 +99,7 @@ func (s *KeySet) AddEntry(table *command.Table, e *wire.Entry) {
 			s.all = true
 		}
 	case wire.KindEffects, wire.KindPrepare, wire.KindDecide:
-		s.addLoggedEffects(table, answersOf(e))
+		s.addLoggedEffects(table, e.Answers())
 	default:
 		s.all = true
 	}

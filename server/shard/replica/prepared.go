@@ -44,46 +44,10 @@ type preparedTx struct {
 	view    txView               // guarded by the replica's mu; see readonly_prepared.go
 }
 
-// termOf reads the start of a prepare or decide entry's body: the transaction, and the term in which it
-// locked the partition.
-func termOf(e *wire.Entry, d *pack.Reader) (id wire.TxID, term uint64) {
-	id = wire.ReadTxID(d)
-	if term = id.Term; e.Kind == wire.KindPrepare {
-		term = d.Uvarint()
-	}
-	return id, term
-}
-
-// answersOf returns a reader at the answers of an entry that has effects.
-func answersOf(e *wire.Entry) pack.Reader {
-	d := pack.Reader{Rest: e.Body}
-	if e.Kind != wire.KindEffects {
-		termOf(e, &d)
-	}
-	if e.Kind == wire.KindDecide {
-		for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
-			d.Uvarint()
-		}
-	}
-	return d
-}
-
-// isVoid reports whether an entry must be ignored, because its transaction locked the partition in another
-// term than the one in which the entry was logged.
-func isVoid(e *wire.Entry) bool {
-	if e.Kind != wire.KindPrepare && e.Kind != wire.KindDecide {
-		return false
-	}
-	d := pack.Reader{Rest: e.Body}
-	_, term := termOf(e, &d)
-	return term != e.Term
-}
-
 // keepPrepared records a prepared transaction. If this node proposed the entry as pr, the blocking calls
 // that the transaction has served move from pr to the record, where they wait for the outcome.
 func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
-	d := pack.Reader{Rest: e.Body}
-	id, _ := termOf(e, &d)
+	id, _, d := e.Tx()
 	x := &preparedTx{id: id, entry: host.Retain(e.Raw), keys: r.keysAfterAnswers(d), since: clock.Steady()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,7 +66,8 @@ func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
 	if e.Kind != wire.KindDecide {
 		return
 	}
-	id, _ := termOf(e, d)
+	id, _, rest := e.Tx()
+	*d = rest
 	r.ledger.txMu.Lock()
 	defer r.ledger.txMu.Unlock()
 	if r.ledger.committed == nil {
@@ -163,8 +128,8 @@ func (r *Replica) applyOutcome(x *preparedTx, committed bool) error {
 	if !committed {
 		return nil
 	}
-	was := ownEntry(x.entry)
-	d := answersOf(&was)
+	was := wire.MustReadEntry(x.entry)
+	d := was.Answers()
 	r.History.recordTx(x.keys)
 	if ahead := r.speculated.Load(); ahead != nil {
 		r.exec.remember(&was, &d)

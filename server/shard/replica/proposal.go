@@ -17,18 +17,18 @@ type proposal struct {
 	run          uint64 // number of its run, or 0
 	entry        []byte
 	requests     []*Request
-	effects      bool      // it is a run, so the keyspace already has its changes
-	plain        bool      // guarded by the replica's mu; it has ordinary batches or an eviction of the current term
-	locks        bool      // it is a run of a cross-partition transaction
-	hides        bool      // guarded by the replica's mu; the gate is shut until it is no longer in flight
-	readOnly     bool      // it may not change anything
-	abandoned    []batchID // of the batches that read-only mode has detached
-	renews       *KeySet   // guarded by the replica's mu; set when it is abandoned
-	round        uint64    // 0 if it belongs to no round
-	rooms        uint64    // writeQueue.rooms when it was created
-	applying     bool      // guarded by the replica's mu; it is being applied
-	mustRollBack bool      // its run was aborted
-	void         error     // the result for its requests if the entry is ignored; see isVoid
+	effects      bool           // it is a run, so the keyspace already has its changes
+	plain        bool           // guarded by the replica's mu; it has ordinary batches or an eviction of the current term
+	locks        bool           // it is a run of a cross-partition transaction
+	hides        bool           // guarded by the replica's mu; the gate is shut until it is no longer in flight
+	readOnly     bool           // it may not change anything
+	abandoned    []wire.BatchID // of the batches that read-only mode has detached
+	renews       *KeySet        // guarded by the replica's mu; set when it is abandoned
+	round        uint64         // 0 if it belongs to no round
+	rooms        uint64         // writeQueue.rooms when it was created
+	applying     bool           // guarded by the replica's mu; it is being applied
+	mustRollBack bool           // its run was aborted
+	void         error          // the result for its requests if the entry is ignored; see wire.Entry.IsVoid
 
 	speculation *speculation // of a run, or of an entry that was applied early
 	before      *preparedTx  // the undecided transaction that a read-only run ignores, or nil

@@ -218,7 +218,7 @@ func (r *Replica) Enqueue(b *Request, later bool) {
 
 // push queues a write that has its memory or needs none.
 func (r *Replica) push(b *Request, later bool) {
-	slow := b.growth >= host.LargeWrite
+	slow := b.growth >= wire.LargeWrite
 	idle, err := r.add(b)
 	switch {
 	case err != nil:
@@ -307,7 +307,7 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
 	}
-	if b.Has(wire.FlagWrites) && len(b.Body) > 0 && r.Clock.lengthensTTLs() && !b.isReceipt() { // only the leader knows by how much
+	if b.Has(wire.FlagWrites) && len(b.Body) > 0 && r.Clock.lengthensTTLs() && !b.IsReceipt() { // only the leader knows by how much
 		return true
 	}
 	wakesNobody := func(key []byte) bool { return !r.host.Engine.Waited(key) }

@@ -149,7 +149,7 @@ func (rd *reader) prepare(clk *Clock, b *Request) {
 	c.DB.RestrictTo(clk.p)
 	c.DB.Select(b.DB)
 	c.NoTouch = b.Has(wire.FlagNoTouch)
-	rd.out.SetProto(protoOf(b))
+	rd.out.SetProto(b.Proto())
 }
 
 // readNow runs the commands of a batch for which the reader is prepared.
@@ -175,9 +175,9 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 			rd.out.Error(err)
 		} else {
 			c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
-			began := r.host.BeginCall(c)
+			began := r.host.Slow.BeginCall(c)
 			r.host.Engine.Read(c)
-			r.host.EndCall(c, began)
+			r.host.Slow.EndCall(c, began)
 		}
 		if attempt.Deferred() > 0 { // the remaining replies are only measured
 			rd.out.Truncate(0)

@@ -16,9 +16,6 @@ import (
 // entries has been acknowledged. A run that changes anything is rolled back, because the entries may still
 // be applied before it.
 
-// batchID identifies a batch across its retries.
-type batchID struct{ origin, seq uint64 }
-
 // setReadOnly is called on every tick.
 func (r *Replica) setReadOnly(on bool) {
 	if !on {
@@ -64,7 +61,7 @@ func (r *Replica) abandonInFlight() (writers, readers []*Request) {
 			pr.renews = r.renewedBy(pr.entry)
 		}
 		for _, b := range pr.requests {
-			pr.abandoned = append(pr.abandoned, batchID{b.Origin, b.Seq})
+			pr.abandoned = append(pr.abandoned, b.ID())
 		}
 		writers, readers = append(writers, pr.requests...), append(readers, pr.unchanged...)
 		pr.requests, pr.unchanged = nil, nil
@@ -90,7 +87,7 @@ func (r *Replica) nextReadOnly() step {
 // because it might report that nothing was changed. It must be called with mu held.
 func (r *Replica) isInFlight(b *Request) bool {
 	return b.Seq != 0 && slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
-		return slices.ContainsFunc(pr.requests, b.same) || slices.Contains(pr.abandoned, batchID{b.Origin, b.Seq})
+		return slices.ContainsFunc(pr.requests, b.same) || slices.Contains(pr.abandoned, b.ID())
 	})
 }
 
@@ -133,7 +130,7 @@ func (r *Replica) pendingRenewals() (rn renewals) {
 
 // renewedBy returns the sorted keys that an entry may renew.
 func (r *Replica) renewedBy(entry []byte) *KeySet {
-	e, keys := ownEntry(entry), new(KeySet)
+	e, keys := wire.MustReadEntry(entry), new(KeySet)
 	if e.Kind == wire.KindBatches {
 		eachWrite(r.host.Table, &e, func(cmd *command.Command, args [][]byte) {
 			if cmd.HasKeys() && !overwrites(cmd, args) {

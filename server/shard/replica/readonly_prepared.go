@@ -80,8 +80,8 @@ func (r *Replica) buildView(x *preparedTx) error {
 		return err
 	}
 	if committed {
-		e := ownEntry(x.entry)
-		head := x.entry[:len(x.entry)-len(answersOf(&e).Rest)]
+		e := wire.MustReadEntry(x.entry)
+		head := x.entry[:len(x.entry)-len(e.Answers().Rest)]
 		x.entry = binary.AppendUvarint(slices.Clone(head), 0) // no answers and no effects
 		r.endServed(x, nil)
 	}

@@ -98,7 +98,7 @@ type Replica struct {
 func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 	r := &Replica{host: h, shared: shared, p: p, Marks: m, Clock: &Clock{host: h, p: p}}
 	r.Observers = &Observers{p: p, charge: h.Keyspace.Account(reserve.Feeds)}
-	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[batchID]*blockedCall{}
+	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[wire.BatchID]*blockedCall{}
 	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
 	r.exec = executor{host: h, p: p, marks: m, observers: r.Observers, db: h.Keyspace.View()}
 	r.exec.db.RestrictTo(p)

@@ -257,27 +257,27 @@ func readSlots(d *pack.Reader, most uint64) []cachedReply {
 }
 
 // uncommittedReplies holds the replies of a speculation, which the reply cache learns only at commit.
-type uncommittedReplies map[batchID]cachedReply
+type uncommittedReplies map[wire.BatchID]cachedReply
 
-// slot returns the ID that all batches share which replace each other in the reply cache.
-func (id batchID) slot() batchID {
-	if id.seq&BlockingSeq == 0 {
-		id.seq = id.seq&(TransactionSeq|laneMask) | id.seq%ReplyCacheSize
+// slotOf returns the ID that all batches share which replace each other in the reply cache.
+func slotOf(id wire.BatchID) wire.BatchID {
+	if id.Seq&BlockingSeq == 0 {
+		id.Seq = id.Seq&(TransactionSeq|laneMask) | id.Seq%ReplyCacheSize
 	}
 	return id
 }
 
 // keep records an answer without copying it.
-func (u uncommittedReplies) keep(id batchID, answer []byte, limit int) {
-	if id.seq&HeldSeq != 0 {
+func (u uncommittedReplies) keep(id wire.BatchID, answer []byte, limit int) {
+	if id.Seq&HeldSeq != 0 {
 		limit = len(answer)
 	}
-	if id.seq != 0 {
-		u[id.slot()] = cachedReply{seq: id.seq, answer: answer, lost: isLost(id.seq, answer, limit)}
+	if id.Seq != 0 {
+		u[slotOf(id)] = cachedReply{seq: id.Seq, answer: answer, lost: isLost(id.Seq, answer, limit)}
 	}
 }
 
-func (u uncommittedReplies) look(id batchID) (verdict, []byte) {
-	s := u[id.slot()]
-	return s.look(id.seq)
+func (u uncommittedReplies) look(id wire.BatchID) (verdict, []byte) {
+	s := u[slotOf(id)]
+	return s.look(id.Seq)
 }

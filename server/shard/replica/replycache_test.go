@@ -64,7 +64,7 @@ func TestLanesDoNotReplaceEachOthersReplies(t *testing.T) {
 		uncommitted := uncommittedReplies{}
 		keep := func(seq uint64) {
 			w.of(7, seq, 1).keep(seq, []byte("reply"), wire.ShortAnswer)
-			uncommitted.keep(batchID{7, seq}, []byte("reply"), wire.ShortAnswer)
+			uncommitted.keep(wire.BatchID{Origin: 7, Seq: seq}, []byte("reply"), wire.ShortAnswer)
 		}
 		keep(kind | 1)
 		for n := range uint64(longSize + 1) {
@@ -73,7 +73,7 @@ func TestLanesDoNotReplaceEachOthersReplies(t *testing.T) {
 		restored.read(&pack.Reader{Rest: w.append(nil)})
 		for seq, want := range map[uint64]verdict{1: alreadyApplied, 2: fresh, 1<<LaneShift | longSize: alreadyApplied} {
 			after, _ := restored.look(7, kind|seq)
-			if before, _ := uncommitted.look(batchID{7, kind | seq}); before != want || after != want {
+			if before, _ := uncommitted.look(wire.BatchID{Origin: 7, Seq: kind | seq}); before != want || after != want {
 				t.Errorf("%x is %v before its commit and %v after it, want %v", kind|seq, before, after, want)
 			}
 		}

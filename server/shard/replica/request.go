@@ -108,12 +108,12 @@ func (b *Request) slow() bool { return b.turn != nil && b.turn.Slow() }
 
 // mayBlock reports whether a batch must not run on an event loop.
 func (b *Request) mayBlock() bool {
-	return b.turn != nil || b.growth >= host.LargeWrite && b.Has(wire.FlagSpeculate)
+	return b.turn != nil || b.growth >= wire.LargeWrite && b.Has(wire.FlagSpeculate)
 }
 
 // needsPlainEntry reports whether a batch must be logged although it has no effects.
 func (b *Request) needsPlainEntry() bool {
-	return b.commitsTime || b.isReceipt() || b.move != nil || b.settlesTransaction()
+	return b.commitsTime || b.IsReceipt() || b.move != nil || b.settlesTransaction()
 }
 
 // settlesTransaction reports whether a batch only takes the number of a transaction, which then cannot run.
@@ -122,13 +122,6 @@ func (b *Request) settlesTransaction() bool {
 }
 
 func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
-
-func protoOf(b *Request) int {
-	if b.Has(wire.FlagRESP3) {
-		return 3
-	}
-	return 2
-}
 
 func sizeOf(list []*Request) (bytes int) {
 	for _, b := range list {

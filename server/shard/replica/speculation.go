@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/cachedserver/cached/server/shard/host"
@@ -186,15 +185,6 @@ func (r *Replica) rememberCommitted(s *speculation) {
 		r.exec.rememberRun(pr)
 	}
 	s.remembered += len(list)
-}
-
-// ownEntry decodes an entry that is known to be valid.
-func ownEntry(raw []byte) wire.Entry {
-	e, err := wire.ReadEntry(raw)
-	if err != nil {
-		panic(fmt.Errorf("internal error: %w", err))
-	}
-	return e
 }
 
 // endSpeculation keeps runs, commitRun and readers away from a speculation from now on.

@@ -88,9 +88,9 @@ func (cr *callRunner) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.
 		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}
-		began := cr.host.BeginCall(c)
+		began := cr.host.Slow.BeginCall(c)
 		run(c)
-		cr.host.EndCall(c, began)
+		cr.host.Slow.EndCall(c, began)
 	}
 	if reply, whole := out.Bytes(); whole && len(reply) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		answer = binary.AppendUvarint(answer, uint64(c.Changes))

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/cachedserver/cached/internal/bufpool"
@@ -120,3 +121,44 @@ func ReadArgs(d *pack.Reader, scratch [][]byte) [][]byte {
 
 // readInt reads a varint and keeps its low 31 bits, so that the result is never negative.
 func readInt(d *pack.Reader) int { return int(d.Uvarint() & (1<<31 - 1)) }
+
+// BeginAtomic is the encoded first command of an atomic batch: one empty word, which no client can send. Its reply is
+// the header of EXEC's array, or the error that refuses the whole batch.
+const BeginAtomic = "\x01\x00"
+
+// IsAtomic reports whether the batch is a transaction of plain commands on one slot, without WATCH. It is
+// deterministic, so it needs no speculation and delays no read: each replica runs it with all stripes locked.
+func (b *Batch) IsAtomic() bool { return bytes.HasPrefix(b.Body, []byte(BeginAtomic)) }
+
+// ReceiptPrefix begins the only command of a batch that carries a receipt: three empty words, which no client can
+// send. The fourth word is the receipt.
+const ReceiptPrefix = "\x04\x00\x00\x00"
+
+// IsReceipt reports whether the batch carries a receipt.
+func (b *Batch) IsReceipt() bool {
+	return b.Seq == 0 && bytes.HasPrefix(b.Body, []byte(ReceiptPrefix))
+}
+
+// Proto returns the RESP version of the replies.
+func (b *Batch) Proto() int {
+	if b.Has(FlagRESP3) {
+		return 3
+	}
+	return 2
+}
+
+// BatchID identifies a batch across its retries.
+type BatchID struct{ Origin, Seq uint64 }
+
+// ID returns the identity of the batch.
+func (b *Batch) ID() BatchID { return BatchID{b.Origin, b.Seq} }
+
+// Emptied returns a scratch slice that refers to nothing. A long one is dropped instead of being cleared.
+func Emptied[T any](scratch []T) []T {
+	const longest = 128
+	if cap(scratch) > longest {
+		return nil
+	}
+	clear(scratch[:cap(scratch)])
+	return scratch[:0]
+}

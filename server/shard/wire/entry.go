@@ -95,3 +95,53 @@ func ReadEntry(b []byte) (e Entry, err error) {
 	}
 	return e, nil
 }
+
+// MustReadEntry decodes an entry that is known to be valid.
+func MustReadEntry(raw []byte) Entry {
+	e, err := ReadEntry(raw)
+	if err != nil {
+		panic(fmt.Errorf("internal error: %w", err))
+	}
+	return e
+}
+
+// Tx reads the start of a prepare, decide or finish entry: the transaction, and the term in which it locked the partition.
+func (e *Entry) Tx() (id TxID, term uint64, rest pack.Reader) {
+	rest.Rest = e.Body
+	id = ReadTxID(&rest)
+	if term = id.Term; e.Kind == KindPrepare {
+		term = rest.Uvarint()
+	}
+	return id, term, rest
+}
+
+// Answers returns a reader at the answers of an entry that has effects.
+func (e *Entry) Answers() pack.Reader {
+	if e.Kind == KindEffects {
+		return pack.Reader{Rest: e.Body}
+	}
+	_, _, d := e.Tx()
+	if e.Kind == KindDecide {
+		for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
+			d.Uvarint()
+		}
+	}
+	return d
+}
+
+// IsVoid reports whether an entry must be ignored, because its transaction locked the partition in another
+// term than the one in which the entry was logged.
+func (e *Entry) IsVoid() bool {
+	if e.Kind != KindPrepare && e.Kind != KindDecide {
+		return false
+	}
+	_, term, _ := e.Tx()
+	return term != e.Term
+}
+
+// SeedStep separates the seeds of an entry's commands, and is part of the log format. It equals the step of
+// command.Rand, so each command's sequence is that of the previous command without its first number.
+const SeedStep = 0x9e3779b97f4a7c15
+
+// LargeWrite is the size from which the transient copies of a single write matter for the memory limit.
+const LargeWrite = 2 << 20

@@ -89,3 +89,24 @@ func ArgBytes(args [][]byte) (n int64) {
 	}
 	return n
 }
+
+// The leader replaces a command that cannot fit by a refusal, so that all replicas return the
+// same error and none of them receives the value. A refusal has an empty name, which no client
+// can send:
+//
+//	"" prefix      the quota of the prefix is used up
+//	"" "" error    any other error
+
+// RefusalError returns the error that a refusal stands for, or nil if args are a command.
+func RefusalError(args [][]byte) error {
+	switch {
+	case len(args) < 2 || len(args[0]) > 0:
+		return nil
+	case len(args) == 2:
+		return protocol.PrefixFull(string(args[1]))
+	}
+	return protocol.Error(args[2])
+}
+
+// ErrUnknownOutcome is the reply to a write that may have run, and whose own reply is lost.
+const ErrUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: the partition's leader was lost before it replied")

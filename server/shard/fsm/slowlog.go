@@ -1,4 +1,4 @@
-package host
+package fsm
 
 import (
 	"time"
@@ -13,20 +13,23 @@ const minSlow = time.Millisecond
 // maxCheapArgs is the number of arguments above which even a command such as MGET is timed.
 const maxCheapArgs = 256
 
+// SlowLog receives the slow calls that a replica executes. It may be nil.
+type SlowLog func(cmd *command.Command, args [][]byte, took time.Duration)
+
 // BeginCall returns the time to pass to EndCall. It is zero for commands that are too cheap to time.
-func (h *Host) BeginCall(c *engine.Call) (began time.Time) {
-	if h.Slow == nil || (c.Cmd.Is(command.Fast) || c.Cmd.Group == "string") && len(c.Args) <= maxCheapArgs {
+func (log SlowLog) BeginCall(c *engine.Call) (began time.Time) {
+	if log == nil || (c.Cmd.Is(command.Fast) || c.Cmd.Group == "string") && len(c.Args) <= maxCheapArgs {
 		return began
 	}
 	return time.Now()
 }
 
 // EndCall reports a call that a replica has executed, if it was slow.
-func (h *Host) EndCall(c *engine.Call, began time.Time) {
+func (log SlowLog) EndCall(c *engine.Call, began time.Time) {
 	if began.IsZero() {
 		return
 	}
 	if took := time.Since(began); took >= minSlow {
-		h.Slow(c.Cmd, c.Args, took)
+		log(c.Cmd, c.Args, took)
 	}
 }

@@ -1,0 +1,2 @@
+// Package fsm is the state machine of a partition.
+package fsm
