@@ -119,7 +119,7 @@ func New(o Options) *Log {
 	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })
 	l.txns = txn.New(h, leaders, l.Demand, replicas, txn.Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
 	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
-	for p, m := range marks.NewStates(h) {
+	for p, m := range marks.NewStates(h.Engine, h.Table, h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
 			replicas[p].Observers.Add(replica.Marked|replica.Conflicted, o.Mirrors)
 		}

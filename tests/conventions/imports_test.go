@@ -93,11 +93,11 @@ cluster:         internal/writeback internal/atomicfile internal/spool internal/
 server/shard/wire:   internal/bufpool protocol
 server/shard/budget: server/reserve protocol cluster server/store
 server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
-server/shard/fsm: server/shard/wire server/engine +server/engine
+server/shard/marks: server/shard/wire cluster server/engine +server/engine
+server/shard/fsm: server/shard/marks +server/shard/marks
 server/shard/host: server/shard/fsm internal/bufpool server/shard/wire server/shard/budget server/engine cluster cluster/clock +server/engine
 server/shard/scatter: server/shard/host +server/shard/host
-server/shard/marks: server/shard/host +server/shard/host
-server/shard/replica: server/shard/marks server/shard/memory +server/shard/marks
+server/shard/replica: server/shard/marks server/shard/memory server/shard/host +server/shard/host
 server/shard/machine: server/shard/replica +server/shard/replica
 server/shard/verify: server/shard/replica +server/shard/replica
 server/shard/localread: server/shard/replica +server/shard/replica
@@ -317,7 +317,7 @@ func TestPolicyRefusesUpwardImportsWithinShard(t *testing.T) {
 	p := parsePolicy(t)
 	// These are the rows of the table in server/shard/DESIGN.md.
 	above := []string{"server/shard"}
-	for _, name := range strings.Fields("route txn localread machine verify replica marks scatter memory host fsm budget wire") {
+	for _, name := range strings.Fields("route txn localread machine verify replica scatter memory host fsm marks budget wire") {
 		from := "server/shard/" + name
 		for _, to := range above {
 			if p.permits(p.home(from), p.home(to)) {

@@ -70,7 +70,7 @@ func New(t *testing.T, id cluster.NodeID) *Node {
 	n := &Node{t: t, Cluster: newCluster(id), Host: h, Rounds: new(host.Rounds), Demand: host.NewDemand(h)}
 	n.Leaders = host.NewLeaders(h, func(p int) bool { return n.Replicas[p].Leads() })
 	shared := replica.NewShared(h, n.Rounds, n, replica.Hooks{})
-	for p, m := range marks.NewStates(h) {
+	for p, m := range marks.NewStates(h.Engine, h.Table, h) {
 		n.Replicas = append(n.Replicas, replica.New(h, shared, p, m))
 	}
 	n.Machine = machine.New(h, n.Rounds, shared, n.Replicas, machine.Config{})

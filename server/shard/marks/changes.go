@@ -69,7 +69,7 @@ func (st *State) MarkEffects(db *store.DB, e *wire.Entry, d pack.Reader) {
 				m.markEvicted(args[1])
 			} else if engine.IsChangeList(args) {
 				engine.EachChange(args, m.markChange)
-			} else if cmd, err := st.host.Table.Resolve(args); err == nil {
+			} else if cmd, err := st.table.Resolve(args); err == nil {
 				m.markCommand(cmd, args)
 			}
 		}
@@ -271,7 +271,7 @@ func (st *State) ordersExactly() bool {
 // nextMark returns the mark of a write, which wins over the previous one even if another cluster's clock is ahead.
 func (m marker) nextMark(was store.Mark) store.Mark {
 	n := m.changes.Load() + 1
-	next := store.Mark{Stamp: max(m.now, was.Stamp+1), Writer: m.host.ClusterNumber(), Order: n, Wrong: n}
+	next := store.Mark{Stamp: max(m.now, was.Stamp+1), Writer: m.node.ClusterNumber(), Order: n, Wrong: n}
 	if was.Stamp >= m.now && m.ordersExactly() { // the stamp of a busy key would run into the future
 		next.Stamp, next.Tick = was.Stamp, was.Tick+1
 	}
@@ -281,7 +281,7 @@ func (m marker) nextMark(was store.Mark) store.Mark {
 // touch returns the mark of a change to only the TTL. It keeps the version, so it loses against any other write.
 func (m marker) touch(was store.Mark, order uint64) store.Mark {
 	if was.Stamp == 0 {
-		was = store.Mark{Stamp: command.UnmarkedStamp, Writer: m.host.ClusterNumber()}
+		was = store.Mark{Stamp: command.UnmarkedStamp, Writer: m.node.ClusterNumber()}
 	}
 	return store.Mark{Stamp: was.Stamp, Tick: was.Tick, Writer: was.Writer, Touched: max(m.now*1000, was.Touched+1), Order: order, Wrong: order}
 }

@@ -35,8 +35,8 @@ func (st *State) noteHeld(db int, key []byte) {
 	h.weight += tombstoneWeight(key)
 
 	limit := int64(maxHeldList)
-	if memory := st.host.Keyspace.MaxMemory(); memory > 0 {
-		limit = min(limit, reserve.MirrorQueues.Of(memory)/int64(st.host.Layout().Total()))
+	if memory := st.keys.MaxMemory(); memory > 0 {
+		limit = min(limit, reserve.MirrorQueues.Of(memory)/int64(st.keys.Layout().Total()))
 	}
 	if h.incomplete || int64(len(h.list)+len(key)) > limit {
 		h.list, h.incomplete = nil, true
@@ -113,7 +113,7 @@ func (m marker) release() {
 // scanHeld visits the keys with held marks, with their database selected and no stripe locked.
 func (m marker) scanHeld(visit func(key []byte)) {
 	const step = 256
-	ks := m.host.Keyspace
+	ks := m.keys
 	for db := range ks.Databases() + 1 { // the last one has the tags
 		m.db.Select(db)
 		for cursor, more := ks.CursorOf(m.p), true; more; more = cursor != 0 && ks.PartitionAt(ks.Layout().KindOf(m.p), cursor) == m.p {

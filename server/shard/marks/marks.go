@@ -7,9 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/shard/host"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -49,7 +50,9 @@ type State struct {
 	// OnConflict receives the calls of Conflict, except for writes that the logged cursors have passed.
 	OnConflict func(db int, key []byte, was store.Mark)
 
-	host        *host.Host
+	node        Node
+	table       *command.Table
+	keys        *store.Keyspace
 	p           int
 	listChanges func() // makes the engine list the changed keys
 
@@ -73,31 +76,39 @@ type State struct {
 
 // Conflict implements store.MarkKeeper.
 func (st *State) Conflict(db int, key []byte, was store.Mark) {
-	lacks := func(m Mirror) bool { return m.Cursor.LacksWrite(was, st.host.ClusterNumber()) }
+	lacks := func(m Mirror) bool { return m.Cursor.LacksWrite(was, st.node.ClusterNumber()) }
 	if was.Stamp == 0 || slices.ContainsFunc(st.mirrorList(), lacks) {
 		st.OnConflict(db, key, was)
 	}
 }
 
-// NewStates returns the states of h's partitions.
-func NewStates(h *host.Host) []*State {
-	all := make([]*State, h.Layout().Limit())
+// Node provides the facts about the cluster that marks depend on. host.Host implements it.
+type Node interface {
+	ClusterNumber() uint64
+	Epoch(p int) uint64
+	Colocation() *meta.Colocation
+}
+
+// NewStates returns the states of an engine's partitions.
+func NewStates(e *engine.Engine, table *command.Table, node Node) []*State {
+	keys := e.Keyspace()
+	all := make([]*State, keys.Layout().Limit())
 	list := func() {
-		h.Engine.ListChanges(func(key []byte) bool {
-			l := h.Layout().Durable() // a replica may still be applying entries from before the key moved
-			if cache := h.Layout().Cache(); cache.Count() > 0 && all[cache.Of(key)].MayHaveMark(key) {
+		e.ListChanges(func(key []byte) bool {
+			l := keys.Layout().Durable() // a replica may still be applying entries from before the key moved
+			if cache := keys.Layout().Cache(); cache.Count() > 0 && all[cache.Of(key)].MayHaveMark(key) {
 				return true
 			}
-			mayMove := l.Rules().Match(key) || h.Colocation().Released != 0
+			mayMove := l.Rules().Match(key) || node.Colocation().Released != 0
 			return all[l.With(nil).Of(key)].MayHaveMark(key) || mayMove && all[l.Last()].MayHaveMark(key)
 		})
 	}
 	keepers := make([]store.MarkKeeper, len(all))
 	for p := range all {
-		all[p] = &State{host: h, p: p, listChanges: list}
+		all[p] = &State{node: node, table: table, keys: keys, p: p, listChanges: list}
 		keepers[p] = all[p]
 	}
-	h.Keyspace.SetMarkKeepers(keepers)
+	keys.SetMarkKeepers(keepers)
 	return all
 }
 
