@@ -2,10 +2,13 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/cachedserver/cached/internal/bufpool"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -69,40 +72,48 @@ func NeedsReceipt(seq uint64, size int) bool {
 	return seq&HeldSeq != 0 && (seq&BlockingSeq != 0 || size > wire.ShortAnswer)
 }
 
-// logsAnswer reports whether the entry of a run needs the answer of a request. A request that has changed nothing
-// can run again, which is cheaper than holding its answer.
-func (b *Request) logsAnswer() bool {
-	return b.Seq != 0 && !b.repeated && (b.changed || !NeedsReceipt(b.Seq, len(b.Result())))
-}
+// poppedRoom is the size of a command.Popped in an answer, where its length precedes it like that of a reply.
+const poppedRoom = 1 + command.PoppedSize
 
-// recordReply sets the answer of a turn to the reply that begins at mark. Only a retry reads it.
-func (x *Turn) recordReply(mark int) {
-	b, out := x.request, x.Batch.Out
-	switch size := out.SizeSince(mark); {
-	case b.Seq == 0 || x.Batch.Partial:
-	case !b.changed && size > wire.ShortAnswer: // see logsAnswer
-		b.Seq = 0
-	case size > command.MaxRetriedReply:
-		b.Answer = wire.Refuse(1, wire.ErrUnknownOutcome)
-	default:
-		b.Answer = out.AppendSince(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+size), uint64(size)), mark)
+// appendPopped adds the command.Popped of a served pop to its answer, so that the reply cache keeps it too.
+func (r *Replica) appendPopped(b *Request, c *engine.Call, immediate bool) {
+	if b.Has(wire.FlagBlocks) && c.Popped.Since != 0 && c.Changes > 0 {
+		c.Popped.Immediate = immediate
+		b.Answer = c.Popped.Append(append(bufpool.Grow(b.Answer, poppedRoom), command.PoppedSize))
 	}
 }
 
-// listAnswers returns the answers that the entry of a run carries. Like the effects, they are limited by
-// cluster-max-write. Only a write that wakes many clients with different large replies can reach that limit.
-func (run *Run) listAnswers(requests []*Request) *wire.Answers {
-	answers, limit := &run.replica.exec.logged, max(int(run.replica.host.LargestWrite()), command.MaxRetriedReply)
-	for _, b := range requests {
-		switch {
-		case !b.logsAnswer():
-		case b.Seq&HeldSeq == 0:
-			answers.Add(b.Origin, b.Seq, cacheable(b.Seq, &run.entry, b.Result()))
-		case b.Seq&BlockingSeq != 0 && answers.Size() > limit:
-			answers.Add(b.Origin, b.Seq, nil)
-		default:
-			answers.AddShared(b.Origin, b.Seq, withinLimit(b.Result()))
-		}
+// answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
+const answerMargin = 64 << 10
+
+// growAnswer makes room for n more bytes, unless the answer remains too short for the pool.
+func growAnswer(answer []byte, n int) []byte {
+	switch total := len(answer) + n; {
+	case total <= cap(answer) || total < bufpool.Smallest:
+		return answer
+	case total <= bufpool.Largest:
+		return bufpool.Grow(answer, n)
 	}
-	return answers
+	defer bufpool.Release(answer)
+	return slices.Grow(answer, n+answerMargin)
+}
+
+// flatten moves the contents of out to the end of answer, as one reply. If the result has another buffer, answer is released.
+func flatten(out *protocol.Writer, answer []byte) []byte {
+	b, whole := out.Bytes()
+	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
+		out.Reset(nil)
+		defer bufpool.Release(answer)
+		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
+	}
+	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len()+poppedRoom)
+	if whole {
+		answer = pack.AppendBytes(answer, b)
+		out.Reset(b)
+		out.Shrink(wire.MaxEntry)
+		return answer
+	}
+	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
+	out.Shrink(wire.MaxEntry)
+	return answer
 }

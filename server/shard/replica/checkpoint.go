@@ -2,7 +2,6 @@ package replica
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -22,13 +21,6 @@ type Checkpoint struct {
 	State    []byte // the replicated state other than keys
 }
 
-// ProposeCheckpoint asks all replicas for a checkpoint. It returns false if the queue is busy. Otherwise failed
-// receives any error of the proposal.
-func (r *Replica) ProposeCheckpoint(number uint64, failed func(error)) bool {
-	body := binary.LittleEndian.AppendUint64(pack.AppendBytes(nil, string(r.host.Cluster.ID())), number)
-	return r.proposeUnqueued(wire.KindDigest, body, failed)
-}
-
 // checkpoint applies a digest entry. It must be called with applyMu held.
 func (r *Replica) checkpoint(e *wire.Entry, d *pack.Reader) {
 	c := &Checkpoint{Asker: cluster.NodeID(d.Text()), Number: d.U64(), Index: e.Index}
@@ -46,19 +38,6 @@ func (r *Replica) checkpoint(e *wire.Entry, d *pack.Reader) {
 	}
 }
 
-// Rebuild requests a resync, unless the data has been replaced since the checkpoint with the given number.
-func (r *Replica) Rebuild(number uint64) {
-	r.applyMu.Lock()
-	same := r.compared == number
-	r.applyMu.Unlock()
-	if same {
-		r.diverge(errDiffers)
-	}
-	r.advanceAndFlush() // another goroutine may have found applyMu held
-}
-
-var errDiffers = errors.New("its data differs from the other replicas")
-
 // outline appends the state that the cache's verdicts depend on. It omits the answers, because the order of a set's
 // elements may differ between replicas.
 func (w *replyCache) outline(dst []byte) []byte {
@@ -72,4 +51,25 @@ func (w *replyCache) outline(dst []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// noteDecided records the transaction that a decide entry commits, because the prepared partitions may ask
+// for its outcome. It ignores other entries.
+func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
+	if e.Kind != wire.KindDecide {
+		return
+	}
+	id, _, rest := e.Tx()
+	*d = rest
+	r.ledger.txMu.Lock()
+	defer r.ledger.txMu.Unlock()
+	if r.ledger.committed == nil {
+		r.ledger.committed = map[int]wire.TxID{}
+	}
+	for range d.Uvarint() {
+		if p := int(d.Uvarint()); !d.Bad && r.host.Layout().Beside(r.p).Has(p) {
+			r.ledger.committed[p] = id
+		}
+	}
+	r.History.recordTx(r.keysAfterAnswers(*d))
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -13,14 +12,6 @@ import (
 type earlyEntry struct {
 	keys    KeySet
 	batches []earlyBatch
-}
-
-// earlyBatch records what the reply cache must learn when the entry commits.
-type earlyBatch struct {
-	wire.BatchID
-	client uint64
-	ran    bool // false for the retry of a batch that had already run
-	answer []byte
 }
 
 // mayApplyEarly reports whether a plain entry is small and changes only the keys that it names. The marks of
@@ -100,44 +91,4 @@ func (r *Replica) applyBatchesEarly(pr *proposal, e *wire.Entry) {
 		}
 	}
 	releaseAll(&answers)
-}
-
-// replayRun applies the changes of a speculation's entry to the keyspace, without updating the reply cache.
-func (ex *executor) replayRun(pr *proposal) {
-	e := wire.MustReadEntry(pr.entry)
-	if e.Kind != wire.KindBatches {
-		d := e.Answers()
-		wire.SkipAnswers(&d)
-		ex.begin(&e)
-		ex.replayEffects(&e, &d)
-		return
-	}
-	defer ex.call.DB.MuteLookups(ex.call.DB.MuteLookups(true))
-	ex.eachBatch(&e, func(i int, b *Request) {
-		if pr.early.batches[i].ran {
-			bufpool.Release(ex.runBatch(&e, b, nil))
-		} else {
-			ex.skipBatch(&e, b)
-		}
-	})
-}
-
-// rememberRun adds the replies of a speculation's committed entry to the reply cache.
-func (ex *executor) rememberRun(pr *proposal) {
-	e := wire.MustReadEntry(pr.entry)
-	if e.Kind != wire.KindBatches {
-		d := e.Answers()
-		ex.remember(&e, &d)
-		return
-	}
-	for _, x := range pr.early.batches {
-		if x.Seq == 0 {
-			continue
-		}
-		if x.ran {
-			ex.replies.keep(&e, x.Origin, x.Seq, x.answer)
-		} else {
-			ex.replies.of(x.Origin, x.Seq, e.Now) // a retry counts as a use
-		}
-	}
 }

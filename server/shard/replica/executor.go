@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -245,41 +244,6 @@ func (ex *executor) appendReply(answer []byte) []byte {
 	return flatten(&ex.out, answer)
 }
 
-// answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
-const answerMargin = 64 << 10
-
-// growAnswer makes room for n more bytes, unless the answer remains too short for the pool.
-func growAnswer(answer []byte, n int) []byte {
-	switch total := len(answer) + n; {
-	case total <= cap(answer) || total < bufpool.Smallest:
-		return answer
-	case total <= bufpool.Largest:
-		return bufpool.Grow(answer, n)
-	}
-	defer bufpool.Release(answer)
-	return slices.Grow(answer, n+answerMargin)
-}
-
-// flatten moves the contents of out to the end of answer, as one reply. If the result has another buffer, answer is released.
-func flatten(out *protocol.Writer, answer []byte) []byte {
-	b, whole := out.Bytes()
-	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
-		out.Reset(nil)
-		defer bufpool.Release(answer)
-		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
-	}
-	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len()+poppedRoom)
-	if whole {
-		answer = pack.AppendBytes(answer, b)
-		out.Reset(b)
-		out.Shrink(wire.MaxEntry)
-		return answer
-	}
-	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
-	out.Shrink(wire.MaxEntry)
-	return answer
-}
-
 // replayEffects runs the commands of effects.
 func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 	c := &ex.call
@@ -334,4 +298,57 @@ func (ex *executor) releaseEntry() {
 	ex.args, ex.call.Keys, ex.call.Events = wire.Emptied(ex.args), wire.Emptied(ex.call.Keys), wire.Emptied(ex.call.Events)
 	ex.call.ForgetArgs()
 	ex.prefetch.begin(pack.Reader{})
+}
+
+// appendEvicted adds a victim to effects: a DEL without a time. Its seed is the cause, which only diagnostics use.
+func appendEvicted(effects []byte, version uint8, db int, key []byte, cause store.Cause) []byte {
+	e := protocol.Entry{Version: version, Seed: uint64(cause), DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
+	return pack.AppendBytes(effects, protocol.AppendEntry(nil, &e))
+}
+
+// replayEviction deletes the victims in an effect of appendEvicted. It locks only the stripe of each.
+func (ex *executor) replayEviction(e *wire.Entry, effect *protocol.Entry) {
+	db := ex.call.DB
+	for _, args := range effect.Commands {
+		db.LockKey(args[1])
+		db.Begin(e.Now, true)
+		db.SetEvictionCause(store.Cause(effect.Seed))
+		db.Evicted(args[1])
+		db.Unlock()
+	}
+}
+
+// replayAtomic is runBatch for an atomic batch.
+func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byte {
+	ex.prefetch.skip(b.Count)
+	ex.call.DB.LockAll()
+	defer ex.call.DB.Unlock()
+	if ex.observers.hold() {
+		defer ex.observers.release(true)
+	}
+	return ex.runAtomic(e, b, answer, func(c *engine.Call) {
+		ex.host.Engine.Replay(c)
+		ex.marks.MarkCall(e, c, true)
+	})
+}
+
+// runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
+func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func(*engine.Call)) []byte {
+	if b.Has(wire.FlagNoMemory) {
+		return append(answer, wire.Refuse(b.Count, protocol.ErrOOM)...)
+	}
+	ex.setClient(b)
+	ex.out.Array(b.Count - 1)
+	answer = flatten(&ex.out, answer)
+	for d := (pack.Reader{Rest: b.Body[len(wire.BeginAtomic):]}); d.More(); {
+		ex.args = wire.ReadArgs(&d, ex.args)
+		if cmd := ex.prepareCall(e, b); cmd != nil {
+			ex.marks.ExpectMark(cmd, ex.args)
+			began := ex.host.Slow.BeginCall(&ex.call)
+			run(&ex.call)
+			ex.host.Slow.EndCall(&ex.call, began)
+		}
+		answer = ex.appendReply(answer)
+	}
+	return answer
 }

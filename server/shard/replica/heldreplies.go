@@ -201,19 +201,6 @@ func (r *Replica) HeldReplies() (count, size int) {
 	return count, size
 }
 
-// Collect logs a receipt, so that all replicas drop the answers that it covers. done is called once.
-func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error)) {
-	// A speculation may have committed answers that the cache has not learned yet.
-	if r.Leads() && r.speculated.Load() == nil && !r.exec.replies.held.holds(origin) {
-		done(nil)
-		return
-	}
-	b := &Request{Batch: wire.Batch{Origin: origin, Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: done}
-	b.Add([][]byte{nil, nil, nil, receipt.Append(nil)})
-	b.Detach()
-	r.push(b, false)
-}
-
 // applyReceipt is runBatch for a receipt. It needs no rollback, because a receipt is true even if it never commits.
 func (ex *executor) applyReceipt(b *Request) {
 	ex.prefetch.skip(b.Count)

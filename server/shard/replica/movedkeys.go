@@ -122,3 +122,47 @@ func (ex *executor) adoptRules(rules *layout.Rules) {
 		}
 	}
 }
+
+func appendMove(b []byte, attempt uint64, rules *layout.Rules) []byte {
+	return pack.AppendBytes(binary.AppendUvarint(b, attempt), rules.String())
+}
+
+func (r *Replica) readMove(d *pack.Reader) (attempt uint64, rules *layout.Rules) {
+	attempt = d.Uvarint()
+	rules, err := layout.ParseRules(d.Text())
+	if err != nil {
+		d.Fail()
+	}
+	if own := r.host.Colocation().Rules; own.Equal(rules) {
+		return attempt, own // the store compares pointers first
+	}
+	return attempt, rules
+}
+
+// applyMove applies an import or settle entry, unless its attempt has been settled. It must be called with applyMu held.
+func (r *Replica) applyMove(e *wire.Entry, d *pack.Reader) {
+	attempt, rules := r.readMove(d)
+	if d.Bad || attempt <= r.settled.Load() {
+		return
+	}
+	if r.exec.begin(e); e.Kind == wire.KindImport {
+		r.exec.importKeys(rules, d)
+		return
+	}
+	r.exec.adoptRules(rules)
+	for d.More() && !d.Bad {
+		if db, switched := int(d.Uvarint()), d.Uvarint(); switched > r.settled.Load() {
+			r.exec.flush(*e, db)
+		}
+	}
+	r.settled.Store(attempt)
+}
+
+// flush runs FLUSHDB as a part of entry e, so that client-side caches, watches and mirrors follow.
+func (ex *executor) flush(e wire.Entry, db int) {
+	flush := wire.Batch{Flags: wire.FlagWrites, DB: db}
+	flush.Add([][]byte{[]byte("FLUSHDB"), []byte("ASYNC")})
+	e.Body = flush.Append(nil)
+	flush.Recycle()
+	ex.eachBatch(&e, func(_ int, b *Request) { ex.runBatch(&e, b, nil) })
+}

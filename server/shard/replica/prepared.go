@@ -1,10 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -58,27 +54,6 @@ func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
 	if r.state.fire(onPrepared); r.Leads() {
 		r.shutGate(undecided)
 	}
-}
-
-// noteDecided records the transaction that a decide entry commits, because the prepared partitions may ask
-// for its outcome. It ignores other entries.
-func (r *Replica) noteDecided(e *wire.Entry, d *pack.Reader) {
-	if e.Kind != wire.KindDecide {
-		return
-	}
-	id, _, rest := e.Tx()
-	*d = rest
-	r.ledger.txMu.Lock()
-	defer r.ledger.txMu.Unlock()
-	if r.ledger.committed == nil {
-		r.ledger.committed = map[int]wire.TxID{}
-	}
-	for range d.Uvarint() {
-		if p := int(d.Uvarint()); !d.Bad && r.host.Layout().Beside(r.p).Has(p) {
-			r.ledger.committed[p] = id
-		}
-	}
-	r.History.recordTx(r.keysAfterAnswers(*d))
 }
 
 // keysAfterAnswers returns the keys changed by an entry's effects. d is at the answers that precede them.
@@ -188,50 +163,6 @@ func (r *Replica) leaveUndecided() {
 		}
 	})
 	r.openGate(undecided)
-}
-
-// appendTx encodes the replicated state. It appends nothing if there is none.
-//
-//	count, (partition, transaction)* | (length, prepare entry), empty if none is prepared
-func (ledger *txLedger) appendTx(b []byte) []byte {
-	ledger.txMu.Lock()
-	defer ledger.txMu.Unlock()
-	if len(ledger.committed) == 0 && ledger.prepared.Load() == nil {
-		return b
-	}
-	b = binary.AppendUvarint(b, uint64(len(ledger.committed)))
-	for _, p := range slices.Sorted(maps.Keys(ledger.committed)) {
-		b = ledger.committed[p].Append(binary.AppendUvarint(b, uint64(p)))
-	}
-	if x := ledger.prepared.Load(); x != nil {
-		return pack.AppendBytes(b, x.entry)
-	}
-	return pack.AppendBytes(b, []byte(nil))
-}
-
-// readTx decodes what appendTx has encoded.
-func (r *Replica) readTx(d *pack.Reader) error {
-	committed := map[int]wire.TxID{}
-	for range d.Uvarint() {
-		p := int(d.Uvarint())
-		if committed[p] = wire.ReadTxID(d); d.Bad {
-			return wire.ErrMalformed
-		}
-	}
-	if raw := d.Bytes(); len(raw) > 0 {
-		e, err := wire.ReadEntry(slices.Clone(raw))
-		if err != nil && !errors.Is(err, wire.ErrMalformed) {
-			return fmt.Errorf("%w: %w", wire.ErrMalformed, err)
-		}
-		if err != nil || e.Kind != wire.KindPrepare {
-			return wire.ErrMalformed
-		}
-		r.keepPrepared(&e, nil)
-	}
-	r.ledger.txMu.Lock()
-	defer r.ledger.txMu.Unlock()
-	r.ledger.committed = committed
-	return nil
 }
 
 // forgetTx clears the replicated state of transactions. It must be called with applyMu held.

@@ -216,3 +216,22 @@ func (r *Replica) headAt(kind uint8, id uint64, now int64) wire.Entry {
 		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
 	}
 }
+
+// retire releases the entry of a proposal that has left inflight. The goroutine that works on the queue reads entries
+// without mu, so the release waits for its next step. It must be called with mu held.
+func (r *Replica) retire(pr *proposal) {
+	if r.working {
+		r.retired = append(r.retired, pr.entry)
+	} else {
+		bufpool.Release(pr.entry)
+	}
+}
+
+// releaseAll releases the buffers of a list, and empties it.
+func releaseAll(list *[][]byte) {
+	for _, b := range *list {
+		bufpool.Release(b)
+	}
+	clear(*list)
+	*list = (*list)[:0]
+}

@@ -147,3 +147,22 @@ func extractRequests(list *[]*Request, match func(*Request) bool) (removed []*Re
 	})
 	return removed
 }
+
+// logsAnswer reports whether the entry of a run needs the answer of a request. A request that has changed nothing
+// can run again, which is cheaper than holding its answer.
+func (b *Request) logsAnswer() bool {
+	return b.Seq != 0 && !b.repeated && (b.changed || !NeedsReceipt(b.Seq, len(b.Result())))
+}
+
+// Collect logs a receipt, so that all replicas drop the answers that it covers. done is called once.
+func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error)) {
+	// A speculation may have committed answers that the cache has not learned yet.
+	if r.Leads() && r.speculated.Load() == nil && !r.exec.replies.held.holds(origin) {
+		done(nil)
+		return
+	}
+	b := &Request{Batch: wire.Batch{Origin: origin, Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: done}
+	b.Add([][]byte{nil, nil, nil, receipt.Append(nil)})
+	b.Detach()
+	r.push(b, false)
+}

@@ -2,12 +2,13 @@ package replica
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -56,17 +57,6 @@ type snapshot struct {
 	outruns *atomic.Int32 // see Replica.outrunSnapshots
 }
 
-// Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
-// waiting for it, because the commit may depend on the replica that needs the snapshot.
-func (r *Replica) Snapshot() (cluster.Snapshot, error) {
-	s, err := r.snapshot()
-	r.advanceLater() // another goroutine may have found applyMu held
-	if err != nil && !errors.Is(err, store.ErrBusy) {
-		r.diverge(err)
-	}
-	return s, err
-}
-
 func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	r.applyMu.Lock()
 	defer r.applyMu.Unlock()
@@ -100,18 +90,6 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 	restarts := s.outruns.Load()
 	sn.PaceEviction(stallTimeout<<min(restarts, maxStallDoublings), restarts >= maxYields)
 	return s, nil
-}
-
-// snapshotCommitted rolls back any speculation and calls take. It must be called with applyMu held.
-func (r *Replica) snapshotCommitted(take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
-	if s := r.speculated.Load(); s != nil {
-		if err := r.rollBackTo(s); err != nil {
-			return nil, err
-		}
-		r.hideUnapplied()
-		r.openGate(speculating)
-	}
-	return take()
 }
 
 // snapshotKeys takes a snapshot of the keys and their mirror marks.
@@ -333,38 +311,46 @@ func (ex *executor) loadMark(n int, key []byte, m store.Mark, expireAt int64) er
 	return nil
 }
 
-// snapshotRetry is the retry interval while a partition has a prepared transaction or too many snapshots.
-const snapshotRetry = 20 * time.Millisecond
+// appendTx encodes the replicated state. It appends nothing if there is none.
+//
+//	count, (partition, transaction)* | (length, prepare entry), empty if none is prepared
+func (ledger *txLedger) appendTx(b []byte) []byte {
+	ledger.txMu.Lock()
+	defer ledger.txMu.Unlock()
+	if len(ledger.committed) == 0 && ledger.prepared.Load() == nil {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(len(ledger.committed)))
+	for _, p := range slices.Sorted(maps.Keys(ledger.committed)) {
+		b = ledger.committed[p].Append(binary.AppendUvarint(b, uint64(p)))
+	}
+	if x := ledger.prepared.Load(); x != nil {
+		return pack.AppendBytes(b, x.entry)
+	}
+	return pack.AppendBytes(b, []byte(nil))
+}
 
-// WithCommitted calls take while the leader's keyspace holds exactly the committed writes, and retries if take returns
-// store.ErrBusy. It waits for a prepared transaction, unless reads may bypass that transaction too.
-func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
-	if err := r.host.ConfirmLeader(ctx, r.p); err != nil {
-		return nil, err
-	}
-	for {
-		passed := r.passablePrepared(ctx)
-		r.applyMu.Lock()
-		sn, err := (*store.Snapshot)(nil), store.ErrBusy
-		if x := r.ledger.prepared.Load(); (x == nil || x == passed) && r.Settled() { // otherwise writes that the home has committed may be missing
-			sn, err = r.snapshotCommitted(take)
-		}
-		r.applyMu.Unlock()
-		r.advanceAndFlush() // another goroutine may have found applyMu held
-		switch {
-		case err == nil:
-			if !r.Leads() { // take may have added an observer after the leadership ended
-				r.Observers.interrupt(errLeadershipLost)
-			}
-			return sn, nil
-		case !errors.Is(err, store.ErrBusy):
-			r.diverge(err)
-			return nil, err
-		}
-		select {
-		case <-time.After(snapshotRetry):
-		case <-ctx.Done():
-			return nil, err
+// readTx decodes what appendTx has encoded.
+func (r *Replica) readTx(d *pack.Reader) error {
+	committed := map[int]wire.TxID{}
+	for range d.Uvarint() {
+		p := int(d.Uvarint())
+		if committed[p] = wire.ReadTxID(d); d.Bad {
+			return wire.ErrMalformed
 		}
 	}
+	if raw := d.Bytes(); len(raw) > 0 {
+		e, err := wire.ReadEntry(slices.Clone(raw))
+		if err != nil && !errors.Is(err, wire.ErrMalformed) {
+			return fmt.Errorf("%w: %w", wire.ErrMalformed, err)
+		}
+		if err != nil || e.Kind != wire.KindPrepare {
+			return wire.ErrMalformed
+		}
+		r.keepPrepared(&e, nil)
+	}
+	r.ledger.txMu.Lock()
+	defer r.ledger.txMu.Unlock()
+	r.ledger.committed = committed
+	return nil
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/cachedserver/cached/server/shard/host"
@@ -212,3 +214,50 @@ func (r *Replica) dropSpeculation(s *speculation) {
 	}
 	r.sizeBeforeClear.Store(0)
 }
+
+// rollBack rolls back s, unless it has already ended.
+func (r *Replica) rollBack(s *speculation, why error) {
+	r.applyMu.Lock()
+	var err error
+	if r.speculated.Load() == s && !r.host.Closed() {
+		if err = r.rollBackTo(s); err == nil {
+			r.openGate(speculating)
+		}
+	}
+	r.applyMu.Unlock()
+	if err != nil {
+		r.diverge(fmt.Errorf("%w; %w", why, err))
+		return
+	}
+	r.advanceAndFlush() // take may have found applyMu held
+}
+
+// rollBackTo removes the uncommitted changes of s from the keyspace. It must be called with applyMu held.
+func (r *Replica) rollBackTo(s *speculation) error {
+	if s.savepoint == nil {
+		return errNoRollback
+	}
+	r.endSpeculation(s)
+	s.detachEntries()
+	r.releaseEvents(len(s.committed))
+	r.Observers.release(false) // it sees the committed runs again when they are replayed below
+	if err := r.restoreSavepoint(s); err != nil {
+		return err
+	}
+	r.host.Engine.EndUncommitted(r.p, len(s.committed))
+	r.rememberCommitted(s)
+	r.exec.call.Silent = true
+	for _, pr := range s.committed {
+		r.exec.replayRun(pr)
+	}
+	r.exec.call.Silent = false
+	r.speculated.Store(nil)
+	r.retryUncommittedWaits(s)
+	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
+		r.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", r.p)
+	}
+	return nil
+}
+
+// errReelected is the reason for a rollback on election, when all entries of earlier terms have been applied.
+var errReelected = errors.New("the partition's leader stepped down")
